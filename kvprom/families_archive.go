@@ -2,24 +2,25 @@ package kvprom
 
 import "github.com/hessonite/kv"
 
-const withArchive = "if it knows of an archive"
+const withArchive = "if the node knows of an archive (a continuous backup)"
 
 func hasArchive(s *kv.Status) bool { return s.Archive.Name != "" }
 
 var archiveFamilies = []family{
 	{Definition{Topic: "Archive", Name: "hessonite_archive_age_seconds", Type: Gauge,
 		Only: withArchive,
-		Help: "The age of the last good cut of the continuous backup, or of the archive itself " +
-			"while it has none."},
+		Help: "Age of the latest successful cut (restore point) of the continuous backup. Until " +
+			"the archive has such a cut, the value is the time since the archive was started."},
 		when(hasArchive, func(s *kv.Status) float64 { return s.Archive.Age.Seconds() })},
 	{Definition{Topic: "Archive", Name: "hessonite_archive_warn_after_seconds", Type: Gauge,
 		Only: withArchive,
-		Help: "The age from which that is a problem: kvarchive.Options.WarnAfter."},
+		Help: "The value of hessonite_archive_age_seconds from which the archive counts as late. " +
+			"It is set by kvarchive.Options.WarnAfter."},
 		when(hasArchive, func(s *kv.Status) float64 { return s.Archive.WarnAfter.Seconds() })},
 	{Definition{Topic: "Archive", Name: "hessonite_archive_trouble", Type: Gauge,
 		Only: withArchive,
-		Help: "1 if the archive has lost files, or a check, a drill, a merge or the removal of " +
-			"old cuts fails."},
+		Help: "1 if the archive has lost files, or if one of its maintenance tasks is failing. " +
+			"The tasks are checks, drills (test restores), merges and the removal of old cuts."},
 		when(hasArchive,
 			func(s *kv.Status) float64 { return float64(min(len(s.Archive.Trouble), 1)) })},
 }

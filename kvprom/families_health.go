@@ -11,8 +11,8 @@ func causeLabel(a cluster.Ailment) string { return strings.ReplaceAll(a.String()
 
 var healthFamilies = []family{
 	{Definition{Topic: "Health", Name: "hessonite_member_sick", Type: Gauge,
-		Labels: []string{"member", "cause"}, Only: "for members that are sick",
-		Help: "1 for each sick member of any group, with the cause: starved, slow_link, " +
+		Labels: []string{"member", "cause"}, Only: "for each sick member",
+		Help: "1 for each sick member of any group. The label cause is starved, slow_link, " +
 			"unreachable, slow_disk, full_disk, hung_disk or failed_store."},
 		func(s *kv.Status, put put) {
 			for _, m := range s.Sick {
@@ -20,9 +20,11 @@ var healthFamilies = []family{
 			}
 		}},
 	{Definition{Topic: "Health", Name: "hessonite_replica_sidelined", Type: Gauge,
-		Labels: []string{"replica", "cause"}, Only: "of a primary, for replicas that are sidelined",
-		Help: "1 for each replica that is kept out of the in-sync set. The cause is that of a " +
-			"sick member, or far, which is healthy."},
+		Labels: []string{"replica", "cause"},
+		Only:   "on a primary, for each sidelined replica",
+		Help: "1 for each replica that the primary keeps out of the in-sync set. The label cause " +
+			"has the same values as in hessonite_member_sick, plus the value far for a replica " +
+			"that is healthy but far away."},
 		func(s *kv.Status, put put) {
 			for _, r := range s.Replicas {
 				if r.Cause != cluster.Well {
@@ -31,9 +33,10 @@ var healthFamilies = []family{
 			}
 		}},
 	{Definition{Topic: "Health", Name: "hessonite_replica_distance_seconds", Type: Gauge,
-		Labels: []string{"replica"}, Only: "of a primary under kvhost, once it is known",
-		Help: "The shortest round trip that was seen to the replica's host. Each write waits at " +
-			"least that long while the replica is in sync."},
+		Labels: []string{"replica"},
+		Only:   "on a primary that runs under kvhost, once the value is known",
+		Help: "Shortest round-trip time measured to the replica's host. While the replica is in " +
+			"sync, each write takes at least this long."},
 		func(s *kv.Status, put put) {
 			for _, r := range s.Replicas {
 				if r.Distance > 0 {
@@ -42,9 +45,9 @@ var healthFamilies = []family{
 			}
 		}},
 	{Definition{Topic: "Health", Name: "hessonite_lease_renewal_seconds", Type: Gauge,
-		Only: "of a primary, once it is known",
-		Help: "How long a renewal of the lease usually takes: the way to the voters, and their " +
-			"flushes."},
+		Only: "on a primary, once the value is known",
+		Help: "How long the primary usually needs to renew its lease. The time includes the " +
+			"network trip to the voters and the voters' disk flushes."},
 		when(func(s *kv.Status) bool { return leads(s) && s.Renewal > 0 },
 			func(s *kv.Status) float64 { return s.Renewal.Seconds() })},
 }

@@ -10,7 +10,7 @@ type viewFamily struct {
 
 func placement(name, help string, value func(cluster.View) float64) viewFamily {
 	return viewFamily{Definition{Topic: "Placement", Name: "hessonite_placement_" + name,
-		Type: Gauge, Help: help, Only: "in a cluster of hosts"}, value}
+		Type: Gauge, Help: help, Only: "if the cluster runs under kvhost"}, value}
 }
 
 func tally[K comparable, V any](all map[K]V, counts func(V) bool) (n float64) {
@@ -21,16 +21,19 @@ func tally[K comparable, V any](all map[K]V, counts func(V) bool) (n float64) {
 }
 
 var viewFamilies = []viewFamily{
-	placement("copies", "How many copies of each entry the cluster wants.",
+	placement("copies", "How many copies of each entry the cluster is configured to keep.",
 		func(v cluster.View) float64 { return float64(v.Placement.Copies) }),
 	placement("paused", "1 while an operator has paused moves and splits.",
 		func(v cluster.View) float64 { return bit(v.Placement.Paused) }),
-	placement("moves", "Moves and splits that are under way. The metrics of syncs tell how far.",
+	placement("moves",
+		"Moves and splits of groups that are in progress. The sync metrics show how far they "+
+			"have got.",
 		func(v cluster.View) float64 {
 			return tally(v.Groups, func(g cluster.Group) bool { return !g.Move.IsZero() })
 		}),
-	placement("groups_lacking_copies", "Groups with slots and fewer members in sync than are "+
-		"wanted. A member that is sidelined only for its distance counts as in sync.",
+	placement("groups_lacking_copies",
+		"Groups that hold slots and have fewer members in sync than hessonite_placement_copies. "+
+			"A member that is sidelined only because it is far away counts as in sync.",
 		func(v cluster.View) float64 {
 			return tally(v.Groups, func(g cluster.Group) bool {
 				copies := 0
@@ -42,7 +45,7 @@ var viewFamilies = []viewFamily{
 				return !g.Slots.IsEmpty() && copies < v.Placement.Copies
 			})
 		}),
-	placement("copies_to_drain", "Copies that are still on hosts that are drained.",
+	placement("copies_to_drain", "Copies of groups that are still on hosts that are being drained.",
 		func(v cluster.View) (n float64) {
 			for _, g := range v.Groups {
 				for _, m := range g.Members {
@@ -51,7 +54,9 @@ var viewFamilies = []viewFamily{
 			}
 			return n
 		}),
-	placement("hosts_in_trouble", "Hosts that take no new copy for now, because one has failed there.",
+	placement("hosts_in_trouble",
+		"Hosts that temporarily accept no new copy of a group, because an earlier copy has "+
+			"failed on that host.",
 		func(v cluster.View) float64 {
 			return tally(v.Hosts, func(h cluster.HostInfo) bool { return h.Trouble != "" })
 		}),

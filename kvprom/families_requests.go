@@ -15,7 +15,8 @@ var (
 		Help: "Requests that ended with an error."}
 	requestDuration = Definition{Topic: "Requests", Name: "hessonite_request_duration_seconds",
 		Type: Histogram, Labels: []string{"op"},
-		Help: "How long reads and writes took, with forwarding, retries and the wait for replicas."}
+		Help: "How long reads and writes took, including forwarding, retries and the wait for " +
+			"replicas."}
 )
 
 func (c *Collector) collectRequests(ch chan<- prometheus.Metric) {

@@ -15,7 +15,7 @@ const votersTimeout = 5 * time.Second
 
 func ofVoters(name string, t Type, help string, labels ...string) Definition {
 	return Definition{Topic: "Voters", Name: name, Type: t, Labels: labels, Help: help,
-		Only: "on Raft"}
+		Only: "if the coordinator uses Raft"}
 }
 
 var voterFamilies = []struct {
@@ -24,17 +24,20 @@ var voterFamilies = []struct {
 }{
 	{ofVoters("hessonite_quorum", Gauge, "1 if a majority of the voters follows a leader, else 0."),
 		func(q cluster.Quorum, put put) { put(bit(q.Leader != "")) }},
-	{ofVoters("hessonite_voters", Gauge, "Voters of the cluster, without those that are joining."),
+	{ofVoters("hessonite_voters", Gauge,
+		"Voters in the cluster, not counting voters that are still joining."),
 		func(q cluster.Quorum, put put) {
 			_, all := q.Count()
 			put(float64(all))
 		}},
-	{ofVoters("hessonite_voters_up", Gauge, "Voters that answer this node and vote."),
+	{ofVoters("hessonite_voters_up", Gauge,
+		"Voters that respond to this node and currently have a vote."),
 		func(q cluster.Quorum, put put) {
 			voting, _ := q.Count()
 			put(float64(voting))
 		}},
-	{ofVoters("hessonite_voter_up", Gauge, "1 if the voter answers and votes, else 0.", "voter"),
+	{ofVoters("hessonite_voter_up", Gauge,
+		"1 if the voter responds and currently has a vote, else 0.", "voter"),
 		func(q cluster.Quorum, put put) {
 			for _, v := range q.Voters {
 				put(bit(v.Votes), v.ID)
@@ -49,7 +52,7 @@ var voterFamilies = []struct {
 	{ofVoters("hessonite_term", Gauge, "Raft's term. It rises with each election."),
 		func(q cluster.Quorum, put put) { put(float64(q.Term)) }},
 	{ofVoters("hessonite_leader_changes_total", Counter,
-		"How often this node's coordinator has seen another leader than before."),
+		"How often this node has seen the Raft leader change."),
 		func(q cluster.Quorum, put put) { put(float64(q.LeaderChanges)) }},
 }
 

@@ -45,16 +45,17 @@ func QueueDefinitions() []Definition {
 	const topic, known = "Job queues", "if the queue could be read"
 	return []Definition{
 		{topic, "hessonite_queue_up", Gauge, []string{"queue"},
-			"1 if the figures of the queue could be read.", ""},
+			"1 if this scrape could read the queue's statistics.", ""},
 		{topic, "hessonite_queue_jobs", Gauge, []string{"queue", "state"},
 			"Jobs that are due, scheduled, running or dead.", known},
 		{topic, "hessonite_queue_oldest_due_seconds", Gauge, []string{"queue"},
-			"How long the first due job has been due.", known},
-		{topic, "hessonite_queue_consumers", Gauge, []string{"queue"}, "Calls of Work.", known},
+			"How long the oldest due job has been waiting since it became due.", known},
+		{topic, "hessonite_queue_consumers", Gauge, []string{"queue"},
+			"Running calls of the queue's method Work.", known},
 		{topic, "hessonite_queue_failed_tries_total", Counter, []string{"queue"},
-			"Tries that have ended with an error or a panic.", known},
+			"Tries (calls of the job handler) that ended with an error or a panic.", known},
 		{topic, "hessonite_queue_lost_leases_total", Counter, []string{"queue"},
-			"Tries whose lease was lost.", known},
+			"Tries during which the consumer lost its lease on the job.", known},
 	}
 }
 

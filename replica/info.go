@@ -113,8 +113,10 @@ func (m Machine) Info() Info {
 
 // stateDoc describes the states that have phases.
 var stateDoc = map[State]string{
-	Joining:   "a replica without a base of its group's history runs attempts to get one; earlier data is untouched",
-	Resyncing: "a replica with a base and a link is catching up; the base serves stale reads until the switch",
+	Joining: "the replica has no copy of its group's data yet, and tries to get one; any " +
+		"earlier data is untouched",
+	Resyncing: "the replica is connected and catching up; it serves stale reads from its old " +
+		"data until the new data is installed",
 }
 
 // line is a row of the table of states.
@@ -129,47 +131,56 @@ type line struct {
 // lines is the table of states, in the order of the constants of rows.
 var lines = [numRows]line{
 	{Row{Opening, NoPhase}, Info{RoleNone, false, ReadNone, WriteNone, OpenDeadline, false, "the opener",
-		"the store is being opened, and the view is not known yet"}, nil},
+		"the node is opening its store, and does not know the view yet"}, nil},
 	{Row{Unassigned, NoPhase}, Info{RoleNone, false, ReadLocal, WriteNone, NoDeadline, true, "the view",
-		"belongs to no group; may hold earlier data"}, nil},
+		"the node belongs to no group, but may still hold earlier data"}, nil},
 
 	{Row{Joining, Connecting}, Info{RoleReplica, true, ReadLocal, WriteNone, ConnectDeadline, false, "the attempt",
-		"dials the primary, offers what it has, waits for the answer"}, stopAttempt},
+		"the replica dials the primary, describes the data that it has, and waits for the " +
+			"answer"}, stopAttempt},
 	{Row{Joining, Receiving}, Info{RoleReplica, true, ReadLocal, WriteNone, ReceiveDeadline, false, "the attempt",
-		"shards arrive in the staging store"}, stopAttempt},
+		"the replica receives shards into the staging store"}, stopAttempt},
 	{Row{Joining, CatchingUp}, Info{RoleReplica, true, ReadLocal, WriteNone, CatchUpDeadline, false, "the attempt",
-		"the log is replayed into the staging store"}, stopAttempt},
+		"the replica replays the primary's log into the staging store"}, stopAttempt},
 	{Row{Joining, Installing}, Info{RoleReplica, true, ReadLocal, WriteNone, InstallDeadline, false, "the installer",
-		"the staging store is being made the base; not cancelled in the middle"}, stopAttempt},
+		"the staging store is replacing the base; this step is never cancelled " +
+			"halfway"}, stopAttempt},
 	{Row{Joining, Waiting}, Info{RoleReplica, true, ReadLocal, WriteNone, RetryDeadline, false, "the driver",
-		"waits to try again; a finished part of the staging store is kept"}, nil},
+		"the replica waits before its next attempt, and keeps the finished part of the staging " +
+			"store"}, nil},
 
 	{Row{Following, NoPhase}, Info{RoleReplica, false, ReadStale, WriteNone, NoDeadline, true, "the attempt",
-		"caught up with the primary"}, stopAttempt},
+		"the replica has caught up with the primary"}, stopAttempt},
 
 	{Row{Resyncing, Connecting}, Info{RoleReplica, false, ReadStale, WriteNone, ConnectDeadline, false, "the attempt",
-		"offers what it has, waits for the answer"}, stopAttempt},
+		"the replica describes its data to the primary, and waits for the answer"}, stopAttempt},
 	{Row{Resyncing, Receiving}, Info{RoleReplica, false, ReadStale, WriteNone, ReceiveDeadline, false, "the attempt",
-		"shards arrive in the staging store; the base is untouched"}, stopAttempt},
+		"the replica receives shards into the staging store; the base is untouched"}, stopAttempt},
 	{Row{Resyncing, CatchingUp}, Info{RoleReplica, false, ReadStale, WriteNone, CatchUpDeadline, false, "the attempt",
-		"the log is replayed, into the staging store, or into the base if the answer was all log"}, stopAttempt},
+		"the replica replays the primary's log into the staging store, or directly into the base " +
+			"if the primary sends no shards"}, stopAttempt},
 	{Row{Resyncing, Installing}, Info{RoleReplica, false, ReadStale, WriteNone, InstallDeadline, false, "the installer",
-		"the staging store is being made the base; not cancelled in the middle"}, stopAttempt},
+		"the staging store is replacing the base; this step is never cancelled " +
+			"halfway"}, stopAttempt},
 
 	{Row{Stale, NoPhase}, Info{RoleReplica, false, ReadStale, WriteNone, NoDeadline, true, "the link",
-		"a replica with a base and no link; dials again and again, with backoff and jitter"}, stopAttempt},
+		"the replica has the group's data but no link to the primary; it keeps dialling, with " +
+			"backoff and jitter"}, stopAttempt},
 
 	{Row{Fenced, NoPhase}, Info{RolePrimary, false, ReadStale, WriteNone, NoDeadline, true, "the lease keeper",
-		"named primary by the view, without a lease: no writes, no linearizable reads"}, endReign},
+		"the view names the node as primary, but the node has no lease, so it serves no writes " +
+			"and no linearizable reads"}, endReign},
 	{Row{Primary, NoPhase}, Info{RolePrimary, false, ReadAll, WriteAll, NoDeadline, true, "the lease keeper",
-		"primary with a lease"}, endReign},
+		"the node is the primary, and has a lease"}, endReign},
 	{Row{Draining, NoPhase}, Info{RolePrimary, false, ReadAll, WriteHeld, DrainDeadline, false, "the hand-over",
-		"primary that holds its writes for a hand-over"}, endReign},
+		"the node is the primary, and makes new writes wait while it hands over its " +
+			"role"}, endReign},
 
 	{Row{Failed, NoPhase}, Info{RoleNone, false, ReadNone, WriteNone, NoDeadline, true, "its host, or the operator",
-		"the storage failed; the reason is kept, the lease given back; left by Reopened, Reset and Close"}, nil},
+		"the storage has failed; the node has recorded the reason and released any lease; only " +
+			"the events Reopened, Reset and Close end this state"}, nil},
 	{Row{Closed, NoPhase}, Info{RoleNone, false, ReadNone, WriteNone, NoDeadline, true, "nobody",
-		"the end"}, nil},
+		"the node is closed, and stays closed"}, nil},
 }
 
 var (

@@ -40,7 +40,9 @@ func (e *entry) rule(kind EventKind) Rule {
 		when when
 		text string
 	}{
-		{sameReign, "same group and epoch"}, {sameGroup, "same group"}, {withBase, "the store is a base of that group's history"},
+		{sameReign, "the event names the node's current group and epoch"},
+		{sameGroup, "the event names the node's current group"},
+		{withBase, "the node has a base for the event's group"},
 	} {
 		if e.when&c.when != 0 {
 			r.When = append(r.When, c.text)
@@ -54,7 +56,9 @@ func (e *entry) rule(kind EventKind) Rule {
 		set  set
 		text string
 	}{
-		{newAttempt, "attempt + 1"}, {takeReign, "group and epoch are the event's"}, {dropReign, "no group"},
+		{newAttempt, "increments the attempt number"},
+		{takeReign, "adopts the event's group and epoch"},
+		{dropReign, "clears the group"},
 		{giveUp, "gives up on the event's view"},
 	} {
 		if e.set&c.set != 0 {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,40 +13,71 @@ const intro = `<!-- Generated from package replica by go generate. Do not edit. 
 
 # What a node is doing
 
-A node is in one state. Two of the states, Joining and Resyncing, run attempts to catch up with a
-primary, and also have phases. The state decides everything else: the node's role, whether it is
-recovering, and what it may read and write.
+A node is always in exactly one state. The state determines the node's role, whether the node is
+recovering, and which reads and writes it may serve. In two of the states, Joining and Resyncing,
+the node tries to catch up with a primary. These two states are divided into phases.
 
-**Users and operators** need the diagram and the table of states. **The tables of events** are for
-maintainers: they say what each event does in each state. Both come from package replica (info.go,
-table.go), and this page is generated from them.
+**Users and operators** need only the diagram and the table of states. **Maintainers** also need the
+tables of events, which say what each event does in each state. This page is generated from the
+tables in package replica (info.go, table.go).
+
+The page uses these terms, in addition to those in the [glossary](../concepts.md#glossary):
+
+- An *attempt* is one try by a replica to [catch up with its primary](sync.md). The attempt begins
+  with an *offer*, in which the replica describes the data that it already has.
+- The *base* is a node's current copy of its group's data.
+- The *staging store* is where an attempt collects new data. Data in that store is called *staged*.
+- An *install* replaces the base with the staging store.
+- A *term* is the period during which one primary leads a group. An *epoch* is the number of a term.
 
 `
 
 const diagramNote = `The diagram leaves out:
 
-- the events that lead away from anywhere: Detach, Unlisted and Reset (to Unassigned), StorageFault
-  (to Failed) and Close (to Closed);
-- deferred events;
-- steps from a state to itself, which only renew its group, epoch or attempt.
+- the events that can happen in almost every state: Detach, Unlisted and Reset (which lead to
+  Unassigned), StorageFault (which leads to Failed) and Close (which leads to Closed);
+- deferred events, which the node puts off until its current phase has ended;
+- transitions from a state to itself, which only update the node's group, epoch or attempt.
 
 `
 
-const statesNote = `A state that waits has a deadline. When it passes, that is an event like any other. States that rest
-have no deadline. "Leaving takes" lists the actions that the tables of events call *leave*.
+const statesNote = `Some columns of the table need an explanation:
+
+- **Recovering** is "yes" if the node has no base yet, and is trying to get one.
+- **Reads** says which reads the node may answer. With "local", the node answers only callers that
+  explicitly ask for whatever its store holds. With "stale", it also answers reads that accept older
+  data of the group. With "all", it also answers linearizable reads.
+- **Writes** says which writes the node accepts. The value "held" means that writes wait until a
+  hand-over has ended.
+- **Deadline** names the time limit of a state in which the node waits for something. When the time
+  is up, the node gets the event Deadline. The value "rests" means that the state has no deadline,
+  so the node may stay in that state indefinitely.
+- **Ended by** says who or what normally ends the state. The *driver* is the goroutine that runs the
+  state machine. The *opener*, the *installer* and the *lease keeper* are the parts of the node that
+  open the store, carry out an install and renew the lease.
+- **Actions on leaving** lists the [actions](../../replica/action.go) that the node carries out when
+  it leaves the state. The tables of events abbreviate this list as *leave*.
 
 `
 
-const eventsNote = `For maintainers. In each table, the first row counts that names the present state and whose condition
-holds. The line above a table says what an event must agree with. An event that does not agree is
-stale: it is dropped and counted.
+const eventsNote = `This section is for maintainers. Each event has one table. The node uses the
+first row whose column "In" lists the node's current state, and whose condition in the column "When"
+holds.
+
+Some events can arrive too late. For such an event, the text above the table lists the conditions
+that the event must meet. An event that fails a condition is *stale*: the node drops the event, and
+counts it.
+
+A node that *gives up on* a view remembers the version of that view. The node then rejoins a group
+only if a newer view assigns it to the group. For the verdicts refuse and defer, the column "Why"
+quotes the error message.
 
 | Verdict | Meaning |
 |---|---|
-| **go** | The machine changes, and the actions are carried out in order |
+| **go** | The node moves to the named state, and carries out the actions in order |
 | ignore | Nothing changes, and nothing is wrong |
 | refuse | Nothing changes, and the caller gets an error |
-| defer | Nothing changes now. The event is looked at again when the phase has ended |
+| defer | Nothing changes now. The node handles the event again when the current phase has ended |
 
 `
 
@@ -144,7 +176,8 @@ func (es *edges) write(b *strings.Builder, indent string) {
 
 // states writes the table of states.
 func states(b *strings.Builder) {
-	b.WriteString("| State | Role | Recovering | Reads | Writes | Deadline | Left through | Leaving takes | Meaning |\n")
+	b.WriteString("| State | Role | Recovering | Reads | Writes | Deadline | Ended by | " +
+		"Actions on leaving | Meaning |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|\n")
 	for _, row := range replica.Rows() {
 		m := replica.Machine{State: row.State, Phase: row.Phase}
@@ -168,10 +201,10 @@ func states(b *strings.Builder) {
 // event writes what one event means everywhere.
 func event(b *strings.Builder, kind replica.EventKind) {
 	fmt.Fprintf(b, "### %s\n\n", kind)
-	if fresh := replica.Freshness(kind); fresh != nil {
-		fmt.Fprintf(b, "Not stale if %s.\n\n", strings.Join(fresh, "; "))
-	}
-	b.WriteString("| In | When | Verdict | Machine | Actions | Why |\n|---|---|---|---|---|---|\n")
+	fmt.Fprintf(b, "%s\n\n", meanings[kind])
+	conditions(b, replica.Freshness(kind))
+	b.WriteString("| In | When | Verdict | Other changes | Actions | Why |\n")
+	b.WriteString("|---|---|---|---|---|---|\n")
 	for r := range replica.Rules() {
 		if r.Event != kind {
 			continue
@@ -180,8 +213,25 @@ func event(b *strings.Builder, kind replica.EventKind) {
 		if r.Verdict == replica.Go {
 			verdict = "**go** " + r.To.String()
 		}
-		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s |\n", rowNames(r.Rows), strings.Join(r.When, ", "), verdict,
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s |\n",
+			rowNames(r.Rows), strings.Join(r.When, ", and "), verdict,
 			strings.Join(r.Changes, ", "), strings.Join(r.Actions, ", "), r.Why)
+	}
+	b.WriteString("\n")
+}
+
+// conditions writes what an event must meet in order not to be stale.
+func conditions(b *strings.Builder, checks []string) {
+	if len(checks) == 0 {
+		return
+	}
+	if len(checks) == 1 {
+		b.WriteString("The event must meet this condition:\n\n")
+	} else {
+		b.WriteString("The event must meet these conditions:\n\n")
+	}
+	for _, check := range checks {
+		fmt.Fprintf(b, "- %s\n", cmp.Or(plainChecks[check], check))
 	}
 	b.WriteString("\n")
 }

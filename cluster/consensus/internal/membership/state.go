@@ -80,42 +80,55 @@ func (s Seat) Unlisted() bool { return unlisted.has(s) }
 const runs = Serve | Forward
 
 var seats = [NumSeats]Row{
-	Watching: {Name: "watching", May: runs, Doc: "It is no voter, and follows the voters."},
+	Watching: {Name: "watching", May: runs,
+		Doc: "The host is not a voter. It only follows the voters' decisions."},
 	Asking: {Name: "asking its peers", May: runs | Found,
-		Doc: "Its directory is empty. It founds a cluster, or asks to be let into one."},
+		Doc: "The voter's directory is empty. The voter either founds a new cluster, or asks to " +
+			"join an existing cluster."},
 	Founding: {Name: "founding", May: runs | Vote,
-		Doc: "It has founded a cluster, which has had no leader yet."},
-	Joining: {Name: "joining", May: runs, Doc: "It has some of the log, and no vote yet."},
-	Voting:  {Name: "voting", May: runs | Vote, Doc: "Its log gives it a vote."},
-	Spare:   {Name: "spare", May: runs, Doc: "It is no peer, and has never been given a vote."},
+		Doc: "The voter has founded a cluster, and that cluster has not elected a leader yet."},
+	Joining: {Name: "joining", May: runs,
+		Doc: "The voter has received part of the Raft log, but has no vote yet."},
+	Voting: {Name: "voting", May: runs | Vote,
+		Doc: "The voter has a vote, according to its own Raft log."},
+	Spare: {Name: "spare", May: runs,
+		Doc: "The host is not listed in Peers, and has never been given a vote."},
 	StandingBy: {Name: "standing by", May: runs,
-		Doc: "Others have the votes. It can be given one again."},
+		Doc: "The host has no vote, because other hosts hold the votes. The host can be given a " +
+			"vote again."},
 	Mending: {Name: "mending", May: runs, Fault: true,
-		Doc: "Its files were damaged or put back. It comes in as a new disk does."},
+		Doc: "The voter's files were damaged, or were rolled back to an earlier copy. The voter " +
+			"rejoins the cluster as if it had a new disk."},
 	PutBack: {Name: "put back", May: runs, Fault: true,
-		Doc: "It has just learned that its directory is an earlier copy, and is silent."},
+		Doc: "The voter has just learned that its directory was rolled back to an earlier copy. " +
+			"The voter has stopped talking to the other voters."},
 	Unadmitted: {Name: "not admitted yet", May: runs | Found, Fault: true,
-		Doc: "Its disk is new, and the leader cannot let it in yet. It goes on asking."},
-	Removed: {Name: "removed", May: runs, Fault: true, Doc: "The leader does not list it.",
+		Doc: "The voter has a new disk, and the leader cannot admit the voter yet. The voter " +
+			"keeps asking to be admitted."},
+	Removed: {Name: "removed", May: runs, Fault: true,
+		Doc:    "The leader's list of voters does not include this voter.",
 		Remedy: "its node goes on; AddVoter gives it its vote back"},
 	Replaced: {Name: "replaced", May: runs, Fault: true,
-		Doc:    "The leader lists another disk under its ID.",
+		Doc:    "The leader's list of voters has this voter's ID, but with a different disk.",
 		Remedy: "start with that one, or an empty directory; keep this one until all is well"},
 	Refused: {Name: "refused", May: runs, Fault: true,
-		Doc: "It has voted with another disk, and the cluster admits no new ones.",
+		Doc: "The voter has voted with a different disk before, and the cluster does not admit " +
+			"new disks.",
 		Remedy: "call RemoveVoter for it, " +
 			"then AddVoter for one with another ID and an empty directory"},
 	BadlyNamed: {Name: "badly named", May: runs, Fault: true,
-		Doc:    "It would found a cluster under a name that people confuse with others.",
+		Doc: "The voter refuses to found a cluster, because people could confuse the " +
+			"cluster's name or a peer's ID with another name.",
 		Remedy: "correct the name, and start again"},
 	DiskFailed: {Name: "disk failed", May: runs, Fault: true,
-		Doc:    "A write has failed, so it cannot know what it has promised.",
+		Doc: "A write to the voter's disk has failed, so the voter cannot know which of its " +
+			"promises to other voters were stored.",
 		Remedy: "free space on its disk or repair it, and restart its process"},
 	Outdated: {Name: "outdated", May: Forward, Fault: true,
-		Doc:    "The log has an entry that this program cannot read.",
+		Doc:    "The Raft log has an entry that this version of the program cannot read.",
 		Remedy: "start a newer program on its directory"},
 	Diverged: {Name: "diverged", May: Forward, Fault: true,
-		Doc: "Its log contradicts another voter's.",
+		Doc: "The voter's Raft log contradicts the log of another voter.",
 		Remedy: "stop all voters, recover on the one whose decisions you keep, " +
 			"and empty the voter's directory on the others; if both have taken writes since, " +
 			"those of one side are lost"},
@@ -146,28 +159,34 @@ const keepOne = "keep the cluster that has your data (`kvctl status` shows the k
 	"the one that you keep; what only the other holds is lost"
 
 var standings = [NumStandings]Row{
-	Trusted: {Name: "trusted", May: everything, Doc: "It has no reason to doubt its cluster."},
+	Trusted: {Name: "trusted", May: everything,
+		Doc: "The host knows of no problem with its cluster."},
 	Listening: {Name: "listening", May: Found | Vote | Forward,
-		Doc: "It has just started, and finds out whether another cluster has its name."},
+		Doc: "The host has just started, and is checking whether another cluster has the same " +
+			"name as its own cluster."},
 	NoMajority: {Name: "without a majority", May: Found | Vote | Forward, Fault: true,
 		Doc:    "Most voters have lost their disks.",
 		Remedy: `see "A quorum that is lost" in docs/run/operations.md`},
 	Superseded: {Name: "superseded", May: Found | Vote, Fault: true,
-		Doc:    "Its cluster has no majority, and some of the voters are in another one now.",
+		Doc: "The host's cluster has no majority, and some of its voters now belong to " +
+			"another cluster.",
 		Remedy: keepOne},
 	Beside: {Name: "beside another cluster", May: Found | Vote, Fault: true,
-		Doc: "Another cluster of its name runs, and its own gives way.",
+		Doc: "Another cluster with the same name is running, and the host's own cluster gives " +
+			"way (stops serving).",
 		Remedy: "correct Peers if they lead to the other by mistake; otherwise " + keepOne +
 			"; if the other is gone for good, restart the hosts of this one"},
 	Orphaned: {Name: "orphaned", May: Found | Vote, Fault: true,
-		Doc: "It has no log itself, and all voters of its cluster have lost theirs.",
+		Doc: "The host has no Raft log of its own, and all voters of its cluster have lost their " +
+			"logs.",
 		Remedy: "if the cluster was recovered, restart this host; otherwise save its data with " +
 			"`kvctl backup -stale` to restore from, and then move its directory away; " +
 			"what only it holds is lost"},
 	LeftBehind: {Name: "left behind", May: Found | Vote, Fault: true,
-		Doc:    "It hears nothing of its cluster, and a voter of another one answers.",
+		Doc: "The host gets no answer from its own cluster, but does get an answer from a " +
+			"voter of another cluster.",
 		Remedy: "start the voters of its own cluster, or correct the addresses"},
 	Misdirected: {Name: "misdirected", May: Found | Vote, Fault: true,
-		Doc:    "The hosts at most of its peers' addresses have another cluster's name.",
+		Doc:    "Most of the addresses in Peers lead to hosts that have a different cluster name.",
 		Remedy: "correct the cluster's name, or the addresses in Peers"},
 }
