@@ -43,7 +43,8 @@ var meanings = map[replica.EventKind]string{
 // plainChecks spell out the texts of replica.Freshness, which are fragments of errors.
 var plainChecks = map[string]string{
 	"its attempt is the machine's": "" +
-		"The event belongs to the node's current attempt.",
+		"The event is not left over from an earlier attempt to sync: it has the current " +
+		"attempt number.",
 	"the state and phase that armed it are the present ones": "" +
 		"The node is still in the state and phase that set the deadline.",
 	"its group is the machine's, if that has one": "" +
