@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -27,17 +26,8 @@ type Info struct {
 	Token uint64
 }
 
-// nodeID remembers the ID of a node, because Status costs more than an acquisition.
-type nodeID struct {
-	once sync.Once
-	id   string
-}
-
-func idOf(n *kv.Node) string {
-	known := hook.Attached[nodeID](n)
-	known.once.Do(func() { known.id = n.Status().ID })
-	return known.id
-}
+// idOf returns the ID of a node. Status would cost more than an acquisition, and may wait.
+func idOf(n *kv.Node) string { return string(hook.NodeOf(n).ID()) }
 
 // Holder returns who has the lock with that name, or an error that matches kv.ErrNotFound if nobody
 // does. After ReleaseAt, the holder is reported until the lock is free. The answer may be outdated
