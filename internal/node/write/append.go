@@ -236,6 +236,9 @@ func (srv *Server) logLocked(
 		t.Own = r.Version(lsn)
 	}
 	if err := srv.engine.Apply(lsn, recs); err != nil {
+		// Replicas may have the entry. The node fails only after the shards are unlocked, and until
+		// then no write may be decided on a store that lacks it.
+		srv.ring.CloseGate()
 		return lsn, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)
 	}
 	return lsn, nil
