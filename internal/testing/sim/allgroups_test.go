@@ -63,6 +63,9 @@ func (w *trial) watchGroups(ctx context.Context, r *rand.Rand, n *kv.Node, g *gr
 			continue
 		}
 		g.apply(e)
+		if !e.Deleted && stepOf(string(e.Key)) < trailLength {
+			continue // of seedTrail: the position was taken in a view that had no group yet
+		}
 		if err := g.order.take(e); err != nil && w.plan.keepsTrail() {
 			w.fail("%s through %s yields %v", g.name, id, err)
 		}
