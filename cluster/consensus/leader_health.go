@@ -40,7 +40,8 @@ func (c *Coordinator) watchHealth() {
 		}
 		var v health.LeaderVerdict
 		if v, memory = health.JudgeLeader(memory, c.leaderSigns()); len(v.To) > 0 {
-			if to, found := c.findSuccessor(v); found {
+			// A voter that has just come back answers this one too.
+			if to, found := c.findSuccessor(v); found && !(v.ReachAll && c.reaches(v.Reach, true)) {
 				c.log.Warn("the voters' leader is sick, it hands the lead over",
 					"to", to.ID.Node(), "cause", v.Cause.String())
 				c.yield(to)
@@ -57,6 +58,10 @@ func (c *Coordinator) watchHealth() {
 func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server, found bool) {
 	search, cancel := context.WithCancel(c.ctx)
 	defer cancel()
+	trial := binary.AppendUvarint(nil, uint64(v.Reach))
+	if v.ReachAll {
+		trial = append(trial, 1)
+	}
 	var first sync.Once
 	fanout.All(c.raft().Servers(), func(s raftnode.Server) error {
 		if !s.Votes || !slices.Contains(v.To, s.ID.Node()) {
@@ -68,8 +73,7 @@ func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server,
 		if err != nil {
 			return err
 		}
-		rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskTrial, Generation: c.generation()},
-			binary.AppendUvarint(nil, uint64(v.Reach)))
+		rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskTrial, Generation: c.generation()}, trial)
 		if rep.Err == nil && rep.Code == wire.CodeOK {
 			first.Do(func() { to, found = s, true; cancel() })
 		}
@@ -80,16 +84,17 @@ func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server,
 
 // answerTrial is the other side of findSuccessor.
 func (c *Coordinator) answerTrial(body []byte) wire.Code {
-	reach, _ := binary.Uvarint(body)
+	reach, size := binary.Uvarint(body)
+	all := size > 0 && len(body) > size
 	if c.raft() == nil || c.stalls() || c.store != nil && c.store.SetAll(nil) != nil ||
-		reach > 0 && !c.reachesMajority(time.Duration(min(reach, uint64(c.stepTimeout())))) {
+		reach > 0 && !c.reaches(time.Duration(min(reach, uint64(c.stepTimeout()))), all) {
 		return wire.CodeOf(cluster.ErrUnavailable)
 	}
 	return wire.CodeOK
 }
 
-// reachesMajority reports whether enough voters answer this one in time for it to decide.
-func (c *Coordinator) reachesMajority(within time.Duration) bool {
+// reaches reports whether a majority of the voters, or all of them, answer this one in time.
+func (c *Coordinator) reaches(within time.Duration, all bool) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, within)
 	defer cancel()
 	voters := slices.DeleteFunc(c.raft().Servers(), func(s raftnode.Server) bool { return !s.Votes })
@@ -104,7 +109,8 @@ func (c *Coordinator) reachesMajority(within time.Duration) bool {
 		rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskLoss, Generation: c.generation()}, nil)
 		return rep.Err == nil && rep.Code == wire.CodeOK
 	})
-	return len(slices.DeleteFunc(answers, func(ok bool) bool { return !ok })) > len(voters)/2
+	answered := len(slices.DeleteFunc(answers, func(ok bool) bool { return !ok }))
+	return answered == len(voters) || !all && answered > len(voters)/2
 }
 
 // yielded is a term that this voter has handed over. If it still leads in it at the time until, the
@@ -147,7 +153,11 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 	}
 	for _, v := range c.raft().Servers() {
 		id := v.ID.Node()
-		if v.Votes && id != c.opts.ID && c.raft().Reachable(v.ID) {
+		switch {
+		case !v.Votes || id == c.opts.ID:
+		case !c.raft().Reachable(v.ID):
+			s.Missing = true
+		default:
 			silence := c.stretchFor(id, max(c.Lease(), cluster.DefaultLease)*5/4)
 			s.Followers = append(s.Followers, health.Follower{ID: id,
 				Delay: d.Hosts[id], Breaks: c.raft().Breaks(v.ID),

@@ -322,6 +322,9 @@ func TestJudgePrimary(t *testing.T) {
 		}, "1.1 C out: slow disk, 5s"},
 		{"it is so starved that a hand-over would fail", func(s scene) { s.p.Delay = 600 * ms },
 			"3.0 says starved, declines"},
+		{"it is starved, and its disk is too slow for a hand-over", func(s scene) {
+			s.p.Delay, s.p.Lag = 300*ms, 1800*ms
+		}, "3.0 says starved, declines"},
 		{"its leases come too late because of that", func(s scene) {
 			s.p.Delay, s.Serves = 600*ms, s.at == 0
 			s.b.CaughtUp, s.c.CaughtUp = s.Serves, s.Serves
@@ -483,25 +486,27 @@ func TestJudgeLeader(t *testing.T) {
 	}{
 		{"well", LeaderSigns{Write: 20 * ms, Stall: 300 * ms, Followers: two(Follower{})}, ""},
 		{"slow", LeaderSigns{Write: 150 * ms, Followers: two(Follower{})},
-			"{slow disk [a b] 75ms 0s} at 0s 1s 2s 4s"},
+			"{slow disk [a b] 75ms 0s false} at 0s 1s 2s 4s"},
 		{"hung", LeaderSigns{Stall: 400 * ms,
 			Followers: []Follower{{ID: "a", Delay: 1e9}, {ID: "b"}}},
-			"{hung disk [b] 200ms 0s} at 0s 1s 2s 4s"},
+			"{hung disk [b] 200ms 0s false} at 0s 1s 2s 4s"},
 		{"starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{})},
-			"{starved [a b] 3.2s 0s} at 3s 4s"},
+			"{starved [a b] 3.2s 0s false} at 3s 4s"},
 		{"all are starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{Delay: 1e8})}, ""},
 		{"its port is closed", LeaderSigns{Followers: two(Follower{Mute: true})},
-			"{unreachable [a b] 1s 0s} at 0s 200ms 400ms 600ms"},
+			"{unreachable [a b] 1s 0s false} at 0s 200ms 400ms 600ms"},
 		{"its links break", LeaderSigns{Followers: two(Follower{Breaks: 1})},
-			"{slow link [a b] 1s 0s} at 200ms 400ms 600ms 800ms"},
+			"{slow link [a b] 1s 0s false} at 200ms 400ms 600ms 800ms"},
 		{"one link breaks",
 			LeaderSigns{Followers: []Follower{{ID: "a", Breaks: 1}, {ID: "b"}}}, ""},
 		{"it is far", LeaderSigns{Followers: two(Follower{RoundTrip: 400 * ms})},
-			"{slow link [a b] 1.8s 100ms} at 1.5s 2.5s 3.5s"},
+			"{slow link [a b] 1.8s 100ms false} at 1.5s 2.5s 3.5s"},
 		{"one follower is far",
 			LeaderSigns{Followers: []Follower{{ID: "a", RoundTrip: 1e9}, {ID: "b"}}}, ""},
 		{"late answers of starved hosts", LeaderSigns{Delay: 1e8,
 			Followers: two(Follower{RoundTrip: 400 * ms, Delay: 1e8})}, ""},
+		{"a voter is missing", LeaderSigns{Missing: true, Followers: []Follower{{ID: "a"}}},
+			"{slow link [a] 1s 500ms true} at 4s"},
 		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
 	} {
 		var memory LeaderMemory

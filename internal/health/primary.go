@@ -226,10 +226,12 @@ func (l *look) giveWay() {
 	}
 }
 
+// isTooSlowToHandOver also looks at the disk of a starved primary, whose cause does not name it.
 func (l *look) isTooSlowToHandOver(cause cluster.Ailment, heir *member) bool {
 	return cause == cluster.SlowDisk && l.self.Lag > l.Lease/5 ||
 		cause == cluster.SlowLink && heir.Link.RoundTrip-heir.Link.Distance > l.Lease/5 ||
-		cause == cluster.Starved && !l.self.starved.IsZero() && l.self.Delay > l.Lease/2
+		cause == cluster.Starved && !l.self.starved.IsZero() && l.self.Delay > l.Lease/2 ||
+		cause == cluster.Starved && l.self.slow && l.self.Lag > l.Lease+2*l.self.Delay
 }
 
 func (l *look) hasFailedToHandOver() bool { return l.Now.Sub(l.refused) < retryAfter }

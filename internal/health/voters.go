@@ -36,6 +36,7 @@ type LeaderSigns struct {
 	Write, Stall time.Duration
 	Delay        time.Duration // the scheduling delay of its process
 	Followers    []Follower    // that have a vote, and answer
+	Missing      bool          // another voter does not answer
 }
 
 // Follower is another voter as its leader sees it.
@@ -60,12 +61,15 @@ type LeaderVerdict struct {
 	Within time.Duration
 	// Reach, if it is not zero, is the time in which the voter must also hear from a majority.
 	Reach time.Duration
+	// ReachAll means that it must hear from all voters in that time, while the leader does not.
+	ReachAll bool
 }
 
 // LeaderMemory is what JudgeLeader remembers from one look to the next.
 type LeaderMemory struct {
 	starved, far, sick time.Time // since when
 	next               time.Time // of the searches for a successor
+	missed, nextDetour time.Time // since when a voter is missing, and the next search for its sake
 	counted            time.Time
 	breaks             map[string]int // Follower.Breaks at the time counted
 	searched           time.Time      // the last search, if its cause may follow the lead
@@ -108,8 +112,12 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	if v.Cause == cluster.Well && !m.gaveUp.Runs(s.Now) && lasted(m.far, reliefAfter/2, s.Now) {
 		v.Cause, v.Within, v.Reach = cluster.SlowLink, v.Within+2*nearest, nearest/leaderNearer
 	}
-	if m.sick = since(m.sick, v.Cause != cluster.Well, s.Now); m.sick.IsZero() ||
-		len(v.To) == 0 || s.Now.Before(m.next) {
+	m.missed = since(m.missed, s.Missing, s.Now)
+	if m.sick = since(m.sick, v.Cause != cluster.Well, s.Now); m.sick.IsZero() {
+		v = m.seekDetour(v, s)
+		return v, m
+	}
+	if len(v.To) == 0 || s.Now.Before(m.next) {
 		return LeaderVerdict{}, m
 	}
 	if v.Cause == cluster.SlowDisk || v.Cause == cluster.HungDisk {
@@ -123,6 +131,18 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 		m.searched = s.Now
 	}
 	return v, m
+}
+
+// seekDetour looks for a follower that reaches a voter which the leader misses. The host of that
+// voter can have nothing decided meanwhile, so its nodes cannot even join their groups.
+func (m *LeaderMemory) seekDetour(v LeaderVerdict, s LeaderSigns) LeaderVerdict {
+	if !lasted(m.missed, sched.Stretch(detourAfter, s.Delay), s.Now) || len(v.To) == 0 ||
+		m.gaveUp.Runs(s.Now) || s.Now.Before(m.nextDetour) {
+		return LeaderVerdict{}
+	}
+	m.searched, m.nextDetour = s.Now, s.Now.Add(min(s.Now.Sub(m.missed)/2, searchPauseMax))
+	v.Cause, v.Reach, v.ReachAll = cluster.SlowLink, trialLimit/2, true
+	return v
 }
 
 // nearest returns the shortest round trip to a follower if the leader is far, and otherwise zero.
