@@ -186,7 +186,7 @@ func (op *operator) clearSlots(ctx context.Context, r *insync.Term, slots cluste
 				last, err = op.Writes.CommitLocked(r, recs)
 			}
 			op.engine.Unlock(slot.Shard())
-			if err == nil {
+			if op.Writes.FaultOfStore(err); err == nil {
 				err = r.WaitHere(ctx, last)
 			}
 			if err != nil {

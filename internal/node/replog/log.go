@@ -58,6 +58,7 @@ type Log struct {
 	next    cluster.LSN // the term that may append assigns no lower LSN
 	epoch   cluster.Epoch
 	open    bool // the term of epoch may append
+	locked  bool // see LockGate
 	held    bool // the engine is on disk, and Ship says what may be read
 	limit   int64
 	floor   cluster.LSN // LSN before the oldest entry in the log
@@ -115,7 +116,7 @@ func (r *Log) grown(end cluster.LSN) {
 func (r *Log) OpenGate(epoch cluster.Epoch, first cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.epoch, r.open, r.next = epoch, true, first
+	r.epoch, r.open, r.next = epoch, !r.locked, first
 }
 
 // CloseGate refuses appends from here on. After it has returned, the end of the log does not move
@@ -127,12 +128,20 @@ func (r *Log) CloseGate() cluster.LSN {
 	return r.end
 }
 
+// LockGate refuses appends until Restart, even after OpenGate. It is for a store that has refused
+// an entry of the log.
+func (r *Log) LockGate() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.open, r.locked = false, true
+}
+
 // Restart empties the log. The next entry comes after end. This is needed whenever the content of
 // the store was replaced.
 func (r *Log) Restart(end cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.chunks, r.bytes, r.spare = nil, 0, nil
+	r.chunks, r.bytes, r.spare, r.locked = nil, 0, nil, false
 	r.tail.forget()
 	r.end, r.floor, r.shipped, r.early = end, end, end, 0
 	r.wake(true, true)

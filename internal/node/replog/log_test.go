@@ -566,3 +566,17 @@ func TestEntryWithAnID(t *testing.T) {
 		}
 	}
 }
+
+func TestLockedGateOpensOnlyAfterRestart(t *testing.T) {
+	r, recs := New(1<<20, 0, false), []record.Record{{Key: []byte("k")}}
+	r.LockGate()
+	r.OpenGate(1, 1)
+	if _, err := r.Append(1, recs); err != ErrGateClosed {
+		t.Errorf("while it is locked: %v", err)
+	}
+	r.Restart(0)
+	r.OpenGate(1, 1)
+	if _, err := r.Append(1, recs); err != nil {
+		t.Errorf("after Restart: %v", err)
+	}
+}

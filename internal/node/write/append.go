@@ -238,7 +238,7 @@ func (srv *Server) logLocked(
 	if err := srv.engine.Apply(lsn, recs); err != nil {
 		// Replicas may have the entry. The node fails only after the shards are unlocked, and until
 		// then no write may be decided on a store that lacks it.
-		srv.ring.CloseGate()
+		srv.ring.LockGate()
 		return lsn, fmt.Errorf("%w: apply %d: %w", kverr.ErrStorage, lsn, err)
 	}
 	return lsn, nil
