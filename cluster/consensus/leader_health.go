@@ -86,7 +86,10 @@ func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server,
 func (c *Coordinator) answerTrial(body []byte) wire.Code {
 	reach, size := binary.Uvarint(body)
 	all := size > 0 && len(body) > size
-	if c.raft() == nil || c.stalls() || c.store != nil && c.store.SetAll(nil) != nil ||
+	// A leader that seeks a better link has a good disk, and would get the lead back at once.
+	slow := all && c.store != nil &&
+		health.IsTooSlowToLead(c.store.WriteTime(), c.Delays().Own)
+	if slow || c.raft() == nil || c.stalls() || c.store != nil && c.store.SetAll(nil) != nil ||
 		reach > 0 && !c.reaches(time.Duration(min(reach, uint64(c.stepTimeout()))), all) {
 		return wire.CodeOf(cluster.ErrUnavailable)
 	}

@@ -1,10 +1,12 @@
 package consensus_test
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
@@ -87,5 +89,42 @@ func TestFollowersDiskHangs(t *testing.T) {
 		}
 		d.over()
 		same(t, 2, all...)
+	})
+}
+
+// The only voter that reaches both others has a slow disk. The lead does not go to and fro.
+func TestSlowVoterGetsNoLeadForItsLinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slow atomic.Pointer[string]
+		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
+			id := o.ID
+			o.Timing = consensus.ForLAN()
+			consensus.StallWrites(o, func() <-chan struct{} {
+				if at := slow.Load(); at == nil || *at != id {
+					return nil
+				}
+				done := make(chan struct{})
+				time.AfterFunc(200*time.Millisecond, func() { close(done) })
+				return done
+			})
+		})
+		g.all()
+		decide(t, g.members["v1"], announce("a"))
+		leader := g.leaderOf(t)
+		others := slices.DeleteFunc([]string{"v1", "v2", "v3"},
+			func(id string) bool { return id == leader })
+		slow.Store(&others[0])
+		for _, id := range []string{"b", "c", "d"} {
+			decide(t, g.members[leader], announce(id))
+			time.Sleep(time.Second)
+		}
+
+		term := g.members[leader].Status().Term
+		g.network.Partition(cluster.NodeID(leader), cluster.NodeID(others[1]))
+		time.Sleep(time.Minute)
+		if now := g.members[leader].Status().Term; now != term {
+			t.Errorf("the term has gone from %d to %d", term, now)
+		}
+		slow.Store(nil)
 	})
 }

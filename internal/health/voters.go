@@ -112,6 +112,9 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	if v.Cause == cluster.Well && !m.gaveUp.Runs(s.Now) && lasted(m.far, reliefAfter/2, s.Now) {
 		v.Cause, v.Within, v.Reach = cluster.SlowLink, v.Within+2*nearest, nearest/leaderNearer
 	}
+	if !s.Missing && !m.missed.IsZero() {
+		m.searched = time.Time{} // a later election is no result of a search for that voter's sake
+	}
 	m.missed = since(m.missed, s.Missing, s.Now)
 	if m.sick = since(m.sick, v.Cause != cluster.Well, s.Now); m.sick.IsZero() {
 		v = m.seekDetour(v, s)
@@ -170,7 +173,7 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 	switch {
 	case s.Stall > sched.Stretch(leaderStall, s.Delay):
 		return cluster.HungDisk
-	case s.Write > sched.Stretch(leaderWrite, s.Delay):
+	case IsTooSlowToLead(s.Write, s.Delay):
 		return cluster.SlowDisk
 	case all(func(f Follower) bool { return f.Mute }):
 		return cluster.Unreachable
@@ -181,6 +184,11 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 		return cluster.Starved
 	}
 	return cluster.Well
+}
+
+// IsTooSlowToLead reports whether a voter whose writes usually take so long is a sick leader.
+func IsTooSlowToLead(write, delay time.Duration) bool {
+	return write > sched.Stretch(leaderWrite, delay)
 }
 
 // Recent holds the last three of some durations. Their median ignores one outlier, and follows a
