@@ -410,7 +410,8 @@ func (op *operator) orderReset(with *replacement) *resetOrder {
 		select { // the driver carries it out at this moment, and its caller no longer waits
 		case <-order.done:
 		case <-op.drv.done:
-			return order
+			// The outcome of the earlier order must not pass for that of this one.
+			return &resetOrder{to: order.to, done: make(chan error, 1)}
 		}
 	}
 }
