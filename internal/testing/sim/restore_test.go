@@ -131,10 +131,16 @@ func (op *restorer) on(i int, command func(*kv.Node) error) error {
 	if i < 0 {
 		return errNotYet
 	}
-	if n := op.w.hosts[i].node.Load(); n != nil {
-		return command(n)
+	n := op.w.hosts[i].node.Load()
+	if n == nil {
+		return errNotYet
 	}
-	return errNotYet
+	err := command(n)
+	if op.w.hosts[i].node.Load() != n {
+		// A killed node may finish the command, but in a directory that it does not restart with.
+		return errors.Join(errNotYet, err)
+	}
+	return err
 }
 
 func (op *restorer) backUp(ctx context.Context) error {
