@@ -185,6 +185,24 @@ func TestFarLeaderHandsTheLeadOver(t *testing.T) {
 	})
 }
 
+// A failover would leave only the leader's host in sync. If that host is the sick one, and takes no
+// new connections, the group could not get a second copy again.
+func TestLeaderThatMissesThePrimaryAsksAnotherVoter(t *testing.T) {
+	inWard(t, nil, func(t *testing.T, w ward) {
+		primary, sick, third := w.apart()
+		w.SlowDisk(third, 50*time.Millisecond)
+		w.write(primary, 2*time.Second)
+		w.has(third, cluster.SlowDisk)
+		epoch := w.group(third).Epoch
+		w.DeadLink(primary, sick)
+		w.DeadLink(sick, primary)
+		w.write(third, 3*time.Second)
+		if g := w.group(third); g.Epoch != epoch || w.leader(third) != third {
+			t.Errorf("the leader is %d, not %d; %v", w.leader(third), third, g)
+		}
+	})
+}
+
 // Nobody would do better, so nothing changes. The leases grow, and a failover still works.
 func TestEquallySickHostsGoOn(t *testing.T) {
 	for name, harm := range map[string]func(ward, int){

@@ -143,7 +143,7 @@ func (l *leadership) step() (time.Duration, bool) {
 		cmds, next = nil, now+lease/4
 	}
 	// An older voter would not take the lead over.
-	if len(cmds) > 0 && feature.Health.OpenAt(v.Level) && l.c.isDeaf() {
+	if len(cmds) > 0 && feature.Health.OpenAt(v.Level) && l.c.leavesToOthers(v, cmds) {
 		cmds, next = nil, min(next, now+lease/20)
 	}
 	for _, cmd := range cmds {

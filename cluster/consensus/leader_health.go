@@ -39,18 +39,45 @@ func (c *Coordinator) watchHealth() {
 			return
 		}
 		var v health.LeaderVerdict
-		if v, memory = health.JudgeLeader(memory, c.leaderSigns()); len(v.To) > 0 {
-			// A voter that has just come back answers this one too.
-			if to, found := c.findSuccessor(v); found && !(v.ReachAll && c.reaches(v.Reach, true)) {
-				c.log.Warn("the voters' leader is sick, it hands the lead over",
-					"to", to.ID.Node(), "cause", v.Cause.String())
-				c.yield(to)
-			}
-		}
+		v, memory = health.JudgeLeader(memory, c.leaderSigns())
+		c.giveWay(v)
 		if c.stalls() {
 			c.interrupted.Notify()
 		}
 	}
+}
+
+// giveWay carries a verdict out. It reports whether it has found a successor.
+func (c *Coordinator) giveWay(v health.LeaderVerdict) bool {
+	if len(v.To) == 0 {
+		return false
+	}
+	to, found := c.findSuccessor(v)
+	// A voter that has just come back answers this one too.
+	if !found || v.ReachAll && c.reaches(v.Reach, true) {
+		return false
+	}
+	c.log.Warn("the voters' leader is sick, it hands the lead over",
+		"to", to.ID.Node(), "cause", v.Cause.String())
+	c.yield(to)
+	return true
+}
+
+// leavesToOthers reports whether the next leader should decide about some failovers.
+func (c *Coordinator) leavesToOthers(v cluster.View, cmds []cluster.Command) bool {
+	takesOver := func(cmd cluster.Command) bool { return c.takesOver(v, cmd) }
+	return c.isDeaf() ||
+		slices.ContainsFunc(cmds, takesOver) && c.giveWay(health.JudgeTakeOver(c.leaderSigns()))
+}
+
+// takesOver reports whether a command begins a failover that would leave only members on this
+// voter's host in sync.
+func (c *Coordinator) takesOver(v cluster.View, cmd cluster.Command) bool {
+	b, begins := cmd.(cluster.Begin)
+	g := v.Groups[b.Group]
+	return begins && b.To == "" && !slices.ContainsFunc(g.InSync(), func(m cluster.MemberID) bool {
+		return m != g.Primary && m.Node.Host() != c.opts.ID
+	})
 }
 
 // findSuccessor returns the voter that first completes a write on trial. A voter of an older
@@ -87,7 +114,7 @@ func (c *Coordinator) answerTrial(body []byte) wire.Code {
 	reach, size := binary.Uvarint(body)
 	all := size > 0 && len(body) > size
 	// A leader that seeks a better link has a good disk, and would get the lead back at once.
-	slow := all && c.store != nil &&
+	slow := reach > 0 && c.store != nil &&
 		health.IsTooSlowToLead(c.store.WriteTime(), c.Delays().Own)
 	if slow || c.raft() == nil || c.stalls() || c.store != nil && c.store.SetAll(nil) != nil ||
 		reach > 0 && !c.reaches(time.Duration(min(reach, uint64(c.stepTimeout()))), all) {

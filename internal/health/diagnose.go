@@ -115,10 +115,11 @@ func (l *look) diagnose(m *member) cluster.Ailment {
 }
 
 // longestStall returns how long one stall of a replica may last. That is shorter if exchanges with
-// its host fail or stall now and then, and those with the others do not: no flush explains that.
+// its host fail or stall, and those with the others do not: no flush explains that. If its port is
+// closed, all exchanges fail, and cannot show whether its link also flaps.
 func (l *look) longestStall(m *member) time.Duration {
 	flapsToo := func(o *member) bool { return o.Node.Host() != m.Node.Host() && o.Link.Flaps }
-	if m.Link.Flaps && !m.Link.Silent && !slices.ContainsFunc(l.others, flapsToo) {
+	if m.Link.Flaps && !slices.ContainsFunc(l.others, flapsToo) {
 		return stallLimit / 2
 	}
 	return stallLimit

@@ -125,6 +125,10 @@ func TestJudgeReplicas(t *testing.T) {
 			s.stalls(s.c, 1, 1.4)
 			s.c.Link.Flaps = true
 		}, "1.3 C out: unreachable, 5s; 6.3 C returns"},
+		{"a short stall behind a closed port", func(s scene) {
+			s.stalls(s.c, 1, 1.4)
+			s.c.Link = Link{Flaps: true, Silent: true}
+		}, "1.3 C out: unreachable, 5s; 6.3 C returns"},
 		{"a little slower", func(s scene) { s.c.Lag = 11 * ms }, ""},
 		{"all are slow", func(s scene) { s.p.Lag, s.b.Lag, s.c.Lag = 700*ms, 700*ms, 900*ms }, ""},
 		{"a long stall", func(s scene) { s.stalls(s.c, 1, 2) },

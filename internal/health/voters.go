@@ -144,8 +144,25 @@ func (m *LeaderMemory) seekDetour(v LeaderVerdict, s LeaderSigns) LeaderVerdict 
 		return LeaderVerdict{}
 	}
 	m.searched, m.nextDetour = s.Now, s.Now.Add(min(s.Now.Sub(m.missed)/2, searchPauseMax))
-	v.Cause, v.Reach, v.ReachAll = cluster.SlowLink, trialLimit/2, true
-	return v
+	return s.detour(v.To)
+}
+
+func (s LeaderSigns) detour(to []string) LeaderVerdict {
+	return LeaderVerdict{Cause: cluster.SlowLink, To: to,
+		Within: sched.Stretch(trialLimit, s.Delay), Reach: trialLimit / 2, ReachAll: true}
+}
+
+// JudgeTakeOver returns what the leader should try before a failover that would leave only members
+// on its own host in sync. If the old primary is well, and the fault is that of the leader's links,
+// nobody could replace the new primary afterwards.
+func JudgeTakeOver(s LeaderSigns) LeaderVerdict {
+	var to []string
+	for _, f := range s.Followers {
+		if s.Missing && !sched.StandsOut(f.Delay, s.Delay) {
+			to = append(to, f.ID)
+		}
+	}
+	return s.detour(to)
 }
 
 // nearest returns the shortest round trip to a follower if the leader is far, and otherwise zero.

@@ -199,7 +199,7 @@ func (w *groupsWatch) takeView() error {
 	w.at = at
 	for _, p := range at.Groups {
 		f := w.running[p.Group]
-		if p.Slots.Overlaps(w.slots) {
+		if p.isWatched(w.slots) {
 			if f == nil {
 				f = w.start(p)
 			}

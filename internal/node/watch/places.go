@@ -28,7 +28,8 @@ type Place struct {
 	// stay until At has passed the split. Only then is the new group listed, so that the changes of
 	// a key stay in order.
 	Slots cluster.SlotSet
-	// At is FromNow if the group was not asked, because it held nothing that was watched.
+	// At is FromNow if the group was not asked, because it held nothing that was watched, or had
+	// already ended.
 	At    Position
 	epoch cluster.Epoch // in which the group told At; not part of a stored position
 }
@@ -143,12 +144,46 @@ func (l *Places) withBorn(v cluster.View, watched cluster.SlotSet) (*Places, err
 	return out, nil
 }
 
+// withFormer lists the slots without an owner under their last one, even if that group has ended.
+// A view does not show a group that had them for a while between two others. So any new owner must
+// cause a gap: a scan may have shown the keys of such a group.
+func (l *Places) withFormer(v cluster.View) *Places {
+	for _, f := range v.Former {
+		if !l.awaits(v.Groups[f.Group]) {
+			p := l.of(f.Group)
+			p.Group, p.Slots = f.Group, p.Slots.Union(f.Slots)
+			l = l.with(p)
+		}
+	}
+	return l
+}
+
+// checkEnded returns a GapError if a group with watched slots has ended since the list was made, or
+// has had such slots without the list knowing.
+func (l *Places) checkEnded(v cluster.View, watched cluster.SlotSet) error {
+	for _, p := range l.Groups {
+		if _, ok := v.Groups[p.Group]; !ok && p.isWatched(watched) {
+			return &GapError{Why: fmt.Sprintf("group %s has ended", p.Group)}
+		}
+	}
+	for _, f := range v.Former {
+		if l.View > 0 && f.Slots.Minus(l.of(f.Group).Slots).Overlaps(watched) &&
+			!l.awaits(v.Groups[f.Group]) {
+			return &GapError{Why: fmt.Sprintf("slots have come to group %s, and left it", f.Group)}
+		}
+	}
+	return nil
+}
+
+// isWatched reports whether a watch of some slots reads the log of the group.
+func (p Place) isWatched(slots cluster.SlotSet) bool {
+	return p.At.From != FromNow && p.Slots.Overlaps(slots)
+}
+
 // withSlots does the work of under for all groups but those whose split the list has yet to pass.
 func (l *Places) withSlots(v cluster.View, watched cluster.SlotSet) (*Places, error) {
-	for _, p := range l.Groups {
-		if _, ok := v.Groups[p.Group]; !ok && p.Slots.Overlaps(watched) {
-			return nil, &GapError{Why: fmt.Sprintf("group %s has ended", p.Group)}
-		}
+	if err := l.checkEnded(v, watched); err != nil {
+		return nil, err
 	}
 	out := &Places{View: v.Version}
 	leaving := map[cluster.GroupID]cluster.SlotSet{}
@@ -174,7 +209,7 @@ func (l *Places) withSlots(v cluster.View, watched cluster.SlotSet) (*Places, er
 		}
 		out = out.with(p)
 	}
-	return out, nil
+	return out.withFormer(v), nil
 }
 
 // prefixSlots returns the slots in which keys with a prefix can be.
@@ -236,15 +271,17 @@ func (svc *Service) askPlaces(
 	for id, g := range v.Groups {
 		l = l.with(Place{Group: id, Slots: g.Slots})
 	}
+	l = l.withFormer(v)
 	all, ctx := errgroup.WithContext(ctx)
 	for i := range l.Groups {
 		p := &l.Groups[i]
-		if !p.Slots.Overlaps(watched) {
+		g, exists := v.Groups[p.Group]
+		if !exists || !p.Slots.Overlaps(watched) {
 			continue
 		}
 		all.Go(func() error {
 			b, err := svc.commitPoints.ask(ctx, svc, p.Group)
-			if err == nil && !b.Slots.Intersect(watched).Equal(p.Slots.Intersect(watched)) {
+			if err == nil && !b.Slots.Intersect(watched).Equal(g.Slots.Intersect(watched)) {
 				return fmt.Errorf("%w: the views differ on group %s", kverr.ErrNoOwner, p.Group)
 			}
 			p.At, p.epoch = b.At, b.Epoch
