@@ -147,6 +147,30 @@ func TestSealShortensAnInheritedLease(t *testing.T) {
 	}
 }
 
+// A primary whose store has failed cannot seal.
+func TestNamedFailoverEndsAnInheritedLease(t *testing.T) {
+	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
+	d.says("p", FailedStore, true)
+	cmds, _ := d.c.Step(d.v, d.now)
+	d.do(cmds[0])
+	d.c = NewController(Options{Lease: lease, AutoFailover: true}, d.v, d.now)
+	d.c.Inherit(d.now, MaxStretchedLease)
+	open, long := d.group().Transition.ID, d.c.LeaseEnd(groupOne)
+	for _, c := range []struct {
+		from              NodeID
+		names             TransitionID
+		unstretched, ends bool
+	}{{"r", open, true, false}, {"p", TransitionID{99}, true, false}, {"p", open, false, false},
+		{"p", open, true, true}} {
+		n := d.v.Nodes[c.from]
+		_, err := d.c.Beat(d.v, Beat{Node: n.MemberID(), Incarnation: n.Incarnation,
+			Group: groupOne, Failover: c.names, Unstretched: c.unstretched}, d.now)
+		if end := d.c.LeaseEnd(groupOne); err != nil || (end < long) != c.ends {
+			t.Errorf("after %+v, the lease ends at %v: %v", c, end, err)
+		}
+	}
+}
+
 func TestPrimaryThatDeclinesStays(t *testing.T) {
 	for name, auto := range map[string]bool{"manual failover": false, "nobody is better": true} {
 		d := newDesk(t, Options{Lease: lease, AutoFailover: auto}, sickStory(t))

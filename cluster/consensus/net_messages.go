@@ -40,11 +40,15 @@ func encodeBeat(v cluster.Beat) []byte {
 	b = binary.AppendUvarint(b, uint64(v.Sealed.LSN))
 	b = binary.AppendUvarint(b, uint64(v.Sealed.Next))
 	b = binary.AppendUvarint(b, v.Seq)
-	if v.Answered != 0 || v.Renewal > 0 {
+	failover := !v.Failover.IsZero()
+	if v.Answered != 0 || v.Renewal > 0 || failover {
 		b = binary.AppendUvarint(b, v.Answered)
 	}
-	if v.Renewal > 0 {
-		b = binary.AppendUvarint(b, uint64(v.Renewal))
+	if v.Renewal > 0 || failover {
+		b = binary.AppendUvarint(b, uint64(max(v.Renewal, 0)))
+	}
+	if failover {
+		b = append(b, v.Failover[:]...)
 	}
 	return b
 }
@@ -68,6 +72,9 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 	}
 	if len(r.B) > 0 {
 		v.Renewal = time.Duration(min(r.Uvarint(), uint64(cluster.MaxLease)))
+	}
+	if len(r.B) > 0 {
+		v.Failover = r.ID()
 	}
 	return v, wire.End(r)
 }

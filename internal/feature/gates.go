@@ -112,8 +112,8 @@ const (
 	// Health lets the view record what is wrong with members, and on which hosts primaries should
 	// be. An older voter cannot decode the commands, and an older node cannot decode the views.
 	Health Gate = 6
-	// FittedLeases lets a heartbeat say how long renewals take, so that the lease fits that.
-	// An older leader would refuse such a heartbeat.
+	// FittedLeases lets a heartbeat say how long renewals take, so that the lease fits that, and
+	// which failover its sender has seen. An older leader would refuse such a heartbeat.
 	FittedLeases Gate = 6
 	// NamedLevels refuses requests that do not name the level which their sender knows.
 	// An older program names none.
