@@ -85,6 +85,7 @@ func dataOf(v cluster.View, s kv.Status) cluster.GroupID {
 type roll struct {
 	mu      sync.Mutex
 	answers map[string]answer
+	calling sync.Map // the hosts to which a call of callRoll is under way
 }
 
 type answer struct {
@@ -96,19 +97,46 @@ type answer struct {
 
 // ask calls hosts, all at once, and reports whether all have answered.
 func (r *runner) ask(ctx context.Context, hosts []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, stretch(r.Coordinator, askTimeout))
-	defer cancel()
 	failed := make([]bool, len(hosts))
 	var wg sync.WaitGroup
 	for i, id := range hosts {
-		wg.Go(func() {
-			report, err := r.local.Ask(ctx, id)
-			failed[i] = err != nil
-			r.roll.note(id, report, err)
-		})
+		wg.Go(func() { failed[i] = r.call(ctx, id) != nil })
 	}
 	wg.Wait()
 	return !slices.Contains(failed, true)
+}
+
+// call asks one host. It waits longer only if that host or this one is starved.
+func (r *runner) call(ctx context.Context, id string) error {
+	delay := cluster.DelaysOf(r.Coordinator).With(cluster.NodeID(id))
+	ctx, cancel := context.WithTimeout(ctx, sched.Stretch(askTimeout, delay))
+	defer cancel()
+	report, err := r.local.Ask(ctx, id)
+	r.roll.note(id, report, err)
+	return err
+}
+
+// callAll is one round of callRoll. A call to a starved host may outlast it, in calls. The next
+// round must not wait for that, because the rounds also show which of the other links are bad.
+func (r *runner) callAll(ctx context.Context, hosts []string, calls *sync.WaitGroup) {
+	ended, open := make(chan struct{}, len(hosts)), 0
+	for _, id := range hosts {
+		if _, busy := r.roll.calling.LoadOrStore(id, true); !busy {
+			open++
+			calls.Go(func() {
+				_ = r.call(ctx, id) // the roll has the outcome
+				r.roll.calling.Delete(id)
+				ended <- struct{}{}
+			})
+		}
+	}
+	for late := time.After(askTimeout + rollStall); open > 0; open-- {
+		select {
+		case <-ended:
+		case <-late:
+			return
+		}
+	}
 }
 
 func (r *roll) note(id string, report Report, err error) {
@@ -129,13 +157,15 @@ func (r *roll) note(id string, report Report, err error) {
 // callRoll asks all hosts again and again, and wakes the runner after each round.
 func (r *runner) callRoll(ctx context.Context) {
 	var pace rollPace
+	var calls sync.WaitGroup
+	defer calls.Wait()
 	for {
 		began := time.Now()
 		v := r.Coordinator.View()
 		ids := slices.AppendSeq(slices.Clone(r.Peers), maps.Keys(v.Hosts))
 		slices.Sort(ids)
 		if ids = slices.Compact(ids); feature.Placement.OpenAt(v.Level) {
-			r.ask(ctx, ids)
+			r.callAll(ctx, ids, &calls)
 		}
 		r.roll.mu.Lock()
 		maps.DeleteFunc(r.roll.answers,

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/kvbalance"
 	"github.com/hessonite/kv/transport"
 )
@@ -143,7 +144,8 @@ func (h *Host) addrOf(id string) string {
 
 // ask gets a fresh report, and notes the outcome.
 func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, h.stretch(askTimeout))
+	delay := cluster.DelaysOf(h.transport).With(cluster.NodeID(id))
+	ctx, cancel := context.WithTimeout(ctx, sched.Stretch(askTimeout, delay))
 	defer cancel()
 	began := time.Now()
 	r, err := h.fetch(ctx, id, addr)
