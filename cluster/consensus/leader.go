@@ -37,8 +37,9 @@ type leadership struct {
 	// knows holds the feature levels that the other voters have reported.
 	knows map[string]uint32
 
-	// raise is when to propose the next feature level again. Only the goroutine of run uses it.
-	raise time.Duration
+	// raise is when to propose the next feature level again, and nextOffer when offersLead may
+	// search again. Only the goroutine of run uses them.
+	raise, nextOffer time.Duration
 	// reported is set if a node or voter has reported its level since the last proposal.
 	reported atomic.Bool
 }
@@ -143,7 +144,7 @@ func (l *leadership) step() (time.Duration, bool) {
 		cmds, next = nil, now+lease/4
 	}
 	// An older voter would not take the lead over.
-	if len(cmds) > 0 && feature.Health.OpenAt(v.Level) && l.c.leavesToOthers(v, cmds) {
+	if len(cmds) > 0 && feature.Health.OpenAt(v.Level) && (l.c.isDeaf() || l.offersLead(v, cmds)) {
 		cmds, next = nil, min(next, now+lease/20)
 	}
 	for _, cmd := range cmds {

@@ -47,27 +47,41 @@ func (c *Coordinator) watchHealth() {
 	}
 }
 
-// giveWay carries a verdict out. It reports whether it has found a successor.
-func (c *Coordinator) giveWay(v health.LeaderVerdict) bool {
+// giveWay carries a verdict out.
+func (c *Coordinator) giveWay(v health.LeaderVerdict) {
 	if len(v.To) == 0 {
-		return false
+		return
 	}
+	term := c.raft().Term()
 	to, found := c.findSuccessor(v)
 	// A voter that has just come back answers this one too.
 	if !found || v.ReachAll && c.reaches(v.Reach, true) {
-		return false
+		return
 	}
-	c.log.Warn("the voters' leader is sick, it hands the lead over",
-		"to", to.ID.Node(), "cause", v.Cause.String())
-	c.yield(to)
-	return true
+	// Another search may have ended first. A second request would depose the new leader.
+	if c.raft().Term() == term && !c.hasYielded() {
+		c.log.Warn("the voters' leader is sick, it hands the lead over",
+			"to", to.ID.Node(), "cause", v.Cause.String())
+		c.yield(to)
+	}
 }
 
-// leavesToOthers reports whether the next leader should decide about some failovers.
-func (c *Coordinator) leavesToOthers(v cluster.View, cmds []cluster.Command) bool {
-	takesOver := func(cmd cluster.Command) bool { return c.takesOver(v, cmd) }
-	return c.isDeaf() ||
-		slices.ContainsFunc(cmds, takesOver) && c.giveWay(health.JudgeTakeOver(c.leaderSigns()))
+// offersLead looks for a better leader if one of the commands takes a group over, and reports
+// whether it has looked. The commands are then out of date. One search serves for the failovers of
+// all groups of a host.
+func (l *leadership) offersLead(v cluster.View, cmds []cluster.Command) bool {
+	c := l.c
+	if c.clock.Now() < l.nextOffer ||
+		!slices.ContainsFunc(cmds, func(cmd cluster.Command) bool { return c.takesOver(v, cmd) }) {
+		return false
+	}
+	verdict := health.JudgeTakeOver(c.leaderSigns())
+	if len(verdict.To) == 0 {
+		return false
+	}
+	c.giveWay(verdict)
+	l.nextOffer = c.clock.Now() + 2*c.Lease()
+	return true
 }
 
 // takesOver reports whether a command begins a failover that would leave only members on this

@@ -115,6 +115,9 @@ const (
 	// FittedLeases lets a heartbeat say how long renewals take, so that the lease fits that, and
 	// which failover its sender has seen. An older leader would refuse such a heartbeat.
 	FittedLeases Gate = 6
+	// FormerPlaces lets the position of a watch list the last owners of slots that have none.
+	// An older node would report a gap for each of them that has ended.
+	FormerPlaces Gate = 6
 	// NamedLevels refuses requests that do not name the level which their sender knows.
 	// An older program names none.
 	NamedLevels Gate = 6

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
@@ -38,5 +39,8 @@ func sameLayout(a, b cluster.View) bool {
 	return feature.RemoteWatches.OpenAt(min(a.Level, b.Level)) &&
 		maps.EqualFunc(a.Groups, b.Groups, func(a, b cluster.Group) bool {
 			return a.Slots.Equal(b.Slots) && routing.ParentOf(a) == routing.ParentOf(b)
+		}) &&
+		slices.EqualFunc(a.Former, b.Former, func(a, b cluster.FormerOwner) bool {
+			return a.Group == b.Group && a.Slots.Equal(b.Slots)
 		})
 }

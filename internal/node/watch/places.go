@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -28,11 +29,14 @@ type Place struct {
 	// stay until At has passed the split. Only then is the new group listed, so that the changes of
 	// a key stay in order.
 	Slots cluster.SlotSet
-	// At is FromNow if the group was not asked, because it held nothing that was watched, or had
-	// already ended.
+	// At is FromNow if the group was not asked, because it held nothing that was watched. It is
+	// at the LSN pastEnd if the group had ended before it was listed.
 	At    Position
 	epoch cluster.Epoch // in which the group told At; not part of a stored position
 }
+
+// pastEnd is above the LSN of every record.
+const pastEnd = cluster.LSN(math.MaxInt64)
 
 // List returns the places of a position that has Places.
 func (p Position) List() *Places {
@@ -148,14 +152,22 @@ func (l *Places) withBorn(v cluster.View, watched cluster.SlotSet) (*Places, err
 // A view does not show a group that had them for a while between two others. So any new owner must
 // cause a gap: a scan may have shown the keys of such a group.
 func (l *Places) withFormer(v cluster.View) *Places {
-	for _, f := range v.Former {
-		if !l.awaits(v.Groups[f.Group]) {
-			p := l.of(f.Group)
-			p.Group, p.Slots = f.Group, p.Slots.Union(f.Slots)
-			l = l.with(p)
+	for _, f := range l.former(v) {
+		p := l.of(f.Group)
+		p.Group, p.Slots = f.Group, p.Slots.Union(f.Slots)
+		if _, exists := v.Groups[f.Group]; !exists {
+			p.At = Position{From: FromVersion, Version: cluster.NewVersion(f.Group, 0, pastEnd)}
 		}
+		l = l.with(p)
 	}
 	return l
+}
+
+// former returns the last owners that the list should have.
+func (l *Places) former(v cluster.View) []cluster.FormerOwner {
+	return slices.DeleteFunc(slices.Clone(v.Former), func(f cluster.FormerOwner) bool {
+		return !feature.FormerPlaces.OpenAt(v.Level) || l.awaits(v.Groups[f.Group])
+	})
 }
 
 // checkEnded returns a GapError if a group with watched slots has ended since the list was made, or
@@ -166,9 +178,8 @@ func (l *Places) checkEnded(v cluster.View, watched cluster.SlotSet) error {
 			return &GapError{Why: fmt.Sprintf("group %s has ended", p.Group)}
 		}
 	}
-	for _, f := range v.Former {
-		if l.View > 0 && f.Slots.Minus(l.of(f.Group).Slots).Overlaps(watched) &&
-			!l.awaits(v.Groups[f.Group]) {
+	for _, f := range l.former(v) {
+		if l.View > 0 && f.Slots.Minus(l.of(f.Group).Slots).Overlaps(watched) {
 			return &GapError{Why: fmt.Sprintf("slots have come to group %s, and left it", f.Group)}
 		}
 	}
@@ -177,7 +188,7 @@ func (l *Places) checkEnded(v cluster.View, watched cluster.SlotSet) error {
 
 // isWatched reports whether a watch of some slots reads the log of the group.
 func (p Place) isWatched(slots cluster.SlotSet) bool {
-	return p.At.From != FromNow && p.Slots.Overlaps(slots)
+	return p.At.Version.LSN() != pastEnd && p.Slots.Overlaps(slots)
 }
 
 // withSlots does the work of under for all groups but those whose split the list has yet to pass.
