@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
 // Nodes returns the nodes that run now, beginning with Node. There is one for each copy that the
@@ -112,6 +113,11 @@ func (h *Host) retireNode(number int) error {
 	}
 	damaged := errors.Is(n.Status().Reason, kv.ErrDamaged)
 	closeErr := n.Close() // a store that has failed must go all the same
+	if h.cfg.Dir != "" && datadir.IsLocked(h.cfg.dirOf(number)) {
+		// Close has given up on the disk, and the store still runs. It would write into the
+		// directory of the next node of this name. The next start retires it again.
+		return errors.Join(closeErr, fmt.Errorf("the directory of node %d is still in use", number))
+	}
 	// The first node is never retired, so its directory keeps what is damaged.
 	err := badger.PassOnAsides(disk.OS{}, h.cfg.dirOf(number), h.cfg.dirOf(1), damaged)
 	if err != nil {

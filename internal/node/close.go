@@ -31,7 +31,7 @@ func (n *Node) Close() error {
 			return
 		}
 		job := wait.Start(n.stop)
-		if job.Advances(func() time.Duration { return n.cfg.Stretch(closeTimeout) }, n.disk.Steps) {
+		if job.Advances(n.closeLimit, n.disk.Steps) {
 			n.closeErr = job.Err()
 			return
 		}
@@ -41,6 +41,12 @@ func (n *Node) Close() error {
 			kverr.ErrStorage, storage.ErrDisk, n.cfg.ID, closeTimeout))
 	})
 	return n.closeErr
+}
+
+// closeLimit returns how long Close waits without a step of the disk. signOff may first wait a
+// lease for the coordinator, and that is no fault of the disk.
+func (n *Node) closeLimit() time.Duration {
+	return max(n.cfg.Stretch(closeTimeout), 2*n.cfg.Stretch(n.cfg.Lease()))
 }
 
 // abandon ends all requests when Close gives up. The driver may be stuck, so abandon publishes what

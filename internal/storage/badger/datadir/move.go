@@ -3,6 +3,7 @@ package datadir
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // A host keeps a node's directory inside its own. So a store moves down when a standalone node
@@ -36,6 +38,15 @@ func IsStandalone(dir string) bool {
 
 // Lock locks a directory as Open does. Unlock releases it.
 func Lock(dir string) (*os.File, error) { return lock(filepath.Join(dir, LockFile)) }
+
+// IsLocked reports whether a store is open in a directory.
+func IsLocked(dir string) bool {
+	f, err := Lock(dir)
+	if err == nil {
+		_ = Unlock(f) // closing the file ends the lock too
+	}
+	return errors.Is(err, storage.ErrLocked)
+}
 
 // Move moves a closed store into another directory, which exists. Its lock file stays. META moves
 // last, so a call that was interrupted can be repeated while from has it.
