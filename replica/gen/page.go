@@ -13,7 +13,7 @@ const intro = `<!-- Generated from package replica by go generate. Do not edit. 
 
 # What a node is doing
 
-A node is always in exactly one state. The state determines the node's role, whether the node is
+A node is always in exactly one state. The state determines what role the node has, whether it is
 recovering, and which reads and writes it may serve. In two of the states, Joining and Resyncing,
 the node tries to catch up with a primary. These two states are divided into phases.
 
@@ -44,33 +44,35 @@ const diagramNote = `The diagram leaves out:
 const statesNote = `Some columns of the table need an explanation:
 
 - **Recovering** is "yes" if the node has no base yet, and is trying to get one.
-- **Reads** says which reads the node may answer. With "local", the node answers only callers that
-  explicitly ask for whatever its store holds. With "stale", it also answers reads that accept older
-  data of the group. With "all", it also answers linearizable reads.
+- **Reads** says which reads the node may answer. With "local", the node answers only reads that
+  explicitly ask for its local data, however old. With "stale", it also answers reads of the group's
+  data that tolerate some staleness. With "all", it also answers linearizable reads.
 - **Writes** says which writes the node accepts. The value "held" means that writes wait until a
   hand-over has ended.
 - **Deadline** names the time limit of a state in which the node waits for something. When the time
   is up, the node gets the event Deadline. The value "rests" means that the state has no deadline,
   so the node may stay in that state indefinitely.
 - **Ended by** says who or what normally ends the state. The *driver* is the goroutine that runs the
-  state machine. The *opener*, the *installer* and the *lease keeper* are the parts of the node that
-  open the store, carry out an install and renew the lease.
+  state machine. The *opener* opens the store, the *installer* carries out an install, and the
+  *lease keeper* renews the lease. All of them are parts of the node.
 - **Actions on leaving** lists the [actions](../../replica/action.go) that the node carries out when
   it leaves the state. The tables of events abbreviate this list as *leave*.
 
 `
 
 const eventsNote = `This section is for maintainers. Each event has one table. The node uses the
-first row whose column "In" lists the node's current state, and whose condition in the column "When"
-holds.
+first row that matches. A row matches if its column "In" lists the node's current state, and the
+condition in its column "When" is true.
 
 Some events can arrive too late. For such an event, the text above the table lists the conditions
 that the event must meet. An event that fails a condition is *stale*: the node drops the event, and
 counts it.
 
-A node that *gives up on* a view remembers the version of that view. The node then rejoins a group
-only if a newer view assigns it to the group. For the verdicts refuse and defer, the column "Why"
-quotes the error message.
+Some rows say that the node *gives up on* a view. This means that the node remembers the view's
+version, and joins a group again only if a newer view assigns the node to that group.
+
+Each row has one of the four verdicts below. If the verdict is "refuse" or "defer", the row's column
+"Why" quotes the error message.
 
 | Verdict | Meaning |
 |---|---|

@@ -10,8 +10,9 @@ var meanings = map[replica.EventKind]string{
 	replica.Lead:     "The view names this node as the primary.",
 	replica.Unlisted: "The view lists this node in no group.",
 	replica.Sealed: "A failover has begun, and the event carries the new epoch. From now on,\n" +
-		"the node accepts nothing from an older epoch. A replica with a base\n" +
-		"reconnects and offers the new epoch, so the old primary refuses that replica.",
+		"the node accepts nothing from an older epoch. A replica that has a base reconnects,\n" +
+		"and names the new epoch when it does. The old primary is still in the older epoch,\n" +
+		"so it refuses the connection.",
 	replica.HandOverBegun:     "A hand-over from this node to a successor has begun.",
 	replica.HandOverCancelled: "The coordinator has cancelled the hand-over.",
 	replica.LeaseGranted:      "The node has received a lease to serve as primary.",
@@ -24,7 +25,7 @@ var meanings = map[replica.EventKind]string{
 	replica.Refetch: "The primary's log no longer holds the records that the replica " +
 		"needs next.",
 	replica.CaughtUp:  "The staging store has caught up with the primary.",
-	replica.InStep:    "The base has caught up with the primary, without a staging store.",
+	replica.InStep:    "The base has caught up with the primary. No staging store was needed.",
 	replica.Installed: "The install is complete and durable.",
 	replica.Behind: "The replica has fallen too far behind to catch up from the " +
 		"primary's log.",
