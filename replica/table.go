@@ -150,11 +150,13 @@ var table = [numEvents][]entry{
 	},
 	Sealed: {
 		defers(opening, "the store is not open yet"),
-		defers(installing, "the install is not cancelled in the middle; the seal is given after it"),
+		defers(installing, "an install is never interrupted; the node seals when it has ended"),
 		ignores(unassigned, always,
 			"the node has no group; it checks for a failover when it gets a group"),
 		ignores(replicas|leaders, sameReign, "the node is already sealed for this failover"),
-		goes(based, always, stale, newAttempt|takeReign, do{leave, StartLink}, "no link of the old epoch is kept; the new effort offers the new one, which the old primary refuses"),
+		goes(based, always, stale, newAttempt|takeReign, do{leave, StartLink},
+			"the replica drops its link, and dials again with the new epoch; the old primary "+
+				"refuses that epoch"),
 		goes(joining, always, joinWaiting, newAttempt|takeReign, do{leave},
 			"the replica drops its link from the old epoch, but keeps the staged data"),
 		goes(leaders, always, fenced, takeReign, do{leave},
@@ -236,7 +238,8 @@ var table = [numEvents][]entry{
 			"the staging store now holds a consistent prefix of the log, so it can replace the "+
 				"base"),
 		ignores(idle, always, "the attempt has ended"),
-		refuses(efforts&^catchingUp, "the staging store is not one consistent prefix before the log is replayed"),
+		refuses(efforts&^catchingUp,
+			"the staged data is consistent only after the log has been replayed onto it"),
 	},
 	InStep: {
 		goes(resyncCatchingUp, always, following, nothing, nil,
@@ -272,8 +275,9 @@ var table = [numEvents][]entry{
 		goes(joining&^joinWaiting, always, joinWaiting, nothing, do{leave},
 			"the replica will try again; the staged data is kept, and the node's earlier data is "+
 				"untouched"),
-		goes(based, always, stale, newAttempt, do{leave, StartLink}, "dials again; the base serves stale reads"),
-		defers(installing, "the install needs no link; the loss counts when it is over"),
+		goes(based, always, stale, newAttempt, do{leave, StartLink},
+			"the replica dials again, and serves stale reads from its base meanwhile"),
+		defers(installing, "the install needs no link; the node handles the loss afterwards"),
 		ignores(idle, always, "the attempt has ended"),
 	},
 	PatienceOver: {
