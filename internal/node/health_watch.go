@@ -40,6 +40,17 @@ type findings struct {
 	starved time.Time // see healthWatch
 	// sickDisk means that this replica's disk hangs, or that its primary has found it slow.
 	sickDisk bool
+	epoch    cluster.Epoch // in which the node was primary at that look, or zero
+}
+
+// resignsUnheard reports whether this primary asks to be replaced, and the view does not say so.
+func (w *healthWatch) resignsUnheard() bool {
+	found := w.found.Load()
+	if !found.Declines || found.epoch == 0 {
+		return false
+	}
+	g, me, _ := routing.Membership(w.n.coord.View(), w.n.state.Member())
+	return g.Epoch == found.epoch && g.Transition.Kind == cluster.NoTransition && !me.Health.Declines
 }
 
 func newHealthWatch(n *Node) *healthWatch {
@@ -123,7 +134,11 @@ func (w *healthWatch) look() (busy bool) {
 	verdict, w.memory = health.Judge(w.memory, s)
 	sickDisk := g.Primary != me.MemberID &&
 		(verdict.Trouble == cluster.HungDisk || me.Health.Sidelined == cluster.SlowDisk)
-	w.found.Store(&findings{verdict, w.starved, sickDisk})
+	found := &findings{Verdict: verdict, starved: w.starved, sickDisk: sickDisk}
+	if g.Primary == me.MemberID {
+		found.epoch = g.Epoch
+	}
+	w.found.Store(found)
 	w.carryOut(verdict, &s, term)
 	return busy
 }

@@ -135,8 +135,8 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	})
 	n.lease = lease.New(lease.Env{
 		Config: n.cfg, State: n.state, Tasks: n.tasks, Post: n.drv.post,
-		Resetting: n.wantsNoLease,
-		Granted:   func() { n.link.NoteLease(n.lease) },
+		Resetting: n.wantsNoLease, Resigning: n.health.resignsUnheard,
+		Granted: func() { n.link.NoteLease(n.lease) },
 	})
 	n.openRequests()
 	n.sender = sender.New(sender.Env{

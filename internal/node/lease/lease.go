@@ -30,6 +30,10 @@ type Env struct {
 	Post func(replica.Event, error)
 	// Resetting reports whether a reset was ordered. The node wants no lease then.
 	Resetting func() bool
+	// Resigning reports whether this primary asks to be replaced, and the view does not say so yet.
+	// It sends no heartbeat then. Over a bad link, heartbeats might get through and keep it in its
+	// role, while its request does not.
+	Resigning func() bool
 	// Granted is called after each grant.
 	Granted func()
 }
@@ -119,6 +123,9 @@ func (k *Holder) Run(ctx context.Context) error {
 
 // beat sends one heartbeat and handles the answer.
 func (k *Holder) beat(ctx context.Context) {
+	if k.env.Resigning() {
+		return
+	}
 	// Take the number before reading the state. A release from here on has a higher number, and
 	// then the grant in this heartbeat's answer does not count.
 	k.mu.Lock()

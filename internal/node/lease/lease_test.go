@@ -28,6 +28,7 @@ type keeper struct {
 	length         atomic.Int64 // of a grant; with 0 the grants are lost
 	delay          atomic.Int64 // before an answer arrives
 	granted        atomic.Uint64
+	resigning      atomic.Bool                  // of the holder
 	beat, released atomic.Pointer[cluster.Beat] // the last ones
 }
 
@@ -68,7 +69,8 @@ func run(t *testing.T, k *keeper) *running {
 	shared := state.New(cfg)
 	shared.Store(&state.Snapshot{Machine: fenced})
 	h.Holder = New(Env{
-		Config: cfg, State: shared, Tasks: tasks,
+		Resigning: k.resigning.Load,
+		Config:    cfg, State: shared, Tasks: tasks,
 		Resetting: func() bool { return false },
 		Granted:   func() {},
 		Post: func(e replica.Event, cause error) {
@@ -152,6 +154,23 @@ func TestBeatsTellOfTheLease(t *testing.T) {
 		synctest.Wait()
 		if b := k.released.Load(); b == nil || b.Answered != k.granted.Load() {
 			t.Errorf("the release after the grant to heartbeat %d: %+v", k.granted.Load(), b)
+		}
+	})
+}
+
+func TestResigningPrimaryIsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := new(keeper)
+		k.length.Store(int64(testLease))
+		h := run(t, k)
+		last := k.beat.Load()
+		k.resigning.Store(true)
+		if time.Sleep(2 * testLease); h.Valid() || k.beat.Load() != last {
+			t.Errorf("it has sent %+v", k.beat.Load())
+		}
+		k.resigning.Store(false)
+		if time.Sleep(testLease); !h.Valid() {
+			t.Error("it does not ask for the lease again")
 		}
 	})
 }

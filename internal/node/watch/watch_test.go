@@ -66,7 +66,8 @@ func newPrimary(t *testing.T) *primary {
 		Log: replog.New(cfg.LogBytes, 0, false)}
 	env.Link = uplink.New(cfg, env.State)
 	env.Lease = lease.New(lease.Env{Config: cfg, State: env.State, Tasks: env.Tasks,
-		Resetting: func() bool { return false }, Granted: func() {}})
+		Resetting: func() bool { return false },
+		Resigning: func() bool { return false }, Granted: func() {}})
 	t.Cleanup(func() {
 		env.Tasks.Cancel()
 		env.Tasks.Wait()
