@@ -131,17 +131,20 @@ func (c *Controller) Inherit(last, longest time.Duration) {
 }
 
 // Suspect tells a new controller that a host has been silent since an earlier moment. Its nodes
-// then count as last heard at that moment, but get a third of a lease to get in touch.
+// then count as last heard at that moment, but get a third of a lease to get in touch. That lease
+// is as long as they would get now.
 func (c *Controller) Suspect(v View, host string, since, now time.Duration) {
-	since = min(max(since, now+c.opts.Lease/3-c.opts.wait()), now)
+	heard := func(id NodeID) time.Duration {
+		return min(max(since, now+c.leaseFor(id)/3-c.patience(id)), now)
+	}
 	for id, n := range c.nodes {
 		if id.Host() == host {
-			n.last = since
+			n.last = heard(id)
 		}
 	}
 	for id, r := range c.groups {
-		if v.Groups[id].Primary.Node.Host() == host {
-			r.asked = since
+		if primary := v.Groups[id].Primary.Node; primary.Host() == host {
+			r.asked = heard(primary)
 		}
 	}
 }

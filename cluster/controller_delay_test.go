@@ -202,6 +202,17 @@ func TestSuspectedHostGetsAThirdOfALease(t *testing.T) {
 	}
 }
 
+// The election has taken a stretched lease already, and the wait must not begin anew.
+func TestSuspectedHostGetsAThirdOfAStretchedLease(t *testing.T) {
+	d := newStarvedDesk(t)
+	d.now += 2 * long
+	d.c.Inherit(0, 0)
+	d.c.Suspect(d.v, "p", 0, d.now)
+	if d.failsOver(long/3-1) || !d.failsOver(1) {
+		t.Errorf("the failover does not begin after %v", long/3)
+	}
+}
+
 // Two members are reset at once. The one that is refused goes on asking for a stretched lease.
 func TestLastCopyIsKeptWhileStarved(t *testing.T) {
 	d := newStarvedDesk(t)
