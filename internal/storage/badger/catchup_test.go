@@ -210,7 +210,8 @@ func TestCommitsWaitForWhatHangs(t *testing.T) {
 			held.Store(true)
 			for lsn := cluster.LSN(1); lsn <= 2; lsn++ {
 				check(t, applyEntry(e, lsn, []record.Record{valueAt("k", lsn)}))
-				time.Sleep(2 * safeAfter)
+				time.Sleep(map[string]time.Duration{"store": 2 * safeAfter,
+					"flushed": safeAfter + securingOverdueAfter + time.Second}[hangs])
 			}
 			if lsn := e.Base().LSN; lsn != 1 {
 				t.Errorf("%s hangs, and the base is at %d", hangs, lsn)

@@ -7,26 +7,39 @@ import (
 
 // chore is slow work on the disk, which one goroutine at a time does.
 type chore struct {
-	turn  chan struct{}
-	began atomic.Pointer[time.Time] // nil while nobody is at it
+	turn    chan struct{}
+	present atomic.Pointer[choreTurn] // nil while nobody is at it
 }
 
-// overdueAfter is how long a chore may take before commits wait for it.
-const overdueAfter = 2 * time.Second
+type choreTurn struct {
+	began time.Time
+	ended chan struct{}
+}
+
+const (
+	// overdueAfter is how long a chore may take before commits wait for it.
+	overdueAfter = 2 * time.Second
+	// securingOverdueAfter applies to a new safe position while little is written. That takes
+	// several flushes, so a slow disk would otherwise stop the commits at every turn. The flush of
+	// the journal shows sooner that a disk hangs.
+	securingOverdueAfter = 30 * time.Second
+)
 
 // begin waits for the turn, and returns the function that ends it.
 func (c *chore) begin() (end func()) {
 	c.turn <- struct{}{}
-	c.began.Store(new(time.Now()))
+	t := &choreTurn{time.Now(), make(chan struct{})}
+	c.present.Store(t)
 	return func() {
-		c.began.Store(nil)
+		c.present.Store(nil)
+		close(t.ended)
 		<-c.turn
 	}
 }
 
-// awaitOverdue waits for the end of the present turn if that has taken too long.
-func (c *chore) awaitOverdue() {
-	if began := c.began.Load(); began != nil && time.Since(*began) >= overdueAfter {
-		c.begin()()
+// awaitOverdue waits for the end of the present turn if that has lasted for limit.
+func (c *chore) awaitOverdue(limit time.Duration) {
+	if t := c.present.Load(); t != nil && time.Since(t.began) >= limit {
+		<-t.ended
 	}
 }

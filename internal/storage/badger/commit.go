@@ -74,8 +74,8 @@ func (e *Engine) run(catchUp func() error) bool {
 	if (e.backlog.Full() || e.backlog.Patience() <= 0) && catchUp() != nil {
 		return false // the writer has reported its fault
 	}
-	c.flushing.awaitOverdue()
-	c.securing.awaitOverdue()
+	c.flushing.awaitOverdue(overdueAfter)
+	c.securing.awaitOverdue(e.securingLimit())
 	run, bytes := e.gather()
 	defer clear(run)
 	lsn := e.queue.Reached()

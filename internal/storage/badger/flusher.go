@@ -36,6 +36,15 @@ func (e *Engine) securer() {
 	}
 }
 
+// securingLimit returns how long commits may go on beside one turn of the securer. If the next turn
+// is due already, they must not make the replay after a crash ever longer.
+func (e *Engine) securingLimit() time.Duration {
+	if len(e.safeDue) > 0 {
+		return overdueAfter
+	}
+	return securingOverdueAfter
+}
+
 // hurrySecurer has the securer take a turn now.
 func (e *Engine) hurrySecurer() {
 	signal(e.safeDue)

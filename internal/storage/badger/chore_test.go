@@ -1,0 +1,58 @@
+package badger
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/testing/synctest"
+)
+
+// slowFlushes is a disk on which each flush takes some time.
+type slowFlushes struct {
+	unflushed
+	takes atomic.Int64
+}
+
+func (d *slowFlushes) Sync(string) error {
+	time.Sleep(time.Duration(d.takes.Load()))
+	return nil
+}
+
+func (d *slowFlushes) OpenFile(path string, flag int) (disk.File, error) {
+	f, err := d.unflushed.OpenFile(path, flag)
+	return slowFile{f, d}, err
+}
+
+type slowFile struct {
+	disk.File
+	disk *slowFlushes
+}
+
+func (f slowFile) Sync() error { return f.disk.Sync("") }
+
+// A replica that stood still at each safe position would leave the in-sync set again and again.
+func TestCommitsWaitOnlyForAFlushThatIsOverdue(t *testing.T) {
+	for takes, want := range map[time.Duration]bool{overdueAfter: false, 4 * overdueAfter: true} {
+		synctest.Test(t, func(t *testing.T) {
+			d, o := new(slowFlushes), Options{Dir: t.TempDir(), MinFree: -1}
+			o.Hooks.FS = d
+			e, lsn := openAt(t, o), cluster.LSN(0)
+			defer e.Close()
+			put(t, e, &lsn, "k", 10)
+			time.Sleep(2 * journalFlushEvery)
+			d.takes.Store(int64(takes))
+			var longest time.Duration
+			for began := time.Now(); time.Since(began) < 3*safeAfter; time.Sleep(time.Second / 3) {
+				asked := time.Now()
+				put(t, e, &lsn, "k", 10)
+				longest = max(longest, time.Since(asked))
+			}
+			if d.takes.Store(0); (longest > 0) != want {
+				t.Errorf("with flushes of %v, a commit has waited for %v", takes, longest)
+			}
+		})
+	}
+}
