@@ -125,48 +125,35 @@ func TestPrimaryThatDeclines(t *testing.T) {
 // A coordinator takes over during the failover. It must wait for the longest lease that its
 // predecessor could grant, unless the holder says during the failover that it has no such lease.
 func TestSealShortensAnInheritedLease(t *testing.T) {
+	shortensInheritedLease(t, func(b *Beat, id TransitionID) { b.Sealed.Transition = id })
+}
+
+// A primary whose store has failed cannot seal.
+func TestNamedFailoverShortensAnInheritedLease(t *testing.T) {
+	shortensInheritedLease(t, func(b *Beat, id TransitionID) { b.Failover = id })
+}
+
+func shortensInheritedLease(t *testing.T, name func(*Beat, TransitionID)) {
 	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
 	d.says("p", Starved, true)
 	cmds, _ := d.c.Step(d.v, d.now)
 	d.do(cmds[0])
 	d.c = NewController(Options{Lease: lease, AutoFailover: true}, d.v, d.now)
 	d.c.Inherit(d.now, MaxStretchedLease)
-	open := d.group().Transition.ID
+	open, long := d.group().Transition.ID, d.c.LeaseEnd(groupOne)-d.now
 	for _, c := range []struct {
 		from               NodeID
-		seal               TransitionID
+		names              TransitionID
 		unstretched, short bool
 	}{{"r", open, true, false}, {"p", TransitionID{}, true, false}, {"p", open, false, false},
 		{"p", TransitionID{99}, true, false}, {"p", open, true, true}} {
-		_, _ = d.c.Beat(d.v, Beat{Node: d.member(c.from), Group: groupOne,
-			Incarnation: d.v.Nodes[c.from].Incarnation, Sealed: Seal{Transition: c.seal},
-			Unstretched: c.unstretched}, d.now)
-		if left := d.c.LeaseEnd(groupOne) - d.now; (left == wait) != c.short {
-			t.Errorf("after %+v, the lease lasts %v", c, left)
-		}
-	}
-}
-
-// A primary whose store has failed cannot seal.
-func TestNamedFailoverEndsAnInheritedLease(t *testing.T) {
-	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
-	d.says("p", FailedStore, true)
-	cmds, _ := d.c.Step(d.v, d.now)
-	d.do(cmds[0])
-	d.c = NewController(Options{Lease: lease, AutoFailover: true}, d.v, d.now)
-	d.c.Inherit(d.now, MaxStretchedLease)
-	open, long := d.group().Transition.ID, d.c.LeaseEnd(groupOne)
-	for _, c := range []struct {
-		from              NodeID
-		names             TransitionID
-		unstretched, ends bool
-	}{{"r", open, true, false}, {"p", TransitionID{99}, true, false}, {"p", open, false, false},
-		{"p", open, true, true}} {
-		n := d.v.Nodes[c.from]
-		_, err := d.c.Beat(d.v, Beat{Node: n.MemberID(), Incarnation: n.Incarnation,
-			Group: groupOne, Failover: c.names, Unstretched: c.unstretched}, d.now)
-		if end := d.c.LeaseEnd(groupOne); err != nil || (end < long) != c.ends {
-			t.Errorf("after %+v, the lease ends at %v: %v", c, end, err)
+		b := Beat{Node: d.member(c.from), Group: groupOne,
+			Incarnation: d.v.Nodes[c.from].Incarnation, Unstretched: c.unstretched}
+		name(&b, c.names)
+		_, err := d.c.Beat(d.v, b, d.now)
+		want := map[bool]time.Duration{true: wait, false: long}[c.short]
+		if left := d.c.LeaseEnd(groupOne) - d.now; err != nil || left != want {
+			t.Errorf("after %+v, the lease lasts %v: %v", c, left, err)
 		}
 	}
 }
