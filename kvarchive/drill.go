@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -86,14 +87,21 @@ func (a *archive) drill(ctx context.Context) error {
 	for _, files := range c.Open(ctx, a.store, nil) {
 		dir := filepath.Join(a.DrillDir, "kvarchive-drill-"+a.Name)
 		// A process that was killed may have left the folder.
-		if err = os.RemoveAll(dir); err == nil {
-			err = errors.Join(restoreInto(ctx, dir, files), os.RemoveAll(dir))
+		if err = removeStore(dir); err == nil {
+			err = errors.Join(restoreInto(ctx, dir, files), removeStore(dir))
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func removeStore(dir string) error {
+	if err := datadir.CheckUnused(dir); err != nil {
+		return err
+	}
+	return os.RemoveAll(dir)
 }
 
 func restoreInto(ctx context.Context, dir string, files []io.Reader) error {

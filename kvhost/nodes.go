@@ -113,10 +113,10 @@ func (h *Host) retireNode(number int) error {
 	}
 	damaged := errors.Is(n.Status().Reason, kv.ErrDamaged)
 	closeErr := n.Close() // a store that has failed must go all the same
-	if h.cfg.Dir != "" && datadir.IsLocked(h.cfg.dirOf(number)) {
-		// Close has given up on the disk, and the store still runs. It would write into the
-		// directory of the next node of this name. The next start retires it again.
-		return errors.Join(closeErr, fmt.Errorf("the directory of node %d is still in use", number))
+	if h.cfg.Dir != "" {
+		if err := datadir.CheckUnused(h.cfg.dirOf(number)); err != nil {
+			return errors.Join(closeErr, err) // the next start retires the node again
+		}
 	}
 	// The first node is never retired, so its directory keeps what is damaged.
 	err := badger.PassOnAsides(disk.OS{}, h.cfg.dirOf(number), h.cfg.dirOf(1), damaged)

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -68,7 +69,7 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 		}
 	}
 	if err := cfg.runAlone(ctx, fill); err != nil {
-		return errors.Join(err, emptyDir(cfg.Dir))
+		return errors.Join(err, emptyStaging(cfg.Dir))
 	}
 	return diskError(moveUp(cfg.Dir))
 }
@@ -83,18 +84,25 @@ func beginRestore(dir string) error {
 		}
 	}
 	staging := filepath.Join(dir, restoringDir)
-	_, err := consensus.Inspect(filepath.Join(staging, voterDir))
-	if errors.Is(err, consensus.ErrLocked) {
-		return voterError(err) // another restore is at work
-	}
 	if err := disk.MkdirAll(disk.OS{}, staging); err != nil {
 		return diskError(err)
 	}
-	return emptyDir(staging)
+	return emptyStaging(staging)
 }
 
-func emptyDir(dir string) error {
+// emptyStaging removes what a restore has written. It removes nothing while the voter or a store
+// still runs there, because another restore is at work, or because Close has given up on the disk.
+func emptyStaging(dir string) error {
+	_, err := consensus.Inspect(filepath.Join(dir, voterDir))
+	if errors.Is(err, consensus.ErrLocked) {
+		return voterError(err)
+	}
 	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		if err := datadir.CheckUnused(filepath.Join(dir, f.Name())); err != nil {
+			return err
+		}
+	}
 	for _, f := range files {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, f.Name())))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -39,13 +41,19 @@ func IsStandalone(dir string) bool {
 // Lock locks a directory as Open does. Unlock releases it.
 func Lock(dir string) (*os.File, error) { return lock(filepath.Join(dir, LockFile)) }
 
-// IsLocked reports whether a store is open in a directory.
-func IsLocked(dir string) bool {
+// CheckUnused returns an error if a store is open in a directory. Call it before you remove one:
+// when Close gives up on a hung disk, the store goes on running, and would later write into the
+// next directory of that name.
+func CheckUnused(dir string) error {
 	f, err := Lock(dir)
+	if errors.Is(err, storage.ErrLocked) {
+		return fmt.Errorf("%w: %w: a store still runs in %s",
+			kverr.ErrStorage, storage.ErrLocked, dir)
+	}
 	if err == nil {
 		_ = Unlock(f) // closing the file ends the lock too
 	}
-	return errors.Is(err, storage.ErrLocked)
+	return nil
 }
 
 // Move moves a closed store into another directory, which exists. Its lock file stays. META moves
