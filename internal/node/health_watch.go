@@ -162,7 +162,7 @@ func (w *healthWatch) lookAtDisk(s *health.Signs) {
 	if began := n.drv.stepBegan.Load(); began != nil {
 		s.Self.Stall = max(s.Self.Stall, s.Now.Sub(*began))
 	}
-	w.base, s.Self.Pace, s.Full = base, w.disk.Read(s.Now), n.engine.Stats().DiskFull
+	w.base, s.Self.Pace, s.Full = base, w.disk.Read(s.Now), n.disk.DiskFull()
 }
 
 // lookAtReplicas adds what a primary knows of its replicas. It reports whether any has records

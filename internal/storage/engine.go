@@ -343,6 +343,8 @@ type Durable interface {
 	// Steps returns a number that changes whenever the disk has taken a piece of work, also during
 	// Close. It tells a long wait from one for a disk that hangs.
 	Steps() uint64
+	// DiskFull returns Stats.DiskFull. Unlike Stats, it never waits for the disk.
+	DiskFull() bool
 }
 
 // CommitPoint says that the primary of an epoch had committed the group's log up to an LSN.

@@ -334,7 +334,7 @@ func (e *Engine) Stats() storage.Stats {
 		InstallNS: e.installNS.Load(),
 		DiskFree:  e.space.Free.Load(),
 		DiskBytes: e.space.Taken.Load(),
-		DiskFull:  e.space.Full.Load(),
+		DiskFull:  e.DiskFull(),
 	}
 	c.mu.RLock()
 	for i := range c.stats.Shards {
@@ -354,6 +354,9 @@ func (e *Engine) Stats() storage.Stats {
 	s.Bytes += e.staged.Load() + e.queue.Pending()
 	return s
 }
+
+// DiskFull implements storage.Durable.
+func (e *Engine) DiskFull() bool { return e.space.Full.Load() }
 
 // Close implements storage.Engine. It commits what was applied, and returns when no goroutine of
 // the engine is running any more.

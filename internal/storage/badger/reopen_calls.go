@@ -229,6 +229,9 @@ func (r *Reopener) Compact(target, percent int64) error {
 // Steps calls Engine.Steps.
 func (r *Reopener) Steps() uint64 { return r.cur.Load().Steps() }
 
+// DiskFull calls Engine.DiskFull.
+func (r *Reopener) DiskFull() bool { return r.cur.Load().DiskFull() }
+
 // Stats calls Engine.Stats.
 func (r *Reopener) Stats() storage.Stats { return r.cur.Load().Stats() }
 
