@@ -98,7 +98,7 @@ func (o *Options) openStore(
 		b.Incarnation = inc
 	}
 	if r, ok := o.Coordinator.(cluster.DelayReporter); ok {
-		b.Starved = func() bool { return r.Delays().Own > 0 }
+		b.Delay = func() time.Duration { return r.Delays().Own }
 	}
 	if o.ID != "" {
 		b.Node = o.id

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/queue"
 )
 
 // The database lags behind the journal by about 50 ms. Get and GetMany make up for that with the
@@ -37,7 +38,7 @@ func (e *Engine) catchUpUntil(late <-chan time.Time) error {
 // hang with the disk, so it waits only until the backlog is overdue.
 func (e *Engine) counted() (_ *content, behind bool) {
 	if e.backlog.Lags() {
-		t := time.NewTimer(e.backlog.Patience())
+		t := time.NewTimer(queue.MaxAge - e.backlog.Age())
 		defer t.Stop()
 		behind = e.catchUpUntil(t.C) != nil
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
@@ -52,6 +54,38 @@ func TestCommitsWaitOnlyForAFlushThatIsOverdue(t *testing.T) {
 			}
 			if d.takes.Store(0); (longest > 0) != want {
 				t.Errorf("with flushes of %v, a commit has waited for %v", takes, longest)
+			}
+		})
+	}
+}
+
+// In a starved process, the database and the flushes are always late. Commits wait for them only
+// when the scheduling delay no longer explains that.
+func TestStarvedCommitsWaitOnlyForWhatHangs(t *testing.T) {
+	const delay = 500 * time.Millisecond
+	limit := sched.Stretch(0, delay)
+	for _, late := range []string{"store", "flush"} {
+		synctest.Test(t, func(t *testing.T) {
+			var storeTakes atomic.Int64
+			d, o := new(slowFlushes), Options{Dir: t.TempDir(), MinFree: -1}
+			o.Hooks.FS, o.Delay = d, func() time.Duration { return delay }
+			o.Hooks.Step = func(step string) error {
+				if step == "store" {
+					time.Sleep(time.Duration(storeTakes.Load()))
+				}
+				return nil
+			}
+			e := openAt(t, o)
+			defer e.Close()
+			takes := map[string]*atomic.Int64{"store": &storeTakes, "flush": &d.takes}[late]
+			takes.Store(int64(3 * limit))
+			defer takes.Store(0)
+			for lsn := cluster.LSN(1); lsn <= 3; lsn++ {
+				check(t, applyEntry(e, lsn, []record.Record{valueAt("k", lsn)}))
+				time.Sleep(limit * 3 / 4)
+			}
+			if lsn := e.Base().LSN; lsn != 2 {
+				t.Errorf("the %s is late, and %d writes are committed, not 2", late, lsn)
 			}
 		})
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
@@ -17,7 +18,7 @@ import (
 // the writer. While it commits one run, the next one gathers.
 func (e *Engine) committer() {
 	defer close(e.drained)
-	others := yield.Turn{Starved: e.o.Starved}
+	others := yield.Turn{Starved: func() bool { return e.o.delay() > 0 }}
 	for quit := false; ; {
 		for ran, entries := e.commitNext(); ran; ran, entries = e.commitNext() {
 			if entries < manyEntries || e.o.Sync.Mode == SyncAlways {
@@ -70,12 +71,15 @@ func (e *Engine) run(catchUp func() error) bool {
 	if e.queue.Err() != nil || e.queue.IdleAt(head) {
 		return false
 	}
-	// If the database or a flush hangs, commits stand still, and so the node notices that.
-	if (e.backlog.Full() || e.backlog.Patience() <= 0) && catchUp() != nil {
+	// If the database or a flush hangs, commits stand still, and so the node notices that. In a
+	// starved process they are late on any disk, and waiting for them would only slow commits down.
+	delay := e.o.delay()
+	overdue := e.backlog.Age() >= sched.Stretch(queue.MaxAge, delay)
+	if (overdue || e.backlog.Full()) && catchUp() != nil {
 		return false // the writer has reported its fault
 	}
-	c.flushing.awaitOverdue(overdueAfter)
-	c.securing.awaitOverdue(e.securingLimit())
+	c.flushing.awaitOverdue(sched.Stretch(overdueAfter, delay))
+	c.securing.awaitOverdue(sched.Stretch(e.securingLimit(), delay))
 	run, bytes := e.gather()
 	defer clear(run)
 	lsn := e.queue.Reached()

@@ -88,8 +88,8 @@ type Options struct {
 	// steps. The reason is that Badger writes through memory maps: a disk that is really full would
 	// end the process. Zero: 256 MiB; negative: not checked.
 	MinFree int64
-	// Starved reports whether the process has a scheduling delay. It may be nil.
-	Starved func() bool
+	// Delay returns the scheduling delay of the process. It may be nil.
+	Delay func() time.Duration
 	// InMemory keeps everything in memory, for tests. Dir is not used, and values must be shorter
 	// than 256 KiB.
 	InMemory bool
@@ -209,4 +209,11 @@ func (h *Hooks) commit() error {
 		return nil
 	}
 	return h.Commit()
+}
+
+func (o *Options) delay() time.Duration {
+	if o.Delay == nil {
+		return 0
+	}
+	return o.Delay()
 }

@@ -15,9 +15,11 @@ const (
 	// Large loads take less processor time. But a scan waits for the load that has gathered.
 	storeAfter = 50 * time.Millisecond
 	storeBytes = 1 << 20
-	// With maxBytes the backlog is full, and after maxAge it is overdue.
+	// With maxBytes the backlog is full.
 	maxBytes = 4 << 20
-	maxAge   = 500 * time.Millisecond
+	// MaxAge is the Age at which the backlog is overdue: the database is then so far behind that
+	// commits should wait for it, and figures should not.
+	MaxAge = 500 * time.Millisecond
 )
 
 // Backlog holds the entries that are committed, and not in the database yet. One goroutine at a
@@ -73,15 +75,14 @@ func (b *Backlog) Add(
 	}
 }
 
-// Patience returns how long it is until the backlog is overdue: the database is then so far behind
-// that commits should wait for it, and figures should not.
-func (b *Backlog) Patience() time.Duration {
+// Age returns for how long the oldest entry has waited for the database, or 0 if none waits.
+func (b *Backlog) Age() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if oldest := cmp.Or(b.taken, b.waiting); oldest != nil {
-		return maxAge - time.Since(oldest.began)
+		return time.Since(oldest.began)
 	}
-	return maxAge
+	return 0
 }
 
 // Full reports whether so much waits that commits should wait for the database.
