@@ -329,7 +329,26 @@ func TestJudgePrimary(t *testing.T) {
 		{"it is starved, and its disk is too slow for a hand-over", func(s scene) {
 			s.p.Delay, s.p.Lag = 300*ms, 1800*ms
 		}, "3.0 says starved, declines"},
-		{"its leases come too late because of that", func(s scene) {
+		{"its disk is full, and it is too starved for a hand-over", func(s scene) {
+			s.Full, s.p.Delay = true, 600*ms
+		}, "0.0 says full disk, declines"},
+		{"its disk is full, and its links are too slow for a hand-over", func(s scene) {
+			s.b.Link = Link{Distance: ms, RoundTrip: 300 * ms}
+			s.Full, s.c.Link = true, s.b.Link
+		}, "0.0 says full disk, declines"},
+		{"it is so starved that no replica catches up", func(s scene) {
+			s.p.Delay, s.b.CaughtUp, s.c.CaughtUp = 600*ms, false, false
+		}, "3.0 says starved, declines"},
+		{"its disk is full, and its links break before a replica catches up", func(s scene) {
+			s.Full, s.b.CaughtUp, s.c.CaughtUp = true, false, false
+			s.b.Broke = s.at%time.Second == 0
+			s.c.Broke = s.b.Broke
+		}, "0.0 says full disk; 2.0 hands over to B: full disk"},
+		{"its disk is slow, and its links break", func(s scene) {
+			s.p.Lag, s.b.Broke = 100*ms, s.at%time.Second == 0 && s.at > 0
+			s.c.Broke, s.b.CaughtUp, s.c.CaughtUp = s.b.Broke, s.during(3, 60), s.during(3, 60)
+		}, "3.0 hands over to B: slow disk"},
+		{"it is so starved that its leases come too late", func(s scene) {
 			s.p.Delay, s.Serves = 600*ms, s.at == 0
 			s.b.CaughtUp, s.c.CaughtUp = s.Serves, s.Serves
 		}, "3.0 says starved, declines"},

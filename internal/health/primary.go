@@ -211,7 +211,7 @@ func (l *look) giveWay() {
 	failed := l.hasFailedToHandOver()
 	switch {
 	case cause >= cluster.Unreachable, failed && cause != cluster.Well,
-		l.isTooSlowToHandOver(cause, heir) && feature.Health.OpenAt(l.View.Level):
+		l.isTooSlowToHandOver(cause, heir):
 		// A hand-over needs this node's disk, links and processors, many times. A failover does
 		// not.
 		if feature.Health.OpenAt(l.View.Level) {
@@ -226,13 +226,20 @@ func (l *look) giveWay() {
 	}
 }
 
-// isTooSlowToHandOver also looks at the disk of a starved primary, whose cause does not name it.
+// isTooSlowToHandOver reports whether a sick primary should ask for a failover at once. It looks at
+// all signs, because the cause names only the gravest of the primary's faults.
 func (l *look) isTooSlowToHandOver(cause cluster.Ailment, heir *member) bool {
-	return cause == cluster.SlowDisk && l.self.Lag > l.Lease/5 ||
-		cause == cluster.SlowLink && heir.Link.RoundTrip-heir.Link.Distance > l.Lease/5 ||
-		cause == cluster.Starved && !l.self.starved.IsZero() && l.self.Delay > l.Lease/2 ||
-		cause == cluster.Starved && l.self.slow && l.self.Lag > l.Lease+2*l.self.Delay
+	if cause == cluster.Well || !l.Hosted || !feature.Health.OpenAt(l.View.Level) {
+		return false
+	}
+	if cause == cluster.Starved { // its disk and links seem slower than they are
+		return l.isBadlyStarved() || l.self.slow && l.self.Lag > l.Lease+2*l.self.Delay
+	}
+	return l.isBadlyStarved() || l.self.slow && l.self.Lag > l.Lease/5 ||
+		heir.Link.RoundTrip-heir.Link.Distance > l.Lease/5
 }
+
+func (l *look) isBadlyStarved() bool { return !l.self.starved.IsZero() && l.self.Delay > l.Lease/2 }
 
 func (l *look) hasFailedToHandOver() bool { return l.Now.Sub(l.refused) < retryAfter }
 
@@ -291,9 +298,13 @@ func (l *look) heir(cause cluster.Ailment) *member {
 }
 
 func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
-	// After a hand-over has failed, the link to m may be down by this node's own fault. Without
-	// a lease it has no link.
-	fit := (m.CaughtUp || !l.Serves || l.hasFailedToHandOver()) && m.host.Trouble == ""
+	// What this node finds wrong with m may be its own fault. Without a lease it has no link.
+	badLinks, ailment := l.allLinksAreBad(), m.ailment
+	if badLinks {
+		ailment = m.Health.Trouble
+	}
+	excused := !l.Serves || badLinks || l.hasFailedToHandOver() || l.isBadlyStarved()
+	fit := (m.CaughtUp || excused) && m.host.Trouble == ""
 	switch cause {
 	case cluster.Well:
 		return fit && m.host.Preferred && !l.self.host.Preferred && !m.host.Draining &&
@@ -303,12 +314,12 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well &&
 			m.Delay < sched.CalmBelow &&
 			(!l.self.starved.IsZero() || l.Now.Sub(m.delayed) > pauseWindow)
-	case cluster.SlowLink: // what this node finds wrong with m may be its own fault
-		return m.Health.Trouble == cluster.Well && (l.allLinksAreBad() || fit && l.isDetour(m))
+	case cluster.SlowLink:
+		return m.Health.Trouble == cluster.Well && (badLinks || fit && l.isDetour(m))
 	case cluster.SlowDisk:
-		return fit && m.ailment == cluster.Well
+		return fit && ailment == cluster.Well
 	case cluster.FullDisk:
-		return fit && m.ailment < cause
+		return fit && ailment < cause
 	case cluster.HungDisk: // this node cannot answer in the failover, to show that m lacks writes
 		return m.Health.Trouble < cause && m.checked == l.View.Nodes[m.Node].Incarnation
 	}
