@@ -333,9 +333,12 @@ func TestJudgePrimary(t *testing.T) {
 			s.Full, s.p.Delay = true, 600*ms
 		}, "0.0 says full disk, declines"},
 		{"its disk is full, and its links are too slow for a hand-over", func(s scene) {
-			s.b.Link = Link{Distance: ms, RoundTrip: 300 * ms}
+			s.b.Link = Link{Distance: ms, RoundTrip: 300 * ms, BadFor: time.Second}
 			s.Full, s.c.Link = true, s.b.Link
 		}, "0.0 says full disk, declines"},
+		{"its disk is full, and one exchange was slow", func(s scene) {
+			s.Full, s.b.Link = true, Link{Distance: ms, RoundTrip: 300 * ms}
+		}, "0.0 says full disk; 0.0 hands over to B: full disk"},
 		{"it is so starved that no replica catches up", func(s scene) {
 			s.p.Delay, s.b.CaughtUp, s.c.CaughtUp = 600*ms, false, false
 		}, "3.0 says starved, declines"},
@@ -508,6 +511,8 @@ func TestJudgeLeader(t *testing.T) {
 		want string
 	}{
 		{"well", LeaderSigns{Write: 20 * ms, Stall: 300 * ms, Followers: two(Follower{})}, ""},
+		{"slow, and deaf", LeaderSigns{Write: 150 * ms, Followers: two(Follower{Mute: true})},
+			"{unreachable [a b] 1s 0s false} at 0s 200ms 400ms 600ms"},
 		{"slow", LeaderSigns{Write: 150 * ms, Followers: two(Follower{})},
 			"{slow disk [a b] 75ms 0s false} at 0s 1s 2s 4s"},
 		{"hung", LeaderSigns{Stall: 400 * ms,

@@ -235,8 +235,9 @@ func (l *look) isTooSlowToHandOver(cause cluster.Ailment, heir *member) bool {
 	if cause == cluster.Starved { // its disk and links seem slower than they are
 		return l.isBadlyStarved() || l.self.slow && l.self.Lag > l.Lease+2*l.self.Delay
 	}
+	badLink := cause == cluster.SlowLink || heir.Link.BadFor > 0 // one slow exchange proves nothing
 	return l.isBadlyStarved() || l.self.slow && l.self.Lag > l.Lease/5 ||
-		heir.Link.RoundTrip-heir.Link.Distance > l.Lease/5
+		badLink && heir.Link.RoundTrip-heir.Link.Distance > l.Lease/5
 }
 
 func (l *look) isBadlyStarved() bool { return !l.self.starved.IsZero() && l.self.Delay > l.Lease/2 }

@@ -190,10 +190,10 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 	switch {
 	case s.Stall > sched.Stretch(leaderStall, s.Delay):
 		return cluster.HungDisk
+	case all(func(f Follower) bool { return f.Mute }):
+		return cluster.Unreachable // even a successor whose disk is no quicker would do better
 	case IsTooSlowToLead(s.Write, s.Delay):
 		return cluster.SlowDisk
-	case all(func(f Follower) bool { return f.Mute }):
-		return cluster.Unreachable
 	case m.gaveUp.Runs(s.Now):
 	case len(s.Followers) > 1 && all(breaks):
 		return cluster.SlowLink

@@ -59,12 +59,12 @@ func TestCommitsWaitOnlyForAFlushThatIsOverdue(t *testing.T) {
 	}
 }
 
-// In a starved process, the database and the flushes are always late. Commits wait for them only
-// when the scheduling delay no longer explains that.
+// In a starved process, the database is always late. Commits wait for it only when the scheduling
+// delay no longer explains that. They wait for a flush of the journal as soon as ever.
 func TestStarvedCommitsWaitOnlyForWhatHangs(t *testing.T) {
 	const delay = 500 * time.Millisecond
 	limit := sched.Stretch(0, delay)
-	for _, late := range []string{"store", "flush"} {
+	for late, want := range map[string]cluster.LSN{"store": 2, "flush": 1} {
 		synctest.Test(t, func(t *testing.T) {
 			var storeTakes atomic.Int64
 			d, o := new(slowFlushes), Options{Dir: t.TempDir(), MinFree: -1}
@@ -84,8 +84,8 @@ func TestStarvedCommitsWaitOnlyForWhatHangs(t *testing.T) {
 				check(t, applyEntry(e, lsn, []record.Record{valueAt("k", lsn)}))
 				time.Sleep(limit * 3 / 4)
 			}
-			if lsn := e.Base().LSN; lsn != 2 {
-				t.Errorf("the %s is late, and %d writes are committed, not 2", late, lsn)
+			if lsn := e.Base().LSN; lsn != want {
+				t.Errorf("the %s is late, and %d writes are committed, not %d", late, lsn, want)
 			}
 		})
 	}

@@ -72,13 +72,13 @@ func (e *Engine) run(catchUp func() error) bool {
 		return false
 	}
 	// If the database or a flush hangs, commits stand still, and so the node notices that. In a
-	// starved process they are late on any disk, and waiting for them would only slow commits down.
+	// starved process the database is late on any disk, so the limits for it are longer.
 	delay := e.o.delay()
 	overdue := e.backlog.Age() >= sched.Stretch(queue.MaxAge, delay)
 	if (overdue || e.backlog.Full()) && catchUp() != nil {
 		return false // the writer has reported its fault
 	}
-	c.flushing.awaitOverdue(sched.Stretch(overdueAfter, delay))
+	c.flushing.awaitOverdue(overdueAfter) // not stretched: it limits what a loss of power takes
 	c.securing.awaitOverdue(sched.Stretch(e.securingLimit(), delay))
 	run, bytes := e.gather()
 	defer clear(run)
