@@ -84,6 +84,9 @@ type Sideline struct {
 // SetTrouble records what a member says about itself. It has no On, because the view of a sick host
 // may be out of date. It is refused unless the view knows the node in that incarnation. The record
 // ends when the node comes back in another one.
+//
+// A primary cannot take Declines back during a failover. It has no lease then, so it cannot tell
+// whether it is still sick.
 type SetTrouble struct {
 	Member      MemberID
 	Incarnation Incarnation
@@ -130,6 +133,9 @@ func (v View) setTrouble(c SetTrouble) (View, error) {
 		return v, fmt.Errorf("%w: another process runs node %q", ErrStaleCommand, n.ID)
 	case !member:
 		return v, fmt.Errorf("%w: node %q is in no group", ErrRefused, n.ID)
+	case g.Transition.Kind == Failover && g.Primary == c.Member &&
+		g.healthOf(c.Member).Declines && !c.Declines:
+		return v, fmt.Errorf("%w: a failover already replaces node %q", ErrStaleCommand, n.ID)
 	}
 	return v.changeGroup(g.On(), func(g *Group) error {
 		*g = g.withTrouble(n.ID, c.Trouble, c.Declines)

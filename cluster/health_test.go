@@ -84,6 +84,23 @@ func TestRecordsOfHealthEnd(t *testing.T) {
 	}
 }
 
+// A primary that has not heard of its failover has no lease, and so no signs of its sickness.
+func TestPrimaryDeclinesUntilItsFailoverEnds(t *testing.T) {
+	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
+	d.says("p", Unreachable, true)
+	d.says("p", Well, false)
+	d.says("p", Unreachable, true)
+	d.says("r", Well, true)
+	cmds, _ := d.c.Step(d.v, d.now)
+	if len(cmds) != 1 {
+		t.Fatalf("no failover begins: %#v", cmds)
+	}
+	d.do(cmds[0])
+	d.refused(SetTrouble{d.member("p"), d.v.Nodes["p"].Incarnation, Well, false}, ErrStaleCommand)
+	d.says("p", HungDisk, true)
+	d.says("r", Well, false)
+}
+
 // The primary asks for a failover, and holds one record more than the replicas.
 func TestPrimaryThatDeclines(t *testing.T) {
 	sound, putBack := Seal{LSN: 10}, Seal{LSN: 3, Restarted: true}

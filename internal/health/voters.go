@@ -68,7 +68,7 @@ type LeaderVerdict struct {
 // LeaderMemory is what JudgeLeader remembers from one look to the next.
 type LeaderMemory struct {
 	starved, far, sick time.Time // since when
-	next               time.Time // of the searches for a successor
+	last, next         time.Time // of the searches for a successor
 	missed, nextDetour time.Time // since when a voter is missing, and the next search for its sake
 	counted            time.Time
 	breaks             map[string]int // Follower.Breaks at the time counted
@@ -120,16 +120,17 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 		v = m.seekDetour(v, s)
 		return v, m
 	}
-	if len(v.To) == 0 || s.Now.Before(m.next) {
+	due := m.next
+	if v.Cause == cluster.Unreachable || m.linksBreak(s) {
+		due = m.last.Add(searchPauseLinks)
+	}
+	if len(v.To) == 0 || s.Now.Before(due) {
 		return LeaderVerdict{}, m
 	}
 	if v.Cause == cluster.SlowDisk || v.Cause == cluster.HungDisk {
 		v.Within = max(s.Write, s.Stall) / 2
 	}
-	m.next = s.Now.Add(min(max(searchPauseMin, s.Now.Sub(m.sick)), searchPauseMax))
-	if v.Cause == cluster.Unreachable || v.Cause == cluster.SlowLink && v.Reach == 0 {
-		m.next = s.Now.Add(searchPauseLinks)
-	}
+	m.last, m.next = s.Now, s.Now.Add(min(max(searchPauseMin, s.Now.Sub(m.sick)), searchPauseMax))
 	if m.searched = (time.Time{}); v.Cause < cluster.SlowDisk {
 		m.searched = s.Now
 	}
@@ -183,10 +184,6 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 	all := func(holds func(Follower) bool) bool {
 		return !slices.ContainsFunc(s.Followers, func(f Follower) bool { return !holds(f) })
 	}
-	breaks := func(f Follower) bool {
-		before, known := m.breaks[f.ID]
-		return known && f.Breaks-before > 1
-	}
 	switch {
 	case s.Stall > sched.Stretch(leaderStall, s.Delay):
 		return cluster.HungDisk
@@ -195,12 +192,20 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 	case IsTooSlowToLead(s.Write, s.Delay):
 		return cluster.SlowDisk
 	case m.gaveUp.Runs(s.Now):
-	case len(s.Followers) > 1 && all(breaks):
+	case len(s.Followers) > 1 && m.linksBreak(s):
 		return cluster.SlowLink
 	case lasted(m.starved, reliefAfter, s.Now):
 		return cluster.Starved
 	}
 	return cluster.Well
+}
+
+// linksBreak reports whether the link to every follower has lately broken more than once.
+func (m *LeaderMemory) linksBreak(s LeaderSigns) bool {
+	return !slices.ContainsFunc(s.Followers, func(f Follower) bool {
+		before, known := m.breaks[f.ID]
+		return !known || f.Breaks-before <= 1
+	})
 }
 
 // IsTooSlowToLead reports whether a voter whose writes usually take so long is a sick leader.
