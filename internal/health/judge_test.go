@@ -307,6 +307,17 @@ func TestJudgePrimary(t *testing.T) {
 			s.c.Link = Link{BadFor: s.at, Silent: true, Detours: []string{"B"}}
 			s.b.Health.Declines = true
 		}, "4.0 hands over to B: slow link"},
+		{"only a replica whose host takes no new copies reaches the other", func(s scene) {
+			s.c.Link = Link{BadFor: s.at, Silent: true, Detours: []string{"B"}}
+			s.host(s.b, cluster.HostInfo{Trouble: "a node has failed"})
+		}, "4.0 hands over to B: slow link"},
+		{"a host that takes no new copies is the second choice", func(s scene) {
+			s.Full = true
+			s.host(s.b, cluster.HostInfo{Trouble: "a node has failed", Preferred: true})
+		}, "0.0 says full disk; 0.0 hands over to C: full disk"},
+		{"a host that takes no new copies gets no role for its zone", func(s scene) {
+			s.host(s.b, cluster.HostInfo{Trouble: "a node has failed", Preferred: true})
+		}, ""},
 		{"the replica that reaches that host misses another", func(s scene) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 			s.c.Link.SeesLess = true

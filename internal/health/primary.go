@@ -293,6 +293,8 @@ func (l *look) heir(cause cluster.Ailment) *member {
 	return slices.MinFunc(heirs, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(a.ailment, b.ailment),
 			last(a.Health.Declines)-last(b.Health.Declines),
+			// A host's trouble outlasts its fault by up to an hour, so it rules no heir out.
+			last(a.host.Trouble != "")-last(b.host.Trouble != ""),
 			last(a.host.Draining)-last(b.host.Draining),
 			last(!a.host.Preferred)-last(!b.host.Preferred), cmp.Compare(lag(a), lag(b)))
 	})
@@ -304,12 +306,12 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 	if badLinks {
 		ailment = m.Health.Trouble
 	}
-	excused := !l.Serves || badLinks || l.hasFailedToHandOver() || l.isBadlyStarved()
-	fit := (m.CaughtUp || excused) && m.host.Trouble == ""
+	fit := m.CaughtUp || !l.Serves || badLinks || l.hasFailedToHandOver() || l.isBadlyStarved()
 	switch cause {
 	case cluster.Well:
 		return fit && m.host.Preferred && !l.self.host.Preferred && !m.host.Draining &&
-			m.ailment == cluster.Well && !m.Health.Declines && m.Delay < sched.CalmBelow
+			m.host.Trouble == "" && m.ailment == cluster.Well && !m.Health.Declines &&
+			m.Delay < sched.CalmBelow
 	case cluster.Starved:
 		// If the whole machine has stopped, the other hosts on it have had their delays too.
 		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well &&

@@ -64,6 +64,7 @@ var regressions = []struct {
 	{222, "damage brought back records that a failover had dropped, and they stopped the group"},
 	{713592, "Detach succeeded before a restarted node had a view, and the node followed again"},
 	{2000730, "a watch on a host that had just restarted did not wait for the first view"},
+	{11079023, "a sick primary kept its role, because its only heir had lately had a full disk"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and
