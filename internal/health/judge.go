@@ -21,10 +21,15 @@ func Judge(past Memory, s Signs) (Verdict, Memory) {
 	l := &look{Signs: s, Memory: past, least: Least(s.Group, s.MinInSync)}
 	l.recall()
 	if l.blind {
-		return Verdict{Trouble: s.Self.Health.Trouble, Declines: s.Self.Health.Declines}, l.Memory
+		said := l.said // the view may not show it yet
+		if l.epoch != s.Group.Epoch {
+			said = s.Self.Health
+		}
+		return Verdict{Trouble: said.Trouble, Declines: said.Declines}, l.Memory
 	}
 	l.measure()
 	l.judgeSelf()
+	l.said = cluster.Health{Trouble: l.verdict.Trouble, Declines: l.verdict.Declines}
 	if l.Serves {
 		l.judgeReplicas()
 	}

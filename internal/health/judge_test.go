@@ -366,6 +366,12 @@ func TestJudgePrimary(t *testing.T) {
 			s.p.Delay, s.Serves = 600*ms, s.at == 0
 			s.b.CaughtUp, s.c.CaughtUp = s.Serves, s.Serves
 		}, "3.0 says starved, declines"},
+		{"it is a little starved, and has no lease for a hand-over", func(s scene) {
+			s.p.Delay, s.Serves = 200*ms, s.at == 0
+		}, "3.0 says starved, declines"},
+		{"its looks come late, and the view does not show that it declines", func(s scene) {
+			s.p.Delay, s.Clock = 600*ms, 5*s.at
+		}, "0.4 says starved, declines"},
 		{"it was stopped twice before it led", func(s scene) {
 			if s.Clock += min(s.at/(2*time.Second), 2) * time.Second; s.during(0, 10) {
 				s.Serves, s.Group.Primary = false, s.b.MemberID

@@ -17,6 +17,7 @@ type Memory struct {
 	primary cluster.NodeID
 	members map[cluster.MemberID]history // with the node itself
 	probed  time.Time
+	said    cluster.Health // about the node itself, in the last verdict
 
 	hung   time.Time // when the own disk was last seen to hang
 	pauses tally     // of this process

@@ -233,7 +233,8 @@ func (l *look) isTooSlowToHandOver(cause cluster.Ailment, heir *member) bool {
 		return false
 	}
 	if cause == cluster.Starved { // its disk and links seem slower than they are
-		return l.isBadlyStarved() || l.self.slow && l.self.Lag > l.Lease+2*l.self.Delay
+		return l.isBadlyStarved() || l.self.slow && l.self.Lag > l.Lease+2*l.self.Delay ||
+			!l.Serves // its leases come too late, and a hand-over needs one
 	}
 	badLink := cause == cluster.SlowLink || heir.Link.BadFor > 0 // one slow exchange proves nothing
 	return l.isBadlyStarved() || l.self.slow && l.self.Lag > l.Lease/5 ||
