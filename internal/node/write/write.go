@@ -152,6 +152,11 @@ func (c *call) end() {
 
 // try makes one try, here or at another node.
 func (c *call) try(ctx context.Context) (cluster.Version, error) {
+	// A node that has just started learns the feature level only with its first view. The earlier
+	// tries of a call without a scheme have had no effect, so the call can still take one up.
+	if c.scheme == noScheme && c.srv.schemeOf(c.o) == byPosition {
+		c.scheme, c.o.Try, c.o.Repeats = byPosition, request.NewTry(), true
+	}
 	srv, ops, o := c.srv, c.ops, c.o
 	s := srv.state.Serving.Load()
 	// A hand-over or a split holds writes.

@@ -10,6 +10,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -52,12 +53,17 @@ func (b behind) Watch(ctx context.Context) iter.Seq[cluster.View] {
 
 // restartedWithoutView returns a group on disk whose replica n2 has restarted. It is a member, but
 // learns that only after catchUp.
-func restartedWithoutView(t *testing.T) (c *kvtest.Cluster, catchUp func()) {
+func restartedWithoutView(
+	t *testing.T, adjust ...func(*kv.Options),
+) (c *kvtest.Cluster, catchUp func()) {
 	t.Helper()
 	var caughtUp chan struct{}
 	c = joined(t, 3, onDisk(func(_ int, o *kv.Options) {
 		if caughtUp != nil {
 			o.Coordinator = behind{o.Coordinator, o.Coordinator.(cluster.Keeper), caughtUp}
+			for _, f := range adjust {
+				f(o)
+			}
 		}
 	}))
 	c.Kill(1)
@@ -104,5 +110,24 @@ func TestRestoreBeforeTheFirstView(t *testing.T) {
 		if now := n.View().Nodes["n2"].Store; now != store {
 			t.Errorf("the store was %v, and is %v after a refused Restore", store, now)
 		}
+	})
+}
+
+// A node without a view does not know yet that its cluster can repeat a write.
+func TestWriteBeforeTheFirstViewIsRepeated(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, catchUp := restartedWithoutView(t, func(o *kv.Options) {
+			o.Patience, private.Of(o).Hosted = 10*time.Second, true // so it waits for a view
+		})
+		ctx, before := within(t, time.Minute), c.Node(0).Status().Keys
+		c.Network.Delay("n1", "n2", 20*time.Millisecond)
+		time.AfterFunc(100*time.Millisecond, catchUp)
+		done := make(chan error, 1)
+		go func() { done <- c.Node(1).Set(ctx, []byte("early"), []byte("v")) }()
+		for c.Node(0).Status().Keys == before && ctx.Err() == nil {
+			time.Sleep(5 * time.Millisecond)
+		}
+		c.Network.Cut("n1", "n2") // the primary has the write, and its answer is lost
+		must(t, <-done)
 	})
 }
