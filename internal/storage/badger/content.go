@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 )
@@ -202,7 +203,7 @@ func (b *batch) enter(e *badger.Entry) error {
 	b.count++
 	b.size += b.c.cost(e.Key, e.Value)
 	if len(e.Value) >= layout.ValueThreshold {
-		b.long += int64(len(e.Value))
+		b.long += int64(len(e.Key) + len(e.Value) + guard.EntryOverhead)
 	}
 	if err := b.txn.SetEntry(e); err != nil {
 		return fmt.Errorf("add to a transaction of %d entries and %d bytes: %w",
@@ -369,6 +370,9 @@ func (b *batch) commit() error {
 		return c.failed
 	}
 	err := c.monitor.Files.ForCommit()
+	if err == nil {
+		err = c.roomForCommit(b.size+b.count*guard.EntryOverhead, b.long)
+	}
 	if err == nil {
 		err = b.txn.CommitAt(c.seq+1, nil)
 	}

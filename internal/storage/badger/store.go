@@ -54,7 +54,8 @@ type store struct {
 	free     func(dir string) (int64, error) // bytes of the disk
 	fs       disk.FS
 	steps    *atomic.Uint64     // see guard.Stalls
-	progress *progress.Writer   // nil in memory
+	room     *guard.Room        // nil in memory
+	progress *progress.Writer   // likewise
 	safeFile *progress.SafeFile // likewise
 	always   bool               // each run is flushed
 	member   bool               // see Options.Member
@@ -158,6 +159,9 @@ func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*sto
 		if s.progress, err = progress.Open(dir, e.point); err == nil {
 			s.safeFile, err = progress.OpenSafe(s.fs, dir)
 		}
+		if err == nil {
+			s.room, err = guard.NewRoom(dir)
+		}
 		if err != nil {
 			return nil, errors.Join(err, s.close())
 		}
@@ -204,15 +208,21 @@ func (s *store) roomForMemtables() error {
 	return nil
 }
 
-// roomForLoad returns an error if another program has filled the disk since the journal took so
-// many bytes. Badger writes into mapped files, so it would end the process.
-func (s *store) roomForLoad(bytes int64) error {
-	if s.inMemory || bytes == 0 {
+// roomForCommit reserves the space that a transaction takes in the write-ahead log and in the value
+// log. It returns an error if another program has filled the disk. Badger writes into mapped files,
+// so it would end the process.
+func (s *store) roomForCommit(writeAhead, values int64) error {
+	if s.inMemory {
 		return nil
 	}
-	if free, err := s.free(s.dir); err == nil && free < 2*bytes+64<<10 {
+	// The transaction may cause Badger to begin new logs, and to make a table of its memtable.
+	need := 2*(writeAhead+values+s.room.Memtable()) + 64<<10
+	if free, err := s.free(s.dir); err == nil && free < need {
 		return fmt.Errorf("%w: the disk of %s has only %d bytes left: %w",
 			storage.ErrDisk, s.dir, free, syscall.ENOSPC)
+	}
+	if err := s.room.Make(writeAhead, values); err != nil {
+		return fmt.Errorf("%w: %w", storage.ErrDisk, err)
 	}
 	return nil
 }

@@ -120,11 +120,7 @@ func (e *Engine) store() error {
 			}
 			e.settle(entries)
 		}
-		err := c.roomForLoad(l.Bytes)
-		if err == nil {
-			err = c.storeEntries(l.Entries, l.LSN, e.delta, stored)
-		}
-		if err != nil {
+		if err := c.storeEntries(l.Entries, l.LSN, e.delta, stored); err != nil {
 			err = fmt.Errorf("store up to record %d: %w", l.LSN, diskerr.Explain(e.o.Dir, err))
 			e.stalled(err)
 			return err

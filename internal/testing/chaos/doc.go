@@ -13,8 +13,9 @@
 // new addresses, an empty disk. It runs on Linux, where all of 127.0.0.0/8 is at hand.
 // TestHostsGrow takes such a cluster from three hosts to five and back, and kills hosts meanwhile.
 // TestBusyService keeps the processors of such hosts busy. TestSickDisk freezes or fills the file
-// system of one. TestPowerLoss shuts that of a single node down without a flush. Both need the
-// right to mount a loop device, and otherwise only log why they cannot.
+// system of one. TestPowerLoss shuts that of a single node down without a flush, and
+// TestSuddenlyFull fills it in the middle of a write. These three need the right to mount a loop
+// device, and otherwise only log why they cannot.
 //
 // The processes are this package's own test binary. Everything that is drawn at random comes from
 // one seed, which is printed; what the processes' schedulers make of it is not repeated by it.

@@ -18,6 +18,11 @@
 //   - db.go, Flatten: it cannot be cancelled, heeds no limit of space, and need not end while
 //     somebody writes.
 //
+// [Room] allocates disk space ahead of each commit:
+//
+//   - memtable.go, logFile.open: the logs are sparse and mapped. On a full disk, a write to one
+//     ends the process.
+//
 // [Stalls] bounds the waits of callers:
 //
 //   - db.go, flushMemtable: Badger tries for ever to write a memtable, and writers wait meanwhile.
