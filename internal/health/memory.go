@@ -25,6 +25,7 @@ type Memory struct {
 	// starved host or the primary zone. Every member keeps that one, so it goes with the role.
 	gaveUp, moved HoldDown
 	hasLed        bool      // it has served as primary in this process
+	unserved      time.Time // since when it is the primary, and does not serve
 	yielding      bool      // it has tried to give up the role in this term
 	resigned      time.Time // since when it has asked for a failover
 	refused       time.Time // when a hand-over last failed

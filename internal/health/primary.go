@@ -47,7 +47,7 @@ func (l *look) beginTerm() {
 		l.gaveUp = l.gaveUp.Start(l.Now)
 	}
 	l.epoch, l.primary = l.Group.Epoch, primary
-	l.yielding, l.resigned, l.refused = false, time.Time{}, time.Time{}
+	l.yielding, l.resigned, l.refused, l.unserved = false, time.Time{}, time.Time{}, time.Time{}
 	if old != primary {
 		l.pauses = nil // those of a replica may be long over
 	}
@@ -61,6 +61,7 @@ func (l *look) beginTerm() {
 // judgeSelf decides what the node says about itself, and whether it gives up the primary's role.
 func (l *look) judgeSelf() {
 	leads := l.Group.Primary == l.Self.MemberID
+	l.unserved = since(l.unserved, leads && !l.Serves, l.Now)
 	l.verdict.Trouble = l.diagnoseStore(leads)
 	if l.self.ailment = l.verdict.Trouble; !leads {
 		l.verdict.Declines = l.gaveUp.Runs(l.Now)
@@ -70,7 +71,7 @@ func (l *look) judgeSelf() {
 		l.self.ailment, l.hasLed = max(l.self.ailment, l.diagnosePrimary()), true
 		// If it removed its last replica now, nobody could take over once the fault is clear.
 		l.postponed = l.self.ailment != cluster.Unreachable && l.reachesTooFew(Period)
-	} else if l.hasLed && l.isStarvedPrimary() { // its leases may come too late to be of use
+	} else if l.hasLed && l.isStarvedPrimary() || l.isStranded() {
 		l.self.ailment = max(l.self.ailment, cluster.Starved)
 	}
 	if l.HandOverFailed {
@@ -78,8 +79,11 @@ func (l *look) judgeSelf() {
 	}
 	// What it has said counts until the failover ends. It may hear of that late, and lose its lease
 	// and its signs before.
-	if said := l.Self.Health; l.Group.Transition.Kind == cluster.Failover ||
-		said.Declines && l.hasJustResigned() {
+	said := l.Self.Health
+	if l.said.Declines && l.hasJustResigned() {
+		said = l.said // the view may not show it yet
+	}
+	if l.Group.Transition.Kind == cluster.Failover || said.Declines && l.hasJustResigned() {
 		l.verdict.Trouble, l.verdict.Declines = max(l.verdict.Trouble, said.Trouble), said.Declines
 	} else if !l.HandingOver {
 		l.giveWay()
@@ -134,6 +138,13 @@ func (l *look) diagnosePrimary() cluster.Ailment {
 
 func (l *look) isStarvedPrimary() bool {
 	return l.Hosted && lasted(l.self.starved, max(reliefAfter, reliefTurns*l.self.Delay), l.Now)
+}
+
+// isStranded reports whether a starved primary has served nothing for some leases. Its heartbeats
+// keep it in its role, but its leases come too late to be of use. Only a failover ends that,
+// whatever else ails it.
+func (l *look) isStranded() bool {
+	return l.isStarvedPrimary() && lasted(l.unserved, l.failoverTime(), l.Now)
 }
 
 func (l *look) stopsNowAndThen() bool { return len(l.pauses) > 1 && l.pauses.sum() >= pauseLimit }
@@ -202,7 +213,7 @@ func (l *look) giveWay() {
 	switch {
 	case heir == nil || cause == cluster.FailedStore:
 		return
-	case cause == cluster.HungDisk && !(l.hangs(true) && l.Leased):
+	case cause == cluster.HungDisk && !(l.hangs(true) && l.Leased) && !l.isStranded():
 		return // it is over; or the voters' disks hang too, and so do those of the replicas
 	case !l.mayGiveWay(cause, heir):
 		l.postponed = cause == cluster.Unreachable
@@ -210,7 +221,7 @@ func (l *look) giveWay() {
 	}
 	failed := l.hasFailedToHandOver()
 	switch {
-	case cause >= cluster.Unreachable, failed && cause != cluster.Well,
+	case cause >= cluster.Unreachable, failed && cause != cluster.Well, l.isStranded(),
 		l.isTooSlowToHandOver(cause, heir):
 		// A hand-over needs this node's disk, links and processors, many times. A failover does
 		// not.
@@ -251,7 +262,7 @@ func (l *look) hasFailedToHandOver() bool { return l.Now.Sub(l.refused) < retryA
 // only, and a full one not at all, since the heir has said that it has space.
 func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 	switch g := l.Group; {
-	case cause > cluster.Starved:
+	case cause > cluster.Starved, l.isStranded():
 	case l.moved.Runs(l.Now): // the load may follow the role, and the zone may fail again
 		return false
 	case l.View.Placement.Paused:
@@ -271,8 +282,11 @@ func (l *look) awaitsFailover() bool {
 	return l.postponed || l.verdict.Declines && l.hasJustResigned()
 }
 
-func (l *look) hasJustResigned() bool {
-	return l.Now.Sub(l.resigned) < sched.Stretch(failoverLeases*l.Lease, l.self.Delay)
+func (l *look) hasJustResigned() bool { return l.Now.Sub(l.resigned) < l.failoverTime() }
+
+// failoverTime returns how long a primary waits to be replaced.
+func (l *look) failoverTime() time.Duration {
+	return sched.Stretch(failoverLeases*l.Lease, l.self.Delay)
 }
 
 // heir returns the member that should lead in place of this node, or nil. Without a cause, only a
