@@ -84,7 +84,7 @@ func (r *results) hostsTable() string {
 	if most := runs[len(runs)-1]; most > runs[0] {
 		count += fmt.Sprint(" to ", most)
 	}
-	fmt.Fprintf(&b, "\nRuns of each work: %s.%s\n", count, scaleNote(scale))
+	fmt.Fprintf(&b, "\nNumber of runs behind each figure: %s.%s\n", count, scaleNote(scale))
 	const plain, numbersRight = "| --- | --- | --- | --- | --- |", "|---|---:|---:|---:|---:|"
 	return strings.Replace(b.String(), plain, numbersRight, 1)
 }

@@ -83,12 +83,12 @@ var table = [NumEvents]Rule{
 		Doc: "The host's Raft log is empty, and the host is only a stand-in for missing peers.",
 		in:  byLog | 1<<Watching | 1<<Mending, seat: Spare},
 	FirstEntry: {Name: "first entry",
-		Doc: "The voter's Raft log gives the voter a vote, but does not yet contain the " +
+		Doc: "The host's Raft log lists the host as a voter, but does not yet contain the " +
 			"cluster's generation (the random ID that the first leader picks).",
 		in: byLog | 1<<Watching, seat: Founding},
-	NoVote: {Name: "no vote", Doc: "The voter's Raft log does not give the voter a vote.",
+	NoVote: {Name: "no vote", Doc: "The host's Raft log does not list the host as a voter.",
 		in: byLog | 1<<Watching, seat: Joining},
-	HasVote: {Name: "vote", Doc: "The voter's Raft log gives the voter a vote.",
+	HasVote: {Name: "vote", Doc: "The host's Raft log lists the host as a voter.",
 		in: byLog | 1<<Watching | 1<<Mending, seat: Voting},
 
 	FoundDamage: {Name: "damage",
