@@ -73,3 +73,30 @@ func TestBadgerGetsNothingOnAFullDisk(t *testing.T) {
 		}
 	})
 }
+
+// A purge waits while the disk is full. But if the disk fills after the purge has looked, the
+// database takes nothing more, and the engine has to say so.
+func TestPurgeOnAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var seen, free atomic.Int64
+		seen.Store(1 << 40)
+		hooks := Hooks{Free: func() (int64, error) { return seen.Load(), nil }}
+		l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: 1 << 20, Hooks: hooks})}
+		defer func() { free.Store(1 << 40); _ = l.e.Close() }()
+		l.write(false, "a")
+		l.write(true, "a")
+		time.Sleep(time.Second)
+		check(t, l.e.do(func(c *content) error {
+			c.free = func(string) (int64, error) { return free.Load(), nil }
+			return nil
+		}))
+		seen.Store(0)
+		if err := errors.Join(l.e.Purge(l.lsn, 0), l.e.Fault()); err != nil {
+			t.Errorf("on a disk that is known to be full: %v", err)
+		}
+		seen.Store(1 << 40)
+		if err := l.e.Purge(l.lsn, 0); err == nil || !errors.Is(l.e.Fault(), storage.ErrDisk) {
+			t.Errorf("on a disk that has just filled: %v, and the fault is %v", err, l.e.Fault())
+		}
+	})
+}

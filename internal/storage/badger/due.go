@@ -142,7 +142,8 @@ func (h *headHeap) Pop() any {
 const purgeStep = 512
 
 // Purge implements storage.Engine. Each step is one transaction, which raises the horizons and
-// drops tombstones. Others can commit between two steps.
+// drops tombstones. Others can commit between two steps. While the disk is too full for commits,
+// the tombstones stay, so that the node can go on serving reads.
 func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 	for more := true; more; {
 		c, err := e.useStored()
@@ -155,6 +156,9 @@ func (e *Engine) Purge(limit cluster.LSN, keep int64) error {
 			return fmt.Errorf("purge: %w", err)
 		}
 		if err := e.do(func(c *content) (err error) {
+			if more = e.space.Need(e.o.MinFree/2) == nil; !more {
+				return nil
+			}
 			more, err = c.purge(limit, keep, e.known)
 			if err != nil {
 				err = fmt.Errorf("purge: %w", diskerr.Explain(e.o.Dir, err))

@@ -52,7 +52,12 @@ func (e *Engine) do(f func(c *content) error) error {
 		if err := e.queue.Err(); err != nil {
 			return err
 		}
-		return f(e.cur.Load())
+		c := e.cur.Load()
+		err := f(c)
+		if c.failed != nil && e.cur.Load() == c && e.queue.Err() == nil {
+			e.fail(diskerr.Explain(e.o.Dir, c.failed)) // the database takes nothing more
+		}
+		return err
 	})
 }
 
