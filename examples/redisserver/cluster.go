@@ -255,12 +255,18 @@ func clusterForget(c *client, args [][]byte) {
 	c.ordered(func(ctx context.Context) error {
 		wait := time.NewTicker(200 * time.Millisecond)
 		defer wait.Stop()
-		for {
+		for began := time.Now(); ; {
 			err := s.node.Forget(ctx, string(n.ID), kv.WithStore(n.Store))
-			if err == nil {
-				return s.dropVoter(ctx, n.ID)
+			// An earlier try may have forgotten the node.
+			if _, listed := s.coordinator.View().Nodes[n.ID]; err == nil || !listed {
+				err = s.dropVoter(ctx, n.ID)
 			}
-			if _, up := s.peers.Lookup(n.ID); up || !errors.Is(err, cluster.ErrAlive) {
+			// A node that has just ended still counts as alive. And if it led the voters, they now
+			// elect another leader. Both steps may be repeated.
+			_, up := s.peers.Lookup(n.ID)
+			justEnded := !up && errors.Is(err, cluster.ErrAlive)
+			electing := errors.Is(err, cluster.ErrUnavailable) && time.Since(began) < voterTimeout
+			if !justEnded && !electing {
 				return err
 			}
 			select {

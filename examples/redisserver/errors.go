@@ -35,7 +35,10 @@ func (c *client) failure(err error) string {
 	c.s.stats.errors.Add(1)
 	var moved *kv.MovedError
 	if errors.As(err, &moved) && moved.NodeID != "" && !errors.Is(err, kv.ErrUnconfirmed) {
-		c.awaitPrimary(string(moved.NodeID))
+		if c.awaitPrimary(string(moved.NodeID)) == c.s.cfg.id {
+			// This server has taken over meanwhile, and the old primary may be about to end.
+			return fmt.Sprintf("MOVED %d %s", moved.Slot, redisAddress(c.s.address))
+		}
 		c.activity.sentOn.Store(true)
 	}
 	if errors.Is(err, kv.ErrRecovering) {
@@ -50,18 +53,20 @@ func (c *client) failure(err error) string {
 
 // awaitPrimary waits a moment, in a replica that has lost its link, until it follows the primary
 // that a client is about to be sent to: then that one serves. While a group is handed over its
-// members may not agree yet who leads, and would send the client to and fro.
-func (c *client) awaitPrimary(id string) {
+// members may not agree yet who leads, and would send the client to and fro. It returns the
+// primary that it knows in the end.
+func (c *client) awaitPrimary(id string) string {
 	apart := func(s kv.Status) bool {
 		return s.Role == replica.RoleReplica && s.Primary == id && s.State != replica.Following
 	}
 	if !apart(c.s.node.Status()) {
-		return
+		return id
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, movedPause)
 	defer cancel()
-	// The client is sent there in any case.
+	// The client is sent on in any case.
 	_ = c.s.node.Wait(ctx, func(s kv.Status) bool { return !apart(s) })
+	return c.s.node.Status().Primary
 }
 
 // movedPause is less than a lease: a primary that is gone is replaced later.

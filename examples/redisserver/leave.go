@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -67,6 +68,8 @@ func (s *server) handOver(ctx context.Context) {
 		}
 		err := s.node.HandOver(ctx, "")
 		if err == nil {
+			// Until the new primary has heard of its role, it sends clients back to this server.
+			_ = s.node.Wait(ctx, func(st kv.Status) bool { return st.State == replica.Following })
 			return
 		}
 		s.log.Debug("no replica has taken over yet", "error", err)
