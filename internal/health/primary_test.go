@@ -167,6 +167,12 @@ func TestJudgePrimary(t *testing.T) {
 				s.Group.Epoch = 2
 			}
 		}, ""},
+		{"both replicas seem gone, until a new leader hears them late", func(s scene) {
+			cutOff(s)
+			s.b.Gone, s.c.Gone, s.c.Link.Silent = s.during(2, 8), s.during(2, 7), true
+			s.b.Connected, s.c.Connected = s.during(0, 1), s.during(0, 1)
+		}, "2.0 B out: unreachable, 5s; 11.0 says unreachable, declines; " +
+			"14.0 C out: unreachable, 5s; 14.1 says well"},
 		{"both replicas seem gone at once", func(s scene) {
 			cutOff(s)
 			s.b.Gone, s.c.Gone, s.c.Link.Silent = s.during(2, 60), s.during(2, 60), true

@@ -115,7 +115,10 @@ func (l *look) mayBeDeaf(m *member) bool {
 	if link := m.Link; !link.Silent && !link.Flaps && !link.ShutOut { // its host answers well
 		limit /= 5
 	}
-	return l.Hosted && m.Gone && m.InSync && l.silence(m) < limit && gone >= l.least &&
+	// A new leader hears the members one by one, and reachesTooFew needs all of them.
+	missed := m.Gone || m.Health.Trouble == cluster.Well && slices.ContainsFunc(l.others,
+		func(o *member) bool { return l.Now.Sub(o.missed) < window })
+	return l.Hosted && missed && m.InSync && l.silence(m) < limit && gone >= l.least &&
 		2*gone >= len(l.View.Hosts) && l.hosts(l.stays) <= l.least
 }
 
