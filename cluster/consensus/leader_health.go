@@ -71,11 +71,15 @@ func (c *Coordinator) giveWay(v health.LeaderVerdict) {
 // all groups of a host.
 func (l *leadership) offersLead(v cluster.View, cmds []cluster.Command) bool {
 	c := l.c
-	if c.clock.Now() < l.nextOffer ||
-		!slices.ContainsFunc(cmds, func(cmd cluster.Command) bool { return c.takesOver(v, cmd) }) {
+	i := slices.IndexFunc(cmds, func(cmd cluster.Command) bool { return c.takesOver(v, cmd) })
+	if i < 0 || c.clock.Now() < l.nextOffer {
 		return false
 	}
-	verdict := health.JudgeTakeOver(c.leaderSigns())
+	unheard := v.Groups[cmds[i].(cluster.Begin).Group].Primary.Node.Host()
+	if !c.hasMissedBeat(unheard) {
+		unheard = ""
+	}
+	verdict := health.JudgeTakeOver(c.leaderSigns(), unheard)
 	if len(verdict.To) == 0 {
 		return false
 	}
@@ -243,9 +247,12 @@ func (c *Coordinator) isMute(id string, limit time.Duration, proof bool) bool {
 func (c *Coordinator) isDeaf() bool {
 	others := c.leaderSigns().Followers
 	return c.hasYielded() || len(others) > 0 && !slices.ContainsFunc(others,
-		func(f health.Follower) bool {
-			return !c.isMute(f.ID, c.stretchFor(f.ID, c.Lease())*2/3, true)
-		})
+		func(f health.Follower) bool { return !c.hasMissedBeat(f.ID) })
+}
+
+// hasMissedBeat reports whether a voter has missed a heartbeat, or has sent none yet.
+func (c *Coordinator) hasMissedBeat(id string) bool {
+	return c.isMute(id, c.stretchFor(id, c.Lease())*2/3, true)
 }
 
 // stretchFor returns a time-out for an exchange with one voter.

@@ -155,8 +155,18 @@ func (s LeaderSigns) detour(to []string) LeaderVerdict {
 
 // JudgeTakeOver returns what the leader should try before a failover that would leave only members
 // on its own host in sync. If the old primary is well, and the fault is that of the leader's links,
-// nobody could replace the new primary afterwards.
-func JudgeTakeOver(s LeaderSigns) LeaderVerdict {
+// nobody could replace the new primary afterwards. unheard is the old primary's host, if no request
+// arrives from there.
+func JudgeTakeOver(s LeaderSigns, unheard string) LeaderVerdict {
+	// That host answers this one, so it may only be unable to dial it. If it reaches a majority, it
+	// can lead, and its primary can stay.
+	if slices.ContainsFunc(s.Followers, func(f Follower) bool {
+		return f.ID == unheard && !sched.StandsOut(f.Delay, s.Delay)
+	}) {
+		v := s.detour([]string{unheard})
+		v.ReachAll = false
+		return v
+	}
 	var to []string
 	for _, f := range s.Followers {
 		if s.Missing && !sched.StandsOut(f.Delay, s.Delay) {
