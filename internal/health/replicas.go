@@ -44,6 +44,9 @@ func (l *look) judgeReplicas() {
 		if next != m.Out {
 			l.rule(m, next)
 		}
+		if !l.stays(m) && m.Link.ShutOut && l.hosts(l.stays) < l.least {
+			l.verdict.Dial = append(l.verdict.Dial, m.Node)
+		}
 		if l.stays(m) && l.isFar(m) {
 			l.verdict.Far = append(l.verdict.Far, m.MemberID)
 		}

@@ -100,6 +100,8 @@ type Verdict struct {
 	Because  cluster.Ailment
 	// Probe asks for a record in the log, by which a sidelined member can show its pace.
 	Probe bool
+	// Dial lists the replicas that cannot dial this node, and that the in-sync set needs.
+	Dial []cluster.NodeID
 	// Far lists the members in sync for which writers wait only because of their distance.
 	Far []cluster.MemberID
 }

@@ -42,6 +42,7 @@
 //   - routing: which node serves a slot.
 //   - request: the types of a request.
 //   - wire: the messages between nodes.
+//   - reverse: streams that a primary opens for replicas that cannot dial it.
 //   - conn, pull: connections for forwarded requests, and streams for watches and backups.
 //
 // docs/internals/architecture.md follows a write through these packages.

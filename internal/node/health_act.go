@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/transport"
 )
 
 // errands are the parts of a verdict that have to wait for something. Each runs as a task, and only
@@ -50,6 +51,11 @@ func (w *healthWatch) carryOut(v health.Verdict, s *health.Signs, term *insync.T
 				term.Unthrottle(session)
 			}
 			n.drv.kick()
+		}
+	}
+	for _, id := range v.Dial {
+		for _, d := range n.dialers {
+			d.Open(transport.Peer{ID: id, Addr: s.View.Nodes[id].Addr})
 		}
 	}
 	if v.Probe {

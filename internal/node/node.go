@@ -22,6 +22,7 @@ import (
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/receiver"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/reverse"
 	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/txn"
@@ -75,7 +76,8 @@ type Node struct {
 	led       atomic.Pointer[insync.Term]       // the last term of this process
 	incidents incidents                         // used only by the driver
 
-	health *healthWatch
+	health  *healthWatch
+	dialers []*reverse.Dialer // for replicas that cannot dial this node
 
 	sendLimit, syncLimit *wait.Limiter
 
@@ -161,7 +163,15 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 			t.Handle(wire.ProtoCheckpoint, n.sender.ServeCheckpoint),
 			t.Handle(wire.ProtoWatch, n.servePull),
 			t.Handle(wire.ProtoRequest, n.Peers.Handle),
+			n.receiver.Links.Listen(n.tasks.Context(), t),
+			n.receiver.Checkpoints.Listen(n.tasks.Context(), t),
 			endSurveys)
+		n.dialers = []*reverse.Dialer{
+			{Transport: t, Tasks: n.tasks, Protocol: wire.ProtoCheckpoint,
+				Serve: n.sender.ServeCheckpoint},
+			{Transport: t, Tasks: n.tasks, Protocol: wire.ProtoReplicate,
+				Serve: n.sender.ServeReplica},
+		}
 	}
 	if n.disk != nil {
 		n.disk.BeforeCommit(n.committing)

@@ -192,6 +192,7 @@ func (a *Attempt) connect(ctx context.Context) error {
 		if d := a.rcv.Retry.Left(); d > 0 && a.untilUp {
 			select {
 			case <-time.After(d):
+			case <-a.rcv.Links.Began:
 			case <-ctx.Done():
 				return ctx.Err()
 			}
@@ -227,10 +228,8 @@ func (a *Attempt) dial(ctx context.Context) error {
 	if g.Primary == a.rcv.state.Member() {
 		return fmt.Errorf("%w: this node is named primary", kverr.ErrBusy)
 	}
-	ctx, cancel := a.rcv.cfg.WithTimeout(ctx, a.rcv.cfg.ConnectTimeout)
-	defer cancel()
-	s, err := a.rcv.cfg.Transport.Dial(ctx,
-		transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}, wire.ProtoReplicate)
+	s, err := a.rcv.openStream(ctx,
+		transport.Peer{ID: g.Primary.Node, Addr: v.Nodes[g.Primary.Node].Addr}, a.rcv.Links)
 	if err != nil {
 		return fmt.Errorf("dial primary %q: %w", g.Primary.Node, err)
 	}

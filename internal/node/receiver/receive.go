@@ -124,9 +124,7 @@ func (a *Attempt) heardBeat(d *codec.Decoder) error {
 func (a *Attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uint8) error {
 	rcv := a.rcv
 	peer := a.Stream.Peer()
-	dctx, cancel := rcv.cfg.WithTimeout(ctx, rcv.cfg.ConnectTimeout)
-	s, err := rcv.cfg.Transport.Dial(dctx, peer, wire.ProtoCheckpoint)
-	cancel()
+	s, err := rcv.openStream(ctx, peer, rcv.Checkpoints)
 	if err != nil {
 		return fmt.Errorf("dial primary %q for a checkpoint: %w", peer.ID, err)
 	}

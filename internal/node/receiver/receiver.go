@@ -10,11 +10,14 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/reverse"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
+	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
+	"github.com/hessonite/kv/transport"
 )
 
 // Env is what a Receiver needs of its node.
@@ -41,6 +44,8 @@ type Env struct {
 type Receiver struct {
 	Counts Counts
 	Retry  wait.Backoff // the pause before the next attempt
+	// Links and Checkpoints hold the streams of a primary that cannot be dialled.
+	Links, Checkpoints *reverse.Inbox
 
 	env    Env
 	cfg    *config.Config
@@ -73,10 +78,22 @@ func New(env Env) *Receiver {
 		env:   env, cfg: cfg, inc: cfg.Incarnation, log: cfg.Logger,
 		engine: cfg.Engine, coord: cfg.Coordinator,
 		state: env.State, ring: env.Log, link: env.Link,
+		Links:       reverse.NewInbox(wire.ProtoReplicate),
+		Checkpoints: reverse.NewInbox(wire.ProtoCheckpoint),
 	}
 	rcv.disk, _ = cfg.Engine.(storage.Durable)
 	rcv.status.rcv = rcv
 	return rcv
+}
+
+// openStream dials the primary for the protocol of an inbox, unless the primary has opened such a
+// stream itself. The stream may close when ctx ends.
+func (rcv *Receiver) openStream(
+	ctx context.Context, primary transport.Peer, in *reverse.Inbox,
+) (transport.Stream, error) {
+	opening, cancel := rcv.cfg.WithTimeout(ctx, rcv.cfg.ConnectTimeout)
+	defer cancel()
+	return in.Open(opening, ctx, rcv.cfg.Transport, primary)
 }
 
 // Progress describes the current sync, or the last one.
