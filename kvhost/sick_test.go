@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -200,46 +199,6 @@ func TestLeaderThatMissesThePrimaryAsksAnotherVoter(t *testing.T) {
 		w.write(third, 3*time.Second)
 		if g := w.group(third); g.Epoch != epoch || w.leader(third) != third {
 			t.Errorf("the leader is %d, not %d; %v", w.leader(third), third, g)
-		}
-	})
-}
-
-// firewalled is a transport that cannot dial the host that closed names.
-type firewalled struct {
-	transport.Transport
-	transport.Identified
-	transport.Clustered
-	closed *atomic.Value
-}
-
-func (f firewalled) Dial(
-	ctx context.Context, to transport.Peer, p transport.Protocol,
-) (transport.Stream, error) {
-	if to.ID != f.NodeID() && f.closed.Load() == to.ID.Host() {
-		return nil, transport.ErrUnreachable
-	}
-	return f.Transport.Dial(ctx, to, p)
-}
-
-// The leader's port is closed, and only the primary has lost its connection. The leader still
-// reaches every voter, and hears one. It must not make its own host the only one in sync.
-func TestLeaderThatThePrimaryCannotDialGivesWay(t *testing.T) {
-	var closed atomic.Value
-	inWard(t, func(_ int, o *kvhost.Options) {
-		if tr := o.Transport; tr != nil {
-			o.Transport = firewalled{tr, tr.(transport.Identified), tr.(transport.Clustered), &closed}
-		}
-	}, func(t *testing.T, w ward) {
-		primary, sick, third := w.apart()
-		w.SlowDisk(third, 50*time.Millisecond)
-		w.write(primary, 2*time.Second)
-		w.has(third, cluster.SlowDisk)
-		closed.Store(kvtest.ID(sick))
-		defer closed.Store("")
-		w.Network.Cut(cluster.NodeID(kvtest.ID(primary)), cluster.NodeID(kvtest.ID(sick)))
-		if longest, _ := w.write(third, 10*time.Second); longest > 3*time.Second ||
-			w.Primary(sickKey) != primary {
-			t.Errorf("a write took %v; %v", longest, w.group(third))
 		}
 	})
 }

@@ -55,7 +55,8 @@ func (c *Coordinator) giveWay(v health.LeaderVerdict) {
 	term := c.raft().Term()
 	to, found := c.findSuccessor(v)
 	// A voter that has just come back answers this one too.
-	if !found || v.ReachAll && c.reaches(v.Reach, true) {
+	if !found || v.ReachAll && c.reaches(v.Reach, true) ||
+		v.Unheard && !c.hasMissedBeat(to.ID.Node()) {
 		return
 	}
 	// Another search may have ended first. A second request would depose the new leader.

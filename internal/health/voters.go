@@ -63,6 +63,8 @@ type LeaderVerdict struct {
 	Reach time.Duration
 	// ReachAll means that it must hear from all voters in that time, while the leader does not.
 	ReachAll bool
+	// Unheard means that the leader stays if a request of that voter arrives meanwhile.
+	Unheard bool
 }
 
 // LeaderMemory is what JudgeLeader remembers from one look to the next.
@@ -73,6 +75,7 @@ type LeaderMemory struct {
 	counted            time.Time
 	breaks             map[string]int // Follower.Breaks at the time counted
 	searched           time.Time      // the last search, if its cause may follow the lead
+	missing            bool           // LeaderSigns.Missing at the last look
 	paused             bool           // it did not lead at the last look
 	gaveUp             HoldDown
 }
@@ -112,10 +115,14 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	if v.Cause == cluster.Well && !m.gaveUp.Runs(s.Now) && lasted(m.far, reliefAfter/2, s.Now) {
 		v.Cause, v.Within, v.Reach = cluster.SlowLink, v.Within+2*nearest, nearest/leaderNearer
 	}
-	if !s.Missing && !m.missed.IsZero() {
+	misses := s.Missing || slices.ContainsFunc(s.Followers, isMute)
+	if !misses && !m.missed.IsZero() {
 		m.searched = time.Time{} // a later election is no result of a search for that voter's sake
 	}
-	m.missed = since(m.missed, s.Missing, s.Now)
+	if s.Missing != m.missing { // a voter that is back needs time for its first request
+		m.missed, m.missing = time.Time{}, s.Missing
+	}
+	m.missed = since(m.missed, misses, s.Now)
 	if m.sick = since(m.sick, v.Cause != cluster.Well, s.Now); m.sick.IsZero() {
 		v = m.seekDetour(v, s)
 		return v, m
@@ -137,14 +144,18 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	return v, m
 }
 
-// seekDetour looks for a follower that reaches a voter which the leader misses. The host of that
-// voter can have nothing decided meanwhile, so its nodes cannot even join their groups.
+// seekDetour looks for a follower that reaches a voter which the leader misses, or does not hear.
+// The host of that voter can have nothing decided meanwhile, so its nodes cannot even join their
+// groups.
 func (m *LeaderMemory) seekDetour(v LeaderVerdict, s LeaderSigns) LeaderVerdict {
 	if !lasted(m.missed, sched.Stretch(detourAfter, s.Delay), s.Now) || len(v.To) == 0 ||
 		m.gaveUp.Runs(s.Now) || s.Now.Before(m.nextDetour) {
 		return LeaderVerdict{}
 	}
 	m.searched, m.nextDetour = s.Now, s.Now.Add(min(s.Now.Sub(m.missed)/2, searchPauseMax))
+	if !s.Missing {
+		return s.offerToUnheard(isMute)
+	}
 	return s.detour(v.To)
 }
 
@@ -153,18 +164,27 @@ func (s LeaderSigns) detour(to []string) LeaderVerdict {
 		Within: sched.Stretch(trialLimit, s.Delay), Reach: trialLimit / 2, ReachAll: true}
 }
 
+// offerToUnheard offers the lead to followers that answer the leader, but from which no request
+// arrives. If one of them reaches a majority without the leader, the leader's port is closed to it.
+func (s LeaderSigns) offerToUnheard(unheard func(Follower) bool) LeaderVerdict {
+	v := s.detour(nil)
+	v.ReachAll, v.Unheard = false, true
+	for _, f := range s.Followers {
+		if unheard(f) && !sched.StandsOut(f.Delay, s.Delay) {
+			v.To = append(v.To, f.ID)
+		}
+	}
+	return v
+}
+
+func isMute(f Follower) bool { return f.Mute }
+
 // JudgeTakeOver returns what the leader should try before a failover that would leave only members
 // on its own host in sync. If the old primary is well, and the fault is that of the leader's links,
 // nobody could replace the new primary afterwards. unheard is the old primary's host, if no request
 // arrives from there.
 func JudgeTakeOver(s LeaderSigns, unheard string) LeaderVerdict {
-	// That host answers this one, so it may only be unable to dial it. If it reaches a majority, it
-	// can lead, and its primary can stay.
-	if slices.ContainsFunc(s.Followers, func(f Follower) bool {
-		return f.ID == unheard && !sched.StandsOut(f.Delay, s.Delay)
-	}) {
-		v := s.detour([]string{unheard})
-		v.ReachAll = false
+	if v := s.offerToUnheard(func(f Follower) bool { return f.ID == unheard }); len(v.To) > 0 {
 		return v
 	}
 	var to []string
@@ -197,7 +217,7 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 	switch {
 	case s.Stall > sched.Stretch(leaderStall, s.Delay):
 		return cluster.HungDisk
-	case all(func(f Follower) bool { return f.Mute }):
+	case all(isMute):
 		return cluster.Unreachable // even a successor whose disk is no quicker would do better
 	case IsTooSlowToLead(s.Write, s.Delay):
 		return cluster.SlowDisk
