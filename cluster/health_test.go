@@ -135,6 +135,9 @@ func TestPrimaryThatDeclines(t *testing.T) {
 			}
 			d.now += lease
 			d.promoted(c.leader, c.inSync)
+			if cmds, _ := d.c.Step(d.v, d.now); len(cmds) != 0 {
+				t.Errorf("the next failover begins before the primary has a lease: %#v", cmds)
+			}
 		})
 	}
 }
