@@ -153,7 +153,7 @@ func (m *LeaderMemory) seekDetour(v LeaderVerdict, s LeaderSigns) LeaderVerdict 
 		return LeaderVerdict{}
 	}
 	m.searched, m.nextDetour = s.Now, s.Now.Add(min(s.Now.Sub(m.missed)/2, searchPauseMax))
-	if !s.Missing {
+	if slices.ContainsFunc(s.Followers, isMute) { // the missing voter may be dead
 		return s.offerToUnheard(isMute)
 	}
 	return s.detour(v.To)

@@ -46,6 +46,9 @@ func TestJudgeLeader(t *testing.T) {
 			Followers: two(Follower{RoundTrip: 400 * ms, Delay: 1e8})}, ""},
 		{"a voter is missing", LeaderSigns{Missing: true, Followers: []Follower{{ID: "a"}}},
 			"{slow link [a] 1s 500ms true false} at 4s"},
+		{"a voter is missing, and another cannot dial it",
+			LeaderSigns{Missing: true, Followers: []Follower{{ID: "a"}, {ID: "b", Mute: true}}},
+			"{slow link [b] 1s 500ms false true} at 4s"},
 		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
 	} {
 		var memory LeaderMemory
