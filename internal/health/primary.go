@@ -273,6 +273,7 @@ func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 	reports := feature.Health.OpenAt(l.View.Level)
 	return !l.gaveUp.Runs(l.Now) ||
 		reports && (!heir.Health.Declines || cause == cluster.FullDisk) ||
+		l.isStranded() && lasted(l.unserved, l.gaveUp.length/8, l.Now) ||
 		cause >= cluster.Unreachable && max(l.self.Stall, l.silence(heir)) >= l.gaveUp.length/8
 }
 

@@ -147,6 +147,15 @@ func TestJudgePrimary(t *testing.T) {
 		{"it is starved and has no lease, while placement is paused", func(s scene) {
 			s.p.Delay, s.Serves, s.View.Placement.Paused = 200*ms, s.at == 0, true
 		}, "3.3 says starved, declines"},
+		{"it is starved and has no lease, and all have given up the role lately", func(s scene) {
+			if s.at == Period {
+				s.Group.Epoch, s.Group.Primary = 2, s.b.MemberID
+			} else if s.at > Period {
+				s.Group.Epoch = 3
+			}
+			s.b.Health.Declines, s.c.Health.Declines = true, true
+			s.p.Delay, s.Serves = 200*ms, s.at == 0
+		}, "0.1 says well, declines; 0.2 says well; 7.7 says starved, declines"},
 		{"it is starved, and has never got a lease", func(s scene) {
 			s.p.Delay, s.Serves = 200*ms, false
 		}, "3.2 says starved, declines"},
