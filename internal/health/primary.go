@@ -199,7 +199,10 @@ func (l *look) isDetour(m *member) bool {
 	}
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
-		shows := link.Silent || !third.CaughtUp || lag(third) >= link.RoundTrip/2 // in the log too
+		// A slow link must show in the log too. A member with trouble of its own would stay out
+		// under any primary, so only its host's requests count.
+		shows := link.Silent || third.Health.Trouble == cluster.Well &&
+			(!third.CaughtUp || lag(third) >= link.RoundTrip/2)
 		// Exchanges with a starved host succeed or fail by chance.
 		return shows && through(link) && l.Now.Sub(third.delayed) > window
 	}) || !m.Link.SeesLess && !m.Health.Declines && slices.ContainsFunc(l.Outsiders,

@@ -68,6 +68,14 @@ func TestJudgePrimary(t *testing.T) {
 		{"a replica reaches one that it does not", func(s scene) {
 			s.c.Link = Link{BadFor: s.at, Silent: true, Detours: []string{"B"}}
 		}, "4.0 hands over to B: slow link"},
+		{"a replica has a quicker link to the other", func(s scene) {
+			s.c.Link = Link{BadFor: s.at, RoundTrip: 140 * ms, Detours: []string{"B"}}
+			s.c.Lag = 140 * ms
+		}, "1.1 C out: slow link, 5s; 4.0 hands over to B: slow link"},
+		{"the same, but the other has a full disk too", func(s scene) {
+			s.c.Link = Link{BadFor: s.at, RoundTrip: 140 * ms, Detours: []string{"B"}}
+			s.c.Lag, s.c.Health.Trouble = 140*ms, cluster.FullDisk
+		}, "0.0 C out: full disk, 5s"},
 		{"a replica reaches a host without a copy that it does not", func(s scene) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 		}, "4.0 hands over to C: slow link"},

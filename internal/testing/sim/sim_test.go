@@ -65,6 +65,7 @@ var regressions = []struct {
 	{713592, "Detach succeeded before a restarted node had a view, and the node followed again"},
 	{2000730, "a watch on a host that had just restarted did not wait for the first view"},
 	{11079023, "a sick primary kept its role, because its only heir had lately had a full disk"},
+	{21000123, "a primary handed over to a slow host, for its better link to a full replica"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and
