@@ -168,7 +168,10 @@ func (w *healthWatch) lookAtDisk(s *health.Signs) {
 // lookAtReplicas adds what a primary knows of its replicas. It reports whether any has records
 // under way.
 func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy bool) {
-	old := w.sessions
+	ended := w.n.sender.TakeEnded()
+	if w.sessions == nil { // it did not serve at the last look, and has ended those itself
+		ended = nil
+	}
 	w.sessions = map[cluster.MemberID]*sender.Session{}
 	for _, session := range w.n.sender.Sessions() {
 		if session.Term == term {
@@ -189,7 +192,7 @@ func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy b
 		if session != nil {
 			m.Connected, m.CaughtUp, m.Pace = true, session.CaughtUp(), session.Pace.Read(s.Now)
 		}
-		m.Broke = old[m.MemberID] != nil && old[m.MemberID] != session
+		m.Broke = slices.Contains(ended, m.Node)
 		busy = busy || m.Required && (m.Busy > 0 || !term.Reached(m.MemberID, w.n.ring.Last()))
 	}
 	return busy

@@ -1,6 +1,7 @@
 package sender
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -34,6 +35,18 @@ func (snd *Sender) leave(s *Session) {
 	if snd.sessions[s.Member.Node] == s {
 		delete(snd.sessions, s.Member.Node)
 	}
+	if !slices.Contains(snd.ended, s.Member.Node) {
+		snd.ended = append(snd.ended, s.Member.Node)
+	}
+}
+
+// TakeEnded returns the replicas of which a session has ended since the last call. Over a lossy
+// link, sessions may be too short for a caller of Sessions to see any.
+func (snd *Sender) TakeEnded() (ended []cluster.NodeID) {
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	ended, snd.ended = snd.ended, nil
+	return ended
 }
 
 // CloseAll ends every session and waits for them.
