@@ -83,7 +83,7 @@ func (l *look) recall() {
 		m := &member{Member: signs, history: old[signs.MemberID]}
 		m.host = l.View.Hosts[m.Node.Host()]
 		if newTerm {
-			m.history = history{lasting: m.lasting}
+			m.history = history{lasting: m.lasting, breaks: l.breaksOfNewTerm(m)}
 		}
 		if newTerm || m.CaughtUp {
 			m.checked = l.View.Nodes[m.Node].Incarnation
@@ -94,6 +94,16 @@ func (l *look) recall() {
 	if newTerm {
 		l.beginTerm()
 	}
+}
+
+// breaksOfNewTerm returns the breaks of a member's link with which a term begins. A primary whose
+// links flap may be back just in time to win each failover. Every such failover counts as a break,
+// or that primary would never see more than one.
+func (l *look) breaksOfNewTerm(m *member) tally {
+	if l.primary != l.Self.Node || l.Group.Primary != l.Self.MemberID || !l.hasLed {
+		return nil
+	}
+	return m.breaks.add(1, l.Now, pauseWindow)
 }
 
 // stays reports whether writers will go on waiting for a member.

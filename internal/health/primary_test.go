@@ -220,6 +220,12 @@ func TestJudgePrimary(t *testing.T) {
 			s.b.Broke = s.at%(6*time.Second) == 0
 			s.c.Broke = s.b.Broke
 		}, "12.0 hands over to B: slow link"},
+		{"a failover begins every four seconds, and promotes it again", func(s scene) {
+			s.Group.Epoch += cluster.Epoch(s.at / (4 * time.Second))
+		}, "12.0 hands over to B: slow link"},
+		{"the same every twenty seconds", func(s scene) {
+			s.Group.Epoch += cluster.Epoch(s.at / (20 * time.Second))
+		}, ""},
 		{"it is cut off while a replica is sidelined", func(s scene) {
 			s.c.Lag, s.b.Broke = 20*ms, s.during(3, 3.3)
 			s.stalls(s.b, 3, 60)

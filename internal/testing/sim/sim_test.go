@@ -66,6 +66,7 @@ var regressions = []struct {
 	{2000730, "a watch on a host that had just restarted did not wait for the first view"},
 	{11079023, "a sick primary kept its role, because its only heir had lately had a full disk"},
 	{21000123, "a primary handed over to a slow host, for its better link to a full replica"},
+	{22000773, "a primary whose links flapped was back in time to win each failover"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and
