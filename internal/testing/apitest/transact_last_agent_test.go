@@ -95,6 +95,7 @@ func TestRefusalOfTheLastAgentDropsTheIntents(t *testing.T) {
 func TestLastAgentDeletesNoAbsentKey(t *testing.T) {
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
 		w, other := listen(t, r.Node(primaryA), "", kv.Now), r.key(0, "other")
+		synctest.Wait() // the watch has begun
 		r.transact(r.ctx, caller, func(tx *kv.Tx, _ int) error {
 			tx.Delete(r.a)
 			tx.Set(other, nil)
