@@ -181,9 +181,10 @@ func (l *look) silence(m *member) time.Duration {
 // this host, that the fault is probably its own.
 func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
+		// A new copy also ends its link if it has no room for the data.
+		breaks := max(len(m.hiccups), len(m.breaks)) >= hiccupLimit && (!m.Joining || m.Restarted)
 		return m != l.self && m.Health.Trouble == cluster.Well &&
-			(max(len(m.hiccups), len(m.breaks)) >= hiccupLimit ||
-				lasted(m.shutOut, shutOutAfter, l.Now) ||
+			(breaks || lasted(m.shutOut, shutOutAfter, l.Now) ||
 				m.Link.Flaps && len(m.Link.Detours) > 0 || l.Now.Sub(m.cutOff) < pauseWindow)
 	}) >= l.least
 }
@@ -199,9 +200,9 @@ func (l *look) isDetour(m *member) bool {
 	}
 	return slices.ContainsFunc(l.others, func(third *member) bool {
 		link := third.Link
-		// A slow link must show in the log too. A member with trouble of its own would stay out
-		// under any primary, so only its host's requests count.
-		shows := link.Silent || third.Health.Trouble == cluster.Well &&
+		// A slow link must show in the log too. A member that is out with trouble of its own would
+		// stay out under any primary, so only its host's requests count.
+		shows := link.Silent || (third.Health.Trouble == cluster.Well || l.stays(third)) &&
 			(!third.CaughtUp || lag(third) >= link.RoundTrip/2)
 		// Exchanges with a starved host succeed or fail by chance.
 		return shows && through(link) && l.Now.Sub(third.delayed) > window

@@ -76,6 +76,10 @@ func TestJudgePrimary(t *testing.T) {
 			s.c.Link = Link{BadFor: s.at, RoundTrip: 140 * ms, Detours: []string{"B"}}
 			s.c.Lag, s.c.Health.Trouble = 140*ms, cluster.FullDisk
 		}, "0.0 C out: full disk, 5s"},
+		{"the same, but writers wait for the full one", func(s scene) {
+			s.c.Link = Link{BadFor: s.at, RoundTrip: 140 * ms, Detours: []string{"B"}}
+			s.c.Lag, s.c.Health.Trouble, s.Patient = 140*ms, cluster.FullDisk, true
+		}, "4.0 hands over to B: slow link"},
 		{"a replica reaches a host without a copy that it does not", func(s scene) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 		}, "4.0 hands over to C: slow link"},
@@ -216,6 +220,13 @@ func TestJudgePrimary(t *testing.T) {
 			s.b.Broke = s.at%time.Second == 0
 			s.c.Broke = s.b.Broke
 		}, "2.0 hands over to B: slow link"},
+		{"two new copies have no room, and end each sync at once", func(s scene) {
+			for _, id := range []cluster.NodeID{"D", "E"} {
+				m := cluster.Member{MemberID: cluster.MemberID{Node: id}, Joining: true}
+				s.Group.Members = append(s.Group.Members, m)
+				s.Others = append(s.Others, Member{Member: m, Broke: s.at%(4*time.Second) == 0})
+			}
+		}, ""},
 		{"all its links break every six seconds", func(s scene) {
 			s.b.Broke = s.at%(6*time.Second) == 0
 			s.c.Broke = s.b.Broke

@@ -76,6 +76,7 @@ type LeaderMemory struct {
 	breaks             map[string]int // Follower.Breaks at the time counted
 	searched           time.Time      // the last search, if its cause may follow the lead
 	missing            bool           // LeaderSigns.Missing at the last look
+	offered            bool           // the last search of seekDetour was among mute voters
 	paused             bool           // it did not lead at the last look
 	gaveUp             HoldDown
 }
@@ -153,7 +154,9 @@ func (m *LeaderMemory) seekDetour(v LeaderVerdict, s LeaderSigns) LeaderVerdict 
 		return LeaderVerdict{}
 	}
 	m.searched, m.nextDetour = s.Now, s.Now.Add(min(s.Now.Sub(m.missed)/2, searchPauseMax))
-	if slices.ContainsFunc(s.Followers, isMute) { // the missing voter may be dead
+	// If one voter is missing and another is mute, the searches take turns: either may be hopeless.
+	m.offered = slices.ContainsFunc(s.Followers, isMute) && !(s.Missing && m.offered)
+	if m.offered {
 		return s.offerToUnheard(isMute)
 	}
 	return s.detour(v.To)

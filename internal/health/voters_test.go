@@ -70,6 +70,24 @@ func TestJudgeLeader(t *testing.T) {
 	}
 }
 
+// Either search may fail for good, so neither may keep the leader from the other.
+func TestLeaderSearchesForAMissingAndAMuteVoterInTurns(t *testing.T) {
+	var memory LeaderMemory
+	var got []string
+	s := LeaderSigns{Leads: true, Missing: true,
+		Followers: []Follower{{ID: "a"}, {ID: "b", Mute: true}}}
+	for at := time.Duration(0); at < 10*time.Second; at += Period {
+		var v LeaderVerdict
+		s.Now = start.Add(at)
+		if v, memory = JudgeLeader(memory, s); len(v.To) > 0 {
+			got = append(got, fmt.Sprint(v.To, v.ReachAll))
+		}
+	}
+	if want := "[[b] false [a b] true [b] false]"; fmt.Sprint(got) != want {
+		t.Errorf("searches %v, want %v", got, want)
+	}
+}
+
 func TestLeaderIsHeldDownOnlyIfAnotherHasLed(t *testing.T) {
 	for _, replaced := range []bool{false, true} {
 		var memory LeaderMemory
