@@ -382,16 +382,28 @@ func (c *Controller) permitLoss(v, next View, now time.Duration) error {
 // no such member.
 //
 // A member whose store hangs or has failed is not waited for, if one that has stayed up has
-// answered. Otherwise its answer may be the only one to show that a disk was put back.
+// answered. Otherwise its answer may be the only one to show that a disk was put back. A primary
+// that declines is not waited for if two members that have stayed up have answered, and are well.
+// The group can then go on without it.
 func (c *Controller) sealed(g Group, r *groupRecord, now time.Duration) (out []sealedMember, patience time.Duration) {
-	sound := slices.ContainsFunc(g.InSync(), func(m MemberID) bool {
-		s, ok := r.seals[m]
-		return ok && !s.Restarted
-	})
+	sound, well := false, map[string]bool{} // well has hosts, without the primary's
+	for _, m := range g.InSync() {
+		if s, ok := r.seals[m]; ok && !s.Restarted {
+			sound = true
+			if g.healthOf(m).Trouble == Well && m.Node.Host() != g.Primary.Node.Host() {
+				well[m.Node.Host()] = true
+			}
+		}
+	}
+	needless := func(m MemberID) bool {
+		h := g.healthOf(m)
+		return sound && h.Trouble >= HungDisk ||
+			m == g.Primary && h.Declines && h.Trouble != Well && len(well) > 1
+	}
 	for _, m := range g.InSync() {
 		if s, ok := r.seals[m]; ok {
 			out = append(out, sealedMember{m, s})
-		} else if c.alive(m.Node, now) && !(sound && g.healthOf(m).Trouble >= HungDisk) {
+		} else if c.alive(m.Node, now) && !needless(m) {
 			patience = max(patience, c.nodes[m.Node].last+c.patience(m.Node))
 		}
 	}

@@ -142,6 +142,33 @@ func TestPrimaryThatDeclines(t *testing.T) {
 	}
 }
 
+// The seal of a starved primary may take many seconds. The failover waits for it only if the group
+// may need that primary.
+func TestFailoverDoesNotWaitForAPrimaryThatDeclines(t *testing.T) {
+	for name, c := range map[string]struct {
+		restarted bool
+		trouble   Ailment
+		waits     bool
+	}{
+		"two sound replicas answer": {},
+		"one has restarted":         {restarted: true, waits: true},
+		"one is full":               {trouble: FullDisk, waits: true},
+	} {
+		d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
+		d.says("p", Starved, true)
+		d.says("s", c.trouble, false)
+		cmds, _ := d.c.Step(d.v, d.now)
+		d.do(cmds[0])
+		id := d.group().Transition.ID
+		_, _ = d.beat("p", false, Seal{})
+		_, _ = d.beat("r", false, Seal{Transition: id, LSN: 10})
+		_, _ = d.beat("s", false, Seal{Transition: id, LSN: 10, Restarted: c.restarted})
+		if cmds, _ := d.c.Step(d.v, d.now); (len(cmds) == 0) != c.waits {
+			t.Errorf("%s: %#v", name, cmds)
+		}
+	}
+}
+
 // A coordinator takes over during the failover. It must wait for the longest lease that its
 // predecessor could grant, unless the holder says during the failover that it has no such lease.
 func TestSealShortensAnInheritedLease(t *testing.T) {
