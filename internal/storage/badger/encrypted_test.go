@@ -29,10 +29,7 @@ import (
 // The tests of kills, lost power and damage run again, in a process in which each store has a key.
 func TestCrashesAndDamageWithAKey(t *testing.T) {
 	t.Parallel()
-	tests := "^Test(PowerLostAfter|DamageInAnyFile|WrongHeader)"
-	if testsize.Pick(false, true, true) {
-		tests += "|^Test(PowerLostWith|CrashesAtRandom|DamageIn|FlippedBit)"
-	}
+	tests := "^Test(PowerLost(With|After)|CrashesAtRandom|DamageIn|FlippedBit|WrongHeader)"
 	if testsize.Pick(false, false, true) {
 		tests += "|^Test(PowerLost|CrashAtEach|Kill|Damage|EmptyLogs|Suite|Build|Fault|Tail|" +
 			"Renew|RoomOf|Scrub|OpenTakes|Deleted|Intents)"
