@@ -211,7 +211,7 @@ func (v View) promote(g *Group, c Promote) error {
 		}
 		if m.MemberID == c.Primary {
 			m.Since = v.Version + 1
-			// A primary that has declined in vain must get a lease, and judge itself anew.
+			// A primary that has declined in vain must judge itself anew, and decline again.
 			// Otherwise the next failover would begin at once, and end in the same way.
 			m.Health.Declines = m.Health.Declines && m.MemberID != g.Primary
 		}

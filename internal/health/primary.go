@@ -181,11 +181,12 @@ func (l *look) silence(m *member) time.Duration {
 // this host, that the fault is probably its own.
 func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
-		// A new copy also ends its link if it has no room for the data.
-		breaks := max(len(m.hiccups), len(m.breaks)) >= hiccupLimit && (!m.Joining || m.Restarted)
+		breaks := max(len(m.hiccups), len(m.breaks)) >= hiccupLimit ||
+			l.Now.Sub(m.cutOff) < pauseWindow
+		isNew := m.Joining && !m.Restarted // it also ends its link if it has no room for the data
 		return m != l.self && m.Health.Trouble == cluster.Well &&
-			(breaks || lasted(m.shutOut, shutOutAfter, l.Now) ||
-				m.Link.Flaps && len(m.Link.Detours) > 0 || l.Now.Sub(m.cutOff) < pauseWindow)
+			(breaks && !isNew || lasted(m.shutOut, shutOutAfter, l.Now) ||
+				m.Link.Flaps && len(m.Link.Detours) > 0)
 	}) >= l.least
 }
 

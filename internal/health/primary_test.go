@@ -227,6 +227,16 @@ func TestJudgePrimary(t *testing.T) {
 				s.Others = append(s.Others, Member{Member: m, Broke: s.at%(4*time.Second) == 0})
 			}
 		}, ""},
+		{"the same, and they are kept out for their links", func(s scene) {
+			for _, id := range []cluster.NodeID{"D", "E"} {
+				m := cluster.Member{MemberID: cluster.MemberID{Node: id}, Joining: true}
+				signs := Member{Member: m, Connected: true, Broke: s.at%time.Second == 0}
+				if s.during(2.1, 60) {
+					signs.Out = Absence{Cause: cluster.SlowLink, Probation: 5 * time.Second}
+				}
+				s.Group.Members, s.Others = append(s.Group.Members, m), append(s.Others, signs)
+			}
+		}, "2.0 D out: slow link, 5s; 2.0 E out: slow link, 5s"},
 		{"all its links break every six seconds", func(s scene) {
 			s.b.Broke = s.at%(6*time.Second) == 0
 			s.c.Broke = s.b.Broke
