@@ -36,6 +36,9 @@ const (
 	retryAfter = 30 * time.Second
 	// failoverLeases is for how many leases a primary waits to be replaced.
 	failoverLeases = 3
+	// inVainLimit is how often a primary that can serve asks in vain to be replaced, before it
+	// pauses. The group takes no writes during each failover.
+	inVainLimit = 3
 )
 
 // beginTerm starts the hold-downs that a change of primary calls for.
@@ -45,6 +48,11 @@ func (l *look) beginTerm() {
 	// One that was restarted only finds the view of its earlier process.
 	if l.yielding || l.hasLed && old == l.Self.Node && old != primary && l.HandedOver != l.epoch {
 		l.gaveUp = l.gaveUp.Start(l.Now)
+	}
+	if l.yielding && old == primary {
+		if l.inVain = l.inVain.add(1, l.Now, holdMax); len(l.inVain) >= inVainLimit {
+			l.keepsRole = l.keepsRole.Start(l.Now)
+		}
 	}
 	l.epoch, l.primary = l.Group.Epoch, primary
 	l.yielding, l.resigned, l.refused, l.unserved = false, time.Time{}, time.Time{}, time.Time{}
@@ -267,6 +275,8 @@ func (l *look) hasFailedToHandOver() bool { return l.Now.Sub(l.refused) < retryA
 // only, and a full one not at all, since the heir has said that it has space.
 func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 	switch g := l.Group; {
+	case l.keepsRole.Runs(l.Now) && cause < cluster.FullDisk && !l.isStranded():
+		return false // slow writes are better than one failover after the other
 	case cause > cluster.Starved, l.isStranded():
 	case l.moved.Runs(l.Now): // the load may follow the role, and the zone may fail again
 		return false

@@ -273,6 +273,42 @@ func TestJudgePrimary(t *testing.T) {
 	})
 }
 
+// The only successor seals too late, so each failover promotes the sick primary again. The group
+// takes no writes during a failover, and slow writes are better than none.
+func TestAPrimaryThatDeclinesInVainServesMostOfTheTime(t *testing.T) {
+	const lasts, failover = 20 * time.Minute, 2 * time.Second
+	for name, sicken := range map[string]func(*Signs){
+		"starved":   func(s *Signs) { s.Self.Delay = 600 * ms },
+		"slow disk": func(s *Signs) { s.Self.Pace = Pace{Lag: 400 * ms, Busy: Period} },
+	} {
+		var memory Memory
+		var served, ends, servesFrom, lastTry time.Duration
+		epoch := cluster.Epoch(1)
+		for at := time.Duration(0); at < lasts; at += Period {
+			s := signsAt(at, nil)
+			sicken(&s)
+			if at < ends {
+				s.Group.Transition.Kind, s.Self.Health = cluster.Failover, memory.said
+			} else if at == ends && at > 0 {
+				epoch++
+			}
+			s.Group.Epoch, s.Serves, s.Leased = epoch, at >= servesFrom, at >= servesFrom
+			if s.Serves {
+				served += Period
+			}
+			var v Verdict
+			v, memory = Judge(memory, s)
+			if at >= ends && (v.Declines || v.HandOver != "") {
+				ends, servesFrom, lastTry = at+failover, at+failover+time.Second, at
+			}
+		}
+		if served < lasts*9/10 || lastTry < lasts/2 {
+			t.Errorf("%s: of %v it has served for %v, and has last given way after %v",
+				name, lasts, served, lastTry)
+		}
+	}
+}
+
 // Each host is sick only while it leads. The role must come to rest, or nearly so.
 func TestSickHostsPassTheRoleOnEverMoreRarely(t *testing.T) {
 	memories, declines := map[cluster.NodeID]Memory{}, map[cluster.NodeID]bool{}
