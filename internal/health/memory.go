@@ -29,8 +29,9 @@ type Memory struct {
 	yielding      bool      // it has tried to give up the role in this term
 	resigned      time.Time // since when it has asked for a failover
 	refused       time.Time // when a hand-over last failed
-	// inVain has the failovers that it has asked for, and has won. keepsRole runs after several.
-	inVain    tally
+	// inVain counts the failovers in a row that it has asked for, and that have promoted it again.
+	// keepsRole runs after several.
+	inVain    int
 	keepsRole HoldDown
 }
 

@@ -49,10 +49,11 @@ func (l *look) beginTerm() {
 	if l.yielding || l.hasLed && old == l.Self.Node && old != primary && l.HandedOver != l.epoch {
 		l.gaveUp = l.gaveUp.Start(l.Now)
 	}
-	if l.yielding && old == primary {
-		if l.inVain = l.inVain.add(1, l.Now, holdMax); len(l.inVain) >= inVainLimit {
-			l.keepsRole = l.keepsRole.Start(l.Now)
-		}
+	// If failovers come unasked, keeping the role spares the group none.
+	if l.resigned.IsZero() || old != primary {
+		l.inVain, l.keepsRole = 0, HoldDown{}
+	} else if l.inVain++; l.inVain >= inVainLimit {
+		l.keepsRole = l.keepsRole.Start(l.Now)
 	}
 	l.epoch, l.primary = l.Group.Epoch, primary
 	l.yielding, l.resigned, l.refused, l.unserved = false, time.Time{}, time.Time{}, time.Time{}

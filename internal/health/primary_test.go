@@ -309,6 +309,28 @@ func TestAPrimaryThatDeclinesInVainServesMostOfTheTime(t *testing.T) {
 	}
 }
 
+// Failovers that the primary has not asked for go on whatever it does. It must try to leave in each
+// term, even if it has declined in vain before.
+func TestAPrimaryWhoseLinksFlapNeverSettles(t *testing.T) {
+	const term = 4 * time.Second
+	var memory Memory
+	tried := map[cluster.Epoch]bool{}
+	for at := time.Duration(0); at < 20*term; at += Period {
+		s := signsAt(at, nil)
+		s.Group.Epoch += cluster.Epoch(at / term)
+		s.HandOverFailed = s.Group.Epoch < 7 // so it declines in the terms 4 to 6
+		var v Verdict
+		if v, memory = Judge(memory, s); v.Declines || v.HandOver != "" {
+			tried[s.Group.Epoch] = true
+		}
+	}
+	for epoch := cluster.Epoch(8); epoch <= 20; epoch++ {
+		if !tried[epoch] {
+			t.Fatalf("it has not tried to give way in term %d, only in %v", epoch, tried)
+		}
+	}
+}
+
 // Each host is sick only while it leads. The role must come to rest, or nearly so.
 func TestSickHostsPassTheRoleOnEverMoreRarely(t *testing.T) {
 	memories, declines := map[cluster.NodeID]Memory{}, map[cluster.NodeID]bool{}
