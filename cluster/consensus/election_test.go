@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
@@ -180,4 +181,27 @@ func TestHalfStoredVoteElectsNobody(t *testing.T) {
 		}
 		t.Error("the voter does not answer")
 	})
+}
+
+// When messages are slow, both followers of a dead leader often stand for election at once. A split
+// vote would cost another time-out, which lasts for seconds beside a busy service.
+func TestTwoCandidatesDoNotSplitTheVote(t *testing.T) {
+	const delay = 70 * time.Millisecond
+	for range 30 { // about one election in ten has such a tie
+		synctest.Test(t, func(t *testing.T) {
+			g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
+			g.all()
+			decide(t, g.members["v1"], announce("a"))
+			time.Sleep(time.Second)
+			old := g.leaderOf(t)
+			term, others := g.members[old].Status().Term, g.besides(old)
+			g.network.Delay(cluster.NodeID(others[0]), cluster.NodeID(others[1]), delay)
+
+			g.kill(old)
+
+			if now := g.members[g.leaderOf(t)].Status().Term; now != term+1 {
+				t.Errorf("the election has taken %d terms", now-term)
+			}
+		})
+	}
 }

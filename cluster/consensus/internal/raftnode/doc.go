@@ -6,6 +6,7 @@
 //
 //   - inbox.go: heartbeats change the term outside Raft's main loop.
 //   - sender.go: long pauses after failures, refused votes, candidates that keep a dead leader.
+//   - rival.go: two candidates grant each other's pre-vote, and split the vote.
 //   - snapshotend.go: a follower gets the same snapshot again and again.
 //   - calls.go: a call during shutdown is never answered.
 //   - handover.go: LeadershipTransfer may pick a voter that is gone.

@@ -75,6 +75,7 @@ type Node struct {
 	network *raft.NetworkTransport
 	inbox   *inbox
 	sender  *sender
+	rival   rival
 
 	running  atomic.Pointer[raft.Raft] // nil before Start
 	calls    gate
@@ -118,6 +119,8 @@ func (n *Node) observe(request any) {
 		n.env.OnAppend(serverid.ID(req.ID), endOf(req), len(req.Entries))
 	case *raft.InstallSnapshotRequest:
 		n.env.OnSnapshot()
+	case *raft.RequestPreVoteRequest:
+		n.rival.note(req)
 	}
 }
 

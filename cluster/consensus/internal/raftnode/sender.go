@@ -184,13 +184,15 @@ func (t *sender) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 		resp.Term, resp.Granted = req.Term+1, false // Raft steps down for a later term
 		return nil
 	}
+	rivalGoesFirst := t.n.rival.watch(req)
 	err := t.n.network.RequestPreVote(id, at, req, resp)
-	if err != nil || resp.Granted || !t.n.env.NamesDisk() {
-		return err
+	if err == nil && !resp.Granted && t.n.env.NamesDisk() {
+		again := *req
+		again.ID = []byte(id)
+		err = t.n.network.RequestPreVote(id, at, &again, resp)
 	}
-	again := *req
-	again.ID = []byte(id)
-	return t.n.network.RequestPreVote(id, at, &again, resp)
+	resp.Granted = resp.Granted && !rivalGoesFirst()
+	return err
 }
 
 // keepsDeadLeader reports whether this is a candidate whose leader has fallen silent. A leader
