@@ -115,6 +115,31 @@ func playAll(t *testing.T, rows []row) {
 	}
 }
 
+// A member's link never lasts until the member has caught up. A failover has left it outside the
+// set, or the primary has found it unreachable once.
+func TestWritersAreNotThrottledForALinkThatKeepsBreaking(t *testing.T) {
+	const period = 4 * time.Second
+	for _, first := range []Absence{{}, {Cause: cluster.Unreachable, Probation: probationMin}} {
+		var memory Memory
+		out := map[cluster.NodeID]Absence{"C": first}
+		for at := time.Duration(0); at < time.Minute; at += Period {
+			s := signsAt(at, out)
+			c := &s.Others[1]
+			c.InSync, c.Required, c.CaughtUp, c.Link.Flaps = false, false, false, true
+			c.Broke, c.Connected = at%period == 0, at%period > period*5/8
+			var v Verdict
+			v, memory = Judge(memory, s)
+			if next, changes := v.Absences[c.MemberID]; changes {
+				out["C"] = next
+			}
+			if at >= 2*period && out["C"].MayThrottle() {
+				t.Errorf("it began as %+v, and after %v it is %+v", first, at, out["C"])
+				break
+			}
+		}
+	}
+}
+
 func TestJudgeReplicas(t *testing.T) {
 	playAll(t, []row{
 		{"all are well", func(scene) {}, ""},
@@ -136,6 +161,10 @@ func TestJudgeReplicas(t *testing.T) {
 			"1.1 C out: slow link, 5s"},
 		{"a link that breaks", func(s scene) { s.c.Broke = s.at%(2*time.Second) == 0 },
 			"4.0 C out: slow link, 5s"},
+		{"a member on a good link begins to catch up again and again", func(s scene) {
+			s.c.InSync, s.c.Required, s.c.CaughtUp = false, false, false
+			s.c.Broke = s.at%(6*time.Second) == 0
+		}, ""},
 		{"relapses", func(s scene) {
 			for _, from := range []float64{1, 10, 25} {
 				s.stalls(s.c, from, from+1)

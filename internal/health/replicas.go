@@ -41,6 +41,10 @@ func (l *look) judgeReplicas() {
 			next = l.review(m)
 			l.probe(m)
 		}
+		if next.MayThrottle() && l.keepsBreaking(m) { // that counts as a relapse
+			m.probation = l.relapse(m.probation, 2*probationMin, m.seenOut)
+			next.Cause, next.Probation = cluster.Unreachable, m.probation
+		}
 		if next != m.Out {
 			l.rule(m, next)
 		}
@@ -107,6 +111,13 @@ func (l *look) dismiss(m *member) Absence {
 		return Absence{Cause: cluster.Far, StandsIn: true}
 	}
 	return Absence{}
+}
+
+// keepsBreaking reports whether the link of a member outside the set has just broken once more, and
+// the set is large enough. Writers must not be throttled for each of its attempts to catch up.
+func (l *look) keepsBreaking(m *member) bool {
+	return l.quick() && !m.InSync && !m.Required && l.hosts(l.stays) >= l.least &&
+		m.Broke && m.Link.Flaps && len(m.breaks) >= hiccupLimit
 }
 
 // mayBeDeaf reports whether a member that seems gone is the last that could take over, and half of
