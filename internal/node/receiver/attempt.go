@@ -87,8 +87,8 @@ func (a *Attempt) start() {
 		defer close(a.Done)
 		defer cancel()
 		err := a.run(ctx)
-		if errors.Is(err, storage.ErrSpoiled) {
-			a.parked.drop() // the next attempt must not build on it
+		if errors.Is(err, storage.ErrSpoiled) || errors.Is(err, storage.ErrIncomplete) {
+			a.parked.drop() // the next attempt would fail with it in the same way
 		}
 		if ctx.Err() != nil {
 			return // stopped by the driver, which needs no event

@@ -3,11 +3,13 @@ package scenario
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -48,6 +50,36 @@ func TestHandOverWhileTheFirstCopyIsInstalled(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		if s := c.Node(2).Status(); s.State != replica.Primary {
 			t.Fatalf("the last member in sync is %v, want Primary", s.State)
+		}
+	})
+}
+
+// A staging store may stop fitting the base, if failovers lead to another history and back. It then
+// never fits again, so the replica must begin a new one.
+func TestAStagingStoreThatCannotBeInstalledIsDropped(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var refused, copiedAgain atomic.Bool
+		step := func(step string) error {
+			switch {
+			case step == "shard" && refused.Load():
+				copiedAgain.Store(true)
+			case step == "install" && !copiedAgain.Load():
+				refused.Store(true)
+				return storage.ErrIncomplete
+			}
+			return nil
+		}
+		c := newCluster(t, 2, kvtest.WithOptions(func(i int, o *kv.Options) {
+			if i == 1 {
+				testcluster.SetStep(o, step)
+			}
+		}))
+		fill(t, primary(t, c, 0), "a", 200, 100)
+
+		must(t, c.Node(1).Replicate(within(t, time.Minute), "n1"))
+
+		if s := c.Node(1).Status(); s.State != replica.Following || !refused.Load() {
+			t.Errorf("the node is %v, and an install was refused: %v", s.State, refused.Load())
 		}
 	})
 }

@@ -67,6 +67,7 @@ var regressions = []struct {
 	{11079023, "a sick primary kept its role, because its only heir had lately had a full disk"},
 	{21000123, "a primary handed over to a slow host, for its better link to a full replica"},
 	{22000773, "a primary whose links flapped was back in time to win each failover"},
+	{27002266, "a replica kept a staging store that no longer fitted its base, and never synced"},
 	{28001985, "writers were throttled again and again for a former primary whose link flapped"},
 }
 
