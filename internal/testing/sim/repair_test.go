@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -109,7 +110,11 @@ func (w *trial) mend(i int, headless time.Duration) {
 		say("release", n.ReleaseSlots(ctx, spareSlots()))
 		say("detach", n.Detach(ctx))
 	case !member && s.State != replica.Unassigned && s.Group != g.ID: // a replica of such a group
-		say("detach", n.Detach(ctx))
+		err := n.Detach(ctx)
+		say("detach", err)
+		if errors.Is(err, cluster.ErrRefused) { // it has the last copy, and nobody needs that
+			say("reset", n.Reset(ctx))
+		}
 	case headless > 5*time.Second && member && g.Primary.Node != nodeID(i):
 		w.takeOver(ctx, n, g, headless)
 	}
