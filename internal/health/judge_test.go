@@ -165,6 +165,12 @@ func TestJudgeReplicas(t *testing.T) {
 			s.c.InSync, s.c.Required, s.c.CaughtUp = false, false, false
 			s.c.Broke = s.at%(6*time.Second) == 0
 		}, ""},
+		{"large values take long to reach both replicas", func(s scene) {
+			s.stalls(s.c, 1, 2)
+			if s.at >= 4*time.Second && s.at%(4*time.Second) == 0 {
+				s.b.Lag, s.c.Lag = 1600*ms, 1600*ms
+			}
+		}, "1.5 C out: unreachable, 5s; 6.9 C returns"},
 		{"relapses", func(s scene) {
 			for _, from := range []float64{1, 10, 25} {
 				s.stalls(s.c, from, from+1)

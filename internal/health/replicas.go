@@ -200,7 +200,7 @@ func (l *look) slowerThan(m *member) bool {
 // the member may enter the set again.
 func (l *look) mayReturn(m *member) bool {
 	switch {
-	case !l.follows(m), m.Broke, !m.starved.IsZero(),
+	case !l.follows(m) && !l.isLevelWithTheSet(m), m.Broke, !m.starved.IsZero(),
 		l.quick() && m.slow && lag(m) >= l.longestStall(m):
 		m.kept = 0
 	case l.quick() && m.slow, m.Out.Cause == cluster.Starved && m.Delay >= sched.CalmBelow:
@@ -231,6 +231,14 @@ func (l *look) mayReturn(m *member) bool {
 		return m.kept >= m.Out.Probation/4
 	}
 	return m.kept >= m.Out.Probation
+}
+
+// isLevelWithTheSet reports whether a member takes the log about as quickly as those that stay. A
+// large value on narrow links delays them all.
+func (l *look) isLevelWithTheSet(m *member) bool {
+	advances := func(o *member) bool { return l.stays(o) && o.Stall < l.graveLimit(o) }
+	rest, enough := l.without(m, advances, lag)
+	return m.CaughtUp && !m.Gone && enough && lag(m) <= rest*5/4
 }
 
 // otherIsSick reports whether a member stays only because the set cannot spare it.

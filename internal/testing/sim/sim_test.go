@@ -64,6 +64,7 @@ var regressions = []struct {
 	{222, "damage brought back records that a failover had dropped, and they stopped the group"},
 	{713592, "Detach succeeded before a restarted node had a view, and the node followed again"},
 	{350177, "this package's own operator never reset the last, damaged copy of the spare slots"},
+	{350772, "large values delayed all replicas, and each began a sidelined one's probation anew"},
 	{2000730, "a watch on a host that had just restarted did not wait for the first view"},
 	{11079023, "a sick primary kept its role, because its only heir had lately had a full disk"},
 	{21000123, "a primary handed over to a slow host, for its better link to a full replica"},
