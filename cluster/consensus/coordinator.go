@@ -206,7 +206,9 @@ func (c *Coordinator) takeOver(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		c.log.Warn("cannot take over as the leader yet", "error", err)
+		if c.raft().IsLeader() { // to lose the lead is no fault, as when all hosts stop
+			c.log.Warn("cannot take over as the leader yet", "error", err)
+		}
 		if wait.Sleep(ctx, c.opts.Timing.Heartbeat) != nil {
 			return
 		}
