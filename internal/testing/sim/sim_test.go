@@ -65,11 +65,13 @@ var regressions = []struct {
 	{713592, "Detach succeeded before a restarted node had a view, and the node followed again"},
 	{350177, "this package's own operator never reset the last, damaged copy of the spare slots"},
 	{350772, "large values delayed all replicas, and each began a sidelined one's probation anew"},
+	{371469, "this package's own operator did not adopt slots whose last record nobody knew"},
 	{2000730, "a watch on a host that had just restarted did not wait for the first view"},
 	{11079023, "a sick primary kept its role, because its only heir had lately had a full disk"},
 	{21000123, "a primary handed over to a slow host, for its better link to a full replica"},
 	{22000773, "a primary whose links flapped was back in time to win each failover"},
 	{27002266, "a replica kept a staging store that no longer fitted its base, and never synced"},
+	{27003288, "a far leader counted its followers as missing between two answers, and led on"},
 	{28001985, "writers were throttled again and again for a former primary whose link flapped"},
 }
 

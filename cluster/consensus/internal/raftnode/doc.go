@@ -4,7 +4,8 @@
 // A Node offers what package consensus needs, in types of its own, and works around the library's
 // known faults. Each workaround names the fault that it answers:
 //
-//   - inbox.go: heartbeats change the term outside Raft's main loop.
+//   - inbox.go: heartbeats change the term outside Raft's main loop, and a candidate ignores a
+//     request to take the lead.
 //   - sender.go: long pauses after failures, refused votes, candidates that keep a dead leader.
 //   - rival.go: two candidates grant each other's pre-vote, and split the vote.
 //   - snapshotend.go: a follower gets the same snapshot again and again.

@@ -43,6 +43,7 @@ func openInbox(network raft.Transport, log raft.LogStore, running func() *raft.R
 					applied = r.AppliedIndex()
 				}
 				end.amend(rpc.Command, applied)
+				in.endCampaign(rpc.Command)
 				in.deliver(rpc)
 			case <-in.closed:
 				return
@@ -62,6 +63,19 @@ func (in *inbox) deliver(rpc raft.RPC) {
 	select {
 	case in.requests <- rpc:
 	case <-in.closed:
+	}
+}
+
+// endCampaign makes a candidate a follower again before it gets a request to take the lead.
+//
+// Raft skips the pre-vote for such a request only if it was no candidate yet. Otherwise it goes on
+// asking for pre-votes, which the others refuse, since they have a leader. The followers of a far
+// or starved leader are often candidates. A heartbeat in the present term changes only the role.
+func (in *inbox) endCampaign(request any) {
+	req, asksToLead := request.(*raft.TimeoutNowRequest)
+	if r := in.raft(); asksToLead && r != nil && r.State() == raft.Candidate {
+		in.deliver(raft.RPC{RespChan: make(chan raft.RPCResponse, 1),
+			Command: &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: r.CurrentTerm()}})
 	}
 }
 

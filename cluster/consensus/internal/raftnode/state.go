@@ -78,9 +78,10 @@ func (n *Node) HeardWithin(d time.Duration) bool {
 	return time.Since(n.LastContact()) < d || n.inbox.answeredWithin(d)
 }
 
-// Reachable reports whether a server has answered this leader lately.
+// Reachable reports whether a server has answered this leader lately. Raft sends a heartbeat only
+// when the last one is answered, so the answers of a far server are a round trip apart.
 func (n *Node) Reachable(id serverid.ID) bool {
-	return time.Since(n.sender.lastReached(id)) < n.env.Stretch(n.config.Heartbeat)
+	return time.Since(n.sender.lastReached(id)) < n.env.Stretch(n.config.Heartbeat)+n.RoundTrip(id)
 }
 
 // HasStored reports whether a server has confirmed this leader's log up to an entry.
