@@ -121,7 +121,7 @@ func (w *trial) assignAll() {
 	w.await(50*time.Millisecond, func() error {
 		v := w.newest()
 		if free, p := v.Unowned(), w.leader(); !free.IsEmpty() && p >= 0 {
-			_, err := w.hosts[p].node.Load().AssignSlots(within(w.t, 5*time.Second), free)
+			err := w.adoptUnowned(w.hosts[p].node.Load(), v)
 			return fmt.Errorf("slots %s are free: %v", free, err)
 		}
 		for _, h := range w.hosts {

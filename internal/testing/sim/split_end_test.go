@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	kv "github.com/hessonite/kv"
@@ -44,8 +45,7 @@ func (w *trial) repairGroups() {
 			if n == nil {
 				w.t.Fatalf("slots %s have lost their group: %v", free, v)
 			}
-			_, err := n.AssignSlots(within(w.t, 5*time.Second), free)
-			return fmt.Errorf("slots %s are free: %v", free, err)
+			return fmt.Errorf("slots %s are free: %v", free, w.adoptUnowned(n, v))
 		}
 		for _, h := range w.hosts {
 			if s := h.node.Load().Status(); s.View < v.Version {
@@ -55,6 +55,18 @@ func (w *trial) repairGroups() {
 		return amiss
 	})
 	w.trace.add("all is well")
+}
+
+// adoptUnowned gives a primary the slots that nobody owns. If they were released before the feature
+// level had risen, the view does not record where their data ends, and the operator has to decide.
+func (w *trial) adoptUnowned(n *kv.Node, v cluster.View) error {
+	ctx, free := within(w.t, 5*time.Second), v.Unowned()
+	_, err := n.AssignSlots(ctx, free)
+	if errors.Is(err, kv.ErrInvalid) && slices.ContainsFunc(v.Former,
+		func(f cluster.FormerOwner) bool { return f.End == 0 && f.Slots.Overlaps(free) }) {
+		_, err = n.AssignSlots(ctx, free, kv.Adopt())
+	}
+	return err
 }
 
 // mendGroup returns what is amiss with a group, and does what only an operator can do about it.
