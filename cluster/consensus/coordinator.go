@@ -202,11 +202,13 @@ func (c *Coordinator) followLeadership() {
 // voter the leader, no other voter leads.
 func (c *Coordinator) takeOver(ctx context.Context) {
 	for {
+		term := c.raft().Term()
 		err := c.lead(ctx)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if c.raft().IsLeader() { // to lose the lead is no fault, as when all hosts stop
+		// To lose the lead is no fault. It happens when all hosts stop together.
+		if c.raft().IsLeader() && c.raft().Term() == term {
 			c.log.Warn("cannot take over as the leader yet", "error", err)
 		}
 		if wait.Sleep(ctx, c.opts.Timing.Heartbeat) != nil {

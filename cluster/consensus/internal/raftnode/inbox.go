@@ -70,12 +70,14 @@ func (in *inbox) deliver(rpc raft.RPC) {
 //
 // Raft skips the pre-vote for such a request only if it was no candidate yet. Otherwise it goes on
 // asking for pre-votes, which the others refuse, since they have a leader. The followers of a far
-// or starved leader are often candidates. A heartbeat in the present term changes only the role.
+// or starved leader are often candidates. A heartbeat in the present term ends the campaign. It
+// names no leader, because the request may come from the leader of an earlier term.
 func (in *inbox) endCampaign(request any) {
-	req, asksToLead := request.(*raft.TimeoutNowRequest)
+	_, asksToLead := request.(*raft.TimeoutNowRequest)
 	if r := in.raft(); asksToLead && r != nil && r.State() == raft.Candidate {
+		head := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 		in.deliver(raft.RPC{RespChan: make(chan raft.RPCResponse, 1),
-			Command: &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: r.CurrentTerm()}})
+			Command: &raft.AppendEntriesRequest{RPCHeader: head, Term: r.CurrentTerm()}})
 	}
 }
 
