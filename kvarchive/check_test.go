@@ -37,6 +37,7 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 				report.Problems[0].Kind != "archive_trouble" {
 				r.Errorf("%+v: the problems are %+v", test, report.Problems)
 			}
+			pass(every / 10) // the status shows the damage before the cut that repairs it
 			r.options.Cipher = cipherOf(r.T, keys)
 			r.checkNow()
 			r.awaitTrouble(1, r.options.CheckEvery+2*every)
