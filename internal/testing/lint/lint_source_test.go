@@ -62,10 +62,16 @@ func (s *lintSource) at(n ast.Node) string {
 	return p.String()
 }
 
+// lintParsed keeps the packages by their import path, so that each is parsed once for all tests.
+var lintParsed = map[string]*lintSource{}
+
 func lintEachPackage(t *testing.T, f func(*lintSource)) {
 	t.Helper()
 	for _, p := range lintList(t, "./...") {
-		f(lintParse(t, p))
+		if lintParsed[p.ImportPath] == nil {
+			lintParsed[p.ImportPath] = lintParse(t, p)
+		}
+		f(lintParsed[p.ImportPath])
 	}
 }
 

@@ -67,8 +67,15 @@ func lintOwn(path string) bool {
 	return path == lintModule || strings.HasPrefix(path, lintModule+"/")
 }
 
+// lintListed keeps the answers of go list, which takes a second for all packages.
+var lintListed = map[string][]lintPackage{}
+
 func lintList(t *testing.T, args ...string) []lintPackage {
 	t.Helper()
+	question := strings.Join(args, " ")
+	if all, known := lintListed[question]; known {
+		return all
+	}
 	const fields = "-json=ImportPath,Name,Dir,Imports,Deps,DepOnly,GoFiles"
 	cmd := exec.Command("go", append([]string{"list", "-e", fields}, args...)...)
 	cmd.Stderr = os.Stderr
@@ -80,6 +87,7 @@ func lintList(t *testing.T, args ...string) []lintPackage {
 	for d := json.NewDecoder(strings.NewReader(string(out))); ; {
 		var p lintPackage
 		if err := d.Decode(&p); errors.Is(err, io.EOF) {
+			lintListed[question] = all
 			return all
 		} else if err != nil {
 			t.Fatalf("go list: %v", err)
