@@ -161,9 +161,6 @@ func TestSlipsAreNamed(t *testing.T) {
 		"certificate":  {func(t *testing.T, h *slipHost) { certify(t.TempDir(), h) }, []string{"n1", "certificate", "CAFile"}, false},
 		"group's name": {func(_ *testing.T, h *slipHost) { h.group = "order" }, []string{`"order"`, `"orders"`, "correct the name"}, true},
 	} {
-		if name == "nobody at an address" && testsize.Pick(true, false, false) {
-			continue // a host waits half a minute before it reports a peer that may still start
-		}
 		test := func(t *testing.T) {
 			hosts := slipHosts(t, name == "certificate")
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)

@@ -35,7 +35,7 @@ func TestHostsShareTheJobs(t *testing.T) {
 					})
 				}
 				time.Sleep(time.Second)
-				jobs := testsize.Pick[int64](1500, 3000, 30_000)
+				jobs := testsize.Pick[int64](3000, 3000, 30_000)
 				for range int(jobs) / load.batch {
 					must(t, c.Node(0).Transact(t.Context(), func(tx *kv.Tx) (err error) {
 						for range load.batch {

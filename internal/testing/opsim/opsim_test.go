@@ -43,34 +43,26 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// regressions are the seeds that have failed once.
-var regressions = []uint64{
-	198,  // the planner removed the only member with later writes before it could say so
-	241,  // hosts that had only watched a lost cluster waited without a word
-	297,  // an empty host kept the view of a cluster that it never joined
-	439,  // a host that had begun to found a cluster followed no other as a spare
-	924,  // the only voter was put back, and only a spare knew better
-	927,  // a host that had watched a lost cluster helped to found the next one
-	2106, // and such a host took the log of the next one
-	1505, // a new host took a cluster for lost, of which it knew no voter
-
-	100280, // a voter that was put back advised to recover from its own, older log
-	100489, // and had taken writes of its own since
-	100454, // hosts advised to recover on one whose directory had been replaced since
-	100813, // a founder that never got the log did not count as lost
-	102443, // nor did an old directory whose vote had gone to another disk
-	101902, // a host that was admitted still stood by, and so did not report the loss
-	200851, // a host that listed only spares of its cluster waited without a word
-	202129, // and so did one that had begun to found a cluster with them
-	202161, // two founders refused each other, after each had lost its companion
-}
-
-// Each seed takes seconds, so only the full size runs all. The others run the newest.
+// These seeds have failed once.
 func TestRegressions(t *testing.T) {
-	count := testsize.Pick(3, 3, len(regressions))
-	for _, seed := range regressions[len(regressions)-count:] {
-		runSeed(t, seed)
-	}
+	runSeed(t, 198)  // the planner removed the only member with later writes before it could say so
+	runSeed(t, 241)  // hosts that had only watched a lost cluster waited without a word
+	runSeed(t, 297)  // an empty host kept the view of a cluster that it never joined
+	runSeed(t, 439)  // a host that had begun to found a cluster followed no other as a spare
+	runSeed(t, 924)  // the only voter was put back, and only a spare knew better
+	runSeed(t, 927)  // a host that had watched a lost cluster helped to found the next one
+	runSeed(t, 2106) // and such a host took the log of the next one
+	runSeed(t, 1505) // a new host took a cluster for lost, of which it knew no voter
+
+	runSeed(t, 100280) // a voter that was put back advised to recover from its own, older log
+	runSeed(t, 100489) // and had taken writes of its own since
+	runSeed(t, 100454) // hosts advised to recover on one whose directory had been replaced since
+	runSeed(t, 100813) // a founder that never got the log did not count as lost
+	runSeed(t, 102443) // nor did an old directory whose vote had gone to another disk
+	runSeed(t, 101902) // a host that was admitted still stood by, and so did not report the loss
+	runSeed(t, 200851) // a host that listed only spares of its cluster waited without a word
+	runSeed(t, 202129) // and so did one that had begun to found a cluster with them
+	runSeed(t, 202161) // two founders refused each other, after each had lost its companion
 }
 
 func runSeed(t *testing.T, seed uint64) {

@@ -21,10 +21,9 @@ var (
 	defaultSeeds   = testsize.Pick(20, 12, 200)
 	defaultSplits  = testsize.Pick(2, 2, 12)
 	defaultStarved = testsize.Pick(1, 1, 24)
-	defaultHosts   = testsize.Pick(4, 6, 200)
+	defaultHosts   = testsize.Pick(8, 6, 200)
 	defaultFirst   = testsize.Pick[uint64](1, 23, 1)
-	// The quick size runs only the regressions at the end of the list, which are the newest.
-	runRegressions = testsize.Pick(3, 0, len(regressions))
+	runRegressions = testsize.Pick(true, false, true)
 )
 
 var (
@@ -66,14 +65,14 @@ var regressions = []struct {
 	{713592, "Detach succeeded before a restarted node had a view, and the node followed again"},
 	{350177, "this package's own operator never reset the last, damaged copy of the spare slots"},
 	{350772, "large values delayed all replicas, and each began a sidelined one's probation anew"},
+	{371469, "this package's own operator did not adopt slots whose last record nobody knew"},
 	{2000730, "a watch on a host that had just restarted did not wait for the first view"},
 	{11079023, "a sick primary kept its role, because its only heir had lately had a full disk"},
 	{21000123, "a primary handed over to a slow host, for its better link to a full replica"},
 	{22000773, "a primary whose links flapped was back in time to win each failover"},
 	{27002266, "a replica kept a staging store that no longer fitted its base, and never synced"},
-	{28001985, "writers were throttled again and again for a former primary whose link flapped"},
 	{27003288, "a far leader counted its followers as missing between two answers, and led on"},
-	{371469, "this package's own operator did not adopt slots whose last record nobody knew"},
+	{28001985, "writers were throttled again and again for a former primary whose link flapped"},
 }
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and
@@ -84,8 +83,8 @@ func TestSeeds(t *testing.T) {
 		runSeed(t, *simSeed)
 		return
 	}
-	for _, r := range regressions[len(regressions)-runRegressions:] {
-		if !newPlan(r.seed).has(*simPlan) {
+	for _, r := range regressions {
+		if !runRegressions || !newPlan(r.seed).has(*simPlan) {
 			continue
 		}
 		t.Run(fmt.Sprintf("once failed/seed=%d", r.seed), func(t *testing.T) {

@@ -57,7 +57,7 @@ func TestSeeds(t *testing.T) {
 		runSeeds(t, *firstSeed, *seedCount)
 	default:
 		runSeeds(t, *firstSeed, *seedCount)
-		runSeeds(t, rig.FirstHostSeed+*firstSeed, testsize.Pick(2, 3, 200))
+		runSeeds(t, rig.FirstHostSeed+*firstSeed, testsize.Pick(6, 3, 200))
 	}
 }
 
