@@ -181,8 +181,8 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	}
 	// No lease is granted during a transition, so no grant can be newer than a heartbeat that names
 	// it. Such a heartbeat therefore shortens the leases of earlier coordinators too.
-	named := b.Sealed.Transition == g.Transition.ID || b.Failover == g.Transition.ID
-	if g.Transition.Kind == Failover && named && b.Unstretched && r.lease.heldBy(g, b) {
+	named := b.Sealed.Transition == g.Transition.ID || b.Transition == g.Transition.ID
+	if g.Transition.Kind != NoTransition && named && b.Unstretched && r.lease.heldBy(g, b) {
 		r.lease.endBy(now + c.opts.wait())
 	}
 	if !b.asksFor(g) {

@@ -70,10 +70,10 @@ type Beat struct {
 	// Renewal is how long the answers to the sender's requests for a lease usually take, or zero.
 	// The coordinator may then grant four times as much, up to MaxFittedLease.
 	Renewal time.Duration
-	// Failover is the open failover of Group in the sender's view, or zero. Like a seal, it proves
-	// that no grant is newer than this heartbeat. A primary whose disk hangs or has failed cannot
-	// seal.
-	Failover TransitionID
+	// Transition is the open failover or hand-over of Group in the sender's view, or zero. Like a
+	// seal, it proves that no grant is newer than this heartbeat. A primary sends no seal while it
+	// hands over, or if its disk hangs or has failed.
+	Transition TransitionID
 }
 
 // Seal is a member's answer to an open transition. The member accepts nothing more of the old

@@ -121,7 +121,7 @@
 // A coordinator that has just taken over does not know the leases that its predecessor granted. It
 // must know how long they can be (Controller.Inherit), and waits until they have expired. They end
 // earlier if the holder says that it is closing, or gives them up after it has received a grant of
-// the new coordinator (Beat.Answered), or has seen that a failover is open (Beat.Failover).
+// the new coordinator (Beat.Answered), or has seen that a transition is open (Beat.Transition).
 //
 // While a Transition is open, no lease is granted or renewed in the group. Otherwise a failover
 // would wait for the lease for ever, or would stop waiting too early.

@@ -172,19 +172,23 @@ func TestFailoverDoesNotWaitForAPrimaryThatDeclines(t *testing.T) {
 // A coordinator takes over during the failover. It must wait for the longest lease that its
 // predecessor could grant, unless the holder says during the failover that it has no such lease.
 func TestSealShortensAnInheritedLease(t *testing.T) {
-	shortensInheritedLease(t, func(b *Beat, id TransitionID) { b.Sealed.Transition = id })
+	shortensInheritedLease(t, Failover, func(b *Beat, id TransitionID) { b.Sealed.Transition = id })
 }
 
 // A primary whose store has failed cannot seal.
 func TestNamedFailoverShortensAnInheritedLease(t *testing.T) {
-	shortensInheritedLease(t, func(b *Beat, id TransitionID) { b.Failover = id })
+	shortensInheritedLease(t, Failover, func(b *Beat, id TransitionID) { b.Transition = id })
 }
 
-func shortensInheritedLease(t *testing.T, name func(*Beat, TransitionID)) {
+// A starved host may give up the primary's role and the voters' lead at the same moment. The new
+// leader then does not accept the release of the lease.
+func TestNamedHandOverShortensAnInheritedLease(t *testing.T) {
+	shortensInheritedLease(t, HandOver, func(b *Beat, id TransitionID) { b.Transition = id })
+}
+
+func shortensInheritedLease(t *testing.T, kind TransitionKind, name func(*Beat, TransitionID)) {
 	d := newDesk(t, Options{Lease: lease, AutoFailover: true}, sickStory(t))
-	d.says("p", Starved, true)
-	cmds, _ := d.c.Step(d.v, d.now)
-	d.do(cmds[0])
+	d.do(Begin{On: d.group().On(), Kind: kind, ID: NewTransitionID(), To: "r"})
 	d.c = NewController(Options{Lease: lease, AutoFailover: true}, d.v, d.now)
 	d.c.Inherit(d.now, MaxStretchedLease)
 	open, long := d.group().Transition.ID, d.c.LeaseEnd(groupOne)-d.now

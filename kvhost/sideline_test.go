@@ -211,7 +211,7 @@ func TestSidelinedReplicaOutlastsAHandOver(t *testing.T) {
 	withLoadedHosts(t, nil, func(c *loaded) {
 		primary, other, slow := c.roles()
 		// A starved host that leads the voters gives that up after 3 s. A hand-over at the same
-		// moment would be cancelled, because the new leader has not seen the lease come back.
+		// moment would have to wait for a lease.
 		c.lasts(5*time.Second, delayOf{slow: starvedDelay})
 		must(c.T, c.up[primary].Node().HandOver(c.within(time.Minute), other))
 		time.Sleep(time.Second)

@@ -22,7 +22,7 @@ func FuzzBeat(f *testing.F) {
 		Incarnation: 1, Epoch: 2, WantLease: true, Sealed: cluster.Seal{Last: 1, LSN: 2, Next: 3},
 		Seq: 4}))
 	f.Add(encodeBeat(cluster.Beat{WantLease: true, Unstretched: true, Seq: 4, Answered: 3}))
-	f.Add(encodeBeat(cluster.Beat{Unstretched: true, Seq: 4, Failover: cluster.TransitionID{1}}))
+	f.Add(encodeBeat(cluster.Beat{Unstretched: true, Seq: 4, Transition: cluster.TransitionID{1}}))
 	f.Add(encodeBeat(cluster.Beat{Sealed: cluster.Seal{LSN: 2, Restarted: true}, Seq: 4}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		v, err := decodeBeat(b)

@@ -116,7 +116,7 @@ func (c *Coordinator) readable(b cluster.Beat) cluster.Beat {
 		b.Unstretched, b.Answered = false, 0
 	}
 	if !feature.FittedLeases.OpenAt(c.View().Level) {
-		b.Renewal, b.Failover = 0, cluster.TransitionID{}
+		b.Renewal, b.Transition = 0, cluster.TransitionID{}
 	}
 	return b
 }

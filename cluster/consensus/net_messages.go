@@ -40,15 +40,15 @@ func encodeBeat(v cluster.Beat) []byte {
 	b = binary.AppendUvarint(b, uint64(v.Sealed.LSN))
 	b = binary.AppendUvarint(b, uint64(v.Sealed.Next))
 	b = binary.AppendUvarint(b, v.Seq)
-	failover := !v.Failover.IsZero()
-	if v.Answered != 0 || v.Renewal > 0 || failover {
+	named := !v.Transition.IsZero()
+	if v.Answered != 0 || v.Renewal > 0 || named {
 		b = binary.AppendUvarint(b, v.Answered)
 	}
-	if v.Renewal > 0 || failover {
+	if v.Renewal > 0 || named {
 		b = binary.AppendUvarint(b, uint64(max(v.Renewal, 0)))
 	}
-	if failover {
-		b = append(b, v.Failover[:]...)
+	if named {
+		b = append(b, v.Transition[:]...)
 	}
 	return b
 }
@@ -74,7 +74,7 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 		v.Renewal = time.Duration(min(r.Uvarint(), uint64(cluster.MaxLease)))
 	}
 	if len(r.B) > 0 {
-		v.Failover = r.ID()
+		v.Transition = r.ID()
 	}
 	return v, wire.End(r)
 }

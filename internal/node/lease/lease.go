@@ -138,9 +138,7 @@ func (k *Holder) beat(ctx context.Context) {
 	if !s.Machine.Group.IsZero() {
 		b.Group, b.Epoch = s.Machine.Group, s.Machine.Epoch
 	}
-	if t := k.cfg.Coordinator.View().Groups[b.Group].Transition; t.Kind == cluster.Failover {
-		b.Failover = t.ID
-	}
+	b.Transition = k.cfg.Coordinator.View().Groups[b.Group].Transition.ID
 	switch s.Machine.State {
 	case replica.Fenced, replica.Primary, replica.Draining:
 		b.WantLease = s.Seal.Transition.IsZero() && !k.env.Resetting()

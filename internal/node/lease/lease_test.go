@@ -30,6 +30,18 @@ type keeper struct {
 	granted        atomic.Uint64
 	resigning      atomic.Bool                  // of the holder
 	beat, released atomic.Pointer[cluster.Beat] // the last ones
+	open           cluster.Transition           // of the group, in the holder's view
+}
+
+// viewer is a coordinator whose view has only the open transition of the holder's group.
+type viewer struct {
+	cluster.Coordinator
+	open cluster.Transition
+}
+
+func (v viewer) View() cluster.View {
+	return cluster.View{Groups: map[cluster.GroupID]cluster.Group{
+		fenced.Group: {ID: fenced.Group, Transition: v.open}}}
 }
 
 func (*keeper) Lease() time.Duration { return testLease }
@@ -65,7 +77,8 @@ func run(t *testing.T, k *keeper) *running {
 		tasks.Wait()
 		coord.Close()
 	})
-	cfg := &config.Config{ID: "n1", Coordinator: coord, Keeper: k, Clock: clock.New()}
+	cfg := &config.Config{ID: "n1", Coordinator: viewer{coord, k.open}, Keeper: k,
+		Clock: clock.New()}
 	shared := state.New(cfg)
 	shared.Store(&state.Snapshot{Machine: fenced})
 	h.Holder = New(Env{
@@ -156,6 +169,18 @@ func TestBeatsTellOfTheLease(t *testing.T) {
 			t.Errorf("the release after the grant to heartbeat %d: %+v", k.granted.Load(), b)
 		}
 	})
+}
+
+func TestBeatsNameTheOpenTransition(t *testing.T) {
+	for _, kind := range []cluster.TransitionKind{cluster.Failover, cluster.HandOver} {
+		synctest.Test(t, func(t *testing.T) {
+			k := &keeper{open: cluster.Transition{Kind: kind, ID: cluster.NewTransitionID()}}
+			run(t, k)
+			if b := k.beat.Load(); b.Transition != k.open.ID || !b.Unstretched {
+				t.Errorf("during a %v: %+v", kind, b)
+			}
+		})
+	}
 }
 
 func TestResigningPrimaryIsSilent(t *testing.T) {
