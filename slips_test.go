@@ -137,6 +137,7 @@ func certify(dir string, hosts ...*slipHost) {
 // Three hosts start, and one setting of the third is wrong. The output of that host names the node
 // that is concerned, the setting, and how to correct it. An operator needs no debugger.
 func TestSlipsAreNamed(t *testing.T) {
+	testsize.Slow(t)
 	// The cases mostly wait for elections. But on a busy machine each starved host polls its
 	// sockets, and under the race detector 27 of them would keep each other starved.
 	var cases errgroup.Group

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -45,6 +46,7 @@ func standalone(t *testing.T, store *memoryStore) (*rig, *kv.Node) {
 }
 
 func TestOldMomentsAreThinned(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		r, n := standalone(t, newStore(t))
 		o := Options{Every: 12 * time.Minute, Keep: 100 * time.Hour, ThinAfter: time.Hour}

@@ -14,6 +14,7 @@ import (
 )
 
 func TestRunGrowsAndShrinks(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		verify := f.load(1000)
@@ -34,6 +35,7 @@ func source(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Primary
 func leaver(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Move.From }
 
 func TestScenario64HostsComeAndGo(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		verify := f.load(1000)

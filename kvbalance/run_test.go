@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -199,6 +200,7 @@ func TestScenario65HostReturnsTooLate(t *testing.T) {
 }
 
 func TestHostThatComesAndGoesGetsNoLoad(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		f.load(500)

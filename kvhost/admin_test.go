@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -42,6 +43,7 @@ func (c *hosts) order(o admin.Order, words ...string) {
 }
 
 func TestAdminPlacesCopies(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
 		c.start("a", "b", "c")

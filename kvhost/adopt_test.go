@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/transport"
 )
@@ -211,6 +212,7 @@ func (d dyingFS) Rename(from, to string) error {
 
 // The process dies at each step of both ways. Nobody may open the directory without its data.
 func TestConversionsSurviveACrash(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		o, count := c.listing("a", "a"), int64(1)
 		c.countAlone(o.Dir, count)

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/testing/testport"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // tellsCopies reports whether the file system of the tests can tell a copy from its original.
@@ -25,6 +26,7 @@ func tellsCopies(t *testing.T) bool {
 }
 
 func TestClosedClusterServesFromCopies(t *testing.T) {
+	testsize.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -194,6 +195,7 @@ func TestDoubtReachesTheLeader(t *testing.T) {
 }
 
 func TestStrayHostsStopNoCluster(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.count("a", 1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // scatter makes empty files in dir, and directories for the names that end in a slash.
@@ -62,6 +63,7 @@ func TestForeignFilesAreRefused(t *testing.T) {
 }
 
 func TestOwnDirectoryOpensWhateverItHolds(t *testing.T) {
+	testsize.Slow(t)
 	opens := func(t *testing.T, o Options) {
 		h, err := Open(t.Context(), o)
 		must(t, err)

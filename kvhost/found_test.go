@@ -12,9 +12,11 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestPeerWithDataFoundsNoSecondCluster(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		time.Sleep(time.Second) // until each log says that all are in sync

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // until waits for a condition.
@@ -108,6 +109,7 @@ func (c *hosts) checkEntries(id string) {
 }
 
 func TestHostsGrowAndShrink(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) {
 			o.Advertise, o.Spread, o.SplitFloor = o.ID+":1", true, 16<<10
@@ -157,6 +159,7 @@ func TestHostsGrowAndShrink(t *testing.T) {
 }
 
 func TestScenario66HostsComeAndGo(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise, o.GoneAfter = o.ID+":1", 8*time.Second }
 		c.start("a", "b", "c")
@@ -216,6 +219,7 @@ func TestClusterKeepsItsPlacement(t *testing.T) {
 }
 
 func TestRecoverBringsAllNodesBack(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
 		for _, id := range []string{"a", "b", "c"} {

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func probe(h *Host, path string) int {
@@ -20,6 +21,7 @@ func probe(h *Host, path string) int {
 }
 
 func TestFirstHostWaitsForNobody(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		began := time.Now()
 		a := c.open(c.options("a"))

@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func secretKey(n byte) []byte { return bytes.Repeat([]byte{n}, 32) }
@@ -63,6 +64,7 @@ func spreadWith(key []byte, old ...[]byte) func(*Options) {
 }
 
 func TestNoFileOfAHostShowsData(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		wantNone := func(when string) {
 			c.Helper()
@@ -105,6 +107,7 @@ func TestNoFileOfAHostShowsData(t *testing.T) {
 
 // Each copy keeps its identity, so no host depends on a sync, and no request fails.
 func TestRestartsInTurnEncryptAndChangeTheKey(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = spreadWith(nil)
 		c.start("a", "b", "c")

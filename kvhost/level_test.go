@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/testing/compat"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -91,6 +92,7 @@ func (c *hosts) levelAfter(d time.Duration, level uint32, state string) {
 }
 
 func TestLevelRisesAfterAnUnbrokenTime(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		const s, was, counts = time.Second, cluster.ServiceLevel, "rises from 5"
 		old := c.pretend("b")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // alone returns the options of a single peer on a free port.
@@ -92,6 +93,7 @@ func TestFailedOpenReleasesEverything(t *testing.T) {
 }
 
 func TestDirectoryOfAnotherIsRefused(t *testing.T) {
+	testsize.Slow(t)
 	o := alone(t)
 	o.Listen = "127.0.0.1:0"
 	h, err := Open(t.Context(), o)

@@ -139,6 +139,7 @@ func TestPeersComeAndGo(t *testing.T) {
 
 // As a StatefulSet does it: the last two stop first, and never learn of the change.
 func TestOldVolumesGetVotes(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc") // so that the two that stop hold no copies
 		c.roll("deabc", "abcde")

@@ -7,10 +7,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // An operator who sees warnings at each deployment learns to ignore them.
 func TestOrderlyStartsAndStopsLogNoWarning(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		var mu sync.Mutex
 		var log strings.Builder

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // backUp returns a function that opens a backup of all groups.
@@ -48,6 +49,7 @@ type onRead func()
 func (f onRead) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 func TestRestoreOfSeveralGroups(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
 		c.start("a", "b", "c")

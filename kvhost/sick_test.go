@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -241,6 +242,7 @@ func TestEquallySickHostsGoOn(t *testing.T) {
 
 // n3 is in the primary zone, 30 ms from n1 and 80 ms from n2. These two are 150 ms apart.
 func TestThreeRegions(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const home, near, far = 2, 0, 1
 		w := ward{t: t}

@@ -26,6 +26,7 @@ func duringASplit(t *testing.T, f func(c *loaded, heir cluster.Member)) {
 }
 
 func TestSplitBesideASickHost(t *testing.T) {
+	testsize.Slow(t)
 	t.Run("the sickness passes", splitGoesOn)
 	if testsize.Pick(false, false, true) {
 		t.Run("the sickness lasts", splitIsWithdrawn)

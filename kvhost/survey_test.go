@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -86,6 +87,7 @@ func TestSurveyOfTwoClusters(t *testing.T) {
 }
 
 func TestSurveyOfADrain(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) {
 			o.Spread, o.Advertise, o.Node.SyncBytesPerSecond = true, o.ID+":1", 64<<10

@@ -112,6 +112,7 @@ func (c *crowd) watch(n *kv.Node, prefix string, signals chan<- error) {
 }
 
 func TestManyWatchesOverTCP(t *testing.T) {
+	testsize.Slow(t)
 	withCrowd(t, func(c *crowd) {
 		// Half of the users watch the same keys, and the others each their own.
 		hosts, half := len(c.up), c.each/2
@@ -152,6 +153,7 @@ func TestManyWatchesOverTCP(t *testing.T) {
 }
 
 func TestManyLockWaitersOverTCP(t *testing.T) {
+	testsize.Slow(t)
 	withCrowd(t, func(c *crowd) {
 		held, err := kvlock.Acquire(c.ctx, c.up["a"].Node(), "report", 10*time.Minute)
 		must(c.T, err)

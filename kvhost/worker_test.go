@@ -245,6 +245,7 @@ func TestRestoreRefusesRunningWorkers(t *testing.T) {
 }
 
 func TestWorkersOverTCP(t *testing.T) {
+	testsize.Slow(t)
 	ca := testcert.NewAuthority(t, "ca", nil)
 	issue := func(name string, id cluster.NodeID) transport.TLSFiles {
 		cert, key := ca.Issue(t, func(c *x509.Certificate) {

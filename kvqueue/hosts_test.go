@@ -14,6 +14,7 @@ import (
 )
 
 func TestHostsShareTheJobs(t *testing.T) {
+	testsize.Slow(t)
 	for name, load := range map[string]struct {
 		batch          int
 		pause, longest time.Duration // between the batches; of a job

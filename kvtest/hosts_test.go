@@ -14,6 +14,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -276,6 +277,7 @@ func TestArchiveGoesOnAfterAKill(t *testing.T) {
 }
 
 func TestHostsInRealTime(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	c := kvtest.NewHosts(t, 3)
 	count(t, c.Node(0), 1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -57,6 +58,7 @@ func TestCertificateExpires(t *testing.T) {
 }
 
 func TestCertificateExpiresFollowsTheFilesInUse(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	ca, name := newAuthority(t), uri("prod", "b")
 	first := ca.issue(t, name, lasting(20*time.Minute))

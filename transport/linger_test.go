@@ -6,10 +6,13 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // What was sent before Close arrives at a peer that goes on receiving, however long that takes.
 func TestTCPClosedInPeaceOnASlowLink(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	const idle, size = 1500 * time.Millisecond, 24 << 20
 	b := listen(t, TCPOptions{NodeID: "b", IdleTimeout: idle, Heartbeat: idle / 3})

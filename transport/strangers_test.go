@@ -66,6 +66,7 @@ func trickle(c net.Conn, b []byte) {
 // Each kind of stranger is refused, told apart, and cut in bounded time; the node says so in its
 // log.
 func TestKindsOfStrangers(t *testing.T) {
+	testsize.Slow(t)
 	ca := newAuthority(t)
 	good := ca.config(t, ca.issue(t, uri("prod", "a"), dns("a")))
 	good.ServerName = "b"
@@ -207,6 +208,7 @@ func (c *crowd) join(t *testing.T, n int, from, to string, say func(i int) []byt
 // number of goroutines and bytes, a few lines in the log, and keep nobody out. One waits in vain
 // for the other nine thousand and some to be served.
 func TestTenThousandStrangers(t *testing.T) {
+	testsize.Slow(t)
 	const handshakes = 128
 	rounds := testsize.Pick(2, 2, 10)
 	strangers := 1000 * rounds

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // listen opens a TCP transport on loopback for the time of the test.
@@ -400,6 +402,7 @@ func TestTCPSilentPeerBreaks(t *testing.T) {
 
 // Heartbeats keep an idle stream, also when the two ends have different ideas of silence.
 func TestTCPHeartbeatsKeepIdleStreams(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	a, b := tcpPair(t, TCPOptions{IdleTimeout: 500 * time.Millisecond}, TCPOptions{Heartbeat: time.Hour, IdleTimeout: 3 * time.Hour})
 	idle := time.After(1500 * time.Millisecond)

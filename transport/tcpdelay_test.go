@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // starve keeps all processors busy until stop is called, or the test ends.
@@ -35,6 +36,7 @@ func starve(t *testing.T) (stop func()) {
 // A starved transport reports its delay, and writes and reads in other ways. Frames must still
 // arrive whole and in order, also while the socket is full.
 func TestStarvedTransport(t *testing.T) {
+	testsize.Slow(t)
 	from, to := tcpPair(t, TCPOptions{}, TCPOptions{})
 	stop := starve(t)
 	waitFor(t, func() bool { return to.t.Delays().Hosts["a"] > 0 && from.t.delays.meter.Starved() })

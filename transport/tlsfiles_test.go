@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -74,6 +75,7 @@ func TestTLSFilesAskForACertificate(t *testing.T) {
 // The whole life of an authority: replaced by another while nodes run, and a stream of before goes
 // on.
 func TestTLSFilesAreReadAnew(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	before, after := newAuthority(t), newAuthority(t)
 	fa, fb := before.files(t, before.issue(t, uri("prod", "a"))), before.files(t, before.issue(t, uri("prod", "b")))
@@ -129,6 +131,7 @@ func TestTLSFilesAreReadAnew(t *testing.T) {
 
 // Whatever lies in the files, a node goes on with what it has, says so once, and counts it.
 func TestTLSFilesThatCannotBeUsed(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	var cases sync.WaitGroup // all at once, because they only wait for the next look at the files

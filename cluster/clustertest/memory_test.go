@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/clustertest"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func openMemory(_ testing.TB, o cluster.Options) cluster.Coordinator {
@@ -20,6 +21,7 @@ func TestMemory(t *testing.T) {
 
 // TestMemoryRealTime runs the suite as coordinators on several machines have to.
 func TestMemoryRealTime(t *testing.T) {
+	testsize.Slow(t)
 	clustertest.Run(t, clustertest.Factory{Open: openMemory})
 }
 

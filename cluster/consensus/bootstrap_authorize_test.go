@@ -26,6 +26,7 @@ var (
 // A seed fixes the options and the faults, but not Raft's timeouts. Eight seeds in a row cover
 // three and five voters, with and without Readmit and Returning.
 func TestMajorityOfDisksIsLost(t *testing.T) {
+	testsize.Slow(t)
 	for i := range *lossSeeds {
 		seed := *firstLossSeed + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

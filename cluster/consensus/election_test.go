@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // quietGroup returns voters that have nothing left to write, with the leader first. Writes of the
@@ -210,6 +211,7 @@ func TestTwoCandidatesDoNotSplitTheVote(t *testing.T) {
 // The followers of a far leader answer more rarely than a heartbeat's time-out. The leader must
 // still count them as present, or it would never find that it is far from all of them.
 func TestAFarLeaderHandsTheLeadOver(t *testing.T) {
+	testsize.Slow(t)
 	for run := range 40 {
 		synctest.Test(t, func(t *testing.T) {
 			delay := time.Duration(250+3*run) * time.Millisecond

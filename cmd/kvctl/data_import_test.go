@@ -211,6 +211,7 @@ func TestImportFromBadger(t *testing.T) {
 }
 
 func TestImportFromBolt(t *testing.T) {
+	testsize.Slow(t)
 	d, n := realDesk(t)
 	db, err := bbolt.Open("app.db", 0o600, &bbolt.Options{NoSync: true, NoFreelistSync: true})
 	d.must(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -83,6 +84,7 @@ func (d *desk) answersAlike(want, flags string) {
 }
 
 func TestBackupsAndArchivesAnswerAsTheClusterDid(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, encrypt := c.Node(0), " -encrypt "+strings.TrimSpace(d.results("keygen", "key"))

@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestEncryptedDirectories(t *testing.T) {
+	testsize.Slow(t)
 	d, n := realDesk(t)
 	key := bytes.Repeat([]byte("\xff\n k"), 8)
 	d.write("raw", string(key))

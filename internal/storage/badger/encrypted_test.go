@@ -28,6 +28,7 @@ import (
 
 // The tests of kills, lost power and damage run again, in a process in which each store has a key.
 func TestCrashesAndDamageWithAKey(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	tests := "^Test(PowerLost(With|After)|CrashesAtRandom|DamageIn|FlippedBit|WrongHeader)"
 	if testsize.Pick(false, false, true) {

@@ -62,6 +62,7 @@ func (k killedStore) copied(t *testing.T) Options {
 // Whatever happens to one file, a store either has all that it had, or has another identity. And
 // what it offers as a prefix of its history is one.
 func TestDamageInAnyFile(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	seed := rand.Uint64()
 	t.Log("seed", seed)
@@ -130,6 +131,7 @@ func TestStandaloneStoreThatLostItsEnd(t *testing.T) {
 
 // One bit makes META name another node, or a later format. Neither is a mistake of the operator.
 func TestFlippedBitInMeta(t *testing.T) {
+	testsize.Slow(t)
 	k := newKilledStore(t)
 	flips := map[string]string{`"node"`: `"nod%"`, `"Format": 2`: `"Format": 6`}
 	if id := keyed(Options{}).Keys.Wanted().ID(); id != "" {

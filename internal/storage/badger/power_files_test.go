@@ -187,6 +187,7 @@ func inModes(t *testing.T, modes []SyncMode, f func(t *testing.T, mode SyncMode)
 // A machine whose power fails while a directory is made, written, renamed and closed finds all that
 // was flushed.
 func TestPowerLostFromOpenToClose(t *testing.T) {
+	testsize.Slow(t)
 	syncModes(t, func(t *testing.T, mode SyncMode) {
 		m := newMachine(t, mode)
 		e := m.open()
@@ -213,6 +214,7 @@ func TestPowerLostFromOpenToClose(t *testing.T) {
 
 // A machine whose power fails in a reset finds the old data or none.
 func TestPowerLostInAReset(t *testing.T) {
+	testsize.Slow(t)
 	syncModes(t, func(t *testing.T, mode SyncMode) {
 		m := newMachine(t, mode)
 		m.over.Store(m.every > 1) // a sample is spent on the reset, not on the first open
@@ -241,6 +243,7 @@ func TestPowerLostInAReset(t *testing.T) {
 
 // A machine whose power fails in an install finds the old base or the new, each whole.
 func TestPowerLostInAnInstall(t *testing.T) {
+	testsize.Slow(t)
 	for _, c := range stepsCases() {
 		if (c.mixed || c.name == "full over the same") && *ways <= 4 {
 			continue // much like the others

@@ -28,6 +28,7 @@ var crashes = flag.Int("crashes", testsize.Pick(12, 6, 450),
 // A store is killed, or loses its power, at random moments: also while it recovers, compacts or
 // becomes safe. It always opens as a prefix of its log, with all that was promised.
 func TestCrashesAtRandomMoments(t *testing.T) {
+	testsize.Slow(t)
 	for _, policy := range []Sync{{}, {SyncEvery, 100 * time.Millisecond}, {Mode: SyncAlways}} {
 		t.Run(policy.Mode.String(), func(t *testing.T) {
 			t.Parallel()

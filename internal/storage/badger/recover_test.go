@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/journal"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // The power takes the end of the journal, and leaves all that Badger has got.
@@ -64,6 +65,7 @@ func TestCompactionsKeepTheSafeState(t *testing.T) {
 // Many long values are deleted, and then the process is killed. The disk has no space for a copy of
 // them.
 func TestRecoveryCopiesNothingThatWasDeleted(t *testing.T) {
+	testsize.Slow(t)
 	for _, dropped := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var dropping atomic.Bool

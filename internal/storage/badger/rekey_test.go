@@ -123,6 +123,7 @@ func TestRekeyKeepsEverything(t *testing.T) {
 
 // A process that dies at any step leaves all its data, under the old key or the new.
 func TestCrashAtEachStepOfARekey(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for from := range byte(2) {
 		r := newToRekey(t, beforePowerLoss(t), from)
@@ -162,6 +163,7 @@ func (d renaming) Rename(from, to string) error {
 }
 
 func TestPowerLostInARekey(t *testing.T) {
+	testsize.Slow(t)
 	syncModes(t, func(t *testing.T, mode SyncMode) {
 		m := newMachine(t, mode)
 		m.over.Store(true)
@@ -184,6 +186,7 @@ func TestPowerLostInARekey(t *testing.T) {
 
 // One change of a file fails, before it is done or after.
 func TestFaultAtEachChangeOfARekey(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	r := newToRekey(t, beforePowerLoss(t), 1)
 	stride, outcomes := testsize.Pick(5, 7, 1), map[bool]int{}
@@ -335,6 +338,7 @@ func TestRekeyOfGoldenDirectories(t *testing.T) {
 
 // A copy that takes several tables.
 func TestRekeyOfManyTables(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: realSizes}
 	e := openAt(t, o)

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // shortValues is a store of 14 MB in short values, on several levels.
@@ -70,6 +71,7 @@ func (s *shortValues) shrinks(want bool) {
 }
 
 func TestDeletedKeysShrinkTheTables(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		s.deleteMost()
@@ -93,6 +95,7 @@ func TestDeletedKeysShrinkTheTables(t *testing.T) {
 }
 
 func TestShrinkingWaitsForReaders(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		c := s.e.cur.Load()
@@ -106,6 +109,7 @@ func TestShrinkingWaitsForReaders(t *testing.T) {
 
 // The node is restarted between the deletions and the moment at which there is space.
 func TestShrinkingOfAFullDiskWaitsForSpace(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		s.free.Store(s.o.MinFree + 1)
@@ -119,6 +123,7 @@ func TestShrinkingOfAFullDiskWaitsForSpace(t *testing.T) {
 }
 
 func TestFlattenEndsEarly(t *testing.T) {
+	testsize.Slow(t)
 	for _, want := range []error{guard.ErrClosing, guard.ErrOutpaced} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShortValues(t)

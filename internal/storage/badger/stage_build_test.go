@@ -128,6 +128,7 @@ func reopened(t *testing.T, e *Engine) *Engine {
 
 // What comes in order goes into tables, and into nothing else.
 func TestBuild(t *testing.T) {
+	testsize.Slow(t)
 	entries, streams := testsize.Pick(21_000, 21_000, 50_000), testsize.Pick(1, 1, 2)
 	e := openTest(t, Options{Hooks: realSizes})
 	// Several tables for each stream.

@@ -89,6 +89,7 @@ func TestBackupAndRestore(t *testing.T) {
 // A restore of a full backup and the incremental ones after it brings back everything that happened
 // in between, deletions included.
 func TestIncrementalBackups(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
@@ -272,6 +273,7 @@ func (b *accounts) wantSum(t testing.TB, n *kv.Node) {
 
 // Backups are made while batches change several shards. They hold each batch whole or not at all.
 func TestBackupUnderLoad(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		seed := rand.Uint64()

@@ -10,6 +10,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -47,6 +48,7 @@ func TestCacheFillsWhileTheReplicaIsAway(t *testing.T) {
 // A sync ends although the cache turns over faster than it is copied, and with long keys, whose
 // tombstones the primary cannot keep for long.
 func TestSyncOfACacheThatTurnsOver(t *testing.T) {
+	testsize.Slow(t)
 	for _, size := range [][2]int{{2000, 20}, {500, 1500}} {
 		bubble(t, func(t *testing.T) {
 			c := kvtest.NewGroup(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) {

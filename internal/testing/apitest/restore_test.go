@@ -24,6 +24,7 @@ import (
 
 // Whatever is wrong with a file, and wherever, the restore says so, and the node stays what it was.
 func TestRestoreOfDamagedFiles(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, 5*time.Minute)
@@ -305,6 +306,7 @@ func TestReadsDuringARestore(t *testing.T) {
 
 // A restore needs room for the old and the new data.
 func TestRestoreThatDoesNotFit(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		a := open()

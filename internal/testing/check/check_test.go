@@ -124,6 +124,7 @@ func TestEveryState(t *testing.T) {
 
 // TestPlantedDefects: a check that finds nothing is worth what it finds when something is there.
 func TestPlantedDefects(t *testing.T) {
+	testsize.Slow(t)
 	for _, cfg := range []Config{
 		{Name: "a flag beside the state", Start: Attaching, Records: 1, Epochs: 2, InFlight: 1, Defects: Defects{Flag: true}},
 		{Name: "an attempt's number is not checked", Start: Attaching, Records: 1, Epochs: 2, InFlight: 2, Reorder: true, Defects: Defects{NoAttemptCheck: true}},
@@ -165,6 +166,7 @@ func TestPlantedDefects(t *testing.T) {
 // TestModelGetsAnywhere: searches that find nothing must have come to where something could go
 // wrong.
 func TestModelGetsAnywhere(t *testing.T) {
+	testsize.Slow(t)
 	for _, want := range []struct {
 		name string
 		cfg  Config

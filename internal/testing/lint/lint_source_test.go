@@ -8,6 +8,7 @@ import (
 	"go/types"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -233,9 +234,15 @@ func (s *lintSource) checkGlobals(t *testing.T, f *ast.File) {
 	}
 }
 
-// No test is skipped, because a skipped test shows nothing.
+// No test is skipped, because a skipped test shows nothing. The quick size may leave out slow tests,
+// but only those that .ci/run finds and runs on every change.
 func TestLintTestsAreNotSkipped(t *testing.T) {
+	slow := regexp.MustCompile(`testsize\.Slow\(`)
+	found := regexp.MustCompile(`(?m)^func Test\w+\(t \*testing\.T\) \{\n\ttestsize\.Slow\(t\)$`)
 	lintFiles(t, "_test.go", func(name, text string) {
+		if len(slow.FindAllString(text, -1)) != len(found.FindAllString(text, -1)) {
+			t.Errorf("%s calls testsize.Slow elsewhere than in the first line of a test", name)
+		}
 		f, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 		if err != nil {
 			t.Error(err)

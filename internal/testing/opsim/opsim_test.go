@@ -45,6 +45,7 @@ func TestSeeds(t *testing.T) {
 
 // These seeds have failed once.
 func TestRegressions(t *testing.T) {
+	testsize.Slow(t)
 	runSeed(t, 198)  // the planner removed the only member with later writes before it could say so
 	runSeed(t, 241)  // hosts that had only watched a lost cluster waited without a word
 	runSeed(t, 297)  // an empty host kept the view of a cluster that it never joined

@@ -154,6 +154,7 @@ func TestScenario18LongerThanTheLog(t *testing.T) {
 // A replica is slower than the writers for a while. The primary's memory stays bounded, no replica
 // starts over, and all catch up in the end.
 func TestScenario19SlowReplica(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for replicas := 1; replicas <= testsize.Pick(2, 1, 2); replicas++ {
 		t.Run(fmt.Sprint(replicas), func(t *testing.T) {

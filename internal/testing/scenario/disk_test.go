@@ -109,6 +109,7 @@ func scenario14(t *testing.T, set func(*kv.Options), breakIt, mendIt func(dir st
 // A replica on disk restarts. While the primary lives, the replica continues from its own position.
 // While the primary is away, it stays a replica, with its data.
 func TestScenario22ReplicaRestarts(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
 		for _, away := range []bool{false, true} {

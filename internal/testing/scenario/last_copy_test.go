@@ -217,6 +217,7 @@ func TestBothMembersAreReset(t *testing.T) {
 // The outcome of a reset is unknown, and the other copy goes meanwhile. The node keeps its data and
 // serves again.
 func TestResetThatReliedOnACopy(t *testing.T) {
+	testsize.Slow(t)
 	for _, away := range []time.Duration{0, time.Minute} {
 		for _, disk := range []bool{false, true} {
 			bubble(t, func(t *testing.T) {

@@ -284,6 +284,7 @@ func metaCluster(t *testing.T, name string, opts []kvtest.Option) *metaSystem {
 // The same operations give the same answers in memory and on disk, standalone and in a cluster, and
 // with any options. Restarts, hand-overs and cuts in between change no answer.
 func TestMetamorphic(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for _, seed := range []uint64{
 		333055842, // deletes an absent key, for which one system has a tombstone

@@ -13,6 +13,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -193,6 +194,7 @@ func (f *opsFleet) set(h *opsHost, key, value string) {
 // and nothing is lost. After that the cluster accepts this release's feature level, which it may
 // have already. It refuses a level that this release does not know.
 func TestOperationsRollingRestart(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -311,6 +313,7 @@ func TestOperationsPlannedFailover(t *testing.T) {
 // Two of three voters are gone for ever. The one that is left becomes the only voter. Followers are
 // opened anew, and the lost hosts come back with empty directories.
 func TestOperationsLostQuorum(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)

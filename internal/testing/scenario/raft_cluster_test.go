@@ -11,6 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -208,6 +209,7 @@ func TestRaftAssignAtOnce(t *testing.T) {
 // first one knows nothing of the cluster until a second one is there. It waits, and does not take
 // its data for that of somebody else.
 func TestRaftHostsComeBackSlowly(t *testing.T) {
+	testsize.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newRaftCluster(t, 3, t.TempDir(), true)
 		c.joined()

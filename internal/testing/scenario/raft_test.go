@@ -13,6 +13,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -253,6 +254,7 @@ func TestScenario41AttachLosesPrimaryAndVoters(t *testing.T) {
 // know what became of its proposal. Whoever leads in the end has everything that the primary
 // acknowledged.
 func TestScenario50CutOffWhileTheSetChanges(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	const seed = 50
 	rnd := rand.New(rand.NewPCG(seed, 0))

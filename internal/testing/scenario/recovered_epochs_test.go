@@ -7,6 +7,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -64,6 +65,7 @@ func TestRecoverKnowsNothingOfTheLastReign(t *testing.T) {
 // recovered names the former primary, whose history has that later reign already. It leads all the
 // same.
 func TestRecoverAfterAnIdleReign(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)

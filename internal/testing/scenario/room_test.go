@@ -15,6 +15,7 @@ import (
 // A node is full, and then all its keys are deleted. It has room for as many keys again: the
 // tombstones that it keeps for replicas make room for writes.
 func TestDeletedKeysMakeRoom(t *testing.T) {
+	testsize.Slow(t)
 	limit := testsize.Pick[int64](2<<20, 2<<20, 8<<20)
 	for name, dir := range map[string]string{"in memory": "", "on disk": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {

@@ -344,6 +344,7 @@ func TestWatchProgress(t *testing.T) {
 // restarts under writes. It sees every acknowledged write, in order. What it has seen adds up to
 // what is there in the end.
 func TestWatchAcrossFailovers(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

@@ -14,6 +14,7 @@ import (
 // TestGates parks a primary and a replica at each gate, under load: virtual time goes on for the
 // others. It would not if whoever is parked held a mutex that another waits for.
 func TestGates(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for _, disk := range []bool{false, true} {
 		for _, p := range []place{atClock, atDial, atAccept, atSend, atReceive, atCoordinator, atCommitter} {

@@ -131,6 +131,7 @@ func (h *host) reaches(id cluster.NodeID) bool {
 
 // Starved hosts that report their delay are slow, not dead. Without the reports they fail over.
 func TestStarvationCausesNoFailover(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Pick(2, 4, 40)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

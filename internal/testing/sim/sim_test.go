@@ -16,14 +16,15 @@ import (
 
 // Unless flags select the seeds, TestSeeds runs so many of each range. The first twenty on bare
 // nodes have every kind of plan. .ci/run runs the quick size too, so the medium size goes on from
-// there, and does not repeat the regressions.
+// there, and repeats only one of the regressions.
 var (
 	defaultSeeds   = testsize.Pick(20, 12, 200)
 	defaultSplits  = testsize.Pick(2, 2, 12)
 	defaultStarved = testsize.Pick(1, 1, 24)
 	defaultHosts   = testsize.Pick(8, 6, 200)
 	defaultFirst   = testsize.Pick[uint64](1, 23, 1)
-	runRegressions = testsize.Pick(true, false, true)
+
+	regressionCount = testsize.Pick(len(regressions), 1, len(regressions))
 )
 
 var (
@@ -41,9 +42,9 @@ var (
 		"or a fault as hung-disk")
 )
 
-// regressions are seeds that failed once, with what they found. They run first. A seed fixes what
-// the nemesis and the clients plan; how the goroutines of a bubble take turns it does not, so that
-// an old seed finds an old defect often, but not always.
+// regressions are seeds that failed once, with what they found. A seed fixes what the nemesis and
+// the clients plan, but not how the goroutines of a bubble take turns. So an old seed finds an old
+// defect often, but not always.
 var regressions = []struct {
 	seed  uint64
 	found string
@@ -75,6 +76,17 @@ var regressions = []struct {
 	{28001985, "writers were throttled again and again for a former primary whose link flapped"},
 }
 
+func TestRegressions(t *testing.T) {
+	testsize.Slow(t)
+	t.Parallel()
+	for _, r := range regressions[:regressionCount] {
+		t.Run(fmt.Sprintf("seed=%d", r.seed), func(t *testing.T) {
+			t.Parallel()
+			runSeed(t, r.seed)
+		})
+	}
+}
+
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and
 // what must hold.
 func TestSeeds(t *testing.T) {
@@ -82,15 +94,6 @@ func TestSeeds(t *testing.T) {
 	if *simSeed != 0 {
 		runSeed(t, *simSeed)
 		return
-	}
-	for _, r := range regressions {
-		if !runRegressions || !newPlan(r.seed).has(*simPlan) {
-			continue
-		}
-		t.Run(fmt.Sprintf("once failed/seed=%d", r.seed), func(t *testing.T) {
-			t.Parallel()
-			runSeed(t, r.seed)
-		})
 	}
 	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
 	if !seedsAreSelected() {

@@ -1,4 +1,4 @@
-// Package testsize lets one test run at three sizes, so that no test has to be skipped.
+// Package testsize lets one test run at three sizes.
 //
 //	go test ./...               quick: what a developer waits for
 //	go test -tags=medium ./...  medium: what .ci/run runs on every change, with the race detector

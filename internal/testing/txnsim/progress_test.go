@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // The limits of a progress seed. A round trip takes 1 ms, and a call on free keys takes eight.
@@ -23,6 +24,7 @@ const (
 
 // TestProgress checks what impatient callers cost the others, in a cluster without faults.
 func TestProgress(t *testing.T) {
+	testsize.Slow(t)
 	first, count := *firstSeed, *seedCount
 	if *onlySeed != 0 {
 		first, count = *onlySeed, 1
