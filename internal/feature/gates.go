@@ -113,7 +113,7 @@ const (
 	// be. An older voter cannot decode the commands, and an older node cannot decode the views.
 	Health Gate = 6
 	// FittedLeases lets a heartbeat say how long renewals take, so that the lease fits that, and
-	// which failover its sender has seen. An older leader would refuse such a heartbeat.
+	// which transition its sender has seen. An older leader would refuse such a heartbeat.
 	FittedLeases Gate = 6
 	// FormerPlaces lets the position of a watch list the last owners of slots that have none.
 	// An older node would report a gap for each of them that has ended.
