@@ -118,6 +118,19 @@ func playAll(t *testing.T, rows []row) {
 // A member's link never lasts until the member has caught up. A failover has left it outside the
 // set, or the primary has found it unreachable once.
 func TestWritersAreNotThrottledForALinkThatKeepsBreaking(t *testing.T) {
+	keepsBreaking(t, func(m *Member) { m.Link.Flaps = true })
+}
+
+// Exchanges with a starved host have so much time that they outlast the flaps of its link.
+func TestWritersAreNotThrottledForAStarvedMemberThatKeepsBreaking(t *testing.T) {
+	keepsBreaking(t, func(m *Member) {
+		if m.Connected || m.Broke {
+			m.Delay = 200 * time.Millisecond
+		}
+	})
+}
+
+func keepsBreaking(t *testing.T, addSigns func(*Member)) {
 	const period = 4 * time.Second
 	for _, first := range []Absence{{}, {Cause: cluster.Unreachable, Probation: probationMin}} {
 		var memory Memory
@@ -125,8 +138,9 @@ func TestWritersAreNotThrottledForALinkThatKeepsBreaking(t *testing.T) {
 		for at := time.Duration(0); at < time.Minute; at += Period {
 			s := signsAt(at, out)
 			c := &s.Others[1]
-			c.InSync, c.Required, c.CaughtUp, c.Link.Flaps = false, false, false, true
+			c.InSync, c.Required, c.CaughtUp = false, false, false
 			c.Broke, c.Connected = at%period == 0, at%period > period*5/8
+			addSigns(c)
 			var v Verdict
 			v, memory = Judge(memory, s)
 			if next, changes := v.Absences[c.MemberID]; changes {

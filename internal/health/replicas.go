@@ -115,9 +115,10 @@ func (l *look) dismiss(m *member) Absence {
 
 // keepsBreaking reports whether the link of a member outside the set has just broken once more, and
 // the set is large enough. Writers must not be throttled for each of its attempts to catch up.
+// Exchanges with a starved host have so much time that they may not show the flaps.
 func (l *look) keepsBreaking(m *member) bool {
 	return l.quick() && !m.InSync && !m.Required && l.hosts(l.stays) >= l.least &&
-		m.Broke && m.Link.Flaps && len(m.breaks) >= hiccupLimit
+		m.Broke && (m.Link.Flaps || !m.starved.IsZero()) && len(m.breaks) >= hiccupLimit
 }
 
 // mayBeDeaf reports whether a member that seems gone is the last that could take over, and half of
