@@ -182,7 +182,8 @@ func (a *Attempt) run(ctx context.Context) error {
 }
 
 // connect dials the primary that the view names. With untilUp (the node is Stale) it keeps
-// dialling, with backoff, until the primary accepts.
+// dialling, with backoff, until the primary accepts. The backoff does not grow during a failover,
+// because the new primary's writers will wait for this replica.
 func (a *Attempt) connect(ctx context.Context) error {
 	if err := a.rcv.state.WaitView(ctx, a.rcv.mayFollow); err != nil {
 		return err
@@ -214,15 +215,25 @@ func (a *Attempt) connect(ctx context.Context) error {
 		if !a.untilUp {
 			return err
 		}
-		a.rcv.Retry.Failed()
 		a.rcv.status.failed(err)
+		if a.hasPrimary(a.rcv.coord.View()) {
+			a.rcv.Retry.Failed()
+		} else if err := a.rcv.state.WaitView(ctx, a.hasPrimary); err != nil {
+			return err
+		}
 	}
+}
+
+// hasPrimary reports whether there is anybody to dial.
+func (a *Attempt) hasPrimary(v cluster.View) bool {
+	g := v.Groups[a.Group]
+	return !g.Primary.IsZero() && g.Transition.Kind != cluster.Failover
 }
 
 func (a *Attempt) dial(ctx context.Context) error {
 	v := a.rcv.coord.View()
-	g, ok := v.Groups[a.Group]
-	if !ok || g.Primary.IsZero() || g.Transition.Kind == cluster.Failover {
+	g := v.Groups[a.Group]
+	if !a.hasPrimary(v) {
 		return fmt.Errorf("%w: group %v has no primary now", kverr.ErrNoOwner, a.Group)
 	}
 	if g.Primary == a.rcv.state.Member() {
