@@ -162,10 +162,11 @@ func (n *Node) Go(f func(ctx context.Context)) { hook.Go(n, f) }
 // another member; Shutdown does.
 //
 // When Close returns, nothing of the node is running. The exception is a disk that hangs or refuses
-// writes. Close gives up when the disk has taken nothing for 10 s, or for longer if the process is
-// starved or a lease lasts more than 5 s. A large store may take longer than that in all. The error
-// then matches ErrStorage and ErrDisk. The lease is released, but Options.Dir stays locked, and
-// some goroutines stay, until the disk answers or the process ends.
+// writes. Close gives up when the disk has taken nothing for 10 s, or for longer if a host is
+// starved. Before that, a node of a cluster may wait one lease for the coordinator. A large store
+// may take longer than that in all. When Close gives up, the error matches ErrStorage and ErrDisk.
+// The lease is released, but Options.Dir stays locked, and some goroutines stay, until the disk
+// answers or the process ends.
 //
 // Close is idempotent. It leaves the transport and the coordinator open: close the node first, then
 // those.

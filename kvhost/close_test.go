@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/private"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -77,6 +78,45 @@ func TestCloseReleasesTheLeaseOfAStuckDriver(t *testing.T) {
 			t.Errorf("a read after Close: %v", err)
 		}
 	})
+}
+
+// The lease of a standalone node lasts an hour, and Close must not wait for it.
+func TestCloseOfAStandaloneNodeGivesUp(t *testing.T) {
+	for _, stuck := range []string{"driver", "flush"} {
+		t.Run(stuck, func(t *testing.T) {
+			kvtest.Bubble(t, func(t *testing.T) {
+				o := kv.Options{Dir: t.TempDir()}
+				fs := hangingFS{hangs: new(atomic.Bool), healed: make(chan struct{})}
+				private.Of(&o).Disk.FS = fs
+				private.Of(&o).Node.Event = func(_ replica.Machine, e replica.Event) {
+					if e.Kind == replica.Close && stuck == "driver" {
+						<-fs.healed
+					}
+				}
+				n, err := kv.Open(t.Context(), o)
+				tc.Must(t, err)
+				time.Sleep(15 * time.Second) // until the engine has flushed all
+				fs.hangs.Store(true)
+				wantGivenUp(t, n.Close, 12*time.Second)
+				close(fs.healed)
+				wait.ForGivenUp(n.Close())
+			})
+		})
+	}
+}
+
+// hangingFS flushes nothing once hangs is set, until healed is closed.
+type hangingFS struct {
+	disk.OS
+	hangs  *atomic.Bool
+	healed chan struct{}
+}
+
+func (f hangingFS) Sync(string) error {
+	if f.hangs.Load() {
+		<-f.healed
+	}
+	return nil
 }
 
 // slowFS takes 8 s for each flush while slow is set.

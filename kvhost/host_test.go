@@ -126,6 +126,19 @@ func TestCloseDoesNotWaitWithoutVoters(t *testing.T) {
 	})
 }
 
+// A service's load ends when the service stops. The last host then still waits for the voters with
+// a time-out that the load has stretched, and must not take that wait for a hung disk.
+func TestCloseOfTheLastHostAsItsLoadEnds(t *testing.T) {
+	withLoadedHosts(t, nil, func(c *loaded) {
+		c.stop("ab")
+		time.Sleep(15 * time.Second) // the engine has flushed all, so the disk shows no more steps
+		c.set(delayOf{"c": 2 * time.Second})
+		calm := time.AfterFunc(3*time.Second, func() { c.set(nil) })
+		defer calm.Stop()
+		must(c.T, c.up["c"].Node().Close())
+	})
+}
+
 func TestEachDiskIsLostInTurn(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")

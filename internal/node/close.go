@@ -26,6 +26,10 @@ func (n *Node) Close() error {
 		defer close(n.closed)
 		close(n.leaving)
 		n.drv.post(replica.Event{Kind: replica.Close}, nil)
+		// The sign-off waits for the coordinator, so its time must not count against the disk.
+		if !n.cfg.Standalone {
+			n.signOff()
+		}
 		if n.disk == nil {
 			n.closeErr = n.stop()
 			return
@@ -43,11 +47,8 @@ func (n *Node) Close() error {
 	return n.closeErr
 }
 
-// closeLimit returns how long Close waits without a step of the disk. signOff may first wait a
-// lease for the coordinator, and that is no fault of the disk.
-func (n *Node) closeLimit() time.Duration {
-	return max(n.cfg.Stretch(closeTimeout), 2*n.cfg.Stretch(n.cfg.Lease()))
-}
+// closeLimit returns how long Close waits without a step of the disk.
+func (n *Node) closeLimit() time.Duration { return n.cfg.Stretch(closeTimeout) }
 
 // abandon ends all requests when Close gives up. The driver may be stuck, so abandon publishes what
 // the driver will publish when it gets to the event Close.
@@ -77,10 +78,8 @@ func (n *Node) wantsNoLease() bool {
 	}
 }
 
-// stop takes the node out of its group, and then waits for all its parts. It may wait for the disk
-// for ever.
+// stop waits for all parts of the node. It may wait for the disk for ever.
 func (n *Node) stop() error {
-	n.signOff()
 	<-n.drv.done
 	n.tasks.Cancel()
 	n.Peers.Close()
