@@ -93,6 +93,7 @@ type Options struct {
 
 	// Patience is how long a request waits for a primary if there is none. It never waits longer
 	// than its context. Default: three leases, but at least 5 s. An automatic failover takes less.
+	// The lease of a standalone node lasts an hour, so its default is three hours.
 	//
 	// Patience, LagTimeout and the three time-outs after it are for quiet hosts. While a host is
 	// starved, they stretch to 16 times its Status.SchedulingDelay, if that is longer. A Patience
