@@ -90,12 +90,23 @@ func (c *crowd) await(what string, signals <-chan error, count int) {
 	}
 }
 
+// handOver moves the primary to the next peer. The crowd can starve the hosts. Then that peer may
+// be sidelined for a while, or the primary may give up its role by itself, so handOver tries again.
 func (c *crowd) handOver() {
 	c.Helper()
-	from := c.up["web"].Node().View()
-	primary := from.Groups[from.GroupIDs()[0]].Primary.Node
-	next := map[cluster.NodeID]string{"a": "b", "b": "c", "c": "a"}[primary]
-	must(c.T, c.up[string(primary)].Node().HandOver(c.ctx, next))
+	c.until("the primary has handed over", func() bool {
+		view := c.up["web"].Node().View()
+		group := view.Groups[view.GroupIDs()[0]]
+		next := map[cluster.NodeID]string{"a": "b", "b": "c", "c": "a"}[group.Primary.Node]
+		err := c.up[string(group.Primary.Node)].Node().HandOver(c.ctx, next)
+		if errors.Is(err, kv.ErrInvalid) { // refused at once, and nothing has changed
+			member, _ := group.Member(cluster.NodeID(next))
+			c.Logf("%v; its health: %v", err, member.Health)
+			return false
+		}
+		must(c.T, err)
+		return true
+	})
 }
 
 func (c *crowd) set(key string) func() {
