@@ -47,7 +47,9 @@ jobs:
       matrix:
         step: ${{ fromJSON(needs.steps.outputs.names) }}
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    # In the long run the step race takes hours. GitHub allows a job six.
+    timeout-minutes: ${{ (github.event_name == 'schedule'
+      || github.event_name == 'workflow_dispatch') && 360 || 60 }}
     container:
       image: golang:1.26-bookworm
       options: --privileged --init --shm-size=8g
