@@ -91,22 +91,23 @@ func (c *crowd) await(what string, signals <-chan error, count int) {
 }
 
 // handOver moves the primary to the next peer. The crowd can starve the hosts. Then that peer may
-// be sidelined for a while, or the primary may give up its role by itself, so handOver tries again.
+// be sidelined for a while, or the primary may hand over by itself, so a refusal is not final.
 func (c *crowd) handOver() {
 	c.Helper()
-	c.until("the primary has handed over", func() bool {
-		view := c.up["web"].Node().View()
-		group := view.Groups[view.GroupIDs()[0]]
-		next := map[cluster.NodeID]string{"a": "b", "b": "c", "c": "a"}[group.Primary.Node]
-		err := c.up[string(group.Primary.Node)].Node().HandOver(c.ctx, next)
-		if errors.Is(err, kv.ErrInvalid) { // refused at once, and nothing has changed
-			member, _ := group.Member(cluster.NodeID(next))
-			c.Logf("%v; its health: %v", err, member.Health)
-			return false
+	var err error
+	web := c.up["web"].Node()
+	waited := web.Wait(c.ctx, func(kv.Status) bool {
+		view := web.View()
+		primary := view.Groups[view.GroupIDs()[0]].Primary.Node
+		next := map[cluster.NodeID]string{"a": "b", "b": "c", "c": "a"}[primary]
+		err = c.up[string(primary)].Node().HandOver(c.ctx, next)
+		refused := errors.Is(err, kv.ErrInvalid) || errors.Is(err, kv.ErrBusy)
+		if refused {
+			c.Log(err)
 		}
-		must(c.T, err)
-		return true
+		return !refused
 	})
+	must(c.T, errors.Join(waited, err))
 }
 
 func (c *crowd) set(key string) func() {
