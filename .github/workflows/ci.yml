@@ -48,7 +48,7 @@ jobs:
         step: ${{ fromJSON(needs.steps.outputs.names) }}
     runs-on: ubuntu-latest
     # In the long run the step race takes hours. GitHub allows a job six.
-    timeout-minutes: ${{ (github.event_name == 'schedule'
+    timeout-minutes: ${{ matrix.step == 'race' && (github.event_name == 'schedule'
       || github.event_name == 'workflow_dispatch') && 360 || 60 }}
     container:
       image: golang:1.26-bookworm
