@@ -23,6 +23,9 @@ const (
 	// starvedLimit is how long a replica must stand out as starved. A load that reaches all hosts
 	// within that time sidelines nobody.
 	starvedLimit = 2 * time.Second
+	// recordTurns is how many turns of the scheduler a record may take between busy hosts: to be
+	// sent, received, stored and acknowledged.
+	recordTurns = 4
 )
 
 func lag(m *member) time.Duration { return max(m.Lag, m.Stall) }
@@ -66,7 +69,7 @@ func (l *look) isStarved(m *member) bool {
 
 func (l *look) measurePace(m *member) {
 	rest, enough := l.without(m, func(o *member) bool { return l.stays(o) || l.follows(o) }, lag)
-	rest = max(rest, m.Link.Distance)
+	rest = max(rest, m.Link.Distance, recordTurns*l.sharedDelay())
 	m.slow = enough && standsOut(lag(m), rest)
 	held := time.Duration(0)
 	if busy := min(max(m.Busy, m.Stall), l.passed); m.slow {
@@ -90,6 +93,22 @@ func (l *look) measurePace(m *member) {
 	}
 	m.shutOut = since(m.shutOut, m.Link.ShutOut, l.Now)
 	m.behind, m.apart = since(m.behind, !m.CaughtUp, l.Now), since(m.apart, !m.Connected, l.Now)
+}
+
+// sharedDelay returns the least scheduling delay of the members, or 0 if one of them is calm. If
+// all are busy, chance decides whether a record takes one turn or several. Such a difference
+// between two members says nothing about their disks or links.
+func (l *look) sharedDelay() time.Duration {
+	least := l.self.Delay
+	for _, m := range l.others {
+		if !m.Gone {
+			least = min(least, m.Delay)
+		}
+	}
+	if least < sched.CalmBelow {
+		return 0
+	}
+	return least
 }
 
 // diagnose returns what the primary finds wrong with a replica.

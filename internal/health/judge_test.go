@@ -227,6 +227,15 @@ func TestJudgeReplicas(t *testing.T) {
 		{"slow, and more starved than the others", func(s scene) {
 			s.b.Delay, s.c.Delay, s.c.Lag = 60*ms, 200*ms, 200*ms
 		}, "1.1 C out: starved, 10s"},
+		{"all are starved, and it takes eight turns", func(s scene) {
+			s.p.Delay, s.b.Delay, s.c.Delay, s.c.Lag = 100*ms, 100*ms, 100*ms, 800*ms
+		}, ""},
+		{"all are starved, and it takes longer than that explains", func(s scene) {
+			s.p.Delay, s.b.Delay, s.c.Delay, s.c.Lag = 100*ms, 100*ms, 100*ms, 1200*ms
+		}, "1.6 C out: slow disk, 5s"},
+		{"all have a short delay, and it has a slow disk", func(s scene) {
+			s.p.Delay, s.b.Delay, s.c.Delay, s.c.Lag = 40*ms, 40*ms, 40*ms, 20*ms
+		}, "1.1 C out: slow disk, 5s"},
 		{"the set cannot spare a slow one", func(s scene) { s.b.Gone, s.c.Lag = true, 200*ms },
 			"0.0 B out: unreachable, 5s"},
 		{"MinInSync cannot spare it", func(s scene) { s.MinInSync, s.c.Lag = 3, 200*ms }, ""},

@@ -171,6 +171,12 @@ func TestJudgePrimary(t *testing.T) {
 		{"it is starved, and has never got a lease", func(s scene) {
 			s.p.Delay, s.Serves = 200*ms, false
 		}, "3.2 says starved, declines"},
+		{"all are starved, and one replica after the other takes some turns more", func(s scene) {
+			s.p.Delay, s.b.Delay, s.c.Delay = 245*ms, 263*ms, 233*ms
+			late := []*Member{s.b, s.c}[s.at/(10*time.Second)%2]
+			s.p.Lag, s.b.Lag, s.c.Lag = 100*ms, 150*ms, 150*ms
+			late.Lag, late.Link.RoundTrip = 380*ms, 300*ms
+		}, ""},
 		{"nobody gets a lease, and all are starved", func(s scene) {
 			s.p.Delay, s.b.Delay, s.c.Delay, s.Serves = 200*ms, 200*ms, 200*ms, false
 		}, ""},
