@@ -1,9 +1,11 @@
 package chaos
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -92,7 +94,9 @@ func TestBusyService(t *testing.T) {
 	}
 }
 
-// awaitSidelined waits until another host leads with one replica in sync, and without a failover.
+// awaitSidelined waits until another host leads with one replica in sync. The voters must not have
+// taken the busy host for dead. So the only failover is one that the host has asked for, which a
+// primary does if it is too starved for a hand-over.
 func (w *setters) awaitSidelined(busy int) {
 	w.await("the busy host to be sidelined", func() error {
 		primary := w.hostThatIs("primary")
@@ -104,8 +108,11 @@ func (w *setters) awaitSidelined(busy int) {
 	})
 	var failovers int
 	must(w.t, w.procs[(busy+1)%3].call("Failovers", busyPatience, &failovers, 2*busyPatience))
-	if failovers > 0 {
-		w.t.Errorf("%d failovers", failovers)
+	log, err := os.ReadFile(filepath.Join(w.procs[busy].arg.Dir, "log"))
+	must(w.t, err)
+	asked := min(1, bytes.Count(log, []byte("it asks for a failover: cause=starved")))
+	if failovers > asked {
+		w.t.Errorf("%d failovers, and the busy host has asked for %d", failovers, asked)
 	}
 }
 
