@@ -51,7 +51,8 @@ func (s *service) Order(o Order, _ *int) error {
 	default:
 		return fmt.Errorf("order %q", o.Kind)
 	}
-	if errors.Is(err, kv.ErrUnconfirmed) {
+	// After an unconfirmed assignment, nobody may serve the slots. So the caller must repeat it.
+	if errors.Is(err, kv.ErrUnconfirmed) && o.Kind != "assign" {
 		return nil
 	}
 	return err
