@@ -142,7 +142,10 @@ func forwardKV(ctx context.Context, e *env, always bool) (figures, error) {
 func forwardOlric(ctx context.Context, e *env, count int) (figures, error) {
 	var all []*olric.EmbeddedClient
 	var peers []string
-	for range count {
+	for i := range count {
+		if i > 0 { // this runs after member i has stopped, and before the next one stops
+			e.cleanup(func() { awaitRouting(all[0], i) })
+		}
 		c, gossip, err := openOlric(ctx, e, peers)
 		if err != nil {
 			return nil, fmt.Errorf("open olric: %w", err)
@@ -240,6 +243,28 @@ func spread(ctx context.Context, c *olric.EmbeddedClient, count int) error {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+}
+
+// awaitRouting waits until the coordinator has sent its routing table to the count members that
+// are left. A member of olric that gets a table while it stops has a data race: it adds to a
+// WaitGroup on which its Shutdown already waits. The members must stop in any case, so an error
+// only ends the wait.
+func awaitRouting(coordinator *olric.EmbeddedClient, count int) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	if spread(ctx, coordinator, count) != nil {
+		return
+	}
+	// The coordinator has the table now. It answers Stats only when all others have it too.
+	left, _ := coordinator.Members(ctx)
+	for _, m := range left {
+		if m.Coordinator {
+			_, _ = coordinator.Stats(ctx, m.Name)
+		}
+	}
+	// Stats reads the list of members without its lock. This call takes a lock that orders that
+	// read before the change that the next member's leaving makes.
+	_, _ = coordinator.Members(ctx)
 }
 
 // freePort is one that was free a moment ago: olric cannot be told to take any.
