@@ -236,6 +236,21 @@ func TestJudgeReplicas(t *testing.T) {
 		{"all have a short delay, and it has a slow disk", func(s scene) {
 			s.p.Delay, s.b.Delay, s.c.Delay, s.c.Lag = 40*ms, 40*ms, 40*ms, 20*ms
 		}, "1.1 C out: slow disk, 5s"},
+		{"one host is calm, and a busy one has a slow disk", func(s scene) {
+			s.p.Delay, s.c.Delay, s.c.Lag = 60*ms, 60*ms, 200*ms
+		}, "1.1 C out: slow disk, 5s"},
+		{"all that live are busy, and it takes some turns more", func(s scene) {
+			s.p.Delay, s.b.Delay, s.c.Delay, s.c.Lag = 60*ms, 60*ms, 60*ms, 200*ms
+			for _, id := range []cluster.NodeID{"D", "E"} {
+				m := *s.b
+				m.Node = id
+				if id == "E" {
+					m.Gone, m.Delay, m.InSync, m.Required = true, 0, false, false
+					m.Out = Absence{Cause: cluster.Unreachable, Probation: probationMin}
+				}
+				s.Others, s.Group.Members = append(s.Others, m), append(s.Group.Members, m.Member)
+			}
+		}, ""},
 		{"the set cannot spare a slow one", func(s scene) { s.b.Gone, s.c.Lag = true, 200*ms },
 			"0.0 B out: unreachable, 5s"},
 		{"MinInSync cannot spare it", func(s scene) { s.MinInSync, s.c.Lag = 3, 200*ms }, ""},
