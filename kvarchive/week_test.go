@@ -13,6 +13,9 @@ import (
 func TestCostOfOneChangingKey(t *testing.T) {
 	entries := testsize.Pick(100, 100, 100_000)
 	length := testsize.Pick(10*time.Minute, 10*time.Minute, 7*24*time.Hour)
+	if raceEnabled { // the full size would take hours, so the CI step "parallel" runs it instead
+		entries, length = min(entries, 1000), min(length, 2*time.Hour)
+	}
 	kvtest.Bubble(t, func(t *testing.T) {
 		r, n := standalone(t, newStore(t))
 		r.store.damaged = true

@@ -1,0 +1,5 @@
+//go:build race
+
+package kvarchive
+
+const raceEnabled = true
