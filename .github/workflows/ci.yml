@@ -47,8 +47,8 @@ jobs:
       matrix:
         step: ${{ fromJSON(needs.steps.outputs.names) }}
     runs-on: ubuntu-latest
-    # In the long run the step race takes hours. GitHub allows a job six.
-    timeout-minutes: ${{ matrix.step == 'race' && (github.event_name == 'schedule'
+    # Several steps of the long run can take an hour or more. GitHub allows a job six hours.
+    timeout-minutes: ${{ (github.event_name == 'schedule'
       || github.event_name == 'workflow_dispatch') && 360 || 60 }}
     container:
       image: golang:1.26-bookworm

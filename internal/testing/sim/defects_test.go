@@ -32,7 +32,7 @@ const (
 )
 
 // TestDefects plants defects, a file of testdata/defects each, and fails if TestSeeds does not find
-// one within as many seeds as its file says. That takes some minutes, so without -defects or
+// one within as many seeds as its file says. That can take hours, so without -defects or
 // -defect it only checks that the files still fit the source:
 //
 //	go test ./internal/testing/sim -run 'TestDefects$' -defects -v -timeout 0
