@@ -12,6 +12,7 @@ import (
 
 // A wrong "has not changed" of .ci/changed would leave a step out, and nobody would notice.
 func TestOptionalStepsRunUnlessUnchanged(t *testing.T) {
+	t.Chdir(moduleRoot)
 	const clone = `git init -q origin && cd origin && mkdir step && echo 1 >step/a && echo 1 >other &&
 		git add . && git commit -qm first && git clone -q . ../clone && cd ../clone`
 	const otherChanged = "echo 2 >other && git commit -qam other"
@@ -35,6 +36,7 @@ func TestOptionalStepsRunUnlessUnchanged(t *testing.T) {
 
 // The other modules are checked only if they or the API have changed.
 func TestChangesOfTheAPI(t *testing.T) {
+	t.Chdir(moduleRoot)
 	const clone = `git init -q origin && cd origin && mkdir -p p p/internal side &&
 		echo 'module example.com/m' >go.mod && echo 'module example.com/side' >side/go.mod &&
 		printf 'package p\n\n// F is old.\nfunc F(int) { println(1) }\n' |

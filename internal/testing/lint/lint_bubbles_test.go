@@ -10,6 +10,7 @@ import (
 
 // A bubble without the guard of internal/testing/synctest can crash the race detector.
 func TestLintBubblesAreGuarded(t *testing.T) {
+	t.Chdir(moduleRoot)
 	lintFiles(t, ".go", func(name, text string) {
 		if strings.HasPrefix(name, "internal/testing/synctest/") {
 			return

@@ -48,6 +48,7 @@ func lintEachDependency(t *testing.T, f func(from, to string)) {
 }
 
 func TestLintImportsPointDownwards(t *testing.T) {
+	t.Chdir(moduleRoot)
 	depth := func(name string) int {
 		return slices.IndexFunc(lintLayers, func(l []string) bool { return lintMatches(name, l...) })
 	}
@@ -59,6 +60,7 @@ func TestLintImportsPointDownwards(t *testing.T) {
 }
 
 func TestLintProductImportsNoTestHelpers(t *testing.T) {
+	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(to, lintForTests...) {
 			t.Errorf("./%s depends on ./%s, which is only for tests", from, to)
@@ -68,6 +70,7 @@ func TestLintProductImportsNoTestHelpers(t *testing.T) {
 
 // A node works with any engine and any coordinator, so it knows only their interfaces.
 func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
+	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(from, "internal/node/...") && lintMatches(to, "cluster/consensus/...",
 			"internal/storage/badger/...", "internal/storage/memory/...") {
@@ -78,6 +81,7 @@ func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
 
 // The workarounds for hashicorp/raft hold only if no other package calls it.
 func TestLintRaftIsBehindOnePackage(t *testing.T) {
+	t.Chdir(moduleRoot)
 	const raftnode = "cluster/consensus/internal/raftnode"
 	for _, p := range lintList(t, "./...") {
 		if slices.Contains(p.Imports, "github.com/hashicorp/raft") &&

@@ -19,6 +19,7 @@ const lintScenarios = 66
 // Every scenario has a test. The names of subtests are strings, and those of shared suites are in
 // files that are not tests themselves, so all files are searched. Comments do not count.
 func TestScenariosAreCovered(t *testing.T) {
+	t.Chdir(moduleRoot)
 	number := regexp.MustCompile(`Scenario(\d\d)(?:\D|$)`)
 	covered := map[int][]string{}
 	add := func(path, name string) {

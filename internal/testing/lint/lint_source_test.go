@@ -78,6 +78,7 @@ func lintEachPackage(t *testing.T, f func(*lintSource)) {
 
 // A user cannot name an internal type, so no exported signature may contain one.
 func TestLintNoInternalTypeInTheAPI(t *testing.T) {
+	t.Chdir(moduleRoot)
 	lintEachPackage(t, func(s *lintSource) {
 		if strings.Contains("/"+s.name()+"/", "/internal/") {
 			return
@@ -159,6 +160,7 @@ func lintExportedParts(e ast.Expr) []ast.Node {
 // package-level variable, or keeps a lock, a channel or an atomic value in one. Tables that are
 // only read are fine, and so are pools.
 func TestLintNoGlobalState(t *testing.T) {
+	t.Chdir(moduleRoot)
 	lintEachPackage(t, func(s *lintSource) {
 		for _, f := range s.files {
 			ast.Inspect(f, func(n ast.Node) bool {
@@ -237,6 +239,7 @@ func (s *lintSource) checkGlobals(t *testing.T, f *ast.File) {
 // No test is skipped, because a skipped test shows nothing. The quick size may leave out slow tests,
 // but only those that .ci/run finds and runs on every change.
 func TestLintTestsAreNotSkipped(t *testing.T) {
+	t.Chdir(moduleRoot)
 	slow := regexp.MustCompile(`testsize\.Slow\(`)
 	found := regexp.MustCompile(`(?m)^func Test\w+\(t \*testing\.T\) \{\n\ttestsize\.Slow\(t\)$`)
 	lintFiles(t, "_test.go", func(name, text string) {
@@ -261,6 +264,7 @@ func TestLintTestsAreNotSkipped(t *testing.T) {
 
 // The pure parts get the time as a value. Only drivers ask a clock, start goroutines or wait.
 func TestLintPurePartsHaveNoClock(t *testing.T) {
+	t.Chdir(moduleRoot)
 	pure := func(s *lintSource, file string) bool {
 		switch s.name() {
 		case "replica", "cluster/consensus/internal/membership":
@@ -300,6 +304,7 @@ func TestLintPurePartsHaveNoClock(t *testing.T) {
 
 // Package replica uses the IDs of package cluster, and nothing else of it.
 func TestLintReplicaKnowsOnlyIDs(t *testing.T) {
+	t.Chdir(moduleRoot)
 	ids := map[string]bool{}
 	for _, p := range lintList(t, "./cluster") {
 		s := lintParse(t, p)

@@ -13,13 +13,10 @@ import (
 	"testing"
 )
 
-// TestMain runs the tests in the root folder of the module, because their paths begin there.
-func TestMain(m *testing.M) {
-	if err := os.Chdir("../../.."); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
-}
+// moduleRoot is where the paths of these tests begin. Each test changes to it itself. Go's test
+// cache does not see a change of folder in TestMain, so it would watch the wrong files and keep a
+// result after the tree has changed.
+const moduleRoot = "../../.."
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -99,6 +96,7 @@ func lintList(t *testing.T, args ...string) []lintPackage {
 // Package replica is the core of the design, and is pure: no running clock, network, files,
 // goroutines or stores.
 func TestLintReplicaIsPure(t *testing.T) {
+	t.Chdir(moduleRoot)
 	allowed := []string{"cmp", "errors", "fmt", "iter", "maps", "math", "math/bits", "slices",
 		"sort", "strconv", "strings", "time",
 		lintModule + "/cluster"}
@@ -114,6 +112,7 @@ func TestLintReplicaIsPure(t *testing.T) {
 // The packages that everything else builds on need only the standard library. So they can be read,
 // fuzzed and reused alone.
 func TestLintFoundationIsStandard(t *testing.T) {
+	t.Chdir(moduleRoot)
 	low := lintList(t, "./cluster", "./replica", "./checkpoint", "./internal/record",
 		"./internal/storage")
 	for _, p := range low {
@@ -129,6 +128,7 @@ func TestLintFoundationIsStandard(t *testing.T) {
 // A service that embeds a node compiles only what a node needs. (Badger imports expvar, and so
 // net/http: docs/limits.md says what that brings.)
 func TestLintRootIsLean(t *testing.T) {
+	t.Chdir(moduleRoot)
 	banned := []string{"html/template", "text/template", "net/http/pprof",
 		"github.com/hashicorp/raft", "github.com/prometheus/", "github.com/tidwall/redcon",
 		"github.com/redis/", "testing", lintModule + "/cluster/consensus", lintModule + "/kvhttp",
@@ -146,6 +146,7 @@ func TestLintRootIsLean(t *testing.T) {
 
 // lintDirect gives a reason for each direct requirement in go.mod.
 func TestLintDirectRequirements(t *testing.T) {
+	t.Chdir(moduleRoot)
 	out, err := exec.Command("go", "mod", "edit", "-json").Output()
 	if err != nil {
 		t.Fatalf("go mod edit: %v", err)
@@ -178,6 +179,7 @@ func TestLintDirectRequirements(t *testing.T) {
 
 // Each package has a doc.go that explains it.
 func TestLintEveryPackageExplainsItself(t *testing.T) {
+	t.Chdir(moduleRoot)
 	for _, p := range lintList(t, "./...") {
 		if len(p.GoFiles) == 0 || slices.Contains(p.GoFiles, "doc.go") || p.Name == "main" {
 			continue // a command explains itself in its main file
@@ -217,6 +219,7 @@ func lintFiles(t *testing.T, suffix string, f func(path, text string)) {
 
 // Work that is left to do belongs in an issue, not in a comment.
 func TestLintNothingIsLeftToDo(t *testing.T) {
+	t.Chdir(moduleRoot)
 	marks := []string{"TO" + "DO", "FIX" + "ME", "XX" + "X", "not " + "implemented"}
 	for _, suffix := range []string{".go", ".md"} {
 		lintFiles(t, suffix, func(path, text string) {

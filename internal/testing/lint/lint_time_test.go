@@ -189,6 +189,7 @@ func lintReadTime(t *testing.T, packages map[string]*lintTime, name, text string
 // internal/testing/chaos may: their processes live in real time, and have to be left alone for a
 // while.
 func TestLintTestsSleepInBubbles(t *testing.T) {
+	t.Chdir(moduleRoot)
 	packages := map[string]*lintTime{}
 	lintFiles(t, ".go", func(name, text string) {
 		if !strings.HasPrefix(name, "internal/testing/chaos/") {
