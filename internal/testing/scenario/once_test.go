@@ -248,14 +248,17 @@ func TestReceiptsAfterAClockWasAhead(t *testing.T) {
 		addOne(t, c.Node(1), 1)
 		time.Sleep(80 * time.Second)
 		ahead.Store(0)
-		for i := range int64(500) {
+		// A shard at rest may keep one small block of dead records. With fewer receipts, that block
+		// would decide whether the test passes.
+		for i := range int64(1000) {
 			addOne(t, c.Node(1), 2+i)
 		}
 		before := c.Node(1).Status().Memory
 		time.Sleep(150 * time.Second)
 		for i := range 2 {
-			if after := c.Node(i).Status().Memory; after > before/3 {
-				t.Errorf("node %d still holds %d of %d bytes", i, after, before)
+			if s := c.Node(i).Status(); s.Receipts != 0 || s.Memory > before/3 {
+				t.Errorf("node %d still holds %d receipts, and %d of %d bytes",
+					i, s.Receipts, s.Memory, before)
 			}
 		}
 	})
