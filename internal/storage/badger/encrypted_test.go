@@ -35,8 +35,14 @@ func TestCrashesAndDamageWithAKey(t *testing.T) {
 		tests += "|^Test(PowerLost|CrashAtEach|Kill|Damage|EmptyLogs|Suite|Build|Fault|Tail|" +
 			"Renew|RoomOf|Scrub|OpenTakes|Deleted|Intents)"
 	}
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=30m",
-		"-test.run", tests, "-test.skip", "Rekey")
+	// At full size these are most of the package's work, so the child gets the time that this
+	// process has left. It gives up a little earlier, so that its stacks reach the report.
+	var timeout time.Duration
+	if deadline, ok := t.Deadline(); ok {
+		timeout = time.Until(deadline) / 100 * 95
+	}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout="+timeout.String(),
+		"-test.v", "-test.run", tests, "-test.skip", "Rekey")
 	cmd.Env = append(os.Environ(), keyedEnv+"=1")
 	out, err := cmd.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestDamageInAnyFile")) {
