@@ -198,8 +198,12 @@ func TestCrashAtEachStepOfAnInstall(t *testing.T) {
 				if !installing.Load() {
 					return nil
 				}
-				if counts[step]++; counts[step] > alike && counts[step]%50 != 0 {
+				if counts[step]++; step != "safe" && counts[step] > alike && counts[step]%50 != 0 {
 					return nil // copies of every transaction would be too many
+				}
+				if step == "install: decided" {
+					// The step before this one decides: it gives the safe position the marker.
+					crashes[len(crashes)-1].decided = true
 				}
 				decided = decided || step == "install: decided" || step == "switch: decided"
 				at := crash{step, filepath.Join(copies, fmt.Sprint(len(crashes))), decided}
