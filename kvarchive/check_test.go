@@ -32,6 +32,8 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 			names := r.store.names(test.object)
 			r.store.harm(names[len(names)-1], test.at)
 			r.awaitTrouble(1, r.options.CheckEvery+every, "damage was found", test.says)
+			// The survey takes the word of one node, and the news reach the nodes one by one.
+			r.awaitTrouble(0, every, "damage was found", test.says)
 			report, err := kvhttp.Survey(r.Context(), r.Node(1))
 			if must(r, err); len(report.Problems) != 1 ||
 				report.Problems[0].Kind != "archive_trouble" {
