@@ -37,8 +37,8 @@ func TestCrashesAndDamageWithAKey(t *testing.T) {
 	}
 	// At full size these are most of the package's work, so the child gets the time that this
 	// process has left. It gives up a little earlier, so that its stacks reach the report.
-	var timeout time.Duration
-	if deadline, ok := t.Deadline(); ok {
+	timeout := 30 * time.Minute
+	if deadline, ok := t.Deadline(); ok && testsize.Pick(false, false, true) {
 		timeout = time.Until(deadline) / 100 * 95
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout="+timeout.String(),
