@@ -1,7 +1,10 @@
 package badger
 
 import (
+	"errors"
 	"flag"
+	"io"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -37,6 +40,7 @@ func TestCrashesAtRandomMoments(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &crasher{t: t, policy: policy, r: rand.New(rand.NewPCG(seed, 0)),
 					script: script{seed: seed, keys: 300, long: true}, top: t.TempDir()}
+				c.settled = c.script.model()
 				for range *crashes {
 					c.liveAndCrash()
 				}
@@ -58,12 +62,16 @@ type crasher struct {
 	lives, boots, compactions int
 	floor                     cluster.LSN     // the next process must have this
 	id                        cluster.StoreID // and this, unless it is zero
+
+	// settled is the state at floor. No crash takes that back, so a check goes on from a copy of
+	// it, and need not replay the whole log.
+	settled *model
 }
 
 func (c *crasher) dir() string { return filepath.Join(c.top, strconv.Itoa(c.lives)) }
 
 func (c *crasher) liveAndCrash() {
-	d := &pagedDisk{flushed: map[string][]byte{}, named: map[string]bool{},
+	d := &pagedDisk{flushed: c.dir() + "-flushed", named: map[string]bool{},
 		stopped: make(chan struct{}), resume: make(chan struct{})}
 	d.adopt(c.t, c.dir())
 	d.left.Store(1 + c.r.Int64N(testsize.Pick[int64](3, 3, 5)<<c.r.IntN(9)))
@@ -110,7 +118,7 @@ func (c *crasher) liveAndCrash() {
 	if life.Wait(); c.t.Failed() {
 		c.t.FailNow()
 	}
-	check(c.t, os.RemoveAll(from))
+	check(c.t, errors.Join(os.RemoveAll(from), os.RemoveAll(d.flushed)))
 	// What a killed process has left is flushed by the next one, and adopt counts it as flushed.
 	c.lives, c.floor, c.id = c.lives+1, max(floor, promised), id
 	if !killed {
@@ -148,7 +156,8 @@ func (c *crasher) work(e *Engine, r *rand.Rand, d *pagedDisk, flushed *atomic.Ui
 	if !e.cur.Load().index.ready() {
 		t.Error("the key index is no longer trusted")
 	}
-	c.script.model().check(t, e)
+	state := maps.Clone(c.settled.at(c.floor))
+	(&model{script: c.script, lsn: c.floor, m: state}).check(t, e)
 	recounted(t, e)
 	if e.Base().LSN > 0 && len(e.Base().History.Reigns) == 0 {
 		t.Error("the history is gone")
@@ -180,9 +189,17 @@ type pagedDisk struct {
 	left            atomic.Int64 // steps
 	stopped, resume chan struct{}
 
-	mu      sync.Mutex
-	flushed map[string][]byte
-	named   map[string]bool // their directory was flushed
+	// flushed is a directory with a copy of each file as it was last flushed. Copies in memory
+	// would cost the race detector more time than the rest of the test.
+	flushed string
+
+	mu    sync.Mutex
+	named map[string]bool // their directory was flushed
+}
+
+// flushedCopy returns where the copy of a file is kept.
+func (d *pagedDisk) flushedCopy(path string) string {
+	return filepath.Join(d.flushed, filepath.Base(filepath.Dir(path))+"-"+filepath.Base(path))
 }
 
 func (d *pagedDisk) step() {
@@ -207,6 +224,7 @@ func (d *pagedDisk) logs(t *testing.T, dir string) (paths []string) {
 
 // adopt counts all files as flushed.
 func (d *pagedDisk) adopt(t *testing.T, dir string) {
+	check(t, os.Mkdir(d.flushed, 0o700))
 	for _, path := range d.logs(t, dir) {
 		d.named[path] = true
 		check(t, d.keep(path))
@@ -219,20 +237,32 @@ func (d *pagedDisk) Sync(path string) error {
 }
 
 func (d *pagedDisk) keep(path string) error {
-	list, err := os.ReadDir(path)
-	var content []byte
-	if err != nil {
-		if content, err = os.ReadFile(path); err != nil {
-			return err
-		}
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.flushed[path] = content
+	list, err := os.ReadDir(path)
+	if err != nil {
+		return overwrite(d.flushedCopy(path), path)
+	}
 	for _, f := range list {
 		d.named[filepath.Join(path, f.Name())] = true
 	}
 	return nil
+}
+
+// overwrite gives the file to the content of the file from. It does not empty the file first,
+// because ext4 would then write it to the disk when it is closed.
+func overwrite(to, from string) error {
+	src, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer src.Close()
+	dst, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	n, err := io.Copy(dst, src)
+	return errors.Join(err, dst.Truncate(n), dst.Close())
 }
 
 func (d *pagedDisk) OpenFile(path string, flag int) (disk.File, error) {
@@ -243,7 +273,10 @@ func (d *pagedDisk) OpenFile(path string, flag int) (disk.File, error) {
 	if flag&os.O_EXCL != 0 { // the name may have been that of another file
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.flushed[path], d.named[path] = nil, false
+		d.named[path] = false
+		if err := os.RemoveAll(d.flushedCopy(path)); err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
 	}
 	return pagedFile{f, d, path}, nil
 }
@@ -271,16 +304,35 @@ func (d *pagedDisk) losePower(t *testing.T, r *rand.Rand, from, to string) {
 			check(t, os.Remove(copied))
 			continue
 		}
-		b, err := os.ReadFile(path)
-		check(t, err)
-		const page = 4096
-		old, share := d.flushed[path], []float64{0, 0.02, 0.5, 1}[r.IntN(4)]
-		for at := 0; at < len(b); at += page {
-			if lost := b[at:min(at+page, len(b))]; r.Float64() < share {
-				clear(lost)
-				copy(lost, old[min(at, len(old)):])
-			}
+		share := []float64{0, 0.02, 0.5, 1}[r.IntN(4)]
+		revertPages(t, copied, d.flushedCopy(path), func() bool { return r.Float64() < share })
+	}
+}
+
+// revertPages gives each lost page of a file the content that it has in the file old. A page that
+// old lacks becomes zeros.
+func revertPages(t *testing.T, path, old string, isLost func() bool) {
+	src, err := os.OpenFile(old, os.O_RDONLY|os.O_CREATE, 0o600) // empty if it was never flushed
+	check(t, err)
+	defer src.Close()
+	dst, err := os.OpenFile(path, os.O_WRONLY, 0)
+	check(t, err)
+	defer dst.Close()
+	info, err := dst.Stat()
+	check(t, err)
+	const pageSize = 4096
+	buf := make([]byte, pageSize)
+	for at := int64(0); at < info.Size(); at += pageSize {
+		if !isLost() {
+			continue
 		}
-		check(t, os.WriteFile(copied, b, 0o600))
+		page := buf[:min(pageSize, info.Size()-at)]
+		n, err := src.ReadAt(page, at)
+		if !errors.Is(err, io.EOF) {
+			check(t, err)
+		}
+		clear(page[n:])
+		_, err = dst.WriteAt(page, at)
+		check(t, err)
 	}
 }
