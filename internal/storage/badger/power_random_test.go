@@ -32,6 +32,7 @@ var crashes = flag.Int("crashes", testsize.Pick(12, 6, 450),
 // becomes safe. It always opens as a prefix of its log, with all that was promised.
 func TestCrashesAtRandomMoments(t *testing.T) {
 	testsize.Slow(t)
+	t.Parallel() // or TestCrashesAndDamageWithAKey, which is as long, would wait for this test
 	for _, policy := range []Sync{{}, {SyncEvery, 100 * time.Millisecond}, {Mode: SyncAlways}} {
 		t.Run(policy.Mode.String(), func(t *testing.T) {
 			t.Parallel()
