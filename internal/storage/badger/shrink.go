@@ -119,7 +119,7 @@ func (e *Engine) endShrink(s *shrinking, c *content) (err error) {
 // level 0. Until then Badger discards nothing (ground), and they are small.
 func (c *content) tables() (seq uint64, size int64, merged bool) {
 	for _, t := range c.db.Tables() {
-		seq, size = max(seq, t.MaxVersion), size+int64(t.OnDiskSize)
+		seq, size = max(seq, t.MaxVersion), size+guard.TableSize(t)
 		merged = merged || t.Level > 0
 	}
 	return seq, size, merged

@@ -3,6 +3,7 @@ package badger
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -47,9 +48,14 @@ func newShortValues(t *testing.T) *shortValues {
 	return s
 }
 
-func (s *shortValues) size() int64 {
-	_, size, _ := s.e.cur.Load().tables()
-	return size
+// size returns the size of the table files.
+func (s *shortValues) size() (sum int64) {
+	for _, path := range files(s.t, s.e.o.Dir, "*.sst") {
+		info, err := os.Stat(path)
+		check(s.t, err)
+		sum += info.Size()
+	}
+	return sum
 }
 
 func (s *shortValues) deleteMost() {
@@ -120,6 +126,32 @@ func TestShrinkingOfAFullDiskWaitsForSpace(t *testing.T) {
 		s.free.Store(2*s.o.MinFree - 1)
 		s.shrinks(true)
 	})
+}
+
+// Long values lie in the value logs. So they neither make a shrink less worthwhile, nor add to the
+// space that it needs on a full disk.
+func TestShrinkingBesideLongValues(t *testing.T) {
+	testsize.Slow(t)
+	for _, disk := range []string{"roomy", "full"} {
+		t.Run(disk, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newShortValues(t)
+				for i := range 48 {
+					s.write(fmt.Sprint("{long}", i), 1<<20)
+				}
+				check(t, s.e.Flush(t.Context()))
+				if disk == "full" {
+					s.free.Store(s.o.MinFree + 1)
+				}
+				s.deleteMost()
+				if disk == "full" {
+					s.shrinks(false)
+					s.free.Store(2*s.o.MinFree - 1)
+				}
+				s.shrinks(true)
+			})
+		})
+	}
 }
 
 func TestFlattenEndsEarly(t *testing.T) {

@@ -127,13 +127,17 @@ func oldestWithOverlap(upper, lower []badger.TableInfo) (most int64) {
 		}
 		left := y.KeyWithTs(y.ParseKey(t.Left), math.MaxUint64)
 		right := y.KeyWithTs(y.ParseKey(t.Right), 0)
-		sum := int64(t.OnDiskSize)
+		sum := TableSize(t)
 		for _, l := range lower {
 			if y.CompareKeys(l.Left, right) <= 0 && y.CompareKeys(left, l.Right) <= 0 {
-				sum += int64(l.OnDiskSize)
+				sum += TableSize(l)
 			}
 		}
 		most = max(most, sum)
 	}
 	return most
 }
+
+// TableSize returns about how many bytes the file of a table has. Tables are not compressed.
+// OnDiskSize is not that number: it includes the values in the value logs to which a table points.
+func TableSize(t badger.TableInfo) int64 { return int64(t.UncompressedSize) + int64(t.IndexSz) }

@@ -9,7 +9,8 @@ import (
 
 func TestSizeOfTheNextStep(t *testing.T) {
 	table := func(level int, left, right string, size uint32, version uint64) badger.TableInfo {
-		return badger.TableInfo{Level: level, OnDiskSize: size, MaxVersion: version,
+		return badger.TableInfo{Level: level, MaxVersion: version,
+			UncompressedSize: size - 1, IndexSz: 1, OnDiskSize: 1000 * size, // with long values
 			Left: y.KeyWithTs([]byte(left), version), Right: y.KeyWithTs([]byte(right), version)}
 	}
 	lower := []badger.TableInfo{
