@@ -164,10 +164,14 @@ func (c *crasher) work(e *Engine, r *rand.Rand, d *pagedDisk, flushed *atomic.Ui
 		t.Error("the history is gone")
 	}
 	check(t, e.SetHistory(stepsHistory(t, 1)))
+	var once sync.Once
 	for lsn := e.Base().LSN; d.left.Load() > 0; {
 		for range 1 + r.IntN(1<<r.IntN(7)) {
 			lsn++
 			check(t, c.script.apply(e, lsn))
+		}
+		if keysInTables(e) > crowdedTables {
+			once.Do(func() { compactAll(t, e) })
 		}
 		switch n := r.IntN(40); {
 		case n < 2:
@@ -181,6 +185,31 @@ func (c *crasher) work(e *Engine, r *rand.Rand, d *pagedDisk, flushed *atomic.Ui
 			time.Sleep(time.Duration(r.IntN(4000)) * time.Microsecond)
 		}
 	}
+}
+
+// crowdedTables is a number of keys that the tables reach only with many old versions of each.
+const crowdedTables = 10_000
+
+// keysInTables counts each version of a key.
+func keysInTables(e *Engine) (n uint32) {
+	for _, table := range e.cur.Load().db.Tables() {
+		n += table.KeyCount
+	}
+	return n
+}
+
+// compactAll makes Badger discard the old versions that the engine no longer needs. The engine
+// allows that only after some commits, and few processes of this test live until the next
+// compaction. Without this the tables would grow, and each check would take longer than the last.
+func compactAll(t *testing.T, e *Engine) {
+	c := e.cur.Load()
+	check(t, e.doOn(c, func() error {
+		for range 3 { // as in letGoUpTo, but the newest state does not become safe
+			c.letGo()
+		}
+		return nil
+	}))
+	check(t, <-c.monitor.Flatten(func() int64 { return maxShrinkStep }))
 }
 
 // pagedDisk is a disk that stops at some step. If it then loses its power, each page of a log is
