@@ -37,6 +37,7 @@ type Retry struct {
 	since     time.Time
 	pause     time.Duration // before the last try that no change on this node had caused
 	redialled bool          // a read whose connection was lost has been tried again
+	askedWhy  bool          // the request has been tried again to learn why the node has stopped
 }
 
 // NewRetry begins a request that was forwarded so often. Call it before the first try.
@@ -98,7 +99,8 @@ func (p *Retry) Again(ctx context.Context, err error) (bool, error) {
 	if srv.cfg.Hosted && !p.forwarded && errors.Is(err, kverr.ErrNotEnoughReplicas) {
 		elsewhere = true // hosts bring replicas by themselves
 	}
-	if not, ok := err.(*notServing); ok {
+	not, foundNotServing := err.(*notServing)
+	if foundNotServing {
 		s, err = not.state, not.error
 	} else if errors.Is(err, kverr.ErrUnconfirmed) ||
 		!errors.Is(err, kverr.ErrFenced) && !errors.Is(err, replog.ErrGateClosed) && !elsewhere {
@@ -106,10 +108,10 @@ func (p *Retry) Again(ctx context.Context, err error) (bool, error) {
 	}
 	switch s.Machine.State {
 	case replica.Closed:
-		return elsewhere || err == kverr.ErrLapsed, err // the next try returns ErrClosed
+		return elsewhere || !foundNotServing && p.askWhy(), err // the next try returns ErrClosed
 	case replica.Failed:
 		if !elsewhere && !srv.state.HasSuccessor() {
-			return err == kverr.ErrLapsed, err
+			return !foundNotServing && p.askWhy(), err // the next try returns ErrStorage
 		}
 	case replica.Joining:
 		// A joining node forwards requests as any other does. Only what it would have to answer
@@ -154,4 +156,12 @@ func (p *Retry) Again(ctx context.Context, err error) (bool, error) {
 			return false, err
 		}
 	}
+}
+
+// askWhy grants one more try to a request that was under way when the node closed or failed. Its
+// error says only that the term has ended, which looks temporary. The next try returns the cause.
+func (p *Retry) askWhy() bool {
+	first := !p.askedWhy
+	p.askedWhy = true
+	return first
 }

@@ -53,6 +53,32 @@ func TestPatienceWithAWriteThatWasOvertaken(t *testing.T) {
 	})
 }
 
+// The node fails or closes while a request is under way. The caller must get that cause, and not an
+// error that looks temporary. Only another try can find the cause, and one is enough.
+func TestRequestLearnsWhyTheNodeHasStopped(t *testing.T) {
+	c := cluster.NewMemory()
+	defer c.Close()
+	n := testnode.Bare(c)
+	for _, end := range []replica.State{replica.Failed, replica.Closed} {
+		n.State.Store(&state.Snapshot{Machine: replica.Machine{State: end}})
+		for _, err := range []error{kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed),
+			kverr.ErrFenced, kverr.ErrLapsed, kverr.ErrLookAgain} {
+			p := n.Peers.NewRetry(0)
+			if again, _ := p.Again(t.Context(), err); !again {
+				t.Errorf("%v: the caller gets %q", end, err)
+			}
+			if again, _ := p.Again(t.Context(), err); again {
+				t.Errorf("%v: %q is tried a third time", end, err)
+			}
+		}
+		p := n.Peers.NewRetry(0)
+		cause := forward.NotServing(kverr.ErrStorage, n.State.Load())
+		if again, why := p.Again(t.Context(), cause); again || why != kverr.ErrStorage {
+			t.Errorf("%v: the cause is known, but Again returns %v, %v", end, again, why)
+		}
+	}
+}
+
 // A request that looked before the node began to serve, and notes the state after that, is tried
 // again at once: nothing more is going to move.
 func TestPatienceWithANodeThatHasJustBegunToServe(t *testing.T) {
