@@ -45,8 +45,7 @@ func TestIdleEnginesAreSmall(t *testing.T) {
 				time.Sleep(renewEvery)
 			}
 		}
-		time.Sleep(2 * safeAfter)
-		synctest.Wait()
+		sleepAndSettle(2 * safeAfter)
 		expectSmall("used")
 
 		crashed := openTest(t, Options{Dir: copyOf(t, e.o.Dir), Hooks: realSizes})

@@ -19,13 +19,20 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
+// sleepAndSettle sleeps in a bubble, and then lets the engine finish what is due. Otherwise a turn
+// of the securer that is due at the same moment could make the test's next writes safe.
+func sleepAndSettle(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // The power takes the end of the journal, and leaves all that Badger has got.
 func TestDatabaseAheadOfItsJournalIsUndone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, s := beforePowerLoss(t), script{seed: 1, keys: 50, long: true}
 		e := openTest(t, o)
 		s.fill(t, e, stepsHistory(t, 1), 30)
-		time.Sleep(2 * safeAfter)
+		sleepAndSettle(2 * safeAfter)
 		var flushed journal.Position
 		for lsn := cluster.LSN(31); lsn <= 90; lsn++ {
 			if check(t, errors.Join(s.apply(e, lsn), e.Flush(t.Context()))); lsn == 40 {
@@ -53,7 +60,7 @@ func TestCompactionsKeepTheSafeState(t *testing.T) {
 				lsn++
 				check(t, errors.Join(s.apply(e, lsn), e.Flush(t.Context())))
 			}
-			if time.Sleep(pause); e.cur.Load().monitor.Compactions() == before {
+			if sleepAndSettle(pause); e.cur.Load().monitor.Compactions() == before {
 				t.Fatal("Badger has not compacted")
 			}
 		}
@@ -81,7 +88,7 @@ func TestRecoveryCopiesNothingThatWasDeleted(t *testing.T) {
 			for i := range 48 {
 				put(t, e, &lsn, fmt.Sprint("k", i), 1<<20)
 			}
-			if time.Sleep(2 * safeAfter); dropped {
+			if sleepAndSettle(2 * safeAfter); dropped {
 				dropping.Store(true)
 				check(t, e.DropSlots(cluster.AllSlots()))
 			} else {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/logentry"
@@ -82,7 +81,7 @@ func TestTailIsTrimmed(t *testing.T) {
 		}
 		expect := func(want cluster.LSN) {
 			t.Helper()
-			time.Sleep(2 * safeAfter)
+			sleepAndSettle(2 * safeAfter)
 			_, reaches := e.ReadTail(want-1, lsn, 1)
 			if floor, _ := e.TailFloor(); floor != want || reaches {
 				t.Errorf("the tail reaches back to %d, want %d", floor, want)
