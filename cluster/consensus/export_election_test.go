@@ -2,10 +2,13 @@ package consensus
 
 import (
 	"math"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
+	"github.com/hessonite/kv/internal/health"
 )
 
 // OnRole calls f on the goroutine that changes a voter's role, right after the change.
@@ -61,6 +64,15 @@ func AskForVote(from, to *Coordinator, term, logTerm uint64) (granted bool, err 
 func StoreHalfAVote(c *Coordinator, term uint64) error {
 	return c.store.SetUint64([]byte(raftstore.VoteTermKey), term)
 }
+
+// GiveWay lets the leader hand the lead to one voter, as if it had found that it is starved.
+func GiveWay(leader *Coordinator, to string) {
+	leader.giveWay(health.LeaderVerdict{Cause: cluster.Starved, To: []string{to},
+		Within: time.Second})
+}
+
+// GiveHeadStart is the first half of a hand-over of the lead.
+func GiveHeadStart(leader, to *Coordinator) { leader.raft().GiveHeadStart(to.serverID()) }
 
 // InTouch reports whether a voter has heard from a leader lately.
 func InTouch(c *Coordinator) bool { return c.inTouch() }

@@ -35,6 +35,9 @@ type sender struct {
 	raft.Transport // without Close, because the connections outlast a restart of Raft
 	n              *Node
 
+	headStart headStart
+	confirmed wait.Event // an entry of stored has changed
+
 	mu      sync.Mutex
 	reached map[string]time.Time // when each node last answered this leader
 	// stored is how far each server has confirmed this leader's log. installed is the end of the
@@ -68,9 +71,12 @@ func (t *sender) SetHeartbeatHandler(func(raft.RPC)) {}
 // AppendEntries implements raft.Transport.
 func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	id := serverid.ID(to)
+	id, end := serverid.ID(to), endOf(req)
 	send := func() error {
 		if err := t.n.env.CheckSend(id.Node(), req.Term); err != nil {
+			return err
+		}
+		if err := t.headStart.admit(id, end); err != nil {
 			return err
 		}
 		err := t.Transport.AppendEntries(to, at, req, resp)
@@ -80,7 +86,6 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 	began := time.Now()
 	err := send()
 	// The pauses between heartbeats are short anyway.
-	end := endOf(req)
 	heartbeat := end.Index == 0
 	if !heartbeat {
 		err = t.retry(err, at, req.Term, send)
@@ -100,6 +105,7 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 	}
 	if resp.Success && !heartbeat {
 		t.stored[id] = end
+		t.confirmed.Notify()
 	}
 	return nil
 }
