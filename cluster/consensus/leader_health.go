@@ -59,9 +59,8 @@ func (c *Coordinator) giveWay(v health.LeaderVerdict) {
 		v.Unheard && !c.hasMissedBeat(to.ID.Node()) {
 		return
 	}
-	c.raft().GiveHeadStart(to.ID)
 	// Another search may have ended first. A second request would depose the new leader.
-	if c.raft().Term() == term && !c.hasYielded() {
+	if c.raft().GiveHeadStart(to.ID) && c.raft().Term() == term && !c.hasYielded() {
 		c.log.Warn("the voters' leader is sick, it hands the lead over",
 			"to", to.ID.Node(), "cause", v.Cause.String())
 		c.yield(to)

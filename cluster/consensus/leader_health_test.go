@@ -9,7 +9,22 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/transport"
 )
+
+// keepBusy proposes commands to a voter for two seconds, and returns after the first.
+func keepBusy(t *testing.T, c *consensus.Coordinator) {
+	var proposals sync.WaitGroup
+	ctx := within(t, 2*time.Second)
+	t.Cleanup(proposals.Wait)
+	proposals.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			_, _ = c.Propose(ctx, announce(fmt.Sprint(i)))
+			time.Sleep(20 * time.Millisecond)
+		}
+	})
+	time.Sleep(time.Second)
+}
 
 // The leader is busy, and its successor is further from it than the other followers are. They get
 // each entry first, and would refuse their votes.
@@ -20,16 +35,7 @@ func TestSuccessorThatLagsWinsTheFirstElection(t *testing.T) {
 			leader, successor := g.members[ids[0]], g.members[ids[1]]
 			term := leader.Status().Term
 			g.network.Delay(cluster.NodeID(ids[0]), cluster.NodeID(ids[1]), 40*time.Millisecond)
-			var proposals sync.WaitGroup
-			defer proposals.Wait()
-			ctx := within(t, 2*time.Second)
-			proposals.Go(func() {
-				for i := 0; ctx.Err() == nil; i++ {
-					_, _ = leader.Propose(ctx, announce(fmt.Sprint(i)))
-					time.Sleep(20 * time.Millisecond)
-				}
-			})
-			time.Sleep(time.Second)
+			keepBusy(t, leader)
 
 			consensus.GiveWay(leader, ids[1])
 			time.Sleep(100 * time.Millisecond)
@@ -41,19 +47,59 @@ func TestSuccessorThatLagsWinsTheFirstElection(t *testing.T) {
 	}
 }
 
-// While a successor has its head start, a majority needs that successor.
-func TestSuccessorDiesDuringItsHeadStart(t *testing.T) {
+// The look at the leader's health and a failover can each begin a search for a successor.
+func TestTwoSearchesAskOneSuccessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, ids, _ := quietGroup(t, 3)
-		leader, successor := g.members[ids[0]], g.members[ids[1]]
+		leader := g.members[ids[0]]
 		term := leader.Status().Term
-		consensus.GiveHeadStart(leader, successor)
-		g.kill(ids[1])
+		for _, id := range ids[1:] {
+			g.network.Delay(cluster.NodeID(ids[0]), cluster.NodeID(id), 40*time.Millisecond)
+		}
+		keepBusy(t, leader)
 
-		_, err := leader.Propose(within(t, 500*time.Millisecond), announce("b"))
+		var searches sync.WaitGroup
+		for _, id := range ids[1:] {
+			searches.Go(func() { consensus.GiveWay(leader, id) })
+			time.Sleep(30 * time.Millisecond)
+		}
+		searches.Wait()
+		time.Sleep(200 * time.Millisecond)
+
+		if s := g.members[ids[1]].Status(); s.Term != term+1 || s.Leader == "" {
+			t.Errorf("there should be a leader in term %d: %v", term+1, s)
+		}
+	})
+}
+
+// While a successor has its head start, a majority needs that successor. So the head start is short
+// even if a starved voter has stretched all time-outs.
+func TestSuccessorDiesDuringItsHeadStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3, "", func(o *consensus.Options) {
+			o.Timing, o.Transport = consensus.ForLAN(), amongStarved{o.Transport}
+		})
+		g.all()
+		decide(t, g.members["v1"], announce("a"))
+		settle()
+		id := g.leaderOf(t)
+		leader, successor := g.members[id], g.besides(id)[0]
+		term := leader.Status().Term
+		consensus.GiveHeadStart(leader, g.members[successor])
+		g.kill(successor)
+
+		_, err := leader.Propose(within(t, 300*time.Millisecond), announce("b"))
 
 		if now := leader.Status().Term; err != nil || now != term {
 			t.Errorf("the term has gone from %d to %d, and a command gets: %v", term, now, err)
 		}
 	})
+}
+
+// amongStarved is a transport that reports the same scheduling delay of all voters.
+type amongStarved struct{ transport.Transport }
+
+func (amongStarved) Delays() cluster.Delays {
+	const d = 100 * time.Millisecond
+	return cluster.Delays{Own: d, Hosts: map[string]time.Duration{"v1": d, "v2": d, "v3": d}}
 }

@@ -36,7 +36,7 @@ type sender struct {
 	n              *Node
 
 	headStart headStart
-	confirmed wait.Event // an entry of stored has changed
+	confirmed wait.Event // a server has confirmed a part of the log
 
 	mu      sync.Mutex
 	reached map[string]time.Time // when each node last answered this leader
@@ -73,10 +73,10 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 	req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	id, end := serverid.ID(to), endOf(req)
 	send := func() error {
-		if err := t.n.env.CheckSend(id.Node(), req.Term); err != nil {
+		if err := t.headStart.await(t.n.env.Context, id, end); err != nil {
 			return err
 		}
-		if err := t.headStart.admit(id, end); err != nil {
+		if err := t.n.env.CheckSend(id.Node(), req.Term); err != nil {
 			return err
 		}
 		err := t.Transport.AppendEntries(to, at, req, resp)
