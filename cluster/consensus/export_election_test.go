@@ -74,5 +74,15 @@ func GiveWay(leader *Coordinator, to string) {
 // GiveHeadStart is the first half of a hand-over of the lead.
 func GiveHeadStart(leader, to *Coordinator) { leader.raft().GiveHeadStart(to.serverID()) }
 
+// HasYielded reports whether a leader has asked a successor to stand for election.
+func HasYielded(leader *Coordinator) bool { return leader.yielded.Load() != nil }
+
+// HoldsFailover returns a function that looks at a failover to the leader's own host, as a step of
+// the leader does. That function reports whether the failover has to wait.
+func HoldsFailover(leader *Coordinator) func() bool {
+	l := &leadership{c: leader}
+	return func() bool { return l.offersLead(cluster.View{}, []cluster.Command{cluster.Begin{}}) }
+}
+
 // InTouch reports whether a voter has heard from a leader lately.
 func InTouch(c *Coordinator) bool { return c.inTouch() }

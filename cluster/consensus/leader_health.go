@@ -47,24 +47,27 @@ func (c *Coordinator) watchHealth() {
 	}
 }
 
-// giveWay carries a verdict out.
-func (c *Coordinator) giveWay(v health.LeaderVerdict) {
+// giveWay carries a verdict out. It returns false if it has found a successor but could not ask it
+// yet, because the successor of another search has its head start.
+func (c *Coordinator) giveWay(v health.LeaderVerdict) (done bool) {
 	if len(v.To) == 0 {
-		return
+		return true
 	}
 	term := c.raft().Term()
 	to, found := c.findSuccessor(v)
 	// A voter that has just come back answers this one too.
 	if !found || v.ReachAll && c.reaches(v.Reach, true) ||
 		v.Unheard && !c.hasMissedBeat(to.ID.Node()) {
-		return
+		return true
 	}
+	done = c.raft().GiveHeadStart(to.ID)
 	// Another search may have ended first. A second request would depose the new leader.
-	if c.raft().GiveHeadStart(to.ID) && c.raft().Term() == term && !c.hasYielded() {
+	if done && c.raft().Term() == term && !c.hasYielded() {
 		c.log.Warn("the voters' leader is sick, it hands the lead over",
 			"to", to.ID.Node(), "cause", v.Cause.String())
 		c.yield(to)
 	}
+	return done
 }
 
 // offersLead looks for a better leader if one of the commands takes a group over, and reports
@@ -84,8 +87,9 @@ func (l *leadership) offersLead(v cluster.View, cmds []cluster.Command) bool {
 	if len(verdict.To) == 0 {
 		return false
 	}
-	c.giveWay(verdict)
-	l.nextOffer = c.clock.Now() + 2*c.Lease()
+	if c.giveWay(verdict) {
+		l.nextOffer = c.clock.Now() + 2*c.Lease()
+	}
 	return true
 }
 

@@ -72,6 +72,53 @@ func TestTwoSearchesAskOneSuccessor(t *testing.T) {
 	})
 }
 
+// The leader misses a voter that the other follower reaches. So it must offer the lead before a
+// failover to its own host, even if its first offer meets the head start of another search.
+func TestFailoverWaitsForAHeadStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ids, _ := quietGroup(t, 3)
+		leader, successor := g.members[ids[0]], g.members[ids[1]]
+		g.network.Partition(cluster.NodeID(ids[0]), cluster.NodeID(ids[2]))
+		time.Sleep(time.Second)
+		// An offer first waits for the voter that the leader misses.
+		time.AfterFunc(150*time.Millisecond, func() { consensus.GiveHeadStart(leader, successor) })
+		holds := consensus.HoldsFailover(leader)
+		if !holds() || consensus.HasYielded(leader) {
+			t.Fatal("the first offer should have met the head start")
+		}
+
+		for began := time.Now(); holds(); time.Sleep(50 * time.Millisecond) {
+			if time.Since(began) > 2*time.Second {
+				t.Fatal("the failover still waits")
+			}
+		}
+
+		if s := successor.Status(); s.Leader != ids[1] {
+			t.Errorf("%s should lead before the failover begins: %v", ids[1], s)
+		}
+	})
+}
+
+// A leader whose links break searches five times a second. If each failed hand-over held the
+// entries back again, commands would wait most of the time.
+func TestFailedHandOversHoldCommandsUpOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ids, _ := quietGroup(t, 3)
+		leader, successor := g.members[ids[0]], g.members[ids[1]]
+		g.network.Partition(cluster.NodeID(ids[0]), cluster.NodeID(ids[1]))
+		consensus.GiveHeadStart(leader, successor)
+		decide(t, leader, announce("b"))
+
+		for i := range 3 {
+			consensus.GiveHeadStart(leader, successor)
+			_, err := leader.Propose(within(t, 50*time.Millisecond), announce(fmt.Sprint(i)))
+			if err != nil {
+				t.Fatalf("after %d failed hand-overs a command gets: %v", i+2, err)
+			}
+		}
+	})
+}
+
 // While a successor has its head start, a majority needs that successor. So the head start is short
 // even if a starved voter has stretched all time-outs.
 func TestSuccessorDiesDuringItsHeadStart(t *testing.T) {

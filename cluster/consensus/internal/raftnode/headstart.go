@@ -16,15 +16,17 @@ import (
 // successor, and waits until that has stored all that the others were sent.
 //
 // GiveHeadStart also returns if the successor does not catch up in time. The head start then lasts
-// as long again, to leave time for the election, and ends by itself. It is short, and no scheduling
-// delay stretches it, because nothing is committed without the successor meanwhile.
+// as long again, to leave time for the election, and ends by itself. Nothing is committed without
+// the successor meanwhile. So a head start never exceeds two heartbeat time-outs, however starved
+// the voters are, and a term has only one. After that one, GiveHeadStart waits for the successor
+// without holding entries back from the others.
 //
-// GiveHeadStart returns false at once if an earlier head start still lasts.
+// GiveHeadStart returns false at once if the head start of another call still lasts.
 func (n *Node) GiveHeadStart(to serverid.ID) bool {
 	// The request under way has to be answered first, and then the one with the missing entries.
 	patience := min(n.config.Heartbeat/4+2*n.RoundTrip(to), n.config.Heartbeat)
-	sent, begun := n.sender.headStart.begin(to, 2*patience)
-	if !begun {
+	sent, ok := n.sender.headStart.begin(to, 2*patience)
+	if !ok {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(n.env.Context, patience)
@@ -47,14 +49,16 @@ type headStart struct {
 	mu    sync.Mutex
 	sent  raftstore.Position // the last entry that any follower was sent outside a head start
 	to    serverid.ID
-	until time.Time
+	until time.Time // zero if the term of sent has had no head start
 }
 
-// begin keeps the entries after sent from all followers but one, unless a head start still lasts.
+// begin keeps the entries after sent from all followers but one, unless this term has had a head
+// start. ok is false while that earlier head start lasts.
 func (h *headStart) begin(to serverid.ID, length time.Duration) (sent raftstore.Position, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if ok = time.Until(h.until) <= 0; ok {
+	ok = time.Until(h.until) <= 0
+	if h.until.IsZero() {
 		h.to, h.until = to, time.Now().Add(length)
 	}
 	return h.sent, ok
@@ -76,8 +80,10 @@ func (h *headStart) admit(id serverid.ID, end raftstore.Position) time.Duration 
 	defer h.mu.Unlock()
 	switch left := time.Until(h.until); {
 	case end.Compare(h.sent) <= 0:
-	case left <= 0 || end.Term > h.sent.Term: // the head start is over, or its term is
+	case end.Term > h.sent.Term:
 		h.sent, h.until = end, time.Time{}
+	case left <= 0:
+		h.sent = end
 	case id != h.to:
 		return left
 	}
