@@ -77,6 +77,8 @@ type Coordinator struct {
 	missing            missing // missing voters, and why they are missing
 	// followed is when this voter last learned that another one leads.
 	followed atomic.Pointer[time.Time]
+	// handingOver holds a token while giveWay prepares a successor and asks it.
+	handingOver chan struct{}
 
 	seedsMu sync.Mutex                     // held to change voters, but never across a wait
 	seeds   []Peer                         // nodes that answered at Options.Seeds
@@ -117,7 +119,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	}
 	o = o.withDefaults()
 	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(),
-		links: map[transport.Peer]*wire.Link{}}
+		links: map[transport.Peer]*wire.Link{}, handingOver: make(chan struct{}, 1)}
 	c.claims.opened, c.claims.last = time.Now(), map[Peer]heardClaim{}
 	c.restarted, c.changes, c.wake = make(chan struct{}, 1), make(chan struct{}, 1),
 		make(chan struct{}, 1)

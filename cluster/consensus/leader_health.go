@@ -48,7 +48,7 @@ func (c *Coordinator) watchHealth() {
 }
 
 // giveWay carries a verdict out. It returns false if it has found a successor but could not ask it
-// yet, because the successor of another search has its head start.
+// yet, because the head start of a failed hand-over still lasts.
 func (c *Coordinator) giveWay(v health.LeaderVerdict) (done bool) {
 	if len(v.To) == 0 {
 		return true
@@ -60,9 +60,18 @@ func (c *Coordinator) giveWay(v health.LeaderVerdict) (done bool) {
 		v.Unheard && !c.hasMissedBeat(to.ID.Node()) {
 		return true
 	}
-	done = c.raft().GiveHeadStart(to.ID)
 	// Another search may have ended first. A second request would depose the new leader.
-	if done && c.raft().Term() == term && !c.hasYielded() {
+	select {
+	case c.handingOver <- struct{}{}:
+		defer func() { <-c.handingOver }()
+	case <-c.ctx.Done():
+		return true
+	}
+	if c.raft().Term() != term || c.hasYielded() {
+		return true
+	}
+	done = c.raft().GiveHeadStart(to.ID)
+	if done && c.raft().Term() == term {
 		c.log.Warn("the voters' leader is sick, it hands the lead over",
 			"to", to.ID.Node(), "cause", v.Cause.String())
 		c.yield(to)

@@ -49,27 +49,35 @@ func TestSuccessorThatLagsWinsTheFirstElection(t *testing.T) {
 
 // The look at the leader's health and a failover can each begin a search for a successor.
 func TestTwoSearchesAskOneSuccessor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g, ids, _ := quietGroup(t, 3)
-		leader := g.members[ids[0]]
-		term := leader.Status().Term
-		for _, id := range ids[1:] {
-			g.network.Delay(cluster.NodeID(ids[0]), cluster.NodeID(id), 40*time.Millisecond)
-		}
-		keepBusy(t, leader)
+	for _, hadHeadStart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g, ids, _ := quietGroup(t, 3)
+			leader := g.members[ids[0]]
+			term := leader.Status().Term
+			for _, id := range ids[1:] {
+				g.network.Delay(cluster.NodeID(ids[0]), cluster.NodeID(id), 40*time.Millisecond)
+			}
+			if hadHeadStart {
+				consensus.GiveHeadStart(leader, g.members[ids[1]])
+				time.Sleep(time.Second)
+			} else {
+				keepBusy(t, leader)
+			}
 
-		var searches sync.WaitGroup
-		for _, id := range ids[1:] {
-			searches.Go(func() { consensus.GiveWay(leader, id) })
-			time.Sleep(30 * time.Millisecond)
-		}
-		searches.Wait()
-		time.Sleep(200 * time.Millisecond)
+			var searches sync.WaitGroup
+			for _, id := range ids[1:] {
+				searches.Go(func() { consensus.GiveWay(leader, id) })
+				time.Sleep(30 * time.Millisecond)
+			}
+			searches.Wait()
+			time.Sleep(200 * time.Millisecond)
 
-		if s := g.members[ids[1]].Status(); s.Term != term+1 || s.Leader == "" {
-			t.Errorf("there should be a leader in term %d: %v", term+1, s)
-		}
-	})
+			if s := g.members[ids[1]].Status(); s.Term != term+1 || s.Leader == "" {
+				t.Errorf("earlier head start %t: there should be a leader in term %d: %v",
+					hadHeadStart, term+1, s)
+			}
+		})
+	}
 }
 
 // The leader misses a voter that the other follower reaches. So it must offer the lead before a
@@ -79,9 +87,9 @@ func TestFailoverWaitsForAHeadStart(t *testing.T) {
 		g, ids, _ := quietGroup(t, 3)
 		leader, successor := g.members[ids[0]], g.members[ids[1]]
 		g.network.Partition(cluster.NodeID(ids[0]), cluster.NodeID(ids[2]))
-		time.Sleep(time.Second)
-		// An offer first waits for the voter that the leader misses.
-		time.AfterFunc(150*time.Millisecond, func() { consensus.GiveHeadStart(leader, successor) })
+		time.Sleep(2 * time.Second)
+		// An offer first waits half a second for the voter that the leader misses.
+		time.AfterFunc(375*time.Millisecond, func() { consensus.GiveHeadStart(leader, successor) })
 		holds := consensus.HoldsFailover(leader)
 		if !holds() || consensus.HasYielded(leader) {
 			t.Fatal("the first offer should have met the head start")
@@ -99,8 +107,8 @@ func TestFailoverWaitsForAHeadStart(t *testing.T) {
 	})
 }
 
-// A leader whose links break searches five times a second. If each failed hand-over held the
-// entries back again, commands would wait most of the time.
+// If its links break, a leader looks for a successor five times a second. If each failed hand-over
+// held the entries back again, commands would wait most of the time.
 func TestFailedHandOversHoldCommandsUpOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, ids, _ := quietGroup(t, 3)
