@@ -255,7 +255,10 @@ func TestCountByMany(t *testing.T) {
 	var g errgroup.Group
 	for range 20 {
 		g.Go(func() error {
-			c := redis.NewClient(&redis.Options{Addr: s.addr})
+			// By default the client sends a command again after a time-out, and so counts twice.
+			c := redis.NewClient(&redis.Options{
+				Addr: s.addr, MaxRetries: -1, ReadTimeout: time.Minute,
+			})
 			defer c.Close()
 			for range 100 {
 				if err := c.Incr(context.Background(), "n").Err(); err != nil {

@@ -44,7 +44,10 @@ func TestMigrateSlots(t *testing.T) {
 	awaitText(t, n3, "cluster migrateslots slotsrange 0 63 node n2", "not served by this node")
 	expect(t, n1.addr, "*0\r\n", "cluster", "getslotmigrations")
 
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{n1.addr}})
+	// After a time-out the client would send a command again, and so count twice.
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: []string{n1.addr}, ReadTimeout: time.Minute,
+	})
 	defer client.Close()
 	var g errgroup.Group
 	stop, sum := make(chan bool, 1), 0

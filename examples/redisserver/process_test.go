@@ -230,14 +230,21 @@ func TestKillAllAndStartAll(t *testing.T) {
 		eventually(t, p.addr, time.Minute, func(r string) bool { return strings.Count(r, " connected") == 3 }, "cluster", "nodes")
 	}
 	eventually(t, all[0].addr, time.Minute, func(r string) bool { return strings.HasPrefix(r, "-MOVED") || r == "$1\r\n1\r\n" }, "get", "a")
+	// A server may redirect to the primary before the primary serves.
 	found := 0
-	for _, p := range all {
-		c := talkTo(t, p.addr)
-		if c.do(t, "get", "a") == "$1\r\n1\r\n" {
-			found++
+	var replies []string
+	tick, deadline := time.Tick(askEvery), time.Now().Add(time.Minute)
+	for ; found == 0 && time.Now().Before(deadline); <-tick {
+		replies = nil
+		for _, p := range all {
+			c := talkTo(t, p.addr)
+			reply := c.do(t, "get", "a")
+			c.Close()
+			replies = append(replies, reply)
+			found += btoi(reply == "$1\r\n1\r\n")
 		}
 	}
 	if found != 1 {
-		t.Errorf("%d of three servers answer for the key", found)
+		t.Errorf("%d of three servers answer for the key: %q", found, replies)
 	}
 }
