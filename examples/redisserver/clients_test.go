@@ -80,8 +80,10 @@ func TestClients(t *testing.T) {
 
 func goRedis(t *testing.T, addr string, cluster bool) {
 	ctx := t.Context()
-	r := redis.NewUniversalClient(
-		&redis.UniversalOptions{Addrs: []string{addr}, IsClusterMode: cluster})
+	// After a time-out the client would send a command again, and so count twice.
+	r := redis.NewUniversalClient(&redis.UniversalOptions{
+		Addrs: []string{addr}, IsClusterMode: cluster, ReadTimeout: time.Minute,
+	})
 	defer r.Close()
 	for i := range 20 {
 		key := fmt.Sprint("go", i)
