@@ -26,6 +26,7 @@ func TestHostsShareTheJobs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) {
 				c, q := kvtest.NewHosts(t, 3), New[int]("q", Options{})
+				c.Settle()
 				var ran [3]atomic.Int64
 				for i := range ran {
 					c.SlowLink(i, (i+1)%3, 200*time.Microsecond)

@@ -87,7 +87,7 @@ func TestHealthyHostNamesTheSickOne(t *testing.T) {
 					t.Errorf("the status of the node says %v", s)
 				}
 				c.Heal()
-				time.Sleep(25 * time.Second) // an idle group probes a slow member every 10 s
+				c.Settle()
 				if text := shownBy(t, healthy)[0]; !strings.HasPrefix(text, "OK") {
 					t.Error("the fault has ended, and the status does not say so")
 				}

@@ -168,6 +168,11 @@ func (c *raftCluster) joined() int {
 			}
 		}
 	}
+	// The voters raise the feature level soon after they start, and no test expects that view.
+	for _, n := range c.nodes {
+		must(c.t, n.Wait(within(c.t, time.Minute),
+			func(kv.Status) bool { return n.View().Level == cluster.MaxLevel }))
+	}
 	return c.leads()
 }
 

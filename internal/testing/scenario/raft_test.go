@@ -30,11 +30,6 @@ func TestScenario36LostQuorum(t *testing.T) {
 		p := c.nodes[lead]
 		ctx := within(t, time.Hour)
 		must(t, p.Set(ctx, []byte("before"), []byte("1")))
-		// The voters raise the feature level soon after they start. If the cut came while that view
-		// is on its way, only some nodes would have it.
-		for _, n := range c.nodes {
-			must(t, n.Wait(ctx, func(kv.Status) bool { return n.View().Level == cluster.MaxLevel }))
-		}
 		for i := range 3 { // every voter alone
 			c.network.Isolate(c.id(i))
 		}

@@ -1,0 +1,32 @@
+package kvtest_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtest"
+)
+
+func TestNothingChangesAfterSettle(t *testing.T) {
+	testsize.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewHosts(t, 3, spread())
+		for i, disturb := range []func(){
+			func() {},
+			func() { c.Kill(1) },
+			func() { c.Start(1) },
+			func() { c.Start(3); c.AddWorker() },
+			func() { c.HangDisk(2); time.Sleep(5 * time.Second); c.Heal() },
+		} {
+			disturb()
+			c.Settle()
+			before := c.Node(0).View()
+			time.Sleep(5 * time.Second)
+			if v := c.Node(0).View(); v.Version != before.Version || v.Level != cluster.MaxLevel {
+				t.Fatalf("step %d: the view went from %v to %v", i, before, v)
+			}
+		}
+	})
+}
