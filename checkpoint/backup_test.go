@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 var held = cluster.Slots(0, 5460).Union(cluster.Slots(7000, 7000))
@@ -163,7 +164,7 @@ func TestBackupCutAtEachBoundary(t *testing.T) {
 }
 
 func TestFlippedBitsInABackup(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	b := backup(t, 0, seed)
 	at := starts(t, b)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 func file(t testing.TB, tag, seed uint64) []byte {
@@ -378,7 +379,7 @@ func TestNumbersAreNotGivenTwice(t *testing.T) {
 
 // Any handful of random changes to a file is found.
 func TestRandomDamage(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	whole := file(t, tag, seed)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/checkpoint"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 var start = time.Unix(1_000_000, 0)
@@ -188,7 +189,7 @@ func TestProgressOfAnAbsurdExtent(t *testing.T) {
 // Whatever order the calls come in: within a sync the per cent never goes back, is 100 only when
 // done, and nothing is below zero that is known.
 func TestProgressNeverGoesBack(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	for range 200 {

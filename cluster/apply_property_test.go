@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 // commandGen draws commands that have a chance to be allowed, and some that have none.
@@ -120,7 +122,7 @@ func (g *commandGen) draw() Command {
 
 // TestApplyProperties runs random commands and checks every step.
 func TestApplyProperties(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := &commandGen{t: t}
 		w := &witness{t: t, reigns: map[GroupID]map[Epoch]ReignID{}, entitled: map[MemberID]bool{}, left: map[membership]Incarnation{}}
 		for range rapid.IntRange(10, 80).Draw(t, "length") {
@@ -289,7 +291,7 @@ func (w *witness) group(old, g Group, c Command) {
 // primary says meanwhile, and its return. Random commands of all kinds seldom come to that.
 func TestMemberThatLeaves(t *testing.T) {
 	closing, example := 0, exampleView(t)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := &commandGen{t: t, v: example, id: 100}
 		w := &witness{t: t, reigns: map[GroupID]map[Epoch]ReignID{}, entitled: map[MemberID]bool{}, left: map[membership]Incarnation{}}
 		g.v.Groups = maps.Clone(g.v.Groups)
@@ -337,7 +339,7 @@ func TestMemberThatLeaves(t *testing.T) {
 // only so.
 func TestLeftReadsBack(t *testing.T) {
 	example := exampleView(t)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := example
 		gr := v.Groups[GroupID{9}]
 		gr.Members = slices.Clone(gr.Members)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 // TestChoose lists who is promoted.
@@ -352,7 +354,7 @@ func TestLevelIsKnownToAll(t *testing.T) {
 // releases, restarts and failovers, and asserts that no two count on a lease of one group at a
 // time.
 func TestLeasesAreExclusive(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		s := newStory(t, "p", "r", "s")
 		s.open("p", "r", "s")
 		d := newDesk(t, Options{Lease: lease, AutoFailover: true}, s)

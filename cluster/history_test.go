@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 // historyOf is a history of group 1 with terms that begin at those LSNs.
@@ -110,7 +112,7 @@ func TestHistoryCommon(t *testing.T) {
 		end     LSN
 		held    LSN // highest LSN that it ever held
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		stores := make([]*store, 3)
 		for i := range stores {
 			stores[i] = &store{h: History{Group: GroupID{1}}, records: map[LSN]ReignID{}}
@@ -220,7 +222,7 @@ func TestHistoryCommonEdges(t *testing.T) {
 }
 
 func TestVersionText(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		v := NewVersion(GroupID{rapid.Byte().Draw(t, "group")}, Epoch(rapid.Uint64().Draw(t, "epoch")), LSN(rapid.Uint64().Draw(t, "lsn")))
 		p, err := ParseVersion(v.String())
 		if err != nil || p != v || p.IsZero() != (v == Version{}) {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 // TestKeySlot has the vectors of the Redis Cluster specification.
@@ -43,7 +45,7 @@ func TestKeySlot(t *testing.T) {
 
 // TestCRCByBits compares the tables with the definition.
 func TestCRCByBits(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		p := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "bytes")
 		var want uint16
 		for _, b := range p {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 // drawSlots draws a set and the same as a plain table.
@@ -26,7 +28,7 @@ func drawSlots(t *rapid.T, label string) (SlotSet, []bool) {
 
 // TestSlotSetIsATable compares every operation with a table of booleans.
 func TestSlotSetIsATable(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		a, ta := drawSlots(t, "a")
 		b, tb := drawSlots(t, "b")
 		same := func(name string, s SlotSet, want func(i int) bool) {

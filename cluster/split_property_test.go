@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 func applied(tb testing.TB, v View, c Command) View {
@@ -131,7 +133,7 @@ func (g *commandGen) drawSplitting() Command {
 // TestSplitProperties splits groups, and their parts, while all other commands interfere.
 func TestSplitProperties(t *testing.T) {
 	start, splits := viewOfSix(t), 0
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		g := &commandGen{t: t, v: start, id: 100}
 		w := &witness{t: t, reigns: map[GroupID]map[Epoch]ReignID{}, entitled: map[MemberID]bool{},
 			left: map[membership]Incarnation{}}

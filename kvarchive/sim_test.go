@@ -24,7 +24,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("first", 1, "the first seed of TestSeeds")
-	seedCount = flag.Int("seeds", testsize.Pick(3, 3, 100), "how many seeds TestSeeds runs")
+	seedCount = flag.Int("seeds", testsize.Pick(1, 3, 100), "how many seeds TestSeeds runs")
 )
 
 // A seed runs an archive under writes. Its store is slow, fails, hangs, lists late, loses files and

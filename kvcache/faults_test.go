@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -176,7 +177,7 @@ func TestNothingOlderThanADelete(t *testing.T) {
 }
 
 func testNothingOlder(t *testing.T, o options) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	bubble(t, func(t *testing.T) {
 		g, keys := twoGroups(t), []string{"{a}", "{b}"}

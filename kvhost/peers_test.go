@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 )
@@ -103,7 +104,7 @@ func TestOnePeerBecomesThree(t *testing.T) {
 func TestPeersComeAndGo(t *testing.T) {
 	steps := []string{"b", "abc", "abcde", "cde", "abcde", "d"}[:testsize.Pick(1, 1, 6)]
 	for round := range testsize.Pick(1, 1, 10) {
-		seed := rand.Uint64()
+		seed := testseed.For(t) + uint64(round)
 		t.Log("seed", seed)
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		withHosts(t, func(c *hosts) {

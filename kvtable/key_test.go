@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 // drawParts draws two parts of one kind, and says how they compare.
@@ -43,7 +45,7 @@ func drawParts(t *rapid.T) (a, b any, order int) {
 }
 
 func TestKeysSortAsTheirParts(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		a1, b1, first := drawParts(t)
 		a2, b2, second := drawParts(t)
 		a, b := K(a1, a2), K(b1, b2)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -27,7 +28,7 @@ import (
 // randomEntries calls f with binary keys of 12 to 40 bytes, and values of up to 100.
 func randomEntries(t testing.TB, count int, f func(key, value []byte)) {
 	var seed [32]byte
-	binary.LittleEndian.PutUint64(seed[:], rand.Uint64())
+	binary.LittleEndian.PutUint64(seed[:], testseed.For(t))
 	t.Logf("seed %x", seed[:8])
 	source := rand.NewChaCha8(seed)
 	for r := rand.New(source); count > 0; count-- {

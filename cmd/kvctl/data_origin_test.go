@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -50,7 +51,7 @@ func firstDifference(got, want string) string {
 
 // churn sets and deletes random keys.
 func (d *desk) churn(n *kv.Node) {
-	seed := rand.Uint64()
+	seed := testseed.For(d.T) + uint64(n.Status().LSN)
 	d.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for range 300 {

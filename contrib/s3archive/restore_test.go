@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -67,7 +68,7 @@ func (s *shop) nextMoment(ctx context.Context, t *testing.T, st *store, last mom
 
 // The shop has three groups of two nodes. The first splits, and the second loses its primary.
 func (s *server) restoreMoments(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	st, c := s.open(t, nil), kvtest.NewGroup(t, 2, kvtest.Split(3))
 	var tasks sync.WaitGroup

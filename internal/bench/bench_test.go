@@ -11,18 +11,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // smokeScale is so small that only what cannot be left out takes time.
 const smokeScale = 0.0005
 
-var laneSeed = flag.Uint64("seed", 0, "of the lanes that TestEveryLane draws (0: from the clock)")
+var laneSeed = flag.Uint64("seed", 0, "of the lanes that TestEveryLane draws (0: from TEST_SEED)")
 
 // TestEveryLane runs each lane that is on this machine. The smaller sizes draw one lane of each
 // work, and short mode takes the first. What it measures says only that a lane can be measured.
 func TestEveryLane(t *testing.T) {
-	seed := cmp.Or(*laneSeed, uint64(time.Now().UnixNano()))
+	seed := cmp.Or(*laneSeed, testseed.For(t))
 	t.Logf("seed %d", seed)
 	rnd, all := rand.New(rand.NewPCG(seed, 0)), testsize.Pick(false, false, true)
 	seen, elected := map[string]bool{}, false

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -96,7 +97,7 @@ func (m *model) check() {
 }
 
 func TestAgainstModel(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	word := func(n int) (w []byte) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 func drawRecord(t *rapid.T) Record {
@@ -33,7 +34,7 @@ func equal(a, b Record) bool {
 }
 
 func TestRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var want []Record
 		var b []byte
 		for range rapid.IntRange(1, 5).Draw(t, "records") {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 // model is a store that counts what a page costs. Each key is its own value.
@@ -147,7 +148,7 @@ func keysOf(form string, n int) (keys [][]byte) {
 type dice struct{ *rand.Rand }
 
 func newDice(t *testing.T) dice {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	return dice{rand.New(rand.NewPCG(seed, 0))}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testing/property"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
@@ -203,7 +204,7 @@ func TestReignKnowsMembersByStore(t *testing.T) {
 // member of the set that is decided, known to P or not.
 func TestScenario50RandomProposals(t *testing.T) {
 	members := []cluster.MemberID{mR, mS, mid("T")}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		r := openRing(1<<20, 0, 1)
 		decided := groupOf(1) // what the coordinator has
 		seen := decided       // what P has seen

@@ -13,6 +13,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testing/property"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 const testEpoch = 3
@@ -364,7 +366,7 @@ func TestRingConcurrentAppendAndRead(t *testing.T) {
 
 // TestRingAgainstSlice holds the log against a plain list of entries.
 func TestRingAgainstSlice(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		limit := rapid.Int64Range(1<<10, 64<<10).Draw(t, "limit")
 		r := New(limit, 0, false)
 		r.OpenGate(testEpoch, 1)
@@ -506,7 +508,7 @@ func TestDecodeEntryRefuses(t *testing.T) {
 func TestRingUsesChunksAgain(t *testing.T) {
 	r := New(16*chunkSize, 0, false)
 	r.OpenGate(testEpoch, 1)
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	var kept, want [][]byte

@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/testproc"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -166,7 +167,7 @@ var kills = flag.Int("kills", testsize.Pick(4, 8, 12), "how many processes are k
 // TestKill: whenever a process is killed, nothing that it acknowledged is lost, entries are whole,
 // and the directory can be opened: by itself, and as a copy.
 func TestKill(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	modes := []Sync{{}, {Mode: SyncAlways}, {Mode: SyncEvery, Every: 3 * time.Millisecond}}

@@ -11,13 +11,14 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 // A write-ahead log that ends anywhere before the safe position, even in the middle of a
 // transaction, is read up to there: the store then holds the first transactions, each of them
 // whole. It knows that the others are missing.
 func TestWriteAheadLogIsCutShort(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	same := Hooks{FileID: func(string) string { return "f" }, BootID: func() string { return "b" }}

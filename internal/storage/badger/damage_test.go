@@ -26,6 +26,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -229,7 +230,7 @@ func TestFlippedBits(t *testing.T) {
 	master := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	s, to := written(t, master)
 	want := s.at(to)
-	seed := uint64(time.Now().UnixNano())
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	found := 0

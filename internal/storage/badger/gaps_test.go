@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -115,7 +116,7 @@ func TestQueueWithGaps(t *testing.T) {
 
 // Scans find what lives, and nothing else, whatever comes and goes between, before and behind them.
 func TestScansAroundGaps(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	l := &line{t: t, e: openAt(t, Options{Dir: t.TempDir(), MinFree: -1})}

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -107,7 +108,7 @@ func numbered(format string, from, to int) (keys []string) {
 // At rest the index equals the live keys, whatever has made and removed them.
 func TestIndexFollowsTheData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		seed := rand.Uint64()
+		seed := testseed.For(t)
 		t.Logf("seed %d", seed)
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		e := openTest(t, Options{MinFree: -1})

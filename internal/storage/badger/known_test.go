@@ -3,7 +3,6 @@ package badger
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -151,7 +151,7 @@ func knownKeys(t *testing.T, e *Engine, keys int) (n int) {
 // Passes run beside writes and purges, with a cache that is large enough and with one that is not.
 func TestKnownBesideWrites(t *testing.T) {
 	for _, bytes := range []int64{cache.MaxStateBytes, 0} {
-		s, lsn := script{seed: rand.Uint64(), keys: 2000}, cluster.LSN(0)
+		s, lsn := script{seed: testseed.For(t), keys: 2000}, cluster.LSN(0)
 		t.Logf("seed %d", s.seed)
 		e := openAt(t, Options{InMemory: true})
 		t.Cleanup(func() { check(t, e.Close()) })

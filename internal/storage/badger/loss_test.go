@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/damage"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -64,7 +65,7 @@ func (k killedStore) copied(t *testing.T) Options {
 func TestDamageInAnyFile(t *testing.T) {
 	testsize.Slow(t)
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	rnd, k := rand.New(rand.NewPCG(seed, 0)), newKilledStore(t)
 	paths, err := damage.Files(k.dir)

@@ -22,6 +22,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -36,7 +37,7 @@ func TestCrashesAtRandomMoments(t *testing.T) {
 	for _, policy := range []Sync{{}, {SyncEvery, 100 * time.Millisecond}, {Mode: SyncAlways}} {
 		t.Run(policy.Mode.String(), func(t *testing.T) {
 			t.Parallel()
-			seed := rand.Uint64()
+			seed := testseed.For(t)
 			t.Log("seed", seed)
 			synctest.Test(t, func(t *testing.T) {
 				c := &crasher{t: t, policy: policy, r: rand.New(rand.NewPCG(seed, 0)),

@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -91,7 +92,7 @@ func TestRoomOfReplacedValues(t *testing.T) { synctest.Test(t, testRoomOfReplace
 // The writer sleeps until the sweeper's next turn, so that both work at the same time.
 func testRoomOfReplacedValues(t *testing.T) {
 	logSize := testsize.Pick[int64](4<<20, 4<<20, valueLogSize) // far less than a round writes
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: logsOf(logSize)}
 	l := &longValues{

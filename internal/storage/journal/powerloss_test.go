@@ -12,11 +12,12 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/powerloss"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var (
-	lossSeed  = flag.Uint64("seed", 0, "the seed of TestPowerLostAtAnyMoment; 0: a new one")
+	lossSeed  = flag.Uint64("seed", 0, "the seed of TestPowerLostAtAnyMoment; 0: from TEST_SEED")
 	lossCount = flag.Int("losses", testsize.Pick(200, 200, 5000), "how often it loses the power")
 )
 
@@ -38,7 +39,7 @@ type owner struct {
 func TestPowerLostAtAnyMoment(t *testing.T) {
 	seed := *lossSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testseed.For(t)
 	}
 	t.Log("seed", seed)
 	w := &owner{t: t, r: rand.New(rand.NewPCG(seed, 0)), safe: Start(1, 0)}

@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 func newCache(t *testing.T) *writer {
@@ -111,7 +112,7 @@ func TestNewEntriesGetTimeToBeRead(t *testing.T) {
 // Eviction, the cleaner and purges take turns. The stats stay right, and the hand finds all
 // evictable entries of the slots that it is given.
 func TestEvictionKeepsTablesRight(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	rnd, w := rand.New(rand.NewPCG(seed, 0)), newCache(t)
 	for range 10_000 {

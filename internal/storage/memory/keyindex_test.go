@@ -19,6 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -172,7 +173,7 @@ func TestIndexFollowsWhatRemovesKeys(t *testing.T) {
 }
 
 func TestIndexIsBuiltBesideWriters(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	rng, w := rand.New(rand.NewPCG(seed, 0)), newWriter(t)
 	live := map[string]bool{}

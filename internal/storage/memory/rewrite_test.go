@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 const rewriteKeys = 20_000
@@ -114,7 +115,7 @@ func TestRewritesSpareSharedBlocks(t *testing.T) {
 
 // A delta holds exactly the changed records, also if it is cut and resumed while writes go on.
 func TestDeltaOfRewrites(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	w := (&writer{t: t, e: New(Options{})}).stampAll(1).stampAll(2)

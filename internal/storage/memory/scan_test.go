@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -179,7 +180,7 @@ func TestChangesWhileSorting(t *testing.T) {
 // whatever writers, the cleaner and the replacement of the content do in between.
 func TestScanWhileWriting(t *testing.T) {
 	const keys, slots = 3000, 8
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	e := New(Options{BlockSize: minBlock})
 	w := &writer{t: t, e: e}

@@ -16,6 +16,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -93,7 +94,7 @@ func TestIncrementalBackups(t *testing.T) {
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
-		seed := rand.Uint64()
+		seed := testseed.For(t)
 		t.Logf("seed %d", seed)
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		a := open()
@@ -276,7 +277,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	testsize.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
-		seed := rand.Uint64()
+		seed := testseed.For(t)
 		t.Logf("seed %d", seed)
 		a := open(func(o *kv.Options) { o.LogBytes = 64 << 10 })
 		b := openAccounts(t, a, 200)

@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -337,7 +338,7 @@ func TestFollowBelowTheLevel(t *testing.T) {
 
 // Writers count upwards in two groups while links break and both primaries are killed.
 func TestFollowUnderFaults(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	bubble(t, func(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 0))

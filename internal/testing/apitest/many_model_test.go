@@ -12,6 +12,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -154,7 +155,7 @@ func scanItems(t *testing.T, n *kv.Node, prefix string, opts ...kv.ScanOption) (
 // shard. The third node only forwards.
 func TestManyAgainstAModel(t *testing.T) {
 	onBothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
-		seed := rand.Uint64()
+		seed := testseed.For(t)
 		t.Logf("seed %d", seed)
 		m := &manyModel{rand.New(rand.NewPCG(seed, 0)), t, map[string]kv.Item{}}
 		c := newCluster(t, 3, opts...)

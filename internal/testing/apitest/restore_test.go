@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 )
@@ -28,7 +29,7 @@ func TestRestoreOfDamagedFiles(t *testing.T) {
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, 5*time.Minute)
-		seed := rand.Uint64()
+		seed := testseed.For(t)
 		t.Logf("seed %d", seed)
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		a, b := open(), open()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -207,7 +208,7 @@ func withModel(t *testing.T, f func(r *txRig, n *kv.Node, m *txModel)) {
 	for _, s := range setups[:testsize.Pick(2, 3, 4)] {
 		t.Run(fmt.Sprintf("groups=%d,disk=%v", s.groups, s.disk), func(t *testing.T) {
 			s.run(t, func(t *testing.T, r *txRig) {
-				seed := testsize.Pick(1, 1, rand.Uint64())
+				seed := testseed.For(t)
 				t.Logf("seed %d", seed)
 				rnd := rand.New(rand.NewPCG(seed, uint64(s.groups)))
 				m := &txModel{rnd, t, map[string]txEntry{}}

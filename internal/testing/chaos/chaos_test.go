@@ -14,13 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var (
 	duration = flag.Duration("duration", testsize.Pick(4*time.Second, 6*time.Second, time.Minute),
 		"how long TestFaults disturbs")
-	seedFlag  = flag.Uint64("seed", 0, "of what is drawn at random (0: from the clock)")
+	seedFlag  = flag.Uint64("seed", 0, "of what is drawn at random (0: from TEST_SEED)")
 	firstPort = flag.Int("port", 0, "the first port to look at for processes (0: at random)")
 	failovers = flag.Int("failovers", 0, "how many failovers of each kind TestFailoverTime measures")
 )
@@ -44,7 +45,7 @@ func endWithParent() {
 func seed(t *testing.T) uint64 {
 	s := *seedFlag
 	if s == 0 {
-		s = uint64(time.Now().UnixNano())
+		s = testseed.For(t)
 	}
 	t.Logf("seed %d", s)
 	return s

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 )
@@ -242,7 +243,7 @@ func TestRandomWalks(t *testing.T) {
 			cfg.Faults, cfg.Orders, cfg.Epochs, cfg.Records, cfg.InFlight, cfg.Reorder = 4, 4, 6, 2, 2, true
 			seed := *seedFlag
 			if seed == 0 {
-				seed = rand.Uint64()
+				seed = testseed.For(t)
 			}
 			r, err := New(cfg).Walk(seed, walks, 250)
 			t.Logf("seed %d: %d walks, %d steps, %d views", seed, r.States, r.Edges, r.Views)
@@ -258,7 +259,7 @@ func TestRandomWalks(t *testing.T) {
 
 var walksFlag = flag.Int("walks", testsize.Pick(50, 50, 300), "random walks of each kind")
 
-var seedFlag = flag.Uint64("seed", 0, "walk the ways of this seed again; 0 draws one")
+var seedFlag = flag.Uint64("seed", 0, "walk the ways of this seed again; 0: from TEST_SEED")
 
 // TestWalksRepeat: the same seed walks the same ways.
 func TestWalksRepeat(t *testing.T) {

@@ -237,14 +237,14 @@ func (s *lintSource) checkGlobals(t *testing.T, f *ast.File) {
 }
 
 // No test is skipped, because a skipped test shows nothing. The quick size may leave out slow tests,
-// but only those that .ci/run finds and runs on every change.
+// but only those that .ci/run finds and runs when their package changes.
 func TestLintTestsAreNotSkipped(t *testing.T) {
 	t.Chdir(moduleRoot)
-	slow := regexp.MustCompile(`testsize\.Slow\(`)
-	found := regexp.MustCompile(`(?m)^func Test\w+\(t \*testing\.T\) \{\n\ttestsize\.Slow\(t\)$`)
+	slow := regexp.MustCompile(`testsize\.(Slow|RealTime)\(`)
+	found := regexp.MustCompile(`(?m)^func Test\w+\(t \*testing\.T\) \{\n\ttestsize\.(Slow|RealTime)\(t\)$`)
 	lintFiles(t, "_test.go", func(name, text string) {
 		if len(slow.FindAllString(text, -1)) != len(found.FindAllString(text, -1)) {
-			t.Errorf("%s calls testsize.Slow elsewhere than in the first line of a test", name)
+			t.Errorf("%s leaves a test out elsewhere than in its first line", name)
 		}
 		f, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
 		if err != nil {

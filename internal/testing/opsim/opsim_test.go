@@ -22,8 +22,8 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", testsize.Pick(4, 4, 200), "how many seeds to run, from -first on")
-	first = flag.Uint64("first", testsize.Pick[uint64](1, 5, 1), "the first seed")
+	seeds = flag.Int("seeds", testsize.Pick(1, 4, 200), "how many seeds to run, from -first on")
+	first = flag.Uint64("first", 1, "the first seed")
 	only  = flag.Uint64("seed", 0, "the one seed to run; 0: all")
 	logs  = flag.Bool("logs", false, "add the logs of the hosts to the story of a failure")
 )

@@ -16,6 +16,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/testproc"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsetup"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -229,7 +230,7 @@ func (m *killModel) check(t *testing.T, n *kv.Node, open [killWriters]killOp) (n
 // records share an epoch and LSN. The directory can be opened in bounded time, and so can a copy
 // that was made at that moment.
 func TestKill(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	policies := []kv.SyncPolicy{kv.SyncNever, kv.SyncAlways, kv.SyncEvery(2 * time.Millisecond)}

@@ -14,6 +14,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -294,7 +295,7 @@ func TestMetamorphic(t *testing.T) {
 	}
 	first := *metaSeed
 	if first == 0 {
-		first = time.Now().UnixNano() % 1e9
+		first = int64(testseed.For(t) % 1e9)
 	}
 	for i := range int64(*metaSeeds) {
 		t.Run(fmt.Sprintf("seed %d", first+i), func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -346,7 +347,7 @@ func TestWatchProgress(t *testing.T) {
 func TestWatchAcrossFailovers(t *testing.T) {
 	testsize.Slow(t)
 	t.Parallel()
-	seed := uint64(time.Now().UnixNano())
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	bothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
 		rnd := rand.New(rand.NewPCG(seed, 0))

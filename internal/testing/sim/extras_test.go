@@ -9,8 +9,7 @@ type extras struct {
 	restore bool // restore_test.go
 }
 
-// extrasStream gives each of them to a few seeds of the quick run, and none to the regressions that
-// are older than these clients.
+// extrasStream gives each of them to a few of the first twenty seeds.
 const extrasStream = 74766
 
 // drawExtras has a source of its own, so the rest of a plan does not depend on it.

@@ -93,7 +93,7 @@ func newPlan(seed uint64) plan {
 	}
 	p.extras = drawExtras(seed, p)
 	p.starved = seed >= firstStarvedSeed && seed < firstSplitSeed
-	p.starve = p.starved || seed%11 == 4 // no seed of the regressions
+	p.starve = p.starved || seed%11 == 4
 	p.misreport = p.starve && seed%7 < 3
 	if seed >= firstLivenessSeed {
 		p.sicken(seed)

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/property"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -86,7 +87,7 @@ func (n *node) purge(limit cluster.LSN, keep int64) {
 
 // testOperations runs drawn operations on the engine and on the model.
 func testOperations(t *testing.T, open Factory) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		e := open(t, 0)
 		defer e.Close()
 		n := primary(rt, e)

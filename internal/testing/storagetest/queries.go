@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -26,7 +27,7 @@ type asker struct {
 }
 
 func newAsker(t *testing.T, open Factory) *asker {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	return &asker{node: primary(t, open(t, 0)), Rand: rand.New(rand.NewPCG(seed, 0))}
 }

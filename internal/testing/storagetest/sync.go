@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/testing/property"
 )
 
 // busyShards returns the shards in which the keys of the keyspace lie.
@@ -26,7 +27,7 @@ func busyShards() (shards []cluster.Shard) {
 // deltas go on top. The staging store is then dropped or installed. At the end, the copy is
 // changed, and is copied itself.
 func testSync(t *testing.T, open Factory) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		src := primary(rt, open(t, 0))
 		dst, last := open(t, 0), open(t, 0)
 		defer src.e.Close()

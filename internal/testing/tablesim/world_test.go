@@ -23,7 +23,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("first", 0, "the first seed; 0: some of both kinds")
-	seedCount = flag.Int("seeds", testsize.Pick(4, 2, 100), "how many seeds TestSeeds runs")
+	seedCount = flag.Int("seeds", testsize.Pick(1, 4, 100), "how many seeds TestSeeds runs")
 )
 
 func TestMain(m *testing.M) {

@@ -7,18 +7,29 @@ import (
 	"testing"
 )
 
-// Slow leaves a test out of the quick size. It is for a test that takes about a second or more, and
-// has no smaller size. Call it in the test's first line: .ci/run finds it there, and runs the test
-// on every change.
+// Slow leaves a test out of the quick size. It is for a test that takes more than about a fifth
+// of a second, unless it is one of the central tests of its package. Call it in the test's first
+// line: .ci/run finds it there, and runs the test whenever its package has changed.
 //
 // The test does run if the command line has -run, or a flag of the package such as -seed. Otherwise
 // a command that is meant to repeat a failure could pass without running the test.
 func Slow(t *testing.T) {
 	t.Helper()
+	leaveOut(t, "slow")
+}
+
+// RealTime is like Slow, for a test on sockets or processes, which a stalled machine could fail.
+func RealTime(t *testing.T) {
+	t.Helper()
+	leaveOut(t, "in real time")
+}
+
+func leaveOut(t *testing.T, why string) {
+	t.Helper()
 	selects := func(arg string) bool {
 		return strings.HasPrefix(arg, "-test.run") || !strings.HasPrefix(arg, "-test.")
 	}
 	if size == 0 && !slices.ContainsFunc(os.Args[1:], selects) {
-		t.Skip("slow: select it with -run, or use -tags=medium")
+		t.Skipf("%s: select it with -run, or use -tags=medium", why)
 	}
 }

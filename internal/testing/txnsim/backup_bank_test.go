@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -73,8 +74,8 @@ func (ts *tills) backUp(t *testing.T, a *archive, n *kv.Node) error {
 func TestBackupsBesideTransfers(t *testing.T) {
 	engines := map[string][]kvtest.Option{"memory": nil, "disk": {kvtest.OnDisk()}}
 	seeds := []uint64{1268468665829023869} // it cuts before a split's new group has written anything
-	for range testsize.Pick(0, 1, 20) {
-		seeds = append(seeds, rand.Uint64())
+	for i := range testsize.Pick[uint64](0, 1, 20) {
+		seeds = append(seeds, testseed.For(t)+i)
 	}
 	for _, seed := range seeds {
 		for engine, opts := range engines {

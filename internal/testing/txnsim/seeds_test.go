@@ -17,8 +17,8 @@ import (
 )
 
 var (
-	seedCount = flag.Int("seeds", testsize.Pick(12, 5, 200), "how many seeds TestSeeds runs")
-	firstSeed = flag.Uint64("first", testsize.Pick[uint64](1, 13, 1), "the first of these seeds")
+	seedCount = flag.Int("seeds", testsize.Pick(1, 12, 200), "how many seeds TestSeeds runs")
+	firstSeed = flag.Uint64("first", 1, "the first of these seeds")
 	onHosts   = flag.Bool("hosts", false, "the seeds count from the first one on kvhost")
 	onlySeed  = flag.Uint64("seed", 0, "the one seed that TestSeeds runs; 0: see -seeds")
 )
@@ -57,7 +57,7 @@ func TestSeeds(t *testing.T) {
 		runSeeds(t, *firstSeed, *seedCount)
 	default:
 		runSeeds(t, *firstSeed, *seedCount)
-		runSeeds(t, rig.FirstHostSeed+*firstSeed, testsize.Pick(6, 3, 200))
+		runSeeds(t, rig.FirstHostSeed+*firstSeed, testsize.Pick(1, 6, 200))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 // clusterOf returns the claims of a cluster's hosts. Each letter is a host.
@@ -80,7 +81,7 @@ func TestWhoGivesWay(t *testing.T) {
 }
 
 func TestOfTwoThatHaveMetOneGivesWay(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	const all = "abcdefg"

@@ -13,10 +13,11 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 func TestTheLastRecordCountsAcrossRuns(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	r, s, want := rand.New(rand.NewPCG(seed, 0)), Select(admin.Query{}), map[string]string{}
 	defer s.Close()

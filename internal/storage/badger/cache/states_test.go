@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -25,7 +26,7 @@ type database struct {
 }
 
 func newDatabase(t *testing.T, bytes int64, keys int) *database {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	d := &database{NewStates(bytes), t, rand.New(rand.NewPCG(seed, 0)), make([]layout.State, keys)}
 	for i := range d.states {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 const longestKey = 4
@@ -54,7 +56,7 @@ func describe(t *testing.T, x *badger.Item) string {
 // TestCursorsShowWhatBadgerShows compares both cursors with Badger's ordinary iterator. Keys are
 // made of the bytes at which a seek past a key could go wrong.
 func TestCursorsShowWhatBadgerShows(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.For(t)
 	t.Log("seed", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	someKey := func() []byte {

@@ -11,6 +11,7 @@ import (
 // further.
 func TestWorthRenewing(t *testing.T) {
 	const keys, logSize = 10_000, 800 // in values
+	rand := rand.New(rand.NewPCG(1, 0))
 	for _, tt := range []struct {
 		name     string
 		next     func(i int) int // the key that is written
