@@ -5,7 +5,11 @@ on:
   pull_request:
   schedule:
     - cron: "17 2 * * *"
-  workflow_dispatch: # starts the long run
+  workflow_dispatch: # starts the search
+    inputs:
+      defects:
+        description: Also plant the defects, as before a release
+        type: boolean
 
 permissions:
   contents: read
@@ -16,7 +20,7 @@ env:
     && 'long' || '' }}
 
 jobs:
-  # Finds the steps that this change needs, or those of the long run.
+  # Finds the steps that this change needs, or the pieces of the search.
   steps:
     runs-on: ubuntu-latest
     timeout-minutes: 5
@@ -34,8 +38,11 @@ jobs:
           cache: false
       - id: list
         shell: bash # with pipefail
+        env:
+          DEFECTS: ${{ inputs.defects }}
         run: |
-          names=$(.ci/run ${SIZE:+"$SIZE"} list | jq -cRn '[inputs]')
+          names=$(.ci/run ${SIZE:+"$SIZE"} list |
+            jq -cRn '[inputs | select(env.DEFECTS == "true" or (startswith("defects-") | not))]')
           echo "names=$names" >>"$GITHUB_OUTPUT"
 
   # .ci/run installs Debian's packages as root, and its pods need namespaces. So each job runs in a
@@ -47,20 +54,18 @@ jobs:
       matrix:
         step: ${{ fromJSON(needs.steps.outputs.names) }}
     runs-on: ubuntu-latest
-    # Several steps of the long run can take an hour or more. GitHub allows a job six hours.
-    timeout-minutes: ${{ (github.event_name == 'schedule'
-      || github.event_name == 'workflow_dispatch') && 360 || 60 }}
+    timeout-minutes: 60
     container:
       image: golang:1.26-bookworm
       options: --privileged --init --shm-size=8g
     steps:
       - *checkout
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: matrix.step == 'clients'
+      - if: matrix.step == 'clients' || matrix.step == 'examples'
         uses: actions/setup-node@v5
         with:
           node-version: 20
-      - if: matrix.step == 's3'
+      - if: matrix.step == 's3' || matrix.step == 'deployment'
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/scanner"
+	"go/token"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// change is the difference between a commit and the working tree.
+type change struct {
+	files []string   // relative to the top of the repository
+	tests []testFunc // all that are in these files
+}
+
+type testFunc struct {
+	dir     string // absolute
+	name    string
+	differs bool // the function itself is new or has changed
+}
+
+var (
+	testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
+	// These comments change what is built or tested.
+	directive     = regexp.MustCompile(`^//go:`)
+	exampleOutput = regexp.MustCompile(`(?i)^// *(unordered )?output:`)
+	// This line only says when a test runs.
+	sizeMark = regexp.MustCompile(`\ttestsize\.(Slow|RealTime)\(t\)\n`)
+)
+
+func readChange(base string) (*change, error) {
+	top, err := output("git", "rev-parse", "--show-toplevel")
+	if err != nil {
+		return nil, err
+	}
+	edited, err := output("git", "-C", top, "diff", "-z", "--name-only", "--no-renames", base, "--")
+	if err != nil {
+		return nil, err
+	}
+	added, err := output("git", "-C", top, "ls-files", "-z", "--others", "--exclude-standard")
+	if err != nil {
+		return nil, err
+	}
+	c := &change{}
+	for _, file := range strings.FieldsFunc(edited+added, func(r rune) bool { return r == 0 }) {
+		if !strings.HasSuffix(file, ".go") {
+			c.files = append(c.files, file)
+			continue
+		}
+		// A file that is missing on one side counts as empty there.
+		path := filepath.Join(top, file)
+		was, _ := output("git", "show", base+":"+file)
+		is, _ := os.ReadFile(path)
+		if code(was) == code(string(is)) {
+			continue
+		}
+		c.files = append(c.files, file)
+		if strings.HasSuffix(file, "_test.go") {
+			before := testsIn(was)
+			for name, body := range testsIn(string(is)) {
+				c.tests = append(c.tests, testFunc{filepath.Dir(path), name, body != before[name]})
+			}
+		}
+	}
+	return c, nil
+}
+
+// touches reports whether the file of a test has changed.
+func (c *change) touches(dir, name string) bool {
+	return slices.ContainsFunc(c.tests, func(f testFunc) bool {
+		return f.dir == dir && f.name == name
+	})
+}
+
+// code returns the tokens of Go source, without the comments that have no effect.
+func code(source string) string {
+	var s scanner.Scanner
+	var out strings.Builder
+	s.Init(token.NewFileSet().AddFile("", -1, len(source)), []byte(source), nil, scanner.ScanComments)
+	for inOutput := false; ; {
+		_, kind, text := s.Scan()
+		inOutput = kind == token.COMMENT && (inOutput || exampleOutput.MatchString(text))
+		switch {
+		case kind == token.EOF:
+			return out.String()
+		case kind != token.COMMENT, inOutput, directive.MatchString(text):
+			fmt.Fprintln(&out, kind, text)
+		}
+	}
+}
+
+// testsIn returns the code of each test in a file. It leaves syntax errors to the compiler.
+func testsIn(source string) map[string]string {
+	source = sizeMark.ReplaceAllString(source, "")
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil
+	}
+	tests := map[string]string{}
+	for _, d := range file.Decls {
+		if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && testName.MatchString(f.Name.Name) {
+			tests[f.Name.Name] = code(source[f.Pos()-file.FileStart : f.End()-file.FileStart])
+		}
+	}
+	return tests
+}
+
+// output runs a command, and returns what it prints, without the last newline.
+func output(name string, args ...string) (string, error) {
+	var stderr strings.Builder
+	cmd := exec.Command(name, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%v: %w\n%s", cmd, err, &stderr)
+	}
+	return strings.TrimSuffix(string(out), "\n"), nil
+}

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
+)
+
+// In this package, TestA fails in the runs that FAIL_IN lists, and in the way that HOW names.
+const sample = `package p
+
+import ("os"; "strconv"; "strings"; "testing")
+
+func TestA(t *testing.T) {
+	runs, _ := os.ReadFile(os.Getenv("RUNS"))
+	os.WriteFile(os.Getenv("RUNS"), append(runs, 'x'), 0o600)
+	if !strings.Contains(os.Getenv("FAIL_IN"), "<"+strconv.Itoa(len(runs)+1)+">") {
+		return
+	}
+	switch how := os.Getenv("HOW"); how {
+	case "panic":
+		panic(how)
+	case "exit":
+		os.Exit(1)
+	default:
+		t.Run("sub", func(t *testing.T) { t.Error(how) })
+	}
+}
+
+func Example() {
+	os.Stdout.WriteString("a")
+	// Output:
+	// a
+}
+`
+
+// enterRepository commits the sample in a new repository, and then runs the commands of edit. It
+// returns a function that reads a report, or the file that counts the runs of TestA.
+func enterRepository(t *testing.T, edit string) (read func(name string) string) {
+	reports := t.TempDir()
+	t.Chdir(t.TempDir())
+	t.Setenv("GOFLAGS", "-trimpath")
+	t.Setenv("CI_BASE", "HEAD")
+	t.Setenv("CI_REPORTS", reports)
+	t.Setenv("RUNS", filepath.Join(reports, "runs"))
+	_, err := output("bash", "-ec", `git init -q; echo 'module p' >go.mod; echo "$0" >p_test.go
+		git add .; git -c user.name=test -c user.email=test@example.com commit -qm first
+		replace() { local s=$(<p_test.go); echo "${s/"$1"/$2}" >p_test.go; }
+		`+edit, sample)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(name string) string {
+		text, _ := os.ReadFile(filepath.Join(reports, name)) // a missing file reports nothing
+		return string(text)
+	}
+}
+
+func TestChangedFiles(t *testing.T) {
+	testsize.RealTime(t)
+	for edit, want := range map[string]string{
+		"":                                   "",
+		"replace return 'return // comment'": "",
+		"replace 0o600 0o644":                "p_test.go\n",
+		"replace '// a' '// b'":              "p_test.go\n",
+		"echo //go:generate x >>p_test.go":   "p_test.go\n",
+		"git mv p_test.go q_test.go":         "p_test.go\nq_test.go\n",
+		"touch 'new file'":                   "new file\n",
+	} {
+		t.Run("", func(t *testing.T) {
+			enterRepository(t, edit)
+			var out strings.Builder
+			if err := run([]string{"changed"}, &out); err != nil || out.String() != want {
+				t.Errorf("after %q: %q, %v; want %q", edit, &out, err, want)
+			}
+		})
+	}
+}
+
+func TestFurtherTries(t *testing.T) {
+	testsize.RealTime(t)
+	const edited = "replace 0o600 0o644"
+	for name, c := range map[string]struct {
+		command, edit, failIn, how string
+		runs                       int
+		passes                     bool
+	}{
+		"passes":          {"test .", "", "", "", 1, true},
+		"fails once":      {"test .", "", "<1>", "too late", 4, true},
+		"fails twice":     {"test .", "", "<1><4>", "too late", 4, false},
+		"was changed":     {"test .", edited, "<1>", "too late", 1, false},
+		"has a race":      {"test .", "", "<1>", "race detected during execution of test", 1, false},
+		"loses a write":   {"test .", "", "<1>", "a write is lost", 1, false},
+		"answers wrongly": {"test .", "", "<1>", `k is "a", want "b"`, 1, false},
+		"panics":          {"test .", "", "<1>", "panic", 1, false},
+		"exits":           {"test .", "", "<1>", "exit", 1, false},
+		"does not build":  {"test .", "echo 'package p; var _ = x' >p.go", "", "", 0, false},
+		"is not there":    {"test -run=TestB .", "", "", "", 0, false},
+		"is repeated":     {"repeat", edited, "<20>", "too late", 20, false},
+		"is not repeated": {"repeat", "echo 'func f() {}' >>p_test.go", "", "", 0, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			read := enterRepository(t, c.edit)
+			t.Setenv("FAIL_IN", c.failIn)
+			t.Setenv("HOW", c.how)
+			var out strings.Builder
+			err := run(strings.Fields(c.command), &out)
+			if runs := len(read("runs")); (err == nil) != c.passes || runs != c.runs {
+				t.Errorf("got %v after %d runs, want %+v\n%s", err, runs, c, &out)
+			}
+			reported := strings.Contains(read("faults"), fmt.Sprintln(":", c.how))
+			if reported != (c.passes && c.failIn != "") {
+				t.Errorf("got the faults %q", read("faults"))
+			}
+		})
+	}
+}
