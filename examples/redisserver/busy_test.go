@@ -46,19 +46,19 @@ func TestCommandThatTakesTooLong(t *testing.T) {
 		c, _ := watchedClient(t, timeout)
 		for range 2 {
 			began := time.Now()
-			c.timed(false, func() { <-c.ctx.Done() })
+			c.timed(func() { <-c.ctx.Done() })
 			if took := time.Since(began); took < timeout || took > timeout+2*timeout/10 {
 				t.Errorf("ended after %v", took)
 			}
 		}
 		for range 20 { // together they take longer
-			c.timed(false, func() { time.Sleep(timeout / 2) })
+			c.timed(func() { time.Sleep(timeout / 2) })
 			if err := c.ctx.Err(); err != nil {
 				t.Fatalf("a command of half the time: %v", err)
 			}
 		}
 		time.Sleep(10 * timeout)
-		if c.timed(false, func() {}); c.ctx.Err() != nil {
+		if c.timed(func() {}); c.ctx.Err() != nil {
 			t.Error("the time without a command counted")
 		}
 	})
@@ -70,7 +70,7 @@ func TestAnswerThatNobodyTakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := watchedClient(t, time.Second)
 		began := time.Now()
-		c.timed(false, func() {
+		c.timed(func() {
 			c.OK()
 			if err := c.Flush(); !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("an answer that nobody takes: %v", err)
@@ -96,7 +96,7 @@ func TestExpiredWhileItSends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, there := watchedClient(t, time.Second)
 		go func() { _, _ = io.Copy(io.Discard, there) }()
-		c.timed(false, func() {
+		c.timed(func() {
 			<-c.ctx.Done()
 			c.OK()
 			if err := c.Flush(); err != nil {
@@ -152,7 +152,7 @@ func TestCommandThatSendsInBetween(t *testing.T) {
 			}
 		})
 		began := time.Now()
-		c.timed(false, func() {
+		c.timed(func() {
 			for c.ctx.Err() == nil && time.Since(began) < time.Hour {
 				c.OK()
 				if err := c.Flush(); err != nil {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/examples/redisserver/internal/loop"
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
 )
 
@@ -25,13 +24,11 @@ const (
 	goodbyeTimeout = 3 * time.Second        // for a client to take its last answer
 )
 
-// client is a connection. Its commands run one after the other, in a goroutine of its own or in
-// that of a loop.
+// client is a connection. Its commands run one after the other, in a goroutine of its own.
 type client struct {
 	resp.Writer
 	conn     net.Conn
 	requests *resp.Reader
-	socket   *loop.Socket // nil if it has a goroutine of its own
 	s        *server
 	id       int64
 	name     string
@@ -77,7 +74,6 @@ func (s *server) serveClients(ctx context.Context) error {
 	watching.Go(func() { s.watchdog.run(stop, s.cfg.timeout) })
 	watching.Go(func() { s.stats.measure(stop) })
 	defer s.conns.Wait()
-	defer s.stopLoops()
 	defer s.cancel() // commands that still wait end, and reads too
 	defer s.dismiss()
 	for {
@@ -103,12 +99,10 @@ func (s *server) serveClients(ctx context.Context) error {
 		}
 		s.stats.connected.Add(1)
 		s.stats.connections.Add(1)
-		if !s.addToLoop(conn) {
-			s.conns.Go(func() {
-				defer s.stats.connected.Add(-1)
-				s.newClient(conn).serve()
-			})
-		}
+		s.conns.Go(func() {
+			defer s.stats.connected.Add(-1)
+			s.newClient(conn).serve()
+		})
 	}
 }
 
@@ -165,10 +159,7 @@ func (c *client) turn() bool {
 	if c.s.leaving.Load() != staying {
 		c.waitForMore()
 	}
-	if err := c.requests.Receive(); err != nil {
-		return err == loop.ErrNotYet
-	}
-	return c.answer()
+	return c.requests.Receive() == nil && c.answer()
 }
 
 // answer carries the commands out that have come, and sends what it answers; false if that was the
@@ -211,26 +202,12 @@ func (c *client) noteVersion() {
 	}
 }
 
-// timed runs what may take no longer than -timeout, a write or something else.
-func (c *client) timed(write bool, f func()) {
-	var since time.Time
-	if write && c.socket != nil {
-		since = c.socket.BeginWrite()
-	}
+// timed runs what may take no longer than -timeout.
+func (c *client) timed(f func()) {
 	n, before := c.busy.Begin(0)
 	f()
 	if !c.busy.End(n, before) { // it took too long: the next command gets another context
 		c.arm()
-	}
-	if c.socket != nil {
-		c.socket.EndWrite(since)
-	}
-}
-
-// leave is called before what may take long: others of the same loop are served meanwhile.
-func (c *client) leave() {
-	if c.socket != nil {
-		c.socket.Leave()
 	}
 }
 
@@ -248,7 +225,7 @@ func (c *client) watched(f func(ctx context.Context)) {
 	}()
 	_ = c.Flush()
 	var looking sync.WaitGroup
-	if c.requests.Buffered() == 0 && (c.socket == nil || c.socket.Block() == nil) {
+	if c.requests.Buffered() == 0 {
 		looking.Go(func() {
 			if err := c.requests.ReadMore(); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 				cancel()
@@ -277,12 +254,11 @@ func (c *client) run(args [][]byte) {
 	case cmd.first != cmd.last && c.s.cfg.clustered() && !oneSlot(cmd.keys(args)):
 		c.reject(cmd, crossSlot)
 	case c.multi != nil && cmd.inMulti != atOnce:
-		c.timed(false, func() { c.enqueue(cmd, args) })
+		c.timed(func() { c.enqueue(cmd, args) })
 	case cmd.slow:
-		c.leave()
 		cmd.run(c, args)
 	default:
-		c.timed(cmd.write, func() { cmd.run(c, args) })
+		c.timed(func() { cmd.run(c, args) })
 	}
 	if cmd != nil && cmd.write {
 		c.noteVersion()

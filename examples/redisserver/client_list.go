@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
@@ -44,8 +45,10 @@ func (c *client) describeTo(asker *client) string {
 	if c != asker {
 		idle = sinceSeconds(time.Unix(0, max(c.since.UnixNano(), c.activity.last.Load())))
 	}
-	if c.socket != nil {
-		fd = c.socket.FD()
+	if socket, ok := c.conn.(syscall.Conn); ok { // not with TLS
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(func(n uintptr) { fd = int(n) }) // it fails once the client has gone
+		}
 	}
 	if p.last != nil {
 		cmd = p.last.name

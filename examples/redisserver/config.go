@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"runtime"
 	"strings"
 	"time"
 	"unicode"
@@ -118,8 +117,7 @@ func (c *config) clientFlags(f *flag.FlagSet) {
 		"address of the status page, health checks and metrics (default: none)")
 	f.IntVar(&c.maxClients, "maxclients", 10000, "clients at a time; others are turned away")
 	f.IntVar(&c.loops, "loops", -1,
-		"goroutines that serve many clients each (on Linux, without TLS); 0: each client has "+
-			"one. Default: half as many as processors in memory, 0 with -dir")
+		"has no effect: each client has a goroutine of its own")
 	f.StringVar(&c.password, "requirepass", "",
 		"password that clients must give by AUTH; better by the environment: "+
 			"REDISSERVER_PASSWORD")
@@ -198,20 +196,6 @@ func emptyFlags(f *flag.FlagSet) (errs []error) {
 }
 
 const maxLoops = 256
-
-// clientLoops is how many loops serve clients. A disk takes its time with reads too, and TLS hides
-// what has come.
-func (c *config) clientLoops() int {
-	switch {
-	case c.tlsCert != "":
-		return 0
-	case c.loops >= 0:
-		return c.loops
-	case c.dir != "":
-		return 0
-	}
-	return max(runtime.GOMAXPROCS(0)/2, 1)
-}
 
 var validID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 

@@ -7,7 +7,6 @@
 // commands by kind (strings.go, set.go, counters.go, expire.go, keys.go, scan.go, cluster*.go,
 // replication.go, info*.go, …); and transactions (multi*.go, draft.go, cell.go).
 //
-// The packages in internal know no command: resp is the protocol, loop serves many connections from
-// one goroutine, peers knows the other servers, glob matches patterns, and tui draws the cluster
-// for "redisserver status".
+// The packages in internal know no command: resp is the protocol, peers knows the other servers,
+// glob matches patterns, and tui draws the cluster for "redisserver status".
 package main

@@ -95,9 +95,6 @@ func (s *server) dismiss() {
 		if time.Since(began) > idleTimeout {
 			s.leaving.Store(whenItCan)
 		}
-		for _, l := range s.loops {
-			l.EndIdle()
-		}
 	}
 }
 

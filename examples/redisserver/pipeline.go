@@ -53,7 +53,7 @@ func (c *client) settle() {
 	if len(p.pairs) == 0 {
 		return
 	}
-	c.timed(true, func() {
+	c.timed(func() {
 		if err := c.setAll(); err == nil || errors.Is(err, kv.ErrUnconfirmed) {
 			for range p.pairs {
 				c.setDone(err)

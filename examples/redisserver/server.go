@@ -22,7 +22,6 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/examples/redisserver/internal/loop"
 	"github.com/hessonite/kv/examples/redisserver/internal/peers"
 	"github.com/hessonite/kv/transport"
 )
@@ -43,7 +42,6 @@ type server struct {
 	voted       bool // this node is, or was, a voter; of followVoters once that runs
 
 	clients net.Listener
-	loops   []*loop.Loop // that serve them; none: each has a goroutine
 	web     net.Listener // nil without -http
 	pages   http.Handler // of web
 	address string       // that clients are told
@@ -91,9 +89,6 @@ func open(ctx context.Context, cfg config, log hclog.Logger) (s *server, err err
 	}
 	if s.address = cfg.announce; s.address == "" {
 		s.address = s.clients.Addr().String()
-	}
-	if err := s.openLoops(); err != nil {
-		return s, err
 	}
 	if cfg.http != "" {
 		if s.web, err = listen(cfg.http, secure); err != nil {
@@ -267,9 +262,6 @@ func (s *server) close(ctx context.Context) error {
 		shut(s.web)
 	}
 	s.cancel()
-	for _, l := range s.loops {
-		shut(l)
-	}
 	s.orders.wait()
 	s.saves.work.Wait()
 	if s.node != nil {

@@ -1,13 +1,9 @@
-//go:build linux
-
 package main
 
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"runtime"
 	"strings"
@@ -20,10 +16,10 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-// looped is a server that serves its clients by one loop, until the test ends.
-func looped(t *testing.T, args ...string) (*server, string) {
+// serving is a server that serves its clients until the test ends.
+func serving(t *testing.T) (*server, string) {
 	t.Helper()
-	s := opened(t, append(args, "-loops", "1")...)
+	s := opened(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.serve(ctx) }()
@@ -53,39 +49,37 @@ func orEnd(c *client, end chan struct{}) {
 
 // A client that waits, in a command of which nobody knew that it would, holds nobody up; and what
 // it sends meanwhile has its turn afterwards.
-func TestLoopGoesOn(t *testing.T) {
+func TestWaitingClientHoldsNobodyUp(t *testing.T) {
 	begun, end := make(chan struct{}, 1), make(chan struct{}, 1)
 	testCommand(t, "test.wait", func(c *client) {
 		begun <- struct{}{}
 		orEnd(c, end)
 		c.OK()
 	})
-	_, addr := looped(t)
-	for range 3 { // each time with another leader
-		a, b := talkTo(t, addr), talkTo(t, addr)
-		if _, err := a.Write(encode("test.wait")); err != nil {
-			t.Fatal(err)
+	_, addr := serving(t)
+	a, b := talkTo(t, addr), talkTo(t, addr)
+	if _, err := a.Write(encode("test.wait")); err != nil {
+		t.Fatal(err)
+	}
+	<-begun
+	if _, err := a.Write(encode("echo", "later")); err != nil {
+		t.Fatal(err)
+	}
+	for range 100 {
+		if got := b.do(t, "ping"); got != "+PONG\r\n" {
+			t.Fatalf("%q", got)
 		}
-		<-begun
-		if _, err := a.Write(encode("echo", "later")); err != nil {
-			t.Fatal(err)
-		}
-		for range 100 {
-			if got := b.do(t, "ping"); got != "+PONG\r\n" {
-				t.Fatalf("%q", got)
-			}
-		}
-		end <- struct{}{}
-		for _, want := range []string{okReply, "$5\r\nlater\r\n"} {
-			if got, err := a.reply(); got != want || err != nil {
-				t.Fatalf("%q, %v", got, err)
-			}
+	}
+	end <- struct{}{}
+	for _, want := range []string{okReply, "$5\r\nlater\r\n"} {
+		if got, err := a.reply(); got != want || err != nil {
+			t.Fatalf("%q, %v", got, err)
 		}
 	}
 }
 
 // A server that ends leaves no goroutine and no descriptor behind, whatever its clients are at.
-func TestLoopEnds(t *testing.T) {
+func TestServerLeavesNothingBehind(t *testing.T) {
 	begun := make(chan struct{}, 1)
 	testCommand(t, "test.wait", func(c *client) {
 		begun <- struct{}{}
@@ -101,7 +95,7 @@ func TestLoopEnds(t *testing.T) {
 	goroutines, files := count()
 	var clients []*talker // they stay when the server ends
 	t.Run("", func(inner *testing.T) {
-		s, addr := looped(inner)
+		s, addr := serving(inner)
 		expect(inner, addr, okReply, "set", "a", strings.Repeat("v", 1<<20))
 		for _, sends := range [][]byte{
 			nil, encode("ping"), encode("set", "b", "x")[:20], encode("test.wait"), encode("wait", "1", "0"), bytes.Repeat(encode("get", "a"), 100),
@@ -131,18 +125,16 @@ func TestLoopEnds(t *testing.T) {
 	}
 }
 
-// A client gets all of its answer also when there is no descriptor left to wait with.
+// A client gets all of its answer also when there is no descriptor left.
 func TestNoDescriptorLeft(t *testing.T) {
 	t.Parallel()
-	p := spawn(t, "-loops", "1")
+	p := spawn(t)
 	value := strings.Repeat("v", 8<<20)
 	c, other := talkTo(t, p.addr), talkTo(t, p.addr)
 	if got := other.do(t, "set", "a", value); got != okReply {
 		t.Fatal(got)
 	}
-	for range 640 { // the SET was a slow turn; a client that has moved out for that comes back
-		c.do(t, "ping")
-	}
+	c.do(t, "ping")                     // the server has accepted it
 	none := unix.Rlimit{Cur: 2, Max: 2} // those that it has it keeps
 	if err := unix.Prlimit(p.cmd.Process.Pid, unix.RLIMIT_NOFILE, &none, nil); err != nil {
 		t.Fatal(err)
@@ -163,54 +155,41 @@ func TestNoDescriptorLeft(t *testing.T) {
 	}
 }
 
-// Many clients of all kinds at once, with a loop and without: each has its own answers, in order.
-func TestLoopUnderLoad(t *testing.T) {
+// Many clients of all kinds at once: each has its own answers, in order.
+func TestManyClientsAtOnce(t *testing.T) {
 	t.Parallel()
-	for _, loops := range []string{"0", "1", "3"} {
-		s := start(t, "-loops", loops)
-		var all sync.WaitGroup
-		for i := range 30 {
-			c := talkTo(t, s.addr)
-			all.Go(func() {
-				for round := range testsize.Pick(10, 12, 30) {
-					key, value := fmt.Sprint("k", i), strings.Repeat(fmt.Sprint(round), 1+(i*round*97)%30000)
-					var b []byte
-					for range 1 + round%5 {
-						b = append(append(b, encode("set", key, value)...), encode("get", key)...)
-					}
-					all.Go(func() { // in pieces; nobody waits for who does not read
-						for len(b) > 0 {
-							n := min(len(b), 1+(i*7919)%40000)
-							if _, err := c.Write(b[:n]); err != nil {
-								t.Error(err)
-								return
-							}
-							b = b[n:]
+	s := start(t)
+	var all sync.WaitGroup
+	for i := range 30 {
+		c := talkTo(t, s.addr)
+		all.Go(func() {
+			for round := range testsize.Pick(10, 12, 30) {
+				key, value := fmt.Sprint("k", i), strings.Repeat(fmt.Sprint(round), 1+(i*round*97)%30000)
+				var b []byte
+				for range 1 + round%5 {
+					b = append(append(b, encode("set", key, value)...), encode("get", key)...)
+				}
+				all.Go(func() { // in pieces; nobody waits for who does not read
+					for len(b) > 0 {
+						n := min(len(b), 1+(i*7919)%40000)
+						if _, err := c.Write(b[:n]); err != nil {
+							t.Error(err)
+							return
 						}
-					})
-					for range 1 + round%5 {
-						for _, want := range []string{okReply, fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)} {
-							if got, err := c.reply(); err != nil || got != want {
-								t.Errorf("client %d, round %d: %.60q, %v; want %.60q", i, round, got, err, want)
-								return
-							}
+						b = b[n:]
+					}
+				})
+				for range 1 + round%5 {
+					for _, want := range []string{okReply, fmt.Sprintf("$%d\r\n%s\r\n", len(value), value)} {
+						if got, err := c.reply(); err != nil || got != want {
+							t.Errorf("client %d, round %d: %.60q, %v; want %.60q", i, round, got, err, want)
+							return
 						}
 					}
 				}
-			})
-		}
-		all.Wait()
-		s.stop()
+			}
+		})
 	}
-}
-
-// The server closes a connection that its loop refuses, and no longer waits for it.
-func TestStoppedLoopTakesNobody(t *testing.T) {
-	s, addr := looped(t)
-	s.stopLoops()
-	c := talkTo(t, addr)
-	_ = c.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Error(err)
-	}
+	all.Wait()
+	s.stop()
 }
