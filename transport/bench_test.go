@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io"
-	"net"
 	"net/url"
 	"testing"
 
@@ -137,7 +136,6 @@ func BenchmarkBlocks256KiB(b *testing.B) {
 	b.Run("tls", func(b *testing.B) { oneWay(b, benchTLS, drain, head, body) })
 	b.Run("tcp-kept", func(b *testing.B) { oneWay(b, benchTCP, keep, head, body) })
 	b.Run("network", func(b *testing.B) { oneWay(b, benchNetwork, drain, head, body) })
-	b.Run("plain", func(b *testing.B) { plainCopy(b, body) })
 }
 
 func BenchmarkSmallFrames100B(b *testing.B) {
@@ -149,36 +147,4 @@ func BenchmarkSmallFrames100B(b *testing.B) {
 func BenchmarkPingPong100B(b *testing.B) {
 	b.Run("tcp", func(b *testing.B) { pingPong(b, benchTCP) })
 	b.Run("network", func(b *testing.B) { pingPong(b, benchNetwork) })
-}
-
-// plainCopy is what the machine can do: the same bytes over a bare connection, read into one buffer
-// and forgotten.
-func plainCopy(b *testing.B, body []byte) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer l.Close()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		defer c.Close()
-		io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{c}, make([]byte, 256<<10))
-	}()
-	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.SetBytes(int64(len(body)))
-	for b.Loop() {
-		if _, err := c.Write(body); err != nil {
-			b.Fatal(err)
-		}
-	}
-	c.Close()
-	<-done
 }

@@ -26,14 +26,11 @@ func TestEveryLane(t *testing.T) {
 	seed := cmp.Or(*laneSeed, testseed.For(t))
 	t.Logf("seed %d", seed)
 	rnd, all := rand.New(rand.NewPCG(seed, 0)), testsize.Pick(false, false, true)
-	seen, elected := map[string]bool{}, false
+	seen := map[string]bool{}
 	for _, w := range works() {
 		drawn := 0
 		if !testing.Short() {
 			drawn = rnd.IntN(len(w.lanes))
-		}
-		if isRaft(w.lanes[drawn]) { // its elections take seconds, so only the long size waits
-			drawn = 0
 		}
 		for i := range w.lanes {
 			l := &w.lanes[i]
@@ -42,18 +39,12 @@ func TestEveryLane(t *testing.T) {
 				t.Errorf("two lanes are named %s", name)
 			}
 			seen[name] = true
-			raft := isRaft(*l)
-			wanted := i == drawn || all && !testing.Short()
-			if !wanted || raft && elected { // an election takes seconds, the same in all lanes
-				continue
+			if i == drawn || all && !testing.Short() {
+				t.Run(name, func(t *testing.T) { smoke(t, &w, l) })
 			}
-			elected = elected || raft
-			t.Run(name, func(t *testing.T) { smoke(t, &w, l) })
 		}
 	}
 }
-
-func isRaft(l lane) bool { return strings.HasPrefix(l.name, "raft") }
 
 // smoke runs a lane in this process, and checks that it measures what targets need, and leaves
 // nothing running.

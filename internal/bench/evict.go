@@ -26,12 +26,10 @@ type workload struct {
 	moves bool // other keys are popular in each quarter of the requests
 }
 
-// evictWorks measure eviction. The size of the peers depends on what the node holds, so one lane
-// runs them all.
+// evictWorks measure eviction.
 func evictWorks() []work {
 	hits := work{name: "evict-hits", title: fmt.Sprintf(
-		"hit ratio with %s keys, values of %d bytes and MaxMemory %d MiB; "+
-			"the peers hold as many entries as the node does on average",
+		"hit ratio with %s keys, values of %d bytes and MaxMemory %d MiB",
 		number(cacheKeys), cacheValue, cacheBytes>>20)}
 	for _, w := range []workload{
 		{name: "Zipf 0.99", skew: 0.99},
@@ -116,15 +114,9 @@ func (w workload) measure(ctx context.Context, e *env) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := figures{
+	return figures{
 		"hits % kv": ratio, "entries": float64(entries), "live % of MaxMemory": liveShare(entries, limit),
-	}
-	for name, peer := range cachePeers() {
-		if out["hits % "+name], err = peer(trace, int(entries)); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-	}
-	return out, nil
+	}, nil
 }
 
 // hitRatio returns the hits in the second half of a trace, in percent. ask reads a key, and sets it

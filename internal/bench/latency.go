@@ -48,13 +48,13 @@ func latencyWorks() []work {
 		title: fmt.Sprintf("set %d bytes, acknowledged by one more node, %s a second, "+
 			"while a second replica syncs %s entries of %d bytes; TCP, all in one process",
 			latencyValue, number(latencyRate), number(latencyEntries), latencySize),
-		lanes: []lane{{"kv", latencyKV(0)}, {limited, latencyKV(256 << 20)}, {"map", latencyMap}},
+		lanes: []lane{{"kv", latencyKV(0)}, {limited, latencyKV(256 << 20)}},
 		targets: []target{
 			during("kv", "call p99.9 µs"), during(limited, "call p99.9 µs"),
 			tells(during("kv", "p99.9 µs")), tells(during(limited, "p99.9 µs")),
 			tells(during("kv", "p50 µs")), tells(during("kv", "p99 µs")),
 			tells(during("kv", "p99.99 µs")),
-			tells(during("kv", "probe p99.9 µs")), tells(during("map", "p99.9 µs")),
+			tells(during("kv", "probe p99.9 µs")),
 		},
 	}}
 }
@@ -131,26 +131,6 @@ func syncMeanwhile(
 		return 0, fmt.Errorf("the replica synced by a %s", kind)
 	}
 	return took, r.Detach(ctx)
-}
-
-// latencyMap has no sync: what its phases differ by is what the machine, the runtime and this
-// program do by themselves.
-func latencyMap(ctx context.Context, e *env) (figures, error) {
-	m, entries := newShardedMap(), e.n(latencyEntries)
-	set := func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil }
-	if err := fill(ctx, entries, latencySize, 8, set); err != nil {
-		return nil, err
-	}
-	return measurePhases(ctx, e, entries, set, func(ctx context.Context, s *stage) error {
-		for range 3 {
-			for _, phase := range []string{phaseBefore, phaseDuring, phaseAfter} {
-				if err := s.pass(ctx, phase, scaled(e, latencySpan)); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	})
 }
 
 // stage notes which phase was when.

@@ -41,9 +41,6 @@ func memoryWork() work {
 			{"kv, 90 to 110 bytes", func(ctx context.Context, e *env) (figures, error) {
 				return memoryKV(ctx, e, random, varied)
 			}},
-			{"map", func(ctx context.Context, e *env) (figures, error) {
-				return memoryMap(ctx, e, random)
-			}},
 			{"redis", memoryRedis},
 		},
 		targets: []target{
@@ -53,8 +50,6 @@ func memoryWork() work {
 				of: ref{name, "kv", "bytes/entry at rest"}, per: ref{name, "redis", "bytes/entry"},
 				limit: 1, atMost: true},
 			beside(name, "kv, 90 to 110 bytes", "redis", "bytes/entry", 0),
-			{text: "kv beside a map", of: ref{name, "kv", "bytes/entry"},
-				per: ref{name, "map", "bytes/entry"}, onlyTells: true},
 			{text: "kv, skewed beside random", of: ref{name, "kv, skewed", "bytes/entry"},
 				per: ref{name, "kv", "bytes/entry"}, onlyTells: true},
 		},
@@ -152,18 +147,6 @@ func rested(ctx context.Context, e *env, n *kv.Node, before held, keys int, f fi
 	f["live share at rest"] = float64(s.LiveBytes) / float64(s.Memory)
 	f.take(before.since(keys), "", " at rest", "bytes/entry", "RSS bytes/entry")
 	return nil
-}
-
-func memoryMap(ctx context.Context, e *env, choose chooser) (figures, error) {
-	before, keys := holds(), e.n(memoryKeys)
-	m := newShardedMap()
-	set := func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil }
-	if err := overwritten(ctx, e, keys, memorySize, choose, set, func() {}); err != nil {
-		return nil, err
-	}
-	f := before.since(keys)
-	runtime.KeepAlive(m)
-	return f, nil
 }
 
 func memoryRedis(ctx context.Context, e *env) (figures, error) {

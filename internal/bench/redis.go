@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -189,4 +190,14 @@ func poll(ctx context.Context, yes func() (bool, error)) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// freePort is one that was free a moment ago: Redis cannot be told to take any.
+func freePort() (int, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return 0, err
+	}
+	defer l.Close()
+	return l.Addr().(*net.TCPAddr).Port, nil
 }

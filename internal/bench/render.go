@@ -114,26 +114,24 @@ func drawWriters(r *results, title string) []byte {
 		return v, err == nil && v > 0
 	}
 	c := lineChart{title: title, xName: "writers", yName: "writes a second", xTick: shortNumber, yTick: shortNumber}
-	for _, lane := range []string{"kv TCP", "raft TCP"} {
-		var of []ref
-		for w := 1; w <= 1024; w *= 2 {
-			of = append(of, ref{work, lane, figure + strconv.Itoa(w)})
-		}
-		s := r.line(lane, of, x)
-		if len(s.points) == 0 {
-			return nil
-		}
-		c.series = append(c.series, s)
+	const lane = "kv TCP"
+	var of []ref
+	for w := 1; w <= 1024; w *= 2 {
+		of = append(of, ref{work, lane, figure + strconv.Itoa(w)})
 	}
+	s := r.line(lane, of, x)
+	if len(s.points) == 0 {
+		return nil
+	}
+	c.series = append(c.series, s)
 	return c.svg()
 }
 
-// drawLatency shows beside the writes what the machine does by itself: how late a goroutine wakes,
-// and a map in the same place.
+// drawLatency shows beside the writes what the machine does by itself: how late a goroutine wakes.
 func drawLatency(r *results, title string) []byte {
-	groups := []struct{ name, lane, figure string }{
-		{"p50", "kv", "p50 µs"}, {"p99", "kv", "p99 µs"}, {"p99.9", "kv", "p99.9 µs"}, {"p99.99", "kv", "p99.99 µs"}, {"max", "kv", "max µs"},
-		{"probe p99.9", "kv", "probe p99.9 µs"}, {"map p99.9", "map", "p99.9 µs"},
+	groups := []struct{ name, figure string }{
+		{"p50", "p50 µs"}, {"p99", "p99 µs"}, {"p99.9", "p99.9 µs"},
+		{"p99.99", "p99.99 µs"}, {"max", "max µs"}, {"probe p99.9", "probe p99.9 µs"},
 	}
 	c := barChart{title: title, yName: "latency", yTick: func(µs float64) string { return shortSeconds(µs / 1e6) }, log: true}
 	for _, phase := range []string{phaseBefore, phaseDuring, phaseAfter} {
@@ -142,8 +140,8 @@ func drawLatency(r *results, title string) []byte {
 	for _, g := range groups {
 		c.groups = append(c.groups, g.name)
 		for i, phase := range []string{phaseBefore, phaseDuring, phaseAfter} {
-			v, ok := r.of(ref{"latency", g.lane, g.figure + " " + phase})
-			if !ok && g.lane == "kv" {
+			v, ok := r.of(ref{"latency", "kv", g.figure + " " + phase})
+			if !ok {
 				return nil
 			}
 			c.series[i].bars = append(c.series[i].bars, plotPoint{y: v.median, lo: v.min, hi: v.max})

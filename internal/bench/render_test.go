@@ -143,8 +143,9 @@ func everything() *results {
 		return &measured{Title: "t", Runs: 1, Scale: 1, Order: lanes, Samples: map[string][]figures{}}
 	}
 	r := &results{Works: map[string]*measured{
-		"growth-entries": of("1e4", "1e5"), "growth-size": of("16 B", "1 KiB"), "latency": of("kv", "map"), "writes-growth": of("kv TCP", "raft TCP"),
-		"memory": of("kv", "map"), "hosts-overwrite": of(laneKV, laneEtcd),
+		"growth-entries": of("1e4", "1e5"), "growth-size": of("16 B", "1 KiB"),
+		"latency": of("kv"), "writes-growth": of("kv TCP"),
+		"memory": of("kv", "redis"), "hosts-overwrite": of(laneKV, laneEtcd),
 		"primary-hung": of(laneKV, laneEtcd),
 	}}
 	for _, m := range r.Works {

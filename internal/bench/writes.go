@@ -16,7 +16,8 @@ const (
 
 // writeWorks measure single writes and reads: replicated, and in memory.
 func writeWorks() []work {
-	return []work{inSync64(), inSync1(), local(), growth(),
+	return []work{inSync(64, "64 writers", 600_000), inSync(1, "one writer", 100_000),
+		local(), growth(),
 		setMemory("set-memory-100k", 100_000, writeSize),
 		setMemory("set-memory-1M", 1_000_000, writeSize),
 		setMemory("set-memory-varied", 100_000, varied),
@@ -42,16 +43,6 @@ func kvInSync(tcp bool) opener {
 	}
 }
 
-func raftInSync(tcp bool) opener {
-	return func(ctx context.Context, e *env) (setter, error) {
-		p, err := openRaft(ctx, e, tcp)
-		if err != nil {
-			return nil, err
-		}
-		return p.Set, nil
-	}
-}
-
 // write overwrites keys that are all there.
 func write(ctx context.Context, e *env, open opener, workers, ops int) (figures, error) {
 	set, err := open(ctx, e)
@@ -65,7 +56,7 @@ func write(ctx context.Context, e *env, open opener, workers, ops int) (figures,
 	return drive{workers: workers, ops: e.n(ops), op: overwrite(keys, writeSize, set)}.run(ctx)
 }
 
-// writeApart is write with nodes that nothing was written to before: the log of a peer only grows.
+// writeApart is write with nodes that nothing was written to before.
 func writeApart(ctx context.Context, e *env, open opener, workers, ops int) (figures, error) {
 	own := &env{scale: e.scale, dir: e.dir}
 	defer own.clean()
@@ -78,42 +69,13 @@ func writeLane(name string, open opener, workers, ops int) lane {
 	}}
 }
 
-func replicatedLanes(workers, ofKV, ofRaft int) []lane {
-	return []lane{
-		writeLane("kv TCP", kvInSync(true), workers, ofKV),
-		writeLane("kv in process", kvInSync(false), workers, ofKV),
-		writeLane("bare TCP", bareInSync, workers, ofKV),
-		writeLane("raft TCP", raftInSync(true), workers, ofRaft),
-		writeLane("raft in process", raftInSync(false), workers, ofRaft),
-	}
-}
-
-func inSync64() work {
-	const name = "writes-insync-64"
+func inSync(writers int, who string, ops int) work {
 	return work{
-		name: name, title: "set 100 bytes, acknowledged by one more node, 64 writers",
-		lanes: replicatedLanes(64, 600_000, 300_000),
-		targets: []target{
-			{text: "kv beside raft, TCP", of: ref{name, "kv TCP", "ops/s"},
-				per: ref{name, "raft TCP", "ops/s"}, limit: 5},
-			{text: "kv beside raft, in process", of: ref{name, "kv in process", "ops/s"},
-				per: ref{name, "raft in process", "ops/s"}, onlyTells: true},
-			beside(name, "bare TCP", "raft TCP", "ops/s", 0),
-			beside(name, "kv TCP", "bare TCP", "ops/s", 0),
-		},
-	}
-}
-
-func inSync1() work {
-	const name = "writes-insync-1"
-	return work{
-		name: name, title: "set 100 bytes, acknowledged by one more node, one writer",
-		lanes: replicatedLanes(1, 100_000, 50_000),
-		targets: []target{
-			{text: "raft beside kv, TCP, median latency", of: ref{name, "raft TCP", "p50 µs"},
-				per: ref{name, "kv TCP", "p50 µs"}, limit: 1.5},
-			{text: "raft beside kv, in process, median latency", of: ref{name, "raft in process",
-				"p50 µs"}, per: ref{name, "kv in process", "p50 µs"}, onlyTells: true},
+		name:  fmt.Sprint("writes-insync-", writers),
+		title: "set 100 bytes, acknowledged by one more node, " + who,
+		lanes: []lane{
+			writeLane("kv TCP", kvInSync(true), writers, ops),
+			writeLane("kv in process", kvInSync(false), writers, ops),
 		},
 	}
 }
@@ -185,31 +147,23 @@ func followed(ctx context.Context, f figures, p, r *kv.Node, before kv.Status) e
 // growth measures how throughput grows with the number of writers.
 func growth() work {
 	const name = "writes-growth"
-	measure := func(open opener, ofOne, atMost, writers int) func(ctx context.Context,
-		e *env) (figures, error) {
-		return func(ctx context.Context, e *env) (figures, error) {
-			out := figures{}
-			for w := 1; w <= writers; w *= 2 {
-				f, err := writeApart(ctx, e, open, w, min(ofOne*w, atMost))
-				if err != nil {
-					return nil, fmt.Errorf("%d writers: %w", w, err)
-				}
-				out.take(f, "", fmt.Sprintf(" w=%d", w), "ops/s", "p99 µs", "cpu µs/op")
+	measure := func(ctx context.Context, e *env) (figures, error) {
+		out := figures{}
+		for w := 1; w <= 256; w *= 2 {
+			f, err := writeApart(ctx, e, kvInSync(true), w, min(30_000*w, 400_000))
+			if err != nil {
+				return nil, fmt.Errorf("%d writers: %w", w, err)
 			}
-			return out, nil
+			out.take(f, "", fmt.Sprintf(" w=%d", w), "ops/s", "p99 µs", "cpu µs/op")
 		}
+		return out, nil
 	}
 	return work{
 		name: name, title: "set 100 bytes, acknowledged by one more node, by the number of writers",
-		lanes: []lane{
-			{"kv TCP", measure(kvInSync(true), 30_000, 400_000, 256)},
-			{"raft TCP", measure(raftInSync(true), 15_000, 150_000, 128)},
-		},
+		lanes: []lane{{"kv TCP", measure}},
 		targets: []target{
 			{text: "kv, 64 writers beside 1", of: ref{name, "kv TCP", "ops/s w=64"},
 				per: ref{name, "kv TCP", "ops/s w=1"}, onlyTells: true},
-			{text: "raft, 64 writers beside 1", of: ref{name, "raft TCP", "ops/s w=64"},
-				per: ref{name, "raft TCP", "ops/s w=1"}, onlyTells: true},
 		},
 	}
 }
@@ -234,15 +188,6 @@ func byGoroutines(ctx context.Context, ops int, op func(h *hand, i int) error) (
 		out.take(f, "", fmt.Sprintf(" g=%d", g), "ops/s", "allocs/op", "cpu µs/op")
 	}
 	return out, nil
-}
-
-func memoryTargets(name string, limit float64) []target {
-	var out []target
-	for _, g := range []string{"g=1", "g=8"} {
-		out = append(out, target{text: "kv beside a map, " + g, of: ref{name, "kv", "ops/s " + g},
-			per: ref{name, "map", "ops/s " + g}, limit: limit})
-	}
-	return out
 }
 
 // setMemory overwrites so long that memory is cleaned as fast as it is filled.
@@ -282,17 +227,7 @@ func setMemory(name string, keys, size int) work {
 				}
 				return f, cleaning(f, before, n.Status())
 			}},
-			{"map", func(ctx context.Context, e *env) (figures, error) {
-				m := newShardedMap()
-				measure, err := steady(ctx, e,
-					func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil })
-				if err != nil {
-					return nil, err
-				}
-				return measure()
-			}},
 		},
-		targets: memoryTargets(name, 0.7),
 	}
 }
 
@@ -345,18 +280,11 @@ func getMemory(name string, keys int) work {
 				v, err := n.Get(h.ctx, k)
 				return len(v), err
 			})},
-			{"map", func(ctx context.Context, e *env) (figures, error) {
-				m := newShardedMap()
-				set := func(_ context.Context, k, v []byte) error { m.Set(k, v); return nil }
-				return read(ctx, e, set,
-					func(_ *hand, k []byte) (int, error) { return len(m.Get(k)), nil })
-			}},
 			{"kv into a buffer", readKV(func(n *kv.Node, h *hand, k []byte) (int, error) {
 				v, err := n.AppendGet(h.ctx, h.out[:0], k)
 				h.out = v
 				return len(v), err
 			})},
 		},
-		targets: memoryTargets(name, 1),
 	}
 }

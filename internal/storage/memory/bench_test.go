@@ -20,40 +20,6 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// peer is what the engine is measured beside: a sharded map of byte slices, with a lock a shard,
-// that copies in and out.
-type peer struct {
-	shards [cluster.NumShards]struct {
-		mu sync.RWMutex
-		m  map[string][]byte
-	}
-}
-
-func newPeer() *peer {
-	p := &peer{}
-	for i := range p.shards {
-		p.shards[i].m = map[string][]byte{}
-	}
-	return p
-}
-
-func (p *peer) set(slot cluster.Slot, key, value []byte) {
-	sh := &p.shards[slot.Shard()]
-	v := slices.Clone(value)
-	sh.mu.Lock()
-	sh.m[string(key)] = v
-	sh.mu.Unlock()
-}
-
-func (p *peer) get(slot cluster.Slot, key, dst []byte) ([]byte, bool) {
-	sh := &p.shards[slot.Shard()]
-	sh.mu.RLock()
-	v, ok := sh.m[string(key)]
-	dst = append(dst[:0], v...)
-	sh.mu.RUnlock()
-	return dst, ok
-}
-
 // benchKey writes a key of 16 bytes.
 func benchKey(buf []byte, i uint64) []byte {
 	const digits = "0123456789abcdef"
@@ -126,12 +92,6 @@ func benchParallel(b *testing.B, goroutines int, f func(rng *rand.Rand, n int)) 
 func BenchmarkGet(b *testing.B) {
 	e := New(Options{})
 	fillEngine(b, e, benchKeys, 100)
-	p := newPeer()
-	value := make([]byte, 100)
-	for i := range benchKeys {
-		key := benchKey(make([]byte, 16), uint64(i))
-		p.set(cluster.KeySlot(key), key, value)
-	}
 	for _, g := range []int{1, 8} {
 		b.Run(fmt.Sprintf("engine/goroutines=%d", g), func(b *testing.B) {
 			benchParallel(b, g, func(rng *rand.Rand, n int) {
@@ -139,18 +99,6 @@ func BenchmarkGet(b *testing.B) {
 				for range n {
 					key := benchKey(buf, rng.Uint64N(benchKeys))
 					if _, ok, _ := e.Get(cluster.KeySlot(key), key, dst); !ok {
-						panic("not found")
-					}
-				}
-			})
-		})
-		b.Run(fmt.Sprintf("map/goroutines=%d", g), func(b *testing.B) {
-			benchParallel(b, g, func(rng *rand.Rand, n int) {
-				buf, dst := make([]byte, 16), make([]byte, 0, 128)
-				for range n {
-					key := benchKey(buf, rng.Uint64N(benchKeys))
-					var ok bool
-					if dst, ok = p.get(cluster.KeySlot(key), key, dst); !ok {
 						panic("not found")
 					}
 				}
@@ -167,11 +115,6 @@ func BenchmarkSet(b *testing.B) {
 		fillEngine(b, e, benchKeys, 100)
 	}
 	lsn.Store(uint64(e.Base().LSN))
-	p := newPeer()
-	for i := range benchKeys {
-		key := benchKey(make([]byte, 16), uint64(i))
-		p.set(cluster.KeySlot(key), key, make([]byte, 100))
-	}
 	for _, g := range []int{1, 8} {
 		b.Run(fmt.Sprintf("engine/goroutines=%d", g), func(b *testing.B) {
 			before := e.Stats()
@@ -188,15 +131,6 @@ func BenchmarkSet(b *testing.B) {
 			after := e.Stats()
 			b.ReportMetric(float64(after.Moved-before.Moved)/float64(after.Written-before.Written),
 				"moved/written")
-		})
-		b.Run(fmt.Sprintf("map/goroutines=%d", g), func(b *testing.B) {
-			benchParallel(b, g, func(rng *rand.Rand, n int) {
-				buf, value := make([]byte, 16), make([]byte, 100)
-				for range n {
-					key := benchKey(buf, rng.Uint64N(benchKeys))
-					p.set(cluster.KeySlot(key), key, value)
-				}
-			})
 		})
 	}
 }
@@ -230,14 +164,6 @@ func BenchmarkMemory(b *testing.B) {
 		b.ReportMetric((heap()-before)/benchKeys, "heap/entry-churned")
 		b.ReportMetric(float64(e.Stats().Bytes)/benchKeys, "told/entry-churned")
 		runtime.KeepAlive(e)
-		p := newPeer()
-		before = heap()
-		for i := range benchKeys {
-			key := benchKey(buf, uint64(i))
-			p.set(cluster.KeySlot(key), key, value)
-		}
-		b.ReportMetric((heap()-before)/benchKeys, "map-heap/entry")
-		runtime.KeepAlive(p)
 	}
 }
 

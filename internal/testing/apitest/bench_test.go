@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -168,37 +167,6 @@ func benchCopy(b *testing.B, bytes int64) {
 	}
 }
 
-// mapStore is what a user would write instead: a map of byte slices in 256 parts, each with a lock.
-type mapStore struct {
-	parts [256]struct {
-		sync.RWMutex
-		m map[string][]byte
-	}
-}
-
-func newMapStore() *mapStore {
-	s := &mapStore{}
-	for i := range s.parts {
-		s.parts[i].m = map[string][]byte{}
-	}
-	return s
-}
-
-func (s *mapStore) Set(k, v []byte) {
-	p := &s.parts[cluster.KeySlot(k).Shard()]
-	p.Lock()
-	p.m[string(k)] = append([]byte(nil), v...)
-	p.Unlock()
-}
-
-func (s *mapStore) Get(k []byte) []byte {
-	p := &s.parts[cluster.KeySlot(k).Shard()]
-	p.RLock()
-	v := append([]byte(nil), p.m[string(k)]...)
-	p.RUnlock()
-	return v
-}
-
 // parallel runs op in the given number of goroutines, with random keys.
 func parallel(b *testing.B, goroutines, keys int, op func(key []byte)) {
 	b.ReportAllocs()
@@ -229,12 +197,6 @@ func BenchmarkGet(b *testing.B) {
 	}
 	defer n.Close()
 	loadNode(b, n, keys, 100)
-	m := newMapStore()
-	var k []byte
-	for i := range keys {
-		k = benchKey(k, i)
-		m.Set(k, make([]byte, 100))
-	}
 	ctx := context.Background()
 	for _, g := range []int{1, 8} {
 		b.Run(fmt.Sprintf("store=kv/goroutines=%d", g), func(b *testing.B) {
@@ -243,9 +205,6 @@ func BenchmarkGet(b *testing.B) {
 					b.Error(err)
 				}
 			})
-		})
-		b.Run(fmt.Sprintf("store=map/goroutines=%d", g), func(b *testing.B) {
-			parallel(b, g, keys, func(k []byte) { _ = m.Get(k) })
 		})
 	}
 }
@@ -259,13 +218,7 @@ func BenchmarkSet(b *testing.B) {
 	}
 	defer n.Close()
 	loadNode(b, n, keys, 100)
-	m := newMapStore()
 	val := make([]byte, 100)
-	var k []byte
-	for i := range keys {
-		k = benchKey(k, i)
-		m.Set(k, val)
-	}
 	ctx := context.Background()
 	for _, g := range []int{1, 8} {
 		b.Run(fmt.Sprintf("store=kv/goroutines=%d", g), func(b *testing.B) {
@@ -279,9 +232,6 @@ func BenchmarkSet(b *testing.B) {
 			if w := after.Written - before.Written; w > 0 {
 				b.ReportMetric(float64(w+after.Moved-before.Moved)/float64(w), "write-amplification")
 			}
-		})
-		b.Run(fmt.Sprintf("store=map/goroutines=%d", g), func(b *testing.B) {
-			parallel(b, g, keys, func(k []byte) { m.Set(k, val) })
 		})
 	}
 }
