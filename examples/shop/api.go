@@ -7,73 +7,60 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/mail"
 	"strconv"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/shop/store"
 )
 
 const (
 	requestTimeout = 20 * time.Second // longer than a failover: clients see a pause, no error
 	maxBody        = 4096
 	maxPage        = 1000
-	maxNumber      = 1e9 // so that a price times a count fits into an int64
 )
 
 var errInput = errors.New("bad request")
 
 // api serves the shop. It asks nobody for a password, as a real shop would.
-func api(s Store) *http.ServeMux {
+func api(s store.Store) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("PUT /customers/{id}", write(s.AddCustomer))
 	mux.Handle("PUT /customers/{id}/email", write(s.SetEmail))
 	mux.Handle("PUT /products/{id}", write(s.AddProduct))
 	mux.Handle("PUT /orders/{id}", write(s.Order))
 	mux.Handle("PUT /transfers/{id}", write(s.Transfer))
-	mux.Handle("GET /customers", list[Customer](s, Customers))
-	mux.Handle("GET /products", list[Product](s, Products))
-	mux.Handle("GET /orders", list[Order](s, Orders))
-	mux.Handle("GET /transfers", list[Transfer](s, Transfers))
+	mux.Handle("GET /customers", list[store.Customer](s, store.Customers))
+	mux.Handle("GET /products", list[store.Product](s, store.Products))
+	mux.Handle("GET /orders", list[store.Order](s, store.Orders))
+	mux.Handle("GET /transfers", list[store.Transfer](s, store.Transfers))
 	mux.Handle("GET /report", request(func(r *http.Request) (any, error) {
 		return s.Report(r.Context())
 	}))
 	return mux
 }
 
-func (a Address) valid() bool {
-	parsed, err := mail.ParseAddress(a.Email)
-	return err == nil && parsed.Address == a.Email
-}
-
-func (c Customer) valid() bool { return c.Address.valid() && inRange(c.Balance, 0) }
-func (p Product) valid() bool  { return inRange(p.Price, 0) && inRange(p.Stock, 0) }
-func (o Order) valid() bool    { return inRange(o.Count, 1) }
-func (t Transfer) valid() bool { return inRange(t.Amount, 1) }
-
-func inRange(n, least int64) bool { return least <= n && n <= maxNumber }
-
 // write passes the ID and the body of a request to the store, and answers with the body.
-func write[T interface{ valid() bool }](do func(context.Context, string, T) error) request {
+func write[T interface{ Valid() bool }](do func(context.Context, string, T) error) request {
 	return func(r *http.Request) (any, error) {
 		var v T
 		if err := json.NewDecoder(r.Body).Decode(&v); err != nil {
 			return nil, fmt.Errorf("%w: %w", errInput, err)
 		}
-		if !v.valid() {
+		if !v.Valid() {
 			return nil, fmt.Errorf("%w: a field of %+v is missing or out of range", errInput, v)
 		}
 		return v, do(r.Context(), r.PathValue("id"), v)
 	}
 }
 
-func list[T any](s Store, prefix string) request {
+func list[T any](s store.Store, prefix string) request {
 	return func(r *http.Request) (any, error) {
 		limit, err := strconv.Atoi(cmp.Or(r.FormValue("limit"), "100"))
 		if err != nil || limit < 1 || limit > maxPage {
 			return nil, fmt.Errorf("%w: limit must be 1 to %d", errInput, maxPage)
 		}
-		return Page[T](r.Context(), s, prefix, r.FormValue("after"), limit)
+		return store.Page[T](r.Context(), s, prefix, r.FormValue("after"), limit)
 	}
 }
 
@@ -102,9 +89,9 @@ func statusCode(err error) int {
 		return http.StatusBadRequest
 	case errors.Is(err, kv.ErrNotFound):
 		return http.StatusNotFound
-	case errors.Is(err, ErrExists):
+	case errors.Is(err, store.ErrExists):
 		return http.StatusConflict
-	case errors.Is(err, ErrNotEnough):
+	case errors.Is(err, store.ErrNotEnough):
 		return http.StatusUnprocessableEntity
 	}
 	return http.StatusServiceUnavailable // nothing has happened

@@ -3,7 +3,7 @@
 //
 //	shop -id n1 -peers n1=10.0.0.1:7001,n2=10.0.0.2:7001,n3=10.0.0.3:7001 -dir data
 //
-// store.go has all its transactions, and README.md lists its requests.
+// Package store has all its transactions, and README.md lists its requests.
 package main
 
 import (
@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/examples/shop/store"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 )
@@ -52,7 +53,7 @@ func run(ctx context.Context, o kvhost.Options, addr string) error {
 	}
 	defer h.Close() // its primaries hand over first
 
-	mux := api(Store{h.Node()})
+	mux := api(store.Store{Node: h.Node()})
 	mux.Handle("/readyz", h.Health())
 	mux.Handle("/admin/", h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}))
 	server := &http.Server{Addr: addr, Handler: mux, ReadTimeout: 10 * time.Second}

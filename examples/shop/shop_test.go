@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/examples/shop/store"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -38,9 +39,9 @@ func inShop(t *testing.T, test func(*testing.T, *shop)) {
 		s := &shop{Cluster: kvtest.NewGroup(t, copies, kvtest.Split(groups), network), t: t}
 		owners := map[cluster.GroupID]bool{}
 		for i, id := range people {
-			s.apis[i] = api(Store{s.Node(i*copies + 1)})
+			s.apis[i] = api(store.Store{Node: s.Node(i*copies + 1)})
 			s.want(200, "/customers/"+id, `{"email": "`+id+`@example.com", "balance": 100}`)
-			g, _ := s.Node(0).View().Owner(cluster.KeySlot([]byte(Customers + id)))
+			g, _ := s.Node(0).View().Owner(cluster.KeySlot([]byte(store.Customers + id)))
 			owners[g.ID] = true
 		}
 		if len(owners) != groups {
@@ -81,10 +82,11 @@ func get[T any](s *shop, path string) (v T) {
 func (s *shop) wantState(ann, bob, eve, stock int64) {
 	s.t.Helper()
 	want := map[string]int64{"ann": ann, "bob": bob, "eve": eve}
-	if got := get[Report](s, "/report").Balances; !maps.Equal(got, want) {
+	if got := get[store.Report](s, "/report").Balances; !maps.Equal(got, want) {
 		s.t.Errorf("the balances are %v, want %v", got, want)
 	}
-	if got := get[[]Entry[Product]](s, "/products"); len(got) != 1 || got[0].Value.Stock != stock {
+	got := get[[]store.Entry[store.Product]](s, "/products")
+	if len(got) != 1 || got[0].Value.Stock != stock {
 		s.t.Errorf("the products are %v, want a stock of %d", got, stock)
 	}
 }
@@ -109,7 +111,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		s.want(400, "/customers/dan", `{"email": "dan"}`)
 		s.want(400, "/customers?limit=0", "")
 		s.wantState(185, 110, 5, 2)
-		if orders := get[[]Entry[Order]](s, "/orders"); len(orders) != 1 {
+		if orders := get[[]store.Entry[store.Order]](s, "/orders"); len(orders) != 1 {
 			t.Errorf("the orders are %v, want only the first", orders)
 		}
 	})
@@ -136,7 +138,7 @@ func TestPagesAreInOrder(t *testing.T) {
 		var got []string
 		for after := ""; len(got) < 4; {
 			var ids []string
-			for _, e := range get[[]Entry[Customer]](s, "/customers?limit=3&after="+after) {
+			for _, e := range get[[]store.Entry[store.Customer]](s, "/customers?limit=3&after="+after) {
 				ids, after = append(ids, e.ID), e.ID
 			}
 			got = append(got, strings.Join(ids, " "))
@@ -167,7 +169,7 @@ func TestPrimaryIsKilled(t *testing.T) {
 				time.Sleep(delay)
 				s.Kill(i % groups * copies)
 				clients.Wait()
-				b := get[Report](s, "/report").Balances
+				b := get[store.Report](s, "/report").Balances
 				if len(b) != 4 || b["ann"] != 150 || b["bob"] != 130 || b["eve"] != 20 {
 					t.Errorf("the balances are %v", b)
 				}
@@ -200,7 +202,7 @@ func (s *shop) checkReports() (stop func()) {
 		wg.Go(func() {
 			for !stopped.Load() {
 				time.Sleep(time.Duration(1+2*i) * hop)
-				if r := get[Report](s, "/report"); r.Total != 300 {
+				if r := get[store.Report](s, "/report"); r.Total != 300 {
 					s.t.Errorf("a report has a total of %d: %v", r.Total, r.Balances)
 				}
 			}
@@ -226,8 +228,8 @@ func TestReportOutlastsItsPrimary(t *testing.T) {
 	again := false
 	for i := range 8 {
 		inShop(t, func(t *testing.T, s *shop) {
-			report := make(chan Report)
-			go func() { report <- get[Report](s, "/report") }()
+			report := make(chan store.Report)
+			go func() { report <- get[store.Report](s, "/report") }()
 			time.Sleep(time.Duration(i)*hop + hop/2)
 			s.Kill(0)
 			r := <-report

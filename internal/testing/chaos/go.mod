@@ -2,11 +2,16 @@ module github.com/hessonite/kv/internal/testing/chaos
 
 go 1.26.0
 
-replace github.com/hessonite/kv => ../../..
+replace (
+	github.com/hessonite/kv => ../../..
+	github.com/hessonite/kv/examples => ../../../examples
+	github.com/hessonite/kv/kvprom => ../../../kvprom
+)
 
 require (
 	github.com/hashicorp/go-hclog v1.6.3
-	github.com/hessonite/kv v0.0.0-00010101000000-000000000000
+	github.com/hessonite/kv v0.0.0-20261230115222-134ab57140c8
+	github.com/hessonite/kv/examples v0.0.0-00010101000000-000000000000
 	golang.org/x/net v0.57.0
 	golang.org/x/sys v0.49.0
 )
@@ -26,7 +31,7 @@ require (
 	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
 	github.com/hashicorp/golang-lru v1.0.2 // indirect
 	github.com/hashicorp/raft v1.8.0 // indirect
-	github.com/klauspost/compress v1.18.0 // indirect
+	github.com/klauspost/compress v1.20.1 // indirect
 	github.com/mattn/go-colorable v0.1.12 // indirect
 	github.com/mattn/go-isatty v0.0.14 // indirect
 	github.com/tidwall/btree v1.8.2 // indirect

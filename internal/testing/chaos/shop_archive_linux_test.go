@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/chaos/shop"
+	shop "github.com/hessonite/kv/examples/shop/store"
 	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvarchive"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/chaos/shop"
+	shop "github.com/hessonite/kv/examples/shop/store"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/chaos/shop"
+	shop "github.com/hessonite/kv/examples/shop/store"
 )
 
 // shopTimeout ends a stall, and asserts no speed.

@@ -1,6 +1,9 @@
-package main
+package store
 
-import "errors"
+import (
+	"errors"
+	"net/mail"
+)
 
 // A key is one of these prefixes and an ID. Values are JSON.
 const (
@@ -61,3 +64,25 @@ type Entry[T any] struct {
 	ID    string `json:"id"`
 	Value T      `json:"value"`
 }
+
+// Valid reports whether the address is well-formed.
+func (a Address) Valid() bool {
+	parsed, err := mail.ParseAddress(a.Email)
+	return err == nil && parsed.Address == a.Email
+}
+
+// Valid reports whether the address is well-formed and the balance in range.
+func (c Customer) Valid() bool { return c.Address.Valid() && inRange(c.Balance, 0) }
+
+// Valid reports whether price and stock are in range.
+func (p Product) Valid() bool { return inRange(p.Price, 0) && inRange(p.Stock, 0) }
+
+// Valid reports whether the count is in range.
+func (o Order) Valid() bool { return inRange(o.Count, 1) }
+
+// Valid reports whether the amount is in range.
+func (t Transfer) Valid() bool { return inRange(t.Amount, 1) }
+
+const maxNumber = 1e9 // so that a price times a count fits into an int64
+
+func inRange(n, least int64) bool { return least <= n && n <= maxNumber }

@@ -1,4 +1,5 @@
-package shop
+// Package store has the records of the shop, and all its transactions.
+package store
 
 import (
 	"cmp"
