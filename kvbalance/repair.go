@@ -79,8 +79,7 @@ func (p *planner) startOver(g *group) bool {
 	return false
 }
 
-// nowhere says which copies of a group have no place, whatever else is under way. Package
-// kvhost looks for the words "nowhere to go".
+// nowhere says which copies of a group have no place, whatever else is under way.
 func (p *planner) nowhere(g *group) {
 	for _, gap := range p.gaps(g) {
 		if gap.to != nil {
@@ -92,7 +91,8 @@ func (p *planner) nowhere(g *group) {
 				why = fmt.Sprintf("no host can take %d bytes now", g.bytes)
 			}
 		}
-		p.wait(g, gap.from, gap.why+"; nowhere to go: "+why)
+		p.steps = append(p.steps, Step{Host: gap.from.Host(), Group: g.ID, Node: gap.from,
+			Reason: gap.why + "; nowhere to go: " + why, Stranded: true})
 	}
 }
 

@@ -76,6 +76,8 @@ type Step struct {
 	Node    cluster.NodeID  // "" if it concerns no node
 	Command cluster.Command // for Propose
 	Reason  string          // for people
+	// Stranded marks a Wait for a copy that no host can take.
+	Stranded bool
 
 	// mayPass means that the step withdraws a move because of a sickness. Run first gives the
 	// sickness time to pass.

@@ -95,7 +95,7 @@ func (h *Host) leftOn(ctx context.Context, id string) (left []string, err error)
 		return left, fmt.Errorf("%w: Undrain was called", kv.ErrConflict)
 	}
 	for _, s := range h.planAfresh(ctx, v) {
-		if s.Host == id && isStranded(s) {
+		if s.Host == id && s.Stranded {
 			err = errors.Join(err, alias{fmt.Errorf("node %q: %s", s.Node, s.Reason), ErrNowhere})
 		}
 	}
@@ -105,11 +105,6 @@ func (h *Host) leftOn(ctx context.Context, id string) (left []string, err error)
 			"peers, take it out of Peers instead, and restart the hosts in turn", ErrNowhere))
 	}
 	return left, err
-}
-
-// isStranded reports whether a step says that a copy has no place.
-func isStranded(s kvbalance.Step) bool {
-	return s.Kind == kvbalance.Wait && strings.Contains(s.Reason, ErrNowhere.Error())
 }
 
 // planAfresh asks all hosts, and plans. The planner's last round may not know a host that was added

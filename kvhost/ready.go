@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -14,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/mux"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -63,7 +63,7 @@ func (h *Host) Ready(ctx context.Context) error {
 		why = fmt.Errorf("%w: %w", why, absent)
 	}
 	if ids := h.coord.OtherLists(); len(ids) > 0 && !h.coord.Status().Votes && ctx.Err() != nil &&
-		!strings.Contains(why.Error(), "other Peers") {
+		!errors.Is(why, survey.ErrOtherPeers) {
 		why = fmt.Errorf("%w; %s", why, h.otherLists(ids))
 	}
 	if ctx.Err() != nil {

@@ -131,7 +131,7 @@ func (h *Host) logProgress() {
 			}
 		}
 		for _, s := range h.round.Load().steps {
-			if !isStranded(s) || !leads(s.Group) {
+			if !s.Stranded || !leads(s.Group) {
 				continue
 			}
 			if stranded[s.Group] = true; !told[s.Group] {

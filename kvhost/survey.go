@@ -22,7 +22,7 @@ func (h *Host) planSummary() (p survey.Plan) {
 	}
 	p.Err, p.Next, p.Upgrade = survey.Text(last.err), h.openChange(), h.upgradeState()
 	for _, s := range last.steps {
-		if isStranded(s) {
+		if s.Stranded {
 			p.Stranded = s.Reason
 		} else if p.Next == "" {
 			p.Next = describeStep(h.coord.View(), s)

@@ -81,18 +81,18 @@ func (c *Coordinator) knowsDiskIn(g cluster.ID) bool {
 }
 
 // bootstrapDoubt explains why this first voter stays away from a cluster that it sees, or returns
-// "".
-func (c *Coordinator) bootstrapDoubt() string {
+// nil.
+func (c *Coordinator) bootstrapDoubt() error {
 	if !c.bootstrapping() {
-		return ""
+		return nil
 	}
 	for p, v := range c.probes.latest() {
 		if v.err == nil && !v.generation.IsZero() && !c.knowsDiskIn(v.generation) {
-			return fmt.Sprintf("voter %q cannot tell whether %q belongs to its own cluster "+
+			return fmt.Errorf("voter %q cannot tell whether %q belongs to its own cluster "+
 				"(start a voter with which it bootstrapped, or replace it)", c.opts.ID, p.ID)
 		}
 	}
-	return ""
+	return nil
 }
 
 // blankDisks returns the disks of the other first voters, if all of them answer with the same

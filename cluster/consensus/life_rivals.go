@@ -87,11 +87,11 @@ func (c *Coordinator) orphanhood(lastView time.Time) error {
 		cause, peerNames(c.others()))
 }
 
-// unlistedVoters explains why this host finds no cluster although a peer is in one, or returns "".
+// unlistedVoters explains why this host finds no cluster although a peer is in one, or returns nil.
 // All its peers answer, but they only watch voters which this host does not list.
-func (c *Coordinator) unlistedVoters() (why string) {
+func (c *Coordinator) unlistedVoters() (why error) {
 	if !c.generation().IsZero() {
-		return ""
+		return nil
 	}
 	heard := c.claims.all()
 	for _, p := range c.opts.Peers {
@@ -101,10 +101,11 @@ func (c *Coordinator) unlistedVoters() (why string) {
 		switch {
 		case p.ID == c.opts.ID:
 		case time.Since(m.at) >= 2*c.stepTimeout(), m.HasLog && !m.Generation.IsZero():
-			return ""
+			return nil
 		case !m.Generation.IsZero() && len(missed) > 0:
-			why = fmt.Sprintf("peer %q is in a cluster with %.300s, which have other Peers than "+
-				"this host (start all hosts with one list)", p.ID, peerNames(missed))
+			why = fmt.Errorf("peer %q is in a cluster with %.300s, which have %w than "+
+				"this host (start all hosts with one list)", p.ID, peerNames(missed),
+				survey.ErrOtherPeers)
 		}
 	}
 	return why

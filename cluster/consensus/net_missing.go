@@ -197,11 +197,11 @@ func (c *Coordinator) Explain() error {
 		return nil
 	}
 	gone, _ := c.absences()
-	if doubt := cmp.Or(c.bootstrapDoubt(), c.unlistedVoters()); doubt != "" {
-		gone = slices.Insert(gone, 0, doubt)
-	}
-	if len(gone) == 0 {
-		return nil
+	switch doubt := cmp.Or(c.bootstrapDoubt(), c.unlistedVoters()); {
+	case len(gone) == 0:
+		return doubt
+	case doubt != nil:
+		return fmt.Errorf("%w; %s", doubt, strings.Join(gone, "; "))
 	}
 	return errors.New(strings.Join(gone, "; "))
 }

@@ -22,6 +22,9 @@ type Result struct {
 // ErrForeign is the Answer.Err of a node whose coordinator is of another generation.
 var ErrForeign = errors.New("it belongs to another cluster")
 
+// ErrOtherPeers is matched by an error that tells of hosts with another list of peers.
+var ErrOtherPeers = errors.New("other Peers")
+
 // Answer is what a node has said, or why it has not.
 type Answer struct {
 	Node
