@@ -6,7 +6,7 @@ replace github.com/hessonite/kv => ../../
 
 require (
 	github.com/caddyserver/certmagic v0.25.6
-	github.com/hessonite/kv v0.0.0-20261230115222-134ab57140c8
+	github.com/hessonite/kv v0.0.0-20270103094741-557936d6ee81
 )
 
 require (

@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hessonite/kv => ../../
 
 require (
-	github.com/hessonite/kv v0.0.0-20261230115222-134ab57140c8
+	github.com/hessonite/kv v0.0.0-20270103094741-557936d6ee81
 	go.opentelemetry.io/otel v1.41.0
 	go.opentelemetry.io/otel/trace v1.41.0
 )
