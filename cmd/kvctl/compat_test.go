@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -51,6 +52,50 @@ func TestCompatArchive(t *testing.T) {
 				}
 				d.kvctl("restore -to "+allNodes(c)+" -at latest archive -yes", 0)
 				was.CheckScan(d.Context(), d.T, c.Node(0))
+			})
+		})
+	}
+}
+
+// The encrypted backup set and archive of an earlier release restore every entry.
+func TestCompatEncryptedBackups(t *testing.T) {
+	for _, release := range compat.Releases() {
+		was := release.State(t, "closed")
+		if was.AgeKey == "" {
+			continue // the release could not encrypt
+		}
+		was.Restored()
+		was.Archived()
+		for _, source := range []string{"set", "-at latest archive"} {
+			t.Run(string(release)+"/"+source, func(t *testing.T) {
+				t.Chdir(t.TempDir())
+				release.Unpack(t, "sealed", ".")
+				atDesk(t, kvtest.NewCluster, len(was.Groups), func(d *desk, c *kvtest.Cluster) {
+					d.must(os.WriteFile("key", []byte(was.AgeKey), 0o600))
+					d.kvctl("restore -decrypt key -to "+allNodes(c)+" "+source+" -yes", 0)
+					was.CheckScan(d.Context(), d.T, c.Node(0))
+				})
+			})
+		}
+	}
+}
+
+// The export of an earlier release brings back every entry, and a table that works.
+func TestCompatExport(t *testing.T) {
+	for _, release := range compat.Releases() {
+		was := release.State(t, "closed")
+		if !was.Export {
+			continue // the release had no exports
+		}
+		t.Run(string(release), func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			release.Unpack(t, "export", ".")
+			was.Imported()
+			was.Archived()
+			atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
+				d.kvctl("import -raw all.jsonl -yes", 0)
+				was.CheckScan(d.Context(), d.T, c.Node(0))
+				was.CheckTable(d.Context(), d.T, c.Node(0))
 			})
 		})
 	}

@@ -42,8 +42,9 @@ func (r Release) read(t testing.TB, name string) []byte {
 	return b
 }
 
-// Unpack extracts the folder "closed", "killed", "backup" or "archive" into dir. The first two have
-// a directory for each host. These take the place of the originals: see adopt.
+// Unpack extracts a folder into dir: "closed", "killed", "backup", "archive", or one that State
+// names. The first two have a directory for each host. Directories take the place of the
+// originals: see adopt.
 func (r Release) Unpack(t testing.TB, name, dir string) {
 	t.Helper()
 	z, err := gzip.NewReader(bytes.NewReader(r.read(t, "files.tar.gz")))

@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// State is what a cluster held when it stopped, as the release itself reported it.
+// State is what a cluster or node held when it stopped, as the release itself reported it.
 type State struct {
 	// Written is when the hosts stopped. Receipts last only minutes: set the clock by it.
 	Written   time.Time
@@ -34,6 +34,17 @@ type State struct {
 	// Decided and Undecided count the transactions across groups that were open at the kill. The
 	// entries include all writes of the former, and none of the latter.
 	Decided, Undecided int
+
+	Users  []User   // see CheckTable
+	Jobs   bool     // see CheckJobs
+	Export bool     // "export" has all.jsonl, with the state "closed"
+	AgeKey string   // decrypts the archive and the set in "sealed", which have that state too
+	Nodes  []string // standalone nodes: each name is that of a folder, and of a state
+
+	// Only a standalone node has these. Changed lists the keys that it wrote after Position.
+	EncryptionKey []byte
+	Position      kv.Position
+	Changed       []string
 
 	// entries maps a key to its version, expiry and hash, or to deleted.
 	entries map[string]string
@@ -63,7 +74,7 @@ const (
 	busy = "busy/"
 )
 
-// State returns the state "closed" or "killed". The backup set holds the former.
+// State returns "closed", "killed", or one of State.Nodes. The backup set holds the first.
 func (r Release) State(t testing.TB, name string) *State {
 	t.Helper()
 	s := &State{entries: map[string]string{}, unlisted: []string{busy}}
@@ -95,6 +106,13 @@ func (s *State) Note(it kv.Item) { s.entries[string(it.Key)] = fact(it) }
 func (s *State) Restored() {
 	for key, what := range s.entries {
 		s.entries[key] = what[max(strings.LastIndex(what, "-"), 0):]
+	}
+}
+
+// Imported makes the checks ignore versions, which an export lacks.
+func (s *State) Imported() {
+	for key, what := range s.entries {
+		s.entries[key] = what[max(strings.Index(what, "\t"), 0):]
 	}
 }
 
