@@ -12,6 +12,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -111,6 +112,7 @@ func TestDirectoryInsideAnother(t *testing.T) {
 
 // A member of one cluster cannot open the directory of a member of another cluster.
 func TestDirectoryOfAnotherCluster(t *testing.T) {
+	testsize.RealTime(t)
 	ctx := within(t, time.Minute)
 	dir := t.TempDir()
 	open := func(name string) error {

@@ -202,6 +202,7 @@ func TestSlipsAreNamed(t *testing.T) {
 // All hosts have the same blank in the cluster's name. None of them founds a cluster under that
 // name.
 func TestNoClusterIsFoundedUnderASlip(t *testing.T) {
+	testsize.RealTime(t)
 	hosts := slipHosts(t, false)
 	ctx := within(t, time.Minute)
 	ends := make(chan error, len(hosts))
@@ -220,6 +221,7 @@ func TestNoClusterIsFoundedUnderASlip(t *testing.T) {
 // Only one host of three runs. Every call that waits for the others names them when its context
 // ends, with their addresses.
 func TestAloneNamesWhoIsMissing(t *testing.T) {
+	testsize.Slow(t)
 	bubble(t, func(t *testing.T) {
 		network := transport.NewNetwork()
 		end := network.Node("n1")

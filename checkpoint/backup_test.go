@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testseed"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var held = cluster.Slots(0, 5460).Union(cluster.Slots(7000, 7000))
@@ -144,6 +145,7 @@ func TestGoldenBackup(t *testing.T) {
 // Cut at, before and behind each boundary: the damage is told where the section begins that is not
 // whole.
 func TestBackupCutAtEachBoundary(t *testing.T) {
+	testsize.Slow(t)
 	b := backup(t, 0, 1)
 	at := starts(t, b)
 	for i, end := range at {
@@ -164,6 +166,7 @@ func TestBackupCutAtEachBoundary(t *testing.T) {
 }
 
 func TestFlippedBitsInABackup(t *testing.T) {
+	testsize.Slow(t)
 	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	b := backup(t, 0, seed)
@@ -183,6 +186,7 @@ func TestFlippedBitsInABackup(t *testing.T) {
 }
 
 func TestMissingRepeatedAndMovedSectionsInABackup(t *testing.T) {
+	testsize.Slow(t)
 	b := backup(t, 0, 1)
 	at := starts(t, b)
 	part := func(i int) []byte { return b[at[i]:at[i+1]] }

@@ -232,6 +232,7 @@ func (s *trickle) Put(ctx context.Context, name string, r io.Reader) error {
 
 // A file of more than cutBuffer streams, so that the primary keeps its capture meanwhile.
 func TestLargeFileAndASlowStore(t *testing.T) {
+	testsize.Slow(t)
 	inRig(t, 1, 1, func(r *rig) {
 		r.pad(cutBuffer/60_000+40, 60_000)
 		hears, cancel := context.WithCancel(r.Context())

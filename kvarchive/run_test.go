@@ -34,6 +34,7 @@ func TestRunRefusesBadOptions(t *testing.T) {
 
 // With little data, the first full file is soon replaced. With more, merges build on it.
 func TestEachMomentWithinKeepIsRestorable(t *testing.T) {
+	testsize.Slow(t)
 	for _, padding := range []int{0, 400} {
 		inRig(t, 1, 2, func(r *rig) {
 			r.pad(padding, 1000)
@@ -143,6 +144,7 @@ func TestStepsComeFromTheLog(t *testing.T) {
 
 // No full file of a merge ever arrives. So both parts of a split have only the parent's.
 func TestCutsGoOnThroughASplitWithoutFullFiles(t *testing.T) {
+	testsize.Slow(t)
 	inRig(t, 2, 1, func(r *rig) {
 		r.pad(100, 100)
 		r.options.Timeout = 3 * every
@@ -180,6 +182,7 @@ func TestCutsGoOnThroughASplitWithoutFullFiles(t *testing.T) {
 }
 
 func TestSplitFailoverAndNewHolder(t *testing.T) {
+	testsize.Slow(t)
 	inRig(t, 4, 1, func(r *rig) {
 		r.pad(600, 1000)
 		r.run(0)

@@ -44,6 +44,7 @@ func TestSeeds(t *testing.T) {
 
 // In this seed, a cut saved a group in full after its merges had failed, and the trouble stayed.
 func TestSeedThatHasFailed(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) { newWorld(t, 2628).live() })
 }
 

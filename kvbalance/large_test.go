@@ -58,4 +58,7 @@ func TestScenario64HostsComeAndGo(t *testing.T) {
 	})
 }
 
-func TestScenario65CopyStalls(t *testing.T) { cannotTake(t, "stall", "not advanced") }
+func TestScenario65CopyStalls(t *testing.T) {
+	testsize.Slow(t)
+	cannotTake(t, "stall", "not advanced")
+}

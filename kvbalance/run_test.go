@@ -30,6 +30,7 @@ func bubble(t *testing.T, name string, f func(*testing.T)) {
 }
 
 func TestRunFounds(t *testing.T) {
+	testsize.Slow(t)
 	for _, i := range []int{0, 1, 3, 6, 7} {
 		spread, late, old := i&1 != 0, i&2 != 0, i&4 != 0
 		bubble(t, fmt.Sprintf("spread=%t,late=%t,old=%t", spread, late, old), func(t *testing.T) {
@@ -118,6 +119,7 @@ func (f *fleet) midMove(pick func(cluster.Group, cluster.Member) cluster.NodeID)
 func target(_ cluster.Group, m cluster.Member) cluster.NodeID { return m.Node }
 
 func TestScenario64OneHostComes(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := newFleet(t, cluster.Placement{Copies: 2, Spread: true, Floor: 4 << 10})
 		f.start(0, 1, 2)
@@ -134,6 +136,7 @@ func TestScenario64OneHostComes(t *testing.T) {
 }
 
 func TestScenario65HostCannotTakeTheCopy(t *testing.T) {
+	testsize.Slow(t)
 	cannotTake(t, "memory", "h03")
 	cannotTake(t, "disk", "planned fault")
 	cannotTake(t, "room", "")
@@ -172,6 +175,7 @@ func cannotTake(t *testing.T, fault, text string) {
 }
 
 func TestScenario65HostReturnsTooLate(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()
 		onDisk := func(o *kv.Options) { o.Dir = dir }

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/internal/testing/testseed"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -170,6 +171,7 @@ func TestMoreThanTheStoreHolds(t *testing.T) {
 
 // A source counts upwards, and each change is followed by Delete, while both primaries are killed.
 func TestNothingOlderThanADelete(t *testing.T) {
+	testsize.Slow(t)
 	t.Run("fresh values", func(t *testing.T) { testNothingOlder(t, options{}) })
 	t.Run("old values", func(t *testing.T) {
 		testNothingOlder(t, options{TTL: 20 * time.Millisecond, StaleWhileRevalidate: time.Minute})

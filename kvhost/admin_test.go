@@ -85,6 +85,7 @@ func TestAdminPlacesCopies(t *testing.T) {
 }
 
 func TestPlanSaysWhyOneTagIsNotSpread(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread, o.SplitFloor = true, 16<<10 }
 		c.start("a", "b", "c")
@@ -117,6 +118,7 @@ func (c *hosts) recoverBehind() {
 }
 
 func TestFailoverAfterRecoverPromisesNothing(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.recoverBehind()
 		c.order(admin.Order{Name: "failover", Node: "a"}, "MAY BE LOST", "may be missing")
@@ -124,6 +126,7 @@ func TestFailoverAfterRecoverPromisesNothing(t *testing.T) {
 }
 
 func TestForceAfterRecoverPassesOverNoMember(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.recoverBehind()
 		must(c.T, os.RemoveAll(filepath.Join(c.options("b").Dir, voterDir)))

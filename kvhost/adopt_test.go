@@ -27,6 +27,7 @@ func (c *hosts) countAlone(dir string, want int64) {
 }
 
 func TestStandaloneBecomesThreePeersAndBack(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		dir := c.options("b").Dir
 		c.countAlone(dir, 1)
@@ -49,6 +50,7 @@ func TestStandaloneBecomesThreePeersAndBack(t *testing.T) {
 
 // Released locks leave no key. Only the position of the empty store keeps their tokens rising.
 func TestTokensRiseFromStandaloneToPeersAndBack(t *testing.T) {
+	testsize.RealTime(t)
 	withHosts(t, func(c *hosts) {
 		dir, last := c.options("a").Dir, uint64(0)
 		turn := func(n *kv.Node) {
@@ -87,6 +89,7 @@ func TestStandaloneThatWasMovedByHand(t *testing.T) {
 
 // A large store takes long to open. The empty peers must not go ahead meanwhile.
 func TestPeersWaitForOneThatOpens(t *testing.T) {
+	testsize.RealTime(t)
 	withHosts(t, func(c *hosts) {
 		listening, err := c.net.Listen(
 			transport.MemoryOptions{NodeID: "a", ClusterID: "orders", Addr: "a:1"})
@@ -153,6 +156,7 @@ func TestMemberOfANamelessClusterIsNotAdopted(t *testing.T) {
 }
 
 func TestGroupsStayWithOnePeer(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
 		c.found("ab")

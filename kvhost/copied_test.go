@@ -100,6 +100,7 @@ func TestOnlyHostServesFromACopy(t *testing.T) {
 }
 
 func TestOlderCopySaysWhatItIs(t *testing.T) {
+	testsize.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -138,6 +139,7 @@ func TestOlderCopySaysWhatItIs(t *testing.T) {
 
 // The old directory has an old voter too, whose view names the incarnation that closed it.
 func TestOlderCopyOfAHostDoesNotLead(t *testing.T) {
+	testsize.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -162,6 +164,7 @@ func TestOlderCopyOfAHostDoesNotLead(t *testing.T) {
 }
 
 func TestHostsWithSeveralNodesServeFromCopies(t *testing.T) {
+	testsize.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}

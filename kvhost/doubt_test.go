@@ -63,6 +63,7 @@ func TestStandaloneDirectoryAsksThePeers(t *testing.T) {
 
 // The copies start while they cannot reach each other, so asking does not help.
 func TestCopiesOfAStandaloneDirectoryServeNothing(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		for _, id := range []string{"a", "b", "c"} {
 			c.countAlone(c.options(id).Dir, 1)
@@ -94,6 +95,7 @@ func TestCopiesOfAStandaloneDirectoryServeNothing(t *testing.T) {
 }
 
 func TestSpareForwardsToNoOtherCluster(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		spare := c.open(c.spare("b", "a"))
@@ -128,6 +130,7 @@ func TestSpareForwardsToNoOtherCluster(t *testing.T) {
 }
 
 func TestSpareSaysThatAllVotersAreLost(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
 		c.found("ab")
@@ -144,6 +147,7 @@ func TestSpareSaysThatAllVotersAreLost(t *testing.T) {
 }
 
 func TestLonePeerBesideItsClusterServesNothing(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
 		c.found("abc")
@@ -175,6 +179,7 @@ func TestLonePeerWaitsToBeCalled(t *testing.T) {
 
 // The leader lists no host of the other cluster. Only a follower does.
 func TestDoubtReachesTheLeader(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.found("def")
@@ -213,6 +218,7 @@ func TestStrayHostsStopNoCluster(t *testing.T) {
 }
 
 func TestHostsThatHaveLeftReturnAsEmptyOnes(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.count("a", 1)
@@ -227,6 +233,7 @@ func TestHostsThatHaveLeftReturnAsEmptyOnes(t *testing.T) {
 }
 
 func TestUndoneChangeKeepsTheCopies(t *testing.T) {
+	testsize.Slow(t)
 	for _, copies := range []int{2, 3} {
 		withHosts(t, func(c *hosts) {
 			c.found("a")
@@ -263,6 +270,7 @@ func TestRequestsNameAWrongClusterName(t *testing.T) {
 // A second cluster has the same name and IDs at other addresses, as in two environments. One of its
 // hosts gets one wrong address, and then the right one again.
 func TestWrongAddressStopsOnlyItsOwnCluster(t *testing.T) {
+	testsize.Slow(t)
 	for _, peers := range []string{"a", "abc"} {
 		withHosts(t, func(c *hosts) {
 			c.found(peers)
@@ -290,6 +298,7 @@ func TestWrongAddressStopsOnlyItsOwnCluster(t *testing.T) {
 }
 
 func TestClustersMeetAtASpare(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		must(c.T, c.open(c.spare("x", "a")).Ready(c.within(time.Minute)))
@@ -305,6 +314,7 @@ func TestClustersMeetAtASpare(t *testing.T) {
 }
 
 func TestHostThatHasLeftCanBeRecovered(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.roll("abc", "a")
@@ -320,6 +330,7 @@ func TestHostThatHasLeftCanBeRecovered(t *testing.T) {
 }
 
 func TestWorkerWaitsForItsClusterBesideAStray(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		o := c.options("w")

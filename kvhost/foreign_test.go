@@ -32,6 +32,7 @@ func scatter(t *testing.T, dir, names string) {
 }
 
 func TestForeignFilesAreRefused(t *testing.T) {
+	testsize.RealTime(t)
 	for what, names := range map[string]string{
 		"Badger":         "000001.vlog DISCARD KEYREGISTRY LOCK MANIFEST",
 		"Badger in data": "data/000001.vlog data/LOCK data/MANIFEST",

@@ -40,6 +40,7 @@ func TestPeerWithDataFoundsNoSecondCluster(t *testing.T) {
 
 // Two peers lose their disks, and return while the survivor is down.
 func TestWaitForAllPeersFoundsNoSecondCluster(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
 		c.start("a", "b", "c")
@@ -60,6 +61,7 @@ func TestWaitForAllPeersFoundsNoSecondCluster(t *testing.T) {
 
 // Only founding needs all peers.
 func TestWaitForAllPeersWaitsOnce(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		var log foundingLog
 		c.adjust = func(o *Options) { o.WaitForAllPeers, o.Logger = true, log.logger() }

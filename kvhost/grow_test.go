@@ -190,6 +190,7 @@ func TestScenario66HostsComeAndGo(t *testing.T) {
 }
 
 func TestClusterKeepsItsPlacement(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Copies, o.Zone = 2, "zone-"+o.ID }
 		c.start("a", "b")
@@ -270,6 +271,7 @@ func FuzzDecodeReport(f *testing.F) {
 
 // What fits on one host fits on another with the same options.
 func TestFullGroupGetsANewCopy(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise, o.Node.MaxMemory = o.ID+":1", 1<<20 }
 		c.start("a", "b", "c", "d")
@@ -287,6 +289,7 @@ func TestFullGroupGetsANewCopy(t *testing.T) {
 
 // A member that was away needs a sync that does not fit beside its old data, and there is no spare.
 func TestFullMemberReturns(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Node.MaxMemory, o.Node.LogBytes = 1<<20, 1<<20 }
 		c.start("a", "b", "c")

@@ -64,6 +64,7 @@ func TestRequestWaitsForTheFounding(t *testing.T) {
 }
 
 func TestWriteWaitsForASecondCopy(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		primary, second, third := c.roles()
@@ -129,6 +130,7 @@ func TestCloseDoesNotWaitWithoutVoters(t *testing.T) {
 // A service's load ends when the service stops. The last host then still waits for the voters with
 // a time-out that the load has stretched, and must not take that wait for a hung disk.
 func TestCloseOfTheLastHostAsItsLoadEnds(t *testing.T) {
+	testsize.Slow(t)
 	withLoadedHosts(t, nil, func(c *loaded) {
 		c.stop("ab")
 		time.Sleep(15 * time.Second) // the engine has flushed all, so the disk shows no more steps
@@ -155,6 +157,7 @@ func TestEachDiskIsLostInTurn(t *testing.T) {
 }
 
 func TestLostMajorityNamesTheCommand(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)

@@ -5,10 +5,13 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // The only peer that is left has not heard of the move to d, nor of the writes since.
 func TestRecoverKeepsACopyWhoseMoveWasLost(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
 		c.start("a", "b", "c", "d")

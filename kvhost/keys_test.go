@@ -166,6 +166,7 @@ func stamps(t *testing.T, dir string) map[string]string {
 }
 
 func TestHostWithAWrongKeyChangesNothing(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = spreadWith(secretKey(1))
 		c.start("a", "b", "c")

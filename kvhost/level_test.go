@@ -136,6 +136,7 @@ func TestRestartIsAgainstRaising(t *testing.T) {
 }
 
 func TestOldProgramsAreRefused(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		tooOld := func(err error, level feature.Gate) {
 			c.Helper()
@@ -166,6 +167,7 @@ func TestOldProgramsAreRefused(t *testing.T) {
 }
 
 func TestCallFailsAtOnceBelowItsLevel(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		transact := func(h *Host) error {
 			return h.Node().Transact(c.within(time.Minute), func(*kv.Tx) error { return nil })

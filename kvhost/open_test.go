@@ -23,6 +23,7 @@ func alone(t *testing.T) Options {
 }
 
 func TestWrongOptionsLeaveNothing(t *testing.T) {
+	testsize.RealTime(t)
 	for word, spoil := range map[string]func(*Options){
 		"Cluster is empty": func(o *Options) { o.Cluster = "" },
 		"Options.ID, ":     func(o *Options) { o.ID = "a " },

@@ -102,6 +102,7 @@ func TestOnePeerBecomesThree(t *testing.T) {
 // Hosts restart in any order. Those that leave stop as soon as the last one is ready, and come back
 // with their old directories.
 func TestPeersComeAndGo(t *testing.T) {
+	testsize.Slow(t)
 	steps := []string{"b", "abc", "abcde", "cde", "abcde", "d"}[:testsize.Pick(1, 1, 6)]
 	for round := range testsize.Pick(1, 1, 10) {
 		seed := testseed.For(t) + uint64(round)
@@ -158,6 +159,7 @@ func TestOldVolumesGetVotes(t *testing.T) {
 }
 
 func TestRemovedPeerStaysRemoved(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		must(c.T, c.up["a"].Coordinator().RemoveVoter(c.within(time.Minute), "c"))
@@ -170,6 +172,7 @@ func TestRemovedPeerStaysRemoved(t *testing.T) {
 
 // A host that is started with an old list leads the voters and the group, and takes nothing away.
 func TestOldListTakesNothingAway(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		c.roll("bca", "abc")
@@ -205,6 +208,7 @@ func TestOldListTakesNothingAway(t *testing.T) {
 
 // A host without a vote is made the only peer. The rule is to keep an old one.
 func TestListWithoutAnOldPeer(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("ab")
 		spare := c.listing("d", "ab")
@@ -242,6 +246,7 @@ func TestCopiesThatWereSetStay(t *testing.T) {
 
 // Without WaitForAllPeers, nothing tells the new peers that the old one has data.
 func TestNewPeersFoundASecondCluster(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		c.count("a", 1)

@@ -95,6 +95,7 @@ func TestRestoreOfSeveralGroups(t *testing.T) {
 }
 
 func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
@@ -111,6 +112,7 @@ func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
 }
 
 func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
 		c.start("a", "b", "c", "d")
@@ -131,6 +133,7 @@ func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
 // Recover cannot be undone, and another survivor may have sound data. If there is none, one flipped
 // bit must not cost the other keys.
 func TestRecoverRefusesDamagedData(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		last, second, third := c.roles()
@@ -162,6 +165,7 @@ func TestRecoverRefusesDamagedData(t *testing.T) {
 
 // An operator takes time between the steps, in which the hosts must undo nothing.
 func TestRestoreIntoRunningHosts(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
@@ -200,6 +204,7 @@ func TestRestoreIntoRunningHosts(t *testing.T) {
 
 // Only the first peer is restored. The others start later, with empty directories.
 func TestRestoreOnOneHostKeepsThePlacement(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // Before a split, a host may have two members of one group. They share a disk.
 func TestMinInSyncCountsHosts(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		primary, second, third := c.roles()

@@ -94,6 +94,7 @@ func (w ward) isReady(i int) bool {
 // A rolling update goes on beside a slow replica, which can stand in, and stops at a hung one. In
 // an idle group the replica returns only once its disk has proved to be well.
 func TestSidelinedHostIsReadyWhileItFollows(t *testing.T) {
+	testsize.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
 		w.SlowDisk(sick, 50*time.Millisecond)
@@ -121,6 +122,7 @@ func TestSidelinedHostIsReadyWhileItFollows(t *testing.T) {
 }
 
 func TestKeepSlowReplicas(t *testing.T) {
+	testsize.Slow(t)
 	keep := func(_ int, o *kvhost.Options) { o.KeepSlowReplicas = true }
 	inWard(t, keep, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
@@ -131,6 +133,7 @@ func TestKeepSlowReplicas(t *testing.T) {
 }
 
 func TestSlowLeaderHandsTheLeadOver(t *testing.T) {
+	testsize.Slow(t)
 	for _, flush := range []time.Duration{150 * time.Millisecond, 2 * time.Second} {
 		inWard(t, nil, func(t *testing.T, w ward) {
 			primary, sick, _ := w.apart()
@@ -148,6 +151,7 @@ func TestSlowLeaderHandsTheLeadOver(t *testing.T) {
 
 // A follower's disk is better although the way to it takes longer than the leader's flush.
 func TestSlowLeaderHandsTheLeadToAnotherRegion(t *testing.T) {
+	testsize.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, _ := w.apart()
 		for i := range 3 {
@@ -165,6 +169,7 @@ func TestSlowLeaderHandsTheLeadToAnotherRegion(t *testing.T) {
 
 // Every renewal of a lease would cross the leader's slow links twice.
 func TestFarLeaderHandsTheLeadOver(t *testing.T) {
+	testsize.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, sick, third := w.apart()
 		slow := func(a, b int) {
@@ -206,6 +211,7 @@ func TestLeaderThatMissesThePrimaryAsksAnotherVoter(t *testing.T) {
 
 // Nobody would do better, so nothing changes. The leases grow, and a failover still works.
 func TestEquallySickHostsGoOn(t *testing.T) {
+	testsize.Slow(t)
 	for name, harm := range map[string]func(ward, int){
 		"slow disks": func(w ward, i int) { w.SlowDisk(i, 400*time.Millisecond) },
 		"far apart": func(w ward, i int) {
@@ -330,6 +336,7 @@ func TestOptionsForSickHosts(t *testing.T) {
 
 // A replica whose link is too narrow falls ever farther behind. Writers would wait long for it.
 func TestHostThatFallsBehindIsNotReady(t *testing.T) {
+	testsize.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
 		w.Network.Rate(cluster.NodeID(kvtest.ID(primary)), cluster.NodeID(kvtest.ID(sick)), 100<<10)

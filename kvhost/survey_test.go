@@ -27,6 +27,7 @@ func (c *hosts) finds(id, pattern string) {
 const allIsWell = `Settled:true Problems:\[\]`
 
 func TestSurveyWhileVotersAreLost(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
@@ -55,6 +56,7 @@ func TestSurveyWhileVotersAreLost(t *testing.T) {
 }
 
 func TestDeadHostIsOneProblem(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread, o.GoneAfter = true, 20*time.Second }
 		c.start("a", "b", "c")

@@ -207,6 +207,7 @@ func (c *crowd) waitForLock(n *kv.Node, signals chan<- error) {
 // A host that has just started has no view yet, so it cannot know that its cluster has several
 // groups. These calls must wait for the view, and not fall back on the first node's own group.
 func TestCallsOfARestartedHostCoverAllGroups(t *testing.T) {
+	testsize.Slow(t)
 	for name, call := range map[string]func(c *hosts, n *kv.Node, from kv.Position){
 		"Watch": func(c *hosts, n *kv.Node, _ kv.Position) {
 			seen := 0

@@ -82,6 +82,7 @@ func TestWorkerAnswersItsFirstCall(t *testing.T) {
 }
 
 func TestWorkerOutlastsFailoverAndSplit(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.SplitFloor = 1 }
 		w, _ := c.worker()
@@ -134,6 +135,7 @@ func TestWorkerOutlastsItsPeers(t *testing.T) {
 }
 
 func TestWorkersLeaveNothingBehind(t *testing.T) {
+	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)

@@ -61,6 +61,7 @@ func TestHostsShareTheJobs(t *testing.T) {
 }
 
 func TestABusyConsumerHoldsNoJobUp(t *testing.T) {
+	testsize.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[int]("q", Options{})
 		work(n, q, 1, func(ctx context.Context, _ *Job[int]) error {
@@ -87,6 +88,7 @@ func TestABusyConsumerHoldsNoJobUp(t *testing.T) {
 }
 
 func TestLeases(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, q := kvtest.NewHosts(t, 3), New[int]("q", Options{Lease: 3 * time.Second, Tries: 1})
 		var worker [8]int
@@ -163,6 +165,7 @@ func TestAJobThatItsConsumerDoesNotHold(t *testing.T) {
 }
 
 func TestJobThatEndsItsHostsDiesAlone(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, q := kvtest.NewHosts(t, 1), New[int]("q", Options{Lease: 500 * time.Millisecond})
 		for i := range 8 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // These tests have programs that differ write one table.
@@ -78,6 +79,7 @@ func TestNoFieldIsErasedInSilence(t *testing.T) {
 }
 
 func TestSweepPassesRecordsWithManyLongKeys(t *testing.T) {
+	testsize.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		old, next := New("u", userID), New("u", userID)
 		byTag := next.Multi("tags", tags)

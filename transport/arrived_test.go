@@ -3,10 +3,13 @@ package transport
 import (
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // The bytes of a frame count as they come; heads of frames and heartbeats do not.
 func TestTCPCountsWhatHasArrivedOfAFrame(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	c, s := admitted(t, b)
 	arrives := func(want int64) {

@@ -29,6 +29,7 @@ func (a *authority) renewed(t *testing.T, d time.Duration) *authority {
 }
 
 func TestCertificateExpires(t *testing.T) {
+	testsize.RealTime(t)
 	ca := newAuthority(t)
 	short, long := ca.issue(t, lasting(time.Minute)), ca.issue(t, lasting(9*time.Hour))
 	over, both, deputy := ca.renewed(t, -time.Minute), ca.renewed(t, 5*time.Hour), ca.deputy(t)
@@ -82,6 +83,7 @@ func TestCertificateExpiresFollowsTheFilesInUse(t *testing.T) {
 }
 
 func TestWrongCertificateBlamesItsOwner(t *testing.T) {
+	testsize.RealTime(t)
 	ca := newAuthority(t)
 	start := func(cert tls.Certificate) error {
 		_, err := transport.ListenTCP("127.0.0.1:0",

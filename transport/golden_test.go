@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // golden is the bytes of a file in testdata: hexadecimal, with comments. What a released version
@@ -181,6 +183,7 @@ func TestGoldenDelay(t *testing.T) {
 
 // Releases in a row form one cluster, whoever dials; releases further apart say why they do not.
 func TestVersionsMeet(t *testing.T) {
+	testsize.RealTime(t)
 	for _, c := range []struct {
 		name         string
 		older, newer [2]uint16

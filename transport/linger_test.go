@@ -59,6 +59,7 @@ func (r slowReader) Read(b []byte) (int, error) {
 // A handler closes its stream itself, and the transport does so once more. What was sent before
 // still arrives.
 func TestTCPClosedTwiceInPeace(t *testing.T) {
+	testsize.RealTime(t)
 	const size = 24 << 20
 	a, b := listen(t, TCPOptions{NodeID: "a"}), listen(t, TCPOptions{NodeID: "b"})
 	b.Handle("test", func(s Stream) {

@@ -6,10 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
 func TestRequireURI(t *testing.T) {
+	testsize.RealTime(t)
 	ca := newAuthority(t)
 	files := func(require bool, name func(*x509.Certificate)) transport.TLSFiles {
 		f := ca.files(t, ca.issue(t, name))

@@ -147,6 +147,7 @@ func TestKindsOfStrangers(t *testing.T) {
 
 // Each end says so when only the other speaks TLS: it is the most frequent mistake of operators.
 func TestTLSAtOneEndOnly(t *testing.T) {
+	testsize.RealTime(t)
 	ca := newAuthority(t)
 	with, without := listenTLS(t, "b", ca.config(t, ca.issue(t, uri("prod", "b")))), listenTLS(t, "b", nil)
 	for _, c := range []struct{ from, to transport.Transport }{{with, without}, {without, with}} {
@@ -292,6 +293,7 @@ func measure() usage {
 // Strangers who come again and again, faster than anybody can be refused, do not keep out a node on
 // another host.
 func TestStormFromOneHost(t *testing.T) {
+	testsize.RealTime(t)
 	ca := newAuthority(t)
 	b, err := transport.ListenTCP(here+":0", transport.TCPOptions{NodeID: "b", ClusterID: "prod", MaxHandshakes: 16,
 		TLS: ca.config(t, ca.issue(t, uri("prod", "b")))})
@@ -338,6 +340,7 @@ func TestStormFromOneHost(t *testing.T) {
 
 // One peer cannot take all the streams that there are.
 func TestMaxPeerConns(t *testing.T) {
+	testsize.RealTime(t)
 	ca := newAuthority(t)
 	b, err := transport.ListenTCP(here+":0", transport.TCPOptions{NodeID: "b", ClusterID: "prod", MaxConns: 3, MaxPeerConns: 2,
 		TLS: ca.config(t, ca.issue(t, uri("prod", "b")))})

@@ -107,6 +107,7 @@ func encodeFrame(kind frameKind, head, body []byte) []byte {
 }
 
 func TestTCPStrangersAreRefused(t *testing.T) {
+	testsize.RealTime(t)
 	good := validHello(&tcpTransport{o: TCPOptions{ClusterID: "here"}})
 	flipped := good.encode()
 	flipped[20] ^= 1
@@ -141,6 +142,7 @@ func TestTCPStrangersAreRefused(t *testing.T) {
 }
 
 func TestTCPRefusalsAtTheDial(t *testing.T) {
+	testsize.RealTime(t)
 	for name, c := range map[string]struct {
 		a, b     TCPOptions
 		versions [2]uint16 // of b
@@ -168,6 +170,7 @@ func TestTCPRefusalsAtTheDial(t *testing.T) {
 
 // A node that is taken for another says so, and runs no handler.
 func TestTCPHelloForAnotherNode(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	b.Handle("test", func(Stream) { t.Error("the handler ran") })
 	h := validHello(b)
@@ -181,6 +184,7 @@ func TestTCPHelloForAnotherNode(t *testing.T) {
 
 // Whoever answers, the dial ends with a typed error.
 func TestTCPDialsToImpostors(t *testing.T) {
+	testsize.RealTime(t)
 	corrupt := (&answer{version: 1, node: "b"}).encode()
 	corrupt[len(corrupt)-1] ^= 1
 	for name, c := range map[string]struct {
@@ -221,6 +225,7 @@ func TestTCPDialsToImpostors(t *testing.T) {
 }
 
 func TestTCPSlowHandshakesAreCut(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b", HandshakeTimeout: 100 * time.Millisecond, MaxHandshakes: 2})
 	b.Handle("test", func(s Stream) { s.Recv(context.Background()) })
 	var slow []net.Conn
@@ -243,6 +248,7 @@ func TestTCPSlowHandshakesAreCut(t *testing.T) {
 
 // A dial to a host that accepts and says nothing ends by itself.
 func TestTCPDialToASilentHost(t *testing.T) {
+	testsize.RealTime(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -260,6 +266,7 @@ func TestTCPDialToASilentHost(t *testing.T) {
 }
 
 func TestTCPMaxConns(t *testing.T) {
+	testsize.RealTime(t)
 	a, b := listen(t, TCPOptions{NodeID: "a"}), listen(t, TCPOptions{NodeID: "b", MaxConns: 1})
 	returned := make(chan struct{}, 3)
 	b.Handle("test", func(s Stream) {
@@ -284,6 +291,7 @@ func TestTCPMaxConns(t *testing.T) {
 
 // Every damage that a connection can do to a frame is noticed.
 func TestTCPDamagedFrames(t *testing.T) {
+	testsize.RealTime(t)
 	good := encodeFrame(kindData, []byte("head"), []byte("body"))
 	large := encodeFrame(kindData, []byte("head"), make([]byte, smallPart+1))
 	header := func(change func(b []byte)) []byte { // with a right checksum
@@ -329,6 +337,7 @@ func TestTCPDamagedFrames(t *testing.T) {
 
 // Each body is verified by its sum, whoever has computed that, before anyone sees it.
 func TestTCPBodySums(t *testing.T) {
+	testsize.RealTime(t)
 	for _, size := range []int{10, smallPart, smallPart + 1, 200_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			a, b := tcpPair(t, TCPOptions{}, TCPOptions{})
@@ -364,6 +373,7 @@ func TestTCPBodySums(t *testing.T) {
 }
 
 func TestTCPFrameAfterTheLast(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	conn, s := admitted(t, b)
 	conn.Write(slices.Concat(encodeFrame(kindCloseWrite, nil, nil), encodeFrame(kindData, []byte("more"), nil)))
@@ -373,6 +383,7 @@ func TestTCPFrameAfterTheLast(t *testing.T) {
 
 // A peer that announces much and sends little makes us hold little.
 func TestTCPLiarCostsLittle(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b", MaxFrame: 1 << 30})
 	conn, _ := admitted(t, b)
 	var before, after runtime.MemStats
@@ -391,6 +402,7 @@ func TestTCPLiarCostsLittle(t *testing.T) {
 }
 
 func TestTCPSilentPeerBreaks(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b", IdleTimeout: 100 * time.Millisecond})
 	_, s := admitted(t, b)
 	start := time.Now()
@@ -419,6 +431,7 @@ func TestTCPHeartbeatsKeepIdleStreams(t *testing.T) {
 }
 
 func TestTCPFrameAboveALimit(t *testing.T) {
+	testsize.RealTime(t)
 	a, b := tcpPair(t, TCPOptions{MaxFrame: 2000}, TCPOptions{MaxFrame: 1000})
 	for _, s := range []*tcpStream{a, b} { // the smaller limit holds for both
 		if err := s.Send(t.Context(), Frame{Body: make([]byte, 1001)}); !errors.Is(err, ErrTooLarge) {
@@ -431,6 +444,7 @@ func TestTCPFrameAboveALimit(t *testing.T) {
 
 // What was received is kept apart: releasing one frame does not touch the others.
 func TestTCPReleasedMemoryIsUsedAgain(t *testing.T) {
+	testsize.RealTime(t)
 	a, b := tcpPair(t, TCPOptions{}, TCPOptions{})
 	body := bytes.Repeat([]byte{7}, 100_000)
 	var first *byte

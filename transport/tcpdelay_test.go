@@ -79,6 +79,7 @@ func TestStarvedTransport(t *testing.T) {
 
 // Version 1 does not know the frame, and would break the stream.
 func TestOlderPeerGetsNoReport(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	c, s := admitted(t, b)
 	r := newReporter()
@@ -98,6 +99,7 @@ func TestOlderPeerGetsNoReport(t *testing.T) {
 }
 
 func TestReportsOfAPeer(t *testing.T) {
+	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	c, s := admitted(t, b)
 	c.Write(encodeFrame(kindDelay, []byte{0xff, 0xff, 0xff, 0xff}, nil))
@@ -113,6 +115,7 @@ func TestReportsOfAPeer(t *testing.T) {
 
 // Under a heavy load on the collector, each allocation can cost a report its time.
 func TestReportAllocatesNothing(t *testing.T) {
+	testsize.RealTime(t)
 	from, to := tcpPair(t, TCPOptions{}, TCPOptions{})
 	r := newReporter()
 	// While the stream's own writer has the turn, a report goes through the queue, and allocates.

@@ -3,9 +3,12 @@ package transport
 import (
 	"errors"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestWatchesTakeNoStreamOfTheCluster(t *testing.T) {
+	testsize.RealTime(t)
 	a := listen(t, TCPOptions{NodeID: "a"})
 	b := listen(t, TCPOptions{NodeID: "b", MaxConns: 2, MaxPeerConns: 2})
 	for _, p := range []Protocol{"watch", "watch#2", "replicate", "raft"} {

@@ -8,9 +8,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestTCPOptionsReportEveryFault(t *testing.T) {
+	testsize.RealTime(t)
 	o := TCPOptions{
 		Advertise: "0.0.0.0:1", ClusterID: strings.Repeat("x", 300), MaxFrame: -1, MaxConns: -1, MaxPeerConns: -1,
 		Heartbeat: time.Second, IdleTimeout: time.Second,
@@ -56,6 +59,7 @@ func TestCheckAddr(t *testing.T) {
 
 // The operator hears what is not protected, unless nobody beyond this machine can connect.
 func TestTCPWarnsOfWhatIsNotProtected(t *testing.T) {
+	testsize.RealTime(t)
 	const open, dialler, dialled = "neither encrypted nor authenticated", "nodes that dial are not", "nodes that are dialled are not"
 	mutual := tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}
 	lax, blind := mutual.Clone(), mutual.Clone()

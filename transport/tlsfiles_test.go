@@ -44,6 +44,7 @@ func dialable(t *testing.T, from, to transport.Transport) error {
 // everybody shows it each time: a session that was resumed would outlive the authority that vouched
 // for it.
 func TestTLSFilesAskForACertificate(t *testing.T) {
+	testsize.RealTime(t)
 	ca, other := newAuthority(t), newAuthority(t)
 	b := listenFiles(t, "b", ca.files(t, ca.issue(t, uri("prod", "b"))), nil)
 	b.Handle("test", func(s transport.Stream) { s.Recv(t.Context()) })

@@ -37,6 +37,7 @@ func TestFounderThatDiedAtOnceFoundsNoSecondCluster(t *testing.T) {
 // The first voters start in any order, some of them more than once while they bootstrap. They
 // become one cluster.
 func TestVotersFoundInAnyOrder(t *testing.T) {
+	testsize.Slow(t)
 	for seed := range testsize.Pick[uint64](2, 2, 6) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))

@@ -188,6 +188,7 @@ func TestHalfStoredVoteElectsNobody(t *testing.T) {
 // When messages are slow, both followers of a dead leader often stand for election at once. A split
 // vote would cost another time-out, which lasts for seconds beside a busy service.
 func TestTwoCandidatesDoNotSplitTheVote(t *testing.T) {
+	testsize.Slow(t)
 	const delay = 70 * time.Millisecond
 	for range 30 { // about one election in ten has such a tie
 		synctest.Test(t, func(t *testing.T) {

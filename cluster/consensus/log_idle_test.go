@@ -57,6 +57,7 @@ func (b *beating) stop() {
 // At rest the log grows by the ticks of leases, at most fifty a lease, whatever the number of
 // nodes; and snapshots keep it short.
 func TestLogAtRest(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
 			o.Timing = consensus.ForLAN()

@@ -22,6 +22,7 @@ var diskSeeds = flag.Uint64("disk-seeds", testsize.Pick[uint64](2, 2, 20),
 // decided command is lost, all show one history, and in the end all vote. A seed fixes the faults
 // that are drawn, but not Raft's timeouts.
 func TestDisksComeAndGo(t *testing.T) {
+	testsize.Slow(t)
 	for seed := range *diskSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -77,6 +77,7 @@ func TestSlowFollowerDelaysNoView(t *testing.T) {
 
 // A voter that reaches the other follower, but not the leader, can soon have commands decided.
 func TestLeadGoesToTheVoterThatReachesAll(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
 		g.all()

@@ -15,6 +15,7 @@ import (
 // Whichever write of a voter fails: the others decide without it, its coordinator serves its node
 // through them, and a start on the same directory brings it back.
 func TestEachWriteOfAVoterFails(t *testing.T) {
+	testsize.Slow(t)
 	failed := true
 	for n := 0; failed; n += 1 + max(0, n-testsize.Pick(3, 3, 0))/testsize.Pick(1, 1, 12) {
 		failed = false

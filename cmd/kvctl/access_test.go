@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -89,6 +90,7 @@ func TestAnswersStayText(t *testing.T) {
 }
 
 func TestClientCertificate(t *testing.T) {
+	testsize.RealTime(t)
 	d := &desk{T: t}
 	a := testcert.NewAuthority(t, "", nil, func(c *x509.Certificate) {
 		c.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}

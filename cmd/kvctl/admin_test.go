@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -76,6 +77,7 @@ func TestBackupThroughANodeWithAnOldView(t *testing.T) {
 }
 
 func TestBackupOfAReplicaThatHasDroppedOutUnawares(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(t.TempDir())
 	slow := func(t testing.TB, n int, _ ...kvtest.Option) *kvtest.Cluster {
 		return kvtest.NewGroup(t, n, kvtest.WithOptions(func(i int, o *kv.Options) {

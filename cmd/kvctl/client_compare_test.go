@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -24,6 +25,7 @@ func withoutIdentity(h http.Handler) http.Handler {
 }
 
 func TestAddressesOfTwoClusters(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(t.TempDir())
 	kvtest.Bubble(t, func(t *testing.T) {
 		d, empty, c := newDesk(t), kvtest.NewHosts(t, 1), kvtest.NewHosts(t, 2)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestWrongCommandLines(t *testing.T) {
@@ -86,6 +88,7 @@ func completesIn(t *testing.T, shell ...string) {
 }
 
 func TestCompletionInBash(t *testing.T) {
+	testsize.RealTime(t)
 	completesIn(t, "bash", "-c", `eval "$(kvctl completion bash)"
 		COMP_LINE=$LINE COMP_POINT=${#LINE}; _kvctl kvctl; echo "${COMPREPLY[@]}"`)
 }

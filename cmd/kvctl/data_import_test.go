@@ -81,6 +81,7 @@ func fill(t testing.TB, n *kv.Node, count int) (g digest) {
 }
 
 func TestExportAndImportGiveAnEqualStore(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 4, func(d *desk, c *kvtest.Cluster) {
 		addrs := d.env["KVCTL_ADDR"]
@@ -101,6 +102,7 @@ func TestExportAndImportGiveAnEqualStore(t *testing.T) {
 }
 
 func TestAnExportIsOfOneMoment(t *testing.T) {
+	testsize.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		for i := range 5 * admin.MaxEntries {
 			d.set(c.Node(0), fmt.Sprintf("k%05d", i))
@@ -171,6 +173,7 @@ func realDesk(t *testing.T) (*desk, *kv.Node) {
 }
 
 func TestImportFromBadger(t *testing.T) {
+	testsize.Slow(t)
 	d, n := realDesk(t)
 	o := badger.DefaultOptions("db").WithLogger(nil).WithValueThreshold(64).
 		WithMemTableSize(4 << 20).WithValueLogFileSize(4 << 20)

@@ -126,6 +126,7 @@ func TestBackupsAndArchivesAnswerAsTheClusterDid(t *testing.T) {
 }
 
 func TestAStoppedHostAnswersAsItDid(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		d, dir, temp := newDesk(t), "", t.TempDir()
 		c := kvtest.NewHosts(t, 1, kvtest.WithHostOptions(func(_ int, o *kvhost.Options) {

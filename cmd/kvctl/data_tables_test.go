@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -103,6 +104,7 @@ func TestARecordIsCorrectedWithItsIndexes(t *testing.T) {
 }
 
 func TestADeletedTenantComesBack(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, ctx := c.Node(1), d.Context()

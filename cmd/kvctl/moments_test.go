@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhttp"
@@ -72,6 +73,7 @@ func TestRestoreToAMoment(t *testing.T) {
 }
 
 func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
 		n := c.Node(0)

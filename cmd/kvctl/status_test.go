@@ -14,12 +14,14 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
 
 func TestStatusExits(t *testing.T) {
+	testsize.Slow(t)
 	atDesk(t, kvtest.NewGroup, 3, func(d *desk, c *kvtest.Cluster) {
 		d.kvctl("status -wait settled", 0, "OK: All 16,384 slots", "n2 replica in sync 0")
 		var r kvhttp.ClusterReport
@@ -43,6 +45,7 @@ func TestStatusExits(t *testing.T) {
 
 // The nodes are in memory, so a restart that comes too early loses the key.
 func TestStatusPacesARollingRestart(t *testing.T) {
+	testsize.Slow(t)
 	slow := func(t testing.TB, n int, _ ...kvtest.Option) *kvtest.Cluster {
 		return kvtest.NewGroup(t, n,
 			kvtest.WithOptions(func(_ int, o *kv.Options) { o.SyncBytesPerSecond = 256 << 10 }))
@@ -152,6 +155,7 @@ func TestStatusFitsATerminal(t *testing.T) {
 
 // A host has no logger by default, so the log's warning may reach nobody.
 func TestStatusTellsOfAnOpenPort(t *testing.T) {
+	testsize.RealTime(t)
 	for listen, open := range map[string]bool{"127.0.0.1:0": false, "0.0.0.0:0": true} {
 		d := &desk{T: t, env: map[string]string{"KVCTL_TOKEN": "secret"}}
 		tcp, err := transport.ListenTCP(listen,

@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func utf16Of(order binary.AppendByteOrder, text []byte) (b []byte) {
@@ -65,6 +66,7 @@ func TestForms(t *testing.T) {
 // A bundle is read whole or not at all, wherever a byte is damaged or the file ends: who was
 // trusted is trusted then.
 func TestDamagedBundles(t *testing.T) {
+	testsize.Slow(t)
 	one, two := newAuthority(t, "one", nil), newAuthority(t, "two", nil)
 	all := []*x509.Certificate{one.Cert, two.Cert}
 	file := testcert.PEM(all...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 	"github.com/hessonite/kv/transport/transporttest"
 )
@@ -47,6 +48,7 @@ func (s byHost) Peer() transport.Peer {
 }
 
 func TestConformance(t *testing.T) {
+	testsize.RealTime(t)
 	transporttest.Run(t, func(testing.TB) transporttest.Open {
 		return func(id cluster.NodeID) (transport.Transport, error) {
 			tcp, err := transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: id})

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/testing/property"
 	"github.com/hessonite/kv/internal/testing/testseed"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 const testEpoch = 3
@@ -80,6 +81,7 @@ func drain(t testing.TB, r *Log, after cluster.LSN, max int) []cluster.LSN {
 }
 
 func TestRingReadsFromEveryLSN(t *testing.T) {
+	testsize.Slow(t)
 	r := openRing(1<<20, 0, 1)
 	const n = 500
 	for i := range n {

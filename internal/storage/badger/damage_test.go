@@ -116,6 +116,7 @@ func edit(t testing.TB, path string, f func([]byte) []byte) {
 }
 
 func TestDamagedDirectory(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	master := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	s, to := written(t, master)

@@ -61,7 +61,10 @@ func testCommitsWaitForFiles(t *testing.T) {
 }
 
 // Compactions wait, too: without a file they would lose what they compact.
-func TestCompactionsWaitForFiles(t *testing.T) { synctest.Test(t, testCompactionsWaitForFiles) }
+func TestCompactionsWaitForFiles(t *testing.T) {
+	testsize.Slow(t)
+	synctest.Test(t, testCompactionsWaitForFiles)
+}
 
 func testCompactionsWaitForFiles(t *testing.T) {
 	e, c := compacted(t)

@@ -122,6 +122,7 @@ func TestDueWhileTheCommitterIsBusy(t *testing.T) {
 
 // Expired entries in slots that are not served do not keep others from being found.
 func TestDueBesideUnservedSlots(t *testing.T) {
+	testsize.Slow(t)
 	e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
 	defer e.Close()
 	lsn := cluster.LSN(0)

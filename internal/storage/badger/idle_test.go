@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func liveHeap() int64 {
@@ -20,6 +21,7 @@ func liveHeap() int64 {
 // Nine idle engines take at most 80 MiB of heap: new ones, one that was busy, and one that gets a
 // few writes. What the memtables held meanwhile survives the death of the process.
 func TestIdleEnginesAreSmall(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		before := liveHeap()
 		var all []*Engine

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // asEarlierRelease lets an engine commit a run as the releases without a key index do, and go on
@@ -130,6 +131,7 @@ func TestKillAtEachStepOfABuild(t *testing.T) {
 }
 
 func TestPowerLostAtEachStepOfABuild(t *testing.T) {
+	testsize.Slow(t)
 	m := newMachine(t, SyncNever)
 	m.over.Store(true)
 	e := m.open()
@@ -228,6 +230,7 @@ func TestDamagedIndexIsBuiltAnew(t *testing.T) {
 
 // With the longest keys, a round keeps to its memory and a step fits a transaction.
 func TestBuildWithLongKeys(t *testing.T) {
+	testsize.Slow(t)
 	e := openTest(t, Options{Hooks: realSizes})
 	asEarlierRelease(t, e)
 	format := "%04d" + strings.Repeat("k", record.MaxKey-4)

@@ -179,6 +179,7 @@ func TestIndexHasKeysThatLookHidden(t *testing.T) {
 // The largest log entry fits a transaction with its keys of the index. So do the steps that remove
 // its keys.
 func TestLargestBatchFitsWithItsIndex(t *testing.T) {
+	testsize.Slow(t)
 	for _, size := range []int{128, record.MaxKey} {
 		e := openTest(t, Options{Hooks: realSizes})
 		var recs []record.Record
@@ -217,6 +218,7 @@ func TestSightCountsOnce(t *testing.T) {
 
 // Both ends of many queues are found without passing the keys that were there before.
 func TestIndexOfQueuesHasGaps(t *testing.T) {
+	testsize.Slow(t)
 	const queues, dead = cache.MaxGaps + 2, gapKeys / 2
 	e := openTest(t, Options{})
 	name := func(q int) string { return fmt.Sprintf("{%d}/", q) }

@@ -83,7 +83,10 @@ func compacted(t testing.TB) (*Engine, *content) {
 }
 
 // A compaction that cannot make a table drops its keys. The node is Failed when it has ended.
-func TestLostTable(t *testing.T) { synctest.Test(t, testLostTable) }
+func TestLostTable(t *testing.T) {
+	testsize.Slow(t)
+	synctest.Test(t, testLostTable)
+}
 
 func testLostTable(t *testing.T) {
 	e, c := compacted(t)

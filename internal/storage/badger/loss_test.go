@@ -150,6 +150,7 @@ func TestFlippedBitInMeta(t *testing.T) {
 
 // A store that cannot be opened stays complete in a folder, and an empty one begins.
 func TestDamagedStoreIsSetAside(t *testing.T) {
+	testsize.Slow(t)
 	k := newKilledStore(t)
 	o := k.copied(t)
 	o.Member, o.SetAside = true, true

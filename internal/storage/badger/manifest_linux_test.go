@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // noWrites makes each write to an open file of this process fail, until restore is called.
@@ -44,7 +45,10 @@ func noWrites(t *testing.T, path string) (restore func()) {
 
 // A compaction cannot write the list of tables. The engine accepts nothing more, because the list
 // may name tables that are gone.
-func TestListOfTablesCannotBeWritten(t *testing.T) { synctest.Test(t, testListOfTables) }
+func TestListOfTablesCannotBeWritten(t *testing.T) {
+	testsize.Slow(t)
+	synctest.Test(t, testListOfTables)
+}
 
 func testListOfTables(t *testing.T) {
 	e, c := compacted(t)

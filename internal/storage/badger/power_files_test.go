@@ -382,6 +382,7 @@ func (d *faulty) arm(n int, late bool) {
 // Open finds is the old data or the new; if nobody was told of a fault, the data that the engine
 // shows; and nothing that was committed since is missing.
 func TestFaultAtEachChangeOfAFile(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	// A sample takes each n-th change, and begins with another one in each series.
 	const most = 100 // ends a series whose subtests -run leaves out

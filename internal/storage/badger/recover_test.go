@@ -47,6 +47,7 @@ func TestDatabaseAheadOfItsJournalIsUndone(t *testing.T) {
 
 // Badger compacts what was written after the safe position, and then the process is killed.
 func TestCompactionsKeepTheSafeState(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := beforePowerLoss(t)
 		o.Hooks.Badger = func(o badger.Options) badger.Options {
@@ -145,6 +146,7 @@ func TestDamagedValueCostsNoLaterWrites(t *testing.T) {
 // Short values would put many more changes between two safe positions, and a recovery looks up
 // each.
 func TestManyShortChangesBecomeSafeAtOnce(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		e := openTest(t, beforePowerLoss(t))
 		before := e.cur.Load().safeSeq()

@@ -179,6 +179,7 @@ func TestFlattenEndsEarly(t *testing.T) {
 }
 
 func TestCloseWhileTheTablesShrink(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		s.deleteMost()

@@ -140,6 +140,7 @@ func TestBuild(t *testing.T) {
 
 // A table begins another one in the midst of a stream when it is full: it must not become so.
 func TestBuildOfTheLongestKeys(t *testing.T) {
+	testsize.Slow(t)
 	e := openTest(t, Options{Hooks: realSizes})
 	var shards [cluster.NumShards][]record.Record
 	const twoTablesEach = stagefile.ChunkSize / record.MaxKey * 5 / 4 // a key counts twice
@@ -248,6 +249,7 @@ func TestBuildDropped(t *testing.T) {
 // Streams as they may come: shards in any order, cut and resumed, begun anew, out of order within.
 // What is staged is the same.
 func TestBuildFromWhateverComes(t *testing.T) {
+	testsize.Slow(t)
 	for seed := range testsize.Pick[uint64](4, 4, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
@@ -401,6 +403,7 @@ func stageAtLength(t *testing.T, st storage.Staging, spared cluster.Shard) {
 // may be set: with one, a delta from a store that was itself filled by a long sync left out what
 // had come first.
 func TestDeltaAfterALongSync(t *testing.T) {
+	testsize.Slow(t)
 	e := openTest(t, Options{})
 	st, err := e.Stage(fullPlan(buildHistory(t)))
 	check(t, err)

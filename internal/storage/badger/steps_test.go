@@ -181,6 +181,7 @@ func (c stepsCase) is(t testing.TB, e *Engine, want bool) {
 // A process that ends at any step of an install leaves the old data or the new, whole, and from the
 // step on that decides it the new. Open finishes what was decided, and nothing is left over.
 func TestCrashAtEachStepOfAnInstall(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	alike := testsize.Pick(1, 1, 3)
 	for _, c := range sampledCases() {
@@ -264,6 +265,7 @@ func leftovers(t testing.TB, d *datadir.Dir) []string {
 // A step that fails before an install is decided leaves the old data, and the same install can be
 // tried again. One that fails after it ends all committing; the next Open finishes the install.
 func TestFaultAtEachStepOfAnInstall(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	fault := errors.New("no room for that")
 	for _, c := range sampledCases() {

@@ -37,6 +37,7 @@ type owner struct {
 // state that the disk may be left in, the journal is a prefix of what was appended, with all that
 // was flushed. The owner goes on in one of these states, so that losses follow each other.
 func TestPowerLostAtAnyMoment(t *testing.T) {
+	testsize.Slow(t)
 	seed := *lossSeed
 	if seed == 0 {
 		seed = testseed.For(t)

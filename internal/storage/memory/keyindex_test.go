@@ -253,6 +253,7 @@ func TestIdleIndexIsDropped(t *testing.T) {
 }
 
 func TestIndexesThatDoNotFitStopNoWriter(t *testing.T) {
+	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 4 << 20
 		w := &writer{t: t, e: New(Options{MaxMemory: limit})}

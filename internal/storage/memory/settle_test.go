@@ -138,6 +138,7 @@ func TestSettleLeavesSteadyWritesAlone(t *testing.T) {
 
 // TestSettleIsBounded: one call does a share, whatever there is to do.
 func TestSettleIsBounded(t *testing.T) {
+	testsize.Slow(t)
 	const size = 1900 // many to a block
 	w, _ := churned(t, 30_000, 60_000, size)
 	calls := 0

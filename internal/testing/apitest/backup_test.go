@@ -23,6 +23,7 @@ import (
 // A restore gives a node exactly what was backed up. The node serves that as a new store, in a new
 // history.
 func TestBackupAndRestore(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
@@ -162,6 +163,7 @@ func TestIncrementalBackups(t *testing.T) {
 // A key was deleted, and its tombstone is gone. An incremental backup since an earlier version
 // would let the key return, so it is refused.
 func TestIncrementalBackupBelowTheHorizon(t *testing.T) {
+	testsize.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
 		a := open(func(o *kv.Options) { o.TombstoneBytes = 1 })

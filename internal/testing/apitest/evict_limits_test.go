@@ -25,6 +25,7 @@ func withoutTheReplica(c *kvtest.Cluster, f func()) {
 
 // The replica has never seen an evictable entry when it is offered a full cache.
 func TestCacheFillsWhileTheReplicaIsAway(t *testing.T) {
+	testsize.Slow(t)
 	limit := kvtest.WithOptions(func(_ int, o *kv.Options) {
 		o.MaxMemory, o.LogBytes = 4*cacheLimit, cacheLimit
 	})
@@ -124,6 +125,7 @@ func mustNotEvictInVain(t *testing.T, n *kv.Node, key []byte, limit int) int {
 }
 
 func TestRefusedWriteEvictsNothing(t *testing.T) {
+	testsize.Slow(t)
 	for _, size := range []int{200, 4000} {
 		inCaches(t, 1, func(t *testing.T, c *kvtest.Cluster) {
 			pour(t, c.Node(0), "c", cacheLimit/(size+200), size, kv.Evictable())

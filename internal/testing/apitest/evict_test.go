@@ -10,6 +10,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -60,6 +61,7 @@ func pour(t *testing.T, n *kv.Node, prefix string, count, size int, opts ...kv.W
 }
 
 func TestEvictionReachesReplicasAndWatchers(t *testing.T) {
+	testsize.Slow(t)
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, r := c.Node(0), c.Node(1)
 		var watcher sync.WaitGroup
@@ -141,6 +143,7 @@ func displace(t *testing.T, n *kv.Node) {
 // A replica misses more than logs and tombstones reach back, so it gets a full cache beside its
 // own. Then it takes over, and evicts what it has got.
 func TestEvictableAfterSyncAndFailover(t *testing.T) {
+	testsize.Slow(t)
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, r := c.Node(0), c.Node(1)
 		long := "c-" + string(bytes.Repeat([]byte("x"), 500))
@@ -194,6 +197,7 @@ func TestEvictableAfterRestoreAndRestart(t *testing.T) {
 // Tombstones stay until the replica has confirmed them. While it is silent, writers wait for it
 // rather than empty the cache.
 func TestEvictionWithASilentReplica(t *testing.T) {
+	testsize.Slow(t)
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, long := c.Node(0), string(bytes.Repeat([]byte("x"), 8000))
 		c.Network.Hang("n1", "n2")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestKeyAndValueLimits(t *testing.T) {
@@ -38,6 +39,7 @@ func TestKeyAndValueLimits(t *testing.T) {
 }
 
 func TestMaxMemory(t *testing.T) {
+	testsize.Slow(t)
 	everyWay(t, func(o *kv.Options) { o.MaxMemory = 24 << 20 }, func(t *testing.T, w *world) {
 		value := make([]byte, 64<<10)
 		var err error

@@ -208,6 +208,7 @@ func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 // The last step of a restore fails. The old data is served again.
 func TestRestoreThatCannotBeInstalled(t *testing.T) {
+	testsize.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
 		failing := ""
@@ -367,6 +368,7 @@ func TestRestoreOfExpiredEntries(t *testing.T) {
 // A group has released slots, but its store still has something in them, and so does the backup.
 // These slots are not restored.
 func TestRestoreLeavesReleasedSlotsOut(t *testing.T) {
+	testsize.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
 		a, b := open(), open()

@@ -33,6 +33,7 @@ func readAll(tx *kv.ReadTx, keys [][]byte) error {
 }
 
 func TestLimitsOfReadsInATransaction(t *testing.T) {
+	testsize.Slow(t)
 	scans := func(tx *kv.ReadTx) (err error) {
 		for i := 0; i < txn.MaxScans && err == nil; i++ {
 			_, err = scanAll(tx, fmt.Sprint("{t}", i))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestEveryReaderShowsTheSame(t *testing.T) {
@@ -109,6 +110,7 @@ func TestFunctionThatPollsAKeyRunsAgain(t *testing.T) {
 }
 
 func TestWhatFitsIntoRoomCommits(t *testing.T) {
+	testsize.Slow(t)
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
 		for _, size := range []int{0, 4000, 3 << 20} {
 			value, written := make([]byte, size), 0

@@ -227,6 +227,7 @@ func TestModelGetsAnywhere(t *testing.T) {
 
 // TestRandomWalks goes beyond the bounds of TestEveryState, by ways that the seed decides.
 func TestRandomWalks(t *testing.T) {
+	testsize.Slow(t)
 	walks := *walksFlag
 	if underRace {
 		walks = min(walks, 20)

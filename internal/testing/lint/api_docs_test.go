@@ -19,6 +19,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -148,6 +149,7 @@ func unresolved(t *testing.T, snippet string) (faults []string) {
 // program. A snippet that begins with imports has all that it needs. Every link within the
 // documentation leads to a file, and to a heading.
 func TestDocumentsAreCompiled(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	code := compiled(t)
 	for _, page := range append(manual(t), "internal/bench/README.md") {
@@ -236,6 +238,7 @@ func docNames(t *testing.T, dir string, f func(name string)) {
 // sentinel error of kv is the first cell of a row of its own. Errors of other packages have their
 // full names, and error types have theirs.
 func TestDocumentsNameEveryError(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	const page = "docs/use/errors.md"
 	b, err := os.ReadFile(page)
@@ -271,6 +274,7 @@ func TestDocumentsNameEveryError(t *testing.T) {
 // docs/run/tuning.md, which says what each option trades, has a row for every field, with the right
 // default.
 func TestDocumentsNameEveryOption(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	const page = "docs/run/tuning.md"
 	fields := map[string]map[string][]string{} // by the heading of the first column, then by field
@@ -328,6 +332,7 @@ func defaults(t *testing.T) map[string]string {
 // docs/run/troubleshooting.md quotes messages word for word as the program prints them, because
 // people search for them.
 func TestDocumentsQuoteTheProgram(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	var source strings.Builder
 	for depth := range 6 {

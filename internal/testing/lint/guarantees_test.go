@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // testsOf returns the names of all tests in the module's files.
@@ -60,6 +62,7 @@ func sections(t *testing.T, page string) map[string]string {
 // Each guarantee says what it promises and what it assumes. Under the same heading, the page on the
 // protocol says how it is kept, and which tests check it. Every test that the manual names exists.
 func TestGuaranteesNameTests(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	tests := testsOf(t)
 	missing := missingTests("`TestSeeds`, `TestThatNobodyWrote`.", tests)
@@ -98,6 +101,7 @@ func TestGuaranteesNameTests(t *testing.T) {
 // Tests and planted defects cite numbers of rules and scenarios. A page beside them has a line for
 // each number. The table of defects names every defect, with its rule and its number of seeds.
 func TestDocumentsExplainNumbers(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	const defects = "internal/testing/sim/testdata/defects/README.md"
 	const scenarios = "internal/testing/scenario/README.md"

@@ -6,10 +6,13 @@ import (
 	"go/token"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // A bubble without the guard of internal/testing/synctest can crash the race detector.
 func TestLintBubblesAreGuarded(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	lintFiles(t, ".go", func(name, text string) {
 		if strings.HasPrefix(name, "internal/testing/synctest/") {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // lintLayers lists the layers from the top down. A package may depend on its own layer and on those
@@ -48,6 +50,7 @@ func lintEachDependency(t *testing.T, f func(from, to string)) {
 }
 
 func TestLintImportsPointDownwards(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	depth := func(name string) int {
 		return slices.IndexFunc(lintLayers, func(l []string) bool { return lintMatches(name, l...) })
@@ -60,6 +63,7 @@ func TestLintImportsPointDownwards(t *testing.T) {
 }
 
 func TestLintProductImportsNoTestHelpers(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(to, lintForTests...) {
@@ -70,6 +74,7 @@ func TestLintProductImportsNoTestHelpers(t *testing.T) {
 
 // A node works with any engine and any coordinator, so it knows only their interfaces.
 func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(from, "internal/node/...") && lintMatches(to, "cluster/consensus/...",
@@ -81,6 +86,7 @@ func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
 
 // The workarounds for hashicorp/raft hold only if no other package calls it.
 func TestLintRaftIsBehindOnePackage(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	const raftnode = "cluster/consensus/internal/raftnode"
 	for _, p := range lintList(t, "./...") {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // lintTime finds the places in the tests of one package that sleep in real time.
@@ -189,6 +191,7 @@ func lintReadTime(t *testing.T, packages map[string]*lintTime, name, text string
 // internal/testing/chaos may: their processes live in real time, and have to be left alone for a
 // while.
 func TestLintTestsSleepInBubbles(t *testing.T) {
+	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	packages := map[string]*lintTime{}
 	lintFiles(t, ".go", func(name, text string) {
@@ -206,6 +209,7 @@ func TestLintTestsSleepInBubbles(t *testing.T) {
 
 // Of the lines of this program, those that end in REAL sleep in real time, and no others.
 func TestLintTimeTellsBubblesApart(t *testing.T) {
+	testsize.Slow(t)
 	const program = `package p
 
 import ("testing"; "testing/synctest"; "time")

@@ -376,6 +376,7 @@ func TestScenario09TimeoutDoesNotPoison(t *testing.T) {
 
 // Ten thousand cycles of attach and detach leak no goroutines, open files or memory.
 func TestScenario10TenThousandCycles(t *testing.T) {
+	testsize.Slow(t)
 	cycles := testsize.Pick(300, 300, 10_000)
 	c := newCluster(t, 2)
 	p, r := primary(t, c, 0), c.Node(1)

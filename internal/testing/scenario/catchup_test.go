@@ -202,6 +202,7 @@ func TestScenario19SlowReplica(t *testing.T) {
 
 // A value larger than the log, the largest batch, and a million tiny records all reach the replica.
 func TestScenario20Extremes(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		shortLog := func(i int, o *kv.Options) { o.LogBytes, o.JournalBytes = 1<<20, -1 }

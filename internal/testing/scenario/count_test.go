@@ -77,6 +77,7 @@ func (c *counting) write(t *testing.T, count func(*counting, context.Context) er
 // 64 writers count while 20 primaries are killed. A call that outlasts the failover learns its
 // outcome, so the count is exact.
 func TestCountThroughFailovers(t *testing.T) {
+	testsize.Slow(t)
 	for name, count := range map[string]func(*counting, context.Context) error{
 		"Add": (*counting).add, "Update": (*counting).update, "Once": (*counting).once,
 	} {

@@ -275,6 +275,7 @@ func TestScenario39AtLeastAcrossFailover(t *testing.T) {
 // A client repeats a write of unknown outcome with IfVersion, across failovers. The write is
 // applied once, or conflicts. It is never applied twice.
 func TestScenario40RetryWithVersion(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
 		opts = append(opts, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))

@@ -22,6 +22,7 @@ import (
 
 // Scenario 63: clients of every kind work through ten splits and ten moves.
 func TestScenario63ClientsDuringGrowth(t *testing.T) {
+	testsize.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 12, kvtest.WithOptions(func(_ int, o *kv.Options) {
 			o.LogBytes, o.JournalBytes = 1<<20, -1

@@ -49,6 +49,7 @@ func has(t *testing.T, c *kvtest.Cluster, i int) {
 // All hosts come back with older copies of their data, and nobody can tell which one counts. They
 // wait for the operator, however long that takes, and the best copy can be forced.
 func TestLastCopiesWaitForTheOperator(t *testing.T) {
+	testsize.Slow(t)
 	for name, back := range map[string][]int{"all are back": {0, 1, 2}, "the last primary is not": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

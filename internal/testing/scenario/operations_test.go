@@ -235,6 +235,7 @@ func TestOperationsRollingRestart(t *testing.T) {
 // A host is added as a follower. Then another new host replaces the one that leads, as a voter too,
 // under writes.
 func TestOperationsReplaceHost(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -372,6 +373,7 @@ func TestOperationsLostQuorum(t *testing.T) {
 // A node that lost its data starts with an empty directory, and its group goes on. A voter that
 // lost its directory goes on as a follower, and another host votes in its place.
 func TestOperationsLostDisk(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -409,6 +411,7 @@ func TestOperationsLostDisk(t *testing.T) {
 
 // A replica's backup of the group is restored in place of what the cluster holds.
 func TestOperationsBackupAndRestore(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)

@@ -11,6 +11,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -131,6 +132,7 @@ func TestRequestsAtAPrimaryThatHangs(t *testing.T) {
 // Requests that have not been sent when the connection to the primary ends are sent to the next
 // primary.
 func TestRequestsThatWaitToBeSent(t *testing.T) {
+	testsize.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := quartet(t)
 		ctx := within(t, time.Minute)

@@ -241,6 +241,7 @@ func TestRaftHostsComeBackSlowly(t *testing.T) {
 // The primary's process is killed. Another node takes over by itself, with every acknowledged
 // write.
 func TestRaftFailover(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for _, disk := range []bool{false, true} {
 		t.Run(fmt.Sprintf("disk %v", disk), func(t *testing.T) {
@@ -280,6 +281,7 @@ func TestRaftFailover(t *testing.T) {
 
 // Voters decide a planned hand-over and a shutdown. Clients see no error, and nothing is lost.
 func TestRaftHandOver(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		c := newRaftCluster(t, 3, "", true)

@@ -15,6 +15,7 @@ import (
 // writes. It must not open that epoch a second time. The node that holds those writes leads, in an
 // epoch above every one that there can have been, and the others follow it.
 func TestRecoverKnowsNothingOfTheLastReign(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)

@@ -81,6 +81,7 @@ func TestWritersTogetherKeepTheLimit(t *testing.T) {
 
 // A scan of large values copies each value once, and not again for each page before it.
 func TestScanCopiesEachValueOnce(t *testing.T) {
+	testsize.Slow(t)
 	const values, size = 60, 1 << 20
 	for name, dir := range map[string]string{"in memory": "", "on disk": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {

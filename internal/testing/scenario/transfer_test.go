@@ -11,6 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -81,6 +82,7 @@ func fillTags(t *testing.T, n *kv.Node, tags, count, size int) {
 // The stream is cut at a hundred random points. Until the sync ends, only the old data is visible.
 // No block that has arrived is sent again.
 func TestScenario11CutAtHundredPoints(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		const seed = 11
@@ -173,6 +175,7 @@ func TestScenario12OtherHistory(t *testing.T) {
 // Damage in the stream is detected and counted. The sync is tried again, and no damaged data is
 // installed.
 func TestScenario13DamagedStream(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	faults := map[string]func(f *transport.Frame, old *transport.Frame) transport.Verdict{
 		"flipped bit in a block": func(f, _ *transport.Frame) transport.Verdict {

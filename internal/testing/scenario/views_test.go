@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -21,6 +22,7 @@ import (
 // ends before another node is promoted. Every AckInSync write that it acknowledged is in the new
 // history.
 func TestScenario28CutOffWithItsClients(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	bothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
 		c := trio(t, append(opts, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))...)

@@ -151,6 +151,7 @@ func TestStarvationCausesNoFailover(t *testing.T) {
 
 // A starved replica leaves the in-sync set, also if it leads the voters, and comes back afterwards.
 func TestStarvedReplicaIsSidelined(t *testing.T) {
+	testsize.Slow(t)
 	t.Parallel()
 	for seed := range uint64(testsize.Pick(1, 2, 20)) {
 		w := &trial{seed: seed, dir: t.TempDir(), plan: plan{raft: true, starve: true, auto: true,

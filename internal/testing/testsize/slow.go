@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Slow leaves a test out of the quick size. It is for a test that takes more than about a fifth
-// of a second, unless it is one of the central tests of its package. Call it in the test's first
+// Slow leaves a test out of the quick size. It is for a test that takes more than about 150 ms
+// of processor time, unless it is one of the central tests of its package. Call it in the test's first
 // line: .ci/run finds it there, and runs the test whenever its package has changed.
 //
 // The test does run if the command line has -run, or a flag of the package such as -seed. Otherwise

@@ -72,6 +72,7 @@ func (ts *tills) backUp(t *testing.T, a *archive, n *kv.Node) error {
 }
 
 func TestBackupsBesideTransfers(t *testing.T) {
+	testsize.Slow(t)
 	engines := map[string][]kvtest.Option{"memory": nil, "disk": {kvtest.OnDisk()}}
 	seeds := []uint64{1268468665829023869} // it cuts before a split's new group has written anything
 	for i := range testsize.Pick[uint64](0, 1, 20) {

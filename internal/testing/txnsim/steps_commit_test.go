@@ -8,6 +8,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // The primaries abort a transaction whose caller is silent. Its commit then comes too late. That
@@ -88,6 +89,7 @@ func TestAbortWaitsForTheCommitPoint(t *testing.T) {
 }
 
 func TestDecisionOutlastsItsReceipt(t *testing.T) {
+	testsize.Slow(t)
 	inBothCommits(t, func(s *stage) {
 		ctx := s.ctx
 		var cancel context.CancelFunc

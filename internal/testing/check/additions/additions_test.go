@@ -1,8 +1,13 @@
 package additions
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
+)
 
 func TestAdditionsCommute(t *testing.T) {
+	testsize.Slow(t)
 	r := search("")
 	if t.Log(r); r.Broken != "" {
 		t.Fail()
@@ -10,6 +15,7 @@ func TestAdditionsCommute(t *testing.T) {
 }
 
 func TestPlantedDefects(t *testing.T) {
+	testsize.Slow(t)
 	for defect, breaks := range map[string]uint8{
 		"an addition to text commutes":                    cannotApply,
 		"an addition near the limit commutes":             cannotApply,

@@ -42,6 +42,7 @@ func everyLayout(failovers, pending uint8) []bounds {
 }
 
 func TestCommitIsAtomic(t *testing.T) {
+	testsize.Slow(t)
 	all := append([]bounds{apart, secondLeaves, homeLeaves, thirdLeaves, lastApart, lastLeaves},
 		everyLayout(testsize.Pick[uint8](1, 1, 3), testsize.Pick[uint8](2, 2, 3))...)
 	for _, b := range all {

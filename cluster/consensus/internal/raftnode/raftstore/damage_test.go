@@ -49,6 +49,7 @@ func aLog(t testing.TB) (path string, log map[uint64]*raft.Log, values map[strin
 
 // Whatever has become of the file: it is refused, or all is as it was written. Nothing panics.
 func TestDamagedLog(t *testing.T) {
+	testsize.Slow(t)
 	path, log, values := aLog(t)
 	whole, err := os.ReadFile(path)
 	if err != nil {
@@ -112,6 +113,7 @@ func TestDamagedLog(t *testing.T) {
 // A young voter's file, in which one page holds nearly all, with each bit of that page and of the
 // list of free pages changed. bbolt would follow a page that names itself for ever.
 func TestDamagedPages(t *testing.T) {
+	testsize.Slow(t)
 	path := filepath.Join(t.TempDir(), "log")
 	s := openTest(t, path)
 	for i := uint64(1); i < 4; i++ {
