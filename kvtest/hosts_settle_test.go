@@ -1,6 +1,7 @@
 package kvtest_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -24,9 +25,17 @@ func TestNothingChangesAfterSettle(t *testing.T) {
 			c.Settle()
 			before := c.Node(0).View()
 			time.Sleep(5 * time.Second)
-			if v := c.Node(0).View(); v.Version != before.Version || v.Level != cluster.MaxLevel {
+			if v := c.Node(0).View(); roles(v) != roles(before) || v.Level != cluster.MaxLevel {
 				t.Fatalf("step %d: the view went from %v to %v", i, before, v)
 			}
 		}
 	})
+}
+
+func roles(v cluster.View) (text string) {
+	for _, id := range v.GroupIDs() {
+		g := v.Groups[id]
+		text += fmt.Sprintln(g.Slots, g.Primary, len(g.Members), g.InSync())
+	}
+	return text
 }

@@ -304,11 +304,17 @@ func TestWatchThatSawWhatIsDropped(t *testing.T) {
 		}
 		wantEvents(t, "in all", events, "k=1")
 		w = startWatch(t, p, "k", gap.Resume)
+		// A node that had not heard of the commit point yet names Start, which leads to another gap.
+		if synctest.Wait(); gap.Resume == kv.Start {
+			_, err = w.stop()
+			errors.As(err, &gap)
+			w = startWatch(t, p, "k", gap.Resume)
+		}
 		must(t, r.Set(ctx, []byte("k"), []byte("4")))
 		time.Sleep(100 * time.Millisecond)
-		events, _ = w.stop()
+		events, err = w.stop()
 		if texts := eventTexts(events); len(texts) == 0 || texts[len(texts)-1] != "k=4" {
-			t.Errorf("after the gap: %q", texts)
+			t.Errorf("after the gap: %q, %v", texts, err)
 		}
 	})
 }
