@@ -22,7 +22,8 @@ type runner struct {
 var (
 	crash       = regexp.MustCompile(`(?m)DATA RACE|race detected|^(panic|fatal error): `)
 	wrongAnswer = regexp.MustCompile(
-		`(?i)\b(lost|acknowledged|wrong|got|linearizable|serializable|seed)\b|want ["\[{]`)
+		`(?i)\b(lost|acknowledged|wrong|got|want|expected|linearizable|serializable|seed)\b`)
+	wantedTime = regexp.MustCompile(`\bwant (at (most|least) )?[0-9.hm]+[nµm]?s\b`)
 	// Package testing prints this line after the last test.
 	lastLine = regexp.MustCompile(`(?m)^FAIL$`)
 )
@@ -37,7 +38,7 @@ func isFinal(r *result) bool {
 	if r.name == "" {
 		return !lastLine.Match(r.output) // it was not built, or some of its tests have not run
 	}
-	return wrongAnswer.Match(r.output)
+	return wrongAnswer.Match(wantedTime.ReplaceAll(r.output, nil))
 }
 
 // test fails if no test runs, so that a renamed test cannot drop out of a step unnoticed.
@@ -50,7 +51,7 @@ func (r *runner) test(args []string) error {
 	err = r.retry(failed, args)
 	var lines []string
 	for _, t := range results {
-		if t.name != "" {
+		if t.name != "" && t.action != "skip" {
 			lines = append(lines, fmt.Sprintf("%s\t%.2f\t%s\t%s\n", t.action, t.seconds, t.pkg, t.name))
 		}
 	}

@@ -90,12 +90,12 @@ func TestFurtherTries(t *testing.T) {
 		passes                     bool
 	}{
 		"passes":          {"test .", "", "", "", 1, true},
-		"fails once":      {"test .", "", "<1>", "too late", 4, true},
+		"fails once":      {"test .", "", "<1>", "took 2s, want 1s", 4, true},
 		"fails twice":     {"test .", "", "<1><4>", "too late", 4, false},
 		"was changed":     {"test .", edited, "<1>", "too late", 1, false},
 		"has a race":      {"test .", "", "<1>", "race detected during execution of test", 1, false},
 		"loses a write":   {"test .", "", "<1>", "a write is lost", 1, false},
-		"answers wrongly": {"test .", "", "<1>", `k is "a", want "b"`, 1, false},
+		"answers wrongly": {"test .", "", "<1>", "x = 3, want 4", 1, false},
 		"panics":          {"test .", "", "<1>", "panic", 1, false},
 		"exits":           {"test .", "", "<1>", "exit", 1, false},
 		"does not build":  {"test .", "echo 'package p; var _ = x' >p.go", "", "", 0, false},
