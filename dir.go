@@ -113,6 +113,9 @@ func (o *Options) openStore(
 	if err != nil {
 		return nil, identity{}, fmt.Errorf("%w: open the store in %s: %w", ErrStorage, o.Dir, err)
 	}
+	if o.UpgradeDir && !b.Member {
+		e.AllowChecksums()
+	}
 	me := identity{MemberID: cluster.MemberID{Node: e.NodeID(), Store: e.StoreID()}, died: e.Died()}
 	if !set.Hosted {
 		return wrap(e), me, nil

@@ -84,8 +84,8 @@ var (
 	// Options.EncryptionKey nor one of OldEncryptionKeys. Nothing was touched. Give the right key.
 	ErrEncryptionKey = storage.ErrKey
 	// ErrDamaged means that a file in Options.Dir is missing, cut short or fails verification.
-	// Restore a backup into an empty directory, or open an empty one and let the node follow the
-	// primary.
+	// If the error names a key of the only copy, set or delete that key. Otherwise restore a backup
+	// into an empty directory, or open an empty one and let the node follow the primary.
 	ErrDamaged = storage.ErrDamaged
 	// ErrDisk means that the disk is full, read-only or broken, or that the process may not write
 	// there. Free space or repair the disk. Package kvhost then reopens its nodes; others must be

@@ -78,6 +78,10 @@ type Options struct {
 	// Watches and replicas go on from there, also after a restart. It keeps less while the disk is
 	// nearly full. Default 64 MiB. If it is negative, only the log in memory serves them.
 	JournalBytes int64
+	// UpgradeDir lets a standalone node use the newest format in a Dir that an earlier release has
+	// made. New entries then get checksums, and that release can no longer open the directory. A new
+	// directory has the newest format anyway, and a node of a cluster goes by the feature level.
+	UpgradeDir bool
 	// TombstoneBytes limits the space for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
 	// early if a write would find no space in MaxMemory otherwise, and down to 1/64 of MaxMemory

@@ -76,8 +76,10 @@ type Status struct {
 	// quarter of DiskBytes.
 	DiskFree, DiskBytes int64
 	DiskFull, DiskLow   bool
-	// Damage is what Open found wrong with the store, or nil. It matches ErrDamaged. The node went
-	// on under a new StoreID, and gets what is missing from its group. Check its disk.
+	// Damage is what the node has found wrong with its store and gone on from, or nil. It matches
+	// ErrDamaged, and names the keys or the file. A node whose group has other copies went on under a
+	// new StoreID, and gets what is missing from them. On the only copy, set or delete the damaged
+	// keys. Check the disk in both cases.
 	Damage error
 	// InstallPause is how long readers had to wait at the last switch to a synced store.
 	InstallPause time.Duration

@@ -49,7 +49,11 @@ import (
 //   - Longer leases for primaries whose renewals take long (Beat.Renewal).
 //   - Nodes refuse the requests of all programs that do not know the cluster's level.
 //   - Intents of additions and of guards, and reads that share some of their locks.
-const MaxLevel uint32 = 6
+//
+// Level 7 adds:
+//
+//   - A checksum in each new entry on disk.
+const MaxLevel uint32 = 7
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.
 const ServiceLevel uint32 = uint32(feature.Transactions)

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/storage/badger"
@@ -70,6 +71,8 @@ const (
 	// leveledFormat has the same fields. It marks the directory of a cluster that has reached
 	// feature.NamedLevels, so that earlier releases refuse it.
 	leveledFormat = 2
+	// lastFormat is that of the highest level: each further level adds one.
+	lastFormat    = leveledFormat + int(cluster.MaxLevel) - int(feature.NamedLevels)
 	maxOwnerBytes = 16 << 10
 )
 
@@ -99,7 +102,7 @@ func decodeOwner(r io.Reader) (o owner, err error) {
 		return o, fmt.Errorf("%w: %w", kv.ErrDisk, err)
 	}
 	switch sound := o.Sum == "" || o == o.summed(); {
-	case sound && o.Format > leveledFormat:
+	case sound && o.Format > lastFormat:
 		return o, fmt.Errorf("%w: a later release wrote it, in format %d", kv.ErrForeign, o.Format)
 	case !sound || err != nil || o.Format < 1 || o.Cluster == "" || o.ID == "":
 		return o, fmt.Errorf("%w; the host writes it anew when it starts", kv.ErrDamaged)
@@ -195,8 +198,9 @@ func (c *settings) claimDir(peers lists) error { return c.claimDirAs(ownerFormat
 // noteLevel keeps releases out of the directory that do not know the cluster's level. A failed
 // write is tried again with the next call.
 func (h *Host) noteLevel(level uint32) (done bool) {
+	format := min(leveledFormat+int(level)-int(feature.NamedLevels), lastFormat)
 	return feature.NamedLevels.OpenAt(level) &&
-		h.cfg.claimDirAs(leveledFormat, *h.change.lists.Load()) == nil
+		h.cfg.claimDirAs(format, *h.change.lists.Load()) == nil
 }
 
 // claimDirAs is claimDir with that format, or the higher one that the file has.

@@ -154,7 +154,7 @@ func TestOldProgramsAreRefused(t *testing.T) {
 		c.levelAfter(5*time.Second, cluster.ServiceLevel, "")
 		must(c.T, c.up["a"].proposeLevel())
 		c.levelAfter(time.Second, cluster.MaxLevel, "")
-		tooOld(previous(), feature.NamedLevels)
+		tooOld(previous(), feature.Gate(cluster.MaxLevel))
 		w, _ := c.worker()
 		must(c.T, w.Node().Set(c.within(time.Minute), []byte("k"), nil))
 

@@ -111,7 +111,8 @@ func (h *Host) retireNode(number int) error {
 	if n == nil {
 		return nil
 	}
-	damaged := errors.Is(n.Status().Reason, kv.ErrDamaged)
+	s := n.Status() // the only copy goes on despite damage
+	damaged := errors.Is(s.Reason, kv.ErrDamaged) || s.Damage != nil && s.Keys > 0
 	closeErr := n.Close() // a store that has failed must go all the same
 	if h.cfg.Dir != "" {
 		if err := datadir.CheckUnused(h.cfg.dirOf(number)); err != nil {

@@ -124,7 +124,7 @@ func FuzzDecodeOwner(f *testing.F) {
 	f.Add([]byte(`{"format":2,"cluster":"orders","id":"a"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		o, err := decodeOwner(bytes.NewReader(b))
-		if err == nil && (o.Format > leveledFormat || o.ID == "" || o.Cluster == "") ||
+		if err == nil && (o.Format > lastFormat || o.ID == "" || o.Cluster == "") ||
 			err != nil && !errors.Is(err, kv.ErrDamaged) && !errors.Is(err, kv.ErrForeign) {
 			t.Fatalf("%+v, %v", o, err)
 		}

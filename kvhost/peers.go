@@ -158,12 +158,14 @@ func (h *Host) accord(v cluster.View, voters []consensus.Peer) (a accord) {
 
 // followPeers runs until the host closes.
 func (h *Host) followPeers() {
-	for pause, noted := readyPoll, false; sleep(h.life, pause); {
+	for pause, noted := readyPoll, uint32(0); sleep(h.life, pause); {
 		if pause = time.Second; h.changing() {
 			pause /= 4
 		}
 		v := h.coord.View()
-		noted = noted || h.noteLevel(v.Level) // here, because settle writes the same file
+		if v.Level > noted && h.noteLevel(v.Level) { // here, because settle writes the same file
+			noted = v.Level
+		}
 		switch {
 		case !announced(v, h.node.Status()):
 		case v.Placement.Copies == 0 || !h.concerned(v):

@@ -136,4 +136,8 @@ const (
 	// Traces lets a forwarded request ask what it has waited for at the other node.
 	// An older node would end the stream.
 	Traces Gate = 6
+
+	// EntryChecksums gives each new entry on disk a checksum.
+	// An older release cannot open such a directory, so the host could not go back to it.
+	EntryChecksums Gate = 7
 )

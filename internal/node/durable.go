@@ -3,9 +3,11 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 )
 
@@ -61,5 +63,21 @@ func (n *Node) flush(ctx context.Context) error {
 func (n *Node) flushed() {
 	if err := n.flush(n.tasks.Context()); err != nil && n.tasks.Context().Err() == nil {
 		n.fault(err)
+	}
+}
+
+// tellDisk passes on what the store of a member has to know of a view.
+func (n *Node) tellDisk(v cluster.View) {
+	if n.disk == nil || n.cfg.Standalone {
+		return
+	}
+	if feature.EntryChecksums.OpenAt(v.Level) {
+		n.disk.AllowChecksums()
+	}
+	// An older view, as a voter has it while it starts, may list other members.
+	if g, ok := v.GroupOf(n.cfg.ID); ok && v.Nodes[n.cfg.ID].Incarnation == n.inc {
+		n.disk.SetAlone(!slices.ContainsFunc(g.Members, func(m cluster.Member) bool {
+			return m.Node != n.cfg.ID && !m.Joining
+		}))
 	}
 }

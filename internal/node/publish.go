@@ -116,6 +116,7 @@ func (n *Node) heldChanged(count uint64) {
 
 // publishView takes over the routes of a newer view.
 func (d *driver) publishView(v cluster.View) {
+	d.n.tellDisk(v)
 	d.publishServing(v)
 	d.n.changes.observe(v.Groups[d.m.Group])
 	d.n.link.Observe(v.Groups[d.m.Group])

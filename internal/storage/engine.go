@@ -38,6 +38,9 @@ type Entry struct {
 	// Tombstone: the key was deleted at LSN, and the horizon has not passed that. Value is nil.
 	Tombstone bool
 	Evictable bool // the primary may delete it to free space
+	// Damaged: the key holds something that cannot be read, and all else but Key is unknown. Only
+	// Current returns such an entry, so that the key can be replaced or deleted.
+	Damaged bool
 }
 
 // Base tells which prefix of which history a store holds.
@@ -338,8 +341,12 @@ type Durable interface {
 	// MayExpire reports whether the engine may delete an expired entry. That is so for a while
 	// after Reserve has begun to refuse deletions, because readers would otherwise get the entry.
 	MayExpire() bool
-	// Damage returns the damage that Open found and went on from, or nil.
+	// Damage returns the damage that the engine has found and gone on from, or nil.
 	Damage() error
+	// SetAlone says whether this is the only copy of the data. Damage to an entry is then no fault.
+	SetAlone(bool)
+	// AllowChecksums lets new entries have checksums. Earlier releases cannot open such a store.
+	AllowChecksums()
 	// Steps returns a number that changes whenever the disk has taken a piece of work, also during
 	// Close. It tells a long wait from one for a disk that hangs.
 	Steps() uint64

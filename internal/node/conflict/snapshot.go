@@ -176,6 +176,14 @@ func (t *Table) save(e *savedEntry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := &t.pinned
+	if e.Damaged { // these views can no longer say what the key held
+		for _, v := range slices.Collect(p.lacking(e.Key)) {
+			for r := range v.runs {
+				t.end(r)
+			}
+		}
+		return
+	}
 	for v := range p.lacking(e.Key) {
 		v.saved.Set(e)
 		if e.views++; e.views == 1 {

@@ -48,7 +48,7 @@ func (srv *Server) appendOnce(
 
 // FaultOfStore fails the node if a write has failed in its store. The caller holds no shard's lock.
 func (srv *Server) FaultOfStore(err error) {
-	if errors.Is(err, kverr.ErrStorage) {
+	if errors.Is(err, kverr.ErrStorage) && !errors.Is(err, errUnreadable) {
 		srv.env.Fault(err)
 	}
 }
@@ -103,6 +103,9 @@ func (srv *Server) carryOutLocked(
 	seen, refusal := srv.decideLocked(r, ops, sc)
 	if err := srv.misread(); err != nil {
 		return 0, 0, err
+	}
+	if errors.Is(refusal, errUnreadable) { // no receipt can hold it
+		return 0, 0, refusal
 	}
 	if refusal != nil {
 		seen, err = srv.refuseLocked(r, ops, sc, seen, refusal)

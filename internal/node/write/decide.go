@@ -2,6 +2,7 @@ package write
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -38,6 +39,11 @@ func (srv *Server) decideLocked(
 			// that here than during its commit.
 			srv.disk.Sight(op.Slot, op.Key)
 		}
+		if cur.Damaged && (op.Kind != request.OpDelete || op.Cond != request.CondNone) {
+			sc.reset()
+			return 0, fmt.Errorf("%w: %w: key %.200q %w",
+				kverr.ErrStorage, storage.ErrDamaged, op.Key, errUnreadable)
+		}
 		alive := ok && isAlive(&cur, now)
 		if !srv.meets(r, op, cur, alive) || entryExpired(cur, ok, alive) && sc.mayHaveRead(op) {
 			refusal = kverr.ErrConflict
@@ -52,6 +58,9 @@ func (srv *Server) decideLocked(
 	}
 	return seen, nil
 }
+
+// errUnreadable ends a write that depends on a damaged entry. The store itself goes on.
+var errUnreadable = errors.New("cannot be read; set or delete it without a condition")
 
 // markExpiry marks the deletion that an operation has left of an expired entry. So a watch reports
 // the expiry whether the sweep or a write has come first.

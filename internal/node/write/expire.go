@@ -71,6 +71,9 @@ func (srv *Server) Expire(
 	if !ok || cur.Tombstone {
 		return cur.LSN, true, nil
 	}
+	if cur.Damaged { // the sweep passes over it
+		return 0, false, errHeld
+	}
 	if cur.ExpiresAt == 0 || cur.ExpiresAt > srv.cfg.Wall() {
 		return cur.LSN, false, nil
 	}

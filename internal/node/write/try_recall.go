@@ -81,7 +81,7 @@ func mayHaveChangedLocked(srv *Server, ops []request.Op, above cluster.LSN) bool
 	for i := range ops {
 		if e, ok := srv.engine.Current(ops[i].Slot, ops[i].Key); !ok {
 			absent = append(absent, ops[i].Slot.Shard())
-		} else if e.LSN > above {
+		} else if e.LSN > above || e.Damaged {
 			return true
 		}
 	}

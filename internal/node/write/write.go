@@ -235,7 +235,7 @@ func (srv *Server) isLasting(err error) bool {
 	var moved *kverr.MovedError
 	return errors.Is(err, kverr.ErrVersionGone) || errors.Is(err, kverr.ErrFull) ||
 		errors.Is(err, kverr.ErrTooLarge) || errors.Is(err, kverr.ErrCrossGroup) ||
-		errors.Is(err, kverr.ErrStorage) && srv.cfg.Standalone ||
+		errors.Is(err, kverr.ErrStorage) && srv.cfg.Standalone || errors.Is(err, errUnreadable) ||
 		errors.As(err, &moved) && moved.NodeID != ""
 }
 

@@ -1,7 +1,7 @@
 package badger
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"sync"
@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -114,10 +115,17 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 }
 
 // open starts the pass.
-func (p *capture) open() {
+func (p *capture) open() error {
+	if p.want > 0 && !p.c.inMemory { // the count is enough for an empty shard
+		err := cmp.Or(p.c.verifyTables(shardKeys(p.shard), nil), datadir.CheckTaint(p.c.dir))
+		if err != nil {
+			return err
+		}
+	}
 	p.txn = p.c.read(p.seq)
 	p.it = p.txn.NewIterator(p.c.within(p.txn, p.shard, layout.ShardPrefix(p.shard)))
 	p.it.Seek(layout.ShardFirst(p.shard))
+	return nil
 }
 
 // check verifies the request. The caller holds the content's lock.
@@ -183,7 +191,9 @@ func (p *capture) Next() (b storage.Block, err error) {
 			p.shard, p.c.whyEnded())
 	}
 	if p.it == nil {
-		p.open()
+		if err := p.open(); err != nil {
+			return storage.Block{}, fmt.Errorf("read shard %d: %w", p.shard, err)
+		}
 	}
 	end := true
 	for ; p.it.Valid(); p.it.Next() {
@@ -241,27 +251,19 @@ func (p *capture) take(b *storage.Block, it *badger.Item, key []byte) error {
 	}
 	if it.Version() > low {
 		meta := it.UserMeta()
-		var err error
-		verr := it.Value(func(v []byte) error {
-			var r record.Record
-			var body []byte
-			r.Evictable = meta&layout.FlagEvictable != 0
-			if r.LSN, r.ExpiresAt, body, err = layout.DecodeHeader(meta, v); err != nil ||
-				r.LSN <= above {
-				return nil
+		if err := p.c.decode(it, func(d layout.Decoded, _ []byte) {
+			if d.LSN <= above {
+				return
 			}
-			r.Slot, r.Key = layout.SlotOf(key), key[layout.SlotSize:]
-			if meta&layout.FlagTombstone != 0 {
-				r.Tombstone = true
-			} else {
-				r.Value = body
+			r := record.Record{LSN: d.LSN, ExpiresAt: d.ExpiresAt, Slot: layout.SlotOf(key),
+				Key: key[layout.SlotSize:], Evictable: meta&layout.FlagEvictable != 0}
+			if r.Tombstone = meta&layout.FlagTombstone != 0; !r.Tombstone {
+				r.Value = d.Body
 			}
 			b.Data = record.Append(b.Data, &r)
 			b.Entries++
-			return nil
-		})
-		if verr != nil || err != nil {
-			return errors.Join(err, verr)
+		}); err != nil && !(p.c.tolerates(err) && isMisplaced(key)) { // the taint was accepted
+			return err
 		}
 	}
 	p.last, p.old = append(p.last[:0], key...), old

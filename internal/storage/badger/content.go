@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -15,9 +17,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
-	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
 // content is one open database, with what the engine knows about it. It is either the engine's
@@ -38,8 +40,9 @@ type content struct {
 
 	emptied [cluster.NumShards]atomic.Pointer[emptying] // the last emptying of each shard
 
-	index keyIndex
-	cache cache.Scans
+	scrubs scrubCount
+	index  keyIndex
+	cache  cache.Scans
 
 	kept atomic.Bool // its files must stay: CURRENT may name it, and only the next Open can tell
 
@@ -64,7 +67,6 @@ type content struct {
 	removal      removal
 	removing     bool // a remover is running
 	doubted      bool // Open checks everything, however long that takes
-	valuesRead   bool // Open has read all long values
 	uncounted    bool // Open has not counted the keys
 
 	mu        sync.RWMutex
@@ -136,6 +138,7 @@ type batch struct {
 	count    int64
 	size     int64
 	long     int64 // bytes that go to the value log
+	logged   int64 // bytes that go to the write-ahead log
 	freed    int64 // see content
 	d        *stats.Delta
 	history  *cluster.History // is written when the base moves; nil: it stays
@@ -166,15 +169,18 @@ func (c *content) beginWith(d *stats.Delta) *batch {
 
 func (b *batch) renew() {
 	b.txn = b.c.db.NewTransactionAt(b.c.seq, true)
-	b.count, b.size, b.long, b.ending = 1, 32, 0, false
+	b.count, b.size, b.long, b.logged, b.ending = 1, 32, 0, 0, false
 }
 
 func (b *batch) discard() { b.txn.Discard() }
 
+// pointerSize is what a long value takes beside its key.
+const pointerSize = 12
+
 // cost returns the size that Badger counts for an entry.
 func (c *content) cost(key, value []byte) int64 {
 	if len(value) >= layout.ValueThreshold && !c.inMemory {
-		return int64(len(key)) + 12 + 2 + 10
+		return int64(len(key)) + pointerSize + 2 + 10
 	}
 	return int64(len(key)+len(value)) + 2 + 10
 }
@@ -203,7 +209,10 @@ func (b *batch) enter(e *badger.Entry) error {
 	b.count++
 	b.size += b.c.cost(e.Key, e.Value)
 	if len(e.Value) >= layout.ValueThreshold {
-		b.long += int64(len(e.Key) + len(e.Value) + guard.EntryOverhead)
+		b.long += vlog.EntrySize(len(e.Key), len(e.Value))
+		b.logged += vlog.EntrySize(len(e.Key), pointerSize)
+	} else {
+		b.logged += vlog.EntrySize(len(e.Key), len(e.Value))
 	}
 	if err := b.txn.SetEntry(e); err != nil {
 		return fmt.Errorf("add to a transaction of %d entries and %d bytes: %w",
@@ -224,7 +233,12 @@ func (b *batch) put(ch *layout.Change, newer bool) error {
 	if newer && prev.Kind != layout.KindNone && prev.LSN > ch.LSN {
 		return nil
 	}
-	if err := b.enter(&badger.Entry{Key: ch.Key, Value: ch.Value, UserMeta: ch.Meta}); err != nil {
+	summed, err := b.c.sums.use()
+	if err != nil {
+		return err
+	}
+	meta, value := ch.Encode(summed)
+	if err := b.enter(&badger.Entry{Key: ch.Key, Value: value, UserMeta: meta}); err != nil {
 		return err
 	}
 	return b.replace(ch.Key, prev, ch.State())
@@ -263,6 +277,7 @@ func (b *batch) erase(key []byte) error {
 	b.c.noteWrite(key)
 	b.count++
 	b.size += b.c.cost(key, nil)
+	b.logged += vlog.EntrySize(len(key), 0)
 	if err := b.txn.Delete(key); err != nil {
 		return fmt.Errorf("delete in a transaction of %d entries and %d bytes: %w",
 			b.count, b.size, err)
@@ -294,25 +309,29 @@ func (c *content) look(txn *badger.Txn, key []byte, wantLSN bool) (s layout.Stat
 func (c *content) stateOf(it *badger.Item, wantLSN bool) (s layout.State, err error) {
 	meta := it.UserMeta()
 	s.Kind, s.Evictable = layout.KindEntry, meta&layout.FlagEvictable != 0
-	if meta&layout.FlagTombstone != 0 {
+	if isTombstone(it) {
 		s.Kind = layout.KindTombstone
 	}
 	// For an entry that is pending in the transaction, Badger reports no size. But it has the value
 	// at hand.
 	pending := it.ValueSize() == 0
 	if !pending {
-		s.Size = layout.RecordSize(meta, len(it.Key()), c.valueLen(it)-layout.HeaderSize(meta))
+		s.Size = layout.RecordSize(meta, len(it.Key()), c.valueLen(it)-layout.Overhead(meta))
 		if meta&layout.FlagLong != 0 && meta&layout.FlagExpires == 0 && !wantLSN {
 			return s, nil
 		}
 	}
-	verr := it.Value(func(v []byte) error {
-		if s.LSN, s.ExpiresAt, _, err = layout.DecodeHeader(meta, v); pending {
-			s.Size = layout.RecordSize(meta, len(it.Key()), len(v)-layout.HeaderSize(meta))
-		}
-		return nil
+	err = c.decode(it, func(d layout.Decoded, _ []byte) {
+		s.LSN, s.ExpiresAt = d.LSN, d.ExpiresAt
+		s.Size = layout.RecordSize(meta, len(it.Key()), len(d.Body))
 	})
-	return s, errors.Join(err, verr)
+	if err == nil || !c.tolerates(err) {
+		return s, err
+	}
+	if s.Damaged, s.LSN = true, cluster.LSN(c.storedLSN.Load()); meta&layout.FlagExpires != 0 {
+		s.ExpiresAt = math.MaxInt64
+	}
+	return s, nil
 }
 
 // valueLen returns the exact length of an item's value, header included, without reading it.
@@ -371,7 +390,9 @@ func (b *batch) commit() error {
 	}
 	err := c.monitor.Files.ForCommit()
 	if err == nil {
-		err = c.roomForCommit(b.size+b.count*guard.EntryOverhead, b.long)
+		// Badger ends a transaction with an entry that has its version as text.
+		end := vlog.EntrySize(len("!badger!txn"), len(strconv.FormatUint(c.seq+1, 10)))
+		err = c.roomForCommit(b.logged+end, b.long)
 	}
 	if err == nil {
 		err = b.txn.CommitAt(c.seq+1, nil)

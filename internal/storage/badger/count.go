@@ -103,7 +103,7 @@ func (n *counting) slot(slot cluster.Slot) error {
 		case layout.IsHidden(x.Key()):
 			n.advance(layout.PrefixEnd(layout.HiddenPrefix(slot)))
 			continue
-		case x.UserMeta()&layout.FlagTombstone != 0:
+		case isTombstone(x):
 			if dead++; dead == gapKeys {
 				n.c.watchSlot(slot)
 			}
@@ -121,7 +121,7 @@ func (n *counting) slot(slot cluster.Slot) error {
 func (n *counting) add(x *badger.Item) (goOn bool, err error) {
 	expiresAt := int64(0)
 	if n.due && x.UserMeta()&layout.FlagExpires != 0 {
-		e, err := bareEntry(x)
+		e, err := n.c.bareEntry(x)
 		if err != nil {
 			return false, err
 		}
@@ -156,7 +156,7 @@ func (n *counting) outside(slot cluster.Slot) (count int, ok bool) {
 			case layout.IsHidden(x.Key()):
 				n.it.Seek(layout.PrefixEnd(layout.HiddenPrefix(slot)))
 				continue
-			case x.UserMeta()&layout.FlagTombstone == 0:
+			case !isTombstone(x):
 				count++
 			}
 			n.it.Next()

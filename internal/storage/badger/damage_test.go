@@ -194,6 +194,7 @@ func TestDamagedDirectory(t *testing.T) {
 					edit(t, filepath.Join(o.Dir, datadir.MetaFile), crashed)
 				}
 				tc.damage(t, o.Dir)
+				o.Member = strings.HasPrefix(tc.name, "a value log") // the only copy would go on
 				refused(t, o, storage.ErrDamaged, tc.hint)
 			})
 		}
@@ -265,6 +266,9 @@ func TestFlippedBits(t *testing.T) {
 			}
 			continue
 		}
+		if e.Damage() != nil { // the bit was corrected
+			found++
+		}
 		checkState(t, e, want, s.keys)
 		check(t, e.Close())
 	}
@@ -297,7 +301,7 @@ func TestForeignDirectory(t *testing.T) {
 	written(t, newer)
 	edit(t, filepath.Join(newer.Dir, datadir.MetaFile), func(b []byte) []byte {
 		b = bytes.Replace(b, []byte(`"Sum": "`), []byte(`"Sum": "another `), 1)
-		return bytes.Replace(b, []byte(`"Format": 1`), []byte(`"Format": 99`), 1)
+		return bytes.Replace(b, []byte(`"Format": 5`), []byte(`"Format": 99`), 1)
 	})
 	refused(t, newer, storage.ErrForeign, "newer release")
 

@@ -2,7 +2,9 @@
 //
 // A node has one database; package datadir has the files around it. A key in the database is a
 // slot, followed by the key. A value is a header with the LSN and the expiry, followed by the
-// value. A deletion leaves a tombstone, which is an ordinary entry with a flag. The database's
+// value and a checksum (layout/checksum.go).
+//
+// A deletion leaves a tombstone, which is an ordinary entry with a flag. The database's
 // format rises only with the first record that needs it (format.go).
 //
 // # Committing
@@ -97,11 +99,11 @@
 // that (Options.MinFree). Badger also treats a block that it cannot read as if its keys did not
 // exist. So Open verifies the files, the keys are counted, and each capture counts them again.
 // Damage in a log looks like that log's end. So Open compares the database with its safe position,
-// and the journal with a file that names its last frame (package progress, loss.go). The keys and
-// long values of a large store are checked in the background (scrub.go).
+// and the journal with a file that names its last frame (package progress, loss.go). The scrub
+// checks an open store again and again (scrub.go), and damage.go says what follows from a finding.
 //
 // Badger frees space only when writes cause compactions. So the engine frees that of long values
-// (vlog_renew.go) and of deleted keys (shrink.go) itself.
+// (vlog_clean.go) and of deleted keys (shrink.go) itself.
 //
 // # Encryption
 //
@@ -125,7 +127,8 @@
 //	stagefile   a sync on the disk, before it is installed
 //	datadir     the node's directory, and the free space of its disk
 //	progress    the files that name the safe position and the journal's end
-//	vlog        the files of the value log
+//	vlog        the files of the value log, and their ledger
+//	mapped      memory maps
 //	diskerr     errors with a remedy
 //	guard       guards against Badger's defects
 //

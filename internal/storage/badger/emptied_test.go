@@ -206,14 +206,7 @@ func TestPendingDrop(t *testing.T) {
 func TestDroppedValuesAreNotRenewed(t *testing.T) {
 	l := newLeaving(t, beforePowerLoss(t), 3, 2*layout.ValueThreshold)
 	c := l.cur.Load()
-	read := func() (found []*badger.Entry) {
-		check(t, c.eachLong(nil, func(it *badger.Item) error {
-			entry, err := c.longEntry(it)
-			found = append(found, entry)
-			return err
-		}))
-		return found
-	}
+	read := func() []*badger.Entry { return liveLong(t, l.Engine) }
 	check(t, l.do(func(*content) error { c.watchWrites(); return nil }))
 	found := read()
 	l.write(l.mark())

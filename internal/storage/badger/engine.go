@@ -63,7 +63,9 @@ type Engine struct {
 	stalls   *guard.Stalls
 	files    *guard.Descriptors
 	point    *progress.CommitPoint
-	damage   error // what Open has found and gone on from
+	damage   error       // what Open has found and gone on from
+	alone    atomic.Bool // the data has no other copy; see damage.go
+	sums     checksums
 
 	written   atomic.Int64
 	staged    atomic.Int64  // bytes in staging stores

@@ -19,13 +19,14 @@ import (
 func faults() (before bool) { return debug.SetPanicOnFault(true) }
 
 // guard must be deferred. It turns a panic into the error of the function that ends. Damage
-// ends the service of a member, so that a sound copy takes over.
+// ends the service of a store that is not alone, so that a sound copy takes over.
 func (s *store) guard(before bool, err *error) {
 	debug.SetPanicOnFault(before)
 	if cause := recover(); cause != nil {
 		*err = fmt.Errorf("%w: %s cannot be read: %v", storage.ErrDisk, s.dir, cause)
+		s.monitor.Panicked()
 		s.monitor.Fail(*err)
-	} else if *err != nil && s.member && errors.Is(*err, storage.ErrDamaged) {
+	} else if *err != nil && !s.alone.Load() && errors.Is(*err, storage.ErrDamaged) {
 		s.monitor.Fail(*err)
 	}
 }

@@ -2,7 +2,9 @@ package badger
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -55,3 +57,24 @@ func (b *batch) raiseFormat(to byte) error {
 	b.formatNumber = to
 	return b.set(layout.ContentKey, binary.LittleEndian.AppendUint64([]byte{to}, b.c.id))
 }
+
+// checksums says whether new entries get a checksum (layout/checksum.go). META says so before the
+// first one does, so that earlier releases refuse the whole directory.
+type checksums struct {
+	dir            *datadir.Dir
+	allowed, noted atomic.Bool
+}
+
+// use reports whether the next entry gets a checksum.
+func (s *checksums) use() (bool, error) {
+	if !s.noted.Load() && s.allowed.Load() {
+		if err := s.dir.ChangeMeta(func(m *datadir.Meta) { m.Summed = true }); err != nil {
+			return false, err
+		}
+		s.noted.Store(true)
+	}
+	return s.noted.Load(), nil
+}
+
+// AllowChecksums implements storage.Durable.
+func (e *Engine) AllowChecksums() { e.sums.allowed.Store(true) }

@@ -206,7 +206,7 @@ func (b *batch) correct(s *indexmerge.Step, done int64) (err error) {
 			if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 				return err
 			}
-			fix.Lives = err == nil && x.UserMeta()&layout.FlagTombstone == 0
+			fix.Lives = err == nil && !isTombstone(x)
 		}
 		if err := b.setIndexed(fix.Key, fix.Lives); err != nil {
 			return err

@@ -59,10 +59,10 @@ func (c *content) liveEntry(
 	x, err := c.find(txn, key)
 	switch {
 	case errors.Is(err, badger.ErrKeyNotFound),
-		err == nil && x.UserMeta()&layout.FlagTombstone != 0:
+		err == nil && isTombstone(x):
 		return en, false, nil
 	case err == nil && keysOnly:
-		en, err = bareEntry(x)
+		en, err = c.bareEntry(x)
 	case err == nil:
 		en, _, err = c.entryOf(x, nil)
 	}

@@ -1,9 +1,11 @@
 package badger
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -11,6 +13,8 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
@@ -47,7 +51,7 @@ func Inspect(ctx context.Context, dir string, secrets ...[]byte) (found Inspecti
 		err = diskerr.Damaged("%s has no %s", d.Path, datadir.CurrentFile)
 	}
 	if err == nil {
-		err = d.Verify(ctx, name)
+		err = d.Verify(ctx, name, nil)
 	}
 	if err == nil && found.Closed {
 		err = verifyValues(d.File(name), d.Key)
@@ -55,7 +59,7 @@ func Inspect(ctx context.Context, dir string, secrets ...[]byte) (found Inspecti
 	return found, err
 }
 
-// verifyValues reads the values that are too long for the tables.
+// verifyValues reads all entries.
 func verifyValues(dir string, key *crypt.Key) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -67,13 +71,17 @@ func verifyValues(dir string, key *crypt.Key) (err error) {
 		return fmt.Errorf("open %s: %w", dir, diskerr.FromOpen(dir, err))
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	c := newContent(&store{db: db, dir: dir}, &Hooks{})
+	c := newContent(&store{db: db, dir: dir, alone: new(atomic.Bool), findings: newFindings()},
+		&Hooks{})
+	c.alone.Store(true) // so that it goes on behind a damaged key
 	if _, err := c.loadFacts(latest, true); err != nil {
 		return err
 	}
-	holes, err := c.holes()
-	if err == nil && len(holes) > 0 {
-		err = diskerr.Damaged("%s: values that cannot be read: %d", dir, len(holes))
+	for from := layout.DataStart; from != nil && err == nil; {
+		from, _, err = c.scrubSome(guard.Keys{From: from, To: []byte{layout.MetaPrefix}})
 	}
-	return err
+	if err = cmp.Or(err, c.findings.err()); err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	return nil
 }

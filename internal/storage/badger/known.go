@@ -4,6 +4,7 @@ import (
 	"runtime/debug"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/yield"
@@ -63,8 +64,11 @@ func (e *Engine) eachKnown(f func(key []byte, st layout.State)) error {
 	}
 	defer c.release()
 	var others yield.Turn
-	n := 0
+	n, damaged := 0, false
 	visit := func(key []byte, st layout.State) bool {
+		if damaged = st.Damaged; damaged { // the cache cannot say that
+			return false
+		}
 		if !isSwept(key) {
 			f(key, st)
 		}
@@ -79,6 +83,9 @@ func (e *Engine) eachKnown(f func(key []byte, st layout.State)) error {
 		c.pins.End(pin)
 		if err != nil {
 			return err
+		}
+		if damaged {
+			return storage.ErrDamaged
 		}
 		if e.closed.Load() {
 			return errQuit

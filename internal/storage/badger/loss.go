@@ -43,7 +43,8 @@ func (l *loss) String() string {
 		parts = append(parts, "transactions in the middle")
 	}
 	if len(l.holes) > 0 {
-		parts = append(parts, fmt.Sprintf("%d long values", len(l.holes)))
+		parts = append(parts, fmt.Sprintf("%d long values, such as that of key %.200q",
+			len(l.holes), userKey(string(l.holes[0]))))
 	}
 	return strings.Join(parts, " and ")
 }
@@ -63,7 +64,7 @@ func (e *Engine) findLoss(c *content, upTo, above uint64, values bool) (l loss, 
 			return l, err
 		}
 	}
-	if c.valuesRead = values; values {
+	if values {
 		l.holes, err = c.holes()
 	}
 	return l, err
@@ -72,11 +73,11 @@ func (e *Engine) findLoss(c *content, upTo, above uint64, values bool) (l loss, 
 // repair finds out what a database has lost, and salvages the rest. It is for one that was closed,
 // and for one that cannot be recovered from a safe position.
 //
-// A standalone node does not check a directory that was closed: it could not replace a damaged
+// A store that is alone does not check a directory that was closed: it could not replace a damaged
 // value, and the read of that value reports it.
 func (e *Engine) repair(c *content) error {
 	d := e.dir
-	if d.Left.Closed && !e.o.Member {
+	if d.Left.Closed && (!e.o.Member || e.alone.Load() && !c.doubted) {
 		return nil
 	}
 	l, err := e.findLoss(c, latest, d.Tabled, c.checksValues())
@@ -120,6 +121,3 @@ func (e *Engine) admit(c *content, l *loss) error {
 	// The next commit overwrites FileName, and with it the evidence.
 	return d.SetStoreID(d.NewStoreID())
 }
-
-// Damage implements storage.Durable.
-func (e *Engine) Damage() error { return e.damage }

@@ -130,14 +130,14 @@ func TestStandaloneStoreThatLostItsEnd(t *testing.T) {
 	k.model().check(t, e)
 }
 
-// One bit makes META name another node, or a later format. Neither is a mistake of the operator.
+// One bit makes META name another node, or another format. Neither is a mistake of the operator.
 func TestFlippedBitInMeta(t *testing.T) {
 	testsize.Slow(t)
 	k := newKilledStore(t)
-	flips := map[string]string{`"node"`: `"nod%"`, `"Format": 2`: `"Format": 6`}
+	flips := map[string]string{`"node"`: `"nod%"`, `"Format": 6`: `"Format": 2`}
 	if id := keyed(Options{}).Keys.Wanted().ID(); id != "" {
 		flips = map[string]string{id: string(id[0]^1) + id[1:], `"Key"`: `"Kex"`,
-			`"Format": 4`: `"Format": 5`}
+			`"Format": 8`: `"Format": 9`}
 	}
 	for from, to := range flips {
 		o := k.copied(t)

@@ -70,6 +70,12 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		quit:      make(chan struct{}),
 		done:      make(chan struct{}),
 	}
+	e.SetAlone(d.Meta.Alone)
+	if !o.Member && !d.Meta.Ready { // no earlier release has to open this directory
+		d.Meta.Summed = true
+	}
+	e.sums.dir = d
+	e.sums.noted.Store(d.Meta.Summed)
 	e.space = datadir.NewSpace(o.Dir, d.Path, o.MinFree, o.Logger, o.Hooks.Free)
 	e.stalls = guard.NewStalls(o.Dir, e.stalled)
 	d.FS = countedFS{d.FS, &e.stalls.Steps}
@@ -126,8 +132,8 @@ func (e *Engine) open(ctx context.Context) (err error) {
 			"gets a new identity, and a node of a cluster gets what is missing from its group",
 			"dir", e.o.Dir, "store", d.StoreID())
 	case !kept:
-		e.log.Warn("the machine was restarted before the store was closed: what was written last "+
-			"may be missing, so the data gets a new identity",
+		e.log.Warn("the machine was restarted, or the volume mounted again, before the store was "+
+			"closed: what was written last may be missing, so the data gets a new identity",
 			"dir", e.o.Dir, "store", d.StoreID(), "sync", e.o.Sync.Mode)
 	}
 	if e.needsRekey() {
@@ -150,9 +156,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		e.wg.Go(func() { e.space.Run(e.quit) })
 		e.wg.Go(e.flusher)
 		e.wg.Go(e.securer)
-	}
-	if values := d.Path != "" && e.o.Member && !c.valuesRead; values || c.uncounted {
-		e.wg.Go(func() { e.scrub(c, c.uncounted, values) })
+		e.wg.Go(e.scrubber)
 	}
 	return nil
 }
@@ -173,7 +177,12 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	if name == "" {
 		return nil, diskerr.Damaged("%s has no %s", d.Path, datadir.CurrentFile)
 	}
-	if err := d.Verify(ctx, name); err != nil {
+	found := newFindings()
+	var outlast func(error)
+	if e.alone.Load() {
+		outlast = found.setFile
+	}
+	if err := d.Verify(ctx, name, outlast); err != nil {
 		return nil, err
 	}
 	if err := d.FinishSwitch(); err != nil {
@@ -189,7 +198,8 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 		return nil, err
 	}
 	var s *store
-	if !d.Left.Journaled {
+	found.hint, err = e.fenceLogs(d.File(name))
+	if err == nil && !d.Left.Journaled {
 		err = e.emptyOldLogs(d.File(name))
 	}
 	if err == nil {
@@ -198,13 +208,15 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", d.File(name), diskerr.FromOpen(d.Path, err))
 	}
+	s.findings.take(found)
 	e.point.Restore(s.progress.Found.Point)
 	c, err := e.loadBase(ctx, s)
 	if err == nil {
 		c.head.Store(uint64(c.base.LSN))
 		c.storedLSN.Store(uint64(c.base.LSN))
 		c.clearSuspicion()
-		err = d.Tidy(name) // the safe position needs no staging file
+		_ = c.ledger.Save(c.fs) // the next safe position tries again
+		err = d.Tidy(name)      // the safe position needs no staging file
 	}
 	if err != nil {
 		err = fmt.Errorf("open %s: %w", d.File(name), diskerr.Explain(d.Path, err))
@@ -216,7 +228,8 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 // loadBase loads a database, and makes its state safe. It returns a content also with an error.
 func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error) {
 	c, err = newContent(s, &e.o.Hooks), errUnsafe
-	c.doubted = e.dir.Left.Copied || c.isSuspect() || e.o.Member && e.needsRekey()
+	c.doubted = e.dir.Left.Copied || c.isSuspect() ||
+		!e.alone.Load() && (e.needsRekey() || s.findings.hint != nil)
 	if e.dir.Left.Journaled {
 		err = e.recover(ctx, c)
 	}
@@ -310,7 +323,6 @@ func (e *Engine) firstBase() (*content, error) {
 func (e *Engine) newContent(dir string) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
 		c.index.complete()
-		c.valuesRead = true
 		if err := c.format(stats.NewDelta()); err != nil {
 			return err
 		}

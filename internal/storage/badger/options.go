@@ -57,9 +57,8 @@ type Options struct {
 	Node cluster.NodeID
 	// Cluster is the name of the cluster. It must be the one in the directory. "" is not checked.
 	Cluster string
-	// Member says that the node belongs to a cluster, which can replace what is damaged. The engine
-	// then verifies all values, and Open goes on with what is sound. Damage that a read finds is a
-	// fault.
+	// Member says that the node belongs to a cluster, which can replace what is damaged. Unless it is
+	// alone (damage.go), Open goes on with what is sound, and damage that a read finds is a fault.
 	Member bool
 	// Incarnation is that of a Member. With it, a copy of the closed directory can show the cluster
 	// that it is complete.
@@ -104,13 +103,14 @@ type Options struct {
 
 // Hooks are the places where tests inject faults.
 type Hooks struct {
-	Commit  func() error             // before each run, and each transaction that is of no run
-	Step    func(step string) error  // in Install, Reset and Open; an error stands for a crash
-	Free    func() (int64, error)    // instead of the disk's free bytes
-	BootID  func() string            // instead of the machine's
-	FileID  func(path string) string // instead of the file system's
-	OpenErr func() error             // instead of making the directory
-	FS      disk.FS                  // instead of the operating system's
+	Commit   func() error             // before each run, and each transaction that is of no run
+	Step     func(step string) error  // in Install, Reset and Open; an error stands for a crash
+	Free     func() (int64, error)    // instead of the disk's free bytes
+	BootID   func() string            // instead of the machine's
+	VolumeID func(path string) string // instead of the kernel's
+	FileID   func(path string) string // instead of the file system's
+	OpenErr  func() error             // instead of making the directory
+	FS       disk.FS                  // instead of the operating system's
 	// QuickValues is up to how many bytes of value logs Open reads, in place of quickValues.
 	QuickValues int64
 	// QuickKeys is up to how many keys Open counts, in place of quickKeys.
@@ -192,6 +192,7 @@ func (o *Options) directory() *datadir.Options {
 		Dir: o.Dir, InMemory: o.InMemory, Node: o.Node, Cluster: o.Cluster,
 		Sync: o.Sync.Mode.String(), Incarnation: o.Incarnation, Keys: o.Keys,
 		FS: o.Hooks.FS, BootID: o.Hooks.BootID, FileID: o.Hooks.FileID, OpenErr: o.Hooks.OpenErr,
+		VolumeID: o.Hooks.VolumeID,
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 )
 
 // The engine's own keys begin with MetaPrefix, and lie beside the entries. The longest histories,
-// and the stats of all shards, are so long that Badger puts them into the value log. Releases
-// without a journal could lose such a value with the power. So they wrote it a second time, in
-// parts that lie beside their keys.
+// and the stats of all shards, are so long that Badger would put them into the value log. A store
+// could then not be opened without that log. So they are written in parts, and their own value is
+// empty. Earlier releases wrote the whole value, with or without the parts, and read both forms.
 
 // partSize is the length of all parts but the last.
 const partSize = 900
@@ -23,6 +23,16 @@ func (b *batch) set(key, value []byte) error { return b.setFlagged(key, value, 0
 
 // setFlagged is set with a meta byte.
 func (b *batch) setFlagged(key, value []byte, meta byte) error {
+	// Only the end of a transaction has space for all parts.
+	if len(value) >= layout.ValueThreshold && b.ending {
+		for n := 0; n*partSize <= len(value); n++ {
+			part := value[n*partSize : min(len(value), (n+1)*partSize)]
+			if err := b.set(partKey(key, byte(n)), part); err != nil {
+				return err
+			}
+		}
+		value = nil
+	}
 	return b.enter(badger.NewEntry(key, value).WithMeta(meta))
 }
 

@@ -204,6 +204,9 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 		return storage.Entry{}, false
 	}
 	out, state, err := c.get(full, nil)
+	if err != nil && c.tolerates(err) && !layout.IsHidden(full) {
+		return storage.Entry{Key: key, Damaged: true}, true
+	}
 	if err != nil {
 		e.fail(err)
 		return storage.Entry{}, false

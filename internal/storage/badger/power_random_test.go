@@ -53,13 +53,34 @@ func TestCrashesAtRandomMoments(t *testing.T) {
 	}
 }
 
+// The same holds while the value logs are being cleaned. Some processes stop right after a log was
+// removed.
+func TestPowerLostWhileLogsAreCleaned(t *testing.T) {
+	testsize.Slow(t)
+	seed := testseed.For(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := &crasher{t: t, r: rand.New(rand.NewPCG(seed, 0)), cleans: true,
+			script: script{seed: seed, keys: 600, long: true}, top: t.TempDir()}
+		c.settled = c.script.model()
+		for c.boots < testsize.Pick(12, 12, 300) {
+			c.liveAndCrash()
+		}
+		t.Logf("%d losses of power, %d logs removed, LSN %d", c.boots, c.dropped.Load(), c.floor)
+		if c.dropped.Load() < int64(c.boots/3) {
+			t.Error("too few logs were cleaned")
+		}
+	})
+}
+
 // crasher runs one process after the other, each on what the one before has left.
 type crasher struct {
-	t      *testing.T
-	policy Sync
-	r      *rand.Rand
-	script script
-	top    string
+	t       *testing.T
+	policy  Sync
+	r       *rand.Rand
+	script  script
+	top     string
+	cleans  bool // processes live long enough to clean value logs
+	dropped atomic.Int64
 
 	lives, boots, compactions int
 	floor                     cluster.LSN     // the next process must have this
@@ -77,6 +98,9 @@ func (c *crasher) liveAndCrash() {
 		stopped: make(chan struct{}), resume: make(chan struct{})}
 	d.adopt(c.t, c.dir())
 	d.left.Store(1 + c.r.Int64N(testsize.Pick[int64](3, 3, 5)<<c.r.IntN(9)))
+	if c.cleans {
+		d.left.Store(1 + c.r.Int64N(400))
+	}
 	if c.lives == 0 {
 		d.left.Add(100) // other tests are about the first Open
 	}
@@ -96,6 +120,9 @@ func (c *crasher) liveAndCrash() {
 		if e.Base().LSN < floor || !id.IsZero() && e.StoreID() != id || e.Damage() != nil {
 			c.t.Errorf("the store %v is at %d, and was %v at %d; damage: %v",
 				e.StoreID(), e.Base().LSN, id, floor, e.Damage())
+		}
+		if c.cleans && c.lives > 3 {
+			e.AllowChecksums()
 		}
 		opened.Store(e)
 		e.OnCommit(func(lsn cluster.LSN, _ error) { acked.Store(uint64(lsn)) })
@@ -138,7 +165,13 @@ func (c *crasher) options(d *pagedDisk) Options {
 				return "f"
 			},
 			QuickKeys: int64(1 - c.lives%3/2), // most lives take the saved counts
-			Step:      func(string) error { d.step(); return nil },
+			Step: func(step string) error {
+				if step == "clean: dropped" && d.left.Load() > 0 && c.dropped.Add(1)%3 == 0 {
+					d.left.Store(1)
+				}
+				d.step()
+				return nil
+			},
 			Badger: func(o badger.Options) badger.Options {
 				return smallSizes(o).WithMemTableSize(1 << 20).WithValueLogFileSize(1 << 20).
 					WithNumLevelZeroTables(2)
@@ -177,7 +210,7 @@ func (c *crasher) work(e *Engine, r *rand.Rand, d *pagedDisk, flushed *atomic.Ui
 		switch n := r.IntN(40); {
 		case n < 2:
 			check(t, e.Purge(lsn, 0))
-		case n < 4:
+		case n < 4, c.cleans && n >= 30:
 			time.Sleep(e.o.Sync.flushEvery() + time.Millisecond)
 			flushed.Store(uint64(lsn))
 		case n < 5:
@@ -219,6 +252,7 @@ type pagedDisk struct {
 	unflushed
 	left            atomic.Int64 // steps
 	stopped, resume chan struct{}
+	stop            sync.Once
 
 	// flushed is a directory with a copy of each file as it was last flushed. Copies in memory
 	// would cost the race detector more time than the rest of the test.
@@ -236,7 +270,7 @@ func (d *pagedDisk) flushedCopy(path string) string {
 func (d *pagedDisk) step() {
 	n := d.left.Add(-1)
 	if n == 0 {
-		close(d.stopped)
+		d.stop.Do(func() { close(d.stopped) })
 	}
 	if n <= 0 {
 		<-d.resume

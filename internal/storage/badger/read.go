@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -57,11 +59,15 @@ func (c *content) get(key, dst []byte) (storage.Entry, layout.State, error) {
 	// If Badger moves a value after its place was looked up, the read fails, and the next try finds
 	// it. This is a precaution: dropLog keeps Badger from moving values.
 	var err error
-	for range 3 {
+	for try := range 3 {
 		var out storage.Entry
 		var state layout.State
 		if out, state, err = c.getOnce(key, dst); err == nil {
 			return out, state, nil
+		}
+		if try == 0 && c.tolerates(err) { // this mends a flipped bit, or else reports the fault
+			from := bytes.Clone(key)
+			_ = c.verifyTables(guard.Keys{From: from, To: append(from, 0)}, nil)
 		}
 	}
 	return storage.Entry{}, layout.State{}, fmt.Errorf("read a key of slot %d: %w",
@@ -95,27 +101,23 @@ func (c *content) entryOf(
 ) (out storage.Entry, state layout.State, err error) {
 	meta := it.UserMeta()
 	out.Evictable = meta&layout.FlagEvictable != 0
-	verr := it.Value(func(v []byte) error {
-		var body []byte
-		if out.LSN, out.ExpiresAt, body, err = layout.DecodeHeader(meta, v); err != nil {
-			return nil
-		}
+	err = c.decode(it, func(d layout.Decoded, _ []byte) {
+		out.LSN, out.ExpiresAt = d.LSN, d.ExpiresAt
 		state = layout.State{
-			Kind: layout.KindEntry, LSN: out.LSN, ExpiresAt: out.ExpiresAt,
-			Size: layout.RecordSize(meta, len(it.Key()), len(body)),
+			Kind: layout.KindEntry, LSN: d.LSN, ExpiresAt: d.ExpiresAt,
+			Size: layout.RecordSize(meta, len(it.Key()), len(d.Body)),
 		}
 		if meta&layout.FlagTombstone != 0 {
 			out.Tombstone, state.Kind = true, layout.KindTombstone
-			return nil
+			return
 		}
-		if dst == nil || cap(dst) < len(body) {
-			dst = make([]byte, len(body))
+		if dst == nil || cap(dst) < len(d.Body) {
+			dst = make([]byte, len(d.Body))
 		}
-		out.Value = dst[:len(body)]
-		copy(out.Value, body)
-		return nil
+		out.Value = dst[:len(d.Body)]
+		copy(out.Value, d.Body)
 	})
-	return out, state, errors.Join(verr, err)
+	return out, state, err
 }
 
 // GetMany implements storage.Queries. It reads all keys at one moment.

@@ -19,7 +19,7 @@ import (
 // memtable without the long values that it points to, or a later log without an earlier one. So
 // Open trusts none of that. It first undoes it, and then replays the journal as far as that is
 // whole. A replay alone would not do: a key that only the lost part of the journal has written
-// would keep its value, or a pointer into a value log whose number is used again.
+// would keep its value, or a pointer to a value that is lost.
 //
 // Both steps write new versions, and leave the safe position where it is. So a crash during a
 // recovery only leaves more to undo.

@@ -57,7 +57,7 @@ func TestCompactionsKeepTheSafeState(t *testing.T) {
 		defer e.Close()
 		for _, pause := range []time.Duration{2 * safeAfter, safeAfter / 4} {
 			before := e.cur.Load().monitor.Compactions()
-			for range 2500 {
+			for range 4000 {
 				lsn++
 				check(t, errors.Join(s.apply(e, lsn), e.Flush(t.Context())))
 			}

@@ -127,7 +127,7 @@ func (e *Engine) loadCopy(
 	if got != sum || c.seq != old.seq || c.base.LSN != old.base.LSN {
 		return fmt.Errorf("%w: it differs from the original", storage.ErrDamaged)
 	}
-	c.since, c.valuesRead = c.seq, true
+	c.since = c.seq
 	c.head.Store(uint64(c.base.LSN))
 	c.storedLSN.Store(uint64(c.base.LSN))
 	return e.loadIndex(c)

@@ -19,7 +19,6 @@ import (
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
-	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -87,8 +86,6 @@ func TestRekeyKeepsEverything(t *testing.T) {
 	for i, killed := range []bool{false, true, false} {
 		facts, key := describe(t, e), byte(i+1)
 		tail, _ := tailOf(t, e, 0)
-		ends := vlog.EncodeEnds(e.cur.Load().id, []vlog.End{{Last: 1, Seq: 1}}) // of the old logs
-		check(t, e.dir.ChangeMeta(func(m *datadir.Meta) { m.Ends = ends }))
 		if killed {
 			o.Dir = copyOf(t, o.Dir)
 		}
@@ -101,10 +98,8 @@ func TestRekeyKeepsEverything(t *testing.T) {
 		if got, _ := tailOf(t, e, 0); len(tail) < 60 || !reflect.DeepEqual(got, tail) {
 			t.Errorf("key %d: the tail has %d records, and had %d", key, len(got), len(tail))
 		}
-		if e.CommitPoint() != point || bytes.Equal(e.dir.Ends(), ends) ||
-			!e.cur.Load().index.ready() {
-			t.Errorf("key %d: commit point %v, ends %v, or no index", key, e.CommitPoint(),
-				e.dir.Ends())
+		if e.CommitPoint() != point || !e.cur.Load().index.ready() {
+			t.Errorf("key %d: commit point %v, or no index", key, e.CommitPoint())
 		}
 		if found := filesWith(t, o.Dir, plain); found != "" {
 			t.Errorf("key %d: a value is in%s", key, found)

@@ -58,6 +58,8 @@ func (r *Reopener) Reopen(ctx context.Context) error {
 			return errors.Join(err, e.Close())
 		}
 	}
+	e.sums.allowed.Store(old.sums.allowed.Load())
+	e.SetAlone(old.alone.Load())
 	for s := range cluster.NumShards { // see Lock
 		old.Lock(cluster.Shard(s))
 		defer old.Unlock(cluster.Shard(s))

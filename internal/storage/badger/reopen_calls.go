@@ -245,3 +245,9 @@ func (r *Reopener) TailFloor() (cluster.LSN, bool) { return r.cur.Load().TailFlo
 func (r *Reopener) ReadTail(after, last cluster.LSN, size int) ([]byte, bool) {
 	return r.cur.Load().ReadTail(after, last, size)
 }
+
+// AllowChecksums implements storage.Durable.
+func (r *Reopener) AllowChecksums() { r.cur.Load().AllowChecksums() }
+
+// SetAlone implements storage.Durable.
+func (r *Reopener) SetAlone(alone bool) { r.cur.Load().SetAlone(alone) }

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -15,7 +16,7 @@ import (
 // Badger is never flushed for a write. Now and then the engine flushes the journal and all of
 // Badger's files, and records that state as the safe position. After a crash, Open goes back to it
 // and replays the journal (recover.go). So nothing may go that this state needs: neither its
-// versions (letGo), nor its long values (renew), nor the journal behind it (trim).
+// versions (letGo), nor its long values (clean), nor the journal behind it (trim).
 
 const (
 	// A new safe position is due after safeBytes, or after safeAfter.
@@ -96,6 +97,10 @@ func (c *content) secure() error {
 // record flushes the database, and records a safe position. The caller has begun securing.
 func (c *content) record(s progress.Safe) error {
 	if err := c.syncFiles(); err != nil {
+		return err
+	}
+	// No safe state may point into a value log whose number could be used again.
+	if err := cmp.Or(c.ledger.Update(c.logSize()), c.ledger.Save(c.fs)); err != nil {
 		return err
 	}
 	if err := c.safeFile.Write(s); err != nil {

@@ -104,9 +104,6 @@ func (c *content) leaveHistory() error {
 // dropHoles deletes keys without moving the base. If the process dies before the base moves, the
 // next Open finds no holes. But it finds a base that is behind the last transaction, and salvages
 // again.
-//
-// It does not look for older values: Badger gives the number of a lost value log to the next one,
-// so an old pointer may lead to the value of another key.
 func (b *batch) dropHoles(holes [][]byte) error {
 	for _, key := range holes {
 		if err := b.erase(key); err != nil {
@@ -152,9 +149,5 @@ func (c *content) isHole(txn *badger.Txn, item *badger.Item) bool {
 		c.leftOver(txn, item) {
 		return false
 	}
-	return item.Value(func(v []byte) error {
-		// Badger returns an empty value if it cannot find the value.
-		_, _, _, err := layout.DecodeHeader(item.UserMeta(), v)
-		return err
-	}) != nil
+	return c.verify(item) != nil
 }

@@ -32,7 +32,7 @@ func (e *Engine) Select(
 	err = c.visit(slot, &q.Range, q.Reverse, func(x *badger.Item) (goOn bool, err error) {
 		var en storage.Entry
 		if q.KeysOnly {
-			en, err = bareEntry(x)
+			en, err = c.bareEntry(x)
 		} else {
 			en, _, err = c.entryOf(x, nil)
 		}
@@ -49,12 +49,9 @@ func (e *Engine) Select(
 }
 
 // bareEntry returns the entry that a live item holds, without key and value.
-func bareEntry(x *badger.Item) (out storage.Entry, err error) {
+func (c *content) bareEntry(x *badger.Item) (out storage.Entry, err error) {
 	out.Evictable = x.UserMeta()&layout.FlagEvictable != 0
-	err = x.Value(func(v []byte) (err error) {
-		out.LSN, out.ExpiresAt, _, err = layout.DecodeHeader(x.UserMeta(), v)
-		return err
-	})
+	err = c.decode(x, func(d layout.Decoded, _ []byte) { out.LSN, out.ExpiresAt = d.LSN, d.ExpiresAt })
 	return out, err
 }
 
@@ -101,7 +98,7 @@ func (p *passing) ascend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, 
 		switch x := it.Item(); {
 		case layout.IsHidden(x.Key()):
 			it.Seek(layout.PrefixEnd(layout.HiddenPrefix(p.slot)))
-		case x.UserMeta()&layout.FlagTombstone != 0:
+		case isTombstone(x):
 			p.skip()
 			it.Next()
 		default:
@@ -133,7 +130,7 @@ func (p *passing) descend(txn *badger.Txn, o badger.IteratorOptions, k keyRange,
 		case layout.IsHidden(x.Key()):
 			it.SeekBelow(layout.HiddenPrefix(p.slot))
 			continue
-		case x.UserMeta()&layout.FlagTombstone != 0:
+		case isTombstone(x):
 			p.skip()
 		default:
 			if p.long() {

@@ -1,8 +1,13 @@
 package badger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -42,5 +47,26 @@ func TestScrubFindsWhatOpenHasNotRead(t *testing.T) {
 			t.Errorf("the next Open has %d entries, and has found: %v", e.Stats().Entries,
 				e.Damage())
 		}
+	})
+}
+
+// After a restart, the scrub begins with the shard at which it had stopped.
+func TestScrubGoesOnAfterARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := Options{Dir: t.TempDir(), MinFree: -1}
+		e, lsn := openAt(t, o), cluster.LSN(0)
+		keys := []string{"a", "b", "c"}
+		slot := func(key string) cluster.Slot { return cluster.KeySlot([]byte(key)) }
+		slices.SortFunc(keys, func(a, b string) int { return cmp.Compare(slot(b), slot(a)) })
+		for _, key := range keys {
+			put(t, e, &lsn, key, scrubStep)
+		}
+		check(t, e.Close())
+		flipBit(t, files(t, o.Dir, "*.vlog")[0], 1000)
+		note := []byte{byte(slot(keys[0]).Shard())}
+		check(t, os.WriteFile(filepath.Join(storeDir(e), scrubFile), note, 0o600))
+		e = openTest(t, o)
+		time.Sleep(scrubAfter + scrubPause/2)
+		wantDamage(t, e.Damage(), strconv.Quote(keys[0]))
 	})
 }

@@ -11,6 +11,10 @@ func (e *Engine) newBuilder(dir string, key *crypt.Key) (*stagefile.Builder, err
 	if err := e.files.ForOpening(dir); err != nil {
 		return nil, err
 	}
+	summed, err := e.sums.use()
+	if err != nil {
+		return nil, err
+	}
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls}
 	o := databaseOptions(dir, log).
 		WithBaseTableSize(stagefile.BaseTableSize).WithNumCompactors(0)
@@ -19,5 +23,9 @@ func (e *Engine) newBuilder(dir string, key *crypt.Key) (*stagefile.Builder, err
 	if err != nil {
 		return nil, err
 	}
-	return stagefile.NewBuilder(db, e.o.Hooks.commit)
+	b, err := stagefile.NewBuilder(db, e.o.Hooks.commit)
+	if err == nil {
+		b.Summed = summed
+	}
+	return b, err
 }

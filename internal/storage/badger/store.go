@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/pb"
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
@@ -19,6 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
@@ -58,7 +60,11 @@ type store struct {
 	progress *progress.Writer   // likewise
 	safeFile *progress.SafeFile // likewise
 	always   bool               // each run is flushed
-	member   bool               // see Options.Member
+	dataKey  *pb.DataKey        // Badger's own; nil: it is not encrypted
+	ledger   *vlog.Ledger       // nil in memory; only used while securing
+	alone    *atomic.Bool       // the engine's
+	sums     *checksums         // likewise
+	findings *findings
 }
 
 func databaseOptions(dir string, log badger.Logger) badger.Options {
@@ -101,6 +107,21 @@ func (e *Engine) openStore(dir string) (*store, error) {
 	return e.openStoreWith(dir, e.dir.Key, 0)
 }
 
+// fenceLogs prepares the value logs of the base for Badger. doubt says how they differ from their
+// ledger. Those of a closed directory have been compared with META.
+func (e *Engine) fenceLogs(dir string) (doubt, err error) {
+	ledger := vlog.ReadLedger(dir)
+	if !e.dir.Left.Closed {
+		doubt = ledger.Check(ledger.IDs()...)
+	}
+	dk, err := guard.ReadDataKey(dir, e.dir.Key)
+	if err != nil {
+		return nil, err
+	}
+	logSize := e.o.Hooks.adjust(databaseOptions(dir, nil)).ValueLogFileSize
+	return doubt, ledger.Fence(dk.GetKeyId(), logSize)
+}
+
 // emptyOldLogs turns the write-ahead logs of an earlier release into tables. Badger ends the
 // process if such a log does not fit into a memtable.
 func (e *Engine) emptyOldLogs(dir string) error {
@@ -128,7 +149,9 @@ func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*sto
 		fs:       countedFS{e.o.Hooks.fs(), &e.stalls.Steps},
 		steps:    &e.stalls.Steps,
 		always:   e.o.Sync.Mode == SyncAlways,
-		member:   e.o.Member,
+		alone:    &e.alone,
+		sums:     &e.sums,
+		findings: newFindings(),
 	}
 	w := guard.NewMonitor(dir, e.files, e.stalls, e.space.CheckCompaction, func(fault error) {
 		e.stalled(fault)
@@ -153,6 +176,12 @@ func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*sto
 	if s.db, err = openDatabase(o, key); err != nil {
 		return nil, err
 	}
+	if !s.inMemory {
+		w.Merged = s.verifyMerged
+		if s.dataKey, err = guard.ReadDataKey(dir, key); err != nil {
+			return nil, errors.Join(err, s.close())
+		}
+	}
 	w.Opened(s.db)
 	s.refs.Store(1)
 	if !s.inMemory {
@@ -161,6 +190,9 @@ func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*sto
 		}
 		if err == nil {
 			s.room, err = guard.NewRoom(dir)
+		}
+		if err == nil {
+			s.ledger, err = vlog.NewLedger(dir, o.ValueLogFileSize)
 		}
 		if err != nil {
 			return nil, errors.Join(err, s.close())
@@ -232,7 +264,7 @@ func (s *store) close() error {
 	s.monitor.Close()
 	s.monitor.AwaitFlatten()
 	s.monitor.AwaitSpace(s.roomForMemtables)
-	if err := errors.Join(s.db.Close(), s.progress.Close(), s.safeFile.Close()); err != nil {
+	if err := errors.Join(guard.CloseDatabase(s.db), s.progress.Close(), s.safeFile.Close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)
 	}
 	return nil

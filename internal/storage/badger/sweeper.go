@@ -13,7 +13,7 @@ const forgetEvery = 60
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
-	var r renewal
+	var r cleaning
 	var s shrinking
 	wasFull := false
 	for n, idle := 1, (idleness{}); ; n++ {
@@ -24,8 +24,9 @@ func (e *Engine) sweeper() {
 		}
 		e.learnIfDue()
 		e.withBase(func(c *content) {
+			e.heedCopies(c)
 			_ = c.fitIndexCache() // the monitor has heard of a fault
-			if e.warnOfSpace(e.renew(&r, c)) {
+			if e.warnOfSpace(e.clean(&r, c)) {
 				r.again = time.Now().Add(forgetEvery * renewEvery)
 			}
 			if e.warnOfSpace(e.shrink(&s, c)) {

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/dgraph-io/badger/v4"
-
 	"github.com/hessonite/kv/cluster"
 )
 
@@ -19,7 +17,6 @@ func TestRenewedValuesDoNotComeBack(t *testing.T) {
 		for _, key := range []string{"replaced", "deleted", "same"} {
 			put(t, e, &lsn, key, 5000)
 		}
-		c := e.cur.Load()
 		check(t, e.do(func(c *content) error {
 			if unseen {
 				c.readSeq.Add(^uint64(0))
@@ -28,12 +25,7 @@ func TestRenewedValuesDoNotComeBack(t *testing.T) {
 			c.watchWrites()
 			return nil
 		}))
-		var found []*badger.Entry
-		check(t, c.eachLong(nil, func(it *badger.Item) error {
-			entry, err := c.longEntry(it)
-			found = append(found, entry)
-			return err
-		}))
+		found := liveLong(t, e)
 		put(t, e, &lsn, "replaced", 6000)
 		put(t, e, &lsn, "deleted", 0)
 		check(t, e.do(func(c *content) error { return c.renewSome(found, c.seq) }))

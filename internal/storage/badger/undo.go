@@ -118,6 +118,9 @@ func (b *batch) restore(earlier *badger.Txn, key []byte, doomed bool) error {
 		return b.remove(key, st)
 	}
 	entry, err := b.c.itemAgain(earlier, it)
+	if b.c.tolerates(err) && b.c.sums.noted.Load() {
+		return b.enter(b.c.damagedEntry(it))
+	}
 	if err != nil {
 		return err
 	}

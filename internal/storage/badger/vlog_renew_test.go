@@ -23,8 +23,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-// Tests that fill value logs scale the logs, the values and the disk alike. They cannot go below a
-// quarter of the real size, because renewStep does not scale.
+// Tests that fill value logs scale the logs, the values and the disk alike.
 var (
 	largeValue = testsize.Pick(1<<18, 1<<18, 1<<20)
 	logSize    = int64(largeValue) * (valueLogSize >> 20)
@@ -98,7 +97,7 @@ func testRoomOfReplacedValues(t *testing.T) {
 	l := &longValues{
 		t: t, e: openAt(t, o), rnd: rand.New(rand.NewPCG(seed, 0)), want: map[string][]byte{},
 	}
-	most := 2*logSize + renewStep
+	most := 2*logSize + 32<<20
 	for round := range 2 {
 		for i, wrote := 0, int64(0); i < 450 || wrote <= most; i++ {
 			size := []int{5000, largeValue}[l.rnd.IntN(2)]
@@ -235,45 +234,6 @@ func TestKilledWhileAValueLogGoes(t *testing.T) {
 		check(t, e2.Close())
 	}
 	check(t, e.Close())
-}
-
-// A value that cannot be read is one bad key, also after the others were renewed.
-func TestBadValueIsNotRenewed(t *testing.T) {
-	for _, renew := range []bool{false, true} {
-		dir := t.TempDir()
-		o := Options{Dir: dir, MinFree: -1}
-		e := openAt(t, o)
-		lsn := cluster.LSN(0)
-		put(t, e, &lsn, "bad", 9000)
-		put(t, e, &lsn, "good", 9000)
-		check(t, e.Close())
-		// So that it is not the last log, which Badger would cut.
-		e, err := openCheap(t.Context(), o)
-		check(t, err)
-		put(t, e, &lsn, "more", 9000)
-		check(t, e.Close())
-		logs, _ := filepath.Glob(filepath.Join(dir, "store-*", "000001.vlog"))
-		f, err := os.OpenFile(logs[0], os.O_RDWR, 0)
-		check(t, err)
-		_, err = f.WriteAt([]byte("X"), 5000)
-		check(t, err)
-		check(t, f.Close())
-		e, err = openCheap(t.Context(), o)
-		check(t, err)
-		_, _, err = e.Get(cluster.KeySlot([]byte("bad")), []byte("bad"), nil)
-		t.Logf("get: %v", err)
-		c := e.cur.Load()
-		if renew {
-			t.Logf("renew: %v", e.renewUpTo(&renewal{of: c}, c.readSeq.Load()))
-		}
-		check(t, e.Close())
-		e, err = openCheap(t.Context(), o)
-		if err != nil {
-			t.Errorf("renewed %v: open: %v", renew, err)
-			continue
-		}
-		check(t, e.Close())
-	}
 }
 
 // There is no end to the value logs that can go.

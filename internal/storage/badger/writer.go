@@ -23,7 +23,7 @@ func (e *Engine) writer() {
 		case <-e.backlog.Urgent:
 		case <-e.backlog.Due.C:
 		case job := <-e.work:
-			e.alone(job)
+			e.exclusively(job)
 		case <-e.drained:
 			_ = e.store() // it has reported its fault
 			return
@@ -32,8 +32,8 @@ func (e *Engine) writer() {
 	}
 }
 
-// alone runs a job while nothing is committed, and the database has all that was.
-func (e *Engine) alone(job func()) {
+// exclusively runs a job while nothing is committed, and the database has all that was.
+func (e *Engine) exclusively(job func()) {
 	for has := false; !has; _ = e.store() {
 		select {
 		case e.pen <- struct{}{}:

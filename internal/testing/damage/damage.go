@@ -19,9 +19,10 @@ const (
 	Flip   Way = "flipped bit"
 	Cut    Way = "cut short"
 	Remove Way = "missing"
+	Empty  Way = "emptied"
 )
 
-// Ways returns all ways.
+// Ways returns the ways from which Any chooses.
 func Ways() []Way { return []Way{Flip, Cut, Remove} }
 
 // Files returns the paths of all files below a directory that are not empty, in lexical order.
@@ -64,6 +65,9 @@ func File(r *rand.Rand, path string, way Way) (done Done, err error) {
 	done = Done{Path: path, Way: way}
 	if way == Remove {
 		return done, os.Remove(path)
+	}
+	if way == Empty {
+		return done, os.Truncate(path, 0)
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {

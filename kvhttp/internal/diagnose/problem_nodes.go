@@ -58,6 +58,10 @@ func (c *reportBuilder) checkNode(id cluster.NodeID) {
 		c.problem(report.VerdictWatch, "store_damaged", id).
 			says("%s found its store damaged, and copies its group again.", id).because(a.Damage).
 			advises("Check its disk. The copy needs no command:").run("status -wait insync")
+	} else if a.Damage != "" && member && m.InSync && len(c.groupOf[id].InSync()) == 1 {
+		c.problem(report.VerdictAct, "store_damaged", id).
+			says("%s has found damage in the only copy of its data.", id).because(a.Damage).
+			advises("Check its disk. Set or delete any keys that cannot be read, and make a backup.")
 	}
 	switch _, condition := c.condition(id); condition {
 	case ConditionFailed:

@@ -41,7 +41,10 @@ const (
 	// JournalFormat is that of a directory that is open, or was not closed. A release that knows no
 	// journal would lose the last writes.
 	JournalFormat = 2
-	lastFormat    = JournalFormat + encryptedFormats
+	// summedFormats is what Meta.Summed adds to the format in the file. An earlier release would
+	// take the checksums for parts of the values.
+	summedFormats = 4
+	lastFormat    = JournalFormat + encryptedFormats + summedFormats
 )
 
 // Meta is what META holds.
@@ -52,6 +55,12 @@ type Meta struct {
 	Store   cluster.StoreID
 	// Boot is the machine's boot ID when the directory was opened. It is "" if the system has none.
 	Boot string
+	// Volume is the ID of the file system at that time (volumeID).
+	Volume string `json:",omitempty"`
+	// Alone says that the member which has the directory had the only copy of its data.
+	Alone bool `json:",omitempty"`
+	// Summed says that new entries get a checksum. In the file it is a part of Format.
+	Summed bool `json:"-"`
 	// Sync is the sync mode of the process that has the directory open, or had it open last.
 	Sync string
 	// Clean says that the directory was closed, with everything on the disk.
@@ -72,8 +81,7 @@ type Meta struct {
 	// highest version that the tables had then. Badger adds what is in its logs to the tables, and
 	// a gap could no longer be seen.
 	Tabled *uint64 `json:",omitempty"`
-	// Ends says what the value logs hold (EncodeEnds). A release that does not know it drops it.
-	// That is right: such a release may also lose a value log and use its number again.
+	// Ends is what earlier releases noted about the value logs. Only the checksum needs it.
 	Ends []byte `json:",omitempty"`
 	// Openings are the last notes about groups that the node was about to open.
 	Openings []storage.Opening `json:",omitempty"`
@@ -90,6 +98,7 @@ type Meta struct {
 // format.
 func (m Meta) Checksum() string {
 	m.Boot, m.File, m.Incarnation, m.Sum = "", "", 0, ""
+	m.Volume, m.Alone = "", false
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
 	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
 }
@@ -114,14 +123,15 @@ const isCopy = "copy"
 // Dir is a node's open directory. An engine in memory has one without a path. Its methods are
 // safe for concurrent use.
 type Dir struct {
-	Path  string // "" in memory
-	FS    disk.FS
-	boot  string // the machine's boot ID; "" if the system has none
-	inc   cluster.Incarnation
-	Lock  *os.File
-	Left  left
-	Key   *crypt.Key // of the base and of staging files; nil: they are not encrypted
-	blank []string   // see guard.VerifyLogs
+	Path   string // "" in memory
+	FS     disk.FS
+	boot   string // the machine's boot ID; "" if the system has none
+	volume string // see volumeID
+	inc    cluster.Incarnation
+	Lock   *os.File
+	Left   left
+	Key    *crypt.Key // of the base and of staging files; nil: they are not encrypted
+	blank  []string   // see guard.VerifyLogs
 	// Tabled is the highest version in the tables that Open has found. What is above it comes from
 	// the logs of memtables.
 	Tabled uint64
@@ -148,11 +158,11 @@ func (d *Dir) StoreID() cluster.StoreID {
 	return d.Meta.Store
 }
 
-// Ends returns what META says about the value logs.
-func (d *Dir) Ends() []byte {
+// Alone returns Meta.Alone.
+func (d *Dir) Alone() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.Meta.Ends
+	return d.Meta.Alone
 }
 
 // Openings returns the last notes about groups that the node was about to open.
@@ -195,6 +205,9 @@ func (d *Dir) WriteMeta(m Meta) error {
 		}
 		if m.Key != "" {
 			m.Format += encryptedFormats
+		}
+		if m.Summed {
+			m.Format += summedFormats
 		}
 		m.Sum = m.Checksum()
 		b, err := json.MarshalIndent(m, "", "  ")

@@ -20,9 +20,9 @@ func TestTableThatWasBeingRemoved(t *testing.T) {
 	d := &Dir{FS: disk.OS{}, Path: t.TempDir()}
 	d.Meta.Files = map[string]int64{"000006.sst": 407}
 	check(t, os.WriteFile(d.File("000006.sst"), nil, 0o600))
-	check(t, d.verifySizes())
+	check(t, d.verifySizes(nil))
 	d.Meta.Clean = true
-	if err := d.verifySizes(); !errors.Is(err, storage.ErrDamaged) {
+	if err := d.verifySizes(nil); !errors.Is(err, storage.ErrDamaged) {
 		t.Errorf("after a clean end: %v", err)
 	}
 }
@@ -56,7 +56,7 @@ func FuzzDirectory(f *testing.F) {
 			if d, err = Open(&Options{Dir: dir}); err == nil {
 				var name string
 				if name, err = d.Current(); err == nil {
-					err = d.Verify(t.Context(), name)
+					err = d.Verify(t.Context(), name, nil)
 				}
 				err = errors.Join(err, Unlock(d.Lock))
 			}
@@ -92,7 +92,7 @@ func TestMetaOfALaterRelease(t *testing.T) {
 	if err := read(bytes.Replace(b, []byte("{"), []byte(`{"Added":[1],`), 1)); err != nil {
 		t.Errorf("with a field more: %v", err)
 	}
-	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":5`), 1)); !errors.Is(err,
+	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":9`), 1)); !errors.Is(err,
 		storage.ErrForeign) {
 		t.Errorf("with a later format: %v", err)
 	}

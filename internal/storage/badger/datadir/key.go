@@ -46,7 +46,7 @@ func (d *Dir) SwitchKey(name string, key *crypt.Key) error {
 	files, err := d.sizesOf(name, false)
 	if err == nil {
 		err = d.ChangeMeta(func(m *Meta) {
-			m.Key, m.Base, m.Files, m.Ends = key.ID(), name, files, nil
+			m.Key, m.Base, m.Files = key.ID(), name, files
 		})
 	}
 	if err == nil {

@@ -30,10 +30,11 @@ type Options struct {
 
 	// Tests set the following fields. Each may be nil.
 
-	FS      disk.FS
-	BootID  func() string
-	FileID  func(path string) string
-	OpenErr func() error
+	FS       disk.FS
+	BootID   func() string
+	VolumeID func(path string) string
+	FileID   func(path string) string
+	OpenErr  func() error
 }
 
 // SyncAlways is the name of the sync mode that loses nothing when the power fails.
@@ -69,6 +70,9 @@ func Open(o *Options) (d *Dir, err error) {
 		return nil, fmt.Errorf("make %s: %w", path, diskerr.Explain(path, err))
 	}
 	d = &Dir{Path: path, FS: fsys, boot: bootID(o), inc: o.Incarnation, fileID: o.FileID}
+	if d.volume = volumeID(path); o.VolumeID != nil {
+		d.volume = o.VolumeID(path)
+	}
 	if d.fileID == nil {
 		d.fileID = disk.FileID
 	}
@@ -150,7 +154,7 @@ func (d *Dir) ReadMeta(o *Options) error {
 	b, err := os.ReadFile(d.File(MetaFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		d.Meta = newMeta(o)
-		d.Left = d.Meta.left(d.boot, d.inc)
+		d.Left = d.howLeft(d.Meta)
 		return d.WriteMeta(d.Meta)
 	}
 	if err != nil {
@@ -166,6 +170,10 @@ func (d *Dir) ReadMeta(o *Options) error {
 	case m.Format > lastFormat:
 		return foreign("%s has format %d, this release knows %d; use a newer release",
 			d.Path, m.Format, lastFormat)
+	case m.Format > summedFormats:
+		m.Summed, m.Format = true, m.Format-summedFormats
+	}
+	switch {
 	case m.Format < 1 || m.Node == "" || len(m.Node) > cluster.MaxNodeID || m.Store.IsZero(),
 		(m.Format > JournalFormat) != (m.Key != ""), m.Base != "" && !IsDatabase(m.Base):
 		return diskerr.Damaged("%s is not complete", d.File(MetaFile))
@@ -192,7 +200,7 @@ func (d *Dir) ReadMeta(o *Options) error {
 	} else {
 		m.File = ""
 	}
-	d.Meta, d.Left = m, m.left(d.boot, d.inc)
+	d.Meta, d.Left = m, d.howLeft(m)
 	return nil
 }
 
@@ -214,19 +222,20 @@ type left struct {
 	// process had died. The files may be of different moments.
 	Mixed bool
 	// Torn says that what was written last may be missing or incomplete. Either the directory is
-	// mixed, or the machine, and not only the process, may have stopped before the directory was
-	// closed.
+	// mixed, or the machine or the file system, and not only the process, may have stopped before
+	// the directory was closed.
 	Torn bool
 	// Whole says that nothing that was acknowledged can be missing. With Claims, the cluster checks
 	// that.
 	Whole bool
 }
 
-func (m *Meta) left(boot string, inc cluster.Incarnation) left {
+func (d *Dir) howLeft(m Meta) left {
 	l := left{Closed: m.Clean, Journaled: m.Format == JournalFormat, Copied: m.File == isCopy}
 	l.Mixed = l.Copied && !m.Clean
-	l.Torn = l.Mixed || !m.Clean && (m.Boot == "" || m.Boot != boot)
-	l.Claims = l.Copied && m.Clean && m.Incarnation != 0 && inc != 0
+	remounted := m.Volume != "" && d.volume != "" && m.Volume != d.volume
+	l.Torn = l.Mixed || !m.Clean && (m.Boot == "" || m.Boot != d.boot || remounted)
+	l.Claims = l.Copied && m.Clean && m.Incarnation != 0 && d.inc != 0
 	l.Whole = l.Claims || !l.Copied && (!m.Ready || !l.Torn || m.Sync == SyncAlways)
 	if !m.Clean {
 		l.Died = m.Incarnation
@@ -251,7 +260,7 @@ func (d *Dir) Starting(name string) error {
 		if d.Left.Claims {
 			m.Store, m.File = cluster.NewCopyID(m.Store, m.Incarnation), ""
 		}
-		m.Clean, m.Files, m.Boot, m.Incarnation = false, nil, d.boot, d.inc
+		m.Clean, m.Files, m.Boot, m.Volume, m.Incarnation = false, nil, d.boot, d.volume, d.inc
 	})
 }
 
@@ -283,9 +292,7 @@ func (d *Dir) Started(syncMode string) (kept bool, err error) {
 			m.Store = d.NewStoreID()
 		}
 		m.Format, m.File, m.Tabled, m.Incarnation = JournalFormat, "", nil, d.inc
-		if d.Left.Torn { // the number of a value log that was lost is used again
-			m.Ends = nil
-		}
+		m.Volume, m.Ends = d.volume, nil
 		m.Boot, m.Sync, m.Clean, m.Files, m.Ready = d.boot, syncMode, false, files, true
 	})
 }

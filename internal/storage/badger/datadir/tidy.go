@@ -14,8 +14,7 @@ import (
 // SweepEmpty removes empty logs of Badger's. Badger creates a log first, and then gives it its
 // size. If the process dies in between, Badger cannot open that log again.
 //
-// It also empties the value logs that Verify has found without a header. They stay, so that their
-// numbers are not used again.
+// It also empties the value logs that Verify has found without a header.
 func (d *Dir) SweepEmpty(name string) error {
 	for _, log := range d.blank {
 		path := filepath.Join(d.File(name), log)

@@ -10,16 +10,20 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
 // Badger trusts its files. If one is cut short, the process ends when Badger opens it. If a block
 // is bad, Badger acts as if its keys were not there. If a damaged MANIFEST does not name a table,
 // Badger removes that table. So everything is checked before Badger opens it.
 
-// Verify checks the files of a database. It changes nothing.
-func (d *Dir) Verify(ctx context.Context, name string) error {
+// Verify checks the files of a database. It changes nothing, unless outlast is not nil. It then
+// corrects flipped bits in tables, and accepts value logs of a wrong length, whose loss costs only
+// their own values. It reports both to outlast, perhaps from several goroutines at once.
+func (d *Dir) Verify(ctx context.Context, name string, outlast func(damage error)) error {
 	dir := d.File(name)
 	if info, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return diskerr.Damaged("%s names %s, which is missing", CurrentFile, dir)
@@ -28,8 +32,13 @@ func (d *Dir) Verify(ctx context.Context, name string) error {
 	} else if !info.IsDir() {
 		return diskerr.Damaged("%s is not a directory", dir)
 	}
-	if err := d.verifySizes(); err != nil {
+	if err := d.verifySizes(outlast); err != nil {
 		return err
+	}
+	if err := CheckTaint(dir); err != nil && outlast == nil {
+		return err
+	} else if err != nil {
+		outlast(err)
 	}
 	dk, err := guard.ReadDataKey(dir, d.Key)
 	if err == nil {
@@ -51,33 +60,43 @@ func (d *Dir) Verify(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, diskerr.Explain(d.Path, err))
 	}
-	d.Tabled, err = guard.VerifyTables(ctx, dir, tables, dk)
+	d.Tabled, err = guard.Tables{Dir: dir, Key: dk, Mended: outlast}.VerifyAll(ctx, tables)
+	if err == nil && d.Left.Closed && d.Tabled < progress.ReadSafe(dir).Seq {
+		return diskerr.Damaged("%s does not list the newest tables", path)
+	}
 	return err
 }
 
 // verifySizes compares the files with META. After a clean end, all of them must be there. Otherwise
 // a compaction may have removed some, but none may have another length.
-func (d *Dir) verifySizes() error {
+func (d *Dir) verifySizes(outlast func(error)) error {
 	for _, name := range slices.Sorted(maps.Keys(d.Meta.Files)) {
 		want := d.Meta.Files[name]
 		info, err := os.Stat(d.File(filepath.FromSlash(name)))
+		var wrong string
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && !d.Meta.Clean:
 		case errors.Is(err, fs.ErrNotExist):
-			return diskerr.Damaged("%s is missing", d.File(name))
+			wrong = "is missing"
 		case err != nil:
 			return fmt.Errorf("look at %s: %w", name, diskerr.Explain(d.Path, err))
 		case info.Size() == 0 && !d.Meta.Clean &&
 			(filepath.Ext(name) == ".sst" || filepath.Ext(name) == ".vlog"):
 			// Badger empties a file before it removes it, and was killed in between. If MANIFEST
-			// still names such a table, VerifyTables finds that. A value log is removed only when
+			// still names such a table, VerifyAll finds that. A value log is removed only when
 			// nothing in it is live.
 		case info.Size() > want && d.Left.Torn && filepath.Ext(name) == ".vlog":
 			// Badger had cut the file to that length, and the loss of power has undone it. Nothing
 			// points to what is behind it.
 		case info.Size() != want:
-			return diskerr.Damaged("%s has %d bytes, it should have %d",
-				d.File(name), info.Size(), want)
+			wrong = fmt.Sprintf("has %d bytes, it should have %d", info.Size(), want)
+		}
+		switch {
+		case wrong == "":
+		case outlast == nil || d.Left.Copied || filepath.Ext(name) != ".vlog":
+			return diskerr.Damaged("%s %s", d.File(name), wrong)
+		default:
+			outlast(fmt.Errorf("%w: %s %s", storage.ErrDamaged, d.File(name), wrong))
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@
 //     the table's keys.
 //   - levels.go, runCompactDef: a compaction that cannot write MANIFEST removes its new tables,
 //     though the file may name them.
+//   - levels.go, subcompact: a compaction gives a damaged block a fresh checksum.
 //
 // It also makes Close wait for space ([Monitor.AwaitSpace]):
 //
@@ -20,8 +21,12 @@
 //
 // [Room] allocates disk space ahead of each commit:
 //
-//   - memtable.go, logFile.open: the logs are sparse and mapped. On a full disk, a write to one
-//     ends the process.
+//   - memtable.go, logFile.open: the logs are sparse and mapped. On a disk that is full or has
+//     failed, a write to one ends the process.
+//
+// [CloseDatabase] does not wait for a lock that was left behind:
+//
+//   - value.go, valueLog.Read: after a memory fault it keeps the log's lock, which Close needs.
 //
 // [Stalls] bounds the waits of callers:
 //
@@ -33,7 +38,7 @@
 //     and the next read panics.
 //   - value.go, valueLog.init: if it cannot open DISCARD, it ends the process.
 //
-// [ReadManifest], [ReadDataKey], [VerifyLogs], [VerifyTables] and [RenewDiscard] check files that
+// [ReadManifest], [ReadDataKey], [VerifyLogs], [Tables] and [RenewDiscard] check files that
 // Badger trusts:
 //
 //   - manifest.go, applyManifestChange: it allocates as many levels as an entry names.

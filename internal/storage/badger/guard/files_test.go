@@ -108,11 +108,8 @@ func sampleTable(f *testing.F) (blocks, index []byte) {
 		b.Add(y.KeyWithTs(ch.Key, 9), y.ValueStruct{Value: ch.Value, UserMeta: ch.Meta}, 0)
 	}
 	data := b.Finish()
-	index, err := verifyFooter(data)
-	if err != nil {
-		f.Fatal(err)
-	}
-	if err := verifyBlocks(data, index, 1, badger.TableManifest{}, nil); err != nil {
+	index = readIndex(data).data
+	if _, err := verifyBlocks(data, nil, Keys{}); err != nil {
 		f.Fatal(err)
 	}
 	return data[:bytes.Index(data, index)], index
@@ -146,7 +143,7 @@ func FuzzTable(f *testing.F) {
 		}
 		check(t, os.WriteFile(path, data, 0o600))
 		var err error
-		bounded(t, len(data), func() { _, err = verifyTable(path, 1, badger.TableManifest{}, nil) })
+		bounded(t, len(data), func() { err = Tables{Dir: filepath.Dir(path)}.Verify(1, Keys{}) })
 		if err != nil && !errors.Is(err, storage.ErrDamaged) {
 			t.Fatal(err)
 		}

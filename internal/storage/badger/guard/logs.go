@@ -3,15 +3,15 @@ package guard
 import (
 	"bytes"
 	"encoding/binary"
-	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4/pb"
-	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/mapped"
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
 // A log of Badger's begins with the number of its data key, or 0, and with 12 random bytes that all
@@ -20,7 +20,7 @@ import (
 // write-ahead log only ends there, because its transactions no longer add up.
 
 // LogHeader is the length of the header of a log. The first entry follows it.
-const LogHeader = 8 + 12
+const LogHeader = vlog.HeaderSize
 
 // VerifyLogs checks the headers of the logs. dk is the database's data key, or nil.
 //
@@ -48,7 +48,7 @@ func VerifyLogs(dir string, dk *pb.DataKey) (blank []string, err error) {
 				blank = append(blank, f.Name())
 			}
 		case sound && ext == ".vlog":
-			if sound, err = decrypts(path, dk, head[8:]); err != nil {
+			if sound, err = decrypts(path, dk); err != nil {
 				return nil, err
 			}
 		}
@@ -60,49 +60,15 @@ func VerifyLogs(dir string, dk *pb.DataKey) (blank []string, err error) {
 }
 
 // decrypts reports false if the first entry of a value log is whole, and its key decrypts to noise.
-//
-// An entry has two bytes, the lengths of key and value and an expiry as varints, the key, the value
-// and a checksum. The key ends with the inverted version, which is far below 2^40.
-func decrypts(path string, dk *pb.DataKey, nonce []byte) (bool, error) {
-	const maxKey, maxValue = 1 << 16, 1 << 30
-	b, err := readHead(path, LogHeader+2+3*binary.MaxVarintLen64+maxKey)
-	if err != nil || len(b) < LogHeader+2 {
-		return true, err
-	}
-	var lengths [3]uint64
-	rest := b[LogHeader+2:]
-	for i := range lengths {
-		var n int
-		if lengths[i], n = binary.Uvarint(rest); n <= 0 {
-			return true, nil
+func decrypts(path string, dk *pb.DataKey) (bool, error) {
+	var version uint64
+	err := mapped.Read(path, func(log []byte) (err error) {
+		if e, ok := vlog.EntryAt(log, LogHeader); ok {
+			_, version, err = e.Key(dk)
 		}
-		rest = rest[n:]
-	}
-	if lengths[0] <= 8 || lengths[0] > uint64(len(rest)) || lengths[1] > maxValue {
-		return true, nil
-	}
-	iv := binary.BigEndian.AppendUint32(bytes.Clone(nonce), LogHeader)
-	key, err := y.XORBlockAllocate(rest[:lengths[0]], dk.Data, iv)
-	if err != nil || y.ParseTs(key) < 1<<40 {
-		return true, err
-	}
-	whole, err := isWhole(path, int64(len(b)-len(rest)-LogHeader)+int64(lengths[0]+lengths[1]))
-	return !whole, err
-}
-
-// isWhole reports whether the first entry of a log, of that size, is followed by its checksum.
-func isWhole(path string, size int64) (bool, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return false, err
-	}
-	defer f.Close()
-	sum := crc32.New(castagnoli)
-	if _, err := io.Copy(sum, io.NewSectionReader(f, LogHeader, size)); err != nil {
-		return false, err
-	}
-	stored, err := io.ReadAll(io.NewSectionReader(f, LogHeader+size, crc32.Size))
-	return bytes.Equal(stored, sum.Sum(nil)), err
+		return err
+	})
+	return version < vlog.MaxVersion, err
 }
 
 func readHead(path string, size int64) ([]byte, error) {

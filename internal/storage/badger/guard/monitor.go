@@ -26,15 +26,17 @@ import (
 type Monitor struct {
 	dir     string
 	Files   *Descriptors
-	Space   func() error // returns an error if a compaction has no space
-	report  func(error)  // reports a fault: nothing may be committed or answered any more
-	stuck   func(error)  // reports what keeps the database from being closed
+	Space   func() error       // returns an error if a compaction has no space
+	Merged  func(table uint64) // gets each input of a compaction before its file goes; may be nil
+	report  func(error)        // reports a fault: nothing may be committed or answered any more
+	stuck   func(error)        // reports what keeps the database from being closed
 	closing chan struct{}
 	closed  sync.Once
 	db      atomic.Pointer[badger.DB] // nil while it is being opened
 	fault   atomic.Pointer[error]
 
 	unchecked atomic.Bool
+	lockedLog atomic.Bool // see Panicked
 
 	flattening atomic.Pointer[flattening] // nil: none is under way
 	flattener  sync.WaitGroup
@@ -48,6 +50,7 @@ type Monitor struct {
 type compaction struct {
 	above uint64 // the IDs of its tables are above this
 	keys  []uint64
+	held  *heldTables
 	// seen holds the number of keys of the tables above that, which there were when any compaction
 	// made a table. Another compaction may take a table of this one before this one reports that it
 	// is done.
@@ -128,14 +131,20 @@ func (w *Monitor) observe(format string, args []any) {
 		w.done(args[0].(int))
 	case msgFailed: // the compaction has removed its new tables, and nothing else
 		w.mu.Lock()
+		c := w.running[args[0].(int)]
 		delete(w.running, args[0].(int))
 		w.mu.Unlock()
+		if c != nil {
+			c.held.release(nil, nil)
+		}
 		if err, ok := args[1].(error); ok &&
 			strings.Contains(err.Error(), filepath.Join(w.dir, ManifestFile)) {
 			w.Fail(fmt.Errorf("%w: the list of tables in %s could not be written, and may name "+
 				"tables that are gone: %w",
 				storage.ErrDisk, w.dir, err))
 		}
+	case msgClosesLogs:
+		w.beforeLogsClose()
 	case msgFlattens:
 		w.beforeStep()
 	case msgNotOpen: // Badger waits for its compactions, which may wait for space
@@ -158,7 +167,8 @@ func (w *Monitor) builds(compactor int, keys uint64) {
 		return
 	}
 	c := w.running[compactor]
-	if c == nil {
+	first := c == nil
+	if first {
 		c = &compaction{seen: map[uint64]uint32{}}
 		for _, t := range list {
 			c.above = max(c.above, t.ID)
@@ -167,6 +177,9 @@ func (w *Monitor) builds(compactor int, keys uint64) {
 	}
 	c.keys = append(c.keys, keys)
 	w.mu.Unlock()
+	if first { // the compaction cannot end before this returns
+		c.held = holdTables(w.db.Load())
+	}
 	w.Files.forTable(w.dir, w.Space, w.closing, w.stuck)
 }
 
@@ -191,6 +204,7 @@ func (w *Monitor) done(compactor int) {
 	if c == nil || db == nil {
 		return
 	}
+	c.held.release(list, w.Merged)
 	if lost := c.lost(); lost > 0 {
 		w.Fail(fmt.Errorf("%w: %s did not take a table of a compaction: %d entries or older "+
 			"versions are gone; repair the disk, remove the directory and let the node sync anew",

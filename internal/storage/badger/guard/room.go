@@ -5,11 +5,16 @@ import (
 	"math/bits"
 	"os"
 	"path/filepath"
+
+	"github.com/hessonite/kv/internal/storage/badger/mapped"
 )
 
 // Room allocates the blocks of Badger's two current logs before Badger writes to them. The logs are
 // sparse and mapped, so a write for which the disk has no block ends the process. A look at the
 // free space does not prevent that: another program can take all of it a moment later.
+//
+// A write also ends the process if the file system has shut down, or the file was cut short. So
+// Room makes the pages writable beforehand, which fails with an error instead.
 //
 // Only the goroutine that commits may use a Room.
 type Room struct{ writeAhead, values mappedLog }
@@ -27,7 +32,7 @@ func NewRoom(dir string) (*Room, error) {
 }
 
 // Make allocates what a transaction adds to the write-ahead log and to the value log. It returns an
-// error only if the disk or the user's quota has no space.
+// error if the write would end the process. The sizes should be exact, or Room loses its place.
 func (r *Room) Make(writeAhead, values int64) error {
 	if err := r.writeAhead.extend(writeAhead); err != nil || values == 0 {
 		return err
@@ -45,6 +50,7 @@ type mappedLog struct {
 	written        int64 // at most
 	last           int64 // the bytes of the last transaction
 	allocated      int64
+	region         mapped.Region
 }
 
 func newestLog(dir string, files []os.DirEntry, digits int, ext string) mappedLog {
@@ -63,19 +69,31 @@ func (l *mappedLog) path(number int) string {
 }
 
 func (l *mappedLog) extend(bytes int64) error {
-	// Badger may have begun the next file, and written the last transaction there.
+	// Badger begins a write-ahead log before a transaction, and a value log after one.
 	if _, err := os.Lstat(l.path(l.number + 1)); err == nil {
-		l.number, l.written, l.allocated = l.number+1, l.last, 0
+		if l.number, l.written, l.allocated = l.number+1, 0, 0; l.ext == ".mem" {
+			l.written = l.last
+		}
+	}
+	path, from := l.path(l.number), LogHeader+l.written
+	if l.allocated == 0 {
+		l.region = mapped.Logs(l.dir)[filepath.Base(path)]
 	}
 	l.written, l.last = l.written+bytes, bytes
-	end := pageEnd(LogHeader + l.written + EntryOverhead) // Badger clears the next entry's header
-	if end <= l.allocated {
-		return nil
+	to := from + bytes + EntryOverhead // Badger clears the next entry's header
+	if end := pageEnd(to); end > l.allocated {
+		if err := allocate(path, l.allocated, end); err != nil {
+			return err
+		}
+		l.allocated = end
 	}
-	if err := allocate(l.path(l.number), l.allocated, end); err != nil {
+	// What goes into a file that was removed is lost, and XFS refuses this once it has shut down.
+	if _, err := os.Lstat(path); err != nil {
 		return err
 	}
-	l.allocated = end
+	if err := l.region.PrepareWrite(from, to); err != nil {
+		return &os.PathError{Op: "write", Path: path, Err: err}
+	}
 	return nil
 }
 

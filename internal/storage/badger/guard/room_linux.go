@@ -8,10 +8,12 @@ import (
 )
 
 // allocate gives a part of a file its blocks, as far as the file reaches. It reports only a lack of
-// space: not every file system can allocate, and Badger can write all the same.
+// space and a failed disk: not every file system can allocate, and Badger can write without.
 func allocate(path string, from, to int64) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
+	if isFatal(err) {
+		return err
+	} else if err != nil {
 		return nil
 	}
 	defer f.Close()
@@ -21,8 +23,13 @@ func allocate(path string, from, to int64) error {
 	for err = unix.EINTR; from < to && errors.Is(err, unix.EINTR); {
 		err = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, to-from)
 	}
-	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+	if isFatal(err) {
 		return &os.PathError{Op: "allocate", Path: path, Err: err}
 	}
 	return nil
+}
+
+func isFatal(err error) bool {
+	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) ||
+		errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS)
 }

@@ -2,38 +2,46 @@ package guard
 
 import (
 	"context"
-	"crypto/aes"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"maps"
-	"math"
 	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/fb"
-	"github.com/dgraph-io/badger/v4/options"
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
-	"github.com/dgraph-io/ristretto/v2"
 
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/badger/mapped"
 )
 
 // verifyWorkers is how many tables are read at the same time.
 const verifyWorkers = 2
 
-// VerifyTables reads every table and checks all its checksums. It returns the highest version in
-// them. dk is the database's data key, or nil.
-func VerifyTables(
-	ctx context.Context, dir string, tables map[uint64]badger.TableManifest, dk *pb.DataKey,
+// Tables checks the tables of a database.
+type Tables struct {
+	Dir string
+	Key *pb.DataKey // nil if the database is not encrypted
+	// Mended allows flipped bits to be corrected, if it is not nil. It is called for each table that
+	// had some, perhaps by several goroutines at once.
+	Mended func(what error)
+}
+
+// VerifyAll reads the tables of a closed database, and returns the highest version in them.
+func (t Tables) VerifyAll(
+	ctx context.Context, tables map[uint64]badger.TableManifest,
 ) (highest uint64, err error) {
+	for id, m := range tables {
+		if m.KeyID != t.Key.GetKeyId() {
+			return 0, diskerr.Damaged("table %s has key %d, not %d",
+				table.NewFilename(id, t.Dir), m.KeyID, t.Key.GetKeyId())
+		}
+	}
 	ids := slices.Sorted(maps.Keys(tables))
 	var next atomic.Int64
 	var errs [verifyWorkers]error
@@ -48,8 +56,7 @@ func VerifyTables(
 				}
 				if errs[w] = ctx.Err(); errs[w] == nil {
 					high := uint64(0)
-					high, errs[w] = verifyTable(table.NewFilename(ids[i], dir), ids[i],
-						tables[ids[i]], dk)
+					high, errs[w] = t.verify(ids[i], Keys{}, readWhole)
 					highs[w] = max(highs[w], high)
 				}
 				if errs[w] != nil {
@@ -63,94 +70,42 @@ func VerifyTables(
 	return slices.Max(highs[:]), errors.Join(errs[:]...)
 }
 
-func verifyTable(
-	path string, id uint64, m badger.TableManifest, dk *pb.DataKey,
-) (highest uint64, err error) {
-	if m.KeyID != dk.GetKeyId() {
-		return 0, diskerr.Damaged("table %s has key %d, not %d", path, m.KeyID, dk.GetKeyId())
-	}
+// Verify checks the blocks of one table that may have some of the keys. If the file is missing, the
+// error also matches fs.ErrNotExist.
+func (t Tables) Verify(id uint64, keys Keys) error {
+	_, err := t.verify(id, keys, mapped.Read)
+	return err
+}
+
+// readWhole is mapped.Read without a map, so that a fault of the disk comes with its cause.
+func readWhole(path string, f func([]byte) error) error {
 	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, diskerr.Damaged("table %s is missing", path)
-	}
-	if err != nil {
-		return 0, fmt.Errorf("read a table: %w", diskerr.Explain(path, err))
-	}
-	index, err := verifyFooter(data)
-	if err == nil && dk != nil {
-		index, err = decryptIndex(index, dk)
-	}
-	if err == nil {
-		err = verifyBlocks(data, index, id, m, dk)
-	}
-	if err != nil {
-		return 0, diskerr.Damaged("table %s: %w", path, err)
-	}
-	return fb.GetRootAsTableIndex(index, 0).MaxVersion(), nil
-}
-
-// decryptIndex decrypts the index of a table, which ends with its IV.
-func decryptIndex(index []byte, dk *pb.DataKey) ([]byte, error) {
-	n := len(index) - aes.BlockSize
-	if n <= 0 {
-		return nil, errors.New("the index is too short")
-	}
-	return y.XORBlockAllocate(index[:n], dk.Data, index[n:])
-}
-
-// verifyBlocks checks the blocks of a table whose footer is sound. On a bad block, Badger returns
-// an error or panics. On an index without blocks, it ends the process.
-func verifyBlocks(
-	data, index []byte, id uint64, m badger.TableManifest, dk *pb.DataKey,
-) (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("a block does not decode: %v", r)
-		}
-	}()
-	if fb.GetRootAsTableIndex(index, 0).OffsetsLength() == 0 {
-		return errors.New("the index names no blocks")
-	}
-	o := &table.Options{ChkMode: options.NoVerification, Compression: m.Compression, DataKey: dk}
-	if dk != nil { // Badger looks for the index in a cache, and else decrypts it for each block
-		o.IndexCache, err = ristretto.NewCache(&ristretto.Config[uint64, *fb.TableIndex]{
-			NumCounters: 16, MaxCost: math.MaxInt32, BufferItems: 64,
-		})
-		if err != nil {
-			return err
-		}
-		defer o.IndexCache.Close()
-		o.IndexCache.Set(id, fb.GetRootAsTableIndex(index, 0), 1)
-		o.IndexCache.Wait()
-	}
-	t, err := table.OpenInMemoryTable(data, id, o)
 	if err != nil {
 		return err
 	}
-	return t.VerifyChecksum()
+	return f(data)
 }
 
-// verifyFooter checks the end of a table, which Badger reads without a check, and returns the
-// index. From the back, a table has the length of a checksum, the checksum (a protocol buffer: 1 is
-// the algorithm, 2 the sum), the length of the index, and the index.
-func verifyFooter(data []byte) (index []byte, err error) {
-	cut := func() []byte { // takes a length from the end of data, and then as many bytes
-		if len(data) < 4 {
-			return nil
-		}
-		n, rest := binary.BigEndian.Uint32(data[len(data)-4:]), data[:len(data)-4]
-		if uint64(n) > uint64(len(rest)) {
-			return nil
-		}
-		data = rest[:len(rest)-int(n)]
-		return rest[len(rest)-int(n):]
+func (t Tables) verify(
+	id uint64, keys Keys, read func(string, func([]byte) error) error,
+) (highest uint64, err error) {
+	var damage error
+	path := table.NewFilename(id, t.Dir)
+	err = read(path, func(data []byte) error {
+		highest, damage = verifyBlocks(data, t.Key, keys)
+		return nil
+	})
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return 0, diskerr.Damaged("table %s is missing: %w", path, fs.ErrNotExist)
+	case err != nil:
+		return 0, fmt.Errorf("read a table: %w", diskerr.Explain(path, err))
+	case damage == nil:
+		return highest, nil
+	case t.Mended == nil || !mend(path, t.Key):
+		return 0, diskerr.Damaged("table %s: %w", path, damage)
 	}
-	sum, err := decodeChecksum(cut())
-	if err != nil {
-		return nil, err
-	}
-	if index = cut(); len(index) == 0 || uint64(crc32.Checksum(index, castagnoli)) != sum {
-		return nil, errors.New("the index is damaged, or the file was cut short")
-	}
-	return index, nil
+	t.Mended(fmt.Errorf("%w: a flipped bit in %s was corrected; check the disk",
+		storage.ErrDamaged, path))
+	return Tables{Dir: t.Dir, Key: t.Key}.verify(id, keys, read)
 }

@@ -96,7 +96,7 @@ func NewChange(lsn cluster.LSN, r *record.Record) Change {
 	if vlen >= ValueThreshold {
 		c.Meta |= FlagLong
 	}
-	buf := make([]byte, 0, klen+vlen)
+	buf := make([]byte, 0, klen+vlen+SumSize)
 	buf = Key(buf, r.Slot, r.Key)
 	c.Key = buf[:klen:klen]
 	buf = binary.LittleEndian.AppendUint64(buf, uint64(lsn))
@@ -145,6 +145,7 @@ func (c *Change) State() State {
 type State struct {
 	Kind      Kind
 	Evictable bool
+	Damaged   bool // LSN and ExpiresAt are made up
 	LSN       cluster.LSN
 	ExpiresAt int64
 	Size      int // of the encoded record

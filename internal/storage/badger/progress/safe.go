@@ -46,6 +46,25 @@ func OpenSafe(fsys disk.FS, dir string) (*SafeFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	return readSafe(file)
+}
+
+// ReadSafe returns the safe position of a closed database, or zero. It changes nothing.
+func ReadSafe(dir string) Safe {
+	file, err := os.Open(filepath.Join(dir, SafeName))
+	if err != nil {
+		return Safe{}
+	}
+	f, err := readSafe(file)
+	if err != nil {
+		return Safe{}
+	}
+	defer f.Close()
+	return f.Found
+}
+
+// readSafe closes the file if it fails.
+func readSafe(file disk.File) (*SafeFile, error) {
 	b := make([]byte, slotStep+slotSize)
 	if _, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, errors.Join(err, file.Close())

@@ -28,6 +28,9 @@ import (
 // Until then nothing else may use the database, and nobody can read it: it belongs to a
 // StreamWriter, which begins by deleting everything.
 type Builder struct {
+	// Summed gives the entries of Add their checksums. It is set before the first call.
+	Summed bool
+
 	db   *badger.DB
 	sw   *badger.StreamWriter
 	hook func() error
@@ -168,6 +171,7 @@ func (b *Builder) Add(shard cluster.Shard, data []byte) error {
 		off += n
 		ch := layout.NewChange(rec.LSN, &rec)
 		r.d.Replace(ch.Key, layout.State{Kind: layout.KindNone}, ch.State())
+		ch.Meta, ch.Value = ch.Encode(b.Summed)
 		if err := b.put(r, &ch, BuiltSeq); err != nil {
 			return err
 		}

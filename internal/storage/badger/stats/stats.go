@@ -158,7 +158,8 @@ func (d *Delta) Replace(key []byte, from, to layout.State) {
 	}
 	sd.count(key, from, -1)
 	sd.count(key, to, +1)
-	if len(sd.DueOps)+len(sd.TombstoneOps) > gatherLimit {
+	// Nobody knows where the indexes list a damaged entry.
+	if from.Damaged || len(sd.DueOps)+len(sd.TombstoneOps) > gatherLimit {
 		sd.giveUp()
 	}
 }

@@ -1,3 +1,3 @@
-// Package vlog knows Badger's value logs as files: their names, which versions they hold, and when
-// it pays to rewrite their live values. It also has the system call that frees their blocks.
+// Package vlog deals with the files of Badger's value log. It reads their entries, keeps a ledger
+// of the files, and chooses those that are worth cleaning.
 package vlog

@@ -35,3 +35,11 @@ func List(dir string) (map[uint64]fs.FileInfo, error) {
 func Path(dir string, id uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%06d.vlog", id))
 }
+
+// Newest returns the highest number in a result of List, or 0.
+func Newest(logs map[uint64]fs.FileInfo) (newest uint64) {
+	for id := range logs {
+		newest = max(newest, id)
+	}
+	return newest
+}

@@ -5,56 +5,49 @@ import (
 	"slices"
 )
 
-// Usage says what the finished value logs hold, as a pass over the keys has found it.
+// Usage says how much of the disk a finished log takes, and about how much of that is live.
 type Usage struct {
-	Ends  []End
-	Live  []int64          // bytes that live between the end before it and this one
-	Sizes map[uint64]int64 // of the logs
+	ID         uint64
+	Size, Live int64
 }
 
-// WorthRenewing returns up to which end the value logs should be renewed now. At least half of what
-// they hold up to there is dead, and the rest fits into the space.
+func (u Usage) liveShare() float64 { return float64(u.Live) / float64(max(u.Size, 1)) }
+
+// Urgency is the largest share of a log that may be live if the log is to be cleaned.
+type Urgency float64
+
+// The longer a log waits, the less of it has to be written again.
+const (
+	Busy Urgency = 0.125 // others write, and the disk has space
+	Calm Urgency = 0.5
+	Full Urgency = 0.9 // the disk refuses writes
+)
+
+// spareLogs keeps a small store from renewing values that are about to be replaced anyway.
+const spareLogs = 3
+
+// Choose returns the logs to clean now, the deadest first. Their live values fit into space. more
+// reports that a log was left out for lack of it.
 //
-// While others are busy, it takes only what is cheap: at most an eighth lives. If the logs take
-// more than two and a half times the live data, it takes as many of the oldest as bring them down
-// to twice. If keys are overwritten at random, about a sixth of those lives. All that is worth it
-// would be most of the live data each time. So that waits until others are no longer busy, and
-// later is set.
-func (u *Usage) WorthRenewing(space int64, busy bool) (end End, ok, later bool) {
-	total, lives := int64(0), int64(0)
-	for _, n := range u.Sizes {
-		total += n
+// Whatever the urgency, it takes as many as bring the logs down to twice their live values, plus
+// spareLogs logs.
+func Choose(logs []Usage, urgency Urgency, space int64) (ids []uint64, more bool) {
+	excess, largest := int64(0), int64(0)
+	for _, u := range logs {
+		excess, largest = excess+u.Size-2*u.Live, max(largest, u.Size)
 	}
-	for _, n := range u.Live {
-		lives += n
-	}
-	pressed := total > lives*5/2
-	sizes := u.perEnd()
-	size, rest := int64(0), int64(0) // up to the end
-	for i, en := range u.Ends {
-		size, rest = size+sizes[i], rest+u.Live[i]
-		switch {
-		case size == 0 || 2*rest > size || rest > space:
-		case !busy || pressed || 8*rest <= size:
-			end, ok = en, true
-			pressed = pressed && total-size+rest > 2*lives
+	excess -= spareLogs * largest
+	slices.SortFunc(logs, func(a, b Usage) int {
+		return cmp.Or(cmp.Compare(a.liveShare(), b.liveShare()), cmp.Compare(a.ID, b.ID))
+	})
+	for _, u := range logs {
+		switch share := Urgency(u.liveShare()); {
+		case share > urgency && (excess <= 0 || share > Calm):
+		case u.Live > space:
+			more = true
 		default:
-			later = true
+			ids, space, excess = append(ids, u.ID), space-u.Live, excess-(u.Size-u.Live)
 		}
 	}
-	return end, ok, later
-}
-
-// perEnd returns the sizes of the value logs between each end and the one before it.
-func (u *Usage) perEnd() []int64 {
-	sizes := make([]int64, len(u.Ends))
-	for id, n := range u.Sizes {
-		i, _ := slices.BinarySearchFunc(u.Ends, id, func(en End, id uint64) int {
-			return cmp.Compare(en.Last, id)
-		})
-		if i < len(sizes) {
-			sizes[i] += n
-		}
-	}
-	return sizes
+	return ids, more
 }

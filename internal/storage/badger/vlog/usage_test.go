@@ -3,13 +3,14 @@ package vlog
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
-// TestWorthRenewing writes values into a model of the value logs, and renews what WorthRenewing
+// TestChoose writes values into a model of the value logs, and renews what Choose
 // says. The logs stay small, and little is written twice. When nobody writes any more, they shrink
 // further.
-func TestWorthRenewing(t *testing.T) {
+func TestChoose(t *testing.T) {
 	const keys, logSize = 10_000, 800 // in values
 	rand := rand.New(rand.NewPCG(1, 0))
 	for _, tt := range []struct {
@@ -18,14 +19,14 @@ func TestWorthRenewing(t *testing.T) {
 		most     float64         // size of the finished logs, in live data
 		renewals float64         // for each write
 	}{
-		{"at random", func(int) int { return rand.IntN(keys) }, 2.7, 0.25},
-		{"in turn", func(i int) int { return i % keys }, 2.7, 0.01},
+		{"at random", func(int) int { return rand.IntN(keys) }, 2.3, 0.25},
+		{"in turn", func(i int) int { return i % keys }, 2.3, 0.01},
 		{"half of them never again", func(i int) int {
 			if i < keys {
 				return i
 			}
 			return rand.IntN(keys / 2)
-		}, 2.7, 0.6},
+		}, 2.3, 0.6},
 	} {
 		where := map[int]uint64{} // the log that has a key's value
 		sizes, now, filled := map[uint64]int64{}, uint64(1), 0
@@ -37,42 +38,31 @@ func TestWorthRenewing(t *testing.T) {
 			}
 		}
 		renewed, most := 0, 0.0
-		renew := func(busy bool) {
-			u := Usage{Sizes: sizes}
-			for id := uint64(1); id < now; id++ {
-				if sizes[id] > 0 {
-					u.Ends = append(u.Ends, End{Last: id})
-				}
-			}
-			u.Live = make([]int64, len(u.Ends))
+		renew := func(urgency Urgency) {
+			live := map[uint64]int64{}
 			for _, id := range where {
-				for i, en := range u.Ends {
-					if id == en.Last {
-						u.Live[i]++
-					}
-				}
+				live[id]++
 			}
-			end, ok, _ := u.WorthRenewing(math.MaxInt64, busy)
-			if !ok {
-				return
+			var logs []Usage
+			for id, size := range sizes {
+				logs = append(logs, Usage{id, size, live[id]})
 			}
-			for key, id := range where {
-				if id <= end.Last {
+			ids, _ := Choose(logs, urgency, math.MaxInt64)
+			for key := range keys {
+				if slices.Contains(ids, where[key]) {
 					write(key)
 					renewed++
 				}
 			}
-			for id := range sizes {
-				if id <= end.Last {
-					delete(sizes, id)
-				}
+			for _, id := range ids {
+				delete(sizes, id)
 			}
 		}
 		const writes = 20 * keys
 		for i := range writes {
 			write(tt.next(i))
 			if i%logSize == 0 {
-				renew(true)
+				renew(Busy)
 				most = max(most, float64(len(sizes)*logSize)/float64(len(where)))
 			}
 		}
@@ -81,7 +71,7 @@ func TestWorthRenewing(t *testing.T) {
 			t.Errorf("%s: the logs took %.2f times the live data, and %.2f values were renewed "+
 				"for each write", tt.name, most, again)
 		}
-		renew(false)
+		renew(Calm)
 		if left := float64(len(sizes)*logSize) / keys; left > 2 {
 			t.Errorf("%s: when nobody writes, the logs take %.2f times the live data",
 				tt.name, left)

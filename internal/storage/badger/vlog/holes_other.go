@@ -2,7 +2,13 @@
 
 package vlog
 
-import "os"
+import (
+	"math"
+	"os"
+)
 
 // FreeBlocks does nothing here: the blocks become free when the file is removed.
 func FreeBlocks(*os.File) {}
+
+// dataEnd returns an offset that no log reaches.
+func dataEnd(string) int64 { return math.MaxUint32 }

@@ -1,0 +1,41 @@
+package guard
+
+import (
+	"bytes"
+	"runtime/debug"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// If a read of a value log gets a memory fault, Badger never releases that log's lock, and its Close
+// would wait for ever. By then Close has written all that it writes, and it logs just before. The
+// monitor ends it there, by a panic. The database's files stay open until the process ends, and a
+// few idle goroutines stay too, but the directory can be opened again.
+
+const msgClosesLogs = "Stopping garbage collection of values."
+
+// abandon is the value of the panic that ends Close.
+type abandon struct{}
+
+// Panicked must be called by the deferred function that recovers from a panic of Badger's.
+func (w *Monitor) Panicked() {
+	if bytes.Contains(debug.Stack(), []byte(".(*valueLog).Read(")) {
+		w.lockedLog.Store(true)
+	}
+}
+
+func (w *Monitor) beforeLogsClose() {
+	if w.lockedLog.Load() {
+		panic(abandon{})
+	}
+}
+
+// CloseDatabase closes a database that has a monitor, as far as that is possible.
+func CloseDatabase(db *badger.DB) error {
+	defer func() {
+		if r := recover(); r != nil && r != (abandon{}) {
+			panic(r)
+		}
+	}()
+	return db.Close()
+}

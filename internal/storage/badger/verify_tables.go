@@ -1,0 +1,103 @@
+package badger
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
+)
+
+// The checksum of an entry cannot show that a bad block has hidden the entry, and older entries have
+// none. So the blocks themselves are verified before anything lasting follows from what they show:
+// before a capture passes them on, before a value log is removed, and when a compaction ends.
+
+// verifyTables checks the blocks that may have some of the keys. quit may be nil.
+func (s *store) verifyTables(keys guard.Keys, quit <-chan struct{}) error {
+	if s.inMemory {
+		return nil
+	}
+	for _, t := range s.db.Tables() {
+		if isClosed(quit) {
+			return errQuit
+		}
+		if bytes.Compare(y.ParseKey(t.Right), keys.From) < 0 ||
+			keys.To != nil && bytes.Compare(y.ParseKey(t.Left), keys.To) >= 0 {
+			continue
+		}
+		if err := s.verifyTable(t.ID, keys); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// verifyTable checks one table. A store that is alone mends flipped bits. It also outlasts the
+// removal of the file, which Badger has open, so that a backup can still save the data. Any other
+// damage is a fault, because reads could return outdated values.
+func (s *store) verifyTable(id uint64, keys guard.Keys) error {
+	tables := guard.Tables{Dir: s.dir, Key: s.dataKey}
+	if s.alone.Load() {
+		tables.Mended = func(what error) {
+			s.findings.setFile(what)
+			s.findings.mended.Store(true)
+			signal(s.findings.look)
+		}
+	}
+	err := tables.Verify(id, keys)
+	switch {
+	case err == nil, errors.Is(err, fs.ErrNotExist) && s.isGone():
+	case !slices.ContainsFunc(s.db.Tables(), func(t badger.TableInfo) bool { return t.ID == id }):
+		return nil // a compaction has removed it meanwhile
+	case errors.Is(err, fs.ErrNotExist) && s.alone.Load():
+		s.findings.setFile(err)
+	case errors.Is(err, storage.ErrDamaged):
+		s.monitor.Fail(err)
+	}
+	return err
+}
+
+// verifyMerged checks a table that a compaction has just merged into others. It is too late to mend
+// it. A store that is alone goes on, but passes nothing on until its operator has decided.
+func (s *store) verifyMerged(id uint64) {
+	err := guard.Tables{Dir: s.dir, Key: s.dataKey}.Verify(id, guard.Keys{})
+	if !errors.Is(err, storage.ErrDamaged) || errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if datadir.Taint(s.fs, s.dir) != nil || !s.alone.Load() {
+		s.monitor.Fail(err)
+		return
+	}
+	s.findings.setFile(datadir.CheckTaint(s.dir))
+	signal(s.findings.look)
+}
+
+// isGone reports whether the whole directory is missing. That is a fault of the volume, which the
+// next commit reports, and no reason to replace the store.
+func (s *store) isGone() bool {
+	_, err := os.Stat(s.dir)
+	return err != nil
+}
+
+func isClosed(ch <-chan struct{}) bool {
+	select {
+	case <-ch:
+		return true
+	default:
+		return false
+	}
+}
+
+func shardKeys(s cluster.Shard) guard.Keys {
+	next := (cluster.Slot(s) + 1) * cluster.SlotsPerShard
+	return guard.Keys{From: layout.ShardFirst(s), To: layout.Key(nil, next, nil)}
+}
