@@ -130,7 +130,7 @@ func TestOneCommandForcesAllGroups(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		d.kvctl("status", 1, "kvctl failover -force -all")
 		d.kvctl("failover -force -all -dry-run", 0, "n3 will take over", "n5 will take over")
-		d.kvctl("failover -force -all", 1, "MAY BE LOST") // nobody agrees
+		d.kvctl("failover -force -all", 1, "MAY BE LOST", "HALF A TRANSACTION") // nobody agrees
 		d.typing(yesAfter(func() { c.Kill(5) }), "failover -force -all", 1, "n3 leads",
 			"n5: its group has changed")
 		d.kvctl("failover -force -all -yes", 0, "n5 leads")

@@ -122,6 +122,7 @@ func (o *order) checkLoss(g cluster.Group) error {
 				o.say("%s does not tell what it holds. That may be more.", m.Node)
 			}
 		}
+		o.warnOfHalves()
 		return nil
 	case me.InSync && o.recovered(g):
 		if o.Force && len(sound) > 0 {
@@ -130,6 +131,7 @@ func (o *order) checkLoss(g cluster.Group) error {
 		}
 		o.say("ACKNOWLEDGED WRITES MAY BE LOST: the cluster was recovered, and %s may have "+
 			"dropped out of sync before that. First start all members that have their data.", o.id)
+		o.warnOfHalves()
 		return nil
 	case me.InSync:
 		o.say("It is in sync, so no acknowledged write is lost, unless it was made with AckLocal.")
@@ -152,11 +154,19 @@ func (o *order) checkLoss(g cluster.Group) error {
 		o.say("ACKNOWLEDGED WRITES MAY BE LOST: all after record %d of epoch %d, where the data "+
 			"of %s ends.", o.status.LSN, o.status.HoldsEpoch, o.id)
 	}
+	o.warnOfHalves()
 	if last := o.status.Link.LastIO; !last.IsZero() {
 		o.note("It last heard from a primary %s ago.", words.Age(o.found.At, last))
 	}
 	o.compareMembers(g)
 	return nil
+}
+
+// warnOfHalves says what a loss of writes in one group means for the others.
+func (o *order) warnOfHalves() {
+	if len(o.node.View().Groups) > 1 {
+		o.say("HALF A TRANSACTION MAY REMAIN: other groups keep their part of one that is lost here.")
+	}
 }
 
 // compareMembers says who may have what this node lacks.
