@@ -74,6 +74,9 @@ type Beat struct {
 	// seal, it proves that no grant is newer than this heartbeat. A primary sends no seal while it
 	// hands over, or if its disk hangs or has failed.
 	Transition TransitionID
+	// Idle means that the sender wants a lease, and has logged no write since it asked for the last
+	// one that it got. It lets the coordinator spare its disks. No guarantee depends on it.
+	Idle bool
 }
 
 // Seal is a member's answer to an open transition. The member accepts nothing more of the old

@@ -53,6 +53,7 @@ import (
 // Level 7 adds:
 //
 //   - A checksum in each new entry on disk.
+//   - Leases of idle primaries, for which the voters write nothing (Beat.Idle).
 const MaxLevel uint32 = 7
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.

@@ -144,8 +144,16 @@ func TestWorkersLeaveNothingBehind(t *testing.T) {
 		view, workers := a.Node().View(), testsize.Pick(12, 12, 300)
 		entries := func(during func()) uint64 { // of Raft's log; the leases need some
 			before, end := a.coord.Status().Last, time.Now().Add(7*time.Second)
+			written := make(chan error, 1)
+			go func() { // leases need entries only while the group takes writes
+				var err error
+				for ; err == nil && time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+					err = a.Node().Set(c.Context(), []byte("awake"), nil)
+				}
+				written <- err
+			}()
 			during()
-			time.Sleep(time.Until(end))
+			must(c.T, <-written)
 			return a.coord.Status().Last - before
 		}
 		idle := entries(func() {})

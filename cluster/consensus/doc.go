@@ -28,7 +28,8 @@
 // calls raft.Barrier once, which commits an entry without content, and then answers them. Only the
 // current leader can commit an entry. So a leader that was deposed, or was stopped for an hour with
 // a request in its socket, grants nothing. The rate of entries does not depend on the number of
-// nodes, and is zero while no node asks.
+// nodes, and is zero while no node asks. While all primaries are idle, a roll call of all voters
+// replaces the barrier, and writes nothing: see leader_rollcall.go.
 //
 // (raft.VerifyLeader is not enough: it also counts answers to heartbeats that were sent earlier.)
 //

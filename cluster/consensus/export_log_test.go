@@ -74,3 +74,8 @@ func WouldWait(c *Coordinator, g cluster.GroupID) time.Duration {
 	now := c.clock.Now()
 	return c.newController(now).LeaseEnd(g) - now
 }
+
+// ConfirmsTerm returns a voter's answer to the roll call of the leader of a term.
+func ConfirmsTerm(c *Coordinator, term uint64) bool {
+	return c.confirmTerm(c.fsm.current(), rollCallFor(c.serverID(), term))
+}

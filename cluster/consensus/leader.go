@@ -42,6 +42,8 @@ type leadership struct {
 	raise, nextOffer time.Duration
 	// reported is set if a node or voter has reported its level since the last proposal.
 	reported atomic.Bool
+
+	roll rollCalls
 }
 
 // want is a request for a lease that waits for the next tick.
@@ -306,8 +308,8 @@ func (l *leadership) awaitTick(ctx context.Context, b cluster.Beat) (cluster.Gra
 // tick returns the shortest time between two barriers.
 func (l *leadership) tick() time.Duration { return max(l.ctl.Lease()/50, time.Millisecond) }
 
-// grant answers the requests for leases. All that arrived before a tick share one barrier of that
-// tick.
+// grant answers the requests for leases. All that arrived before a tick share one barrier or
+// roll call of that tick.
 func (l *leadership) grant() {
 	for {
 		select {
@@ -320,7 +322,7 @@ func (l *leadership) grant() {
 		wants := l.wants
 		l.wants = nil
 		l.mu.Unlock()
-		l.answer(wants, l.commitForLeases())
+		l.answer(wants, l.commitForLeases(wants))
 		if wait.Sleep(l.ctx, time.Until(next)) != nil {
 			return
 		}

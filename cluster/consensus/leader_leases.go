@@ -15,7 +15,7 @@ import (
 //
 // When they began: a leader grants a lease only after it has committed an entry that it made after
 // the request. Every later leader has that entry, and so has received it after the holder began to
-// count.
+// count. In an idle cluster, a roll call stands in for the entry: see leader_rollcall.go.
 //
 // How long they last: a leader grants more than Options.Cluster.Lease only up to the limit in the
 // last entryLease. It lowers the limit only when the longer leases are as good as over.
@@ -23,7 +23,7 @@ import (
 // inheritance is what this voter has to know of earlier leaders when it takes over.
 type inheritance struct {
 	// entries is when this voter last got entries or a snapshot, or committed an entry for leases.
-	// Reading the log from the disk counts too.
+	// Reading the log from the disk counts too, and so does a roll call.
 	entries atomic.Int64
 	leader  atomic.Pointer[contact] // the last request of another leader; nil if this one led since
 }
@@ -64,10 +64,14 @@ func (c *Coordinator) newController(now time.Duration) *cluster.Controller {
 }
 
 // commitForLeases commits the entry on which the next leases rest. That is a barrier, unless the
-// limit on their length has to change.
-func (l *leadership) commitForLeases() error {
+// limit on their length has to change. It commits nothing if a roll call will do.
+func (l *leadership) commitForLeases(wants []*want) error {
 	c, old := l.c, l.c.fsm.leaseLimit()
 	limit := l.nextLimit(old)
+	if limit == old && l.tryRollCall(wants) {
+		return nil
+	}
+	next := c.raft().LastIndex() + 1 // if another entry comes first, the log ends later
 	var err error
 	if limit == old {
 		err = c.raft().Sync()
@@ -81,6 +85,7 @@ func (l *leadership) commitForLeases() error {
 		return errNotLeader // this voter leads again, but in another term
 	}
 	c.inherited.gotEntries(c.clock.Now())
+	l.roll.logEnd, l.roll.committed = next, time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.ctl.AllowLease(limit)
@@ -118,6 +123,7 @@ func (c *Coordinator) readable(b cluster.Beat) cluster.Beat {
 	if !feature.FittedLeases.OpenAt(c.View().Level) {
 		b.Renewal, b.Transition = 0, cluster.TransitionID{}
 	}
+	b.Idle = b.Idle && feature.IdleLeases.OpenAt(c.View().Level)
 	return b
 }
 

@@ -25,6 +25,10 @@ func encodeBeat(v cluster.Beat) []byte {
 	b = binary.AppendUvarint(b, uint64(v.Epoch))
 	want := byte(0) // a release reads the values that it does not know as 0
 	switch {
+	case v.WantLease && v.Idle && v.Unstretched:
+		want = 6
+	case v.WantLease && v.Idle:
+		want = 5
 	case v.WantLease && v.Unstretched:
 		want = 2
 	case v.WantLease:
@@ -61,7 +65,9 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 	v.Group = r.ID()
 	v.Epoch = cluster.Epoch(r.Uvarint())
 	want := r.U8()
-	v.WantLease, v.Unstretched = want == 1 || want == 2, want == 2 || want == 4
+	v.Idle = want == 5 || want == 6
+	v.WantLease = want == 1 || want == 2 || v.Idle
+	v.Unstretched = want == 2 || want == 4 || want == 6
 	v.Sealed.Restarted = want == 3
 	v.Sealed.Transition = r.ID()
 	v.Sealed.Last = cluster.Epoch(r.Uvarint())

@@ -90,6 +90,12 @@ func (c *Coordinator) answer(ctx context.Context, from cluster.NodeID, r wire.Re
 	if r.Kind == wire.AskMark {
 		return c.answerMark(r.Generation, body)
 	}
+	if r.Kind == wire.AskTerm {
+		if !c.confirmTerm(r.Generation, body) {
+			return wire.CodeOf(cluster.ErrUnavailable), nil
+		}
+		return wire.CodeOK, nil
+	}
 	if r.Kind == wire.AskTrial {
 		return c.answerTrial(body), nil
 	}

@@ -63,6 +63,7 @@ type Holder struct {
 
 	SendEarly atomic.Bool // as the last grant has said
 	renewals  renewals
+	logEnd    cluster.LSN // when the last lease that was granted was asked for; only Run uses it
 }
 
 // New returns a holder without a lease. It sends no heartbeat before Run.
@@ -145,6 +146,11 @@ func (k *Holder) beat(ctx context.Context) {
 	case replica.Opening, replica.Closed:
 		return
 	}
+	var logEnd cluster.LSN
+	if b.WantLease && s.Term != nil {
+		logEnd = s.Term.Log.Last()
+		b.Idle = s.Machine.State == replica.Primary && logEnd == k.logEnd
+	}
 	from := k.cfg.Clock.Now()
 	// Only this goroutine extends the lease, so the promise holds until the answer comes.
 	b.Unstretched = time.Duration(k.until.Load()) <= from+k.cfg.Lease()
@@ -155,6 +161,7 @@ func (k *Holder) beat(ctx context.Context) {
 	if !b.WantLease || g.For <= 0 || g.Epoch != b.Epoch {
 		return
 	}
+	k.logEnd = logEnd
 	until := from + g.For
 	// Read the clock before taking the mutex: simulations stop a node where it reads its clock.
 	left := until - k.cfg.Clock.Now()

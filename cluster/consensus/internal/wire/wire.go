@@ -41,6 +41,7 @@ const (
 	AskMark     // body: a mark; answer, by every voter of the generation: a log report
 	AskTrial    // body: health.LeaderVerdict.Reach; answer, by every voter: nothing, if it passes
 	AskClaim    // body and answer, by every host: which cluster it is in
+	AskTerm     // body: a server ID and a term; answer, by every voter: nothing, if it has both
 )
 
 // Code says how a request has ended.
