@@ -23,10 +23,11 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
+const putBack damage.Way = "older copy"
+
 const (
-	putBack   damage.Way = "older copy"
-	harmKeys             = 60
-	lastRound            = 4
+	harmKeys  = 60
+	lastRound = 4
 )
 
 var storeFiles = []string{"META", "CURRENT", "*.sst", "*.vlog", "*.mem", "*.journal", "MANIFEST",

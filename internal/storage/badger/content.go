@@ -405,6 +405,7 @@ func (b *batch) commit() error {
 		return c.failed
 	}
 	c.seq++
+	c.monitor.Committed.Store(c.seq)
 	if !b.journaled { // runs count with their size in the journal
 		c.unsafeBytes += b.size + b.long
 	}
@@ -515,7 +516,7 @@ func (c *content) letGo() {
 	c.pins.Turn()
 	if at > 0 {
 		if c.ground() {
-			c.db.SetDiscardTs(kept)
+			c.db.SetDiscardTs(min(kept, c.monitor.DiscardLimit()))
 		}
 		c.readersAt.Store(at)
 	}

@@ -49,7 +49,7 @@ func (e *Engine) shrink(s *shrinking, c *content) error {
 	if s.outcome != nil {
 		return e.endShrink(s, c)
 	}
-	if s.past == 0 && !e.beginShrink(s, c) {
+	if s.past == 0 && !e.beginShrink(s, c) || c.monitor.DiscardLimit() < s.past {
 		return nil
 	}
 	if ok, err := e.letGoUpTo(c, s.past); !ok {

@@ -57,3 +57,16 @@ func (h *heldTables) release(present []badger.TableInfo, merged func(id uint64))
 	h.it.Close()
 	h.txn.Discard()
 }
+
+// DiscardLimit returns the version up to which Badger may discard deletions. An iterator also keeps
+// the write-ahead logs of its moment. After a crash Badger would replay those, and bring back keys
+// whose later deletions it had discarded.
+func (w *Monitor) DiscardLimit() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	limit := uint64(math.MaxUint64)
+	for _, c := range w.running {
+		limit = min(limit, c.since)
+	}
+	return limit
+}

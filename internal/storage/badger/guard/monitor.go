@@ -35,6 +35,9 @@ type Monitor struct {
 	db      atomic.Pointer[badger.DB] // nil while it is being opened
 	fault   atomic.Pointer[error]
 
+	// Committed is the version of the last transaction. The engine sets it.
+	Committed atomic.Uint64
+
 	unchecked atomic.Bool
 	lockedLog atomic.Bool // see Panicked
 
@@ -51,6 +54,7 @@ type compaction struct {
 	above uint64 // the IDs of its tables are above this
 	keys  []uint64
 	held  *heldTables
+	since uint64 // Committed before the tables were held
 	// seen holds the number of keys of the tables above that, which there were when any compaction
 	// made a table. Another compaction may take a table of this one before this one reports that it
 	// is done.
@@ -169,7 +173,7 @@ func (w *Monitor) builds(compactor int, keys uint64) {
 	c := w.running[compactor]
 	first := c == nil
 	if first {
-		c = &compaction{seen: map[uint64]uint32{}}
+		c = &compaction{seen: map[uint64]uint32{}, since: w.Committed.Load()}
 		for _, t := range list {
 			c.above = max(c.above, t.ID)
 		}

@@ -84,3 +84,14 @@ func check(t testing.TB, err error) {
 		t.Fatal(err)
 	}
 }
+
+func TestRunningCompactionLimitsDiscards(t *testing.T) {
+	w := NewMonitor("", &Descriptors{}, nil, func() error { return nil }, nil)
+	w.Committed.Store(5)
+	w.builds(0, 1)
+	w.Committed.Store(9)
+	during := w.DiscardLimit()
+	if w.done(0); during != 5 || w.DiscardLimit() < 9 {
+		t.Errorf("got the limits %d and %d", during, w.DiscardLimit())
+	}
+}
