@@ -94,8 +94,9 @@ func TestJobsStartWhenTheyAreDue(t *testing.T) {
 		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })
 		time.Sleep(2 * time.Second)
 		put(t, n, q, "between")
+		put(t, n, q, "at", At(time.Now().Add(time.Second)))
 		time.Sleep(time.Minute)
-		d.has(t, "0s overdue", "0s first", "0s second", "2s between", "5s late")
+		d.has(t, "0s overdue", "0s first", "0s second", "2s between", "3s at", "5s late")
 		if s := stats(t, n, q); s != (Stats{Scheduled: 1, Consumers: 1}) {
 			t.Errorf("%+v", s)
 		}
