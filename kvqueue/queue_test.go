@@ -327,3 +327,27 @@ func TestReleasedJobKeepsItsDueTime(t *testing.T) {
 		}
 	})
 }
+
+// Under the race detector a bubble has one processor, and its goroutines mostly take turns. So the
+// producers meet within their transactions, where nothing orders their calls of Put.
+func TestProducersShareAQueue(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		const producers = 8
+		q := New[int]("q", Options{})
+		var inside, ended sync.WaitGroup
+		inside.Add(producers)
+		for i := range producers {
+			meet := sync.OnceFunc(func() { inside.Done(); inside.Wait() })
+			ended.Go(func() {
+				err := n.Transact(t.Context(), func(tx *kv.Tx) error { meet(); return q.Put(tx, i) })
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		ended.Wait()
+		if s := stats(t, n, q); s.Due != producers {
+			t.Errorf("got %+v", s)
+		}
+	})
+}
