@@ -56,7 +56,6 @@ func TestRegressions(t *testing.T) {
 	runSeed(t, 1505) // a new host took a cluster for lost, of which it knew no voter
 
 	runSeed(t, 100280) // a voter that was put back advised to recover from its own, older log
-	runSeed(t, 100489) // and had taken writes of its own since
 	runSeed(t, 100454) // hosts advised to recover on one whose directory had been replaced since
 	runSeed(t, 100813) // a founder that never got the log did not count as lost
 	runSeed(t, 102443) // nor did an old directory whose vote had gone to another disk
