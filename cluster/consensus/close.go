@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -55,7 +56,7 @@ func (c *Coordinator) closeSteps() uint64 {
 	if !writes && c.raft().IsLeader() {
 		return 1
 	}
-	return uint64(began.UnixNano())
+	return uint64(clock.Monotonic(began))
 }
 
 // end waits for all parts of the coordinator. It may wait for the disk for ever.

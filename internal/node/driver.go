@@ -265,8 +265,7 @@ func (d *driver) joinTimedOut() {
 	// A primary that lives answers at least this often.
 	answers := max(cfg.LinkTimeout, cfg.RetryMax+2*cfg.ConnectTimeout)
 	_, m, listed := routing.Membership(d.n.coord.View(), d.n.state.Member())
-	if listed && m.Unsure &&
-		time.Since(time.Unix(0, d.n.link.LastIO.Load())) >= answers {
+	if listed && m.Unsure && time.Since(d.n.link.LastIO.Load()) >= answers {
 		d.joinLimit.Reset(d.n.cfg.SyncPatience)
 		return
 	}

@@ -66,7 +66,7 @@ func (n *Node) noteChange(t replica.Transition) {
 // lastHeard returns until when the primary was there. A link that breaks while heartbeats are on
 // time tells that more exactly than the last of them.
 func (n *Node) lastHeard(t replica.Transition) time.Time {
-	heard := time.Unix(0, n.link.LastIO.Load())
+	heard := n.link.LastIO.Load()
 	if t.Event.Kind != replica.Sealed && t.At.Sub(heard) < n.cfg.LinkTimeout/2 {
 		return t.At
 	}

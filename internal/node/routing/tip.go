@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 )
 
 // SameTerm reports whether two versions are of the same group and epoch.
@@ -19,7 +20,7 @@ const tipAge = 250 * time.Millisecond
 type position struct {
 	term  cluster.Version // its LSN does not count
 	lsn   atomic.Uint64
-	heard atomic.Int64 // Unix ns
+	heard clock.Moment
 }
 
 // Tip holds the last known position in the log of one group. It is empty at first.
@@ -28,7 +29,7 @@ type Tip struct{ p atomic.Pointer[position] }
 // Recent returns the position, or zero if it is old.
 func (g *Tip) Recent(now time.Time) cluster.Version {
 	t := g.p.Load()
-	if t == nil || time.Duration(now.UnixNano()-t.heard.Load()).Abs() > tipAge {
+	if t == nil || t.heard.Age(now).Abs() > tipAge {
 		return cluster.Version{}
 	}
 	return cluster.NewVersion(t.term.Group(), t.term.Epoch(), cluster.LSN(t.lsn.Load()))
@@ -47,7 +48,7 @@ func (g *Tip) Advance(v cluster.Version, sent time.Time) {
 	t := g.p.Load()
 	switch {
 	case t == nil || !SameTerm(t.term, v) || uint64(v.LSN()) <= t.lsn.Load():
-	case time.Duration(sent.UnixNano()-t.heard.Load()).Abs() < tipAge/8:
+	case t.heard.Age(sent).Abs() < tipAge/8:
 		t.lsn.Store(uint64(v.LSN())) // reading the clock is not worth its cost
 	default:
 		t.note(v, time.Now())
@@ -56,5 +57,5 @@ func (g *Tip) Advance(v cluster.Version, sent time.Time) {
 
 func (t *position) note(v cluster.Version, now time.Time) {
 	t.lsn.Store(uint64(v.LSN()))
-	t.heard.Store(now.UnixNano())
+	t.heard.Store(now)
 }

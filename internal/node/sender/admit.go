@@ -113,6 +113,6 @@ func (snd *Sender) admit(stream transport.Stream, o *wire.Offer) (*Session, *wir
 		done: make(chan struct{}), offers: make(chan *wire.Offer, 1), wake: make(chan struct{}, 1)}
 	s.stamp = wire.Stamp{Group: r.Group, Epoch: r.Epoch, From: snd.inc, To: o.Stamp.From,
 		Attempt: o.Attempt}
-	s.ackAt.Store(time.Now().UnixNano())
+	s.ackAt.Store(time.Now())
 	return s, nil
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
@@ -54,7 +55,7 @@ type Session struct {
 	acked  atomic.Uint64
 	knows  atomic.Uint64 // see wire.Ack.View
 	large  atomic.Uint64 // LSN of the last entry that was larger than FrameBytes
-	ackAt  atomic.Int64  // time of the last acknowledgement, Unix ns
+	ackAt  clock.Moment  // of the last acknowledgement
 	pinned atomic.Uint64
 	paced  atomic.Int64 // bytes that wait for the rate limit
 	round  atomic.Pointer[round]
@@ -154,7 +155,7 @@ func (s *Session) heardAck(m wire.Ack) {
 		s.Term.Lives(s.Member, now)
 	}
 	s.acked.Store(max(s.acked.Load(), uint64(m.LSN)))
-	s.ackAt.Store(now.UnixNano())
+	s.ackAt.Store(now)
 	s.Pace.Arrived(m.LSN, now)
 	if m.CaughtUp && !s.caughtUp.Swap(true) {
 		s.Term.Unthrottle(s)
@@ -358,7 +359,7 @@ func (s *Session) pin(lsn cluster.LSN) { s.pinned.Store(uint64(max(lsn, 1))) }
 // Position returns what the replica is known to hold, for Status.
 func (s *Session) Position() (lsn cluster.LSN, bytes int64, since time.Time) {
 	lsn = cluster.LSN(s.acked.Load())
-	return lsn, s.snd.ring.Distance(lsn), time.Unix(0, s.ackAt.Load())
+	return lsn, s.snd.ring.Distance(lsn), s.ackAt.Load()
 }
 
 // CaughtUp reports whether the replica has caught up on this link.

@@ -95,7 +95,7 @@ func (snd *Sender) Pinned() cluster.LSN {
 // Heard reports whether a member has sent anything on its link since a moment.
 func (snd *Sender) Heard(m cluster.MemberID, since time.Time) bool {
 	for _, s := range snd.Sessions() {
-		if s.Member == m && s.ackAt.Load() > since.UnixNano() {
+		if s.Member == m && s.ackAt.Load().After(since) {
 			return true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -15,21 +16,21 @@ import (
 )
 
 // Touch records progress of the attempt, which postpones the deadline of its phase.
-func (l *Tracker) Touch() { l.progress.Store(time.Now().UnixNano()) }
+func (l *Tracker) Touch() { l.progress.Store(time.Now()) }
 
 // Gained records that the attempt has come closer to its end. That also postpones the moment at
 // which a joining node gives up (SyncPatience). A retry alone does not count.
 func (l *Tracker) Gained() {
-	now := time.Now().UnixNano()
+	now := time.Now()
 	l.progress.Store(now)
 	l.bytesAt.Store(now)
 }
 
 // LastProgress returns the time of the last Touch or Gained.
-func (l *Tracker) LastProgress() time.Time { return time.Unix(0, l.progress.Load()) }
+func (l *Tracker) LastProgress() time.Time { return l.progress.Load() }
 
 // LastBytes returns the time of the last Gained.
-func (l *Tracker) LastBytes() time.Time { return time.Unix(0, l.bytesAt.Load()) }
+func (l *Tracker) LastBytes() time.Time { return l.bytesAt.Load() }
 
 // CommitPoint is the commit point that a primary has reported to this replica, with the epoch of
 // its term.
@@ -81,12 +82,12 @@ type Tracker struct {
 	// the primary meanwhile.
 	Parted atomic.Pointer[Link]
 
-	LastIO atomic.Int64 // Unix ns of the last frame
+	LastIO clock.Moment // of the last frame
 	// served is the version of the view by which the primary serves, as last reported; 0: not
 	// reported.
 	served   atomic.Uint64
-	progress atomic.Int64 // Unix ns of the last progress of an attempt
-	bytesAt  atomic.Int64 // Unix ns of the last bytes of a sync
+	progress clock.Moment // of the last progress of an attempt
+	bytesAt  clock.Moment // of the last bytes of a sync
 }
 
 // New returns the tracker of a node that has no link yet.
@@ -100,12 +101,8 @@ func New(cfg *config.Config, s *state.Shared) *Tracker {
 // Status returns the health of the link.
 func (l *Tracker) Status() Status {
 	l.mu.Lock()
-	s := Status{Up: l.a != nil, DownSince: l.downSince}
-	l.mu.Unlock()
-	if io := l.LastIO.Load(); io != 0 {
-		s.LastIO = time.Unix(0, io)
-	}
-	return s
+	defer l.mu.Unlock()
+	return Status{Up: l.a != nil, DownSince: l.downSince, LastIO: l.LastIO.Load()}
 }
 
 // Up records that a link has been accepted.
@@ -136,7 +133,7 @@ func (l *Tracker) Link() *Link {
 }
 
 // Heard records that a frame has arrived.
-func (l *Tracker) Heard(int) { l.LastIO.Store(time.Now().UnixNano()) }
+func (l *Tracker) Heard(int) { l.LastIO.Store(time.Now()) }
 
 // Beat records a heartbeat of the primary.
 func (l *Tracker) Beat(m wire.Beat) {

@@ -77,7 +77,7 @@ func (c *content) watchSlot(slot cluster.Slot) {
 	if slot == indexSlot {
 		g.Limit = maxIndexGaps
 	}
-	g.Used.Store(time.Now().UnixNano())
+	g.Used.Store(time.Now())
 	c.gaps[slot] = g
 	c.watches.Store(true)
 }
@@ -91,7 +91,7 @@ func (c *content) forgetGaps() {
 			continue
 		}
 		g.Recent = nil
-		if time.Since(time.Unix(0, g.Used.Load())) > gapIdle {
+		if time.Since(g.Used.Load()) > gapIdle {
 			delete(c.gaps, slot)
 		}
 	}
@@ -130,7 +130,7 @@ func (c *content) pass(slot cluster.Slot, start []byte) *passing {
 	}
 	p.since = time.Now()
 	if p.g != nil {
-		p.g.Used.Store(p.since.UnixNano())
+		p.g.Used.Store(p.since)
 		p.from = bytes.Clone(start)
 	}
 	return p

@@ -5,6 +5,8 @@ import (
 	"sort"
 	"strings"
 	"sync/atomic"
+
+	"github.com/hessonite/kv/internal/clock"
 )
 
 const (
@@ -24,7 +26,7 @@ type GapList []Gap
 // SlotGaps is what is known about a slot that is watched.
 type SlotGaps struct {
 	Scans atomic.Int32 // that are running; it rises only under the content's lock
-	Used  atomic.Int64 // when the last one began, in Unix nanoseconds
+	Used  clock.Moment // when the last one began
 	Limit int          // of the list's length; 0: MaxGaps
 
 	// The content's lock protects the rest.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/storage"
 )
 
@@ -37,7 +38,7 @@ const (
 type Descriptors struct {
 	File   *os.File // any open file
 	Log    hclog.Logger
-	looked atomic.Int64 // time of the last check by a commit, in ns
+	looked clock.Moment // of the last check by a commit
 	Scarce atomic.Bool
 }
 
@@ -67,10 +68,10 @@ func (f *Descriptors) ForCommit() error {
 		return nil
 	}
 	now := time.Now()
-	if now.UnixNano()-f.looked.Load() < int64(FilesEvery) {
+	if f.looked.Age(now) < FilesEvery {
 		return nil
 	}
-	f.looked.Store(now.UnixNano())
+	f.looked.Store(now)
 	for {
 		err := f.left(SpareFiles)
 		if err == nil || time.Since(now) > filesTimeout {

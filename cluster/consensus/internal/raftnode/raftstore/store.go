@@ -16,6 +16,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hessonite/kv/internal/boltcheck"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/health"
 )
 
@@ -34,7 +35,7 @@ type Store struct {
 	db     *bbolt.DB
 	file   *os.File                // the file of db
 	broken atomic.Pointer[failure] // the first write that failed; nothing is written after it
-	began  atomic.Int64            // when the write that is under way began; 0: there is none
+	began  clock.Moment            // when the write that is under way began; zero: there is none
 	// writes are the times of the last ones, guarded by writing. writeTime is their median.
 	writes    health.Recent
 	writeTime atomic.Int64

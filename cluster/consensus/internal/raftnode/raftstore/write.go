@@ -40,11 +40,11 @@ func (s *Store) update(change func(writer) error, keep func()) error {
 		return f.err
 	}
 	began := time.Now()
-	s.began.Store(began.UnixNano())
+	s.began.Store(began)
 	defer func() {
 		s.writes = s.writes.With(time.Since(began))
 		s.writeTime.Store(int64(s.writes.Median()))
-		s.began.Store(0)
+		s.began.Store(time.Time{})
 	}()
 	err := CatchPanic(func() error {
 		if err := s.BeforeWrite(); err != nil {
@@ -74,7 +74,7 @@ func (s *Store) update(change func(writer) error, keep func()) error {
 // WritingSince returns when the write that is under way began, or false if there is none.
 func (s *Store) WritingSince() (time.Time, bool) {
 	began := s.began.Load()
-	return time.Unix(0, began), began != 0
+	return began, !began.IsZero()
 }
 
 // WriteTime returns how long a write usually takes.
