@@ -21,9 +21,9 @@ func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) err
 }
 
 // Touch is a linearizable Lookup that prolongs the entry, as a session with a sliding expiry needs
-// it. The entry then expires d from now by this node's clock, or up to a tenth of d earlier. So most
-// calls write nothing. Touch never shortens the life of an entry, and leaves one alone that does not
-// expire. It may be repeated after any error.
+// it. The entry then expires d from now, or up to a tenth of d earlier. So most calls write
+// nothing. Touch never shortens the life of an entry, and leaves one alone that does not expire.
+// It may be repeated after any error.
 func (n *Node) Touch(ctx context.Context, key []byte, d time.Duration) (Item, error) {
 	ctx, t := n.traced(ctx, "Touch", key)
 	r := n.meter.Load().begin(aRead)

@@ -13,7 +13,11 @@ import (
 // come from NewRequestID. Its text can be handed to a client or to another process.
 type RequestID [16]byte
 
-// NewRequestID draws an ID. It is good for five minutes.
+// NewRequestID draws an ID by the cluster's time. It is good for five minutes.
+func (n *Node) NewRequestID() RequestID { return request.NewID(n.Now().UnixMilli()) }
+
+// NewRequestID is Node.NewRequestID for a process that has no node. It goes by the machine's clock,
+// so the cluster refuses the ID if that clock is wrong by five minutes.
 func NewRequestID() RequestID { return request.NewID(time.Now().UnixMilli()) }
 
 // String returns the ID as 32 hexadecimal digits.

@@ -53,6 +53,7 @@ type Status struct {
 
 	Transactions TransactionStatus
 	Archive      ArchiveStatus
+	Clock        ClockStatus
 
 	// Keys counts the entries. In a group that has split, or came out of a split, it counts those
 	// in the group's slots, and LeftoverKeys counts the others until they are dropped.
@@ -264,6 +265,7 @@ func status(s node.Status) Status {
 	out.Transactions = TransactionStatus{Calls: t.Calls, Conflicts: t.Conflicts, Retries: t.Retries,
 		Runs: t.Runs, Intents: t.Intents, Decisions: t.Decisions,
 		OldestIntent: t.Oldest, OldestHome: t.OldestHome}
+	out.Clock = ClockStatus(s.Clock)
 	if s.Archive != nil {
 		out.Archive = ArchiveStatus(*s.Archive)
 	}

@@ -137,7 +137,8 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 		Cluster: cluster.Options{Lease: h.cfg.Lease},
 		Timing:  consensus.Timing{Heartbeat: h.cfg.Heartbeat},
 	}
-	*private.Of(&o) = private.Of(&h.cfg.Node).Voter
+	tests := private.Of(&h.cfg.Node)
+	private.Of(&o).Hooks, private.Of(&o).Wall = tests.Voter, tests.Node.Wall
 	if h.cfg.Dir != "" {
 		o.StandBy, o.Voter = true, !h.cfg.isPeer
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)

@@ -59,6 +59,7 @@ func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 		o.MinInSync, set.Host.MinInSync = max(o.MinInSync, most), h.minInSync
 	}
 	set.Host.Refusal = h.refusal
+	set.Node.Wall = nil // the coordinator has the host's clock
 	o.Transport, o.Coordinator = loyal{h.mux.Node(number).(port), h}, h.coord
 	if number > 1 {
 		o.Logger = o.Logger.Named("node" + strconv.Itoa(number))

@@ -129,6 +129,8 @@ func (h *Host) unready() error {
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
 	case h.awaitsVote(v, voter):
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
+	case !hook.NodeOf(h.node).Time().IsKnown():
+		return fmt.Errorf("%w: no voter has told this host the time yet", kv.ErrRecovering)
 	}
 	if err := h.unserved(v); err != nil {
 		return err

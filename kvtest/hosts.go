@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,8 +32,8 @@ const (
 // methods take their index, from 0. They are what runs in production, with voters on Raft and data
 // on Badger. The network is replaced, and most flushes are left out, because no test loses power.
 //
-// Host, Node, Len, Running and the methods for links and disks may be called from any goroutine.
-// The others may end the test, so they must be called from the test's goroutine. An index that no
+// Host, Node, Len, Running and the methods for links, disks and clocks may be called from any
+// goroutine. The others may end the test, so they must be called from the test's goroutine. An index that no
 // host has panics.
 type Hosts struct {
 	// Network connects the hosts. It has more faults than the methods of Hosts offer.
@@ -49,9 +50,10 @@ type Hosts struct {
 
 // machine is what outlives the processes of a host.
 type machine struct {
-	id   string
-	dir  string // "" for a worker
-	disk device
+	id    string
+	dir   string // "" for a worker
+	disk  device
+	clock atomic.Int64 // by how many nanoseconds its wall clock is ahead
 
 	// Hosts.mu guards these. Only the test's goroutine changes them.
 	host *kvhost.Host        // the present or last process
@@ -186,6 +188,7 @@ func (c *Hosts) open(i int, m *machine) {
 		f(i, &o)
 	}
 	m.disk.mount(&o)
+	m.connectClock(&o)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	h, err := kvhost.Open(ctx, o)

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/kvhost"
 )
 
 func (c *Hosts) id(i int) cluster.NodeID { return cluster.NodeID(c.machine(i).id) }
@@ -51,10 +53,27 @@ func (c *Hosts) HealDisk(i int) {
 	c.machine(i).disk.change(func(s *diskState) { s.delay, s.hung, s.full = 0, false, false })
 }
 
-// Heal ends all faults of links and disks. It starts no host.
+// ShiftClock sets the wall clock of a host to the true time plus d, so 0 puts it right. That lasts
+// when the host is killed or restarted. The store sees the shifted clock, and time.Now does not. If
+// most peers are shifted alike, the cluster believes them, and kv.Node.Now follows.
+func (c *Hosts) ShiftClock(i int, d time.Duration) { c.machine(i).clock.Store(int64(d)) }
+
+// connectClock gives a host that is about to be opened the machine's clock. A hook that is set
+// already stays.
+func (m *machine) connectClock(o *kvhost.Options) {
+	hooks := &private.Of(&o.Node).Node
+	wall := hooks.Wall
+	if wall == nil {
+		wall = time.Now
+	}
+	hooks.Wall = func() time.Time { return wall().Add(time.Duration(m.clock.Load())) }
+}
+
+// Heal ends all faults of links, disks and clocks. It starts no host.
 func (c *Hosts) Heal() {
 	c.Network.Heal()
 	for i := range c.Len() {
 		c.HealDisk(i)
+		c.ShiftClock(i, 0)
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/clustertime"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -26,6 +28,7 @@ import (
 // Coordinator is a cluster.Coordinator and cluster.Keeper. A majority of voters makes its
 // decisions. All methods are safe for concurrent use.
 type Coordinator struct {
+	timeSource
 	opts  Options
 	log   hclog.Logger
 	clock clock.Clock
@@ -120,6 +123,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	o = o.withDefaults()
 	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(),
 		links: map[transport.Peer]*wire.Link{}, handingOver: make(chan struct{}, 1)}
+	*private.Of(c) = clustertime.New(private.Of(&o).Wall)
 	c.claims.opened, c.claims.last = time.Now(), map[Peer]heardClaim{}
 	c.restarted, c.changes, c.wake = make(chan struct{}, 1), make(chan struct{}, 1),
 		make(chan struct{}, 1)
@@ -142,6 +146,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	c.answerSurveys() // first, or this voter would look like one of an older release
 	c.remove = o.Transport.Handle(wire.Protocol, c.serve)
 	c.wg.Go(c.followLife)
+	c.wg.Go(c.keepTime)
 	if c.seeksRivals() {
 		c.wg.Go(c.callRivals)
 	}
@@ -264,10 +269,16 @@ func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, 
 		g, err = l.beat(ctx, b)
 		return nil, err
 	})
-	if err != nil || body == nil {
-		return g, err
+	if err == nil && body != nil {
+		g, err = decodeGrant(body)
 	}
-	return decodeGrant(body)
+	// A primary stamps and expires entries, so it must know the cluster's time before it serves.
+	if err == nil && g.For > 0 {
+		if err := c.time().Confirm(ctx); err != nil {
+			return cluster.Grant{}, unavailable(fmt.Errorf("ask the voters for the time: %w", err))
+		}
+	}
+	return g, err
 }
 
 // Release implements cluster.Keeper.

@@ -16,19 +16,27 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// link returns the connection to a peer. It dials if there is none.
-func (c *Coordinator) link(ctx context.Context, to transport.Peer) (*wire.Link, error) {
+// openLink returns the connection to a peer, or nil if there is none.
+func (c *Coordinator) openLink(to transport.Peer) *wire.Link {
 	c.linksMu.Lock()
 	l := c.links[to]
 	c.linksMu.Unlock()
-	if l != nil && !l.Broken() {
+	if l == nil || l.Broken() {
+		return nil
+	}
+	return l
+}
+
+// link returns the connection to a peer. It dials if there is none.
+func (c *Coordinator) link(ctx context.Context, to transport.Peer) (*wire.Link, error) {
+	if l := c.openLink(to); l != nil {
 		return l, nil
 	}
 	s, err := c.dial(ctx, to)
 	if err != nil {
 		return nil, err
 	}
-	l = wire.NewLink(s, c.silenceTimeout)
+	l := wire.NewLink(s, c.silenceTimeout)
 	c.linksMu.Lock()
 	defer c.linksMu.Unlock()
 	if old := c.links[to]; old != nil && !old.Broken() {

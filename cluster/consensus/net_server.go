@@ -67,7 +67,7 @@ func (c *Coordinator) serve(s transport.Stream) {
 // answer handles a request. Only the leader carries out most of them.
 func (c *Coordinator) answer(ctx context.Context, from cluster.NodeID, r wire.Request,
 	body []byte) (wire.Code, []byte) {
-	if c.halted() != nil {
+	if c.halted() != nil && r.Kind != wire.AskTime {
 		return wire.CodeNotLeader, nil
 	}
 	if r.Kind == wire.AskClaim && c.seeksRivals() {
@@ -80,6 +80,9 @@ func (c *Coordinator) answer(ctx context.Context, from cluster.NodeID, r wire.Re
 	}
 	if c.opts.old && r.Kind >= wire.AskProbe {
 		return wire.CodeOf(ErrProtocol), nil
+	}
+	if r.Kind == wire.AskTime {
+		return wire.CodeOK, c.time().Answer(string(from), body)
 	}
 	if r.Kind == wire.AskLoss {
 		if err := c.loss(); errors.Is(err, ErrMajorityLost) {

@@ -97,7 +97,7 @@ type Options struct {
 	// Logger receives the log. The default is no log.
 	Logger hclog.Logger
 
-	diskHooks // for tests
+	testHooks
 	// later is for tests: a kind of entry that this voter reads and others do not.
 	later byte
 	// level is the feature level that this voter knows. Tests use older ones.
@@ -109,11 +109,16 @@ type Options struct {
 	snapshotEvery time.Duration // for tests; 0: snapshotInterval
 }
 
-// diskHooks keeps the name of the embedded field unexported.
-type diskHooks = private.Part[disk.Hooks]
+// testHooks keeps the name of the embedded field unexported.
+type testHooks = private.Part[hooks]
+
+type hooks struct {
+	disk.Hooks
+	Wall func() time.Time // replaces the host's wall clock
+}
 
 // fs returns what changes the voter's files.
-func (o *Options) fs() disk.FS { return private.Of(&o.diskHooks).FS }
+func (o *Options) fs() disk.FS { return private.Of(&o.testHooks).FS }
 
 // Timing holds the timing settings of Raft.
 type Timing struct {

@@ -140,6 +140,9 @@ const (
 	// EntryChecksums gives each new entry on disk a checksum.
 	// An older release cannot open such a directory, so the host could not go back to it.
 	EntryChecksums Gate = 7
+	// SharedTime lets a host shorten a lock or a lease that expires too late by the cluster's time.
+	// An older primary goes by its own clock, and might prolong the entry instead.
+	SharedTime Gate = 7
 	// IdleLeases lets a heartbeat say that its primary is idle, so that the voters need not write.
 	// An older leader would not see that such a heartbeat asks for a lease.
 	IdleLeases Gate = 7

@@ -105,7 +105,7 @@ func (n *Node) readArchives() {
 }
 
 // worst returns the archive that most needs an operator. nil means that there is none.
-func (all *archives) worst() (worst *survey.Archive) {
+func (all *archives) worst(now time.Time) (worst *survey.Archive) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	known := maps.Clone(all.noted)
@@ -118,22 +118,22 @@ func (all *archives) worst() (worst *survey.Archive) {
 		known[name] = a
 	}
 	for name, a := range known {
-		if s := a.status(name); worst == nil || s.IsWorseThan(*worst) {
+		if s := a.status(name, now); worst == nil || s.IsWorseThan(*worst) {
 			worst = &s
 		}
 	}
 	return worst
 }
 
-func (a Archive) status(name string) survey.Archive {
+func (a Archive) status(name string, now time.Time) survey.Archive {
 	if !a.LastCut.IsZero() {
 		a.Since = a.LastCut
 	}
-	if a.Trouble == "" && !a.CheckBy.IsZero() && time.Now().After(a.CheckBy) {
+	if a.Trouble == "" && !a.CheckBy.IsZero() && now.After(a.CheckBy) {
 		a.Trouble = fmt.Sprintf("its files were to be read back by %s; if it is large, raise "+
 			"CheckBytesPerSecond or CheckEvery", a.CheckBy.UTC().Format(time.RFC3339))
 	}
-	return survey.Archive{Name: name, LastCut: a.LastCut, Age: max(time.Since(a.Since), 0),
+	return survey.Archive{Name: name, LastCut: a.LastCut, Age: max(now.Sub(a.Since), 0),
 		WarnAfter: a.WarnAfter, Holder: a.Holder, Failure: cmp.Or(a.Failure, a.Trouble),
 		Trouble: a.Trouble, Checked: a.Checked, Drilled: a.Drilled}
 }

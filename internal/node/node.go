@@ -102,7 +102,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	if cfg.Incarnation == 0 {
 		cfg.Incarnation = cluster.NewIncarnation()
 	}
-	cfg.Keeper = keeper
+	cfg.Keeper, cfg.Time = keeper, timeOf(&cfg)
 	n := &Node{
 		cfg: &cfg, log: cfg.Logger, inc: cfg.Incarnation, coord: cfg.Coordinator,
 		leaving: make(chan struct{}), closed: make(chan struct{}),
@@ -211,7 +211,7 @@ func (n *Node) startMemberLoops() {
 // openRequests makes the parts that serve reads, writes and transactions.
 func (n *Node) openRequests() {
 	table := conflict.New(conflict.Options{
-		Stretch: n.cfg.Stretch, SnapshotBytes: n.cfg.SnapshotBytes,
+		Stretch: n.cfg.Stretch, SnapshotBytes: n.cfg.SnapshotBytes, Time: n.cfg.Time,
 		Patience: func() time.Duration { return n.state.RequestTimeout(false) },
 	})
 	n.Peers = forward.New(forward.Env{Config: n.cfg, State: n.state, Lease: n.lease,

@@ -276,7 +276,7 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 // stage creates the staging store.
 func (rs *restoring) stage(first *checkpoint.Summary) (err error) {
 	p := storage.StagePlan{Bytes: max(0, first.Bytes)}
-	p.History = cluster.History{Group: groupid.Restored(rs.op.cfg.Wall()),
+	p.History = cluster.History{Group: groupid.Restored(rs.op.cfg.Latest()),
 		Reigns: []cluster.Reign{{Epoch: 1, ID: cluster.NewReignID(), First: 1}}}
 	for i := range p.Kinds {
 		p.Kinds[i] = storage.StageFull

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clustertime"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/txn"
@@ -92,6 +93,7 @@ type Status struct {
 	Index         storage.IndexStatus
 	Transactions  txn.Stats
 	Archive       *survey.Archive
+	Clock         clustertime.Status
 	LogBytes      int64
 	LogShipped    int64 // LogBytes without what the engine has yet to commit
 	LogFloor      cluster.LSN
@@ -159,7 +161,7 @@ func (n *Node) Status() Status {
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired = n.Writes.Evicted(), n.Writes.Expired()
 	s.CertExpires, s.Transactions = n.certExpires(), n.Transactions.Stats()
-	s.Archive = n.Archives.worst()
+	s.Archive, s.Clock = n.Archives.worst(n.cfg.Time.Latest()), n.cfg.Time.Status()
 	s.Trouble, s.Renewal = n.health.found.Load().Trouble, n.lease.Renewal()
 	g, ok := v.Groups[snap.Machine.Group]
 	if ok {

@@ -66,7 +66,7 @@ func (n *Node) surveyRound(ctx context.Context) (survey.Result, int) {
 	maps.DeleteFunc(r.Answers, func(id cluster.NodeID, _ survey.Answer) bool {
 		return r.View.Nodes[id].ID == "" && (id != r.By || n.cfg.Worker)
 	})
-	r.At = time.Now()
+	r.At, r.Now = time.Now(), n.cfg.Time.Latest()
 	r.Away = n.absences.Note(r.Result)
 	return r.Result, r.asked
 }

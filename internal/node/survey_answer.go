@@ -45,6 +45,8 @@ func (n *Node) describe() survey.Node {
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
 		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,
 	}
+	d.ClockOffset, d.ClockDispute = s.Clock.Offset, s.Clock.Dispute
+	d.WrongClocks = n.cfg.Time.WrongCallers()
 	n.describeService(&d)
 	d.OlderCaller, d.OlderAge = n.Peers.OlderCaller()
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {

@@ -7,3 +7,11 @@ func (p *Part[T]) part() *T { return &p.value }
 
 // Of returns the private part of a struct that embeds a Part.
 func Of[T any](outer interface{ part() *T }) *T { return outer.part() }
+
+// In returns the private part of outer, or the zero T if it has none.
+func In[T any](outer any) (value T) {
+	if o, ok := outer.(interface{ part() *T }); ok {
+		return *o.part()
+	}
+	return value
+}

@@ -10,7 +10,8 @@ import (
 
 // Result is what one node has found out about its cluster.
 type Result struct {
-	At      time.Time
+	At      time.Time // by the clock of the node that asks, from which ages count
+	Now     time.Time // the same moment in the cluster's time
 	By      cluster.NodeID
 	Cluster string
 	View    cluster.View
@@ -50,6 +51,12 @@ type Node struct {
 
 	Trouble cluster.Ailment `json:",omitempty"` // see kv.Status
 	Renewal time.Duration   `json:",omitempty"`
+
+	ClockOffset  time.Duration `json:",omitempty"` // see kv.ClockStatus
+	ClockDispute time.Duration `json:",omitempty"`
+	// WrongClocks are the offsets of hosts that ask its voter for the time, and whose clocks are
+	// wrong. They include workers.
+	WrongClocks map[string]time.Duration `json:",omitempty"`
 
 	State  string
 	Age    time.Duration // of State

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/clustertime"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -30,8 +31,9 @@ type Config struct {
 	Coordinator cluster.Coordinator // must also implement cluster.Keeper
 	Keeper      cluster.Keeper      // Open sets it to the Coordinator
 	Logger      hclog.Logger
-	Clock       clock.Clock
-	Standalone  bool // opens a group with all slots for itself
+	Clock       clock.Clock        // for leases
+	Time        *clustertime.Clock // Open sets it
+	Standalone  bool               // opens a group with all slots for itself
 	// Hosted means that package kvhost runs the node, and builds its group in the background. Open
 	// then does not wait for the coordinator. Requests wait for the first group and for its
 	// replicas.
@@ -109,16 +111,21 @@ type Hooks struct {
 	Step func(step string) error
 	// Event is called with each event that the driver takes, and with the machine before the event.
 	Event func(replica.Machine, replica.Event)
-	// Wall is the node's wall clock.
+	// Wall is the node's wall clock. The node believes it, unless package kvhost runs the node.
 	Wall func() time.Time
 }
 
-// Wall returns the time of the node's wall clock, in Unix ms. Only expiry depends on it.
-func (c *Config) Wall() int64 {
-	if f := c.Hooks.Wall; f != nil {
-		return f().UnixMilli()
-	}
-	return time.Now().UnixMilli()
+// Earliest returns the cluster's time by which entries expire, in Unix ms.
+func (c *Config) Earliest() int64 { return c.Time.Earliest().UnixMilli() }
+
+// Latest returns the cluster's time by which entries and IDs are stamped, in Unix ms.
+func (c *Config) Latest() int64 { return c.Time.Latest().UnixMilli() }
+
+// Now returns the latest time too, but first asks the voters if that is due. So the caller must
+// hold no lock.
+func (c *Config) Now(ctx context.Context) time.Time {
+	_ = c.Time.Settle(ctx) // what the caller does next with ctx fails too
+	return c.Time.Latest()
 }
 
 // At calls Step, if it is set.

@@ -150,7 +150,7 @@ func (rd *Read) nextIntent(upTo uint64) (w *Wait, err error) {
 			continue
 		}
 		if w == nil {
-			rd.arrive(time.Now())
+			t.arrive(&rd.asker, time.Now())
 			w = rd.waitFor(e, time.Time{}, rd.run)
 		}
 		if rd.mode == Optimistic {

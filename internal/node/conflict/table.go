@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clustertime"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -20,6 +21,8 @@ type Options struct {
 	Patience func() time.Duration
 	// SnapshotBytes limits the entries that are saved for all snapshots together.
 	SnapshotBytes int64
+	// Time tells the cluster's time, in which ages are given.
+	Time *clustertime.Clock
 }
 
 // Table is the conflict table of one node.

@@ -134,7 +134,7 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		}
 		if now.IsZero() {
 			now = time.Now()
-			a.arrive(now)
+			t.arrive(a, now)
 		}
 		var at time.Time
 		if h.mode == intent {
@@ -187,10 +187,10 @@ func (h *holder) noteStall(onlyCuts bool, now time.Time) {
 // Otherwise cuts that overlap would starve them. It waits no longer than it may hold writes itself.
 func (t *Table) giveWay(a *asker, s scope, cut *Run) *Wait {
 	for e := range t.overlapping(s) {
-		if at := e.of.stalled; at.IsZero() || at.UnixNano() >= a.id.Age.Time {
+		if at := e.of.stalled; at.IsZero() || t.ageAt(at) >= a.id.Age.Time {
 			continue
 		}
-		a.arrive(time.Now())
+		t.arrive(a, time.Now())
 		if until := a.since.Add(cut.limit); time.Now().Before(until) {
 			return a.waitFor(e, until, cut)
 		}
@@ -200,14 +200,17 @@ func (t *Table) giveWay(a *asker, s scope, cut *Run) *Wait {
 }
 
 // arrive notes when a request first meets an obstacle. That is the age of a plain one.
-func (a *asker) arrive(now time.Time) {
+func (t *Table) arrive(a *asker, now time.Time) {
 	if !a.since.IsZero() {
 		return
 	}
 	if a.since = now; a.plain {
-		a.id.Age.Time = now.UnixNano()
+		a.id.Age.Time = t.ageAt(now)
 	}
 }
+
+// ageAt returns the age of a call that began at a reading of time.Now.
+func (t *Table) ageAt(at time.Time) int64 { return t.o.Time.Latest().Add(-time.Since(at)).UnixNano() }
 
 // woundIfOlder has an intent aborted if the request is older.
 func (t *Table) woundIfOlder(a *asker, in *holder) {

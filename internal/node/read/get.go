@@ -35,7 +35,7 @@ func (srv *Server) Value(
 			case err != nil || !srv.stillServes(s):
 			case !ok || e.Tombstone:
 				return nil, kverr.ErrNotFound
-			case e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Wall():
+			case e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Earliest():
 			default:
 				return e.Value, nil
 			}
@@ -118,7 +118,7 @@ func (srv *Server) getHere(
 		return request.Item{}, err
 	}
 	seen := e.LSN
-	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Wall() {
+	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Earliest() {
 		// It is gone for the reader, so its deletion goes into the log first.
 		lsn, gone, err := srv.writes.Expire(r, slot, key)
 		switch {

@@ -183,7 +183,7 @@ func (srv *Server) getManyStored(
 	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
 ) ([]request.Item, error) {
 	// now never advances. Otherwise entries that keep expiring would keep the loop going.
-	for now := srv.cfg.Wall(); ctx.Err() == nil; now = min(now, srv.cfg.Wall()) {
+	for now := srv.cfg.Earliest(); ctx.Err() == nil; now = min(now, srv.cfg.Earliest()) {
 		entries, err := srv.readEntries(keys)
 		if err != nil {
 			return nil, err

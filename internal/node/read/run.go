@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -55,7 +54,8 @@ func (srv *Server) afterIntents(
 func (srv *Server) getManyAmongIntents(
 	ctx context.Context, s *state.Ownership, keys []storage.Key,
 ) ([]request.Item, error) {
-	id := request.RunID{Age: request.Age{Time: time.Now().UnixNano(), Random: rand.Uint64()}}
+	now := srv.cfg.Time.Latest().UnixNano()
+	id := request.RunID{Age: request.Age{Time: now, Random: rand.Uint64()}}
 	for mode := conflict.Optimistic; ctx.Err() == nil; mode, id.N = conflict.Shared, id.N+1 {
 		items, err := srv.ReadKeys(ctx, s, srv.table.Begin(id, mode, 0, s), keys, 0)
 		if srv.table.End(id); !errors.Is(err, conflict.ErrBroken) {
@@ -78,11 +78,11 @@ func (srv *Server) ReadKeys(
 		shards.Add(k.Slot.Shard())
 	}
 	var entries []storage.Entry
-	now := srv.cfg.Wall()
+	now := srv.cfg.Earliest()
 	err := srv.readInTable(ctx, s, srv.table.ReadKeys(run, keys).Share(shared), &shards,
 		func() (_ []byte, again bool, err error) {
 			if entries, err = srv.readEntries(keys); err == nil {
-				now = min(now, srv.cfg.Wall())
+				now = min(now, srv.cfg.Earliest())
 				again, err = srv.expireAmong(ctx, s.Term, keys, entries, now)
 			}
 			return nil, again, err
@@ -142,11 +142,11 @@ func (srv *Server) likelyEnd(
 func (srv *Server) pageInTable(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, shared int,
 ) (page scan.KeyPage, err error) {
-	now := srv.cfg.Wall()
+	now := srv.cfg.Earliest()
 	rd := srv.table.ReadRange(run, q.Range, q.Reverse).Share(shared)
 	err = srv.readInTable(ctx, s, rd, shardsOf(q.Slots), func() (_ []byte, again bool, err error) {
 		if page, err = srv.storedPage(ctx, q); err == nil {
-			now = min(now, srv.cfg.Wall())
+			now = min(now, srv.cfg.Earliest())
 			again, err = srv.expireAmong(ctx, s.Term, keysOf(page.Entries), page.Entries, now)
 		}
 		return page.Cursor, again, err

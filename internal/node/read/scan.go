@@ -195,7 +195,7 @@ func (srv *Server) page(
 	p := pager{pageResult: pageResult{Next: q.slot}, srv: srv, r: r, q: q, mine: mine,
 		last: q.lastIn(mine)}
 	if r != nil {
-		p.now = srv.cfg.Wall()
+		p.now = srv.cfg.Earliest()
 	}
 	switch {
 	case q.sorted:

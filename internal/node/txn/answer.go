@@ -185,7 +185,7 @@ func (svc *Service) wantedTime(m *message) int64 {
 	svc.Config.Engine.Lock(m.home.Shard())
 	cutoff := svc.Writes.CutoffLocked(m.home)
 	svc.Config.Engine.Unlock(m.home.Shard())
-	now := svc.Config.Wall()
+	now := svc.Config.Latest()
 	if q.CheckAge(now, cutoff) == nil {
 		return 0
 	}

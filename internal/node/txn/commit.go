@@ -57,7 +57,7 @@ func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 			"at most %d", kverr.ErrTooLarge, size, MaxSpanBytes)
 	}
 	// The ID is new in each run, so that the abort of one run says nothing about the next.
-	id := request.NewID(tx.svc.Config.Wall() + tx.shift + request.KeptDrawn.Milliseconds())
+	id := request.NewID(tx.svc.Config.Latest() + tx.shift + request.KeptDrawn.Milliseconds())
 	c := twoPhases{Tx: tx, txn: id, shifted: tx.shift, home: tx.writes.ops[0].Slot}
 	return c.commit()
 }

@@ -45,7 +45,7 @@ func (tx *Tx) Get(keys [][]byte, peek bool) (items []request.Item, err error) {
 		items, err = tx.get(keys, &tx.writes)
 	}
 	for i := 0; err == nil && i < len(keys); i++ {
-		items[i], err = tx.writes.upTo(len(tx.writes.ops), keys[i], items[i], tx.svc.Config.Wall)
+		items[i], err = tx.writes.upTo(len(tx.writes.ops), keys[i], items[i], tx.svc.Config.Latest)
 	}
 	if err != nil {
 		return nil, tx.Spoil(err)

@@ -166,7 +166,7 @@ func (s *scanning) show(key []byte, stored request.Item) bool {
 	if s.q.KeysOnly {
 		stored.Value = []byte("0") // the value was not sent, and an Add must not fail for that
 	}
-	it, err := s.tx.writes.upTo(s.ops, key, stored, s.tx.svc.Config.Wall)
+	it, err := s.tx.writes.upTo(s.ops, key, stored, s.tx.svc.Config.Latest)
 	if s.err = err; err != nil || it.Version.IsZero() {
 		return err == nil
 	}

@@ -120,11 +120,18 @@ func (svc *Service) Transact(
 	return cluster.Version{}, ctx.Err()
 }
 
-// newAge returns an age that is younger than those of this node's earlier calls.
+// Now returns the cluster's time.
+func (tx *Tx) Now() time.Time { return tx.svc.Config.Now(tx.ctx) }
+
+// newAge returns an age that is younger than those of this node's earlier calls. But it follows a
+// step back of the cluster's time, or this node would lose every conflict.
 func (svc *Service) newAge() request.Age {
-	for now := time.Now().UnixNano(); ; {
-		last := svc.lastAge.Load()
-		if next := max(now, last+1); svc.lastAge.CompareAndSwap(last, next) {
+	for now := svc.Config.Time.Latest().UnixNano(); ; {
+		last, next := svc.lastAge.Load(), now
+		if last >= now && last-now < int64(time.Second) {
+			next = last + 1
+		}
+		if svc.lastAge.CompareAndSwap(last, next) {
 			return request.Age{Time: next, Random: rand.Uint64()}
 		}
 	}

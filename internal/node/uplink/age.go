@@ -32,7 +32,7 @@ type term struct {
 }
 
 func (l *Tracker) newMoment(in term, at time.Duration) *moment {
-	return &moment{at: at, wall: l.cfg.Wall(), member: l.state.Member(), term: in,
+	return &moment{at: at, wall: l.cfg.Time.Wall().UnixMilli(), member: l.state.Member(), term: in,
 		routes: l.state.Routes.Load()}
 }
 
@@ -87,7 +87,7 @@ func (l *Tracker) Age() (age, unseen time.Duration, known bool) {
 		l.age.current.CompareAndSwap(m, &checked) // so that the next read need not compare them
 	}
 	age = l.cfg.Clock.Now() - m.at
-	unseen = max(0, time.Duration(l.cfg.Wall()-m.wall)*time.Millisecond-wallRounding-age)
+	unseen = max(0, time.Duration(l.cfg.Time.Wall().UnixMilli()-m.wall)*time.Millisecond-wallRounding-age)
 	return age + unseen, unseen, true
 }
 

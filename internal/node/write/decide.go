@@ -2,6 +2,7 @@ package write
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,12 +22,13 @@ import (
 func (srv *Server) decideLocked(
 	r *insync.Term, ops []request.Op, sc *scratch,
 ) (seen cluster.LSN, refusal error) {
-	now := sc.now
+	now, stamp := sc.now, int64(0) // by which entries expire, and from which a TTL counts
 	sc.reset()
 	for i := range ops {
 		op := &ops[i]
-		if now == 0 && (!op.Blind() || op.TTL != 0) {
-			now = srv.cfg.Wall()
+		if now == 0 && !op.Blind() || stamp == 0 && op.TTL != 0 {
+			earliest, latest := srv.cfg.Time.Range()
+			now, stamp = cmp.Or(now, earliest.UnixMilli()), latest.UnixMilli()
 		}
 		var cur storage.Entry
 		ok := false
@@ -47,7 +49,7 @@ func (srv *Server) decideLocked(
 		alive := ok && isAlive(&cur, now)
 		if !srv.meets(r, op, cur, alive) || entryExpired(cur, ok, alive) && sc.mayHaveRead(op) {
 			refusal = kverr.ErrConflict
-		} else if refusal = sc.carryOut(op, len(ops), now, &cur, ok, alive); refusal == nil {
+		} else if refusal = sc.carryOut(op, len(ops), stamp, &cur, ok, alive); refusal == nil {
 			if entryExpired(cur, ok, alive) {
 				srv.markExpiry(op, sc)
 			}
@@ -109,7 +111,7 @@ func explainLocked(
 }
 
 // carryOut adds the record of an operation whose condition is met. of is the number of operations.
-// cur is what the key holds, if ok.
+// cur is what the key holds, if ok. A TTL counts from now.
 func (sc *scratch) carryOut(
 	op *request.Op, of int, now int64, cur *storage.Entry, ok, alive bool,
 ) error {

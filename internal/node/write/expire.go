@@ -21,10 +21,10 @@ import (
 // is how many of them the last call found. ExpireDue returns how many it found this time.
 func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
 	const run = 256
-	begun := srv.cfg.Wall() // what expires later is for the next turn
+	begun := srv.cfg.Earliest() // what expires later is for the next turn
 	for ctx.Err() == nil && !r.Fenced.Load() {
 		want := run + passed
-		keys, _ := srv.engine.Due(min(begun, srv.cfg.Wall()), want)
+		keys, _ := srv.engine.Due(min(begun, srv.cfg.Earliest()), want)
 		s := srv.state.Serving.Load()
 		if s == nil || s.Term != r {
 			return passed
@@ -74,12 +74,12 @@ func (srv *Server) Expire(
 	if cur.Damaged { // the sweep passes over it
 		return 0, false, errHeld
 	}
-	if cur.ExpiresAt == 0 || cur.ExpiresAt > srv.cfg.Wall() {
+	if cur.ExpiresAt == 0 || cur.ExpiresAt > srv.cfg.Earliest() {
 		return cur.LSN, false, nil
 	}
 	// Readers must not keep an entry alive for long: it may be that of a lock.
 	if held := srv.table.Holds(slot, key); held == conflict.Prepared ||
-		held == conflict.Locked && srv.cfg.Wall()-cur.ExpiresAt < conflict.LockLimit.Milliseconds() {
+		held == conflict.Locked && srv.cfg.Earliest()-cur.ExpiresAt < conflict.LockLimit.Milliseconds() {
 		return 0, false, errHeld
 	}
 	// A commit on a full disk would fail the node.

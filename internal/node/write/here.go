@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -25,6 +26,11 @@ func (srv *Server) writeHere(
 	}
 	if err := srv.enoughMembers(ctx, r); err != nil {
 		return cluster.Version{}, err
+	}
+	if slices.ContainsFunc(ops, func(op request.Op) bool { return op.TTL != 0 }) {
+		if err := srv.cfg.Time.Settle(ctx); err != nil {
+			return cluster.Version{}, err
+		}
 	}
 	if o.Try.Repeated() && r.MayMissATail() {
 		return cluster.Version{}, errUnheard

@@ -26,10 +26,10 @@ func (srv *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bo
 		q.Name = record.ReceiptID{}
 		return
 	case q.Shift != 0 || !feature.ReceiptReuse.OpenAt(srv.state.Routes.Load().Level):
-		q.Name = request.NewID(srv.cfg.Wall() + q.Shift + request.KeptDrawn.Milliseconds())
+		q.Name = request.NewID(srv.cfg.Latest() + q.Shift + request.KeptDrawn.Milliseconds())
 	default:
 		srv.writeIDs.names.give(ops[0].Slot, q)
-		q.Name = srv.writeIDs.names.take(ops[0].Slot, srv.cfg.Wall())
+		q.Name = srv.writeIDs.names.take(ops[0].Slot, srv.cfg.Latest())
 	}
 	switch {
 	case q.Hash != 0:

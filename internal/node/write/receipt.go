@@ -48,7 +48,7 @@ func (srv *Server) recallLocked(
 			return v.LSN(), nil
 		}
 	}
-	return 0, q.CheckAge(srv.cfg.Wall(), srv.CutoffLocked(slot))
+	return 0, q.CheckAge(srv.cfg.Latest(), srv.CutoffLocked(slot))
 }
 
 // canJudge reports whether a history tells if a try has happened. That holds for tries in its own

@@ -35,7 +35,7 @@ func (srv *Server) SweepReceipts(ctx context.Context) error {
 		if srv.engine.Reserve(0) != nil { // a commit on a full disk would fail the node
 			continue
 		}
-		now := srv.cfg.Wall()
+		now := srv.cfg.Earliest()
 		due := append(srv.engine.DueReceipts(now), srv.dueAhead(now)...)
 		if s := srv.state.Serving.Load(); s != nil && len(due) > 0 {
 			srv.raiseCutoffs(ctx, s, due)

@@ -44,7 +44,7 @@ func (srv *Server) takesPlainWrites(s *state.Ownership) bool {
 func (srv *Server) appendPlain(
 	s *state.Ownership, op *request.Op, t *request.Try,
 ) (lsn cluster.LSN, failed error) {
-	if !s.Writable.Has(op.Slot) {
+	if !s.Writable.Has(op.Slot) || op.TTL != 0 && !srv.cfg.Time.IsSettled() {
 		return 0, nil
 	}
 	sc := scratchPool.Get().(*scratch)
@@ -54,7 +54,7 @@ func (srv *Server) appendPlain(
 	shard := op.Slot.Shard()
 	srv.engine.Lock(shard)
 	if op.TTL != 0 { // other writes need not read the clock
-		rec.ExpiresAt = op.Expiry(srv.cfg.Wall(), storage.Entry{}, false)
+		rec.ExpiresAt = op.Expiry(srv.cfg.Latest(), storage.Entry{}, false)
 	}
 	size := rec.Size()
 	if srv.state.Serving.Load() == s && fitsLocked(t, s.Term) &&

@@ -27,7 +27,7 @@ func (srv *Server) usesLocked(ops []request.Op, sc *scratch) []request.Use {
 		!feature.SharedIntents.OpenAt(srv.state.Routes.Load().Level) {
 		return nil
 	}
-	sc.now = srv.cfg.Wall() // the operations must find the same entries expired
+	sc.now = srv.cfg.Earliest() // the operations must find the same entries expired
 	keys := make(map[string]keyUse, len(ops))
 	for i := range ops {
 		k := keys[string(ops[i].Key)]

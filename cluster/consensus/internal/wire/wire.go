@@ -42,6 +42,7 @@ const (
 	AskTrial    // body: health.LeaderVerdict.Reach; answer, by every voter: nothing, if it passes
 	AskClaim    // body and answer, by every host: which cluster it is in
 	AskTerm     // body: a server ID and a term; answer, by every voter: nothing, if it has both
+	AskTime     // body and answer, by every coordinator: see package clustertime
 )
 
 // Code says how a request has ended.

@@ -1,0 +1,80 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
+	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/clustertime"
+	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/transport"
+)
+
+// This file connects the host's clock of package clustertime to the voters.
+
+// timeSource is where a node finds that clock. The alias keeps the embedded field unexported.
+type timeSource = private.Part[*clustertime.Clock]
+
+func (c *Coordinator) time() *clustertime.Clock { return *private.Of(c) }
+
+func (c *Coordinator) keepTime() {
+	c.time().Run(c.ctx, clustertime.Env{Voters: c.timeVoters, Ask: c.askTime, Logger: c.log})
+}
+
+// timeVoters returns whom to ask for the time. The leader is always among them, so a host that can
+// get a lease can also get the time.
+func (c *Coordinator) timeVoters() (others []string, votes bool) {
+	votes = c.raft() != nil && !c.isStandbyOrUnlisted() &&
+		(c.hasState() || lists(c.opts.Peers, c.opts.ID))
+	for _, p := range c.others() {
+		others = append(others, p.ID)
+	}
+	if p := c.leader.Load(); p != nil && !slices.Contains(others, string(p.ID)) {
+		others, votes = append(others, string(p.ID)), false // its list of voters is out of date
+	}
+	return others, votes
+}
+
+func (c *Coordinator) askTime(
+	ctx context.Context, voter string, question []byte, sending func(),
+) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.silenceTimeout())
+	defer cancel()
+	l, err := c.linkTo(ctx, voter)
+	if err != nil {
+		return nil, err
+	}
+	sending()
+	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskTime, Generation: c.generation()}, question)
+	switch {
+	case rep.Err != nil || rep.Code == wire.CodeOK:
+		return rep.Body, rep.Err
+	case rep.Code == wire.CodeNotLeader || rep.Code == wire.CodeOf(ErrProtocol):
+		return nil, clustertime.ErrOlder
+	}
+	return nil, wire.ErrorOf(rep.Code, string(rep.Body))
+}
+
+// linkTo returns a connection to a voter, at any address that is known for it.
+func (c *Coordinator) linkTo(ctx context.Context, voter string) (*wire.Link, error) {
+	var addrs []transport.Peer
+	for _, p := range c.known() {
+		if p.ID == voter {
+			addrs = append(addrs, p.transportPeer())
+		}
+	}
+	if p := c.leader.Load(); p != nil && string(p.ID) == voter && !slices.Contains(addrs, *p) {
+		addrs = append(addrs, *p)
+	}
+	if len(addrs) == 0 {
+		return nil, errors.New("it is no longer a voter")
+	}
+	for _, to := range addrs {
+		if l := c.openLink(to); l != nil {
+			return l, nil
+		}
+	}
+	return fanout.First(ctx, addrs, c.link, func(*wire.Link) {})
+}
