@@ -38,7 +38,7 @@ type claim struct {
 	value []byte // of the lock's key; nil before seal
 }
 
-func newClaim(t target) *claim { return &claim{target: t, id: rand.Text()} }
+func newClaim(t target) *claim { return &claim{target: t, id: withTTL(rand.Text(), t.ttl)} }
 
 // take sets the lock if it is free, and if the counter is still as in the scene. In the same write
 // a waiter gives up its seat.
@@ -58,7 +58,7 @@ func (c *claim) take(ctx context.Context, sc scene, mine ticket) (err error) {
 // a moment that is not after the write.
 func (c *claim) seal(ctx context.Context) (since time.Duration, err error) {
 	c.token = max(tokenAt(c.taken), c.count)
-	c.value = heldValue(c.id, c.token, idOf(c.node))
+	c.value = heldValue(c.id, c.token, c.node.Now(), idOf(c.node))
 	var b kv.Batch
 	b.Set(c.keys.lock, c.value, kv.IfVersion(c.taken), kv.TTL(c.ttl))
 	// A counter rises by one with each write, so it is behind the LSN. If it is ahead all the same,
@@ -105,9 +105,8 @@ func (c *claim) removeValue(ctx context.Context, value []byte) error {
 	return err
 }
 
-// retire makes the lock last until t without its holder, or fails with ErrConflict.
-func (c *claim) retire(ctx context.Context, t time.Time) error {
-	done := retired(c.value)
+// retire makes the lock last until t with the value done, or fails with ErrConflict.
+func (c *claim) retire(ctx context.Context, done []byte, t time.Time) error {
 	err := c.node.CompareAndSet(ctx, c.keys.lock, c.value, done, kv.ExpireAt(t))
 	if errors.Is(err, kv.ErrFull) { // only the same value needs no room
 		err = c.node.CompareAndSet(ctx, c.keys.lock, c.value, c.value, kv.ExpireAt(t))

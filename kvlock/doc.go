@@ -6,8 +6,8 @@
 //
 // # Waiters
 //
-// Waiters get the lock in about the order of their arrival, by the wall clocks of their hosts. A
-// clock that is behind lets nobody pass a waiter that its node has heard of.
+// Waiters get the lock in about the order of their arrival, by the cluster's time. Nobody
+// passes a waiter that its node has heard of.
 //
 // Of the waiters on one node, only the first talks to the store. It has one of the lock's 32 seats,
 // which costs a read and a write each half of the seat's TTL. That is the lock's TTL, but at most
@@ -25,15 +25,19 @@
 //
 // # What depends on clocks
 //
-// A lock expires by the wall clock of the primary. Its holder counts nine tenths of the TTL on its
+// A lock expires by the cluster's time (kv.Node.Now). Its holder counts nine tenths of the TTL on its
 // own clock, from before the last renewal, and then ends [Lock.Context]. That happens before
 // anybody else gets the lock, provided that:
 //
-//   - the wall clocks of nodes that may be primary agree to a tenth of the TTL, and do not jump;
+//   - the cluster's time does not jump, and differs between primaries by less than a tenth of the
+//     TTL. With a TTL of ten seconds that holds whatever one host's clock shows;
 //   - the holder's process runs. One that was stopped may act for a moment before it notices. After
 //     a suspend of the machine that is up to a second on Linux, and up to the TTL elsewhere.
 //
 // So use the context to stop work, and the guard or the token to protect data.
+//
+// If the cluster's time steps back, the next waiter shortens the lock to its TTL. So a holder that
+// has died blocks nobody for longer than that.
 //
 // # After a restore
 //

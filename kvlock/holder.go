@@ -17,8 +17,8 @@ const followLook = 5 * time.Second
 // Info says who has a lock. The zero value means nobody.
 type Info struct {
 	Held bool
-	// Node is the ID of the node through which the lock was acquired, and Since the time of that by
-	// the holder's clock. Both are zero for a holder of v0.2.
+	// Node is the ID of the node through which the lock was acquired, and Since the cluster's time
+	// at that moment. Both are zero for a holder of v0.2.
 	Node  string
 	Since time.Time
 	// Token is the holder's Lock.Token. For a holder of v0.2 it is the lock's counter, which a

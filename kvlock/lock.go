@@ -120,17 +120,18 @@ func (l *Lock) Release(ctx context.Context) error {
 }
 
 // ReleaseAt ends the lock's context, its renewals and its guard now, but leaves the lock taken
-// until t by the primary's clock, also if this process ends. So a job that many hosts start at
-// about the same time runs once, however short it is. With a time in the past it is Release.
+// until t, also if this process ends. So a job that many hosts start at about the same time runs
+// once, however short it is. Derive t from kv.Node.Now. With a time in the past it is Release.
 //
 // It fails with ErrLost if the lock was lost or released before. It tries as long as Release does.
 // After another error the lock expires at t, or after its TTL. After nil, further calls of Release
 // and ReleaseAt do nothing.
 //
 // In a full store it only moves the lock's expiry. The guard then holds until t, and a renewal that
-// is still on its way may set the expiry back to the TTL.
+// is still on its way, or a waiter, may set the expiry back to the TTL.
 func (l *Lock) ReleaseAt(ctx context.Context, t time.Time) error {
-	if !t.After(time.Now()) {
+	keep := t.Sub(l.claim.node.Now())
+	if keep <= 0 {
 		return l.Release(ctx)
 	}
 	l.end(nil)
@@ -138,7 +139,8 @@ func (l *Lock) ReleaseAt(ctx context.Context, t time.Time) error {
 	if l.kept.Load() {
 		return nil
 	}
-	retire := func(ctx context.Context) error { return l.claim.retire(ctx, t) }
+	done := retired(l.claim.value, keep)
+	retire := func(ctx context.Context) error { return l.claim.retire(ctx, done, t) }
 	err := retryFor(context.WithoutCancel(ctx), cleanUpFor, retire)
 	if err != nil && !final(err) && ctx.Err() == nil {
 		err = retryFor(ctx, l.claim.ttl-cleanUpFor, retire)

@@ -322,7 +322,7 @@ func TestLockLastsInAFullStore(t *testing.T) {
 				}
 				time.Sleep(3 * time.Second)
 				is(t, context.Cause(l.Context()), nil)
-				other := retired(l.claim.value) // only the same value needs no room
+				other := retired(l.claim.value, time.Second) // only the same value needs no room
 				is(t, n.CompareAndSet(ctx, l.claim.keys.lock, l.claim.value, other, kv.TTL(ttl)),
 					kv.ErrFull)
 				is(t, job.ReleaseAt(ctx, time.Now().Add(5*time.Second)), nil)
@@ -340,7 +340,7 @@ func TestLockLastsInAFullStore(t *testing.T) {
 }
 
 func FuzzValues(f *testing.F) {
-	f.Add(heldValue("id", 7, "a node"), []byte("3"))
+	f.Add(heldValue("id", 7, time.Unix(1, 0), "a node"), []byte("3"))
 	f.Add([]byte(newTicket(1<<62-1)), []byte("x"))
 	f.Fuzz(func(t *testing.T, value, counter []byte) {
 		if info := describe(value, counter); !info.Held && info != (Info{}) {

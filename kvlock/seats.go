@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/expiry"
 )
 
 // The waiters at the front of their lines agree on an order through seats: keys that hold a
@@ -26,6 +27,7 @@ type scene struct {
 	seats         []kv.Item
 }
 
+// look reads the scene. It also shortens a lock or a seat that would last beyond its TTL.
 func (t target) look(ctx context.Context) (scene, error) {
 	all := make([][]byte, 0, numSeats+2)
 	for i := range numSeats {
@@ -35,7 +37,13 @@ func (t target) look(ctx context.Context) (scene, error) {
 	if err != nil {
 		return scene{}, err
 	}
-	return scene{seats: items[:numSeats], lock: items[numSeats], counter: items[numSeats+1]}, nil
+	sc := scene{seats: items[:numSeats], lock: items[numSeats], counter: items[numSeats+1]}
+	// They may have been written while the cluster's time was ahead. The next look tries again.
+	_ = expiry.Shorten(ctx, t.node, sc.lock, ttlOf(sc.lock.Value))
+	for _, seat := range sc.seats {
+		_ = expiry.Shorten(ctx, t.node, seat, maxSeatTTL)
+	}
+	return sc, nil
 }
 
 // latest returns the highest arrival in a seat. It is at least 1.

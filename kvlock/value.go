@@ -11,19 +11,45 @@ import (
 
 // The lock's key holds one of these. v0.2 only compares values, so it accepts them all.
 //
-//	RANDOM                         a holder of v0.2
-//	?RANDOM                        a claim that has no token yet
-//	+RANDOM TOKEN UNIX-MILLI NODE  a holder
-//	-RANDOM TOKEN UNIX-MILLI NODE  a holder that has called ReleaseAt
+//	RANDOM                     a holder of v0.2
+//	?ID                        a claim that has no token yet
+//	+ID TOKEN UNIX-MILLI NODE  a holder
+//	-ID TOKEN UNIX-MILLI NODE  a holder that has called ReleaseAt
+//
+// An ID is RANDOM/TTL, with the longest time that the key is meant to last, in milliseconds. Up to
+// v0.4 it is RANDOM alone.
+
+func withTTL(random string, ttl time.Duration) string {
+	return random + "/" + strconv.FormatInt(ttl.Milliseconds()+1, 10)
+}
+
+// ttlOf returns the TTL in the value of a lock's key, or 0 if it has none.
+func ttlOf(value []byte) time.Duration {
+	id, _, _ := bytes.Cut(value, []byte(" "))
+	_, digits, _ := bytes.Cut(id, []byte("/"))
+	ms, err := strconv.ParseUint(string(digits), 10, 43) // more would overflow a Duration
+	if err != nil {
+		return 0
+	}
+	if ttl := time.Duration(ms) * time.Millisecond; id[0] != '?' || ttl < maxPending {
+		return ttl
+	}
+	return maxPending
+}
 
 func pendingValue(id string) []byte { return []byte("?" + id) }
 
-func heldValue(id string, token uint64, node string) []byte {
-	return fmt.Appendf(nil, "+%s %d %d %s", id, token, time.Now().UnixMilli(), node)
+func heldValue(id string, token uint64, since time.Time, node string) []byte {
+	return fmt.Appendf(nil, "+%s %d %d %s", id, token, since.UnixMilli(), node)
 }
 
-// retired returns the value of a holder that is done. No guard or late renewal matches it.
-func retired(held []byte) []byte { return append([]byte("-"), held[1:]...) }
+// retired returns the value of a holder that is done, and keeps the lock taken for so long. No
+// guard or late renewal matches it.
+func retired(held []byte, keep time.Duration) []byte {
+	id, rest, _ := strings.Cut(string(held[1:]), " ")
+	random, _, _ := strings.Cut(id, "/")
+	return []byte("-" + withTTL(random, keep) + " " + rest)
+}
 
 // describe returns who holds a lock, from the values of its key and of its counter.
 func describe(value, counter []byte) Info {

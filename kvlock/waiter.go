@@ -30,7 +30,7 @@ type waiter struct {
 }
 
 func newWaiter(s *seeker) *waiter {
-	w := &waiter{seeker: s, line: join(s.target), came: time.Now()}
+	w := &waiter{seeker: s, line: join(s.target), came: s.node.Now()}
 	w.arrival = w.line.arrive(w.came)
 	return w
 }
@@ -91,7 +91,7 @@ func (w *waiter) step(ctx context.Context) (*Lock, nap, error) {
 	case err != nil:
 		return nil, nap{}, err
 	}
-	limit := min(untilExpiry(blocker), w.renewAt-w.clock.Now())
+	limit := min(w.untilExpiry(blocker), w.renewAt-w.clock.Now())
 	return nil, nap{limit: max(limit, minLook), wake: w.line.watcher.gone[i]}, ErrHeld
 }
 
@@ -140,6 +140,8 @@ func (w *waiter) stand(ctx context.Context) {
 }
 
 // untilExpiry returns when to look at an entry again. A look makes the primary delete it once it
-// has expired, without a wait for the next sweep. If that time has passed, the clock of this
-// machine is ahead, and the waits grow again.
-func untilExpiry(it kv.Item) time.Duration { return time.Until(it.ExpiresAt).Abs() }
+// has expired, without a wait for the next sweep. If that time has passed, the primary's
+// time is behind, and the waits grow again.
+func (w *waiter) untilExpiry(it kv.Item) time.Duration {
+	return it.ExpiresAt.Sub(w.node.Now()).Abs()
+}
