@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/packed"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
@@ -90,7 +91,8 @@ func (h *holder) heed(ctx context.Context) error {
 	f.damages = nil
 	f.mu.Unlock()
 	s := &h.state
-	changed := checked.After(s.Checked)
+	now := h.node.Now()
+	changed := checked.After(s.Checked) && !node.InFuture(checked, now)
 	if changed {
 		s.Checked = checked
 	}
@@ -111,8 +113,8 @@ func (h *holder) heed(ctx context.Context) error {
 			text, shown = "at %s the store had lost all earlier cuts, as if its volume were not "+
 				"mounted: %s", h.Keep
 		}
-		s.Damage = fmt.Sprintf(text, time.Now().UTC().Format(time.RFC3339), survey.Text(d.err))
-		s.DamageUntil, changed = time.Now().Add(shown), true
+		s.Damage = fmt.Sprintf(text, now.UTC().Format(time.RFC3339), survey.Text(d.err))
+		s.DamageUntil, changed = now.Add(shown), true
 		h.log.Error("the archive is damaged; what the next cut needs is saved again", "error",
 			d.err)
 	}
@@ -190,7 +192,9 @@ func (h *holder) keepChecking(ctx context.Context) {
 			checked = p.checked
 		}
 		// A time in the future is that of a wrong clock.
-		if pause = h.CheckEvery - time.Since(checked); pause > 0 && pause <= h.CheckEvery {
+		pause = h.CheckEvery - h.node.Now().Sub(checked)
+		if pause > 0 && pause <= h.CheckEvery {
+			pause = min(pause, max(h.Every, time.Minute)) // the cluster's time may step meanwhile
 			continue
 		}
 		intact, err := h.check(ctx, p, limit, unreadable)

@@ -13,7 +13,9 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/groupid"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/packed"
 )
 
@@ -71,7 +73,7 @@ func (h *holder) chainFor(slots cluster.SlotSet) (chain, bool) {
 // make stores the files of the cut, and returns its manifest.
 func (c *cut) make(ctx context.Context) (m manifest, err error) {
 	p := c.node.View().Placement
-	m = manifest{Format: manifestFormat, Began: time.Now().UTC(), origin: c.state.origin,
+	m = manifest{Format: manifestFormat, Began: c.node.Now().UTC(), origin: c.state.origin,
 		cutName: cutName{Timeline: c.state.Timeline, Number: c.last.Number + 1, Attempt: c.attempt},
 		Before:  c.news.LastCut, Key: packed.KeyOf(c.Cipher),
 		Placement: placement{p.Copies, p.Spread, p.Floor}}
@@ -92,8 +94,9 @@ func (c *cut) make(ctx context.Context) (m manifest, err error) {
 	for _, u := range c.uploads {
 		m.Chains, m.Cluster = append(m.Chains, c.chainAfter(u)), u.head.Cluster
 	}
+	// A cut from the future needs a successor, or a search for the present time would miss it.
 	c.changed = c.changed || len(m.Chains) != len(c.last.Chains) ||
-		m.Placement != c.last.Placement
+		m.Placement != c.last.Placement || node.InFuture(c.last.Time, m.Time)
 	m.Stretch = stretch{m.Number, m.Time}
 	if m.Number > 1 && onlyAdds(m, c.last) {
 		m.Stretch = c.last.Stretch
@@ -114,10 +117,11 @@ func (c *cut) capture(ctx context.Context) error {
 	defer puts.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	var pinned clock.Stopwatch
 	space := cutBuffer
 	_, err := c.node.BackupCluster(ctx, c.since, func(id cluster.GroupID) (io.WriteCloser, error) {
 		if c.captured.IsZero() {
-			c.captured = time.Now()
+			c.captured, pinned = c.node.Now(), clock.Start()
 		}
 		g := c.node.View().Groups[id]
 		if _, could := c.chainFor(g.Slots); could && c.since[id].IsZero() {
@@ -135,7 +139,7 @@ func (c *cut) capture(ctx context.Context) error {
 		return u.begin(ctx, &puts), nil
 	})
 	if !c.captured.IsZero() {
-		c.pinned = time.Since(c.captured)
+		c.pinned = pinned.Elapsed()
 	}
 	return err
 }

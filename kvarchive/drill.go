@@ -38,7 +38,8 @@ func (a *archive) keepDrilling(ctx context.Context) {
 		if !a.read(ctx, drillSuffix, &d) || d.Restored != a.restoredAt() {
 			d = drillResult{Restored: a.restoredAt()}
 		}
-		if pause = a.DrillEvery - time.Since(d.Succeeded); pause > 0 && pause <= a.DrillEvery {
+		pause = a.DrillEvery - a.node.Now().Sub(d.Succeeded)
+		if pause > 0 && pause <= a.DrillEvery {
 			continue
 		}
 		err := a.drill(ctx)
@@ -46,14 +47,14 @@ func (a *archive) keepDrilling(ctx context.Context) {
 		case errors.Is(err, errNoCut), ctx.Err() != nil:
 			continue
 		case err == nil:
-			failures, d.Succeeded, d.Failure = 0, time.Now(), ""
+			failures, d.Succeeded, d.Failure = 0, a.node.Now(), ""
 			pause = a.DrillEvery
 		default:
 			a.log.Warn("a drill of the archive has failed", "error", err)
 			if failures++; failures == 1 {
 				continue
 			}
-			d.Failure, d.FailureUntil = survey.Text(err), time.Now().Add(a.DrillEvery)
+			d.Failure, d.FailureUntil = survey.Text(err), a.node.Now().Add(a.DrillEvery)
 			pause = min(a.DrillEvery/4, time.Hour)
 		}
 		a.saveDrill(ctx, d)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/packed"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvlock"
@@ -43,17 +44,19 @@ type holder struct {
 
 	attempt attempt // the latest
 	state   state
-	last    manifest  // state.Manifest
-	unsent  bool      // last has yet to be stored
-	marked  time.Time // when the marker was last stored
+	last    manifest        // state.Manifest
+	unsent  bool            // last has yet to be stored
+	marked  clock.Stopwatch // since the marker was last stored
 	news    news
 	packer  packed.Packer
 	counts  counts
 	// seen has, for groups without changes, the version up to which that is known. The archive's
 	// own writes go on, so the version of a chain would soon be out of the log's reach.
-	seen     map[cluster.GroupID]kv.Version
-	merge    *merge    // that runs, or has ended and waits for a cut; may be nil
-	mergeDue time.Time // no merge begins before
+	seen  map[cluster.GroupID]kv.Version
+	merge *merge // that runs, or has ended and waits for a cut; may be nil
+	// No merge begins within mergePause after one has failed.
+	mergeFailed clock.Stopwatch
+	mergePause  time.Duration
 }
 
 // hold makes cuts while it has the lock, and returns why it has stopped.
@@ -88,16 +91,16 @@ func (a *archive) hold(ctx context.Context, l *kvlock.Lock) error {
 }
 
 func (h *holder) keepCutting(ctx context.Context) {
-	failures, lastGood := 0, time.Now()
+	failures, lastGood := 0, clock.Start()
 	for ctx.Err() == nil {
-		began := time.Now()
+		began := clock.Start()
 		pinned, err := h.try(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		pause := h.Every - time.Since(began)
+		pause := h.Every - began.Elapsed()
 		if failures++; err == nil {
-			failures, lastGood = 0, time.Now()
+			failures, lastGood = 0, clock.Start()
 			h.beginMerge(ctx)
 		} else {
 			h.log.Warn("a cut of the archive has failed", "error", err)
@@ -109,7 +112,7 @@ func (h *holder) keepCutting(ctx context.Context) {
 		}
 		h.tell(ctx, err)
 		_ = wait.SleepOrWake(ctx, pause, h.findings.wake)
-		if failures >= giveUpAfterTries && time.Since(lastGood) >= giveUpAfter {
+		if failures >= giveUpAfterTries && lastGood.Elapsed() >= giveUpAfter {
 			h.end(err)
 		}
 	}
@@ -142,6 +145,9 @@ func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if err := h.forgetFuture(ctx); err != nil {
+		return 0, err
+	}
 	if h.plan.Store(h.newPlan()); len(h.state.Broken) > 0 {
 		h.tell(ctx, nil) // the full file may take long
 	} else if err := h.sendManifest(ctx); err != nil {
@@ -170,7 +176,7 @@ func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 	switch {
 	case err == nil && c.changed:
 		err = h.sendManifest(ctx)
-	case err == nil && time.Since(h.marked) >= min(h.Keep/10, maxMarkerAge):
+	case err == nil && h.marked.Elapsed() >= min(h.Keep/10, maxMarkerAge):
 		err = h.sendMarker(ctx, m.Began)
 	}
 	if err == nil {
@@ -206,7 +212,7 @@ func (h *holder) sendMarker(ctx context.Context, until time.Time) error {
 		err = h.store.Put(ctx, markerObject(h.state.Timeline), bytes.NewReader(text))
 	}
 	if err == nil {
-		h.marked = time.Now()
+		h.marked = clock.Start()
 	}
 	return err
 }

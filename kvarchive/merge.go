@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/packed"
 	"github.com/hessonite/kv/internal/wait"
@@ -21,6 +22,7 @@ import (
 // merge is the job that shortens the chains which are due.
 type merge struct {
 	began time.Time
+	took  clock.Stopwatch
 	after uint64 // counts.others before its files
 	parts map[cluster.GroupID]*mergePart
 	ended chan struct{} // is closed when its goroutine is done with the parts
@@ -46,7 +48,7 @@ const mergeFails = "its files cannot be merged"
 
 // beginMerge begins a merge if one is due, and none is under way.
 func (h *holder) beginMerge(ctx context.Context) {
-	thin := h.ThinAfter > 0 && time.Since(h.last.Stretch.Time) >= mergeEvery
+	thin := h.ThinAfter > 0 && h.node.Now().Sub(h.last.Stretch.Time).Abs() >= mergeEvery
 	due := func(maxSteps int) func(chain) bool {
 		return func(c chain) bool { return c.isDue(maxSteps) || thin && c.steps() > 0 }
 	}
@@ -54,10 +56,10 @@ func (h *holder) beginMerge(ctx context.Context) {
 		h.findings.report(mergeFails, nil) // a cut may have saved the group in full
 		return
 	}
-	if h.merge != nil || time.Now().Before(h.mergeDue) {
+	if h.merge != nil || h.mergeFailed.Elapsed() < h.mergePause {
 		return
 	}
-	m := &merge{began: time.Now(), after: h.counts.others, ended: make(chan struct{}),
+	m := &merge{began: h.node.Now(), took: clock.Start(), after: h.counts.others, ended: make(chan struct{}),
 		parts: map[cluster.GroupID]*mergePart{}}
 	for _, c := range h.last.Chains {
 		// Chains that will soon be due come along, because a sweep reads a manifest for each merge.
@@ -163,6 +165,6 @@ func (h *holder) endMerge() {
 	h.findings.report(mergeFails, m.err)
 	if m.err != nil {
 		h.log.Warn("a merge of the archive has failed", "error", m.err)
-		h.mergeDue = time.Now().Add(wait.Double(time.Since(m.began), 6*h.Every, time.Hour))
+		h.mergeFailed, h.mergePause = clock.Start(), wait.Double(m.took.Elapsed(), 6*h.Every, time.Hour)
 	}
 }

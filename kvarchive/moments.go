@@ -21,7 +21,7 @@ var (
 
 // Moment is a cut in a store. Only Moments and Find make one.
 type Moment struct {
-	// Time is by the clock of the host that made the cut. The cut holds no write that began later.
+	// Time is by the cluster's time. The cut holds no write that began later.
 	// It holds all that were acknowledged up to a few round trips earlier: see Content.Began.
 	Time time.Time
 	// Timeline names the life of a cluster from its first cut, or from a restore.

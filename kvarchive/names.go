@@ -22,7 +22,7 @@ const (
 
 func randomWord() string { return strings.ToLower(rand.Text()[:8]) }
 
-func newTimeline() string { return time.Now().UTC().Format(timelineLayout) + randomWord() }
+func newTimeline(now time.Time) string { return now.UTC().Format(timelineLayout) + randomWord() }
 
 // begunBy returns a time by which a timeline had begun, according to its name.
 func begunBy(timeline string) (time.Time, bool) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"strings"
-	"time"
 
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
@@ -44,7 +43,7 @@ func (a *archive) followNews(ctx context.Context) {
 
 func (a *archive) show(n news) {
 	if n.Since.IsZero() {
-		n.Since = a.began
+		n.Since = a.node.Now().Add(-a.began.Elapsed())
 	}
 	n.WarnAfter = a.WarnAfter
 	hook.NodeOf(a.node).Archives.Note(a.Name, n)
@@ -68,13 +67,13 @@ func (h *holder) tell(ctx context.Context, failure error) {
 
 // trouble returns all that is wrong apart from the cuts, or "". It also notes the last drill.
 func (h *holder) trouble(ctx context.Context) string {
-	all := h.findings.troubles()
-	if s := h.state; len(s.Broken) > 0 || time.Now().Before(s.DamageUntil) {
+	all, now := h.findings.troubles(), h.node.Now()
+	if s := h.state; len(s.Broken) > 0 || now.Before(s.DamageUntil) {
 		all = append([]string{s.Damage}, all...)
 	}
 	var d drillResult
 	if h.read(ctx, drillSuffix, &d) && d.Restored == h.state.Restored {
-		if h.news.Drilled = d.Succeeded; d.Failure != "" && time.Now().Before(d.FailureUntil) {
+		if h.news.Drilled = d.Succeeded; d.Failure != "" && now.Before(d.FailureUntil) {
 			all = append(all, "a drill has failed: "+d.Failure)
 		}
 	}

@@ -45,7 +45,7 @@ type plan struct {
 
 func (h *holder) newPlan() *plan {
 	p := &plan{timeline: h.state.Timeline, since: h.state.Since, origin: h.state.origin,
-		last: h.last, checked: h.state.Checked, holder: h.attempt, made: time.Now(),
+		last: h.last, checked: h.state.Checked, holder: h.attempt, made: h.node.Now(),
 		whole:   h.last.Number > 0 && !h.unsent && len(h.state.Broken) == 0,
 		decided: counts{maps.Clone(h.counts.steps), h.counts.others}}
 	if m := h.merge; m != nil {

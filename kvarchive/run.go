@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/wait"
@@ -51,7 +52,7 @@ func Run(ctx context.Context, n *kv.Node, s Store, o Options) error {
 	if o.Logger == nil {
 		o.Logger = hook.NodeOf(n).Logger()
 	}
-	a := &archive{Options: o, node: n, store: newImpatient(s), began: time.Now(),
+	a := &archive{Options: o, node: n, store: newImpatient(s), began: clock.Start(),
 		log: o.Logger.With("archive", o.Name)}
 	a.show(news{})
 	var tasks sync.WaitGroup
@@ -107,7 +108,7 @@ type archive struct {
 	node  *kv.Node
 	store impatient
 	log   hclog.Logger
-	began time.Time
+	began clock.Stopwatch
 
 	foreign atomic.Pointer[foreignTimeline] // for the next takeover
 }

@@ -113,7 +113,8 @@ func (h *holder) beginFirstTimeline(ctx context.Context) error {
 // beginTimeline leaves all that the store has as it is.
 func (h *holder) beginTimeline(ctx context.Context, from origin, why string) error {
 	from.Restored = h.restoredAt()
-	h.state = state{Timeline: newTimeline(), Since: time.Now(), origin: from,
+	now := h.node.Now()
+	h.state = state{Timeline: newTimeline(now), Since: now, origin: from,
 		Encrypted: h.Cipher != nil}
 	h.last, h.unsent, h.news = manifest{}, false, news{}
 	if err := h.node.Set(ctx, []byte(node.ArchivePrefix), nil); err != nil {

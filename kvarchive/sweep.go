@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -17,13 +19,13 @@ const listDelay = time.Minute
 func (h *holder) keepSweeping(ctx context.Context) {
 	every := min(max(h.Keep/10, h.Every), time.Hour)
 	// A sweep lists the whole timeline, so failures bring it forward only so far.
-	least, began := min(every, time.Minute), time.Now()
+	least, began := min(every, time.Minute), clock.Start()
 	for wait.SleepOrWake(ctx, every-least+h.Every, h.untidy) == nil {
 		p := h.plan.Load()
 		if p == nil {
 			continue
 		}
-		s := h.newSweep(p, time.Now(), time.Since(began))
+		s := h.newSweep(p, hook.NodeOf(h.node).Earliest(), began.Elapsed())
 		err := s.run(ctx)
 		h.reportDamage(ctx, p, s.missing...)
 		// A holder that was deposed would take its successor's cuts for foreign ones.
@@ -100,6 +102,7 @@ func byNumber(c cutName, number uint64) int { return cmp.Compare(c.Number, numbe
 
 // olderThan returns how many of the first cuts no moment up to that age needs.
 func (s *sweep) olderThan(cuts []cutName, age time.Duration) (n int) {
+	cuts = backdated(cuts, s.now)
 	cutoff := overGaps(cuts, s.now.Add(-age), s.maxGap(age))
 	for n < len(cuts)-1 && !cuts[n].Time.After(cutoff) && !cuts[n+1].Time.After(cutoff) {
 		n++

@@ -48,6 +48,10 @@ func RestoredAt(v cluster.View) (latest int64) {
 	return latest
 }
 
+// InFuture reports whether a date of an archive lies further ahead than the cluster's time can
+// differ between hosts.
+func InFuture(t, now time.Time) bool { return t.Sub(now) > 5*time.Second }
+
 // archives are the continuous backups of which a node knows. It only shows them in its status.
 type archives struct {
 	mu     sync.Mutex
@@ -128,6 +132,10 @@ func (all *archives) worst(now time.Time) (worst *survey.Archive) {
 func (a Archive) status(name string, now time.Time) survey.Archive {
 	if !a.LastCut.IsZero() {
 		a.Since = a.LastCut
+	}
+	if a.Trouble == "" && InFuture(a.Since, now) {
+		a.Trouble = fmt.Sprintf("its last cut is dated %s, because a clock was ahead, and no "+
+			"later one is known", a.Since.UTC().Format(time.RFC3339))
 	}
 	if a.Trouble == "" && !a.CheckBy.IsZero() && now.After(a.CheckBy) {
 		a.Trouble = fmt.Sprintf("its files were to be read back by %s; if it is large, raise "+

@@ -1,0 +1,52 @@
+package kvarchive
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/internal/node"
+)
+
+// The cluster believes a wrong clock if it is the only one, or if most voters share it. This file
+// deals with the dates that such a clock leaves in the future once it is right again.
+
+// forgetFuture drops those dates from the holder's state, because they would put off checks and
+// hide how old the last cut is. It reports a cut from the future as trouble.
+func (h *holder) forgetFuture(ctx context.Context) error {
+	now, s, changed := h.node.Now(), &h.state, false
+	set := func(t *time.Time, limit, to time.Time) {
+		if node.InFuture(*t, limit) {
+			*t, changed = to, true
+		}
+	}
+	set(&s.Since, now, now)
+	set(&s.Checked, now, time.Time{})
+	set(&s.DamageUntil, now.Add(max(h.Keep, h.damageShown)), now.Add(h.damageShown))
+	set(&h.news.LastCut, now, time.Time{})
+	if node.InFuture(h.last.Time, now) && len(s.Broken) == 0 && !now.Before(s.DamageUntil) {
+		s.Damage = fmt.Sprintf("a clock was ahead, so cuts up to number %d have dates up to %s; "+
+			"they are intact, but a restore by time passes over them",
+			h.last.Number, h.last.Time.UTC().Format(time.RFC3339))
+		s.DamageUntil, changed = now.Add(h.damageShown), true
+		h.log.Warn("the last cut of the archive is dated in the future", "time", h.last.Time)
+	}
+	if !changed {
+		return nil
+	}
+	return h.saveState(ctx)
+}
+
+// backdated gives each cut from the future the date of the next cut, so that it expires with that
+// one. The cuts are in the order of their numbers.
+func backdated(cuts []cutName, now time.Time) []cutName {
+	cuts, next := slices.Clone(cuts), now
+	for i := range slices.Backward(cuts) {
+		if node.InFuture(cuts[i].Time, now) {
+			cuts[i].Time = next
+		}
+		next = cuts[i].Time
+	}
+	return cuts
+}
