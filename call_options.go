@@ -203,7 +203,7 @@ func (d ttl) applyWrite(w *writeConfig) {
 	w.op.TTL = ms
 }
 
-// TTL makes the value expire d after the write, by the primary's clock. d is rounded up to
+// TTL makes the value expire d after the write, by the cluster's time. d is rounded up to
 // milliseconds. Zero or less counts as one millisecond.
 func TTL(d time.Duration) WriteOption { return ttl(d) }
 
@@ -215,7 +215,7 @@ func (t expireAt) applyWrite(w *writeConfig) {
 	w.op.ExpiresAt = at
 }
 
-// ExpireAt makes the value expire at t by the primary's clock. t is rounded up to milliseconds, so
+// ExpireAt makes the value expire at t; derive it from Node.Now. t is rounded up to milliseconds, so
 // the value never expires early. The zero time means never, as in Item.ExpiresAt. So does a time
 // after the year 292 million, whose milliseconds do not fit into an int64.
 func ExpireAt(t time.Time) WriteOption { return expireAt(t) }

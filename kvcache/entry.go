@@ -28,7 +28,7 @@ type entry struct {
 	value []byte
 	shape uint64 // of the writer's type; zero if it has its own encoding
 	// freshUntil is the end of the TTL. It is zero if the entry expires then. Only entries that
-	// outlast their TTL depend on the clocks of the hosts.
+	// outlast their TTL store it.
 	freshUntil int64
 
 	token        uint64 // by which a flight knows its own claim; never zero then
@@ -88,16 +88,16 @@ func (e *entry) bytes() []byte {
 }
 
 // isClaimed reports whether somebody loads. A claim that would never end does not count.
-func (e *entry) isClaimed() bool {
+func (e *entry) isClaimed(now time.Time) bool {
 	return !e.expires.IsZero() &&
-		(e.tag == tagClaim || e.tag == tagRefresh && time.Now().UnixMilli() < e.claimedUntil)
+		(e.tag == tagClaim || e.tag == tagRefresh && now.UnixMilli() < e.claimedUntil)
 }
 
 // left returns for how long the value stays younger than its TTL and grace together. It returns
 // zero unless the entry outlasts its TTL.
-func (e *entry) left(grace time.Duration) time.Duration {
+func (e *entry) left(grace time.Duration, now time.Time) time.Duration {
 	if e.freshUntil == 0 {
 		return 0
 	}
-	return max(0, time.Until(time.UnixMilli(e.freshUntil).Add(grace)))
+	return max(0, time.UnixMilli(e.freshUntil).Add(grace).Sub(now))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -27,8 +28,8 @@ func (c *Cache[V]) fetch(f *flight[V]) result[V] {
 		case e.token == token: // the answer to the claim was lost
 			return c.loadClaimed(f, e)
 		}
-		grace := time.Duration(0)
-		if e.isClaimed() {
+		grace, claimed := time.Duration(0), e.isClaimed(c.n.Now())
+		if claimed {
 			grace = c.o.StaleWhileRevalidate
 		}
 		if r, ok := c.decode(e, grace); ok {
@@ -37,12 +38,12 @@ func (c *Cache[V]) fetch(f *flight[V]) result[V] {
 		switch {
 		case c.isSilent(f.key, writes):
 			return c.orOld(f, c.loadWithoutStore(f))
-		case e.isClaimed() && other.isWorthIt(e.version, c.o.LoadTimeout):
+		case claimed && other.isWorthIt(e.version, c.o.LoadTimeout):
 			if pause = wait.Double(pause, minLook, maxLook); !c.rest(f, pause) {
 				return c.failed(context.Canceled)
 			}
 			continue
-		case e.isClaimed() || claims == maxTries:
+		case claimed || claims == maxTries:
 			return c.orOld(f, c.loadOutOfTurn(f))
 		}
 		claims++
@@ -61,22 +62,23 @@ func (c *Cache[V]) fetch(f *flight[V]) result[V] {
 // If loads store nothing, the node that is nearest to the primary would win every claim.
 type awaited struct {
 	claim kv.Version
-	since time.Time
+	since clock.Stopwatch
 }
 
 // isWorthIt reports whether to wait, or to go on waiting, for a claim.
 func (a *awaited) isWorthIt(claim kv.Version, loadTimeout time.Duration) bool {
 	if a.claim.IsZero() {
-		a.claim, a.since = claim, time.Now()
+		a.claim, a.since = claim, clock.Start()
 	}
-	return a.claim == claim && time.Since(a.since) <= loadTimeout+maxLook
+	return a.claim == claim && a.since.Elapsed() <= loadTimeout+maxLook
 }
 
 // decode returns the result in an entry, if it has one that is at most grace beyond its TTL.
 func (c *Cache[V]) decode(e entry, grace time.Duration) (r result[V], ok bool) {
-	fresh := time.Until(e.expires)
+	now := c.n.Now()
+	fresh := e.expires.Sub(now)
 	if e.freshUntil != 0 {
-		if fresh = e.left(0); e.left(grace) == 0 {
+		if fresh = e.left(0, now); e.left(grace, now) == 0 {
 			return r, false
 		}
 	}

@@ -32,8 +32,7 @@ type Options[V any] struct {
 	// load. kv.ErrNotFound is an answer and no error: it removes the old value.
 	//
 	// Old values are only in the store, so Delete removes them too, and none is served while the
-	// store does not answer. Their age is judged by the clocks of the hosts. Below feature level 5
-	// both options have no effect.
+	// store does not answer. Below feature level 5 both options have no effect.
 	StaleWhileRevalidate time.Duration
 	StaleIfError         time.Duration
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -64,13 +65,13 @@ func (c *Cache[V]) isSilent(key string, of access) bool {
 }
 
 // waitedInVain reports whether a call has taken long, and has brought no answer.
-func waitedInVain(began time.Time, err error) bool {
+func waitedInVain(began clock.Stopwatch, err error) bool {
 	return err != nil && !errors.Is(err, kv.ErrNotFound) && !errors.Is(err, kv.ErrConflict) &&
-		time.Since(began) >= minPatience
+		began.Elapsed() >= minPatience
 }
 
 // noteAnswer begins an outage if a call has waited in vain. The caller is one of c.running.
-func (c *Cache[V]) noteAnswer(key string, of access, began time.Time, err error) {
+func (c *Cache[V]) noteAnswer(key string, of access, began clock.Stopwatch, err error) {
 	if !waitedInVain(began, err) {
 		return
 	}
@@ -95,7 +96,7 @@ func (c *Cache[V]) noteAnswer(key string, of access, began time.Time, err error)
 func (c *Cache[V]) answers(key []byte, of access) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, c.o.storeTimeout())
 	defer cancel()
-	began := time.Now()
+	began := clock.Start()
 	var err error
 	if of == writes { // an empty value counts as a miss
 		err = c.n.Set(ctx, key, nil, kv.IfAbsent(), kv.TTL(time.Millisecond), kv.AckInSync())

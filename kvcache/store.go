@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 
 	"github.com/hessonite/kv/internal/feature"
 )
@@ -26,12 +27,12 @@ func (c *Cache[V]) lookup(key string, patience time.Duration) (entry, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
-	asked, began := c.now(), time.Now()
+	asked, began := c.now(), clock.Start()
 	it, err := c.n.Lookup(ctx, c.storeKey(key), kv.Linearizable())
 	if c.noteAnswer(key, reads, began, err); err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return entry{}, err
 	}
-	if !it.ExpiresAt.IsZero() && !time.Now().Before(it.ExpiresAt) && !c.isSilent(key, writes) {
+	if !it.ExpiresAt.IsZero() && !c.n.Now().Before(it.ExpiresAt) && !c.isSilent(key, writes) {
 		// Clocks differ, or the primary's disk is too full to delete the entry. A condition tells.
 		var b kv.Batch
 		b.Require(c.storeKey(key), it.Version)
@@ -60,7 +61,7 @@ func (c *Cache[V]) entryOf(l loaded) write {
 	if feature.CacheShapes.OpenAt(c.n.View().Level) {
 		w.tag, w.shape = tagShaped, c.codec.shape
 		if grace := c.o.grace(); grace > 0 {
-			w.freshUntil, w.life = time.Now().Add(l.ttl).UnixMilli(), l.ttl+grace
+			w.freshUntil, w.life = c.n.Now().Add(l.ttl).UnixMilli(), l.ttl+grace
 		}
 	}
 	return w
@@ -70,9 +71,9 @@ func (c *Cache[V]) entryOf(l loaded) write {
 // the claim, and outlasts it.
 func (c *Cache[V]) claim(key string, old entry, token uint64) (entry, error) {
 	w := write{entry{tag: tagClaim}, c.o.LoadTimeout}
-	if left := old.left(c.o.grace()); left > 0 {
+	if left := old.left(c.o.grace(), c.n.Now()); left > 0 {
 		w = write{old, max(left, c.o.LoadTimeout)}
-		w.tag, w.claimedUntil = tagRefresh, time.Now().Add(c.o.LoadTimeout).UnixMilli()
+		w.tag, w.claimedUntil = tagRefresh, c.n.Now().Add(c.o.LoadTimeout).UnixMilli()
 	}
 	var err error
 	w.token, w.asked = token, c.now()
@@ -93,7 +94,7 @@ func (c *Cache[V]) replace(key string, old kv.Version, w write) (v kv.Version, e
 	if w.tag != tagClaim && feature.Eviction.OpenAt(c.n.View().Level) {
 		opts = append(opts, kv.Evictable())
 	}
-	began := time.Now()
+	began := clock.Start()
 	err = c.n.Set(ctx, c.storeKey(key), w.bytes(), opts...)
 	if c.noteAnswer(key, writes, began, err); err != nil {
 		return kv.Version{}, err
@@ -104,7 +105,7 @@ func (c *Cache[V]) replace(key string, old kv.Version, w write) (v kv.Version, e
 // release ends a claim, so that the next one can load at once. If that fails, the claim runs out.
 // With keepOld the old value stays, if there is one.
 func (c *Cache[V]) release(key string, claim entry, keepOld bool) {
-	if left := claim.left(c.o.grace()); keepOld && left > 0 {
+	if left := claim.left(c.o.grace(), c.n.Now()); keepOld && left > 0 {
 		claim.tag = tagShaped
 		_, _ = c.replace(key, claim.version, write{claim, left})
 		return

@@ -74,9 +74,10 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	header := binary.BigEndian.AppendUint64([]byte{format}, uint64(time.Now().UnixNano()))
+	header := binary.BigEndian.AppendUint64([]byte{format}, uint64(s.node.Now().UnixNano()))
 	set := func(ctx context.Context) error { // Once makes the node repeat it until the deadline
-		return s.node.Set(ctx, s.file(key), append(header, value...), kv.Once(kv.NewRequestID()))
+		id := s.node.NewRequestID()
+		return s.node.Set(ctx, s.file(key), append(header, value...), kv.Once(id))
 	}
 	if inHandshake(ctx) && isStaple(key) {
 		return s.optional.Write(ctx, s.file(key), set)

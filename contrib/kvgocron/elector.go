@@ -58,7 +58,7 @@ func (e *Elector) campaign(ctx context.Context) error {
 	close(e.tried)
 	for {
 		if err == nil {
-			lead(ctx, l)
+			e.lead(ctx, l)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -71,12 +71,12 @@ func (e *Elector) campaign(ctx context.Context) error {
 }
 
 // lead keeps a lock until it is lost or ctx ends.
-func lead(ctx context.Context, l *kvlock.Lock) {
+func (e *Elector) lead(ctx context.Context, l *kvlock.Lock) {
 	select {
 	case <-l.Context().Done():
 	case <-ctx.Done():
 	}
-	_ = l.ReleaseAt(ctx, time.Now().Add(interregnum)) // after an error the lock expires
+	_ = l.ReleaseAt(ctx, e.node.Now().Add(interregnum)) // after an error the lock expires
 }
 
 // IsLeader returns nil while this host leads, and otherwise an error that matches ErrNotLeader. It

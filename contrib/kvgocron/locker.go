@@ -39,7 +39,7 @@ var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker returns a locker. All lockers of a cluster that have the same name share their jobs.
 //
-// Timers that fire less than tolerance apart, each by its own host's clock, are for the same run.
+// Timers that fire less than tolerance apart, by the cluster's time, are for the same run.
 // So is a run by hand within that time. Choose five seconds, or half of the shortest interval
 // between two runs of a job if that is less. Zero or less counts as half a second, and more than a
 // minute as a minute.
@@ -56,7 +56,7 @@ func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	due := time.Now()
+	due := l.node.Now()
 	ctx, cancel := adapt.Bound(ctx)
 	defer cancel()
 	if err := l.claim(ctx, job, due); err != nil {
@@ -78,7 +78,8 @@ func (l *Locker) claim(ctx context.Context, job string, due time.Time) error {
 	key := []byte(l.prefix + "due/" + job)
 	_, err := l.node.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
 		last, err := strconv.ParseInt(string(old.Value), 10, 64)
-		if err == nil && due.Sub(time.Unix(0, last)) < l.tolerance {
+		// A run that lies further ahead than any call waits was noted by a clock that was wrong.
+		if since := due.Sub(time.Unix(0, last)); err == nil && since < l.tolerance && since > -remember {
 			return ErrTaken
 		}
 		b.Set(key, strconv.AppendInt(nil, due.UnixNano(), 10), kv.TTL(l.tolerance+remember))

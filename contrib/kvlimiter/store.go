@@ -36,8 +36,7 @@ type window struct {
 	end   time.Time
 }
 
-func (w window) report(rate limiter.Rate) limiter.Context {
-	now := time.Now()
+func (w window) report(rate limiter.Rate, now time.Time) limiter.Context {
 	if w.end.IsZero() {
 		w.end = now.Add(rate.Period)
 	}
@@ -82,7 +81,7 @@ func (s *Store) Increment(
 		return limiter.Context{}, err
 	}
 	if w.count > rate.Limit && count >= 0 {
-		return w.report(rate), nil
+		return w.report(rate, s.node.Now()), nil
 	}
 	var expiry []kv.WriteOption
 	if rate.Period > 0 {
@@ -95,10 +94,10 @@ func (s *Store) Increment(
 	if err != nil {
 		return limiter.Context{}, err
 	}
-	if w.end.Before(time.Now()) { // it has ended since the read, so this count is of a new one
+	if w.end.Before(s.node.Now()) { // it has ended since the read, so this count is of a new one
 		w.end = time.Time{}
 	}
-	return w.report(rate), nil
+	return w.report(rate, s.node.Now()), nil
 }
 
 // Peek returns the state of a client, and counts nothing.
@@ -107,7 +106,7 @@ func (s *Store) Peek(ctx context.Context, key string, rate limiter.Rate) (limite
 	if err != nil {
 		return limiter.Context{}, err
 	}
-	return w.report(rate), nil
+	return w.report(rate, s.node.Now()), nil
 }
 
 // Reset ends the window of a client.
@@ -119,5 +118,5 @@ func (s *Store) Reset(ctx context.Context, key string, rate limiter.Rate) (limit
 	if err != nil {
 		return limiter.Context{}, err
 	}
-	return window{}.report(rate), nil
+	return window{}.report(rate, s.node.Now()), nil
 }

@@ -43,10 +43,10 @@ func (s *Store) FindCtx(ctx context.Context, token string) (data []byte, found b
 	return data, err == nil, err
 }
 
-// CommitCtx sets the data of a session, and its expiry by the primary's clock. An expiry in the
+// CommitCtx sets the data of a session, and its expiry by the cluster's time. An expiry in the
 // past ends the session. So does the zero time.
 func (s *Store) CommitCtx(ctx context.Context, token string, data []byte, expiry time.Time) error {
-	if !expiry.After(time.Now()) {
+	if !expiry.After(s.node.Now()) {
 		return s.DeleteCtx(ctx, token)
 	}
 	key := s.key(token)

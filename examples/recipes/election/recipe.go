@@ -25,7 +25,7 @@ func Every(ctx context.Context, n *kv.Node, pause time.Duration, task Task) erro
 			l.Guard(&b) // a leader that was replaced writes nothing, even before it knows
 			err := task(ctx, l.Token(), &b)
 			if err == nil {
-				_, err = n.Write(ctx, &b, kv.Once(kv.NewRequestID()))
+				_, err = n.Write(ctx, &b, kv.Once(n.NewRequestID()))
 			}
 			if err != nil && ctx.Err() == nil {
 				log.Print("cron: ", err) // returning it would take this process out of the election

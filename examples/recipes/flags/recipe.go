@@ -13,9 +13,9 @@ const prefix = "flag/"
 // Set turns a flag on or off for all processes. A flag is on while its key exists.
 func Set(ctx context.Context, n *kv.Node, name string, on bool) error {
 	if on {
-		return n.Set(ctx, []byte(prefix+name), nil, kv.Once(kv.NewRequestID()))
+		return n.Set(ctx, []byte(prefix+name), nil, kv.Once(n.NewRequestID()))
 	}
-	return n.Delete(ctx, []byte(prefix+name), kv.Once(kv.NewRequestID()))
+	return n.Delete(ctx, []byte(prefix+name), kv.Once(n.NewRequestID()))
 }
 
 // Flags is this process's copy of the flags. All are off until it is Ready.
