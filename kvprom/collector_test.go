@@ -37,6 +37,7 @@ func ofAPrimary() kv.Status {
 		},
 		Sick:    []kv.SickMember{{ID: "n5", Ailment: cluster.SlowLink}},
 		Renewal: 162 * time.Millisecond,
+		Clock:   kv.ClockStatus{Offset: -163 * time.Second, Dispute: 164 * time.Second},
 		Keys:    101, Tombstones: 102, LiveBytes: 103, Memory: 104, LogBytes: 105, Written: 106, Moved: 107, ExpiryLag: 108 * time.Millisecond,
 		Evicted: 131, Flaps: 132, CertExpires: time.Unix(133, 0),
 		Index:     kv.IndexStatus{State: kv.IndexReady, Percent: 100},

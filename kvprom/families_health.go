@@ -50,4 +50,12 @@ var healthFamilies = []family{
 			"network trip to the voters and the voters' disk flushes."},
 		when(func(s *kv.Status) bool { return leads(s) && s.Renewal > 0 },
 			func(s *kv.Status) float64 { return s.Renewal.Seconds() })},
+	{Definition{Topic: "Health", Name: "hessonite_clock_offset_seconds", Type: Gauge,
+		Help: "How far the host's wall clock is ahead of the cluster's time. The value is " +
+			"negative if the clock is behind."},
+		always(func(s *kv.Status) float64 { return s.Clock.Offset.Seconds() })},
+	{Definition{Topic: "Health", Name: "hessonite_clock_dispute_seconds", Type: Gauge,
+		Help: "How far the voters' clocks are apart while no majority of them agrees, and " +
+			"otherwise 0."},
+		always(func(s *kv.Status) float64 { return s.Clock.Dispute.Seconds() })},
 }

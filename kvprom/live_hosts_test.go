@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvprom"
+	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -147,6 +148,21 @@ func hostsGrow(j *job) {
 		"CopiesLacking", "OneVoterShort")
 	j.insists(func() error { return a.Pause(within(j, patience)) })
 	j.insists(func() error { return a.SetCopies(within(j, patience), 2) })
+}
+
+func wrongClock(j *job) {
+	c := kvtest.NewHosts(j, 3)
+	j.scrapesHosts(c.Host(0))
+	c.ShiftClock(0, time.Hour)
+}
+
+// twoClocks leaves two voters, whose clocks are wrong in different ways.
+func twoClocks(j *job) {
+	c := kvtest.NewHosts(j, 3)
+	j.scrapesHosts(c.Host(0))
+	c.Kill(2)
+	c.ShiftClock(0, time.Hour)
+	c.ShiftClock(1, 2*time.Hour)
 }
 
 // certificateFor replaces the certificate of a running host by one that ends soon.

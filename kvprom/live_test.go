@@ -45,6 +45,8 @@ var incidents = map[string]struct {
 	"full-disk":    {diskWith(400 << 20), "DiskFull"},
 	"broken-disk":  {brokenDisk, "NodeFailed MemberSick"},
 	"hanging-disk": {hangingDisk, "ExpiryLag WritersWait"},
+	"wrong-clock":  {wrongClock, "WrongClock"},
+	"two-clocks":   {twoClocks, "ClocksDisagree"},
 	"last-week":    {certificateFor(7 * 24 * time.Hour), "CertificateExpiresSoon"},
 	"last-hour":    {certificateFor(time.Hour), "CertificateExpires"},
 	"maintenance":  {maintenance, ""},

@@ -168,7 +168,7 @@ func remedy(err error) string {
 		return "give both hosts the same ClusterID, and certificates for it"
 	case badCertificate(err):
 		return "give both hosts certificates of authorities that the other one trusts: " +
-			"CertFile and CAFile"
+			"CertFile and CAFile; and check both hosts' clocks"
 	case errors.Is(err, transport.ErrWrongPeer):
 		return "correct its ID or address in Peers, or the NodeID there"
 	case errors.Is(err, ErrOtherCluster):

@@ -204,6 +204,30 @@ groups:
             Other nodes refuse new connections from then on. Renew it now, or its authority if that
             ends first. Check with `kvctl status`.
 
+      - alert: HessoniteWrongClock
+        expr: >-
+          max without (node) (
+            abs(hessonite_clock_offset_seconds) >= 1 and hessonite_clock_dispute_seconds == 0)
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The clock of {{ $labels.instance }} is wrong by {{ $value | humanizeDuration }}.
+          description: >-
+            The store goes by the other hosts' clocks, but your own code and TLS do not. Check the
+            time service (NTP) of that machine. `kvctl status` shows all wrong clocks.
+
+      - alert: HessoniteClocksDisagree
+        expr: max without (node, instance) (hessonite_clock_dispute_seconds) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The voters' clocks differ by {{ $value | humanizeDuration }}.
+          description: >-
+            No majority decides, so entries and locks expire late, and delayed jobs start late.
+            `kvctl status` names the hosts. Correct the wrong clock, or start the voter that is down.
+
       - alert: HessoniteFencedPrimary
         expr: hessonite_state{state="fenced"} == 1
         for: 30s

@@ -425,6 +425,24 @@ tests:
         exp_samples:
           - {labels: '{alertname="HessoniteDiskSpaceLow"}', value: 1}
 
+  # A clock is an hour behind. Later two voters' clocks disagree, and the offset counts for nothing.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_clock_offset_seconds{node="a"}', values: '0x3 -3600x20'}
+      - {series: 'hessonite_clock_dispute_seconds{node="a"}', values: '0x11 3600x12'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 90s
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 150s
+        exp_samples:
+          - {labels: '{alertname="HessoniteWrongClock"}', value: 1}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="HessoniteClocksDisagree"}', value: 1}
+
   # A certificate has 26 hours left, and is renewed after three.
   - interval: 15s
     input_series:

@@ -35,7 +35,8 @@ func outOfTime(c *x509.Certificate, now time.Time) error {
 		return fmt.Errorf("it is not valid before %s: wait, or correct the clock of this machine",
 			c.NotBefore.Format(time.RFC3339))
 	case now.After(c.NotAfter):
-		return fmt.Errorf("it expired at %s: issue a new one", c.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("it expired at %s: issue a new one, or correct the clock of this machine",
+			c.NotAfter.Format(time.RFC3339))
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ func (c *reportBuilder) findProblems() {
 	c.checkQuorum()
 	c.checkUnowned()
 	c.checkRenewals()
+	c.checkClocks()
 	for _, g := range c.groups {
 		c.checkResigned(g)
 		c.checkService(g)

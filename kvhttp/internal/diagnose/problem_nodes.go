@@ -130,7 +130,7 @@ func (c *reportBuilder) checkSpace(id cluster.NodeID) {
 func (c *reportBuilder) checkCertificate(id cluster.NodeID) {
 	end, host := c.Answers[id].CertExpires, cluster.NodeID(id.Host())
 	var p *problem
-	switch left := end.Sub(c.At); {
+	switch left := end.Sub(cmp.Or(c.Now, c.At)); {
 	case end.IsZero(), left > problemCertificate, id != host && c.hosted():
 		return
 	case left > 0:
