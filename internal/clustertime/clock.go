@@ -143,10 +143,7 @@ func (c *Clock) await(ctx context.Context, round func(*state) reading) error {
 		if r := round(s); s.ended || c.read().continues(r) || r.valid && r.mono > called.mono {
 			return nil
 		}
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		c.askSoon()
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -155,8 +152,21 @@ func (c *Clock) await(ctx context.Context, round func(*state) reading) error {
 	}
 }
 
-// IsKnown is false until a voter has helped.
-func (c *Clock) IsKnown() bool { return c == nil || c.state.Load().source != unknown }
+func (c *Clock) askSoon() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// IsKnown is false until a voter has helped. It then hastens the next round.
+func (c *Clock) IsKnown() bool {
+	if c != nil && c.state.Load().source == unknown {
+		c.askSoon()
+		return false
+	}
+	return true
+}
 
 // IsShared reports whether the time comes from the voters, and is not in dispute.
 func (c *Clock) IsShared() bool { return c != nil && c.state.Load().source == agreed }

@@ -14,8 +14,10 @@ import (
 
 const (
 	askEvery = time.Second
-	// A host that lacks the time asks again after minRetry. The pause then doubles up to maxRetry.
-	minRetry, maxRetry = 20 * time.Millisecond, 500 * time.Millisecond
+	// A host that lacks the time asks again after minRetry, and doubles that pause each time.
+	minRetry = 20 * time.Millisecond
+	// disputedEvery is short, because entries are stamped too late until a further voter decides.
+	disputedEvery = 250 * time.Millisecond
 )
 
 // ErrOlder is the error of Env.Ask for a voter whose release does not know the question.
@@ -39,14 +41,18 @@ func (c *Clock) Run(ctx context.Context, env Env) {
 	for retry := time.Duration(0); ctx.Err() == nil; {
 		a.round(ctx)
 		told = c.logChange(env.Logger, told)
-		if s := c.state.Load(); c.read().continues(s.heard) && s.source != disputed {
-			retry = 0
-			_ = wait.SleepOrWake(ctx, askEvery, c.wake)
-			continue
+		pause := askEvery
+		if s := c.state.Load(); s.heard != s.tried {
+			retry = wait.Double(retry, minRetry, askEvery)
+			_ = wait.Sleep(ctx, minRetry) // however many callers wait
+			pause = retry - minRetry
+		} else if retry = 0; s.source == disputed {
+			pause = disputedEvery
 		}
-		retry = wait.Double(retry, minRetry, maxRetry)
-		if wait.Sleep(ctx, minRetry) == nil { // however many callers wait
-			_ = wait.SleepOrWake(ctx, retry-minRetry, c.wake)
+		if s := c.state.Load(); c.read().continues(s.tried) { // or else the wall clock has jumped
+			_ = wait.SleepOrWake(ctx, pause, c.wake)
+		} else {
+			_ = wait.Sleep(ctx, time.Millisecond)
 		}
 	}
 }
