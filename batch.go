@@ -61,8 +61,8 @@ func (b *Batch) clone(p []byte) []byte {
 	return b.bytes[begin:len(b.bytes):len(b.bytes)]
 }
 
-// Set adds an operation that sets a key. It accepts a condition, an expiry and Evictable. With any
-// other option Write fails with ErrInvalid.
+// Set adds an operation that sets a key. It accepts a condition, an expiry, Evictable and
+// Reserved. With any other option Write fails with ErrInvalid.
 func (b *Batch) Set(key, value []byte, opts ...WriteOption) {
 	b.with(request.Op{Kind: request.OpSet, Key: key, Value: value}, opts, aCondition|ofValues)
 }

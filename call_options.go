@@ -27,10 +27,10 @@ type ReadOption interface {
 // WriteOption changes one write. Without options a write has no condition, and is acknowledged when
 // every member of the in-sync set has applied it.
 //
-// Conditions (IfAbsent, IfExists, IfVersion), expiries (TTL, ExpireAt, KeepTTL) and Evictable
-// concern one key. Set and Add accept them all, also in a Batch. Delete, Expire and Persist accept
-// only a condition. CompareAndSet has a condition of its own, and accepts the rest. Write and Update
-// accept none of them.
+// Conditions (IfAbsent, IfExists, IfVersion), expiries (TTL, ExpireAt, KeepTTL), Evictable and
+// Reserved concern one key. Set and Add accept them all, also in a Batch. Delete, Expire and Persist
+// accept only a condition. CompareAndSet has a condition of its own, and accepts the rest. Write and
+// Update accept none of them.
 //
 // All other options concern a whole call, and the operations of a Batch do not accept them. Update
 // does not accept Once.
@@ -68,14 +68,15 @@ const (
 	aVersion
 	anID
 	anEviction
+	aReserve
 
 	ofCalls  = anAcknowledgement | aPlace | aVersion | anID
-	ofValues = anExpiry | anEviction
+	ofValues = anExpiry | anEviction | aReserve
 )
 
 var choiceNames = [...]string{
 	"condition", "expiry", "kind of acknowledgement", "LocalOnly", "WriteVersion", "Once",
-	"Evictable",
+	"Evictable", "Reserved",
 }
 
 func (c choices) String() string {
@@ -261,6 +262,22 @@ func (evictable) applyWrite(w *writeConfig) {
 //
 // A full cache keeps few tombstones, so an incremental Backup soon fails with ErrVersionGone.
 func Evictable() WriteOption { return evictable{} }
+
+type reserved struct{}
+
+func (reserved) applyWrite(w *writeConfig) {
+	w.choose(aReserve, true)
+	w.op.Reserved = true
+}
+
+// Reserved lets a write use the space that a full store keeps in reserve: it may exceed
+// Options.MaxMemory by 1/32, and it passes until the disk has only 256 MiB free. A batch or a
+// transaction gets that space if all its operations are deletions, conditions or reserved.
+//
+// The reserve is for small writes that are needed to free space, such as the progress of a
+// clean-up. Job queues depend on it, so do not use it for data that grows. Below feature level 7
+// the option has no effect.
+func Reserved() WriteOption { return reserved{} }
 
 type condition request.Cond
 

@@ -115,7 +115,7 @@ func (tx *Tx) Guard(key, value []byte) {
 		nil)
 }
 
-// Set sets a key. It accepts an expiry and Evictable. For a condition, read the key.
+// Set sets a key. It accepts an expiry, Evictable and Reserved. For a condition, read the key.
 func (tx *Tx) Set(key, value []byte, opts ...WriteOption) {
 	tx.write(request.Op{Kind: request.OpSet, Key: key, Value: value}, opts)
 }

@@ -77,6 +77,9 @@ type Engine interface {
 	// there is no space, Reserve returns ErrFull and reserves nothing. Callers reserve 0 bytes for
 	// deletions: there is always space for those, except on a full disk.
 	Reserve(bytes int) error
+	// ReserveUrgent is Reserve for a write that helps a full store to drain. It may exceed the
+	// limit by 1/UrgentShare, and has space on a disk for as long as deletions have.
+	ReserveUrgent(bytes int) error
 	Release(bytes int)
 	// Apply applies all records of one log entry. They have the same LSN. The caller holds the
 	// locks of all shards concerned, and LSNs rise in each shard. The engine copies what it keeps.
@@ -154,6 +157,9 @@ type Settler interface {
 	// false if there is not enough.
 	Squeeze(size int) (ok bool, err error)
 }
+
+// UrgentShare says how far ReserveUrgent may exceed a limit. Budget.FitsSync allows for that.
+const UrgentShare = 32
 
 // DueKey names an entry that has expired.
 type DueKey struct {

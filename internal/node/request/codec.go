@@ -74,6 +74,7 @@ const OpSize = 64
 const (
 	opEvictable OpKind = 0x80 // it has the option Evictable
 	opShort     OpKind = 0x40 // it has no expiry and no version; from feature.WriteIDs on
+	opReserved  OpKind = 0x20 // it has the option Reserved; from feature.ReservedWrites on
 )
 
 // PutOps encodes operations in the form that every feature level knows.
@@ -87,6 +88,9 @@ func PutShortOps(e *codec.Encoder, ops []Op, short bool) {
 		kind := op.Kind
 		if op.Evictable {
 			kind |= opEvictable
+		}
+		if op.Reserved {
+			kind |= opReserved
 		}
 		if short && op.ExpiresAt == 0 && op.TTL == 0 && op.Version.IsZero() {
 			kind |= opShort
@@ -127,7 +131,8 @@ func ReadOpsInto(d *codec.Decoder, buf []Op) []Op {
 		if op.Kind&opShort == 0 {
 			op.ExpiresAt, op.TTL, op.Version = int64(d.U64()), int64(d.U64()), wire.ReadVersion(d)
 		}
-		op.Kind, op.Evictable = op.Kind&^(opEvictable|opShort), op.Kind&opEvictable != 0
+		op.Evictable, op.Reserved = op.Kind&opEvictable != 0, op.Kind&opReserved != 0
+		op.Kind &^= opEvictable | opShort | opReserved
 		if op.Kind == OpAdd {
 			op.Delta = int64(d.U64())
 		}

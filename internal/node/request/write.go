@@ -40,6 +40,7 @@ type Op struct {
 	Cond      Cond
 	KeepTTL   bool // OpSet: keep the present expiry
 	Evictable bool // OpSet, and OpAdd if it makes the key
+	Reserved  bool // OpSet and OpAdd: it may use the reserve of a full store
 	Key       []byte
 	Value     []byte
 	Old       []byte

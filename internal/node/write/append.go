@@ -137,7 +137,7 @@ func (srv *Server) carryOutLocked(
 		return 0, seen, nil
 	}
 	sc.need = size
-	if err := srv.engine.Reserve(size); err != nil {
+	if err := srv.reserveFor(ops, size); err != nil {
 		return 0, 0, kverr.Both(kverr.ErrFull, err)
 	}
 	defer srv.engine.Release(size)

@@ -40,7 +40,8 @@ func (srv *Server) appendOps(
 		}
 		c, evicts := srv.cacheFor(sc.need)
 		if !evicts {
-			if srv.makeSpace(min(r.Committed(), srv.env.Pinned()), sc.need) {
+			// What is too little for an ordinary write may be enough for a reserved one.
+			if srv.makeSpace(min(r.Committed(), srv.env.Pinned()), sc.need) || isReserved(ops) {
 				return srv.appendOnce(r, ops, sc)
 			}
 			return lsn, seen, err

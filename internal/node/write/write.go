@@ -61,8 +61,10 @@ func (srv *Server) Write(
 	return v, nil
 }
 
-// CheckLevel returns an error if a write needs a higher feature level than the cluster has.
+// CheckLevel returns an error if a write needs a higher feature level than the cluster has. It
+// drops an option that a write can do without.
 func (srv *Server) CheckLevel(ctx context.Context, ops []request.Op, q *request.Request) error {
+	srv.fitReserved(ops)
 	if request.IsLarge(ops) {
 		err := srv.state.Need(ctx, feature.LargeBatches, "a write of that size")
 		if errors.Is(err, kverr.ErrInvalid) {

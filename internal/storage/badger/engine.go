@@ -140,17 +140,30 @@ func (e *Engine) use() (*content, error) {
 
 // Reserve implements storage.Engine. Records that wait for their commit count, too.
 func (e *Engine) Reserve(bytes int) error {
-	if err := e.space.CheckWrite(bytes); err != nil || bytes == 0 {
+	if err := e.space.CheckWrite(bytes); err != nil {
 		return err
 	}
-	if e.o.MaxBytes == 0 {
+	return e.reserve(bytes, 0)
+}
+
+// ReserveUrgent implements storage.Engine.
+func (e *Engine) ReserveUrgent(bytes int) error {
+	if err := e.space.CheckWrite(0); err != nil {
+		return err
+	}
+	return e.reserve(bytes, e.o.MaxBytes/storage.UrgentShare)
+}
+
+// reserve may exceed MaxBytes by beyond.
+func (e *Engine) reserve(bytes int, beyond int64) error {
+	if e.o.MaxBytes == 0 || bytes == 0 {
 		return nil
 	}
 	// Add first, and read what is held afterwards: of two writers, at least one then sees the
 	// other.
 	reserved := e.reserved.Add(int64(bytes))
 	held := e.Held() + e.budget.Staged(e.staged.Load()) + reserved - int64(bytes)
-	if held+int64(bytes) > e.o.MaxBytes {
+	if held+int64(bytes)-beyond > e.o.MaxBytes {
 		e.reserved.Add(-int64(bytes))
 		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; delete keys or "+
 			"raise the limit",

@@ -27,6 +27,9 @@ func (r *Reopener) Sight(slot cluster.Slot, key []byte) { r.cur.Load().Sight(slo
 // Reserve calls Engine.Reserve.
 func (r *Reopener) Reserve(bytes int) error { return r.cur.Load().Reserve(bytes) }
 
+// ReserveUrgent implements storage.Engine.
+func (r *Reopener) ReserveUrgent(bytes int) error { return r.cur.Load().ReserveUrgent(bytes) }
+
 // Release calls Engine.Release.
 func (r *Reopener) Release(bytes int) { r.cur.Load().Release(bytes) }
 

@@ -149,7 +149,15 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 
 // Reserve implements storage.Engine. The indexes of scans take no space from a writer, or a read
 // could make writes fail. Settle drops those that do not fit once nobody uses them.
-func (e *Engine) Reserve(bytes int) error {
+func (e *Engine) Reserve(bytes int) error { return e.reserve(bytes, 0) }
+
+// ReserveUrgent implements storage.Engine.
+func (e *Engine) ReserveUrgent(bytes int) error {
+	return e.reserve(bytes, e.max/storage.UrgentShare)
+}
+
+// reserve may exceed the limit by beyond.
+func (e *Engine) reserve(bytes int, beyond int64) error {
 	if e.max == 0 || bytes == 0 {
 		return nil
 	}
@@ -157,7 +165,7 @@ func (e *Engine) Reserve(bytes int) error {
 	reserved := e.reserved.Add(int64(bytes))
 	held := e.held.Load() + e.cfg.budget.Staged(e.staged.Load()) + reserved - int64(bytes)
 	held -= e.cfg.indexes.Load()
-	if held+int64(bytes)+int64(e.cfg.blockSize) > e.max {
+	if held+int64(bytes)+int64(e.cfg.blockSize)-beyond > e.max {
 		e.reserved.Add(-int64(bytes))
 		return fmt.Errorf("%w: %d bytes held and %d more do not fit into %d; "+
 			"delete keys or raise MaxMemory", storage.ErrFull, held, bytes, e.max)

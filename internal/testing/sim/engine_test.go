@@ -57,6 +57,13 @@ func (e *faultyMemory) Reserve(bytes int) error {
 	return e.Snapshotter.Reserve(bytes)
 }
 
+func (e *faultyMemory) ReserveUrgent(bytes int) error {
+	if err := e.f.room(); err != nil {
+		return err
+	}
+	return e.Snapshotter.ReserveUrgent(bytes)
+}
+
 func (e *faultyMemory) Apply(lsn cluster.LSN, recs []record.Record) error {
 	if err := e.f.apply(); err != nil {
 		return err
@@ -82,6 +89,13 @@ func (e *faultyDisk) Reserve(bytes int) error {
 		return err
 	}
 	return e.Durable.Reserve(bytes)
+}
+
+func (e *faultyDisk) ReserveUrgent(bytes int) error {
+	if err := e.f.room(); err != nil {
+		return err
+	}
+	return e.Durable.ReserveUrgent(bytes)
 }
 
 func (e *faultyDisk) Apply(lsn cluster.LSN, recs []record.Record) error {
