@@ -64,6 +64,8 @@ type Simulation struct {
 	Started, Ending func(i int)
 	// HealLinks ends all faults of the network.
 	HealLinks func()
+	// Clocks, if set, makes the wall clock of one host jump beside the other faults.
+	Clocks *rand.Rand
 	// Count is called with each kind of fault and of event that happens, from any goroutine.
 	Count func(what string)
 }

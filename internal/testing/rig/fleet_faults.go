@@ -26,6 +26,7 @@ type harm struct {
 	port        [Spare + 1]atomic.Int32
 	hungForGood [Spare + 1]atomic.Bool // stays set after Cure
 	filled      atomic.Bool
+	wrongClock  *int // the host whose clock jumps in this run
 }
 
 // SickDisk reports whether the disk of a host is slow, hung or full.
@@ -38,6 +39,7 @@ func (f *Fleet) HasFilled() bool { return f.harm.filled.Load() }
 // ends by the Schedule. None destroys the last copy of anything, so nothing acknowledged may be
 // lost.
 func (f *Fleet) Strike(r *rand.Rand, i, j int) {
+	f.jumpClock(i)
 	switch x := r.IntN(20); {
 	case x < 4:
 		name, details := HarmLink(f.Network, r.IntN(LinkFaults), r, id(i), id(j))
@@ -81,6 +83,22 @@ func (f *Fleet) lasts(r *rand.Rand, name, details string, end func()) {
 func (f *Fleet) Unwell(d time.Duration) {
 	f.harm.lasting++
 	f.sim.Schedule.After(d, func() { f.harm.lasting-- })
+}
+
+// jumpClock may set a wall clock. The store allows for one wrong clock, so it is always that of the
+// first host that it is called for. The last jump stays until the end of the run.
+func (f *Fleet) jumpClock(i int) {
+	r := f.sim.Clocks
+	if r == nil || r.IntN(4) == 0 {
+		return
+	}
+	if f.harm.wrongClock == nil {
+		f.harm.wrongClock = &i
+	}
+	const day = 24 * time.Hour
+	d := Pick(r, 0, day, -day, 365*day, time.Until(time.Unix(0, 0)), Between(r, -2*lease, 2*lease))
+	f.does("wall clock", fmt.Sprintf(" of %s is off by %v", id(*f.harm.wrongClock), d))
+	f.ShiftClock(*f.harm.wrongClock, d)
 }
 
 func (f *Fleet) harmOneWay(r *rand.Rand, i, j int) {

@@ -51,8 +51,9 @@
 //
 // Seeds from 2,000,000 on run on package kvhost, as users do: with voters on Raft, the planner, a
 // worker, and at times the archive (hosted_test.go). They have the same clients and checks. Their
-// faults are those of rig.Fleet, and stops, starvation and wrong clocks. Half of them have the
-// default time-outs, and a third have Spread. No operator repairs their groups.
+// faults are those of rig.Fleet, and stops and starvation. In a third of them, one wall clock jumps
+// by days and years. Half of them have the default time-outs, and a third have Spread. No operator
+// repairs their groups.
 //
 // Seeds from 3,000,000 on are liveness runs on kvhost. After a few such faults, a host falls sick
 // for good, and the others must serve as if it were dead (liveness_test.go).

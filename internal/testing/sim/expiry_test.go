@@ -20,7 +20,8 @@ import (
 
 const expiringCount = 3
 
-// maxWallOff is how far wall clocks are off in plans in which they jump.
+// maxWallOff is how far wall clocks are off in plans in which they jump. On kvhost, one clock may be
+// off by years, which must not count.
 const maxWallOff = 5 * time.Second
 
 // mortal is what a register holds, and until when, in Unix ms; 0: for ever.
@@ -119,7 +120,7 @@ func (w *trial) useExpiring(ctx context.Context, r *rand.Rand, n *kv.Node) {
 func (w *trial) wallPassed() int64 {
 	now := time.Now()
 	if w.plan.jumps {
-		now = now.Add(maxWallOff)
+		now = now.Add(maxWallOff + time.Second/2) // a host may be ahead of the median
 	}
 	return now.UnixMilli()
 }

@@ -55,9 +55,13 @@ func (w *trial) runOnHosts() {
 
 func (w *trial) openFleet() {
 	w.prepare()
+	var clocks *rand.Rand
+	if w.plan.jumps {
+		clocks = w.rng(999)
+	}
 	w.fleet = rig.NewFleet(w.t, w.plan.fleet, rig.Simulation{
 		Network: w.net, Trace: &w.trace.Trace, Schedule: &w.schedule, HealLinks: w.net.Heal,
-		Count: w.tally,
+		Count: w.tally, Clocks: clocks,
 		Configure: func(i int, o *kvhost.Options) {
 			h := w.hosts[i]
 			if !w.plan.defaults {

@@ -5,6 +5,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/transport"
+	"math/rand/v2"
 )
 
 // Seeds from rig.FirstHostSeed on run on kvhost. The workloads and the faults of links are those of
@@ -17,12 +18,17 @@ func (w *world) openFleet() {
 	w.lease, w.net = cluster.DefaultLease, transport.NewNetwork(transport.WithSeed(w.seed))
 	w.note("%T", w.load)
 	w.makeRoom(p.Hosts())
+	var clocks *rand.Rand
+	if w.seed%3 == 0 {
+		clocks = rand.New(rand.NewPCG(w.seed, 0))
+	}
 	w.fleet = rig.NewFleet(w.t, p, rig.Simulation{
 		Network: w.net, Trace: &w.trace, Schedule: &w.schedule, HealLinks: w.healLinks,
 		Configure: func(i int, o *kvhost.Options) { w.disturb(i, &o.Node) },
 		Started:   func(i int) { w.hosts[i].Store(newProcess(i, w.fleet.Node(i))) },
 		Ending:    func(i int) { w.hosts[i].Load().dead.Store(true) },
 		Count:     w.total.add,
+		Clocks:    clocks,
 	})
 	w.fleet.Open()
 }
