@@ -3,44 +3,42 @@ package kvqueue
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 // maxBatch is how many of the largest jobs fit into the answer to one GetMany.
 const maxBatch = kv.MaxValueSize/MaxJobSize - 4
 
-// claimBytes is how much one claim moves before it leaves the rest to the next.
-const claimBytes = 4 << 20
-
 type claimResult struct {
 	session *session
 	chosen  []*waiter
 	left    []*waiter // those of them that may still wait
-	jobs    []claimed
+	jobs    []rawqueue.Job
 }
 
-// dispatch begins a claim, if workers are free and jobs are due. It returns when to look again, or
-// the zero time if an event will tell.
-func (c *consumer) dispatch() time.Time {
+// dispatch begins a claim, if workers are free and jobs are due. It returns how soon to look again,
+// or never if an event will tell.
+func (c *consumer) dispatch() time.Duration {
 	s, free := c.session, min(c.workers-len(c.held), maxBatch)
 	if c.claiming || free == 0 {
-		return time.Time{}
+		return never
 	}
-	chosen, next := c.mirror.choose(c.mirror.shareOf(s.id, c.workers), free, time.Now())
+	now := moment{hook.NodeOf(c.node).Earliest(), c.age()}
+	chosen, next := c.mirror.choose(c.mirror.shareOf(s.id, c.workers), free, now)
 	if len(chosen) == 0 {
 		return next
 	} else if !s.hold(len(chosen)) {
 		giveBack(chosen)
-		return time.Time{}
+		return never
 	}
 	c.claiming, c.sequence = true, c.sequence+1
 	sequence := c.sequence
 	c.tasks.Go(func() { c.claimed <- c.claim(s, sequence, chosen) })
-	return time.Time{}
+	return never
 }
 
 func giveBack(jobs []*waiter) {
@@ -54,35 +52,22 @@ func giveBack(jobs []*waiter) {
 func (c *consumer) claim(s *session, sequence uint64, chosen []*waiter) claimResult {
 	ctx, cancel := c.toFinish(s)
 	defer cancel()
-	keys := make([][]byte, len(chosen))
+	places := make([]string, len(chosen))
 	for i, w := range chosen {
-		keys[i] = c.keys.key(waiting, w.name)
+		places[i] = w.place
 	}
-	c.claims.Add(int64(len(keys)))
-	r := claimResult{session: s, chosen: chosen}
-	err := c.node.Transact(ctx, func(tx *kv.Tx) error {
-		items, err := tx.GetMany(keys)
-		r.jobs, r.left = nil, nil
-		size := 0
-		for i, it := range items {
-			if size > claimBytes {
-				r.left = chosen[i:]
-				break
-			} else if it.Exists() {
-				job := claimed{runningName(s.id, sequence, idOf(chosen[i].name)), it.Value}
-				tx.Delete(it.Key)
-				tx.Set(c.keys.key(running, job.token), it.Value)
-				r.jobs, size = append(r.jobs, job), size+len(it.Value)
-			}
-		}
+	c.claims.Add(int64(len(places)))
+	var taken rawqueue.Taken
+	err := c.node.Transact(ctx, func(tx *kv.Tx) (err error) {
+		taken, err = c.store.Take(tx, rawqueue.Claim{Consumer: s.id, Number: sequence}, places)
 		return err
 	})
 	if err != nil {
 		// If it has committed all the same, the watch shows the jobs, and patrol returns them.
-		r.jobs, r.left = nil, chosen
+		taken = rawqueue.Taken{}
 		c.restAfter(s.jobs, "claim jobs", err)
 	}
-	return r
+	return claimResult{s, chosen, chosen[taken.Handled:], taken.Jobs}
 }
 
 // start gives the jobs of a claim to workers.
@@ -91,24 +76,24 @@ func (c *consumer) start(r claimResult) {
 	giveBack(r.left)
 	r.session.release(len(r.chosen) - len(r.jobs))
 	for _, job := range r.jobs {
-		c.held[job.token] = r.session
+		c.held[job.Place] = r.session
 		c.tasks.Go(func() { c.work(r.session, job) })
 	}
 }
 
-// patrol begins to take back the jobs that nobody works on. It returns when to look again.
-func (c *consumer) patrol(ctx context.Context) time.Time {
-	now := time.Now()
+// patrol begins to take back the jobs that nobody works on. It returns how soon to look again.
+func (c *consumer) patrol(ctx context.Context) time.Duration {
+	now := c.age()
 	if len(c.mirror.running) == 0 || c.rescuing {
-		return time.Time{}
-	} else if now.Before(c.patrolAt) {
-		return c.patrolAt
+		return never
+	} else if now < c.patrolAt {
+		return c.patrolAt - now
 	}
-	c.patrolAt = now.Add(patrolEvery)
+	c.patrolAt = now + patrolEvery
 	self := c.session.id
-	underWay := fmt.Sprintf("%s/%d/", self, c.sequence) // the jobs of that claim are not held yet
-	strays := c.mirror.strays(self, now.Add(-patrolEvery), func(token string) bool {
-		return c.held[token] != nil || c.claiming && strings.HasPrefix(token, underWay)
+	underWay := rawqueue.Claim{Consumer: self, Number: c.sequence} // its jobs are not held yet
+	strays := c.mirror.strays(self, patrolEvery, func(token string) bool {
+		return c.held[token] != nil || c.claiming && rawqueue.ClaimOf(token) == underWay
 	})
 	if len(strays) > 0 {
 		c.rescuing = true
@@ -122,18 +107,19 @@ func (c *consumer) patrol(ctx context.Context) time.Time {
 			}
 		})
 	}
-	return c.patrolAt
+	return patrolEvery
 }
 
 // rescue takes one job back, unless its session has a lease after all.
 func (c *consumer) rescue(ctx context.Context, token, self string) error {
 	err := c.node.Transact(ctx, func(tx *kv.Tx) error {
-		if consumerOf(token) == self {
-			return c.settle(tx, token, outcome{verdict: released})
+		holder := rawqueue.ClaimOf(token).Consumer
+		if holder == self {
+			return c.settle(tx, token, rawqueue.Outcome{Verdict: rawqueue.Released})
 		}
-		_, err := tx.Get(c.keys.key(consumers, consumerOf(token)))
+		_, err := tx.Get(c.store.Key(rawqueue.Consumers + holder))
 		if errors.Is(err, kv.ErrNotFound) {
-			return c.settle(tx, token, outcome{verdict: lost})
+			return c.settle(tx, token, rawqueue.Outcome{Verdict: rawqueue.Lost})
 		}
 		return err
 	})

@@ -1,6 +1,7 @@
 package kvqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 const (
@@ -27,13 +30,15 @@ type consumer struct {
 	*queue
 	node    *kv.Node
 	workers int
-	try     func(context.Context, claimed, *ending)
+	try     func(context.Context, rawqueue.Job, *ending)
+	age     func() time.Duration // since Work was called; no wall clock changes it
 	tasks   sync.WaitGroup
 
 	ended   chan string      // the token of each job that is over
 	claimed chan claimResult // of the one claim that is under way
 	nudge   chan struct{}    // the lease has changed
 	rescued chan struct{}    // the one rescue that is under way is over
+	healed  chan error       // of the one healing that is under way
 
 	mirror   *mirror
 	session  *session
@@ -42,15 +47,17 @@ type consumer struct {
 	sequence uint64              // of claims
 	claiming bool
 	rescuing bool
-	patrolAt time.Time
+	patrolAt time.Duration // an age
+	healer   healer
 }
 
 func newConsumer(
-	q *queue, n *kv.Node, workers int, try func(context.Context, claimed, *ending),
+	q *queue, n *kv.Node, workers int, try func(context.Context, rawqueue.Job, *ending),
 ) *consumer {
 	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*session{},
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
-		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1)}
+		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
+		healed: make(chan error, 1), age: clock.Start().Elapsed, healer: newHealer()}
 }
 
 func (c *consumer) run(ctx context.Context) error {
@@ -79,21 +86,17 @@ func (c *consumer) serve(ctx context.Context) error {
 	defer timer.Stop()
 	for ctx.Err() == nil {
 		if m.needsMore() {
-			names, err := c.names(ctx, waiting, kv.After(c.keys.key(waiting, m.horizon)),
-				kv.Limit(headSize))
+			places, err := c.places(ctx, rawqueue.Waiting, kv.Limit(headSize),
+				kv.After(c.store.Key(cmp.Or(m.horizon, rawqueue.Waiting))))
 			if err != nil {
 				return err
 			}
-			m.load(names)
+			m.load(places)
 		}
 		if c.session == nil || c.session.isLost() {
 			c.beginSession(ctx)
 		}
-		if next := sooner(c.dispatch(), c.patrol(ctx)); next.IsZero() {
-			timer.Stop()
-		} else {
-			timer.Reset(min(time.Until(next), time.Minute)) // the clock may be set meanwhile
-		}
+		timer.Reset(min(c.dispatch(), c.patrol(ctx), c.heal(ctx)))
 		select {
 		case e, open := <-m.events:
 			if !open {
@@ -112,6 +115,8 @@ func (c *consumer) serve(ctx context.Context) error {
 			c.start(result)
 		case <-c.rescued:
 			c.rescuing = false
+		case err := <-c.healed:
+			c.healer.ended(err, c.age())
 		case <-c.nudge:
 		case <-timer.C:
 		case <-ctx.Done():
@@ -121,8 +126,9 @@ func (c *consumer) serve(ctx context.Context) error {
 }
 
 func (c *consumer) apply(e kv.Event) {
-	key := string(e.Key[len(c.keys):])
-	if c.mirror.apply(key, e.Deleted); e.Deleted && key == consumers+c.session.id {
+	place := c.store.Place(e.Key)
+	c.healer.stirred = c.healer.stirred || e.Deleted
+	if c.mirror.apply(place, e.Deleted); e.Deleted && place == rawqueue.Consumers+c.session.id {
 		c.session.lose(ErrLeaseLost) // the primary's clock has run ahead of this one
 	}
 }
@@ -148,7 +154,7 @@ func (c *consumer) beginSession(ctx context.Context) {
 		<-leasing.Done()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		_ = c.node.Delete(ctx, c.keys.key(consumers, s.id)) // or else it expires
+		_ = c.node.Delete(ctx, c.store.Key(rawqueue.Consumers+s.id)) // or else it expires
 	})
 }
 

@@ -28,5 +28,5 @@
 // Done checks. A consumer has one lease for all its jobs: a key that expires unless it is renewed.
 // When it has expired, any other consumer moves the jobs back.
 //
-// docs/use/jobs.md is the guide, and docs/reference/formats.md has the stored format.
+// docs/use/jobs.md is the guide, and docs/reference/queue-format.md has the stored format.
 package kvqueue

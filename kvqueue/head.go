@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 const (
@@ -20,44 +22,47 @@ const (
 // Scans only ever go on from the horizon. So they never pass over the keys of finished jobs, which
 // the engine may keep as tombstones for a while.
 type head struct {
-	jobs    []*waiter // sorted by name; all that there are up to the horizon
-	horizon string    // the name of the last job that was loaded or kept
+	jobs    []*waiter // sorted by place; all that there are up to the horizon
+	horizon string    // the place of the last job that was loaded or kept
 	whole   bool      // there is no job beyond the horizon
 	gone    int       // how many jobs have left
 }
 
 // waiter is a job that waits.
 type waiter struct {
-	name  string
-	due   time.Time
-	hash  uint32
-	taken bool // this consumer has claimed it, or is about to
+	place  string
+	due    time.Time
+	prompt bool // it is due in any case
+	hash   uint32
+	taken  bool // this consumer has claimed it, or is about to
 
-	// When the job was first seen within the window, and head.gone at that time.
-	seen     time.Time
+	// Whether the job was seen within the window, when that was first, and head.gone at that time.
+	wasSeen  bool
+	seen     time.Duration
 	seenGone int
 }
 
-func (h *head) find(name string) (int, bool) {
-	return slices.BinarySearchFunc(h.jobs, name, func(w *waiter, name string) int {
-		return strings.Compare(w.name, name)
+func (h *head) find(place string) (int, bool) {
+	return slices.BinarySearchFunc(h.jobs, place, func(w *waiter, place string) int {
+		return strings.Compare(w.place, place)
 	})
 }
 
-func (h *head) add(name string) {
-	i, found := h.find(name)
-	if found || !h.whole && name > h.horizon {
+func (h *head) add(place string) {
+	i, found := h.find(place)
+	if found || !h.whole && place > h.horizon {
 		return
 	}
-	w := &waiter{name: name, due: dueOf(name), hash: crc32.ChecksumIEEE([]byte(name))}
+	w := &waiter{place: place, due: rawqueue.DueOf(place), prompt: rawqueue.IsPrompt(place),
+		hash: crc32.ChecksumIEEE([]byte(place))}
 	if h.jobs = slices.Insert(h.jobs, i, w); len(h.jobs) > 2*headSize {
 		h.jobs = slices.Delete(h.jobs, headSize, len(h.jobs))
-		h.horizon, h.whole = h.jobs[headSize-1].name, false
+		h.horizon, h.whole = h.jobs[headSize-1].place, false
 	}
 }
 
-func (h *head) remove(name string) {
-	if i, found := h.find(name); found {
+func (h *head) remove(place string) {
+	if i, found := h.find(place); found {
 		copy(h.jobs[1:i+1], h.jobs[:i]) // most jobs leave near the front
 		h.jobs[0], h.jobs, h.gone = nil, h.jobs[1:], h.gone+1
 	}
@@ -67,12 +72,12 @@ func (h *head) remove(name string) {
 func (h *head) needsMore() bool { return !h.whole && len(h.jobs) < headSize/2 }
 
 // load adds the result of such a scan, which was limited to headSize.
-func (h *head) load(names []string) {
-	if h.whole = len(names) < headSize; len(names) > 0 {
-		h.horizon = names[len(names)-1]
+func (h *head) load(places []string) {
+	if h.whole = len(places) < headSize; len(places) > 0 {
+		h.horizon = places[len(places)-1]
 	}
-	for _, name := range names {
-		h.add(name)
+	for _, place := range places {
+		h.add(place)
 	}
 }
 
@@ -85,31 +90,41 @@ type share struct {
 // rank says how many consumers come before this one for a job. Rank 0 makes it its own.
 func (s share) rank(w *waiter) int { return (s.index + s.of - int(w.hash%uint32(s.of))) % s.of }
 
+// moment is the present by two clocks.
+type moment struct {
+	wall time.Time     // the cluster's, which says whether a job is due
+	age  time.Duration // the consumer's, which never steps back
+}
+
 // choose marks up to count due jobs as taken, and returns them. If it has found fewer, it also
-// returns when it may find more, or the zero time.
+// returns how soon it may find more, or never.
 //
 // It looks only at a window of the first jobs, which keeps the order. It takes its own first. Those
 // of others it takes when they have waited in the window, and from the far end, because their
 // owners work from the near one. A job that many have overtaken counts as its own.
-func (h *head) choose(s share, count int, now time.Time) (chosen []*waiter, next time.Time) {
+func (h *head) choose(s share, count int, now moment) (chosen []*waiter, next time.Duration) {
+	next = never
 	size := min(max(16, 4*s.of*s.workers), headSize/2)
 	var others []*waiter
+	waits := false
 	for _, w := range h.jobs {
 		if len(chosen) == count || size == 0 {
 			break
 		} else if w.taken {
 			continue
-		} else if w.due.After(now) {
-			next = sooner(next, w.due)
-			break
+		} else if !w.prompt && w.due.After(now.wall) {
+			if !waits { // the first is the soonest
+				next, waits = min(next, w.due.Sub(now.wall)), true
+			}
+			continue
 		}
-		if size--; w.seen.IsZero() {
-			w.seen, w.seenGone = now, h.gone
+		if size--; !w.wasSeen {
+			w.wasSeen, w.seen, w.seenGone = true, now.age, h.gone
 		}
 		rank := s.rank(w)
-		switch free := w.seen.Add(time.Duration(rank) * stealAfter); {
-		case free.After(now):
-			next = sooner(next, free)
+		switch free := w.seen + time.Duration(rank)*stealAfter; {
+		case free > now.age:
+			next = min(next, free-now.age)
 		case h.gone-w.seenGone >= rank*max(64, 16*s.of*s.workers):
 			chosen = append(chosen, w)
 		default:
@@ -123,12 +138,4 @@ func (h *head) choose(s share, count int, now time.Time) (chosen []*waiter, next
 		w.taken = true
 	}
 	return chosen, next
-}
-
-// sooner returns the earlier time. The zero time is never.
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -140,7 +141,7 @@ func TestLeases(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		check(0, 6, Stats{Dead: 1, Losses: maxLosses})
+		check(0, 6, Stats{Dead: 1, Losses: rawqueue.MaxLosses})
 	})
 }
 
@@ -150,11 +151,11 @@ func TestAJobThatItsConsumerDoesNotHold(t *testing.T) {
 		q, d := New[int]("q", Options{}), newDiary()
 		work(n, q, 1, func(_ context.Context, j *Job[int]) error { d.note(j.Try); return nil })
 		time.Sleep(time.Second)
-		base := q.keys.key(consumers, "")
+		base := q.store.Key(rawqueue.Consumers)
 		for it, err := range n.Scan(t.Context(), base) {
 			must(t, err)
-			token := runningName(string(it.Key[len(base):]), 99, q.newID(time.Now()))
-			must(t, n.Set(t.Context(), q.keys.key(running, token), []byte("1 {} 0")))
+			token := rawqueue.Claim{Consumer: string(it.Key[len(base):]), Number: 99}.Place("id")
+			must(t, n.Set(t.Context(), q.store.Key(token), []byte("1 {} 0")))
 		}
 		time.Sleep(3 * time.Second)
 		d.has(t, "2s 1")
@@ -171,7 +172,7 @@ func TestJobThatEndsItsHostsDiesAlone(t *testing.T) {
 		for i := range 8 {
 			put(t, c.Node(0), q, i)
 		}
-		for range maxLosses + 1 {
+		for range rawqueue.MaxLosses + 1 {
 			w, crash := c.AddWorker(), make(chan bool, 1)
 			work(c.Node(w), q, 8, func(_ context.Context, j *Job[int]) error {
 				if j.Value == 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 // idleLease is the lease of a consumer without jobs. It only keeps the consumer's share, so it can
@@ -76,7 +77,7 @@ func (s *session) noteRenewal(short bool) {
 func (c *consumer) keepLease(ctx context.Context, s *session) {
 	defer signal(c.nudge)
 	defer s.lose(ErrLeaseLost)
-	key := c.keys.key(consumers, s.id)
+	key := c.store.Key(rawqueue.Consumers + s.id)
 	var version kv.Version // zero: the key must not exist yet
 	for until := time.Now().Add(c.options.Lease); ; {
 		busy, lease := s.isBusy(c.options.Lease), c.options.Lease
@@ -86,8 +87,8 @@ func (c *consumer) keepLease(ctx context.Context, s *session) {
 		sent := time.Now()
 		write, cancel := context.WithDeadline(ctx, until)
 		var written kv.Version
-		err := c.node.Set(write, key, nil, kv.IfVersion(version), kv.TTL(lease),
-			kv.WriteVersion(&written))
+		err := c.node.Set(write, key, rawqueue.LeaseValue(lease), kv.IfVersion(version),
+			kv.TTL(lease), kv.WriteVersion(&written))
 		if errors.Is(err, kv.ErrConflict) {
 			// An earlier write has arrived after all, or the key has expired.
 			var it kv.Item

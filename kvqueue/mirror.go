@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 // mirror is what a consumer knows of the queue. Only the consumer's loop uses it. It may be behind
 // the store, so every write that follows from it is a transaction that looks again.
 type mirror struct {
 	head
-	members []string             // the sessions that have a lease, sorted
+	members []string             // the places of the leases, sorted
 	running map[string]time.Time // the tokens of all consumers, and when each was first seen
 
 	events chan kv.Event // closed when the watch has ended; err then says why
@@ -31,10 +32,10 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 		return nil, err
 	}
 	m := &mirror{running: map[string]time.Time{}, events: make(chan kv.Event, headSize)}
-	if m.members, err = c.names(ctx, consumers); err != nil {
+	if m.members, err = c.places(ctx, rawqueue.Consumers); err != nil {
 		return nil, err
 	}
-	tokens, err := c.names(ctx, running)
+	tokens, err := c.places(ctx, rawqueue.Running)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 	m.stop = func() { cancel(); watcher.Wait() }
 	watcher.Go(func() {
 		defer close(m.events)
-		for e, err := range c.node.Watch(ctx, c.keys.key(watched, ""), from, kv.AllGroups(),
+		for e, err := range c.node.Watch(ctx, c.store.Key(rawqueue.Watched), from, kv.AllGroups(),
 			kv.KeysOnly()) {
 			if m.err = err; err != nil {
 				return
@@ -60,56 +61,57 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 	return m, nil
 }
 
-// names returns what follows the kind in the keys of that kind, sorted.
-func (c *consumer) names(
+// places returns the places that begin with kind, sorted.
+func (c *consumer) places(
 	ctx context.Context, kind string, opts ...kv.ScanOption,
-) (names []string, _ error) {
-	base := c.keys.key(kind, "")
-	for it, err := range c.node.Reader(ctx, kv.Linearizable()).Scan(base,
+) (places []string, _ error) {
+	for it, err := range c.node.Reader(ctx, kv.Linearizable()).Scan(c.store.Key(kind),
 		append(opts, kv.KeysOnly())...) {
 		if err != nil {
 			return nil, err
 		}
-		names = append(names, string(it.Key[len(base):]))
+		places = append(places, c.store.Place(it.Key))
 	}
-	return names, nil
+	return places, nil
 }
 
-// apply notes a change of a key, which is given without the queue's prefix.
-func (m *mirror) apply(key string, deleted bool) {
-	if name, is := strings.CutPrefix(key, waiting); is && deleted {
-		m.remove(name)
-	} else if is {
-		m.add(name)
-	} else if token, is := strings.CutPrefix(key, running); is && deleted {
-		delete(m.running, token)
-	} else if is {
-		m.running[token] = time.Now()
-	} else if id, is := strings.CutPrefix(key, consumers); is {
-		if i, found := slices.BinarySearch(m.members, id); found && deleted {
+// apply notes a change at a place.
+func (m *mirror) apply(place string, deleted bool) {
+	switch state := rawqueue.StateOf(place); {
+	case state == rawqueue.IsWaiting && deleted:
+		m.remove(place)
+	case state == rawqueue.IsWaiting:
+		m.add(place)
+	case state == rawqueue.IsRunning && deleted:
+		delete(m.running, place)
+	case state == rawqueue.IsRunning:
+		m.running[place] = time.Now()
+	case strings.HasPrefix(place, rawqueue.Consumers):
+		if i, found := slices.BinarySearch(m.members, place); found && deleted {
 			m.members = slices.Delete(m.members, i, i+1)
 		} else if !found && !deleted {
-			m.members = slices.Insert(m.members, i, id)
+			m.members = slices.Insert(m.members, i, place)
 		}
 	}
 }
 
 // shareOf returns the place of a session, whose own key the watch may not have shown yet.
 func (m *mirror) shareOf(id string, workers int) share {
-	i, found := slices.BinarySearch(m.members, id)
+	i, found := slices.BinarySearch(m.members, rawqueue.Consumers+id)
 	if !found {
 		return share{i, len(m.members) + 1, workers}
 	}
 	return share{i, len(m.members), workers}
 }
 
-// strays returns the running jobs that nobody seems to work on, and that were seen before a time.
+// strays returns the running jobs that nobody seems to work on, and that were seen a while ago.
 // The lease of their session is over. Or they are of this session, which does not hold them: a
 // claim has committed although its answer was lost.
-func (m *mirror) strays(self string, before time.Time, held func(token string) bool) []string {
+func (m *mirror) strays(self string, ago time.Duration, held func(token string) bool) []string {
+	before := time.Now().Add(-ago)
 	return slices.DeleteFunc(slices.Collect(maps.Keys(m.running)), func(token string) bool {
-		id := consumerOf(token)
-		_, alive := slices.BinarySearch(m.members, id)
+		id := rawqueue.ClaimOf(token).Consumer
+		_, alive := slices.BinarySearch(m.members, rawqueue.Consumers+id)
 		return held(token) || alive && id != self || !m.running[token].Before(before)
 	})
 }

@@ -2,17 +2,15 @@ package kvqueue
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
-	mathrand "math/rand/v2"
-	"regexp"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 // Limits of a job. Whatever is above them is refused with kv.ErrTooLarge.
@@ -40,9 +38,6 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// maxLosses is how many lost leases kill a job. The job itself may be what ends its hosts.
-const maxLosses = 5
-
 // Queue describes jobs whose values have type T, and are stored as JSON. It holds no jobs and
 // belongs to no node, so it suits a package-level variable. It is safe for concurrent use.
 type Queue[T any] struct{ *queue }
@@ -50,18 +45,15 @@ type Queue[T any] struct{ *queue }
 // queue is the part of a Queue that does not depend on the type of its values.
 type queue struct {
 	name    string
-	keys    layout
+	store   rawqueue.Queue
 	options Options
-	puts    atomic.Uint32
 	claims  atomic.Int64 // jobs that this process has tried to claim
 }
-
-var validName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
 
 // New declares a queue. A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics
 // for any other name, for a Lease below 100 ms, and for negative Tries or Timeout.
 func New[T any](name string, o Options) *Queue[T] {
-	if !validName.MatchString(name) {
+	if !rawqueue.IsName(name) {
 		panic(fmt.Sprintf(`kvqueue: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
 	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || o.Tries < 0 || o.Timeout < 0 {
 		panic("kvqueue: Lease must be at least 100 ms, and Tries and Timeout not negative")
@@ -71,33 +63,33 @@ func New[T any](name string, o Options) *Queue[T] {
 		o.Backoff = doubling
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("queue", name)
-	return &Queue[T]{&queue{name: name, keys: layout("kvqueue/" + name + "/"), options: o}}
+	return &Queue[T]{&queue{name: name, store: rawqueue.Named(name), options: o}}
 }
 
 func doubling(try int) time.Duration {
 	d := min(time.Second<<min(try-1, 12), time.Hour)
-	return d + mathrand.N(d/4)
+	return d + rand.N(d/4)
 }
 
 // Name returns the name of the queue.
 func (q *Queue[T]) Name() string { return q.name }
 
 // Prefix returns the prefix of all keys that the queue has in the store.
-func (q *Queue[T]) Prefix() []byte { return []byte(q.keys) }
+func (q *Queue[T]) Prefix() []byte { return []byte(q.store) }
 
 // PutOption changes one Put.
 type PutOption func(*putConfig)
 
 type putConfig struct {
-	due    time.Time
+	rawqueue.Order
 	unique *string
 }
 
 // Delay makes a job wait for d before it is due.
-func Delay(d time.Duration) PutOption { return func(c *putConfig) { c.due = time.Now().Add(d) } }
+func Delay(d time.Duration) PutOption { return func(c *putConfig) { c.At, c.Delay = nil, d } }
 
-// At makes a job due at t. Each consumer judges that by its own clock.
-func At(t time.Time) PutOption { return func(c *putConfig) { c.due = t } }
+// At makes a job due at t, by the cluster's time: see kv.Node.Now.
+func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 
 // Unique makes Put do nothing if a job with the same key waits or runs, or has ended within
 // Options.Remember. It is the way to repeat a transaction after kv.ErrUnconfirmed.
@@ -107,7 +99,7 @@ func Unique(key string) PutOption { return func(c *putConfig) { c.unique = &key 
 // conflicts with another producer, and never waits for a consumer. If it fails, it has written
 // nothing.
 func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
-	c := putConfig{due: time.Now()}
+	var c putConfig
 	for _, o := range opts {
 		o(&c)
 	}
@@ -115,22 +107,16 @@ func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
 	if err != nil {
 		return err
 	}
-	e, id := entry{data: data}, q.newID(c.due)
 	if c.unique != nil {
-		if e.Unique = []byte(*c.unique); len(e.Unique) == 0 {
+		if c.Unique = *c.unique; c.Unique == "" {
 			return fmt.Errorf("%w: the key of Unique is empty", kv.ErrInvalid)
-		} else if len(e.Unique) > MaxUniqueSize {
+		} else if len(c.Unique) > MaxUniqueSize {
 			return fmt.Errorf("%w: the key of Unique has more than %d bytes",
 				kv.ErrTooLarge, MaxUniqueSize)
 		}
-		key := q.keys.key(uniques, *c.unique)
-		if _, err := tx.Get(key); !errors.Is(err, kv.ErrNotFound) {
-			return err
-		}
-		tx.Set(key, []byte(id))
 	}
-	q.wait(tx, id, e, c.due)
-	return nil
+	_, _, err = q.store.Put(tx, data, c.Order)
+	return err
 }
 
 func (q *Queue[T]) encode(v T) ([]byte, error) {
@@ -142,11 +128,4 @@ func (q *Queue[T]) encode(v T) ([]byte, error) {
 			kv.ErrTooLarge, q.name, MaxJobSize)
 	}
 	return data, nil
-}
-
-// newID returns an ID that begins with the time at which the job is due. IDs with one time sort as
-// they were drawn, so those jobs keep their order.
-func (q *queue) newID(due time.Time) string {
-	millis := min(max(due.UnixMilli(), time.Now().UnixMilli()), 1<<44-1)
-	return fmt.Sprintf("%011x%06x%.12s", millis, q.puts.Add(1)%(1<<24), rand.Text())
 }

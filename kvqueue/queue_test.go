@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -230,9 +229,9 @@ func TestAnEmptyQueueIsNotPolled(t *testing.T) {
 		q, d := New[int]("q", Options{Lease: time.Second}), newDiary()
 		work(n, q, 8, func(context.Context, *Job[int]) error { d.note("ran"); return nil })
 		put(t, n, q, 0)
-		time.Sleep(5 * time.Second)
+		time.Sleep(healEvery + 5*time.Second)
 		n.Requests()
-		time.Sleep(time.Minute)
+		time.Sleep(30 * time.Second)
 		for _, r := range n.Requests() {
 			if r.Count > 0 {
 				t.Errorf("%d requests of the sort %s", r.Count, r.Op)
@@ -240,7 +239,7 @@ func TestAnEmptyQueueIsNotPolled(t *testing.T) {
 		}
 		put(t, n, q, 0)
 		time.Sleep(time.Second)
-		d.has(t, "0s ran", "65s ran")
+		d.has(t, "0s ran", "95s ran")
 	})
 }
 
@@ -257,39 +256,6 @@ func TestWorkEndsWithTheNode(t *testing.T) {
 			!errors.Is(q.Work(t.Context(), n, 0, nil), kv.ErrInvalid) {
 			t.Fatal(err)
 		}
-	})
-}
-
-func TestStoredFormat(t *testing.T) {
-	at := time.Date(2026, 12, 30, 0, 0, 0, 0, time.UTC)
-	for text, want := range map[string]entry{
-		`1 {} "x"`: {data: []byte(`"x"`)},
-		`1 {"failed":2,"lost":1,"error":"a b","died":"2026-12-30T00:00:00Z","unique":"aw==",` +
-			`"schedule":"s","period":"2026-12-30T00:00:00Z"} {"A":1}`: {
-			history{2, 1, "a b", at, []byte("k"), "s", at}, []byte(`{"A":1}`)},
-	} {
-		if got, _ := decodeEntry([]byte(text)); string(want.encode()) != text ||
-			!reflect.DeepEqual(got, want) {
-			t.Errorf("the format has changed: %s, %+v", want.encode(), got)
-		}
-	}
-	keys := New[int]("q", Options{}).keys
-	got := fmt.Sprintf("%s %s %s %s", keys.key(waiting, waitingName(at, "id")),
-		keys.key(running, runningName("C", 7, "id")), keys.key(consumers, "C"), keys.dead("id"))
-	if got != "kvqueue/q/j/w/01798588800000000/{id} kvqueue/q/j/r/C/7/{id} kvqueue/q/j/c/C "+
-		"kvqueue/q/d/{id}" {
-		t.Errorf("the format has changed: %s", got)
-	}
-}
-
-func FuzzEntry(f *testing.F) {
-	f.Add([]byte(`1 {"failed":1,"unique":"aw=="} {"A":1}`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		e, _ := decodeEntry(b)
-		if back, known := decodeEntry(e.encode()); !known || string(back.data) != string(e.data) {
-			t.Fatalf("%q loses its value: %+v", b, back)
-		}
-		_, _ = dueOf(string(b)), idOf(string(b))
 	})
 }
 

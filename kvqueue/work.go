@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 // Work runs f for the queue's jobs, up to workers of them at a time, until ctx ends or the node is
@@ -29,35 +30,26 @@ func (q *Queue[T]) Work(
 	if workers < 1 || f == nil {
 		return fmt.Errorf("%w: Work needs a function, and at least one worker", kv.ErrInvalid)
 	}
-	return newConsumer(q.queue, n, workers, func(ctx context.Context, c claimed, end *ending) {
-		q.try(ctx, c, f, end)
+	return newConsumer(q.queue, n, workers, func(ctx context.Context, j rawqueue.Job, end *ending) {
+		q.try(ctx, j, f, end)
 	}).run(ctx)
-}
-
-// claimed is a job that a consumer has taken.
-type claimed struct {
-	token string // the name of its running key
-	raw   []byte
 }
 
 // ending is how a try has ended. It is filled in even if the function ends its goroutine.
 type ending struct {
 	err        error
 	calledDone bool
-	plain      bool // nothing follows from the end of this job
 }
 
 var errNotCommitted = errors.New("the transaction with Done has not committed")
 
 // try decodes a job, and calls f.
 func (q *Queue[T]) try(
-	ctx context.Context, c claimed, f func(context.Context, *Job[T]) error, end *ending,
+	ctx context.Context, e rawqueue.Job, f func(context.Context, *Job[T]) error, end *ending,
 ) {
-	e, known := decodeEntry(c.raw)
-	j := &Job[T]{ID: idOf(c.token), Try: e.Failed + 1, Last: e.Failed+1 >= q.options.Tries,
-		Period: e.Period, queue: q.queue, token: c.token}
+	j := &Job[T]{ID: e.ID(), Try: e.Failed + 1, Last: e.Failed+1 >= q.options.Tries,
+		Period: e.Period, queue: q.queue, token: e.Place}
 	end.err = errors.New("the job has ended its goroutine")
-	end.plain = len(e.Unique)+len(e.Schedule) == 0
 	defer func() {
 		if end.calledDone = j.done.Load(); end.calledDone && end.err == nil {
 			end.err = errNotCommitted // if it has, settling finds no job
@@ -66,9 +58,9 @@ func (q *Queue[T]) try(
 			end.err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
 		}
 	}()
-	if !known {
+	if e.Unknown {
 		end.err = Permanent(errors.New("the job is in no format that this release knows"))
-	} else if err := json.Unmarshal(e.data, &j.Value); err != nil {
+	} else if err := json.Unmarshal(e.Data, &j.Value); err != nil {
 		end.err = Permanent(fmt.Errorf("the job cannot be decoded: %w", err))
 	} else {
 		end.err = f(ctx, j)
@@ -76,7 +68,7 @@ func (q *Queue[T]) try(
 }
 
 // work runs one job, and settles it. It returns the job's token to the consumer's loop.
-func (c *consumer) work(s *session, job claimed) {
+func (c *consumer) work(s *session, job rawqueue.Job) {
 	ctx, end := s.jobs, new(ending)
 	if timeout := c.options.Timeout; timeout > 0 {
 		var cancel func()
@@ -84,8 +76,8 @@ func (c *consumer) work(s *session, job claimed) {
 		defer cancel()
 	}
 	defer func() {
-		c.finish(s, job.token, end)
-		c.ended <- job.token
+		c.finish(s, job, end)
+		c.ended <- job.Place
 	}()
 	if end.err = ctx.Err(); end.err == nil {
 		c.try(ctx, job, end)
@@ -94,35 +86,41 @@ func (c *consumer) work(s *session, job claimed) {
 
 // finish stores the outcome of a try. It goes on until that has worked, the lease is over, or the
 // consumer's time to stop is. Then others take the job back.
-func (c *consumer) finish(s *session, token string, end *ending) {
-	o := outcome{failed, end.err}
-	_, isPermanent := errors.AsType[permanent](end.err)
-	switch {
-	case end.err == nil:
-		o.verdict = finished
-	case s.isLost():
-		o = outcome{verdict: lost}
-	case isPermanent:
-		o.verdict = hopeless
-	case s.jobs.Err() != nil:
-		o = outcome{verdict: released}
-	}
+func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
+	o := c.judge(s, job, end.err)
 	ctx, cancel := c.toFinish(s)
 	defer cancel()
 	for {
 		var err error
-		if o.verdict == finished && end.plain {
-			err = c.node.Delete(ctx, c.keys.key(running, token)) // no other claim has this key
+		if o.Verdict == rawqueue.Finished && job.EndsSimply() {
+			err = c.node.Delete(ctx, c.store.Key(job.Place)) // no other claim has this key
 		} else {
-			err = c.node.Transact(ctx, func(tx *kv.Tx) error { return c.settle(tx, token, o) })
+			err = c.node.Transact(ctx, func(tx *kv.Tx) error { return c.settle(tx, job.Place, o) })
 		}
-		if err == nil && o.err != nil {
-			c.options.Logger.Warn("a job has failed", "job", idOf(token), "error", o.err)
+		if err == nil && (o.Verdict == rawqueue.Failed || o.Verdict == rawqueue.Hopeless) {
+			c.options.Logger.Warn("a job has failed", "job", job.ID(), "error", end.err)
 		}
 		if err == nil || errors.Is(err, ErrLeaseLost) || !c.restAfter(ctx, "end a job", err) {
 			return
 		}
 	}
+}
+
+// judge returns what follows from the error of a try.
+func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outcome {
+	_, isPermanent := errors.AsType[permanent](err)
+	switch {
+	case err == nil:
+		return rawqueue.Outcome{Verdict: rawqueue.Finished}
+	case s.isLost():
+		return rawqueue.Outcome{Verdict: rawqueue.Lost}
+	case !isPermanent && s.jobs.Err() != nil:
+		return rawqueue.Outcome{Verdict: rawqueue.Released}
+	case isPermanent || job.Failed+1 >= c.options.Tries:
+		return rawqueue.Outcome{Verdict: rawqueue.Hopeless, Error: err.Error()}
+	}
+	return rawqueue.Outcome{Verdict: rawqueue.Failed, Error: err.Error(),
+		Pause: c.options.Backoff(job.Failed + 1)}
 }
 
 // toFinish returns a context that ends finishGrace after the session's jobs were told to stop, and

@@ -1,0 +1,77 @@
+package rawqueue
+
+import (
+	"bytes"
+	"encoding/json"
+	"time"
+)
+
+// Entry is what the key of a job holds, whether it waits, runs or is dead.
+type Entry struct {
+	History
+	Data []byte // the value, as JSON
+}
+
+// History is what the queue knows of a job. A consumer of 557936d6 drops the fields after Period,
+// so a job must run correctly without them.
+type History struct {
+	Failed   int       `json:"failed,omitempty"` // tries
+	Lost     int       `json:"lost,omitempty"`   // leases
+	Error    string    `json:"error,omitempty"`  // of the last try
+	Died     time.Time `json:"died,omitzero"`
+	Unique   []byte    `json:"unique,omitempty"`
+	Schedule string    `json:"schedule,omitempty"` // the name of a periodic job
+	Period   time.Time `json:"period,omitzero"`    // when its period began
+
+	// Since is when the job came back to wait, in Unix milliseconds. A time in the future shows
+	// that a clock was ahead, and by how much.
+	Since int64 `json:"since,omitempty"`
+}
+
+const (
+	entryFormat = "1 "
+	noHistory   = "{} "
+)
+
+// encode returns text such as: 1 {"failed":1,"error":"timeout"} {"To":"ann@example.com"}
+func (e Entry) encode() []byte {
+	head, _ := json.Marshal(e.History) // fails only for years above 9999, which nothing here has
+	return bytes.Join([][]byte{append([]byte(entryFormat), head...), e.Data}, []byte(" "))
+}
+
+// Decode keeps all of a text that it does not know as the data, so nothing of it is lost.
+func Decode(b []byte) (e Entry, known bool) {
+	rest, known := bytes.CutPrefix(b, []byte(entryFormat))
+	if data, fresh := bytes.CutPrefix(rest, []byte(noHistory)); known && fresh {
+		return Entry{Data: data}, true
+	}
+	d := json.NewDecoder(bytes.NewReader(rest))
+	if known && d.Decode(&e.History) == nil {
+		if e.Data, known = bytes.CutPrefix(rest[d.InputOffset():], []byte(" ")); known {
+			return e, true
+		}
+	}
+	return Entry{Data: b}, false
+}
+
+// Job is a job as it was read.
+type Job struct {
+	Place string
+	Entry
+	Unknown bool // its format; Data then has all that is stored
+}
+
+// JobAt decodes the value at a place.
+func JobAt(place string, value []byte) Job {
+	e, known := Decode(value)
+	return Job{place, e, !known}
+}
+
+// ID returns the job's ID.
+func (j Job) ID() string { return IDOf(j.Place) }
+
+// State returns the job's state. That of the zero Job is 0.
+func (j Job) State() State { return StateOf(j.Place) }
+
+// isAlive reports whether the job waits or runs.
+func (j Job) isAlive() bool { return j.State() == IsWaiting || j.State() == IsRunning }

@@ -1,0 +1,66 @@
+package rawqueue
+
+import (
+	"errors"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+)
+
+// read returns the job at a place, or the zero Job.
+func (q Queue) read(r kv.Reader, place string) (Job, error) {
+	value, err := r.Get(q.Key(place))
+	if errors.Is(err, kv.ErrNotFound) {
+		return Job{}, nil
+	} else if err != nil {
+		return Job{}, err
+	}
+	return JobAt(place, value), nil
+}
+
+// locate returns the place of a job that waits or runs, or "". It scans the slot of the ID, which
+// has one in 16,384 of the jobs. An index would be faster, but older consumers would not keep it.
+func (q Queue) locate(r kv.Reader, id string) (string, error) {
+	slot := cluster.KeySlot([]byte("{" + id + "}"))
+	for it, err := range r.Scan(q.Key(Watched), kv.InSlot(slot), kv.KeysOnly()) {
+		if err != nil {
+			return "", err
+		} else if place := q.Place(it.Key); StateOf(place) != 0 && IDOf(place) == id {
+			return place, nil
+		}
+	}
+	return "", nil
+}
+
+// spareScans is how many of a transaction's scans find leaves to its caller.
+const spareScans = 16
+
+// find returns the job with an ID, or the zero Job. The transaction conflicts with every change of
+// that job, and usually with nothing else.
+//
+// Only a scan of the transaction proves that a job is gone, because a peek may miss one that is
+// just being moved. A transaction has few scans, so one that has missed dozens of jobs already
+// believes two peeks.
+func (q Queue) find(tx *kv.Tx, id string) (Job, error) {
+	if !isID(id) {
+		return Job{}, nil
+	}
+	j, err := q.lookIn(tx.Peek(), tx, id)
+	if err != nil || j.State() != 0 {
+		return j, err
+	} else if tx.Room().Scans <= spareScans {
+		return q.lookIn(tx.Peek(), tx, id)
+	}
+	return q.lookIn(tx, tx, id)
+}
+
+// lookIn locates a job with one reader, and reads it with another.
+func (q Queue) lookIn(scans, reads kv.Reader, id string) (Job, error) {
+	place, err := q.locate(scans, id)
+	if err != nil {
+		return Job{}, err
+	} else if place == "" {
+		place = deadPlace(id)
+	}
+	return q.read(reads, place)
+}

@@ -1,0 +1,54 @@
+package rawqueue
+
+import (
+	"crypto/rand"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// An ID is the time at which its job was first due, a serial number, and random text. Marks may
+// follow. Older consumers take an ID as it is, so they keep the marks.
+const (
+	timeDigits = 11
+	bareID     = timeDigits + 6 + 12
+	maxID      = 100
+
+	markPrompt = "n" // the job was put to run now
+)
+
+// serial makes IDs with one time sort as they were drawn, so that those jobs keep their order.
+var serial atomic.Uint32
+
+func newID(due, now time.Time, marks string) string {
+	millis := min(max(due.UnixMilli(), now.UnixMilli(), 0), 1<<44-1)
+	return fmt.Sprintf("%011x%06x%.12s%s", millis, serial.Add(1)%(1<<24), rand.Text(), marks)
+}
+
+// isID reports whether a text from outside may go into a key as an ID.
+func isID(id string) bool {
+	return id != "" && len(id) <= maxID && !strings.ContainsAny(id, "/{}")
+}
+
+func hasMark(id, mark string) bool { return len(id) > bareID && strings.Contains(id[bareID:], mark) }
+
+// firstDue returns when a job was first due, to the millisecond, or the zero time if its ID does
+// not tell.
+func firstDue(id string) time.Time {
+	millis, err := strconv.ParseUint(id[:min(len(id), timeDigits)], 16, 64)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(millis))
+}
+
+// isFirstWait reports whether a waiting job still has the due time with which it was put.
+func isFirstWait(place string) bool {
+	return DueOf(place).UnixMilli() == firstDue(IDOf(place)).UnixMilli()
+}
+
+// IsPrompt reports whether a waiting job is due whatever its place says. It was put without a
+// delay, so a later time only shows that the producer's clock was ahead.
+func IsPrompt(place string) bool { return hasMark(IDOf(place), markPrompt) && isFirstWait(place) }

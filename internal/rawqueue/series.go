@@ -1,0 +1,174 @@
+package rawqueue
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// Series is a periodic job. It has one job at a time, called its run, whose end puts the next. So
+// no period can complete twice, and no process has to keep a timer.
+type Series struct {
+	Name string `json:"-"`
+	Schedule
+	Value  json.RawMessage `json:"value"`
+	Job    string          `json:"job"`            // the ID of the run
+	Period time.Time       `json:"period"`         // of that run
+	Ended  time.Time       `json:"ended,omitzero"` // the period of the run before
+	// Stopped series are kept, so that a later Repeat knows the last run.
+	Stopped bool `json:"stopped,omitempty"`
+}
+
+// decodeSeries returns a stopped series for what it cannot read, which must keep no job from ending.
+func decodeSeries(name string, raw []byte) (p Series) {
+	if json.Unmarshal(raw, &p) != nil || p.Check() != nil {
+		p = Series{Stopped: true}
+	}
+	p.Name = name
+	return p
+}
+
+// upcoming returns the first period after now that has not run yet. The time may have stepped back
+// a little, so Ended counts even if it lies ahead. If it lies far ahead, a clock was wrong.
+func (p Series) upcoming(now time.Time) time.Time {
+	if ahead := p.Ended.Sub(now); ahead > 0 && ahead <= max(p.Every, time.Minute) {
+		now = p.Ended
+	}
+	return p.next(now)
+}
+
+// hasValue allows for the escapes that an older release adds whenever it writes a series.
+func (p Series) hasValue(data []byte) bool {
+	var a, b bytes.Buffer
+	json.HTMLEscape(&a, p.Value)
+	json.HTMLEscape(&b, data)
+	return bytes.Equal(a.Bytes(), b.Bytes())
+}
+
+func (q Queue) series(tx *kv.Tx, name string) (Series, error) {
+	raw, err := tx.Get(q.Key(schedules + name))
+	if errors.Is(err, kv.ErrNotFound) {
+		err = nil
+	}
+	return decodeSeries(name, raw), err
+}
+
+// seriesWithRun also returns the run, or the zero Job if none waits or runs.
+func (q Queue) seriesWithRun(tx *kv.Tx, name string) (p Series, run Job, err error) {
+	if p, err = q.series(tx, name); err == nil {
+		run, err = q.find(tx, p.Job)
+	}
+	if !run.isAlive() {
+		run = Job{}
+	}
+	return p, run, err
+}
+
+func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
+	var raw bytes.Buffer
+	e := json.NewEncoder(&raw)
+	e.SetEscapeHTML(false) // or the value could outgrow the limit of a job
+	err := e.Encode(p)
+	tx.Set(q.Key(schedules+p.Name), bytes.TrimSpace(raw.Bytes()))
+	return err
+}
+
+// begin puts the run of a period, and writes the series.
+func (q Queue) begin(tx *kv.Tx, p Series, period time.Time) error {
+	p.Job, p.Period = newID(period, tx.Now(), ""), period
+	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: period}, p.Value}, period)
+	return q.writeSeries(tx, p)
+}
+
+// Repeat begins a series, or changes it. It also mends it.
+func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
+	p, run, err := q.seriesWithRun(tx, name)
+	if err != nil {
+		return err
+	} else if p.Schedule == s && p.hasValue(data) && !p.Stopped {
+		return q.mend(tx, p, run)
+	}
+	p.Schedule, p.Value, p.Stopped = s, data, false
+	if run.State() == IsRunning {
+		return q.writeSeries(tx, p) // its end goes by the new schedule and value
+	}
+	period := p.upcoming(tx.Now())
+	if run.State() == IsWaiting {
+		if q.remove(tx, run); !p.Period.After(tx.Now()) { // it is due, or has failed
+			period = p.Period
+		}
+	}
+	return q.begin(tx, p, period)
+}
+
+// StopRepeating ends a series. A run that has begun goes on to its end.
+func (q Queue) StopRepeating(tx *kv.Tx, name string) error {
+	p, run, err := q.seriesWithRun(tx, name)
+	if err != nil || p.Stopped {
+		return err
+	}
+	if run.State() == IsWaiting && run.Failed+run.Lost == 0 {
+		q.remove(tx, run)
+		p.Job = ""
+	}
+	p.Stopped, p.Value = true, nil
+	return q.writeSeries(tx, p)
+}
+
+// mend gives a series a run if it has none, and moves a run back that waits beyond the next period.
+func (q Queue) mend(tx *kv.Tx, p Series, run Job) error {
+	if p.Stopped || run.State() == IsRunning {
+		return nil
+	}
+	switch next := p.upcoming(tx.Now()); {
+	case run.State() == 0:
+		return q.begin(tx, p, next)
+	case p.Period.After(next):
+		q.remove(tx, run)
+		return q.begin(tx, p, next)
+	case dueText(DueOf(run.Place)) > dueText(next):
+		q.move(tx, run, next)
+	}
+	return nil
+}
+
+// rerun makes a run wait for another try, but not beyond the next period: a longer backoff would
+// make the job later than no retry at all. If Repeat has changed the value meanwhile, a new run
+// takes the period.
+func (q Queue) rerun(tx *kv.Tx, run Job, due time.Time) error {
+	p, err := q.series(tx, run.Schedule)
+	if err != nil {
+		return err
+	}
+	if p.Job == run.ID() && !p.Stopped {
+		if !p.hasValue(run.Data) {
+			q.remove(tx, run)
+			return q.begin(tx, p, earlier(p.Period, p.upcoming(tx.Now())))
+		}
+		due = earlier(due, p.upcoming(tx.Now()))
+	}
+	q.move(tx, run, due)
+	return nil
+}
+
+// repeatAfter puts the run that follows one which has ended.
+func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
+	p, err := q.series(tx, run.Schedule)
+	if err != nil || p.Job != run.ID() {
+		return err
+	}
+	if p.Ended, p.Job = p.Period, ""; p.Stopped {
+		return q.writeSeries(tx, p)
+	}
+	return q.begin(tx, p, p.upcoming(tx.Now()))
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}

@@ -1,0 +1,90 @@
+package rawqueue
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// Verdict says how a try has ended.
+type Verdict int
+
+// The verdicts.
+const (
+	Finished Verdict = iota
+	Failed           // the job waits for its next try
+	Hopeless         // the try has failed, and the job is dead
+	Lost             // counts against MaxLosses
+	Released         // by an orderly stop, or before it began; counts against nothing
+)
+
+// MaxLosses is how many lost leases kill a job. The job itself may be what ends its hosts.
+const MaxLosses = 5
+
+const maxErrorSize = 2 << 10
+
+// Outcome is how a try has ended, with the options of its consumer that matter then.
+type Outcome struct {
+	Verdict
+	Error           string
+	Pause           time.Duration // before the next try
+	Lease, Remember time.Duration
+}
+
+// Settle takes a running job to where its outcome says: away, back to waiting, or to the dead. It
+// reports false if no job is at the place.
+func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) {
+	j, err := q.read(tx, place)
+	if err != nil || j.State() != IsRunning {
+		return false, err
+	}
+	now := tx.Now()
+	due := now
+	// A job that comes back without a fault of its own does not queue again behind all others.
+	if first := firstDue(j.ID()); j.Failed == 0 && !first.IsZero() && first.Before(now) {
+		due = first
+	}
+	switch o.Verdict {
+	case Finished:
+		q.remove(tx, j)
+		return true, q.end(tx, j, o.Remember)
+	case Failed, Hopeless:
+		j.Failed, due = j.Failed+1, now.Add(o.Pause)
+		j.Error = strings.ToValidUTF8(o.Error[:min(len(o.Error), maxErrorSize)], "?")
+		tx.Add(q.Key(failures), 1)
+	case Lost:
+		if j.Lost++; j.Lost >= MaxLosses {
+			o.Verdict, j.Error = Hopeless, fmt.Sprintf("its lease was lost %d times", j.Lost)
+		} else if j.Lost > 1 {
+			// One of the lost jobs may end its hosts. They come back apart, or all would die.
+			due = now.Add(rand.N(min(o.Lease, time.Hour) << j.Lost))
+		}
+		tx.Add(q.Key(losses), 1)
+	}
+	if o.Verdict == Hopeless {
+		q.remove(tx, j)
+		j.Died, j.Since = now.UTC(), 0
+		tx.Set(q.Key(deadPlace(j.ID())), j.encode())
+		return true, q.end(tx, j, o.Remember)
+	} else if j.Schedule != "" {
+		return true, q.rerun(tx, j, due)
+	}
+	q.move(tx, j, due)
+	return true, nil
+}
+
+// EndsSimply reports whether deleting the key of a running job is all that Finished needs.
+func (j Job) EndsSimply() bool { return len(j.Unique)+len(j.Schedule) == 0 }
+
+// end does what follows from the end of a job, done or dead.
+func (q Queue) end(tx *kv.Tx, j Job, remember time.Duration) error {
+	if j.Schedule != "" {
+		return q.repeatAfter(tx, j)
+	} else if len(j.Unique) > 0 {
+		return q.endUnique(tx, j, remember)
+	}
+	return nil
+}

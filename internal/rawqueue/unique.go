@@ -1,0 +1,62 @@
+package rawqueue
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// uniqueKey is what the key of Unique holds.
+type uniqueKey struct {
+	key    []byte
+	holder string        // the ID of a job; "" if the key is free
+	ends   time.Time     // zero until that job has ended
+	ttl    time.Duration // which ends was computed from; 0 if an older consumer has done that
+}
+
+func (q Queue) unique(tx *kv.Tx, name string) (uniqueKey, error) {
+	key := q.Key(uniques + name)
+	it, err := tx.Lookup(key)
+	if errors.Is(err, kv.ErrNotFound) {
+		err = nil
+	}
+	holder, millis, _ := strings.Cut(string(it.Value), " ")
+	ttl, _ := strconv.ParseInt(millis, 10, 64)
+	return uniqueKey{key, holder, it.ExpiresAt, time.Duration(ttl) * time.Millisecond}, err
+}
+
+// remember keeps the key taken for ttl after the end of its job.
+func (u uniqueKey) remember(tx *kv.Tx, ttl time.Duration) {
+	tx.Set(u.key, fmt.Appendf(nil, "%s %d", u.holder, ttl.Milliseconds()), kv.TTL(ttl))
+}
+
+// takeUnique gives a key to a new job, or returns the ID of the job that has it.
+func (q Queue) takeUnique(tx *kv.Tx, name, id string) (holder string, _ error) {
+	u, err := q.unique(tx, name)
+	if err != nil {
+		return "", err
+	} else if u.holder == "" {
+		tx.Set(u.key, []byte(id))
+	} else if u.ttl > 0 && u.ends.Sub(tx.Now())-ClockSlack > u.ttl { // a clock was ahead
+		u.remember(tx, u.ttl)
+	}
+	return u.holder, nil
+}
+
+// endUnique lets the key of a job that has ended expire. If remember is negative, it frees the key.
+func (q Queue) endUnique(tx *kv.Tx, j Job, remember time.Duration) error {
+	switch u, err := q.unique(tx, string(j.Unique)); {
+	case err != nil:
+		return err
+	case u.holder != j.ID(): // the job was dead and retried, and another has the key now
+	case remember < 0:
+		tx.Delete(u.key)
+	default:
+		u.remember(tx, remember)
+	}
+	return nil
+}
