@@ -24,6 +24,7 @@ import (
 type missing struct {
 	mu     sync.Mutex // never held across a wait or while something is logged
 	why    map[transport.Peer]error
+	failed map[transport.Peer]time.Time // when each dial in why has ended
 	since  map[cluster.NodeID]time.Time // when the voter was first missed
 	told   map[cluster.NodeID]string    // the cause that was last logged
 	anyone bool                         // a voter of this cluster has answered
@@ -69,6 +70,7 @@ func (c *Coordinator) noteDial(to transport.Peer, err error) {
 	if m.why == nil {
 		m.why, m.since, m.told = map[transport.Peer]error{}, map[cluster.NodeID]time.Time{},
 			map[cluster.NodeID]string{}
+		m.failed = map[transport.Peer]time.Time{}
 	}
 	if err == nil {
 		told := m.told[to.ID]
@@ -89,7 +91,7 @@ func (c *Coordinator) noteDial(to transport.Peer, err error) {
 	if m.why[to] == nil || !errors.Is(err, context.DeadlineExceeded) {
 		m.why[to] = err
 	}
-	if m.since[to.ID].IsZero() {
+	if m.failed[to] = time.Now(); m.since[to.ID].IsZero() {
 		m.since[to.ID] = time.Now()
 	}
 	a, all := m.absent(addrs)
@@ -106,6 +108,13 @@ func (c *Coordinator) noteDial(to transport.Peer, err error) {
 		c.log.Warn("a voter is missing", "voter", a.id, "addr", a.addr, "error", a.err,
 			"remedy", cause)
 	}
+}
+
+// justFailed reports whether the last dial to an address has failed, within the last second.
+func (m *missing) justFailed(to transport.Peer) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.why[to] != nil && time.Since(m.failed[to]) < time.Second
 }
 
 // checkPeerAddresses dials each entry of Options.Peers until a voter has answered there, or the log

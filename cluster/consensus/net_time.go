@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
@@ -68,13 +67,17 @@ func (c *Coordinator) linkTo(ctx context.Context, voter string) (*wire.Link, err
 	if p := c.leader.Load(); p != nil && string(p.ID) == voter && !slices.Contains(addrs, *p) {
 		addrs = append(addrs, *p)
 	}
-	if len(addrs) == 0 {
-		return nil, errors.New("it is no longer a voter")
-	}
 	for _, to := range addrs {
 		if l := c.openLink(to); l != nil {
 			return l, nil
 		}
+	}
+	// A host without a view dials the voters all the time, and so finds out when one is up.
+	if c.View().Version == 0 {
+		addrs = slices.DeleteFunc(addrs, c.missing.justFailed)
+	}
+	if len(addrs) == 0 {
+		return nil, transport.ErrUnreachable
 	}
 	return fanout.First(ctx, addrs, c.link, func(*wire.Link) {})
 }
