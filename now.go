@@ -11,7 +11,8 @@ import "time"
 // jumped, Now first asks the voters, which takes about a second if they are silent.
 //
 // A node has only its own clock if it is standalone, if its coordinator is not that of package
-// consensus, or if it has not reached any voter yet.
+// consensus, or if it has not reached any voter yet. In the last case, transactions wait for a
+// voter, and a write with ExpireAt fails with ErrRecovering if that clock turns out to be wrong.
 func (n *Node) Now() time.Time { return n.n.Now() }
 
 // Now returns the cluster's time, as Node.Now does. Each call reads the clock anew.

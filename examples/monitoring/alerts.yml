@@ -225,8 +225,9 @@ groups:
         annotations:
           summary: The voters' clocks differ by {{ $value | humanizeDuration }}.
           description: >-
-            No majority decides, so entries and locks expire late, and delayed jobs start late.
-            `kvctl status` names the hosts. Correct the wrong clock, or start the voter that is down.
+            No majority decides, so entries and locks expire late, and periodic jobs, retries and
+            delayed jobs wait. `kvctl status` names the hosts. Correct the wrong clock, or start the
+            voter that is down.
 
       - alert: HessoniteFencedPrimary
         expr: hessonite_state{state="fenced"} == 1

@@ -92,7 +92,9 @@ func decide(old belief, p poll) (_ belief, helped bool) {
 		return sharper(old, held.span), true
 	case held.source == agreed && held.lo > old.hi && !held.agrees(old.span):
 		return held, true // a monotonic clock may stop in a pause, but never runs ahead
-	case holds(old) && (counted || held.source == agreed):
+	case holds(old) && counted:
+		return p.anchor(old), true
+	case holds(old) && held.source == agreed:
 		return old, true
 	case counted:
 		return belief{disputed, bounds}, true
@@ -116,6 +118,18 @@ func (p poll) median() (bounds span, counted, agree bool) {
 		func(a, b span) int { return cmp.Compare(a.middle(), b.middle()) })
 	first, last := sorted[len(sorted)-majority], sorted[majority-1]
 	return span{min(first.lo, last.lo), max(first.hi, last.hi)}, true, first.agrees(last)
+}
+
+// anchor ties a held time to the nearest wall clock, if that agrees with it. Otherwise the time would
+// drift with the host's monotonic clock for as long as the third voter is down.
+func (p poll) anchor(held belief) belief {
+	nearest := slices.MinFunc(p.walls, func(a, b span) int {
+		return cmp.Compare((a.middle() - held.middle()).Abs(), (b.middle() - held.middle()).Abs())
+	})
+	if nearest.agrees(held.span) {
+		return sharper(held, nearest)
+	}
+	return held
 }
 
 // sharper returns the agreed time after a new measurement. A slow answer gives a wide span, so the

@@ -115,7 +115,8 @@ func (a *asker) poll(ctx context.Context, began reading, voters []string, p poll
 	for left := len(voters); ; left-- {
 		b, helped := decide(was.belief, p)
 		_, _, agree := p.median()
-		if helped && (left == 0 || agree || lacksTime && b.source == agreed) {
+		enough := agree || lacksTime && (b.source == agreed || b.source == was.source)
+		if helped && (left == 0 || enough) {
 			a.publish(func(s *state) { s.belief, s.heard, s.tried = b, began, began })
 		}
 		if left == 0 {

@@ -15,6 +15,9 @@ func (srv *Server) Touch(ctx context.Context, key []byte, ttl int64) (request.It
 	for unsure, done := false, ttl <= 0; ; {
 		// Read linearizably: only a committed extension lets this call skip its own.
 		it, err := srv.Get(ctx, key, nil, request.ReadOptions{Linearizable: true})
+		if err == nil {
+			err = srv.state.NeedTime(ctx)
+		}
 		now := srv.cfg.Now(ctx).UnixMilli()
 		if err == nil && (done || it.ExpiresAt == 0 || it.ExpiresAt >= now+ttl-ttl/10) {
 			return it, nil

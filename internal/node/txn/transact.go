@@ -85,6 +85,8 @@ func (svc *Service) Transact(
 ) (cluster.Version, error) {
 	if err := svc.State.Need(ctx, feature.Transactions, "a transaction"); err != nil {
 		return cluster.Version{}, err
+	} else if err := svc.State.NeedTime(ctx); err != nil {
+		return cluster.Version{}, err
 	}
 	svc.calls.Add(1)
 	id, shift, slow, pause := request.RunID{Age: svc.newAge()}, int64(0), 0, time.Duration(0)

@@ -3,6 +3,7 @@ package write
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -32,6 +33,11 @@ func (srv *Server) Write(
 	}
 	if len(ops) == 0 {
 		return cluster.Version{}, nil
+	}
+	if o.Hops == 0 && slices.ContainsFunc(ops, func(op request.Op) bool { return op.ExpiresAt != 0 }) {
+		if err := srv.state.CheckCallersTime(ctx); err != nil {
+			return cluster.Version{}, o.Request.Failed(err)
+		}
 	}
 	if o.Hops == 0 { // senders check it
 		if err := srv.CheckLevel(ctx, ops, o.Request); err != nil {

@@ -53,6 +53,45 @@ func TestDisputeExpiresNothingEarly(t *testing.T) {
 	}
 }
 
+// A host starts in 1970 and is cut off, so Now is its own clock. Its callers do not wait for Ready.
+func TestNoTimeOfAnUncheckedClockIsStored(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c, ctx := kvtest.NewHosts(t, 3), t.Context()
+		c.Stop(first)
+		c.Settle()
+		c.ShiftClock(first, to1970)
+		c.DeadLink(first, witness)
+		c.DeadLink(first, third)
+		c.Start(first)
+		n := c.Node(first)
+		var callers sync.WaitGroup
+		for key, write := range map[string]func(key []byte) error{
+			"set": func(key []byte) error { return n.Set(ctx, key, nil, kv.ExpireAt(n.Now().Add(day))) },
+			"tx": func(key []byte) error {
+				return n.Transact(ctx, func(tx *kv.Tx) error {
+					tx.Set(key, nil, kv.ExpireAt(tx.Now().Add(day)))
+					return nil
+				})
+			},
+		} {
+			callers.Go(func() {
+				for began := time.Now(); write([]byte(key)) != nil; time.Sleep(time.Millisecond) {
+					if time.Since(began) > time.Minute {
+						t.Errorf("%s keeps failing", key)
+						return
+					}
+				}
+				if _, err := c.Node(witness).Get(ctx, []byte(key)); err != nil {
+					t.Errorf("%s is lost: %v", key, err)
+				}
+			})
+		}
+		time.Sleep(2 * time.Second)
+		c.Network.Heal()
+		callers.Wait()
+	})
+}
+
 // When machines are resumed, their wall clocks jump to the right time, and their monotonic clocks
 // do not. The first write must not be stamped by the time from before the pause.
 func TestWriteAfterAJumpOfAllClocks(t *testing.T) {

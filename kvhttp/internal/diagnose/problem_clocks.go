@@ -62,7 +62,8 @@ func (c *reportBuilder) checkDispute() bool {
 		p.Text += fmt.Sprintf(" That of %s is the earliest, and that of %s the latest.",
 			first.Host(), last.Host())
 	}
-	p.Text += " Entries and locks expire late by that much, and delayed jobs start late."
+	p.Text += " Entries and locks expire late by that much, and periodic jobs, retries and " +
+		"delayed jobs wait."
 	p.advises("Correct the wrong clock, or start the voter that is down:").run("status")
 	return true
 }
