@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvtest"
@@ -28,6 +29,7 @@ func TestDisputeExpiresNothingEarly(t *testing.T) {
 				c.Settle()
 				c.ShiftClock(first, shift)
 				c.Restart(first, witness)
+				makePrimary(t, c, first)
 				must(t, c.Node(first).Set(ctx, []byte("during"), nil, kv.TTL(time.Hour)))
 				if got := named(t, c.Node(witness), "clocks_disagree"); !slices.Equal(got,
 					[]string{"n1", "n2"}) {
@@ -109,6 +111,7 @@ func TestWriteAfterAJumpOfAllClocks(t *testing.T) {
 }
 
 func TestLocksHeal(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const ttl = 10 * time.Second
 		c, ctx := kvtest.NewHosts(t, 3), t.Context()
@@ -137,7 +140,7 @@ func TestLocksHeal(t *testing.T) {
 				ctx, cancel := context.WithTimeout(ctx, time.Minute)
 				defer cancel()
 				_, err := kvlock.Acquire(ctx, c.Node(0), name, ttl)
-				if took := time.Since(began); err != nil || (took - want).Abs() > time.Second {
+				if took := time.Since(began); err != nil || (took-want).Abs() > time.Second {
 					t.Errorf("got the lock %q after %v with %v, want it after %v", name, took, err, want)
 				}
 			})
@@ -147,6 +150,7 @@ func TestLocksHeal(t *testing.T) {
 }
 
 func TestArchiveHeals(t *testing.T) {
+	testsize.Slow(t)
 	for _, busy := range []bool{true, false} {
 		t.Run(fmt.Sprint("busy=", busy), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) { archiveHeals(t, busy) })
@@ -197,6 +201,7 @@ func archiveHeals(t *testing.T, busy bool) {
 
 // A host whose transactions had ages from the future would lose every conflict.
 func TestAgesFollowAStepBack(t *testing.T) {
+	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		update := func(ctx context.Context, n *kv.Node) error {

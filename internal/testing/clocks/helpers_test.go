@@ -67,6 +67,13 @@ func named(t *testing.T, n *kv.Node, kind string) (hosts []string) {
 	return hosts
 }
 
+func makePrimary(t *testing.T, c *kvtest.Hosts, i int) {
+	t.Helper()
+	if from := c.Primary([]byte("any")); from != i {
+		must(t, c.Node(from).HandOver(t.Context(), kvtest.ID(i)))
+	}
+}
+
 // shiftAll makes the cluster believe a wrong time, or the right one.
 func shiftAll(t *testing.T, c *kvtest.Hosts, d time.Duration) {
 	t.Helper()

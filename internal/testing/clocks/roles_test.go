@@ -38,7 +38,7 @@ func (p trial) String() string {
 
 // TestOneWrongClock runs all 120 trials at full size. The smaller sizes have each role.
 func TestOneWrongClock(t *testing.T) {
-	count, stride := 0, testsize.Pick(25, 7, 1)
+	count, stride := 0, testsize.Pick(29, 7, 1)
 	for _, role := range []string{"primary", "replica", "leader", "holder", "worker"} {
 		for _, shift := range []time.Duration{year, to1970, day} {
 			for bits := range 8 {
@@ -101,14 +101,9 @@ func (p trial) run(t *testing.T) {
 }
 
 func (p trial) assignRole(t *testing.T, c *kvtest.Hosts) {
-	lead := func(i int) {
-		if from := c.Primary([]byte("long")); from != i {
-			must(t, c.Node(from).HandOver(t.Context(), kvtest.ID(i)))
-		}
-	}
 	switch p.role {
 	case "primary":
-		lead(first)
+		makePrimary(t, c, first)
 	case "leader": // elections are random
 		for try := 0; c.Host(first).Coordinator().Status().Leader != kvtest.ID(first); try++ {
 			leader := witness
@@ -120,7 +115,7 @@ func (p trial) assignRole(t *testing.T, c *kvtest.Hosts) {
 			}
 		}
 	default:
-		lead(witness)
+		makePrimary(t, c, witness)
 	}
 	c.Settle()
 }
