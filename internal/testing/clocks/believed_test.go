@@ -21,7 +21,7 @@ import (
 // entry may expire early by either clock.
 func TestDisputeExpiresNothingEarly(t *testing.T) {
 	for _, shift := range []time.Duration{year, to1970} {
-		t.Run(fmt.Sprint(shift/day), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%dd", shift/day), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) {
 				c, ctx := kvtest.NewHosts(t, 3), t.Context()
 				must(t, c.Node(0).Set(ctx, []byte("before"), nil, kv.TTL(time.Hour)))
