@@ -2,7 +2,6 @@ package kvqueue
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
@@ -120,7 +120,7 @@ func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
 }
 
 func (q *Queue[T]) encode(v T) ([]byte, error) {
-	data, err := json.Marshal(v)
+	data, err := jsonvalue.Marshal(v)
 	if err != nil {
 		return nil, fmt.Errorf("%w: a job of queue %q: %w", kv.ErrInvalid, q.name, err)
 	} else if len(data) > MaxJobSize {

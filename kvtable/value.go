@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
 // decode returns the value of a record, upgraded if it is older.
@@ -30,13 +31,14 @@ func (t *Table[T]) decodeData(data []byte) (v T, err error) {
 	return v, err
 }
 
-// encode returns the bytes of a value. It refuses one that would come back with other keys, because
-// nobody could find that record, or mend its indexes.
+// encode returns the bytes of a value. It refuses one that would come back changed from JSON. With
+// any codec it refuses one that would come back with other keys, because nobody could find that
+// record, or mend its indexes.
 func (t *Table[T]) encode(v T) (data []byte, err error) {
 	if t.options.Codec != nil {
 		data, err = t.options.Codec.Encode(v)
 	} else {
-		data, err = json.Marshal(v)
+		data, err = jsonvalue.Marshal(v)
 	}
 	if len(data) > MaxRecordSize {
 		return nil, t.tooLarge(t.id(v), "bytes", MaxRecordSize)

@@ -1,0 +1,115 @@
+// Package jsonvalue encodes the records of tables and the values of jobs. It produces the same
+// bytes as encoding/json, but refuses a value that would come back changed.
+//
+// These differences do not count as a change, because programs rely on them:
+//
+//   - Fields that are unexported or tagged `json:"-"` are left out.
+//   - An empty slice or map may come back as nil.
+//   - What an interface holds comes back in the types of JSON, for example 7 as a float64.
+//   - A type that decodes itself decides what it keeps, as time.Time drops the name of its zone.
+package jsonvalue
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/big"
+	"reflect"
+	"strconv"
+)
+
+// Marshal returns the JSON of v, or an error that says what would not come back from it. For most
+// types it knows the answer from the type alone, and does not decode.
+func Marshal[T any](v T) ([]byte, error) {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	t := typeOf(reflect.TypeFor[T]())
+	if t.plain && !bytes.Contains(data, escapedReplacement) && !bytes.Contains(data, replacement) {
+		return data, nil
+	}
+	if err := check(v, data); err != nil {
+		return nil, err
+	}
+	return data, nil
+}
+
+// JSON has the character U+FFFD in place of each byte that is not UTF-8. The encoder escapes the
+// character only if it has put it there itself.
+var replacement, escapedReplacement = []byte("\ufffd"), []byte(`\ufffd`)
+
+var errNotUTF8 = errors.New("a text that is not UTF-8 would come back changed; use []byte")
+
+func check[T any](v T, data []byte) error {
+	var back T
+	if err := json.Unmarshal(data, &back); err != nil {
+		return fmt.Errorf("it could not be decoded again: %w", err)
+	}
+	var c comparison
+	if err := c.compare(reflect.ValueOf(&v).Elem(), reflect.ValueOf(&back).Elem()); err != nil {
+		return err
+	}
+	// The texts show what happens inside interfaces, and inside types that decode themselves.
+	numbers, replaced := inexactNumbers(data), bytes.Count(data, escapedReplacement)
+	if len(numbers) == 0 && replaced == 0 {
+		return nil
+	}
+	again, err := json.Marshal(back)
+	if err != nil {
+		return fmt.Errorf("it could not be encoded again: %w", err)
+	} else if bytes.Count(again, escapedReplacement) < replaced {
+		return errNotUTF8
+	}
+	kept := inexactNumbers(again)
+	for number, count := range numbers {
+		if kept[number] < count && bytes.Contains(again, rounded(number)) {
+			return fmt.Errorf("the number %.40s would come back as %s; use a field of its own "+
+				"type, or a string", number, rounded(number))
+		}
+	}
+	return nil
+}
+
+// ExactDigits is how many decimal digits a float64 always keeps.
+const ExactDigits = 15
+
+// inexactNumbers counts the numbers in a JSON text that a float64 would change.
+func inexactNumbers(data []byte) map[string]int {
+	found := map[string]int{}
+	for i := 0; i < len(data); i++ {
+		if data[i] == '"' {
+			for i++; data[i] != '"'; i++ {
+				if data[i] == '\\' {
+					i++
+				}
+			}
+		} else if '0' <= data[i] && data[i] <= '9' {
+			length := len(data) - i - len(bytes.TrimLeft(data[i:], "0123456789.eE+-"))
+			if number := data[i : i+length]; length > ExactDigits && !isExact(string(number)) {
+				found[string(number)]++
+			}
+			i += length - 1
+		}
+	}
+	return found
+}
+
+func isExact(number string) bool {
+	const precision = 256 // bits; the time to parse grows with the square of a number's length
+	after := string(rounded(number))
+	if after == number || len(number) > precision {
+		return after == number
+	}
+	a, _, errA := big.ParseFloat(number, 10, precision, big.ToNearestEven)
+	b, _, errB := big.ParseFloat(after, 10, precision, big.ToNearestEven)
+	return errA == nil && errB == nil && a.Cmp(b) == 0
+}
+
+// rounded returns the JSON of a number that has passed through a float64.
+func rounded(number string) []byte {
+	f, _ := strconv.ParseFloat(number, 64)
+	text, _ := json.Marshal(f)
+	return text
+}

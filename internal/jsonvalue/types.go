@@ -1,0 +1,113 @@
+package jsonvalue
+
+import (
+	"encoding"
+	"encoding/json"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// This file finds out, once for each type, how encoding/json treats it.
+
+type typeInfo struct {
+	// plain means that each value comes back, provided that its texts are UTF-8.
+	plain bool
+	// encodes and decodes mean that the type has a method for that, perhaps from an embedded field.
+	encodes, decodes bool
+	// fields are the fields of a struct that the program expects to be stored.
+	fields []field
+}
+
+type field struct {
+	reflect.StructField
+	name string // in JSON; empty for an embedded struct, whose fields take its place
+}
+
+var types sync.Map // from reflect.Type to *typeInfo
+
+func typeOf(t reflect.Type) *typeInfo {
+	if info, found := types.Load(t); found {
+		return info.(*typeInfo)
+	}
+	info := &typeInfo{isPlain(t, map[reflect.Type]bool{}), encodes(t), decodes(t), fieldsOf(t)}
+	types.Store(t, info)
+	return info
+}
+
+func has[Method any](t reflect.Type) bool {
+	return reflect.PointerTo(t).Implements(reflect.TypeFor[Method]())
+}
+
+func encodes(t reflect.Type) bool {
+	return has[json.Marshaler](t) || has[encoding.TextMarshaler](t)
+}
+
+func decodes(t reflect.Type) bool {
+	return has[json.Unmarshaler](t) || has[encoding.TextUnmarshaler](t)
+}
+
+func withoutPointer(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
+	}
+	return t
+}
+
+func fieldsOf(t reflect.Type) (fields []field) {
+	if t.Kind() != reflect.Struct {
+		return nil
+	}
+	for f := range t.Fields() {
+		tag := f.Tag.Get("json")
+		name, _, _ := strings.Cut(tag, ",")
+		embedded := f.Anonymous && withoutPointer(f.Type).Kind() == reflect.Struct
+		if tag == "-" || !f.IsExported() && !embedded {
+			continue
+		} else if name == "" && !embedded {
+			name = f.Name
+		}
+		fields = append(fields, field{f, name})
+	}
+	return fields
+}
+
+// isPlain may say no for a type that is harmless. That only costs time.
+func isPlain(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] || t == reflect.TypeFor[time.Time]() {
+		return true
+	} else if seen[t] = true; encodes(t) || decodes(t) {
+		return false
+	}
+	switch t.Kind() {
+	case reflect.Interface:
+		return false
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		return isPlain(t.Elem(), seen)
+	case reflect.Map:
+		return !encodes(t.Key()) && isPlain(t.Key(), seen) && isPlain(t.Elem(), seen)
+	case reflect.Struct:
+		names := map[string]bool{}
+		return hasPlainFields(t, names, seen) && (len(names) > 0 || t.Size() == 0)
+	}
+	return true
+}
+
+// usualName matches names that encoding/json is sure to take from a tag.
+var usualName = regexp.MustCompile(`^[\pL\d_.$@:/-]+$`)
+
+// hasPlainFields reports whether the fields of a struct are plain, and each has a name of its own.
+func hasPlainFields(t reflect.Type, names map[string]bool, seen map[reflect.Type]bool) bool {
+	return !slices.ContainsFunc(fieldsOf(t), func(f field) bool {
+		if f.name == "" {
+			return f.Type.Kind() == reflect.Pointer || encodes(f.Type) ||
+				!hasPlainFields(f.Type, names, seen)
+		}
+		taken := names[f.name]
+		names[f.name] = true
+		return taken || !f.IsExported() || !usualName.MatchString(f.name) || !isPlain(f.Type, seen)
+	})
+}
