@@ -13,8 +13,10 @@ import (
 // number. It works in small transactions, so records that are written meanwhile may be left. After
 // an error, call it again to delete the rest. A step that a failover interrupts may not be counted.
 //
-// A query without Prefix, From and To would delete everything, and fails with kv.ErrInvalid. So
-// does one whose From or To lacks the parts of Prefix.
+// A query that has no Prefix, bound or StartsWith would delete everything, and fails with
+// kv.ErrInvalid. So does one whose From or To lacks the parts of Prefix, and one with a part of the
+// wrong type (see Query.AnyType). To delete a range of one tenant, give Prefix with Since or Until:
+// To alone also selects all tenants that sort before it.
 func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
 	return t.deleteAll(ctx, n, t, q, func(schema, span, *record) bool { return true })
 }
@@ -22,8 +24,10 @@ func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, err
 // DeleteAll is Table.DeleteAll for the records whose keys a query selects.
 func (x *Index[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
 	return x.table.deleteAll(ctx, n, x, q, func(s schema, in span, rec *record) bool {
-		keys := x.presentKeys(rec, s.named(x.name).Number)
-		return slices.ContainsFunc(keys, func(k Key) bool { return in.has(place(k, rec.id)) })
+		keys := x.presentKeys(rec, s.Named(x.name).Number)
+		return slices.ContainsFunc(keys, func(key string) bool {
+			return in.has(x.table.keys.Place(key, rec.id.text))
+		})
 	})
 }
 
@@ -31,22 +35,33 @@ func (x *Index[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, err
 func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
 	matches func(schema, span, *record) bool,
 ) (deleted int, _ error) {
-	whole, err := q.span()
+	whole, err := q.span(t.keys)
 	if err != nil {
 		return 0, err
-	} else if q.Prefix.IsZero() && q.From.IsZero() && q.To.IsZero() {
-		return 0, fmt.Errorf("%w: DeleteAll needs a Prefix, From or To", kv.ErrInvalid)
+	} else if whole.prefix == "" && K(q.From, q.To, q.Since, q.Until).IsZero() {
+		return 0, fmt.Errorf("%w: DeleteAll needs a Prefix, a bound or StartsWith", kv.ErrInvalid)
 	}
 	for _, bound := range []string{q.From.text, q.To.text} {
-		if bound != "" && !strings.HasPrefix(bound, whole.prefix) {
+		if bound != "" && !strings.HasPrefix(bound, q.Prefix.text) {
 			return 0, fmt.Errorf("%w: From and To are whole keys, so they begin with the parts of "+
 				"Prefix", kv.ErrInvalid)
 		}
 	}
+	if err := persist(ctx, func() error {
+		r := n.Reader(ctx, kv.Linearizable())
+		if err := t.checkPrefix(from, r, q); err != nil {
+			return err
+		}
+		return t.checkBounds(from, r, q)
+	}); err != nil {
+		return 0, err
+	}
+	var lowered []sumKey
 	remove := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
 		match := matches(s, whole, rec)
 		if match {
-			t.remove(tx, s, rec)
+			t.keys.Delete(tx, s, rec.stored())
+			lowered = append(lowered, sumKeysOf(s, rec)...)
 		}
 		return match, nil
 	}
@@ -60,10 +75,13 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 			return deleted, err
 		}
 		passed, count, err := t.step(ctx, n, ids, remove)
-		if deleted += count; err != nil {
+		if deleted += count; err == nil {
+			err = t.removeEmpty(ctx, n, lowered)
+		}
+		if err != nil {
 			return deleted, err
 		}
-		left = left.after(places[passed-1])
+		left, lowered = left.after(places[passed-1]), nil
 	}
 	return deleted, nil
 }
@@ -93,7 +111,7 @@ func nextHits(
 // that, Options.Upgrade may forget those versions. So call it when no older program runs any more.
 // It works in small transactions. After an error, call it again.
 func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err error) {
-	err = eachStep(ctx, n, t.keys.records(), func(ids []Key) (int, error) {
+	err = eachID(ctx, n, t.keys.Records(), func(ids []Key) (int, error) {
 		passed, count, err := t.step(ctx, n, ids, t.rewrite)
 		rewritten += count
 		return passed, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // Report is what Check has found.
@@ -13,19 +14,24 @@ type Report struct {
 	Records  int // that it has compared
 	Repaired int // records whose index keys were wrong or missing
 	Removed  int // index entries that belonged to no record, which may have expired just now
+	Totals   int // keys of sums whose count or sum was wrong
 }
 
-// Check compares every record with the indexes that this program declares, and repairs them. Only
-// raw writes to the table's keys, and an index function that has changed, make that necessary. It
-// works in small transactions, beside other writers, and leaves records of higher versions alone.
+// Check compares every record with the indexes and sums that this program declares, and repairs
+// them. Only raw writes to the table's keys, and a function that has changed, make that necessary.
+// It works in small transactions, beside other writers, and leaves records of higher versions
+// alone. It compares the sums in a snapshot, and holds all their keys in memory for that.
 //
 // It fails with ErrSchema for a record that it cannot decode, and with a *TakenError if two records
 // have the same key in a unique index. Delete or change such a record, and call it again.
 func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 	var report Report
 	err := t.mendSchema(ctx, n, true)
+	if err == nil { // first, because a counter that is no number would fail the repair of records
+		err = t.checkSums(ctx, n, &report.Totals)
+	}
 	if err == nil {
-		err = eachStep(ctx, n, t.keys.records(), func(ids []Key) (int, error) {
+		err = eachID(ctx, n, t.keys.Records(), func(ids []Key) (int, error) {
 			passed, repaired, err := t.step(ctx, n, ids, t.repair)
 			report.Records, report.Repaired = report.Records+passed, report.Repaired+repaired
 			return passed, err
@@ -33,7 +39,7 @@ func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 	}
 	for _, x := range t.indexes {
 		for _, claims := range []bool{false, true} {
-			if err == nil {
+			if err == nil && !x.sum {
 				err = x.removeStrays(ctx, n, claims, &report.Removed)
 			}
 		}
@@ -57,23 +63,26 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 	old.indexed = slices.Clone(rec.indexed)
 	var keys [][]byte
 	for _, x := range t.indexes {
-		stored := s.named(x.name)
+		stored := s.Named(x.name)
 		in := old.in(stored.Number)
-		if !stored.kept() {
+		if !stored.Kept() || stored.Sum != x.sum {
 			continue
 		} else if in == nil {
 			sound = false
 			continue
 		}
-		sound = sound && !in.marked && in.claimed == stored.Unique &&
-			slices.Equal(in.keys, x.keysOf(v))
-		for _, key := range in.keys {
-			if keys = append(keys, t.keys.entry(x.name, key, rec.id)); in.claimed {
-				keys = append(keys, t.keys.claim(x.name, key))
+		sound = sound && !in.Marked && in.Claimed == stored.Unique &&
+			slices.Equal(in.Keys, x.keysOf(v))
+		if x.sum {
+			continue
+		}
+		for _, key := range in.Keys {
+			if keys = append(keys, t.keys.Entry(x.name, key, rec.id.text)); in.Claimed {
+				keys = append(keys, t.keys.Claim(x.name, key))
 			}
 		}
 		// So reindex writes all entries again, and deletes no claim that may be another record's.
-		in.marked, in.claimed = true, false
+		in.Marked, in.Claimed = true, false
 	}
 	items, err := tx.GetMany(keys)
 	if err != nil || sound && !slices.ContainsFunc(items, func(it kv.Item) bool {
@@ -87,19 +96,19 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 // removeStrays deletes the entries, or the claims, whose records do not have their keys.
 func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, removed *int) error {
 	t := x.table
-	base := t.keys.entries(x.name)
+	base := t.keys.Entries(x.name)
 	if claims {
-		base = t.keys.claims(x.name)
+		base = t.keys.Claims(x.name)
 	}
-	return eachStep(ctx, n, base, func(found []Key) (int, error) {
+	return eachStep(ctx, n, base, func(found []string) (int, error) {
 		var strays int
 		err := transact(ctx, n, func(tx *kv.Tx) error {
 			stored, err := t.storedIndex(tx, x.name)
-			keys, ids := make([]Key, len(found)), make([]Key, len(found))
+			keys, ids := make([]string, len(found)), make([]Key, len(found))
 			full := make([][]byte, len(found))
 			for i, at := range found {
-				keys[i], ids[i] = parsePlace(at.text)
-				full[i] = []byte(base + at.text)
+				keys[i], ids[i].text = tableformat.ParsePlace(at)
+				full[i] = []byte(base + at)
 			}
 			items, readErr := tx.GetMany(full)
 			for i, it := range items {
@@ -113,7 +122,7 @@ func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, re
 			}
 			strays = 0
 			for i, rec := range records {
-				if items[i].Exists() && !rec.in(stored.Number).has(keys[i]) {
+				if items[i].Exists() && !rec.in(stored.Number).Has(keys[i]) {
 					tx.Delete(full[i])
 					strays++
 				}

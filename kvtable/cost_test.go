@@ -2,7 +2,6 @@ package kvtable
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -38,19 +37,19 @@ func grow(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
 
 // pour stores what grow would, but in batches and without a read. That is several times as fast.
 func pour(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
-	it, err := n.Lookup(b.Context(), users.schemas[0])
-	must(b, err)
-	s, err := users.parseSchema(it)
+	s, err := users.readSchema(n.Reader(b.Context()), users.keys.AnySchema())
 	must(b, err)
 	var batch kv.Batch
 	for i := from; i < to; i++ {
 		u := numbered(i)
-		c := change[user]{table: users, next: &record{id: userID(u)}}
-		c.next.data, err = users.encode(u)
-		must(b, errors.Join(err, c.plan(s, u, false)))
-		batch.Set(users.keys.record(c.next.id), c.next.encode())
-		for _, entry := range c.sets {
-			batch.Set(entry.Key, entry.Value)
+		rec := &record{id: userID(u)}
+		rec.data, err = users.encode(u)
+		must(b, err)
+		rec.indexed, err = change[user]{table: users, id: rec.id}.listings(s, u)
+		must(b, err)
+		batch.Set(users.keys.Record(rec.id.text), users.keys.Encode(rec.stored()))
+		for _, x := range s.Indexes {
+			batch.Set(users.keys.Entry(x.Name, rec.in(x.Number).Keys[0], rec.id.text), nil)
 		}
 		if batch.Len() >= 4000 || i == to-1 {
 			_, err = n.Write(b.Context(), &batch)

@@ -1,34 +1,30 @@
 package kvtable
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
 )
-
-// maxMarks is how many marked records a query reads before it gives up with ErrBuilding.
-const maxMarks = 500
 
 // Get returns the record with exactly this key, or kv.ErrNotFound. Of several, it returns the one
 // with the lowest ID.
 func (x *Index[T]) Get(r kv.Reader, key Key) (v T, _ error) {
 	t := x.table
-	if key.IsZero() || len(key.text) > MaxKeySize {
+	if key.isNone() || len(key.text) > MaxKeySize {
 		return v, kv.ErrNotFound
 	}
 	if x.unique {
-		claim, s, err := t.withSchema(r, t.keys.claim(x.name, key))
+		claim, s, err := t.withSchema(r, t.keys.Claim(x.name, key.text))
 		if err != nil {
 			return v, err
-		} else if stored := s.named(x.name); stored.Claimed && stored.kept() {
+		} else if stored := s.Named(x.name); stored.Claimed && stored.Kept() {
 			return x.holder(r, claim, stored.Number, key)
 		}
 	}
-	for h, err := range x.walk(r, span{prefix: place(key, Key{})}, 1) {
+	for h, err := range x.walk(r, span{prefix: t.keys.Place(key.text, "")}, 1) {
 		if err != nil {
 			return v, err
 		}
@@ -41,7 +37,7 @@ func (x *Index[T]) holder(r kv.Reader, claim kv.Item, number int, key Key) (v T,
 	if claim.Exists() {
 		if rec, err := x.table.read(r, Key{string(claim.Value)}); err != nil {
 			return v, err
-		} else if rec.in(number).has(key) {
+		} else if rec.in(number).Has(key.text) {
 			return x.table.decode(rec)
 		}
 	}
@@ -49,15 +45,19 @@ func (x *Index[T]) holder(r kv.Reader, claim kv.Item, number int, key Key) (v T,
 }
 
 // List returns a page of the records, in the order of their keys. It reads only that page, however
-// large the table is. In a transaction it takes two or three of the 64 scans.
+// large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
+// In a transaction it takes up to three of the 64 scans.
 func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) { return x.table.page(x, r, q) }
 
 // All yields the records in the order of their keys. An error is the last thing that it yields.
+//
+// Outside a transaction or snapshot, it stops at the last key that there was at its start. A record
+// whose key moves ahead of the loop, but not beyond that one, comes again.
 func (x *Index[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return x.table.all(x, r, q) }
 
 // Count returns how many records All would yield. It reads them all, but decodes none.
 func (x *Index[T]) Count(r kv.Reader, q Query) (count int, _ error) {
-	for _, err := range hits(x, r, q) {
+	for _, err := range x.table.hits(x, r, q, false) {
 		if err != nil {
 			return 0, err
 		}
@@ -66,15 +66,28 @@ func (x *Index[T]) Count(r kv.Reader, q Query) (count int, _ error) {
 	return count, nil
 }
 
-func (x *Index[T]) notBuilt() error {
-	return fmt.Errorf("%w: index %q of table %q waits for Prepare, or was dropped",
-		ErrBuilding, x.name, x.table.name)
+func (x *Index[T]) types() *seenTypes { return &x.seen }
+
+func (x *Index[T]) title() string {
+	if x.sum {
+		return fmt.Sprintf("sum %q of %s", x.name, x.table.title())
+	}
+	return fmt.Sprintf("index %q of %s", x.name, x.table.title())
+}
+
+func (x *Index[T]) first(r kv.Reader, s span) (place string, _ error) {
+	w := walker[T]{Index: x, r: r, span: s, yield: func(h hit, _ error) bool {
+		place = h.place
+		return false
+	}}
+	err := w.run(1)
+	return place, err
 }
 
 func (x *Index[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
 		w := walker[T]{Index: x, r: r, span: s, yield: func(h hit, _ error) bool {
-			if len(h.place)-len(place(Key{}, h.id)) > MaxKeySize { // only a marked record has that
+			if key, _ := tableformat.ParsePlace(h.place); len(key) > MaxKeySize { // a marked record
 				yield(hit{}, x.table.tooLarge(h.id, "bytes in an index key", MaxKeySize))
 				return false
 			}
@@ -101,7 +114,11 @@ type walker[T any] struct {
 }
 
 func (w *walker[T]) run(want int) error {
-	if err := w.readMarks(); err != nil {
+	err := w.findMarked()
+	if err == nil {
+		w.span, err = w.span.ending(w.r, w.table.keys.Entries(w.name))
+	}
+	if err != nil {
 		return err
 	}
 	// Entries of expired records yield nothing. If the wanted number was too few for that reason, a
@@ -116,41 +133,17 @@ func (w *walker[T]) run(want int) error {
 	if err != nil || w.done {
 		return err
 	}
-	// DropIndex may have deleted the entries during the walk.
-	built, err := w.r.Get(w.table.keys.built(w.name))
-	if errors.Is(err, kv.ErrNotFound) || err == nil && string(built) != strconv.Itoa(w.number) {
-		return w.notBuilt()
-	}
-	return err
+	return w.stillBuilt(w.r, w.span, w.number)
 }
 
-func (w *walker[T]) readMarks() error {
-	t := w.table
-	base := t.keys.marks(w.name)
-	var ids []Key
-	for it, err := range w.r.Scan([]byte(base), kv.Limit(maxMarks+2)) {
-		if err != nil {
-			return err
-		} else if len(it.Key) == len(base) {
-			w.number, _ = strconv.Atoi(string(it.Value))
-		} else {
-			ids = append(ids, Key{string(it.Key[len(base):])})
-		}
-	}
-	if w.number == 0 {
-		return w.notBuilt()
-	} else if len(ids) > maxMarks {
-		return fmt.Errorf("%w: programs without index %q have written more than %d records of "+
-			"table %q; if that lasts, Check names those that this program cannot index",
-			ErrBuilding, w.name, maxMarks, t.name)
-	}
-	records, err := t.readMany(w.r, ids)
-	if err != nil {
+func (w *walker[T]) findMarked() error {
+	number, records, err := w.readMarks(w.r, w.span)
+	if w.number = number; err != nil {
 		return err
 	}
 	for _, rec := range records {
 		for _, key := range w.presentKeys(rec, w.number) {
-			if at := place(key, rec.id); w.span.has(at) {
+			if at := w.table.keys.Place(key, rec.id.text); w.span.has(at) {
 				w.marked = append(w.marked, hit{at, rec})
 			}
 		}
@@ -161,21 +154,21 @@ func (w *walker[T]) readMarks() error {
 
 // presentKeys returns the keys that a record has in the index. The record may be nil. One that this
 // program cannot decode keeps its earlier keys, so it fails only the queries that reach those.
-func (x *Index[T]) presentKeys(rec *record, number int) []Key {
+func (x *Index[T]) presentKeys(rec *record, number int) []string {
 	in := rec.in(number)
 	if in == nil {
 		return nil
-	} else if in.marked {
+	} else if in.Marked {
 		if v, err := x.table.decode(rec); err == nil {
 			return x.keysOf(v)
 		}
 	}
-	return in.keys
+	return in.Keys
 }
 
 // readEntries passes up to limit entries, and reports whether there were that many.
 func (w *walker[T]) readEntries(limit int) (full bool, _ error) {
-	base, count := w.table.keys.entries(w.name), 0
+	base, count := w.table.keys.Entries(w.name), 0
 	var places []string
 	for it, err := range w.span.scan(w.r, base, kv.KeysOnly(), kv.Limit(limit)) {
 		if err != nil {
@@ -196,7 +189,7 @@ func (w *walker[T]) readEntries(limit int) (full bool, _ error) {
 func (w *walker[T]) pass(places []string) error {
 	ids := make([]Key, len(places))
 	for i, at := range places {
-		_, ids[i] = parsePlace(at)
+		_, ids[i].text = tableformat.ParsePlace(at)
 	}
 	records, err := w.table.readMany(w.r, ids)
 	if err != nil {
@@ -208,7 +201,8 @@ func (w *walker[T]) pass(places []string) error {
 			shown = w.marked[0].place == at
 			w.done, w.marked = !w.yield(w.marked[0], nil), w.marked[1:]
 		}
-		if key, _ := parsePlace(at); !w.done && !shown && slices.Contains(keys, key) {
+		key, _ := tableformat.ParsePlace(at)
+		if !w.done && !shown && slices.Contains(keys, key) {
 			w.done = !w.yield(hit{at, records[i]}, nil)
 		}
 		if w.span = w.span.after(at); w.done {

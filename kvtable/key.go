@@ -1,42 +1,23 @@
 package kvtable
 
 import (
-	"encoding/hex"
-	"fmt"
-	"math"
 	"reflect"
-	"strconv"
-	"time"
+
+	"github.com/hessonite/kv/internal/keypart"
 )
 
 // Key is the ID of a record, or its key in an index. It is a list of parts, and keys sort as their
 // parts do. Keys are comparable. The zero Key has no parts.
 type Key struct{ text string }
 
-// The characters that structure a key. They sort below all that a part contains, so a key sorts
-// before the keys that it is a prefix of.
-const (
-	tagged    = '!' // begins a part that is no text
-	endOfPart = '#'
-	escape    = '%' // for itself and all bytes below it
-	// A brace would make the text behind it a hash tag, and so put many keys into one slot. Its
-	// escape is its neighbour, which keeps the order.
-	braceEscape = '|'
-)
-
-// The tags of parts. Integers have the letters from 'H' to 't', which tell their length.
-const (
-	tagFalse = '0'
-	tagTrue  = '1'
-	tagTime  = '@'
-	tagUUID  = 'u'
-	tagFloat = 'x'
-)
-
-const timeOfYear = "-01-02T15:04:05.000000000"
+// absent is the key that has a nil pointer among its parts. No stored key has this text.
+var absent = Key{"!-#"}
 
 // K makes a key of strings, byte slices, integers, floats, bools, time.Time, [16]byte, and types
 // that are based on them. A Key among the parts stands for its own parts. Any other type panics.
+//
+// A pointer stands for what it points to. A nil pointer makes a key that no record has: an index
+// leaves such a record out, and as an ID or in a Query the key is kv.ErrInvalid.
 //
 // A part never runs into the next: K("ann") is no prefix of K("anna"), but of K("ann", 7). Any text
 // is safe. A string and a byte slice with the same content are the same part, and so are equal
@@ -44,10 +25,18 @@ const timeOfYear = "-01-02T15:04:05.000000000"
 func K(parts ...any) Key {
 	b := make([]byte, 0, 64)
 	for _, part := range parts {
-		if k, ok := part.(Key); ok {
-			b = append(b, k.text...)
+		for v := reflect.ValueOf(part); v.Kind() == reflect.Pointer; v = reflect.ValueOf(part) {
+			if v.IsNil() {
+				return absent
+			}
+			part = v.Elem().Interface()
+		}
+		if k, ok := part.(Key); !ok {
+			b = keypart.Append(b, part)
+		} else if k == absent {
+			return absent
 		} else {
-			b = append(appendPart(b, part), endOfPart)
+			b = append(b, k.text...)
 		}
 	}
 	return Key{string(b)}
@@ -56,108 +45,20 @@ func K(parts ...any) Key {
 // IsZero reports whether the key has no parts. K("") has one.
 func (k Key) IsZero() bool { return k.text == "" }
 
+// isNone reports whether a key leaves a record out of an index.
+func (k Key) isNone() bool { return k.IsZero() || k == absent }
+
 // String returns the key as it stands in the store, such as "ann#!b42#" for K("ann", 42). These
-// strings sort as the keys do. ParseKey is the way back.
+// strings sort as the keys do. ParseKey is the way back. In the keys of a partitioned table, braces
+// stand around the first part.
 func (k Key) String() string { return k.text }
 
 // MarshalText implements encoding.TextMarshaler. Unlike String, it returns only ASCII, so any key
 // comes back from JSON unchanged.
-func (k Key) MarshalText() ([]byte, error) {
-	b := make([]byte, 0, len(k.text))
-	for _, c := range []byte(k.text) {
-		if c >= 0x7f {
-			b = appendEscaped(b, c)
-		} else {
-			b = append(b, c)
-		}
-	}
-	return b, nil
-}
+func (k Key) MarshalText() ([]byte, error) { return keypart.ASCII(k.text), nil }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (k *Key) UnmarshalText(text []byte) (err error) {
 	*k, err = ParseKey(string(text))
 	return err
-}
-
-func appendPart(b []byte, part any) []byte {
-	switch v := reflect.ValueOf(part); {
-	case !v.IsValid():
-	case v.Kind() == reflect.String:
-		return appendText(b, v.String())
-	case v.CanInt() && v.Int() < 0:
-		return appendInteger(append(b, tagged), true, -uint64(v.Int()))
-	case v.CanInt():
-		return appendInteger(append(b, tagged), false, uint64(v.Int()))
-	case v.CanUint():
-		return appendInteger(append(b, tagged), false, v.Uint())
-	case v.CanFloat():
-		return fmt.Appendf(append(b, tagged, tagFloat), "%016x", orderedBits(v.Float()))
-	case v.Kind() == reflect.Bool && v.Bool():
-		return append(b, tagged, tagTrue)
-	case v.Kind() == reflect.Bool:
-		return append(b, tagged, tagFalse)
-	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
-		return appendText(b, string(v.Bytes()))
-	case v.Kind() == reflect.Array && v.CanConvert(reflect.TypeFor[[16]byte]()):
-		id := v.Convert(reflect.TypeFor[[16]byte]()).Interface().([16]byte)
-		return hex.AppendEncode(append(b, tagged, tagUUID), id[:])
-	case v.CanConvert(reflect.TypeFor[time.Time]()):
-		t := v.Convert(reflect.TypeFor[time.Time]()).Interface().(time.Time).UTC()
-		year := t.Year()
-		b = appendInteger(append(b, tagged, tagTime), year < 0, uint64(max(year, -year)))
-		return t.AppendFormat(b, timeOfYear)
-	}
-	panic(fmt.Sprintf("kvtable: a key cannot have a part of type %T", part))
-}
-
-func appendText(b []byte, text string) []byte {
-	for i := range len(text) {
-		switch c := text[i]; {
-		case c <= escape:
-			b = appendEscaped(b, c)
-		case c == '{':
-			b = append(b, braceEscape, '0')
-		case c == braceEscape:
-			b = append(b, braceEscape, '1')
-		default:
-			b = append(b, c)
-		}
-	}
-	return b
-}
-
-func appendEscaped(b []byte, c byte) []byte {
-	const digits = "0123456789ABCDEF"
-	return append(b, escape, digits[c>>4], digits[c&15])
-}
-
-// appendInteger writes a letter for the number of digits, and then the digits. Both run backwards
-// for a negative number, so that the greater amount sorts first.
-func appendInteger(b []byte, negative bool, amount uint64) []byte {
-	at := len(b)
-	b = strconv.AppendUint(append(b, 0), amount, 10)
-	digits := b[at+1:]
-	if b[at] = 'a' + byte(len(digits)-1); negative {
-		b[at] = 'Z' - byte(len(digits)-1)
-		complement(digits)
-	}
-	return b
-}
-
-func complement(digits []byte) {
-	for i, d := range digits {
-		digits[i] = '9' - (d - '0')
-	}
-}
-
-// orderedBits sort as cmp.Compare sorts floats: NaN comes first, and both zeros are equal.
-func orderedBits(f float64) uint64 {
-	switch {
-	case math.IsNaN(f):
-		return 0
-	case f < 0:
-		return ^math.Float64bits(f)
-	}
-	return math.Float64bits(f) | 1<<63
 }

@@ -55,7 +55,7 @@ func TestKeysSortAsTheirParts(t *testing.T) {
 		if strings.HasPrefix(b.text, K(a1).text) != (first == 0) {
 			t.Fatalf("%q is wrongly a prefix of %q, or none", K(a1), b)
 		}
-		if place(K(a1), b) >= place(a, b) || strings.ContainsAny(a.text, "{ $\n") {
+		if K(a1).text+" "+b.text >= a.text+" "+b.text || strings.ContainsAny(a.text, "{ $\n") {
 			t.Fatalf("%q does not fit into an index", a)
 		}
 		var back Key
@@ -70,7 +70,7 @@ func TestKeysAtTheEdges(t *testing.T) {
 	if K("").IsZero() || !K().IsZero() || K(K("a"), 1) != K("a", uint8(1)) {
 		t.Error("the empty part, or a key as a part, is wrong")
 	}
-	for _, part := range []any{nil, struct{}{}, new(int), []int{1}, [4]byte{}, complex(1, 1)} {
+	for _, part := range []any{nil, struct{}{}, new([]int), []int{1}, [4]byte{}, complex(1, 1)} {
 		func() {
 			defer func() { _ = recover() }()
 			t.Errorf("a part of type %T gives %q", part, K(part))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -76,14 +75,4 @@ func TestStoredKeys(t *testing.T) {
 	if got != want {
 		t.Fatalf("the format has changed: %s", got)
 	}
-}
-
-func FuzzRecord(f *testing.F) {
-	f.Add([]byte(`1 2 $1u a# $2m !b42# b# $ {"ID":"a"}`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var r, back record
-		if r.decode(b) && (!back.decode(r.encode()) || !reflect.DeepEqual(r, back)) {
-			t.Fatalf("%q is %+v, and comes back as %+v", b, r, back)
-		}
-	})
 }

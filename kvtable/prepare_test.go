@@ -124,18 +124,19 @@ func TestChangedFunctionsAndRawWrites(t *testing.T) {
 		is(t, changed.Prepare(ctx, n), ErrSchema)
 		is(t, New("users", email).Prepare(ctx, n), ErrSchema)
 
-		must(t, errors.Join(n.Delete(ctx, users.keys.entry("age", K(0), K("u00000"))),
-			n.Delete(ctx, users.keys.claim("email", K("1@x"))), n.Delete(ctx, users.schemas[0]),
-			n.Delete(ctx, users.keys.built("age")), n.Delete(ctx, users.keys.record(K("u00002"))),
-			n.Set(ctx, users.keys.record(K("raw")), []byte(`1 0 $ {"ID":"raw","Age":5}`))))
-		for _, want := range []Report{{3, 3, 3}, {3, 0, 0}} {
+		l := users.keys
+		must(t, errors.Join(n.Delete(ctx, l.Entry("age", "!a0#", "u00000#")),
+			n.Delete(ctx, l.Claim("email", "1@x#")), n.Delete(ctx, l.Schemas()[0]),
+			n.Delete(ctx, l.Built("age")), n.Delete(ctx, l.Record("u00002#")),
+			n.Set(ctx, l.Record("raw#"), []byte(`1 0 $ {"ID":"raw","Age":5}`))))
+		for _, want := range []Report{{3, 3, 3, 0}, {3, 0, 0, 0}} {
 			if report, err := users.Check(ctx, n); report != want || err != nil {
 				t.Fatal(report, err)
 			}
 		}
 		lists(t, n, byAge, Query{}, "u00000", "u00001", "raw")
 		is(t, put(t, n, users, user{ID: "x", Email: "1@x"}), ErrTaken)
-		if copies := countKeys(t, n, "kvtable/users/s/"); copies != len(users.schemas) {
+		if copies := countKeys(t, n, "kvtable/users/s/"); copies != len(l.Schemas()) {
 			t.Errorf("%d copies of the schema", copies)
 		}
 	})

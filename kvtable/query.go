@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"iter"
-	"strings"
 
 	"github.com/hessonite/kv"
 )
@@ -24,6 +23,16 @@ type Query struct {
 	// After is Next of the page before. It may come from outside: no text leads beyond what the
 	// other fields select. One that no page has returned may fail with kv.ErrInvalid.
 	After string
+	// Since and Until are bounds for what follows Prefix. They select the keys with
+	// Since ≤ rest < Until. The zero Key is no bound.
+	Since, Until Key
+	// StartsWith selects the keys in which the part that follows Prefix is a text that begins with
+	// this. The empty text selects all.
+	StartsWith string
+	// AnyType says that the keys mix types in one part on purpose. Without it, a bound fails with
+	// kv.ErrInvalid if one of its parts has another type than all keys have there, such as an integer
+	// where they have a time or a float. So does the Prefix of DeleteAll.
+	AnyType bool
 }
 
 // Page is a part of the result of a query.
@@ -34,91 +43,50 @@ type Page[T any] struct {
 
 const defaultLimit = 100
 
-// span is the range of places that a query selects: IDs in a table, and key and ID in an index.
-type span struct {
-	prefix, from, to string // to is exclusive; "" is no bound
-	reverse          bool
-}
-
-func (q Query) span() (span, error) {
-	s := span{q.Prefix.text, q.From.text, q.To.text, q.Reverse}
-	if q.Limit < 0 {
-		return s, fmt.Errorf("%w: Query.Limit is negative", kv.ErrInvalid)
-	} else if max(len(s.prefix), len(s.from), len(s.to), len(q.After)/3) > MaxKeySize {
-		return s, fmt.Errorf("%w: a key of the query has more than %d bytes",
-			kv.ErrTooLarge, MaxKeySize)
-	} else if q.After == "" {
-		return s, nil
-	}
-	after, err := base64.RawURLEncoding.DecodeString(q.After)
-	if err != nil || len(after) == 0 {
-		return s, fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrInvalid)
-	}
-	return s.after(string(after)), nil
-}
-
-// after returns what is left of the span behind a place.
-func (s span) after(place string) span {
-	if !s.reverse {
-		s.from = max(s.from, place+"\x00")
-	} else if s.to == "" || place < s.to {
-		s.to = place
-	}
-	return s
-}
-
-func (s span) has(place string) bool {
-	return strings.HasPrefix(place, s.prefix) && s.from <= place && (s.to == "" || place < s.to)
-}
-
-// compare orders two places as the query yields them.
-func (s span) compare(a, b string) int {
-	if s.reverse {
-		a, b = b, a
-	}
-	return strings.Compare(a, b)
-}
-
-// scan yields the keys of the store that are base and a place of the span.
-func (s span) scan(r kv.Reader, base string, opts ...kv.ScanOption) iter.Seq2[kv.Item, error] {
-	var to []byte
-	if s.to != "" {
-		if to = []byte(base + s.to); s.to <= s.from {
-			return func(func(kv.Item, error) bool) {}
-		}
-	}
-	if opts = append(opts, kv.Between([]byte(base+s.from), to)); s.reverse {
-		opts = append(opts, kv.Reverse())
-	}
-	return r.Scan([]byte(base+s.prefix), opts...)
-}
-
 // hit is a record at one place of a result.
 type hit struct {
 	place string
 	*record
 }
 
+// keyed is a table, an index or a sum.
+type keyed interface {
+	// first returns the first place in a span, or "".
+	first(r kv.Reader, s span) (string, error)
+	types() *seenTypes
+	title() string // for a message
+}
+
 // source is a table or an index. walk yields the hits in a span, in its order. The caller expects
 // to stop after want of them; 0 means that it takes all.
 type source interface {
+	keyed
 	walk(r kv.Reader, s span, want int) iter.Seq2[hit, error]
 }
 
+// transaction is a Reader that is a transaction or a snapshot.
+type transaction interface{ Peek() kv.Reader }
+
+func (t *Table[T]) types() *seenTypes { return &t.seen }
+func (t *Table[T]) title() string     { return fmt.Sprintf("table %q", t.name) }
+
+func (t *Table[T]) first(r kv.Reader, s span) (string, error) { return s.first(r, t.keys.Records()) }
+
 // List returns a page of the records, in the order of their IDs. It reads only that page, however
-// large the table is.
+// large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
 func (t *Table[T]) List(r kv.Reader, q Query) (Page[T], error) { return t.page(t, r, q) }
 
 // All yields the records in the order of their IDs. An error is the last thing that it yields.
+// Outside a transaction or snapshot, it stops at the last ID that there was at its start.
 func (t *Table[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return t.all(t, r, q) }
 
 // Count returns how many records All would yield. It reads all their keys.
 func (t *Table[T]) Count(r kv.Reader, q Query) (count int, _ error) {
-	s, err := q.span()
+	s, err := t.spanOf(t, r, q)
 	if err != nil {
 		return 0, err
 	}
-	for _, err := range s.scan(r, t.keys.records(), kv.KeysOnly(), kv.Limit(q.Limit)) {
+	for _, err := range s.scan(r, t.keys.Records(), kv.KeysOnly(), kv.Limit(q.Limit)) {
 		if err != nil {
 			return 0, err
 		}
@@ -129,13 +97,19 @@ func (t *Table[T]) Count(r kv.Reader, q Query) (count int, _ error) {
 
 func (t *Table[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
-		for it, err := range s.scan(r, t.keys.records(), kv.Limit(want)) {
+		base := t.keys.Records()
+		s, err := s.ending(r, base)
+		if err != nil {
+			yield(hit{}, err)
+			return
+		}
+		for it, err := range s.scan(r, base, kv.Limit(want)) {
 			var h hit
 			if err == nil {
-				h.record, err = t.keys.parse(it)
+				h.record, err = t.parse(it)
 			}
 			if err == nil {
-				h.place = h.id.text
+				h.place = string(it.Key[len(base):])
 			}
 			if !yield(h, err) || err != nil {
 				return
@@ -145,7 +119,7 @@ func (t *Table[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 }
 
 func (t *Table[T]) page(from source, r kv.Reader, q Query) (Page[T], error) {
-	s, err := q.span()
+	s, err := t.spanOf(from, r, q)
 	if err != nil {
 		return Page[T]{}, err
 	} else if q.Limit > MaxLimit {
@@ -171,7 +145,9 @@ func (t *Table[T]) page(from source, r kv.Reader, q Query) (Page[T], error) {
 
 func (t *Table[T]) all(from source, r kv.Reader, q Query) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		for h, err := range hits(from, r, q) {
+		// The caller may write records ahead of the loop. A transaction's scan does not show those.
+		_, inTx := r.(transaction)
+		for h, err := range t.hits(from, r, q, !inTx) {
 			var v T
 			if err == nil {
 				v, err = t.decode(h.record)
@@ -184,10 +160,10 @@ func (t *Table[T]) all(from source, r kv.Reader, q Query) iter.Seq2[T, error] {
 }
 
 // hits yields the whole result of a query, up to its Limit.
-func hits(from source, r kv.Reader, q Query) iter.Seq2[hit, error] {
+func (t *Table[T]) hits(from source, r kv.Reader, q Query, ends bool) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
-		s, err := q.span()
-		if err != nil {
+		s, err := t.spanOf(from, r, q)
+		if s.ends = ends; err != nil {
 			yield(hit{}, err)
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/keypart"
 )
 
 // This file has what the calls on a whole table share. They work in small transactions, each of
@@ -52,7 +53,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 
 // nextKeys returns up to stepSize keys of the store that follow base+after, without base. The scan
 // is linearizable: it waits for writers that have read an earlier schema, and are still committing.
-func nextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []Key, err error) {
+func nextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []string, err error) {
 	err = persist(ctx, func() error {
 		keys = nil
 		for it, err := range n.Reader(ctx, kv.Linearizable()).Scan([]byte(base), kv.KeysOnly(),
@@ -60,7 +61,7 @@ func nextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []Key, 
 			if err != nil {
 				return err
 			}
-			keys = append(keys, Key{string(it.Key[len(base):])})
+			keys = append(keys, string(it.Key[len(base):]))
 		}
 		return nil
 	})
@@ -69,7 +70,7 @@ func nextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []Key, 
 
 // eachStep calls step with the keys that follow base, some at a time, until none is left. step
 // returns how many of them it has dealt with, which is at least one.
-func eachStep(ctx context.Context, n *kv.Node, base string, step func([]Key) (int, error)) error {
+func eachStep(ctx context.Context, n *kv.Node, base string, step func([]string) (int, error)) error {
 	for after := ""; ; {
 		keys, err := nextKeys(ctx, n, base, after)
 		if err != nil || len(keys) == 0 {
@@ -79,14 +80,27 @@ func eachStep(ctx context.Context, n *kv.Node, base string, step func([]Key) (in
 		if err != nil {
 			return err
 		}
-		after = keys[passed-1].text
+		after = keys[passed-1]
 	}
+}
+
+// eachID is eachStep for records and marks, whose keys end with an ID.
+func eachID(ctx context.Context, n *kv.Node, base string, step func([]Key) (int, error)) error {
+	return eachStep(ctx, n, base, func(keys []string) (int, error) { return step(idsOf(keys)) })
+}
+
+func idsOf(stored []string) []Key {
+	ids := make([]Key, len(stored))
+	for i, id := range stored {
+		ids[i] = Key{keypart.Untagged(id)}
+	}
+	return ids
 }
 
 // visit calls f with the records of some IDs, as far as they exist. It stops early if tx has
 // written much, and returns how many IDs it has passed.
 func (t *Table[T]) visit(tx *kv.Tx, ids []Key, f func(schema, *record) error) (int, error) {
-	_, s, err := t.withSchema(tx, t.keys.record(ids[0]))
+	_, s, err := t.withSchema(tx, t.keys.Record(ids[0].text))
 	if err != nil {
 		return 0, err
 	}
@@ -145,10 +159,9 @@ func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record, about string) error
 		return err
 	}
 	next := *old
-	next.indexed = nil
-	c := change[T]{table: t, tx: tx, old: old, next: &next, about: about}
-	if err := c.plan(s, v, true); err != nil {
+	c := change[T]{table: t, id: old.id, old: old, upkeep: true, about: about}
+	if next.indexed, err = c.listings(s, v); err != nil {
 		return err
 	}
-	return c.write()
+	return t.write(tx, s, old, &next)
 }

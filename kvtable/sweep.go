@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,8 +14,12 @@ import (
 
 // This file works off the marks that writers leave for indexes which they lack.
 
-// sweepRest is the pause after a sweep that has failed.
-const sweepRest = time.Second
+const (
+	sweepRest = time.Second // the pause after a sweep that has failed
+	// flagRest is how long an index stays flagged without a new mark. Setting the flag again writes
+	// every copy of the schema, so it should not happen for each mark.
+	flagRest = time.Minute
+)
 
 // startSweeping starts the table's one sweeper on a node.
 func (t *Table[T]) startSweeping(n *kv.Node) {
@@ -46,9 +51,16 @@ func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node) error {
 	if err != nil {
 		return err
 	}
-	base := t.keys.allMarks()
-	for e, err := range n.Watch(ctx, []byte(base), from, kv.AllGroups(), kv.KeysOnly()) {
-		if err != nil {
+	base := t.keys.AllMarks()
+	quiet, cancel := ctx, func() {}
+	if t.keys.Partitioned || t.hasSum() {
+		quiet, cancel = context.WithTimeout(ctx, flagRest)
+	}
+	defer cancel()
+	for e, err := range n.Watch(quiet, []byte(base), from, kv.AllGroups(), kv.KeysOnly()) {
+		if quiet.Err() != nil {
+			break
+		} else if err != nil {
 			return err
 		}
 		if name, _, _ := strings.Cut(string(e.Key[len(base):]), "/"); !e.Deleted &&
@@ -56,22 +68,54 @@ func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node) error {
 			break
 		}
 	}
+	if quiet.Err() != nil {
+		return t.clearFlags(ctx, n)
+	}
 	sleep(ctx, rand.N(pause/5)) // so that more marks gather, and processes begin at other moments
 	return nil
+}
+
+// clearFlags spares queries the scan for marks again, in the indexes that have none. A writer that
+// marks a record meanwhile has read the flag, and so conflicts with this.
+func (t *Table[T]) clearFlags(ctx context.Context, n *kv.Node) error {
+	return transact(ctx, n, func(tx *kv.Tx) error {
+		s, err := t.readSchema(tx, t.keys.AnySchema())
+		if err != nil {
+			return err
+		}
+		flagged := s.Marked
+		for _, x := range s.Indexes {
+			if !slices.Contains(s.Marked, x.Number) || tx.Room().Scans == 0 {
+				continue
+			}
+			if mark, err := (span{}).first(tx, t.keys.Marks(x.Name)); err != nil {
+				return err
+			} else if mark == "" {
+				flagged = slices.DeleteFunc(slices.Clone(flagged),
+					func(number int) bool { return number == x.Number })
+			}
+		}
+		if len(flagged) < len(s.Marked) {
+			s.Marked = flagged
+			t.keys.WriteSchema(tx, s)
+		}
+		return nil
+	})
 }
 
 // sweep works off the marks of the index. A record that this program cannot index keeps its mark,
 // and does not hold up the others.
 func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 	t := x.table
-	err := eachStep(ctx, n, t.keys.marks(x.name), func(ids []Key) (int, error) {
+	err := eachID(ctx, n, t.keys.Marks(x.name), func(ids []Key) (int, error) {
 		passed, _, err := t.step(ctx, n, ids, func(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			defer func() { // it would end the process, and again at each start
 				if p := recover(); p != nil {
 					unfit = fmt.Errorf("%w: record %q: panic: %v", ErrSchema, rec.id, p)
 				}
 			}()
-			if in := rec.in(s.named(x.name).Number); in != nil && in.marked {
+			stored := s.Named(x.name)
+			if in := rec.in(stored.Number); in != nil && in.Marked && stored.Sum == x.sum {
 				if err := t.reindex(tx, s, rec, x.name); err != nil {
 					unfit = err // an error of the store fails the transaction by itself
 				}
@@ -107,12 +151,12 @@ func (x *Index[T]) unmark(tx *kv.Tx, ids []Key) (passed int, _ error) {
 	var entries [][]byte
 	for size := 0; passed < len(ids) && size < stepBytes && len(entries) < 4096; passed++ {
 		id, in := ids[passed], records[passed].in(stored.Number)
-		if in != nil && in.marked {
+		if in != nil && in.Marked {
 			continue
 		}
-		if tx.Delete(t.keys.mark(x.name, id)); in != nil {
-			for _, key := range in.keys {
-				entry := t.keys.entry(x.name, key, id)
+		if tx.Delete(t.keys.Mark(x.name, id.text)); in != nil && !x.sum {
+			for _, key := range in.Keys {
+				entry := t.keys.Entry(x.name, key, id.text)
 				entries, size = append(entries, entry), size+len(entry)
 			}
 		}

@@ -3,14 +3,13 @@ package kvtable
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // Options configure a table. The zero value stores JSON that never expires.
@@ -30,6 +29,14 @@ type Options[T any] struct {
 	// the expiry that a record has. If the function changes, raise Version: an old program would
 	// give a record its old expiry again.
 	Expires func(T) time.Time
+	// Partitioned places each ID and each index key by its first part, such as the tenant. All that
+	// has the same first part lies in one group, in every partitioned table. So a transaction on it
+	// commits in that group, and a query with a Prefix asks no other. The price is that a partition
+	// cannot outgrow a group.
+	//
+	// Writes fail with ErrBuilding until Prepare has been called once. A table cannot change this
+	// option later: Prepare and writes then fail with ErrSchema.
+	Partitioned bool
 }
 
 // Codec converts values to bytes and back. It must be safe for concurrent use.
@@ -46,8 +53,8 @@ type Table[T any] struct {
 	options Options[T]
 	indexes []*Index[T]
 
-	keys       layout
-	schemas    [][]byte // the keys of the schema's copies, by shard
+	keys       tableformat.Layout
+	seen       seenTypes // of the IDs
 	lastSchema atomic.Pointer[parsedSchema]
 	sweeping   sync.Map // the nodes on which marks are worked off
 }
@@ -58,12 +65,12 @@ type Index[T any] struct {
 	name   string
 	keys   func(T) []Key
 	unique bool
+	sum    bool // it belongs to a Sum, and its keys are followed by amounts
+	seen   seenTypes
 }
 
-var validName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
-
 func mustBeName(name string) {
-	if !validName.MatchString(name) {
+	if !tableformat.IsName(name) {
 		panic(fmt.Sprintf(`kvtable: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
 	}
 }
@@ -77,10 +84,12 @@ func New[T any](name string, id func(T) Key, opts ...Options[T]) *Table[T] {
 	if mustBeName(name); id == nil || len(opts) > 1 {
 		panic("kvtable: New takes a function for the ID, and at most one Options")
 	}
-	t := &Table[T]{name: name, id: id, keys: layout("kvtable/" + name + "/")}
-	if t.schemas = t.keys.schemas(); len(opts) == 1 {
+	t := &Table[T]{name: name, id: id}
+	if len(opts) == 1 {
 		t.options = opts[0]
 	}
+	t.keys = tableformat.Layout{Prefix: tableformat.Root + name + "/",
+		Partitioned: t.options.Partitioned}
 	return t
 }
 
@@ -109,7 +118,7 @@ func (t *Table[T]) Multi(name string, keys func(T) []Key) *Index[T] {
 }
 
 // Prefix returns the prefix of all keys that the table has in the store, for Node.Snapshot.
-func (t *Table[T]) Prefix() []byte { return []byte(t.keys) }
+func (t *Table[T]) Prefix() []byte { return []byte(t.keys.Prefix) }
 
 // index returns the declared index with a name, or nil.
 func (t *Table[T]) index(name string) *Index[T] {
@@ -121,10 +130,22 @@ func (t *Table[T]) index(name string) *Index[T] {
 	return nil
 }
 
-// keysOf returns the keys that a value has in the index, sorted.
-func (x *Index[T]) keysOf(v T) []Key {
-	keys := slices.DeleteFunc(slices.Clone(x.keys(v)), Key.IsZero)
-	slices.SortFunc(keys, func(a, b Key) int { return strings.Compare(a.text, b.text) })
+// declared returns this program's declaration of a stored index or sum, or nil.
+func (t *Table[T]) declared(stored storedIndex) *Index[T] {
+	if x := t.index(stored.Name); x != nil && x.sum == stored.Sum {
+		return x
+	}
+	return nil
+}
+
+// keysOf returns the keys that a value has in the index, sorted, as a record lists them.
+func (x *Index[T]) keysOf(v T) (keys []string) {
+	for _, key := range x.keys(v) {
+		if !key.isNone() {
+			keys = append(keys, key.text)
+		}
+	}
+	slices.Sort(keys)
 	return slices.Compact(keys)
 }
 
@@ -139,16 +160,43 @@ func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
 	return t.decode(rec)
 }
 
+// GetMany returns the records with some IDs. An ID that no record has is not in the map.
+func (t *Table[T]) GetMany(r kv.Reader, ids ...Key) (map[Key]T, error) {
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id Key) bool { return len(id.text) > MaxKeySize })
+	records, err := t.readMany(r, ids)
+	if err != nil {
+		return nil, err
+	}
+	found := make(map[Key]T, len(ids))
+	for _, rec := range records {
+		if rec != nil {
+			if found[rec.id], err = t.decode(rec); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return found, nil
+}
+
 // read returns the record with an ID, or nil.
 func (t *Table[T]) read(r kv.Reader, id Key) (*record, error) {
 	if len(id.text) > MaxKeySize {
 		return nil, nil
 	}
-	it, err := r.Lookup(t.keys.record(id))
-	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+	it, err := lookUp(r, t.keys.Record(id.text))
+	if err != nil {
 		return nil, err
 	}
-	return t.keys.parse(it)
+	return t.parse(it)
+}
+
+// lookUp returns the zero Item for a key that holds nothing.
+func lookUp(r kv.Reader, key []byte) (kv.Item, error) {
+	it, err := r.Lookup(key)
+	if errors.Is(err, kv.ErrNotFound) {
+		return kv.Item{}, nil
+	}
+	return it, err
 }
 
 // readAtOnce is how many of the largest records fit into the answer to one GetMany.
@@ -160,14 +208,14 @@ func (t *Table[T]) readMany(r kv.Reader, ids []Key) ([]*record, error) {
 	for some := range slices.Chunk(ids, readAtOnce) {
 		keys := make([][]byte, len(some))
 		for i, id := range some {
-			keys[i] = t.keys.record(id)
+			keys[i] = t.keys.Record(id.text)
 		}
 		items, err := r.GetMany(keys)
 		if err != nil {
 			return nil, err
 		}
 		for _, it := range items {
-			rec, err := t.keys.parse(it)
+			rec, err := t.parse(it)
 			if err != nil {
 				return nil, err
 			}

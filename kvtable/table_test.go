@@ -185,9 +185,9 @@ func TestExpiry(t *testing.T) {
 		_, err := byEmail.Get(n.Reader(t.Context()), K("1"))
 		is(t, err, kv.ErrNotFound)
 		must(t, put(t, n, users, user{"a", "6", 200, nil}, user{"f", "1", 200, nil}))
-		time.Sleep(2 * outlive)
+		time.Sleep(2 * time.Minute)
 		lists(t, n, byEmail, Query{}, "f", "d", "e", "a")
-		time.Sleep(3 * outlive)
+		time.Sleep(3 * time.Minute)
 		if left := countEntries(t, n); left > 0 {
 			t.Errorf("%d entries are left", left)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/keypart"
 )
 
 // Change is a committed change of a record, or one of the markers that a kv.Event can be. A record
@@ -28,7 +29,7 @@ type Change[T any] struct {
 func (t *Table[T]) Follow(
 	ctx context.Context, n *kv.Node, prefix Key, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	return t.changes(n.Follow(ctx, t.keys.record(prefix), opts...))
+	return t.changes(n.Follow(ctx, t.keys.Record(prefix.text), opts...))
 }
 
 // Watch yields the changes of the records whose IDs begin with prefix, as Node.Watch with
@@ -38,7 +39,7 @@ func (t *Table[T]) Watch(
 	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
 	opts = append(slices.Clip(opts), kv.AllGroups())
-	return t.changes(n.Watch(ctx, t.keys.record(prefix), from, opts...))
+	return t.changes(n.Watch(ctx, t.keys.Record(prefix.text), from, opts...))
 }
 
 func (t *Table[T]) changes(events iter.Seq2[kv.Event, error]) iter.Seq2[Change[T], error] {
@@ -47,11 +48,11 @@ func (t *Table[T]) changes(events iter.Seq2[kv.Event, error]) iter.Seq2[Change[T
 			c := Change[T]{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
 				Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}
 			if e.Key != nil {
-				c.ID = Key{string(e.Key[len(t.keys.records()):])}
+				c.ID = Key{keypart.Untagged(string(e.Key[len(t.keys.Records()):]))}
 			}
 			if e.Value != nil && !e.Deleted {
 				var rec *record
-				rec, err = t.keys.parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
+				rec, err = t.parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
 				if err == nil {
 					c.Value, err = t.decode(rec)
 				}

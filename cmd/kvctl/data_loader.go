@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cmd/kvctl/internal/source"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // loader is the source.Sink that writes to a cluster, and keeps the account of an import.
@@ -76,7 +76,7 @@ func (l *loader) Put(e admin.Entry) error {
 		e.Key = append([]byte(l.prefix), e.Key...)
 	}
 	e.Version = ""
-	switch table, id := rawtable.Locate(e.Key); {
+	switch table, id := tableformat.Locate(e.Key); {
 	case len(e.Key) == 0 || len(e.Key) > kv.MaxKeySize:
 		l.LeaveOut(e.Key, "the key is empty, or has more than 32 KiB")
 	case len(e.Value) > kv.MaxValueSize:
@@ -85,7 +85,7 @@ func (l *loader) Put(e admin.Entry) error {
 		l.expired++
 	case ofArchive(e.Key):
 		l.ofArchive++
-	case !l.raw && table != "" && id == "":
+	case !l.raw && table.Prefix != "" && id == "":
 		l.derived++
 	case !l.raw && bytes.HasPrefix(e.Key, []byte(admin.QueueRoot)):
 		l.LeaveOut(e.Key, "the key belongs to a queue, whose jobs may be done by now; -raw "+

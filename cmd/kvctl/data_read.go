@@ -72,9 +72,9 @@ func (g *getJob) run(ctx context.Context, c *console, args []string) error {
 	}
 	e := found[0]
 	if g.record {
-		r, err := rawtable.Decode(e.Value)
-		if _, id := rawtable.Locate(key); err != nil || id == "" {
-			return rawtable.ErrFormat
+		r, err := rawtable.Decode(key, e.Value)
+		if err != nil {
+			return err
 		}
 		e.Value = r.Data
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/internal/timeflag"
 )
 
@@ -52,7 +52,7 @@ var owners = []owner{
 // write.
 func (ch *change) warnings(keys ...[]byte) (text []string, _ error) {
 	for _, key := range keys {
-		if _, id := rawtable.Locate(key); ch.Records && id == "" {
+		if _, id := tableformat.Locate(key); ch.Records && id == "" {
 			return nil, usagef("-record is for keys like kvtable/NAME/r/ID#, and not %s",
 				ch.brief(key))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // Send hands a page to the client.
@@ -30,8 +31,8 @@ func Read(ctx context.Context, n *kv.Node, q admin.Query, send Send) error {
 		}
 	case q.Export:
 		prefix := q.Common()
-		if table, _ := rawtable.Locate(prefix); table != "" {
-			prefix = []byte(table) // with the names of its indexes
+		if table, _ := tableformat.Locate(prefix); table.Prefix != "" {
+			prefix = []byte(table.Prefix) // with the names of its indexes
 		}
 		err = n.Snapshot(ctx, prefix, func(tx *kv.ReadTx) error { return r.scan(tx) })
 		if errors.Is(err, kv.ErrVersionGone) {
@@ -54,7 +55,7 @@ type reading struct {
 	page  admin.Page
 	found int
 
-	table   rawtable.Table // of the last record
+	table   tableformat.Layout // of the last record
 	indexes map[int]string
 }
 
@@ -116,17 +117,16 @@ func (r *reading) add(from kv.Reader, it kv.Item) (err error) {
 
 // indexesOf returns nil for a key that is no record.
 func (r *reading) indexesOf(from kv.Reader, key []byte) (map[int]string, error) {
-	t, id := rawtable.Locate(key)
+	t, id := tableformat.Locate(key)
 	if id == "" {
 		return nil, nil
 	}
 	if t != r.table {
-		value, err := from.Get(t.SchemaKey())
+		value, err := from.Get(t.AnySchema())
 		if err != nil && !errors.Is(err, kv.ErrNotFound) {
 			return nil, err
 		}
-		s, _ := rawtable.DecodeSchema(value) // without names, an import marks the records
-		r.table, r.indexes = t, s.Names()
+		r.table, r.indexes = t, rawtable.IndexNames(value)
 	}
 	return r.indexes, nil
 }

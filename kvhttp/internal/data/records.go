@@ -6,15 +6,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 const (
@@ -26,26 +26,27 @@ const (
 // loadRecord imports a record with its index entries.
 func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 	var p *rawtable.Place
-	r, err := rawtable.Decode(e.Value)
+	r, err := rawtable.Decode(e.Key, e.Value)
 	if err == nil {
 		p, err = rawtable.Open(tx, e.Key)
 	}
 	switch {
 	case err != nil:
 	case w.Overwrite || !p.Item.Exists():
-		if r, err = p.Put(r, e.Indexes, expiry(e)); err == nil {
-			if s.Done++; r.Marked() {
+		r.Expires = expiry(e)
+		if r, err = p.Put(*r, e.Indexes); err == nil {
+			if s.Done++; r.Indexed.Marked() {
 				s.marked = append(s.marked, tentative{p, r})
 			}
 		}
-	case p.Old.SameValue(r):
-		if s.Same++; p.Old.Marked() {
+	case p.Old.Version == r.Version && bytes.Equal(p.Old.Data, r.Data):
+		if s.Same++; p.Old.Indexed.Marked() {
 			s.Unindexed++
 		}
 	default:
 		s.LeftOut = append(s.LeftOut, admin.LeftOut{Key: e.Key, Why: otherValue})
 	}
-	if errors.Is(err, rawtable.ErrFormat) || errors.Is(err, rawtable.ErrTaken) {
+	if rawtable.Refused(err) {
 		s.LeftOut, err = append(s.LeftOut, admin.LeftOut{Key: e.Key, Why: err.Error()}), nil
 	}
 	return err
@@ -54,13 +55,13 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 // tentative is a record that was written with a mark.
 type tentative struct {
 	before  *rawtable.Place
-	written rawtable.Record
+	written *tableformat.Record
 }
 
 // untouched reports whether no program has indexed the record. A program rewrites it with all the
 // indexes that it has. The table may have others.
 func (t tentative) untouched(it kv.Item) bool {
-	return t.written.Marked() && t.written.Is(it.Value)
+	return t.written.Indexed.Marked() && t.before.Is(t.written, it.Value)
 }
 
 // takeBack restores what the key has held, and reports whether the record was still untouched.
@@ -68,7 +69,7 @@ func (w *writing) takeBack(ctx context.Context, t tentative) (undone bool, _ err
 	err := w.n.Transact(ctx, func(tx *kv.Tx) error {
 		p, err := rawtable.Open(tx, t.before.Item.Key)
 		if undone = err == nil && t.untouched(p.Item); undone && t.before.Item.Exists() {
-			_, err = p.Put(t.before.Old, t.before.Indexes(), t.before.Item.ExpiresAt)
+			_, err = p.Put(*t.before.Old, t.before.Indexes())
 		} else if undone {
 			p.Delete()
 		}
@@ -127,20 +128,20 @@ func eventually(ctx context.Context, holds func() bool) bool {
 // keys. So correct marks the record, and takes the change back unless such a program indexes it.
 func (w *writing) correct(ctx context.Context, e admin.Entry) error {
 	var before *rawtable.Place
-	var written rawtable.Record
+	var written *tableformat.Record
 	err := w.n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		if before, err = rawtable.Open(tx, e.Key); err != nil {
 			return err
 		} else if !before.Item.Exists() {
 			return &kv.ConflictError{Key: e.Key}
 		}
-		next := before.Old
+		next := *before.Old
 		next.Data = e.Value
 		if err = w.checkVersion(before.Item); err == nil {
-			err = checkValue(e.Key, before.Old.Data, next.Data)
+			err = checkValue(next.ID, before.Old.Data, next.Data)
 		}
 		if err == nil {
-			written, err = before.Put(next, nil, before.Item.ExpiresAt)
+			written, err = before.Put(next, nil)
 		}
 		return err
 	})
@@ -174,7 +175,7 @@ func (w *writing) correct(ctx context.Context, e admin.Entry) error {
 
 // checkValue catches the slips that no program would notice in time. A table with another codec
 // than JSON gets no check.
-func checkValue(key, old, next []byte) error {
+func checkValue(id string, old, next []byte) error {
 	if !json.Valid(old) {
 		return nil
 	}
@@ -187,12 +188,8 @@ func checkValue(key, old, next []byte) error {
 		return errors.New("nothing was changed: a field would get another JSON type than it has")
 	}
 	had, has := leaves(old), leaves(next)
-	_, id := rawtable.Locate(key)
-	for part := range strings.SplitSeq(strings.TrimSuffix(id, "#"), "#") {
-		if len(part) > 2 && part[0] == '!' {
-			part = part[2:] // the digits of a number
-		}
-		part, _ = url.PathUnescape(strings.NewReplacer("|0", "{", "|1", "|").Replace(part))
+	for _, encoded := range keypart.Split(id) {
+		part := fmt.Sprint(keypart.Parse(encoded))
 		if slices.Contains(had, part) && !slices.Contains(has, part) {
 			return fmt.Errorf("nothing was changed: the new value lacks %.100q, which is a "+
 				"part of the record's ID; give the whole value, with the same ID", part)

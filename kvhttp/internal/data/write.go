@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // Write carries out a write. If one with several entries fails, some of them may be written.
@@ -157,7 +158,7 @@ func (w *writing) load(ctx context.Context) error {
 	var records []admin.Entry
 	groups := make([][]admin.Entry, len(view.Groups)+1)
 	for _, e := range w.List {
-		if _, id := rawtable.Locate(e.Key); w.Records && id != "" {
+		if _, id := tableformat.Locate(e.Key); w.Records && id != "" {
 			records = append(records, e)
 		} else {
 			i := owners[cluster.KeySlot(e.Key)]

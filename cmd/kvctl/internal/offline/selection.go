@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // Selection collects the records that a query covers. Fill it from one source, call Pages, and
@@ -22,7 +23,7 @@ type Selection struct {
 	sorter  sorter
 	places  uint64 // records so far
 	slots   [cluster.NumSlots]slotState
-	schemas map[rawtable.Table]schemaAt
+	schemas map[string]schemaAt // by the prefix of the table
 }
 
 type slotState struct {
@@ -39,7 +40,7 @@ type schemaAt struct {
 // Select returns an empty selection.
 func Select(q admin.Query) *Selection {
 	return &Selection{query: q, sorter: sorter{runBytes: 24 << 20},
-		schemas: map[rawtable.Table]schemaAt{}}
+		schemas: map[string]schemaAt{}}
 }
 
 // Close removes the temporary file.
@@ -60,10 +61,8 @@ func (s *Selection) add(block []byte, slots cluster.SlotSet) error {
 			return err
 		}
 		if slots.Has(r.Slot) && !record.Hidden(r.Slot, r.Key) {
-			if t, _ := rawtable.Locate(r.Key); t != "" && bytes.Equal(r.Key, t.SchemaKey()) {
-				// Without names, an import marks the records.
-				schema, _ := rawtable.DecodeSchema(r.Value)
-				s.schemas[t] = schemaAt{s.places, r.Slot, schema.Names()}
+			if t, _ := tableformat.Locate(r.Key); t.Prefix != "" && bytes.Equal(r.Key, t.AnySchema()) {
+				s.schemas[t.Prefix] = schemaAt{s.places, r.Slot, rawtable.IndexNames(r.Value)}
 			}
 			if s.query.Covers(r.Key) {
 				err = s.sorter.add(s.places, block[:size])
@@ -147,8 +146,8 @@ func (s *Selection) entry(r record.Record) admin.Entry {
 	if h := s.slots[r.Slot].history; h != nil && !s.query.Export && h.VersionAt(r.LSN).Epoch() > 0 {
 		e.Version = h.VersionAt(r.LSN).String()
 	}
-	if t, id := rawtable.Locate(r.Key); id != "" && s.query.Export {
-		if schema := s.schemas[t]; schema.place >= s.slots[schema.slot].first {
+	if t, id := tableformat.Locate(r.Key); id != "" && s.query.Export {
+		if schema := s.schemas[t.Prefix]; schema.place >= s.slots[schema.slot].first {
 			e.Indexes = schema.names
 		}
 	}

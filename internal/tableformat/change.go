@@ -1,0 +1,195 @@
+package tableformat
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// Limits of a record.
+const (
+	MaxRecordSize = 1 << 20 // bytes of what Encode returns
+	MaxIndexKeys  = 256     // in all indexes together
+)
+
+// What belongs to a record expires after it, because it may be in a group with another clock.
+const (
+	// entriesOutlive is short, because a query looks up the record of every entry that it passes.
+	// It covers what the hosts' ideas of the cluster's time differ by.
+	entriesOutlive = time.Second
+	// claimsOutlive holds for claims and marks. A unique index must survive worse clocks too.
+	claimsOutlive = time.Minute
+)
+
+// ErrExpires refuses a record with an expiry.
+var ErrExpires = errors.New("a record that expires cannot be in a table with a sum")
+
+// TakenError refuses a record, because another one has its key in a unique index.
+type TakenError struct{ Index, Key, Holder string }
+
+func (e *TakenError) Error() string {
+	return fmt.Sprintf("another record has its key in the unique index %q", e.Index)
+}
+
+// Change replaces a record, and keeps the entries, claims, marks and counters as the record lists
+// them.
+type Change struct {
+	Layout
+	Schema    Schema  // as the transaction has read it
+	Old, Next *Record // Old may be nil
+	// Anew also writes the entries and claims that the old record says it has.
+	Anew bool
+}
+
+// Write adds the change to a transaction. If it fails, it has written nothing. Its own errors are
+// *TakenError, ErrExpires and kv.ErrTooLarge.
+func (c Change) Write(tx *kv.Tx) error {
+	value := c.Encode(c.Next)
+	if err := c.check(tx, value); err != nil {
+		return err
+	}
+	flagged := slices.Clip(c.Schema.Marked)
+	for _, x := range c.Schema.Indexes {
+		if !x.Kept() {
+			continue
+		}
+		had, now := c.Old.In(x.Number), c.Next.In(x.Number)
+		if x.Sum {
+			c.recount(tx, x.Name, had, now)
+		} else {
+			c.dropKeys(tx, x, c.Next.ID, had, now)
+			c.setKeys(tx, x)
+		}
+		// A mark that is no longer needed is left to the sweep.
+		if now != nil && now.Marked {
+			tx.Set(c.Mark(x.Name, c.Next.ID), nil, c.expiry(claimsOutlive)...)
+			if !c.Schema.MayHaveMarks(x) {
+				flagged = append(flagged, x.Number)
+			}
+		}
+	}
+	if len(flagged) > len(c.Schema.Marked) {
+		c.Schema.Marked = flagged
+		c.WriteSchema(tx, c.Schema)
+	}
+	tx.Set(c.Record(c.Next.ID), value, c.expiry(0)...)
+	return nil
+}
+
+func (c Change) expiry(later time.Duration) []kv.WriteOption {
+	if c.Next.Expires.IsZero() {
+		return nil
+	}
+	return []kv.WriteOption{kv.ExpireAt(c.Next.Expires.Add(later))}
+}
+
+func (c Change) check(tx *kv.Tx, value []byte) error {
+	keys := 0
+	for _, x := range c.Next.Indexed {
+		keys += len(x.Keys)
+	}
+	switch {
+	case keys > MaxIndexKeys:
+		return c.tooLarge("index keys", MaxIndexKeys)
+	case len(value) > MaxRecordSize:
+		return c.tooLarge("bytes", MaxRecordSize)
+	case !c.Next.Expires.IsZero() && c.Schema.HasSum():
+		return ErrExpires
+	}
+	for _, x := range c.Schema.Indexes {
+		if now := c.Next.In(x.Number); x.Kept() && now != nil && now.Claimed && !now.Marked {
+			for _, key := range c.keysToSet(x) {
+				if err := c.mayClaim(tx, x, key); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (c Change) tooLarge(what string, limit int) error {
+	return fmt.Errorf("%w: record %.100q of table %q has more than %d %s",
+		kv.ErrTooLarge, c.Next.ID, c.Name(), limit, what)
+}
+
+// mayClaim checks that no other record has a key. A claim may outlive its record, so the record
+// decides.
+func (c Change) mayClaim(tx *kv.Tx, x Index, key string) error {
+	var it kv.Item
+	holder, err := tx.Get(c.Claim(x.Name, key))
+	if err == nil && string(holder) != c.Next.ID {
+		it, err = tx.Lookup(c.Record(string(holder)))
+	}
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return err
+	}
+	other, err := c.Decode(it)
+	if err != nil {
+		return fmt.Errorf("%q has a key of the unique index %q, but %w", it.Key, x.Name, err)
+	} else if other.In(x.Number).Has(key) {
+		return &TakenError{x.Name, key, other.ID}
+	}
+	return nil
+}
+
+// keysToSet returns the keys of the next record whose entries are not yet as they should be.
+func (c Change) keysToSet(x Index) []string {
+	had, now := c.Old.In(x.Number), c.Next.In(x.Number)
+	switch {
+	case now == nil:
+		return nil
+	case c.Anew || had == nil || !c.Old.Expires.Equal(c.Next.Expires),
+		!now.Marked && (had.Marked || had.Claimed != now.Claimed):
+		return now.Keys
+	}
+	return slices.DeleteFunc(slices.Clone(now.Keys), had.Has)
+}
+
+func (c Change) setKeys(tx *kv.Tx, x Index) {
+	id, now := c.Next.ID, c.Next.In(x.Number)
+	for _, key := range c.keysToSet(x) {
+		tx.Set(c.Entry(x.Name, key, id), nil, c.expiry(entriesOutlive)...)
+		if now.Claimed && !now.Marked {
+			tx.Set(c.Claim(x.Name, key), []byte(id), c.expiry(claimsOutlive)...)
+		}
+	}
+}
+
+// dropKeys deletes the entries and claims that a record has had, and does not keep.
+func (l Layout) dropKeys(tx *kv.Tx, x Index, id string, had, now *Listing) {
+	if had == nil {
+		return
+	}
+	for _, key := range had.Keys {
+		kept := now.Has(key)
+		if !kept {
+			tx.Delete(l.Entry(x.Name, key, id))
+		}
+		if had.Claimed && !(kept && now.Claimed) {
+			tx.Delete(l.Claim(x.Name, key))
+		}
+	}
+}
+
+// Delete deletes a record with its entries, claims and marks, and takes it out of the sums.
+func (l Layout) Delete(tx *kv.Tx, s Schema, old *Record) {
+	for _, x := range s.Indexes {
+		had := old.In(x.Number)
+		if had == nil || !x.Kept() {
+			continue
+		}
+		if x.Sum {
+			l.recount(tx, x.Name, had, nil)
+		} else {
+			l.dropKeys(tx, x, old.ID, had, nil)
+		}
+		if had.Marked {
+			tx.Delete(l.Mark(x.Name, old.ID))
+		}
+	}
+	tx.Delete(l.Record(old.ID))
+}

@@ -1,0 +1,11 @@
+// Package tableformat is the stored format of tables, which docs/reference/formats.md describes.
+// Package kvtable uses it with the Go types of the records, and package rawtable without them.
+//
+//	layout.go   the keys of a table
+//	record.go   the value of a record
+//	schema.go   the list of indexes
+//	sum.go      the counters of sums
+//	change.go   the writes that replace or delete a record
+//
+// IDs and index keys are the texts of package keypart, without a hash tag. Only Layout adds one.
+package tableformat

@@ -1,0 +1,122 @@
+package tableformat
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/keypart"
+)
+
+// Root is what the keys of all tables begin with.
+const Root = "kvtable/"
+
+// Layout makes the keys of one table.
+type Layout struct {
+	Prefix      string // Root, the table's name, and a slash
+	Partitioned bool   // the first part of each ID and index key is its hash tag
+}
+
+// Locate returns the table of a key, or the zero Layout. If the key is that of a record, it also
+// returns the ID. Only such a key tells whether the table is partitioned.
+func Locate(key []byte) (l Layout, id string) {
+	rest, ok := bytes.CutPrefix(key, []byte(Root))
+	name, rest, named := bytes.Cut(rest, []byte("/"))
+	if !ok || !named {
+		return l, ""
+	}
+	if rest, ok = bytes.CutPrefix(rest, []byte("r/")); ok {
+		id = string(rest)
+	}
+	return Layout{Root + string(name) + "/", keypart.IsTagged(id)}, keypart.Untagged(id)
+}
+
+// Name returns the name of the table.
+func (l Layout) Name() string { return l.Prefix[len(Root) : len(l.Prefix)-1] }
+
+// Records returns the prefix of the records.
+func (l Layout) Records() string { return l.Prefix + "r/" }
+
+// Entries returns the prefix of an index's entries.
+func (l Layout) Entries(index string) string { return l.Prefix + "i/" + index + "/" }
+
+// Claims returns the prefix of a unique index's claims.
+func (l Layout) Claims(index string) string { return l.Prefix + "u/" + index + "/" }
+
+// AllMarks returns the prefix of the marks of all indexes.
+func (l Layout) AllMarks() string { return l.Prefix + "m/" }
+
+// Marks returns the prefix of an index's marks.
+func (l Layout) Marks(index string) string { return l.AllMarks() + index + "/" }
+
+// Stored returns an ID or an index key, or its beginning, as it follows one of the prefixes.
+// keypart.Untagged is the way back.
+func (l Layout) Stored(key string) string {
+	if l.Partitioned {
+		return keypart.Tagged(key)
+	}
+	return key
+}
+
+// Place is where a record stands in an index. The space sorts below every part, so equal keys sort
+// by ID, and before longer keys.
+func (l Layout) Place(key, id string) string { return l.Stored(key) + " " + id }
+
+// ParsePlace undoes Place. Of what Stored returns, it finds only the key.
+func ParsePlace(place string) (key, id string) {
+	key, id, _ = strings.Cut(place, " ")
+	return keypart.Untagged(key), id
+}
+
+// Record returns the key of a record.
+func (l Layout) Record(id string) []byte { return []byte(l.Records() + l.Stored(id)) }
+
+// Entry exists for each key that a record has in an index.
+func (l Layout) Entry(index, key, id string) []byte {
+	return []byte(l.Entries(index) + l.Place(key, id))
+}
+
+// Claim holds the ID of the record that has a key of a unique index.
+func (l Layout) Claim(index, key string) []byte { return []byte(l.Claims(index) + l.Stored(key)) }
+
+// Mark says that a program without the index has written the record.
+func (l Layout) Mark(index, id string) []byte { return []byte(l.Marks(index) + l.Stored(id)) }
+
+// Built holds the number of an index that may answer queries. It sorts before the marks, so that
+// one scan reads both. An index for which Schema.Flags holds has no such key.
+func (l Layout) Built(index string) []byte { return []byte(l.Marks(index)) }
+
+// Progress holds the ID of the last record that a build has passed, as it is stored.
+func (l Layout) Progress(x Index) []byte {
+	return fmt.Appendf(nil, "%sb/%s/%d/%t", l.Prefix, x.Name, x.Number, x.Unique)
+}
+
+// shardTags has, for each shard, the lowest number that puts a key there as its hash tag.
+var shardTags = func() (tags [cluster.NumShards]string) {
+	for number, left := 0, len(tags); left > 0; number++ {
+		tag := "{" + strconv.Itoa(number) + "}"
+		if shard := cluster.KeySlot([]byte(tag)).Shard(); tags[shard] == "" {
+			tags[shard], left = tag, left-1
+		}
+	}
+	return tags
+}()
+
+// Schemas returns, for each shard, the key of its copy of the schema.
+func (l Layout) Schemas() [][]byte {
+	keys := make([][]byte, len(shardTags))
+	for shard, tag := range shardTags {
+		keys[shard] = []byte(l.Prefix + "s/" + tag)
+	}
+	return keys
+}
+
+// SchemaBeside returns the key of the schema's copy in the shard of a key.
+func (l Layout) SchemaBeside(key []byte) []byte {
+	return []byte(l.Prefix + "s/" + shardTags[cluster.KeySlot(key).Shard()])
+}
+
+// AnySchema returns the key of one copy of the schema, always the same.
+func (l Layout) AnySchema() []byte { return []byte(l.Prefix + "s/{0}") }

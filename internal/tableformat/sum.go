@@ -1,0 +1,77 @@
+package tableformat
+
+import (
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+)
+
+// Counted returns what a record lists in a sum: its key, followed by its amount.
+func Counted(key string, amount int64) string { return key + strconv.FormatInt(amount, 10) }
+
+// ParseCounted undoes Counted. What is not valid counts for nothing. That includes math.MinInt64,
+// which could not be subtracted again.
+func ParseCounted(text string) (key string, amount int64, valid bool) {
+	end := strings.LastIndexByte(text, '#') + 1
+	amount, err := strconv.ParseInt(text[end:], 10, 64)
+	return text[:end], amount, err == nil && end > 0 && amount != math.MinInt64
+}
+
+// Counted returns the key and the amount with which the counters of a sum include a record. The
+// listing may be nil.
+func (x *Listing) Counted() (key string, amount int64, counted bool) {
+	if x == nil || len(x.Keys) != 1 {
+		return "", 0, false
+	}
+	return ParseCounted(x.Keys[0])
+}
+
+// Counters returns the prefix of a sum's counters.
+func (l Layout) Counters(sum string) string { return l.Prefix + "c/" + sum + "/" }
+
+// Repairs counts the transactions that have repaired the counters of a sum.
+func (l Layout) Repairs(sum string) []byte { return []byte(l.Prefix + "b/" + sum + "/repairs") }
+
+// CounterPair returns the keys that hold how many records have a key in a sum, and the sum of their
+// amounts. They share a slot, so that one request reads both at one moment. A counter that does not
+// exist is 0. ParsePlace finds the key in what follows Counters.
+func (l Layout) CounterPair(sum, key string) (count, amount []byte) {
+	tag := ""
+	if !l.Partitioned {
+		tag = "{" + strconv.Itoa(int(cluster.KeySlot([]byte(key)))) + "}"
+	}
+	base := l.Counters(sum) + l.Place(key, tag)
+	return []byte(base + "n"), []byte(base + "s")
+}
+
+// recount moves a record in the counters of a sum. Either listing may be nil.
+func (l Layout) recount(tx *kv.Tx, sum string, had, now *Listing) {
+	add := func(key string, count, amount int64) {
+		countKey, amountKey := l.CounterPair(sum, key)
+		if count != 0 {
+			tx.Add(countKey, count)
+		}
+		if amount != 0 {
+			tx.Add(amountKey, amount)
+		}
+	}
+	oldKey, old, was := had.Counted()
+	newKey, next, is := now.Counted()
+	switch {
+	case was && is && oldKey == newKey && (old < 0) == (next < 0):
+		add(newKey, 0, next-old) // two steps could overflow on their way to a sum that fits
+	case was && is && oldKey == newKey:
+		add(newKey, 0, -old) // their difference may not fit, and both steps go the same way
+		add(newKey, 0, next)
+	default:
+		if was {
+			add(oldKey, -1, -old)
+		}
+		if is {
+			add(newKey, 1, next)
+		}
+	}
+}

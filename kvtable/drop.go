@@ -1,0 +1,83 @@
+package kvtable
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// DropUnique lets records share keys in an index that was unique. The index stays, and answers all
+// the while. A declaration with Index does not do this, because a program that was rolled back must
+// not end the uniqueness. Call it when no running program declares the index with Unique: a Prepare
+// that does would make it unique again.
+//
+// It is no error if the index is not unique, or does not exist.
+func (t *Table[T]) DropUnique(ctx context.Context, n *kv.Node, name string) error {
+	if !tableformat.IsName(name) {
+		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
+	}
+	for {
+		x, err := t.lookUp(ctx, n, name)
+		if err != nil || !x.Unique {
+			return err
+		}
+		plain := x // each record keeps its claims until it is written again
+		plain.Unique, plain.Claimed = false, false
+		if err := t.advance(ctx, n, x, plain); err != nil {
+			return err
+		}
+	}
+}
+
+// DropIndex removes an index or a sum from the store, whether or not this program declares it.
+// Writers then stop keeping it, and queries of it fail. So call it when no running program declares
+// it: a Prepare that does would build it again.
+//
+// It is no error if there is no such index. After an error, call it again to delete what is left.
+func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error {
+	if !tableformat.IsName(name) {
+		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
+	}
+	for {
+		x, err := t.lookUp(ctx, n, name)
+		if err != nil || x.Number == 0 {
+			return err
+		} else if x.Dropped {
+			return t.clear(ctx, n, x)
+		}
+		dropped := storedIndex{Name: name, Number: x.Number, Dropped: true}
+		if err := t.advance(ctx, n, x, dropped); err != nil {
+			return err
+		}
+	}
+}
+
+// clear deletes the keys of a dropped index. Each step reads the schema, because another process
+// may register a new index with the same name.
+func (t *Table[T]) clear(ctx context.Context, n *kv.Node, x storedIndex) error {
+	replaced := errors.New("the index was registered again")
+	bases := []string{t.keys.Entries(x.Name), t.keys.Claims(x.Name), t.keys.Marks(x.Name),
+		t.keys.Counters(x.Name)}
+	for _, base := range bases {
+		if err := eachStep(ctx, n, base, func(keys []string) (int, error) {
+			return len(keys), transact(ctx, n, func(tx *kv.Tx) error {
+				if now, err := t.storedIndex(tx, x.Name); now != x {
+					return cmp.Or(err, replaced)
+				}
+				for _, key := range keys {
+					tx.Delete([]byte(base + key))
+				}
+				return nil
+			})
+		}); errors.Is(err, replaced) {
+			break
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package kvtable
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/keypart"
+)
+
+// This file tells a query whether its index is built, and which records are marked.
+
+// maxMarks is how many marked records a query reads before it gives up with ErrBuilding.
+const maxMarks = 500
+
+func (x *Index[T]) notBuilt() error {
+	return fmt.Errorf("%w: %s waits for Prepare, or was dropped", ErrBuilding, x.title())
+}
+
+// builtIn returns the index as the schema has it, if it may answer queries.
+func (x *Index[T]) builtIn(s schema) (storedIndex, error) {
+	stored := s.Named(x.name)
+	if !stored.Kept() || !stored.Built || stored.Sum != x.sum {
+		return stored, x.notBuilt()
+	}
+	return stored, nil
+}
+
+// state reads the copy of the schema in the partition of a span. It returns the number of the index,
+// and whether that may have marks.
+func (x *Index[T]) state(r kv.Reader, in span) (number int, flagged bool, _ error) {
+	t := x.table
+	s, err := t.readSchema(r, []byte(t.keys.Entries(x.name)+in.prefix))
+	if err != nil {
+		return 0, false, err
+	}
+	stored, err := x.builtIn(s)
+	return stored.Number, s.MayHaveMarks(stored), err
+}
+
+// readMarks returns the number of the index, and the records that have a mark. Some may be nil.
+func (x *Index[T]) readMarks(r kv.Reader, in span) (number int, _ []*record, err error) {
+	t := x.table
+	if t.keys.Partitioned || x.sum {
+		var flagged bool
+		if number, flagged, err = x.state(r, in); err != nil || !flagged {
+			return number, nil, err
+		}
+	}
+	base := t.keys.Marks(x.name)
+	var ids []Key
+	for it, err := range r.Scan([]byte(base), kv.Limit(maxMarks+2)) {
+		if err != nil {
+			return 0, nil, err
+		} else if len(it.Key) > len(base) {
+			ids = append(ids, Key{keypart.Untagged(string(it.Key[len(base):]))})
+		} else if number == 0 {
+			number, _ = strconv.Atoi(string(it.Value))
+		}
+	}
+	if number == 0 {
+		return 0, nil, x.notBuilt()
+	} else if len(ids) > maxMarks {
+		return 0, nil, fmt.Errorf("%w: programs without %s have written more than %d records; if "+
+			"that lasts, Check names those that this program cannot index",
+			ErrBuilding, x.title(), maxMarks)
+	}
+	records, err := t.readMany(r, ids)
+	return number, records, err
+}
+
+// stillBuilt fails if the index with this number was dropped, and so may have lost entries while a
+// query read them.
+func (x *Index[T]) stillBuilt(r kv.Reader, in span, number int) (err error) {
+	var now int
+	if t := x.table; t.keys.Partitioned || x.sum {
+		now, _, err = x.state(r, in)
+	} else {
+		var built kv.Item
+		built, err = lookUp(r, t.keys.Built(x.name))
+		now, _ = strconv.Atoi(string(built.Value))
+	}
+	if err == nil && now != number {
+		return x.notBuilt()
+	}
+	return err
+}

@@ -1,0 +1,153 @@
+package kvtable
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// Sum keeps, for each key, how many records have it and what their amounts add up to. Reading a key
+// costs the same however many records it counts.
+type Sum[T any] struct{ index *Index[T] }
+
+// Total is what a sum has for one key.
+type Total struct {
+	Key        Key
+	Count, Sum int64
+}
+
+// Sum declares a sum. of returns the key under which a record counts, and its amount. A record for
+// which it returns the zero Key is not counted.
+//
+// A sum is built, marked and dropped as an index is, and shares its names with the indexes. Writers
+// only add to its counters, so they do not conflict with each other. A transaction that reads the
+// sum does conflict with them. If a total would overflow, the commit fails with kv.ErrOverflow. An
+// amount of math.MinInt64 is kv.ErrInvalid.
+//
+// Sum panics in a table with Options.Expires, because records expire without a transaction. Programs
+// on v0.4 of this package cannot use a table while it has a sum.
+func (t *Table[T]) Sum(name string, of func(T) (Key, int64)) *Sum[T] {
+	if t.options.Expires != nil {
+		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so can have no sum", t.name))
+	}
+	x := t.Index(name, func(v T) Key {
+		key, amount := of(v)
+		if key.isNone() {
+			return Key{}
+		}
+		return Key{tableformat.Counted(key.text, amount)}
+	})
+	x.sum = true
+	return &Sum[T]{x}
+}
+
+func (t *Table[T]) hasSum() bool {
+	return slices.ContainsFunc(t.indexes, func(x *Index[T]) bool { return x.sum })
+}
+
+// Get returns the total of exactly this key, or the zero Total if no record has it. For the total of
+// all keys with a prefix, add up what All yields, or declare a sum with the shorter key.
+func (s *Sum[T]) Get(r kv.Reader, key Key) (Total, error) {
+	if key.isNone() || len(key.text) > MaxKeySize {
+		return Total{}, nil
+	}
+	var totals []Total
+	err := inTxIfNeeded(r, func(r kv.Reader) (err error) {
+		totals, err = s.totals(r, []string{key.text}, span{prefix: s.place(key.text)}, 0)
+		return err
+	})
+	if err != nil || len(totals) == 0 {
+		return Total{}, err
+	}
+	return totals[0], nil
+}
+
+// totalsAtOnce is how many totals All reads with one request.
+const totalsAtOnce = 500
+
+// All yields the totals of the keys that some record has, in the order of the keys. An error is the
+// last thing that it yields. Outside a transaction or snapshot, two totals may be of different
+// moments, and it stops at the last key that there was at its start.
+func (s *Sum[T]) All(r kv.Reader, q Query) iter.Seq2[Total, error] {
+	return func(yield func(Total, error) bool) {
+		in, err := s.index.table.spanOf(s, r, q)
+		if _, inTx := r.(transaction); err == nil && !inTx {
+			var last string
+			if last, err = s.first(r, in.backwards()); err == nil && last == "" {
+				return
+			}
+			in, _ = in.cutBehind(last)
+		}
+		for count, more := 0, true; err == nil && more; {
+			size := totalsAtOnce
+			if q.Limit > 0 && count == 0 {
+				size = min(size, q.Limit)
+			}
+			var totals []Total
+			totals, in, more, err = s.next(r, in, size)
+			for _, total := range totals {
+				if count++; !yield(total, nil) || count == q.Limit {
+					return
+				}
+			}
+		}
+		if err != nil {
+			yield(Total{}, err)
+		}
+	}
+}
+
+// first returns the place of the first total in a span, or "".
+func (s *Sum[T]) first(r kv.Reader, in span) (place string, err error) {
+	var totals []Total
+	for size, more := 1, true; err == nil && more && len(totals) == 0; size = totalsAtOnce {
+		totals, in, more, err = s.next(r, in, size)
+	}
+	if len(totals) > 0 {
+		place = s.place(totals[0].Key.text)
+	}
+	return place, err
+}
+
+func (s *Sum[T]) types() *seenTypes { return s.index.types() }
+func (s *Sum[T]) title() string     { return s.index.title() }
+
+// place is what both counters of a key begin with.
+func (s *Sum[T]) place(key string) string { return s.index.table.keys.Place(key, "") }
+
+// next returns the totals at the beginning of a span, the rest of the span, and whether that may
+// have more.
+func (s *Sum[T]) next(
+	r kv.Reader, in span, size int,
+) (totals []Total, rest span, more bool, err error) {
+	x := s.index
+	err = inTxIfNeeded(r, func(r kv.Reader) error {
+		// The same number before and after the scan shows that no build or drop has crossed it.
+		number, _, err := x.state(r, in)
+		if err != nil {
+			return err
+		}
+		var keys []string
+		base := x.table.keys.Counters(x.name)
+		for it, err := range in.scan(r, base, kv.KeysOnly(), kv.Limit(2*size)) {
+			if err != nil {
+				return err
+			}
+			key, _ := tableformat.ParsePlace(string(it.Key[len(base):]))
+			keys = append(keys, key)
+		}
+		covered := in
+		if more = len(keys) == 2*size; more {
+			covered, rest = in.cutBehind(s.place(keys[len(keys)-1]))
+		}
+		totals, err = s.totals(r, slices.Compact(keys), covered, number)
+		return err
+	})
+	if err != nil {
+		return nil, rest, false, err
+	}
+	return totals, rest, more, nil
+}

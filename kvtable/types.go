@@ -1,0 +1,125 @@
+package kvtable
+
+import (
+	"fmt"
+	"math/bits"
+	"strings"
+	"sync"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file refuses a bound whose part has another type than the keys have there. Parts sort by
+// their type first, so such a bound would select all keys or none, whatever its value is.
+
+// seenTypes remembers which types the keys of a table or an index have had.
+type seenTypes struct {
+	mu sync.Mutex
+	at []uint8 // for each part of a key, a bit for each keypart.Type
+}
+
+func (s *seenTypes) note(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, part := range keypart.Split(key) {
+		if i == len(s.at) {
+			s.at = append(s.at, 0)
+		}
+		s.at[i] |= 1 << keypart.TypeOf(part)
+	}
+}
+
+// allow reports whether part i needs no check, because keys had its type there, or several types.
+func (s *seenTypes) allow(i int, part string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return i < len(s.at) && (s.at[i]&(1<<keypart.TypeOf(part)) != 0 || bits.OnesCount8(s.at[i]) > 1)
+}
+
+// checkBounds checks the parts that the bounds of a query add to its Prefix.
+func (t *Table[T]) checkBounds(from keyed, r kv.Reader, q Query) error {
+	bounds := []string{q.From.text, q.To.text}
+	for _, rest := range []Key{q.Since, q.Until} {
+		if !rest.IsZero() {
+			bounds = append(bounds, q.Prefix.text+rest.text)
+		}
+	}
+	if q.StartsWith != "" {
+		bounds = append(bounds, K(q.Prefix, q.StartsWith).text)
+	}
+	for _, bound := range bounds {
+		if bound == "" || q.AnyType {
+			continue
+		}
+		parts, prefix, shared := keypart.Split(bound), keypart.Split(q.Prefix.text), 0
+		for shared < min(len(parts), len(prefix)) && parts[shared] == prefix[shared] {
+			shared++
+		}
+		if shared < min(len(parts), len(prefix)) { // the first part that differs decides alone
+			if keypart.TypeOf(parts[shared]) == keypart.TypeOf(prefix[shared]) {
+				continue
+			}
+			parts = parts[:shared+1]
+		}
+		if err := t.checkParts(from, r, parts, shared); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkParts checks the parts of a key from number first on. It begins with the last: if keys begin
+// with the parts before it, those are right too. So it mostly asks only the key's own partition.
+func (t *Table[T]) checkParts(from keyed, r kv.Reader, parts []string, first int) error {
+	seen := from.types()
+	for first < len(parts) && seen.allow(first, parts[first]) {
+		first++
+	}
+	if tx, ok := r.(transaction); ok {
+		r = tx.Peek()
+	}
+	for i := len(parts) - 1; i >= first; i-- {
+		before := strings.Join(parts[:i], "")
+		// The parts of one type sort together, so the first key and the last tell all types.
+		s := span{prefix: t.keys.Stored(before), from: t.keys.Stored(before + keypart.Lowest)}
+		var found []string
+		for _, s.reverse = range []bool{false, true} {
+			key, err := firstKey(from, r, s)
+			if err != nil {
+				return err
+			} else if found = keypart.Split(key); len(found) <= i {
+				break
+			} else if seen.note(key); seen.allow(i, parts[i]) {
+				return nil
+			}
+		}
+		if len(found) > i {
+			return fmt.Errorf("%w: part %d of %s has the type %s, but the keys of %s have %s "+
+				"there; set Query.AnyType if they mix types on purpose", kv.ErrInvalid, i+1,
+				Key{strings.Join(parts, "")}.quoted(), keypart.TypeOf(parts[i]), from.title(),
+				keypart.TypeOf(found[i]))
+		}
+	}
+	return nil
+}
+
+// checkPrefix checks the Prefix of DeleteAll, which would otherwise delete nothing in silence.
+func (t *Table[T]) checkPrefix(from keyed, r kv.Reader, q Query) error {
+	if q.Prefix.IsZero() || q.AnyType {
+		return nil
+	}
+	key, err := firstKey(from, r, span{prefix: t.keys.Stored(q.Prefix.text)})
+	if from.types().note(key); err != nil || key != "" {
+		return err
+	}
+	return t.checkParts(from, r, keypart.Split(q.Prefix.text), 0)
+}
+
+// firstKey returns the first key in a span, or "".
+func firstKey(from keyed, r kv.Reader, s span) (string, error) {
+	place, err := from.first(r, s)
+	key, _ := tableformat.ParsePlace(place)
+	return key, err
+}
