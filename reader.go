@@ -4,6 +4,8 @@ import (
 	"context"
 	"iter"
 	"slices"
+
+	"github.com/hessonite/kv/internal/node"
 )
 
 // Reader reads keys. It is for code that should work in a transaction, in a snapshot, and outside
@@ -23,13 +25,29 @@ type Reader interface {
 // Reader returns a Reader that calls the methods of the node with ctx and opts. Its reads are
 // independent of each other: for reads of one moment, use ReadTransact or Snapshot. It is safe for
 // concurrent use.
+//
+// A read that begins after one write of a transaction was seen finds its other writes too. For that
+// it waits while a transaction across groups commits one of its keys, and a scan does so for the
+// keys within each page. After Options.Patience the wait ends with ErrNoOwner. With Stale, AtLeast
+// or EarlierData, a read does not wait, and makes no such promise.
 func (n *Node) Reader(ctx context.Context, opts ...ReadScanOption) Reader {
-	r := &nodeReader{n: n, ctx: ctx, scan: []ScanOption{Sorted()}}
+	r := &nodeReader{n: n, ctx: ctx, scan: []ScanOption{Sorted()},
+		read: make([]ReadOption, 0, len(opts)+1)}
 	for _, o := range opts {
 		r.read, r.scan = append(r.read, o), append(r.scan, o)
 	}
+	r.read = append(r.read, afterIntents{})
 	return r
 }
+
+// afterIntents makes a default read wait for intents. It comes last, to see the other options.
+type afterIntents struct{}
+
+func (afterIntents) applyRead(o node.ReadOptions) node.ReadOptions {
+	o.AfterIntents = !o.Linearizable && o.Stale <= 0 && o.AtLeast.IsZero() && !o.Foreign
+	return o
+}
+func (a afterIntents) applyScan(o *node.ScanOptions) { readWith(o, a) }
 
 type nodeReader struct {
 	n    *Node
@@ -47,5 +65,5 @@ func (r *nodeReader) GetMany(keys [][]byte) ([]Item, error) {
 }
 
 func (r *nodeReader) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error] {
-	return r.n.Scan(r.ctx, prefix, slices.Concat(r.scan, opts)...)
+	return r.n.Scan(r.ctx, prefix, slices.Concat(r.scan, opts, []ScanOption{afterIntents{}})...)
 }

@@ -146,4 +146,7 @@ const (
 	// IdleLeases lets a heartbeat say that its primary is idle, so that the voters need not write.
 	// An older leader would not see that such a heartbeat asks for a lease.
 	IdleLeases Gate = 7
+	// AfterIntents lets a forwarded read wait for intents without being linearizable.
+	// An older primary cannot decode such a request.
+	AfterIntents Gate = 7
 )

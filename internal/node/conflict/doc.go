@@ -7,7 +7,7 @@
 //	a lock      a run that has lost; a cut     waits, or breaks the run (wait.go)
 //	a waiter    a request that waits           waits, if that is an older write
 //	an intent   a prepare                      waits
-//	a steadier  a Linearizable read            waits, if it is an addition
+//	a steadier  a read that waits for intents  waits, if it is an addition
 //
 // Each entry has a request.Use. Requests whose use goes with it pass the entry: additions pass
 // additions, for instance. The table also keeps what snapshots need of overwritten entries.

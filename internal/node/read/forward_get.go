@@ -19,9 +19,8 @@ func (srv *Server) forwardGet(
 	if err != nil {
 		return request.Item{}, err
 	}
-	o.Hops++
 	e := forward.NewRequest(len(key))
-	request.PutReadOptions(e, o)
+	request.PutReadOptions(e, srv.forwarded(o))
 	e.Bytes(key)
 	d, err := srv.peers.Call(ctx, t, forward.Get, e)
 	defer d.Release()
@@ -63,7 +62,7 @@ type atOnce struct {
 	value []byte // is used again for the next one
 }
 
-// get answers a read of a slot that this node serves, unless it asks for Linearizable or AtLeast.
+// get answers a read of a slot that this node serves, unless the read may have to wait.
 func (a *atOnce) get(
 	ctx context.Context, s *state.Ownership, d *codec.Decoder, q *forward.Quick,
 ) forward.Rest {
@@ -75,8 +74,17 @@ func (a *atOnce) get(
 	if !s.Slots.Has(slot) {
 		return nil
 	}
+	// While there is no intent, a read with AfterIntents is a default one.
+	waits := o.AfterIntents
+	o.AfterIntents = false
+	before, some := a.srv.table.Intents()
+	if waits && some {
+		return nil
+	}
 	it, err := a.srv.getHere(ctx, s, slot, key, a.value, o)
 	if err != nil && err != kverr.ErrNotFound {
+		return nil
+	} else if after, _ := a.srv.table.Intents(); waits && after != before {
 		return nil
 	}
 	if err == nil && cap(it.Value) <= forward.QuickBytes {

@@ -18,9 +18,8 @@ func (srv *Server) forwardGetMany(
 	if err != nil {
 		return nil, err
 	}
-	o.Hops++
 	e := forward.NewRequest(keysSize(keys) + 3*len(keys))
-	request.PutReadOptions(e, o)
+	request.PutReadOptions(e, srv.forwarded(o))
 	request.PutKeys(e, keys)
 	// It is not released: the values are parts of its frame.
 	d, err := srv.peers.Call(ctx, t, forward.GetMany, e)

@@ -21,7 +21,7 @@ func (srv *Server) forwardScan(ctx context.Context, asked *pageQuery) (pageResul
 	if err != nil {
 		return pageResult{}, err
 	}
-	q.read.Hops++
+	q.read = srv.forwarded(q.read)
 	kind := forward.Select
 	if q.sorted {
 		kind = forward.Sorted

@@ -27,7 +27,7 @@ import (
 func (srv *Server) Value(
 	ctx context.Context, key, dst []byte, o request.ReadOptions,
 ) ([]byte, error) {
-	if len(key) > 0 && len(key) <= record.MaxKey &&
+	if len(key) > 0 && len(key) <= record.MaxKey && !o.AfterIntents &&
 		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
 		slot := cluster.KeySlot(key)
 		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {

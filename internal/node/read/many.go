@@ -167,6 +167,9 @@ func (srv *Server) getManyHere(
 			return nil, err
 		}
 	}
+	if o.AfterIntents {
+		return srv.getManyAfterIntents(ctx, s, keys, o)
+	}
 	before, some := srv.table.Intents()
 	if !o.Linearizable || !some {
 		items, err := srv.getManyStored(ctx, s, keys, o)

@@ -23,7 +23,9 @@ const maxLooks = 3
 
 // waitsForIntents reports whether a read has to. Another group may show its part of their
 // transaction already.
-func waitsForIntents(o request.ReadOptions) bool { return o.Linearizable && !o.PastIntents }
+func waitsForIntents(o request.ReadOptions) bool {
+	return o.AfterIntents || o.Linearizable && !o.PastIntents
+}
 
 // afterIntents calls look, which reads the store, once the intents that there are now in the scope
 // of a read have ended. It may call look again. begin returns that read.

@@ -157,7 +157,9 @@ func (srv *Server) scanHere(
 		p, err = srv.page(ctx, s.Term, s.Set, q)
 		return err
 	}
-	if waitsForIntents(q.read) {
+	if q.read.AfterIntents {
+		p, err = srv.pageAfterIntents(ctx, s, q)
+	} else if waitsForIntents(q.read) {
 		err = srv.afterIntents(ctx,
 			func() *conflict.Read { return srv.table.ReadRange(nil, q.keys(), false) }, look)
 	} else {

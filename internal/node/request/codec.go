@@ -30,6 +30,7 @@ const (
 	readLinearizable
 	readStale
 	readPastIntents
+	readAfterIntents
 )
 
 // PutReadOptions encodes the options of a forwarded read.
@@ -41,6 +42,8 @@ func PutReadOptions(e *codec.Encoder, o ReadOptions) {
 		e.U8(readLinearizable)
 	case o.Stale > 0:
 		e.U8(readStale)
+	case o.AfterIntents:
+		e.U8(readAfterIntents)
 	default:
 		e.U8(readDefault)
 	}
@@ -58,6 +61,8 @@ func ReadReadOptions(d *codec.Decoder) (o ReadOptions) {
 		o.Linearizable = true
 	case readPastIntents:
 		o.Linearizable, o.PastIntents = true, true
+	case readAfterIntents:
+		o.AfterIntents = true
 	case readStale:
 		o.Stale = math.MaxInt64
 	default:

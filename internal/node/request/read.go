@@ -24,6 +24,9 @@ type ReadOptions struct {
 	// PastIntents lets a linearizable read show what a key with an intent has held so far, without
 	// waiting. From feature.Transactions on.
 	PastIntents bool
+	// AfterIntents makes a default read wait for the intents that its keys have when it begins. It
+	// goes with no other kind of read. It is forwarded from feature.AfterIntents on.
+	AfterIntents bool
 }
 
 // Item is a key and what it holds.

@@ -48,6 +48,7 @@ type txSetup struct {
 	groups  int
 	disk    bool
 	options func(i int, o *kv.Options)
+	more    []kvtest.Option
 }
 
 func (s txSetup) run(t *testing.T, f func(*testing.T, *txRig)) {
@@ -70,7 +71,7 @@ func (s txSetup) run(t *testing.T, f func(*testing.T, *txRig)) {
 		if s.disk {
 			opts = append(opts, kvtest.OnDisk())
 		}
-		r.Cluster = testcluster.NewGroup(t, 2, opts...)
+		r.Cluster = testcluster.NewGroup(t, 2, append(opts, s.more...)...)
 		r.a, r.b = r.key(0, "k/a"), r.key(r.groups-1, "k/b")
 		f(t, r)
 	})
