@@ -15,32 +15,45 @@ import (
 
 var addGolden = flag.Bool("add-golden", false, "write the golden file of a new format")
 
-const golden = "testdata/format1.txt"
-
-func goldenTable() (*Table[user], *Index[user], *Index[user]) {
-	users := New("users", userID, Options[user]{Version: 2})
-	users.Multi("tags", tags)
-	return users, users.Unique("email", email), users.Index("age", age)
+// goldenTable declares the table of a golden file. Format 2 has two files, because a table with a sum
+// need not be partitioned.
+type goldenTable struct {
+	*Table[user]
+	old            *Table[user] // has only the unique index
+	byEmail, byAge *Index[user]
+	ages           *Sum[user]
 }
 
-// The golden file is what every later release must read. It is never rewritten.
+func eachGolden(t *testing.T, f func(t *testing.T, n *kv.Node, file string, g goldenTable)) {
+	for _, name := range []string{"format1", "format2-sum", "format2-partitioned"} {
+		o := Options[user]{Version: 2, Partitioned: name == "format2-partitioned"}
+		g := goldenTable{Table: New("users", userID, o), old: New("users", userID, o)}
+		g.Multi("tags", tags)
+		g.byEmail, g.byAge = g.Unique("email", email), g.Index("age", age)
+		if g.old.Unique("email", email); name != "format1" {
+			g.ages = g.Sum("ages", func(u user) (Key, int64) { return K("}", 1), int64(u.Age) })
+		}
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, n *kv.Node) { f(t, n, "testdata/"+name+".txt", g) })
+		})
+	}
+}
+
+// The golden files are what every later release must read. They are never rewritten.
 func TestStoredFormat(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		users, _, _ := goldenTable()
-		old := New("users", userID, Options[user]{Version: 2})
-		old.Unique("email", email)
+	eachGolden(t, func(t *testing.T, n *kv.Node, golden string, users goldenTable) {
 		must(t, users.Prepare(t.Context(), n))
-		must(t, put(t, n, users, user{"ann", "ann@example.com", 42, []string{"a b", "{x}|"}}))
+		must(t, put(t, n, users.Table, user{"ann", "ann@example.com", 42, []string{"a b", "{x}|"}}))
 		var got strings.Builder
 		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { // before the marks are worked off
-			must(t, old.Put(tx, user{ID: "bob", Age: -7}))
+			must(t, users.old.Put(tx, user{ID: "bob", Age: -7}))
 			for it, err := range tx.Scan(users.Prefix()) {
 				must(t, err)
 				fmt.Fprintf(&got, "%q\t%q\n", it.Key, it.Value)
 			}
 			return nil
 		}))
-		if *addGolden {
+		if _, err := os.Stat(golden); *addGolden && err != nil {
 			must(t, os.WriteFile(golden, []byte(got.String()), 0o644))
 		}
 		if want, err := os.ReadFile(golden); string(want) != got.String() {
@@ -50,7 +63,7 @@ func TestStoredFormat(t *testing.T) {
 }
 
 func TestReadsTheGoldenFile(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
+	eachGolden(t, func(t *testing.T, n *kv.Node, golden string, users goldenTable) {
 		text, err := os.ReadFile(golden)
 		must(t, err)
 		for line := range strings.Lines(string(text)) {
@@ -59,10 +72,12 @@ func TestReadsTheGoldenFile(t *testing.T) {
 			value, _ := strconv.Unquote(v)
 			must(t, n.Set(t.Context(), []byte(key), []byte(value)))
 		}
-		_, byEmail, byAge := goldenTable()
-		lists(t, n, byAge, Query{}, "bob", "ann")
-		if u, err := byEmail.Get(n.Reader(t.Context()), K("ann@example.com")); u.Age != 42 {
+		lists(t, n, users.byAge, Query{}, "bob", "ann")
+		if u, err := users.byEmail.Get(n.Reader(t.Context()), K("ann@example.com")); u.Age != 42 {
 			t.Fatal(u, err)
+		}
+		if users.ages != nil {
+			hasTotals(t, n.Reader(t.Context()), users.ages, Query{}, Total{K("}", 1), 2, 35})
 		}
 	})
 }
