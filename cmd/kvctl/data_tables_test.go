@@ -168,6 +168,78 @@ func TestTablesMoveToAnotherCluster(t *testing.T) {
 	})
 }
 
+// payroll is a table with an index and a sum of the ages in each team.
+func (d *desk) payroll(n *kv.Node, name string, partitioned bool) (staff, *kvtable.Sum[person]) {
+	s := staff{kvtable.New(name, func(p person) kvtable.Key { return kvtable.K(p.Team, p.ID) },
+		kvtable.Options[person]{Partitioned: partitioned}), map[string]*kvtable.Index[person]{}}
+	s.by["email"] = s.Unique("email", func(p person) kvtable.Key { return kvtable.K(p.Email) })
+	ages := s.Sum("ages", func(p person) (kvtable.Key, int64) {
+		return kvtable.K(p.Team), int64(p.Age)
+	})
+	d.must(s.Prepare(d.Context(), n))
+	return s, ages
+}
+
+func (d *desk) adds(n *kv.Node, ages *kvtable.Sum[person], count, sum int64) {
+	d.Helper()
+	got, err := ages.Get(n.Reader(d.Context()), kvtable.K("red"))
+	if got.Count != count || got.Sum != sum || err != nil {
+		d.Fatalf("got %+v, %v; want %d records with the sum %d", got, err, count, sum)
+	}
+}
+
+func TestSumsAndPartitionsStayRight(t *testing.T) {
+	testsize.Slow(t)
+	t.Chdir(t.TempDir())
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n := c.Node(1)
+		flat, flatAges := d.payroll(n, "flat", false)
+		parted, partedAges := d.payroll(n, "parted", true)
+		both := func(count, sum int64, others int) {
+			t.Helper()
+			d.adds(n, flatAges, count, sum)
+			d.adds(n, partedAges, count, sum)
+			d.sound(n, flat, int(count)+others)
+			d.sound(n, parted, int(count)+others)
+		}
+		for _, s := range []staff{flat, parted} {
+			d.hire(n, s, "red", 3)
+			d.hire(n, s, "redder", 1)
+		}
+		d.kvctl("export -out red.jsonl kvtable/*/r/red#", 0, "Exported: 6")
+		d.kvctl("backup yesterday", 0)
+		d.prints("export -backup yesterday kvtable/*/r/red#", d.results("export", "kvtable/*/r/{red#}"))
+
+		for _, key := range []string{"kvtable/flat/r/red#1#", "kvtable/parted/r/{red#}1#"} {
+			const value = `{"Team":"red","ID":"1","Email":"1@red","Age":40}`
+			d.kvctl("set -record "+key+" "+value, 0)
+			d.prints("get -record "+key, value+"\n")
+			d.kvctl("set -record "+key+` {"Team":"red","ID":"1","Email":"2@red","Age":1}`, 1,
+				"taken back")
+		}
+		both(3, 100, 1)
+		d.kvctl("delete -record kvtable/parted/r/red#1#", 1, "in braces")
+		d.kvctl("import -overwrite red.jsonl", 0, "Imported: 6")
+		both(3, 90, 1)
+		d.prints("delete -yes -record -prefix kvtable/*/r/red#", "6\n")
+		both(0, 0, 1)
+		d.kvctl("import red.jsonl", 0, "Imported: 6")
+		both(3, 90, 1)
+
+		n = d.elsewhere() // where the service has not run yet
+		d.kvctl("import red.jsonl", 0, "Imported: 6")
+		flat, flatAges = d.payroll(n, "flat", false)
+		parted, partedAges = d.payroll(n, "parted", true)
+		both(3, 90, 0)
+
+		n = d.elsewhere() // where an index has the name of the sum, and a table the other layout
+		other := d.staff(n, "flat", "ages")
+		d.payroll(n, "parted", false)
+		d.kvctl("import red.jsonl", 4, "Imported: 3", "Left out: 3, because the key does not fit")
+		d.sound(n, other, 3)
+	})
+}
+
 // elsewhere puts a new, empty store behind the first address.
 func (d *desk) elsewhere() *kv.Node {
 	n, err := kv.Open(d.Context(), kv.Options{})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cmd/kvctl/internal/source"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/keypart"
 )
 
 // notation has the flags that say how keys and values are typed and shown.
@@ -59,9 +60,20 @@ func (n notation) prefixes(args []string) (all []admin.KeyPrefix, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, p)
+		all = append(all, inBothLayouts(p)...)
 	}
 	return all, nil
+}
+
+// inBothLayouts lets a prefix of the records of all tables select them whether or not a table is
+// partitioned. Otherwise an export or a deletion of a tenant would miss some tables in silence.
+func inBothLayouts(p admin.KeyPrefix) []admin.KeyPrefix {
+	const records = admin.TableRoot + "*/r/"
+	id, ok := strings.CutPrefix(string(p), records)
+	if id = keypart.Untagged(id); !ok || id == "" {
+		return []admin.KeyPrefix{p}
+	}
+	return []admin.KeyPrefix{[]byte(records + id), []byte(records + keypart.Tagged(id))}
 }
 
 // show returns bytes as one printable field. They are in quotes unless they can be taken literally.

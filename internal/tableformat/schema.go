@@ -15,7 +15,8 @@ import (
 var (
 	ErrSchemaFormat = errors.New("the table's list of indexes is in no format that this " +
 		"release knows")
-	ErrLayout = errors.New("a table cannot change whether it is partitioned")
+	ErrLayout = errors.New("the key does not fit the table: the first part of an ID is in braces " +
+		"if the table is partitioned, and only then")
 )
 
 // Schema lists the indexes that writers must keep. Each shard has a copy, and all copies change in
