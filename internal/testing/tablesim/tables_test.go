@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -33,30 +34,38 @@ type row struct {
 }
 
 // tables are the programs of a seed. The oldest has a unique index of Email. The next adds a plain
-// one of Nick, and the new ones add Age and Tags. The newest makes Nick unique.
+// one of Nick, and the new ones add Age, Tags, the ages in each team, and the sums. The newest makes
+// Nick unique.
 type tables struct {
 	olds      [2]*kvtable.Table[oldRow]
 	news      [2]*kvtable.Table[row]
 	indexes   map[string]*kvtable.Index[row]
+	sums      map[string]*kvtable.Sum[row]
 	confirmed sync.Map  // the writes whose transactions have returned nil
 	nickSince time.Time // when Nick became unique; only deploy and checkTable use it
 }
 
+// A row's team is the first part of its ID, and so its partition.
+const teams, teamSize = 3, 4
+
+func (r oldRow) team() int       { return r.ID / teamSize }
+func (r oldRow) id() kvtable.Key { return kvtable.K(r.team(), r.ID) }
+
 func (r row) keys(index string) []int {
 	return map[string][]int{"email": {r.Email}, "nick": {r.Nick}, "age": {r.Age},
-		"tags": r.Tags}[index]
+		"tags": r.Tags, "team": {r.Age}}[index]
 }
 
-func (s *tables) declareTables() {
+func (s *tables) declareTables(partitioned bool) {
 	for i := range s.olds {
-		t := kvtable.New("rows", func(r oldRow) kvtable.Key { return kvtable.K(r.ID) })
+		t := kvtable.New("rows", oldRow.id, kvtable.Options[oldRow]{Partitioned: partitioned})
 		if t.Unique("email", func(r oldRow) kvtable.Key { return kvtable.K(r.Email) }); i > 0 {
 			t.Index("nick", func(r oldRow) kvtable.Key { return kvtable.K(r.Nick) })
 		}
 		s.olds[i] = t
 	}
 	for i := range s.news {
-		t := kvtable.New("rows", func(r row) kvtable.Key { return kvtable.K(r.ID) })
+		t := kvtable.New("rows", row.id, kvtable.Options[row]{Partitioned: partitioned})
 		declareNick := t.Index
 		if i > 0 {
 			declareNick = t.Unique
@@ -65,12 +74,17 @@ func (s *tables) declareTables() {
 			"email": t.Unique("email", func(r row) kvtable.Key { return kvtable.K(r.Email) }),
 			"nick":  declareNick("nick", func(r row) kvtable.Key { return kvtable.K(r.Nick) }),
 			"age":   t.Index("age", func(r row) kvtable.Key { return kvtable.K(r.Age) }),
+			"team":  t.Index("team", func(r row) kvtable.Key { return kvtable.K(r.team(), r.Age) }),
 			"tags": t.Multi("tags", func(r row) (keys []kvtable.Key) {
 				for _, tag := range r.Tags {
 					keys = append(keys, kvtable.K(tag))
 				}
 				return keys
 			}),
+		}
+		s.sums = map[string]*kvtable.Sum[row]{}
+		for _, name := range sumNames {
+			s.sums[name] = t.Sum(name, amountIn(name))
 		}
 	}
 }
@@ -90,15 +104,16 @@ func readModel(r kv.Reader) (rows []row, _ error) {
 
 // write changes one record with one of the programs, and its model with it.
 func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
-	drawn := row{oldRow{r.IntN(12), r.IntN(20), r.IntN(6), r.IntN(150), r.Uint64()},
+	drawn := row{oldRow{r.IntN(teams * teamSize), r.IntN(20), r.IntN(6), r.IntN(150), r.Uint64()},
 		r.Perm(5)[:r.IntN(3)]}
 	program, deletes := r.IntN(4), r.IntN(6) == 0
 	err := n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		v := drawn
+		tx.Add(writesKey(v.team()), 1)
 		switch {
 		case deletes:
 			tx.Delete(modelKey(v.ID))
-			return w.olds[0].Delete(tx, kvtable.K(v.ID))
+			return w.olds[0].Delete(tx, v.id())
 		case program < len(w.olds):
 			var before row
 			raw, _ := tx.Get(modelKey(v.ID))
@@ -135,7 +150,8 @@ func (w *world) checkTaken(tx *kv.Tx, index string, v row) {
 func (w *world) deploy(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	switch what := r.IntN(20); {
 	case what == 0:
-		w.trace.Add("drop age: %v", w.olds[0].DropIndex(ctx, n, "age"))
+		name := rig.Pick(r, "age", "team", sumNames[0], sumNames[1])
+		w.trace.Add("drop %s: %v", name, w.olds[0].DropIndex(ctx, n, name))
 	case what == 1:
 		err := w.news[1].Prepare(ctx, n)
 		if w.trace.Add("prepare the newest: %v", err); err == nil {
@@ -155,12 +171,13 @@ type question struct {
 	index           string
 	from, to, limit int
 	reverse         bool
+	team            int // only for the index of that name
 }
 
 func (q question) ofModel(rows []row) (answer []row) {
 	for key := q.from; key < q.to; key++ {
 		for _, v := range rows {
-			if slices.Contains(v.keys(q.index), key) {
+			if slices.Contains(v.keys(q.index), key) && (q.index != "team" || v.team() == q.team) {
 				answer = append(answer, v)
 			}
 		}
@@ -174,6 +191,10 @@ func (q question) ofModel(rows []row) (answer []row) {
 func (w *world) ask(r kv.Reader, q question) (answer []row, _ error) {
 	query := kvtable.Query{From: kvtable.K(q.from), To: kvtable.K(q.to), Reverse: q.reverse,
 		Limit: q.limit}
+	if q.index == "team" {
+		query = kvtable.Query{Prefix: kvtable.K(q.team), Since: query.From, Until: query.To,
+			Reverse: q.reverse, Limit: q.limit}
+	}
 	for {
 		page, err := w.indexes[q.index].List(r, query)
 		if answer, query.After = append(answer, page.Items...), page.Next; page.Next == "" {
@@ -185,8 +206,8 @@ func (w *world) ask(r kv.Reader, q question) (answer []row, _ error) {
 func same(a, b row) bool { return a.oldRow == b.oldRow && slices.Equal(a.Tags, b.Tags) }
 
 func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
-	q := question{[]string{"email", "nick", "age", "tags"}[r.IntN(4)], r.IntN(3), 3 + r.IntN(150),
-		3 + r.IntN(12), r.IntN(2) == 0}
+	q := question{rig.Pick(r, "email", "nick", "age", "tags", "team"), r.IntN(3), 3 + r.IntN(150),
+		3 + r.IntN(12), r.IntN(2) == 0, r.IntN(teams)}
 	if r.IntN(2) == 0 {
 		_ = n.ReadTransact(ctx, func(tx *kv.ReadTx) error { return w.compare(tx, q) })
 		return
@@ -249,8 +270,12 @@ func (w *world) checkTable(n *kv.Node) {
 	if err := w.news[0].Prepare(ctx, n); err != nil {
 		w.t.Fatal(err)
 	}
+	built := len(w.indexes) // keys among the marks that are none
+	if w.seed%2 == 1 {
+		built = 0
+	}
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		if count, err := n.Count(ctx, []byte("kvtable/rows/m/")); count == len(w.indexes) {
+		if count, err := n.Count(ctx, []byte("kvtable/rows/m/")); count == built && err == nil {
 			break
 		} else if time.Since(began) > 20*time.Second {
 			w.t.Fatalf("%d keys are left among the marks: %v", count, err)
@@ -263,13 +288,20 @@ func (w *world) checkTable(n *kv.Node) {
 			w.t.Error(err)
 		}
 	}
+	for name := range w.sums {
+		if err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
+			return w.compareSum(tx, name, kvtable.Query{})
+		}); err != nil {
+			w.t.Error(err)
+		}
+	}
 	if rows, _ := readModel(n.Reader(ctx)); !w.nickSince.IsZero() {
 		w.checkUnique(rows, "nick")
 	}
 	// If Nick is on its way to being unique, some records have no claims yet.
 	if w.news[1].Prepare(ctx, n) == nil {
 		report, err := w.news[1].Check(ctx, n)
-		if report.Repaired+report.Removed > 0 || err != nil {
+		if report.Repaired+report.Removed+report.Totals > 0 || err != nil {
 			w.t.Errorf("Check finds %+v: %v", report, err)
 		}
 	}

@@ -50,7 +50,8 @@ func TestSeeds(t *testing.T) {
 		run(rig.FirstHostSeed, (*seedCount+3)/4)
 	}
 	t.Log(total.counts)
-	for _, what := range []string{exactQueries, looseQueries, jobsDone, refusedAsTaken} {
+	for _, what := range []string{exactQueries, looseQueries, exactSums, looseSums, jobsDone,
+		refusedAsTaken} {
 		if *seedCount > 1 && total.counts[what] == 0 {
 			t.Errorf("the seeds had no %s", what)
 		}
@@ -88,7 +89,10 @@ type world struct {
 	trace    rig.Trace
 	streams  atomic.Uint64 // of random numbers
 
+	restUntil atomic.Int64 // Unix time in ns until which the clients rest
+
 	tables
+	lots
 	jobs
 }
 
@@ -97,20 +101,28 @@ func (w *world) random() *rand.Rand { return rand.New(rand.NewPCG(w.seed, w.stre
 func (w *world) run(t *testing.T) {
 	w.t, w.net = t, transport.NewNetwork(transport.WithSeed(w.seed))
 	w.trace.Begin(nil)
-	w.declareTables()
+	w.declareTables(w.seed%2 == 1)
+	w.declareLots(w.seed%2 == 1)
 	w.declareQueue()
 	w.open()
-	for w.olds[0].Prepare(t.Context(), w.nodes[0].Load()) != nil {
+	for w.olds[0].Prepare(t.Context(), w.nodes[0].Load()) != nil ||
+		w.newLots.Prepare(t.Context(), w.nodes[0].Load()) != nil {
 		time.Sleep(time.Second)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	for _, step := range []func(context.Context, *kv.Node, *rand.Rand){
-		w.write, w.write, w.write, w.query, w.query, w.deploy, w.produce} {
+		w.write, w.write, w.write, w.query, w.query, w.deploy, w.produce, w.querySum, w.churn,
+		w.churn} {
 		r := w.random()
 		clients.Go(func() { w.repeat(ctx, r, step) })
 	}
 	for round := range 4 {
+		if round == 2 && w.seed%8 > 5 { // the writers come back while the sweep clears its flags
+			rest := time.Minute - rig.Between(w.r, 0, 300*time.Millisecond)
+			w.restUntil.Store(time.Now().Add(rest).UnixNano())
+			w.schedule.Pass(rest)
+		}
 		w.schedule.Pass(rig.Between(w.r, 100*time.Millisecond, time.Second))
 		if w.fleet != nil {
 			w.fleet.Strike(w.r, round%w.size, (round+1+w.r.IntN(w.size-1))%w.size)
@@ -126,6 +138,7 @@ func (w *world) run(t *testing.T) {
 	}
 	w.checkJobs(w.nodes[0].Load())
 	w.checkTable(w.nodes[0].Load())
+	w.checkLots(w.nodes[0].Load())
 }
 
 // repeat is a client. It calls through any node, and gives some calls up early.
@@ -140,6 +153,7 @@ func (w *world) repeat(
 		call, cancel := context.WithTimeout(ctx, patience)
 		step(call, w.nodes[r.IntN(w.size)].Load(), r)
 		cancel()
+		time.Sleep(time.Until(time.Unix(0, w.restUntil.Load())))
 		time.Sleep(rig.Between(r, 0, 200*time.Millisecond))
 	}
 }
