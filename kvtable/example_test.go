@@ -15,15 +15,21 @@ import (
 type User struct {
 	Team, ID, Email string
 	Joined          time.Time
+	Credit          int64
 }
 
 var (
-	users    = kvtable.New("users", func(u User) kvtable.Key { return kvtable.K(u.Team, u.ID) })
+	users = kvtable.New("users", func(u User) kvtable.Key { return kvtable.K(u.Team, u.ID) },
+		kvtable.Options[User]{Partitioned: true})
 	byEmail  = users.Unique("email", func(u User) kvtable.Key { return kvtable.K(u.Email) })
 	byJoined = users.Index("joined", func(u User) kvtable.Key {
 		return kvtable.K(u.Team, u.Joined)
 	})
 )
+
+var credit = users.Sum("credit", func(u User) (kvtable.Key, int64) {
+	return kvtable.K(u.Team), u.Credit
+})
 
 func Example() {
 	ctx := context.Background()
@@ -44,12 +50,11 @@ func Example() {
 	}
 
 	err = n.Transact(ctx, func(tx *kv.Tx) error {
-		u, err := users.Get(tx, kvtable.K("red", "ann"))
-		if err != nil {
-			return err
-		}
-		u.Email = "ann@example.org"
-		return users.Put(tx, u)
+		_, err := users.Update(tx, kvtable.K("red", "ann"), func(u *User) error {
+			u.Email = "ann@example.org"
+			return nil
+		})
+		return err
 	})
 	fmt.Println(err)
 
@@ -59,12 +64,30 @@ func Example() {
 	cursor := ""
 	page, err := byJoined.List(n.Reader(ctx), kvtable.Query{
 		Prefix:  kvtable.K("red"),
-		From:    kvtable.K("red", time.Now().AddDate(0, -1, 0)), // a whole key
-		Reverse: true,                                           // the newest first
+		Since:   kvtable.K(time.Now().AddDate(0, -1, 0)),
+		Reverse: true, // the newest first
 		Limit:   20,
 		After:   cursor, // page.Next of the page before, or ""
 	})
 	fmt.Println(len(page.Items), err)
+
+	for u, err := range users.All(n.Reader(ctx), kvtable.Query{Prefix: kvtable.K("red")}) {
+		if err == nil {
+			err = n.Transact(ctx, func(tx *kv.Tx) error {
+				_, err := users.Update(tx, kvtable.K(u.Team, u.ID), func(u *User) error {
+					u.Credit += 30
+					return nil
+				})
+				return err
+			})
+		}
+		if err != nil && !errors.Is(err, kv.ErrNotFound) { // somebody may have deleted it since
+			log.Fatal(err)
+		}
+	}
+
+	total, err := credit.Get(n.Reader(ctx), kvtable.K("red"))
+	fmt.Println(total.Count, total.Sum, err)
 
 	deleted, err := users.DeleteAll(ctx, n, kvtable.Query{Prefix: kvtable.K("red")})
 	fmt.Println(deleted, err)
@@ -72,7 +95,44 @@ func Example() {
 	// <nil>
 	// ann <nil>
 	// 1 <nil>
+	// 1 30 <nil>
 	// 1 <nil>
+}
+
+// A table cannot become partitioned, so its records move to a new one.
+func Example_move() {
+	ctx := context.Background()
+	n, err := kv.Open(ctx, kv.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer n.Close()
+
+	oldUsers := kvtable.New("people", func(u User) kvtable.Key { return kvtable.K(u.Team, u.ID) })
+	if err := errors.Join(users.Prepare(ctx, n), n.Transact(ctx, func(tx *kv.Tx) error {
+		return oldUsers.Insert(tx, User{Team: "red", ID: "ann", Credit: 5})
+	})); err != nil {
+		log.Fatal(err)
+	}
+
+	for u, err := range oldUsers.All(n.Reader(ctx), kvtable.Query{}) {
+		if id := kvtable.K(u.Team, u.ID); err == nil {
+			err = n.Transact(ctx, func(tx *kv.Tx) error {
+				u, err := oldUsers.Get(tx, id)
+				if err != nil {
+					return err
+				}
+				return errors.Join(users.Insert(tx, u), oldUsers.Delete(tx, id))
+			})
+		}
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			log.Fatal(err)
+		}
+	}
+
+	total, err := credit.Get(n.Reader(ctx), kvtable.K("red"))
+	fmt.Println(total.Count, total.Sum, err)
+	// Output: 1 5 <nil>
 }
 
 func ExampleTable_Follow() {
