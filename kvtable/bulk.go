@@ -47,6 +47,9 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 				"Prefix", kv.ErrInvalid)
 		}
 	}
+	if err := t.checkLayout(ctx, n, q.Prefix); err != nil {
+		return 0, err
+	}
 	if err := persist(ctx, func() error {
 		r := n.Reader(ctx, kv.Linearizable())
 		if err := t.checkPrefix(from, r, q); err != nil {
@@ -86,6 +89,19 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 	return deleted, nil
 }
 
+// checkLayout fails as a write would if the table has another layout. A call on many records would
+// otherwise find none, and return nil. It asks only the partition of a prefix.
+func (t *Table[T]) checkLayout(ctx context.Context, n *kv.Node, prefix Key) error {
+	var s schema
+	if err := persist(ctx, func() (err error) {
+		s, err = t.readSchema(n.Reader(ctx, kv.Linearizable()), t.keys.Record(prefix.text))
+		return err
+	}); err != nil {
+		return err
+	}
+	return t.mayWrite(s)
+}
+
 // nextHits returns the IDs of the first records in a span, each once, and their places.
 func nextHits(
 	ctx context.Context, n *kv.Node, from source, s span, size int,
@@ -111,6 +127,9 @@ func nextHits(
 // that, Options.Upgrade may forget those versions. So call it when no older program runs any more.
 // It works in small transactions. After an error, call it again.
 func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err error) {
+	if err := t.checkLayout(ctx, n, Key{}); err != nil {
+		return 0, err
+	}
 	err = eachID(ctx, n, t.keys.Records(), func(ids []Key) (int, error) {
 		passed, count, err := t.step(ctx, n, ids, t.rewrite)
 		rewritten += count

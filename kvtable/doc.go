@@ -1,4 +1,4 @@
-// Package kvtable keeps typed records in the store, with indexes, pages and versions.
+// Package kvtable keeps typed records in the store, with indexes, sums, pages and versions.
 //
 // Declare a table and its indexes once, and call Prepare when the process starts:
 //
@@ -14,6 +14,10 @@
 // Writes take a transaction, so one commit can change several tables, plain keys and the jobs of
 // package kvqueue. Reads take a kv.Reader: a transaction, a snapshot, or Node.Reader. A table works
 // the same on a standalone node, on a cluster, through a worker, and after any split.
+//
+// With Options.Partitioned, all that begins with the same part, such as a tenant, lies in one
+// group. Then more hosts carry more calls. Choose that when the table is new, because it cannot
+// change.
 //
 // # What a query shows
 //
@@ -31,7 +35,8 @@
 // Marks cannot keep an index unique, so a writer that lacks a unique index fails with ErrSchema.
 // Deploy the index with Table.Index first, and change that to Table.Unique in the next release.
 //
-// An index is known by its name. If its function changes, give it a new name.
+// A sum is kept in the same way. An index or a sum is known by its name. If its function changes,
+// give it a new name.
 //
 // docs/use/tables.md is the guide, and docs/reference/formats.md has the stored format.
 package kvtable

@@ -19,12 +19,14 @@ var (
 	// *TakenError.
 	ErrTaken = errors.New("kvtable: the key is taken")
 	// ErrSchema means that this program does not fit what is stored. It lacks a unique index, would
-	// erase a part of a record that it does not know, cannot decode a record, or has changed the
-	// function of an index. Run a program that fits.
+	// erase a part of a record that it does not know, cannot decode a record, has changed the
+	// function of an index or Options.Partitioned, or gives a record an expiry in a table with a
+	// sum. Run a program that fits.
 	ErrSchema = errors.New("kvtable: the program does not fit the table")
-	// ErrBuilding means that an index cannot answer yet. Prepare has not built it, or programs that
-	// lack it have just written many records. Retry after a pause; kv.Retryable does not know this
-	// error. A write gets it if the table has a unique index, and Prepare was never called.
+	// ErrBuilding means that an index or a sum cannot answer yet. Prepare has not built it, or
+	// programs that lack it have just written many records. Retry after a pause; kv.Retryable does
+	// not know this error. A write gets it if Prepare was never called, and the table is
+	// partitioned or has a unique index.
 	ErrBuilding = errors.New("kvtable: the index is not ready")
 )
 

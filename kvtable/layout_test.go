@@ -15,8 +15,8 @@ import (
 
 var addGolden = flag.Bool("add-golden", false, "write the golden file of a new format")
 
-// goldenTable declares the table of a golden file. Format 2 has two files, because a table with a sum
-// need not be partitioned.
+// goldenTable declares the table of a golden file. Format 2 has two files, because a table with a
+// sum need not be partitioned.
 type goldenTable struct {
 	*Table[user]
 	old            *Table[user] // has only the unique index

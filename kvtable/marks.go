@@ -26,8 +26,8 @@ func (x *Index[T]) builtIn(s schema) (storedIndex, error) {
 	return stored, nil
 }
 
-// state reads the copy of the schema in the partition of a span. It returns the number of the index,
-// and whether that may have marks.
+// state reads the copy of the schema in the partition of a span. It returns the number of the
+// index, and whether that may have marks.
 func (x *Index[T]) state(r kv.Reader, in span) (number int, flagged bool, _ error) {
 	t := x.table
 	s, err := t.readSchema(r, []byte(t.keys.Entries(x.name)+in.prefix))

@@ -49,7 +49,8 @@ func messages(c *kvtest.Cluster, f func()) int {
 	return int(frames.Load())
 }
 
-// tenantCost returns the most messages that an insert and a page of a tenant take, through a replica.
+// tenantCost returns the most messages that an insert and a page of a tenant take, through a
+// replica.
 func tenantCost(t *testing.T, groups int, partitioned bool) (insert, page int) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, users := kvtest.NewGroup(t, 2, kvtest.Split(groups)), tenants(partitioned)
@@ -63,7 +64,8 @@ func tenantCost(t *testing.T, groups int, partitioned bool) (insert, page int) {
 				u.Email = tenant
 				fewest[0] = min(fewest[0], messages(c, func() { must(t, put(t, n, users, u)) }))
 				fewest[1] = min(fewest[1], messages(c, func() {
-					got, err := byAge.List(n.Reader(t.Context()), Query{Prefix: K(tenant), Since: K(0)})
+					got, err := byAge.List(n.Reader(t.Context()),
+						Query{Prefix: K(tenant), Since: K(0)})
 					if must(t, err); len(got.Items) != try+1 {
 						t.Fatalf("got %d records, want %d", len(got.Items), try+1)
 					}
@@ -124,7 +126,8 @@ func TestATenantNeedsOnlyItsGroup(t *testing.T) {
 func TestATableKeepsItsLayout(t *testing.T) {
 	ann := user{ID: "ann", Email: "red"}
 	remove := func(n *kv.Node, users *Table[user]) error {
-		return n.Transact(t.Context(), func(tx *kv.Tx) error { return users.Delete(tx, K("red", "ann")) })
+		return n.Transact(t.Context(),
+			func(tx *kv.Tx) error { return users.Delete(tx, K("red", "ann")) })
 	}
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		flat, partitioned := tenants(false), tenants(true)
@@ -136,12 +139,18 @@ func TestATableKeepsItsLayout(t *testing.T) {
 		is(t, remove(n, flat), ErrSchema)
 		_, err := flat.List(n.Reader(t.Context()), Query{})
 		is(t, err, ErrSchema)
+		_, err = flat.DeleteAll(t.Context(), n, Query{Prefix: K("red")})
+		is(t, err, ErrSchema)
+		_, err = flat.Rewrite(t.Context(), n)
+		is(t, err, ErrSchema)
 	})
 	for _, tenant := range []string{"red", "~sorts after a brace"} {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			flat, partitioned := tenants(false), tenants(true)
 			must(t, put(t, n, flat, user{ID: "ann", Email: tenant})) // and it has no schema
 			is(t, partitioned.Prepare(t.Context(), n), ErrSchema)
+			_, err := partitioned.DeleteAll(t.Context(), n, Query{Prefix: K(tenant)})
+			is(t, err, ErrBuilding)
 			flat.Index("age", age)
 			must(t, flat.Prepare(t.Context(), n))
 			is(t, partitioned.Prepare(t.Context(), n), ErrSchema)
@@ -156,7 +165,8 @@ func TestPartitionsSortAsTheirParts(t *testing.T) {
 		byAge := users.Index("age", tenantAndAge)
 		must(t, users.Prepare(t.Context(), n))
 		var ids []string
-		for i, tenant := range []string{"", "a", "a b", "ab", "a{", "a|", "a|2", "a}", "a}}", "a~"} {
+		for i, tenant := range []string{"", "a", "a b", "ab", "a{", "a|", "a|2", "a}",
+			"a}}", "a~"} {
 			ids = append(ids, fmt.Sprint(i))
 			must(t, put(t, n, users, user{ID: ids[i], Email: tenant, Age: i}))
 		}
@@ -199,7 +209,8 @@ func TestUniqueIndexAcrossPartitions(t *testing.T) {
 		for _, u := range manyUsers(8) {
 			taken, _ := errors.AsType[*TakenError](put(t, n, users, user{ID: u.ID, Email: "other"}))
 			got, err := byName.Get(n.Reader(t.Context()), K(u.ID))
-			if taken == nil || taken.Duplicates[0].IDs[0] != tenantAndID(u) || got.Email != u.Email {
+			if taken == nil || taken.Duplicates[0].IDs[0] != tenantAndID(u) ||
+				got.Email != u.Email {
 				t.Fatalf("got %v, and %v, %v", taken, got, err)
 			}
 		}

@@ -30,8 +30,8 @@ type Query struct {
 	// this. The empty text selects all.
 	StartsWith string
 	// AnyType says that the keys mix types in one part on purpose. Without it, a bound fails with
-	// kv.ErrInvalid if one of its parts has another type than all keys have there, such as an integer
-	// where they have a time or a float. So does the Prefix of DeleteAll.
+	// kv.ErrInvalid if one of its parts has another type than all keys have there, such as an
+	// integer where they have a time or a float. So does the Prefix of DeleteAll.
 	AnyType bool
 }
 
@@ -70,7 +70,9 @@ type transaction interface{ Peek() kv.Reader }
 func (t *Table[T]) types() *seenTypes { return &t.seen }
 func (t *Table[T]) title() string     { return fmt.Sprintf("table %q", t.name) }
 
-func (t *Table[T]) first(r kv.Reader, s span) (string, error) { return s.first(r, t.keys.Records()) }
+func (t *Table[T]) first(r kv.Reader, s span) (string, error) {
+	return s.first(r, t.keys.Records())
+}
 
 // List returns a page of the records, in the order of their IDs. It reads only that page, however
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.

@@ -40,7 +40,8 @@ func TestPartOfTheWrongTypeIsRefused(t *testing.T) {
 				_, countErr := x.Count(r, q)
 				_, deleteErr := x.DeleteAll(ctx, n, q)
 				for _, err := range []error{listErr, countErr, deleteErr} {
-					if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), "have "+right) {
+					if !errors.Is(err, kv.ErrInvalid) ||
+						!strings.Contains(err.Error(), "have "+right) {
 						t.Errorf("%+v got %v, want the type %s", q, err, right)
 					}
 				}
@@ -62,7 +63,8 @@ func TestPartOfTheWrongTypeIsRefused(t *testing.T) {
 		lists(t, n, byMade, Query{Prefix: red, Until: K(5), AnyType: true}, "a", "b")
 		lists(t, n, byMade, Query{Prefix: K("blue"), Until: K(5)})
 		lists(t, n, byMade, Query{Prefix: red, Since: K(noon, "a part that no key has")}, "b")
-		if deleted, err := users.DeleteAll(ctx, n, Query{Prefix: K("blue", 7)}); deleted > 0 || err != nil {
+		deleted, err := users.DeleteAll(ctx, n, Query{Prefix: K("blue", 7)})
+		if deleted > 0 || err != nil {
 			t.Errorf("got %d deleted, %v", deleted, err)
 		}
 	})
@@ -138,7 +140,8 @@ func TestPageDoesNotLookUpRecordsThatExpiredAWhileAgo(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		r := &countingReader{Reader: n.Reader(t.Context())}
 		if page, err := byAge.List(r, Query{}); len(page.Items) != 1 || r.keys > 5 {
-			t.Errorf("got %d records for %d keys (%v), want 1 for a few", len(page.Items), r.keys, err)
+			t.Errorf("got %d records for %d keys (%v), want 1 for a few",
+				len(page.Items), r.keys, err)
 		}
 	})
 }

@@ -70,7 +70,9 @@ func nextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []strin
 
 // eachStep calls step with the keys that follow base, some at a time, until none is left. step
 // returns how many of them it has dealt with, which is at least one.
-func eachStep(ctx context.Context, n *kv.Node, base string, step func([]string) (int, error)) error {
+func eachStep(
+	ctx context.Context, n *kv.Node, base string, step func([]string) (int, error),
+) error {
 	for after := ""; ; {
 		keys, err := nextKeys(ctx, n, base, after)
 		if err != nil || len(keys) == 0 {

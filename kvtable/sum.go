@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -27,8 +28,8 @@ type Total struct {
 // sum does conflict with them. If a total would overflow, the commit fails with kv.ErrOverflow. An
 // amount of math.MinInt64 is kv.ErrInvalid.
 //
-// Sum panics in a table with Options.Expires, because records expire without a transaction. Programs
-// on v0.4 of this package cannot use a table while it has a sum.
+// Sum panics in a table with Options.Expires, because records expire without a transaction.
+// Programs on v0.4 of this package cannot use a table while it has a sum.
 func (t *Table[T]) Sum(name string, of func(T) (Key, int64)) *Sum[T] {
 	if t.options.Expires != nil {
 		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so can have no sum", t.name))
@@ -48,8 +49,8 @@ func (t *Table[T]) hasSum() bool {
 	return slices.ContainsFunc(t.indexes, func(x *Index[T]) bool { return x.sum })
 }
 
-// Get returns the total of exactly this key, or the zero Total if no record has it. For the total of
-// all keys with a prefix, add up what All yields, or declare a sum with the shorter key.
+// Get returns the total of exactly this key, or the zero Total if no record has it. For the total
+// of all keys with a prefix, add up what All yields, or declare a sum with the shorter key.
 func (s *Sum[T]) Get(r kv.Reader, key Key) (Total, error) {
 	if key.isNone() || len(key.text) > MaxKeySize {
 		return Total{}, nil
@@ -73,6 +74,11 @@ const totalsAtOnce = 500
 // moments, and it stops at the last key that there was at its start.
 func (s *Sum[T]) All(r kv.Reader, q Query) iter.Seq2[Total, error] {
 	return func(yield func(Total, error) bool) {
+		if q.After != "" {
+			yield(Total{}, fmt.Errorf("%w: a sum has no pages, so it takes no Query.After",
+				kv.ErrInvalid))
+			return
+		}
 		in, err := s.index.table.spanOf(s, r, q)
 		if _, inTx := r.(transaction); err == nil && !inTx {
 			var last string
@@ -81,11 +87,8 @@ func (s *Sum[T]) All(r kv.Reader, q Query) iter.Seq2[Total, error] {
 			}
 			in, _ = in.cutBehind(last)
 		}
-		for count, more := 0, true; err == nil && more; {
-			size := totalsAtOnce
-			if q.Limit > 0 && count == 0 {
-				size = min(size, q.Limit)
-			}
+		size := min(cmp.Or(q.Limit, totalsAtOnce), totalsAtOnce)
+		for count, more := 0, true; err == nil && more; size = totalsAtOnce {
 			var totals []Total
 			totals, in, more, err = s.next(r, in, size)
 			for _, total := range totals {

@@ -177,7 +177,8 @@ func (x *Index[T]) mendSum(ctx context.Context, n *kv.Node, c comparison, mended
 				return err
 			}
 			repairs, _ := parseCounter(it)
-			if now := s.Named(x.name); repairs != c.repairs || now.Number != c.number || now.Dropped {
+			now := s.Named(x.name)
+			if repairs != c.repairs || now.Number != c.number || now.Dropped {
 				return errOvertaken
 			}
 			tx.Set(it.Key, strconv.AppendInt(nil, repairs+1, 10))
@@ -186,8 +187,8 @@ func (x *Index[T]) mendSum(ctx context.Context, n *kv.Node, c comparison, mended
 				if err != nil {
 					return err
 				}
-				// Writers cannot have added to a counter that is no number. Otherwise an overflow on
-				// the way cancels out.
+				// The difference may wrap around, which cancels out in the result. Writers cannot
+				// have added to a counter that is no number.
 				value, _ := parseCounter(it)
 				if value += m.want - m.has; m.garbled {
 					value = m.want

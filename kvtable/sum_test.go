@@ -53,7 +53,8 @@ func TestSumFollowsTheRecords(t *testing.T) {
 		hasTotals(t, r, ages, Query{}, Total{K("blue"), 1, 0}, Total{K("red"), 2, 3})
 		hasTotals(t, r, byTag, Query{})
 
-		must(t, put(t, n, users, user{"a", "red", 7, []string{"x"}}, user{"b", "red", 2, []string{"y"}}))
+		must(t, put(t, n, users, user{"a", "red", 7, []string{"x"}},
+			user{"b", "red", 2, []string{"y"}}))
 		must(t, n.Transact(ctx, func(tx *kv.Tx) error {
 			err := errors.Join(users.Put(tx, user{"a", "red", 7, []string{"y"}}),
 				users.Delete(tx, K("blue", "c")))
@@ -66,7 +67,8 @@ func TestSumFollowsTheRecords(t *testing.T) {
 		}
 
 		report, err := users.Check(ctx, n)
-		if left := countKeys(t, n, "kvtable/users/c/"); left != 4 || report != (Report{Records: 2}) {
+		if left := countKeys(t, n, "kvtable/users/c/"); left != 4 ||
+			report != (Report{Records: 2}) {
 			t.Errorf("got %d counters and %+v, %v", left, report, err)
 		}
 		_, err = users.DeleteAll(ctx, n, Query{Prefix: K("red")})
@@ -139,6 +141,14 @@ func TestSumAtItsLimits(t *testing.T) {
 		must(t, put(t, n, users, user{"b", "red", -6, nil}))
 		hasTotals(t, n.Reader(ctx), ages, Query{}, Total{K("red"), 3, math.MaxInt64 - 1})
 
+		// A marked record that overflows its total holds up no other.
+		must(t, put(t, n, tenants(false), user{"d", "red", 2, nil}, user{"a", "white", 1, nil}))
+		time.Sleep(time.Second)
+		_, err := ages.Get(n.Reader(ctx), K("red"))
+		if is(t, err, kv.ErrOverflow); countKeys(t, n, "kvtable/users/m/") != 1 {
+			t.Error("got another number of marks, want 1")
+		}
+
 		sameName := tenants(false)
 		sameName.Index("ages", age)
 		is(t, sameName.Prepare(ctx, n), ErrSchema)
@@ -205,7 +215,8 @@ func TestCheckRepairsASumWhileItIsInUse(t *testing.T) {
 		hasTotals(t, n.Reader(ctx), ages, Query{}, want...)
 
 		must(t, n.Delete(ctx, count))
-		if report, err := users.Check(ctx, n); report != (Report{Records: 3, Totals: 1}) || err != nil {
+		if report, err := users.Check(ctx, n); report != (Report{Records: 3, Totals: 1}) ||
+			err != nil {
 			t.Errorf("got %+v, %v", report, err)
 		}
 		hasTotals(t, n.Reader(ctx), ages, Query{}, want...)
@@ -259,7 +270,8 @@ func TestReadingASumCostsTheSameAmongManyRecords(t *testing.T) {
 			}
 			r := &countingReader{Reader: n.Reader(t.Context())}
 			got, err := ages.Get(r, K("red"))
-			if got != (Total{K("red"), int64(size), 2 * int64(size)}) || r.requests != 1 || r.keys != 3 {
+			if got != (Total{K("red"), int64(size), 2 * int64(size)}) ||
+				r.requests != 1 || r.keys != 3 {
 				t.Fatalf("got %v, %v among %d records, with %d requests for %d keys; want 1 for 3",
 					got, err, size, r.requests, r.keys)
 			}

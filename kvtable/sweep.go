@@ -108,7 +108,7 @@ func (t *Table[T]) clearFlags(ctx context.Context, n *kv.Node) error {
 func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 	t := x.table
 	err := eachID(ctx, n, t.keys.Marks(x.name), func(ids []Key) (int, error) {
-		passed, _, err := t.step(ctx, n, ids, func(tx *kv.Tx, s schema, rec *record) (bool, error) {
+		reindex := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			defer func() { // it would end the process, and again at each start
 				if p := recover(); p != nil {
 					unfit = fmt.Errorf("%w: record %q: panic: %v", ErrSchema, rec.id, p)
@@ -121,7 +121,13 @@ func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 				}
 			}
 			return false, nil
-		})
+		}
+		passed, _, err := t.step(ctx, n, ids, reindex)
+		if errors.Is(err, kv.ErrOverflow) { // only the commit shows it, and names no record
+			if passed, _, err = t.step(ctx, n, ids[:1], reindex); errors.Is(err, kv.ErrOverflow) {
+				passed, unfit, err = 1, err, nil
+			}
+		}
 		if err != nil {
 			return 0, err
 		}

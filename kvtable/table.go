@@ -19,7 +19,7 @@ type Options[T any] struct {
 	Codec Codec[T]
 	// Version is the version of the records that this program writes. Raise it when a field goes,
 	// or changes its meaning. A program reads records of a higher version as if they were of its
-	// own, and refuses to overwrite them. New fields at the top of a JSON record need no version.
+	// own, and refuses to overwrite them. New fields of a JSON record need no version.
 	Version int
 	// Upgrade makes a value of a record with a lower version, each time that one is read. It must
 	// keep the record's ID and index keys. Without it, the record is decoded as it is. Rewrite
@@ -162,7 +162,8 @@ func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
 
 // GetMany returns the records with some IDs. An ID that no record has is not in the map.
 func (t *Table[T]) GetMany(r kv.Reader, ids ...Key) (map[Key]T, error) {
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id Key) bool { return len(id.text) > MaxKeySize })
+	ids = slices.DeleteFunc(slices.Clone(ids),
+		func(id Key) bool { return len(id.text) > MaxKeySize })
 	records, err := t.readMany(r, ids)
 	if err != nil {
 		return nil, err

@@ -15,13 +15,15 @@ func (t *Table[T]) Insert(tx *kv.Tx, v T) error { return t.put(tx, v, false) }
 // Put adds a record, or replaces the one with the same ID. It fails with ErrTaken if another one
 // has its key in a unique index.
 //
-// Fields at the top of the old record that T does not have are kept. If the record has such fields
-// further down, or a higher version, Put fails with ErrSchema.
+// Fields of the old record that T does not have are kept, also in nested structs. If such a field
+// has no certain place in the new value, or the record has a higher version, Put fails with
+// ErrSchema. A value that would come back changed is kv.ErrInvalid.
 func (t *Table[T]) Put(tx *kv.Tx, v T) error { return t.put(tx, v, true) }
 
 // Update reads the record with an ID, lets change edit it, and stores and returns the result. It
-// fails with kv.ErrNotFound if there is no such record, with kv.ErrInvalid if change has changed the
-// ID, and otherwise as Put does. An error of change is returned as it is, and nothing is written.
+// fails with kv.ErrNotFound if there is no such record, with kv.ErrInvalid if change has changed
+// the ID, and otherwise as Put does. An error of change is returned as it is, and nothing is
+// written.
 func (t *Table[T]) Update(tx *kv.Tx, id Key, change func(*T) error) (T, error) {
 	var none T
 	v, err := t.Get(tx, id)
@@ -93,12 +95,20 @@ func (t *Table[T]) readToWrite(tx *kv.Tx, id Key) (*record, schema, error) {
 	it, s, err := t.withSchema(tx, t.keys.Record(id.text))
 	if err != nil {
 		return nil, s, err
-	} else if t.keys.Partitioned && s.Format == 0 {
-		return nil, s, fmt.Errorf("%w: the partitioned table %q waits for Prepare",
-			ErrBuilding, t.name)
+	} else if err := t.mayWrite(s); err != nil {
+		return nil, s, err
 	}
 	old, err := t.parse(it)
 	return old, s, err
+}
+
+// mayWrite refuses a partitioned table without a schema, because only that keeps writers of the
+// other layout out.
+func (t *Table[T]) mayWrite(s schema) error {
+	if t.keys.Partitioned && s.Format == 0 {
+		return fmt.Errorf("%w: the partitioned table %q waits for Prepare", ErrBuilding, t.name)
+	}
+	return nil
 }
 
 // change works out what a record lists for each index after it is written.

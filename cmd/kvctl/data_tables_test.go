@@ -208,7 +208,8 @@ func TestSumsAndPartitionsStayRight(t *testing.T) {
 		}
 		d.kvctl("export -out red.jsonl kvtable/*/r/red#", 0, "Exported: 6")
 		d.kvctl("backup yesterday", 0)
-		d.prints("export -backup yesterday kvtable/*/r/red#", d.results("export", "kvtable/*/r/{red#}"))
+		d.prints("export -backup yesterday kvtable/*/r/red#",
+			d.results("export", "kvtable/*/r/{red#}"))
 
 		for _, key := range []string{"kvtable/flat/r/red#1#", "kvtable/parted/r/{red#}1#"} {
 			const value = `{"Team":"red","ID":"1","Email":"1@red","Age":40}`

@@ -23,11 +23,13 @@ func FuzzTagged(f *testing.F) {
 		if strings.Compare(Tagged(a), Tagged(b)) != strings.Compare(a, b) {
 			t.Fatalf("%q and %q have the wrong order", Tagged(a), Tagged(b))
 		}
-		if strings.HasPrefix(Tagged(a), Tagged(Beginning(other))) != strings.HasPrefix(first, other) {
+		if strings.HasPrefix(Tagged(a), Tagged(Beginning(other))) !=
+			strings.HasPrefix(first, other) {
 			t.Fatalf("%q wrongly begins with %q, or not", Tagged(a), other)
 		}
 		slot, ok := cluster.PrefixSlot([]byte("x/" + Tag(a)))
-		if !ok || slot != cluster.KeySlot([]byte(Tagged(a))) || (Tag(a) == Tag(b)) != (first == other) {
+		if !ok || slot != cluster.KeySlot([]byte(Tagged(a))) ||
+			(Tag(a) == Tag(b)) != (first == other) {
 			t.Fatalf("%q has the wrong tag %q", a, Tag(a))
 		}
 	})

@@ -13,9 +13,9 @@ func Decode(key, value []byte) (*tableformat.Record, error) {
 	return table.DecodeValue(key, value)
 }
 
-// IndexNames returns the names of the indexes in a copy of the schema by their numbers, which differ
-// between clusters. It finds none in a schema that it cannot read, and an import then marks the
-// records.
+// IndexNames returns the names of the indexes in a copy of the schema by their numbers, which
+// differ between clusters. It finds none in a schema that it cannot read, and an import then marks
+// the records.
 func IndexNames(schema []byte) map[int]string {
 	s, _ := tableformat.DecodeSchema(schema)
 	return namesIn(s)

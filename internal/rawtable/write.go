@@ -68,7 +68,8 @@ func (p *Place) Put(r tableformat.Record, names map[int]string) (*tableformat.Re
 		now.Marked = true
 		for _, in := range given {
 			_, _, counted := in.Counted()
-			if names[in.Number] == nameOf(x) && !in.Marked && (!x.Sum || counted || in.Keys == nil) {
+			if names[in.Number] == nameOf(x) && !in.Marked &&
+				(!x.Sum || counted || in.Keys == nil) {
 				now = tableformat.Listing{Number: x.Number, Keys: in.Keys, Claimed: x.Unique}
 			}
 		}
@@ -79,7 +80,8 @@ func (p *Place) Put(r tableformat.Record, names map[int]string) (*tableformat.Re
 			return nil, err
 		}
 	}
-	change := tableformat.Change{Layout: p.table, Schema: p.schema, Old: p.Old, Next: &r, Anew: true}
+	change := tableformat.Change{Layout: p.table, Schema: p.schema, Old: p.Old, Next: &r,
+		Anew: true}
 	return &r, change.Write(p.tx)
 }
 

@@ -76,8 +76,9 @@ func (s Schema) MayHaveMarks(x Index) bool {
 
 // DecodeSchema decodes a copy of the schema. It may be empty in a table that has none.
 func DecodeSchema(value []byte) (s Schema, _ error) {
+	odd := func(x Index) bool { return !IsName(x.Name) }
 	if len(value) > 0 && (json.Unmarshal(value, &s) != nil || s.Format < s.format() ||
-		s.Format > 2 || slices.ContainsFunc(s.Indexes, func(x Index) bool { return !IsName(x.Name) })) {
+		s.Format > 2 || slices.ContainsFunc(s.Indexes, odd)) {
 		return Schema{}, ErrSchemaFormat
 	}
 	return s, nil

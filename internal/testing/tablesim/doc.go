@@ -4,7 +4,8 @@
 // Old and new programs write one table side by side, while the new ones build, drop and rebuild
 // their indexes. Each transaction also writes a plain key, which is the model of its record. Every
 // query must agree with those keys, and no unique key may be taken twice. So must every sum. The
-// tables of odd seeds are partitioned. In a second table, DeleteAll and Check run beside the writers.
+// tables of odd seeds are partitioned. In a second table, DeleteAll and Check run beside the
+// writers.
 //
 // Producers put jobs, and consumers on all nodes fail, panic, stall and stop. In the end, what each
 // job has written with Done is there exactly once, and no period has completed twice.

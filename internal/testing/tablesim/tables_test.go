@@ -34,8 +34,8 @@ type row struct {
 }
 
 // tables are the programs of a seed. The oldest has a unique index of Email. The next adds a plain
-// one of Nick, and the new ones add Age, Tags, the ages in each team, and the sums. The newest makes
-// Nick unique.
+// one of Nick, and the new ones add Age, Tags, the ages in each team, and the sums. The newest
+// makes Nick unique.
 type tables struct {
 	olds      [2]*kvtable.Table[oldRow]
 	news      [2]*kvtable.Table[row]

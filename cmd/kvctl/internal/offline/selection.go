@@ -61,7 +61,8 @@ func (s *Selection) add(block []byte, slots cluster.SlotSet) error {
 			return err
 		}
 		if slots.Has(r.Slot) && !record.Hidden(r.Slot, r.Key) {
-			if t, _ := tableformat.Locate(r.Key); t.Prefix != "" && bytes.Equal(r.Key, t.AnySchema()) {
+			t, _ := tableformat.Locate(r.Key)
+			if t.Prefix != "" && bytes.Equal(r.Key, t.AnySchema()) {
 				s.schemas[t.Prefix] = schemaAt{s.places, r.Slot, rawtable.IndexNames(r.Value)}
 			}
 			if s.query.Covers(r.Key) {
