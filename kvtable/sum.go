@@ -51,6 +51,8 @@ func (t *Table[T]) hasSum() bool {
 
 // Get returns the total of exactly this key, or the zero Total if no record has it. For the total
 // of all keys with a prefix, add up what All yields, or declare a sum with the shorter key.
+//
+// Through tx.Peek it causes no conflict, but may be off while programs without the sum write.
 func (s *Sum[T]) Get(r kv.Reader, key Key) (Total, error) {
 	if key.isNone() || len(key.text) > MaxKeySize {
 		return Total{}, nil
