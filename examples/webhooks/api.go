@@ -50,6 +50,9 @@ func (s Service) api() *http.ServeMux {
 	})
 	handle("GET /tenants/{tenant}/endpoints", list(s, endpointsByName, endpointsByStatus))
 	handle("GET /tenants/{tenant}/deliveries", list(s, deliveriesByStatus, deliveriesByStatus))
+	handle("GET /tenants/{tenant}/usage", func(r *http.Request) (any, error) {
+		return s.Usage(r.Context(), r.PathValue("tenant"))
+	})
 	mux.HandleFunc("GET /tenants/{tenant}/feed", s.feed)
 	handle("GET /dead", s.deadLetters)
 	handle("POST /dead/{id}/retry", func(r *http.Request) (any, error) {

@@ -39,6 +39,15 @@ type Delivery struct {
 	Made   time.Time
 }
 
+// Attempt is one request to an endpoint.
+type Attempt struct {
+	Address
+	Try     int
+	Outcome string    // delivered or failed
+	Bytes   int       // of the event's body
+	Made    time.Time // of the delivery, so that both are deleted in the same night
+}
+
 // Chore is a job that deletes: all that a tenant had, or with no tenant all that is old.
 type Chore struct{ Tenant string }
 
@@ -48,6 +57,8 @@ var k = kvtable.K
 
 func (a Address) key() key { return k(a.Tenant, a.Event, a.Endpoint) }
 
+// These tables have records from before there were partitioned tables, and a table cannot change
+// its layout. A new service would partition them too, as it does attempts.
 var (
 	tenants       = kvtable.New("tenants", func(t Tenant) key { return k(t.ID) })
 	tenantsByName = tenants.Unique("name", func(t Tenant) key { return k(t.Name) })
@@ -69,7 +80,20 @@ var (
 	deliveriesByStatus = deliveries.Index("status", func(d Delivery) key {
 		return k(d.Tenant, d.Status, d.Made)
 	})
+)
 
+// All attempts of a tenant lie in one group, together with their sums.
+var (
+	attempts = kvtable.New("attempts", func(a Attempt) key {
+		return k(a.Tenant, a.Event, a.Endpoint, a.Try)
+	}, kvtable.Options[Attempt]{Partitioned: true})
+	attemptsByAge = attempts.Index("age", func(a Attempt) key { return k(a.Made) })
+	traffic       = attempts.Sum("traffic", func(a Attempt) (key, int64) {
+		return k(a.Tenant, a.Endpoint, a.Outcome), int64(a.Bytes)
+	})
+)
+
+var (
 	outbox = kvqueue.New[Address]("outbox", kvqueue.Options{Tries: 8, Timeout: time.Minute})
 	chores = kvqueue.New[Chore]("chores", kvqueue.Options{})
 )
@@ -91,7 +115,7 @@ func upgradeEndpoint(_ int, data []byte) (Endpoint, error) {
 func (s Service) start(ctx context.Context) error {
 	nightly := kvqueue.Schedule{Every: 24 * time.Hour, Offset: 3 * time.Hour}
 	if err := errors.Join(tenants.Prepare(ctx, s.n), endpoints.Prepare(ctx, s.n),
-		events.Prepare(ctx, s.n), deliveries.Prepare(ctx, s.n),
+		events.Prepare(ctx, s.n), deliveries.Prepare(ctx, s.n), attempts.Prepare(ctx, s.n),
 		chores.Repeat(ctx, s.n, "clean-up", nightly, Chore{})); err != nil {
 		return err
 	}

@@ -88,11 +88,12 @@ func (s Service) Publish(ctx context.Context, tenant string, e Event) error {
 // deliver is one try of a delivery. The endpoint may get an event twice, if a host dies just after
 // the request. The job's ID lets it notice that.
 func (s Service) deliver(ctx context.Context, j *kvqueue.Job[Address]) error {
-	a, r := j.Value, s.n.Reader(ctx, kv.Linearizable())
+	a, r := j.Value, s.n.Reader(ctx)
 	event, eventErr := events.Get(r, k(a.Tenant, a.Event))
 	to, toErr := endpoints.Get(r, k(a.Tenant, a.Endpoint))
 	status, failure := "cancelled", errors.Join(eventErr, toErr)
-	if failure == nil {
+	posted := failure == nil
+	if posted {
 		status, failure = "delivered", s.post(ctx, to.URL, j.ID, event.Body)
 	} else if errors.Is(failure, kv.ErrNotFound) {
 		failure = nil
@@ -104,7 +105,12 @@ func (s Service) deliver(ctx context.Context, j *kvqueue.Job[Address]) error {
 		} else if err != nil {
 			return err
 		}
-		if d.Tries++; failure == nil {
+		if d.Tries++; posted {
+			if err := attempts.Put(tx, d.attempt(event, failure)); err != nil {
+				return err
+			}
+		}
+		if failure == nil {
 			d.Status, d.Error = status, ""
 			return errors.Join(deliveries.Put(tx, d), j.Done(tx))
 		}
@@ -115,17 +121,51 @@ func (s Service) deliver(ctx context.Context, j *kvqueue.Job[Address]) error {
 	}))
 }
 
+// attempt describes the last try of a delivery.
+func (d Delivery) attempt(e Event, failure error) Attempt {
+	a := Attempt{d.Address, d.Tries, "delivered", len(e.Body), d.Made}
+	if failure != nil {
+		a.Outcome = "failed"
+	}
+	return a
+}
+
+// Usage is how many requests to an endpoint have had one outcome, and their size.
+type Usage struct {
+	Endpoint, Outcome string
+	Requests, Bytes   int64
+}
+
+// Usage reads a tenant's sums. That costs the same however many attempts they count.
+func (s Service) Usage(ctx context.Context, tenant string) ([]Usage, error) {
+	r, all := s.n.Reader(ctx), []Usage{}
+	t, err := tenantsByName.Get(r, k(tenant))
+	if err != nil {
+		return nil, err
+	}
+	for total, err := range traffic.All(r, kvtable.Query{Prefix: k(t.ID)}) {
+		if err != nil {
+			return nil, err
+		}
+		parts := total.Key.Parts()
+		all = append(all, Usage{parts[1].(string), parts[2].(string), total.Count, total.Sum})
+	}
+	return all, nil
+}
+
 // tidy does a chore. If it is interrupted, its next try deletes the rest.
 func (s Service) tidy(ctx context.Context, j *kvqueue.Job[Chore]) error {
 	if j.Value.Tenant == "" {
-		old := kvtable.Query{To: k(j.Period.Add(-keep))}
+		old := kvtable.Query{Until: k(j.Period.Add(-keep))}
 		_, err1 := deliveriesByAge.DeleteAll(ctx, s.n, old)
 		_, err2 := eventsByAge.DeleteAll(ctx, s.n, old)
-		return errors.Join(err1, err2)
+		_, err3 := attemptsByAge.DeleteAll(ctx, s.n, old)
+		return errors.Join(err1, err2, err3)
 	}
 	all := kvtable.Query{Prefix: k(j.Value.Tenant)}
 	_, err1 := endpoints.DeleteAll(ctx, s.n, all)
 	_, err2 := deliveries.DeleteAll(ctx, s.n, all)
 	_, err3 := events.DeleteAll(ctx, s.n, all)
-	return errors.Join(err1, err2, err3)
+	_, err4 := attempts.DeleteAll(ctx, s.n, all)
+	return errors.Join(err1, err2, err3, err4)
 }

@@ -74,6 +74,13 @@ func (c *trial) count(host int, path string) (count int) {
 	}
 }
 
+func (c *trial) hasUsage(host int, want string) {
+	c.Helper()
+	if got := c.call(host, "GET /tenants/acme/usage", "", 200); got != want+"\n" {
+		c.Errorf("the usage: got %s, want %s", got, want)
+	}
+}
+
 func TestEveryEventArrivesThoughAHostDies(t *testing.T) {
 	run3(t, func(c *trial) {
 		c.call(1, "PUT /tenants/acme", "", 409)
@@ -98,11 +105,12 @@ func TestEveryEventArrivesThoughAHostDies(t *testing.T) {
 		if all != 20 || done != 20 || c.count(live, "endpoints?status=paused") != 1 {
 			c.Errorf("%d of %d deliveries are done", done, all)
 		}
+		c.hasUsage(live, `[{"Endpoint":"1","Outcome":"delivered","Requests":20,"Bytes":30}]`)
 
 		c.call(live, "DELETE /tenants/acme", "", 200)
 		c.call(live, "PUT /tenants/acme/events/late", "1", 404)
 		time.Sleep(time.Second)
-		for _, table := range []string{"tenants", "endpoints", "events", "deliveries"} {
+		for _, table := range []string{"tenants", "endpoints", "events", "deliveries", "attempts"} {
 			for _, kind := range []string{"/r/", "/i/", "/u/"} {
 				left, err := c.Node(live).Count(c.Context(), []byte("kvtable/"+table+kind))
 				if left > 0 {
@@ -141,6 +149,8 @@ func TestDeadLettersTheFeedAndTheCleanUp(t *testing.T) {
 			!strings.Contains(text, `"Status":"delivered","Tries":9`) {
 			c.Errorf("the feed has shown:\n%s", text)
 		}
+		c.hasUsage(1, `[{"Endpoint":"1","Outcome":"delivered","Requests":1,"Bytes":2},`+
+			`{"Endpoint":"1","Outcome":"failed","Requests":8,"Bytes":16}]`)
 
 		for days, want := range []int{6: 1, 7: 0}[6:] {
 			night := &kvqueue.Job[Chore]{Period: time.Now().AddDate(0, 0, 6+days)}
@@ -148,6 +158,7 @@ func TestDeadLettersTheFeedAndTheCleanUp(t *testing.T) {
 				c.Errorf("after %d days, not %d deliveries are left: %v", 6+days, want, err)
 			}
 		}
+		c.hasUsage(1, `[]`)
 	})
 }
 
