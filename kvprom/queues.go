@@ -47,7 +47,7 @@ func QueueDefinitions() []Definition {
 		{topic, "hessonite_queue_up", Gauge, []string{"queue"},
 			"1 if this scrape could read the queue's statistics.", ""},
 		{topic, "hessonite_queue_jobs", Gauge, []string{"queue", "state"},
-			"Jobs that are due, scheduled, running or dead.", known},
+			"Jobs that are due, scheduled, running or dead. Each count stops at 100,000.", known},
 		{topic, "hessonite_queue_oldest_due_seconds", Gauge, []string{"queue"},
 			"How long the oldest due job has been waiting since it became due.", known},
 		{topic, "hessonite_queue_consumers", Gauge, []string{"queue"},
@@ -56,6 +56,10 @@ func QueueDefinitions() []Definition {
 			"Tries (calls of the job handler) that ended with an error or a panic.", known},
 		{topic, "hessonite_queue_lost_leases_total", Counter, []string{"queue"},
 			"Tries during which the consumer lost its lease on the job.", known},
+		{topic, "hessonite_queue_failing_jobs", Gauge, []string{"queue"},
+			"Jobs that wait or run, and have had a failed try.", known},
+		{topic, "hessonite_queue_overdue_jobs", Gauge, []string{"queue"},
+			"Jobs whose handler still runs after the queue's Timeout.", known},
 	}
 }
 
@@ -68,6 +72,7 @@ func (c *queueCollector) Collect(ch chan<- prometheus.Metric) {
 		to = append(to, c.to(ch, d))
 	}
 	up, jobs, oldest, consumers, failed, lost := to[0], to[1], to[2], to[3], to[4], to[5]
+	failing, overdue := to[6], to[7]
 	for _, q := range c.queues {
 		s, err := q.Stats(ctx, c.node)
 		if up(bit(err == nil), q.Name()); err != nil {
@@ -81,5 +86,7 @@ func (c *queueCollector) Collect(ch chan<- prometheus.Metric) {
 		consumers(float64(s.Consumers), q.Name())
 		failed(float64(s.Failures), q.Name())
 		lost(float64(s.Losses), q.Name())
+		failing(float64(s.Failing), q.Name())
+		overdue(float64(s.Overdue), q.Name())
 	}
 }

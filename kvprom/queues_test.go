@@ -22,7 +22,7 @@ func TestQueues(t *testing.T) {
 	}
 	c := NewQueues(n, q)
 	if err := testutil.CollectAndCompare(c, strings.NewReader(`
-# HELP hessonite_queue_jobs Jobs that are due, scheduled, running or dead.
+# HELP hessonite_queue_jobs Jobs that are due, scheduled, running or dead. Each count stops at 100,000.
 # TYPE hessonite_queue_jobs gauge
 hessonite_queue_jobs{node="a",queue="mails",state="dead"} 0
 hessonite_queue_jobs{node="a",queue="mails",state="due"} 1

@@ -13,11 +13,16 @@ import (
 // maxBatch is how many of the largest jobs fit into the answer to one GetMany.
 const maxBatch = kv.MaxValueSize/MaxJobSize - 4
 
+// order says what to claim.
+type order struct {
+	jobs  []*waiter
+	alone bool // see isolation
+}
+
 type claimResult struct {
+	order
+	rawqueue.Taken
 	session *session
-	chosen  []*waiter
-	left    []*waiter // those of them that may still wait
-	jobs    []rawqueue.Job
 }
 
 // dispatch begins a claim, if workers are free and jobs are due. It returns how soon to look again,
@@ -27,18 +32,29 @@ func (c *consumer) dispatch() time.Duration {
 	if c.claiming || free == 0 {
 		return never
 	}
+	if next, isolates := c.isolate(); isolates {
+		return next
+	}
 	now := moment{hook.NodeOf(c.node).Earliest(), c.age()}
 	chosen, next := c.mirror.choose(c.mirror.shareOf(s.id, c.workers), free, now)
 	if len(chosen) == 0 {
 		return next
-	} else if !s.hold(len(chosen)) {
+	} else if !c.beginClaim(order{jobs: chosen}) {
 		giveBack(chosen)
-		return never
+	}
+	return never
+}
+
+// beginClaim reports false if the session must get its short lease first.
+func (c *consumer) beginClaim(o order) bool {
+	s := c.session
+	if !s.hold(len(o.jobs)) {
+		return false
 	}
 	c.claiming, c.sequence = true, c.sequence+1
-	sequence := c.sequence
-	c.tasks.Go(func() { c.claimed <- c.claim(s, sequence, chosen) })
-	return never
+	claim := rawqueue.Claim{Consumer: s.id, Number: c.sequence}
+	c.tasks.Go(func() { c.claimed <- claimResult{o, c.claim(s, claim, o), s} })
+	return true
 }
 
 func giveBack(jobs []*waiter) {
@@ -49,33 +65,33 @@ func giveBack(jobs []*waiter) {
 
 // claim moves waiting jobs to running keys of a session, in one transaction. An orderly stop waits
 // for it, or its jobs would count as lost.
-func (c *consumer) claim(s *session, sequence uint64, chosen []*waiter) claimResult {
+func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) (taken rawqueue.Taken) {
 	ctx, cancel := c.toFinish(s)
 	defer cancel()
-	places := make([]string, len(chosen))
-	for i, w := range chosen {
+	places := make([]string, len(o.jobs))
+	for i, w := range o.jobs {
 		places[i] = w.place
 	}
 	c.claims.Add(int64(len(places)))
-	var taken rawqueue.Taken
 	err := c.node.Transact(ctx, func(tx *kv.Tx) (err error) {
-		taken, err = c.store.Take(tx, rawqueue.Claim{Consumer: s.id, Number: sequence}, places)
+		taken, err = c.store.Take(tx, claim, places, o.alone)
 		return err
 	})
 	if err != nil {
 		// If it has committed all the same, the watch shows the jobs, and patrol returns them.
-		taken = rawqueue.Taken{}
 		c.restAfter(s.jobs, "claim jobs", err)
+		return rawqueue.Taken{}
 	}
-	return claimResult{s, chosen, chosen[taken.Handled:], taken.Jobs}
+	return taken
 }
 
 // start gives the jobs of a claim to workers.
 func (c *consumer) start(r claimResult) {
 	c.claiming = false
-	giveBack(r.left)
-	r.session.release(len(r.chosen) - len(r.jobs))
-	for _, job := range r.jobs {
+	giveBack(r.jobs[r.Handled:])
+	r.session.release(len(r.jobs) - len(r.Jobs))
+	c.noteSuspects(r)
+	for _, job := range r.Jobs {
 		c.held[job.Place] = r.session
 		c.tasks.Go(func() { c.work(r.session, job) })
 	}

@@ -40,15 +40,16 @@ type consumer struct {
 	rescued chan struct{}    // the one rescue that is under way is over
 	healed  chan error       // of the one healing that is under way
 
-	mirror   *mirror
-	session  *session
-	endLease func()              // stops the renewals of the session
-	held     map[string]*session // by token
-	sequence uint64              // of claims
-	claiming bool
-	rescuing bool
-	patrolAt time.Duration // an age
-	healer   healer
+	mirror    *mirror
+	session   *session
+	endLease  func()              // stops the renewals of the session
+	held      map[string]*session // by token
+	sequence  uint64              // of claims
+	claiming  bool
+	rescuing  bool
+	patrolAt  time.Duration // an age
+	healer    healer
+	isolation isolation
 }
 
 func newConsumer(

@@ -68,6 +68,12 @@ func (h *head) remove(place string) {
 	}
 }
 
+// waits reports whether a job is known to wait at a place.
+func (h *head) waits(place string) bool {
+	_, found := h.find(place)
+	return found
+}
+
 // needsMore reports whether a scan should load the jobs behind the horizon.
 func (h *head) needsMore() bool { return !h.whole && len(h.jobs) < headSize/2 }
 

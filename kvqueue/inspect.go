@@ -20,10 +20,15 @@ type Stats struct {
 	// Failures and Losses count the tries that have failed, and those whose lease was lost, since
 	// the queue's first job.
 	Failures, Losses int64
+	// Failing counts the jobs that wait or run, and have had a failed try. One that a backlog holds
+	// up for an hour beyond its backoff drops out until it fails again.
+	Failing int
+	Overdue int  // tries that still run after Options.Timeout, and up to ten more seconds
+	Capped  bool // a count has stopped at 100,000
 }
 
-// Stats reads the figures of the queue, one after the other. It counts keys, so its cost grows with
-// the number of waiting and dead jobs. Package kvprom exports the figures.
+// Stats reads the figures of the queue, one after the other. It counts keys, up to 100,000 for
+// each figure. Package kvprom exports the figures.
 func (q *Queue[T]) Stats(ctx context.Context, n *kv.Node) (s Stats, err error) {
 	raw, err := q.store.Stats(ctx, n)
 	return Stats(raw), err
@@ -60,7 +65,8 @@ func (q *Queue[T]) Dead(r kv.Reader, after string) iter.Seq2[DeadJob[T], error] 
 }
 
 // Retry makes a dead job due again, with all its tries. It fails with kv.ErrNotFound if no dead job
-// has the ID.
+// has the ID. The job waits for another that has its Unique key by now, and for a run of its
+// schedule that is due or has begun.
 func (q *Queue[T]) Retry(tx *kv.Tx, id string) error { return q.store.Retry(tx, id) }
 
 // Delete deletes a dead job. It fails with kv.ErrNotFound if no dead job has the ID.

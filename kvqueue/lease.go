@@ -88,7 +88,7 @@ func (c *consumer) keepLease(ctx context.Context, s *session) {
 		write, cancel := context.WithDeadline(ctx, until)
 		var written kv.Version
 		err := c.node.Set(write, key, rawqueue.LeaseValue(lease), kv.IfVersion(version),
-			kv.TTL(lease), kv.WriteVersion(&written))
+			kv.TTL(lease), kv.Reserved(), kv.WriteVersion(&written))
 		if errors.Is(err, kv.ErrConflict) {
 			// An earlier write has arrived after all, or the key has expired.
 			var it kv.Item

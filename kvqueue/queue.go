@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +30,8 @@ type Options struct {
 	// Backoff returns the pause after a failed try, which counts from 1. Default: a second, doubled
 	// each time up to an hour, and up to a quarter more at random.
 	Backoff func(try int) time.Duration
-	// Timeout ends the context of a try after that long. Default: never.
+	// Timeout ends the context of a try after that long. A try that goes on all the same counts in
+	// Stats.Overdue. Default: never.
 	Timeout time.Duration
 	// Remember is how long after the end of a job its Unique key stays taken. Default one hour. If
 	// it is negative, the key is free at once.
@@ -63,6 +65,7 @@ func New[T any](name string, o Options) *Queue[T] {
 		o.Backoff = doubling
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("queue", name)
+	o.Logger = slog.New(guardedLog{o.Logger.Handler()})
 	return &Queue[T]{&queue{name: name, store: rawqueue.Named(name), options: o}}
 }
 
@@ -92,7 +95,8 @@ func Delay(d time.Duration) PutOption { return func(c *putConfig) { c.At, c.Dela
 func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 
 // Unique makes Put do nothing if a job with the same key waits or runs, or has ended within
-// Options.Remember. It is the way to repeat a transaction after kv.ErrUnconfirmed.
+// Options.Remember. It is the way to repeat a transaction after kv.ErrUnconfirmed. A job may put
+// itself again with its own key, after Done and in the same transaction.
 func Unique(key string) PutOption { return func(c *putConfig) { c.unique = &key } }
 
 // Put adds a job, which exists once tx has committed. Without Unique it reads nothing, so it never
@@ -123,9 +127,17 @@ func (q *Queue[T]) encode(v T) ([]byte, error) {
 	data, err := jsonvalue.Marshal(v)
 	if err != nil {
 		return nil, fmt.Errorf("%w: a job of queue %q: %w", kv.ErrInvalid, q.name, err)
-	} else if len(data) > MaxJobSize {
+	}
+	if len(data) > MaxJobSize {
+		data = []byte(withoutHTMLEscapes.Replace(string(data)))
+	}
+	if len(data) > MaxJobSize {
 		return nil, fmt.Errorf("%w: a job of queue %q has more than %d bytes",
 			kv.ErrTooLarge, q.name, MaxJobSize)
 	}
 	return data, nil
 }
+
+// withoutHTMLEscapes undoes the escapes that make HTML up to six times as long in JSON. The first
+// pair keeps an escaped backslash from beginning one.
+var withoutHTMLEscapes = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")

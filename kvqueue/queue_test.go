@@ -87,7 +87,7 @@ func TestJobsStartWhenTheyAreDue(t *testing.T) {
 		_ = n.Transact(t.Context(), func(tx *kv.Tx) error {
 			return errors.Join(q.Put(tx, "rolled back"), errors.New("no"))
 		})
-		if s := stats(t, n, q); s.Due != 3 || s.Scheduled != 2 || s.OldestDue < time.Hour {
+		if s := stats(t, n, q); s.Due != 3 || s.Scheduled != 2 || s.OldestDue > time.Second {
 			t.Errorf("%+v", s)
 		}
 		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })

@@ -1,6 +1,7 @@
 package kvqueue
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 // start roughly in the order in which they are due.
 //
 // If f returns nil, the job is done. An error or a panic means another try after Options.Backoff.
+// An error that matches kv.ErrFull counts as no try: the job runs again after ten seconds.
 // f's context ends with ctx, after Options.Timeout, and with the cause ErrLeaseLost when another
 // host may have the job. Work waits through every outage of the store.
 //
@@ -79,10 +81,16 @@ func (c *consumer) work(s *session, job rawqueue.Job) {
 		c.finish(s, job, end)
 		c.ended <- job.Place
 	}()
+	if c.options.Timeout > 0 {
+		defer c.watchOverdue(s, job)()
+	}
 	if end.err = ctx.Err(); end.err == nil {
 		c.try(ctx, job, end)
 	}
 }
+
+// fullPause is how long a job waits after a try that a full store has spoiled.
+const fullPause = 10 * time.Second
 
 // finish stores the outcome of a try. It goes on until that has worked, the lease is over, or the
 // consumer's time to stop is. Then others take the job back.
@@ -97,7 +105,10 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 		} else {
 			err = c.node.Transact(ctx, func(tx *kv.Tx) error { return c.settle(tx, job.Place, o) })
 		}
-		if err == nil && (o.Verdict == rawqueue.Failed || o.Verdict == rawqueue.Hopeless) {
+		if errors.Is(err, kv.ErrFull) && o.Error != "" && o.Verdict != rawqueue.Deferred {
+			o.Verdict, o.Pause = rawqueue.Deferred, max(o.Pause, fullPause) // no space for the error
+			continue
+		} else if err == nil && o.Error != "" {
 			c.options.Logger.Warn("a job has failed", "job", job.ID(), "error", end.err)
 		}
 		if err == nil || errors.Is(err, ErrLeaseLost) || !c.restAfter(ctx, "end a job", err) {
@@ -108,19 +119,23 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 
 // judge returns what follows from the error of a try.
 func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outcome {
-	_, isPermanent := errors.AsType[permanent](err)
-	switch {
-	case err == nil:
+	if err == nil {
 		return rawqueue.Outcome{Verdict: rawqueue.Finished}
+	}
+	f := examine(err)
+	o := rawqueue.Outcome{Verdict: rawqueue.Hopeless, Error: cmp.Or(f.text, "an error without text")}
+	switch {
 	case s.isLost():
 		return rawqueue.Outcome{Verdict: rawqueue.Lost}
-	case !isPermanent && s.jobs.Err() != nil:
+	case f.permanent:
+	case s.jobs.Err() != nil:
 		return rawqueue.Outcome{Verdict: rawqueue.Released}
-	case isPermanent || job.Failed+1 >= c.options.Tries:
-		return rawqueue.Outcome{Verdict: rawqueue.Hopeless, Error: err.Error()}
+	case f.full:
+		o.Verdict, o.Pause = rawqueue.Deferred, fullPause
+	case job.Failed+1 < c.options.Tries:
+		o.Verdict, o.Pause = rawqueue.Failed, c.backoff(job.Failed+1)
 	}
-	return rawqueue.Outcome{Verdict: rawqueue.Failed, Error: err.Error(),
-		Pause: c.options.Backoff(job.Failed + 1)}
+	return o
 }
 
 // toFinish returns a context that ends finishGrace after the session's jobs were told to stop, and

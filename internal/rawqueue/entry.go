@@ -26,6 +26,8 @@ type History struct {
 	// Since is when the job came back to wait, in Unix milliseconds. A time in the future shows
 	// that a clock was ahead, and by how much.
 	Since int64 `json:"since,omitempty"`
+	// Behind says that the job may have to wait for a twin: see twin.go.
+	Behind bool `json:"behind,omitempty"`
 }
 
 const (

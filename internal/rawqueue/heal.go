@@ -115,7 +115,7 @@ func (q Queue) healJobs(tx *kv.Tx, places []string) error {
 		} else if j, err = q.read(tx, j.Place); err != nil {
 			return err
 		} else if j.State() == IsWaiting {
-			q.move(tx, j, now.Add(DueOf(j.Place).Sub(since)))
+			q.move(tx, j, now.Add(DueOf(j.Place).Sub(since)), reserve)
 		}
 	}
 	return nil

@@ -47,6 +47,8 @@ const (
 	Dead      = "d/"   // then the job's ID
 	uniques   = "u/"   // then the key of Unique
 	schedules = "p/"   // then the name of a periodic job
+	failing   = "f/"   // then the job's ID
+	overdue   = "o/"   // then the place where the job runs
 	failures  = "n/failed"
 	losses    = "n/lost"
 )

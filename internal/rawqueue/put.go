@@ -29,21 +29,37 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 			return holder, err == nil, err
 		}
 	}
-	q.wait(tx, id, Entry{History{Unique: []byte(o.Unique)}, data}, due)
+	q.wait(tx, id, Entry{History{Unique: []byte(o.Unique)}, data}, due, ordinary)
 	return id, false, nil
 }
 
+// space says which space of the store a write may use.
+//
+// A full store must drain, so claims and endings use the reserve. What makes a waiting job larger
+// must not: a long backlog would use the reserve up, and then no job could start.
+type space []kv.WriteOption
+
+var ordinary, reserve = space(nil), space{kv.Reserved()}
+
 // wait stores a job that has no key as a waiting one.
-func (q Queue) wait(tx *kv.Tx, id string, e Entry, due time.Time) {
-	tx.Set(q.Key(waitingPlace(id, due)), e.encode())
+func (q Queue) wait(tx *kv.Tx, id string, e Entry, due time.Time, s space) {
+	tx.Set(q.Key(waitingPlace(id, due)), e.encode(), s...)
 }
 
 // remove deletes the key of a job.
 func (q Queue) remove(tx *kv.Tx, j Job) { tx.Delete(q.Key(j.Place)) }
 
+// discard deletes the key of a job that will not wait or run again, and its mark.
+func (q Queue) discard(tx *kv.Tx, j Job) {
+	if q.remove(tx, j); j.Failed > 0 {
+		tx.Delete(q.Key(failingPlace(j.ID())))
+	}
+}
+
 // move makes a job wait until due, wherever it is.
-func (q Queue) move(tx *kv.Tx, j Job, due time.Time) {
-	q.remove(tx, j)
-	j.Since = tx.Now().UnixMilli()
-	q.wait(tx, j.ID(), j.Entry, due)
+func (q Queue) move(tx *kv.Tx, j Job, due time.Time, s space) {
+	if q.remove(tx, j); len(s) == 0 || j.Since != 0 { // in the reserve, the job must not grow
+		j.Since = tx.Now().UnixMilli()
+	}
+	q.wait(tx, j.ID(), j.Entry, due, s)
 }

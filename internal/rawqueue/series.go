@@ -18,8 +18,12 @@ type Series struct {
 	Job    string          `json:"job"`            // the ID of the run
 	Period time.Time       `json:"period"`         // of that run
 	Ended  time.Time       `json:"ended,omitzero"` // the period of the run before
+	// Owed is the period whose run has made way for an extra one. It comes next, however late.
+	Owed time.Time `json:"owed,omitzero"`
 	// Stopped series are kept, so that a later Repeat knows the last run.
 	Stopped bool `json:"stopped,omitempty"`
+
+	space space // for writing it and its run
 }
 
 // decodeSeries returns a stopped series for what it cannot read, which must keep no job from ending.
@@ -27,7 +31,7 @@ func decodeSeries(name string, raw []byte) (p Series) {
 	if json.Unmarshal(raw, &p) != nil || p.Check() != nil {
 		p = Series{Stopped: true}
 	}
-	p.Name = name
+	p.Name, p.space = name, reserve
 	return p
 }
 
@@ -72,14 +76,14 @@ func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
 	e := json.NewEncoder(&raw)
 	e.SetEscapeHTML(false) // or the value could outgrow the limit of a job
 	err := e.Encode(p)
-	tx.Set(q.Key(schedules+p.Name), bytes.TrimSpace(raw.Bytes()))
+	tx.Set(q.Key(schedules+p.Name), bytes.TrimSpace(raw.Bytes()), p.space...)
 	return err
 }
 
 // begin puts the run of a period, and writes the series.
 func (q Queue) begin(tx *kv.Tx, p Series, period time.Time) error {
 	p.Job, p.Period = newID(period, tx.Now(), ""), period
-	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: period}, p.Value}, period)
+	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: period}, p.Value}, period, p.space)
 	return q.writeSeries(tx, p)
 }
 
@@ -91,13 +95,16 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 	} else if p.Schedule == s && p.hasValue(data) && !p.Stopped {
 		return q.mend(tx, p, run)
 	}
-	p.Schedule, p.Value, p.Stopped = s, data, false
+	if p.Schedule != s && p.Owed.After(tx.Now()) || p.Stopped {
+		p.Owed = time.Time{}
+	}
+	p.Schedule, p.Value, p.Stopped, p.space = s, data, false, ordinary
 	if run.State() == IsRunning {
 		return q.writeSeries(tx, p) // its end goes by the new schedule and value
 	}
 	period := p.upcoming(tx.Now())
 	if run.State() == IsWaiting {
-		if q.remove(tx, run); !p.Period.After(tx.Now()) { // it is due, or has failed
+		if q.discard(tx, run); !p.Period.After(tx.Now()) { // it is due, or has failed
 			period = p.Period
 		}
 	}
@@ -125,12 +132,13 @@ func (q Queue) mend(tx *kv.Tx, p Series, run Job) error {
 	}
 	switch next := p.upcoming(tx.Now()); {
 	case run.State() == 0:
+		p.Owed = time.Time{}
 		return q.begin(tx, p, next)
 	case p.Period.After(next):
-		q.remove(tx, run)
+		q.discard(tx, run)
 		return q.begin(tx, p, next)
 	case dueText(DueOf(run.Place)) > dueText(next):
-		q.move(tx, run, next)
+		q.move(tx, run, next, reserve)
 	}
 	return nil
 }
@@ -138,19 +146,19 @@ func (q Queue) mend(tx *kv.Tx, p Series, run Job) error {
 // rerun makes a run wait for another try, but not beyond the next period: a longer backoff would
 // make the job later than no retry at all. If Repeat has changed the value meanwhile, a new run
 // takes the period.
-func (q Queue) rerun(tx *kv.Tx, run Job, due time.Time) error {
+func (q Queue) rerun(tx *kv.Tx, run Job, due time.Time, s space) error {
 	p, err := q.series(tx, run.Schedule)
 	if err != nil {
 		return err
 	}
 	if p.Job == run.ID() && !p.Stopped {
 		if !p.hasValue(run.Data) {
-			q.remove(tx, run)
+			q.discard(tx, run)
 			return q.begin(tx, p, earlier(p.Period, p.upcoming(tx.Now())))
 		}
 		due = earlier(due, p.upcoming(tx.Now()))
 	}
-	q.move(tx, run, due)
+	q.move(tx, run, due, s)
 	return nil
 }
 
@@ -160,10 +168,17 @@ func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
 	if err != nil || p.Job != run.ID() {
 		return err
 	}
-	if p.Ended, p.Job = p.Period, ""; p.Stopped {
+	if p.Job = ""; p.Owed.IsZero() {
+		p.Ended = p.Period
+	}
+	if p.Stopped {
 		return q.writeSeries(tx, p)
 	}
-	return q.begin(tx, p, p.upcoming(tx.Now()))
+	next := p.upcoming(tx.Now())
+	if !p.Owed.IsZero() {
+		next, p.Owed = earlier(p.Owed, next), time.Time{}
+	}
+	return q.begin(tx, p, next)
 }
 
 func earlier(a, b time.Time) time.Time {

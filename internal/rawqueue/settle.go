@@ -19,6 +19,7 @@ const (
 	Hopeless         // the try has failed, and the job is dead
 	Lost             // counts against MaxLosses
 	Released         // by an orderly stop, or before it began; counts against nothing
+	Deferred         // the store is full: the job waits for Pause, and stays as it is
 )
 
 // MaxLosses is how many lost leases kill a job. The job itself may be what ends its hosts.
@@ -42,42 +43,46 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 		return false, err
 	}
 	now := tx.Now()
-	due := now
+	due, s := now, reserve
 	// A job that comes back without a fault of its own does not queue again behind all others.
 	if first := firstDue(j.ID()); j.Failed == 0 && !first.IsZero() && first.Before(now) {
 		due = first
 	}
 	switch o.Verdict {
 	case Finished:
-		q.remove(tx, j)
+		q.discard(tx, j)
 		return true, q.end(tx, j, o.Remember)
 	case Failed, Hopeless:
-		j.Failed, due = j.Failed+1, now.Add(o.Pause)
+		j.Failed, due, s = j.Failed+1, now.Add(o.Pause), ordinary
 		j.Error = strings.ToValidUTF8(o.Error[:min(len(o.Error), maxErrorSize)], "?")
 		tx.Add(q.Key(failures), 1)
+		q.markFailing(tx, j, o.Pause)
+	case Deferred:
+		due = now.Add(o.Pause)
 	case Lost:
 		if j.Lost++; j.Lost >= MaxLosses {
 			o.Verdict, j.Error = Hopeless, fmt.Sprintf("its lease was lost %d times", j.Lost)
 		} else if j.Lost > 1 {
-			// One of the lost jobs may end its hosts. They come back apart, or all would die.
-			due = now.Add(rand.N(min(o.Lease, time.Hour) << j.Lost))
+			// They come back apart, because a process may have several consumers, or older ones.
+			due, j.Since = now.Add(rand.N(min(o.Lease, time.Hour)<<j.Lost)), now.UnixMilli()
 		}
-		tx.Add(q.Key(losses), 1)
+		tx.Add(q.Key(losses), 1, reserve...)
+		tx.Delete(q.OverdueKey(j.Place))
 	}
 	if o.Verdict == Hopeless {
-		q.remove(tx, j)
+		q.discard(tx, j)
 		j.Died, j.Since = now.UTC(), 0
-		tx.Set(q.Key(deadPlace(j.ID())), j.encode())
+		tx.Set(q.Key(deadPlace(j.ID())), j.encode(), s...)
 		return true, q.end(tx, j, o.Remember)
 	} else if j.Schedule != "" {
-		return true, q.rerun(tx, j, due)
+		return true, q.rerun(tx, j, due, s)
 	}
-	q.move(tx, j, due)
+	q.move(tx, j, due, s)
 	return true, nil
 }
 
 // EndsSimply reports whether deleting the key of a running job is all that Finished needs.
-func (j Job) EndsSimply() bool { return len(j.Unique)+len(j.Schedule) == 0 }
+func (j Job) EndsSimply() bool { return j.Failed+len(j.Unique)+len(j.Schedule) == 0 }
 
 // end does what follows from the end of a job, done or dead.
 func (q Queue) end(tx *kv.Tx, j Job, remember time.Duration) error {

@@ -8,40 +8,87 @@ import (
 	"github.com/hessonite/kv"
 )
 
+// MaxCount is where Stats stops counting, so that a long queue does not make it slow.
+const MaxCount = 100_000
+
+// sample is how many keys a figure reads that is not a count.
+const sample = 256
+
 // Stats has the fields of kvqueue.Stats.
 type Stats struct {
 	Due, Scheduled, Running, Dead, Consumers int
 	OldestDue                                time.Duration
 	Failures, Losses                         int64
+	Failing, Overdue                         int
+	Capped                                   bool
 }
 
-// Stats reads the figures of the queue, one after the other.
-func (q Queue) Stats(ctx context.Context, n *kv.Node) (s Stats, err error) {
-	count := func(into *int, kind string, opts ...kv.ScanOption) {
-		if err == nil {
-			*into, err = n.Count(ctx, q.Key(kind), opts...)
+// figures reads one figure after the other, up to the first error.
+type figures struct {
+	Stats
+	q   Queue
+	ctx context.Context
+	n   *kv.Node
+	now time.Time
+	err error
+}
+
+// count adds the number of the places that begin with kind.
+func (f *figures) count(into *int, kind string, opts ...kv.ScanOption) {
+	if f.err == nil && *into < MaxCount {
+		var count int
+		count, f.err = f.n.Count(f.ctx, f.q.Key(kind), append(opts, kv.Limit(MaxCount-*into))...)
+		*into += count
+		f.Capped = f.Capped || *into >= MaxCount
+	}
+}
+
+// each calls visit with the first entries whose places begin with kind, until it returns false.
+func (f *figures) each(kind string, visit func(kv.Item) bool, opts ...kv.ScanOption) {
+	if f.err != nil {
+		return
+	}
+	for it, err := range f.n.Reader(f.ctx).Scan(f.q.Key(kind), opts...) {
+		if f.err = err; err != nil || !visit(it) {
+			return
 		}
 	}
-	now := n.Now()
-	notDue := q.Key(Waiting + dueText(now.Add(time.Microsecond)))
-	count(&s.Due, Waiting, kv.Between(nil, notDue))
-	count(&s.Scheduled, Waiting, kv.Between(notDue, nil))
-	count(&s.Running, Running)
-	count(&s.Dead, Dead)
-	if count(&s.Consumers, Consumers); err != nil {
-		return Stats{}, err
-	}
-	for it, err := range n.Reader(ctx).Scan(q.Key(Waiting), kv.KeysOnly(), kv.Limit(1)) {
-		if err != nil {
-			return Stats{}, err
-		}
-		s.OldestDue = max(0, now.Sub(DueOf(q.Place(it.Key))))
+}
+
+// noteWaiting raises OldestDue for a job. One that was put for a time in the past has waited only
+// since it was put, which its ID tells.
+func (f *figures) noteWaiting(place string) {
+	f.OldestDue = max(f.OldestDue, min(f.now.Sub(DueOf(place)), f.now.Sub(firstDue(IDOf(place)))))
+}
+
+// readTrouble reads the figures that cost little however long the queue is.
+func (f *figures) readTrouble() {
+	f.count(&f.Consumers, Consumers)
+	f.count(&f.Failing, failing)
+	f.count(&f.Overdue, overdue)
+	f.each(Waiting, func(it kv.Item) bool {
+		place := f.q.Place(it.Key)
+		f.noteWaiting(place)
+		return f.now.Sub(DueOf(place)) > f.OldestDue+time.Millisecond
+	}, kv.KeysOnly(), kv.Limit(sample))
+}
+
+// Stats reads the figures of the queue.
+func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, error) {
+	f := figures{q: q, ctx: ctx, n: n, now: n.Now()}
+	notDue := q.Key(Waiting + dueText(f.now.Add(time.Microsecond)))
+	f.count(&f.Due, Waiting, kv.Between(nil, notDue))
+	f.count(&f.Scheduled, Waiting, kv.Between(notDue, nil))
+	f.count(&f.Running, Running)
+	f.count(&f.Dead, Dead)
+	if f.readTrouble(); f.err != nil {
+		return Stats{}, f.err
 	}
 	counters, err := n.GetMany(ctx, q.keys([]string{failures, losses}))
 	if err != nil {
 		return Stats{}, err
 	}
-	s.Failures, _ = strconv.ParseInt(string(counters[0].Value), 10, 64)
-	s.Losses, _ = strconv.ParseInt(string(counters[1].Value), 10, 64)
-	return s, nil
+	f.Failures, _ = strconv.ParseInt(string(counters[0].Value), 10, 64)
+	f.Losses, _ = strconv.ParseInt(string(counters[1].Value), 10, 64)
+	return f.Stats, nil
 }

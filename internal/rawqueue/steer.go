@@ -42,15 +42,13 @@ func (q Queue) Retry(tx *kv.Tx, id string) error {
 	if err != nil {
 		return err
 	}
-	if len(j.Unique) > 0 {
-		if u, err := q.unique(tx, string(j.Unique)); err != nil {
-			return err
-		} else if u.holder == "" || u.holder == id {
-			tx.Set(u.key, []byte(id))
-		}
+	twin, err := q.overtake(tx, j)
+	if err != nil {
+		return err
 	}
-	j.Failed, j.Lost, j.Died = 0, 0, time.Time{}
-	q.move(tx, j, tx.Now())
+	j.Failed, j.Lost, j.Died, j.Behind = 0, 0, time.Time{}, twin.isAlive()
+	j.Since = tx.Now().UnixMilli()
+	q.move(tx, j, tx.Now(), reserve) // it is smaller without Died
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 )
 
 // uniqueKey is what the key of Unique holds.
@@ -16,6 +17,7 @@ type uniqueKey struct {
 	holder string        // the ID of a job; "" if the key is free
 	ends   time.Time     // zero until that job has ended
 	ttl    time.Duration // which ends was computed from; 0 if an older consumer has done that
+	ours   bool          // the transaction itself has written it
 }
 
 func (q Queue) unique(tx *kv.Tx, name string) (uniqueKey, error) {
@@ -26,25 +28,35 @@ func (q Queue) unique(tx *kv.Tx, name string) (uniqueKey, error) {
 	}
 	holder, millis, _ := strings.Cut(string(it.Value), " ")
 	ttl, _ := strconv.ParseInt(millis, 10, 64)
-	return uniqueKey{key, holder, it.ExpiresAt, time.Duration(ttl) * time.Millisecond}, err
+	ours := it.Exists() && it.Version.Group() == cluster.GroupID{} // no entry has such a version
+	return uniqueKey{key, holder, it.ExpiresAt, time.Duration(ttl) * time.Millisecond, ours}, err
 }
 
 // remember keeps the key taken for ttl after the end of its job.
 func (u uniqueKey) remember(tx *kv.Tx, ttl time.Duration) {
-	tx.Set(u.key, fmt.Appendf(nil, "%s %d", u.holder, ttl.Milliseconds()), kv.TTL(ttl))
+	tx.Set(u.key, fmt.Appendf(nil, "%s %d", u.holder, ttl.Milliseconds()), kv.TTL(ttl), kv.Reserved())
 }
 
 // takeUnique gives a key to a new job, or returns the ID of the job that has it.
 func (q Queue) takeUnique(tx *kv.Tx, name, id string) (holder string, _ error) {
 	u, err := q.unique(tx, name)
-	if err != nil {
+	switch {
+	case err != nil:
 		return "", err
-	} else if u.holder == "" {
-		tx.Set(u.key, []byte(id))
-	} else if u.ttl > 0 && u.ends.Sub(tx.Now())-ClockSlack > u.ttl { // a clock was ahead
-		u.remember(tx, u.ttl)
+	case u.holder == "":
+	case u.ends.IsZero():
+		// Somebody may have deleted the job by its key. Nothing would ever free this one.
+		if j, err := q.find(tx, u.holder); err != nil || j.isAlive() {
+			return u.holder, err
+		}
+	case !u.ours: // otherwise the job ends in this transaction, and puts its successor
+		if u.ttl > 0 && u.ends.Sub(tx.Now())-ClockSlack > u.ttl { // a clock was ahead
+			u.remember(tx, u.ttl)
+		}
+		return u.holder, nil
 	}
-	return u.holder, nil
+	tx.Set(u.key, []byte(id))
+	return "", nil
 }
 
 // endUnique lets the key of a job that has ended expire. If remember is negative, it frees the key.

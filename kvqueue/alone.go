@@ -1,0 +1,44 @@
+package kvqueue
+
+import "time"
+
+// drainLeases is how many leases a suspect waits for the consumer's other jobs. One of them may
+// hang, and one that has run for so long is unlikely to end the process.
+const drainLeases = 10
+
+// isolation makes a job run alone in its consumer, if it may be what ends its hosts. The consumer
+// claims nothing while its other jobs end, then claims the suspect, and nothing more until that has
+// ended. Times are ages of the consumer.
+type isolation struct {
+	suspect string // the place where it waits
+	token   string // the place where it runs
+	until   time.Duration
+}
+
+// isolate is dispatch while there is a suspect. It reports false if there is none.
+func (c *consumer) isolate() (next time.Duration, isolates bool) {
+	i, left := &c.isolation, c.isolation.until-c.age()
+	switch {
+	case c.held[i.token] != nil && left > 0:
+		return left, true
+	case !c.mirror.waits(i.suspect):
+		*i = isolation{}
+		return never, false
+	case len(c.held) > 0 && left > 0:
+		return left, true
+	}
+	if c.beginClaim(order{jobs: []*waiter{{place: i.suspect}}, alone: true}) {
+		i.suspect = ""
+	}
+	return never, true
+}
+
+// noteSuspects learns from a claim of a suspect that waits, or that is about to run.
+func (c *consumer) noteSuspects(r claimResult) {
+	if r.Suspect != "" {
+		c.isolation = isolation{suspect: r.Suspect,
+			until: c.age() + drainLeases*min(c.options.Lease, time.Hour)}
+	} else if r.alone && len(r.Jobs) > 0 {
+		c.isolation = isolation{token: r.Jobs[0].Place, until: c.age() + c.overdueAfter()}
+	}
+}
