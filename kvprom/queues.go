@@ -60,6 +60,8 @@ func QueueDefinitions() []Definition {
 			"Jobs that wait or run, and have had a failed try.", known},
 		{topic, "hessonite_queue_overdue_jobs", Gauge, []string{"queue"},
 			"Jobs whose handler still runs after the queue's Timeout.", known},
+		{topic, "hessonite_queue_paused", Gauge, []string{"queue"},
+			"1 if the queue is paused, so that its consumers take no jobs.", known},
 	}
 }
 
@@ -72,7 +74,7 @@ func (c *queueCollector) Collect(ch chan<- prometheus.Metric) {
 		to = append(to, c.to(ch, d))
 	}
 	up, jobs, oldest, consumers, failed, lost := to[0], to[1], to[2], to[3], to[4], to[5]
-	failing, overdue := to[6], to[7]
+	failing, overdue, paused := to[6], to[7], to[8]
 	for _, q := range c.queues {
 		s, err := q.Stats(ctx, c.node)
 		if up(bit(err == nil), q.Name()); err != nil {
@@ -88,5 +90,6 @@ func (c *queueCollector) Collect(ch chan<- prometheus.Metric) {
 		lost(float64(s.Losses), q.Name())
 		failing(float64(s.Failing), q.Name())
 		overdue(float64(s.Overdue), q.Name())
+		paused(bit(s.Paused), q.Name())
 	}
 }

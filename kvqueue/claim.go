@@ -29,7 +29,7 @@ type claimResult struct {
 // or never if an event will tell.
 func (c *consumer) dispatch() time.Duration {
 	s, free := c.session, min(c.workers-len(c.held), maxBatch)
-	if c.claiming || free == 0 {
+	if c.claiming || free == 0 || c.mirror.paused {
 		return never
 	}
 	if next, isolates := c.isolate(); isolates {
@@ -92,8 +92,10 @@ func (c *consumer) start(r claimResult) {
 	r.session.release(len(r.jobs) - len(r.Jobs))
 	c.noteSuspects(r)
 	for _, job := range r.Jobs {
-		c.held[job.Place] = r.session
-		c.tasks.Go(func() { c.work(r.session, job) })
+		ctx, cancel := context.WithCancelCause(r.session.jobs)
+		c.held[job.Place] = &held{r.session, cancel}
+		c.tellCancelled(job.Place)
+		c.tasks.Go(func() { c.work(ctx, r.session, job) })
 	}
 }
 

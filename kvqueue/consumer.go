@@ -1,11 +1,11 @@
 package kvqueue
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,11 +40,12 @@ type consumer struct {
 	rescued chan struct{}    // the one rescue that is under way is over
 	healed  chan error       // of the one healing that is under way
 
+	tries     context.Context // outlasts that of Work by Options.Grace
 	mirror    *mirror
 	session   *session
-	endLease  func()              // stops the renewals of the session
-	held      map[string]*session // by token
-	sequence  uint64              // of claims
+	endLease  func()           // stops the renewals of the session
+	held      map[string]*held // by token
+	sequence  uint64           // of claims
 	claiming  bool
 	rescuing  bool
 	patrolAt  time.Duration // an age
@@ -52,10 +53,16 @@ type consumer struct {
 	isolation isolation
 }
 
+// held is a job that has a worker.
+type held struct {
+	session *session
+	cancel  context.CancelCauseFunc // of its try
+}
+
 func newConsumer(
 	q *queue, n *kv.Node, workers int, try func(context.Context, rawqueue.Job, *ending),
 ) *consumer {
-	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*session{},
+	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*held{},
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
 		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
 		healed: make(chan error, 1), age: clock.Start().Elapsed, healer: newHealer()}
@@ -63,10 +70,13 @@ func newConsumer(
 
 func (c *consumer) run(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
+	defer c.tasks.Wait()
+	defer c.beginGrace(ctx)()
 	defer c.shutDown()
 	for {
-		var err error
-		if c.mirror, err = c.openMirror(ctx); err == nil {
+		m, err := c.openMirror(ctx)
+		if err == nil {
+			c.mirror = m
 			err = c.serve(ctx)
 			c.mirror.stop()
 		}
@@ -81,18 +91,36 @@ func (c *consumer) run(ctx context.Context) error {
 	}
 }
 
+// beginGrace makes the context of the tries, which ends Options.Grace after ctx, or when the node
+// closes meanwhile. Call end when no try is left.
+func (c *consumer) beginGrace(ctx context.Context) (end func()) {
+	if c.tries = ctx; c.options.Grace == 0 {
+		return func() {}
+	}
+	tries, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	c.tries = tries
+	c.tasks.Go(func() {
+		<-ctx.Done()
+		grace, over := context.WithTimeout(tries, c.options.Grace)
+		defer over()
+		_ = c.node.Wait(grace, func(kv.Status) bool { return false })
+		cancel(context.Cause(ctx))
+	})
+	return func() { cancel(nil) }
+}
+
 // serve is the consumer's loop. It returns when its mirror cannot go on.
 func (c *consumer) serve(ctx context.Context) error {
 	m, timer := c.mirror, time.NewTimer(never)
 	defer timer.Stop()
+	for token := range m.cancelled {
+		c.tellCancelled(token)
+	}
 	for ctx.Err() == nil {
 		if m.needsMore() {
-			places, err := c.places(ctx, rawqueue.Waiting, kv.Limit(headSize),
-				kv.After(c.store.Key(cmp.Or(m.horizon, rawqueue.Waiting))))
-			if err != nil {
+			if err := c.loadHead(ctx); err != nil {
 				return err
 			}
-			m.load(places)
 		}
 		if c.session == nil || c.session.isLost() {
 			c.beginSession(ctx)
@@ -131,11 +159,21 @@ func (c *consumer) apply(e kv.Event) {
 	c.healer.stirred = c.healer.stirred || e.Deleted
 	if c.mirror.apply(place, e.Deleted); e.Deleted && place == rawqueue.Consumers+c.session.id {
 		c.session.lose(ErrLeaseLost) // the primary's clock has run ahead of this one
+	} else if token, is := strings.CutPrefix(place, rawqueue.Cancelled); is {
+		c.tellCancelled(token)
+	}
+}
+
+// tellCancelled ends the context of a try, if this consumer holds its job and that is cancelled.
+func (c *consumer) tellCancelled(token string) {
+	if h := c.held[token]; h != nil && c.mirror.cancelled[token] {
+		h.cancel(ErrCancelled)
 	}
 }
 
 func (c *consumer) forget(token string) {
-	c.held[token].release(1)
+	c.held[token].cancel(nil)
+	c.held[token].session.release(1)
 	delete(c.held, token)
 }
 
@@ -148,7 +186,7 @@ func (c *consumer) beginSession(ctx context.Context) {
 	}
 	// After ctx has ended, the lease is still needed until the last job has returned.
 	leasing, end := context.WithCancel(context.WithoutCancel(ctx))
-	s := newSession(ctx)
+	s := newSession(c.tries)
 	c.session, c.endLease = s, end
 	c.tasks.Go(func() {
 		c.keepLease(leasing, s)
@@ -159,7 +197,7 @@ func (c *consumer) beginSession(ctx context.Context) {
 	})
 }
 
-// shutDown waits for the jobs, whose contexts have ended, and gives the lease up.
+// shutDown waits for the jobs, and gives the lease up.
 func (c *consumer) shutDown() {
 	for c.claiming || len(c.held) > 0 {
 		select {
@@ -172,7 +210,6 @@ func (c *consumer) shutDown() {
 	if c.session != nil {
 		c.endLease()
 	}
-	c.tasks.Wait()
 }
 
 // restAfter logs an error of the store, and pauses. It reports whether to try again.

@@ -52,6 +52,17 @@ func ExampleJob_Done() {
 	_ = mails.Work(context.Background(), n, 8, count)
 }
 
+func ExampleQueue_Add() {
+	var n *kv.Node
+	ctx := context.Background()
+	err := n.Transact(ctx, func(tx *kv.Tx) error {
+		added, err := mails.Add(tx, Mail{To: "ann@example.com"}, kvqueue.Delay(24*time.Hour))
+		tx.Set([]byte("reminder/ann"), []byte(added.ID))
+		return err
+	})
+	fmt.Println(err)
+}
+
 func ExampleQueue_Repeat() {
 	var n *kv.Node
 	ctx := context.Background()

@@ -17,6 +17,8 @@ import (
 type failure struct {
 	text      string
 	permanent bool
+	snoozes   bool
+	snooze    snooze
 	full      bool // the store has refused a write of the handler
 }
 
@@ -28,6 +30,7 @@ func examine(err error) (f failure) {
 		}
 	}()
 	_, f.permanent = errors.AsType[permanent](err)
+	f.snooze, f.snoozes = errors.AsType[snooze](err)
 	f.full = errors.Is(err, kv.ErrFull)
 	f.text = err.Error()
 	return f

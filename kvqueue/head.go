@@ -22,8 +22,8 @@ const (
 // Scans only ever go on from the horizon. So they never pass over the keys of finished jobs, which
 // the engine may keep as tombstones for a while.
 type head struct {
-	jobs    []*waiter // sorted by place; all that there are up to the horizon
-	horizon string    // the place of the last job that was loaded or kept
+	jobs    []*waiter // sorted by inLine; all that there are up to the horizon
+	horizon string    // the last job that was loaded or kept, as rawqueue.InLine gives it
 	whole   bool      // there is no job beyond the horizon
 	gone    int       // how many jobs have left
 }
@@ -42,22 +42,24 @@ type waiter struct {
 	seenGone int
 }
 
+func inLine(a, b string) int { return strings.Compare(rawqueue.InLine(a), rawqueue.InLine(b)) }
+
 func (h *head) find(place string) (int, bool) {
 	return slices.BinarySearchFunc(h.jobs, place, func(w *waiter, place string) int {
-		return strings.Compare(w.place, place)
+		return inLine(w.place, place)
 	})
 }
 
 func (h *head) add(place string) {
 	i, found := h.find(place)
-	if found || !h.whole && place > h.horizon {
+	if found || !h.whole && rawqueue.InLine(place) > h.horizon {
 		return
 	}
 	w := &waiter{place: place, due: rawqueue.DueOf(place), prompt: rawqueue.IsPrompt(place),
 		hash: crc32.ChecksumIEEE([]byte(place))}
 	if h.jobs = slices.Insert(h.jobs, i, w); len(h.jobs) > 2*headSize {
 		h.jobs = slices.Delete(h.jobs, headSize, len(h.jobs))
-		h.horizon, h.whole = h.jobs[headSize-1].place, false
+		h.horizon, h.whole = rawqueue.InLine(h.jobs[headSize-1].place), false
 	}
 }
 
@@ -77,10 +79,12 @@ func (h *head) waits(place string) bool {
 // needsMore reports whether a scan should load the jobs behind the horizon.
 func (h *head) needsMore() bool { return !h.whole && len(h.jobs) < headSize/2 }
 
-// load adds the result of such a scan, which was limited to headSize.
+// load adds the results of such scans, each of which was limited to headSize.
 func (h *head) load(places []string) {
+	slices.SortFunc(places, inLine)
+	places = places[:min(len(places), headSize)]
 	if h.whole = len(places) < headSize; len(places) > 0 {
-		h.horizon = places[len(places)-1]
+		h.horizon = rawqueue.InLine(places[len(places)-1])
 	}
 	for _, place := range places {
 		h.add(place)

@@ -25,6 +25,7 @@ type Stats struct {
 	Failing int
 	Overdue int  // tries that still run after Options.Timeout, and up to ten more seconds
 	Capped  bool // a count has stopped at 100,000
+	Paused  bool
 }
 
 // Stats reads the figures of the queue, one after the other. It counts keys, up to 100,000 for

@@ -10,9 +10,12 @@ import (
 )
 
 // ErrLeaseLost means that a job is no longer this try's: another consumer has it, it waits for one,
-// or it is done already. It is the error of Done, and the cause with which a try's context ends.
-// Return it from the transaction, so that nothing is written.
+// or it is done or cancelled. It is the error of Done, and the cause with which a try's context
+// ends. Return it from the transaction, so that nothing is written.
 var ErrLeaseLost = errors.New("kvqueue: the job's lease is lost")
+
+// ErrCancelled is the cause with which a try's context ends when Cancel has removed its job.
+var ErrCancelled = errors.New("kvqueue: the job is cancelled")
 
 // Job is one try of a job.
 type Job[T any] struct {
@@ -52,6 +55,14 @@ func Permanent(err error) error {
 type permanent struct{ error }
 
 func (p permanent) Unwrap() error { return p.error }
+
+// Snooze returns an error with which a handler asks for the same job again after d. That counts as
+// no failed try. The run of a periodic job waits only until the next period begins.
+func Snooze(d time.Duration) error { return snooze(max(d, 0)) }
+
+type snooze time.Duration
+
+func (s snooze) Error() string { return "kvqueue: snooze for " + time.Duration(s).String() }
 
 // settle ends a try. It fails with ErrLeaseLost if the token's job has left its place.
 func (q *queue) settle(tx *kv.Tx, token string, o rawqueue.Outcome) error {

@@ -19,7 +19,7 @@ const idleLease = 5 * time.Minute
 // back. So whoever finds that key missing may take the session's jobs.
 type session struct {
 	id   string
-	jobs context.Context // of the tries; ends with the cause ErrLeaseLost, or with Work's context
+	jobs context.Context // of the tries; ends with the cause ErrLeaseLost, or when Work stops
 	lose context.CancelCauseFunc
 	wake chan struct{} // the consumer wants the short lease
 

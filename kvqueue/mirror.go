@@ -16,8 +16,10 @@ import (
 // the store, so every write that follows from it is a transaction that looks again.
 type mirror struct {
 	head
-	members []string             // the places of the leases, sorted
-	running map[string]time.Time // the tokens of all consumers, and when each was first seen
+	members   []string             // the places of the leases, sorted
+	running   map[string]time.Time // the tokens of all consumers, and when each was first seen
+	cancelled map[string]bool      // tokens
+	paused    bool
 
 	events chan kv.Event // closed when the watch has ended; err then says why
 	err    error
@@ -31,16 +33,17 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &mirror{running: map[string]time.Time{}, events: make(chan kv.Event, headSize)}
-	if m.members, err = c.places(ctx, rawqueue.Consumers); err != nil {
-		return nil, err
-	}
-	tokens, err := c.places(ctx, rawqueue.Running)
-	if err != nil {
-		return nil, err
-	}
-	for _, token := range tokens {
-		m.running[token] = time.Now()
+	m := &mirror{running: map[string]time.Time{}, cancelled: map[string]bool{},
+		events: make(chan kv.Event, headSize)}
+	for _, kind := range append(rawqueue.Filter{State: rawqueue.IsRunning}.Kinds(),
+		rawqueue.Consumers, rawqueue.Cancelled, rawqueue.Paused) {
+		places, err := c.places(ctx, kind)
+		if err != nil {
+			return nil, err
+		}
+		for _, place := range places {
+			m.apply(place, false)
+		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
@@ -59,6 +62,21 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 		}
 	})
 	return m, nil
+}
+
+// loadHead loads the next jobs behind the horizon.
+func (c *consumer) loadHead(ctx context.Context) error {
+	var all []string
+	for _, line := range rawqueue.Lines {
+		places, err := c.places(ctx, line, kv.After(c.store.Key(line+c.mirror.horizon)),
+			kv.Limit(headSize))
+		if err != nil {
+			return err
+		}
+		all = append(all, places...)
+	}
+	c.mirror.load(all)
+	return nil
 }
 
 // places returns the places that begin with kind, sorted.
@@ -86,6 +104,12 @@ func (m *mirror) apply(place string, deleted bool) {
 		delete(m.running, place)
 	case state == rawqueue.IsRunning:
 		m.running[place] = time.Now()
+	case place == rawqueue.Paused:
+		m.paused = !deleted
+	case strings.HasPrefix(place, rawqueue.Cancelled) && deleted:
+		delete(m.cancelled, place[len(rawqueue.Cancelled):])
+	case strings.HasPrefix(place, rawqueue.Cancelled):
+		m.cancelled[place[len(rawqueue.Cancelled):]] = true
 	case strings.HasPrefix(place, rawqueue.Consumers):
 		if i, found := slices.BinarySearch(m.members, place); found && deleted {
 			m.members = slices.Delete(m.members, i, i+1)

@@ -17,7 +17,7 @@ import (
 // Limits of a job. Whatever is above them is refused with kv.ErrTooLarge.
 const (
 	MaxJobSize    = 1 << 20 // bytes of a value as JSON
-	MaxUniqueSize = 1 << 10 // bytes of the key of Unique
+	MaxUniqueSize = 1 << 10 // bytes of the key of Unique or Coalesce
 )
 
 // Options configure a queue. All have defaults. They are not stored: each process goes by its own.
@@ -36,6 +36,9 @@ type Options struct {
 	// Remember is how long after the end of a job its Unique key stays taken. Default one hour. If
 	// it is negative, the key is free at once.
 	Remember time.Duration
+	// Grace is how long running handlers may go on after Work's context has ended. Default: their
+	// contexts end at once.
+	Grace time.Duration
 	// Logger receives failed tries, lost leases and errors of the store. Default: no log.
 	Logger *slog.Logger
 }
@@ -53,12 +56,13 @@ type queue struct {
 }
 
 // New declares a queue. A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics
-// for any other name, for a Lease below 100 ms, and for negative Tries or Timeout.
+// for any other name, for a Lease below 100 ms, and for negative Tries, Timeout or Grace.
 func New[T any](name string, o Options) *Queue[T] {
 	if !rawqueue.IsName(name) {
 		panic(fmt.Sprintf(`kvqueue: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
-	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || o.Tries < 0 || o.Timeout < 0 {
-		panic("kvqueue: Lease must be at least 100 ms, and Tries and Timeout not negative")
+	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || o.Tries < 0 ||
+		min(o.Timeout, o.Grace) < 0 {
+		panic("kvqueue: Lease must be at least 100 ms, and Tries, Timeout and Grace not negative")
 	}
 	o.Lease, o.Tries = cmp.Or(o.Lease, 30*time.Second), cmp.Or(o.Tries, 20)
 	if o.Remember = cmp.Or(o.Remember, time.Hour); o.Backoff == nil {
@@ -85,7 +89,7 @@ type PutOption func(*putConfig)
 
 type putConfig struct {
 	rawqueue.Order
-	unique *string
+	unique, coalesce *string
 }
 
 // Delay makes a job wait for d before it is due.
@@ -99,28 +103,61 @@ func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 // itself again with its own key, after Done and in the same transaction.
 func Unique(key string) PutOption { return func(c *putConfig) { c.unique = &key } }
 
-// Put adds a job, which exists once tx has committed. Without Unique it reads nothing, so it never
-// conflicts with another producer, and never waits for a consumer. If it fails, it has written
-// nothing.
+// Coalesce makes Put do nothing if a job with the same key waits, so that one keeps its value. If a
+// job with the key is running, Put adds one more, which starts after that try. It suits work such
+// as "bring this account up to date". It cannot be combined with Unique.
+//
+// Consumers of v0.4 do not see such jobs.
+func Coalesce(key string) PutOption { return func(c *putConfig) { c.coalesce = &key } }
+
+// Put adds a job, which exists once tx has committed. Without Unique and Coalesce it reads nothing,
+// so it never conflicts with another producer, and never waits for a consumer. If it fails, it has
+// written nothing.
 func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
+	_, err := q.Add(tx, v, opts...)
+	return err
+}
+
+// Added is the answer of Add. It holds once Transact has returned nil.
+type Added struct {
+	// ID is that of the new job, or of the one that has the key of Unique or Coalesce. A job keeps
+	// its ID through all tries, and through Snooze and Retry.
+	ID        string
+	Duplicate bool // no job was added, because another has the key
+}
+
+// Add is Put with an answer.
+func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
 	var c putConfig
 	for _, o := range opts {
 		o(&c)
 	}
 	data, err := q.encode(v)
 	if err != nil {
-		return err
+		return a, err
 	}
-	if c.unique != nil {
-		if c.Unique = *c.unique; c.Unique == "" {
-			return fmt.Errorf("%w: the key of Unique is empty", kv.ErrInvalid)
-		} else if len(c.Unique) > MaxUniqueSize {
-			return fmt.Errorf("%w: the key of Unique has more than %d bytes",
-				kv.ErrTooLarge, MaxUniqueSize)
-		}
+	switch {
+	case c.unique != nil && c.coalesce != nil:
+		err = fmt.Errorf("%w: a job has either Unique or Coalesce", kv.ErrInvalid)
+	case c.unique != nil:
+		c.Unique, err = *c.unique, checkKey("Unique", *c.unique)
+	case c.coalesce != nil:
+		c.Coalesce, err = *c.coalesce, checkKey("Coalesce", *c.coalesce)
 	}
-	_, _, err = q.store.Put(tx, data, c.Order)
-	return err
+	if err == nil {
+		a.ID, a.Duplicate, err = q.store.Put(tx, data, c.Order)
+	}
+	return a, err
+}
+
+func checkKey(option, key string) error {
+	if key == "" {
+		return fmt.Errorf("%w: the key of %s is empty", kv.ErrInvalid, option)
+	} else if len(key) > MaxUniqueSize {
+		return fmt.Errorf("%w: the key of %s has more than %d bytes",
+			kv.ErrTooLarge, option, MaxUniqueSize)
+	}
+	return nil
 }
 
 func (q *Queue[T]) encode(v T) ([]byte, error) {

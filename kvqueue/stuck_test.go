@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -109,7 +108,7 @@ func TestDeletingABacklogByItsKeysBlocksNothing(t *testing.T) {
 		}
 		putAll("purged", Delay(time.Hour))
 		time.Sleep(time.Second)
-		_, err := n.DeletePrefix(t.Context(), q.store.Key(rawqueue.Waiting))
+		_, err := n.DeletePrefix(t.Context(), q.store.Key("j/w/"))
 		must(t, err)
 		putAll("again", Delay(time.Hour))
 		putAll("duplicate")

@@ -19,13 +19,14 @@ import (
 //
 // If f returns nil, the job is done. An error or a panic means another try after Options.Backoff.
 // An error that matches kv.ErrFull counts as no try: the job runs again after ten seconds.
-// f's context ends with ctx, after Options.Timeout, and with the cause ErrLeaseLost when another
-// host may have the job. Work waits through every outage of the store.
+// f's context ends Options.Grace after ctx, after Options.Timeout, with the cause ErrCancelled, and
+// with the cause ErrLeaseLost when another host may have the job. It also ends when the job is
+// over. Work waits through every outage of the store.
 //
-// When ctx ends, Work waits for the running calls of f. The jobs of those that return an error go
-// back to the queue at once, and that counts as no try. So for a planned stop, end ctx and wait for
-// Work before the node is closed, or start Work with Node.Go. Work returns ctx's error,
-// kv.ErrClosed, or kv.ErrInvalid for wrong arguments.
+// When ctx ends, Work waits for the running calls of f. The jobs of those that return an error
+// after their context has ended go back to the queue at once, and that counts as no try. So for a
+// planned stop, end ctx and wait for Work before the node is closed, or start Work with Node.Go.
+// Work returns ctx's error, kv.ErrClosed, or kv.ErrInvalid for wrong arguments.
 func (q *Queue[T]) Work(
 	ctx context.Context, n *kv.Node, workers int, f func(context.Context, *Job[T]) error,
 ) error {
@@ -70,8 +71,8 @@ func (q *Queue[T]) try(
 }
 
 // work runs one job, and settles it. It returns the job's token to the consumer's loop.
-func (c *consumer) work(s *session, job rawqueue.Job) {
-	ctx, end := s.jobs, new(ending)
+func (c *consumer) work(ctx context.Context, s *session, job rawqueue.Job) {
+	end := new(ending)
 	if timeout := c.options.Timeout; timeout > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -105,8 +106,8 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 		} else {
 			err = c.node.Transact(ctx, func(tx *kv.Tx) error { return c.settle(tx, job.Place, o) })
 		}
-		if errors.Is(err, kv.ErrFull) && o.Error != "" && o.Verdict != rawqueue.Deferred {
-			o.Verdict, o.Pause = rawqueue.Deferred, max(o.Pause, fullPause) // no space for the error
+		if errors.Is(err, kv.ErrFull) && o.Grows() {
+			o.Verdict, o.Pause = rawqueue.Deferred, max(o.Pause, fullPause)
 			continue
 		} else if err == nil && o.Error != "" {
 			c.options.Logger.Warn("a job has failed", "job", job.ID(), "error", end.err)
@@ -128,6 +129,8 @@ func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outco
 	case s.isLost():
 		return rawqueue.Outcome{Verdict: rawqueue.Lost}
 	case f.permanent:
+	case f.snoozes:
+		return rawqueue.Outcome{Verdict: rawqueue.Snoozed, Pause: time.Duration(f.snooze)}
 	case s.jobs.Err() != nil:
 		return rawqueue.Outcome{Verdict: rawqueue.Released}
 	case f.full:

@@ -83,16 +83,19 @@ func (q Queue) HealJobs(ctx context.Context, n *kv.Node) error {
 		defer func() { places = nil }()
 		return n.Transact(ctx, func(tx *kv.Tx) error { return q.healJobs(tx, places) })
 	}
-	from := q.Key(Waiting + dueText(n.Now().Add(ClockSlack)))
-	for it, err := range n.Reader(ctx).Scan(q.Key(Waiting), kv.After(from), kv.KeysOnly()) {
-		if err != nil {
-			return err
-		} else if place := q.Place(it.Key); IsPrompt(place) || !isFirstWait(place) {
-			places = append(places, place)
-		}
-		if len(places) == healBatch {
-			if err := flush(); err != nil {
+	soon := dueText(n.Now().Add(ClockSlack))
+	for _, line := range Lines {
+		for it, err := range n.Reader(ctx).Scan(q.Key(line), kv.After(q.Key(line+soon)),
+			kv.KeysOnly()) {
+			if err != nil {
 				return err
+			} else if place := q.Place(it.Key); IsPrompt(place) || !isFirstWait(place) {
+				places = append(places, place)
+			}
+			if len(places) == healBatch {
+				if err := flush(); err != nil {
+					return err
+				}
 			}
 		}
 	}

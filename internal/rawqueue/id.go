@@ -17,6 +17,7 @@ const (
 	maxID      = 100
 
 	markPrompt = "n" // the job was put to run now
+	markNew    = "x" // its places are of the new kind
 )
 
 // serial makes IDs with one time sort as they were drawn, so that those jobs keep their order.

@@ -37,21 +37,34 @@ func (q Queue) Key(place string) []byte { return []byte(string(q) + place) }
 // Place undoes Key.
 func (q Queue) Place(key []byte) string { return string(key[len(q):]) }
 
-// The beginnings of places. All places of one job have its ID as their hash tag, so a job stays in
-// its slot.
+// The beginnings of the places of jobs. All places of one job have its ID as their hash tag, so a
+// job stays in its slot.
+//
+// A consumer of 557936d6 would drop the fields that it does not know. Jobs that need such fields
+// have places of a new kind, which that consumer ignores.
 const (
-	Watched   = "j/"   // by consumers
-	Waiting   = "j/w/" // then the due time and the job's ID
-	Running   = "j/r/" // then the consumer, the number of the claim, and the job's ID
-	Consumers = "j/c/" // then the consumer; the key expires with its lease
-	Dead      = "d/"   // then the job's ID
-	uniques   = "u/"   // then the key of Unique
-	schedules = "p/"   // then the name of a periodic job
-	failing   = "f/"   // then the job's ID
-	overdue   = "o/"   // then the place where the job runs
-	failures  = "n/failed"
-	losses    = "n/lost"
+	waiting, newWaiting = "j/w/", "j/x/" // then the due time and the job's ID
+	running, newRunning = "j/r/", "j/s/" // then the consumer, the number of the claim, and the ID
+	dead, newDead       = "d/", "e/"     // then the job's ID
 )
+
+// The beginnings of other places.
+const (
+	Watched    = "j/"   // by consumers
+	Consumers  = "j/c/" // then the consumer; the key expires with its lease
+	Cancelled  = "j/k/" // then the place where the job ran
+	Paused     = "j/p"
+	uniques    = "u/" // then the key of Unique
+	coalescing = "k/" // then the key of Coalesce
+	schedules  = "p/" // then the name of a periodic job
+	failing    = "f/" // then the job's ID
+	overdue    = "o/" // then the place where the job runs
+	failures   = "n/failed"
+	losses     = "n/lost"
+)
+
+// maxPlace is longer than the place of any job.
+const maxPlace = 4 * maxID
 
 // State says what a job is doing.
 type State int
@@ -63,17 +76,45 @@ const (
 	IsDead
 )
 
+func (s State) String() string {
+	if s < IsWaiting || s > IsDead {
+		return "any"
+	}
+	return [...]string{"waiting", "running", "dead"}[s-IsWaiting]
+}
+
+// kinds lists where jobs can be, in the order of their keys.
+var kinds = [...]struct {
+	prefix string
+	state  State
+}{
+	{dead, IsDead}, {newDead, IsDead},
+	{running, IsRunning}, {newRunning, IsRunning},
+	{waiting, IsWaiting}, {newWaiting, IsWaiting},
+}
+
 // StateOf returns the state of the job at a place.
 func StateOf(place string) State {
-	switch {
-	case strings.HasPrefix(place, Waiting):
-		return IsWaiting
-	case strings.HasPrefix(place, Running):
-		return IsRunning
-	case strings.HasPrefix(place, Dead):
-		return IsDead
+	for _, k := range kinds {
+		if strings.HasPrefix(place, k.prefix) {
+			return k.state
+		}
 	}
 	return 0
+}
+
+// Lines are the kinds of places in which jobs wait by their due time alone.
+var Lines = [...]string{waiting, newWaiting}
+
+// InLine returns what follows the kind in such a place. That sorts the jobs of all Lines together.
+func InLine(place string) string { return place[min(len(place), len(waiting)):] }
+
+// kindFor returns the kind of place that fits an ID.
+func kindFor(id, old, new string) string {
+	if hasMark(id, markNew) {
+		return new
+	}
+	return old
 }
 
 // maxDue is the last microsecond that a key has digits for, in the year 5138.
@@ -90,7 +131,7 @@ func dueText(due time.Time) string {
 }
 
 func waitingPlace(id string, due time.Time) string {
-	return Waiting + dueText(due) + "/{" + id + "}"
+	return kindFor(id, waiting, newWaiting) + dueText(due) + "/{" + id + "}"
 }
 
 // DueOf returns the time in the place of a waiting job.
@@ -109,7 +150,8 @@ type Claim struct {
 // Place returns where a job of the claim runs. No other claim has that place, so it serves as the
 // token of a try.
 func (c Claim) Place(id string) string {
-	return Running + c.Consumer + "/" + strconv.FormatUint(c.Number, 10) + "/{" + id + "}"
+	number := strconv.FormatUint(c.Number, 10)
+	return kindFor(id, running, newRunning) + c.Consumer + "/" + number + "/{" + id + "}"
 }
 
 // ClaimOf returns the claim in the place of a running job.
@@ -121,7 +163,7 @@ func ClaimOf(place string) (c Claim) {
 	return c
 }
 
-func deadPlace(id string) string { return Dead + "{" + id + "}" }
+func deadPlace(id string) string { return kindFor(id, dead, newDead) + "{" + id + "}" }
 
 // IDOf returns the ID in the place of a job.
 func IDOf(place string) string {

@@ -8,14 +8,15 @@ import (
 
 // Order says how to put a job.
 type Order struct {
-	At     *time.Time // nil: after Delay
-	Delay  time.Duration
-	Unique string
+	At    *time.Time // nil: after Delay
+	Delay time.Duration
+	// At most one of the keys is set.
+	Unique, Coalesce string
 }
 
 // Put adds a job, and returns its ID. If another job stands for it, Put returns that one's ID, and
 // true.
-func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, _ error) {
+func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, err error) {
 	now := tx.Now().Truncate(time.Microsecond) // so the key and the ID have the same millisecond
 	due, marks := now.Add(o.Delay), ""
 	if o.At != nil {
@@ -23,13 +24,22 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 	} else if o.Delay <= 0 {
 		marks = markPrompt
 	}
-	id = newID(due, now, marks)
-	if o.Unique != "" {
-		if holder, err := q.takeUnique(tx, o.Unique, id); holder != "" || err != nil {
-			return holder, err == nil, err
-		}
+	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce)}, data}
+	if o.Coalesce != "" {
+		marks += markNew
 	}
-	q.wait(tx, id, Entry{History{Unique: []byte(o.Unique)}, data}, due, ordinary)
+	id, holder := newID(due, now, marks), ""
+	if o.Unique != "" {
+		holder, err = q.takeUnique(tx, o.Unique, id)
+	} else if o.Coalesce != "" {
+		holder, err = q.joinCoalesced(tx, e.Coalesce, id)
+	}
+	if err != nil {
+		return "", false, err
+	} else if holder != "" {
+		return holder, true, nil
+	}
+	q.wait(tx, id, e, due, ordinary)
 	return id, false, nil
 }
 

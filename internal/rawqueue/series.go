@@ -20,6 +20,9 @@ type Series struct {
 	Ended  time.Time       `json:"ended,omitzero"` // the period of the run before
 	// Owed is the period whose run has made way for an extra one. It comes next, however late.
 	Owed time.Time `json:"owed,omitzero"`
+	// Skip is the last period whose run was cancelled before it was due, at the time Skipped.
+	Skip    time.Time `json:"skip,omitzero"`
+	Skipped time.Time `json:"skipped,omitzero"`
 	// Stopped series are kept, so that a later Repeat knows the last run.
 	Stopped bool `json:"stopped,omitempty"`
 
@@ -38,10 +41,14 @@ func decodeSeries(name string, raw []byte) (p Series) {
 // upcoming returns the first period after now that has not run yet. The time may have stepped back
 // a little, so Ended counts even if it lies ahead. If it lies far ahead, a clock was wrong.
 func (p Series) upcoming(now time.Time) time.Time {
+	from := now
 	if ahead := p.Ended.Sub(now); ahead > 0 && ahead <= max(p.Every, time.Minute) {
-		now = p.Ended
+		from = p.Ended
 	}
-	return p.next(now)
+	if p.Skip.After(from) && p.Skipped.Sub(now) <= time.Minute {
+		from = p.Skip
+	}
+	return p.next(from)
 }
 
 // hasValue allows for the escapes that an older release adds whenever it writes a series.
@@ -95,8 +102,10 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 	} else if p.Schedule == s && p.hasValue(data) && !p.Stopped {
 		return q.mend(tx, p, run)
 	}
-	if p.Schedule != s && p.Owed.After(tx.Now()) || p.Stopped {
-		p.Owed = time.Time{}
+	if p.Schedule != s || p.Stopped {
+		if p.Skip, p.Skipped = (time.Time{}), (time.Time{}); p.Stopped || p.Owed.After(tx.Now()) {
+			p.Owed = time.Time{}
+		}
 	}
 	p.Schedule, p.Value, p.Stopped, p.space = s, data, false, ordinary
 	if run.State() == IsRunning {
@@ -168,8 +177,14 @@ func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
 	if err != nil || p.Job != run.ID() {
 		return err
 	}
-	if p.Job = ""; p.Owed.IsZero() {
-		p.Ended = p.Period
+	switch p.Job = ""; {
+	case !p.Owed.IsZero():
+	case run.State() == IsWaiting && p.Period.After(tx.Now()): // it is cancelled
+		if !p.Stopped && !p.Period.After(p.upcoming(tx.Now())) {
+			p.Skip, p.Skipped = p.Period, tx.Now().UTC()
+		}
+	default:
+		p.Ended, p.Skip, p.Skipped = p.Period, time.Time{}, time.Time{}
 	}
 	if p.Stopped {
 		return q.writeSeries(tx, p)
@@ -179,6 +194,17 @@ func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
 		next, p.Owed = earlier(p.Owed, next), time.Time{}
 	}
 	return q.begin(tx, p, next)
+}
+
+// makeExtra turns a run whose period has not begun into an extra one, and owes that period.
+func (q Queue) makeExtra(tx *kv.Tx, run *Job) error {
+	p, err := q.series(tx, run.Schedule)
+	if err != nil || p.Job != run.ID() || !p.Period.After(tx.Now()) {
+		return err
+	}
+	run.Period = tx.Now().UTC()
+	p.Owed, p.Period = p.Period, run.Period
+	return q.writeSeries(tx, p)
 }
 
 func earlier(a, b time.Time) time.Time {

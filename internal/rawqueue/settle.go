@@ -19,6 +19,7 @@ const (
 	Hopeless         // the try has failed, and the job is dead
 	Lost             // counts against MaxLosses
 	Released         // by an orderly stop, or before it began; counts against nothing
+	Snoozed          // the job waits for Pause; counts against nothing
 	Deferred         // the store is full: the job waits for Pause, and stays as it is
 )
 
@@ -33,6 +34,12 @@ type Outcome struct {
 	Error           string
 	Pause           time.Duration // before the next try
 	Lease, Remember time.Duration
+}
+
+// Grows reports whether the outcome makes its job larger. A full store refuses that, and takes
+// Deferred in its place.
+func (o Outcome) Grows() bool {
+	return o.Verdict == Failed || o.Verdict == Hopeless || o.Verdict == Snoozed
 }
 
 // Settle takes a running job to where its outcome says: away, back to waiting, or to the dead. It
@@ -57,6 +64,8 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 		j.Error = strings.ToValidUTF8(o.Error[:min(len(o.Error), maxErrorSize)], "?")
 		tx.Add(q.Key(failures), 1)
 		q.markFailing(tx, j, o.Pause)
+	case Snoozed:
+		due, s = now.Add(o.Pause), ordinary
 	case Deferred:
 		due = now.Add(o.Pause)
 	case Lost:
@@ -77,19 +86,25 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 	} else if j.Schedule != "" {
 		return true, q.rerun(tx, j, due, s)
 	}
-	q.move(tx, j, due, s)
+	if q.move(tx, j, due, s); len(j.Coalesce) > 0 {
+		return true, q.wakeCoalesced(tx, j, false)
+	}
 	return true, nil
 }
 
 // EndsSimply reports whether deleting the key of a running job is all that Finished needs.
-func (j Job) EndsSimply() bool { return j.Failed+len(j.Unique)+len(j.Schedule) == 0 }
+func (j Job) EndsSimply() bool {
+	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule) == 0
+}
 
-// end does what follows from the end of a job, done or dead.
+// end does what follows from the end of a job, done, dead or cancelled.
 func (q Queue) end(tx *kv.Tx, j Job, remember time.Duration) error {
 	if j.Schedule != "" {
 		return q.repeatAfter(tx, j)
 	} else if len(j.Unique) > 0 {
 		return q.endUnique(tx, j, remember)
+	} else if len(j.Coalesce) > 0 {
+		return q.wakeCoalesced(tx, j, true)
 	}
 	return nil
 }

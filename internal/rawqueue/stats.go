@@ -20,7 +20,7 @@ type Stats struct {
 	OldestDue                                time.Duration
 	Failures, Losses                         int64
 	Failing, Overdue                         int
-	Capped                                   bool
+	Capped, Paused                           bool
 }
 
 // figures reads one figure after the other, up to the first error.
@@ -58,7 +58,11 @@ func (f *figures) each(kind string, visit func(kv.Item) bool, opts ...kv.ScanOpt
 // noteWaiting raises OldestDue for a job. One that was put for a time in the past has waited only
 // since it was put, which its ID tells.
 func (f *figures) noteWaiting(place string) {
-	f.OldestDue = max(f.OldestDue, min(f.now.Sub(DueOf(place)), f.now.Sub(firstDue(IDOf(place)))))
+	waited := f.now.Sub(DueOf(place))
+	if sincePut := f.now.Sub(firstDue(IDOf(place))); sincePut >= 0 { // else RunNow has moved it
+		waited = min(waited, sincePut)
+	}
+	f.OldestDue = max(f.OldestDue, waited)
 }
 
 // readTrouble reads the figures that cost little however long the queue is.
@@ -66,29 +70,41 @@ func (f *figures) readTrouble() {
 	f.count(&f.Consumers, Consumers)
 	f.count(&f.Failing, failing)
 	f.count(&f.Overdue, overdue)
-	f.each(Waiting, func(it kv.Item) bool {
-		place := f.q.Place(it.Key)
-		f.noteWaiting(place)
-		return f.now.Sub(DueOf(place)) > f.OldestDue+time.Millisecond
-	}, kv.KeysOnly(), kv.Limit(sample))
+	for _, line := range Lines {
+		f.each(line, func(it kv.Item) bool {
+			place := f.q.Place(it.Key)
+			f.noteWaiting(place)
+			return f.now.Sub(DueOf(place)) > f.OldestDue+time.Millisecond
+		}, kv.KeysOnly(), kv.Limit(sample))
+	}
+	if f.err != nil {
+		return
+	}
+	var items []kv.Item
+	if items, f.err = f.n.GetMany(f.ctx, f.q.keys([]string{failures, losses, Paused})); f.err == nil {
+		f.Failures, _ = strconv.ParseInt(string(items[0].Value), 10, 64)
+		f.Losses, _ = strconv.ParseInt(string(items[1].Value), 10, 64)
+		f.Paused = items[2].Exists()
+	}
 }
 
 // Stats reads the figures of the queue.
 func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, error) {
 	f := figures{q: q, ctx: ctx, n: n, now: n.Now()}
-	notDue := q.Key(Waiting + dueText(f.now.Add(time.Microsecond)))
-	f.count(&f.Due, Waiting, kv.Between(nil, notDue))
-	f.count(&f.Scheduled, Waiting, kv.Between(notDue, nil))
-	f.count(&f.Running, Running)
-	f.count(&f.Dead, Dead)
+	for _, k := range kinds {
+		switch k.state {
+		case IsWaiting:
+			notDue := q.Key(k.prefix + dueText(f.now.Add(time.Microsecond)))
+			f.count(&f.Due, k.prefix, kv.Between(nil, notDue))
+			f.count(&f.Scheduled, k.prefix, kv.Between(notDue, nil))
+		case IsRunning:
+			f.count(&f.Running, k.prefix)
+		case IsDead:
+			f.count(&f.Dead, k.prefix)
+		}
+	}
 	if f.readTrouble(); f.err != nil {
 		return Stats{}, f.err
 	}
-	counters, err := n.GetMany(ctx, q.keys([]string{failures, losses}))
-	if err != nil {
-		return Stats{}, err
-	}
-	f.Failures, _ = strconv.ParseInt(string(counters[0].Value), 10, 64)
-	f.Losses, _ = strconv.ParseInt(string(counters[1].Value), 10, 64)
 	return f.Stats, nil
 }

@@ -1,13 +1,13 @@
 package rawqueue
 
 import (
-	"iter"
 	"time"
 
 	"github.com/hessonite/kv"
 )
 
-// dead returns the dead job with an ID, or kv.ErrNotFound.
+// The methods that take an ID fail with kv.ErrNotFound if no job in a fitting state has it.
+
 func (q Queue) dead(tx *kv.Tx, id string) (j Job, err error) {
 	if isID(id) {
 		j, err = q.read(tx, deadPlace(id))
@@ -16,24 +16,6 @@ func (q Queue) dead(tx *kv.Tx, id string) (j Job, err error) {
 		err = kv.ErrNotFound
 	}
 	return j, err
-}
-
-// DeadJobs yields the dead jobs whose IDs sort behind after. An error is the last thing it yields.
-func (q Queue) DeadJobs(r kv.Reader, after string) iter.Seq2[Job, error] {
-	return func(yield func(Job, error) bool) {
-		from := q.Key(Dead + "{" + after[:min(len(after), maxID)])
-		if after != "" {
-			from = append(from, '}')
-		}
-		for it, err := range r.Scan(q.Key(Dead), kv.After(from)) {
-			if err != nil {
-				yield(Job{}, err)
-				return
-			} else if !yield(JobAt(q.Place(it.Key), it.Value), nil) {
-				return
-			}
-		}
-	}
 }
 
 // Retry makes a dead job due again, with all its tries.
@@ -59,4 +41,47 @@ func (q Queue) Delete(tx *kv.Tx, id string) error {
 		q.remove(tx, j)
 	}
 	return err
+}
+
+// cancelledFor is how long the notice of a cancelled try stays, for a consumer that is reconnecting.
+const cancelledFor = time.Minute
+
+// Cancel removes a job in any state, and frees its keys.
+func (q Queue) Cancel(tx *kv.Tx, id string) error {
+	j, err := q.Get(tx, id)
+	if err != nil {
+		return err
+	}
+	if q.discard(tx, j); j.State() == IsRunning {
+		tx.Set(q.Key(Cancelled+j.Place), nil, kv.TTL(cancelledFor), kv.Reserved())
+	}
+	return q.end(tx, j, -1)
+}
+
+// RunNow makes a waiting job due.
+func (q Queue) RunNow(tx *kv.Tx, id string) error {
+	j, err := q.Get(tx, id)
+	switch {
+	case err != nil:
+		return err
+	case j.State() != IsWaiting:
+		return kv.ErrNotFound
+	case !DueOf(j.Place).After(tx.Now()):
+		return nil // it keeps its place
+	case j.Schedule != "":
+		if err := q.makeExtra(tx, &j); err != nil {
+			return err
+		}
+	}
+	q.move(tx, j, tx.Now(), reserve)
+	return nil
+}
+
+// Pause makes consumers take no more jobs, or go on.
+func (q Queue) Pause(tx *kv.Tx, paused bool) {
+	if paused {
+		tx.Set(q.Key(Paused), nil, reserve...)
+	} else {
+		tx.Delete(q.Key(Paused))
+	}
 }

@@ -7,14 +7,20 @@ import (
 	"github.com/hessonite/kv"
 )
 
-// A dead job that is retried may have a twin by then: another job with its Unique key, or another
+// A dead job that is retried may have a twin by then: another job with its key, or another
 // run of its series. It is then marked as Behind, and each claim checks whether it may start.
 
-// overtake makes a job the one that its Unique key or its series names. If the twin has to go
+// overtake makes a job the one that its key or its series names. If the twin has to go
 // first, it returns that instead.
 func (q Queue) overtake(tx *kv.Tx, j Job) (twin Job, _ error) {
 	if j.Schedule != "" {
 		return q.overtakeRun(tx, j)
+	} else if len(j.Coalesce) > 0 {
+		others, err := q.coalesced(tx, j.Coalesce, j.ID())
+		if err == nil && j.State() == IsDead {
+			q.listCoalesced(tx, j.Coalesce, others, j.ID())
+		}
+		return firstIn(others, IsRunning), err
 	} else if len(j.Unique) == 0 {
 		return Job{}, nil
 	}
@@ -46,7 +52,7 @@ func (q Queue) overtakeRun(tx *kv.Tx, j Job) (twin Job, _ error) {
 
 // mayStart reports whether a claim may take a waiting job. If not, the job waits a little longer.
 func (q Queue) mayStart(tx *kv.Tx, j *Job) (bool, error) {
-	if !j.Behind {
+	if !j.Behind && len(j.Coalesce) == 0 {
 		return true, nil
 	}
 	twin, err := q.overtake(tx, *j)
@@ -55,7 +61,9 @@ func (q Queue) mayStart(tx *kv.Tx, j *Job) (bool, error) {
 		return err == nil, err
 	}
 	pause := time.Second + rand.N(4*time.Second)
-	if twin.State() == IsWaiting {
+	if j.Behind = true; len(j.Coalesce) > 0 {
+		pause += time.Minute // in case somebody deletes the twin by its key; else that wakes it
+	} else if twin.State() == IsWaiting {
 		pause += min(max(DueOf(twin.Place).Sub(tx.Now()), 0), time.Minute)
 	}
 	q.move(tx, *j, tx.Now().Add(pause), reserve)

@@ -1,0 +1,109 @@
+package kvqueue
+
+import (
+	"encoding/json"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
+)
+
+// State says what a job is doing.
+type State int
+
+// The states of a job. One that is done has none, because it is gone.
+const (
+	Waiting = State(rawqueue.IsWaiting) // for a worker, for its time, or for its next try
+	Running = State(rawqueue.IsRunning) // a consumer has claimed it
+	Dead    = State(rawqueue.IsDead)    // it waits for an operator
+)
+
+// String returns "waiting", "running" or "dead", and "any" for the zero State.
+func (s State) String() string { return rawqueue.State(s).String() }
+
+// Info describes a job in any state.
+type Info[T any] struct {
+	ID    string
+	Value T      // zero if Data cannot be decoded
+	Data  []byte // the value as it is stored
+	State State
+	Due   time.Time // of a waiting job
+	Died  time.Time // of a dead job
+	Tries int       // that have failed
+	Error string    // of the last one, up to 2 KiB
+	// Schedule is the name that was given to Repeat, if the job is a run of a periodic job.
+	Schedule string
+
+	Cursor string // for Filter.After
+}
+
+func infoOf[T any](j rawqueue.Job) Info[T] {
+	info := Info[T]{ID: j.ID(), Data: j.Data, State: State(j.State()), Died: j.Died,
+		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule, Cursor: j.Place}
+	if info.State == Waiting {
+		info.Due = rawqueue.DueOf(j.Place)
+	}
+	if json.Unmarshal(j.Data, &info.Value) != nil {
+		info.Value = *new(T)
+	}
+	return info
+}
+
+// Get returns the job with an ID. It fails with kv.ErrNotFound once the job is done or cancelled.
+func (q *Queue[T]) Get(r kv.Reader, id string) (Info[T], error) {
+	j, err := q.store.Get(r, id)
+	if err != nil {
+		return Info[T]{}, err
+	}
+	return infoOf[T](j), nil
+}
+
+// Filter selects the jobs of List. The zero Filter selects all.
+type Filter struct {
+	State   State  // 0 means any
+	Failing bool   // only jobs with a failed try; List must read the others to know
+	After   string // the Cursor of a job; List goes on behind it
+}
+
+// List yields the dead, the running and the waiting jobs. Within a state, jobs that were put with
+// the same kinds of options come together, and those that wait are in the order in which they are
+// due. Unless r is a transaction or a snapshot, a job that changes meanwhile may come twice, or not
+// at all. An error is the last thing that List yields.
+func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
+	return func(yield func(Info[T], error) bool) {
+		if f.State < 0 || f.State > Dead {
+			yield(Info[T]{}, fmt.Errorf("%w: %d is no state of a job", kv.ErrInvalid, f.State))
+			return
+		}
+		raw := rawqueue.Filter{State: rawqueue.State(f.State), Failing: f.Failing}
+		for j, err := range q.store.List(r, raw, f.After) {
+			if err != nil {
+				yield(Info[T]{}, err)
+			} else if !yield(infoOf[T](j), nil) {
+				return
+			}
+		}
+	}
+}
+
+// Cancel removes a job in any state, and frees its Unique key at once. It fails with kv.ErrNotFound
+// if no job has the ID.
+//
+// If the job is running, its handler's context ends with the cause ErrCancelled, and Done fails.
+// Cancelling the run of a periodic job leaves out that period, and the schedule goes on.
+func (q *Queue[T]) Cancel(tx *kv.Tx, id string) error { return q.store.Cancel(tx, id) }
+
+// RunNow makes a waiting job due. It fails with kv.ErrNotFound if no waiting job has the ID.
+//
+// The run of a periodic job whose period has not begun becomes an extra run, with the present as
+// its Period. The period that it has waited for gets a new run.
+func (q *Queue[T]) RunNow(tx *kv.Tx, id string) error { return q.store.RunNow(tx, id) }
+
+// Pause makes all consumers take no more jobs, from a moment after tx has committed until Resume.
+// Running jobs go on, and Put still adds jobs. Consumers of v0.4 ignore a pause.
+func (q *Queue[T]) Pause(tx *kv.Tx) { q.store.Pause(tx, true) }
+
+// Resume undoes Pause.
+func (q *Queue[T]) Resume(tx *kv.Tx) { q.store.Pause(tx, false) }
