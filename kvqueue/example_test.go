@@ -71,6 +71,14 @@ func ExampleQueue_Repeat() {
 	fmt.Println(err)
 }
 
+func ExampleSchedule() {
+	var n *kv.Node
+	ctx := context.Background()
+	monthly := kvqueue.Schedule{Cron: "0 9 1 * *", Zone: "Europe/Berlin"}
+	err := mails.Repeat(ctx, n, "invoices", monthly, Mail{To: "books@example.com"})
+	fmt.Println(err)
+}
+
 func ExampleQueue_Dead() {
 	var n *kv.Node
 	ctx := context.Background()

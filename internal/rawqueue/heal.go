@@ -42,13 +42,12 @@ func (q Queue) HealLeases(ctx context.Context, n *kv.Node) error {
 func (q Queue) HealSeries(ctx context.Context, n *kv.Node) error {
 	var all []Series
 	var places []string
-	for it, err := range n.Reader(ctx).Scan(q.Key(schedules)) {
+	for p, err := range q.AllSeries(n.Reader(ctx)) {
 		if err != nil {
 			return err
-		} else if p := decodeSeries(q.Place(it.Key)[len(schedules):], it.Value); !p.Stopped {
-			p.Value = nil
-			all, places = append(all, p), append(places, waitingPlace(p.Job, p.Period))
 		}
+		p.Value = nil
+		all, places = append(all, p), append(places, waitingPlace(p.Job, p.Period))
 	}
 	for some := range slices.Chunk(places, healBatch) {
 		runs, err := n.GetMany(ctx, q.keys(some))

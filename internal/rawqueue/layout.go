@@ -57,6 +57,7 @@ const (
 	uniques    = "u/" // then the key of Unique
 	coalescing = "k/" // then the key of Coalesce
 	schedules  = "p/" // then the name of a periodic job
+	crons      = "c/" // likewise, with Cron; a consumer of 557936d6 would end such a series
 	failing    = "f/" // then the job's ID
 	overdue    = "o/" // then the place where the job runs
 	failures   = "n/failed"

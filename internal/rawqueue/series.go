@@ -3,7 +3,8 @@ package rawqueue
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
+	"iter"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -26,12 +27,18 @@ type Series struct {
 	// Stopped series are kept, so that a later Repeat knows the last run.
 	Stopped bool `json:"stopped,omitempty"`
 
-	space space // for writing it and its run
+	next   func(time.Time) time.Time // nil if there is no such series
+	space  space                     // for writing it and its run
+	places []string                  // where it was found
 }
 
 // decodeSeries returns a stopped series for what it cannot read, which must keep no job from ending.
 func decodeSeries(name string, raw []byte) (p Series) {
-	if json.Unmarshal(raw, &p) != nil || p.Check() != nil {
+	err := json.Unmarshal(raw, &p)
+	if err == nil {
+		p.next, err = p.compile()
+	}
+	if err != nil {
 		p = Series{Stopped: true}
 	}
 	p.Name, p.space = name, reserve
@@ -42,7 +49,8 @@ func decodeSeries(name string, raw []byte) (p Series) {
 // a little, so Ended counts even if it lies ahead. If it lies far ahead, a clock was wrong.
 func (p Series) upcoming(now time.Time) time.Time {
 	from := now
-	if ahead := p.Ended.Sub(now); ahead > 0 && ahead <= max(p.Every, time.Minute) {
+	if ahead := p.Ended.Sub(now); ahead > 0 &&
+		(ahead <= max(p.Every, time.Minute) || !p.Ended.After(p.next(now))) {
 		from = p.Ended
 	}
 	if p.Skip.After(from) && p.Skipped.Sub(now) <= time.Minute {
@@ -59,12 +67,36 @@ func (p Series) hasValue(data []byte) bool {
 	return bytes.Equal(a.Bytes(), b.Bytes())
 }
 
+// series reads a series. If both kinds have the name, an older release has written its own since.
 func (q Queue) series(tx *kv.Tx, name string) (Series, error) {
-	raw, err := tx.Get(q.Key(schedules + name))
-	if errors.Is(err, kv.ErrNotFound) {
-		err = nil
+	items, err := tx.GetMany(q.keys([]string{schedules + name, crons + name}))
+	items = slices.DeleteFunc(items, func(it kv.Item) bool { return !it.Exists() })
+	if len(items) == 0 {
+		return decodeSeries(name, nil), err
 	}
-	return decodeSeries(name, raw), err
+	p := decodeSeries(name, items[0].Value)
+	for _, it := range items {
+		p.places = append(p.places, q.Place(it.Key))
+	}
+	return p, err
+}
+
+// AllSeries yields the series that are not stopped. An error is the last thing that it yields.
+func (q Queue) AllSeries(r kv.Reader) iter.Seq2[Series, error] {
+	return func(yield func(Series, error) bool) {
+		for _, kind := range []string{crons, schedules} {
+			for it, err := range r.Scan(q.Key(kind)) {
+				if err != nil {
+					yield(Series{}, err)
+					return
+				}
+				p := decodeSeries(q.Place(it.Key)[len(kind):], it.Value)
+				if !p.Stopped && !yield(p, nil) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // seriesWithRun also returns the run, or the zero Job if none waits or runs.
@@ -83,13 +115,26 @@ func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
 	e := json.NewEncoder(&raw)
 	e.SetEscapeHTML(false) // or the value could outgrow the limit of a job
 	err := e.Encode(p)
-	tx.Set(q.Key(schedules+p.Name), bytes.TrimSpace(raw.Bytes()), p.space...)
+	place := schedules + p.Name
+	if p.Cron != "" {
+		place = crons + p.Name
+	}
+	for _, old := range p.places {
+		if old != place {
+			tx.Delete(q.Key(old))
+		}
+	}
+	tx.Set(q.Key(place), bytes.TrimSpace(raw.Bytes()), p.space...)
 	return err
 }
 
 // begin puts the run of a period, and writes the series.
 func (q Queue) begin(tx *kv.Tx, p Series, period time.Time) error {
-	p.Job, p.Period = newID(period, tx.Now(), ""), period
+	marks := ""
+	if p.Cron != "" {
+		marks = markNew
+	}
+	p.Job, p.Period = newID(period, tx.Now(), marks), period
 	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: period}, p.Value}, period, p.space)
 	return q.writeSeries(tx, p)
 }
@@ -108,6 +153,9 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 		}
 	}
 	p.Schedule, p.Value, p.Stopped, p.space = s, data, false, ordinary
+	if p.next, err = s.compile(); err != nil {
+		return err
+	}
 	if run.State() == IsRunning {
 		return q.writeSeries(tx, p) // its end goes by the new schedule and value
 	}

@@ -1,0 +1,161 @@
+package rawqueue
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// cron is a parsed expression. It knows only what a calendar and a clock on the wall show, so its
+// times are in UTC, where every day has 24 hours.
+type cron struct {
+	minutes, hours, days, months, weekdays set
+	// eitherDay says that both days and weekdays are restricted. As in every cron, a day then needs
+	// to match only one of them.
+	eitherDay bool
+}
+
+// set holds numbers below 64.
+type set uint64
+
+func (s set) has(n int) bool { return s&(1<<n) != 0 }
+
+type cronField struct {
+	what      string
+	low, high int
+	names     []string // from low on
+}
+
+var cronFields = [...]cronField{
+	{"minute", 0, 59, nil},
+	{"hour", 0, 23, nil},
+	{"day of the month", 1, 31, nil},
+	{"month", 1, 12, strings.Fields("jan feb mar apr may jun jul aug sep oct nov dec")},
+	{"day of the week", 0, 7, strings.Fields("sun mon tue wed thu fri sat")},
+}
+
+var cronWords = map[string]string{
+	"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@weekly": "0 0 * * 0", "@monthly": "0 0 1 * *",
+	"@yearly": "0 0 1 1 *",
+}
+
+const maxCronSize = 1000
+
+func parseCron(text string) (c cron, err error) {
+	if len(text) > maxCronSize {
+		return c, fmt.Errorf("it has more than %d bytes", maxCronSize)
+	} else if strings.Contains(text, "TZ=") {
+		return c, errors.New("the time zone belongs into Zone")
+	}
+	words := strings.Fields(strings.ToLower(cmp.Or(cronWords[text], text)))
+	if len(words) != len(cronFields) {
+		return c, errors.New("it needs five fields: minute, hour, day, month and day of the week")
+	}
+	for i, into := range []*set{&c.minutes, &c.hours, &c.days, &c.months, &c.weekdays} {
+		if *into, err = cronFields[i].parse(words[i]); err != nil {
+			return c, err
+		}
+	}
+	c.weekdays |= c.weekdays >> 7 // 7 is Sunday too
+	c.eitherDay = words[2] != "*" && words[4] != "*"
+	if c.next(time.Unix(0, 0).UTC()).IsZero() {
+		return c, errors.New("no year has such a date")
+	}
+	return c, nil
+}
+
+// parse takes a list such as "1,10-20/5,*/15".
+func (f cronField) parse(list string) (s set, _ error) {
+	for item := range strings.SplitSeq(list, ",") {
+		span, stride, strides := strings.Cut(item, "/")
+		first, last, isRange := strings.Cut(span, "-")
+		from, to, step := f.number(first), f.number(last), 1
+		switch {
+		case span == "*":
+			from, to = f.low, f.high
+		case !isRange && strides:
+			to = f.high
+		case !isRange:
+			to = from
+		}
+		if strides {
+			step, _ = strconv.Atoi(stride)
+		}
+		if from < f.low || to < from || to > f.high || step < 1 || step > f.high {
+			return 0, fmt.Errorf("%q does not fit the %s, which goes from %d to %d",
+				item, f.what, f.low, f.high)
+		}
+		for n := from; n <= to; n += step {
+			s |= 1 << n
+		}
+	}
+	return s, nil
+}
+
+// number returns -1 for a word that is neither a number nor a name.
+func (f cronField) number(word string) int {
+	if i := slices.Index(f.names, word); i >= 0 {
+		return f.low + i
+	} else if n, err := strconv.ParseUint(word, 10, 8); err == nil {
+		return int(n)
+	}
+	return -1
+}
+
+func (c cron) hasDay(t time.Time) bool {
+	day, weekday := c.days.has(t.Day()), c.weekdays.has(int(t.Weekday()))
+	return c.months.has(int(t.Month())) && (day && weekday || c.eitherDay && (day || weekday))
+}
+
+// next returns the first wall time after t that matches, or the zero time if none ever does. The
+// longest wait is for a 29 February, which takes up to eight years.
+func (c cron) next(t time.Time) time.Time {
+	t = t.Truncate(time.Minute).Add(time.Minute)
+	for end := t.AddDate(9, 0, 0); t.Before(end); {
+		switch {
+		case !c.hasDay(t):
+			t = t.Truncate(24 * time.Hour).Add(24 * time.Hour)
+		case !c.hours.has(t.Hour()):
+			t = t.Truncate(time.Hour).Add(time.Hour)
+		case !c.minutes.has(t.Minute()):
+			t = t.Add(time.Minute)
+		default:
+			return t
+		}
+	}
+	return time.Time{}
+}
+
+// nextIn returns the first beginning of a period after t. A period begins when the clocks of the
+// zone first show its wall time, or a later one. So a time that a change of the clocks skips counts
+// at that change, and one that it repeats counts once.
+func (c cron) nextIn(zone *time.Location, t time.Time) time.Time {
+	_, offset := t.In(zone).Zone()
+	for wall := t.UTC().Add(time.Duration(offset) * time.Second); ; {
+		wall = c.next(wall)
+		if at := firstShowing(wall, zone); at.After(t) {
+			return at.UTC()
+		}
+	}
+}
+
+// firstShowing returns the first instant at which the clocks of a zone show wall, or a later time.
+func firstShowing(wall time.Time, zone *time.Location) time.Time {
+	for from := wall.Add(-48 * time.Hour).In(zone); ; { // no zone is that far from UTC
+		_, offset := from.Zone()
+		_, end := from.ZoneBounds()
+		if !end.IsZero() && !end.After(from) { // as on the last day of some leap years
+			end = from.Add(time.Hour)
+		}
+		if at := wall.Add(-time.Duration(offset) * time.Second); at.Before(from) {
+			return from
+		} else if end.IsZero() || at.Before(end) {
+			return at
+		}
+		from = end
+	}
+}

@@ -1,0 +1,46 @@
+package kvqueue
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+func TestCronAndEveryShareAName(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d, ctx := New[string]("q", Options{}), newDiary(), t.Context()
+		listed := func() (found []Repeating[string]) {
+			for r, err := range q.Schedules(n.Reader(ctx)) {
+				must(t, err)
+				found = append(found, r)
+			}
+			return found
+		}
+		cron := Schedule{Cron: "31,33 5 * * *", Zone: "Asia/Kolkata"} // the bubble begins at 05:30
+		must(t, q.Repeat(ctx, n, "p", Schedule{Every: time.Hour}, "hourly"))
+		must(t, q.Repeat(ctx, n, "p", cron, "cron"))
+		got := listed()
+		if len(got) != 1 || got[0].Schedule != cron || got[0].Value != "cron" ||
+			time.Until(got[0].Period) != time.Minute || got[0].JobID != list(t, n, q, Filter{})[0].ID {
+			t.Errorf("got %+v", got)
+		}
+		for _, old := range []string{"j/w/", "p/"} {
+			if count, err := n.Count(ctx, q.store.Key(old)); count != 0 || err != nil {
+				t.Errorf("got %d keys at %s, which older consumers would spoil; %v", count, old, err)
+			}
+		}
+		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })
+		time.Sleep(190 * time.Second)
+		must(t, q.Repeat(ctx, n, "p", Schedule{Every: 100 * time.Second}, "every"))
+		time.Sleep(20 * time.Second)
+		must(t, q.StopRepeating(ctx, n, "p"))
+		d.has(t, "60s cron", "180s cron", "200s every")
+		err := q.Repeat(ctx, n, "p", Schedule{Cron: "0 0 31 4 *"}, "")
+		if !errors.Is(err, kv.ErrInvalid) || len(listed()) > 0 {
+			t.Errorf("got %v, and %+v", err, listed())
+		}
+	})
+}
