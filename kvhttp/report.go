@@ -10,12 +10,13 @@ import (
 
 // Survey has a node ask all nodes and voters of its cluster for their state, and judges the
 // answers. It needs no quorum. A node has two seconds to answer, or longer while a host is starved.
+// If all groups can be read, it then takes up to a second to look for job queues in trouble.
 //
 // No answer is older than the call. Calls at the same time share one round of questions, and rounds
 // are spaced so that the node asks about 100 others a second at most. The error is that of ctx, or
 // kv.ErrClosed.
 func Survey(ctx context.Context, n *kv.Node) (ClusterReport, error) {
-	return diagnose.Survey(ctx, n)
+	return diagnose.SurveyWithQueues(ctx, n)
 }
 
 // Format is the version of Report. It rises when a field changes its meaning or is removed. Fields

@@ -45,7 +45,7 @@ func (n liveNode) examine(ctx context.Context) diagnose.Snapshot {
 func (n liveNode) survey(ctx context.Context) (report.ClusterReport, error) {
 	ctx, cancel := diagnose.WithTimeout(ctx, n.Node, pageTimeout)
 	defer cancel()
-	return diagnose.Survey(ctx, n.Node)
+	return diagnose.SurveyWithQueues(ctx, n.Node)
 }
 
 func (n liveNode) siblings() (all []subject) {

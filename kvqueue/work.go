@@ -33,6 +33,7 @@ func (q *Queue[T]) Work(
 	if workers < 1 || f == nil {
 		return fmt.Errorf("%w: Work needs a function, and at least one worker", kv.ErrInvalid)
 	}
+	rawqueue.UseOf(n).Store(true)
 	return newConsumer(q.queue, n, workers, func(ctx context.Context, j rawqueue.Job, end *ending) {
 		q.try(ctx, j, f, end)
 	}).run(ctx)

@@ -11,7 +11,7 @@ import (
 
 // commands is the table from which kvctl parses, helps and completes.
 func commands() []command {
-	return []command{
+	return slices.Concat([]command{
 		statusCommand(),
 		joinCommand(), replicateCommand(), detachCommand(), forgetCommand(), resetCommand(),
 		handoverCommand(), failoverCommand(),
@@ -20,11 +20,12 @@ func commands() []command {
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
 		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
-		jobsCommand(), retryJobsCommand(), deleteJobsCommand(), exportCommand(), importCommand(),
+	}, jobCommands(), []command{
+		exportCommand(), importCommand(),
 		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),
 		recoverCommand(), standaloneCommand(),
 		helpCommand(), completionCommand(), versionCommand(),
-	}
+	})
 }
 
 type command struct {

@@ -43,7 +43,7 @@ var owners = []owner{
 	{admin.TableRoot, "This writes keys of a table directly. Its indexes may give wrong answers " +
 		"afterwards, until the program calls Check. -record keeps them right."},
 	{admin.QueueRoot, "This writes keys of a queue directly. Jobs may be lost, or run twice. " +
-		"`kvctl jobs` lists, retries and deletes dead jobs safely."},
+		"`kvctl jobs` lists, runs, cancels and retries jobs safely."},
 	{admin.LockRoot, "This writes keys of a lock directly. Two processes may then both think " +
 		"that they hold it, and its tokens may repeat."},
 }

@@ -3,6 +3,7 @@ package rawqueue
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"time"
 )
 
@@ -79,3 +80,17 @@ func (j Job) State() State { return StateOf(j.Place) }
 
 // isAlive reports whether the job waits or runs.
 func (j Job) isAlive() bool { return j.State() == IsWaiting || j.State() == IsRunning }
+
+// IsRoutine reports whether the job is a periodic run that has not failed. An operator who steers
+// all jobs of a queue does not mean those.
+func (j Job) IsRoutine() bool { return j.Schedule != "" && j.Failed == 0 && j.isAlive() }
+
+// Contains reports whether a text is in the job's last error, or in its value, with or without the
+// escapes of JSON.
+func (j Job) Contains(text string) bool {
+	if strings.Contains(j.Error, text) || bytes.Contains(j.Data, []byte(text)) {
+		return true
+	}
+	quoted, _ := json.Marshal(text)
+	return bytes.Contains(j.Data, quoted[1:len(quoted)-1])
+}

@@ -166,6 +166,14 @@ func ClaimOf(place string) (c Claim) {
 
 func deadPlace(id string) string { return kindFor(id, dead, newDead) + "{" + id + "}" }
 
+// DeadKey returns the key that a job has if it is dead. For a text that is no ID, no job has it.
+func (q Queue) DeadKey(id string) []byte {
+	if !isID(id) {
+		id = ""
+	}
+	return q.Key(deadPlace(id))
+}
+
 // IDOf returns the ID in the place of a job.
 func IDOf(place string) string {
 	return strings.TrimSuffix(place[strings.LastIndexAny(place, "/{")+1:], "}")

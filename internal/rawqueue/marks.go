@@ -15,6 +15,9 @@ const failingSlack = time.Hour
 
 func failingPlace(id string) string { return failing + "{" + id + "}" }
 
+// FailingPrefix returns what the keys of the marks of failing jobs begin with.
+func (q Queue) FailingPrefix() []byte { return q.Key(failing) }
+
 func (q Queue) markFailing(tx *kv.Tx, j Job, pause time.Duration) {
 	tx.Set(q.Key(failingPlace(j.ID())), strconv.AppendInt(nil, int64(j.Failed), 10),
 		kv.TTL(min(max(pause, 0), maxEvery)+failingSlack))

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -9,17 +10,67 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
-// retry retries the dead job that has the entry's key.
-func retry(tx *kv.Tx, e admin.Entry, s *step) error {
+// jobActions are the writes that go through package rawqueue.
+var jobActions = map[admin.Action]func(q rawqueue.Queue, tx *kv.Tx, id string) error{
+	admin.Retry: rawqueue.Queue.Retry, admin.RunNow: rawqueue.Queue.RunNow,
+	admin.Cancel: rawqueue.Queue.Cancel,
+	admin.Pause:  func(q rawqueue.Queue, tx *kv.Tx, _ string) error { q.Pause(tx, true); return nil },
+	admin.Resume: func(q rawqueue.Queue, tx *kv.Tx, _ string) error { q.Pause(tx, false); return nil },
+}
+
+// steer does one of the jobActions. A job that is not there does not count as done.
+func (w *writing) steer(tx *kv.Tx, e admin.Entry, s *step) error {
 	q, place := rawqueue.Locate(e.Key)
-	if rawqueue.StateOf(place) != rawqueue.IsDead {
-		return fmt.Errorf("%w: %.200q is not the key of a dead job", kv.ErrInvalid, e.Key)
+	if q == "" {
+		return fmt.Errorf("%w: %.200q is not the key of a queue", kv.ErrInvalid, e.Key)
 	}
-	err := q.Retry(tx, rawqueue.IDOf(place))
+	err := jobActions[w.Action](q, tx, rawqueue.IDOf(place))
 	if err == nil {
 		s.Done++
 	} else if errors.Is(err, kv.ErrNotFound) {
 		return nil
 	}
 	return err
+}
+
+// Job answers a query with the job that its key names, at the key that the job has now.
+func Job(ctx context.Context, n *kv.Node, query admin.Query, send Send) error {
+	q, place := rawqueue.Locate(query.Key)
+	if q == "" {
+		return fmt.Errorf("%w: %.200q is not the key of a queue", kv.ErrInvalid, query.Key)
+	}
+	var page admin.Page
+	err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
+		j, err := q.Get(tx, rawqueue.IDOf(place))
+		if err == nil {
+			page.List = []admin.Entry{{Key: q.Key(j.Place)}}
+			page.List[0].Value, err = tx.Get(page.List[0].Key)
+		}
+		return err
+	})
+	if errors.Is(err, kv.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return send(page)
+}
+
+// Queues returns the figures of all queues.
+func Queues(ctx context.Context, n *kv.Node) ([]admin.QueueReport, error) {
+	all := []admin.QueueReport{}
+	for q, err := range rawqueue.All(n.Reader(ctx)) {
+		var s rawqueue.Stats
+		if err == nil {
+			s, err = q.Stats(ctx, n)
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, admin.QueueReport{Name: q.Name(), Due: s.Due, Scheduled: s.Scheduled,
+			Running: s.Running, Failing: s.Failing, Overdue: s.Overdue, Dead: s.Dead,
+			Consumers: s.Consumers, OldestDueSeconds: s.OldestDue.Seconds(), Paused: s.Paused,
+			Capped: s.Capped})
+	}
+	return all, nil
 }

@@ -28,8 +28,8 @@ func Write(ctx context.Context, n *kv.Node, request admin.Write) (admin.Outcome,
 		err = w.set(ctx, w.List[0])
 	case w.Action == admin.Delete:
 		err = w.inSteps(ctx, w.List, w.delete)
-	case w.Action == admin.Retry:
-		err = w.inSteps(ctx, w.List, retry)
+	case jobActions[w.Action] != nil:
+		err = w.inSteps(ctx, w.List, w.steer)
 	case w.Action == admin.Import:
 		err = w.load(ctx)
 	default:

@@ -11,6 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/internal/words"
@@ -33,12 +34,16 @@ type reportBuilder struct {
 	ids     []cluster.NodeID // of all that were asked, in order
 	groups  []cluster.Group  // ordered by their first slot
 	groupOf map[cluster.NodeID]cluster.Group
+	queues  []rawqueue.Trouble
 	out     report.ClusterReport
 }
 
 // ClusterReport judges the answers of a survey.
 func ClusterReport(found survey.Result) report.ClusterReport {
-	c := newReportBuilder(found)
+	return newReportBuilder(found).build()
+}
+
+func (c *reportBuilder) build() report.ClusterReport {
 	c.listVoters()
 	for _, g := range c.groups {
 		c.listGroup(g)

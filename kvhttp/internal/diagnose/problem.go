@@ -41,6 +41,7 @@ func (c *reportBuilder) findProblems() {
 	}
 	c.checkPlacement()
 	c.checkArchive()
+	c.checkQueues()
 	c.checkReleases()
 	slices.SortStableFunc(c.out.Problems, func(a, b report.Problem) int {
 		return Severity(b.Verdict) - Severity(a.Verdict)

@@ -18,7 +18,7 @@ import (
 const (
 	// pageBeat is the longest silence in a stream of pages.
 	pageBeat = 5 * time.Second
-	// writeTimeout bounds one write of keys.
+	// writeTimeout bounds one write of keys, and counting the jobs of all queues.
 	writeTimeout = 2 * time.Minute
 )
 
@@ -29,6 +29,17 @@ func (a *Handler) serveData(w http.ResponseWriter, r *http.Request) error {
 		return admin.Errorf(admin.Passing, "%v", err)
 	}
 	respond(w, r, http.StatusOK, admin.Result{})
+	return nil
+}
+
+func (a *Handler) serveQueues(w http.ResponseWriter, r *http.Request) error {
+	ctx, cancel := diagnose.WithTimeout(r.Context(), a.node, writeTimeout)
+	defer cancel()
+	all, err := data.Queues(ctx, a.node)
+	if err != nil {
+		return classifyRequest(err)
+	}
+	respond(w, r, http.StatusOK, all)
 	return nil
 }
 

@@ -64,7 +64,8 @@ func (g *gate) admit(r *http.Request) (mayWrite bool, _ error) {
 func onlyReads(route string) bool {
 	switch route {
 	case "GET status", "GET nodes", "GET identity", "POST check",
-		"GET groups", "GET backup", "POST cut", "GET data", "POST read", "POST watch":
+		"GET groups", "GET backup", "POST cut", "GET data", "POST read", "POST watch",
+		"GET queues", "POST job":
 		return true
 	}
 	return false

@@ -57,6 +57,8 @@ func (a *Handler) Routes() map[string]routeFunc {
 		"POST read":  a.servePages(data.Read),
 		"POST watch": a.servePages(data.Watch),
 		"POST write": a.serveWrite,
+		"GET queues": a.serveQueues,
+		"POST job":   a.servePages(data.Job),
 	}
 }
 
@@ -176,7 +178,7 @@ func idList[S ~string](ids []S) string {
 }
 
 func (a *Handler) serveStatus(w http.ResponseWriter, r *http.Request) error {
-	report, err := diagnose.Survey(r.Context(), a.node)
+	report, err := diagnose.SurveyWithQueues(r.Context(), a.node)
 	if err == nil {
 		respond(w, r, http.StatusOK, report)
 	}

@@ -1,0 +1,29 @@
+package admin
+
+//	GET queues    the answer is a list of QueueReports
+//	POST job      a Query whose Key names a job; the answer is a stream of Pages with that job
+//
+// Any key that a job has, or could have, names the job.
+
+// The actions on jobs, besides Retry and Delete.
+const (
+	RunNow Action = "run"    // the keys name jobs
+	Cancel Action = "cancel" // likewise
+	Pause  Action = "pause"  // the keys are any of a queue
+	Resume Action = "resume" // likewise
+)
+
+// QueueReport has the figures of kvqueue.Stats.
+type QueueReport struct {
+	Name             string  `json:"name"`
+	Due              int     `json:"due"`
+	Scheduled        int     `json:"scheduled"`
+	Running          int     `json:"running"`
+	Failing          int     `json:"failing"`
+	Overdue          int     `json:"overdue"`
+	Dead             int     `json:"dead"`
+	Consumers        int     `json:"consumers"`
+	OldestDueSeconds float64 `json:"oldest_due_seconds"`
+	Paused           bool    `json:"paused"`
+	Capped           bool    `json:"capped"`
+}

@@ -1,0 +1,97 @@
+package diagnose
+
+import (
+	"context"
+	"time"
+
+	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+	"github.com/hessonite/kv/kvhttp/report"
+)
+
+const (
+	// queuesTimeout bounds how long a status reads queues. It judges those that it has read by then.
+	queuesTimeout = time.Second
+	// triesToWorry keeps a job that fails once or twice out of the status.
+	triesToWorry = 3
+	// unservedFor leaves consumers time to restart.
+	unservedFor = time.Minute
+)
+
+// SurveyWithQueues is Survey, and also tells of job queues that are in trouble.
+func SurveyWithQueues(ctx context.Context, n *kv.Node) (report.ClusterReport, error) {
+	found, err := hook.NodeOf(n).Survey(ctx)
+	if err != nil {
+		return report.ClusterReport{}, err
+	}
+	c := newReportBuilder(found)
+	if mayScan(found, rawqueue.UseOf(n).Load()) {
+		c.queues = readQueues(ctx, n)
+	}
+	return c.build(), nil
+}
+
+// mayScan reports whether all groups can be read, and that builds no index only for the status.
+func mayScan(found survey.Result, hasConsumers bool) bool {
+	for _, g := range found.View.Groups {
+		a := found.Answers[g.Primary.Node]
+		if !g.Slots.Minus(a.Reads).IsEmpty() || !hasConsumers && a.Index != kv.IndexReady.String() {
+			return false
+		}
+	}
+	return found.View.Unowned().IsEmpty()
+}
+
+// readQueues stops at an error. Other problems tell why a store cannot be read.
+func readQueues(ctx context.Context, n *kv.Node) (found []rawqueue.Trouble) {
+	ctx, cancel := WithTimeout(ctx, n, queuesTimeout)
+	defer cancel()
+	for q, err := range rawqueue.All(n.Reader(ctx)) {
+		var t rawqueue.Trouble
+		if err == nil {
+			t, err = q.Trouble(ctx, n)
+		}
+		if err != nil {
+			break
+		}
+		found = append(found, t)
+	}
+	return found
+}
+
+// checkQueues only warns, so that failing jobs hold up no rolling restart. It shows no values and
+// no errors, because those are the users' data.
+func (c *reportBuilder) checkQueues() {
+	for _, t := range c.queues {
+		name := t.Queue.Name()
+		arg := cluster.NodeID(name)
+		if t.Tries >= triesToWorry {
+			c.problem(report.VerdictWatch, "jobs_failing").
+				says("The queue %s has %s, with %d failed tries for the worst.", name,
+					words.Count(t.Failing, "failing job"), t.Tries).
+				advises("The queue goes on trying. Look at the errors:").run("jobs list -failing", arg)
+		}
+		if t.Overdue > 0 {
+			c.problem(report.VerdictWatch, "jobs_overdue").
+				says("The queue %s has %s past its Timeout.", name, words.Count(t.Overdue, "job")).
+				advises("A handler ignores its context, and keeps a worker. Restart its host, which "+
+					"names the job in its log. To see the running jobs:").
+				run("jobs list -state running", arg)
+		}
+		if t.Paused {
+			c.problem(report.VerdictWatch, "queue_paused").
+				says("The queue %s is paused, so none of its jobs starts.", name).
+				advises("When its jobs may run again:").run("jobs resume", arg)
+		} else if t.Consumers == 0 && t.OldestDue > unservedFor {
+			c.problem(report.VerdictWatch, "queue_unserved").
+				says("The queue %s has no consumer, and a job has been due for %s.", name,
+					words.Duration(t.OldestDue.Seconds())).
+				advises("See that a host calls Work on it. To see what waits:").
+				run("jobs list -limit 10", arg)
+		}
+	}
+}
