@@ -17,7 +17,6 @@ const month = 30 * 24 * time.Hour
 
 // believed runs f with one host, whose clock is believed because it is the only one. shift sets it.
 func believed(t *testing.T, f func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration))) {
-	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 1)
 		c.Settle()
@@ -61,6 +60,7 @@ func TestJobsGoByTheClustersTime(t *testing.T) {
 }
 
 func TestScheduleResumesAfterAClockWasAhead(t *testing.T) {
+	testsize.Slow(t)
 	for name, fails := range map[string]bool{"waiting": false, "in a backoff": true} {
 		t.Run(name, func(t *testing.T) {
 			believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
@@ -84,6 +84,7 @@ func TestScheduleResumesAfterAClockWasAhead(t *testing.T) {
 }
 
 func TestASmallStepBackRunsNoPeriodTwice(t *testing.T) {
+	testsize.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[int]("q", Options{}), c.Node(0)
 		var last, runs atomic.Int64
@@ -102,6 +103,7 @@ func TestASmallStepBackRunsNoPeriodTwice(t *testing.T) {
 }
 
 func TestJobsDoNotWaitForAClockThatWasAhead(t *testing.T) {
+	testsize.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[string]("q", Options{Backoff: func(int) time.Duration { return 9 * time.Second },
 			Remember: 3 * time.Second}), c.Node(0)
@@ -156,6 +158,7 @@ func TestAPromptJobIsDueWhateverItsTime(t *testing.T) {
 }
 
 func TestLeasesFromAClockThatWasAheadEnd(t *testing.T) {
+	testsize.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[int]("q", Options{Lease: 9 * time.Second}), c.Node(0)
 		var runs atomic.Int64

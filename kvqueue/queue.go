@@ -52,6 +52,7 @@ type queue struct {
 	name    string
 	store   rawqueue.Queue
 	options Options
+	puts    atomic.Uint32
 	claims  atomic.Int64 // jobs that this process has tried to claim
 }
 
@@ -128,7 +129,7 @@ type Added struct {
 
 // Add is Put with an answer.
 func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
-	var c putConfig
+	c := putConfig{Order: rawqueue.Order{Serial: q.puts.Add(1)}}
 	for _, o := range opts {
 		o(&c)
 	}

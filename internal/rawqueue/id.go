@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -20,12 +19,9 @@ const (
 	markNew    = "x" // its places are of the new kind
 )
 
-// serial makes IDs with one time sort as they were drawn, so that those jobs keep their order.
-var serial atomic.Uint32
-
-func newID(due, now time.Time, marks string) string {
+func newID(due, now time.Time, serial uint32, marks string) string {
 	millis := min(max(due.UnixMilli(), now.UnixMilli(), 0), 1<<44-1)
-	return fmt.Sprintf("%011x%06x%.12s%s", millis, serial.Add(1)%(1<<24), rand.Text(), marks)
+	return fmt.Sprintf("%011x%06x%.12s%s", millis, serial%(1<<24), rand.Text(), marks)
 }
 
 // isID reports whether a text from outside may go into a key as an ID.

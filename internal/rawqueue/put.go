@@ -10,6 +10,8 @@ import (
 type Order struct {
 	At    *time.Time // nil: after Delay
 	Delay time.Duration
+	// Serial counts the producer's jobs, so that those with one time keep their order.
+	Serial uint32
 	// At most one of the keys is set.
 	Unique, Coalesce string
 }
@@ -28,7 +30,7 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 	if o.Coalesce != "" {
 		marks += markNew
 	}
-	id, holder := newID(due, now, marks), ""
+	id, holder := newID(due, now, o.Serial, marks), ""
 	if o.Unique != "" {
 		holder, err = q.takeUnique(tx, o.Unique, id)
 	} else if o.Coalesce != "" {

@@ -134,7 +134,7 @@ func (q Queue) begin(tx *kv.Tx, p Series, period time.Time) error {
 	if p.Cron != "" {
 		marks = markNew
 	}
-	p.Job, p.Period = newID(period, tx.Now(), marks), period
+	p.Job, p.Period = newID(period, tx.Now(), 0, marks), period
 	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: period}, p.Value}, period, p.space)
 	return q.writeSeries(tx, p)
 }
