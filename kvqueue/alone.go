@@ -1,6 +1,10 @@
 package kvqueue
 
-import "time"
+import (
+	"time"
+
+	"github.com/hessonite/kv/internal/rawqueue"
+)
 
 // drainLeases is how many leases a suspect waits for the consumer's other jobs. One of them may
 // hang, and one that has run for so long is unlikely to end the process.
@@ -21,13 +25,19 @@ func (c *consumer) isolate() (next time.Duration, isolates bool) {
 	switch {
 	case c.held[i.token] != nil && left > 0:
 		return left, true
-	case !c.mirror.waits(i.suspect):
+	case !c.mirror.mayWait(i.suspect):
 		*i = isolation{}
 		return never, false
 	case len(c.held) > 0 && left > 0:
 		return left, true
 	}
-	if c.beginClaim(order{jobs: []*waiter{{place: i.suspect}}, alone: true}) {
+	o := order{alone: true}
+	if l := rawqueue.LaneAt(i.suspect); l != "" {
+		o.visits = []rawqueue.Visit{{Rules: c.rules(), Lane: l, Count: 1, Alone: true}}
+	} else {
+		o.jobs = []*waiter{{place: i.suspect}}
+	}
+	if c.beginClaim(o) {
 		i.suspect = ""
 	}
 	return never, true
@@ -35,10 +45,10 @@ func (c *consumer) isolate() (next time.Duration, isolates bool) {
 
 // noteSuspects learns from a claim of a suspect that waits, or that is about to run.
 func (c *consumer) noteSuspects(r claimResult) {
-	if r.Suspect != "" {
-		c.isolation = isolation{suspect: r.Suspect,
+	if r.suspect != "" {
+		c.isolation = isolation{suspect: r.suspect,
 			until: c.age() + drainLeases*min(c.options.Lease, time.Hour)}
-	} else if r.alone && len(r.Jobs) > 0 {
-		c.isolation = isolation{token: r.Jobs[0].Place, until: c.age() + c.overdueAfter()}
+	} else if len(r.taken) > 0 && r.taken[0].IsSuspect() {
+		c.isolation = isolation{token: r.taken[0].Place, until: c.age() + c.overdueAfter()}
 	}
 }

@@ -1,12 +1,14 @@
 package kvqueue
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
@@ -15,45 +17,84 @@ const maxBatch = kv.MaxValueSize/MaxJobSize - 4
 
 // order says what to claim.
 type order struct {
-	jobs  []*waiter
-	alone bool // see isolation
+	jobs   []*waiter
+	turns  []*waiter        // of lanes
+	visits []rawqueue.Visit // one for each of those, or one out of turn
+	alone  bool             // see isolation
+}
+
+// size returns how many jobs the order may bring.
+func (o order) size() int {
+	size := len(o.jobs)
+	for _, v := range o.visits {
+		size += v.Count
+	}
+	return size
 }
 
 type claimResult struct {
 	order
-	rawqueue.Taken
 	session *session
+	taken   []rawqueue.Job
+	left    []*waiter // the jobs and turns of the order that may still wait
+	suspect string    // the place of a job that must run alone
 }
 
 // dispatch begins a claim, if workers are free and jobs are due. It returns how soon to look again,
 // or never if an event will tell.
 func (c *consumer) dispatch() time.Duration {
-	s, free := c.session, min(c.workers-len(c.held), maxBatch)
+	free := min(c.workers-len(c.held), maxBatch)
 	if c.claiming || free == 0 || c.mirror.paused {
 		return never
 	}
 	if next, isolates := c.isolate(); isolates {
 		return next
 	}
-	now := moment{hook.NodeOf(c.node).Earliest(), c.age()}
-	chosen, next := c.mirror.choose(c.mirror.shareOf(s.id, c.workers), free, now)
-	if len(chosen) == 0 {
+	o, next := c.choose(free)
+	if o.size() == 0 {
 		return next
-	} else if !c.beginClaim(order{jobs: chosen}) {
-		giveBack(chosen)
+	} else if !c.beginClaim(o) {
+		giveBack(o.jobs)
+		giveBack(o.turns)
 	}
 	return never
+}
+
+// choose divides the free workers among the lanes whose turn it is. The jobs without a lane count as
+// one more, whose turn only this consumer knows.
+func (c *consumer) choose(free int) (o order, next time.Duration) {
+	m, rules := c.mirror, c.rules()
+	s, now := m.shareOf(c.session.id, c.workers), moment{rules.Now, c.age()}
+	if c.plainTurn.After(now.wall) { // the time has stepped back
+		c.plainTurn = now.wall
+	}
+	o.turns, next = m.turns.choose(s, free, now)
+	if len(o.turns) < free || c.plainTurn.Before(o.turns[0].due) {
+		jobs, soon := m.choose(s, max(1, free/(len(o.turns)+1)), now)
+		if o.jobs, next = jobs, min(next, soon); len(jobs) > 0 {
+			c.plainTurn, free = now.wall, free-len(jobs)
+		}
+	}
+	if len(o.turns) > free {
+		giveBack(o.turns[free:])
+		o.turns = o.turns[:free]
+	}
+	for _, turn := range o.turns {
+		o.visits = append(o.visits, rawqueue.Visit{Rules: rules, Lane: rawqueue.LaneAt(turn.place),
+			Turn: turn.place, Count: free / len(o.turns)})
+	}
+	return o, next
 }
 
 // beginClaim reports false if the session must get its short lease first.
 func (c *consumer) beginClaim(o order) bool {
 	s := c.session
-	if !s.hold(len(o.jobs)) {
+	if !s.hold(o.size()) {
 		return false
 	}
 	c.claiming, c.sequence = true, c.sequence+1
 	claim := rawqueue.Claim{Consumer: s.id, Number: c.sequence}
-	c.tasks.Go(func() { c.claimed <- claimResult{o, c.claim(s, claim, o), s} })
+	c.tasks.Go(func() { c.claimed <- c.claim(s, claim, o) })
 	return true
 }
 
@@ -63,35 +104,57 @@ func giveBack(jobs []*waiter) {
 	}
 }
 
-// claim moves waiting jobs to running keys of a session, in one transaction. An orderly stop waits
-// for it, or its jobs would count as lost.
-func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) (taken rawqueue.Taken) {
+// claim moves waiting jobs to running keys of a session: in one transaction for each lane, and one
+// for the jobs without a lane. An orderly stop waits for it, or its jobs would count as lost.
+func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) claimResult {
 	ctx, cancel := c.toFinish(s)
 	defer cancel()
-	places := make([]string, len(o.jobs))
-	for i, w := range o.jobs {
-		places[i] = w.place
+	last := len(o.visits)
+	taken, errs := make([]rawqueue.Taken, last+1), make([]error, last+1)
+	transact := func(i int, f func(*kv.Tx) (rawqueue.Taken, error)) {
+		errs[i] = c.node.Transact(ctx, func(tx *kv.Tx) (err error) { taken[i], err = f(tx); return err })
+		if errs[i] != nil {
+			// If it has committed all the same, the watch shows the jobs, and patrol returns them.
+			taken[i] = rawqueue.Taken{}
+		}
 	}
-	c.claims.Add(int64(len(places)))
-	err := c.node.Transact(ctx, func(tx *kv.Tx) (err error) {
-		taken, err = c.store.Take(tx, claim, places, o.alone)
-		return err
-	})
-	if err != nil {
-		// If it has committed all the same, the watch shows the jobs, and patrol returns them.
+	var visits sync.WaitGroup
+	for i, v := range o.visits {
+		visits.Go(func() {
+			transact(i, func(tx *kv.Tx) (rawqueue.Taken, error) { return c.store.Visit(tx, claim, v) })
+		})
+	}
+	if len(o.jobs) > 0 {
+		places := make([]string, len(o.jobs))
+		for i, w := range o.jobs {
+			places[i] = w.place
+		}
+		c.claims.Add(int64(len(places)))
+		transact(last, func(tx *kv.Tx) (rawqueue.Taken, error) {
+			return c.store.Take(tx, claim, places, o.alone)
+		})
+	}
+	visits.Wait()
+	r := claimResult{order: o, session: s, left: slices.Clone(o.jobs[taken[last].Handled:])}
+	for i, t := range taken {
+		r.taken, r.suspect = append(r.taken, t.Jobs...), cmp.Or(r.suspect, t.Suspect)
+		if i < len(o.turns) && errs[i] != nil {
+			r.left = append(r.left, o.turns[i])
+		}
+	}
+	if err := cmp.Or(errs...); err != nil && len(r.taken) == 0 {
 		c.restAfter(s.jobs, "claim jobs", err)
-		return rawqueue.Taken{}
 	}
-	return taken
+	return r
 }
 
 // start gives the jobs of a claim to workers.
 func (c *consumer) start(r claimResult) {
 	c.claiming = false
-	giveBack(r.jobs[r.Handled:])
-	r.session.release(len(r.jobs) - len(r.Jobs))
+	giveBack(r.left)
+	r.session.release(r.size() - len(r.taken))
 	c.noteSuspects(r)
-	for _, job := range r.Jobs {
+	for _, job := range r.taken {
 		ctx, cancel := context.WithCancelCause(r.session.jobs)
 		c.held[job.Place] = &held{r.session, cancel}
 		c.tellCancelled(job.Place)

@@ -34,11 +34,12 @@ type consumer struct {
 	age     func() time.Duration // since Work was called; no wall clock changes it
 	tasks   sync.WaitGroup
 
-	ended   chan string      // the token of each job that is over
-	claimed chan claimResult // of the one claim that is under way
-	nudge   chan struct{}    // the lease has changed
-	rescued chan struct{}    // the one rescue that is under way is over
-	healed  chan error       // of the one healing that is under way
+	ended    chan string      // the token of each job that is over
+	claimed  chan claimResult // of the one claim that is under way
+	nudge    chan struct{}    // the lease has changed
+	rescued  chan struct{}    // the one rescue that is under way is over
+	healed   chan error       // of the one healing that is under way
+	answered chan answered    // of up to maxAnswers bells
 
 	tries     context.Context // outlasts that of Work by Options.Grace
 	mirror    *mirror
@@ -47,6 +48,9 @@ type consumer struct {
 	held      map[string]*held // by token
 	sequence  uint64           // of claims
 	claiming  bool
+	answering int       // bells
+	urgent    *bell     // the one of those that may use the reserve of a full store
+	plainTurn time.Time // when jobs without a lane were last claimed
 	rescuing  bool
 	patrolAt  time.Duration // an age
 	healer    healer
@@ -65,7 +69,8 @@ func newConsumer(
 	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*held{},
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
 		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
-		healed: make(chan error, 1), age: clock.Start().Elapsed, healer: newHealer()}
+		healed: make(chan error, 1), answered: make(chan answered, maxAnswers),
+		age: clock.Start().Elapsed, healer: newHealer()}
 }
 
 func (c *consumer) run(ctx context.Context) error {
@@ -117,15 +122,15 @@ func (c *consumer) serve(ctx context.Context) error {
 		c.tellCancelled(token)
 	}
 	for ctx.Err() == nil {
-		if m.needsMore() {
-			if err := c.loadHead(ctx); err != nil {
-				return err
-			}
+		if err := c.fill(ctx, &m.head, rawqueue.Lines[:]...); err != nil {
+			return err
+		} else if err := c.fill(ctx, &m.turns, rawqueue.Turns); err != nil {
+			return err
 		}
 		if c.session == nil || c.session.isLost() {
 			c.beginSession(ctx)
 		}
-		timer.Reset(min(c.dispatch(), c.patrol(ctx), c.heal(ctx)))
+		timer.Reset(min(c.dispatch(), c.answerBells(ctx), c.patrol(ctx), c.heal(ctx)))
 		select {
 		case e, open := <-m.events:
 			if !open {
@@ -142,6 +147,8 @@ func (c *consumer) serve(ctx context.Context) error {
 			}
 		case result := <-c.claimed:
 			c.start(result)
+		case a := <-c.answered:
+			c.endAnswer(a)
 		case <-c.rescued:
 			c.rescuing = false
 		case err := <-c.healed:

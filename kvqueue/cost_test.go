@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,4 +52,33 @@ func BenchmarkJob(b *testing.B) {
 	workUntil(2*measured+*costJobs, "µs-draining")
 	fill(measured)
 	workUntil(3*measured+*costJobs, "µs-afterwards")
+}
+
+// BenchmarkLanes reports the time for each of 10,000 jobs on disk, and that of Stats before them.
+func BenchmarkLanes(b *testing.B) {
+	const jobs = 10_000
+	for _, c := range []struct{ lanes, perLane int }{{1, 0}, {100, 0}, {100, 2}, {jobs, 0}} {
+		b.Run(fmt.Sprintf("lanes=%d/PerLane=%d", c.lanes, c.perLane), func(b *testing.B) {
+			n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir()})
+			must(b, err)
+			defer n.Close()
+			q := New[int]("q", Options{PerLane: c.perLane})
+			putMany(b, n, q, jobs, func(i int) any { return i % c.lanes })
+			began := time.Now()
+			_, err = q.Stats(b.Context(), n)
+			must(b, err)
+			b.ReportMetric(float64(time.Since(began).Milliseconds()), "ms-stats")
+			ctx, stop := context.WithCancel(b.Context())
+			defer stop()
+			var done atomic.Int64
+			began = time.Now()
+			_ = q.Work(ctx, n, 32, func(context.Context, *Job[int]) error {
+				if done.Add(1) == jobs {
+					stop()
+				}
+				return nil
+			})
+			b.ReportMetric(float64(time.Since(began).Microseconds())/jobs, "µs-job")
+		})
+	}
 }

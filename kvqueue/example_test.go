@@ -52,6 +52,16 @@ func ExampleJob_Done() {
 	_ = mails.Work(context.Background(), n, 8, count)
 }
 
+var exports = kvqueue.New[string]("exports", kvqueue.Options{PerLane: 2})
+
+func ExampleLane() {
+	var n *kv.Node
+	tenant := "acme"
+	_ = n.Transact(context.Background(), func(tx *kv.Tx) error {
+		return exports.Put(tx, "invoices.csv", kvqueue.Lane(tenant))
+	})
+}
+
 func ExampleQueue_Add() {
 	var n *kv.Node
 	ctx := context.Background()

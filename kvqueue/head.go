@@ -16,8 +16,8 @@ const (
 	stealAfter = 25 * time.Millisecond
 )
 
-// head is a consumer's copy of the first waiting jobs. It decides which of them to claim. It does
-// no I/O, and gets the time as a value.
+// head is a consumer's copy of the first waiting jobs, or of the first turns of lanes. It decides
+// which of them to claim. It does no I/O, and gets the time as a value.
 //
 // Scans only ever go on from the horizon. So they never pass over the keys of finished jobs, which
 // the engine may keep as tombstones for a while.
@@ -28,7 +28,7 @@ type head struct {
 	gone    int       // how many jobs have left
 }
 
-// waiter is a job that waits.
+// waiter is a job that waits, or a turn.
 type waiter struct {
 	place  string
 	due    time.Time
@@ -55,8 +55,8 @@ func (h *head) add(place string) {
 	if found || !h.whole && rawqueue.InLine(place) > h.horizon {
 		return
 	}
-	w := &waiter{place: place, due: rawqueue.DueOf(place), prompt: rawqueue.IsPrompt(place),
-		hash: crc32.ChecksumIEEE([]byte(place))}
+	w := &waiter{place: place, hash: crc32.ChecksumIEEE([]byte(place))}
+	w.due, w.prompt = rawqueue.Timing(place)
 	if h.jobs = slices.Insert(h.jobs, i, w); len(h.jobs) > 2*headSize {
 		h.jobs = slices.Delete(h.jobs, headSize, len(h.jobs))
 		h.horizon, h.whole = rawqueue.InLine(h.jobs[headSize-1].place), false
@@ -70,10 +70,14 @@ func (h *head) remove(place string) {
 	}
 }
 
-// waits reports whether a job is known to wait at a place.
-func (h *head) waits(place string) bool {
-	_, found := h.find(place)
-	return found
+// hasPrompt reports whether at least count waiters are due in any case.
+func (h *head) hasPrompt(count int) bool {
+	for i := 0; i < len(h.jobs) && count > 0; i++ {
+		if h.jobs[i].prompt {
+			count--
+		}
+	}
+	return count == 0
 }
 
 // needsMore reports whether a scan should load the jobs behind the horizon.
@@ -97,8 +101,8 @@ type share struct {
 	workers   int // of this consumer
 }
 
-// rank says how many consumers come before this one for a job. Rank 0 makes it its own.
-func (s share) rank(w *waiter) int { return (s.index + s.of - int(w.hash%uint32(s.of))) % s.of }
+// rank says how many consumers come before this one for a hash. Rank 0 makes it its own.
+func (s share) rank(hash uint32) int { return (s.index + s.of - int(hash%uint32(s.of))) % s.of }
 
 // moment is the present by two clocks.
 type moment struct {
@@ -131,7 +135,7 @@ func (h *head) choose(s share, count int, now moment) (chosen []*waiter, next ti
 		if size--; !w.wasSeen {
 			w.wasSeen, w.seen, w.seenGone = true, now.age, h.gone
 		}
-		rank := s.rank(w)
+		rank := s.rank(w.hash)
 		switch free := w.seen + time.Duration(rank)*stealAfter; {
 		case free > now.age:
 			next = min(next, free-now.age)
@@ -142,7 +146,7 @@ func (h *head) choose(s share, count int, now moment) (chosen []*waiter, next ti
 		}
 	}
 	slices.Reverse(others)
-	slices.SortStableFunc(others, func(a, b *waiter) int { return s.rank(a) - s.rank(b) })
+	slices.SortStableFunc(others, func(a, b *waiter) int { return s.rank(a.hash) - s.rank(b.hash) })
 	chosen = append(chosen, others[:min(len(others), count-len(chosen))]...)
 	for _, w := range chosen {
 		w.taken = true

@@ -35,13 +35,16 @@ type Info[T any] struct {
 	Error string    // of the last one, up to 2 KiB
 	// Schedule is the name that was given to Repeat, if the job is a run of a periodic job.
 	Schedule string
+	// Lane is nil for a job without one. Texts come back as string, and integers as int64 or uint64.
+	Lane any
 
 	Cursor string // for Filter.After
 }
 
 func infoOf[T any](j rawqueue.Job) Info[T] {
 	info := Info[T]{ID: j.ID(), Data: j.Data, State: State(j.State()), Died: j.Died,
-		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule, Cursor: j.Place}
+		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule, Lane: j.Lane().Part(),
+		Cursor: j.Place}
 	if info.State == Waiting {
 		info.Due = rawqueue.DueOf(j.Place)
 	}
@@ -64,13 +67,14 @@ func (q *Queue[T]) Get(r kv.Reader, id string) (Info[T], error) {
 type Filter struct {
 	State   State  // 0 means any
 	Failing bool   // only jobs with a failed try; List must read the others to know
+	Lane    any    // only the jobs of that lane, unless it is nil
 	After   string // the Cursor of a job; List goes on behind it
 }
 
-// List yields the dead, the running and the waiting jobs. Within a state, jobs that were put with
-// the same kinds of options come together, and those that wait are in the order in which they are
-// due. Unless r is a transaction or a snapshot, a job that changes meanwhile may come twice, or not
-// at all. An error is the last thing that List yields.
+// List yields the dead, the running and the waiting jobs. Within a state, plain jobs come first, then
+// those with Coalesce or Cron, and then lane after lane. In each of these, waiting jobs are in the
+// order in which they are due. Unless r is a transaction or a snapshot, a job that changes meanwhile
+// may come twice, or not at all. An error is the last thing that List yields.
 func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
 	return func(yield func(Info[T], error) bool) {
 		if f.State < 0 || f.State > Dead {
@@ -78,6 +82,13 @@ func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
 			return
 		}
 		raw := rawqueue.Filter{State: rawqueue.State(f.State), Failing: f.Failing}
+		if f.Lane != nil {
+			var err error
+			if raw.Lane, err = laneOf(f.Lane); err != nil {
+				yield(Info[T]{}, err)
+				return
+			}
+		}
 		for j, err := range q.store.List(r, raw, f.After) {
 			if err != nil {
 				yield(Info[T]{}, err)

@@ -36,6 +36,9 @@ func steer(t *testing.T, n *kv.Node, method func(*kv.Tx, string) error, id strin
 var putOptions = map[string]func(key string) PutOption{
 	"plain":    func(key string) PutOption { return Unique(key) },
 	"coalesce": func(key string) PutOption { return Coalesce(key) },
+	"lane": func(key string) PutOption {
+		return func(c *putConfig) { Unique(key)(c); Lane("a/{b}")(c) }
+	},
 }
 
 func forEachKind(t *testing.T, f func(t *testing.T, n *kv.Node, kind func(string) PutOption)) {
@@ -129,7 +132,7 @@ func TestAJobKeepsItsID(t *testing.T) {
 func TestDeadJobsOfAllKindsComeInOrder(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[int]("q", Options{Tries: 1})
-		for i, kind := range []string{"coalesce", "plain", "plain", "coalesce", "plain", "coalesce"} {
+		for i, kind := range []string{"coalesce", "plain", "plain", "lane", "plain", "coalesce"} {
 			put(t, n, q, i, putOptions[kind](fmt.Sprint(i)))
 		}
 		work(n, q, 6, func(context.Context, *Job[int]) error { return errors.New("no") })

@@ -16,6 +16,8 @@ import (
 // the store, so every write that follows from it is a transaction that looks again.
 type mirror struct {
 	head
+	turns     head
+	bells     bells
 	members   []string             // the places of the leases, sorted
 	running   map[string]time.Time // the tokens of all consumers, and when each was first seen
 	cancelled map[string]bool      // tokens
@@ -34,9 +36,9 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 		return nil, err
 	}
 	m := &mirror{running: map[string]time.Time{}, cancelled: map[string]bool{},
-		events: make(chan kv.Event, headSize)}
+		bells: bells{byPlace: map[string]*bell{}}, events: make(chan kv.Event, headSize)}
 	for _, kind := range append(rawqueue.Filter{State: rawqueue.IsRunning}.Kinds(),
-		rawqueue.Consumers, rawqueue.Cancelled, rawqueue.Paused) {
+		rawqueue.Consumers, rawqueue.Cancelled, rawqueue.Paused, rawqueue.Bells) {
 		places, err := c.places(ctx, kind)
 		if err != nil {
 			return nil, err
@@ -64,18 +66,20 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 	return m, nil
 }
 
-// loadHead loads the next jobs behind the horizon.
-func (c *consumer) loadHead(ctx context.Context) error {
+// fill loads what lies behind the horizon of a head, if it needs more.
+func (c *consumer) fill(ctx context.Context, h *head, kinds ...string) error {
+	if !h.needsMore() {
+		return nil
+	}
 	var all []string
-	for _, line := range rawqueue.Lines {
-		places, err := c.places(ctx, line, kv.After(c.store.Key(line+c.mirror.horizon)),
-			kv.Limit(headSize))
+	for _, kind := range kinds {
+		places, err := c.places(ctx, kind, kv.After(c.store.Key(kind+h.horizon)), kv.Limit(headSize))
 		if err != nil {
 			return err
 		}
 		all = append(all, places...)
 	}
-	c.mirror.load(all)
+	h.load(all)
 	return nil
 }
 
@@ -104,6 +108,14 @@ func (m *mirror) apply(place string, deleted bool) {
 		delete(m.running, place)
 	case state == rawqueue.IsRunning:
 		m.running[place] = time.Now()
+	case strings.HasPrefix(place, rawqueue.Turns) && deleted:
+		m.turns.remove(place)
+	case strings.HasPrefix(place, rawqueue.Turns):
+		m.turns.add(place)
+	case strings.HasPrefix(place, rawqueue.Bells) && deleted:
+		m.bells.remove(place)
+	case strings.HasPrefix(place, rawqueue.Bells):
+		m.bells.add(place)
 	case place == rawqueue.Paused:
 		m.paused = !deleted
 	case strings.HasPrefix(place, rawqueue.Cancelled) && deleted:
@@ -117,6 +129,21 @@ func (m *mirror) apply(place string, deleted bool) {
 			m.members = slices.Insert(m.members, i, place)
 		}
 	}
+}
+
+// mayWait reports whether a job may still wait at a place. Of the jobs in lanes, the mirror knows
+// only those that run.
+func (m *mirror) mayWait(place string) bool {
+	if rawqueue.LaneAt(place) == "" {
+		_, found := m.find(place)
+		return found
+	}
+	for token := range m.running {
+		if rawqueue.IDOf(token) == rawqueue.IDOf(place) {
+			return false
+		}
+	}
+	return true
 }
 
 // shareOf returns the place of a session, whose own key the watch may not have shown yet.

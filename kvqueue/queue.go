@@ -36,6 +36,9 @@ type Options struct {
 	// Remember is how long after the end of a job its Unique key stays taken. Default one hour. If
 	// it is negative, the key is free at once.
 	Remember time.Duration
+	// PerLane is how many jobs of one lane may run at once in the whole cluster. It counts leases,
+	// so a handler that ignores its context may outlast its seat. Default: no limit.
+	PerLane int
 	// Grace is how long running handlers may go on after Work's context has ended. Default: their
 	// contexts end at once.
 	Grace time.Duration
@@ -57,13 +60,14 @@ type queue struct {
 }
 
 // New declares a queue. A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics
-// for any other name, for a Lease below 100 ms, and for negative Tries, Timeout or Grace.
+// for any other name, for a Lease below 100 ms, and for negative Tries, PerLane, Timeout or Grace.
 func New[T any](name string, o Options) *Queue[T] {
 	if !rawqueue.IsName(name) {
 		panic(fmt.Sprintf(`kvqueue: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
-	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || o.Tries < 0 ||
+	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || min(o.Tries, o.PerLane) < 0 ||
 		min(o.Timeout, o.Grace) < 0 {
-		panic("kvqueue: Lease must be at least 100 ms, and Tries, Timeout and Grace not negative")
+		panic("kvqueue: Lease must be at least 100 ms, and Tries, PerLane, Timeout and Grace not " +
+			"negative")
 	}
 	o.Lease, o.Tries = cmp.Or(o.Lease, 30*time.Second), cmp.Or(o.Tries, 20)
 	if o.Remember = cmp.Or(o.Remember, time.Hour); o.Backoff == nil {
@@ -91,6 +95,7 @@ type PutOption func(*putConfig)
 type putConfig struct {
 	rawqueue.Order
 	unique, coalesce *string
+	fault            error // of Lane
 }
 
 // Delay makes a job wait for d before it is due.
@@ -138,6 +143,8 @@ func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
 		return a, err
 	}
 	switch {
+	case c.fault != nil:
+		err = c.fault
 	case c.unique != nil && c.coalesce != nil:
 		err = fmt.Errorf("%w: a job has either Unique or Coalesce", kv.ErrInvalid)
 	case c.unique != nil:

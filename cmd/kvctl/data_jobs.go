@@ -54,11 +54,12 @@ func (d *dataClient) needQueue(ctx context.Context, c *console, q rawqueue.Queue
 // jobFilter has the flags that select jobs.
 type jobFilter struct {
 	rawqueue.Filter
-	contains string
+	contains, lane string
 }
 
 func (jf *jobFilter) define(f *flag.FlagSet, states bool) {
 	f.StringVar(&jf.contains, "contains", "", "only jobs with `TEXT` in their value or last error")
+	f.StringVar(&jf.lane, "lane", "", "only the jobs of the lane with that `NAME`")
 	if !states {
 		return
 	}
@@ -87,7 +88,7 @@ func (jf jobFilter) selects(e admin.Entry) (rawqueue.Queue, rawqueue.Job, bool) 
 	j := rawqueue.JobAt(place, e.Value)
 	return q, j, j.State() != 0 && jf.Accepts(j) &&
 		!(jf.Failing && jf.State == 0 && j.State() == rawqueue.IsDead) &&
-		j.Contains(jf.contains)
+		(jf.lane == "" || jf.lane == j.Lane().Text()) && j.Contains(jf.contains)
 }
 
 func jobsCommand() command {
@@ -102,8 +103,8 @@ queue, the ID, when it died, its tries, the last error, and its value.` + aboutO
 func listJobsCommand() command {
 	return listingJobs(0, command{
 		name: "jobs list", summary: "list the jobs of a queue, or of all",
-		about: `It prints a line for each job: the queue, the ID, its state, when it is due or
-has died, its failed tries, the last error, and its value.` + aboutOrigins,
+		about: `It prints a line for each job: the queue, the ID, its lane, its state, when it
+is due or has died, its failed tries, the last error, and its value.` + aboutOrigins,
 		examples: "kvctl jobs list -failing\nkvctl jobs list -state waiting -limit 10 mails",
 	})
 }
@@ -177,7 +178,7 @@ func timeOf(j rawqueue.Job) string {
 func printJob(out *bufio.Writer, q rawqueue.Queue, j rawqueue.Job, withState bool) {
 	show := notation{}.show
 	if fmt.Fprintf(out, "%s\t%s\t", q.Name(), show([]byte(j.ID()))); withState {
-		fmt.Fprintf(out, "%v\t", j.State())
+		fmt.Fprintf(out, "%s\t%v\t", show([]byte(cmp.Or(j.Lane().Text(), "-"))), j.State())
 	}
 	fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", timeOf(j), j.Failed, show([]byte(j.Error)), show(j.Data))
 }
@@ -232,6 +233,7 @@ func jobText(j rawqueue.Job) string {
 	}
 	line("failed tries", strconv.Itoa(j.Failed))
 	line("lost leases", strconv.Itoa(j.Lost))
+	line("lane", j.Lane().Text())
 	line("unique", string(j.Unique))
 	line("coalesce", string(j.Coalesce))
 	if line("schedule", j.Schedule); j.Schedule != "" {

@@ -25,7 +25,7 @@ func TestAnIncidentInAQueue(t *testing.T) {
 		d.must(q.Repeat(d.Context(), n, "p", kvqueue.Schedule{Cron: "@yearly"}, "periodic"))
 		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
 			return errors.Join(q.Put(tx, "ann"), q.Put(tx, "bob", kvqueue.Coalesce("bob")),
-				q.Put(tx, "<spam>"), q.Put(tx, "hangs"))
+				q.Put(tx, "<spam>", kvqueue.Lane(7)), q.Put(tx, "hangs"))
 		}))
 		time.Sleep(61 * time.Second)
 		d.kvctl("queues", 0, "mails 4 1m1s 1 0 0 0 0 0")
@@ -55,12 +55,13 @@ func TestAnIncidentInAQueue(t *testing.T) {
 		d.kvctl("status", 4, "The queue mails is paused")
 		d.kvctl("queues -json", 0, `"failing":3,"overdue":1`, `"paused":true`)
 		bob := strings.Split(d.results("jobs", "list", "-failing", "-contains", "bob"), "\t")
-		if len(bob) != 7 || bob[2] != "waiting" || bob[5] != "503 from the provider" {
+		if len(bob) != 8 || bob[3] != "waiting" || bob[6] != "503 from the provider" {
 			t.Fatalf("got %q", bob)
 		}
 		d.kvctl("jobs show mails "+bob[1], 0, "state waiting", "failed tries 3", "coalesce bob")
 		d.kvctl("jobs cancel -failing mails "+bob[1], 2, "need -all")
-		d.prints("jobs cancel -all -yes -contains <spam> mails", "1\n")
+		d.kvctl("jobs list -contains <spam>", 0, " 7 waiting ")
+		d.prints("jobs cancel -all -yes -lane 7 mails", "1\n")
 		mended.Store(true)
 		d.prints("jobs run -all -yes mails", "2\n")
 		d.kvctl("jobs resume mails", 0)

@@ -78,6 +78,9 @@ func (j Job) ID() string { return IDOf(j.Place) }
 // State returns the job's state. That of the zero Job is 0.
 func (j Job) State() State { return StateOf(j.Place) }
 
+// Lane returns the job's lane, or "".
+func (j Job) Lane() Lane { return laneOfID(j.ID()) }
+
 // isAlive reports whether the job waits or runs.
 func (j Job) isAlive() bool { return j.State() == IsWaiting || j.State() == IsRunning }
 

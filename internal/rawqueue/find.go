@@ -20,9 +20,19 @@ func (q Queue) read(r kv.Reader, place string) (Job, error) {
 
 // locate returns the place of a job that waits or runs, or "". It scans the slot of the ID, which
 // has one in 16,384 of the jobs. An index would be faster, but older consumers would not keep it.
+// A lane has one, because all its jobs share a slot.
 func (q Queue) locate(r kv.Reader, id string) (string, error) {
-	slot := cluster.KeySlot([]byte("{" + id + "}"))
-	for it, err := range r.Scan(q.Key(Watched), kv.InSlot(slot), kv.KeysOnly()) {
+	prefix, tag := Watched, "{"+id+"}"
+	if l := laneOfID(id); l != "" {
+		if due, err := r.Get(q.Key(l.in(dueTimes) + id)); err == nil {
+			return l.in(laneWaiting) + string(due) + "/" + id, nil
+		} else if !errors.Is(err, kv.ErrNotFound) {
+			return "", err
+		}
+		prefix, tag = l.in(laneRunning), string(l)
+	}
+	slot := cluster.KeySlot([]byte(tag))
+	for it, err := range r.Scan(q.Key(prefix), kv.InSlot(slot), kv.KeysOnly()) {
 		if err != nil {
 			return "", err
 		} else if place := q.Place(it.Key); StateOf(place) != 0 && IDOf(place) == id {

@@ -3,6 +3,8 @@ package rawqueue
 import (
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -30,6 +32,26 @@ func TestStoredFormat(t *testing.T) {
 	}
 }
 
+func TestPlacesOfTheNewKinds(t *testing.T) {
+	at, bare, lane := time.UnixMicro(7), strings.Repeat("0", bareID), Lane("{a/b#}")
+	var got []string
+	for _, id := range []string{bare + "nx", bare + "x" + lane.inID()} {
+		for _, place := range []string{waitingPlace(id, at), Claim{"C", 7}.Place(id), deadPlace(id),
+			failingPlace(id)} {
+			if got = append(got, strings.Replace(place, bare, "ID", 1)); IDOf(place) != id {
+				t.Errorf("got the ID %q of %q", IDOf(place), place)
+			}
+		}
+	}
+	got = append(got, lane.turn(at, true), lane.turn(at, false))
+	if want := strings.Fields(`j/x/00000000000000007/{IDnx} j/s/C/7/{IDnx} e/{IDnx} f/{IDnx}
+		l/w/{a/b#}/00000000000000007/IDx-YS9iIw j/t/{a/b#}/C/7/IDx-YS9iIw e/{IDx-YS9iIw}
+		f/{a/b#}/IDx-YS9iIw j/o/00000000000000007n{a/b#} j/o/00000000000000007/{a/b#}`,
+	); !slices.Equal(got, want) {
+		t.Errorf("the format has changed: %q", got)
+	}
+}
+
 func FuzzEntry(f *testing.F) {
 	f.Add([]byte(`1 {"failed":1,"unique":"aw=="} {"A":1}`))
 	f.Add([]byte(`{"every":1000000,"offset":-5}`))
@@ -38,7 +60,8 @@ func FuzzEntry(f *testing.F) {
 		if back, known := Decode(e.encode()); !known || string(back.Data) != string(e.Data) {
 			t.Fatalf("%q loses its value: %+v", b, back)
 		}
-		_, _ = IsPrompt(string(b)), ClaimOf(string(b))
+		_, _ = Timing(string(b))
+		_, _, _ = ClaimOf(string(b)), laneOfID(string(b)).Text(), pastDue(string(b), time.Time{})
 		now := time.Unix(1e9, 0)
 		if p := decodeSeries("p", b); !p.Stopped && !p.upcoming(now).After(now) {
 			t.Fatalf("%q has the wrong next period %v", b, p.upcoming(now))

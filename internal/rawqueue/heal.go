@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -77,28 +78,46 @@ func (q Queue) healSeries(tx *kv.Tx, name string) error {
 // A job that was put with a delay keeps its time. The present clock may be the wrong one, and such
 // a job must not start early.
 func (q Queue) HealJobs(ctx context.Context, n *kv.Node) error {
-	var places []string
-	flush := func() error {
-		defer func() { places = nil }()
-		return n.Transact(ctx, func(tx *kv.Tx) error { return q.healJobs(tx, places) })
-	}
-	soon := dueText(n.Now().Add(ClockSlack))
-	for _, line := range Lines {
-		for it, err := range n.Reader(ctx).Scan(q.Key(line), kv.After(q.Key(line+soon)),
-			kv.KeysOnly()) {
+	soon := n.Now().Add(ClockSlack)
+	for _, kind := range (Filter{State: IsWaiting}).Kinds() {
+		for after := kind; after != ""; {
+			page, err := q.places(n.Reader(ctx), kind, kv.After(q.Key(after)), kv.Limit(sample))
 			if err != nil {
 				return err
-			} else if place := q.Place(it.Key); IsPrompt(place) || !isFirstWait(place) {
-				places = append(places, place)
 			}
-			if len(places) == healBatch {
-				if err := flush(); err != nil {
+			if after = ""; len(page) == sample {
+				after = pastDue(page[sample-1], soon)
+			}
+			page = slices.DeleteFunc(page, func(place string) bool {
+				return DueOf(place).Before(soon) || !IsPrompt(place) && isFirstWait(place)
+			})
+			for some := range slices.Chunk(page, healBatch) {
+				err := n.Transact(ctx, func(tx *kv.Tx) error { return q.healJobs(tx, some) })
+				if err != nil {
 					return err
 				}
 			}
 		}
 	}
-	return flush()
+	return q.healTurns(ctx, n, soon)
+}
+
+// pastDue returns where a scan goes on behind a waiting job, if it wants none that is due by a time.
+func pastDue(place string, by time.Time) string {
+	end := strings.LastIndexByte(place, '/')
+	return max(place, place[:max(0, end-dueDigits)]+dueText(by))
+}
+
+// healTurns rings the bells of the lanes that got in line at a time in the future. All others would
+// keep passing them.
+func (q Queue) healTurns(ctx context.Context, n *kv.Node, soon time.Time) error {
+	turns, err := q.places(n.Reader(ctx), Turns, kv.After(q.Key(Turns+dueText(soon))))
+	for _, turn := range turns {
+		if _, prompt := Timing(turn); prompt && err == nil {
+			_, err = n.Add(ctx, q.Key(Bells+string(LaneAt(turn))), 1, reserve...)
+		}
+	}
+	return err
 }
 
 func (q Queue) healJobs(tx *kv.Tx, places []string) error {

@@ -9,11 +9,11 @@ import (
 )
 
 // An ID is the time at which its job was first due, a serial number, and random text. Marks may
-// follow. Older consumers take an ID as it is, so they keep the marks.
+// follow, and then a lane. Older consumers take an ID as it is, so they keep the marks.
 const (
 	timeDigits = 11
 	bareID     = timeDigits + 6 + 12
-	maxID      = 100
+	maxID      = 2 * MaxLaneSize
 
 	markPrompt = "n" // the job was put to run now
 	markNew    = "x" // its places are of the new kind
@@ -29,7 +29,10 @@ func isID(id string) bool {
 	return id != "" && len(id) <= maxID && !strings.ContainsAny(id, "/{}")
 }
 
-func hasMark(id, mark string) bool { return len(id) > bareID && strings.Contains(id[bareID:], mark) }
+func hasMark(id, mark string) bool {
+	marks, _, _ := strings.Cut(id[min(len(id), bareID):], laneMark)
+	return strings.Contains(marks, mark)
+}
 
 // firstDue returns when a job was first due, to the millisecond, or the zero time if its ID does
 // not tell.

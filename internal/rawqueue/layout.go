@@ -37,8 +37,8 @@ func (q Queue) Key(place string) []byte { return []byte(string(q) + place) }
 // Place undoes Key.
 func (q Queue) Place(key []byte) string { return string(key[len(q):]) }
 
-// The beginnings of the places of jobs. All places of one job have its ID as their hash tag, so a
-// job stays in its slot.
+// The beginnings of the places of jobs. Their hash tag is the job's ID or its lane, so a job stays in
+// its slot while it waits and runs.
 //
 // A consumer of 557936d6 would drop the fields that it does not know. Jobs that need such fields
 // have places of a new kind, which that consumer ignores.
@@ -46,6 +46,9 @@ const (
 	waiting, newWaiting = "j/w/", "j/x/" // then the due time and the job's ID
 	running, newRunning = "j/r/", "j/s/" // then the consumer, the number of the claim, and the ID
 	dead, newDead       = "d/", "e/"     // then the job's ID
+
+	// In these, the lane comes first. The place of a running job is its seat in the lane.
+	laneWaiting, laneRunning = "l/w/", "j/t/"
 )
 
 // The beginnings of other places.
@@ -54,12 +57,16 @@ const (
 	Consumers  = "j/c/" // then the consumer; the key expires with its lease
 	Cancelled  = "j/k/" // then the place where the job ran
 	Paused     = "j/p"
-	uniques    = "u/" // then the key of Unique
-	coalescing = "k/" // then the key of Coalesce
-	schedules  = "p/" // then the name of a periodic job
-	crons      = "c/" // likewise, with Cron; a consumer of 557936d6 would end such a series
-	failing    = "f/" // then the job's ID
-	overdue    = "o/" // then the place where the job runs
+	Turns      = "j/o/" // then the time and the lane
+	Bells      = "j/b/" // then the lane
+	heads      = "l/h/" // then the lane; holds the place of its turn
+	dueTimes   = "l/i/" // then the lane and the ID of a waiting job; holds its due time
+	uniques    = "u/"   // then the key of Unique
+	coalescing = "k/"   // then the key of Coalesce
+	schedules  = "p/"   // then the name of a periodic job
+	crons      = "c/"   // likewise, with Cron; a consumer of 557936d6 would end such a series
+	failing    = "f/"   // then the job's ID
+	overdue    = "o/"   // then the place where the job runs
 	failures   = "n/failed"
 	losses     = "n/lost"
 )
@@ -90,8 +97,8 @@ var kinds = [...]struct {
 	state  State
 }{
 	{dead, IsDead}, {newDead, IsDead},
-	{running, IsRunning}, {newRunning, IsRunning},
-	{waiting, IsWaiting}, {newWaiting, IsWaiting},
+	{running, IsRunning}, {newRunning, IsRunning}, {laneRunning, IsRunning},
+	{waiting, IsWaiting}, {newWaiting, IsWaiting}, {laneWaiting, IsWaiting},
 }
 
 // StateOf returns the state of the job at a place.
@@ -107,7 +114,8 @@ func StateOf(place string) State {
 // Lines are the kinds of places in which jobs wait by their due time alone.
 var Lines = [...]string{waiting, newWaiting}
 
-// InLine returns what follows the kind in such a place. That sorts the jobs of all Lines together.
+// InLine returns what follows the kind in such a place, or in a turn. That sorts the jobs of all
+// Lines together.
 func InLine(place string) string { return place[min(len(place), len(waiting)):] }
 
 // kindFor returns the kind of place that fits an ID.
@@ -119,7 +127,7 @@ func kindFor(id, old, new string) string {
 }
 
 // maxDue is the last microsecond that a key has digits for, in the year 5138.
-const maxDue = 1e17 - 1
+const maxDue, dueDigits = 1e17 - 1, 17
 
 // dueText sorts as the times do. It is rounded up, so that no job starts early.
 func dueText(due time.Time) string {
@@ -132,6 +140,9 @@ func dueText(due time.Time) string {
 }
 
 func waitingPlace(id string, due time.Time) string {
+	if l := laneOfID(id); l != "" {
+		return l.in(laneWaiting) + dueText(due) + "/" + id
+	}
 	return kindFor(id, waiting, newWaiting) + dueText(due) + "/{" + id + "}"
 }
 
@@ -152,6 +163,9 @@ type Claim struct {
 // token of a try.
 func (c Claim) Place(id string) string {
 	number := strconv.FormatUint(c.Number, 10)
+	if l := laneOfID(id); l != "" {
+		return l.in(laneRunning) + c.Consumer + "/" + number + "/" + id
+	}
 	return kindFor(id, running, newRunning) + c.Consumer + "/" + number + "/{" + id + "}"
 }
 

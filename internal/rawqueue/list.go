@@ -30,20 +30,27 @@ func (q Queue) Get(r kv.Reader, id string) (j Job, err error) {
 type Filter struct {
 	State   State // 0 means any
 	Failing bool  // only jobs with a failed try
+	Lane    Lane  // "" means any
 }
 
 // Kinds returns what the places of the jobs begin with, in order.
 func (f Filter) Kinds() (found []string) {
 	for _, k := range kinds {
-		if f.State == 0 || f.State == k.state {
+		switch {
+		case f.State != 0 && f.State != k.state:
+		case f.Lane == "" || k.prefix == newDead:
 			found = append(found, k.prefix)
+		case k.prefix == laneWaiting || k.prefix == laneRunning:
+			found = append(found, f.Lane.in(k.prefix))
 		}
 	}
 	return found
 }
 
 // Accepts reports whether the filter selects a job of its Kinds.
-func (f Filter) Accepts(j Job) bool { return !f.Failing || j.Failed > 0 }
+func (f Filter) Accepts(j Job) bool {
+	return (!f.Failing || j.Failed > 0) && (f.Lane == "" || f.Lane == j.Lane())
+}
 
 // List yields jobs in the order of their places, from behind after on. An error is the last thing
 // that it yields.

@@ -13,7 +13,12 @@ import (
 // failingSlack is how long the mark of a failing job outlasts its backoff.
 const failingSlack = time.Hour
 
-func failingPlace(id string) string { return failing + "{" + id + "}" }
+func failingPlace(id string) string {
+	if l := laneOfID(id); l != "" {
+		return l.in(failing) + id
+	}
+	return failing + "{" + id + "}"
+}
 
 // FailingPrefix returns what the keys of the marks of failing jobs begin with.
 func (q Queue) FailingPrefix() []byte { return q.Key(failing) }

@@ -10,6 +10,7 @@ import (
 type Order struct {
 	At    *time.Time // nil: after Delay
 	Delay time.Duration
+	Lane  Lane
 	// Serial counts the producer's jobs, so that those with one time keep their order.
 	Serial uint32
 	// At most one of the keys is set.
@@ -27,8 +28,8 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 		marks = markPrompt
 	}
 	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce)}, data}
-	if o.Coalesce != "" {
-		marks += markNew
+	if o.Coalesce != "" || o.Lane != "" {
+		marks += markNew + o.Lane.inID()
 	}
 	id, holder := newID(due, now, o.Serial, marks), ""
 	if o.Unique != "" {
@@ -55,11 +56,23 @@ var ordinary, reserve = space(nil), space{kv.Reserved()}
 
 // wait stores a job that has no key as a waiting one.
 func (q Queue) wait(tx *kv.Tx, id string, e Entry, due time.Time, s space) {
-	tx.Set(q.Key(waitingPlace(id, due)), e.encode(), s...)
+	place := waitingPlace(id, due)
+	tx.Set(q.Key(place), e.encode(), s...)
+	if l := laneOfID(id); l != "" {
+		tx.Set(q.Key(l.in(dueTimes)+id), []byte(dueText(due)), s...)
+		q.ring(tx, l, s)
+	}
 }
 
 // remove deletes the key of a job.
-func (q Queue) remove(tx *kv.Tx, j Job) { tx.Delete(q.Key(j.Place)) }
+func (q Queue) remove(tx *kv.Tx, j Job) {
+	tx.Delete(q.Key(j.Place))
+	if l := j.Lane(); l != "" && j.State() == IsWaiting {
+		tx.Delete(q.Key(l.in(dueTimes) + j.ID()))
+	} else if l != "" && j.State() == IsRunning {
+		q.ring(tx, l, reserve) // a seat is free
+	}
+}
 
 // discard deletes the key of a job that will not wait or run again, and its mark.
 func (q Queue) discard(tx *kv.Tx, j Job) {

@@ -94,7 +94,7 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 
 // EndsSimply reports whether deleting the key of a running job is all that Finished needs.
 func (j Job) EndsSimply() bool {
-	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule) == 0
+	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule)+len(j.Lane()) == 0
 }
 
 // end does what follows from the end of a job, done, dead or cancelled.

@@ -65,6 +65,22 @@ func (f *figures) noteWaiting(place string) {
 	f.OldestDue = max(f.OldestDue, waited)
 }
 
+// countLanes counts the waiting jobs of all lanes. Their keys sort by the lane first, so it has to
+// read them.
+func (f *figures) countLanes() {
+	count := 0
+	f.each(laneWaiting, func(it kv.Item) bool {
+		place, into := f.q.Place(it.Key), &f.Scheduled
+		if !DueOf(place).After(f.now) {
+			into = &f.Due
+			f.noteWaiting(place)
+		}
+		*into, count = min(*into+1, MaxCount), count+1
+		return true
+	}, kv.KeysOnly(), kv.Limit(MaxCount))
+	f.Capped = f.Capped || max(count, f.Due, f.Scheduled) >= MaxCount
+}
+
 // readTrouble reads the figures that cost little however long the queue is.
 func (f *figures) readTrouble() {
 	f.count(&f.Consumers, Consumers)
@@ -77,6 +93,10 @@ func (f *figures) readTrouble() {
 			return f.now.Sub(DueOf(place)) > f.OldestDue+time.Millisecond
 		}, kv.KeysOnly(), kv.Limit(sample))
 	}
+	f.each(laneWaiting, func(it kv.Item) bool {
+		f.noteWaiting(f.q.Place(it.Key))
+		return true
+	}, kv.KeysOnly(), kv.Limit(sample))
 	if f.err != nil {
 		return
 	}
@@ -94,6 +114,10 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, error) {
 	for _, k := range kinds {
 		switch k.state {
 		case IsWaiting:
+			if k.prefix == laneWaiting {
+				f.countLanes()
+				continue
+			}
 			notDue := q.Key(k.prefix + dueText(f.now.Add(time.Microsecond)))
 			f.count(&f.Due, k.prefix, kv.Between(nil, notDue))
 			f.count(&f.Scheduled, k.prefix, kv.Between(notDue, nil))

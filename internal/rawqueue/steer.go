@@ -54,6 +54,8 @@ func (q Queue) Cancel(tx *kv.Tx, id string) error {
 	}
 	if q.discard(tx, j); j.State() == IsRunning {
 		tx.Set(q.Key(Cancelled+j.Place), nil, kv.TTL(cancelledFor), kv.Reserved())
+	} else if j.State() == IsWaiting && j.Lane() != "" {
+		q.ring(tx, j.Lane(), reserve) // the lane may not need its turn any more
 	}
 	return q.end(tx, j, -1)
 }

@@ -1,0 +1,95 @@
+package rawqueue
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv/internal/keypart"
+)
+
+// Lane is the hash tag of a partition, such as "{acme#}". The zero Lane is that of the jobs that
+// have none. All places of a lane have its tag, so a visit commits in one group.
+type Lane string
+
+// MaxLaneSize limits the bytes of a Lane, which each ID of its jobs contains.
+const MaxLaneSize = 128
+
+// laneMark stands between the marks of an ID and its lane.
+const laneMark = "-"
+
+// inID returns the lane as it stands at the end of an ID.
+func (l Lane) inID() string {
+	if l == "" {
+		return ""
+	}
+	return laneMark + base64.RawURLEncoding.EncodeToString([]byte(l[1:len(l)-1]))
+}
+
+// laneOfID returns "" for an ID that names no lane.
+func laneOfID(id string) Lane {
+	_, text, _ := strings.Cut(id[min(len(id), bareID):], laneMark)
+	tag, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(tag) == 0 || strings.ContainsAny(string(tag), "{}") {
+		return ""
+	}
+	return Lane("{" + string(tag) + "}")
+}
+
+// LaneAt returns the lane of the job, the turn or the bell at a place.
+func LaneAt(place string) Lane {
+	if StateOf(place) != 0 {
+		return laneOfID(IDOf(place))
+	} else if i := strings.IndexByte(place, '{'); i >= 0 {
+		return Lane(place[i:])
+	}
+	return ""
+}
+
+// Part returns the part of a key that the lane was made of, or nil.
+func (l Lane) Part() any {
+	if l == "" {
+		return nil
+	}
+	return keypart.Parse(keypart.Untagged(string(l)))
+}
+
+// Text returns the part for people.
+func (l Lane) Text() string {
+	switch part := l.Part().(type) {
+	case nil:
+		return ""
+	case [16]byte:
+		return fmt.Sprintf("%x-%x-%x-%x-%x", part[:4], part[4:6], part[6:8], part[8:10], part[10:])
+	default:
+		return fmt.Sprint(part)
+	}
+}
+
+// in returns what the lane's places of a kind begin with.
+func (l Lane) in(kind string) string { return kind + string(l) + "/" }
+
+// turn returns the place of the lane's turn. A prompt turn is due whatever its time, which only
+// says where the lane stands among the others.
+func (l Lane) turn(at time.Time, prompt bool) string {
+	if prompt {
+		return Turns + dueText(at) + markPrompt + string(l)
+	}
+	return Turns + dueText(at) + "/" + string(l)
+}
+
+// Timing returns when the job or the turn at a place is due, and whether it is due in any case.
+func Timing(place string) (due time.Time, prompt bool) {
+	rest, isTurn := strings.CutPrefix(place, Turns)
+	if !isTurn {
+		return DueOf(place), IsPrompt(place)
+	}
+	digits := min(len(rest), dueDigits)
+	return DueOf(rest[:digits] + "/"), strings.HasPrefix(rest[digits:], markPrompt)
+}
+
+func isDue(place string, now time.Time) bool {
+	due, prompt := Timing(place)
+	return prompt || !due.After(now)
+}

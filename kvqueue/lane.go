@@ -1,0 +1,40 @@
+package kvqueue
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/kvtable"
+)
+
+// Lane puts a job into a lane, usually that of its tenant. part is one part of a key, as for
+// kvtable.K, and takes up to 125 bytes in one.
+//
+// Lanes take turns, so a lane with a million jobs does not delay another's one. The jobs without a
+// lane share one turn. A lane's jobs start in the order in which they are due, and at most
+// Options.PerLane of them run at once. They are stored with the partition of that part, so a
+// transaction on a tenant's records and jobs commits in one group.
+//
+// Consumers of v0.4 do not see such jobs.
+func Lane(part any) PutOption { return func(c *putConfig) { c.Lane, c.fault = laneOf(part) } }
+
+func laneOf(part any) (l rawqueue.Lane, err error) {
+	defer func() {
+		if recover() != nil {
+			err = fmt.Errorf("%w: this %T cannot be a lane", kv.ErrInvalid, part)
+		}
+	}()
+	// The panics are for types that are no parts, and for nil.
+	key := kvtable.K(reflect.Indirect(reflect.ValueOf(part)).Interface())
+	if len(keypart.Split(key.String())) != 1 {
+		return "", fmt.Errorf("%w: a lane is exactly one part of a key", kv.ErrInvalid)
+	}
+	if l = rawqueue.Lane(keypart.Tag(key.String())); len(l) > rawqueue.MaxLaneSize {
+		return "", fmt.Errorf("%w: a lane takes more than %d bytes in a key",
+			kv.ErrTooLarge, rawqueue.MaxLaneSize-len("{#}"))
+	}
+	return l, nil
+}

@@ -1,0 +1,114 @@
+package kvqueue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/testing/testseed"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtest"
+)
+
+// Jobs of all kinds fail, snooze, and are cancelled, paused and hurried, while their workers are
+// killed. Each job has a counter, to which its Done adds 1 and its Cancel 100, in the same
+// transactions.
+func TestEachJobEndsOnceInAStorm(t *testing.T) {
+	testsize.Slow(t)
+	seed := testseed.For(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		const perLane = 2
+		c, r := kvtest.NewHosts(t, 1), rand.New(rand.NewPCG(seed, 0))
+		n, q := c.Node(0), New[int]("q", Options{Lease: time.Second, PerLane: perLane, Tries: 2,
+			Backoff: func(int) time.Duration { return 300 * time.Millisecond }})
+		counter := func(id string) []byte { return []byte("ended/" + id) }
+		start := func() int {
+			w := c.AddWorker()
+			n := c.Node(w)
+			work(n, q, 3, func(ctx context.Context, j *Job[int]) error {
+				time.Sleep(rand.N(200 * time.Millisecond))
+				switch rand.N(6) {
+				case 0:
+					return errors.New("no")
+				case 1:
+					return Snooze(200 * time.Millisecond)
+				}
+				return n.Transact(ctx, func(tx *kv.Tx) error {
+					tx.Add(counter(j.ID), 1)
+					return j.Done(tx)
+				})
+			})
+			return w
+		}
+		workers, ids := []int{start(), start()}, []string{add(t, n, q, 0).ID}
+		steerOne := func(f func(tx *kv.Tx, id string) error) {
+			id := ids[max(0, len(ids)-1-r.IntN(10))]
+			if err := steer(t, n, f, id); err != nil && !errors.Is(err, kv.ErrNotFound) {
+				t.Fatal(err)
+			}
+		}
+		for step := range testsize.Pick(200, 400, 4000) {
+			switch choice := r.IntN(20); {
+			case step%50 == 49:
+				c.Kill(workers[0])
+				workers = append(workers[1:], start())
+			case choice < 2:
+				steerOne(func(tx *kv.Tx, id string) error {
+					tx.Add(counter(id), 100)
+					return q.Cancel(tx, id)
+				})
+			case choice < 4:
+				steerOne(q.RunNow)
+			case choice < 6:
+				transact(t, n, func(tx *kv.Tx) error { q.store.Pause(tx, step%3 == 0); return nil })
+			default:
+				key := strconv.Itoa(r.IntN(4))
+				opts := [][]PutOption{nil, {Lane(key)}, {Lane(key)}, {Coalesce(key)},
+					{Coalesce(key), Lane(r.IntN(2))}, {Lane(key), Delay(time.Second)}}[r.IntN(6)]
+				if a := add(t, n, q, step, opts...); !a.Duplicate {
+					ids = append(ids, a.ID)
+				}
+			}
+			time.Sleep(time.Duration(r.IntN(60)) * time.Millisecond)
+			seats := map[rawqueue.Lane]int{}
+			must(t, n.ReadTransact(t.Context(), func(tx *kv.ReadTx) error {
+				clear(seats)
+				for j, err := range q.store.List(tx, rawqueue.Filter{State: rawqueue.IsRunning}, "") {
+					if seats[j.Lane()]++; err != nil {
+						return err
+					} else if j.Lane() != "" && seats[j.Lane()] > perLane {
+						return fmt.Errorf("got too many jobs in the lane %s", j.Lane())
+					}
+				}
+				return nil
+			}))
+		}
+		transact(t, n, func(tx *kv.Tx) error { q.Resume(tx); return nil })
+		// That is less than the minute after which a job with Coalesce would look by itself.
+		within(t, testsize.Pick(50*time.Second, 50*time.Second, time.Hour), "no job", func() bool {
+			for _, j := range deadJobs(t, n, q) {
+				must(t, steer(t, n, q.Retry, j.ID))
+			}
+			empty := true
+			must(t, n.ReadTransact(t.Context(), func(tx *kv.ReadTx) error {
+				for _, err := range q.List(tx, Filter{}) {
+					empty = false
+					return err
+				}
+				return nil
+			}))
+			return empty
+		})
+		for _, id := range ids {
+			if got, _ := n.Get(t.Context(), counter(id)); string(got) != "1" && string(got) != "100" {
+				t.Errorf("job %s: got the counter %q, want 1 or 100", id, got)
+			}
+		}
+	})
+}
