@@ -37,6 +37,8 @@
 // contain paths: serve them to operators, not to the world. They can be mounted below any prefix,
 // because only the last part of a path counts and all links are relative.
 //
+// [Admin] serves kvctl, and [Jobs] a page for job queues. These two show data, and change it.
+//
 // The handlers start no goroutine, except that Status uses Node.Observe, whose goroutine ends with
 // Node.Close. They can be asked before the node is ready, and after it is closed.
 package kvhttp

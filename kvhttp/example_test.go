@@ -101,3 +101,10 @@ func ExampleHealth() {
 	// 200 Primary true it serves its slots
 	// 503 Closed false the node is closed
 }
+
+func ExampleJobs() {
+	var n *kv.Node
+	var requireOperator func(http.Handler) http.Handler // your own login
+	mux := http.NewServeMux()
+	mux.Handle("/admin/jobs", requireOperator(kvhttp.Jobs(n, kvhttp.JobsOptions{})))
+}

@@ -31,7 +31,7 @@ type Stats struct {
 // Stats reads the figures of the queue, one after the other. It counts keys, up to 100,000 for
 // each figure. Package kvprom exports the figures.
 func (q *Queue[T]) Stats(ctx context.Context, n *kv.Node) (s Stats, err error) {
-	raw, err := q.store.Stats(ctx, n)
+	raw, _, err := q.store.Stats(ctx, n)
 	return Stats(raw), err
 }
 

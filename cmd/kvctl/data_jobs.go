@@ -283,7 +283,16 @@ func queuesText(all []admin.QueueReport) string {
 		}
 		return strconv.Itoa(n)
 	}
+	notes := ""
 	for _, q := range all {
+		var lanes []string
+		for _, l := range q.LongestLanes {
+			lanes = append(lanes, fmt.Sprintf("%s (%s)", notation{}.show([]byte(l.Name)), count(l.Due)))
+		}
+		if len(lanes) > 0 {
+			notes += fmt.Sprintf("\nLanes of %s with the most due jobs: %s\n", plain(q.Name),
+				strings.Join(lanes, ", "))
+		}
 		if q.Paused {
 			q.Name += " (paused)"
 		}
@@ -291,5 +300,5 @@ func queuesText(all []admin.QueueReport) string {
 			(time.Duration(q.OldestDueSeconds) * time.Second).String(), count(q.Scheduled),
 			count(q.Running), count(q.Failing), count(q.Overdue), count(q.Dead), count(q.Consumers)})
 	}
-	return strings.Join(statusTable(rows), "")
+	return strings.Join(statusTable(rows), "") + notes
 }

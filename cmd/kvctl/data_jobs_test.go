@@ -28,7 +28,7 @@ func TestAnIncidentInAQueue(t *testing.T) {
 				q.Put(tx, "<spam>", kvqueue.Lane(7)), q.Put(tx, "hangs"))
 		}))
 		time.Sleep(61 * time.Second)
-		d.kvctl("queues", 0, "mails 4 1m1s 1 0 0 0 0 0")
+		d.kvctl("queues", 0, "mails 4 1m1s 1 0 0 0 0 0", "most due jobs: 7 (1)")
 		d.kvctl("status", 4, "The queue mails has no consumer")
 
 		var mended atomic.Bool

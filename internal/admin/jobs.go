@@ -26,4 +26,12 @@ type QueueReport struct {
 	OldestDueSeconds float64 `json:"oldest_due_seconds"`
 	Paused           bool    `json:"paused"`
 	Capped           bool    `json:"capped"`
+	// LongestLanes are the few with the most due jobs, the longest first.
+	LongestLanes []LaneReport `json:"longest_lanes,omitempty"`
+}
+
+// LaneReport is a lane of a QueueReport.
+type LaneReport struct {
+	Name string `json:"name"`
+	Due  int    `json:"due"`
 }

@@ -26,11 +26,12 @@ type Stats struct {
 // figures reads one figure after the other, up to the first error.
 type figures struct {
 	Stats
-	q   Queue
-	ctx context.Context
-	n   *kv.Node
-	now time.Time
-	err error
+	q     Queue
+	ctx   context.Context
+	n     *kv.Node
+	now   time.Time
+	err   error
+	lanes map[Lane]int // their due jobs
 }
 
 // count adds the number of the places that begin with kind.
@@ -73,6 +74,7 @@ func (f *figures) countLanes() {
 		place, into := f.q.Place(it.Key), &f.Scheduled
 		if !DueOf(place).After(f.now) {
 			into = &f.Due
+			f.lanes[LaneAt(place)]++
 			f.noteWaiting(place)
 		}
 		*into, count = min(*into+1, MaxCount), count+1
@@ -108,9 +110,9 @@ func (f *figures) readTrouble() {
 	}
 }
 
-// Stats reads the figures of the queue.
-func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, error) {
-	f := figures{q: q, ctx: ctx, n: n, now: n.Now()}
+// Stats reads the figures of the queue. It also returns how many of the due jobs each lane has.
+func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, error) {
+	f := figures{q: q, ctx: ctx, n: n, now: n.Now(), lanes: map[Lane]int{}}
 	for _, k := range kinds {
 		switch k.state {
 		case IsWaiting:
@@ -128,7 +130,7 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, error) {
 		}
 	}
 	if f.readTrouble(); f.err != nil {
-		return Stats{}, f.err
+		return Stats{}, nil, f.err
 	}
-	return f.Stats, nil
+	return f.Stats, f.lanes, nil
 }

@@ -1,9 +1,12 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
@@ -60,17 +63,33 @@ func Job(ctx context.Context, n *kv.Node, query admin.Query, send Send) error {
 func Queues(ctx context.Context, n *kv.Node) ([]admin.QueueReport, error) {
 	all := []admin.QueueReport{}
 	for q, err := range rawqueue.All(n.Reader(ctx)) {
-		var s rawqueue.Stats
+		var report admin.QueueReport
 		if err == nil {
-			s, err = q.Stats(ctx, n)
+			report, err = Queue(ctx, n, q)
 		}
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, admin.QueueReport{Name: q.Name(), Due: s.Due, Scheduled: s.Scheduled,
-			Running: s.Running, Failing: s.Failing, Overdue: s.Overdue, Dead: s.Dead,
-			Consumers: s.Consumers, OldestDueSeconds: s.OldestDue.Seconds(), Paused: s.Paused,
-			Capped: s.Capped})
+		all = append(all, report)
 	}
 	return all, nil
+}
+
+// longestLanes is how many lanes a report names.
+const longestLanes = 5
+
+// Queue returns the figures of one queue.
+func Queue(ctx context.Context, n *kv.Node, q rawqueue.Queue) (admin.QueueReport, error) {
+	s, lanes, err := q.Stats(ctx, n)
+	report := admin.QueueReport{Name: q.Name(), Due: s.Due, Scheduled: s.Scheduled,
+		Running: s.Running, Failing: s.Failing, Overdue: s.Overdue, Dead: s.Dead,
+		Consumers: s.Consumers, OldestDueSeconds: s.OldestDue.Seconds(), Paused: s.Paused,
+		Capped: s.Capped}
+	sorted := slices.SortedFunc(maps.Keys(lanes), func(a, b rawqueue.Lane) int {
+		return cmp.Or(lanes[b]-lanes[a], cmp.Compare(a, b))
+	})
+	for _, l := range sorted[:min(len(sorted), longestLanes)] {
+		report.LongestLanes = append(report.LongestLanes, admin.LaneReport{Name: l.Text(), Due: lanes[l]})
+	}
+	return report, err
 }

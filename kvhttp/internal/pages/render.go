@@ -25,6 +25,9 @@ var (
 	pageScript string
 )
 
+// Style returns the style sheet, on which the page of jobs builds too.
+func Style() string { return pageStyle }
+
 // frame is the data of what surrounds both pages.
 type frame struct {
 	Title    string

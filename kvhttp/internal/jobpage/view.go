@@ -1,0 +1,229 @@
+package jobpage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"iter"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/kvhttp/internal/data"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+)
+
+// A view reads only so much, however long its queue is.
+const (
+	maxJobs   = 1000
+	maxBytes  = 32 << 20
+	maxRows   = 50
+	maxGroups = 10
+	maxText   = 160 // bytes of a value or an error in a row
+)
+
+// view is the data of the template. It shows a failure, a job, a queue, or else all queues.
+type view struct {
+	At              time.Time
+	Name            string // of the queue
+	Notice, Failure string
+
+	Queues []admin.QueueReport
+	Queue  *queueView
+	Job    *job
+}
+
+type queueView struct {
+	admin.QueueReport
+	Tab       string // failing, waiting, running or dead
+	Rows      []job
+	Next      string // the cursor of the next rows
+	Groups    []group
+	Partial   bool // the groups do not have all jobs
+	Schedules []rawqueue.Series
+}
+
+// Tabs returns the values of Tab, in the order of the page.
+func (*queueView) Tabs() []string { return []string{"failing", "waiting", "running", "dead"} }
+
+// group has the jobs whose errors begin with the same line.
+type group struct {
+	Error string
+	IDs   []string
+}
+
+// Joined returns the IDs as a form has them.
+func (g group) Joined() string { return strings.Join(g.IDs, " ") }
+
+type job struct {
+	rawqueue.History
+	ID, State, Lane, Value string
+	Time                   time.Time // when it is due, or has died
+}
+
+func jobOf(j rawqueue.Job) job {
+	out := job{History: j.History, ID: j.ID(), State: j.State().String(), Lane: j.Lane().Text(),
+		Time: j.Died}
+	if j.State() == rawqueue.IsWaiting {
+		out.Time = rawqueue.DueOf(j.Place)
+	}
+	return out
+}
+
+func (h *Handler) read(ctx context.Context, query url.Values) (v view, err error) {
+	v.Name, v.Notice = query.Get("queue"), noticeOf(query)
+	switch q := rawqueue.Named(v.Name); {
+	case v.Name == "":
+		v.Queues, err = data.Queues(ctx, h.node)
+	case query.Has("job"):
+		var j rawqueue.Job
+		j, err = q.Get(h.node.Reader(ctx), query.Get("job"))
+		v.Job = new(jobOf(j))
+		v.Job.Value = indented(j.Data)
+	default:
+		v.Queue, err = h.readQueue(ctx, q, query.Get("tab"), query.Get("after"))
+	}
+	return v, err
+}
+
+// indented leaves a long value as it is, because deep nesting would make it far longer.
+func indented(value []byte) string {
+	var b bytes.Buffer
+	if len(value) > 4<<10 || json.Indent(&b, value, "", "  ") != nil {
+		return string(value)
+	}
+	return b.String()
+}
+
+func (h *Handler) readQueue(
+	ctx context.Context, q rawqueue.Queue, tab, after string,
+) (v *queueView, err error) {
+	v, r := &queueView{Tab: tab}, h.node.Reader(ctx)
+	if v.QueueReport, err = data.Queue(ctx, h.node, q); err != nil {
+		return nil, err
+	}
+	states := map[string]rawqueue.State{"waiting": rawqueue.IsWaiting, "running": rawqueue.IsRunning,
+		"dead": rawqueue.IsDead}
+	if tab != "failing" && states[tab] == 0 {
+		if v.Tab = "waiting"; v.Failing > 0 {
+			v.Tab = "failing"
+		}
+	}
+	jobs, cursor := q.FailingJobs(r, after), rawqueue.Job.ID
+	if v.Tab != "failing" {
+		jobs = q.List(r, rawqueue.Filter{State: states[v.Tab]}, after)
+		cursor = func(j rawqueue.Job) string { return j.Place }
+	}
+	if err := v.readJobs(jobs, cursor); err != nil {
+		return nil, err
+	}
+	return v, v.readSchedules(q, r)
+}
+
+func (v *queueView) readJobs(
+	jobs iter.Seq2[rawqueue.Job, error], cursor func(rawqueue.Job) string,
+) error {
+	grouped := v.Tab == "failing" || v.Tab == "dead"
+	byError, read, size, last := map[string][]string{}, 0, 0, ""
+	for j, err := range jobs {
+		if err != nil {
+			return err
+		} else if len(v.Rows) == maxRows || size > maxBytes {
+			v.Next = last
+		}
+		if v.Partial = read == maxJobs || size > maxBytes; v.Partial || v.Next != "" && !grouped {
+			break
+		}
+		line, _, _ := strings.Cut(j.Error, "\n")
+		byError[line], read, size = append(byError[line], j.ID()), read+1, size+len(j.Data)
+		if v.Next == "" {
+			row := jobOf(j)
+			row.Error, row.Value = shortened([]byte(line)), shortened(j.Data)
+			v.Rows, last = append(v.Rows, row), cursor(j)
+		}
+	}
+	if !grouped {
+		return nil
+	}
+	lines := slices.SortedFunc(maps.Keys(byError), func(a, b string) int {
+		return cmp.Or(len(byError[b])-len(byError[a]), strings.Compare(a, b))
+	})
+	v.Partial = v.Partial || len(lines) > maxGroups
+	for _, line := range lines[:min(len(lines), maxGroups)] {
+		v.Groups = append(v.Groups, group{line, byError[line]})
+	}
+	return nil
+}
+
+func (v *queueView) readSchedules(q rawqueue.Queue, r kv.Reader) error {
+	for p, err := range q.AllSeries(r) {
+		if err != nil || len(v.Schedules) == maxRows {
+			return err
+		}
+		p.Value = nil
+		v.Schedules = append(v.Schedules, p)
+	}
+	return nil
+}
+
+func shortened(text []byte) string {
+	if len(text) <= maxText {
+		return string(text)
+	}
+	return strings.ToValidUTF8(string(text[:maxText]), "") + "…"
+}
+
+// condition is what an operator wants to know first of a queue. Tone is a class of the style.
+type condition struct{ Tone, Text string }
+
+func conditionOf(q admin.QueueReport) condition {
+	switch {
+	case q.Paused:
+		return condition{"watch", "Paused"}
+	case q.Consumers == 0 && q.Due > 0:
+		return condition{"act", "No consumer"}
+	case q.Overdue > 0:
+		return condition{"act", "Overdue jobs"}
+	case q.Failing > 0:
+		return condition{"watch", "Failing jobs"}
+	case q.Dead > 0:
+		return condition{"watch", "Dead jobs"}
+	case q.Due+q.Running > 0:
+		return condition{"busy", "At work"}
+	}
+	return condition{"ok", "All right"}
+}
+
+// button is the data of a form.
+type button struct{ Action, Label, IDs string }
+
+func newButton(action, label, ids string) button { return button{action, label, ids} }
+
+// link returns a query of names and values.
+func link(pairs ...string) string {
+	query := url.Values{}
+	for pair := range slices.Chunk(pairs, 2) {
+		query.Set(pair[0], pair[1])
+	}
+	return "?" + query.Encode()
+}
+
+func count(n int) string {
+	if n >= rawqueue.MaxCount {
+		return words.Number(int64(n)) + "+"
+	}
+	return words.Number(int64(n))
+}
+
+func relative(t, now time.Time) string {
+	if t.After(now) {
+		return "in " + words.Duration(t.Sub(now).Round(time.Second).Seconds())
+	}
+	return words.Age(now, t) + " ago"
+}
