@@ -131,7 +131,10 @@ func (s *Sum[T]) next(
 	x := s.index
 	err = inTxIfNeeded(r, func(r kv.Reader) error {
 		// The same number before and after the scan shows that no build or drop has crossed it.
-		number, _, err := x.state(r, in)
+		number, flagged, err := x.state(r, in)
+		if _, inTx := r.(transaction); err == nil && flagged && !inTx {
+			err = s.checkUnmarked(r, in) // a marked record's key may have no counter yet
+		}
 		if err != nil {
 			return err
 		}

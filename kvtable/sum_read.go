@@ -35,22 +35,34 @@ func inTxIfNeeded(r kv.Reader, read func(kv.Reader) error) error {
 // The marks and the counters must be of one moment. Otherwise a record that the sweep counts in
 // between would count twice, or not at all.
 func (s *Sum[T]) totals(r kv.Reader, keys []string, in span, number int) ([]Total, error) {
-	x := s.index
 	counters, number, flagged, err := s.readCounters(r, keys, in, number)
 	var marked []*record
-	if err == nil && flagged {
-		if _, can := r.(beginner); can {
-			return nil, errNeedsTx
+	if _, inTx := r.(transaction); err == nil && flagged && inTx {
+		_, marked, err = s.index.readMarks(r, in)
+	} else if err == nil && flagged {
+		if err = s.checkUnmarked(r, in); err == nil {
+			counters, _, _, err = s.readCounters(r, keys, in, number)
 		}
-		_, marked, err = x.readMarks(r, in)
 	}
 	if err != nil {
 		return nil, err
-	} else if _, inTx := r.(transaction); !inTx && len(marked) > 0 {
-		return nil, fmt.Errorf("%w: %s has marked records, so only a transaction, a snapshot or "+
-			"Node.Reader can read it", ErrBuilding, x.title())
 	}
 	return s.corrected(counters, in, number, marked)
+}
+
+// checkUnmarked is for a Reader that is no transaction, while the sum may have marks. If it returns
+// nil, the counters that are read afterwards include all earlier writes. Those that were read
+// before may lack a record that the sweep has counted since.
+func (s *Sum[T]) checkUnmarked(r kv.Reader, in span) error {
+	if _, can := r.(beginner); can {
+		return errNeedsTx
+	}
+	_, marked, err := s.index.readMarks(r, in)
+	if err == nil && len(marked) > 0 {
+		return fmt.Errorf("%w: %s has marked records, so only a transaction, a snapshot or "+
+			"Node.Reader can read it", ErrBuilding, s.title())
+	}
+	return err
 }
 
 // readCounters returns what the counters of some keys hold. With them it reads the copies of the
