@@ -15,12 +15,13 @@ import (
 type kvMember struct {
 	host   *kvhost.Host
 	spread bool
+	hosts  int
 	kvService
 }
 
 func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	o := kvhost.Options{Cluster: "bench", ID: member.Name(c.Host), Dir: c.Dir,
-		Listen: c.Listen, SidelineFar: c.SidelineFar}
+		Listen: c.Listen, Advertise: c.Advertise, SidelineFar: c.SidelineFar}
 	if c.Regions {
 		o.Zone, o.PrimaryZone = member.Name(c.Host), member.Name(0)
 	}
@@ -29,6 +30,11 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	}
 	if c.Spread { // by default, so little data would not split
 		o.Spread, o.SplitFloor = true, int64(c.Entries*c.Size/16)
+	}
+	if c.Tenants {
+		if err := crowd(&o, c); err != nil {
+			return nil, err
+		}
 	}
 	if c.Flush {
 		o.Node.Sync = kv.SyncAlways
@@ -43,8 +49,11 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.Tenants {
+		return openTenants(ctx, kvMember{h, c.Spread, c.AllHosts(), kvService{}})
+	}
 	s, err := openService(ctx, c, h.Node())
-	return kvMember{h, c.Spread, s}, err
+	return kvMember{h, c.Spread, c.AllHosts(), s}, err
 }
 
 func (m kvMember) Set(ctx context.Context, key string, value []byte) error {
@@ -99,6 +108,10 @@ func (m kvMember) Settle(ctx context.Context, loaded bool) error {
 	leaders, calm := 1, time.Duration(0)
 	if m.spread && loaded {
 		leaders, calm = member.Hosts, 2*time.Second // another move may follow
+		if more := m.hosts - member.Hosts; more > 1 {
+			// On a busy machine the planner may leave a host or two without a group to lead.
+			leaders, calm = m.hosts-2, 15*time.Second
+		}
 	}
 	troubled := time.Now()
 	return member.Await(ctx, func() error {
@@ -113,8 +126,12 @@ func (m kvMember) Settle(ctx context.Context, loaded bool) error {
 	})
 }
 
-// complete checks that every host is in sync in every group, and that so many hosts lead.
+// complete checks that each group has three copies in sync, that none is about to move, and that so
+// many hosts lead.
 func (m kvMember) complete(leaders int) error {
+	if s := m.host.Status(); m.hosts > member.Hosts && len(s.Moves)+len(s.Steps) > 0 {
+		return fmt.Errorf("copies are still moving: %v", s.Steps)
+	}
 	leads := map[string]bool{}
 	for _, g := range m.host.Node().View().Groups {
 		if len(g.Members) != member.Hosts || len(g.InSync()) != member.Hosts {

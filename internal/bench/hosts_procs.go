@@ -83,7 +83,7 @@ func (p *process) ask(o member.Order) (r member.Report, err error) {
 	return r, err
 }
 
-// trio is the three members of a cluster.
+// trio is the three members of a cluster, and those of member.Config.More.
 type trio struct {
 	members []*process
 	dir     string
@@ -128,8 +128,13 @@ func (s *scratch) startBehind(ctx context.Context, c member.Config, n *links) (_
 			return nil, err
 		}
 	}
-	for i := range member.Hosts {
-		c.Host, c.Dir, c.Listen = i, filepath.Join(t.dir, member.Name(i)), behind[i]
+	for i := range c.AllHosts() {
+		c.Host, c.Dir, c.Listen = i, filepath.Join(t.dir, member.Name(i)), ""
+		if i < member.Hosts {
+			c.Listen = behind[i]
+		} else if c.Advertise, err = t.reserve(); err != nil {
+			return nil, err
+		}
 		if c.ClientAddr, err = t.reserve(); err != nil {
 			return nil, err
 		}

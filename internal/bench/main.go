@@ -19,7 +19,8 @@ import (
 // works are all that can be measured, in the order of the report.
 func works() []work {
 	return slices.Concat(machineWorks(), syncWorks(), catchupWorks(), diskWorks(), writeWorks(),
-		latencyWorks(), forwardWorks(), scanWorks(), memoryWorks(), growthWorks(), evictWorks())
+		latencyWorks(), forwardWorks(), scanWorks(), memoryWorks(), growthWorks(), evictWorks(),
+		partitionWorks())
 }
 
 // described are all works, also those on three hosts, for lists and tables.

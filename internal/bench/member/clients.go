@@ -92,11 +92,11 @@ func (s *service) drive(o Order) (Report, error) {
 	return sum, cmp.Or(errs...)
 }
 
-// load writes this host's third of the entries. It repeats a write that fails, because later works
+// load writes this host's share of the entries. It repeats a write that fails, because later works
 // need every entry.
 func (c *client) load(next *atomic.Int64) error {
 	for {
-		i := int(next.Add(1)-1)*Hosts + c.Host
+		i := int(next.Add(1)-1)*c.AllHosts() + c.Host
 		if c.Alone {
 			i /= Hosts
 		}
@@ -137,9 +137,11 @@ func (c *client) call(ctx context.Context, o Order, i int) error {
 		return c.putJob(ctx, o)
 	case ListRecords:
 		return c.listRecords(ctx, i)
+	case Insert:
+		return c.insertRecord(ctx, i)
 	case Load, Overwrite:
 		if c.Records {
-			return c.store.(Table).PutRecord(ctx, c.record(i))
+			return c.table.PutRecord(ctx, c.record(i))
 		}
 		return c.store.Set(ctx, key(i), c.value())
 	case Read, ReadLocal:

@@ -21,17 +21,39 @@ type Table interface {
 	ListRecords(ctx context.Context, tenant, limit int) ([]Record, error)
 }
 
-const recordsPerTenant, pageSize = 100, 20
+// TenantTables is a Store with the two tables of Config.Tenants.
+type TenantTables interface {
+	TenantTable(partitioned bool) Table
+}
+
+const pageSize = 20
+
+// tenant returns the tenant of the i-th record. With Tenants there are more tenants, so that they
+// fall evenly on the groups.
+func (c Config) tenant(i int) int {
+	if c.Tenants {
+		return i / 25
+	}
+	return i / 100
+}
 
 // record returns a new value of the i-th record. Both its index keys change.
 func (c *client) record(i int) Record {
-	return Record{ID: i, Tenant: i / recordsPerTenant, Score: c.rnd.IntN(1e9),
+	return Record{ID: i, Tenant: c.tenant(i), Score: c.rnd.IntN(1e9),
 		Email: fmt.Sprintf("%d.%d@example.com", c.rnd.IntN(1e9), i),
 		Text:  base64.StdEncoding.EncodeToString(c.value())}
 }
 
+// insertRecord adds a record with a new ID to the tenant of the i-th record.
+func (c *client) insertRecord(ctx context.Context, i int) error {
+	r := c.record(i)
+	r.ID = c.Entries + int(c.inserted.Add(1))*c.AllHosts() + c.Host
+	r.Email = fmt.Sprint(r.ID, ".", r.Email) // each order draws the same numbers
+	return c.table.PutRecord(ctx, r)
+}
+
 func (c *client) listRecords(ctx context.Context, i int) error {
-	page, err := c.store.(Table).ListRecords(ctx, i/recordsPerTenant, pageSize)
+	page, err := c.table.ListRecords(ctx, c.tenant(i), pageSize)
 	if err == nil && len(page) < min(pageSize, c.Entries) {
 		err = fmt.Errorf("a page has only %d records", len(page))
 	}
