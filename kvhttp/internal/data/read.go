@@ -41,7 +41,7 @@ func Read(ctx context.Context, n *kv.Node, q admin.Query, send Send) error {
 	case q.Count && q.Contains == nil && q.After == nil && q.Limit == 0:
 		err = r.count(ctx, n)
 	default:
-		err = r.scan(n.Reader(ctx))
+		err = r.scan(promptReader{ctx, n})
 	}
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ type reading struct {
 }
 
 func (r *reading) count(ctx context.Context, n *kv.Node) error {
-	prefixes, err := expand(n.Reader(ctx), r.Prefixes)
+	prefixes, err := expand(promptReader{ctx, n}, r.Prefixes)
 	for _, prefix := range prefixes {
 		count, err := n.Count(ctx, prefix)
 		if err != nil {
