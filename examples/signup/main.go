@@ -21,20 +21,24 @@ import (
 )
 
 type User struct {
-	Email  string
-	Joined time.Time
+	Domain, Email string
+	Joined        time.Time
 }
 
 var (
-	users    = kvtable.New("users", func(u User) kvtable.Key { return kvtable.K(u.Email) })
-	byJoined = users.Index("joined", func(u User) kvtable.Key { return kvtable.K(u.Joined) })
+	users = kvtable.New("users", func(u User) kvtable.Key { return kvtable.K(u.Domain, u.Email) },
+		kvtable.Options[User]{Partitioned: true})
+	byJoined = users.Index("joined", func(u User) kvtable.Key {
+		return kvtable.K(u.Domain, u.Joined)
+	})
 	welcomes = kvqueue.New[string]("welcomes", kvqueue.Options{Timeout: time.Minute})
 )
 
 // signUp stores the user and the job in one transaction: both exist, or neither does.
 func signUp(ctx context.Context, n *kv.Node, email string) error {
+	_, domain, _ := strings.Cut(email, "@")
 	return n.Transact(ctx, func(tx *kv.Tx) error {
-		if err := users.Insert(tx, User{email, time.Now()}); err != nil {
+		if err := users.Insert(tx, User{domain, email, time.Now()}); err != nil {
 			return err
 		}
 		return welcomes.Put(tx, email)
@@ -88,11 +92,12 @@ func serve(ctx context.Context, h *kvhost.Host) error {
 			log.Print(err)
 		}
 	}
-	newest, err := byJoined.List(n.Reader(ctx), kvtable.Query{Reverse: true, Limit: 10})
+	newest, err := byJoined.List(n.Reader(ctx),
+		kvtable.Query{Prefix: kvtable.K("example.com"), Reverse: true, Limit: 10})
 	if err != nil {
 		return err
 	}
-	log.Printf("the newest users: %q", newest.Items)
+	log.Printf("the newest users of example.com: %q", newest.Items)
 	<-ctx.Done()
 	return nil
 }

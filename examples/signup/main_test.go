@@ -9,6 +9,9 @@ import (
 func TestWelcomeOutlastsAHost(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, ctx := kvtest.NewHosts(t, 3), t.Context()
+		if err := users.Prepare(ctx, c.Node(0)); err != nil {
+			t.Fatal(err)
+		}
 		if err := signUp(ctx, c.Node(0), "ann@example.com"); err != nil {
 			t.Fatal(err)
 		}
