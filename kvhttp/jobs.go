@@ -13,8 +13,8 @@ type JobsOptions struct {
 	ReadOnly bool
 }
 
-// Jobs returns the handler of a page for the queues of package kvqueue. The page shows all queues of
-// the cluster, their failing jobs grouped by the error, and each job with its value. Its buttons
+// Jobs returns the handler of a page for the queues of package kvqueue. The page shows all queues
+// of the cluster, their failing jobs grouped by the error, and each job with its value. Its buttons
 // run, cancel and retry jobs, and pause queues.
 //
 // The handler checks no login. Whoever reaches it can read and remove every job, so mount it behind

@@ -57,7 +57,8 @@ func TestThePageOfJobs(t *testing.T) {
 					t.Errorf("%s: want %q", query, want)
 				}
 			}
-			if w.Code != code || strings.Contains(got, "<b>503") || strings.Contains(got, "<b>value") {
+			if w.Code != code || strings.Contains(got, "<b>503") ||
+				strings.Contains(got, "<b>value") {
 				t.Fatalf("%s: got %d, want %d and no markup:\n%s", query, w.Code, code, got)
 			}
 			return got
@@ -68,20 +69,22 @@ func TestThePageOfJobs(t *testing.T) {
 		const mails, own = "?queue=mails", "http://example.com "
 		ask("", "", http.StatusOK, "Failing jobs")
 		page := ask(mails, "", http.StatusOK, "60 jobs", "&lt;b&gt;503<")
-		if rest := ask(find(page, `rel="next" href="(.*?)"`), "", http.StatusOK); strings.Count(page,
-			`class="id"`) != 50 || strings.Count(rest, `class="id"`) != 10 {
+		rest := ask(find(page, `rel="next" href="(.*?)"`), "", http.StatusOK)
+		if strings.Count(page, `class="id"`) != 50 || strings.Count(rest, `class="id"`) != 10 {
 			t.Error("want 50 rows, and then 10")
 		}
 		job := find(page, `class="id" href="(.*?)"`)
 		ask(job, "", http.StatusOK, "This job is waiting", "Run now")
 		ask(mails+"&tab=dead", "", http.StatusOK, "410", "Retry")
 
-		cancel := "action=cancel&ids=" + strings.ReplaceAll(find(page, `"ids" value="(\w.*?)"`), " ", "+")
+		ids := find(page, `"ids" value="(\w.*?)"`)
+		cancel := "action=cancel&ids=" + strings.ReplaceAll(ids, " ", "+")
 		ask(mails, "http://other.example "+cancel, http.StatusForbidden)
 		ask(mails+"&"+cancel, "", http.StatusOK, "60 jobs")
 		ask(mails, own+"action=delete&ids=x", http.StatusBadRequest)
 		ask("?queue=a/b", own+cancel, http.StatusNotFound)
-		ask(ask(mails, own+"action=pause", http.StatusSeeOther), "", http.StatusOK, "Resume the queue")
+		ask(ask(mails, own+"action=pause", http.StatusSeeOther), "", http.StatusOK,
+			"Resume the queue")
 		ask(ask(job, own+cancel, http.StatusSeeOther), "", http.StatusOK, "60 jobs cancelled.")
 		ask(job, "", http.StatusNotFound, "It may be done")
 

@@ -59,12 +59,14 @@ func (bs *bells) putBack(b *bell, at time.Duration) {
 	}
 }
 
-// choose takes up to count bells out of the line: the consumer's own, or else those that others have
-// left. It also returns how soon it may find more, or never.
-func (bs *bells) choose(s share, count int, age time.Duration) (chosen []*bell, next time.Duration) {
+// choose takes up to count bells out of the line: the consumer's own, or else those that others
+// have left. It also returns how soon it may find more, or never.
+func (bs *bells) choose(
+	s share, count int, age time.Duration,
+) (chosen []*bell, next time.Duration) {
 	var window, others []*bell
-	size := 0
-	for next = never; size < len(bs.line) && len(window) < bellWindow && len(chosen) < count; size++ {
+	size, next := 0, never
+	for ; size < len(bs.line) && len(window) < bellWindow && len(chosen) < count; size++ {
 		b := bs.line[size]
 		if b.gone {
 			continue

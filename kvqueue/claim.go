@@ -60,8 +60,8 @@ func (c *consumer) dispatch() time.Duration {
 	return never
 }
 
-// choose divides the free workers among the lanes whose turn it is. The jobs without a lane count as
-// one more, whose turn only this consumer knows.
+// choose divides the free workers among the lanes whose turn it is. The jobs without a lane count
+// as one more, whose turn only this consumer knows.
 func (c *consumer) choose(free int) (o order, next time.Duration) {
 	m, rules := c.mirror, c.rules()
 	s, now := m.shareOf(c.session.id, c.workers), moment{rules.Now, c.age()}
@@ -112,7 +112,10 @@ func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) claimResult 
 	last := len(o.visits)
 	taken, errs := make([]rawqueue.Taken, last+1), make([]error, last+1)
 	transact := func(i int, f func(*kv.Tx) (rawqueue.Taken, error)) {
-		errs[i] = c.node.Transact(ctx, func(tx *kv.Tx) (err error) { taken[i], err = f(tx); return err })
+		errs[i] = c.node.Transact(ctx, func(tx *kv.Tx) (err error) {
+			taken[i], err = f(tx)
+			return err
+		})
 		if errs[i] != nil {
 			// If it has committed all the same, the watch shows the jobs, and patrol returns them.
 			taken[i] = rawqueue.Taken{}
@@ -121,7 +124,9 @@ func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) claimResult 
 	var visits sync.WaitGroup
 	for i, v := range o.visits {
 		visits.Go(func() {
-			transact(i, func(tx *kv.Tx) (rawqueue.Taken, error) { return c.store.Visit(tx, claim, v) })
+			transact(i, func(tx *kv.Tx) (rawqueue.Taken, error) {
+				return c.store.Visit(tx, claim, v)
+			})
 		})
 	}
 	if len(o.jobs) > 0 {

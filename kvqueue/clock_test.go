@@ -105,8 +105,8 @@ func TestASmallStepBackRunsNoPeriodTwice(t *testing.T) {
 func TestJobsDoNotWaitForAClockThatWasAhead(t *testing.T) {
 	testsize.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
-		q, n := New[string]("q", Options{Backoff: func(int) time.Duration { return 9 * time.Second },
-			Remember: 3 * time.Second}), c.Node(0)
+		n, q := c.Node(0), New[string]("q", Options{Remember: 3 * time.Second,
+			Backoff: func(int) time.Duration { return 9 * time.Second }})
 		var ran atomic.Int64
 		handle := func(_ context.Context, j *Job[string]) error {
 			if j.Value == "fails" && j.Try == 1 {
@@ -179,7 +179,8 @@ func TestLeasesFromAClockThatWasAheadEnd(t *testing.T) {
 		c.Kill(w)
 		shift(0)
 		within(t, 25*time.Second, "the second try", func() bool { return runs.Load() == 2 })
-		if it, err := n.Lookup(t.Context(), idle); err != nil || time.Until(it.ExpiresAt) > time.Hour {
+		if it, err := n.Lookup(t.Context(), idle); err != nil ||
+			time.Until(it.ExpiresAt) > time.Hour {
 			t.Errorf("got an idle lease until %v, and %v", it.ExpiresAt, err)
 		}
 	})

@@ -24,12 +24,14 @@ func TestCronAndEveryShareAName(t *testing.T) {
 		must(t, q.Repeat(ctx, n, "p", cron, "cron"))
 		got := listed()
 		if len(got) != 1 || got[0].Schedule != cron || got[0].Value != "cron" ||
-			time.Until(got[0].Period) != time.Minute || got[0].JobID != list(t, n, q, Filter{})[0].ID {
+			time.Until(got[0].Period) != time.Minute ||
+			got[0].JobID != list(t, n, q, Filter{})[0].ID {
 			t.Errorf("got %+v", got)
 		}
 		for _, old := range []string{"j/w/", "p/"} {
 			if count, err := n.Count(ctx, q.store.Key(old)); count != 0 || err != nil {
-				t.Errorf("got %d keys at %s, which older consumers would spoil; %v", count, old, err)
+				t.Errorf("got %d keys at %s, which older consumers would spoil; %v", count, old,
+					err)
 			}
 		}
 		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })

@@ -129,7 +129,8 @@ func TestTheCostOfLanesFollowsTheJobs(t *testing.T) {
 	}
 	for _, lanes := range []int{1, testsize.Pick(30, 30, 10_000)} {
 		few, many := cost(max(30, lanes), lanes), cost(10*max(30, lanes), lanes)
-		if t.Logf("%d lanes: %.1f and %.1f transactions for a job", lanes, few, many); few < 1 || many > 1.3*few {
+		t.Logf("%d lanes: %.1f and %.1f transactions for a job", lanes, few, many)
+		if few < 1 || many > 1.3*few {
 			t.Errorf("got a cost that grows faster than the jobs")
 		}
 	}
@@ -181,7 +182,9 @@ func TestWhatALaneMayBe(t *testing.T) {
 		}
 		for _, part := range []any{nil, (*string)(nil), struct{}{}, kvtable.K(), kvtable.K(1, 2),
 			strings.Repeat("x", 126)} {
-			err := n.Transact(t.Context(), func(tx *kv.Tx) error { return q.Put(tx, 0, Lane(part)) })
+			err := n.Transact(t.Context(), func(tx *kv.Tx) error {
+				return q.Put(tx, 0, Lane(part))
+			})
 			if !errors.Is(err, kv.ErrInvalid) && !errors.Is(err, kv.ErrTooLarge) {
 				t.Errorf("got %v for the lane %#v", err, part)
 			}

@@ -35,7 +35,8 @@ type Info[T any] struct {
 	Error string    // of the last one, up to 2 KiB
 	// Schedule is the name that was given to Repeat, if the job is a run of a periodic job.
 	Schedule string
-	// Lane is nil for a job without one. Texts come back as string, and integers as int64 or uint64.
+	// Lane is nil for a job without one. Texts come back as string, and integers as int64 or
+	// uint64.
 	Lane any
 
 	Cursor string // for Filter.After
@@ -71,10 +72,10 @@ type Filter struct {
 	After   string // the Cursor of a job; List goes on behind it
 }
 
-// List yields the dead, the running and the waiting jobs. Within a state, plain jobs come first, then
-// those with Coalesce or Cron, and then lane after lane. In each of these, waiting jobs are in the
-// order in which they are due. Unless r is a transaction or a snapshot, a job that changes meanwhile
-// may come twice, or not at all. An error is the last thing that List yields.
+// List yields the dead, the running and the waiting jobs. Within a state, plain jobs come first,
+// then those with Coalesce or Cron, and then lane after lane. In each of these, waiting jobs are in
+// the order in which they are due. Unless r is a transaction or a snapshot, a job that changes
+// meanwhile may come twice, or not at all. An error is the last thing that List yields.
 func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
 	return func(yield func(Info[T], error) bool) {
 		if f.State < 0 || f.State > Dead {

@@ -108,7 +108,8 @@ func TestAJobKeepsItsID(t *testing.T) {
 	forEachKind(t, func(t *testing.T, n *kv.Node, kind func(string) PutOption) {
 		q, d := New[int]("q", Options{Tries: 1}), newDiary()
 		first := add(t, n, q, 1, kind("key"), Delay(time.Hour))
-		if again := add(t, n, q, 2, kind("key")); first.Duplicate || again != (Added{first.ID, true}) {
+		if again := add(t, n, q, 2, kind("key")); first.Duplicate ||
+			again != (Added{first.ID, true}) {
 			t.Errorf("got %+v after %+v", again, first)
 		}
 		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
@@ -175,7 +176,9 @@ func TestPause(t *testing.T) {
 func TestSteeringAPeriodicJob(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q, d := New[int]("q", Options{}), newDiary()
-		repeat := func() { must(t, q.Repeat(t.Context(), n, "p", Schedule{Every: 10 * time.Second}, 0)) }
+		repeat := func() {
+			must(t, q.Repeat(t.Context(), n, "p", Schedule{Every: 10 * time.Second}, 0))
+		}
 		repeat()
 		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
 			d.note(j.Period.Second())

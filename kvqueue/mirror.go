@@ -73,7 +73,8 @@ func (c *consumer) fill(ctx context.Context, h *head, kinds ...string) error {
 	}
 	var all []string
 	for _, kind := range kinds {
-		places, err := c.places(ctx, kind, kv.After(c.store.Key(kind+h.horizon)), kv.Limit(headSize))
+		places, err := c.places(ctx, kind, kv.After(c.store.Key(kind+h.horizon)),
+			kv.Limit(headSize))
 		if err != nil {
 			return err
 		}

@@ -185,4 +185,5 @@ func (q *Queue[T]) encode(v T) ([]byte, error) {
 
 // withoutHTMLEscapes undoes the escapes that make HTML up to six times as long in JSON. The first
 // pair keeps an escaped backslash from beginning one.
-var withoutHTMLEscapes = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
+var withoutHTMLEscapes = strings.NewReplacer(`\\`, `\\`,
+	`\u003c`, "<", `\u003e`, ">", `\u0026`, "&")

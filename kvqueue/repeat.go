@@ -19,12 +19,13 @@ type Schedule struct {
 	Every  time.Duration `json:"every"`
 	Offset time.Duration `json:"offset,omitempty"`
 
-	// Cron has five fields, as in "0 9 * * mon-fri": the minute, the hour, the day of the month, the
-	// month and the day of the week. Or it is one of @hourly, @daily, @weekly, @monthly and @yearly.
-	// Consumers of v0.4 do not see such a schedule, nor its runs.
+	// Cron has five fields, as in "0 9 * * mon-fri": the minute, the hour, the day of the month,
+	// the month and the day of the week. Or it is one of @hourly, @daily, @weekly, @monthly and
+	// @yearly. Consumers of v0.4 do not see such a schedule, nor its runs.
 	Cron string `json:"cron,omitempty"`
 	// Zone is the time zone of Cron, such as "Europe/Berlin". Default: UTC. A time that a change of
-	// the clocks skips counts at that change, and a time that it repeats counts only the first time.
+	// the clocks skips counts at that change, and a time that it repeats counts only the first
+	// time.
 	Zone string `json:"zone,omitempty"`
 }
 

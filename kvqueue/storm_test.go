@@ -79,7 +79,8 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 			seats := map[rawqueue.Lane]int{}
 			must(t, n.ReadTransact(t.Context(), func(tx *kv.ReadTx) error {
 				clear(seats)
-				for j, err := range q.store.List(tx, rawqueue.Filter{State: rawqueue.IsRunning}, "") {
+				running := rawqueue.Filter{State: rawqueue.IsRunning}
+				for j, err := range q.store.List(tx, running, "") {
 					if seats[j.Lane()]++; err != nil {
 						return err
 					} else if j.Lane() != "" && seats[j.Lane()] > perLane {
@@ -106,7 +107,8 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 			return empty
 		})
 		for _, id := range ids {
-			if got, _ := n.Get(t.Context(), counter(id)); string(got) != "1" && string(got) != "100" {
+			if got, _ := n.Get(t.Context(), counter(id)); string(got) != "1" &&
+				string(got) != "100" {
 				t.Errorf("job %s: got the counter %q, want 1 or 100", id, got)
 			}
 		}

@@ -128,7 +128,8 @@ func TestAUniqueJobPutsItselfAgain(t *testing.T) {
 			d.note(j.Value)
 			return n.Transact(ctx, func(tx *kv.Tx) error {
 				again := []PutOption{Unique("key"), Delay(time.Second)}
-				return errors.Join(j.Done(tx), q.Put(tx, j.Value+1, again...), q.Put(tx, 9, again...))
+				return errors.Join(j.Done(tx), q.Put(tx, j.Value+1, again...),
+					q.Put(tx, 9, again...))
 			})
 		})
 		time.Sleep(2500 * time.Millisecond)

@@ -125,7 +125,8 @@ func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outco
 		return rawqueue.Outcome{Verdict: rawqueue.Finished}
 	}
 	f := examine(err)
-	o := rawqueue.Outcome{Verdict: rawqueue.Hopeless, Error: cmp.Or(f.text, "an error without text")}
+	o := rawqueue.Outcome{Verdict: rawqueue.Hopeless,
+		Error: cmp.Or(f.text, "an error without text")}
 	switch {
 	case s.isLost():
 		return rawqueue.Outcome{Verdict: rawqueue.Lost}

@@ -63,7 +63,7 @@ func (jf *jobFilter) define(f *flag.FlagSet, states bool) {
 	if !states {
 		return
 	}
-	f.BoolVar(&jf.Failing, "failing", false, "only jobs that have had a failed try, and are not dead")
+	f.BoolVar(&jf.Failing, "failing", false, "only living jobs that have had a failed try")
 	f.Func("state", "only jobs in a `STATE`: waiting, running or dead", func(s string) error {
 		for jf.State = rawqueue.IsWaiting; jf.State <= rawqueue.IsDead; jf.State++ {
 			if jf.State.String() == s {
@@ -199,7 +199,8 @@ func showJobCommand() command {
 				return err
 			}
 			var j rawqueue.Job
-			err = d.pages(ctx, "job", admin.Query{Key: q.DeadKey(args[1])}, func(p admin.Page) error {
+			query := admin.Query{Key: q.DeadKey(args[1])}
+			err = d.pages(ctx, "job", query, func(p admin.Page) error {
 				for _, e := range p.List {
 					_, j, _ = jobFilter{}.selects(e)
 				}
@@ -287,7 +288,8 @@ func queuesText(all []admin.QueueReport) string {
 	for _, q := range all {
 		var lanes []string
 		for _, l := range q.LongestLanes {
-			lanes = append(lanes, fmt.Sprintf("%s (%s)", notation{}.show([]byte(l.Name)), count(l.Due)))
+			lanes = append(lanes, fmt.Sprintf("%s (%s)", notation{}.show([]byte(l.Name)),
+				count(l.Due)))
 		}
 		if len(lanes) > 0 {
 			notes += fmt.Sprintf("\nLanes of %s with the most due jobs: %s\n", plain(q.Name),
@@ -298,7 +300,8 @@ func queuesText(all []admin.QueueReport) string {
 		}
 		rows = append(rows, []string{q.Name, count(q.Due),
 			(time.Duration(q.OldestDueSeconds) * time.Second).String(), count(q.Scheduled),
-			count(q.Running), count(q.Failing), count(q.Overdue), count(q.Dead), count(q.Consumers)})
+			count(q.Running), count(q.Failing), count(q.Overdue), count(q.Dead),
+			count(q.Consumers)})
 	}
 	return strings.Join(statusTable(rows), "") + notes
 }

@@ -21,8 +21,8 @@ func steeringCommands() []command {
 		}),
 		changingJobs(admin.Cancel, 0, command{
 			summary: "remove jobs in any state",
-			about: "The handler of a running job is told to stop.\nA periodic job only leaves out " +
-				"one period." + sparesPeriodic,
+			about: "The handler of a running job is told to stop.\n" +
+				"A periodic job only leaves out one period." + sparesPeriodic,
 		}),
 		changingJobs(admin.Retry, rawqueue.IsDead, command{
 			summary: "make dead jobs due again",

@@ -102,7 +102,8 @@ func (q Queue) HealJobs(ctx context.Context, n *kv.Node) error {
 	return q.healTurns(ctx, n, soon)
 }
 
-// pastDue returns where a scan goes on behind a waiting job, if it wants none that is due by a time.
+// pastDue returns where a scan goes on behind a waiting job, if it wants none that is due by a
+// time.
 func pastDue(place string, by time.Time) string {
 	end := strings.LastIndexByte(place, '/')
 	return max(place, place[:max(0, end-dueDigits)]+dueText(by))

@@ -37,8 +37,8 @@ func (q Queue) Key(place string) []byte { return []byte(string(q) + place) }
 // Place undoes Key.
 func (q Queue) Place(key []byte) string { return string(key[len(q):]) }
 
-// The beginnings of the places of jobs. Their hash tag is the job's ID or its lane, so a job stays in
-// its slot while it waits and runs.
+// The beginnings of the places of jobs. Their hash tag is the job's ID or its lane, so a job stays
+// in its slot while it waits and runs.
 //
 // A consumer of 557936d6 would drop the fields that it does not know. Jobs that need such fields
 // have places of a new kind, which that consumer ignores.

@@ -32,7 +32,8 @@ type Series struct {
 	places []string                  // where it was found
 }
 
-// decodeSeries returns a stopped series for what it cannot read, which must keep no job from ending.
+// decodeSeries returns a stopped series for what it cannot read, which must keep no job from
+// ending.
 func decodeSeries(name string, raw []byte) (p Series) {
 	err := json.Unmarshal(raw, &p)
 	if err == nil {

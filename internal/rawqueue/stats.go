@@ -102,8 +102,8 @@ func (f *figures) readTrouble() {
 	if f.err != nil {
 		return
 	}
-	var items []kv.Item
-	if items, f.err = f.n.GetMany(f.ctx, f.q.keys([]string{failures, losses, Paused})); f.err == nil {
+	items, err := f.n.GetMany(f.ctx, f.q.keys([]string{failures, losses, Paused}))
+	if f.err = err; err == nil {
 		f.Failures, _ = strconv.ParseInt(string(items[0].Value), 10, 64)
 		f.Losses, _ = strconv.ParseInt(string(items[1].Value), 10, 64)
 		f.Paused = items[2].Exists()

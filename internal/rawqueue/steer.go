@@ -43,7 +43,8 @@ func (q Queue) Delete(tx *kv.Tx, id string) error {
 	return err
 }
 
-// cancelledFor is how long the notice of a cancelled try stays, for a consumer that is reconnecting.
+// cancelledFor is how long the notice of a cancelled try stays, for a consumer that is
+// reconnecting.
 const cancelledFor = time.Minute
 
 // Cancel removes a job in any state, and frees its keys.

@@ -34,7 +34,8 @@ func (q Queue) unique(tx *kv.Tx, name string) (uniqueKey, error) {
 
 // remember keeps the key taken for ttl after the end of its job.
 func (u uniqueKey) remember(tx *kv.Tx, ttl time.Duration) {
-	tx.Set(u.key, fmt.Appendf(nil, "%s %d", u.holder, ttl.Milliseconds()), kv.TTL(ttl), kv.Reserved())
+	tx.Set(u.key, fmt.Appendf(nil, "%s %d", u.holder, ttl.Milliseconds()), kv.TTL(ttl),
+		kv.Reserved())
 }
 
 // takeUnique gives a key to a new job, or returns the ID of the job that has it.

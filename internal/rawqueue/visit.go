@@ -12,10 +12,10 @@ import (
 // A lane that has a job to start has a turn, and its head names that turn. A full or empty lane has
 // none, and costs nothing.
 //
-// Whatever may give a lane a job to start rings its bell, and touches neither the head nor the turn.
-// So producers and endings conflict with nobody. Consumers answer the bell, and visit the lane when
-// its turn has come. Both read and write the head, so they happen one after the other. They only
-// peek at the jobs and the seats: what they miss has rung the bell.
+// Whatever may give a lane a job to start rings its bell, and touches neither the head nor the
+// turn. So producers and endings conflict with nobody. Consumers answer the bell, and visit the
+// lane when its turn has come. Both read and write the head, so they happen one after the other.
+// They only peek at the jobs and the seats: what they miss has rung the bell.
 
 func (q Queue) ring(tx *kv.Tx, l Lane, s space) { tx.Add(q.Key(Bells+string(l)), 1, s...) }
 
@@ -82,8 +82,8 @@ func (q Queue) setTurn(tx *kv.Tx, l Lane, old, turn string, s space) {
 // Answer gives the lane of a bell the turn that it needs, and then deletes the bell. It reports
 // false if the bell has rung again meanwhile, and so is still there.
 //
-// The turns of all lanes may not fit into the reserve of a full store. So a lane without one gets it
-// there only if it is due, and if urgent says that few lanes are in line.
+// The turns of all lanes may not fit into the reserve of a full store. So a lane without one gets
+// it there only if it is due, and if urgent says that few lanes are in line.
 func (q Queue) Answer(
 	ctx context.Context, n *kv.Node, bell string, r Rules, urgent bool,
 ) (bool, error) {
@@ -91,7 +91,9 @@ func (q Queue) Answer(
 	if errors.Is(err, kv.ErrNotFound) {
 		return true, nil
 	} else if err == nil {
-		err = n.Transact(ctx, func(tx *kv.Tx) error { return q.answer(tx, LaneAt(bell), r, urgent) })
+		err = n.Transact(ctx, func(tx *kv.Tx) error {
+			return q.answer(tx, LaneAt(bell), r, urgent)
+		})
 	}
 	if err != nil {
 		return false, err

@@ -17,8 +17,14 @@ import (
 var jobActions = map[admin.Action]func(q rawqueue.Queue, tx *kv.Tx, id string) error{
 	admin.Retry: rawqueue.Queue.Retry, admin.RunNow: rawqueue.Queue.RunNow,
 	admin.Cancel: rawqueue.Queue.Cancel,
-	admin.Pause:  func(q rawqueue.Queue, tx *kv.Tx, _ string) error { q.Pause(tx, true); return nil },
-	admin.Resume: func(q rawqueue.Queue, tx *kv.Tx, _ string) error { q.Pause(tx, false); return nil },
+	admin.Pause: func(q rawqueue.Queue, tx *kv.Tx, _ string) error {
+		q.Pause(tx, true)
+		return nil
+	},
+	admin.Resume: func(q rawqueue.Queue, tx *kv.Tx, _ string) error {
+		q.Pause(tx, false)
+		return nil
+	},
 }
 
 // steer does one of the jobActions. A job that is not there does not count as done.
@@ -89,7 +95,8 @@ func Queue(ctx context.Context, n *kv.Node, q rawqueue.Queue) (admin.QueueReport
 		return cmp.Or(lanes[b]-lanes[a], cmp.Compare(a, b))
 	})
 	for _, l := range sorted[:min(len(sorted), longestLanes)] {
-		report.LongestLanes = append(report.LongestLanes, admin.LaneReport{Name: l.Text(), Due: lanes[l]})
+		report.LongestLanes = append(report.LongestLanes,
+			admin.LaneReport{Name: l.Text(), Due: lanes[l]})
 	}
 	return report, err
 }

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// queuesTimeout bounds how long a status reads queues. It judges those that it has read by then.
+	// queuesTimeout bounds how long a status reads queues. It judges those that it has read by
+	// then.
 	queuesTimeout = time.Second
 	// triesToWorry keeps a job that fails once or twice out of the status.
 	triesToWorry = 3
@@ -73,13 +74,14 @@ func (c *reportBuilder) checkQueues() {
 			c.problem(report.VerdictWatch, "jobs_failing").
 				says("The queue %s has %s, with %d failed tries for the worst.", name,
 					words.Count(t.Failing, "failing job"), t.Tries).
-				advises("The queue goes on trying. Look at the errors:").run("jobs list -failing", arg)
+				advises("The queue goes on trying. Look at the errors:").
+				run("jobs list -failing", arg)
 		}
 		if t.Overdue > 0 {
 			c.problem(report.VerdictWatch, "jobs_overdue").
 				says("The queue %s has %s past its Timeout.", name, words.Count(t.Overdue, "job")).
-				advises("A handler ignores its context, and keeps a worker. Restart its host, which "+
-					"names the job in its log. To see the running jobs:").
+				advises("A handler ignores its context, and keeps a worker. Restart its host, "+
+					"which names the job in its log. To see the running jobs:").
 				run("jobs list -state running", arg)
 		}
 		if t.Paused {

@@ -63,7 +63,8 @@ func New(n *kv.Node, readOnly bool) *Handler {
 	return &Handler{node: n, readOnly: readOnly, templates: template.Must(t.Parse(pageText)),
 		origins: http.NewCrossOriginProtection(),
 		// No script runs, so a value or an error can do nothing, whatever it contains.
-		policy: "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) +
+		policy: "default-src 'none'; style-src 'sha256-" +
+			base64.StdEncoding.EncodeToString(sum[:]) +
 			"'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"}
 }
 
@@ -85,7 +86,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !reads && h.readOnly:
 		h.fail(w, r, http.StatusForbidden, "This page only reads.")
 	case h.origins.Check(r) != nil:
-		h.fail(w, r, http.StatusForbidden, "The request comes from another site. Nothing was changed.")
+		h.fail(w, r, http.StatusForbidden,
+			"The request comes from another site. Nothing was changed.")
 	case (name != "" || !reads) && !rawqueue.IsName(name):
 		h.fail(w, r, http.StatusNotFound, "No queue has that name.")
 	case !reads:

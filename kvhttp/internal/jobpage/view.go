@@ -108,8 +108,8 @@ func (h *Handler) readQueue(
 	if v.QueueReport, err = data.Queue(ctx, h.node, q); err != nil {
 		return nil, err
 	}
-	states := map[string]rawqueue.State{"waiting": rawqueue.IsWaiting, "running": rawqueue.IsRunning,
-		"dead": rawqueue.IsDead}
+	states := map[string]rawqueue.State{"waiting": rawqueue.IsWaiting,
+		"running": rawqueue.IsRunning, "dead": rawqueue.IsDead}
 	if tab != "failing" && states[tab] == 0 {
 		if v.Tab = "waiting"; v.Failing > 0 {
 			v.Tab = "failing"
