@@ -52,11 +52,12 @@ type Queue[T any] struct{ *queue }
 
 // queue is the part of a Queue that does not depend on the type of its values.
 type queue struct {
-	name    string
-	store   rawqueue.Queue
-	options Options
-	puts    atomic.Uint32
-	claims  atomic.Int64 // jobs that this process has tried to claim
+	name      string
+	store     rawqueue.Queue
+	options   Options
+	jsonTypes jsonvalue.Types
+	puts      atomic.Uint32
+	claims    atomic.Int64 // jobs that this process has tried to claim
 }
 
 // New declares a queue. A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics
@@ -169,7 +170,7 @@ func checkKey(option, key string) error {
 }
 
 func (q *Queue[T]) encode(v T) ([]byte, error) {
-	data, err := jsonvalue.Marshal(v)
+	data, err := jsonvalue.Marshal(&q.jsonTypes, v)
 	if err != nil {
 		return nil, fmt.Errorf("%w: a job of queue %q: %w", kv.ErrInvalid, q.name, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -55,6 +56,7 @@ type Table[T any] struct {
 
 	keys       tableformat.Layout
 	seen       seenTypes // of the IDs
+	jsonTypes  jsonvalue.Types
 	lastSchema atomic.Pointer[parsedSchema]
 	sweeping   sync.Map // the nodes on which marks are worked off
 }

@@ -38,7 +38,7 @@ func (t *Table[T]) encode(v T) (data []byte, err error) {
 	if t.options.Codec != nil {
 		data, err = t.options.Codec.Encode(v)
 	} else {
-		data, err = jsonvalue.Marshal(v)
+		data, err = jsonvalue.Marshal(&t.jsonTypes, v)
 	}
 	if len(data) > MaxRecordSize {
 		return nil, t.tooLarge(t.id(v), "bytes", MaxRecordSize)

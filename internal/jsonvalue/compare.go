@@ -22,6 +22,7 @@ var (
 const maxDepth = 10000
 
 type comparison struct {
+	types *Types
 	depth int
 	// inField is set below the top of the value.
 	inField bool
@@ -34,7 +35,7 @@ func (c comparison) compare(v, back reflect.Value) error {
 	if c.depth++; c.depth > 2*maxDepth { // a pointer and its target are one level of JSON
 		return errChanged
 	}
-	t := typeOf(v.Type())
+	t := c.types.of(v.Type())
 	if t.decodes || t.encodes && c.inInterface {
 		return c.compareOpaque(t, v, back)
 	}
@@ -68,7 +69,7 @@ func (c comparison) compare(v, back reflect.Value) error {
 // storesNothing reports whether a struct holds something, and has no field to store. Within a
 // larger value, a struct may say with tags that this is meant, and a lock holds nothing of worth.
 func (c comparison) storesNothing(v reflect.Value) bool {
-	if v.IsZero() || hasStoredField(v.Type()) || v.Type().PkgPath() == "sync" {
+	if v.IsZero() || c.hasStoredField(v.Type()) || v.Type().PkgPath() == "sync" {
 		return false
 	}
 	for f, value := range v.Fields() {
@@ -80,9 +81,9 @@ func (c comparison) storesNothing(v reflect.Value) bool {
 }
 
 // hasStoredField does not look behind an embedded pointer, which could lead in a circle.
-func hasStoredField(t reflect.Type) bool {
-	return slices.ContainsFunc(typeOf(t).fields, func(f field) bool {
-		return f.name != "" || f.Type.Kind() == reflect.Pointer || hasStoredField(f.Type)
+func (c comparison) hasStoredField(t reflect.Type) bool {
+	return slices.ContainsFunc(c.types.of(t).fields, func(f field) bool {
+		return f.name != "" || f.Type.Kind() == reflect.Pointer || c.hasStoredField(f.Type)
 	})
 }
 
@@ -110,7 +111,7 @@ func (c comparison) compareEmbedded(v, back reflect.Value) error {
 		}
 		v, back = v.Elem(), back.Elem()
 	}
-	t := typeOf(v.Type())
+	t := c.types.of(v.Type())
 	if c.depth++; t.encodes || c.depth > 2*maxDepth {
 		return c.compare(v, back)
 	}
@@ -136,7 +137,7 @@ func (c comparison) compareOpaque(t *typeInfo, v, back reflect.Value) error {
 		return errChanged
 	}
 	if slices.ContainsFunc(t.fields, func(f field) bool {
-		return f.Anonymous && typeOf(withoutPointer(f.Type)).decodes
+		return f.Anonymous && c.types.of(withoutPointer(f.Type)).decodes
 	}) {
 		for _, f := range t.fields {
 			v, back := v.Field(f.Index[0]), back.Field(f.Index[0])
@@ -216,7 +217,7 @@ func (c comparison) compareElements(v, back reflect.Value) error {
 // checkHeld checks that the JSON has all of a value that an interface holds. A struct comes back as
 // a map, so checkHeld decodes the struct into its own type to compare it.
 func (c comparison) checkHeld(v reflect.Value) error {
-	if !v.IsValid() || v.Kind() != reflect.Struct && typeOf(v.Type()).encodes {
+	if !v.IsValid() || v.Kind() != reflect.Struct && c.types.of(v.Type()).encodes {
 		return nil
 	} else if c.depth++; c.depth > 2*maxDepth {
 		return errChanged

@@ -1,12 +1,3 @@
-// Package jsonvalue encodes the records of tables and the values of jobs. It produces the same
-// bytes as encoding/json, but refuses a value that would come back changed.
-//
-// These differences do not count as a change, because programs rely on them:
-//
-//   - Fields that are unexported or tagged `json:"-"` are left out.
-//   - An empty slice or map may come back as nil.
-//   - What an interface holds comes back in the types of JSON, for example 7 as a float64.
-//   - A type that decodes itself decides what it keeps, as time.Time drops the name of its zone.
 package jsonvalue
 
 import (
@@ -21,16 +12,16 @@ import (
 
 // Marshal returns the JSON of v, or an error that says what would not come back from it. For most
 // types it knows the answer from the type alone, and does not decode.
-func Marshal[T any](v T) ([]byte, error) {
+func Marshal[T any](types *Types, v T) ([]byte, error) {
 	data, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
 	}
-	t := typeOf(reflect.TypeFor[T]())
+	t := types.of(reflect.TypeFor[T]())
 	if t.plain && !bytes.Contains(data, escapedReplacement) && !bytes.Contains(data, replacement) {
 		return data, nil
 	}
-	if err := check(v, data); err != nil {
+	if err := check(types, v, data); err != nil {
 		return nil, err
 	}
 	return data, nil
@@ -42,12 +33,12 @@ var replacement, escapedReplacement = []byte("\ufffd"), []byte(`\ufffd`)
 
 var errNotUTF8 = errors.New("a text that is not UTF-8 would come back changed; use []byte")
 
-func check[T any](v T, data []byte) error {
+func check[T any](types *Types, v T, data []byte) error {
 	var back T
 	if err := json.Unmarshal(data, &back); err != nil {
 		return fmt.Errorf("it could not be decoded again: %w", err)
 	}
-	var c comparison
+	c := comparison{types: types}
 	if err := c.compare(reflect.ValueOf(&v).Elem(), reflect.ValueOf(&back).Elem()); err != nil {
 		return err
 	}

@@ -90,16 +90,16 @@ func (s *salted) UnmarshalJSON([]byte) error  { s.salt = new(int); return nil }
 func accepts[T any](t *testing.T, v T) {
 	t.Helper()
 	want, _ := json.Marshal(v)
-	if got, err := Marshal(v); err != nil || !bytes.Equal(got, want) {
+	if got, err := Marshal(new(Types), v); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%T: got %s, %v, want %s", v, got, err, want)
-	} else if err := check(v, got); err != nil {
+	} else if err := check(new(Types), v, got); err != nil {
 		t.Errorf("%T: the type passes as plain, but the comparison got %v", v, err)
 	}
 }
 
 func refuses[T any](t *testing.T, v T, want string) {
 	t.Helper()
-	if got, err := Marshal(v); err == nil || !strings.Contains(err.Error(), want) {
+	if got, err := Marshal(new(Types), v); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%T: got %s, %v, want an error with %q", v, got, err, want)
 	}
 }
@@ -178,14 +178,14 @@ func TestWhatComesBackIsAccepted(t *testing.T) {
 		"struct": tree{Name: "a"}, "colour": one[colour]{1},
 		"small": float32(0.1), "zeros": json.Number("1.50000000000000000"),
 	})
-	if _, err := Marshal(one[salted]{salted{new(int)}}); err != nil {
+	if _, err := Marshal(new(Types), one[salted]{salted{new(int)}}); err != nil {
 		t.Errorf("a type with a random encoding got %v", err)
 	}
 }
 
 func TestOrdinaryTypesAreNotDecoded(t *testing.T) {
 	for _, v := range []any{&ordinary{}, tree{}, "", struct{}{}, map[string][]time.Time{}} {
-		if !typeOf(reflect.TypeOf(v)).plain {
+		if !new(Types).of(reflect.TypeOf(v)).plain {
 			t.Errorf("%T is not plain, want it to be", v)
 		}
 	}
@@ -203,17 +203,18 @@ func FuzzMarshal(f *testing.F) {
 		if again, _ := json.Marshal(back); !bytes.Equal(data, again) {
 			want = false
 		}
-		if _, err := Marshal(v); (err == nil) != want {
+		if _, err := Marshal(new(Types), v); (err == nil) != want {
 			t.Fatalf("%#v: got %v, want it accepted: %v", v, err, want)
 		}
 	})
 }
 
 func BenchmarkMarshal(b *testing.B) {
+	var types Types
 	v := &ordinary{Name: "Ann Example", Tags: []string{"a", "b"}, At: new(time.Now())}
 	b.Run("checked", func(b *testing.B) {
 		for b.Loop() {
-			_, _ = Marshal(v)
+			_, _ = Marshal(&types, v)
 		}
 	})
 	b.Run("unchecked", func(b *testing.B) {

@@ -27,14 +27,18 @@ type field struct {
 	name string // in JSON; empty for an embedded struct, whose fields take its place
 }
 
-var types sync.Map // from reflect.Type to *typeInfo
+// Types keeps what Marshal has found out about types. Each table and queue has one. The zero value
+// is ready, and it is safe for concurrent use.
+type Types struct {
+	known sync.Map // from reflect.Type to *typeInfo
+}
 
-func typeOf(t reflect.Type) *typeInfo {
-	if info, found := types.Load(t); found {
+func (all *Types) of(t reflect.Type) *typeInfo {
+	if info, found := all.known.Load(t); found {
 		return info.(*typeInfo)
 	}
 	info := &typeInfo{isPlain(t, map[reflect.Type]bool{}), encodes(t), decodes(t), fieldsOf(t)}
-	types.Store(t, info)
+	all.known.Store(t, info)
 	return info
 }
 
