@@ -57,7 +57,7 @@ func readerReads(r kv.Reader, key []byte, want string) []func() error {
 
 // The home shows its part already, so a Reader must not miss the other part.
 func TestAReaderWaitsForAnIntent(t *testing.T) {
-	txSetup{}.run(t, readerWaits)
+	txSetup{}.run(t, func(t *testing.T, r *txRig) { readerWaits(t, r) })
 }
 
 func readerWaits(t *testing.T, r *txRig) {
@@ -88,7 +88,7 @@ func readerWaits(t *testing.T, r *txRig) {
 func TestAReaderBelowItsLevel(t *testing.T) {
 	old := cluster.WithView(cluster.View{Version: 1, Level: uint32(feature.AfterIntents) - 1})
 	setup := txSetup{more: []kvtest.Option{kvtest.WithCoordinator(old)}}
-	setup.run(t, readerWaits)
+	setup.run(t, func(t *testing.T, r *txRig) { readerWaits(t, r) })
 	setup.run(t, func(t *testing.T, r *txRig) {
 		r.set("1", r.key(1, "k/0"), r.key(1, "k/1"))
 		p := r.prepare(r.addToBoth)

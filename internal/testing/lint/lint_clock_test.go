@@ -13,7 +13,8 @@ import (
 
 // lintByClusterTime are the packages that store times, or compare them between hosts. They take the
 // time from Node.Now, and measure durations with clock.Start.
-var lintByClusterTime = []string{"kvarchive", "kvcache", "kvlock", "kvqueue", "kvtable"}
+var lintByClusterTime = []string{"kvarchive", "kvcache", "kvlock", "kvqueue", "kvtable",
+	"internal/rawqueue", "internal/rawtable", "internal/tableformat"}
 
 // lintOwnClock lists the files and packages that may use this machine's wall clock, with the reason.
 var lintOwnClock = map[string]string{
