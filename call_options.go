@@ -125,8 +125,8 @@ func (linearizable) applyScan(o *node.ScanOptions) { o.Linearizable = true }
 // not for the whole scan, nor for a page.
 //
 // While a transaction across groups commits, the read waits for its keys, and a scan for all keys
-// in its range. After Options.Patience the wait ends with ErrNoOwner. Other reads show the old
-// value at once.
+// in its range. After Options.Patience the wait ends with ErrNoOwner. Node.Reader waits
+// likewise. Other reads show the old value at once.
 func Linearizable() ReadScanOption { return linearizable{} }
 
 type stale time.Duration

@@ -371,7 +371,7 @@ func ExampleOnce() {
 		log.Fatal(err)
 	}
 	defer n.Close()
-	id := kv.NewRequestID() // before the first try
+	id := n.NewRequestID() // before the first try
 	balance, err := n.Add(ctx, []byte("balance"), 10, kv.Once(id))
 	fmt.Println(balance, err)
 	fmt.Println(n.Add(ctx, []byte("balance"), 10, kv.Once(id)))

@@ -26,8 +26,8 @@ import (
 // returned as it is. A read that fails with another error than ErrNotFound spoils the run, even if
 // f ignores that.
 //
-// Readers other than transactions, snapshots and Linearizable ones may see one group's part a
-// moment before another's.
+// Reads other than those of transactions, snapshots, Node.Reader and Linearizable may see one
+// group's part a moment before another's.
 //
 // A transaction writes at most what one Batch holds, and 32 MiB if it spans groups. It reads at
 // most 65,536 keys of 8 MiB in all, and has at most 64 scans. Beyond that it fails with

@@ -64,7 +64,7 @@ func Example() {
 	cursor := ""
 	page, err := byJoined.List(n.Reader(ctx), kvtable.Query{
 		Prefix:  kvtable.K("red"),
-		Since:   kvtable.K(time.Now().AddDate(0, -1, 0)),
+		Since:   kvtable.K(n.Now().AddDate(0, -1, 0)),
 		Reverse: true, // the newest first
 		Limit:   20,
 		After:   cursor, // page.Next of the page before, or ""

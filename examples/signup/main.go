@@ -38,7 +38,7 @@ var (
 func signUp(ctx context.Context, n *kv.Node, email string) error {
 	_, domain, _ := strings.Cut(email, "@")
 	return n.Transact(ctx, func(tx *kv.Tx) error {
-		if err := users.Insert(tx, User{domain, email, time.Now()}); err != nil {
+		if err := users.Insert(tx, User{domain, email, tx.Now()}); err != nil {
 			return err
 		}
 		return welcomes.Put(tx, email)

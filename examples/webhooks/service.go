@@ -66,7 +66,7 @@ func (s Service) PutEndpoint(ctx context.Context, tenant string, e Endpoint) err
 // the event's ID does nothing, so a client may repeat it after any error.
 func (s Service) Publish(ctx context.Context, tenant string, e Event) error {
 	return s.ofTenant(ctx, tenant, func(tx *kv.Tx, t Tenant) error {
-		e.Tenant, e.Made = t.ID, time.Now()
+		e.Tenant, e.Made = t.ID, tx.Now()
 		if err := events.Insert(tx, e); errors.Is(err, kvtable.ErrExists) {
 			return nil
 		} else if err != nil {
