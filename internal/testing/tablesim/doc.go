@@ -7,11 +7,14 @@
 // tables of odd seeds are partitioned. In a second table, DeleteAll and Check run beside the
 // writers.
 //
-// Producers put jobs, and consumers on all nodes fail, panic, stall and stop. In the end, what each
-// job has written with Done is there exactly once, and no period has completed twice.
+// A producer puts jobs with and without lanes, cancels them, and pauses the queue. Consumers on all
+// nodes fail, panic, snooze, stall and stop. No lane may have more running jobs than PerLane. In
+// the end the queue must drain. Each job is then either cancelled, or what it has written with Done
+// is there exactly once. No period has completed twice.
 //
 // The faults are kills, cut links, splits and cancelled callers. Seeds from 2,000,000 on run on
-// package kvhost, with the faults of rig.Fleet. In this directory:
+// package kvhost, with the faults of rig.Fleet. In a third of those, one wall clock jumps. In this
+// directory:
 //
 //	go test                                            a few seeds of both kinds
 //	go test -first 1 -seeds 3000 -cpu 1 -timeout 0 -v  many

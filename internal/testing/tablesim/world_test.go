@@ -51,7 +51,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Log(total.counts)
 	for _, what := range []string{exactQueries, looseQueries, exactSums, looseSums, jobsDone,
-		refusedAsTaken} {
+		fullLanes, refusedAsTaken} {
 		if *seedCount > 1 && total.counts[what] == 0 {
 			t.Errorf("the seeds had no %s", what)
 		}
@@ -162,10 +162,14 @@ func (w *world) open() {
 	if w.seed >= rig.FirstHostSeed {
 		p := rig.DrawPlan(w.r)
 		p.Spread, p.Archive, w.size = true, false, rig.Peers+1
+		var clocks *rand.Rand
+		if w.seed%3 == 0 {
+			clocks = w.random()
+		}
 		w.fleet = rig.NewFleet(w.t, p, rig.Simulation{Network: w.net, Trace: &w.trace,
 			Schedule: &w.schedule, HealLinks: w.heal, Count: w.count, Ending: func(int) {},
-			Configure: func(int, *kvhost.Options) {},
-			Started:   func(i int) { w.started(i, w.fleet.Node(i)) }})
+			Configure: func(int, *kvhost.Options) {}, Clocks: clocks,
+			Started: func(i int) { w.started(i, w.fleet.Node(i)) }})
 		w.fleet.Open()
 	} else {
 		w.size = 4
