@@ -45,10 +45,13 @@ func (c *consumer) isolate() (next time.Duration, isolates bool) {
 
 // noteSuspects learns from a claim of a suspect that waits, or that is about to run.
 func (c *consumer) noteSuspects(r claimResult) {
+	patience := drainLeases * min(c.options.Lease, time.Hour)
 	if r.suspect != "" {
-		c.isolation = isolation{suspect: r.suspect,
-			until: c.age() + drainLeases*min(c.options.Lease, time.Hour)}
+		c.isolation = isolation{suspect: r.suspect, until: c.age() + patience}
 	} else if len(r.taken) > 0 && r.taken[0].IsSuspect() {
-		c.isolation = isolation{token: r.taken[0].Place, until: c.age() + c.overdueAfter()}
+		if c.options.Timeout > 0 { // otherwise it is never overdue, but it may hang all the same
+			patience = c.overdueAfter()
+		}
+		c.isolation = isolation{token: r.taken[0].Place, until: c.age() + patience}
 	}
 }

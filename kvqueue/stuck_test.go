@@ -280,3 +280,19 @@ func TestHTMLCountsAtItsOwnSize(t *testing.T) {
 		}
 	})
 }
+
+func TestASuspectThatHangsDoesNotHoldUpItsConsumer(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d := New[string]("q", Options{Lease: time.Second}), newDiary()
+		key := fmt.Appendf(q.Prefix(), "j/w/%017d/{a}", 0)
+		must(t, n.Set(t.Context(), key, []byte(`1 {"lost":2} "hangs"`)))
+		put(t, n, q, "next")
+		work(n, q, 2, func(ctx context.Context, j *Job[string]) error {
+			d.note(j.Value)
+			<-ctx.Done()
+			return nil
+		})
+		time.Sleep(12 * time.Second)
+		d.has(t, "0s hangs", "10s next")
+	})
+}
