@@ -46,3 +46,17 @@ func TestCronAndEveryShareAName(t *testing.T) {
 		}
 	})
 }
+
+func TestCronRunsOnceAfterARollback(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d, ctx := New[string]("q", Options{}), newDiary(), t.Context()
+		cron := Schedule{Cron: "1 0 * * *"}
+		must(t, q.Repeat(ctx, n, "p", cron, "cron"))
+		// Repeat of v0.4 does not see that series, and writes its own.
+		must(t, n.Set(ctx, q.store.Key("p/p"), []byte(`{"every":3600000000000,"value":"old"}`)))
+		must(t, q.Repeat(ctx, n, "p", cron, "cron"))
+		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })
+		time.Sleep(70 * time.Second)
+		d.has(t, "60s cron")
+	})
+}

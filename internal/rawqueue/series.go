@@ -30,6 +30,7 @@ type Series struct {
 	next   func(time.Time) time.Time // nil if there is no such series
 	space  space                     // for writing it and its run
 	places []string                  // where it was found
+	hidden string                    // the ID of the run of the other kind, if both have the name
 }
 
 // decodeSeries returns a stopped series for what it cannot read, which must keep no job from
@@ -76,6 +77,9 @@ func (q Queue) series(tx *kv.Tx, name string) (Series, error) {
 		return decodeSeries(name, nil), err
 	}
 	p := decodeSeries(name, items[0].Value)
+	if len(items) > 1 {
+		p.hidden = decodeSeries(name, items[1].Value).Job
+	}
 	for _, it := range items {
 		p.places = append(p.places, q.Place(it.Key))
 	}
@@ -112,6 +116,12 @@ func (q Queue) seriesWithRun(tx *kv.Tx, name string) (p Series, run Job, err err
 }
 
 func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
+	// The hidden series ends here. Its next run must too, or that period could get a second one.
+	if run, err := q.find(tx, p.hidden); err != nil {
+		return err
+	} else if run.State() == IsWaiting && run.Period.After(tx.Now()) {
+		q.discard(tx, run)
+	}
 	var raw bytes.Buffer
 	e := json.NewEncoder(&raw)
 	e.SetEscapeHTML(false) // or the value could outgrow the limit of a job
