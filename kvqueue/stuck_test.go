@@ -296,3 +296,19 @@ func TestASuspectThatHangsDoesNotHoldUpItsConsumer(t *testing.T) {
 		d.has(t, "0s hangs", "10s next")
 	})
 }
+
+func TestStopRepeatingKeepsARetriedRun(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, ctx := New[string]("q", Options{Tries: 1}), t.Context()
+		must(t, q.Repeat(ctx, n, "p", Schedule{Every: time.Second}, ""))
+		term, stop := context.WithTimeout(ctx, 1500*time.Millisecond)
+		defer stop()
+		_ = q.Work(term, n, 1, func(context.Context, *Job[string]) error { return errors.New("no") })
+		id := deadJobs(t, n, q)[0].ID
+		must(t, steer(t, n, q.Retry, id))
+		must(t, q.StopRepeating(ctx, n, "p"))
+		if got := list(t, n, q, Filter{}); len(got) != 1 || got[0].ID != id {
+			t.Errorf("got %+v, want only the retried run", got)
+		}
+	})
+}

@@ -185,7 +185,8 @@ func (q Queue) StopRepeating(tx *kv.Tx, name string) error {
 	if err != nil || p.Stopped {
 		return err
 	}
-	if run.State() == IsWaiting && run.Failed+run.Lost == 0 {
+	// Only its error tells a run that was dead, and is retried, from one that has not begun.
+	if run.State() == IsWaiting && run.Failed+run.Lost == 0 && run.Error == "" {
 		q.remove(tx, run)
 		p.Job = ""
 	}
