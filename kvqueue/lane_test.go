@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -212,5 +213,30 @@ func TestAStoreThatIsFullOfLanesDrains(t *testing.T) {
 		})
 		defer func() { t.Log(done.Load(), "of", jobs-1, "jobs have run") }()
 		within(t, 3*time.Minute, "all jobs", func() bool { return done.Load() == jobs-1 })
+	})
+}
+
+func TestVisitsOutOfTurnKeepPerLane(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, first := New[int]("q", Options{}), true
+		put(t, n, q, 1, Lane("a"))
+		lane, _ := laneOf("a")
+		visit := func(tx *kv.Tx, consumer string) error {
+			_, err := q.store.Visit(tx, rawqueue.Claim{Consumer: consumer}, rawqueue.Visit{
+				Rules: rawqueue.Rules{Now: n.Now(), PerLane: 1}, Lane: lane, Count: 1, Alone: true})
+			return err
+		}
+		transact(t, n, func(tx *kv.Tx) error {
+			err := visit(tx, "slow")
+			if first { // meanwhile another consumer finds another job at the front
+				first = false
+				put(t, n, q, 2, Lane("a"), At(time.Time{}))
+				transact(t, n, func(tx *kv.Tx) error { return visit(tx, "quick") })
+			}
+			return err
+		})
+		if got := list(t, n, q, Filter{State: Running}); len(got) > 1 {
+			t.Errorf("got the running jobs %+v, want at most one", got)
+		}
 	})
 }

@@ -152,6 +152,8 @@ func (q Queue) Visit(tx *kv.Tx, c Claim, v Visit) (t Taken, _ error) {
 			err = nil
 		}
 		return t, err
+	} else if old == "" { // two visits that both find no head would not conflict
+		return t, nil
 	}
 	s, err := q.look(tx, v.Lane, v.Rules, v.Count+1)
 	if err != nil {
