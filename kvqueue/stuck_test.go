@@ -275,7 +275,7 @@ func TestHTMLCountsAtItsOwnSize(t *testing.T) {
 		must(t, q.Repeat(t.Context(), n, "p", Schedule{Every: time.Second}, page))
 		got := make(chan string, 9)
 		work(n, q, 1, func(_ context.Context, j *Job[string]) error { got <- j.Value; return nil })
-		if <-got != page || <-got != page {
+		if first, second := <-got, <-got; first != page || second != page {
 			t.Error("got another value")
 		}
 	})

@@ -123,7 +123,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	o = o.withDefaults()
 	c := &Coordinator{opts: o, log: o.Logger, clock: clock.New(),
 		links: map[transport.Peer]*wire.Link{}, handingOver: make(chan struct{}, 1)}
-	*private.Of(c) = clustertime.New(private.Of(&o).Wall)
+	*private.Of(&c.timeSource) = clustertime.New(private.Of(&o).Wall)
 	c.claims.opened, c.claims.last = time.Now(), map[Peer]heardClaim{}
 	c.restarted, c.changes, c.wake = make(chan struct{}, 1), make(chan struct{}, 1),
 		make(chan struct{}, 1)

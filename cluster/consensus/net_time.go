@@ -16,7 +16,7 @@ import (
 // timeSource is where a node finds that clock. The alias keeps the embedded field unexported.
 type timeSource = private.Part[*clustertime.Clock]
 
-func (c *Coordinator) time() *clustertime.Clock { return *private.Of(c) }
+func (c *Coordinator) time() *clustertime.Clock { return *private.Of(&c.timeSource) }
 
 func (c *Coordinator) keepTime() {
 	c.time().Run(c.ctx, clustertime.Env{Voters: c.timeVoters, Ask: c.askTime, Logger: c.log})
