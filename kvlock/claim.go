@@ -107,7 +107,7 @@ func (c *claim) removeValue(ctx context.Context, value []byte) error {
 
 // retire makes the lock last until t with the value done, or fails with ErrConflict.
 func (c *claim) retire(ctx context.Context, done []byte, t time.Time) error {
-	err := c.node.CompareAndSet(ctx, c.keys.lock, c.value, done, kv.ExpireAt(t))
+	err := c.node.CompareAndSet(ctx, c.keys.lock, c.value, done, kv.ExpireAt(t), kv.Reserved())
 	if errors.Is(err, kv.ErrFull) { // only the same value needs no room
 		err = c.node.CompareAndSet(ctx, c.keys.lock, c.value, c.value, kv.ExpireAt(t))
 	}

@@ -328,6 +328,8 @@ func TestLockLastsInAFullStore(t *testing.T) {
 				is(t, job.ReleaseAt(ctx, time.Now().Add(5*time.Second)), nil)
 				is(t, job.Release(ctx), nil)
 				is(t, l.Release(ctx), nil)
+				_, err = TryAcquire(ctx, n, "job", time.Second) // must not shorten it to its TTL
+				is(t, err, ErrHeld)
 				time.Sleep(4 * time.Second)
 				_, err = TryAcquire(ctx, n, "job", time.Second)
 				is(t, err, ErrHeld)
