@@ -90,9 +90,12 @@ type Coordinator struct {
 	turn    atomic.Uint64                  // which voter to ask first while the leader is unknown
 	elected wait.Event                     // Raft has learned of a leader
 	served  wait.Event                     // the peer in leader has carried out a request
-	linksMu sync.Mutex
-	links   map[transport.Peer]*wire.Link
-	remove  func()
+	// watched is the stream of a passive coordinator, or nil. rewatched is notified of a new one.
+	watched   atomic.Pointer[watchedVoter]
+	rewatched wait.Event
+	linksMu   sync.Mutex
+	links     map[transport.Peer]*wire.Link
+	remove    func()
 
 	ctx    context.Context // for everything that runs
 	cancel context.CancelFunc

@@ -96,7 +96,12 @@ func (w *passiveWatch) watchAt(p transport.Peer) error {
 		if err = c.publishFrame(p, f); err == nil {
 			c.leader.Store(leader)
 		}
+		if err == nil && !ours {
+			c.watched.Store(&watchedVoter{watcher, watching})
+			c.rewatched.Notify()
+		}
 	}
+	c.watched.Store(nil)
 	return err
 }
 

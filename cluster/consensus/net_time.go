@@ -19,7 +19,42 @@ type timeSource = private.Part[*clustertime.Clock]
 func (c *Coordinator) time() *clustertime.Clock { return *private.Of(&c.timeSource) }
 
 func (c *Coordinator) keepTime() {
-	c.time().Run(c.ctx, clustertime.Env{Voters: c.timeVoters, Ask: c.askTime, Logger: c.log})
+	env := clustertime.Env{Voters: c.timeVoters, Ask: c.askTime, Logger: c.log}
+	if c.opts.Passive {
+		env.AskWatched = c.askWatchedTime
+	}
+	c.time().Run(c.ctx, env)
+}
+
+// watchedVoter is the stream on which a passive coordinator gets its views.
+type watchedVoter struct {
+	*wire.Watcher
+	open context.Context // ends with the stream
+}
+
+// askWatchedTime asks over that stream, because hundreds of workers should not each keep another.
+func (c *Coordinator) askWatchedTime(
+	ctx context.Context, question []byte, sending func(),
+) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.silenceTimeout())
+	defer cancel()
+	for {
+		next := c.rewatched.Wait()
+		if w := c.watched.Load(); w != nil {
+			defer context.AfterFunc(w.open, cancel)()
+			sending()
+			return timeIn(w.Ask(ctx, c.timeRequest(), question))
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (c *Coordinator) timeRequest() wire.Request {
+	return wire.Request{Kind: wire.AskTime, Generation: c.generation()}
 }
 
 // timeVoters returns whom to ask for the time. The leader is always among them, so a host that can
@@ -46,7 +81,12 @@ func (c *Coordinator) askTime(
 		return nil, err
 	}
 	sending()
-	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskTime, Generation: c.generation()}, question)
+	rep, _ := l.Ask(ctx, c.timeRequest(), question)
+	return timeIn(rep)
+}
+
+// timeIn returns the body of an answer to a request for the time.
+func timeIn(rep wire.Reply) ([]byte, error) {
 	switch {
 	case rep.Err != nil || rep.Code == wire.CodeOK:
 		return rep.Body, rep.Err

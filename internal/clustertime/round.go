@@ -29,8 +29,10 @@ type Env struct {
 	Voters func() (others []string, votes bool)
 	// Ask returns what a voter's Clock.Answer has returned. It must have a time-out of its own, and
 	// call sending just before the question leaves, so that a dial does not count as a delay.
-	Ask    func(ctx context.Context, voter string, question []byte, sending func()) ([]byte, error)
-	Logger hclog.Logger
+	Ask func(ctx context.Context, voter string, question []byte, sending func()) ([]byte, error)
+	// AskWatched, if set, asks the one voter to which this host has a stream anyway.
+	AskWatched func(ctx context.Context, question []byte, sending func()) ([]byte, error)
+	Logger     hclog.Logger
 }
 
 // Run keeps the clock up to date until ctx ends.
@@ -85,18 +87,33 @@ func (a *asker) round(ctx context.Context) {
 		a.poll(ctx, began, others, poll{voters: len(others) + 1, walls: []span{own}})
 		return
 	}
-	// There may be hundreds of hosts without a vote. One voter is enough to confirm their time.
-	if s := a.state.Load(); len(others) > 0 && s.source != unknown && began.continues(s.heard) {
-		var p poll
-		p.add(a.ask(ctx, others[a.turn%len(others)]))
-		b, helped := decide(s.belief, p)
-		if helped && b.source == s.source && (b.source == ownClock || b.agrees(s.span)) {
-			a.publish(func(s *state) { s.belief, s.heard = b, began })
-			return
-		}
-		a.turn++
+	if !a.askOne(ctx, began, others) {
+		a.poll(ctx, began, others, poll{})
 	}
-	a.poll(ctx, began, others, poll{})
+}
+
+// askOne reports whether one voter's answer is enough for a host without a vote, of which there may
+// be hundreds. It is not after a jump of the wall clock, nor if it would change the host's time.
+func (a *asker) askOne(ctx context.Context, began reading, voters []string) bool {
+	s, watches := a.state.Load(), a.env.AskWatched != nil
+	starts := watches && s.source == unknown
+	if len(voters) == 0 || !starts && !began.continues(s.heard) {
+		return false
+	}
+	var p poll
+	if watches {
+		p.add(a.measure(ctx, a.env.AskWatched))
+	} else {
+		p.add(a.ask(ctx, voters[a.turn%len(voters)]))
+	}
+	b, helped := decide(s.belief, p)
+	same := b.source == s.source && (b.source == ownClock || b.agrees(s.span))
+	if helped && (same || starts && b.source == agreed) {
+		a.publish(func(s *state) { s.belief, s.heard = b, began })
+		return true
+	}
+	a.turn++
+	return watches && !helped // the watch moves on to another voter by itself
 }
 
 // poll asks voters at the same time, and publishes what follows from their answers. It does not
@@ -157,8 +174,16 @@ type answer struct {
 }
 
 func (a *asker) ask(ctx context.Context, voter string) answer {
+	return a.measure(ctx, func(ctx context.Context, question []byte, sending func()) ([]byte, error) {
+		return a.env.Ask(ctx, voter, question, sending)
+	})
+}
+
+func (a *asker) measure(
+	ctx context.Context, ask func(context.Context, []byte, func()) ([]byte, error),
+) answer {
 	sent := a.read().mono
-	body, err := a.env.Ask(ctx, voter, a.question(), func() { sent = a.read().mono })
+	body, err := ask(ctx, a.question(), func() { sent = a.read().mono })
 	if err != nil {
 		return answer{err: err}
 	}

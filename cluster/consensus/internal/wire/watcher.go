@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/transport"
@@ -22,6 +23,16 @@ type Watcher struct {
 	timeout func() time.Duration // how long the voter may be silent, or know no leader
 	heard   time.Time            // when the voter was last heard
 	follows time.Time            // when the voter last knew a leader
+
+	sending  chan struct{} // holds a token while a frame is sent
+	asked    atomic.Uint64 // counts the calls of Ask
+	question atomic.Pointer[question]
+}
+
+// question is the request of Ask that waits for its answer.
+type question struct {
+	id     uint64
+	answer chan Reply
 }
 
 var (
@@ -35,13 +46,14 @@ const WatchID = 1
 // NewWatcher returns a Watcher for a stream on which the caller has sent AskWatch.
 func NewWatcher(s transport.Stream, timeout func() time.Duration) *Watcher {
 	now := time.Now()
-	return &Watcher{s: s, arrived: newArrivals(s), timeout: timeout, heard: now, follows: now}
+	return &Watcher{s: s, arrived: newArrivals(s), timeout: timeout, heard: now, follows: now,
+		sending: make(chan struct{}, 1)}
 }
 
 // Next returns the next frame that shows a view, or that refuses to.
 func (w *Watcher) Next(ctx context.Context) (transport.Frame, error) {
-	for {
-		rctx, cancel := context.WithTimeout(ctx, w.timeout()/pingsPerTimeout)
+	for quiet := time.Now(); ; {
+		rctx, cancel := context.WithDeadline(ctx, quiet.Add(w.timeout()/pingsPerTimeout))
 		f, err := w.s.Recv(rctx)
 		cancel()
 		switch {
@@ -52,7 +64,11 @@ func (w *Watcher) Next(ctx context.Context) (transport.Frame, error) {
 				w.follows = w.heard
 				return f, err
 			}
-			if w.OnPing != nil {
+			if id > WatchID { // it says nothing of the leader, so it puts off no ping
+				w.deliver(id, Reply{Code: c, Body: f.Body})
+				continue
+			}
+			if quiet = w.heard; w.OnPing != nil {
 				w.OnPing(c, f.Body)
 			}
 			if c != CodeNotLeader || len(f.Body) > 0 {
@@ -72,6 +88,30 @@ func (w *Watcher) Next(ctx context.Context) (transport.Frame, error) {
 		if err := w.ping(ctx); err != nil {
 			return f, err
 		}
+		quiet = time.Now()
+	}
+}
+
+// Ask sends a request over the same stream, while another goroutine calls Next. A later call takes
+// the place of one that still waits.
+func (w *Watcher) Ask(ctx context.Context, r Request, body []byte) Reply {
+	q := &question{WatchID + w.asked.Add(1), make(chan Reply, 1)}
+	w.question.Store(q)
+	r.ID, r.Timeout = q.id, TimeLeft(ctx, DefaultTimeout)
+	if err := w.send(ctx, transport.Frame{Head: r.Head(), Body: body}); err != nil {
+		return Reply{Err: err}
+	}
+	select {
+	case rep := <-q.answer:
+		return rep
+	case <-ctx.Done():
+		return Reply{Err: ctx.Err()}
+	}
+}
+
+func (w *Watcher) deliver(id uint64, rep Reply) {
+	if q := w.question.Load(); q != nil && q.id == id && w.question.CompareAndSwap(q, nil) {
+		q.answer <- rep
 	}
 }
 
@@ -98,5 +138,15 @@ func (w *Watcher) Greet(ctx context.Context) error {
 func (w *Watcher) ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout())
 	defer cancel()
-	return w.s.Send(ctx, pingFrame())
+	return w.send(ctx, pingFrame())
+}
+
+func (w *Watcher) send(ctx context.Context, f transport.Frame) error {
+	select {
+	case w.sending <- struct{}{}:
+		defer func() { <-w.sending }()
+		return w.s.Send(ctx, f)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
