@@ -59,8 +59,8 @@ func (h *holder) beginMerge(ctx context.Context) {
 	if h.merge != nil || h.mergeFailed.Elapsed() < h.mergePause {
 		return
 	}
-	m := &merge{began: h.node.Now(), took: clock.Start(), after: h.counts.others, ended: make(chan struct{}),
-		parts: map[cluster.GroupID]*mergePart{}}
+	m := &merge{began: h.node.Now(), took: clock.Start(), after: h.counts.others,
+		ended: make(chan struct{}), parts: map[cluster.GroupID]*mergePart{}}
 	for _, c := range h.last.Chains {
 		// Chains that will soon be due come along, because a sweep reads a manifest for each merge.
 		if due((h.maxSteps + 1) / 2)(c) {
@@ -165,6 +165,7 @@ func (h *holder) endMerge() {
 	h.findings.report(mergeFails, m.err)
 	if m.err != nil {
 		h.log.Warn("a merge of the archive has failed", "error", m.err)
-		h.mergeFailed, h.mergePause = clock.Start(), wait.Double(m.took.Elapsed(), 6*h.Every, time.Hour)
+		h.mergeFailed = clock.Start()
+		h.mergePause = wait.Double(m.took.Elapsed(), 6*h.Every, time.Hour)
 	}
 }

@@ -25,8 +25,8 @@
 //
 // # What depends on clocks
 //
-// A lock expires by the cluster's time (kv.Node.Now). Its holder counts nine tenths of the TTL on its
-// own clock, from before the last renewal, and then ends [Lock.Context]. That happens before
+// A lock expires by the cluster's time (kv.Node.Now). Its holder counts nine tenths of the TTL on
+// its own clock, from before the last renewal, and then ends [Lock.Context]. That happens before
 // anybody else gets the lock, provided that:
 //
 //   - the cluster's time does not jump, and differs between primaries by less than a tenth of the

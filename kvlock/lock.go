@@ -127,8 +127,8 @@ func (l *Lock) Release(ctx context.Context) error {
 // After another error the lock expires at t, or after its TTL. After nil, further calls of Release
 // and ReleaseAt do nothing.
 //
-// In a store that is full even for kv.Reserved, it only moves the lock's expiry. The guard then holds
-// until t, and a renewal that is still on its way, or a waiter, may set the expiry back to the TTL.
+// In a store that is full even for kv.Reserved, it only moves the lock's expiry. The guard then
+// holds until t, and a late renewal or a waiter may set the expiry back to the TTL.
 func (l *Lock) ReleaseAt(ctx context.Context, t time.Time) error {
 	keep := t.Sub(l.claim.node.Now())
 	if keep <= 0 {

@@ -79,7 +79,8 @@ func (l *Locker) claim(ctx context.Context, job string, due time.Time) error {
 	_, err := l.node.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
 		last, err := strconv.ParseInt(string(old.Value), 10, 64)
 		// A run that lies further ahead than any call waits was noted by a clock that was wrong.
-		if since := due.Sub(time.Unix(0, last)); err == nil && since < l.tolerance && since > -remember {
+		since := due.Sub(time.Unix(0, last))
+		if err == nil && since < l.tolerance && since > -remember {
 			return ErrTaken
 		}
 		b.Set(key, strconv.AppendInt(nil, due.UnixNano(), 10), kv.TTL(l.tolerance+remember))

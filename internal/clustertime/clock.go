@@ -59,7 +59,7 @@ func Own(wall func() time.Time) *Clock {
 	return c
 }
 
-// The limits of a Unix time, in 1938 and 2223. The difference between two such times fits a Duration.
+// The limits of a Unix time, in 1938 and 2223. The difference of two such times fits a Duration.
 const minUnix, maxUnix = -1e18, 8e18
 
 func limited(unix int64) time.Duration { return time.Duration(min(max(unix, minUnix), maxUnix)) }

@@ -120,8 +120,8 @@ func (p poll) median() (bounds span, counted, agree bool) {
 	return span{min(first.lo, last.lo), max(first.hi, last.hi)}, true, first.agrees(last)
 }
 
-// anchor ties a held time to the nearest wall clock, if that agrees with it. Otherwise the time would
-// drift with the host's monotonic clock for as long as the third voter is down.
+// anchor ties a held time to the nearest wall clock, if that agrees with it. Otherwise the time
+// would drift with the host's monotonic clock for as long as the third voter is down.
 func (p poll) anchor(held belief) belief {
 	nearest := slices.MinFunc(p.walls, func(a, b span) int {
 		return cmp.Compare((a.middle() - held.middle()).Abs(), (b.middle() - held.middle()).Abs())

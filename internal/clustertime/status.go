@@ -90,7 +90,9 @@ func (all *callers) note(id string, offset time.Duration) {
 }
 
 func (all *callers) dropOld() {
-	maps.DeleteFunc(all.wrong, func(_ string, c caller) bool { return time.Since(c.asked) > callerLife })
+	maps.DeleteFunc(all.wrong, func(_ string, c caller) bool {
+		return time.Since(c.asked) > callerLife
+	})
 }
 
 // WrongCallers returns the offsets of the hosts with wrong clocks that ask this voter, by ID.

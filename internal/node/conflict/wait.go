@@ -210,7 +210,9 @@ func (t *Table) arrive(a *asker, now time.Time) {
 }
 
 // ageAt returns the age of a call that began at a reading of time.Now.
-func (t *Table) ageAt(at time.Time) int64 { return t.o.Time.Latest().Add(-time.Since(at)).UnixNano() }
+func (t *Table) ageAt(at time.Time) int64 {
+	return t.o.Time.Latest().Add(-time.Since(at)).UnixNano()
+}
 
 // woundIfOlder has an intent aborted if the request is older.
 func (t *Table) woundIfOlder(a *asker, in *holder) {

@@ -18,7 +18,7 @@ var (
 		"derive the expiry from Node.Now again", kverr.ErrRecovering)
 )
 
-// NeedTime waits until a voter has told this host the time, as long as a request waits for a primary.
+// NeedTime waits until a voter has told this host the time, within the time-out of a request.
 func (sh *Shared) NeedTime(ctx context.Context) error {
 	if sh.cfg.Time.IsKnown() {
 		return nil

@@ -79,7 +79,8 @@ func (srv *Server) Expire(
 	}
 	// Readers must not keep an entry alive for long: it may be that of a lock.
 	if held := srv.table.Holds(slot, key); held == conflict.Prepared ||
-		held == conflict.Locked && srv.cfg.Earliest()-cur.ExpiresAt < conflict.LockLimit.Milliseconds() {
+		held == conflict.Locked &&
+			srv.cfg.Earliest()-cur.ExpiresAt < conflict.LockLimit.Milliseconds() {
 		return 0, false, errHeld
 	}
 	// A commit on a full disk would fail the node.

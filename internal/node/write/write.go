@@ -34,7 +34,8 @@ func (srv *Server) Write(
 	if len(ops) == 0 {
 		return cluster.Version{}, nil
 	}
-	if o.Hops == 0 && slices.ContainsFunc(ops, func(op request.Op) bool { return op.ExpiresAt != 0 }) {
+	dated := func(op request.Op) bool { return op.ExpiresAt != 0 }
+	if o.Hops == 0 && slices.ContainsFunc(ops, dated) {
 		if err := srv.state.CheckCallersTime(ctx); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}

@@ -37,7 +37,8 @@ func (c *reportBuilder) checkClocks() {
 		if offset.Abs() >= clustertime.WrongFrom {
 			c.problem(report.VerdictWatch, "wrong_clock", host).
 				says("The clock of %s is %s %s the cluster's time. The store does not go by it, "+
-					"but your own code and TLS do.", host, words.Duration(offset.Abs().Seconds()), way).
+					"but your own code and TLS do.",
+					host, words.Duration(offset.Abs().Seconds()), way).
 				advises("Check the time service (NTP) of that machine. It needs no restart:").
 				run("status")
 		}
