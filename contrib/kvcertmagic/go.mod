@@ -6,7 +6,7 @@ replace github.com/hessonite/kv => ../../
 
 require (
 	github.com/caddyserver/certmagic v0.25.6
-	github.com/hessonite/kv v0.0.0-20270103094741-557936d6ee81
+	github.com/hessonite/kv v0.0.0-20270104034012-d89329c5da1e
 )
 
 require (
