@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The tests of kvtable and cmd/kvctl have the golden files, and check what is written.
+// The tests of kvtable and internal/kvctl have the golden files, and check what is written.
 
 func FuzzRecord(f *testing.F) {
 	f.Add("a#", []byte(`1 2 $1u a# $2m !b42# b# $ {"ID":"a $ b"}`))

@@ -5,5 +5,5 @@
 // journals, with and without encryption.
 //
 // Each folder in testdata is one release. The script generate there adds the next one. The tests
-// that open the data are here, in kvhost and in cmd/kvctl.
+// that open the data are here, in kvhost and in internal/kvctl.
 package compat

@@ -43,7 +43,7 @@ func TestLintNoWallClock(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachPackage(t, func(s *lintSource) {
-		if lintMatches(s.name(), append([]string{"cmd/..."}, lintForTests...)...) {
+		if lintMatches(s.name(), append([]string{"internal/kvctl/..."}, lintForTests...)...) {
 			return
 		}
 		for i, f := range s.files {

@@ -14,7 +14,7 @@ import (
 // A package that matches no layer, such as most small ones in internal, needs no line. What it
 // imports counts against every package that imports it.
 var lintLayers = [][]string{
-	{"cmd/...", "contrib/..."},
+	{"cmd/...", "internal/kvctl/...", "contrib/..."},
 	{"kv..."}, // what is built on the public API
 	{""},      // the public API
 	{"internal/node/..."},

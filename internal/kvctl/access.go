@@ -1,0 +1,169 @@
+package kvctl
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/certfile"
+	"github.com/hessonite/kv/internal/timeflag"
+)
+
+const (
+	dialTimeout = 5 * time.Second
+	maxToken    = 4096
+)
+
+// access holds the flags that say where the cluster is, and who calls. The token is no flag,
+// because other users can read a command line.
+type access struct {
+	addrs                    []string
+	tokenFile, ca, cert, key string
+	timeout                  time.Duration
+}
+
+func (a *access) define(f *flag.FlagSet) {
+	f.Func("addr", "`ADDRESSES` of the services, with commas (KVCTL_ADDR)", func(s string) error {
+		a.addrs = append(a.addrs, s)
+		return nil
+	})
+	f.StringVar(&a.tokenFile, "token-file", "", "`FILE` with the token (KVCTL_TOKEN_FILE)")
+	f.StringVar(&a.ca, "ca", "", "`FILE` with the servers' authority (KVCTL_CA)")
+	f.StringVar(&a.cert, "cert", "", "`FILE` with a client certificate (KVCTL_CERT)")
+	f.StringVar(&a.key, "key", "", "`FILE` with its key (KVCTL_KEY)")
+	timeflag.Var(f, &a.timeout, "timeout", 0, "stop waiting after this `TIME`, such as 90s")
+}
+
+func (c *console) addresses() []string {
+	list := strings.Join(c.access.addrs, ",")
+	if c.access.addrs == nil { // an empty -addr must not lead to the environment's cluster
+		list = c.getenv("KVCTL_ADDR")
+	}
+	return strings.Fields(strings.ReplaceAll(list, ",", " "))
+}
+
+func (c *console) hasAddress() bool { return len(c.addresses()) > 0 }
+
+// connect returns a client by the flags and the environment. It dials nothing yet.
+func (c *console) connect() (*client, error) {
+	if !c.hasAddress() {
+		return nil, usagef("no address: give -addr, or set KVCTL_ADDR")
+	}
+	config, err := c.tlsConfig()
+	if err != nil {
+		return nil, err
+	}
+	cl := &client{}
+	hasCert := len(config.Certificates) > 0
+	for _, addr := range c.addresses() {
+		base, err := adminURL(addr, hasCert || config.RootCAs != nil)
+		if err != nil {
+			return nil, usageError{err}
+		}
+		cl.addrs = append(cl.addrs, base)
+	}
+	if cl.token, err = c.token(); err != nil {
+		return nil, err
+	}
+	if cl.token == "" && !hasCert {
+		return nil, usagef("no token: set KVCTL_TOKEN, or give -token-file or -cert")
+	}
+	dial := c.dial
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
+	}
+	// The token goes to no proxy, and follows no redirect. Each request dials anew: on an old
+	// connection, a server that has gone would leave the outcome unknown.
+	cl.transport = &http.Transport{DialContext: dial, DisableKeepAlives: true,
+		TLSClientConfig: config, TLSHandshakeTimeout: getTimeout}
+	return cl, nil
+}
+
+// adminURL completes an address. The token crosses a network unencrypted only after "http://".
+func adminURL(addr string, useTLS bool) (string, error) {
+	if strings.ContainsAny(addr, "@?#") { // not printed: it may hold a secret
+		return "", errors.New("an address takes no user, query or fragment")
+	}
+	full, bare := addr, !strings.Contains(addr, "://")
+	if bare {
+		full = "https://" + addr
+	}
+	u, err := url.Parse(full)
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return "", fmt.Errorf("the address %q is neither HOST:PORT nor an HTTP URL", addr)
+	}
+	if bare && !useTLS && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
+		u.Scheme = "http"
+	}
+	if u.Path == "" || u.Path == "/" { // browsers add the slash
+		u.Path = "/admin"
+	}
+	return strings.TrimRight(u.String(), "/"), nil
+}
+
+func (c *console) token() (token string, err error) {
+	content, name := c.getenv("KVCTL_TOKEN"), c.access.tokenFile
+	if content == "" && name == "" {
+		name = c.getenv("KVCTL_TOKEN_FILE")
+	}
+	if name != "" {
+		if content, err = readTokenFile(name); err != nil {
+			if e, ok := errors.AsType[*fs.PathError](err); ok {
+				err = e.Err // without the name, which may be the token itself
+			}
+			return "", fmt.Errorf("-token-file and KVCTL_TOKEN_FILE take the name of a file, "+
+				"and this one cannot be read: %w", err)
+		}
+	}
+	token = admin.TokenIn(content)
+	if len(content) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
+		return "", fmt.Errorf("the token must be one line of at most %d bytes", maxToken)
+	}
+	return token, nil
+}
+
+func readTokenFile(name string) (string, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxToken+1))
+	return string(b), err
+}
+
+func (c *console) tlsConfig() (*tls.Config, error) {
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if ca := cmp.Or(c.access.ca, c.getenv("KVCTL_CA")); ca != "" {
+		authorities, err := certfile.Authorities(ca)
+		if err != nil {
+			return nil, err
+		}
+		config.RootCAs = certfile.Pool(authorities)
+	}
+	cert := cmp.Or(c.access.cert, c.getenv("KVCTL_CERT"))
+	key := cmp.Or(c.access.key, c.getenv("KVCTL_KEY"))
+	if (cert == "") != (key == "") {
+		return nil, usagef("-cert and -key go together")
+	}
+	if cert != "" {
+		pair, err := certfile.Pair(cert, key)
+		if err != nil {
+			return nil, fmt.Errorf("the client certificate: %w", err)
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
+}

@@ -1,0 +1,160 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/kvarchive"
+)
+
+// choice has the flags that choose a cut of an archive, the key for it or for a backup, and that
+// of a data directory.
+type choice struct {
+	at, timeline, keyFile string
+	dirKeys               dirKeys
+
+	time   time.Time
+	cipher kvarchive.Cipher
+}
+
+func (ch *choice) define(f *flag.FlagSet, atUsage string) {
+	f.StringVar(&ch.at, "at", "", atUsage)
+	f.StringVar(&ch.timeline, "timeline", "", "look only in the archive's timeline `NAME`")
+	f.StringVar(&ch.keyFile, "decrypt", "", privateKeyUsage)
+	ch.dirKeys.define(f)
+}
+
+func (ch *choice) load() (err error) {
+	if ch.time, err = kvarchive.ParseTime(cmp.Or(ch.at, "latest")); err != nil {
+		return usagef("-at: %v", err)
+	}
+	ch.cipher, err = privateKeys(ch.keyFile)
+	return err
+}
+
+func (ch *choice) find(
+	ctx context.Context, store kvarchive.Store, timeline string,
+) (m kvarchive.Moment, content kvarchive.Content, err error) {
+	m, err = kvarchive.Find(ctx, store, ch.time, timeline)
+	if errors.Is(err, kvarchive.ErrAmbiguous) {
+		err = fmt.Errorf("%w; give -timeline, as `kvctl moments` shows it", err)
+	}
+	if m = m.WithCipher(ch.cipher); err == nil {
+		content, err = kvarchive.Describe(ctx, store, m)
+	}
+	return m, content, err
+}
+
+func describeCut(m kvarchive.Moment, content kvarchive.Content) []string {
+	text := fmt.Sprintf("The cut is of %s, in timeline %s.", m.Time.Format(momentLayout),
+		m.Timeline)
+	if m.Until.Sub(m.Time) > time.Second {
+		text += fmt.Sprintf(" Nothing had changed by %s.", m.Until.UTC().Format(momentLayout))
+	}
+	if content.Entries >= 0 {
+		text += fmt.Sprintf(" Its full files have %d keys. %d writes and deletions follow.",
+			content.Entries, content.Changes)
+	}
+	return []string{text}
+}
+
+// readBackup checks every byte of a backup, or of the chosen cut of an archive.
+func (ch *choice) readBackup(
+	ctx context.Context, c *console, args []string,
+) (backupset.Set, error) {
+	switch {
+	case ch.at == "" && (ch.timeline != "" || isArchive(args[0])):
+		return backupset.Set{}, usagef("for an archive, give -at TIME or -at latest")
+	case ch.at != "" && len(args) > 1:
+		return backupset.Set{}, usagef("-at needs one directory")
+	}
+	if err := ch.load(); err != nil {
+		return backupset.Set{}, err
+	}
+	if ch.at != "" {
+		return ch.readMoment(ctx, c, args[0])
+	}
+	s, err := backupset.ReadWith(ctx, ch.cipher, args...)
+	if err == nil && s.Sealed {
+		err = errNeedsKey
+	}
+	return s, err
+}
+
+// staleAfter is how much older than the time of -at a cut may be before kvctl asks.
+const staleAfter = 15 * time.Minute
+
+// readMoment checks every byte of the chosen cut. The files stay where they are.
+func (ch *choice) readMoment(ctx context.Context, c *console, dir string) (backupset.Set, error) {
+	store, err := openArchive(dir)
+	if err != nil {
+		return backupset.Set{}, err
+	}
+	m, content, err := ch.find(ctx, store, ch.timeline)
+	if err != nil {
+		return backupset.Set{}, err
+	}
+	printParagraphs(c.errs, describeCut(m, content))
+	if content.Encrypted && ch.cipher == nil {
+		return backupset.Set{}, errNeedsKey
+	}
+	if gap := ch.time.Sub(m.Until); gap > staleAfter && ch.time.Before(time.Now()) {
+		err := c.confirm(ctx, fmt.Sprintf("The archive has nothing of the %v before the time that "+
+			"you gave. What was written in them is missing.", gap.Round(time.Second)))
+		if err != nil {
+			return backupset.Set{}, err
+		}
+	}
+	return scanCut(ctx, c, store, content)
+}
+
+func scanCut(
+	ctx context.Context, c *console, store kvarchive.Store, content kvarchive.Content,
+) (backupset.Set, error) {
+	ctx, closeFiles := context.WithCancel(ctx)
+	defer closeFiles()
+	s := backupset.Set{Format: backupset.PlainFormat, Made: content.Began, Cut: true,
+		Slots: content.Slots, Placement: content.Placement}
+	for i, files := range content.Open(ctx, store, c.progress("Checked", content.Bytes)) {
+		g := content.Groups[i]
+		chain := backupset.Chain{Name: g.Name, Source: func(ctx context.Context) []io.Reader {
+			return content.Open(ctx, store, c.progress("Restored of this group", 0))[i]
+		}}
+		for j, r := range files {
+			f, err := backupset.Scan(g.Objects[j], r)
+			if errors.Is(err, kvarchive.ErrKey) {
+				return s, kvarchive.ErrKey
+			} else if err != nil {
+				return s, fmt.Errorf("%s: %w", g.Objects[j], err)
+			}
+			chain.Files = append(chain.Files, f)
+		}
+		if chain.Last().Version() != g.Version {
+			return s, fmt.Errorf("%s belongs to another backup", g.Objects[len(files)-1])
+		}
+		s.Groups = append(s.Groups, chain)
+	}
+	return s, s.Arrange()
+}
+
+// progress returns a function that prints, every few seconds, how many bytes were read. total may
+// be zero.
+func (c *console) progress(what string, total int64) func(read int64) {
+	due := everyFewSeconds()
+	return func(read int64) {
+		if !due() {
+			return
+		}
+		if total > 0 {
+			fmt.Fprintf(c.errs, "%s: %s of %s\n", what, statusSize(read), statusSize(total))
+		} else {
+			fmt.Fprintf(c.errs, "%s: %s\n", what, statusSize(read))
+		}
+	}
+}

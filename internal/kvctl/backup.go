@@ -1,0 +1,249 @@
+package kvctl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"mime"
+	"mime/multipart"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/kvarchive"
+)
+
+const (
+	backupTries = 3
+	backupStall = 5 * time.Minute // without a byte; then a transfer is given up
+)
+
+func backupCommand() command {
+	return command{
+		name: "backup", args: "BACKUP", min: 1, max: 1, online: true, files: true,
+		summary: "back up all groups into a new directory",
+		about: `Clients go on meanwhile. All groups are saved as they were at one moment. If
+that fails, or with -stale, each is saved at a moment of its own, and kvctl says
+so. BACKUP appears only when it is complete, checked and flushed to the disk.
+
+With -since, only changes are fetched where that is possible. The earlier files
+are linked or copied into BACKUP, so any backup can be deleted at any time.
+
+With -encrypt, the files are encrypted for a public key of kvctl keygen. Only
+its private key restores them. -since and kvctl verify work without it.`,
+		examples: "kvctl backup monday\nkvctl backup -since monday tuesday\n" +
+			"kvctl backup -encrypt age1ql3z… monday",
+		setup: func(f *flag.FlagSet) action {
+			var b backupJob
+			f.StringVar(&b.since, "since", "", "build on the earlier backup in `DIR`")
+			f.BoolVar(&b.stale, "stale", false, "accept replicas that have lost their primary")
+			f.BoolVar(&b.compress, "compress", false, "compress the files with zstd")
+			f.StringVar(&b.encrypt, "encrypt", "", "compress, and encrypt for these public `KEYS`")
+			return b.run
+		},
+	}
+}
+
+type backupJob struct {
+	since, encrypt  string
+	stale, compress bool
+
+	cipher  kvarchive.Cipher
+	cl      *client
+	earlier backupset.Set
+}
+
+func (b *backupJob) run(ctx context.Context, c *console, args []string) (err error) {
+	target := filepath.Clean(args[0])
+	if pathExists(target) {
+		return fmt.Errorf("%s exists, and a backup overwrites nothing; name a new directory",
+			target)
+	}
+	if b.cipher, err = publicKeys(b.encrypt); err != nil {
+		return err
+	}
+	if b.cl, err = c.connect(); err != nil {
+		return err
+	}
+	if b.since != "" {
+		if b.earlier, err = backupset.Read(ctx, b.since); err != nil {
+			return fmt.Errorf("-since: %w", err)
+		}
+		if b.earlier.Key != "" && b.cipher == nil {
+			return usagef("-since: %v; give -encrypt", backupset.ErrPlain)
+		}
+	}
+	if err := b.cl.oneCluster(ctx); err != nil {
+		return fmt.Errorf("no backup was made: %w", err)
+	}
+	s, err := b.write(ctx, c, target)
+	if err != nil {
+		return fmt.Errorf("no backup was made: %w", err)
+	}
+	printParagraphs(c.out, append(describeBackup(s), target+" is complete."))
+	return nil
+}
+
+// write tries a cut first. It tries that again only if the transfer breaks off: the cluster has
+// repeated the cut itself, and each try holds up writers.
+func (b *backupJob) write(ctx context.Context, c *console, target string) (backupset.Set, error) {
+	whyNoCut := ""
+	if b.stale {
+		whyNoCut = "-stale was given"
+	}
+	for try := 1; ; try++ {
+		s, err := backupset.Write(ctx, disk.OS{}, target, b.earlier,
+			func(d *backupset.Draft) error { return b.fetch(ctx, d, whyNoCut) })
+		inCut := errors.As(err, new(cutError))
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return s, err
+		case inCut && (try == backupTries || !errors.As(err, new(brokenOff))):
+			whyNoCut, try = fmt.Sprintf("%.500s", err), 0
+			c.complain("no cut was made: " + whyNoCut + "; saving each group by itself")
+		case inCut || errors.Is(err, backupset.ErrMisfit) && try < backupTries:
+			c.complain(err.Error() + "; starting again")
+		default:
+			return s, err
+		}
+	}
+}
+
+// cutError is the error of a cut.
+type cutError struct{ error }
+
+func (e cutError) Unwrap() error { return e.error }
+
+func (b *backupJob) fetch(ctx context.Context, d *backupset.Draft, whyNoCut string) error {
+	d.Stale, d.Cut, d.WhyNoCut = b.stale, whyNoCut == "", whyNoCut
+	if b.compress || b.cipher != nil {
+		d.Pack(b.cipher)
+	}
+	var groups []admin.Group
+	addr, err := b.cl.getAny(ctx, b.route("groups", url.Values{}), &groups)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
+		d.Slots = d.Slots.Union(g.Slots)
+	}
+	if !d.Cut {
+		return b.fetchEach(ctx, d, groups)
+	}
+	if err := b.fetchCut(ctx, d, addr); err != nil {
+		return cutError{err}
+	}
+	return nil
+}
+
+func (b *backupJob) route(name string, q url.Values) string {
+	if b.stale {
+		q.Set("stale", "")
+	}
+	return name + "?" + q.Encode()
+}
+
+// fetchCut fetches all groups as they were at one moment.
+func (b *backupJob) fetchCut(ctx context.Context, d *backupset.Draft, addr string) error {
+	since, err := json.Marshal(slices.Collect(maps.Values(d.Since())))
+	if err != nil {
+		return err
+	}
+	return b.download(ctx, http.MethodPost, addr, "cut", since,
+		func(h http.Header, body io.Reader) error {
+			_, params, err := mime.ParseMediaType(h.Get("Content-Type"))
+			parts := multipart.NewReader(body, params["boundary"])
+			for err == nil {
+				var part *multipart.Part
+				if part, err = parts.NextRawPart(); err == io.EOF { // the last boundary
+					return nil
+				} else if err == nil {
+					err = savePart(d, part)
+				}
+			}
+			return err
+		})
+}
+
+func savePart(d *backupset.Draft, part *multipart.Part) error {
+	id, badID := cluster.ParseID(part.Header.Get(admin.GroupHeader))
+	name, err := url.QueryUnescape(part.Header.Get(admin.NameHeader))
+	if err = errors.Join(badID, err); err != nil {
+		return err
+	}
+	return d.Save(cluster.GroupID(id), name, part)
+}
+
+// fetchEach fetches one group after the other, each from the first address that has it.
+func (b *backupJob) fetchEach(ctx context.Context, d *backupset.Draft, groups []admin.Group) error {
+	since := d.Since()
+	for _, g := range groups {
+		q := url.Values{"group": {g.ID.String()}, "since": {since[g.ID].String()}}
+		save := func(_ http.Header, body io.Reader) error { return d.Save(g.ID, g.Name, body) }
+		_, err := b.cl.first(ctx, func(addr string) error {
+			return b.download(ctx, http.MethodGet, addr, b.route("backup", q), nil, save)
+		})
+		if err != nil {
+			return fmt.Errorf("slots %s: %w", g.Slots, err)
+		}
+	}
+	return nil
+}
+
+// brokenOff is the error of a transfer that had begun.
+type brokenOff struct{ error }
+
+func (e brokenOff) Unwrap() error { return e.error }
+
+// download gives the answer to a request to save. It gives up if the transfer stands still.
+func (b *backupJob) download(
+	ctx context.Context, method, addr, route string, body []byte,
+	save func(http.Header, io.Reader) error,
+) error {
+	ctx, progress, stop := untilStalled(ctx, backupStall)
+	defer stop()
+	answer, err := b.cl.send(ctx, method, addr, route, bytes.NewReader(body))
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	defer answer.Body.Close()
+	err = save(answer.Header, io.TeeReader(answer.Body, progress))
+	if why, _ := url.QueryUnescape(answer.Trailer.Get(admin.ErrorTrailer)); why != "" {
+		err = errors.New(why)
+	}
+	if err != nil {
+		return brokenOff{cmp.Or(context.Cause(ctx), err)}
+	}
+	return nil
+}
+
+// untilStalled returns a context that ends when nothing is written to progress for a while.
+func untilStalled(
+	ctx context.Context, d time.Duration,
+) (_ context.Context, progress io.Writer, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	t := time.AfterFunc(d, func() { cancel(fmt.Errorf("the transfer has stood still for %v", d)) })
+	return ctx, stallTimer{t, d}, func() { t.Stop(); cancel(nil) }
+}
+
+type stallTimer struct {
+	*time.Timer
+	d time.Duration
+}
+
+func (t stallTimer) Write(b []byte) (int, error) {
+	t.Reset(t.d)
+	return len(b), nil
+}

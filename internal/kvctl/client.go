@@ -1,0 +1,117 @@
+package kvctl
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+)
+
+const (
+	getTimeout = 15 * time.Second
+	maxAnswer  = 64 << 20
+)
+
+// client talks to the admin handlers of one cluster.
+type client struct {
+	addrs     []string // URLs
+	token     string
+	transport http.RoundTripper
+	lastGood  atomic.Int64 // index in addrs
+}
+
+// unsent is the error of a request that got no connection.
+type unsent struct{ error }
+
+func (e unsent) Unwrap() error { return e.error }
+
+// unknownUnlessRefused classifies the error of a request that changes something.
+func unknownUnlessRefused(err error) error {
+	if err == nil || admin.KindOf(err) != "" || errors.As(err, new(unsent)) {
+		return err
+	}
+	return admin.Errorf(admin.Unknown, "no answer: %v", err)
+}
+
+// send returns the handler's answer if that is 200. The caller closes its body. The error is an
+// *admin.Error only if it is the handler's.
+func (cl *client) send(
+	ctx context.Context, method, addr, route string, body io.Reader,
+) (*http.Response, error) {
+	var connected atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	})
+	r, err := http.NewRequestWithContext(ctx, method, addr+admin.Prefix+route, body)
+	if err != nil {
+		return nil, unsent{err}
+	}
+	r.Header.Set(admin.Header, "1")
+	if cl.token != "" {
+		r.Header.Set("Authorization", "Bearer "+cl.token)
+	}
+	answer, err := cl.transport.RoundTrip(r)
+	switch {
+	case err != nil && connected.Load():
+		return nil, err
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return nil, unsent{errors.New("it has no TLS; if you trust the network, write http://")}
+	case err != nil:
+		return nil, unsent{err}
+	case answer.StatusCode == http.StatusOK && answer.Header.Get(admin.Header) != "":
+		return answer, nil
+	}
+	defer answer.Body.Close()
+	return nil, refusalIn(answer)
+}
+
+func refusalIn(answer *http.Response) error {
+	var e admin.Error
+	marked := answer.Header.Get(admin.Header) != ""
+	if marked && decodeAnswer(answer.Body, &e) == nil && e.Kind != "" {
+		return &e
+	}
+	return fmt.Errorf("the answer %.60q is not from an admin handler; check scheme, port and path",
+		answer.Status)
+}
+
+func decodeAnswer(r io.Reader, into any) error {
+	if err := json.NewDecoder(io.LimitReader(r, maxAnswer)).Decode(into); err != nil {
+		return fmt.Errorf("cannot read the answer: %w", err)
+	}
+	return nil
+}
+
+func (cl *client) call(
+	ctx context.Context, method, addr, route string, body []byte, into any,
+) error {
+	answer, err := cl.send(ctx, method, addr, route, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	return decodeAnswer(answer.Body, into)
+}
+
+func (cl *client) get(ctx context.Context, addr, route string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, getTimeout)
+	defer cancel()
+	return cl.call(ctx, http.MethodGet, addr, route, nil, into)
+}
+
+func (cl *client) post(ctx context.Context, addr, route string, body, into any) error {
+	b, err := json.Marshal(body)
+	if err != nil {
+		return unsent{err}
+	}
+	return cl.call(ctx, http.MethodPost, addr, route, b, into)
+}

@@ -1,0 +1,119 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvhttp"
+)
+
+// addrGroup is the addresses that belong to one cluster.
+type addrGroup struct {
+	admin.Identity
+	addrs []string
+}
+
+type addrGroups []addrGroup
+
+// oneCluster returns an error if the addresses belong to different clusters. Otherwise chance would
+// decide which of them gets an order, or is saved.
+func (cl *client) oneCluster(ctx context.Context) error {
+	if found := cl.clusters(ctx); len(found) > 1 {
+		return found.refusal()
+	}
+	return nil
+}
+
+// clusters sorts the addresses that answer by their cluster.
+func (cl *client) clusters(ctx context.Context) (found addrGroups) {
+	if len(cl.addrs) < 2 {
+		return nil
+	}
+	ids := cl.identities(ctx)
+	// The command begins at an address that was compared, so a hung one is waited for only once.
+	answered := slices.IndexFunc(ids, func(id *admin.Identity) bool { return id != nil })
+	if answered >= 0 && ids[cl.lastGood.Load()] == nil {
+		cl.lastGood.Store(int64(answered))
+	}
+	for i, id := range ids {
+		// Without a generation, it may be of any cluster that has its name.
+		if id == nil || id.Generation.IsZero() && slices.ContainsFunc(ids,
+			func(o *admin.Identity) bool {
+				return o != nil && o.Cluster == id.Cluster && !o.Generation.IsZero()
+			}) {
+			continue
+		}
+		at := slices.IndexFunc(found, func(g addrGroup) bool { return g.Identity == *id })
+		if at < 0 {
+			at, found = len(found), append(found, addrGroup{Identity: *id})
+		}
+		found[at].addrs = append(found[at].addrs, cl.addrs[i])
+	}
+	return found
+}
+
+// identities asks all addresses at once. An address that does not tell has nil. The wait for the
+// others counts from the first answer, because over a long distance all of them are slow.
+func (cl *client) identities(ctx context.Context) []*admin.Identity {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	ids := make([]*admin.Identity, len(cl.addrs))
+	var asking sync.WaitGroup
+	var first sync.Once
+	var late *time.Timer
+	for i, addr := range cl.addrs {
+		asking.Go(func() {
+			var id admin.Identity
+			err := cl.get(ctx, addr, "identity", &id)
+			older := admin.KindOf(err) == admin.Failed // its release lacks the route
+			if err == nil || older {
+				first.Do(func() { late = time.AfterFunc(headStart, cancel) })
+			}
+			if older {
+				var r kvhttp.ClusterReport
+				err = cl.get(ctx, addr, "status", &r)
+				id.Cluster = r.Cluster
+			}
+			if err == nil {
+				ids[i] = &id
+			}
+		})
+	}
+	if asking.Wait(); late != nil {
+		late.Stop()
+	}
+	return ids
+}
+
+// list has a sentence for each cluster.
+func (found addrGroups) list() (lines []string) {
+	for _, g := range found {
+		name := fmt.Sprintf("Cluster %.255q", g.Cluster)
+		if !g.Generation.IsZero() {
+			name += fmt.Sprintf(" of generation %.8s", g.Generation)
+		}
+		lines = append(lines, fmt.Sprintf("%s is at %s.", name, strings.Join(g.addrs, ", ")))
+	}
+	return lines
+}
+
+func (found addrGroups) refusal() error {
+	return errors.New("the addresses belong to different clusters; give -addr with only those " +
+		"of the cluster that you mean\n" + strings.Join(found.list(), "\n"))
+}
+
+func (found addrGroups) problem() kvhttp.Problem {
+	return kvhttp.Problem{
+		Kind: "two_clusters", Verdict: kvhttp.VerdictAct, Nodes: []string{},
+		Text: "The addresses belong to different clusters. " + strings.Join(found.list(), " "),
+		Remedy: "If an address is wrong, correct -addr or KVCTL_ADDR. If these hosts should be " +
+			"one cluster, keep the one that has the data. Ask each cluster by itself, such as:",
+		Command: "kvctl status -addr " + admin.Quote(strings.Join(found[0].addrs, ",")),
+	}
+}

@@ -1,0 +1,183 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"io"
+	"slices"
+	"strings"
+)
+
+// commands is the table from which kvctl parses, helps and completes.
+func commands() []command {
+	return slices.Concat([]command{
+		statusCommand(),
+		joinCommand(), replicateCommand(), detachCommand(), forgetCommand(), resetCommand(),
+		handoverCommand(), failoverCommand(),
+		assignCommand(), releaseCommand(), splitCommand(),
+		votersCommand(), addVoterCommand(), removeVoterCommand(), levelCommand(),
+		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
+		copiesCommand(), spreadCommand(),
+		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
+	}, jobCommands(), []command{
+		exportCommand(), importCommand(),
+		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),
+		recoverCommand(), standaloneCommand(),
+		helpCommand(), completionCommand(), versionCommand(),
+	})
+}
+
+type command struct {
+	name     string // one word or two
+	args     string // as help shows them; completion offers those of the form "a|b"
+	summary  string
+	about    string
+	examples string
+	min, max int  // arguments; a negative max allows any number
+	online   bool // it has the flags of a connection
+	asks     bool // it has -yes
+	files    bool // its arguments are files
+	onKeys   bool // it writes keys, so the status does not tell its outcome
+	// setup defines the command's own flags, and does nothing else.
+	setup func(*flag.FlagSet) action
+}
+
+type action func(ctx context.Context, c *console, args []string) error
+
+// only returns the setup of a command without flags.
+func only(a action) func(*flag.FlagSet) action { return func(*flag.FlagSet) action { return a } }
+
+// flags returns all flags of the command. The common ones are stored in c.
+func (cmd command) flags(c *console) (*flag.FlagSet, action) {
+	f := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
+	f.SetOutput(io.Discard)
+	if cmd.online {
+		c.access.define(f)
+	}
+	if cmd.asks {
+		f.BoolVar(&c.yes, "yes", false, "do not ask")
+	}
+	return f, cmd.setup(f)
+}
+
+// connectionFlags returns the flags that all online commands have.
+func connectionFlags() *flag.FlagSet {
+	f, _ := command{online: true, setup: only(nil)}.flags(&console{})
+	return f
+}
+
+// argsIn returns the words after the command's name, if they begin with that.
+func (cmd command) argsIn(words []string) ([]string, bool) {
+	name := strings.Fields(cmd.name)
+	if len(words) < len(name) || !slices.Equal(words[:len(name)], name) {
+		return nil, false
+	}
+	return words[len(name):], true
+}
+
+// findCommand returns the command with the longest name that fits a command line.
+func findCommand(args []string) (found command, err error) {
+	if flags, _ := separate(args, connectionFlags()); slices.ContainsFunc(flags, isTokenFlag) {
+		return found, usagef("there is no -token, because other users can read a command line; " +
+			"set KVCTL_TOKEN, or give -token-file")
+	}
+	for _, cmd := range commands() {
+		f, _ := cmd.flags(&console{})
+		_, words := separate(args, f, connectionFlags())
+		if _, ok := cmd.argsIn(words); ok && len(cmd.name) > len(found.name) {
+			found = cmd
+		}
+	}
+	switch flags, words := separate(args, connectionFlags()); {
+	case found.name != "":
+		return found, nil
+	case len(words) > 0:
+		return found, unknownCommand(args, words[0])
+	case errors.Is(connectionFlags().Parse(flags), flag.ErrHelp):
+		return helpCommand(), nil
+	}
+	return found, usagef("no command")
+}
+
+func isTokenFlag(arg string) bool {
+	name, _, _ := strings.Cut(arg, "=")
+	return name == "-token" || name == "--token"
+}
+
+// unknownCommand does not repeat a word that follows a flag. It may be a secret, meant for a flag
+// that kvctl lacks.
+func unknownCommand(args []string, word string) error {
+	i := slices.Index(args, word)
+	if i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") {
+		return usagef("unknown command after %s, or that flag does not exist", args[i-1])
+	}
+	// These are the words of etcdctl and redis-cli.
+	theirs := map[string]string{"put": "set", "del": "delete", "keys": "scan", "ls": "scan",
+		"dbsize": "count", "ttl": "get -long", "monitor": "watch"}
+	if ours := theirs[strings.ToLower(word)]; ours != "" {
+		return usagef("unknown command %q; here it is `kvctl %s`", word, ours)
+	}
+	return usagef("unknown command %q", word)
+}
+
+// separate takes the flags and their values out of a command line. Package flag would stop at the
+// first other word.
+func separate(args []string, sets ...*flag.FlagSet) (flags, words []string) {
+	for i := 0; i < len(args); i++ {
+		switch arg := args[i]; {
+		case arg == "--":
+			return flags, append(words, args[i+1:]...)
+		case len(arg) < 2 || arg[0] != '-':
+			words = append(words, arg)
+		case valueName(arg, sets...) != "" && i+1 < len(args):
+			i++
+			flags = append(flags, arg, args[i])
+		default:
+			flags = append(flags, arg)
+		}
+	}
+	return flags, words
+}
+
+// valueName returns what help calls the value that must follow arg, or "" if none must.
+func valueName(arg string, sets ...*flag.FlagSet) string {
+	for _, set := range sets {
+		f := set.Lookup(strings.TrimLeft(arg, "-"))
+		if f == nil || arg == f.Name {
+			continue
+		}
+		if b, ok := f.Value.(interface{ IsBoolFlag() bool }); !ok || !b.IsBoolFlag() {
+			name, _ := flag.UnquoteUsage(f)
+			return name
+		}
+	}
+	return ""
+}
+
+func (c *console) execute(ctx context.Context, cmd command, line []string) error {
+	f, act := cmd.flags(c)
+	flags, words := separate(line, f)
+	args, _ := cmd.argsIn(words)
+	switch err := f.Parse(flags); {
+	case errors.Is(err, flag.ErrHelp):
+		return showHelp(ctx, c, words)
+	case err != nil:
+		return usageError{err}
+	case dirKeysError(f) != nil:
+		return dirKeysError(f)
+	case len(args) < cmd.min:
+		return usagef("%s needs %s", cmd.name, cmd.args)
+	case cmd.max >= 0 && len(args) > cmd.max:
+		return usagef("%s does not expect %q", cmd.name, args[cmd.max])
+	case slices.Contains(args, ""): // a variable of a script that was not set
+		return usagef("an argument is empty")
+	case c.access.timeout < 0:
+		return usagef("-timeout is negative")
+	case c.access.timeout > 0:
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.access.timeout)
+		defer cancel()
+	}
+	return act(ctx, c, args)
+}

@@ -1,0 +1,126 @@
+package kvctl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+)
+
+const (
+	// pageStall is how long a handler may be silent. It sends a page every few seconds.
+	pageStall = 30 * time.Second
+	// writeWait outlasts the handler's own limit.
+	writeWait = 5 * time.Minute
+	// dataPatience is how long an import or a watch tries to go on after an error that may pass.
+	dataPatience = time.Minute
+)
+
+// dataClient reads and writes keys through one process of a cluster.
+type dataClient struct {
+	*client
+	addr string
+}
+
+func (c *console) connectData(ctx context.Context) (*dataClient, error) {
+	cl, err := c.connect()
+	if err != nil {
+		return nil, err
+	}
+	if err := cl.oneCluster(ctx); err != nil {
+		return nil, err
+	}
+	d := &dataClient{client: cl}
+	return d, d.choose(ctx)
+}
+
+// choose finds a process that serves keys. Those of earlier releases do not.
+func (d *dataClient) choose(ctx context.Context) error {
+	addr, err := d.getAny(ctx, "data", new(admin.Result))
+	d.addr = cmp.Or(addr, d.addr)
+	return err
+}
+
+// pages calls f with each page of the answer to a query. Errors of the connection are brokenOff.
+func (d *dataClient) pages(
+	ctx context.Context, route string, q admin.Query, f func(admin.Page) error,
+) error {
+	body, err := json.Marshal(q)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(pageStall, func() { cancel(fmt.Errorf("silence for %v", pageStall)) })
+	defer stall.Stop()
+	broken := func(err error) error {
+		return brokenOff{fmt.Errorf("the answer of %s is not complete: %w", d.addr,
+			cmp.Or(context.Cause(ctx), err))}
+	}
+	answer, err := d.send(ctx, http.MethodPost, d.addr, route, bytes.NewReader(body))
+	if admin.KindOf(err) != "" {
+		return err
+	} else if err != nil {
+		return broken(err)
+	}
+	defer answer.Body.Close()
+	limit := &io.LimitedReader{R: io.TeeReader(answer.Body, stallTimer{stall, pageStall})}
+	for pages := json.NewDecoder(limit); ; stall.Reset(pageStall) {
+		var p admin.Page
+		limit.N = admin.MaxWrite
+		if err := pages.Decode(&p); err != nil {
+			return broken(err)
+		} else if p.Error != nil {
+			return p.Error
+		} else if p.End {
+			return nil
+		}
+		stall.Stop() // a pager may take its time
+		if err := f(p); err != nil {
+			return err
+		}
+	}
+}
+
+// write sends a write once.
+func (d *dataClient) write(ctx context.Context, w admin.Write) (o admin.Outcome, err error) {
+	ctx, cancel := context.WithTimeout(ctx, writeWait)
+	defer cancel()
+	err = d.post(ctx, d.addr, "write", w, &o)
+	return o, unknownUnlessRefused(err)
+}
+
+// persist repeats f, at any address, while its error may pass. That must do no harm, even if f has
+// happened. f calls progress to get a new dataPatience.
+func (d *dataClient) persist(ctx context.Context, c *console, f func(progress func()) error) error {
+	var giveUp time.Time
+	for {
+		err := f(func() { giveUp = time.Time{} })
+		kind := admin.KindOf(err)
+		if ctx.Err() != nil || kind != admin.Passing && kind != admin.Unknown &&
+			!errors.As(err, new(unsent)) && !errors.As(err, new(brokenOff)) {
+			return err
+		}
+		if giveUp.IsZero() {
+			giveUp = time.Now().Add(dataPatience)
+			c.complain(fmt.Sprintf("%v (trying again for %v)", err, dataPatience))
+		} else if time.Now().After(giveUp) {
+			return err
+		}
+		select {
+		case <-time.After(repeatPause):
+			// The next address comes first: this one may answer, and yet be cut off.
+			d.lastGood.Store((d.lastGood.Load() + 1) % int64(len(d.addrs)))
+			_ = d.choose(ctx) // f fails if none answers
+		case <-ctx.Done():
+			return err
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package kvctl
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/kvctl/source"
+)
+
+func exportCommand() command {
+	return command{
+		name: "export", args: "[PREFIX...]", max: -1, online: true, asks: true,
+		summary: "write entries as JSON Lines",
+		about: `The entries are of one moment, in the order of their keys, with their expiries.
+Clients go on meanwhile. The file of -out appears only when it is complete. It
+is not encrypted. The exit status is 4 if no key has a PREFIX that was given.` +
+			aboutPrefixes + aboutOrigins,
+		examples: `kvctl export -out all.jsonl
+kvctl export -backup monday -out red.jsonl 'kvtable/*/r/red#' files/red/
+kvctl export -backup /mnt/archive -at latest config/ | kvctl import -`,
+		setup: func(f *flag.FlagSet) action {
+			var e exportJob
+			e.origin.define(f)
+			e.notation.define(f)
+			f.Func("out", "write to the new `FILE`, and not to the standard output",
+				nonEmpty(&e.file))
+			return e.run
+		},
+	}
+}
+
+type exportJob struct {
+	origin
+	notation
+	file  string
+	count int
+}
+
+func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
+	prefixes, err := e.prefixes(args)
+	if err != nil {
+		return err
+	}
+	write := func(w io.Writer) error {
+		out, due := bufio.NewWriterSize(w, 64<<10), everyFewSeconds()
+		q := admin.Query{Prefixes: prefixes, Export: true}
+		return e.read(ctx, c, q, func(p admin.Page) error {
+			for _, entry := range p.List {
+				_ = source.WriteLine(out, entry, true) // Flush has the error
+			}
+			if e.count += len(p.List); due() {
+				fmt.Fprintf(c.errs, "Entries so far: %d\n", e.count)
+			}
+			return out.Flush()
+		})
+	}
+	if e.file == "" {
+		err = write(c.out)
+	} else {
+		err = createWhole(e.file, write)
+	}
+	if err != nil {
+		return fmt.Errorf("the export has failed: %w", err)
+	}
+	if fmt.Fprintf(c.errs, "Exported: %d\n", e.count); e.count == 0 && len(args) > 0 {
+		e.hintAtQuotes(c, args)
+		return exitLacking
+	}
+	return nil
+}
+
+// createWhole makes a new file that only its owner reads. It appears when it is complete and
+// flushed.
+func createWhole(name string, write func(io.Writer) error) error {
+	if pathExists(name) {
+		return fmt.Errorf("%s exists, and an export overwrites nothing", name)
+	}
+	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".partial-")
+	if err != nil {
+		return err
+	}
+	if err = write(f); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return disk.OS{}.Sync(filepath.Dir(name))
+}
+
+// everyFewSeconds returns a function that says when to print progress.
+func everyFewSeconds() (due func() bool) {
+	last := time.Now()
+	return func() bool {
+		if time.Since(last) < 5*time.Second {
+			return false
+		}
+		last = time.Now()
+		return true
+	}
+}

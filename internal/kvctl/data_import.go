@@ -1,0 +1,157 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/timeflag"
+)
+
+func importCommand() command {
+	return command{
+		name: "import", args: "SOURCE", min: 1, max: 1, online: true, asks: true, files: true,
+		summary: "add the entries of an export, or of another store",
+		about: `SOURCE is a file of kvctl export, or - for the standard input. With -from it is
+  etcd     a file or -, with the output of: etcdctl get --prefix "" -w json
+  redis    redis://HOST:PORT/DB of a running server; REDISCLI_AUTH: the password
+  badger   the directory of a Badger database that is closed
+  bbolt    a file; each key begins with the names of its buckets
+
+Keys that hold something stay as they are, unless -overwrite is given. So an
+import that has stopped can simply be repeated. It is no transaction: clients
+see the entries as they arrive.
+
+Records of tables are written with their indexes. Keys of queues and locks are
+left out. -raw copies all of these as they are, for a cluster that is empty.
+
+In the end, it lists what it could not carry over. The exit status is 4 then.`,
+		examples: `kvctl import red.jsonl
+kvctl import -dry-run all.jsonl
+kvctl import -from redis -add-prefix cache/ redis://redis.example.com:6379/0
+kvctl import -from bbolt app.db`,
+		setup: func(f *flag.FlagSet) action {
+			var j importJob
+			f.StringVar(&j.from, "from", "jsonl", "the format: `jsonl|etcd|redis|badger|bbolt`")
+			f.BoolVar(&j.overwrite, "overwrite", false, "replace what the keys hold")
+			f.BoolVar(&j.raw, "raw", false, "copy the keys of tables, queues and locks as they are")
+			f.BoolVar(&j.dryRun, "dry-run", false, "only read the source, without a cluster")
+			f.StringVar(&j.prefix, "add-prefix", "", "put `TEXT` before each key")
+			f.UintVar(&j.skip, "skip", 0, "pass over the `N` entries of an earlier run")
+			f.StringVar(&j.separator, "separator", "/",
+				"`TEXT` behind the name of a bucket of bbolt")
+			timeflag.Var(f, &j.leaseTTL, "lease-ttl", 0,
+				"let keys with a lease of etcd live this `TIME`")
+			j.keys.define(f)
+			return j.run
+		},
+	}
+}
+
+const rawWarning = "-raw writes the keys of tables, queues and locks as they are. That is right " +
+	"for a whole export into an empty cluster, on which no program uses them yet. Elsewhere, " +
+	"indexes may go wrong, and jobs may run twice."
+
+type importJob struct {
+	loader
+	from, separator string
+	leaseTTL        time.Duration
+	keys            dirKeys
+}
+
+func (j *importJob) run(ctx context.Context, c *console, args []string) error {
+	read, closeSource, err := j.open(ctx, c, args[0])
+	if err != nil {
+		return err
+	}
+	defer closeSource()
+	if j.ctx, j.console, j.due = ctx, c, everyFewSeconds(); !j.dryRun {
+		if j.client, err = c.connectData(ctx); err == nil && j.raw {
+			err = c.confirm(ctx, rawWarning)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	// What stands before a bad line is imported, so that the line's number tells what is done.
+	if err = read(); !j.failed && ctx.Err() == nil {
+		err = errors.Join(err, j.flush())
+	}
+	lacking := j.report()
+	switch {
+	case err != nil && !j.dryRun && j.settled > 0 && j.from != "redis":
+		// Not %w: an import may be repeated, so an unknown outcome is a failure like any other.
+		return fmt.Errorf("%v\nto go on, repeat the command; -skip %d passes over what is done",
+			err, j.settled)
+	case err != nil:
+		return errors.New(err.Error())
+	case j.read < j.skip:
+		return fmt.Errorf("-skip is %d, and the source has only %d entries", j.skip, j.read)
+	case j.read == 0 && !lacking: // as from an export that has failed
+		c.complain("the source has no entries")
+		return exitLacking
+	case lacking:
+		return exitLacking
+	}
+	return nil
+}
+
+// open checks the flags, and returns the function that reads the source.
+func (j *importJob) open(
+	ctx context.Context, c *console, name string,
+) (read func() error, closeSource func(), _ error) {
+	switch closeSource = func() {}; {
+	case j.leaseTTL < 0 || j.leaseTTL > 0 && j.from != "etcd":
+		return nil, nil, usagef("-lease-ttl is a time above zero, for -from etcd")
+	case j.separator != "/" && j.from != "bbolt":
+		return nil, nil, usagef("-separator is for -from bbolt")
+	case j.keys != nil && j.from != "badger":
+		return nil, nil, usagef("-%s is for -from badger", dirKeyFlag)
+	case j.from == "redis" && j.skip > 0:
+		return nil, nil, usagef("Redis has no order to -skip by; repeat the import without it")
+	case j.from == "redis":
+		password := c.getenv("REDISCLI_AUTH")
+		return func() error { return source.Redis(ctx, name, password, j) }, closeSource, nil
+	case j.from == "badger":
+		return func() error { return source.Badger(ctx, name, j.keys.first(), j) }, closeSource, nil
+	case j.from == "bbolt":
+		return func() error { return source.Bolt(name, j.separator, j) }, closeSource, nil
+	case j.from != "jsonl" && j.from != "etcd":
+		return nil, nil, usagef("-from is jsonl, etcd, redis, badger or bbolt")
+	case strings.HasPrefix(name, "redis://") || strings.HasPrefix(name, "rediss://"):
+		return nil, nil, usagef("for a Redis, give -from redis")
+	case isDir(name):
+		return nil, nil, usagef("%s is a directory; give -from badger, or use `kvctl export` with "+
+			"-backup or -dir first", name)
+	}
+	f, err := c.open(ctx, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	file := &countedFile{r: f}
+	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+		j.percent = func() int64 { return 100 * file.read / info.Size() }
+	}
+	read = func() error { return source.Lines(file, j) }
+	if j.from == "etcd" {
+		read = func() error { return source.Etcd(file, j.leaseTTL, j) }
+	}
+	return read, func() { _ = f.Close() }, nil
+}
+
+type countedFile struct {
+	r    io.Reader
+	read int64
+}
+
+func (f *countedFile) Read(b []byte) (int, error) {
+	n, err := f.r.Read(b)
+	f.read += int64(n)
+	return n, err
+}

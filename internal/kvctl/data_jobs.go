@@ -1,0 +1,307 @@
+package kvctl
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/rawqueue"
+)
+
+// This file has the commands that look at queues. data_jobs_write.go has those that change them.
+
+func jobCommands() []command {
+	return append([]command{queuesCommand(), jobsCommand(), listJobsCommand(), showJobCommand()},
+		steeringCommands()...)
+}
+
+// queueIn returns the queue that the first argument names. Without one, it stands for all queues.
+func queueIn(args []string) (rawqueue.Queue, error) {
+	if len(args) == 0 {
+		return rawqueue.Root + "*/", nil
+	} else if !rawqueue.IsName(args[0]) {
+		return "", usagef("%.100q is no name of a queue", args[0])
+	}
+	return rawqueue.Named(args[0]), nil
+}
+
+// countKeys counts the keys with a prefix, up to limit.
+func (d *dataClient) countKeys(ctx context.Context, prefix []byte, limit int) (n int, err error) {
+	q := admin.Query{Prefixes: []admin.KeyPrefix{prefix}, Count: true, Limit: limit}
+	err = d.pages(ctx, "read", q, func(p admin.Page) error { n += p.Count; return nil })
+	return n, err
+}
+
+// needQueue fails if a queue has no keys, because its name is most likely a slip.
+func (d *dataClient) needQueue(ctx context.Context, c *console, q rawqueue.Queue) error {
+	if n, err := d.countKeys(ctx, q.Key(""), 1); err != nil || n > 0 {
+		return err
+	}
+	c.complain("there is no queue " + q.Name() + ", or it has never had a consumer and is empty; " +
+		"`kvctl queues` lists them")
+	return exitLacking
+}
+
+// jobFilter has the flags that select jobs.
+type jobFilter struct {
+	rawqueue.Filter
+	contains, lane string
+}
+
+func (jf *jobFilter) define(f *flag.FlagSet, states bool) {
+	f.StringVar(&jf.contains, "contains", "", "only jobs with `TEXT` in their value or last error")
+	f.StringVar(&jf.lane, "lane", "", "only the jobs of the lane with that `NAME`")
+	if !states {
+		return
+	}
+	f.BoolVar(&jf.Failing, "failing", false, "only living jobs that have had a failed try")
+	f.Func("state", "only jobs in a `STATE`: waiting, running or dead", func(s string) error {
+		for jf.State = rawqueue.IsWaiting; jf.State <= rawqueue.IsDead; jf.State++ {
+			if jf.State.String() == s {
+				return nil
+			}
+		}
+		return errors.New("it is not waiting, running or dead")
+	})
+}
+
+// query asks for all jobs that the filter may select.
+func (jf jobFilter) query(q rawqueue.Queue) (query admin.Query) {
+	for _, kind := range jf.Kinds() {
+		query.Prefixes = append(query.Prefixes, q.Key(kind))
+	}
+	return query
+}
+
+// selects decodes an entry of that query, and reports whether the filter selects the job.
+func (jf jobFilter) selects(e admin.Entry) (rawqueue.Queue, rawqueue.Job, bool) {
+	q, place := rawqueue.Locate(e.Key)
+	j := rawqueue.JobAt(place, e.Value)
+	return q, j, j.State() != 0 && jf.Accepts(j) &&
+		!(jf.Failing && jf.State == 0 && j.State() == rawqueue.IsDead) &&
+		(jf.lane == "" || jf.lane == j.Lane().Text()) && j.Contains(jf.contains)
+}
+
+func jobsCommand() command {
+	return listingJobs(rawqueue.IsDead, command{
+		name: "jobs", summary: "list the dead jobs of a queue, or of all",
+		about: `It prints a line for each job of package kvqueue that has used up its tries: the
+queue, the ID, when it died, its tries, the last error, and its value.` + aboutOrigins,
+		examples: "kvctl jobs\nkvctl jobs -limit 10 mails",
+	})
+}
+
+func listJobsCommand() command {
+	return listingJobs(0, command{
+		name: "jobs list", summary: "list the jobs of a queue, or of all",
+		about: `It prints a line for each job: the queue, the ID, its lane, its state, when it
+is due or has died, its failed tries, the last error, and its value.` + aboutOrigins,
+		examples: "kvctl jobs list -failing\nkvctl jobs list -state waiting -limit 10 mails",
+	})
+}
+
+var errEnoughJobs = errors.New("the limit is reached")
+
+// listingJobs completes a command that lists the jobs in one state, or in any.
+func listingJobs(only rawqueue.State, cmd command) command {
+	cmd.args, cmd.max, cmd.online, cmd.asks = "[QUEUE]", 1, true, true
+	cmd.setup = func(f *flag.FlagSet) action {
+		var o origin
+		o.define(f)
+		jf := jobFilter{Filter: rawqueue.Filter{State: only}}
+		jf.define(f, only == 0)
+		limit := f.Uint("limit", 0, "stop after `N` jobs")
+		return func(ctx context.Context, c *console, args []string) error {
+			queue, err := queueIn(args)
+			if err != nil {
+				return err
+			}
+			out, found := bufio.NewWriter(c.out), uint(0)
+			err = o.read(ctx, c, jf.query(queue), func(p admin.Page) error {
+				for _, e := range p.List {
+					if q, j, ok := jf.selects(e); ok {
+						printJob(out, q, j, only == 0)
+						if found++; found == *limit {
+							return cmp.Or(out.Flush(), errEnoughJobs)
+						}
+					}
+				}
+				return out.Flush()
+			})
+			if errors.Is(err, errEnoughJobs) {
+				return nil
+			} else if err != nil || found > 0 || o.dir+o.backup != "" {
+				return err
+			}
+			return explainNoJobs(ctx, c, queue, len(args) > 0, only == rawqueue.IsDead)
+		}
+	}
+	return cmd
+}
+
+// explainNoJobs keeps an empty list from looking as if all were well.
+func explainNoJobs(ctx context.Context, c *console, q rawqueue.Queue, named, onlyDead bool) error {
+	d, err := c.connectData(ctx)
+	if err == nil && named {
+		err = d.needQueue(ctx, c, q)
+	}
+	if err != nil || !onlyDead {
+		return err
+	}
+	failing, err := d.countKeys(ctx, q.FailingPrefix(), 1)
+	if failing > 0 {
+		c.complain("no such job is dead, but some are failing; see `kvctl jobs list -failing`")
+	}
+	return err
+}
+
+// timeOf returns when a job is due, or has died.
+func timeOf(j rawqueue.Job) string {
+	switch j.State() {
+	case rawqueue.IsWaiting:
+		return source.FormatTime(rawqueue.DueOf(j.Place).UnixMilli())
+	case rawqueue.IsDead:
+		return source.FormatTime(j.Died.UnixMilli())
+	}
+	return "-"
+}
+
+func printJob(out *bufio.Writer, q rawqueue.Queue, j rawqueue.Job, withState bool) {
+	show := notation{}.show
+	if fmt.Fprintf(out, "%s\t%s\t", q.Name(), show([]byte(j.ID()))); withState {
+		fmt.Fprintf(out, "%s\t%v\t", show([]byte(cmp.Or(j.Lane().Text(), "-"))), j.State())
+	}
+	fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", timeOf(j), j.Failed, show([]byte(j.Error)), show(j.Data))
+}
+
+func showJobCommand() command {
+	return command{
+		name: "jobs show", args: "QUEUE ID", min: 2, max: 2, online: true,
+		summary:  "show one job",
+		about:    "The exit status is 4 if no job has the ID, as after the job is done.",
+		examples: "kvctl jobs show mails " + exampleJobID,
+		setup: only(func(ctx context.Context, c *console, args []string) error {
+			q, err := queueIn(args)
+			if err != nil {
+				return err
+			}
+			d, err := c.connectData(ctx)
+			if err != nil {
+				return err
+			}
+			var j rawqueue.Job
+			query := admin.Query{Key: q.DeadKey(args[1])}
+			err = d.pages(ctx, "job", query, func(p admin.Page) error {
+				for _, e := range p.List {
+					_, j, _ = jobFilter{}.selects(e)
+				}
+				return nil
+			})
+			if err == nil && j.State() == 0 {
+				c.complain("no job of " + q.Name() + " has that ID; it may be done")
+				return exitLacking
+			} else if err == nil {
+				_, err = fmt.Fprint(c.out, jobText(j))
+			}
+			return err
+		}),
+	}
+}
+
+// jobText returns a line for each thing that is known of a job.
+func jobText(j rawqueue.Job) string {
+	var text strings.Builder
+	line := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(&text, "%-14s%s\n", name, notation{}.show([]byte(value)))
+		}
+	}
+	line("id", j.ID())
+	switch line("state", j.State().String()); j.State() {
+	case rawqueue.IsWaiting:
+		line("due", timeOf(j))
+	case rawqueue.IsDead:
+		line("died", timeOf(j))
+	}
+	line("failed tries", strconv.Itoa(j.Failed))
+	line("lost leases", strconv.Itoa(j.Lost))
+	line("lane", j.Lane().Text())
+	line("unique", string(j.Unique))
+	line("coalesce", string(j.Coalesce))
+	if line("schedule", j.Schedule); j.Schedule != "" {
+		line("period", source.FormatTime(j.Period.UnixMilli()))
+	}
+	line("error", j.Error)
+	line("value", string(j.Data))
+	return text.String()
+}
+
+func queuesCommand() command {
+	return command{
+		name: "queues", online: true, summary: "show the figures of all job queues",
+		about: `A failing job waits or runs, and has had a failed try. An overdue job runs
+past the queue's Timeout. OLDEST is how long the oldest due job has waited.
+Counts stop at 100,000.`,
+		examples: "kvctl queues\nkvctl queues -json",
+		setup: func(f *flag.FlagSet) action {
+			asJSON := f.Bool("json", false, "print JSON")
+			return func(ctx context.Context, c *console, _ []string) error {
+				d, err := c.connectData(ctx)
+				if err != nil {
+					return err
+				}
+				var all []admin.QueueReport
+				if err := d.get(ctx, d.addr, "queues", &all); err != nil {
+					return err
+				} else if *asJSON {
+					return json.NewEncoder(c.out).Encode(all)
+				} else if len(all) == 0 {
+					c.complain("there is no queue")
+					return nil
+				}
+				_, err = fmt.Fprint(c.out, queuesText(all))
+				return err
+			}
+		},
+	}
+}
+
+func queuesText(all []admin.QueueReport) string {
+	rows := [][]string{strings.Fields("QUEUE DUE OLDEST SCHEDULED RUNNING FAILING OVERDUE DEAD " +
+		"CONSUMERS")}
+	count := func(n int) string {
+		if n >= rawqueue.MaxCount {
+			return strconv.Itoa(n) + "+"
+		}
+		return strconv.Itoa(n)
+	}
+	notes := ""
+	for _, q := range all {
+		var lanes []string
+		for _, l := range q.LongestLanes {
+			lanes = append(lanes, fmt.Sprintf("%s (%s)", notation{}.show([]byte(l.Name)),
+				count(l.Due)))
+		}
+		if len(lanes) > 0 {
+			notes += fmt.Sprintf("\nLanes of %s with the most due jobs: %s\n", plain(q.Name),
+				strings.Join(lanes, ", "))
+		}
+		if q.Paused {
+			q.Name += " (paused)"
+		}
+		rows = append(rows, []string{q.Name, count(q.Due),
+			(time.Duration(q.OldestDueSeconds) * time.Second).String(), count(q.Scheduled),
+			count(q.Running), count(q.Failing), count(q.Overdue), count(q.Dead),
+			count(q.Consumers)})
+	}
+	return strings.Join(statusTable(rows), "") + notes
+}

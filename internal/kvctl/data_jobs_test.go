@@ -1,0 +1,77 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvqueue"
+	"github.com/hessonite/kv/kvtest"
+)
+
+func TestAnIncidentInAQueue(t *testing.T) {
+	testsize.Slow(t)
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{Timeout: time.Second})
+		d.kvctl("queues", 0, "there is no queue")
+		for _, line := range []string{"jobs typo", "jobs pause typo", "jobs cancel -all typo"} {
+			d.kvctl(line, 4, "there is no queue typo")
+		}
+		d.must(q.Repeat(d.Context(), n, "p", kvqueue.Schedule{Cron: "@yearly"}, "periodic"))
+		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
+			return errors.Join(q.Put(tx, "ann"), q.Put(tx, "bob", kvqueue.Coalesce("bob")),
+				q.Put(tx, "<spam>", kvqueue.Lane(7)), q.Put(tx, "hangs"))
+		}))
+		time.Sleep(61 * time.Second)
+		d.kvctl("queues", 0, "mails 4 1m1s 1 0 0 0 0 0", "most due jobs: 7 (1)")
+		d.kvctl("status", 4, "The queue mails has no consumer")
+
+		var mended atomic.Bool
+		var sent atomic.Int64
+		n.Go(func(stop context.Context) {
+			_ = q.Work(stop, n, 4, func(_ context.Context, j *kvqueue.Job[string]) error {
+				if j.Value == "hangs" {
+					<-stop.Done()
+				} else if mended.Load() {
+					sent.Add(1)
+					return nil
+				}
+				return errors.New("503 from the provider")
+			})
+		})
+		time.Sleep(5 * time.Second)
+		status := d.kvctl("status", 4, "has 3 failing jobs, with 3 failed tries",
+			"has 1 job past its Timeout", "kvctl jobs list -failing mails")
+		if strings.Contains(status, "provider") {
+			t.Error("got an error of a job in the status")
+		}
+		d.kvctl("jobs", 0, "some are failing")
+		d.kvctl("jobs pause mails", 0)
+		d.kvctl("status", 4, "The queue mails is paused")
+		d.kvctl("queues -json", 0, `"failing":3,"overdue":1`, `"paused":true`)
+		bob := strings.Split(d.results("jobs", "list", "-failing", "-contains", "bob"), "\t")
+		if len(bob) != 8 || bob[3] != "waiting" || bob[6] != "503 from the provider" {
+			t.Fatalf("got %q", bob)
+		}
+		d.kvctl("jobs show mails "+bob[1], 0, "state waiting", "failed tries 3", "coalesce bob")
+		d.kvctl("jobs cancel -failing mails "+bob[1], 2, "need -all")
+		d.kvctl("jobs list -contains <spam>", 0, " 7 waiting ")
+		d.prints("jobs cancel -all -yes -lane 7 mails", "1\n")
+		mended.Store(true)
+		d.prints("jobs run -all -yes mails", "2\n")
+		d.kvctl("jobs resume mails", 0)
+		time.Sleep(time.Second)
+		d.kvctl("jobs show mails "+bob[1], 4, "it may be done")
+		d.kvctl("jobs run mails "+bob[1], 4, "IDs that no waiting job of mails has: 1")
+		d.prints("jobs cancel -all -yes mails", "1\n")
+		if left := d.results("jobs", "list"); sent.Load() != 2 || strings.Count(left, "\n") != 1 ||
+			!strings.Contains(left, "periodic") {
+			t.Errorf("got %d mails, and the jobs %q", sent.Load(), left)
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package kvctl
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// loader is the source.Sink that writes to a cluster, and keeps the account of an import.
+type loader struct {
+	ctx context.Context
+	*console
+	client *dataClient
+
+	overwrite, raw, dryRun bool
+	prefix                 string
+	skip                   uint
+	percent                func() int64 // of the source; nil if that is not known
+	due                    func() bool
+
+	batch         admin.Entries
+	read, settled uint // entries; the settled ones are not waiting in the batch
+	failed        bool // a batch
+
+	done, same, expired, derived, ofArchive, unindexed int
+	causes                                             []*cause
+	lacks                                              []string
+}
+
+// cause is why some entries were left out.
+type cause struct {
+	why      string
+	count    int
+	examples []string
+}
+
+// ofArchive reports whether package kvarchive keeps its state in a key.
+func ofArchive(key []byte) bool {
+	return bytes.HasPrefix(key, []byte("kvarchive:")) ||
+		bytes.HasPrefix(key, []byte(admin.LockRoot+"{kvarchive}"))
+}
+
+const maxExamples, maxCauses = 3, 100
+
+func (l *loader) Lacks(what string) {
+	if len(l.lacks) < maxCauses {
+		l.lacks = append(l.lacks, what)
+	}
+}
+
+func (l *loader) LeaveOut(key []byte, why string) {
+	i := slices.IndexFunc(l.causes, func(c *cause) bool { return c.why == why })
+	if i < 0 && len(l.causes) > maxCauses {
+		i, l.causes[maxCauses].why = maxCauses, "other causes"
+	} else if i < 0 {
+		i, l.causes = len(l.causes), append(l.causes, &cause{why: why})
+	}
+	if l.causes[i].count++; l.causes[i].count <= maxExamples {
+		l.causes[i].examples = append(l.causes[i].examples, notation{}.brief(key))
+	}
+}
+
+func (l *loader) Put(e admin.Entry) error {
+	if l.read++; l.read <= l.skip {
+		return l.ctx.Err()
+	}
+	if l.prefix != "" {
+		e.Key = append([]byte(l.prefix), e.Key...)
+	}
+	e.Version = ""
+	switch table, id := tableformat.Locate(e.Key); {
+	case len(e.Key) == 0 || len(e.Key) > kv.MaxKeySize:
+		l.LeaveOut(e.Key, "the key is empty, or has more than 32 KiB")
+	case len(e.Value) > kv.MaxValueSize:
+		l.LeaveOut(e.Key, source.TooLong)
+	case e.Expires != 0 && e.Expires <= time.Now().UnixMilli():
+		l.expired++
+	case ofArchive(e.Key):
+		l.ofArchive++
+	case !l.raw && table.Prefix != "" && id == "":
+		l.derived++
+	case !l.raw && bytes.HasPrefix(e.Key, []byte(admin.QueueRoot)):
+		l.LeaveOut(e.Key, "the key belongs to a queue, whose jobs may be done by now; -raw "+
+			"takes it")
+	case !l.raw && bytes.HasPrefix(e.Key, []byte(admin.LockRoot)):
+		l.LeaveOut(e.Key, "the key belongs to a lock, whose holder is not here; -raw takes it")
+	case l.batch.Add(e):
+		return l.flush()
+	}
+	return l.ctx.Err()
+}
+
+// flush writes the batch. It may repeat that: entries that have arrived then count as the same.
+func (l *loader) flush() error {
+	w := admin.Write{Action: admin.Import, Entries: l.batch, Records: !l.raw,
+		Overwrite: l.overwrite}
+	o := admin.Outcome{Done: len(w.List)}
+	if !l.dryRun && len(w.List) > 0 {
+		err := l.client.persist(l.ctx, l.console, func(func()) (err error) {
+			o, err = l.client.write(l.ctx, w)
+			return err
+		})
+		if l.failed = err != nil; l.failed {
+			return err
+		}
+	}
+	l.done, l.same, l.unindexed = l.done+o.Done, l.same+o.Same, l.unindexed+o.Unindexed
+	for _, left := range o.LeftOut {
+		l.LeaveOut(left.Key, left.Why)
+	}
+	if l.batch, l.settled = (admin.Entries{}), l.read; !l.due() {
+		return l.ctx.Err()
+	} else if l.percent != nil {
+		fmt.Fprintf(l.errs, "Entries so far: %d (%d %%)\n", l.settled, l.percent())
+	} else {
+		fmt.Fprintf(l.errs, "Entries so far: %d\n", l.settled)
+	}
+	return l.ctx.Err()
+}
+
+// report prints the account, and returns whether something was not carried over.
+func (l *loader) report() (lacking bool) {
+	if l.dryRun {
+		fmt.Fprintf(l.out, "This was a dry run. Entries to import: %d\n", l.done)
+	} else {
+		fmt.Fprintf(l.out, "Imported: %d\n", l.done)
+	}
+	for _, line := range []struct {
+		count int
+		text  string
+	}{
+		{l.same, "Already there"},
+		{l.expired, "Expired by now"},
+		{l.derived, "Keys of indexes, which follow from the records"},
+		{l.ofArchive, "Notes of the source's archive, which do not apply here"},
+		{l.unindexed, "Records that the service has yet to index"},
+	} {
+		if line.count > 0 {
+			fmt.Fprintf(l.out, "%s: %d\n", line.text, line.count)
+		}
+	}
+	for _, c := range l.causes {
+		if c.count > maxExamples {
+			c.examples = append(c.examples, "…")
+		}
+		fmt.Fprintf(l.out, "Left out: %d, because %s\n  %s\n", c.count, plain(c.why),
+			strings.Join(c.examples, "\n  "))
+	}
+	for _, what := range l.lacks {
+		fmt.Fprintf(l.out, "Not carried over: %s\n", plain(what))
+	}
+	return len(l.causes)+len(l.lacks)+l.unindexed > 0
+}

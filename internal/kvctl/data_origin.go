@@ -1,0 +1,115 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/offline"
+)
+
+// origin has the flags that say what a command reads. Without them, that is the running cluster.
+type origin struct {
+	dir, backup string
+	choice
+}
+
+func (o *origin) define(f *flag.FlagSet) {
+	// An empty name, from a variable that was not set, must not lead to the running cluster.
+	f.Func("dir", "read the `DIR` of a stopped host or node", nonEmpty(&o.dir))
+	f.Func("backup", "read the backup or archive in `DIR`", nonEmpty(&o.backup))
+	o.choice.define(f, "read the archive as it was at `TIME`")
+}
+
+func nonEmpty(into *string) func(string) error {
+	return func(s string) error {
+		if *into = s; s == "" {
+			return errors.New("it is empty")
+		}
+		return nil
+	}
+}
+
+// read calls f with the pages of the answer to a query.
+func (o *origin) read(
+	ctx context.Context, c *console, q admin.Query, f func(admin.Page) error,
+) error {
+	switch {
+	case o.dir != "" && o.backup != "" || o.dir+o.backup != "" && c.access.addrs != nil:
+		return usagef("give only one of -addr, -dir and -backup")
+	case o.backup == "" && o.at+o.timeline+o.keyFile != "":
+		return usagef("-at, -timeline and -decrypt need -backup")
+	case o.dir == "" && o.dirKeys != nil:
+		return usagef("-%s needs -dir; for a backup, give -decrypt", dirKeyFlag)
+	case o.dir+o.backup == "":
+		d, err := c.connectData(ctx)
+		if err != nil {
+			return err
+		}
+		return d.pages(ctx, "read", q, f)
+	}
+	s := offline.Select(q)
+	defer s.Close()
+	if o.dir != "" {
+		if err := o.readDir(ctx, c, s); err != nil {
+			return err
+		}
+		return s.Pages(ctx, time.Now(), f)
+	}
+	set, err := o.readBackup(ctx, c, []string{o.backup})
+	if err != nil {
+		return err
+	}
+	if o.at == "" {
+		printParagraphs(c.errs, describeBackup(set)[:1])
+	}
+	c.warnOfSlots("the backup", set.Slots)
+	if err := s.ReadBackup(ctx, set); err != nil {
+		return err
+	}
+	return s.Pages(ctx, cmp.Or(set.Made, time.Now()), f)
+}
+
+func (o *origin) readDir(ctx context.Context, c *console, s *offline.Selection) error {
+	voters, nodes, err := storesIn(o.dir)
+	if err != nil {
+		return err
+	} else if len(nodes) == 0 {
+		return fmt.Errorf("%s holds no data of a node; for a backup or an archive, give -backup",
+			o.dir)
+	}
+	var view cluster.View
+	if len(voters) == 1 {
+		view = offline.ViewOf(ctx, voters[0])
+	}
+	if len(view.Groups) == 0 && len(voters) > 0 {
+		c.complain(o.dir + " does not tell which slots its nodes have, so keys may be missing")
+	}
+	var slots cluster.SlotSet
+	for _, dir := range nodes {
+		found, err := s.ReadNode(ctx, dir, view, o.dirKeys)
+		if err != nil {
+			return err
+		}
+		if found.Behind {
+			c.complain(dir + " was not in sync, so it may lack many keys; read another host")
+		}
+		if slots = slots.Union(found.Slots); found.Undecided {
+			c.complain(dir + " has stopped during a transaction across groups, whose writes " +
+				"may show only in part")
+		}
+	}
+	c.warnOfSlots(o.dir, slots)
+	return nil
+}
+
+func (c *console) warnOfSlots(what string, slots cluster.SlotSet) {
+	if lacks := cluster.AllSlots().Minus(slots); !lacks.IsEmpty() {
+		c.complain(fmt.Sprintf("%s lacks the keys of slots %.200s", what, lacks))
+	}
+}

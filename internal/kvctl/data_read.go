@@ -1,0 +1,193 @@
+package kvctl
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/rawtable"
+)
+
+// exitLacking is the status of a command on keys that has worked, but has not found a key, or has
+// left entries out.
+const exitLacking exitStatus = 4
+
+const aboutOrigins = `
+
+It reads the running cluster, or what -dir or -backup names. It changes nothing
+there.`
+
+const aboutPrefixes = `
+
+A PREFIX is plain text, and no pattern. Only kvtable/*/ and kvqueue/*/ stand for
+all tables and all queues. Without a PREFIX, it takes all keys.`
+
+func getCommand() command {
+	return command{
+		name: "get", args: "KEY", min: 1, max: 1, online: true, asks: true,
+		summary: "show the value of a key",
+		about: `A value that a terminal would not show as it is comes in double quotes, with
+escapes. The exit status is 4 if the key holds nothing.` + aboutOrigins,
+		examples: `kvctl get config/mail
+kvctl get -long -record 'kvtable/users/r/red#ann#'
+kvctl get -raw logo.png > logo.png
+kvctl get -backup monday config/mail`,
+		setup: func(f *flag.FlagSet) action {
+			var g getJob
+			g.origin.define(f)
+			g.layout.define(f)
+			f.BoolVar(&g.raw, "raw", false, "write the exact bytes, unless to a terminal")
+			f.BoolVar(&g.record, "record", false, "show only the value of a table's record")
+			return g.run
+		},
+	}
+}
+
+type getJob struct {
+	origin
+	layout
+	raw, record bool
+}
+
+func (g *getJob) run(ctx context.Context, c *console, args []string) error {
+	key, err := g.key(args[0])
+	if err != nil {
+		return err
+	} else if g.raw && (g.json || g.long) || g.json && g.record {
+		return usagef("-raw goes with neither -json nor -long, and -record not with -json")
+	}
+	var found []admin.Entry
+	if err := g.read(ctx, c, admin.Query{Key: key}, func(p admin.Page) error {
+		found = append(found, p.List...)
+		return nil
+	}); err != nil {
+		return err
+	} else if len(found) == 0 {
+		c.complain(g.brief(key) + " holds nothing")
+		g.hintAtQuotes(c, args)
+		return exitLacking
+	}
+	e := found[0]
+	if g.record {
+		r, err := rawtable.Decode(key, e.Value)
+		if err != nil {
+			return err
+		}
+		e.Value = r.Data
+	}
+	if g.raw && !isTerminal(c.out) {
+		_, err := c.out.Write(e.Value)
+		return err
+	}
+	return g.print(c.out, e)
+}
+
+// hintAtQuotes explains why arguments may have found nothing.
+func (n notation) hintAtQuotes(c *console, args []string) {
+	for _, arg := range args {
+		switch b := []byte(arg); {
+		case n.hex || n.quoted:
+		case b[0] == '"' || bytes.Contains(b, []byte(`\x`)):
+			c.complain(`quotes and backslashes count as they are; escapes need -quoted '"a\x00"'`)
+		case b[len(b)-1] == '*':
+			c.complain("a star counts as it is; `kvctl scan PREFIX` needs none")
+		}
+	}
+}
+
+// search has the flags that scan and count share.
+type search struct {
+	origin
+	contains, after string
+}
+
+func (s *search) define(f *flag.FlagSet) {
+	s.origin.define(f)
+	f.Func("contains", "only entries with this `TEXT` in the key or the value",
+		nonEmpty(&s.contains))
+	f.StringVar(&s.after, "after", "", "begin behind this `KEY`")
+}
+
+func (s *search) query(n notation, args []string) (q admin.Query, err error) {
+	if q.Prefixes, err = n.prefixes(args); err == nil && s.contains != "" {
+		q.Contains, err = n.key(s.contains)
+	}
+	if err == nil && s.after != "" {
+		q.After, err = n.key(s.after)
+	}
+	return q, err
+}
+
+func scanCommand() command {
+	return command{
+		name: "scan", args: "[PREFIX...]", max: -1, online: true, asks: true,
+		summary: "list keys and values, in the order of the keys",
+		about: `It prints a line for each entry, with tabs between the fields. On a running
+cluster, they are not of one moment: export gives that.` + aboutPrefixes + aboutOrigins,
+		examples: `kvctl scan -keys -limit 20
+kvctl scan kvtable/users/r/ -contains ann@example.com
+kvctl scan -backup /mnt/archive -at 2027-01-31T14:05Z session/`,
+		setup: func(f *flag.FlagSet) action {
+			var s search
+			var l layout
+			s.define(f)
+			l.define(f)
+			f.BoolVar(&l.keysOnly, "keys", false, "leave the values out")
+			limit := f.Uint("limit", 0, "stop after `N` entries")
+			return func(ctx context.Context, c *console, args []string) error {
+				q, err := s.query(l.notation, args)
+				if err != nil {
+					return err
+				}
+				q.Limit, q.KeysOnly = int(min(*limit, 1<<31-1)), l.keysOnly
+				out, found := bufio.NewWriter(c.out), 0
+				err = s.read(ctx, c, q, func(p admin.Page) error {
+					for _, e := range p.List {
+						_ = l.print(out, e, l.show(e.Key)) // Flush has the error
+					}
+					found += len(p.List)
+					return out.Flush()
+				})
+				if err == nil && found == 0 {
+					l.hintAtQuotes(c, args)
+				}
+				return err
+			}
+		},
+	}
+}
+
+func countCommand() command {
+	return command{
+		name: "count", args: "[PREFIX...]", max: -1, online: true, asks: true,
+		summary:  "count keys",
+		about:    "It counts what scan would list." + aboutPrefixes + aboutOrigins,
+		examples: "kvctl count\nkvctl count -dir /var/lib/orders session/",
+		setup: func(f *flag.FlagSet) action {
+			var s search
+			var n notation
+			s.define(f)
+			n.define(f)
+			return func(ctx context.Context, c *console, args []string) error {
+				q, err := s.query(n, args)
+				count := 0
+				if q.Count = true; err == nil {
+					err = s.read(ctx, c, q, func(p admin.Page) error {
+						count += p.Count
+						return nil
+					})
+				}
+				if err == nil && count == 0 {
+					n.hintAtQuotes(c, args)
+				}
+				if err == nil {
+					_, err = fmt.Fprintln(c.out, count)
+				}
+				return err
+			}
+		},
+	}
+}

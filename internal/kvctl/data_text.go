@@ -1,0 +1,137 @@
+package kvctl
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/kvctl/source"
+)
+
+// notation has the flags that say how keys and values are typed and shown.
+type notation struct{ quoted, hex bool }
+
+func (n *notation) define(f *flag.FlagSet) {
+	f.BoolVar(&n.quoted, "quoted", false, `read arguments in double quotes as shown: '"a\x00"'`)
+	f.BoolVar(&n.hex, "hex", false, "type and show keys and values in hexadecimal")
+}
+
+// parse returns the bytes that an argument stands for. Without a flag, that is the text itself.
+func (n notation) parse(arg string) ([]byte, error) {
+	switch {
+	case n.hex && n.quoted:
+		return nil, usagef("give either -hex or -quoted")
+	case n.hex:
+		b, err := hex.DecodeString(arg)
+		if err != nil {
+			return nil, usagef("%.60q is not hexadecimal, with two digits for each byte", arg)
+		}
+		return b, nil
+	case n.quoted && strings.HasPrefix(arg, `"`):
+		text, err := strconv.Unquote(arg)
+		if err != nil {
+			return nil, usagef(`%.60q is not a quoted string, such as "a\x00\n"`, arg)
+		}
+		return []byte(text), nil
+	}
+	return []byte(arg), nil
+}
+
+// key is parse for a key or a prefix. An empty one would stand for all keys.
+func (n notation) key(arg string) ([]byte, error) {
+	b, err := n.parse(arg)
+	if err == nil && len(b) == 0 {
+		return nil, usagef("a key is empty")
+	}
+	return b, err
+}
+
+func (n notation) prefixes(args []string) (all []admin.KeyPrefix, _ error) {
+	for _, arg := range args {
+		p, err := n.key(arg)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, inBothLayouts(p)...)
+	}
+	return all, nil
+}
+
+// inBothLayouts lets a prefix of the records of all tables select them whether or not a table is
+// partitioned. Otherwise an export or a deletion of a tenant would miss some tables in silence.
+func inBothLayouts(p admin.KeyPrefix) []admin.KeyPrefix {
+	const records = admin.TableRoot + "*/r/"
+	id, ok := strings.CutPrefix(string(p), records)
+	if id = keypart.Untagged(id); !ok || id == "" {
+		return []admin.KeyPrefix{p}
+	}
+	return []admin.KeyPrefix{[]byte(records + id), []byte(records + keypart.Tagged(id))}
+}
+
+// show returns bytes as one printable field. They are in quotes unless they can be taken literally.
+func (n notation) show(b []byte) string {
+	switch {
+	case n.hex:
+		return hex.EncodeToString(b)
+	case len(b) > 0 && b[0] != '"' && b[0] != ' ' && b[len(b)-1] != ' ' && source.IsText(b) &&
+		!bytes.ContainsAny(b, "\t\n"):
+		return string(b)
+	}
+	return strconv.Quote(string(b))
+}
+
+// brief is show for a message.
+func (n notation) brief(b []byte) string {
+	if len(b) > 200 {
+		return n.show(b[:200]) + "…"
+	}
+	return n.show(b)
+}
+
+// layout has the flags that say how entries are printed.
+type layout struct {
+	notation
+	json, long, keysOnly bool
+}
+
+func (l *layout) define(f *flag.FlagSet) {
+	l.notation.define(f)
+	f.BoolVar(&l.json, "json", false, "print JSON Lines, as export does, with versions")
+	f.BoolVar(&l.long, "long", false, "also print the version and the expiry")
+}
+
+// print prints an entry as one line: the first fields, and then what the flags ask for.
+func (l layout) print(w io.Writer, e admin.Entry, fields ...string) error {
+	if l.json {
+		return source.WriteLine(w, e, !l.keysOnly)
+	}
+	if l.long {
+		expires := "never"
+		if e.Expires != 0 {
+			expires = source.FormatTime(e.Expires)
+		}
+		fields = append(fields, plain(cmp.Or(e.Version, "-")), expires)
+	}
+	if !l.keysOnly && !e.Deleted {
+		fields = append(fields, l.show(e.Value))
+	}
+	_, err := fmt.Fprintln(w, strings.Join(fields, "\t"))
+	return err
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err != nil || info.Mode()&os.ModeCharDevice != 0
+}

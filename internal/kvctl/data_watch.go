@@ -1,0 +1,100 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+)
+
+func watchCommand() command {
+	return command{
+		name: "watch", args: "[PREFIX...]", max: -1, online: true,
+		summary: "show changes as they happen",
+		about: `It prints a line for each change: set, delete or expire, the key, and the value.
+If its host fails, it goes on at another address, and misses nothing. Ctrl-C and
+-timeout end it with status 0. It then prints the position for -from.` + aboutPrefixes,
+		examples: "kvctl watch session/\nkvctl watch -json -limit 1 -timeout 1m config/",
+		setup: func(f *flag.FlagSet) action {
+			var w watchJob
+			w.define(f)
+			f.BoolVar(&w.keysOnly, "keys", false, "leave the values out")
+			f.UintVar(&w.limit, "limit", 0, "stop after `N` changes")
+			f.Func("from", "go on from the `POSITION` of an earlier watch", nonEmpty(&w.from))
+			return w.run
+		},
+	}
+}
+
+type watchJob struct {
+	layout
+	from        string
+	limit, seen uint
+	begun       bool
+	cutOff      bool
+}
+
+var errWatched = errors.New("the limit is reached")
+
+func (w *watchJob) run(ctx context.Context, c *console, args []string) error {
+	prefixes, err := w.prefixes(args)
+	if err != nil {
+		return err
+	}
+	d, err := c.connectData(ctx)
+	if err != nil {
+		return err
+	}
+	err = d.persist(ctx, c, func(progress func()) error {
+		q := admin.Query{Prefixes: prefixes, KeysOnly: w.keysOnly, From: kv.Position(w.from)}
+		return d.pages(ctx, "watch", q, func(p admin.Page) error {
+			if p.Position != q.From {
+				progress()
+			}
+			return w.take(c, p)
+		})
+	})
+	if !w.begun || admin.KindOf(err) == admin.Failed { // such as a position that is gone
+		return err
+	}
+	fmt.Fprintln(c.errs, "To go on from here, give -from", plain(admin.Quote(w.from)))
+	if ctx.Err() != nil || errors.Is(err, errWatched) {
+		return nil
+	}
+	return err
+}
+
+func (w *watchJob) take(c *console, p admin.Page) error {
+	if p.Position == "" {
+		return nil
+	}
+	if !w.begun {
+		fmt.Fprintln(c.errs, "Watching. Ctrl-C ends it.")
+	}
+	if len(p.List) == 0 && p.CutOff != w.cutOff {
+		if w.cutOff = p.CutOff; w.cutOff {
+			c.complain("no contact with a group; its changes will come later")
+		} else {
+			c.complain("the contact is back")
+		}
+	}
+	for _, e := range p.List {
+		what := "set"
+		if e.Expired {
+			what = "expire"
+		} else if e.Deleted {
+			what = "delete"
+		}
+		if err := w.print(c.out, e, what, w.show(e.Key)); err != nil {
+			return err
+		}
+		w.seen++
+	}
+	if w.from, w.begun = string(p.Position), true; w.limit > 0 && w.seen >= w.limit {
+		return errWatched
+	}
+	return nil
+}

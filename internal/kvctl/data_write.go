@@ -1,0 +1,276 @@
+package kvctl
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/timeflag"
+)
+
+// change has what set and delete share.
+type change struct {
+	notation
+	admin.Write
+}
+
+func (ch *change) define(f *flag.FlagSet, recordUsage string) {
+	ch.notation.define(f)
+	f.BoolVar(&ch.Records, "record", false, recordUsage)
+	f.Func("if-version", "only if the key is at this `VERSION`", func(s string) error {
+		v, err := cluster.ParseVersion(s)
+		if ch.IfVersion = &v; err != nil || v.IsZero() {
+			return errors.New("give a version as `kvctl get -long` shows it")
+		}
+		return nil
+	})
+}
+
+// owner is a package whose keys a raw write can damage.
+type owner struct{ root, warning string }
+
+var owners = []owner{
+	{admin.TableRoot, "This writes keys of a table directly. Its indexes may give wrong answers " +
+		"afterwards, until the program calls Check. -record keeps them right."},
+	{admin.QueueRoot, "This writes keys of a queue directly. Jobs may be lost, or run twice. " +
+		"`kvctl jobs` lists, runs, cancels and retries jobs safely."},
+	{admin.LockRoot, "This writes keys of a lock directly. Two processes may then both think " +
+		"that they hold it, and its tokens may repeat."},
+}
+
+// warnings returns those of the packages that own one of the keys. It refuses what -record cannot
+// write.
+func (ch *change) warnings(keys ...[]byte) (text []string, _ error) {
+	for _, key := range keys {
+		if _, id := tableformat.Locate(key); ch.Records && id == "" {
+			return nil, usagef("-record is for keys like kvtable/NAME/r/ID#, and not %s",
+				ch.brief(key))
+		}
+		for _, o := range owners {
+			if !ch.Records && bytes.HasPrefix(key, []byte(o.root)) &&
+				!slices.Contains(text, o.warning) {
+				text = append(text, o.warning)
+			}
+		}
+	}
+	return text, nil
+}
+
+// send asks if the write is a raw one, and sends it once.
+func (ch *change) send(ctx context.Context, c *console) (o admin.Outcome, _ error) {
+	var keys [][]byte
+	for _, e := range ch.List {
+		keys = append(keys, e.Key)
+	}
+	warnings, err := ch.warnings(keys...)
+	if err != nil {
+		return o, err
+	}
+	d, err := c.connectData(ctx)
+	if err == nil && warnings != nil {
+		err = c.confirm(ctx, warnings...)
+	}
+	if err != nil {
+		return o, err
+	}
+	return d.write(ctx, ch.Write)
+}
+
+func setCommand() command {
+	return command{
+		name: "set", args: "KEY [VALUE]", min: 1, max: 2, online: true, asks: true, onKeys: true,
+		summary: "set the value of a key",
+		about: `It prints the new version. As in Redis, the key loses its expiry, unless -ttl or
+-keep-ttl is given. Put -- before a VALUE that begins with a dash.
+
+It asks before it writes a key of a table, a queue or a lock. To correct a
+record of a table, give -record and the whole value. The record keeps its
+expiry. The running service then indexes it, or the change is taken back.`,
+		examples: `kvctl set config/mail smtp.example.com
+kvctl set -if-absent -ttl 1h maintenance on
+kvctl set -file logo.png logo.png
+kvctl set -record -file ann.json 'kvtable/users/r/red#ann#'`,
+		setup: func(f *flag.FlagSet) action {
+			var s setJob
+			s.define(f, "change a table's record, with its indexes")
+			f.Func("file", "take the value from `FILE`; - is the standard input", nonEmpty(&s.file))
+			f.BoolVar(&s.ifAbsent, "if-absent", false, "only if the key holds nothing")
+			f.BoolVar(&s.KeepTTL, "keep-ttl", false, "keep the expiry")
+			timeflag.Var(f, &s.ttl, "ttl", 0, "let the key expire after this `TIME`, such as 24h")
+			return func(ctx context.Context, c *console, args []string) error {
+				f.Visit(func(given *flag.Flag) { s.hasTTL = s.hasTTL || given.Name == "ttl" })
+				return s.run(ctx, c, args)
+			}
+		},
+	}
+}
+
+type setJob struct {
+	change
+	file             string
+	ifAbsent, hasTTL bool
+	ttl              time.Duration
+}
+
+func (s *setJob) run(ctx context.Context, c *console, args []string) (err error) {
+	switch {
+	case (s.file == "") == (len(args) == 1):
+		return usagef("give either VALUE or -file")
+	case s.hasTTL && (s.ttl < time.Millisecond || s.KeepTTL):
+		return usagef("-ttl is at least 1ms, and does not go with -keep-ttl")
+	case s.ifAbsent && s.IfVersion != nil:
+		return usagef("give either -if-absent or -if-version")
+	case s.Records && (s.hasTTL || s.ifAbsent):
+		return usagef("-record changes a record that exists, and keeps its expiry")
+	case s.ifAbsent:
+		s.IfVersion = &kv.Version{}
+	}
+	var e admin.Entry
+	if e.Key, err = s.key(args[0]); err != nil {
+		return err
+	} else if s.file == "" {
+		e.Value, err = s.parse(args[1])
+	} else {
+		e.Value, err = c.readValue(ctx, s.file)
+	}
+	if err != nil {
+		return err
+	}
+	s.Action, s.List, s.TTL = admin.Set, []admin.Entry{e}, s.ttl.Milliseconds()
+	o, err := s.send(ctx, c)
+	if err == nil {
+		_, err = fmt.Fprintln(c.out, o.Version)
+	}
+	return err
+}
+
+// open opens a file, or the standard input for "-".
+func (c *console) open(ctx context.Context, name string) (io.ReadCloser, error) {
+	if name != "-" {
+		return os.Open(name)
+	}
+	c.inputTaken = true
+	r, w := io.Pipe()
+	stop := context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
+	go func() { // as in confirm, only the end of the process interrupts this read
+		defer stop()
+		_, err := io.Copy(w, c.in)
+		w.CloseWithError(err)
+	}()
+	return r, nil
+}
+
+func (c *console) readValue(ctx context.Context, name string) ([]byte, error) {
+	f, err := c.open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	value, err := io.ReadAll(io.LimitReader(f, kv.MaxValueSize+1))
+	if len(value) > kv.MaxValueSize {
+		return nil, fmt.Errorf("a value has at most %d MiB", kv.MaxValueSize>>20)
+	}
+	return value, err
+}
+
+func deleteCommand() command {
+	return command{
+		name: "delete", args: "KEY...", min: 1, max: -1, online: true, asks: true, onKeys: true,
+		summary: "delete keys",
+		about: `It prints how many keys it has deleted. With -prefix, it counts first, and asks.
+Many keys go in several steps. After an error, repeat the command.
+
+It asks before it deletes a key of a table, a queue or a lock. -record deletes
+records of tables together with their index entries.`,
+		examples: `kvctl delete maintenance
+kvctl delete -prefix session/
+kvctl delete -record -prefix 'kvtable/*/r/red#'`,
+		setup: func(f *flag.FlagSet) action {
+			var d deleteJob
+			d.define(f, "delete records of tables, with their index entries")
+			f.BoolVar(&d.prefix, "prefix", false, "delete all keys that begin with KEY")
+			return d.run
+		},
+	}
+}
+
+type deleteJob struct {
+	change
+	prefix bool
+}
+
+func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
+	keys, err := d.prefixes(args)
+	switch d.Action = admin.Delete; {
+	case err != nil:
+		return err
+	case d.IfVersion != nil && (d.prefix || len(keys) > 1):
+		return usagef("-if-version is for one key")
+	case d.prefix:
+		return d.writeAll(ctx, c, keys, "Keys to delete", d.warnings)
+	case len(keys) > admin.MaxEntries:
+		return usagef("delete takes at most %d keys", admin.MaxEntries)
+	}
+	for _, key := range keys {
+		d.Add(admin.Entry{Key: key})
+	}
+	o, err := d.send(ctx, c)
+	if err == nil {
+		_, err = fmt.Fprintln(c.out, o.Done)
+	}
+	return err
+}
+
+// writeAll applies the write to all keys with the prefixes. It first reads them, to tell the
+// operator their number, and what warn says of them.
+func (ch *change) writeAll(
+	ctx context.Context, c *console, prefixes []admin.KeyPrefix, what string,
+	warn func(...[]byte) ([]string, error),
+) error {
+	d, err := c.connectData(ctx)
+	if err != nil {
+		return err
+	}
+	q, count, done, text := admin.Query{Prefixes: prefixes, KeysOnly: true}, 0, 0, []string{}
+	err = d.pages(ctx, "read", q, func(p admin.Page) error {
+		for _, e := range p.List {
+			warnings, err := warn(e.Key)
+			if err != nil {
+				return err
+			} else if len(warnings) > 0 && !slices.Contains(text, warnings[0]) {
+				text = append(text, warnings...)
+			}
+		}
+		count += len(p.List)
+		return nil
+	})
+	if err == nil && count > 0 {
+		if err = c.confirm(ctx, append(text, fmt.Sprintf("%s: %d.", what, count))...); err != nil {
+			return err
+		}
+		err = d.pages(ctx, "read", q, func(p admin.Page) error {
+			if ch.Entries = p.Entries; len(p.List) == 0 {
+				return nil
+			}
+			o, err := d.write(ctx, ch.Write)
+			done += o.Done
+			return err
+		})
+	}
+	if err != nil && done > 0 {
+		return fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err, done)
+	} else if err == nil {
+		_, err = fmt.Fprintln(c.out, done)
+	}
+	return err
+}

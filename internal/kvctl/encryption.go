@@ -1,0 +1,81 @@
+package kvctl
+
+import (
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/hessonite/kv/internal/admin"
+)
+
+const dirKeyFlag = "encryption-key-file"
+
+// dirKeys are the keys of encrypted data directories, as in kv.Options. The first one is for a new
+// directory. A host that has stopped during a change of its key needs two.
+type dirKeys [][]byte
+
+func (k *dirKeys) define(f *flag.FlagSet) {
+	f.Var(dirKeysValue{k, new(error)}, dirKeyFlag, "`FILE` with the key of an encrypted directory")
+}
+
+func (k dirKeys) first() []byte {
+	if len(k) == 0 {
+		return nil
+	}
+	return k[0]
+}
+
+// dirKeysValue keeps its error for dirKeysError. Package flag would print the argument with it, and
+// that may be the key itself.
+type dirKeysValue struct {
+	keys *dirKeys
+	err  *error
+}
+
+func (dirKeysValue) String() string { return "" }
+
+func (v dirKeysValue) Set(name string) error {
+	content, err := readTokenFile(name)
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		err = fmt.Errorf("it takes the name of a file, and this one cannot be read: %w", e.Err)
+	} else if err == nil {
+		*v.keys, err = parseDirKeys(content)
+	}
+	*v.err = errors.Join(*v.err, err)
+	return nil
+}
+
+// dirKeysError returns why the file of the flag could not be read, if the command has that flag.
+func dirKeysError(f *flag.FlagSet) error {
+	if given := f.Lookup(dirKeyFlag); given != nil && *given.Value.(dirKeysValue).err != nil {
+		return fmt.Errorf("-%s: %w", dirKeyFlag, *given.Value.(dirKeysValue).err)
+	}
+	return nil
+}
+
+// parseDirKeys also takes the 16 and 24 bytes that another program's Badger may have.
+func parseDirKeys(content string) (keys dirKeys, _ error) {
+	if size := len(content); size == 16 || size == 24 || size == 32 {
+		return dirKeys{[]byte(content)}, nil
+	}
+	for _, word := range strings.Fields(admin.TokenIn(content)) {
+		key, err := hex.DecodeString(word)
+		if err != nil {
+			key, err = base64.StdEncoding.DecodeString(word)
+		}
+		if err != nil || len(key) != 32 {
+			keys = nil
+			break
+		}
+		keys = append(keys, key)
+	}
+	if keys == nil {
+		return nil, errors.New("the file must have exactly the 32 bytes of the key, or the " +
+			"key in hexadecimal or base64")
+	}
+	return keys, nil
+}

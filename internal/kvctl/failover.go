@@ -1,0 +1,122 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/kvhttp"
+)
+
+func failoverCommand() command {
+	cmd := command{
+		name: "failover", args: "[NODE]", max: 1, online: true, asks: true,
+		summary: "let a replica take over from a dead primary",
+		about: `A replica in sync has every acknowledged write. If none can come back, -force
+promotes a node with what it has. kvctl first says what may be lost, and which
+member holds more. While the primary answers, use handover.`,
+		examples: `kvctl failover n2
+# No member in sync is left. See what would be lost:
+kvctl failover n3 -force -dry-run
+# All hosts have lost power. Continue each group from its best copy:
+kvctl failover -force -all`,
+	}
+	cmd.setup = func(f *flag.FlagSet) action {
+		e := newErrand(cmd.name, f)
+		f.BoolVar(&e.order.Force, "force", false, "accept that acknowledged writes may be lost")
+		f.BoolVar(&e.order.AssertDead, "assert-dead", false,
+			"do not wait for the old primary's lease")
+		all := f.Bool("all", false, "force the best copy of each group without a member in sync")
+		return func(ctx context.Context, c *console, args []string) error {
+			switch {
+			case e.order.AssertDead && !e.order.Force:
+				return usagef("-assert-dead needs -force")
+			case *all && !e.order.Force:
+				return usagef("-all needs -force")
+			case *all == (len(args) > 0):
+				return usagef("failover takes either NODE or -all")
+			case *all:
+				return e.forceAll(ctx, c)
+			}
+			e.order.Node = args[0]
+			return e.run(ctx, c)
+		}
+	}
+	return cmd
+}
+
+// forceAll forces the best copy of each group in which no member in sync runs. The operator reads
+// what each group may lose, and agrees once. A group that fails does not hold up the others.
+func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
+	if e.client, err = c.connect(); err != nil {
+		return err
+	}
+	e.console = c
+	if err := e.client.oneCluster(ctx); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	status := (&statusRun{console: c, client: e.client}).fetchReport(ctx)
+	if status.err != nil {
+		return status.err
+	}
+	orders, text, left := e.checkAll(ctx, status.Groups)
+	switch {
+	case orders == nil && left == nil && !status.Serving:
+		return errors.New("the status names no copy to force; `kvctl status` says what to do")
+	case orders == nil && left == nil:
+		fmt.Fprintln(e.out, "All groups serve: nothing was changed.")
+	case orders == nil:
+	case e.dryRun:
+		printParagraphs(e.out, append(text, "This was a dry run: nothing was changed."))
+	default:
+		if err := e.confirm(ctx, text...); err != nil {
+			return err
+		}
+		for _, e.order = range orders {
+			if err := e.forceAgreed(ctx); err != nil {
+				left = append(left, fmt.Errorf("%s: %w", e.order.Node, err))
+			}
+		}
+	}
+	return errors.Join(left...)
+}
+
+// checkAll returns the orders for the groups that can be forced, with what the operator is to read.
+// left says why other groups will stay dead.
+func (e *errand) checkAll(
+	ctx context.Context, groups []kvhttp.ClusterGroup,
+) (orders []admin.Order, text []string, left []error) {
+	for _, g := range groups {
+		var check admin.Check
+		err := errors.New("it has no copy to force now; see `kvctl status`")
+		if e.order.Node = g.BestCopy; g.BestCopy != "" {
+			_, check, err = e.check(ctx)
+		} else if g.State != "dead" {
+			continue
+		}
+		if err != nil {
+			err = fmt.Errorf("the group of slots %s is left out: %w", g.SlotRanges, err)
+			text, left = append(text, "WARNING: "+err.Error()), append(left, err)
+			continue
+		}
+		order := e.order
+		order.Basis = check.Basis
+		orders, text = append(orders, order), append(text, check.Text...)
+	}
+	return orders, text, left
+}
+
+// forceAgreed carries out an order, unless its facts have changed since the operator saw them. A
+// member with later data may have come up, and it was kvctl that chose the copy.
+func (e *errand) forceAgreed(ctx context.Context) error {
+	addr, check, err := e.check(ctx)
+	if err != nil {
+		return err
+	}
+	if check.Basis != e.order.Basis {
+		return errors.New("its group has changed meanwhile, and was not forced; run this again")
+	}
+	return e.finish(ctx, addr, check)
+}

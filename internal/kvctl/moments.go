@@ -1,0 +1,97 @@
+package kvctl
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hessonite/kv/kvarchive"
+)
+
+// momentLayout is exact, so that -at finds the cut whose time was copied.
+const momentLayout = "2006-01-02T15:04:05.000Z07:00"
+
+func momentsCommand() command {
+	return command{
+		name: "moments", args: "ARCHIVE", min: 1, max: 1, files: true,
+		summary: "list the moments to which an archive can restore",
+		about: `ARCHIVE is the directory of a continuous backup (package kvarchive). It has a
+timeline for each cluster that writes to it, and a new one after each restore.
+kvctl restore -at brings a moment back.`,
+		examples: "kvctl moments /mnt/archive\nkvctl moments -all /mnt/archive",
+		setup: func(f *flag.FlagSet) action {
+			all := f.Bool("all", false, "print a line for each cut: its time and its timeline")
+			return func(ctx context.Context, c *console, args []string) error {
+				return listMoments(ctx, c, args[0], *all)
+			}
+		},
+	}
+}
+
+func isArchive(dir string) bool { return isDir(filepath.Join(dir, "cuts")) }
+
+func openArchive(dir string) (kvarchive.Store, error) {
+	if _, err := os.Stat(dir); err != nil {
+		return nil, err
+	}
+	if !isArchive(dir) {
+		return nil, fmt.Errorf("%s is no archive, or has no cut yet", dir)
+	}
+	return kvarchive.Dir(dir), nil
+}
+
+func listMoments(ctx context.Context, c *console, dir string, each bool) error {
+	store, err := openArchive(dir)
+	if err != nil {
+		return err
+	}
+	all, err := kvarchive.Moments(ctx, store)
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		return fmt.Errorf("%s has no cut", dir)
+	}
+	var order []string
+	timelines := map[string][]kvarchive.Moment{}
+	for _, m := range all {
+		if each {
+			fmt.Fprintln(c.out, m.Time.Format(momentLayout), m.Timeline)
+			continue
+		}
+		if timelines[m.Timeline] == nil {
+			order = append(order, m.Timeline)
+		}
+		timelines[m.Timeline] = append(timelines[m.Timeline], m)
+	}
+	for _, name := range order {
+		printParagraphs(c.out, describeTimeline(timelines[name]))
+	}
+	return nil
+}
+
+func describeTimeline(cuts []kvarchive.Moment) []string {
+	first, of := cuts[0], "a standalone node"
+	if first.Cluster != "" {
+		of = fmt.Sprintf("cluster %q", first.Cluster)
+	}
+	text := []string{fmt.Sprintf("Timeline %s of %s:", first.Timeline, of),
+		fmt.Sprintf("  cuts: %d", len(cuts)),
+		"  first: " + first.Time.Format(momentLayout),
+		"  last: " + cuts[len(cuts)-1].Time.Format(momentLayout)}
+	var gap time.Duration
+	var after time.Time
+	for i, m := range cuts[1:] {
+		if d := m.Time.Sub(cuts[i].Time); d > gap {
+			gap, after = d, cuts[i].Time
+		}
+	}
+	if gap > 0 {
+		text = append(text, fmt.Sprintf("  longest gap: %v, after %s (idle, or stopped)",
+			gap.Round(100*time.Millisecond), after.Format(momentLayout)))
+	}
+	return text
+}

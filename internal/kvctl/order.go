@@ -1,0 +1,204 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/timeflag"
+	"github.com/hessonite/kv/kvhttp"
+)
+
+const (
+	checkTimeout  = 30 * time.Second
+	repeatPause   = 500 * time.Millisecond
+	progressEvery = 5 * time.Second
+)
+
+// errand takes an order from its check to its outcome.
+type errand struct {
+	*console
+	client   *client
+	order    admin.Order // its Basis is what the operator has agreed to
+	dryRun   bool
+	readOnly bool // the order only asks
+	patience time.Duration
+	giveUp   time.Time
+}
+
+// newErrand returns the errand of an order, and defines the flags that all orders have.
+func newErrand(name string, f *flag.FlagSet) *errand {
+	e := &errand{order: admin.Order{Name: name}}
+	f.BoolVar(&e.dryRun, "dry-run", false, "only check, and say what would happen")
+	timeflag.Var(f, &e.patience, "patience", 30*time.Second,
+		"`TIME` to wait for an obstacle that may pass")
+	return e
+}
+
+// ordering completes a command that sends an order. fill puts the arguments into the order, and
+// flags, if not nil, binds flags to it.
+func ordering(
+	cmd command, fill func(*admin.Order, []string) error, flags func(*admin.Order, *flag.FlagSet),
+) command {
+	cmd.online, cmd.asks = true, true
+	cmd.setup = func(f *flag.FlagSet) action {
+		e := newErrand(cmd.name, f)
+		if flags != nil {
+			flags(&e.order, f)
+		}
+		return func(ctx context.Context, c *console, args []string) error {
+			if err := fill(&e.order, args); err != nil {
+				return err
+			}
+			e.readOnly = e.order.Name == "level" // with an argument it is "level raise"
+			return e.run(ctx, c)
+		}
+	}
+	return cmd
+}
+
+// asking completes a command that only prints the handler's answer.
+func asking(cmd command) command {
+	cmd.online = true
+	cmd.setup = only(func(ctx context.Context, c *console, _ []string) error {
+		e := &errand{order: admin.Order{Name: cmd.name}, dryRun: true, readOnly: true}
+		return e.run(ctx, c)
+	})
+	return cmd
+}
+
+// run repeats the order only while the handler says that it has not happened.
+func (e *errand) run(ctx context.Context, c *console) (err error) {
+	if e.client, err = c.connect(); err != nil {
+		return err
+	}
+	e.console, e.giveUp = c, time.Now().Add(e.patience)
+	for told := ""; ; {
+		err := e.attempt(ctx)
+		kind := admin.KindOf(err)
+		if kind != admin.Passing && kind != admin.Changed || !time.Now().Before(e.giveUp) {
+			return err
+		}
+		if err.Error() != told {
+			told = err.Error()
+			e.complain(fmt.Sprintf("%s (trying again for %v)",
+				told, time.Until(e.giveUp).Round(time.Second)))
+		}
+		select {
+		case <-time.After(repeatPause):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func (e *errand) attempt(ctx context.Context) error {
+	if err := e.client.oneCluster(ctx); err != nil && e.readOnly {
+		e.complain(err.Error())
+	} else if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	addr, check, err := e.check(ctx)
+	switch {
+	case err != nil:
+		return err
+	case check.Basis == "":
+		printParagraphs(e.out, check.Text)
+		return nil
+	case e.dryRun:
+		printParagraphs(e.out, append(check.Text, "This was a dry run: nothing was changed."))
+		return nil
+	case check.Basis == e.order.Basis: // the operator has seen it
+	case check.Dangerous:
+		asked := time.Now()
+		if err := e.confirm(ctx, check.Text...); err != nil {
+			return err
+		}
+		e.giveUp = e.giveUp.Add(time.Since(asked))
+	default:
+		printParagraphs(e.errs, check.Text)
+	}
+	return e.finish(ctx, addr, check)
+}
+
+// finish carries out an order that has passed its check, and prints the outcome.
+func (e *errand) finish(ctx context.Context, addr string, check admin.Check) error {
+	e.order.Basis = check.Basis
+	result, err := e.carryOut(ctx, addr, check.Limit+2*checkTimeout)
+	if err == nil {
+		fmt.Fprint(e.out, wrap(result.Text, ""))
+	}
+	return err
+}
+
+// check finds a process that takes the order, and asks it what would happen.
+func (e *errand) check(ctx context.Context) (string, admin.Check, error) {
+	type verdict struct {
+		check   admin.Check
+		refusal error
+	}
+	ask := func(ctx context.Context, addr string) (v verdict, err error) {
+		ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+		defer cancel()
+		err = e.client.post(ctx, addr, "check", e.order, &v.check)
+		if admin.KindOf(err) == admin.Failed { // the others would say the same
+			return verdict{refusal: err}, nil
+		}
+		return v, err
+	}
+	if e.order.Node == "" {
+		addr, v, err := firstAnswer(ctx, e.client, ask)
+		return addr, v.check, cmp.Or(err, v.refusal)
+	}
+	addr, err := e.client.find(ctx, e.order.Node)
+	if err != nil {
+		return "", admin.Check{}, err
+	}
+	v, err := ask(ctx, addr)
+	return addr, v.check, cmp.Or(err, v.refusal)
+}
+
+func (e *errand) carryOut(
+	ctx context.Context, addr string, limit time.Duration,
+) (result admin.Result, err error) {
+	var progress sync.WaitGroup
+	defer progress.Wait()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	progress.Go(func() { e.showProgress(ctx, addr) })
+	err = e.client.post(ctx, addr, "run", e.order, &result)
+	if err != nil && admin.KindOf(err) == "" {
+		err = fmt.Errorf("%s: %w", addr, err)
+	}
+	return result, unknownUnlessRefused(err)
+}
+
+// showProgress prints what the cluster is doing, whenever that has changed, until ctx ends.
+func (e *errand) showProgress(ctx context.Context, addr string) {
+	for last := ""; ; {
+		select {
+		case <-time.After(progressEvery):
+		case <-ctx.Done():
+			return
+		}
+		var report kvhttp.ClusterReport
+		if err := e.client.get(ctx, addr, "status", &report); err != nil {
+			report.Text = "no status: " + err.Error()
+		}
+		now := ""
+		for _, w := range report.Work {
+			if w.Percent > 0 {
+				w.Text += fmt.Sprintf(" (%d %%)", int(w.Percent))
+			}
+			now += wrap(w.Text, "  ")
+		}
+		if now = cmp.Or(now, wrap(report.Text, "  ")); now != last && ctx.Err() == nil {
+			fmt.Fprint(e.errs, now)
+			last = now
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package kvctl
+
+import (
+	"strconv"
+
+	"github.com/hessonite/kv/internal/admin"
+)
+
+// This file has the commands about voters, the feature level and hosts.
+
+func votersCommand() command {
+	return asking(command{
+		name: "voters", summary: "list the voters",
+		about:    "Shows who leads, who answers, and where each log ends. It needs no quorum.",
+		examples: "kvctl voters\nkvctl help voters add\nkvctl help voters remove",
+	})
+}
+
+func addVoterCommand() command {
+	return ordering(command{
+		name: "voters add", args: "ID HOST:PORT", min: 2, max: 2,
+		summary: "add a voter, or correct its address",
+		about: `Start the new voter first, and give the address at which other nodes reach it.
+Returns when it has caught up. End with three or five voters.`,
+		examples: "kvctl voters add n4 n4.example.com:7000",
+	}, anywhere, nil)
+}
+
+func removeVoterCommand() command {
+	return ordering(command{
+		name: "voters remove", args: "ID", min: 1, max: 1,
+		summary: "take a voter's vote away",
+		about: `It is refused if the other voters would have no majority, so remove dead voters
+first. For a host of kvhost, use drain instead.`,
+		examples: "kvctl voters remove n3",
+	}, anywhere, nil)
+}
+
+func levelCommand() command {
+	return ordering(command{
+		name: "level", args: "[N|max]", max: 1,
+		summary: "show or raise the feature level",
+		about: `Raise it when every host runs the new release, and you will not go back.
+"max" is the highest level that the service knows.`,
+		examples: "kvctl level\nkvctl level max",
+	}, func(o *admin.Order, args []string) error {
+		if len(args) == 0 {
+			return nil
+		}
+		if o.Name, o.Value = "level raise", args[0]; o.Value == "max" {
+			return nil
+		}
+		return numberValue(o, args)
+	}, nil)
+}
+
+func numberValue(o *admin.Order, args []string) error {
+	o.Value = args[0]
+	if _, err := strconv.ParseUint(o.Value, 10, 31); err != nil {
+		return usagef("%q is no number that fits here", o.Value)
+	}
+	return nil
+}
+
+func planCommand() command {
+	return asking(command{
+		name: "plan", summary: "show the hosts' shares and next moves (kvhost)",
+		about: `Gives the reason for each step and each wait. During a pause it shows the steps
+that would follow resume. It changes nothing.`,
+		examples: "kvctl plan",
+	})
+}
+
+func drainCommand() command {
+	return ordering(command{
+		name: "drain", args: "HOST", min: 1, max: 1,
+		summary: "move all copies and the vote off a host (kvhost)",
+		about: `Returns when the host may stop for good. It may be down already. The drain goes
+on if you interrupt kvctl: repeat the command to wait for it.`,
+		examples: "kvctl drain n3",
+	}, anywhere, nil)
+}
+
+func undrainCommand() command {
+	return ordering(command{
+		name: "undrain", args: "HOST", min: 1, max: 1,
+		summary:  "let a host take copies again (kvhost)",
+		about:    "Ends a drain. A peer also gets its vote back.",
+		examples: "kvctl undrain n3",
+	}, anywhere, nil)
+}
+
+func pauseCommand() command {
+	return ordering(command{
+		name: "pause", summary: "stop all moves and repairs (kvhost)",
+		about:    "Pause before you place members by hand, or add several hosts.",
+		examples: "kvctl pause",
+	}, anywhere, nil)
+}
+
+func resumeCommand() command {
+	return ordering(command{
+		name: "resume", summary: "end a pause (kvhost)",
+		about:    "The hosts make the copies that are lacking, and drop those that are surplus.",
+		examples: "kvctl plan\nkvctl resume",
+	}, anywhere, nil)
+}
+
+func copiesCommand() command {
+	return ordering(command{
+		name: "copies", args: "N", min: 1, max: 1,
+		summary:  "set how many hosts hold each entry (kvhost)",
+		about:    "Returns when that is decided. The hosts then make or drop copies.",
+		examples: "kvctl copies 5",
+	}, numberValue, nil)
+}
+
+func spreadCommand() command {
+	return ordering(command{
+		name: "spread", args: "on|off", min: 1, max: 1,
+		summary:  "let every host lead its share (kvhost)",
+		about:    "Groups split and move as needed. The keys of a batch then need one {tag}.",
+		examples: "kvctl spread on",
+	}, func(o *admin.Order, args []string) error {
+		if o.Value = args[0]; o.Value != "on" && o.Value != "off" {
+			return usagef("spread is on or off")
+		}
+		return nil
+	}, nil)
+}

@@ -1,0 +1,144 @@
+package kvctl
+
+import (
+	"flag"
+
+	"github.com/hessonite/kv/internal/admin"
+)
+
+// This file has the commands about members, primaries and slots.
+
+// atNode takes the node that acts, and the target if there is one.
+func atNode(o *admin.Order, args []string) error {
+	if o.Node = args[0]; len(args) > 1 {
+		o.Target = args[1]
+	}
+	return nil
+}
+
+// anywhere takes the target and the value, as far as there are any.
+func anywhere(o *admin.Order, args []string) error {
+	args = append(args, "", "")
+	o.Target, o.Value = args[0], args[1]
+	return nil
+}
+
+func nodeAndSlots(o *admin.Order, args []string) (err error) {
+	o.Node = args[0]
+	o.Value, err = typedSlots(args[1])
+	return err
+}
+
+func joinCommand() command {
+	return ordering(command{
+		name: "join", args: "NODE GROUP", min: 2, max: 2,
+		summary: "make a node a member of a named group",
+		about: `Returns when the node is in sync. The first node to join opens the group, with
+all slots that have no owner. The copy goes on if you interrupt kvctl.`,
+		examples: "kvctl join n4 orders",
+	}, atNode, nil)
+}
+
+func replicateCommand() command {
+	return ordering(command{
+		name: "replicate", args: "NODE PRIMARY", min: 2, max: 2,
+		summary: "make a node a replica of a primary",
+		about: `Returns when the node is in sync. Its earlier data is replaced once the copy is
+complete. If you interrupt kvctl before that, the node goes back to what it was.`,
+		examples: `kvctl replicate n4 n1
+# Let the copy go on without kvctl:
+kvctl replicate n4 n1 -async`,
+	}, atNode, func(o *admin.Order, f *flag.FlagSet) {
+		f.BoolVar(&o.Async, "async", false, "return when the copy has begun")
+	})
+}
+
+func detachCommand() command {
+	return ordering(command{
+		name: "detach", args: "NODE", min: 1, max: 1,
+		summary:  "take a replica out of its group",
+		about:    "The node keeps its data, and still forwards requests.",
+		examples: "kvctl detach n3",
+	}, atNode, nil)
+}
+
+func forgetCommand() command {
+	return ordering(command{
+		name: "forget", args: "NODE", min: 1, max: 1,
+		summary:  "remove a stopped node from the cluster",
+		about:    "Any other node takes the order. For a host of kvhost, use drain instead.",
+		examples: "kvctl forget n3\nkvctl voters remove n3",
+	}, anywhere, nil)
+}
+
+func resetCommand() command {
+	return ordering(command{
+		name: "reset", args: "NODE", min: 1, max: 1,
+		summary:  "drop all data of a node",
+		about:    "The node leaves its group, and is empty. This also ends the state Failed.",
+		examples: "kvctl reset n3\nkvctl join n3 orders",
+	}, atNode, nil)
+}
+
+func handoverCommand() command {
+	return ordering(command{
+		name: "handover", args: "PRIMARY", min: 1, max: 1,
+		summary: "let a replica lead in place of a primary",
+		about: `Writes wait for a moment, and none fails. Without -to, a node that is a replica
+already has nothing to do. So you can run it before you stop any member.`,
+		examples: "kvctl handover n1\nkvctl handover n1 -to n2",
+	}, atNode, func(o *admin.Order, f *flag.FlagSet) {
+		f.StringVar(&o.Target, "to", "", "the `NODE` that is to lead, instead of the best replica")
+	})
+}
+
+func assignCommand() command {
+	return ordering(command{
+		name: "assign", args: "NODE SLOTS", min: 2, max: 2,
+		summary: "give slots without an owner to a node",
+		about: `A primary adds the slots to its group. A node without a group opens one.
+SLOTS is a list such as 0-8191,9000, or "all", or "unowned".`,
+		examples: `kvctl assign n1 unowned
+# Serve the data that a restore has left on n2:
+kvctl assign n2 all -adopt -name orders`,
+	}, nodeAndSlots, func(o *admin.Order, f *flag.FlagSet) {
+		f.BoolVar(&o.Adopt, "adopt", false, "keep the data that the node holds in the slots")
+		f.StringVar(&o.Target, "name", "", "the `NAME` of the new group")
+	})
+}
+
+func releaseCommand() command {
+	return ordering(command{
+		name: "release", args: "PRIMARY SLOTS", min: 2, max: 2,
+		summary: "stop serving slots",
+		about: `The slots have no owner until assign. Their data stays, and does not move.
+SLOTS is a list such as 0-8191,9000, or "all" for those of the group.`,
+		examples: "kvctl release n1 0-8191",
+	}, nodeAndSlots, nil)
+}
+
+func splitCommand() command {
+	return ordering(command{
+		name: "split", args: "SLOTS NODE...", max: -1,
+		summary: "let replicas leave their group with slots",
+		about: `The nodes form a new group, and the first is preferred to lead it. They must be
+replicas in sync, and the slots whole shards. Each part needs MinInSync members.
+Groups never merge. With kvhost, use spread instead.`,
+		examples: `kvctl split 0-8191 n4 n5 n6
+# Withdraw a plan that a dead primary has left:
+kvctl split -cancel orders`,
+	}, func(o *admin.Order, args []string) (err error) {
+		switch {
+		case o.Target != "" && len(args) == 0:
+			o.Name = "split cancel"
+			return nil
+		case o.Target != "" || len(args) < 2:
+			return usagef("split needs either SLOTS and nodes, or -cancel GROUP")
+		}
+		o.To = args[1:]
+		o.Value, err = typedSlots(args[0])
+		return err
+	}, func(o *admin.Order, f *flag.FlagSet) {
+		f.StringVar(&o.Target, "cancel", "", "withdraw the planned split of this `GROUP`")
+	})
+}

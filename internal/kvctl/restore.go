@@ -1,0 +1,264 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/kvhost"
+)
+
+func restoreCommand() command {
+	return command{
+		name: "restore", args: "BACKUP", max: -1, online: true, asks: true, files: true,
+		summary: "bring a backup back, into directories or running nodes",
+		about: `BACKUP is a directory of kvctl backup, or several files. All of it is checked
+before anything changes. Write into directories as the user of the service.
+
+Hosts of kvhost: stop all, and run it on every peer, with an empty -dir. The
+peer whose ID sorts first gets all the data, and the others will wait for it.
+With -cluster, those need no BACKUP. Then start the hosts in any order. Or run
+it only on that first peer, and start that one before the others.
+
+Nodes that you place: -to names a running node without a group for each group,
+in the order that kvctl verify shows. "-" leaves a group out.
+
+A standalone node: give -id if it has one in its options.
+
+If the service has an encryption key, give -encryption-key-file. Otherwise the
+data lies in -dir unencrypted, until the service starts.
+
+With -at, BACKUP is the directory of a continuous backup. kvctl takes its last
+cut at or before TIME, which needs a zone, or is "latest" or "5m ago". It asks
+if the archive has nothing of the 15 minutes before TIME.`,
+		examples: `kvctl restore -id n1 -peers n1=a:7001,n2=b:7001,n3=c:7001 -dir data monday
+kvctl restore -to n1,n4 monday
+kvctl restore -standalone -dir data monday
+kvctl restore -standalone -dir data -at 2027-01-31T14:05Z /mnt/archive`,
+		setup: func(f *flag.FlagSet) action {
+			var r restoreJob
+			f.StringVar(&r.dir, "dir", "", "restore into `DIR`")
+			f.StringVar(&r.id, "id", "", "the `ID` of this peer or node")
+			f.StringVar(&r.peers, "peers", "", "the `LIST` of all peers, as the hosts have it")
+			f.StringVar(&r.cluster, "cluster", "", "the cluster's `NAME` (default: as in BACKUP)")
+			f.BoolVar(&r.standalone, "standalone", false, "-dir is that of a standalone node")
+			f.StringVar(&r.to, "to", "", "restore into these running `NODES`")
+			r.choice.define(f, "restore an archive as it was at `TIME`")
+			return r.run
+		},
+	}
+}
+
+// restoringDir is in a directory until its restore has finished. Package kvhost uses the same name.
+const restoringDir = "restoring"
+
+type restoreJob struct {
+	dir, id, peers, cluster, to string
+	choice
+	standalone bool
+
+	set backupset.Set
+}
+
+func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err error) {
+	var restore func(context.Context, *console) error
+	switch ofHost := r.id + r.peers + r.cluster; {
+	case r.to != "" && r.dirKeys != nil:
+		return usagef("running nodes have their own keys; -%s is for -dir", dirKeyFlag)
+	case r.to != "" && ofHost+r.dir == "" && !r.standalone:
+		restore = r.intoNodes
+	case r.to == "" && r.dir != "" && r.standalone && r.peers+r.cluster == "":
+		restore = r.intoStandalone
+	case r.to == "" && r.dir != "" && !r.standalone && r.id != "" && r.peers != "":
+		restore = r.intoPeer
+	default:
+		return usagef("give -id, -peers and -dir; or -to; or -standalone and -dir")
+	}
+	if len(args) > 0 {
+		if r.set, err = r.readBackup(ctx, c, args); err != nil {
+			return err
+		}
+		r.cluster = cmp.Or(r.cluster, r.set.Cluster())
+		printParagraphs(c.errs, describeBackup(r.set))
+	} else if r.cluster == "" || r.firstPeer() == r.id {
+		return usagef("restore needs BACKUP")
+	}
+	ctx, closeFiles := context.WithCancel(ctx)
+	defer closeFiles()
+	return restore(ctx, c)
+}
+
+func (r *restoreJob) firstPeer() string {
+	var ids []string
+	for entry := range strings.SplitSeq(r.peers, ",") {
+		id, _, _ := strings.Cut(entry, "=")
+		ids = append(ids, strings.TrimSpace(id))
+	}
+	return slices.Min(ids)
+}
+
+func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
+	if r.cluster == "" {
+		return usagef("the backup names no cluster; give -cluster")
+	}
+	if len(r.set.Groups) > 0 && r.set.Slots.Len() < cluster.NumSlots {
+		return errors.New("hosts need a backup of all slots")
+	}
+	var groups []kvhost.GroupBackup
+	for _, g := range r.set.Groups {
+		groups = append(groups, kvhost.GroupBackup{Name: g.Name, Files: g.Open(ctx)})
+	}
+	o := kvhost.Options{Cluster: r.cluster, ID: r.id, Dir: r.dir,
+		Peers: strings.Split(r.peers, ","), Node: kv.Options{EncryptionKey: r.dirKeys.first()}}
+	p := r.set.Placement
+	o.Copies, o.Spread, o.SplitFloor = min(p.Copies, len(o.Peers)), p.Spread, p.Floor
+	if err := kvhost.Restore(ctx, o, groups...); err != nil {
+		return err
+	}
+	done := fmt.Sprintf("Peer %q has the data.", r.id)
+	if r.id != r.firstPeer() {
+		done = fmt.Sprintf("Peer %q will get the data from %q.", r.id, r.firstPeer())
+	}
+	printParagraphs(c.out, []string{done +
+		" Start the hosts when this has run on every peer, or the one with the data first."})
+	return nil
+}
+
+func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error) {
+	if len(r.set.Groups) > 1 {
+		return errors.New("a standalone node holds one group, and the backup has more")
+	}
+	files := r.set.Groups[0].Open(ctx)
+	if holdsNode(r.dir) { // it may be a member of a cluster, which must not be opened alone
+		return fmt.Errorf("%s holds a node, and a restore overwrites nothing; "+
+			"stop the node, and move the directory away", r.dir)
+	}
+	n, err := kv.Open(ctx, kv.Options{ID: r.id, Dir: r.dir, EncryptionKey: r.dirKeys.first()})
+	if err != nil {
+		return err
+	}
+	var later []kv.RestoreOption
+	for _, f := range files[1:] {
+		later = append(later, kv.Incremental(f))
+	}
+	// Open refuses a directory with this mark. Without it, an unfinished restore would leave a node
+	// that starts, and is empty.
+	mark := filepath.Join(r.dir, restoringDir)
+	if err = disk.MkdirAll(disk.OS{}, mark); err == nil {
+		_, err = kv.Restore(ctx, n, files[0], later...)
+	}
+	if err = errors.Join(err, n.Close()); err == nil {
+		err = errors.Join(os.Remove(mark), disk.OS{}.Sync(r.dir))
+	}
+	if err != nil {
+		return fmt.Errorf("%w; empty %s before you try again", err, r.dir)
+	}
+	printParagraphs(c.out, []string{r.dir + " has the data. Start the node."})
+	return nil
+}
+
+// upload is the restore of one group into a running node.
+type upload struct {
+	backupset.Chain
+	addr, route string
+}
+
+const skipGroup = "-"
+
+func (r *restoreJob) intoNodes(ctx context.Context, c *console) error {
+	nodes := strings.Split(r.to, ",")
+	if len(nodes) != len(r.set.Groups) {
+		return usagef("-to needs one node for each group: %d, not %d",
+			len(r.set.Groups), len(nodes))
+	}
+	cl, err := c.connect()
+	if err != nil {
+		return err
+	}
+	if err := cl.oneCluster(ctx); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	uploads, effects, err := r.planUploads(ctx, cl, nodes)
+	if err == nil {
+		err = c.confirm(ctx, effects...)
+	}
+	if err != nil {
+		return err
+	}
+	for i, node := range nodes {
+		if node == skipGroup {
+			continue
+		}
+		result, err := uploads[i].send(ctx, cl)
+		if err != nil {
+			return fmt.Errorf("node %q: %w\nto go on from here, give -to %s", node, err,
+				admin.Quote(strings.Join(nodes, ",")))
+		}
+		nodes[i] = skipGroup
+		printParagraphs(c.out, []string{result.Text})
+	}
+	fmt.Fprintln(c.out, "In a cluster, add replicas with `kvctl replicate NODE PRIMARY`.")
+	return nil
+}
+
+// planUploads asks all nodes first, so that one that refuses leaves no half restore.
+func (r *restoreJob) planUploads(
+	ctx context.Context, cl *client, nodes []string,
+) (uploads map[int]upload, effects []string, err error) {
+	uploads = map[int]upload{}
+	for i, g := range r.set.Groups {
+		if nodes[i] == skipGroup {
+			continue
+		}
+		if slices.Contains(nodes[:i], nodes[i]) {
+			return nil, nil, usagef("-to names %q twice; a node holds one group", nodes[i])
+		}
+		q := url.Values{"node": {nodes[i]}, "name": {g.Name}, "slots": {g.Last().Slots.String()}}
+		for _, f := range g.Files {
+			q.Add("size", fmt.Sprint(f.Summary.Size))
+		}
+		u, check := upload{Chain: g, route: "restore?" + q.Encode()}, admin.Result{}
+		if u.addr, err = cl.find(ctx, nodes[i]); err == nil {
+			err = cl.get(ctx, u.addr, u.route, &check)
+		}
+		if err != nil {
+			return nil, nil, fmt.Errorf("node %q: %w", nodes[i], err)
+		}
+		uploads[i] = u
+		effects = append(effects, fmt.Sprintf("%s It gets slots %s.", check.Text, g.Last().Slots))
+	}
+	if len(uploads) == 0 {
+		return nil, nil, usagef("-to names no node")
+	}
+	return uploads, effects, nil
+}
+
+// restoreStall leaves the node time to install the data after the last byte.
+const restoreStall = 30 * time.Minute
+
+func (u upload) send(ctx context.Context, cl *client) (result admin.Result, err error) {
+	ctx, progress, stop := untilStalled(ctx, restoreStall)
+	defer stop()
+	body := io.TeeReader(io.MultiReader(u.Open(ctx)...), progress)
+	answer, err := cl.send(ctx, http.MethodPut, u.addr, u.route, body)
+	if err == nil {
+		defer answer.Body.Close()
+		err = decodeAnswer(answer.Body, &result)
+	}
+	return result, unknownUnlessRefused(err)
+}

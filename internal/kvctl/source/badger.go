@@ -1,0 +1,87 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/scratch"
+	own "github.com/hessonite/kv/internal/storage/badger"
+)
+
+// Badger reads the newest version of each key in a directory that no process has open. key is its
+// encryption key, or nil.
+func Badger(ctx context.Context, dir string, key []byte, to Sink) (err error) {
+	defer func() {
+		if r := recover(); r != nil { // Badger trusts its files
+			err = fmt.Errorf("%s is damaged: %.200v", dir, r)
+		}
+	}()
+	if full, _ := filepath.Abs(dir); own.Exists(dir) || own.Exists(filepath.Dir(full)) {
+		return fmt.Errorf("%s belongs to a node of this store; read it with `kvctl export -dir`",
+			dir)
+	} else if _, err := os.Stat(filepath.Join(dir, badger.ManifestFilename)); err != nil {
+		return fmt.Errorf("%s is no directory of Badger: %w", dir, err)
+	}
+	o := badger.DefaultOptions(dir).WithLogger(nil).WithMetricsEnabled(false).WithNumCompactors(0).
+		WithBlockCacheSize(16 << 20).WithIndexCacheSize(16 << 20).WithEncryptionKey(key).
+		WithVerifyValueChecksum(true).WithChecksumVerificationMode(options.OnBlockRead)
+	db, err := badger.OpenManaged(o.WithReadOnly(true))
+	// After a crash, Badger must change its logs to read them. It does not wrap that error.
+	if err != nil && strings.Contains(err.Error(), badger.ErrTruncateNeeded.Error()) {
+		if o.Dir, err = scratch.Copy(ctx, dir); err != nil {
+			return err
+		}
+		defer os.RemoveAll(o.Dir)
+		db, err = badger.OpenManaged(o.WithValueDir(o.Dir))
+	}
+	if errors.Is(err, badger.ErrEncryptionKeyMismatch) {
+		return fmt.Errorf("%s needs another key; give its own with -encryption-key-file, or none",
+			dir)
+	} else if err != nil {
+		return fmt.Errorf("open %s with Badger v4: %.300v", dir, err)
+	}
+	defer func() { err = errors.Join(err, db.Close()) }()
+	return copyBadger(db, to)
+}
+
+func copyBadger(db *badger.DB, to Sink) error {
+	txn := db.NewTransactionAt(math.MaxUint64, false)
+	defer txn.Discard()
+	it := txn.NewIterator(badger.IteratorOptions{})
+	defer it.Close()
+	withMeta := 0
+	for it.Rewind(); it.Valid(); it.Next() {
+		item := it.Item()
+		if item.ValueSize() > kv.MaxValueSize+1<<10 { // it is an estimate
+			to.LeaveOut(item.Key(), TooLong)
+			continue
+		}
+		value, err := item.ValueCopy(nil)
+		if err == nil && len(value) == 0 && item.ValueSize() > 0 { // Badger only logs that
+			err = fmt.Errorf("the value of %.200q cannot be read from the value log", item.Key())
+		}
+		if err == nil {
+			err = to.Put(admin.Entry{Key: item.KeyCopy(nil), Value: value,
+				Expires: int64(min(item.ExpiresAt(), lastTime/1000)) * 1000})
+		}
+		if err != nil {
+			return err
+		} else if item.UserMeta() != 0 {
+			withMeta++
+		}
+	}
+	if withMeta > 0 {
+		to.Lacks(fmt.Sprintf("the byte UserMeta, which is set in entries: %d", withMeta))
+	}
+	return nil
+}

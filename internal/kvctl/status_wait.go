@@ -1,0 +1,138 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv/kvhttp"
+)
+
+const statusPause = 500 * time.Millisecond
+
+// statusGoal is what -wait waits for. The zero goal is never reached.
+type statusGoal struct {
+	name string
+	met  func(statusAnswer) bool
+	// hold is how long it must be met. A process that was just told to stop still answers for a
+	// moment, and planners need a second or two to notice a new host.
+	hold  time.Duration
+	since time.Time // zero while it is not met
+}
+
+func (g *statusGoal) set(name string) error {
+	switch g.name, g.hold = name, time.Second; name {
+	case "serving":
+		g.met, g.hold = func(a statusAnswer) bool { return a.Serving }, 0
+	case "insync":
+		g.met = func(a statusAnswer) bool { return a.InSync }
+	case "healthy":
+		g.met = func(a statusAnswer) bool { return a.Healthy }
+	case "settled":
+		g.met, g.hold = func(a statusAnswer) bool { return a.Settled }, 3*time.Second
+	default:
+		return errors.New("choose serving, insync, healthy or settled")
+	}
+	return nil
+}
+
+func (g *statusGoal) reachedBy(a statusAnswer) bool {
+	if g.met == nil || a.err != nil || a.mixed || !g.met(a) {
+		g.since = time.Time{}
+		return false
+	}
+	if g.since.IsZero() {
+		g.since = time.Now()
+	}
+	return time.Since(g.since) >= g.hold
+}
+
+// follow asks again and again, until the goal is reached or ctx ends.
+func (s *statusRun) follow(ctx context.Context) error {
+	last, reached := s.fetch(ctx), false
+	for !last.denied {
+		reached = s.goal.reachedBy(last)
+		if err := s.update(last); err != nil {
+			return err
+		}
+		if reached {
+			break
+		}
+		select {
+		case <-time.After(statusPause):
+		case <-ctx.Done():
+		}
+		next := s.fetch(ctx)
+		if ctx.Err() != nil {
+			break
+		}
+		last = next
+	}
+	err := s.finish(last)
+	switch judged := err == nil || errors.Is(err, statusBad) || errors.Is(err, statusWarns); {
+	case !judged || s.goal.name == "":
+		return err
+	case !reached:
+		return fmt.Errorf("gave up waiting until the cluster is %s", s.goal.name)
+	}
+	return nil
+}
+
+// update shows what has changed: with -watch the report, and otherwise what -wait waits for.
+func (s *statusRun) update(a statusAnswer) error {
+	to, text := s.errs, ""
+	switch {
+	case a.err != nil:
+		text = wrap("No report, trying again: "+a.err.Error(), "")
+	case s.watch:
+		to, text = s.out, s.format(a.ClusterReport)
+	case s.goal.since.IsZero():
+		text = wrap("Waiting: "+statusObstacle(a.ClusterReport), "")
+	}
+	if text == s.shown {
+		return nil
+	}
+	switch s.shown = text; {
+	case !s.watch || s.json:
+	case s.onTerminal():
+		to, text = s.out, statusRedraw(text)
+	default:
+		text = "--- " + time.Now().UTC().Format(time.RFC3339) + "\n" + text
+	}
+	_, err := io.WriteString(to, text)
+	return err
+}
+
+// statusObstacle returns the most likely reason why a goal is not met.
+func statusObstacle(r kvhttp.ClusterReport) string {
+	switch {
+	case len(r.Work) > 0 && r.Verdict != kvhttp.VerdictAct:
+		if w := r.Work[0]; w.Percent >= 0 {
+			return fmt.Sprintf("%s (%d %%)", w.Text, int(w.Percent)/10*10)
+		}
+		return r.Work[0].Text
+	case len(r.Problems) > 0:
+		return r.Problems[0].Text
+	}
+	return "the members do not agree yet that they are in sync"
+}
+
+func (s *statusRun) onTerminal() bool {
+	f, ok := s.out.(*os.File)
+	if term := s.getenv("TERM"); !ok || term == "" || term == "dumb" {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// statusRedraw returns what replaces the content of a terminal by a text. It moves the cursor down
+// without scrolling, so that the problems at the top stay visible if the text is too long.
+func statusRedraw(text string) string {
+	const home, clearLine, nextLine, clearRest = "\x1b[H", "\x1b[2K", "\r\x1b[B", "\x1b[J"
+	return home + clearLine + strings.ReplaceAll(text, "\n", nextLine+clearLine) + clearRest
+}

@@ -1,0 +1,214 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/kvarchive"
+)
+
+func verifyCommand() command {
+	return command{
+		name: "verify", args: "PATH...", min: 1, max: -1, files: true,
+		summary: "check a backup, an archive or a data directory",
+		about: `For a backup, it reads every byte, and checks that no file and no slot is
+missing. Single files count together as one backup, which must hold all slots.
+
+For an archive, it checks the last cut of each timeline, or the one of -at.
+
+Without -decrypt, it checks that encrypted files are still as they were written.
+That does not show that your key opens them.
+
+For the directory of a host, a node or a voter, it checks the checksums, and
+shows how far the voter's log goes. It changes no data.`,
+		examples: "kvctl verify monday\nkvctl verify /var/lib/orders",
+		setup: func(f *flag.FlagSet) action {
+			var v verifyJob
+			v.choice.define(f, "check an archive as it was at `TIME`")
+			return v.run
+		},
+	}
+}
+
+type verifyJob struct{ choice }
+
+func (v *verifyJob) run(ctx context.Context, c *console, paths []string) (err error) {
+	if err := v.load(); err != nil {
+		return err
+	}
+	var files []string
+	for _, path := range paths {
+		switch {
+		case !isDir(path):
+			files = append(files, path)
+		case pathExists(path, backupset.ManifestName):
+			err = errors.Join(err, v.verifyBackup(ctx, c, path))
+		case isArchive(path):
+			err = errors.Join(err, v.verifyArchive(ctx, c, path))
+		default:
+			err = errors.Join(err, verifyStopped(ctx, c, path, v.dirKeys))
+		}
+	}
+	if len(files) > 0 {
+		err = errors.Join(err, v.verifyBackup(ctx, c, files...))
+	}
+	return err
+}
+
+func (v *verifyJob) verifyBackup(ctx context.Context, c *console, paths ...string) error {
+	s, err := backupset.ReadWith(ctx, v.cipher, paths...)
+	if err != nil {
+		return err
+	}
+	printParagraphs(c.out, describeBackup(s))
+	if s.Format == 0 && s.Slots.Len() < cluster.NumSlots {
+		return errors.New("the files are intact, but do not hold all slots")
+	}
+	sayIntact(c, s.Sealed)
+	return nil
+}
+
+func sayIntact(c *console, sealed bool) {
+	fmt.Fprintln(c.out, "It is intact and complete.")
+	if sealed {
+		fmt.Fprintln(c.out, "To check that your key opens it, give -decrypt FILE.")
+	}
+}
+
+func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (all error) {
+	store, timelines := kvarchive.Dir(dir), []string{v.timeline}
+	if v.at == "" && v.timeline == "" {
+		moments, err := kvarchive.Moments(ctx, store)
+		if err != nil || len(moments) == 0 {
+			return cmp.Or(err, fmt.Errorf("%s has no cut", dir))
+		}
+		timelines = nil
+		for _, m := range moments {
+			if !slices.Contains(timelines, m.Timeline) {
+				timelines = append(timelines, m.Timeline)
+			}
+		}
+	}
+	for _, timeline := range timelines {
+		m, content, err := v.find(ctx, store, timeline)
+		if err == nil {
+			printParagraphs(c.out, describeCut(m, content))
+			err = kvarchive.Verify(ctx, store, m)
+		}
+		if all = errors.Join(all, err); err == nil {
+			sayIntact(c, content.Encrypted && v.cipher == nil)
+		}
+	}
+	return all
+}
+
+// A part of the files is enough to tell a directory's kind, because the others may be lost.
+func holdsNode(dir string) bool { return badger.Exists(dir) || pathExists(dir, "CURRENT") }
+
+func holdsVoter(dir string) bool {
+	return pathExists(dir, "raft.db") || pathExists(dir, "snapshots")
+}
+
+// storesIn returns the directories of voters and of nodes: dir itself, or those in it.
+func storesIn(dir string) (voters, nodes []string, err error) {
+	if pathExists(dir, restoringDir) {
+		return nil, nil, fmt.Errorf("a restore into %s has not finished; repeat it", dir)
+	}
+	files, err := os.ReadDir(dir)
+	for _, f := range files {
+		switch path := filepath.Join(dir, f.Name()); {
+		case holdsVoter(path):
+			voters = append(voters, path)
+		case holdsNode(path) && f.Name() != "retired": // a host removes that at its start
+			nodes = append(nodes, path)
+		}
+	}
+	switch {
+	case holdsVoter(dir):
+		return []string{dir}, nil, err
+	case holdsNode(dir):
+		return nil, []string{dir}, err
+	}
+	return voters, nodes, err
+}
+
+func verifyStopped(ctx context.Context, c *console, dir string, keys dirKeys) error {
+	voters, nodes, err := storesIn(dir)
+	if err == nil && len(voters)+len(nodes) == 0 {
+		return fmt.Errorf("%s holds no finished backup, no node and no voter", dir)
+	}
+	if len(voters) == 0 && pathExists(dir, "host.json") {
+		printParagraphs(c.out, []string{dir + ": there is no voter's log."})
+	}
+	for _, path := range voters {
+		switch s, fault := consensus.Inspect(path); {
+		case errors.Is(fault, consensus.ErrNoState):
+			printParagraphs(c.out, []string{path + ": a voter without a log."})
+		case fault != nil:
+			err = errors.Join(err, fault)
+		default:
+			printParagraphs(c.out, []string{path + ": intact. " + describeVoter(s)})
+		}
+	}
+	_, text, fault := inspectNodes(ctx, nodes, keys)
+	printParagraphs(c.out, text)
+	return errors.Join(err, fault)
+}
+
+func describeVoter(s consensus.Stored) string {
+	return fmt.Sprintf("The log ends in term %d at entry %d, and lists the voters %s.",
+		s.Term, s.Last, strings.Join(storedVoters(s), ", "))
+}
+
+func storedVoters(s consensus.Stored) (ids []string) {
+	for _, p := range s.Voters {
+		ids = append(ids, p.ID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// inspectNodes returns the nodes whose directories are intact, and a paragraph for each.
+func inspectNodes(
+	ctx context.Context, dirs []string, keys dirKeys,
+) (ids []cluster.NodeID, text []string, err error) {
+	for _, dir := range dirs {
+		found, fault := badger.Inspect(ctx, dir, keys...)
+		if fault != nil {
+			err = errors.Join(err, fault)
+			continue
+		}
+		line := fmt.Sprintf("%s: the data of node %q is intact.", dir, found.Node)
+		if !found.Closed {
+			line = fmt.Sprintf("%s: the tables of node %q are intact. It was not closed, so its "+
+				"last writes and its long values were not checked.", dir, found.Node)
+		}
+		if found.Copied {
+			line += " The directory is a copy. It counts as in sync only if it was made after " +
+				"the node's last Close."
+		}
+		ids, text = append(ids, found.Node), append(text, line)
+	}
+	return ids, text, err
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+func pathExists(parts ...string) bool {
+	_, err := os.Lstat(filepath.Join(parts...))
+	return err == nil
+}
