@@ -119,7 +119,7 @@ func (t *turn) take(
 	}
 	t.hosts, err = s.start(ctx, member.Config{
 		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size,
-		Records: u.records, Alone: u.alone})
+		Records: u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)})
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +169,11 @@ func (t *turn) do(ctx context.Context, h *hostWork) (figures, error) {
 	}
 	if h.do == member.Outlast {
 		return t.failover(ctx, h)
+	}
+	if h.warms {
+		if _, err := askAll(h.at.of(members), t.order(h)); err != nil {
+			return nil, err
+		}
 	}
 	return t.calls(h, members)
 }

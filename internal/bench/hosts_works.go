@@ -20,6 +20,7 @@ const clientsPerHost = 16
 // setup is a loaded cluster. In each run, the works with equal setups share one for each store.
 type setup struct {
 	entries, size  int
+	cache          int // bytes of kv's cache at scale 1; 0: its default
 	flush, spread  bool
 	records, alone bool   // as in member.Config
 	only           string // the name of a work that leaves the cluster unfit for others
@@ -41,8 +42,9 @@ type hostWork struct {
 	do          member.Kind // member.Outlast kills the leader first
 	clients     int         // on each host; 0: clientsPerHost
 	at          where
-	keys        int // how many keys the clients choose from; 0: all entries
-	longer      int // a multiple of -seconds, if that is too short for this work
+	keys        int  // how many keys the clients choose from; 0: all entries
+	longer      int  // a multiple of -seconds, if that is too short for this work
+	warms       bool // it runs for as long again before it is measured
 	busy        burden
 	paced       bool     // the clients rest, and the figure is the median latency
 	peers       []string // that have this work; nil: etcd and NATS
@@ -81,10 +83,11 @@ func hostWorks() []hostWork {
 		{name: "hosts-counter", title: "add to one of 1,000 counters", setup: plain,
 			do: member.Count, keys: 1000, want: 3, chart: panel{"Counter", 3}},
 		{name: "hosts-read", title: "linearizable read", setup: plain,
-			do: member.Read, noNATS: true, chart: panel{"Linearizable read", 6}},
-		{name: "local-read", title: "read of any copy", setup: plain, do: member.ReadLocal},
+			do: member.Read, noNATS: true, warms: true, chart: panel{"Linearizable read", 6}},
+		{name: "local-read", title: "read of any copy", setup: plain, do: member.ReadLocal,
+			warms: true},
 		{name: "list", title: "list ten entries by their prefix", setup: plain,
-			do: member.List, chart: panel{"List by prefix", 9}},
+			do: member.List, warms: true, chart: panel{"List by prefix", 9}},
 		{name: "list-sorted", title: "the same in key order", setup: plain, do: member.ListSorted},
 		{name: "flushed-overwrite", title: "overwrite 60,000 entries, each write flushed",
 			setup: flushed, do: member.Overwrite, want: 1.5, chart: panel{"Flushed write", 2}},

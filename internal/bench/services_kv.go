@@ -35,9 +35,14 @@ func (s kvService) PutRecord(ctx context.Context, r member.Record) error {
 	return s.node.Transact(ctx, func(tx *kv.Tx) error { return s.records.Put(tx, r) })
 }
 
-func (s kvService) ListRecords(ctx context.Context, tenant, limit int) ([]member.Record, error) {
-	page, err := s.byTenant.List(s.node.Reader(ctx),
-		kvtable.Query{Prefix: kvtable.K(tenant), Limit: limit})
+func (s kvService) ListRecords(
+	ctx context.Context, tenant, from, limit int,
+) ([]member.Record, error) {
+	q := kvtable.Query{Prefix: kvtable.K(tenant), Limit: limit}
+	if from > 0 {
+		q.Since = kvtable.K(from)
+	}
+	page, err := s.byTenant.List(s.node.Reader(ctx), q)
 	return page.Items, err
 }
 

@@ -18,22 +18,14 @@ func serviceWorks() (all []hostWork) {
 			name, note = "-flushed", ", flushed"
 		}
 		jobs := setup{size: 100, flush: flush}
-		records := setup{entries: 100_000, size: 100, flush: flush, records: true, alone: true}
-		queues, tables := []string{lanePostgres, laneNATS}, []string{lanePostgres}
+		queues := []string{lanePostgres, laneNATS}
 		all = append(all,
 			hostWork{name: "jobs-start" + name, title: "from a job's commit to its start" + note,
 				setup: jobs, do: member.PutJobs, clients: 1, paced: true, peers: queues},
 			hostWork{name: "jobs-rate" + name, title: "put and run jobs on three hosts" + note,
-				setup: jobs, do: member.PutJobs, peers: queues},
-			hostWork{name: "records-write" + name, setup: records, do: member.Overwrite,
-				title: "replace a record with two indexes, in one process" + note, at: atLeader,
-				peers: tables, want: 2})
-		if !flush {
-			all = append(all, hostWork{name: "records-list", title: "list 20 of them by an index",
-				setup: records, do: member.ListRecords, at: atLeader, peers: tables, want: 2})
-		}
+				setup: jobs, do: member.PutJobs, peers: queues})
 	}
-	return all
+	return append(all, recordWorks()...)
 }
 
 const servicesBegin = "<!-- internal/bench -render writes this table of records and jobs -->\n"

@@ -135,13 +135,13 @@ func (c *client) call(ctx context.Context, o Order, i int) error {
 	switch o.Do {
 	case PutJobs:
 		return c.putJob(ctx, o)
-	case ListRecords:
-		return c.listRecords(ctx, i)
+	case ListRecords, ListAnywhere, ListBesideWrites:
+		return c.listRecords(ctx, i, o.Do)
 	case Insert:
 		return c.insertRecord(ctx, i)
-	case Load, Overwrite:
+	case Load, Overwrite, ChangeScore, ChangeText:
 		if c.Records {
-			return c.table.PutRecord(ctx, c.record(i))
+			return c.table.PutRecord(ctx, c.record(i, o.Do))
 		}
 		return c.store.Set(ctx, key(i), c.value())
 	case Read, ReadLocal:

@@ -29,6 +29,7 @@ type Config struct {
 	Size       int  // the mean size of a value
 	Records    bool // the entries are the records of a Table
 	Alone      bool // only host 0 has clients, and the store is not replicated
+	CacheBytes int  // only for kv; 0: its default
 
 	More      int    // further hosts, which hold data but do not vote; only for kv
 	Advertise string // where the others dial such a host
@@ -91,6 +92,15 @@ const (
 	ListRecords Kind = "list records" // needs Config.Records
 	Insert      Kind = "insert"       // the same; it adds a record to one of the tenants
 	PutJobs     Kind = "put jobs"     // needs a Queue; the Report counts the jobs that have started
+)
+
+// Further kinds for Config.Records. ListRecords reads the first page of a tenant, and Overwrite
+// changes both index keys.
+const (
+	ListAnywhere     Kind = "list anywhere" // a page that begins at a random score
+	ListBesideWrites Kind = "list beside writes"
+	ChangeScore      Kind = "change score" // one index key changes
+	ChangeText       Kind = "change text"  // none does
 )
 
 // The other kinds.

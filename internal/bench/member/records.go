@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 )
 
 // Record has a unique index of Email, and an index of Tenant and Score.
@@ -17,8 +18,8 @@ type Record struct {
 type Table interface {
 	// PutRecord adds or replaces a record, in a transaction of its own.
 	PutRecord(ctx context.Context, r Record) error
-	// ListRecords returns the records of a tenant with the lowest scores.
-	ListRecords(ctx context.Context, tenant, limit int) ([]Record, error)
+	// ListRecords returns the first records of a tenant whose score is at least from.
+	ListRecords(ctx context.Context, tenant, from, limit int) ([]Record, error)
 }
 
 // TenantTables is a Store with the two tables of Config.Tenants.
@@ -26,7 +27,12 @@ type TenantTables interface {
 	TenantTable(partitioned bool) Table
 }
 
-const pageSize = 20
+const (
+	pageSize = 20
+	maxScore = 1e9
+	// pagesPerWrite is how many pages ListBesideWrites reads for each record that it writes.
+	pagesPerWrite = 9
+)
 
 // tenant returns the tenant of the i-th record. With Tenants there are more tenants, so that they
 // fall evenly on the groups.
@@ -37,24 +43,40 @@ func (c Config) tenant(i int) int {
 	return i / 100
 }
 
-// record returns a new value of the i-th record. Both its index keys change.
-func (c *client) record(i int) Record {
-	return Record{ID: i, Tenant: c.tenant(i), Score: c.rnd.IntN(1e9),
-		Email: fmt.Sprintf("%d.%d@example.com", c.rnd.IntN(1e9), i),
+// record returns a new value of the i-th record. The index keys that a kind of write leaves alone
+// are as Load has written them.
+func (c *client) record(i int, do Kind) Record {
+	loaded := rand.New(rand.NewPCG(uint64(i), 0))
+	score, email := loaded.IntN(maxScore), loaded.IntN(1e9)
+	switch do {
+	case Overwrite, Insert:
+		score, email = c.rnd.IntN(maxScore), c.rnd.IntN(1e9)
+	case ChangeScore:
+		score = c.rnd.IntN(maxScore)
+	}
+	return Record{ID: i, Tenant: c.tenant(i), Score: score,
+		Email: fmt.Sprintf("%d.%d@example.com", email, i),
 		Text:  base64.StdEncoding.EncodeToString(c.value())}
 }
 
 // insertRecord adds a record with a new ID to the tenant of the i-th record.
 func (c *client) insertRecord(ctx context.Context, i int) error {
-	r := c.record(i)
+	r := c.record(i, Insert)
 	r.ID = c.Entries + int(c.inserted.Add(1))*c.AllHosts() + c.Host
 	r.Email = fmt.Sprint(r.ID, ".", r.Email) // each order draws the same numbers
 	return c.table.PutRecord(ctx, r)
 }
 
-func (c *client) listRecords(ctx context.Context, i int) error {
-	page, err := c.table.ListRecords(ctx, c.tenant(i), pageSize)
-	if err == nil && len(page) < min(pageSize, c.Entries) {
+// listRecords reads a page of the tenant of the i-th record.
+func (c *client) listRecords(ctx context.Context, i int, do Kind) error {
+	from := 0
+	if do == ListAnywhere { // a fifth of a tenant's hundred records fills about one page
+		from = c.rnd.IntN(maxScore * 4 / 5)
+	} else if do == ListBesideWrites && c.rnd.IntN(pagesPerWrite+1) == 0 {
+		return c.table.PutRecord(ctx, c.record(i, ChangeScore))
+	}
+	page, err := c.table.ListRecords(ctx, c.tenant(i), from, pageSize)
+	if err == nil && from == 0 && len(page) < min(pageSize, c.Entries) {
 		err = fmt.Errorf("a page has only %d records", len(page))
 	}
 	return err

@@ -88,10 +88,10 @@ func (s *postgresStore) PutRecord(ctx context.Context, r member.Record) error {
 }
 
 func (s *postgresStore) ListRecords(
-	ctx context.Context, tenant, limit int,
+	ctx context.Context, tenant, from, limit int,
 ) ([]member.Record, error) {
-	rows, _ := s.pool.Query(ctx, "select * from records where tenant = $1 order by score limit $2",
-		tenant, limit)
+	rows, _ := s.pool.Query(ctx, `select * from records where tenant = $1 and score >= $2
+		order by score limit $3`, tenant, from, limit)
 	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (r member.Record, err error) {
 		err = row.Scan(&r.ID, &r.Tenant, &r.Score, &r.Email, &r.Text)
 		return r, err
