@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/transport"
@@ -93,7 +94,10 @@ func (o *Options) openStore(
 	}
 	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
 		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: set.SetAside,
-		JournalBytes: o.JournalBytes, Keys: keys, Hooks: set.Disk}
+		JournalBytes: o.JournalBytes, Keys: keys, Hooks: set.Disk, Cache: set.Host.Cache}
+	if b.Cache == nil {
+		b.Cache = cache.NewBudget(o.CacheBytes)
+	}
 	if b.Member {
 		b.Incarnation = inc
 	}

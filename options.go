@@ -78,6 +78,10 @@ type Options struct {
 	// Watches and replicas go on from there, also after a restart. It keeps less while the disk is
 	// nearly full. Default 64 MiB. If it is negative, only the log in memory serves them.
 	JournalBytes int64
+	// CacheBytes limits the memory in which a node with Dir keeps the entries that were read last.
+	// All copies on a kvhost share one such limit, and an idle one gives its part back. Default
+	// 64 MiB, or an eighth of GOMEMLIMIT if that is less. If it is negative, there is no cache.
+	CacheBytes int64
 	// UpgradeDir lets a standalone node use the newest format in a Dir that an earlier release has
 	// made. New entries then get checksums, and that release can no longer open the directory. A new
 	// directory has the newest format anyway, and a node of a cluster goes by the feature level.

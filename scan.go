@@ -171,6 +171,14 @@ type keysOnly struct{}
 func (keysOnly) applyScan(o *node.ScanOptions) { o.KeysOnly = true }
 func (keysOnly) applyWatch(c *watchConfig)     { c.keysOnly = true }
 
+// Candidates is for package kvtable, which checks each entry of an index against its record. It
+// returns KeysOnly for a scan that need not look the keys up: see storage.Query.
+func (keysOnly) Candidates() ScanOption { return candidates{} }
+
+type candidates struct{}
+
+func (candidates) applyScan(o *node.ScanOptions) { o.KeysOnly, o.Candidates = true, true }
+
 // KeysOnly leaves the values out of a scan or a watch. Value is nil. From feature level 3 on, it is
 // not sent between nodes either.
 func KeysOnly() ScanWatchOption { return keysOnly{} }

@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -77,6 +78,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{},
 		paths: map[string]path{}}
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
+	h.shared.Cache = cache.NewBudget(cfg.Node.CacheBytes)
 	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()
 	h.shared.Plan, h.shared.Link = h.planSummary, h.link
 	h.shared.Health = health.Options{Patient: cfg.KeepSlowReplicas, SidelineFar: cfg.SidelineFar}

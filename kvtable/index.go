@@ -169,8 +169,8 @@ func (x *Index[T]) presentKeys(rec *record, number int) []string {
 // readEntries passes up to limit entries, and reports whether there were that many.
 func (w *walker[T]) readEntries(limit int) (full bool, _ error) {
 	base, count := w.table.keys.Entries(w.name), 0
-	var places []string
-	for it, err := range w.span.scan(w.r, base, kv.KeysOnly(), kv.Limit(limit)) {
+	places := make([]string, 0, min(limit, readAtOnce))
+	for it, err := range w.span.scan(w.r, base, candidates(), kv.Limit(limit)) {
 		if err != nil {
 			return false, err
 		}
@@ -183,6 +183,12 @@ func (w *walker[T]) readEntries(limit int) (full bool, _ error) {
 		}
 	}
 	return limit > 0 && count == limit, w.pass(places)
+}
+
+// candidates is KeysOnly for a scan that may also yield entries that are gone. That spares a disk
+// the lookup of each.
+func candidates() kv.ScanOption {
+	return kv.KeysOnly().(interface{ Candidates() kv.ScanOption }).Candidates()
 }
 
 // pass reads the records of some entries, and yields those that still have the entry's key.
@@ -205,9 +211,12 @@ func (w *walker[T]) pass(places []string) error {
 		if !w.done && !shown && slices.Contains(keys, key) {
 			w.done = !w.yield(hit{at, records[i]}, nil)
 		}
-		if w.span = w.span.after(at); w.done {
-			break
+		if w.done {
+			return nil
 		}
+	}
+	if len(places) > 0 {
+		w.span = w.span.after(places[len(places)-1])
 	}
 	return nil
 }

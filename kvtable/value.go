@@ -1,7 +1,6 @@
 package kvtable
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -27,8 +26,7 @@ func (t *Table[T]) decodeData(data []byte) (v T, err error) {
 	if t.options.Codec != nil {
 		return t.options.Codec.Decode(data)
 	}
-	err = json.Unmarshal(data, &v)
-	return v, err
+	return jsonvalue.Unmarshal[T](&t.jsonTypes, data)
 }
 
 // encode returns the bytes of a value. It refuses one that would come back changed from JSON. With

@@ -36,6 +36,7 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 			return nil, err
 		}
 	}
+	o.Node.CacheBytes = int64(c.CacheBytes)
 	if c.Flush {
 		o.Node.Sync = kv.SyncAlways
 	}

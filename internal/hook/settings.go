@@ -7,6 +7,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/survey"
 )
 
@@ -34,6 +35,7 @@ type Settings struct {
 // Host is what a node knows of the host that runs it.
 type Host struct {
 	Budget *config.Budget // for the syncs of all nodes of the host
+	Cache  *cache.Budget  // for their caches of entries
 	Plan   func() survey.Plan
 	Nodes  any  // a func() []*kv.Node, for the status pages; this package cannot import kv
 	Worker bool // see config.Config.Worker

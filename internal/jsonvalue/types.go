@@ -16,6 +16,8 @@ import (
 type typeInfo struct {
 	// plain means that each value comes back, provided that its texts are UTF-8.
 	plain bool
+	// quick means that Unmarshal may use json/v2.
+	quick bool
 	// encodes and decodes mean that the type has a method for that, perhaps from an embedded field.
 	encodes, decodes bool
 	// fields are the fields of a struct that the program expects to be stored.
@@ -37,7 +39,9 @@ func (all *Types) of(t reflect.Type) *typeInfo {
 	if info, found := all.known.Load(t); found {
 		return info.(*typeInfo)
 	}
-	info := &typeInfo{isPlain(t, map[reflect.Type]bool{}), encodes(t), decodes(t), fieldsOf(t)}
+	info := &typeInfo{plain: isPlain(t, map[reflect.Type]bool{}), encodes: encodes(t),
+		decodes: decodes(t), fields: fieldsOf(t)}
+	info.quick = info.plain && readsAlike(t, map[reflect.Type]bool{})
 	all.known.Store(t, info)
 	return info
 }

@@ -55,6 +55,12 @@ func Hidden(slot cluster.Slot, key []byte) bool {
 		string(key[:len(hiddenTag)]) == HiddenPrefix(slot)
 }
 
+// LooksHidden reports whether a key would be hidden in some slot.
+func LooksHidden(key []byte) bool {
+	return len(key) >= len(hiddenTag) && key[0] == '{' &&
+		(string(key[:len(hiddenTag)]) == hiddenTag || string(key[:len(hiddenTag)]) == hiddenOtherTag)
+}
+
 // CutoffKey returns the key of a slot's cutoff.
 func CutoffKey(slot cluster.Slot) []byte {
 	key := append(make([]byte, 0, receiptKeySize), HiddenPrefix(slot)...)

@@ -62,6 +62,9 @@ type keyPager struct {
 // it has passed, or nil if there are no more.
 func (p *keyPager) fromIndex(ctx context.Context) (_ []storage.Key, cursor []byte, err error) {
 	var l keyList
+	if p.left.Limit <= smallLimit { // such a page is mostly full
+		l.keys = make([]storage.Key, 0, p.left.Limit)
+	}
 	err = p.store.Keys(ctx, p.left.Range, p.left.Reverse, func(key []byte) bool {
 		if slot := cluster.KeySlot(key); p.slots.Has(slot) {
 			l.add(slot, key)

@@ -47,7 +47,7 @@ func (f *filling) lookUp(keys []storage.Key) (passed int, err error) {
 	for passed < len(keys) && !f.full() {
 		next := keys[passed:]
 		next = next[:min(len(next), f.left.Limit)]
-		entries, read, err := f.store.Lookup(next, f.left.KeysOnly, f.left.Bytes)
+		entries, read, err := f.entriesOf(next)
 		if err != nil {
 			return 0, err
 		}
@@ -56,6 +56,17 @@ func (f *filling) lookUp(keys []storage.Key) (passed int, err error) {
 		passed += read
 	}
 	return passed, nil
+}
+
+func (f *filling) entriesOf(keys []storage.Key) (_ []storage.Entry, read int, _ error) {
+	if !f.left.Candidates {
+		return f.store.Lookup(keys, f.left.KeysOnly, f.left.Bytes)
+	}
+	entries := make([]storage.Entry, len(keys))
+	for i := range keys {
+		entries[i].Key = keys[i].Key
+	}
+	return entries, len(keys), nil
 }
 
 // keyList holds copies of keys, many in one allocation.

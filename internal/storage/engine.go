@@ -308,8 +308,9 @@ type Durable interface {
 
 	// Sight announces a write that does not depend on what the key holds. A record of the key will
 	// be applied before the shard's lock is released. The engine can look up what it needs for its
-	// statistics now, in the caller's goroutine. The caller holds the shard's lock.
-	Sight(slot cluster.Slot, key []byte)
+	// statistics now, in the caller's goroutine. The caller holds the shard's lock. lasting is
+	// true if the key holds an entry that does not expire; false tells nothing.
+	Sight(slot cluster.Slot, key []byte) (lasting bool)
 	// Applied returns the LSN of the last record that was applied to a shard, or 0. Once that is
 	// committed, readers see all that the shard had at the call. It needs no lock.
 	Applied(cluster.Shard) cluster.LSN

@@ -91,8 +91,11 @@ func (r *Range) IsAll() bool { return len(r.From) == 0 && r.To == nil }
 // Query asks for one page of a slot. Limit and Bytes end the page as they do in Engine.Scan.
 type Query struct {
 	Range
-	Reverse      bool
-	KeysOnly     bool // Value is nil, and does not count for Bytes
+	Reverse  bool
+	KeysOnly bool // Value is nil, and does not count for Bytes
+	// Candidates, with KeysOnly, says that the caller checks each key by itself. The page may then
+	// have keys that are gone, and may lack all of an entry but its key.
+	Candidates   bool
 	Limit, Bytes int
 }
 

@@ -13,6 +13,8 @@ import (
 // Root is what the keys of all tables begin with.
 const Root = "kvtable/"
 
+const recordsPart = "r/"
+
 // Layout makes the keys of one table.
 type Layout struct {
 	Prefix      string // Root, the table's name, and a slash
@@ -27,7 +29,7 @@ func Locate(key []byte) (l Layout, id string) {
 	if !ok || !named {
 		return l, ""
 	}
-	if rest, ok = bytes.CutPrefix(rest, []byte("r/")); ok {
+	if rest, ok = bytes.CutPrefix(rest, []byte(recordsPart)); ok {
 		id = string(rest)
 	}
 	return Layout{Root + string(name) + "/", keypart.IsTagged(id)}, keypart.Untagged(id)
@@ -37,7 +39,7 @@ func Locate(key []byte) (l Layout, id string) {
 func (l Layout) Name() string { return l.Prefix[len(Root) : len(l.Prefix)-1] }
 
 // Records returns the prefix of the records.
-func (l Layout) Records() string { return l.Prefix + "r/" }
+func (l Layout) Records() string { return l.Prefix + recordsPart }
 
 // Entries returns the prefix of an index's entries.
 func (l Layout) Entries(index string) string { return l.Prefix + "i/" + index + "/" }
@@ -71,7 +73,7 @@ func ParsePlace(place string) (key, id string) {
 }
 
 // Record returns the key of a record.
-func (l Layout) Record(id string) []byte { return []byte(l.Records() + l.Stored(id)) }
+func (l Layout) Record(id string) []byte { return []byte(l.Prefix + recordsPart + l.Stored(id)) }
 
 // Entry exists for each key that a record has in an index.
 func (l Layout) Entry(index, key, id string) []byte {

@@ -105,7 +105,7 @@ func (l Layout) Decode(it kv.Item) (*Record, error) {
 
 // DecodeValue is Decode for a key and a value that do not come from the store.
 func (l Layout) DecodeValue(key, value []byte) (*Record, error) {
-	stored := string(key[len(l.Records()):])
+	stored := string(key[len(l.Prefix)+len(recordsPart):])
 	r := &Record{ID: keypart.Untagged(stored)}
 	value, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
 	if !known || l.Stored(r.ID) != stored || !r.decode(value) {
@@ -119,6 +119,11 @@ func (r *Record) decode(b []byte) bool {
 	word, rest, more := strings.Cut(string(head), " ")
 	version, err := strconv.Atoi(word)
 	r.Version, r.Data = version, data
+	var keys []string // of all listings, which share two allocations
+	if listings := strings.Count(rest, "$"); more {
+		r.Indexed = make(Listings, 0, min(listings, MaxIndexKeys))
+		keys = make([]string, 0, min(max(0, strings.Count(rest, " ")+1-listings), MaxIndexKeys))
+	}
 	for more && err == nil {
 		word, rest, more = strings.Cut(rest, " ")
 		if number, begins := strings.CutPrefix(word, "$"); begins {
@@ -128,7 +133,8 @@ func (r *Record) decode(b []byte) bool {
 			x.Number, err = strconv.Atoi(number)
 			r.Indexed = append(r.Indexed, x)
 		} else if last := len(r.Indexed) - 1; last >= 0 && word != "" {
-			r.Indexed[last].Keys = append(r.Indexed[last].Keys, word)
+			keys = append(keys, word)
+			r.Indexed[last].Keys = slices.Clip(keys[len(keys)-1-len(r.Indexed[last].Keys):])
 		} else {
 			return false
 		}

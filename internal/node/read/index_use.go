@@ -53,3 +53,18 @@ func (e *scannedStore) Keys(
 	e.use.note()
 	return e.Store.Keys(ctx, r, reverse, f)
 }
+
+// awaitTurn lets pages of many slots take turns while a disk builds its key index. Each of them has
+// to visit every slot, and together they would leave the build no processor time. The caller calls
+// done when it has read its page.
+func (srv *Server) awaitTurn(ctx context.Context, manySlots bool) (done func(), err error) {
+	if !manySlots || srv.disk == nil || srv.engine.Index().State == storage.IndexReady {
+		return func() {}, nil
+	}
+	select {
+	case srv.unindexed <- struct{}{}:
+		return func() { <-srv.unindexed }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -254,7 +254,7 @@ func (srv *Server) SnapshotPage(
 func (srv *Server) storedPage(ctx context.Context, q scan.KeyQuery) (p scan.KeyPage, err error) {
 	more := false
 	if q.Slots.Len() > 1 {
-		p, err = scan.ByKey(ctx, srv.scanned, q)
+		p, err = srv.byKey(ctx, q)
 	} else {
 		p.Entries, more, err = srv.engine.Select(cluster.Slot(routing.FirstSlot(q.Slots)), q.Query)
 	}

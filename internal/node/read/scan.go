@@ -215,9 +215,13 @@ func (srv *Server) page(
 
 // collect fills the page with items in the default order.
 func (p *pager) collect(ctx context.Context) error {
+	done, err := p.srv.awaitTurn(ctx, p.q.slot != p.last)
+	if err != nil {
+		return err
+	}
 	page, err := scan.BySlot(ctx, p.srv.scanned,
 		scan.SlotQuery{Query: p.q.query(), First: p.q.slot, Last: p.last, Cursor: p.q.after})
-	if err != nil {
+	if done(); err != nil {
 		return p.fault(ctx, err)
 	}
 	p.Next, p.After = page.Next, page.Cursor

@@ -20,7 +20,7 @@ type pageQuery struct {
 	after            []byte // cursor in the first slot
 	limit            int
 
-	between, reverse, keysOnly, count bool
+	between, reverse, keysOnly, candidates, count bool
 	// sorted: the page is in key order, and of these slots. slot is the first of them. The cursor
 	// is part of the bounds.
 	sorted   bool
@@ -38,6 +38,7 @@ func firstPage(o *request.ScanOptions, prefix []byte) (pageQuery, error) {
 	q := pageQuery{
 		read: o.ReadOptions, last: cluster.NumSlots - 1, after: o.After,
 		between: o.Between, reverse: o.Reverse, keysOnly: o.KeysOnly, count: o.Count,
+		candidates: o.Candidates,
 		// The caller may use its buffers again while it reads the entries.
 		prefix: bytes.Clone(prefix), from: bytes.Clone(o.From), to: bytes.Clone(o.To),
 	}
@@ -111,7 +112,7 @@ func (q *pageQuery) lastIn(slots cluster.SlotSet) int {
 // query returns what the store is asked for, without regard to slots and the cursor.
 func (q *pageQuery) query() storage.Query {
 	return storage.Query{Range: q.keys(), Reverse: q.reverse, KeysOnly: q.keysOnly,
-		Limit: q.limit, Bytes: PageBytes}
+		Candidates: q.candidates, Limit: q.limit, Bytes: PageBytes}
 }
 
 // keys returns the range that the scan reads in each slot, without regard to the cursor.

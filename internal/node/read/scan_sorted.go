@@ -50,12 +50,22 @@ func (s *sortedScan) Ask(
 // answer for.
 func (p *pager) collectSorted(ctx context.Context) error {
 	p.Slots = p.q.slots.Intersect(p.mine)
-	page, err := scan.ByKey(ctx, p.srv.scanned, scan.KeyQuery{Query: p.q.query(), Slots: p.Slots})
+	page, err := p.srv.byKey(ctx, scan.KeyQuery{Query: p.q.query(), Slots: p.Slots})
 	if err != nil {
 		return p.fault(ctx, err)
 	}
 	p.After = page.Cursor
 	return p.show(ctx, page.Entries)
+}
+
+// byKey reads a page of this node's store in key order.
+func (srv *Server) byKey(ctx context.Context, q scan.KeyQuery) (scan.KeyPage, error) {
+	done, err := srv.awaitTurn(ctx, true)
+	if err != nil {
+		return scan.KeyPage{}, err
+	}
+	defer done()
+	return scan.ByKey(ctx, srv.scanned, q)
 }
 
 // forgetForeignVersion lets the primary answer a page of Sorted if the version of AtLeast is of

@@ -44,7 +44,8 @@ type Server struct {
 	peers   *forward.Server
 	writes  *write.Server
 
-	indexUse indexUse
+	indexUse  indexUse
+	unindexed chan struct{} // holds a token while a page is read without the key index
 }
 
 // New returns a server, and registers it for the reads of other nodes. It starts no goroutine.
@@ -53,7 +54,7 @@ func New(env Env) *Server {
 	srv := &Server{
 		env: env, cfg: cfg, state: env.State, engine: cfg.Engine, ring: env.Log,
 		coord: cfg.Coordinator, lease: env.Lease, link: env.Link, table: env.Table,
-		peers: env.Peers, writes: env.Writes,
+		peers: env.Peers, writes: env.Writes, unindexed: make(chan struct{}, 1),
 	}
 	srv.disk, _ = cfg.Engine.(storage.Durable)
 	srv.scanned = &scannedStore{cfg.Engine, &srv.indexUse}

@@ -69,16 +69,17 @@ func CheckKey(key []byte) error {
 // ScanOptions tell which entries a scan yields.
 type ScanOptions struct {
 	ReadOptions
-	After    []byte // cursor: only entries after this key, in the scan's direction
-	Slot     int    // only this slot; -1: all
-	Limit    int    // 0 or less: none
-	KeysOnly bool
-	Reverse  bool
-	Sorted   bool   // in key order
-	Between  bool   // From and To were given
-	From, To []byte // only keys with From <= key < To; nil: no bound
-	Count    bool   // the pages have numbers, and no items
-	AnyOrder bool   // with Sorted: the caller needs the same entries, but not their order
+	After      []byte // cursor: only entries after this key, in the scan's direction
+	Slot       int    // only this slot; -1: all
+	Limit      int    // 0 or less: none
+	KeysOnly   bool
+	Candidates bool // see storage.Query; another node is not told
+	Reverse    bool
+	Sorted     bool   // in key order
+	Between    bool   // From and To were given
+	From, To   []byte // only keys with From <= key < To; nil: no bound
+	Count      bool   // the pages have numbers, and no items
+	AnyOrder   bool   // with Sorted: the caller needs the same entries, but not their order
 }
 
 // Most returns how many entries the scan yields at most.

@@ -33,6 +33,8 @@ func (srv *Server) decideLocked(
 		var cur storage.Entry
 		ok := false
 		switch {
+		case srv.deletesLasting(op, sc):
+			ok = true
 		case !op.Blind():
 			cur, ok = srv.lookLocked(op, sc)
 			seen = max(seen, cur.LSN)
@@ -59,6 +61,13 @@ func (srv *Server) decideLocked(
 		return max(seen, stored), refusal
 	}
 	return seen, nil
+}
+
+// deletesLasting reports whether an operation deletes, without a condition, an entry that does not
+// expire. Nothing else of that entry matters then, so a disk need not read it.
+func (srv *Server) deletesLasting(op *request.Op, sc *scratch) bool {
+	return op.Kind == request.OpDelete && op.Cond == request.CondNone && srv.disk != nil &&
+		sc.find(op.Key) < 0 && srv.disk.Sight(op.Slot, op.Key)
 }
 
 // errUnreadable ends a write that depends on a damaged entry. The store itself goes on.

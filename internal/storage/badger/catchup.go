@@ -2,16 +2,15 @@ package badger
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/queue"
 )
 
-// The database lags behind the journal by about 50 ms. Get and GetMany make up for that with the
-// pending changes. All other readers have the writer catch up first.
+// The database lags behind the journal by about 50 ms. Reads of keys make up for that with the
+// pending changes, and the cache of entries does not lag. All other readers have the writer catch up
+// first.
 
 // catchUp returns when the database has all that was committed before the call.
 func (e *Engine) catchUp() error { return e.catchUpUntil(nil) }
@@ -62,14 +61,6 @@ func (e *Engine) useStored() (*content, error) {
 // useShard is useStored for a caller that reads only one shard.
 func (e *Engine) useShard(s cluster.Shard) (*content, error) {
 	if e.lacks(s) {
-		return e.useStored()
-	}
-	return e.use()
-}
-
-// useKeys is useStored for a caller that reads only some keys.
-func (e *Engine) useKeys(keys []storage.Key) (*content, error) {
-	if slices.ContainsFunc(keys, func(k storage.Key) bool { return e.lacks(k.Slot.Shard()) }) {
 		return e.useStored()
 	}
 	return e.use()

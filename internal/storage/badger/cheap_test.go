@@ -7,14 +7,18 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 )
 
 // openCheap is Open for tests that are neither about Badger's sizes nor about real flushes. Most
 // of what it costs to open and close a small database goes into these two. Hooks that the test
-// has set stay.
+// has set stay. Without a Cache, the engine has none, so that reads show what the database holds.
 func openCheap(ctx context.Context, o Options) (*Engine, error) {
 	if o.Hooks.Badger == nil {
 		o.Hooks.Badger = smallSizes
+	}
+	if o.Cache == nil {
+		o.Cache = cache.NewBudget(-1)
 	}
 	if o.Hooks.FS == nil {
 		o.Hooks.FS = unflushed{}

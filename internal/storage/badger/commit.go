@@ -91,7 +91,7 @@ func (e *Engine) run(catchUp func() error) bool {
 		e.fail(err)
 		return false
 	}
-	e.backlog.Add(run, bytes, lsn, at, &c.head)
+	e.publish(run, func() { e.backlog.Add(run, bytes, lsn, at, &c.head) })
 	// Only the database knows what a write has replaced, and a limit needs to know that at once.
 	if e.o.MaxBytes > 0 {
 		_ = catchUp() // the run is committed all the same, and the writer reports its fault

@@ -42,7 +42,6 @@ type content struct {
 
 	scrubs scrubCount
 	index  keyIndex
-	cache  cache.Scans
 
 	kept atomic.Bool // its files must stay: CURRENT may name it, and only the next Open can tell
 
@@ -208,6 +207,9 @@ func (b *batch) enter(e *badger.Entry) error {
 	b.c.noteWrite(e.Key)
 	b.count++
 	b.size += b.c.cost(e.Key, e.Value)
+	if e.ExpiresAt = layout.Label(e.Key, e.UserMeta, e.Value); e.ExpiresAt != 0 {
+		b.long, b.logged = b.long+layout.LabelSize, b.logged+layout.LabelSize
+	}
 	if len(e.Value) >= layout.ValueThreshold {
 		b.long += vlog.EntrySize(len(e.Key), len(e.Value))
 		b.logged += vlog.EntrySize(len(e.Key), pointerSize)
@@ -339,11 +341,14 @@ func (c *content) valueLen(it *badger.Item) int {
 	if it.UserMeta()&layout.FlagLong == 0 || c.inMemory {
 		return int(it.ValueSize())
 	}
-	// An entry in the value log has two bytes, three varints (the lengths of key and value, and an
-	// expiry of one byte), the key, the value and a checksum.
+	// An entry in the value log has two bytes, three varints (the lengths of key and value, and the
+	// label), the key, the value and a checksum.
 	const version, crc = 8, 4
 	klen := len(it.Key()) + version
 	rest := int(it.EstimatedSize()) - 2 - uvarintLen(klen) - 1 - klen - crc
+	if it.ExpiresAt() != 0 {
+		rest -= layout.LabelSize
+	}
 	n := rest - uvarintLen(rest)
 	if n+1+uvarintLen(n+1) == rest {
 		n++

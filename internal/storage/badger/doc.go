@@ -17,7 +17,7 @@
 //
 // Another goroutine, the writer, stores what is committed in the database, after 50 ms
 // or a megabyte. Until then, a change is also in a map of its shard. [Engine.Current] and point
-// reads look there. All other readers have the writer catch up first (catchup.go). The writer also
+// reads look there. Other readers have the writer catch up first (catchup.go). The writer also
 // does the jobs that change the database without a log entry, while nothing is committed.
 //
 // Each transaction of Badger has a sequence number (seq), which is its commit timestamp. It rises
@@ -55,7 +55,13 @@
 //
 // For each shard, two indexes in memory hold a few thousand entries: those that expire first, and
 // the oldest tombstones. When an index is used up, a pass over the shard fills it again, beside the
-// writer. Scans remember ranges without live keys (gaps), and small entries (cache.Scans).
+// writer. Scans remember ranges without live keys (gaps).
+//
+// # The cache
+//
+// Entries that were read stay in one cache, in key order (cache.Entries, cached.go). It knows the
+// ranges in which it has every live key, and the committer keeps it up to date. So it answers reads
+// and short scans without the database, and without a catch-up. Captures pass it by.
 //
 // # The key index
 //
@@ -113,15 +119,15 @@
 //
 // # Memory
 //
-// A host may have nine engines, so memtables are small. The state cache and the scan cache are
-// freed when nobody uses them.
+// A host may have nine engines, so memtables are small. The caches are freed when nobody uses
+// them, and those of entries share one budget.
 //
 // # The packages below
 //
 //	layout      how keys and values are encoded
 //	queue       log entries that wait for their commit, or for the database
 //	stats       counts, sizes and small indexes in memory
-//	cache       what spares reads: the states of keys, scanned entries, and gaps
+//	cache       what spares reads: entries, the states of keys, and gaps
 //	cursor      iterators that do not step through old versions
 //	indexmerge  the differences between the key index and the slots
 //	stagefile   a sync on the disk, before it is installed

@@ -189,9 +189,11 @@ func (c *content) purge(
 			tombstones = tombstones[:i]
 			break
 		}
-		st, err := c.look(b.txn, key, true)
-		if err != nil {
-			return false, err
+		st := known.Peek(key)
+		if st.Kind != layout.KindTombstone || uint64(st.LSN) != it.Order {
+			if st, err = c.look(b.txn, key, true); err != nil {
+				return false, err
+			}
 		}
 		if st.Kind != layout.KindTombstone || uint64(st.LSN) != it.Order {
 			return false, diskerr.Damaged("the index has a tombstone of LSN %d that is not there",

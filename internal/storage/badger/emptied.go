@@ -69,7 +69,6 @@ func (b *batch) empty(ch *layout.Change) error {
 	b.horizons = true
 	if sh.Entries+sh.Tombstones > 0 {
 		b.changeLeftovers()[s] = c.seq
-		c.cache.InvalidateAll(c.seq + 1)
 		c.dead.Add(sh.Live)
 		c.touched = nil // a value that was read for its renewal must be looked up again
 	}

@@ -31,6 +31,7 @@ type Engine struct {
 
 	shards  [cluster.NumShards]shardLock
 	known   *cache.States
+	entries *cache.Entries
 	queue   queue.Queue
 	backlog *queue.Backlog
 	// pen holds a token while a run is committed, or the writer does a job. Its holder may write to
@@ -395,6 +396,7 @@ func (e *Engine) Close() error {
 // end waits for all goroutines of the engine, and closes what is open.
 func (e *Engine) end() error {
 	<-e.done
+	e.entries.Suspend()
 	c := e.cur.Load()
 	c.endCaptures(e.errClosed())
 	c.release()

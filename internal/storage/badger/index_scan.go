@@ -5,6 +5,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
@@ -20,7 +21,7 @@ const gapPiece = 16 * gapKeys
 func (e *Engine) Keys(
 	_ context.Context, r storage.Range, reverse bool, f func(key []byte) bool,
 ) (err error) {
-	c, err := e.useStored()
+	c, err := e.use()
 	if err != nil {
 		return err
 	}
@@ -31,6 +32,25 @@ func (e *Engine) Keys(
 	if r.IsEmpty() {
 		return nil
 	}
+	v := e.view(c)
+	r, ended := v.Walk(r, reverse, cache.Name, func(en storage.Entry) bool { return f(en.Key) })
+	if v.Close(); ended || r.IsEmpty() {
+		return nil
+	}
+	fill, complete := v.Fill(r, reverse, cache.Name), true
+	defer func() { fill.End(complete, err) }()
+	if err := e.catchUp(); err != nil {
+		return err
+	}
+	return c.storedKeys(r, reverse, func(key []byte) bool {
+		fill.Add(&storage.Entry{Key: key})
+		complete = f(key)
+		return complete
+	})
+}
+
+// storedKeys is Keys for the database.
+func (c *content) storedKeys(r storage.Range, reverse bool, f func(key []byte) bool) (err error) {
 	k := keyRange{layout.IndexKey(r.From), layout.IndexEnd}
 	if r.To != nil {
 		k.to = layout.IndexKey(r.To)

@@ -17,22 +17,20 @@ const knownShare = 16
 // newKnown returns the state cache of an engine. It holds all keys but the swept ones.
 func newKnown() *cache.States { return cache.NewStates(debug.SetMemoryLimit(-1) / knownShare) }
 
-// forget clears the caches, because the content was replaced or has just been opened. Only the
-// writer calls it.
+// forget clears the caches, because the content was replaced or has just been opened. It ends a
+// suspension of the cache of entries. Only the writer calls it.
 func (e *Engine) forget() {
-	e.clearCaches()
+	e.known.Clear()
 	if all, _ := e.cur.Load().keyCount(); all == 0 {
 		e.known.Emptied()
 	}
+	e.entries.Resume()
 }
 
-// clearCaches drops what the engine remembers of its keys. It must follow each change of the
-// content that does not come through the log.
+// clearCaches drops what the engine remembers of its keys.
 func (e *Engine) clearCaches() {
 	e.known.Clear()
-	for i := range e.shards {
-		e.shards[i].cutoffs.clear()
-	}
+	e.entries.Clear()
 }
 
 // keyCount returns how many entries and tombstones there are, and how many hidden entries.

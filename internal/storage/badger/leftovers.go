@@ -95,7 +95,9 @@ func (e *Engine) removeSome(c *content) error {
 	if err != nil {
 		return fmt.Errorf("shard %d: %w", r.shard, diskerr.Explain(e.o.Dir, err))
 	}
-	c.removal = r
+	if c.removal = r; r.from == nil {
+		e.entries.Clear() // it may have the names of leftovers from the key index
+	}
 	c.letGo()
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
@@ -57,6 +58,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		log:       o.Logger,
 		dir:       d,
 		known:     newKnown(),
+		entries:   cache.NewEntries(o.Cache),
 		point:     progress.NewCommitPoint(),
 		damage:    damage,
 		work:      make(chan func()),

@@ -19,8 +19,6 @@ type shardLock struct {
 	buf   []byte        // for encoding keys
 	seen  []lookedUp    // found by Current and Sight since Lock: the writer need not look again
 	pends pends
-
-	cutoffs cutoffCache
 }
 
 // lookedUp is a key and what it holds.
@@ -104,7 +102,6 @@ func (sh *shardLock) see(state layout.State) {
 func (sh *shardLock) add(ch *layout.Change, known *cache.States) {
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
-	sh.cutoffs.changes(ch)
 	if ch.Empties {
 		sh.pends.m, sh.seen = nil, sh.seen[:0]
 		sh.pends.emptying.Store(ch)
@@ -179,8 +176,8 @@ func (sh *shardLock) settle(ch *layout.Change, known *cache.States) {
 	}
 }
 
-// Current implements storage.Engine. If no change of the key is pending, Current has to read the
-// disk.
+// Current implements storage.Engine. If no change of the key is pending, Current may have to read
+// the disk.
 func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	sh := &e.shards[slot.Shard()]
 	full := layout.Key(sh.buf[:0], slot, key)
@@ -191,10 +188,6 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	if sh.pends.emptying.Load() != nil {
 		return storage.Entry{}, false
 	}
-	cached := sh.cutoffs.placeOf(full)
-	if cached != nil && cached.known {
-		return cached.entry(key)
-	}
 	c, err := e.use()
 	if err != nil {
 		return storage.Entry{}, false
@@ -203,16 +196,23 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	if c.lacksReceipt(full, nil) {
 		return storage.Entry{}, false
 	}
-	out, state, err := c.get(full, nil)
+	out, known, stamp := e.getCached(c, slot, key, nil)
+	if known == cache.Value {
+		out.Key = key
+		sh.see(layout.StateOf(&out))
+		return out, true
+	}
+	if known == cache.Absent || stamp.Valid() && e.isAbsent(full) {
+		sh.see(layout.State{Kind: layout.KindNone})
+		return storage.Entry{}, false
+	}
+	out, state, err := c.getStored(stamp, full, key, nil)
 	if err != nil && c.tolerates(err) && !layout.IsHidden(full) {
 		return storage.Entry{Key: key, Damaged: true}, true
 	}
 	if err != nil {
 		e.fail(err)
 		return storage.Entry{}, false
-	}
-	if cached != nil {
-		cached.set(out, state.Kind)
 	}
 	state.Evictable = out.Evictable
 	sh.see(state)
@@ -249,29 +249,37 @@ func (e *Engine) restart(base storage.Base) {
 }
 
 // Sight implements storage.Durable. The writer does not have to look up what Sight has found.
-func (e *Engine) Sight(slot cluster.Slot, key []byte) {
+func (e *Engine) Sight(slot cluster.Slot, key []byte) (lasting bool) {
 	sh := &e.shards[slot.Shard()]
 	sh.buf = layout.Key(sh.buf[:0], slot, key)
-	if len(sh.seen) == maxSeen || sh.pends.get(sh.buf) != nil || sh.pends.emptying.Load() != nil {
-		return
+	if sh.pends.get(sh.buf) != nil || sh.pends.emptying.Load() != nil {
+		return false
 	}
-	if state := e.known.Get(sh.buf); state.Kind != layout.KindUnknown {
-		sh.see(state)
-		return
-	}
-	c, err := e.use()
-	if err != nil {
-		return // Apply will return the error
-	}
-	defer c.release()
-	p := c.pins.Begin()
-	defer c.pins.End(p)
-	txn := c.read(c.readSeq.Load())
-	defer txn.Discard()
-	state, err := c.look(txn, sh.buf, false)
-	if err != nil {
-		e.fail(err)
-		return
+	state := e.known.Get(sh.buf)
+	if state.Kind == layout.KindUnknown {
+		if len(sh.seen) == maxSeen {
+			return false
+		}
+		state = e.lookAt(sh.buf)
 	}
 	sh.see(state)
+	return state.Kind == layout.KindEntry && state.ExpiresAt == 0
+}
+
+// lookAt returns the state of a key in the database. After a failure it is unknown, and Apply will
+// return the error.
+func (e *Engine) lookAt(key []byte) layout.State {
+	c, err := e.use()
+	if err != nil {
+		return layout.State{}
+	}
+	defer c.release()
+	defer c.pins.End(c.pins.Begin())
+	txn := c.read(c.readSeq.Load())
+	defer txn.Discard()
+	state, err := c.look(txn, key, false)
+	if err != nil {
+		e.fail(err)
+	}
+	return state
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/synctest"
@@ -158,6 +159,7 @@ func (c *crasher) liveAndCrash() {
 func (c *crasher) options(d *pagedDisk) Options {
 	boot := strconv.Itoa(c.boots)
 	return Options{Dir: c.dir(), Node: "node", MinFree: -1, Sync: c.policy, Member: true,
+		Cache:        cache.NewBudget(cacheSizes[[]string{"large", "tiny", "off"}[c.boots%3]]),
 		JournalBytes: 1 << 20, Hooks: Hooks{
 			FS: d, BootID: func() string {
 				return boot

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
@@ -20,12 +21,16 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 		return storage.Entry{}, false, err
 	}
 	defer c.release()
+	out, known, stamp := e.getCached(c, slot, key, dst)
+	if known != cache.Nothing {
+		return out, known != cache.Absent, nil
+	}
 	var buf [128]byte
-	full := layout.Key(buf[:0], slot, key)
+	full, head := layout.Key(buf[:0], slot, key), c.head.Load()
 	if e.backlog.Lags() {
-		ch, known := e.shards[slot.Shard()].pends.committed(full, cluster.LSN(c.head.Load()))
+		ch, known := e.shards[slot.Shard()].pends.committed(full, cluster.LSN(head))
 		if ch != nil {
-			return copyOfEntry(ch, dst), true, nil
+			return copyOfEntry(ch.Entry(), cache.Value, dst), true, nil
 		}
 		if !known || e.backlog.Err() != nil {
 			if err := e.catchUp(); err != nil {
@@ -33,21 +38,23 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 			}
 		}
 	}
-	out, state, err := c.get(full, dst)
+	// While the writer reports changes above head, the state cache may lack earlier ones.
+	if e.isAbsent(full) && c.storedLSN.Load() <= head && stamp.Valid() {
+		return storage.Entry{}, false, nil
+	}
+	out, state, err := c.getStored(stamp, full, key, dst)
 	if err != nil {
 		return storage.Entry{}, false, err
 	}
 	return out, state.Kind != layout.KindNone, nil
 }
 
-// copyOfEntry returns the entry of a change as entryOf does.
-func copyOfEntry(ch *layout.Change, dst []byte) storage.Entry {
-	out := ch.Entry()
-	if out.Key = nil; !out.Tombstone {
-		if dst == nil {
-			dst = []byte{}
-		}
-		out.Value = append(dst[:0], out.Value...)
+// copyOfEntry returns the entry of a change as entryOf does, or without its value.
+func copyOfEntry(out storage.Entry, want cache.Detail, dst []byte) storage.Entry {
+	if out.Key = nil; want < cache.Value {
+		out.Value = nil
+	} else if !out.Tombstone {
+		out.Value = copyInto(dst, out.Value)
 	}
 	return out
 }
@@ -78,12 +85,6 @@ func (c *content) getOnce(key, dst []byte) (out storage.Entry, state layout.Stat
 	defer c.guard(faults(), &err)
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
-	return c.getIn(txn, key, dst)
-}
-
-func (c *content) getIn(
-	txn *badger.Txn, key, dst []byte,
-) (out storage.Entry, state layout.State, err error) {
 	it, err := c.find(txn, key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return out, layout.State{Kind: layout.KindNone}, nil
@@ -92,6 +93,24 @@ func (c *content) getIn(
 		return out, state, err
 	}
 	return c.entryOf(it, dst)
+}
+
+// readIn reads a key of data in the detail that is wanted. An absent key gets a tombstone.
+func (c *content) readIn(
+	txn *badger.Txn, key []byte, want cache.Detail,
+) (storage.Entry, layout.Kind, error) {
+	it, err := c.find(txn, key)
+	switch {
+	case errors.Is(err, badger.ErrKeyNotFound):
+		return storage.Entry{Tombstone: true}, layout.KindNone, nil
+	case err != nil:
+		return storage.Entry{}, layout.KindUnknown, err
+	case want < cache.Value && !isTombstone(it):
+		out, err := c.bareEntry(it)
+		return out, layout.KindEntry, err
+	}
+	out, state, err := c.entryOf(it, nil)
+	return out, state.Kind, err
 }
 
 // entryOf returns the entry that an item holds, and its state. It copies the value, into dst if
@@ -111,72 +130,9 @@ func (c *content) entryOf(
 			out.Tombstone, state.Kind = true, layout.KindTombstone
 			return
 		}
-		if dst == nil || cap(dst) < len(d.Body) {
-			dst = make([]byte, len(d.Body))
-		}
-		out.Value = dst[:len(d.Body)]
-		copy(out.Value, d.Body)
+		out.Value = copyInto(dst, d.Body)
 	})
 	return out, state, err
-}
-
-// GetMany implements storage.Queries. It reads all keys at one moment.
-func (e *Engine) GetMany(keys []storage.Key, bytes int) (_ []storage.Entry, err error) {
-	c, err := e.use()
-	if err != nil {
-		return nil, err
-	}
-	defer c.release()
-	defer c.guard(faults(), &err)
-	defer c.pins.End(c.pins.Begin())
-	seq, changes, ok := e.moment(c, keys)
-	if !ok || e.backlog.Err() != nil {
-		if err := e.catchUp(); err != nil {
-			return nil, err
-		}
-		seq, changes = c.readSeq.Load(), nil
-	}
-	txn := c.read(seq)
-	defer txn.Discard()
-	out := make([]storage.Entry, len(keys))
-	var full []byte
-	for i, k := range keys {
-		if changes != nil && changes[i] != nil {
-			out[i] = copyOfEntry(changes[i], nil)
-		} else {
-			full = layout.Key(full[:0], k.Slot, k.Key)
-			var state layout.State
-			if out[i], state, err = c.getIn(txn, full, nil); err != nil {
-				return nil, fmt.Errorf("read a key of slot %d: %w", k.Slot, err)
-			}
-			out[i].Tombstone = state.Kind != layout.KindEntry
-		}
-		if bytes -= len(out[i].Value); bytes < 0 {
-			return nil, storage.ErrTooMuch
-		}
-	}
-	return out, nil
-}
-
-// moment returns a sequence number, and for each key the committed change that the database lacks
-// there, or nil. Together they show one moment. It returns false if it has found none.
-func (e *Engine) moment(c *content, keys []storage.Key) (uint64, []*layout.Change, bool) {
-	if !e.backlog.Lags() {
-		return c.readSeq.Load(), nil, true
-	}
-	var buf [128]byte
-	head, changes := c.head.Load(), make([]*layout.Change, len(keys))
-	for i, k := range keys {
-		pends, known := &e.shards[k.Slot.Shard()].pends, false
-		changes[i], known = pends.committed(layout.Key(buf[:0], k.Slot, k.Key), cluster.LSN(head))
-		if !known {
-			return 0, nil, false
-		}
-	}
-	// What has left the pending changes meanwhile is in the database at this number. But that must
-	// not be ahead of the changes that were found.
-	seq := c.readSeq.Load()
-	return seq, changes, c.storedLSN.Load() <= head
 }
 
 // Count implements storage.Engine.

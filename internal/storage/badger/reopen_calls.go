@@ -22,7 +22,9 @@ func (r *Reopener) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) 
 }
 
 // Sight calls Engine.Sight.
-func (r *Reopener) Sight(slot cluster.Slot, key []byte) { r.cur.Load().Sight(slot, key) }
+func (r *Reopener) Sight(slot cluster.Slot, key []byte) bool {
+	return r.cur.Load().Sight(slot, key)
+}
 
 // Reserve calls Engine.Reserve.
 func (r *Reopener) Reserve(bytes int) error { return r.cur.Load().Reserve(bytes) }

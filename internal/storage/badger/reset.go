@@ -67,6 +67,7 @@ func (e *Engine) switchTo(c *content, name string) error {
 	if err := e.o.Hooks.at("switch: decided"); err != nil {
 		e.fail(err)
 	}
+	e.entries.Suspend()
 	old := e.setBase(c)
 	e.restart(c.base)
 	old.endCaptures(storage.ErrClosed)
@@ -98,7 +99,9 @@ func (e *Engine) setsAside(c *content) bool {
 // dropped. If DropSlots is interrupted, it has to be called again.
 func (e *Engine) DropSlots(slots cluster.SlotSet) error {
 	return e.do(func(c *content) error {
-		defer e.clearCaches()
+		e.entries.Suspend()
+		defer e.entries.Resume()
+		defer e.known.Clear()
 		if err := c.dropSlots(slots); err != nil {
 			return fmt.Errorf("drop slots: %w", diskerr.Explain(e.o.Dir, err))
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/cursor"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
@@ -24,11 +25,26 @@ func (e *Engine) Scan(
 func (e *Engine) Select(
 	slot cluster.Slot, q storage.Query,
 ) (out []storage.Entry, more bool, err error) {
-	c, err := e.useShard(slot.Shard())
+	c, err := e.use()
 	if err != nil {
 		return nil, false, err
 	}
 	defer c.release()
+	var fill *cache.Fill
+	// The cache knows ranges in key order. A range of a slot is one only within a {tag}.
+	if only, ok := cluster.PrefixSlot(q.Prefix); ok && only == slot && !q.IsEmpty() {
+		var stamp cache.Stamp
+		if out, more, stamp, ok = e.selectCached(c, q); ok {
+			return out, more, nil
+		}
+		fill = stamp.Fill(q.Range, q.Reverse, detailOf(q.KeysOnly))
+		defer func() { fill.End(!more, err) }()
+	}
+	if e.lacks(slot.Shard()) {
+		if err := e.catchUp(); err != nil {
+			return nil, false, err
+		}
+	}
 	err = c.visit(slot, &q.Range, q.Reverse, func(x *badger.Item) (goOn bool, err error) {
 		var en storage.Entry
 		if q.KeysOnly {
@@ -37,6 +53,7 @@ func (e *Engine) Select(
 			en, _, err = c.entryOf(x, nil)
 		}
 		en.Key = bytes.Clone(x.Key()[layout.SlotSize:])
+		fill.Add(&en)
 		out = append(out, en)
 		q.Bytes -= len(en.Key) + len(en.Value)
 		more = q.Bytes <= 0 || len(out) >= q.Limit
@@ -48,9 +65,35 @@ func (e *Engine) Select(
 	return out, more, nil
 }
 
+// selectCached returns a page if the cache has all of it.
+func (e *Engine) selectCached(
+	c *content, q storage.Query,
+) (out []storage.Entry, more bool, _ cache.Stamp, ok bool) {
+	v := e.view(c)
+	defer v.Close()
+	want := detailOf(q.KeysOnly)
+	if q.Candidates {
+		want = cache.Name
+	}
+	_, ok = v.Walk(q.Range, q.Reverse, want, func(en storage.Entry) bool {
+		out, q.Bytes = append(out, en), q.Bytes-len(en.Key)-len(en.Value)
+		more = q.Bytes <= 0 || len(out) >= q.Limit
+		return !more
+	})
+	if !ok {
+		return nil, false, v.Stamp, false
+	}
+	own(out)
+	return out, more, v.Stamp, true
+}
+
 // bareEntry returns the entry that a live item holds, without key and value.
 func (c *content) bareEntry(x *badger.Item) (out storage.Entry, err error) {
 	out.Evictable = x.UserMeta()&layout.FlagEvictable != 0
+	if lsn, ok := layout.ParseLabel(x.Key(), x.UserMeta(), x.ExpiresAt()); ok {
+		out.LSN = lsn
+		return out, nil
+	}
 	err = c.decode(x, func(d layout.Decoded, _ []byte) { out.LSN, out.ExpiresAt = d.LSN, d.ExpiresAt })
 	return out, err
 }

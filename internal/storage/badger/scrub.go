@@ -175,7 +175,6 @@ func (p *scrubPass) reviewFindings() error {
 	}
 	return p.e.doOn(c, func() error {
 		p.e.clearCaches()
-		c.cache.InvalidateAll(c.seq + 1)
 		return nil
 	})
 }

@@ -199,6 +199,7 @@ func (s *staging) installOver(lsn cluster.LSN) error {
 	}
 	// From here on there is no way back. The safe position has the marker. So after a crash, Open
 	// undoes what was copied and copies it again, until the end of the install is safe too.
+	e.entries.Suspend()
 	s.on.tail.Store(nil)
 	s.on.offer()
 	if err = s.on.secure(); err == nil {

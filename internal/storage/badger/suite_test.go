@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/testing/storagetest"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -30,7 +31,20 @@ func openTest(t testing.TB, o Options) *Engine {
 func TestSuite(t *testing.T) {
 	t.Parallel()
 	hooks := testsize.Pick(Hooks{}, Hooks{}, realSizes)
+	runSuite(t, "large", hooks)
+}
+
+func TestSuiteWithOtherCaches(t *testing.T) {
+	testsize.Slow(t)
+	t.Parallel()
+	for _, size := range []string{"tiny", "off"} {
+		t.Run(size, func(t *testing.T) { runSuite(t, size, Hooks{}) })
+	}
+}
+
+func runSuite(t *testing.T, size string, hooks Hooks) {
 	storagetest.Run(t, func(t testing.TB, maxBytes int64) storage.Engine {
-		return storagetest.Flushed(openTest(t, Options{MaxBytes: maxBytes, Hooks: hooks}))
+		return storagetest.Flushed(openTest(t, Options{MaxBytes: maxBytes, Hooks: hooks,
+			Cache: cache.NewBudget(cacheSizes[size])}))
 	})
 }

@@ -9,7 +9,7 @@ import (
 const forgetEvery = 60
 
 // sweeper frees the space of values that nobody needs any more. It also fills the state
-// cache, clears it while nothing is written, frees an idle scan cache, and has the journal trimmed.
+// cache, clears it while nothing is written, frees idle entries, and has the journal trimmed.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
@@ -41,9 +41,9 @@ func (e *Engine) sweeper() {
 			continue
 		}
 		e.cur.Load().forgetGaps()
-		e.cur.Load().cache.Sweep()
+		e.entries.ClearIfIdle()
 		if idle.since(e.written.Load()) {
-			e.clearCaches()
+			e.known.Clear()
 		}
 	}
 }

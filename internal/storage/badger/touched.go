@@ -38,7 +38,6 @@ func (c *content) mayHaveChanged(key []byte) bool { return c.touched == nil || c
 
 // noteWrite notes that a key changes.
 func (c *content) noteWrite(key []byte) {
-	c.cache.Invalidate(key, c.seq+1)
 	c.findings.removeKey(key)
 	if c.touched != nil {
 		c.touched.add(key)

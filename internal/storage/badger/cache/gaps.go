@@ -14,6 +14,8 @@ const (
 	MaxGaps = 64
 	// MaxBorn is how many keys may come to life during a scan that still notes a range.
 	MaxBorn = 1024
+	// maxSplit is the longest list in which a new key splits its gap.
+	maxSplit = 256
 )
 
 // Gap is a range of keys (with their slot) without a live key. to itself is not in it.
@@ -86,11 +88,18 @@ func (g *SlotGaps) Born(key string) {
 		return
 	}
 	g.List = slices.Clone(g.List)
-	g.List[i].To = key // a later scan finds the rest again
+	// A long list would cost each birth too much. A later scan then finds the rest again.
+	if rest := (Gap{key + "\x00", g.List[i].To}); rest.From < rest.To && g.canSplit() {
+		g.List = slices.Insert(g.List, i+1, rest)
+	}
+	g.List[i].To = key
 	if key == g.List[i].From {
 		g.List = slices.Delete(g.List, i, i+1)
 	}
 }
+
+// canSplit leaves room in the list for the gaps that scans find.
+func (g *SlotGaps) canSplit() bool { return len(g.List) < min(max(g.Limit, MaxGaps)/2, maxSplit) }
 
 // BornUnseen notes that keys have come to life, and that it is not known which.
 func (g *SlotGaps) BornUnseen() {

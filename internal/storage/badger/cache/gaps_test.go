@@ -15,8 +15,8 @@ func TestGapListIsNeverChanged(t *testing.T) {
 		{func() { g.Add(Gap{"m", "p"}) }, GapList{{"m", "p"}}},
 		{func() { g.Add(Gap{"a", "c"}) }, GapList{{"a", "c"}, {"m", "p"}}},
 		{func() { g.Add(Gap{"c", "e"}) }, GapList{{"a", "e"}, {"m", "p"}}},
-		{func() { g.Born("n") }, GapList{{"a", "e"}, {"m", "n"}}},
-		{func() { g.Born("a") }, GapList{{"m", "n"}}},
+		{func() { g.Born("n") }, GapList{{"a", "e"}, {"m", "n"}, {"n\x00", "p"}}},
+		{func() { g.Born("a") }, GapList{{"a\x00", "e"}, {"m", "n"}, {"n\x00", "p"}}},
 	} {
 		kept, was := g.List, slices.Clone(g.List)
 		if step.do(); !slices.Equal(g.List, step.want) || !slices.Equal(kept, was) {

@@ -74,7 +74,12 @@ func (k *States) each(f func(*statePart)) {
 
 // Get returns the state of a key (with its slot). Only a tombstone has its LSN. If the cache cannot
 // tell, the kind is KindUnknown.
-func (k *States) Get(key []byte) layout.State {
+func (k *States) Get(key []byte) layout.State { return k.get(key, 1) }
+
+// Peek is Get for a caller for whose sake no pass is worth it.
+func (k *States) Peek(key []byte) layout.State { return k.get(key, 0) }
+
+func (k *States) get(key []byte, miss int64) layout.State {
 	p, t := k.lock(key)
 	defer p.mu.Unlock()
 	if i, ok := p.find(t); ok {
@@ -83,7 +88,7 @@ func (k *States) Get(key []byte) layout.State {
 	if p.complete {
 		return layout.State{Kind: layout.KindNone}
 	}
-	p.misses++
+	p.misses += miss
 	return layout.State{}
 }
 

@@ -141,6 +141,13 @@ func (c *Change) State() State {
 	return s
 }
 
+// StateOf returns the state of a live entry that has its key and its value.
+func StateOf(e *storage.Entry) State {
+	r := record.Record{Key: e.Key, Value: e.Value, ExpiresAt: e.ExpiresAt}
+	return State{Kind: KindEntry, Evictable: e.Evictable, LSN: e.LSN, ExpiresAt: e.ExpiresAt,
+		Size: r.Size()}
+}
+
 // State is what the engine needs to know about the entry that a change replaces.
 type State struct {
 	Kind      Kind

@@ -198,11 +198,12 @@ func (b *Builder) put(r *buildRun, ch *layout.Change, version uint64) error {
 		r.chunk, r.size = b.nextChunk(), 0
 	}
 	badger.KVToBuffer(&pb.KV{
-		Key:      ch.Key,
-		Value:    ch.Value,
-		UserMeta: []byte{ch.Meta},
-		Version:  version,
-		StreamId: r.chunk,
+		Key:       ch.Key,
+		Value:     ch.Value,
+		UserMeta:  []byte{ch.Meta},
+		Version:   version,
+		ExpiresAt: layout.Label(ch.Key, ch.Meta, ch.Value),
+		StreamId:  r.chunk,
 	}, r.buf)
 	r.last = ch.Key
 	if r.size += tableCost(ch); r.size >= ChunkSize {
@@ -216,7 +217,7 @@ func (b *Builder) put(r *buildRun, ch *layout.Change, version uint64) error {
 func tableCost(ch *layout.Change) int {
 	n := 2*len(ch.Key) + 64
 	if len(ch.Value) >= layout.ValueThreshold {
-		return n
+		return n + layout.LabelSize
 	}
 	return n + len(ch.Value)
 }

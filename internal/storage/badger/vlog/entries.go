@@ -7,6 +7,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4/pb"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // A log begins with the number of its data key, or 0, and with 12 random bytes that its entries are
@@ -25,7 +27,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// EntrySize returns how many bytes an entry takes in a log, for the lengths of its key and value.
+// EntrySize returns how many bytes an entry takes in a log, for the lengths of its key and value,
+// and without a label.
 func EntrySize(key, value int) int64 {
 	var b [binary.MaxVarintLen64]byte
 	key += VersionSize
@@ -95,7 +98,7 @@ func EntryAt(log []byte, at int) (e Entry, ok bool) {
 		rest = rest[n:]
 	}
 	key, value, expiry, left := fields[0], fields[1], fields[2], uint64(len(rest))
-	if key <= VersionSize || key > maxKey || expiry != 0 || value > left ||
+	if key <= VersionSize || key > maxKey || !layout.MayBeLabel(expiry) || value > left ||
 		key+value+crc32.Size > left {
 		return e, false
 	}

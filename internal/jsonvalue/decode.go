@@ -1,0 +1,54 @@
+package jsonvalue
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+
+	jsonv2 "github.com/go-json-experiment/json"
+	jsonv1 "github.com/go-json-experiment/json/v1"
+)
+
+// Decoding takes most of the time of a page of records. json/v2, on which encoding/json is built
+// from Go 1.27 on, does it in a third of the time. It gets only the types for which its options make
+// it read the same as encoding/json. This file can go when the module requires Go 1.27.
+
+// likeV1 leaves out only the way in which encoding/json reports errors, which takes a second pass.
+var likeV1 = jsonv2.JoinOptions(jsonv1.DefaultOptionsV1(),
+	jsonv1.ReportErrorsWithLegacySemantics(false))
+
+// Unmarshal returns what encoding/json decodes from data, or its error.
+func Unmarshal[T any](types *Types, data []byte) (T, error) {
+	var v T
+	if types.of(reflect.TypeFor[T]()).quick {
+		if jsonv2.Unmarshal(data, &v, likeV1) == nil {
+			return v, nil
+		}
+		v = *new(T)
+	}
+	err := json.Unmarshal(data, &v)
+	return v, err
+}
+
+// readsAlike reports whether json/v2 treats a plain type as encoding/json does. It knows more
+// options of tags, and does not know json.Number.
+func readsAlike(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] {
+		return true
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Map:
+		return readsAlike(t.Key(), seen) && readsAlike(t.Elem(), seen)
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		return readsAlike(t.Elem(), seen)
+	case reflect.Struct:
+		return !slices.ContainsFunc(fieldsOf(t), func(f field) bool {
+			options := strings.Split(f.Tag.Get("json"), ",")[1:]
+			return !readsAlike(f.Type, seen) || slices.ContainsFunc(options,
+				func(o string) bool { return o != "omitempty" && o != "omitzero" })
+		})
+	}
+	return t != reflect.TypeFor[json.Number]()
+}

@@ -1,0 +1,144 @@
+package cache
+
+import (
+	"bytes"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// View is the cache at one moment. Commits wait until it is closed, so its holder must not block.
+// The entries that it returns share the cache's memory until then. The zero View knows nothing.
+type View struct {
+	Stamp
+	tree *tree
+	near *leaf
+}
+
+// Stamp is the moment of a View. The zero Stamp is never valid.
+type Stamp struct {
+	cache   *Entries
+	version uint64
+}
+
+// Valid reports whether the engine's data has changed only by the log since that moment.
+func (s Stamp) Valid() bool { return s.cache != nil && s.cache.floor.Load() <= s.version }
+
+// View returns the zero View while the cache is suspended.
+func (c *Entries) View() View {
+	if !c.viewed.Load() {
+		c.viewed.Store(true)
+	}
+	if c.mu.RLock(); !c.on {
+		c.mu.RUnlock()
+		return View{}
+	}
+	return View{Stamp: Stamp{c, c.version}, tree: c.tree}
+}
+
+// Close ends the view. Its Stamp can still be used.
+func (v *View) Close() {
+	if v.cache != nil {
+		v.cache.mu.RUnlock()
+	}
+}
+
+// Get returns the entry of a key in the detail that is wanted, or the detail Absent or Nothing.
+func (v *View) Get(slot cluster.Slot, key []byte, want Detail) (storage.Entry, Detail) {
+	if v.tree == nil || !holds(slot, key) {
+		return storage.Entry{}, Nothing
+	}
+	p, found := v.tree.find(key, v.near)
+	if v.near = p.leaf; !found || p.mark().detail() < want {
+		return storage.Entry{}, Nothing
+	}
+	p.touch()
+	if p.mark().detail() == Absent {
+		return storage.Entry{}, Absent
+	}
+	return p.mark().entry(want), want
+}
+
+// Walk calls f with the live entries of a range, in order and in the detail that is wanted. It
+// reports whether f has returned false, or has had them all. Otherwise rest is the part of the range
+// of which the cache knows too little.
+func (v *View) Walk(
+	r storage.Range, reverse bool, want Detail, f func(storage.Entry) bool,
+) (rest storage.Range, ended bool) {
+	if v.tree == nil {
+		return r, false
+	}
+	w := walk{want: want, f: f}
+	if reverse {
+		ended = w.descend(v.tree, &r)
+	} else {
+		ended = w.ascend(v.tree, &r)
+	}
+	if !ended {
+		r = r.After(bytes.Clone(w.passed), reverse)
+	}
+	return r, ended
+}
+
+type walk struct {
+	want   Detail
+	f      func(storage.Entry) bool
+	passed []byte // the last key that f has had
+	ended  bool   // f has returned false
+}
+
+// visit passes a mark of the range, and reports whether the walk goes on.
+func (w *walk) visit(m mark) bool {
+	switch d := m.detail(); {
+	case !d.lives() || record.LooksHidden(m.key()):
+		return d != Nothing && !record.LooksHidden(m.key()) || m.whole()
+	case d < w.want:
+		return false
+	}
+	w.passed, w.ended = m.key(), !w.f(m.entry(w.want))
+	return !w.ended
+}
+
+func (w *walk) ascend(t *tree, r *storage.Range) (ended bool) {
+	p := t.floor(r.From)
+	p.touch()
+	if m := p.mark(); bytes.Equal(m.key(), r.From) && !w.visit(m) {
+		return w.ended
+	}
+	for p.mark().whole() {
+		next, more := p.after()
+		if !more {
+			return true
+		}
+		p = next
+		if p.touch(); r.To != nil && bytes.Compare(p.mark().key(), r.To) >= 0 {
+			return true
+		}
+		if !w.visit(p.mark()) {
+			break
+		}
+	}
+	return w.ended
+}
+
+func (w *walk) descend(t *tree, r *storage.Range) (ended bool) {
+	p := t.last()
+	if r.To != nil {
+		above, found := t.find(r.To, nil)
+		if p = above.before(); found {
+			above.touch()
+		}
+	}
+	for ; p.mark().whole(); p = p.before() {
+		p.touch()
+		order := bytes.Compare(p.mark().key(), r.From)
+		if order >= 0 && !w.visit(p.mark()) {
+			break
+		}
+		if order <= 0 {
+			return true
+		}
+	}
+	return w.ended
+}

@@ -1,0 +1,249 @@
+package cache
+
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+
+	"github.com/tidwall/btree"
+)
+
+// tree holds marks in the order of their keys. They are packed into leaves, so the garbage collector
+// has few pointers to follow. The first mark has the empty key, and always stays.
+type tree struct {
+	leaves *btree.BTreeG[bound]
+	first  *leaf
+	hand   *leaf // which sweep takes next; nil: the first
+	bytes  int64
+}
+
+// bound finds a leaf. The leaf has the keys from this one on, up to the bound of the next leaf.
+type bound struct {
+	from []byte
+	leaf *leaf
+}
+
+type leaf struct {
+	from       []byte
+	data       []byte
+	ends       []uint16 // of each mark in data; there is at least one
+	prev, next *leaf
+	// read has a bit for each mark that was read since the last sweep. Only this changes under the
+	// shared lock.
+	read atomic.Uint64
+}
+
+const (
+	leafMarks = 63 // one more must fit into leaf.read
+	leafBytes = 4 << 10
+	// leafOverhead is what a leaf takes beside its slices, with its place in the B-tree.
+	leafOverhead = 96 + 64
+)
+
+func newTree() *tree {
+	less := func(a, b bound) bool { return bytes.Compare(a.from, b.from) < 0 }
+	t := &tree{leaves: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	t.first = &leaf{data: appendMark(nil, nil, nil, Nothing, false), ends: []uint16{keyAt}}
+	t.leaves.Set(bound{leaf: t.first})
+	t.bytes = t.first.size()
+	return t
+}
+
+func (l *leaf) size() int64 { return int64(leafOverhead + cap(l.from) + cap(l.data) + 2*cap(l.ends)) }
+
+func (l *leaf) start(i int) int {
+	if i == 0 {
+		return 0
+	}
+	return int(l.ends[i-1])
+}
+
+func (l *leaf) covers(key []byte) bool {
+	return bytes.Compare(l.from, key) <= 0 && (l.next == nil || bytes.Compare(key, l.next.from) < 0)
+}
+
+// place is where a mark stands, or would stand. Any change of the tree ends its validity.
+type place struct {
+	*leaf
+	i int
+}
+
+func (p place) mark() mark { return p.data[p.start(p.i):p.ends[p.i]] }
+
+// before returns the mark before a place, which must not be the first.
+func (p place) before() place {
+	if p.i == 0 {
+		return place{p.prev, len(p.prev.ends) - 1}
+	}
+	return place{p.leaf, p.i - 1}
+}
+
+// after returns the next mark. It returns false at the end.
+func (p place) after() (place, bool) {
+	if p.i+1 < len(p.ends) {
+		return place{p.leaf, p.i + 1}, true
+	}
+	return place{leaf: p.next}, p.next != nil
+}
+
+// touch saves a mark from the next sweep.
+func (p place) touch() {
+	if bit := uint64(1) << p.i; p.read.Load()&bit == 0 {
+		p.read.Or(bit)
+	}
+}
+
+// find returns the place of a key, and whether it has a mark. near is a leaf to try first, or nil.
+func (t *tree) find(key []byte, near *leaf) (place, bool) {
+	if near == nil || !near.covers(key) {
+		t.leaves.Descend(bound{from: key}, func(b bound) bool {
+			near = b.leaf
+			return false
+		})
+	}
+	low, high := 0, len(near.ends)
+	for low < high {
+		p := place{near, (low + high) / 2}
+		switch order := bytes.Compare(p.mark().key(), key); {
+		case order == 0:
+			return p, true
+		case order < 0:
+			low = p.i + 1
+		default:
+			high = p.i
+		}
+	}
+	return place{near, low}, false
+}
+
+// floor returns the last mark whose key is not above key.
+func (t *tree) floor(key []byte) place {
+	p, found := t.find(key, nil)
+	if found {
+		return p
+	}
+	return p.before()
+}
+
+// last returns the last mark.
+func (t *tree) last() place {
+	b, _ := t.leaves.Max()
+	return place{b.leaf, len(b.leaf.ends) - 1}
+}
+
+// put replaces the mark that find has found, or inserts one.
+func (t *tree) put(p place, found bool, m mark) {
+	t.bytes -= p.size()
+	if !found {
+		p.ends = slices.Insert(p.ends, p.i, uint16(p.start(p.i)))
+		read, below := p.read.Load(), uint64(1)<<p.i-1
+		p.read.Store(read&below | read&^below<<1)
+	}
+	p.replace(m)
+	t.bytes += p.size()
+	t.split(p.leaf)
+}
+
+// replace changes the bytes of a mark.
+func (p place) replace(m mark) {
+	from, to := p.start(p.i), int(p.ends[p.i])
+	more := len(m) - (to - from)
+	if need := len(p.data) + more; need > cap(p.data) { // append would double the size
+		p.data = append(slices.Grow([]byte(nil), need+need/8), p.data...)
+	}
+	p.data = slices.Replace(p.data, from, to, m...)
+	for i := p.i; i < len(p.ends); i++ {
+		p.ends[i] = uint16(int(p.ends[i]) + more)
+	}
+}
+
+// split halves a leaf that has grown too large.
+func (t *tree) split(l *leaf) {
+	n := len(l.ends)
+	if n <= leafMarks && (len(l.data) <= leafBytes || n == 1) {
+		return
+	}
+	t.bytes -= l.size()
+	half, cut := n/2, l.ends[n/2-1]
+	next := &leaf{from: bytes.Clone(place{l, half}.mark().key()), prev: l, next: l.next,
+		data: bytes.Clone(l.data[cut:]), ends: slices.Clone(l.ends[half:])}
+	for i := range next.ends {
+		next.ends[i] -= cut
+	}
+	next.read.Store(l.read.And(1<<half-1) >> half)
+	if l.next != nil {
+		l.next.prev = next
+	}
+	l.data, l.ends, l.next = bytes.Clone(l.data[:cut]), slices.Clone(l.ends[:half]), next
+	t.leaves.Set(bound{next.from, next})
+	t.bytes += l.size() + next.size()
+	t.split(l)
+	t.split(next)
+}
+
+// remove removes a mark that is not the first. The mark before it then speaks for its keys.
+func (t *tree) remove(p place) {
+	if len(p.ends) == 1 {
+		t.unlink(p.leaf)
+		return
+	}
+	p.replace(nil)
+	p.ends = slices.Delete(p.ends, p.i, p.i+1)
+	read, below := p.read.Load(), uint64(1)<<p.i-1
+	p.read.Store(read&below | read>>1&^below)
+}
+
+// unlink removes a leaf that is not the first.
+func (t *tree) unlink(l *leaf) {
+	t.leaves.Delete(bound{from: l.from})
+	t.bytes -= l.size()
+	if l.prev.next = l.next; l.next != nil {
+		l.next.prev = l.prev
+	}
+	if t.hand == l {
+		t.hand = l.next
+	}
+}
+
+// sweep takes the next leaf, and evicts the marks that nobody has read since its last turn. With
+// all, it evicts the others too.
+func (t *tree) sweep(all bool) {
+	l := t.hand
+	if l == nil {
+		l = t.first
+	}
+	t.hand = l.next
+	read := l.read.Swap(0)
+	for i := len(l.ends) - 1; i >= 0 && (i > 0 || l != t.first); i-- {
+		if p := (place{l, i}); all || read&(1<<i) == 0 {
+			p.before().mark().setWhole(false)
+			if last := len(l.ends) == 1; last {
+				t.unlink(l)
+				return
+			}
+			t.remove(p)
+		}
+	}
+	t.compact(l)
+}
+
+// compact frees what a leaf does not use. A small leaf joins the one before it.
+func (t *tree) compact(l *leaf) {
+	if to := l.prev; to != nil && len(to.ends)+len(l.ends) <= leafMarks*3/4 &&
+		len(to.data)+len(l.data) <= leafBytes*3/4 {
+		t.bytes -= to.size()
+		for _, end := range l.ends {
+			to.ends = append(to.ends, uint16(len(to.data))+end)
+		}
+		to.data = slices.Concat(to.data, l.data)
+		t.bytes += to.size()
+		t.unlink(l)
+	} else if len(l.data) < cap(l.data)*3/4 {
+		t.bytes -= l.size()
+		l.data, l.ends = bytes.Clone(l.data), slices.Clone(l.ends)
+		t.bytes += l.size()
+	}
+}
+
+// isEmpty reports whether only the first mark is left.
+func (t *tree) isEmpty() bool { return t.first.next == nil && len(t.first.ends) == 1 }

@@ -1,0 +1,190 @@
+package badger
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
+	"github.com/hessonite/kv/internal/wait"
+)
+
+// cacheSizes are the budgets with which the model tests run.
+var cacheSizes = map[string]int64{"off": -1, "tiny": 2 << 10, "large": 0}
+
+// answers returns what an engine answers to each kind of read.
+func answers(t *testing.T, e *Engine, names []string) (all []any) {
+	t.Helper()
+	awaitIndex(t, e)
+	var keys []storage.Key
+	for _, name := range names {
+		k := storage.Key{Slot: cluster.KeySlot([]byte(name)), Key: []byte(name)}
+		en, ok, err := e.Get(k.Slot, k.Key, nil)
+		check(t, err)
+		keys, all = append(keys, k), append(all, en, ok)
+	}
+	many, err := e.GetMany(keys, 1<<30)
+	check(t, err)
+	for _, variant := range []bool{true, false} {
+		found, _, err := e.Lookup(keys, variant, 1<<30)
+		check(t, err)
+		page, err := scan.ByKey(t.Context(), e, scan.KeyQuery{Slots: cluster.AllSlots(),
+			Query: storage.Query{Reverse: variant, Limit: 12, Bytes: 1 << 30}})
+		check(t, err)
+		tagged, more, err := e.Select(gapSlot, storage.Query{KeysOnly: variant, Limit: 3,
+			Bytes: 1 << 30, Range: storage.PrefixRange([]byte("{q}"))})
+		check(t, err)
+		all = append(all, found, page, tagged, more)
+	}
+	return append(all, many)
+}
+
+// However its data changes, an engine answers the same with a cache of any size as without one.
+func TestCacheChangesNoAnswer(t *testing.T) {
+	keys, old := append(numbered("key%d", 0, 20), numbered("{q}%d", 0, 5)...), script{seed: 1, keys: 20}
+	slot := cluster.KeySlot([]byte(keys[0]))
+	install := func(full bool) func(*testing.T, *Engine) {
+		return func(t *testing.T, e *Engine) {
+			check(t, old.stage(t, e, stepsHistory(t, 1), full, false).Install(stepsNew))
+		}
+	}
+	for name, change := range map[string]func(*testing.T, *Engine){
+		"write":     func(t *testing.T, e *Engine) { commitKeys(t, e, false, keys...) },
+		"delete":    func(t *testing.T, e *Engine) { commitKeys(t, e, true, keys...) },
+		"delta":     install(false),
+		"full sync": install(true),
+		"reset":     func(t *testing.T, e *Engine) { check(t, e.Reset()) },
+		"purge": func(t *testing.T, e *Engine) {
+			commitKeys(t, e, true, keys[:22]...)
+			answers(t, e, keys)
+			check(t, e.Purge(e.Base().LSN, 0))
+		},
+		"expiry": func(t *testing.T, e *Engine) {
+			commitRecords(t, e, record.Record{Slot: slot, Key: []byte(keys[0]), ExpiresAt: 5})
+			answers(t, e, keys)
+			commitKeys(t, e, true, keys[0])
+		},
+		"dropped slots": func(t *testing.T, e *Engine) {
+			check(t, e.DropSlots(cluster.AllSlots()))
+		},
+		"emptied shard": func(t *testing.T, e *Engine) {
+			commitRecords(t, e,
+				record.NewMark(slot.Shard(), cluster.GroupID{1}, cluster.GroupID{2}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := map[string][]any{}
+			for size, bytes := range cacheSizes {
+				o := Options{Cache: cache.NewBudget(bytes)}
+				o.Hooks.Step = func(step string) error {
+					if step == "leftovers: remove" {
+						return fmt.Errorf("no %s", step) // that would clear the cache
+					}
+					return nil
+				}
+				e := openTest(t, o)
+				old.fill(t, e, stepsHistory(t, 1), stepsOld-1)
+				commitKeys(t, e, false, keys[0], keys[21], keys[23])
+				got[size] = slices.Concat(answers(t, e, keys), answers(t, e, keys))
+				if size == "large" && e.entries.Bytes() == 0 {
+					t.Fatal("nothing is in the cache")
+				}
+				change(t, e)
+				got[size] = slices.Concat(got[size], answers(t, e, keys), answers(t, e, keys))
+			}
+			for size := range cacheSizes {
+				for i, want := range got["off"] {
+					if !reflect.DeepEqual(got[size][i], want) {
+						t.Fatalf("%s cache, answer %d: got %+v, want %+v", size, i, got[size][i], want)
+					}
+				}
+			}
+		})
+	}
+}
+
+// What was read once is answered, with its later changes, while the database takes nothing.
+func TestCachedReadsDoNotWaitForTheDatabase(t *testing.T) {
+	o := Options{Cache: cache.NewBudget(0)}
+	var stuck atomic.Bool
+	free := make(chan struct{})
+	defer close(free)
+	o.Hooks.Step = func(step string) error {
+		if step == "store" && stuck.Load() {
+			<-free
+		}
+		return nil
+	}
+	e := openTest(t, o)
+	commitKeys(t, e, false, "{q}", "{q}1", "{q}2", "m/", "m/1")
+	list := func(prefix string) (keys []string) {
+		q := storage.Query{Range: storage.PrefixRange([]byte(prefix)), Limit: 9, Bytes: 1 << 20}
+		var page scan.KeyPage
+		var err error
+		if prefix == "{q}" {
+			page.Entries, _, err = e.Select(gapSlot, q)
+		} else {
+			page, err = scan.ByKey(t.Context(), e, scan.KeyQuery{Slots: cluster.AllSlots(), Query: q})
+		}
+		check(t, err)
+		for _, en := range page.Entries {
+			keys = append(keys, string(en.Key))
+		}
+		return keys
+	}
+	list("{q}")
+	list("m/")
+	stuck.Store(true)
+	committed := make(chan struct{})
+	e.OnCommit(func(cluster.LSN, error) { close(committed) })
+	var recs []record.Record
+	for key, dies := range map[string]bool{"{q}1": true, "{q}3": false, "m/0": false, "m/1": true} {
+		recs = append(recs,
+			record.Record{Slot: cluster.KeySlot([]byte(key)), Key: []byte(key), Tombstone: dies})
+	}
+	check(t, applyEntry(e, e.Base().LSN+1, recs))
+	<-committed
+	var got []string
+	if !wait.Start(func() error {
+		got = append(list("{q}"), list("m/")...)
+		return nil
+	}).Ends(time.Minute) {
+		t.Fatal("a scan waits for the database")
+	}
+	if want := []string{"{q}", "{q}2", "{q}3", "m/", "m/0"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A scan of keys takes the LSN of a long entry from its label. So it works while the value cannot
+// be read.
+func TestKeysOnlyReadsNoLongValue(t *testing.T) {
+	e := openTest(t, Options{})
+	r := record.Record{Slot: gapSlot, Key: []byte("{q}"), Value: bytes.Repeat([]byte("long"), 1000)}
+	commitRecords(t, e, r)
+	logs, _ := filepath.Glob(filepath.Join(e.cur.Load().dir, "*.vlog"))
+	for _, path := range logs {
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
+		check(t, err)
+		_, err = f.WriteAt([]byte("x"), 2000)
+		check(t, errors.Join(err, f.Close()))
+	}
+	q := storage.Query{KeysOnly: true, Limit: 1, Bytes: 1}
+	if got, _, err := e.Select(gapSlot, q); err != nil || len(got) != 1 || got[0].LSN != 1 {
+		t.Errorf("got %+v, %v; want the entry of LSN 1", got, err)
+	}
+	if _, _, err := e.Get(gapSlot, r.Key, nil); !errors.Is(err, storage.ErrDamaged) {
+		t.Errorf("the value: got %v, want damage", err)
+	}
+}
