@@ -121,7 +121,8 @@ func (sh *shardLock) add(ch *layout.Change, known *cache.States) {
 	if layout.IsTxnKey(ch.Key) {
 		sh.pends.txns.Store(true)
 	}
-	if isSwept(ch.Key) { // that may happen before the commit, so the writer looks for itself
+	// An entry may be swept before the commit, so the writer looks for itself.
+	if isSwept(ch.Key) && ch.Prev.Kind != layout.KindNone {
 		ch.Prev = layout.State{}
 	}
 	if sh.pends.m == nil {

@@ -48,3 +48,21 @@ func TestGoldenChecksums(t *testing.T) {
 		}
 	}
 }
+
+// A label gives the LSN, and no flipped bit makes it another LSN or a time that comes.
+func TestLabel(t *testing.T) {
+	ch := NewChange(77, &record.Record{Key: []byte("k"), Value: make([]byte, ValueThreshold)})
+	meta, value := ch.Encode(true)
+	l := Label(ch.Key, meta, value)
+	if lsn, ok := ParseLabel(ch.Key, meta, l); lsn != 77 || !ok || !MayBeLabel(l) {
+		t.Fatalf("got the LSN %d, %t; want 77", lsn, ok)
+	}
+	for bit := range 64 {
+		if _, ok := ParseLabel(ch.Key, meta, l^1<<bit); ok || l^1<<bit < 1<<62 {
+			t.Errorf("a flip of bit %d gives a wrong label that counts", bit)
+		}
+	}
+	if got := Label(ch.Key, ch.Meta, ch.Value); got != 0 {
+		t.Errorf("an entry without a checksum: got the label %x, want none", got)
+	}
+}
