@@ -22,7 +22,7 @@ func plots() []plot {
 		{"latency", "latency.svg", "Latency of a write, by the clock of who asks", drawLatency},
 		{"writes-growth", "writers.svg", "Acknowledged writes, by the number of writers", drawWriters},
 		{"memory", "memory.svg", "Memory for an entry of 100 bytes", drawMemory},
-		{"hosts-overwrite", "hosts.svg", "Calls a second, beside embedded etcd and NATS", drawHosts},
+		{"hosts-overwrite", "hosts.svg", "Calls a second, beside PostgreSQL with River, etcd and NATS", drawHosts},
 		{"primary-hung", "faults.svg", "A sick host, beside embedded etcd", drawFaults},
 	}
 }
