@@ -14,7 +14,7 @@ const maxDuplicates = 100 // keys in an error, and IDs for each of them
 //
 // A new index is built in small transactions, beside other writers. If ctx ends or the process
 // dies, the next call continues the build. Until the node closes, the process also works off the
-// marks of writers that lack an index.
+// marks of writers that lack an index, and calls Check when kvctl has brought records back.
 //
 // If records share a key of a unique index, Prepare fails with a *TakenError that names them.
 // Change or delete them, and call it again. It fails with ErrSchema if it finds, in a sample of the

@@ -31,20 +31,21 @@ func (t *Table[T]) startSweeping(n *kv.Node) {
 			return
 		}
 		defer t.sweeping.Delete(n)
-		for ctx.Err() == nil {
-			if t.sweepAndWait(ctx, n) != nil {
+		for requested := false; ctx.Err() == nil; {
+			if t.sweepAndWait(ctx, n, &requested) != nil {
 				sleep(ctx, sweepRest)
 			}
 		}
 	})
 }
 
-// sweepAndWait works off the marks that there are, and waits for a new one.
-func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node) error {
+// sweepAndWait works off the marks that there are, and waits for a new one or for a request.
+func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool) error {
 	from, err := n.Position(ctx, kv.AllGroups())
 	if err != nil {
 		return err
 	}
+	err = t.serveRequest(ctx, n, requested)
 	for _, x := range t.indexes {
 		err = errors.Join(err, x.sweep(ctx, n))
 	}
@@ -64,7 +65,8 @@ func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node) error {
 			return err
 		}
 		if name, _, _ := strings.Cut(string(e.Key[len(base):]), "/"); !e.Deleted &&
-			t.index(name) != nil {
+			(name == "" || t.index(name) != nil) {
+			*requested = name == ""
 			break
 		}
 	}

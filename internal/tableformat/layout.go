@@ -93,6 +93,16 @@ func (l Layout) Progress(x Index) []byte {
 	return fmt.Appendf(nil, "%sb/%s/%d/%t", l.Prefix, x.Name, x.Number, x.Unique)
 }
 
+// Request asks the programs that use the table to build and check its indexes. It is empty until
+// one has failed to, and then holds the error. It lies among the marks, which they watch.
+func (l Layout) Request() []byte { return []byte(l.AllMarks()) }
+
+// Checker exists while a program works on the Request.
+func (l Layout) Checker() []byte { return []byte(l.Prefix + "b/checker") }
+
+// AllSchemas returns the prefix of the copies of the schema.
+func (l Layout) AllSchemas() []byte { return []byte(l.Prefix + "s/") }
+
 // shardTags has, for each shard, the lowest number that puts a key there as its hash tag.
 var shardTags = func() (tags [cluster.NumShards]string) {
 	for number, left := 0, len(tags); left > 0; number++ {

@@ -1,0 +1,98 @@
+package kvtable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// This file answers kvctl's request to check a table. kvctl writes records without their Go types,
+// so only a program can give a table back the indexes that it has lost.
+
+const (
+	checkerLease = 10 * time.Second // after which another process takes over from a dead checker
+	failureKept  = time.Hour        // how long the error of a check stays in the request's key
+)
+
+// errRequested makes the sweeper look again soon, so that it notices a checker that has died.
+var errRequested = errors.New("kvtable: a check of the table is requested")
+
+// serveRequest starts a check that is requested, unless another process is the checker. seen
+// belongs to the sweeper, and says that there has been a request since the last answer.
+func (t *Table[T]) serveRequest(ctx context.Context, n *kv.Node, seen *bool) error {
+	request, err := lookUp(n.Reader(ctx), t.keys.Request())
+	if err != nil {
+		return err
+	}
+	if request.Exists() && len(request.Value) == 0 {
+		*seen = true
+		if n.Set(ctx, t.keys.Checker(), nil, kv.IfAbsent(), kv.TTL(checkerLease)) == nil {
+			n.Go(func(ctx context.Context) { t.answer(ctx, n, request.Version) })
+		}
+		return errRequested
+	}
+	succeeded := *seen && !request.Exists()
+	if *seen = false; succeeded { // the checker may lack an index of this program
+		return t.restoreIndexes(ctx, n, false)
+	}
+	return nil
+}
+
+// answer checks the table, and then deletes the request or stores the error in it. If a write
+// fails here, or kvctl has asked again meanwhile, the request stays and is served again.
+func (t *Table[T]) answer(ctx context.Context, n *kv.Node, request kv.Version) {
+	checking, stop := context.WithCancel(ctx)
+	var renewing sync.WaitGroup
+	renewing.Go(func() {
+		for sleep(checking, checkerLease/4) {
+			_ = n.Set(checking, t.keys.Checker(), nil, kv.TTL(checkerLease)) // two do no harm
+		}
+	})
+	err := t.restoreIndexes(ctx, n, true)
+	stop()
+	if renewing.Wait(); ctx.Err() != nil {
+		return
+	} else if err == nil {
+		_ = n.Delete(ctx, t.keys.Request(), kv.IfVersion(request))
+	} else {
+		_ = n.Set(ctx, t.keys.Request(), fmt.Appendf(nil, "%.1000v", err), kv.IfVersion(request),
+			kv.TTL(failureKept))
+	}
+	_ = n.Delete(ctx, t.keys.Checker())
+}
+
+// restoreIndexes takes the steps of Prepare. The check comes before the build, because a table that
+// was deleted under writers may have records that list entries which are gone.
+func (t *Table[T]) restoreIndexes(ctx context.Context, n *kv.Node, check bool) (err error) {
+	defer func() { // it would end the process, and again at each start
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: panic: %v", ErrSchema, p)
+		}
+	}()
+	if err := t.mendSchema(ctx, n, false); err != nil {
+		return err
+	}
+	var kept []*Index[T]
+	for _, x := range t.indexes {
+		stored, err := t.lookUp(ctx, n, x.name)
+		if err == nil && !stored.Dropped {
+			kept, err = append(kept, x), x.register(ctx, n)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if check {
+		_, err = t.Check(ctx, n)
+	}
+	for _, x := range kept {
+		if err == nil {
+			err = x.complete(ctx, n)
+		}
+	}
+	return err
+}
