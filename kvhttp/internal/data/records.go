@@ -64,6 +64,9 @@ func (t tentative) untouched(it kv.Item) bool {
 	return t.written.Indexed.Marked() && t.before.Is(t.written, it.Value)
 }
 
+// risky reports whether the record may have another one's key in a unique index.
+func (t tentative) risky() bool { return t.before.MayBeDuplicate(t.written) }
+
 // takeBack restores what the key has held, and reports whether the record was still untouched.
 func (w *writing) takeBack(ctx context.Context, t tentative) (undone bool, _ error) {
 	err := w.n.Transact(ctx, func(tx *kv.Tx) error {
@@ -86,8 +89,7 @@ const notProvenUnique = "another record may have its key in a unique index that 
 func (w *writing) awaitIndexes(ctx context.Context, left []tentative) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
-	risky := func(t tentative) bool { return t.before.MayBeDuplicate(t.written) }
-	if len(left) > 0 && (!w.noIndexer || slices.ContainsFunc(left, risky)) {
+	if len(left) > 0 && (!w.noIndexer || slices.ContainsFunc(left, tentative.risky)) {
 		w.noIndexer = !eventually(ctx, func() bool {
 			left = slices.DeleteFunc(left, func(t tentative) bool {
 				it, err := w.n.Lookup(ctx, t.before.Item.Key)
@@ -97,7 +99,7 @@ func (w *writing) awaitIndexes(ctx context.Context, left []tentative) error {
 		})
 	}
 	for _, t := range left {
-		if !risky(t) {
+		if !t.risky() {
 			w.outcome.Unindexed++
 		} else if undone, err := w.takeBack(ctx, t); err != nil {
 			return err

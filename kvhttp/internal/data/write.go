@@ -170,7 +170,10 @@ func (w *writing) load(ctx context.Context) error {
 			return err
 		}
 	}
-	return w.inSteps(ctx, records, w.loadRecord)
+	if err := w.inSteps(ctx, records, w.loadRecord); err != nil || !w.Overwrite {
+		return err
+	}
+	return w.swapRefused(ctx, records)
 }
 
 const otherValue = "the key holds something else, which -overwrite would replace"
