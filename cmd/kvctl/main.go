@@ -2,4 +2,4 @@ package main
 
 import "github.com/hessonite/kv/internal/kvctl"
 
-func main() { kvctl.Main() }
+func main() { kvctl.Main(nil) }

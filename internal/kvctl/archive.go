@@ -19,15 +19,20 @@ type choice struct {
 	at, timeline, keyFile string
 	dirKeys               dirKeys
 
-	time   time.Time
-	cipher kvarchive.Cipher
+	time, cut time.Time // that of -at, and that of the cut which was read
+	cipher    kvarchive.Cipher
 }
 
 func (ch *choice) define(f *flag.FlagSet, atUsage string) {
+	ch.defineSource(f, atUsage)
+	ch.dirKeys.define(f)
+}
+
+// defineSource is define for a command that uses no data directory.
+func (ch *choice) defineSource(f *flag.FlagSet, atUsage string) {
 	f.StringVar(&ch.at, "at", "", atUsage)
 	f.StringVar(&ch.timeline, "timeline", "", "look only in the archive's timeline `NAME`")
 	f.StringVar(&ch.keyFile, "decrypt", "", privateKeyUsage)
-	ch.dirKeys.define(f)
 }
 
 func (ch *choice) load() (err error) {
@@ -69,6 +74,8 @@ func (ch *choice) readBackup(
 	ctx context.Context, c *console, args []string,
 ) (backupset.Set, error) {
 	switch {
+	case isBucket(args[0]) && c.buckets == nil:
+		return backupset.Set{}, errNoBuckets
 	case ch.at == "" && (ch.timeline != "" || isArchive(args[0])):
 		return backupset.Set{}, usagef("for an archive, give -at TIME or -at latest")
 	case ch.at != "" && len(args) > 1:
@@ -92,7 +99,7 @@ const staleAfter = 15 * time.Minute
 
 // readMoment checks every byte of the chosen cut. The files stay where they are.
 func (ch *choice) readMoment(ctx context.Context, c *console, dir string) (backupset.Set, error) {
-	store, err := openArchive(dir)
+	store, err := c.openArchive(dir)
 	if err != nil {
 		return backupset.Set{}, err
 	}
@@ -100,6 +107,7 @@ func (ch *choice) readMoment(ctx context.Context, c *console, dir string) (backu
 	if err != nil {
 		return backupset.Set{}, err
 	}
+	ch.cut = m.Time
 	printParagraphs(c.errs, describeCut(m, content))
 	if content.Encrypted && ch.cipher == nil {
 		return backupset.Set{}, errNeedsKey
@@ -121,10 +129,11 @@ func scanCut(
 	defer closeFiles()
 	s := backupset.Set{Format: backupset.PlainFormat, Made: content.Began, Cut: true,
 		Slots: content.Slots, Placement: content.Placement}
+	reading := c.progress("Read of this group", 0)
 	for i, files := range content.Open(ctx, store, c.progress("Checked", content.Bytes)) {
 		g := content.Groups[i]
 		chain := backupset.Chain{Name: g.Name, Source: func(ctx context.Context) []io.Reader {
-			return content.Open(ctx, store, c.progress("Restored of this group", 0))[i]
+			return content.Open(ctx, store, reading)[i]
 		}}
 		for j, r := range files {
 			f, err := backupset.Scan(g.Objects[j], r)

@@ -21,7 +21,7 @@ func commands() []command {
 		copiesCommand(), spreadCommand(),
 		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
 	}, jobCommands(), []command{
-		exportCommand(), importCommand(),
+		exportCommand(), importCommand(), rewindCommand(),
 		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),
 		recoverCommand(), standaloneCommand(),
 		helpCommand(), completionCommand(), versionCommand(),

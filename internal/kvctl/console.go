@@ -21,6 +21,8 @@ type console struct {
 	out, errs io.Writer
 	getenv    func(string) string
 	dial      func(ctx context.Context, network, addr string) (net.Conn, error) // nil: TCP
+	// buckets is nil in a kvctl without an S3 client.
+	buckets Buckets
 
 	access  access
 	yes     bool

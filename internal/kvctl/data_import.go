@@ -29,7 +29,7 @@ import that has stopped can simply be repeated. It is no transaction: clients
 see the entries as they arrive.
 
 Records of tables are written with their indexes. Keys of queues and locks are
-left out. -raw copies all of these as they are, for a cluster that is empty.
+left out. -raw copies them, and whole tables that no program uses, as they are.
 
 In the end, it lists what it could not carry over. The exit status is 4 then.`,
 		examples: `kvctl import red.jsonl
@@ -54,9 +54,9 @@ kvctl import -from bbolt app.db`,
 	}
 }
 
-const rawWarning = "-raw writes the keys of tables, queues and locks as they are. That is right " +
-	"for a whole export into an empty cluster, on which no program uses them yet. Elsewhere, " +
-	"indexes may go wrong, and jobs may run twice."
+const rawWarning = "-raw writes the keys of queues and locks as they are, and those of tables " +
+	"that no program uses. That is right for a whole export into an empty cluster. Elsewhere, " +
+	"jobs may run twice."
 
 type importJob struct {
 	loader
@@ -82,6 +82,9 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 	// What stands before a bad line is imported, so that the line's number tells what is done.
 	if err = read(); !j.failed && ctx.Err() == nil {
 		err = errors.Join(err, j.flush())
+	}
+	if err == nil {
+		err = j.finishTables()
 	}
 	lacking := j.report()
 	switch {

@@ -26,9 +26,11 @@ type loader struct {
 	percent                func() int64 // of the source; nil if that is not known
 	due                    func() bool
 
-	batch         admin.Entries
-	read, settled uint // entries; the settled ones are not waiting in the batch
-	failed        bool // a batch
+	tables map[string]*importedTable // by their prefixes
+
+	batch, copies admin.Entries // copies are the keys of tables that -raw copies as they are
+	read, settled uint          // entries; the settled ones are not waiting in the batch
+	failed        bool          // a batch
 
 	done, same, expired, derived, ofArchive, unindexed int
 	causes                                             []*cause
@@ -76,6 +78,10 @@ func (l *loader) Put(e admin.Entry) error {
 		e.Key = append([]byte(l.prefix), e.Key...)
 	}
 	e.Version = ""
+	copied, err := l.meetTable(e)
+	if l.failed = err != nil; l.failed {
+		return err
+	}
 	switch table, id := tableformat.Locate(e.Key); {
 	case len(e.Key) == 0 || len(e.Key) > kv.MaxKeySize:
 		l.LeaveOut(e.Key, "the key is empty, or has more than 32 KiB")
@@ -85,7 +91,11 @@ func (l *loader) Put(e admin.Entry) error {
 		l.expired++
 	case ofArchive(e.Key):
 		l.ofArchive++
-	case !l.raw && table.Prefix != "" && id == "":
+	case copied:
+		if l.copies.Add(e) {
+			return l.flush()
+		}
+	case table.Prefix != "" && id == "":
 		l.derived++
 	case !l.raw && bytes.HasPrefix(e.Key, []byte(admin.QueueRoot)):
 		l.LeaveOut(e.Key, "the key belongs to a queue, whose jobs may be done by now; -raw "+
@@ -98,16 +108,13 @@ func (l *loader) Put(e admin.Entry) error {
 	return l.ctx.Err()
 }
 
-// flush writes the batch. It may repeat that: entries that have arrived then count as the same.
-func (l *loader) flush() error {
-	w := admin.Write{Action: admin.Import, Entries: l.batch, Records: !l.raw,
+// write sends entries. It may repeat that: entries that have arrived then count as the same.
+func (l *loader) write(entries admin.Entries, records bool) (err error) {
+	w := admin.Write{Action: admin.Import, Entries: entries, Records: records,
 		Overwrite: l.overwrite}
 	o := admin.Outcome{Done: len(w.List)}
 	if !l.dryRun && len(w.List) > 0 {
-		err := l.client.persist(l.ctx, l.console, func(func()) (err error) {
-			o, err = l.client.write(l.ctx, w)
-			return err
-		})
+		o, err = l.client.writeAgain(l.ctx, l.console, w)
 		if l.failed = err != nil; l.failed {
 			return err
 		}
@@ -116,7 +123,18 @@ func (l *loader) flush() error {
 	for _, left := range o.LeftOut {
 		l.LeaveOut(left.Key, left.Why)
 	}
-	if l.batch, l.settled = (admin.Entries{}), l.read; !l.due() {
+	return nil
+}
+
+// flush writes the entries that are waiting.
+func (l *loader) flush() error {
+	if err := l.write(l.copies, false); err != nil {
+		return err
+	} else if err := l.write(l.batch, true); err != nil {
+		return err
+	}
+	l.batch, l.copies = admin.Entries{}, admin.Entries{}
+	if l.settled = l.read; !l.due() {
 		return l.ctx.Err()
 	} else if l.percent != nil {
 		fmt.Fprintf(l.errs, "Entries so far: %d (%d %%)\n", l.settled, l.percent())
@@ -147,6 +165,12 @@ func (l *loader) report() (lacking bool) {
 			fmt.Fprintf(l.out, "%s: %d\n", line.text, line.count)
 		}
 	}
+	lacking = l.reportCauses()
+	return l.reportTables() || lacking || l.unindexed > 0
+}
+
+// reportCauses prints what was not carried over, and returns whether there is any.
+func (l *loader) reportCauses() bool {
 	for _, c := range l.causes {
 		if c.count > maxExamples {
 			c.examples = append(c.examples, "…")
@@ -157,5 +181,5 @@ func (l *loader) report() (lacking bool) {
 	for _, what := range l.lacks {
 		fmt.Fprintf(l.out, "Not carried over: %s\n", plain(what))
 	}
-	return len(l.causes)+len(l.lacks)+l.unindexed > 0
+	return len(l.causes)+len(l.lacks) > 0
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,11 @@ import (
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
+
+// run carries out a command line in the real environment.
+func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
+	return (&console{in: in, out: out, errs: errs, getenv: os.Getenv}).run(ctx, args)
+}
 
 // desk runs kvctl against HTTP servers on pipes, so that it works in virtual time.
 type desk struct {

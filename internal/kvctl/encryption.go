@@ -38,15 +38,23 @@ type dirKeysValue struct {
 
 func (dirKeysValue) String() string { return "" }
 
-func (v dirKeysValue) Set(name string) error {
-	content, err := readTokenFile(name)
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		err = fmt.Errorf("it takes the name of a file, and this one cannot be read: %w", e.Err)
-	} else if err == nil {
-		*v.keys, err = parseDirKeys(content)
-	}
+func (v dirKeysValue) Set(name string) (err error) {
+	*v.keys, err = ReadDirKeys(name)
 	*v.err = errors.Join(*v.err, err)
 	return nil
+}
+
+// ReadDirKeys returns the keys in a file of -encryption-key-file, which are at least one. Its error
+// does not repeat the name, because that may be the key itself.
+func ReadDirKeys(name string) ([][]byte, error) {
+	content, err := readTokenFile(name)
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return nil, fmt.Errorf("it takes the name of a file, and this one cannot be read: %w",
+			e.Err)
+	} else if err != nil {
+		return nil, err
+	}
+	return parseDirKeys(content)
 }
 
 // dirKeysError returns why the file of the flag could not be read, if the command has that flag.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -19,21 +18,19 @@ import (
 // heap has doubled.
 const memoryLimit = 160 << 20
 
-// Main carries out the command line of the process, and exits.
-func Main() {
+// Main carries out the command line of the process, and exits. buckets may be nil.
+func Main(buckets Buckets) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memoryLimit)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	c := &console{in: os.Stdin, out: os.Stdout, errs: os.Stderr, getenv: os.Getenv,
+		buckets: buckets}
+	os.Exit(c.run(ctx, os.Args[1:]))
 }
 
 // run carries out a command line, and returns the exit status.
-func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	return (&console{in: in, out: out, errs: errs, getenv: os.Getenv}).run(ctx, args)
-}
-
 func (c *console) run(ctx context.Context, args []string) int {
 	if len(args) > 0 && args[0] == completeWord {
 		for _, word := range complete(args[1:]) {

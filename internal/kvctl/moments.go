@@ -4,8 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hessonite/kv/kvarchive"
@@ -18,7 +16,8 @@ func momentsCommand() command {
 	return command{
 		name: "moments", args: "ARCHIVE", min: 1, max: 1, files: true,
 		summary: "list the moments to which an archive can restore",
-		about: `ARCHIVE is the directory of a continuous backup (package kvarchive). It has a
+		about: `ARCHIVE is the directory of a continuous backup (package kvarchive). The kvctl
+of contrib/s3archive also takes s3://BUCKET/PREFIX for it. An archive has a
 timeline for each cluster that writes to it, and a new one after each restore.
 kvctl restore -at brings a moment back.`,
 		examples: "kvctl moments /mnt/archive\nkvctl moments -all /mnt/archive",
@@ -31,20 +30,8 @@ kvctl restore -at brings a moment back.`,
 	}
 }
 
-func isArchive(dir string) bool { return isDir(filepath.Join(dir, "cuts")) }
-
-func openArchive(dir string) (kvarchive.Store, error) {
-	if _, err := os.Stat(dir); err != nil {
-		return nil, err
-	}
-	if !isArchive(dir) {
-		return nil, fmt.Errorf("%s is no archive, or has no cut yet", dir)
-	}
-	return kvarchive.Dir(dir), nil
-}
-
 func listMoments(ctx context.Context, c *console, dir string, each bool) error {
-	store, err := openArchive(dir)
+	store, err := c.openArchive(dir)
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (v *verifyJob) run(ctx context.Context, c *console, paths []string) (err er
 	var files []string
 	for _, path := range paths {
 		switch {
-		case !isDir(path):
+		case !isDir(path) && !isBucket(path):
 			files = append(files, path)
 		case pathExists(path, backupset.ManifestName):
 			err = errors.Join(err, v.verifyBackup(ctx, c, path))
@@ -87,7 +87,11 @@ func sayIntact(c *console, sealed bool) {
 }
 
 func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (all error) {
-	store, timelines := kvarchive.Dir(dir), []string{v.timeline}
+	store, err := c.openArchive(dir)
+	if err != nil {
+		return err
+	}
+	timelines := []string{v.timeline}
 	if v.at == "" && v.timeline == "" {
 		moments, err := kvarchive.Moments(ctx, store)
 		if err != nil || len(moments) == 0 {

@@ -1,0 +1,39 @@
+package kvctl
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/hessonite/kv/kvarchive"
+)
+
+// Buckets opens the archive at an address such as s3://backups/shop. The root module has no S3
+// client, so only the kvctl of the module contrib/s3archive has this function.
+type Buckets func(address string) (kvarchive.Store, error)
+
+var errNoBuckets = errors.New(`this kvctl has no S3 client; install the one that has:
+git clone https://github.com/hessonite/kv
+go install -C kv/contrib/s3archive ./cmd/kvctl`)
+
+func isBucket(path string) bool { return strings.HasPrefix(path, "s3://") }
+
+func isArchive(path string) bool { return isBucket(path) || isDir(filepath.Join(path, "cuts")) }
+
+// openArchive opens the archive in a directory or a bucket.
+func (c *console) openArchive(path string) (kvarchive.Store, error) {
+	if isBucket(path) && c.buckets == nil {
+		return nil, errNoBuckets
+	} else if isBucket(path) {
+		return c.buckets(path)
+	}
+	if _, err := os.Stat(path); err != nil {
+		return nil, err
+	}
+	if !isArchive(path) {
+		return nil, fmt.Errorf("%s is no archive, or has no cut yet", path)
+	}
+	return kvarchive.Dir(path), nil
+}

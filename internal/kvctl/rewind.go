@@ -1,0 +1,102 @@
+package kvctl
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/hessonite/kv/internal/kvctl/offline"
+)
+
+func rewindCommand() command {
+	return command{
+		name: "rewind", args: "BACKUP", min: 1, max: 1, online: true, asks: true, files: true,
+		summary: "bring a tenant, a table or a prefix back as it was",
+		about: `BACKUP is a directory of kvctl backup, or an archive with -at. The cluster keeps
+running. kvctl first shows what it would add, change and delete, and asks. Later
+writes to what you select are undone, unless -only-add is given. All else stays.
+
+-tenant selects the records whose ID begins with that text, integer or UUID, in
+all tables or in those of -table. Each of the three flags may be repeated.
+
+Records are written with their indexes and sums. A record is left out if another
+one has taken its key in a unique index; the exit status is 4 then. In the end,
+the running service checks each table. Jobs and locks stay as they are.
+
+It is no transaction: clients see the records as they arrive. After a break,
+repeat the command with the same time.`,
+		examples: `kvctl rewind -tenant acme -prefix files/acme/ -at "2h ago" /mnt/archive
+kvctl rewind -table users -at latest -decrypt backup.key s3://backups/shop
+kvctl rewind -prefix config/ -dry-run monday`,
+		setup: func(f *flag.FlagSet) action {
+			var r rewindJob
+			r.scope.define(f)
+			r.choice.defineSource(f, "take the archive as it was at `TIME`")
+			f.BoolVar(&r.dryRun, "dry-run", false, "only show what would change")
+			f.BoolVar(&r.onlyAdd, "only-add", false, "change and delete nothing that exists")
+			return r.run
+		},
+	}
+}
+
+// rewindJob compares a selection of a backup with the cluster: once to show the plan, once to
+// delete, and once to write. It keeps no list of the differences, so it needs little memory, and a
+// second run finds just what the first one has left.
+type rewindJob struct {
+	scope
+	choice
+	dryRun, onlyAdd bool
+
+	*console
+	client *dataClient
+	source *offline.Selection
+	plan   rewindPlan
+	loader loader // for its account of what was left out
+}
+
+func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err error) {
+	if err := r.scope.load(); err != nil {
+		return err
+	}
+	if r.client, err = c.connectData(ctx); err != nil {
+		return err
+	}
+	set, err := r.readBackup(ctx, c, args)
+	if err != nil {
+		return err
+	}
+	if r.at == "" {
+		printParagraphs(c.errs, describeBackup(set))
+	}
+	r.console, r.slots, r.source = c, set.Slots, offline.Select(r.query)
+	defer r.source.Close()
+	if err := r.source.ReadBackup(ctx, set); err != nil {
+		return err
+	}
+	if err := r.makePlan(ctx); err != nil {
+		return err
+	}
+	if printParagraphs(c.out, r.describePlan()); r.dryRun {
+		return nil
+	}
+	if r.plan.total() != (changes{}) {
+		if err := c.confirm(ctx); err != nil {
+			return err
+		}
+	}
+	if err = r.carryOut(ctx); err != nil && !errors.Is(err, exitLacking) {
+		// Not %w: it may be repeated, so an unknown outcome is a failure like any other.
+		return fmt.Errorf("%v\nto go on, repeat the command%s", err, r.sameTime())
+	}
+	return err
+}
+
+// sameTime names the cut, because "latest" and "2h ago" move on.
+func (r *rewindJob) sameTime() string {
+	if r.cut.IsZero() {
+		return ""
+	}
+	return " with -at " + r.cut.UTC().Format(time.RFC3339Nano)
+}

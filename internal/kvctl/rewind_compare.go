@@ -1,0 +1,117 @@
+package kvctl
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/rawtable"
+)
+
+// pair is what a key holds in the backup and in the cluster. One of the two may be nil.
+type pair struct {
+	key       []byte
+	then, now *admin.Entry
+	expired   bool // the backup has the key, but its time is over
+}
+
+// changes counts what a rewind does to keys.
+type changes struct{ add, change, delete int }
+
+func (c changes) plus(o changes) changes {
+	return changes{c.add + o.add, c.change + o.change, c.delete + o.delete}
+}
+
+// effect returns what the rewind does to the key of a pair.
+func (r *rewindJob) effect(p pair) changes {
+	switch {
+	case !r.rewinds(p.key) || p.then == nil && p.now == nil:
+	case p.now == nil:
+		return changes{add: 1}
+	case r.onlyAdd:
+	case p.then == nil:
+		return changes{delete: 1}
+	case !sameContent(*p.then, *p.now):
+		return changes{change: 1}
+	}
+	return changes{}
+}
+
+// sameContent ignores the index keys of records, because the table may have other indexes by now.
+func sameContent(a, b admin.Entry) bool {
+	if a.Expires != b.Expires || bytes.Equal(a.Value, b.Value) {
+		return a.Expires == b.Expires
+	}
+	x, errX := rawtable.Decode(a.Key, a.Value)
+	y, errY := rawtable.Decode(b.Key, b.Value)
+	return errX == nil && errY == nil && x.Version == y.Version && bytes.Equal(x.Data, y.Data)
+}
+
+// compare calls f for each selected key of the backup or the cluster, in their order.
+func (r *rewindJob) compare(ctx context.Context, f func(pair) error) error {
+	next, stop := iter.Pull2(r.liveEntries(ctx))
+	defer stop()
+	now, failure, more := next()
+	// upTo passes the cluster's keys before a key. With nil, it passes all.
+	upTo := func(key []byte) error {
+		for ; more && failure == nil; now, failure, more = next() {
+			if key != nil && bytes.Compare(now.Key, key) >= 0 {
+				break
+			} else if err := f(pair{key: now.Key, now: now}); err != nil {
+				return err
+			}
+		}
+		return failure
+	}
+	err := r.source.Pages(ctx, time.UnixMilli(0), func(page admin.Page) error {
+		for _, then := range page.List {
+			if err := upTo(then.Key); err != nil {
+				return err
+			}
+			p := pair{key: then.Key, then: &then}
+			if then.Expires != 0 && then.Expires <= time.Now().UnixMilli() {
+				p.then, p.expired = nil, true
+			}
+			if more && bytes.Equal(now.Key, then.Key) {
+				p.now = now
+				now, failure, more = next()
+			}
+			if err := f(p); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return upTo(nil)
+}
+
+var errStopped = errors.New("the reader has stopped")
+
+// liveEntries yields the selected entries of the cluster. After a failover, it goes on behind the
+// last one. An error is the last thing that it yields.
+func (r *rewindJob) liveEntries(ctx context.Context) iter.Seq2[*admin.Entry, error] {
+	return func(yield func(*admin.Entry, error) bool) {
+		q := admin.Query{Prefixes: r.query.Prefixes}
+		err := r.client.persist(ctx, r.console, func(progress func()) error {
+			return r.client.pages(ctx, "read", q, func(p admin.Page) error {
+				for _, e := range p.List {
+					if progress(); !yield(&e, nil) {
+						return errStopped
+					}
+					q.After = e.Key
+				}
+				return nil
+			})
+		})
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(nil, fmt.Errorf("reading the cluster: %w", err))
+		}
+	}
+}

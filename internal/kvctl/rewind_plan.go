@@ -1,0 +1,165 @@
+package kvctl
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// rewindPlan is what a comparison has found.
+type rewindPlan struct {
+	tables []*tablePlan // in the order of their keys
+	plain  tablePlan    // the keys of no table
+
+	found, expired    int // keys of the backup
+	jobsThen, jobsNow int
+}
+
+type tablePlan struct {
+	changes
+	same int
+
+	layout  tableformat.Layout
+	layouts map[bool]bool // whether its records are partitioned, in the backup and the cluster
+	indexed bool          // in the backup
+	state   tableState
+	check   *checkRequest // the last one
+}
+
+func (t *tablePlan) lacksIndexes() bool { return t.state.lacksIndexes(t.indexed) }
+
+func (p *rewindPlan) total() changes {
+	total := p.plain.changes
+	for _, t := range p.tables {
+		total = total.plus(t.changes)
+	}
+	return total
+}
+
+// rowOf returns the table of a key. The keys come in their order.
+func (p *rewindPlan) rowOf(key []byte) *tablePlan {
+	layout, _ := tableformat.Locate(key)
+	if layout.Prefix == "" {
+		return &p.plain
+	}
+	if len(p.tables) == 0 || p.tables[len(p.tables)-1].layout.Prefix != layout.Prefix {
+		p.tables = append(p.tables, &tablePlan{layout: layout, layouts: map[bool]bool{}})
+	}
+	t := p.tables[len(p.tables)-1]
+	t.layouts[layout.Partitioned] = true
+	return t
+}
+
+func (r *rewindJob) makePlan(ctx context.Context) error {
+	plan, compared, due := &r.plan, 0, everyFewSeconds()
+	err := r.compare(ctx, func(p pair) error {
+		if compared++; due() {
+			fmt.Fprintf(r.errs, "Keys compared: %d\n", compared)
+		}
+		if r.isJob(p.key) {
+			plan.jobsThen, plan.jobsNow = plan.jobsThen+oneIf(p.then != nil),
+				plan.jobsNow+oneIf(p.now != nil)
+		} else if r.rewinds(p.key) {
+			row, effect := plan.rowOf(p.key), r.effect(p)
+			row.changes = row.plus(effect)
+			row.same += oneIf(p.now != nil && effect == changes{})
+			row.indexed = row.indexed || p.then != nil && showsIndexes(*p.then)
+			plan.found += oneIf(p.then != nil || p.expired)
+			plan.expired += oneIf(p.expired)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	} else if plan.found == 0 { // a slip in a name or a time must not delete what is there
+		r.complain("nothing was changed: the backup has no record or key of what you have " +
+			"selected; check the names, or give an earlier time")
+		return exitLacking
+	}
+	for _, t := range plan.tables {
+		if t.state, err = r.client.tableState(ctx, r.console, t.layout); err != nil {
+			return err
+		} else if len(t.layouts) > 1 || t.layout.Fits(t.state.schema) != nil {
+			return fmt.Errorf("nothing was changed: table %s is partitioned in only one of the "+
+				"backup and the cluster, so its records do not fit", t.layout.Name())
+		}
+	}
+	return nil
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func (r *rewindJob) describePlan() []string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "  \tadd\tchange\tdelete\tstay")
+	row := func(name string, t *tablePlan) {
+		fmt.Fprintf(w, "  %s\t%d\t%d\t%d\t%d\n", name, t.add, t.change, t.delete, t.same)
+	}
+	for _, t := range r.plan.tables {
+		row("table "+plain(t.layout.Name()), t)
+	}
+	if r.prefixArgs != nil {
+		row("other keys", &r.plan.plain)
+	}
+	_ = w.Flush() // a Builder does not fail
+	text := strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n")
+	for _, name := range r.missingTables() {
+		text = append(text, "Table "+name+" has no such record, in the backup or the cluster.")
+	}
+	for _, t := range r.plan.tables {
+		if t.lacksIndexes() {
+			text = append(text, "Table "+t.layout.Name()+" lacks its indexes. The service will "+
+				"build them.")
+		}
+	}
+	if r.plan.expired > 0 {
+		text = append(text, fmt.Sprintf("Keys of the backup that have expired by now, and count "+
+			"as absent: %d.", r.plan.expired))
+	}
+	if lacks := cluster.AllSlots().Minus(r.slots); !lacks.IsEmpty() {
+		text = append(text, fmt.Sprintf("The backup lacks slots %.200s, whose keys stay.", lacks))
+	}
+	return append(text, r.describeJobs()...)
+}
+
+// missingTables returns the tables of -table in which nothing was found.
+func (r *rewindJob) missingTables() []string {
+	missing := map[string]bool{}
+	for _, name := range r.scope.tables {
+		missing[name] = true
+	}
+	for _, t := range r.plan.tables {
+		delete(missing, t.layout.Name())
+	}
+	return slices.Sorted(maps.Keys(missing))
+}
+
+func (r *rewindJob) describeJobs() []string {
+	text := []string{"Jobs and locks stay as they are."}
+	which, flag := "Selected jobs", ""
+	if r.tenants != nil {
+		which, flag = "Jobs of the tenant's lane", " -lane TENANT"
+	}
+	if r.plan.jobsThen > 0 {
+		text = append(text, fmt.Sprintf("%s in the backup: %d. They do not come back, because "+
+			"they may have run since. `kvctl jobs list%s -backup BACKUP` shows them.",
+			which, r.plan.jobsThen, flag))
+	}
+	if r.plan.jobsNow > 0 {
+		text = append(text, fmt.Sprintf("%s in the cluster: %d. They will find the earlier data. "+
+			"If one would delete it again, first use `kvctl jobs cancel`.", which, r.plan.jobsNow))
+	}
+	return text
+}

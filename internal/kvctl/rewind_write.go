@@ -1,0 +1,184 @@
+package kvctl
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// maxRefusedBytes limits the refused records that a rewind keeps for another try.
+const maxRefusedBytes = 16 << 20
+
+// carryOut does what the plan has announced. Each record changes in a transaction with its index
+// entries and sums, so a break leaves every table usable.
+func (r *rewindJob) carryOut(ctx context.Context) error {
+	// If this fails, the records that follow may be the cure. The last check tells.
+	if _, err := r.checkTables(ctx, (*tablePlan).lacksIndexes); err != nil {
+		return err
+	}
+	total := r.plan.total()
+	w := rewindWriter{rewindJob: r, due: everyFewSeconds(),
+		planned: total.add + total.change + total.delete}
+	var err error
+	if total.delete > 0 { // first, because those records may hold keys of a unique index
+		err = w.deleteNewer(ctx)
+	}
+	if err == nil && total.add+total.change > 0 {
+		err = w.writeOlder(ctx)
+	}
+	fmt.Fprintf(r.out, "Written: %d\nDeleted: %d\n", w.written, w.deleted)
+	r.loader.console = r.console
+	lacking := r.loader.reportCauses()
+	if err != nil {
+		return err
+	}
+	// Whatever has destroyed the records may have left index entries or sums behind.
+	checked, err := r.checkTables(ctx,
+		func(t *tablePlan) bool { return t.lacksIndexes() || t.state.schema.Last > 0 })
+	if err != nil {
+		return err
+	}
+	for _, t := range checked {
+		if trouble := t.check.trouble(); trouble == "" {
+			fmt.Fprintf(r.out, "The service has checked table %s.\n", plain(t.layout.Name()))
+		} else {
+			printParagraphs(r.out, []string{trouble})
+			lacking = lacking || t.check.answered || t.lacksIndexes() || w.unindexed > 0
+		}
+	}
+	if lacking {
+		return exitLacking
+	}
+	return nil
+}
+
+// checkTables has the service check some tables, all at once.
+func (r *rewindJob) checkTables(
+	ctx context.Context, which func(*tablePlan) bool,
+) (checked []*tablePlan, err error) {
+	for _, t := range r.plan.tables {
+		if which(t) && err == nil {
+			t.check, err = r.client.requestCheck(ctx, r.console, t.layout)
+			checked = append(checked, t)
+		}
+	}
+	for _, t := range checked {
+		if err == nil {
+			err = r.client.awaitCheck(ctx, r.console, t.check)
+		}
+	}
+	return checked, err
+}
+
+// rewindWriter sends the changes of a rewind in batches.
+type rewindWriter struct {
+	*rewindJob
+	due                                  func() bool
+	planned, written, deleted, unindexed int
+
+	batch admin.Entries
+	// refused are records that may fit once later ones have given up their keys in unique indexes.
+	refused      []refusal
+	refusedBytes int
+}
+
+type refusal struct {
+	admin.Entry
+	why string
+}
+
+func (w *rewindWriter) deleteNewer(ctx context.Context) error {
+	var records bool // a write deletes either records or other keys
+	flush := func() error {
+		o, err := w.send(ctx, admin.Write{Action: admin.Delete, Records: records})
+		w.deleted += o.Done
+		return err
+	}
+	err := w.compare(ctx, func(p pair) error {
+		if w.progress(); w.effect(p).delete == 0 {
+			return nil
+		}
+		_, id := tableformat.Locate(p.key)
+		if _, err := rawtable.Decode(p.key, p.now.Value); id != "" && err != nil {
+			w.loader.LeaveOut(p.key, err.Error())
+			return nil
+		}
+		if records != (id != "") {
+			if err := flush(); err != nil {
+				return err
+			}
+			records = !records
+		}
+		if w.batch.Add(admin.Entry{Key: p.key}) {
+			return flush()
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+func (w *rewindWriter) writeOlder(ctx context.Context) error {
+	err := w.compare(ctx, func(p pair) error {
+		effect := w.effect(p)
+		if w.progress(); effect.add+effect.change > 0 && w.batch.Add(*p.then) {
+			return w.flush(ctx)
+		}
+		return nil
+	})
+	if err == nil {
+		err = w.flush(ctx)
+	}
+	for before := -1; err == nil && len(w.refused) > 0 && len(w.refused) != before; {
+		again := w.refused
+		before, w.refused, w.refusedBytes = len(again), nil, 0
+		for i, record := range again {
+			if full := w.batch.Add(record.Entry); err == nil && (full || i == len(again)-1) {
+				err = w.flush(ctx)
+			}
+		}
+	}
+	for _, record := range w.refused {
+		w.loader.LeaveOut(record.Key, record.why)
+	}
+	return err
+}
+
+// flush writes the batch, and keeps what is refused.
+func (w *rewindWriter) flush(ctx context.Context) error {
+	sent := w.batch.List
+	o, err := w.send(ctx, admin.Write{Action: admin.Import, Records: true, Overwrite: !w.onlyAdd})
+	w.written, w.unindexed = w.written+o.Done+o.Same, w.unindexed+o.Unindexed
+	why := map[string]string{}
+	for _, left := range o.LeftOut {
+		why[string(left.Key)] = left.Why
+	}
+	for _, e := range sent {
+		if why, refused := why[string(e.Key)]; refused && w.refusedBytes < maxRefusedBytes {
+			w.refused = append(w.refused, refusal{e, why})
+			w.refusedBytes += len(e.Key) + len(e.Value) + 200
+		} else if refused {
+			w.loader.LeaveOut(e.Key, why+"; a second run may find it free")
+		}
+	}
+	return err
+}
+
+// send sends the batch with a write, and empties it.
+func (w *rewindWriter) send(ctx context.Context, write admin.Write) (admin.Outcome, error) {
+	if write.Entries, w.batch = w.batch, (admin.Entries{}); len(write.List) == 0 {
+		return admin.Outcome{}, nil
+	}
+	return w.client.writeAgain(ctx, w.console, write)
+}
+
+func (w *rewindWriter) progress() {
+	if w.due() {
+		fmt.Fprintf(w.errs, "Changes so far: %d of %d\n", w.written+w.deleted, w.planned)
+	}
+}
