@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -18,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/packed"
 	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/kvage"
@@ -86,14 +88,15 @@ func (s *server) encryptedRestore(t *testing.T) {
 		}
 	}
 
-	tool := buildTool(t)
+	tool, dirKey, dirKeyFile := buildTool(t, "s3fetch"), bytes.Repeat([]byte{7}, 32), dir+"/dir.key"
+	must(t, os.WriteFile(dirKeyFile, fmt.Appendf(nil, "%x\n", dirKey), 0o600))
 	restore := func(private, says string) {
 		t.Helper()
 		keyFile := filepath.Join(dir, "key")
 		must(t, os.WriteFile(keyFile, []byte(private), 0o600))
 		out, _ := s.command(t, tool, "-at", "latest", "-decrypt", keyFile, "-id", "a",
 			"-peers", o.Peers[0], "-dir", filepath.Join(dir, "data"),
-			bucket+"/"+st.Prefix).CombinedOutput()
+			"-encryption-key-file", dirKeyFile, bucket+"/"+st.Prefix).CombinedOutput()
 		if !strings.Contains(string(out), says) {
 			t.Fatalf("want %q:\n%s", says, out)
 		}
@@ -110,6 +113,8 @@ func (s *server) encryptedRestore(t *testing.T) {
 	restore(keys.Private, "has the data")
 
 	o.Dir = filepath.Join(dir, "data")
+	wantEncrypted(t, o)
+	o.Node.EncryptionKey = dirKey
 	h, err := kvhost.Open(ctx, o)
 	must(t, err)
 	defer h.Close()
@@ -122,6 +127,18 @@ func (s *server) encryptedRestore(t *testing.T) {
 	poll(ctx, t, func() bool { return h.Node().View().Placement.Copies > 0 })
 	if p := h.Node().View().Placement; !maps.Equal(found, secrets) || !p.Spread {
 		t.Errorf("%d of %d entries are restored, with %+v", len(found), len(secrets), p)
+	}
+}
+
+// wantEncrypted checks that a host without a key cannot open a directory.
+func wantEncrypted(t *testing.T, o kvhost.Options) {
+	t.Helper()
+	h, err := kvhost.Open(within(t), o)
+	if err == nil {
+		h.Close()
+	}
+	if !errors.Is(err, kv.ErrEncryptionKey) {
+		t.Fatalf("opening it without a key: got %v, want ErrEncryptionKey", err)
 	}
 }
 
@@ -140,9 +157,9 @@ func bomb(t *testing.T, keys kvage.Keys, size int) []byte {
 	return append(file.Bytes(), make([]byte, size-file.Len())...)
 }
 
-func buildTool(t *testing.T) string {
-	tool := filepath.Join(t.TempDir(), "s3fetch")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", tool, "./cmd/s3fetch").
+func buildTool(t *testing.T, name string) string {
+	tool := filepath.Join(t.TempDir(), name)
+	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", tool, "./cmd/"+name).
 		CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -108,7 +108,7 @@ func (s *server) restoreMoments(t *testing.T) {
 
 // checkMoments takes the way of an operator: the command s3fetch, and then the directory.
 func (s *server) checkMoments(t *testing.T, archive string, moments []moment) {
-	tool := buildTool(t)
+	tool := buildTool(t, "s3fetch")
 	fetch := func(args ...string) string {
 		out, err := s.command(t, tool, args...).CombinedOutput()
 		if err != nil {

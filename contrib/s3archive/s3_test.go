@@ -34,6 +34,7 @@ func TestOnSeaweedFS(t *testing.T) {
 	})
 	t.Run("RestoreMoments", s.restoreMoments)
 	t.Run("EncryptedRestore", s.encryptedRestore)
+	t.Run("Rewind", s.rewind)
 	t.Run("VersionedBucket", s.versionedBucket)
 	t.Run("PagedList", s.pagedList)
 	t.Run("LargeObject", s.largeObject)

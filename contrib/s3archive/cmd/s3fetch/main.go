@@ -14,18 +14,13 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net/url"
 	"os"
 	"os/signal"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-
-	"github.com/hessonite/kv/contrib/s3archive"
+	"github.com/hessonite/kv/contrib/s3archive/internal/bucket"
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 )
@@ -39,6 +34,7 @@ It needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`
 type job struct {
 	endpoint, region, at, timeline, keyFile string
 	id, peers, dir, cluster                 string
+	dirKeyFile                              *string // nil without the flag
 	yes                                     bool
 }
 
@@ -55,13 +51,15 @@ func main() {
 		"with -dir: the `LIST` of all peers, as the hosts have it")
 	flag.StringVar(&j.cluster, "cluster", "",
 		"with -dir: the cluster's `NAME` (default: as before)")
+	flag.Func("encryption-key-file", "with -dir: encrypt it with the service's key in `FILE`",
+		func(name string) error { j.dirKeyFile = &name; return nil })
 	flag.BoolVar(&j.yes, "yes", false, "with -dir: accept a cut that is much older than TIME")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, usage)
 		flag.PrintDefaults()
 	}
 	flag.Parse()
-	args, restores := 1, j.id+j.peers+j.dir+j.cluster != ""
+	args, restores := 1, j.id+j.peers+j.dir+j.cluster != "" || j.dirKeyFile != nil
 	if j.at != "" && !restores {
 		args = 2
 	}
@@ -79,7 +77,7 @@ func main() {
 }
 
 func (j job) run(ctx context.Context, archive, dir string) error {
-	store, err := j.open(archive)
+	store, err := bucket.Open(archive, "-endpoint", j.endpoint, j.region)
 	if err != nil {
 		return err
 	}
@@ -94,24 +92,6 @@ func (j job) run(ctx context.Context, archive, dir string) error {
 		fmt.Println(m.Time.Format(time.RFC3339Nano), m.Timeline)
 	}
 	return err
-}
-
-func (j job) open(archive string) (kvarchive.Store, error) {
-	u, err := url.Parse(j.endpoint)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
-		return nil, errors.New("-endpoint needs a URL without a path: https://s3.example.com")
-	}
-	id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
-	if id == "" || secret == "" {
-		return nil, errors.New("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
-	}
-	client, err := minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: j.region,
-		Creds: credentials.NewStaticV4(id, secret, os.Getenv("AWS_SESSION_TOKEN"))})
-	if err != nil {
-		return nil, err
-	}
-	bucket, prefix, _ := strings.Cut(strings.TrimPrefix(archive, "s3://"), "/")
-	return s3archive.New(client, s3archive.Options{Bucket: bucket, Prefix: prefix})
 }
 
 func (j job) fetch(ctx context.Context, store kvarchive.Store, dir string) error {

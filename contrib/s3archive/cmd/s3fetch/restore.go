@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kvctl"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
 )
@@ -19,6 +21,14 @@ const staleAfter = 15 * time.Minute
 func (j job) restore(
 	ctx context.Context, store kvarchive.Store, m kvarchive.Moment, at time.Time,
 ) error {
+	var key []byte
+	if j.dirKeyFile != nil {
+		keys, err := kvctl.ReadDirKeys(*j.dirKeyFile)
+		if err != nil {
+			return fmt.Errorf("-encryption-key-file: %w", err)
+		}
+		key = keys[0]
+	}
 	ctx, closeFiles := context.WithCancel(ctx)
 	defer closeFiles()
 	c, err := kvarchive.Describe(ctx, store, m)
@@ -49,7 +59,7 @@ func (j job) restore(
 	}
 	o := kvhost.Options{Cluster: cmp.Or(j.cluster, m.Cluster), ID: j.id, Dir: j.dir,
 		Peers: strings.Split(j.peers, ","), Spread: c.Placement.Spread,
-		SplitFloor: c.Placement.Floor}
+		SplitFloor: c.Placement.Floor, Node: kv.Options{EncryptionKey: key}}
 	o.Copies = min(c.Placement.Copies, len(o.Peers))
 	if err := kvhost.Restore(ctx, o, groups...); err != nil {
 		return err
