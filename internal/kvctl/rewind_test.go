@@ -148,7 +148,7 @@ func TestATableComesBackWhileTheServiceIsStopped(t *testing.T) {
 		d.hire(n, d.staff(n, "staff", "email", "age"), "red", 2)
 		d.kvctl("backup monday", 0)
 		d.kvctl("export -out records kvtable/staff/r/", 0)
-		d.kvctl("export -out some kvtable/staff/i/age/ kvtable/staff/r/", 0)
+		d.kvctl("export -out some kvtable/staff/i/email/ kvtable/staff/r/", 0)
 		for line, status := range map[string]int{"rewind -yes -table staff monday": 4,
 			"import -raw -yes records": 0, "import -raw -yes some": 0} {
 			n = d.elsewhere()
@@ -238,7 +238,9 @@ func TestRewindGoesOnAfterABreak(t *testing.T) {
 		line := strings.Fields("rewind -yes -prefix k/ -at latest archive")
 		status := d.console(nil, &out, &out).run(ctx, line)
 		_, at, _ := strings.Cut(out.String(), "repeat the command with -at ")
-		if status != 1 || at == "" || !strings.Contains(out.String(), "trying again") {
+		words := strings.Join(strings.Fields(out.String()), " ")
+		if status != 1 || at == "" || !strings.Contains(words, "trying again") ||
+			!strings.Contains(words, "other keys 2 0 0 2") {
 			d.Fatalf("got the exit status %d, and\n%s", status, &out)
 		}
 		d.kvctl("rewind -yes -prefix k/ archive -at "+strings.TrimSpace(at), 0, "keys 1 0 0 3")
