@@ -188,3 +188,13 @@ func TestKeysOnlyReadsNoLongValue(t *testing.T) {
 		t.Errorf("the value: got %v, want damage", err)
 	}
 }
+
+// The state cache holds no receipts and cutoffs, so it cannot tell that one is absent.
+func TestSightOfACutoffKeepsTheCounts(t *testing.T) {
+	e := openTest(t, Options{})
+	commitRecords(t, e, record.NewCutoff(gapSlot, 1))
+	commitRecords(t, e, record.NewCutoff(gapSlot, 2))
+	if got := e.Stats().Hidden; got != 1 {
+		t.Errorf("got %d hidden entries, want 1", got)
+	}
+}

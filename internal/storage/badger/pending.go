@@ -256,7 +256,10 @@ func (e *Engine) Sight(slot cluster.Slot, key []byte) (lasting bool) {
 	if sh.pends.get(sh.buf) != nil || sh.pends.emptying.Load() != nil {
 		return false
 	}
-	state := e.known.Get(sh.buf)
+	var state layout.State
+	if !isSwept(sh.buf) { // the state cache would call such a key absent
+		state = e.known.Get(sh.buf)
+	}
 	if state.Kind == layout.KindUnknown {
 		if len(sh.seen) == maxSeen {
 			return false
