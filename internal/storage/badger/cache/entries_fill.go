@@ -146,7 +146,8 @@ func (f *Fill) End(complete bool, err error) {
 }
 
 // makeWhole notes that all live keys of a range have marks. Both its bounds have one. It removes
-// the edges that then lie between two whole ranges.
+// the edges that then lie between two whole ranges. It stops after maxWalk marks: a range with few
+// live keys may have any number of absent ones.
 func (c *Entries) makeWhole(r storage.Range) {
 	var edges [][]byte
 	if key, ok := bytes.CutSuffix(r.From, []byte{0}); ok { // no key lies between the two
@@ -155,7 +156,9 @@ func (c *Entries) makeWhole(r storage.Range) {
 			p.mark().setWhole(true)
 		}
 	}
-	for p, more := c.tree.floor(r.From), true; more; p, more = p.after() {
+	left := maxWalk
+	for p, more := c.tree.floor(r.From), true; more && left > 0; p, more = p.after() {
+		left--
 		m := p.mark()
 		if more = r.Has(m.key()); more {
 			m.setWhole(true)

@@ -279,3 +279,24 @@ func TestBudgetIsShared(t *testing.T) {
 		t.Errorf("got %d bytes in an idle cache, want none", b.Used()-second.c.Bytes())
 	}
 }
+
+// Commits wait for a walk. So it leaves a long range to the database, even if it finds only notes
+// of absent keys there.
+func TestWalkIsShort(t *testing.T) {
+	for _, absent := range []bool{false, true} {
+		m := newModel(t, NewBudget(0))
+		m.fill(storage.Range{}, false, Name, 1, func() {})
+		for i := range maxWalk + 1 {
+			if key := fmt.Sprint(i); absent {
+				m.read(key, Value, func() {})
+			} else {
+				m.commit(key, []byte{})
+			}
+		}
+		for _, reverse := range []bool{false, true} {
+			if m.checkWalk(storage.Range{}, reverse, Name, 2*maxWalk) {
+				t.Errorf("absent %t, reverse %t: the walk has passed all marks", absent, reverse)
+			}
+		}
+	}
+}

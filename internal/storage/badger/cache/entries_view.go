@@ -60,9 +60,12 @@ func (v *View) Get(slot cluster.Slot, key []byte, want Detail) (storage.Entry, D
 	return p.mark().entry(want), want
 }
 
+// maxWalk is the most marks that a reader passes under the lock, because commits wait meanwhile.
+const maxWalk = 1024
+
 // Walk calls f with the live entries of a range, in order and in the detail that is wanted. It
 // reports whether f has returned false, or has had them all. Otherwise rest is the part of the range
-// of which the cache knows too little.
+// of which the cache knows too little, or which lies behind maxWalk marks.
 func (v *View) Walk(
 	r storage.Range, reverse bool, want Detail, f func(storage.Entry) bool,
 ) (rest storage.Range, ended bool) {
@@ -86,11 +89,15 @@ type walk struct {
 	f      func(storage.Entry) bool
 	passed []byte // the last key that f has had
 	ended  bool   // f has returned false
+	marks  int    // that it has visited
 }
 
 // visit passes a mark of the range, and reports whether the walk goes on.
 func (w *walk) visit(m mark) bool {
+	w.marks++
 	switch d := m.detail(); {
+	case w.marks > maxWalk:
+		return false
 	case !d.lives() || record.LooksHidden(m.key()):
 		return d != Nothing && !record.LooksHidden(m.key()) || m.whole()
 	case d < w.want:
