@@ -32,12 +32,13 @@ func Unmarshal[T any](types *Types, data []byte) (T, error) {
 }
 
 // readsAlike reports whether json/v2 treats a plain type as encoding/json does. It knows more
-// options of tags, and does not know json.Number.
+// options of tags and one more method, and does not know json.Number.
 func readsAlike(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return true
+	} else if seen[t] = true; has[jsonv2.UnmarshalerFrom](t) {
+		return false
 	}
-	seen[t] = true
 	switch t.Kind() {
 	case reflect.Map:
 		return readsAlike(t.Key(), seen) && readsAlike(t.Elem(), seen)

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 type embeddedPart struct{ E int8 }
@@ -69,4 +71,14 @@ func TestUnmarshalLeavesOddTypesToEncodingJSON(t *testing.T) {
 	var types Types
 	decodesAlike[[]tagged](t, &types, []byte(`[{"A":{"X":1},"B":{"X":2},"C":3}]`))
 	decodesAlike[map[string]json.Number](t, &types, []byte(`{"a":"no number"}`))
+}
+
+// ownWay has a method that only json/v2 calls.
+type ownWay struct{ X int }
+
+func (*ownWay) UnmarshalJSONFrom(d *jsontext.Decoder) error { return d.SkipValue() }
+
+// encoding/json has written such a value without the type's methods for json/v2.
+func TestUnmarshalIgnoresMethodsForV2(t *testing.T) {
+	decodesAlike[[]ownWay](t, new(Types), []byte(`[{"X":1}]`))
 }
