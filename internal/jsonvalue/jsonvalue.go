@@ -18,13 +18,20 @@ func Marshal[T any](types *Types, v T) ([]byte, error) {
 		return nil, err
 	}
 	t := types.of(reflect.TypeFor[T]())
-	if t.plain && !bytes.Contains(data, escapedReplacement) && !bytes.Contains(data, replacement) {
+	if t.plain && !bytes.Contains(data, escapedReplacement) && !bytes.Contains(data, replacement) &&
+		!tooDeep(data) {
 		return data, nil
 	}
 	if err := check(types, v, data); err != nil {
 		return nil, err
 	}
 	return data, nil
+}
+
+// tooDeep reports whether a JSON text is nested too deeply for the decoder.
+func tooDeep(data []byte) bool {
+	return len(data) > 2*maxDepth &&
+		bytes.Count(data, []byte("["))+bytes.Count(data, []byte("{")) > maxDepth && !json.Valid(data)
 }
 
 // JSON has the character U+FFFD in place of each byte that is not UTF-8. The encoder escapes the

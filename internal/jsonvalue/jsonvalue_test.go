@@ -223,3 +223,18 @@ func BenchmarkMarshal(b *testing.B) {
 		}
 	})
 }
+
+// encoding/json encodes a value of any depth, but does not decode it.
+func TestMarshalRefusesWhatIsTooDeepToDecode(t *testing.T) {
+	type nested []nested
+	v := nested{}
+	for range maxDepth - 1 {
+		v = nested{v}
+	}
+	if _, err := Marshal(new(Types), v); err != nil {
+		t.Errorf("at the limit: %v", err)
+	}
+	if _, err := Marshal(new(Types), nested{v}); err == nil {
+		t.Error("beyond the limit: got no error")
+	}
+}
