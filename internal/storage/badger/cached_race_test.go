@@ -21,7 +21,7 @@ import (
 // A wheel is a history in which the LSN alone says what each key holds. It has two ranges of
 // wheelKeys keys, of which only the first is in one slot. In each, the log entry n sets the key
 // n%wheelKeys, and deletes the one that was set wheelLife entries before.
-const wheelKeys, wheelLife = 24, 9
+const wheelKeys, wheelLife = 10, 5
 
 var wheelRanges = [...]string{"{q}", "m/"}
 
@@ -111,6 +111,7 @@ func readWheel(t *testing.T, e *Engine, r *rand.Rand) error {
 	case "Keys":
 		err = e.Keys(t.Context(), q.Range, q.Reverse, func(key []byte) bool {
 			got = append(got, storage.Entry{Key: bytes.Clone(key), LSN: 1})
+			runtime.Gosched() // so that runs are committed during a fill
 			return true
 		})
 	}
@@ -153,7 +154,7 @@ func TestConcurrentReadsAreFreshAndOfOneMoment(t *testing.T) {
 			awaitIndex(t, e)
 			var wg sync.WaitGroup
 			var done atomic.Bool
-			for seed := range uint64(3) {
+			for seed := range uint64(4) {
 				wg.Go(func() {
 					for r := rand.New(rand.NewPCG(seed, 0)); !done.Load(); runtime.Gosched() {
 						if err := readWheel(t, e, r); err != nil {
@@ -170,7 +171,7 @@ func TestConcurrentReadsAreFreshAndOfOneMoment(t *testing.T) {
 				for int(e.Base().LSN) < n-n%2 && e.Fault() == nil { // one entry may be ahead
 					<-committed
 				}
-				if n%11 == 0 {
+				if n%3 == 0 {
 					e.entries.Clear() // or a large cache would soon need no more fills
 				}
 				if n%30 == 0 {
@@ -189,5 +190,21 @@ func TestConcurrentReadsAreFreshAndOfOneMoment(t *testing.T) {
 				t.Errorf("got %d entries, want %d", got, 2*wheelLife)
 			}
 		})
+	}
+}
+
+// The database may store a run after a read has taken some of its keys from the cache. Concurrent
+// readers seldom meet that moment.
+func TestReadNoticesThatTheDatabaseIsAhead(t *testing.T) {
+	e := openTest(t, Options{Cache: cache.NewBudget(0)})
+	commitKeys(t, e, false, "m/00", "m/01")
+	keys := []storage.Key{wheelKey("m/", 0), wheelKey("m/", 1)}
+	_, err := e.GetMany(keys[:1], 1)
+	check(t, err)
+	r := reading{e: e, c: e.cur.Load(), keys: keys, want: cache.Value, out: make([]storage.Entry, 2)}
+	head := r.fromCache()
+	commitKeys(t, e, false, "m/00", "m/01")
+	if len(r.missing) != 1 || r.fromMemory(head) {
+		t.Errorf("the read takes the keys %v from a later moment than the others", r.missing)
 	}
 }
