@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 	"unicode/utf8"
 )
 
@@ -15,6 +16,7 @@ import (
 var (
 	errChanged = errors.New("it would not come back from JSON; " +
 		"do two fields have one name, or does an embedded type encode the whole struct?")
+	errOddZone = errors.New("JSON would drop the seconds of its zone's offset; store it in UTC")
 	errNothing = errors.New("nothing of it would be stored, because it has no exported field")
 )
 
@@ -135,6 +137,10 @@ func (c comparison) compareOpaque(t *typeInfo, v, back reflect.Value) error {
 		return nil
 	} else if vanished(v, back) {
 		return errChanged
+	} else if v.Type() == reflect.TypeFor[time.Time]() && v.CanInterface() {
+		if _, offset := v.Interface().(time.Time).Zone(); offset%60 != 0 {
+			return errOddZone
+		}
 	}
 	if slices.ContainsFunc(t.fields, func(f field) bool {
 		return f.Anonymous && c.types.of(withoutPointer(f.Type)).decodes

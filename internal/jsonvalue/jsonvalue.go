@@ -19,13 +19,27 @@ func Marshal[T any](types *Types, v T) ([]byte, error) {
 	}
 	t := types.of(reflect.TypeFor[T]())
 	if t.plain && !bytes.Contains(data, escapedReplacement) && !bytes.Contains(data, replacement) &&
-		!tooDeep(data) {
+		!tooDeep(data) && !mayHaveZone(data) {
 		return data, nil
 	}
 	if err := check(types, v, data); err != nil {
 		return nil, err
 	}
 	return data, nil
+}
+
+// mayHaveZone reports whether a string in a JSON text ends like a time with an offset, as in +01:00.
+func mayHaveZone(data []byte) bool {
+	for {
+		i := bytes.IndexByte(data, ':')
+		if i < 0 {
+			return false
+		} else if i >= 3 && i+3 < len(data) && data[i+3] == '"' &&
+			(data[i-3] == '+' || data[i-3] == '-') {
+			return true
+		}
+		data = data[i+1:]
+	}
 }
 
 // tooDeep reports whether a JSON text is nested too deeply for the decoder.

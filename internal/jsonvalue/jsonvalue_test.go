@@ -130,6 +130,8 @@ func TestWhatWouldChangeIsRefused(t *testing.T) {
 	refuses(t, []stamp{{now, "ann"}}, "field By")
 	refuses(t, object{"a": &stamp{now, "ann"}}, "field By")
 	refuses(t, deepStamp{stamp{now, "ann"}}, "field By")
+	refuses(t, []time.Time{now.In(time.FixedZone("Amsterdam until 1937", 1172))}, "in UTC")
+	accepts(t, []time.Time{now.In(time.FixedZone("", 3600))})
 	refuses(t, map[time.Time]stamp{now: {now, "ann"}}, "field By")
 	refuses(t, twoCoders{Time: now}, "field Time")
 	loop := &Loop{}

@@ -14,7 +14,7 @@ import (
 // This file finds out, once for each type, how encoding/json treats it.
 
 type typeInfo struct {
-	// plain means that each value comes back, provided that its texts are UTF-8.
+	// plain means that each value comes back, if its texts are UTF-8 and its times in UTC.
 	plain bool
 	// quick means that Unmarshal may use json/v2.
 	quick bool

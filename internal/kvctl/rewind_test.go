@@ -271,7 +271,7 @@ func TestArchivesInBuckets(t *testing.T) {
 		stop()
 		for _, line := range []string{"moments", "verify", "get a -at latest -backup",
 			"rewind -prefix a -at latest", "restore -to n1 -at latest"} {
-			d.kvctl(line+" s3://b/p", 1, "go install -C kv/contrib/s3archive ./cmd/kvctl")
+			d.kvctl(line+" s3://b/p", 1, "contrib/s3archive/cmd/kvctl")
 			var out strings.Builder
 			c := d.console(strings.NewReader(""), &out, &out)
 			store := kvarchive.Dir("archive")
