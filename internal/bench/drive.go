@@ -129,13 +129,15 @@ func (d *drive) figures(
 // cannot be read. It tells two lanes apart even while others keep the machine busy.
 func cpuSeconds() float64 { return cpuSecondsOf("self") }
 
-func cpuSecondsOf(pid string) float64 {
-	b, err := os.ReadFile("/proc/" + pid + "/stat")
-	if err != nil {
-		return 0
-	}
+// procStat returns the fields of a process's file stat, from the third on, or none.
+func procStat(pid string) []string {
+	b, _ := os.ReadFile("/proc/" + pid + "/stat")
 	// The second field, the name, may hold spaces; it ends with a parenthesis.
-	f := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
+	return strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
+}
+
+func cpuSecondsOf(pid string) float64 {
+	f := procStat(pid)
 	if len(f) < 13 {
 		return 0
 	}

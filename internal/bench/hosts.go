@@ -201,9 +201,8 @@ func (t *turn) calls(h *hostWork, members []*process) (figures, error) {
 		fmt.Printf("%s had %d errors, such as: %s\n", t.store, r.Errors, r.Error)
 	}
 	f := reportFigures(r)
-	// It would be the time of a busy service, and would lack that of PostgreSQL.
-	if h.busy.goroutines == 0 && r.Calls > 0 && t.store != lanePostgres {
-		f["cpu µs/op"] = cpu * 1e6 / float64(r.Calls)
+	if h.busy.goroutines == 0 && r.Calls > 0 { // or it would be the time of a busy service
+		f["cpu µs/op"] = cpu * 1e6 / float64(r.Calls+r.Late)
 	}
 	return f, nil
 }

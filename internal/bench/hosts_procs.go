@@ -215,10 +215,22 @@ func (t *trio) byRole(ctx context.Context) (sorted []*process, err error) {
 	return sorted, err
 }
 
-// cpuSeconds is the processor time of all members together.
+// cpuSeconds is the processor time of all members together, and of the servers that they have
+// started, such as PostgreSQL.
 func (t *trio) cpuSeconds() (sum float64) {
+	children := map[string][]string{}
+	all, _ := os.ReadDir("/proc")
+	for _, e := range all {
+		if f := procStat(e.Name()); len(f) > 1 {
+			children[f[1]] = append(children[f[1]], e.Name())
+		}
+	}
+	var pids []string
 	for _, p := range t.members {
-		sum += cpuSecondsOf(strconv.Itoa(p.cmd.Process.Pid))
+		pids = append(pids, strconv.Itoa(p.cmd.Process.Pid))
+	}
+	for ; len(pids) > 0; pids = append(pids[1:], children[pids[0]]...) {
+		sum += cpuSecondsOf(pids[0])
 	}
 	return sum
 }

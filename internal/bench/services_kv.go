@@ -21,7 +21,8 @@ func openService(ctx context.Context, c member.Config, n *kv.Node) (kvService, e
 	type record = member.Record
 	t := kvtable.New("records", func(r record) kvtable.Key { return kvtable.K(r.ID) })
 	t.Unique("email", func(r record) kvtable.Key { return kvtable.K(r.Email) })
-	s := kvService{node: n, records: t, jobs: kvqueue.New[member.Job]("jobs", kvqueue.Options{})}
+	s := kvService{node: n, records: t,
+		jobs: kvqueue.New[member.Job]("jobs", kvqueue.Options{PerLane: perTenant})}
 	s.byTenant = t.Index("tenant", func(r record) kvtable.Key {
 		return kvtable.K(r.Tenant, r.Score)
 	})
@@ -41,8 +42,16 @@ func (s kvService) ListRecords(ctx context.Context, tenant, limit int) ([]member
 	return page.Items, err
 }
 
+// perTenant is how many jobs of one tenant may run at once. No peer has such a limit.
+const perTenant = 8
+
 func (s kvService) PutJob(ctx context.Context, j member.Job) error {
-	return s.node.Transact(ctx, func(tx *kv.Tx) error { return s.jobs.Put(tx, j) })
+	return s.node.Transact(ctx, func(tx *kv.Tx) error {
+		if j.Tenant > 0 {
+			return s.jobs.Put(tx, j, kvqueue.Lane(j.Tenant))
+		}
+		return s.jobs.Put(tx, j)
+	})
 }
 
 func (s kvService) StartWorkers(f func(member.Job)) error {

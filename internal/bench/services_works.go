@@ -25,6 +25,9 @@ func serviceWorks() (all []hostWork) {
 				setup: jobs, do: member.PutJobs, clients: 1, paced: true, peers: queues},
 			hostWork{name: "jobs-rate" + name, title: "put and run jobs on three hosts" + note,
 				setup: jobs, do: member.PutJobs, peers: queues},
+			hostWork{name: "jobs-lanes" + name, title: "the same in 100 lanes" + note,
+				setup: setup{size: 100, flush: flush, only: "jobs-lanes"}, do: member.PutJobs,
+				keys: 100, peers: []string{lanePostgres}, want: 1},
 			hostWork{name: "records-write" + name, setup: records, do: member.Overwrite,
 				title: "replace a record with two indexes, in one process" + note, at: atLeader,
 				peers: tables, want: 2})

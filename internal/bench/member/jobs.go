@@ -14,6 +14,8 @@ const Workers = 32
 type Job struct {
 	Put  time.Time // just before the call that commits it
 	Text string
+	// Tenant counts from 1. A store with lanes puts the job into that of its tenant.
+	Tenant int `json:",omitempty"`
 }
 
 // Queue is a Store that runs jobs.
@@ -31,6 +33,7 @@ type jobs struct {
 	mu     sync.Mutex
 	report *Report   // nil while nothing is measured
 	last   time.Time // when the latest one has started
+	late   int       // jobs that have started while nothing was measured
 }
 
 func (j *jobs) start(job Job) {
@@ -39,6 +42,8 @@ func (j *jobs) start(job Job) {
 	if j.last = time.Now(); j.report != nil {
 		j.report.Calls++
 		j.report.note(j.last.Sub(job.Put))
+	} else {
+		j.late++
 	}
 }
 
@@ -55,6 +60,14 @@ func (j *jobs) counted() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.report.Calls
+}
+
+// takeLate returns how many jobs no report has counted since its last call.
+func (j *jobs) takeLate() (late int) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	late, j.late = j.late, 0
+	return late
 }
 
 // runJobs reports the jobs that start while the clients put them, and how long each has waited. It
@@ -81,14 +94,19 @@ func (s *service) runJobs(o Order) (Report, error) {
 		last = s.jobs.measure(nil)
 	}
 	started.Took, started.Errors, started.Error = put.Took, put.Errors, put.Error
+	started.Late = s.jobs.takeLate()
 	return started, err
 }
 
 // putJob rests after each job if the order is paced, for a random time so that hosts do not fall
 // into step.
 func (c *client) putJob(ctx context.Context, o Order) error {
-	text := base64.StdEncoding.EncodeToString(c.value())
-	err := c.store.(Queue).PutJob(ctx, Job{time.Now(), text})
+	j := Job{Text: base64.StdEncoding.EncodeToString(c.value())}
+	if o.Keys > 1 {
+		j.Tenant = 1 + c.rnd.IntN(o.Keys)
+	}
+	j.Put = time.Now()
+	err := c.store.(Queue).PutJob(ctx, j)
 	if o.Paced {
 		time.Sleep(time.Duration(10+c.rnd.IntN(20)) * time.Millisecond)
 	}

@@ -128,6 +128,7 @@ type Order struct {
 type Report struct {
 	Calls, Errors int    // Calls counts only those that succeeded
 	Error         string // one of the errors
+	Late          int    // jobs that have started after Took, and are not among the Calls
 	Took          time.Duration
 	Latencies     map[time.Duration]int // of all calls, also of those that failed
 	Leads         bool
