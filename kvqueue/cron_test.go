@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 func TestCronAndEveryShareAName(t *testing.T) {
@@ -58,5 +59,28 @@ func TestCronRunsOnceAfterARollback(t *testing.T) {
 		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })
 		time.Sleep(70 * time.Second)
 		d.has(t, "60s cron")
+	})
+}
+
+// A consumer of v0.4 finds no series when its run ends, and so only deletes that run.
+func TestAChangeToCronBesideAnOldConsumerSkipsNoPeriod(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d, ctx := New[int]("q", Options{}), newDiary(), t.Context()
+		must(t, q.Repeat(ctx, n, "p", Schedule{Every: time.Second}, 0))
+		time.Sleep(time.Second)
+		run, old := list(t, n, q, Filter{})[0], rawqueue.Claim{Consumer: "old"}
+		transact(t, n, func(tx *kv.Tx) error {
+			_, err := q.store.Take(tx, old, []string{run.Cursor}, false)
+			return err
+		})
+		must(t, q.Repeat(ctx, n, "p", Schedule{Cron: "1 0 * * *"}, 0))
+		must(t, n.Delete(ctx, q.store.Key(old.Place(run.ID))))
+		time.Sleep(70 * time.Second)
+		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
+			d.note(j.Period.Format(time.TimeOnly))
+			return nil
+		})
+		time.Sleep(2 * time.Minute)
+		d.has(t, "71s 00:01:00")
 	})
 }

@@ -19,7 +19,8 @@ type Series struct {
 	Job    string          `json:"job"`            // the ID of the run
 	Period time.Time       `json:"period"`         // of that run
 	Ended  time.Time       `json:"ended,omitzero"` // the period of the run before
-	// Owed is the period whose run has made way for an extra one. It comes next, however late.
+	// Owed is a period that comes next, however late. Its run has made way for an extra one, or the
+	// end of the present run may not put it.
 	Owed time.Time `json:"owed,omitzero"`
 	// Skip is the last period whose run was cancelled before it was due, at the time Skipped.
 	Skip    time.Time `json:"skip,omitzero"`
@@ -168,6 +169,12 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 		return err
 	}
 	if run.State() == IsRunning {
+		// An older consumer may have the run. It does not see a series with Cron, so its end puts
+		// no next run. mend does that, but perhaps only after the next period has begun.
+		if s.Cron != "" && !hasMark(run.ID(), markNew) && p.Owed.IsZero() {
+			p.Ended = p.Period
+			p.Owed = p.upcoming(tx.Now())
+		}
 		return q.writeSeries(tx, p) // its end goes by the new schedule and value
 	}
 	period := p.upcoming(tx.Now())
@@ -201,8 +208,7 @@ func (q Queue) mend(tx *kv.Tx, p Series, run Job) error {
 	}
 	switch next := p.upcoming(tx.Now()); {
 	case run.State() == 0:
-		p.Owed = time.Time{}
-		return q.begin(tx, p, next)
+		return q.beginNext(tx, p)
 	case p.Period.After(next):
 		q.discard(tx, run)
 		return q.begin(tx, p, next)
@@ -249,6 +255,11 @@ func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
 	if p.Stopped {
 		return q.writeSeries(tx, p)
 	}
+	return q.beginNext(tx, p)
+}
+
+// beginNext puts the run of the period that is owed, or else of the upcoming one.
+func (q Queue) beginNext(tx *kv.Tx, p Series) error {
 	next := p.upcoming(tx.Now())
 	if !p.Owed.IsZero() {
 		next, p.Owed = earlier(p.Owed, next), time.Time{}
