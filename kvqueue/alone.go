@@ -1,8 +1,11 @@
 package kvqueue
 
 import (
+	"context"
+	"errors"
 	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
@@ -17,6 +20,22 @@ type isolation struct {
 	suspect string // the place where it waits
 	token   string // the place where it runs
 	until   time.Duration
+	checkAt time.Duration // when to look whether the suspect still waits
+}
+
+// checkSuspect forgets a suspect that has left its place: it was cancelled, or another consumer has
+// taken it. The mirror would not tell, because it does not have the jobs that wait in lanes.
+func (c *consumer) checkSuspect(ctx context.Context) error {
+	i := &c.isolation
+	if i.suspect == "" || c.age() < i.checkAt {
+		return nil
+	}
+	i.checkAt = c.age() + patrolEvery
+	_, err := c.node.Lookup(ctx, c.store.Key(i.suspect), kv.Linearizable())
+	if errors.Is(err, kv.ErrNotFound) {
+		*i, err = isolation{}, nil
+	}
+	return err
 }
 
 // isolate is dispatch while there is a suspect. It reports false if there is none.
@@ -25,11 +44,11 @@ func (c *consumer) isolate() (next time.Duration, isolates bool) {
 	switch {
 	case c.held[i.token] != nil && left > 0:
 		return left, true
-	case !c.mirror.mayWait(i.suspect):
+	case i.suspect == "":
 		*i = isolation{}
 		return never, false
 	case len(c.held) > 0 && left > 0:
-		return left, true
+		return min(left, i.checkAt-c.age()), true
 	}
 	o := order{alone: true}
 	if l := rawqueue.LaneAt(i.suspect); l != "" {

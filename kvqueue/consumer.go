@@ -25,7 +25,7 @@ const (
 )
 
 // consumer is one call of Work. Its loop owns the fields below the channels. The loop itself only
-// scans; claims, tries and renewals run in goroutines, and report through the channels.
+// reads; claims, tries and renewals run in goroutines, and report through the channels.
 type consumer struct {
 	*queue
 	node    *kv.Node
@@ -126,6 +126,8 @@ func (c *consumer) serve(ctx context.Context) error {
 			return err
 		} else if err := c.fill(ctx, &m.turns, rawqueue.Turns); err != nil {
 			return err
+		} else if err := c.checkSuspect(ctx); err != nil {
+			return err
 		}
 		if c.session == nil || c.session.isLost() {
 			c.beginSession(ctx)
@@ -206,8 +208,12 @@ func (c *consumer) beginSession(ctx context.Context) {
 
 // shutDown waits for the jobs, and gives the lease up.
 func (c *consumer) shutDown() {
+	poll := time.NewTicker(patrolEvery)
+	defer poll.Stop()
 	for c.claiming || len(c.held) > 0 {
 		select {
+		case <-poll.C:
+			c.pollCancelled()
 		case token := <-c.ended:
 			c.forget(token)
 		case result := <-c.claimed:
@@ -216,6 +222,20 @@ func (c *consumer) shutDown() {
 	}
 	if c.session != nil {
 		c.endLease()
+	}
+}
+
+// pollCancelled stands in for the watch during Options.Grace. After an error, the next call tells.
+func (c *consumer) pollCancelled() {
+	if c.tries.Err() != nil {
+		return // all tries have been told to stop
+	}
+	ctx, cancel := context.WithTimeout(c.tries, finishGrace)
+	defer cancel()
+	notices, _ := c.places(ctx, rawqueue.Cancelled)
+	for _, place := range notices {
+		c.mirror.apply(place, false)
+		c.tellCancelled(place[len(rawqueue.Cancelled):])
 	}
 }
 

@@ -251,3 +251,47 @@ func TestGrace(t *testing.T) {
 			"27s 99 context canceled")
 	})
 }
+
+func TestCancelEndsATryDuringGrace(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d := New[int]("q", Options{Grace: time.Minute}), newDiary()
+		id := add(t, n, q, 1).ID
+		ctx, stop := context.WithTimeout(t.Context(), time.Second)
+		defer stop()
+		n.Go(func(context.Context) {
+			d.note(q.Work(ctx, n, 1, func(ctx context.Context, _ *Job[int]) error {
+				<-ctx.Done()
+				d.note(context.Cause(ctx))
+				return ctx.Err()
+			}))
+		})
+		time.Sleep(3100 * time.Millisecond)
+		must(t, steer(t, n, q.Cancel, id))
+		time.Sleep(time.Second)
+		d.has(t, fmt.Sprint("3s ", ErrCancelled), "3s context deadline exceeded")
+	})
+}
+
+func TestADuplicateConflictsOnlyWithTheEndOfItsJob(t *testing.T) {
+	for _, kind := range []string{"plain", "lane"} {
+		bubble(t, func(t *testing.T, n *kv.Node) {
+			q, key := New[int]("q", Options{}), putOptions[kind]("key")
+			id := add(t, n, q, 1, key, Delay(time.Hour)).ID
+			for i, meanwhile := range []func(*kv.Tx, string) error{q.RunNow, q.Cancel} {
+				var got Added
+				runs := 0
+				transact(t, n, func(tx *kv.Tx) (err error) {
+					got, err = q.Add(tx, 2, key)
+					tx.Set([]byte("other"), nil)
+					if runs++; runs == 1 {
+						must(t, steer(t, n, meanwhile, id))
+					}
+					return err
+				})
+				if runs != i+1 || got.Duplicate != (i == 0) {
+					t.Errorf("%s, change %d: got %+v after %d runs", kind, i, got, runs)
+				}
+			}
+		})
+	}
+}

@@ -132,21 +132,6 @@ func (m *mirror) apply(place string, deleted bool) {
 	}
 }
 
-// mayWait reports whether a job may still wait at a place. Of the jobs in lanes, the mirror knows
-// only those that run.
-func (m *mirror) mayWait(place string) bool {
-	if rawqueue.LaneAt(place) == "" {
-		_, found := m.find(place)
-		return found
-	}
-	for token := range m.running {
-		if rawqueue.IDOf(token) == rawqueue.IDOf(place) {
-			return false
-		}
-	}
-	return true
-}
-
 // shareOf returns the place of a session, whose own key the watch may not have shown yet.
 func (m *mirror) shareOf(id string, workers int) share {
 	i, found := slices.BinarySearch(m.members, rawqueue.Consumers+id)

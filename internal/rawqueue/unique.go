@@ -47,7 +47,7 @@ func (q Queue) takeUnique(tx *kv.Tx, name, id string) (holder string, _ error) {
 	case u.holder == "":
 	case u.ends.IsZero():
 		// Somebody may have deleted the job by its key. Nothing would ever free this one.
-		if j, err := q.find(tx, u.holder); err != nil || j.isAlive() {
+		if alive, err := q.holderLives(tx, u.holder); err != nil || alive {
 			return u.holder, err
 		}
 	case !u.ours: // otherwise the job ends in this transaction, and puts its successor
@@ -58,6 +58,20 @@ func (q Queue) takeUnique(tx *kv.Tx, name, id string) (holder string, _ error) {
 	}
 	tx.Set(u.key, []byte(id))
 	return "", nil
+}
+
+// holderLives reports whether the job of a key waits or runs. A peek is enough to say so, because
+// the job's end writes the key, which the transaction has read. So it conflicts with no claim or
+// retry of that job.
+func (q Queue) holderLives(tx *kv.Tx, id string) (bool, error) {
+	if !isID(id) {
+		return false, nil
+	}
+	j, err := q.lookIn(tx.Peek(), tx.Peek(), id)
+	if err == nil && !j.isAlive() {
+		j, err = q.find(tx, id)
+	}
+	return j.isAlive(), err
 }
 
 // endUnique lets the key of a job that has ended expire. If remember is negative, it frees the key.
