@@ -36,6 +36,7 @@ import (
 // Transact accepts WriteVersion. Writes in several groups get the zero version, for which AtLeast
 // reads at the primary. It needs feature level 5, and fails with ErrInvalid below it.
 func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOption) error {
+	callers := ctx // other calls with it must not add to this one's waits
 	ctx, c := n.newCall(ctx, "Transact", nil)
 	defer c.recycle()
 	if err := errors.Join(c.config.apply(opts, aVersion), needFunction(f == nil)); err != nil {
@@ -45,7 +46,7 @@ func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOpt
 	var own ownError
 	v, err := n.n.Transactions.Transact(ctx, false, func(t *txn.Tx) error {
 		c.trace.runs()
-		return own.note(f(&Tx{ReadTx{t: t, trace: c.trace}}))
+		return own.note(f(&Tx{ReadTx{t: t, trace: c.trace}, callers}))
 	})
 	return own.or(err, func(err error) error {
 		_, err = c.ends(v, err)

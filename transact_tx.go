@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"context"
 	"iter"
 
 	"github.com/hessonite/kv/internal/node/request"
@@ -24,7 +25,13 @@ type ReadTx struct {
 //
 // A write copies its key and value. A key or an option that does not fit spoils the run, and
 // Transact returns the error. A write after the function has returned panics.
-type Tx struct{ ReadTx }
+type Tx struct {
+	ReadTx
+	ctx context.Context
+}
+
+// Context returns the context of the call of Transact, with its values, such as a trace.
+func (tx *Tx) Context() context.Context { return tx.ctx }
 
 // Get returns the value of a key, or ErrNotFound, as Node.Get does.
 func (tx *ReadTx) Get(key []byte) ([]byte, error) {

@@ -10,8 +10,9 @@ import (
 	"github.com/hessonite/kv"
 )
 
-// A consumer calls code of the user's besides the handler: the methods of its error, Backoff, and
-// the logger. A panic there would end a process that also holds the store, and then the next one.
+// A consumer calls code of the user's besides the handler: the methods of its error, Backoff, the
+// logger and the Tracer. A panic there would end a process that also holds the store, and then the
+// next one.
 
 // failure is what a consumer needs to know of the error of a try.
 type failure struct {

@@ -38,6 +38,8 @@ type Info[T any] struct {
 	// Lane is nil for a job without one. Texts come back as string, and integers as int64 or
 	// uint64.
 	Lane any
+	// Trace is what the queue's Tracer has made of the call that has put the job.
+	Trace string
 
 	Cursor string // for Filter.After
 }
@@ -45,7 +47,7 @@ type Info[T any] struct {
 func infoOf[T any](j rawqueue.Job) Info[T] {
 	info := Info[T]{ID: j.ID(), Data: j.Data, State: State(j.State()), Died: j.Died,
 		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule, Lane: j.Lane().Part(),
-		Cursor: j.Place}
+		Trace: j.Trace, Cursor: j.Place}
 	if info.State == Waiting {
 		info.Due = rawqueue.DueOf(j.Place)
 	}

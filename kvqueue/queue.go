@@ -44,6 +44,8 @@ type Options struct {
 	Grace time.Duration
 	// Logger receives failed tries, lost leases and errors of the store. Default: no log.
 	Logger *slog.Logger
+	// Tracer carries the trace of a call of Put to the tries of its job. Default: none.
+	Tracer Tracer
 }
 
 // Queue describes jobs whose values have type T, and are stored as JSON. It holds no jobs and
@@ -154,6 +156,7 @@ func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
 		c.Coalesce, err = *c.coalesce, checkKey("Coalesce", *c.coalesce)
 	}
 	if err == nil {
+		c.Trace = q.traceOf(tx)
 		a.ID, a.Duplicate, err = q.store.Put(tx, data, c.Order)
 	}
 	return a, err

@@ -54,12 +54,14 @@ func (q *Queue[T]) try(
 	j := &Job[T]{ID: e.ID(), Try: e.Failed + 1, Last: e.Failed+1 >= q.options.Tries,
 		Period: e.Period, queue: q.queue, token: e.Place}
 	end.err = errors.New("the job has ended its goroutine")
+	ctx, endTrace := q.beginTrace(ctx, e)
 	defer func() {
-		if end.calledDone = j.done.Load(); end.calledDone && end.err == nil {
-			end.err = errNotCommitted // if it has, settling finds no job
-		}
 		if p := recover(); p != nil {
 			end.err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+		}
+		endTrace(end.err)
+		if end.calledDone = j.done.Load(); end.calledDone && end.err == nil {
+			end.err = errNotCommitted // if it has, settling finds no job
 		}
 	}()
 	if e.Unknown {

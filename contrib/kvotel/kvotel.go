@@ -2,6 +2,8 @@
 // for database clients. The span says where the time went. docs/use/tracing.md is the guide.
 //
 //	options.Node.Trace = kvotel.Trace(otel.GetTracerProvider(), kvotel.Options{})
+//
+// With [Jobs], a job of package kvqueue continues the trace of the call that has put it.
 package kvotel
 
 import (
@@ -18,6 +20,8 @@ import (
 	"github.com/hessonite/kv"
 )
 
+const scope = "github.com/hessonite/kv/contrib/kvotel"
+
 // Options configure Trace.
 type Options struct {
 	// Namespace becomes db.namespace. Use the cluster's name if a service has several.
@@ -33,7 +37,7 @@ type Options struct {
 // Trace returns a hook for kv.Options.Trace. Each span is a child of the one in the caller's
 // context. It is made when the call has ended, with the times of the call.
 func Trace(provider trace.TracerProvider, o Options) func(context.Context, kv.Call) {
-	tracer := provider.Tracer("github.com/hessonite/kv/contrib/kvotel")
+	tracer := provider.Tracer(scope)
 	return func(ctx context.Context, c kv.Call) {
 		if !o.Orphans && !trace.SpanContextFromContext(ctx).IsValid() {
 			return

@@ -29,6 +29,8 @@ type History struct {
 	Since int64 `json:"since,omitempty"`
 	// Behind says that the job may have to wait for a twin: see twin.go.
 	Behind bool `json:"behind,omitempty"`
+	// Trace stands for the trace of the call that has put the job.
+	Trace string `json:"trace,omitempty"`
 	// Coalesce is only in jobs of the new kind, which that consumer never sees.
 	Coalesce []byte `json:"coalesce,omitempty"`
 }

@@ -15,6 +15,7 @@ type Order struct {
 	Serial uint32
 	// At most one of the keys is set.
 	Unique, Coalesce string
+	Trace            string
 }
 
 // Put adds a job, and returns its ID. If another job stands for it, Put returns that one's ID, and
@@ -27,7 +28,7 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 	} else if o.Delay <= 0 {
 		marks = markPrompt
 	}
-	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce)}, data}
+	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce), Trace: o.Trace}, data}
 	if o.Coalesce != "" || o.Lane != "" {
 		marks += markNew + o.Lane.inID()
 	}
