@@ -34,6 +34,20 @@ func queueIn(args []string) (rawqueue.Queue, error) {
 	return rawqueue.Named(args[0]), nil
 }
 
+// connectQueue connects to the cluster for a command on the queue that the first argument names.
+func (c *console) connectQueue(ctx context.Context, args []string) (d queueClient, err error) {
+	if d.queue, err = queueIn(args); err == nil {
+		d.dataClient, err = c.connectData(ctx)
+	}
+	return d, err
+}
+
+// queueClient reads and steers one queue.
+type queueClient struct {
+	*dataClient
+	queue rawqueue.Queue
+}
+
 // countKeys counts the keys with a prefix, up to limit.
 func (d *dataClient) countKeys(ctx context.Context, prefix []byte, limit int) (n int, err error) {
 	q := admin.Query{Prefixes: []admin.KeyPrefix{prefix}, Count: true, Limit: limit}
@@ -41,13 +55,22 @@ func (d *dataClient) countKeys(ctx context.Context, prefix []byte, limit int) (n
 	return n, err
 }
 
-// needQueue fails if a queue has no keys, because its name is most likely a slip.
-func (d *dataClient) needQueue(ctx context.Context, c *console, q rawqueue.Queue) error {
-	if n, err := d.countKeys(ctx, q.Key(""), 1); err != nil || n > 0 {
+// needQueue fails if the queue has no keys, because its name is most likely a slip.
+func (d queueClient) needQueue(ctx context.Context, c *console) error {
+	if n, err := d.countKeys(ctx, d.queue.Key(""), 1); err != nil || n > 0 {
 		return err
 	}
-	c.complain("there is no queue " + q.Name() + ", or it has never had a consumer and is empty; " +
+	c.complain("there is no queue " + d.queue.Name() + ", or it is empty and has no consumer; " +
 		"`kvctl queues` lists them")
+	return exitLacking
+}
+
+// lacksJobs says that jobs were not found, unless the whole queue is missing.
+func (d queueClient) lacksJobs(ctx context.Context, c *console, complaint string) error {
+	if err := d.needQueue(ctx, c); err != nil {
+		return err
+	}
+	c.complain(complaint)
 	return exitLacking
 }
 
@@ -58,8 +81,9 @@ type jobFilter struct {
 }
 
 func (jf *jobFilter) define(f *flag.FlagSet, states bool) {
-	f.StringVar(&jf.contains, "contains", "", "only jobs with `TEXT` in their value or last error")
-	f.StringVar(&jf.lane, "lane", "", "only the jobs of the lane with that `NAME`")
+	// An empty text, from a variable that was not set, must not select all jobs.
+	f.Func("contains", "only jobs with `TEXT` in their value or last error", nonEmpty(&jf.contains))
+	f.Func("lane", "only the jobs of the lane with that `NAME`", nonEmpty(&jf.lane))
 	if !states {
 		return
 	}
@@ -77,7 +101,9 @@ func (jf *jobFilter) define(f *flag.FlagSet, states bool) {
 // query asks for all jobs that the filter may select.
 func (jf jobFilter) query(q rawqueue.Queue) (query admin.Query) {
 	for _, kind := range jf.Kinds() {
-		query.Prefixes = append(query.Prefixes, q.Key(kind))
+		if jf.lane == "" || rawqueue.MayHaveLanes(kind) {
+			query.Prefixes = append(query.Prefixes, q.Key(kind))
+		}
 	}
 	return query
 }
@@ -142,22 +168,22 @@ func listingJobs(only rawqueue.State, cmd command) command {
 			} else if err != nil || found > 0 || o.dir+o.backup != "" {
 				return err
 			}
-			return explainNoJobs(ctx, c, queue, len(args) > 0, only == rawqueue.IsDead)
+			return explainNoJobs(ctx, c, args, only == rawqueue.IsDead)
 		}
 	}
 	return cmd
 }
 
 // explainNoJobs keeps an empty list from looking as if all were well.
-func explainNoJobs(ctx context.Context, c *console, q rawqueue.Queue, named, onlyDead bool) error {
-	d, err := c.connectData(ctx)
-	if err == nil && named {
-		err = d.needQueue(ctx, c, q)
+func explainNoJobs(ctx context.Context, c *console, args []string, onlyDead bool) error {
+	d, err := c.connectQueue(ctx, args)
+	if err == nil && len(args) > 0 {
+		err = d.needQueue(ctx, c)
 	}
 	if err != nil || !onlyDead {
 		return err
 	}
-	failing, err := d.countKeys(ctx, q.FailingPrefix(), 1)
+	failing, err := d.countKeys(ctx, d.queue.FailingPrefix(), 1)
 	if failing > 0 {
 		c.complain("no such job is dead, but some are failing; see `kvctl jobs list -failing`")
 	}
@@ -190,16 +216,12 @@ func showJobCommand() command {
 		about:    "The exit status is 4 if no job has the ID, as after the job is done.",
 		examples: "kvctl jobs show mails " + exampleJobID,
 		setup: only(func(ctx context.Context, c *console, args []string) error {
-			q, err := queueIn(args)
-			if err != nil {
-				return err
-			}
-			d, err := c.connectData(ctx)
+			d, err := c.connectQueue(ctx, args)
 			if err != nil {
 				return err
 			}
 			var j rawqueue.Job
-			query := admin.Query{Key: q.DeadKey(args[1])}
+			query := admin.Query{Key: d.queue.DeadKey(args[1])}
 			err = d.pages(ctx, "job", query, func(p admin.Page) error {
 				for _, e := range p.List {
 					_, j, _ = jobFilter{}.selects(e)
@@ -207,8 +229,7 @@ func showJobCommand() command {
 				return nil
 			})
 			if err == nil && j.State() == 0 {
-				c.complain("no job of " + q.Name() + " has that ID; it may be done")
-				return exitLacking
+				return d.lacksJobs(ctx, c, "no job of "+args[0]+" has that ID; it may be done")
 			} else if err == nil {
 				_, err = fmt.Fprint(c.out, jobText(j))
 			}
@@ -240,6 +261,7 @@ func jobText(j rawqueue.Job) string {
 	if line("schedule", j.Schedule); j.Schedule != "" {
 		line("period", source.FormatTime(j.Period.UnixMilli()))
 	}
+	line("trace", j.Trace)
 	line("error", j.Error)
 	line("value", string(j.Data))
 	return text.String()

@@ -19,7 +19,8 @@ func TestAnIncidentInAQueue(t *testing.T) {
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{Timeout: time.Second})
 		d.kvctl("queues", 0, "there is no queue")
-		for _, line := range []string{"jobs typo", "jobs pause typo", "jobs cancel -all typo"} {
+		for _, line := range []string{"jobs typo", "jobs pause typo", "jobs cancel -all typo",
+			"jobs show typo 1", "jobs run typo 1"} {
 			d.kvctl(line, 4, "there is no queue typo")
 		}
 		d.must(q.Repeat(d.Context(), n, "p", kvqueue.Schedule{Cron: "@yearly"}, "periodic"))
@@ -61,6 +62,10 @@ func TestAnIncidentInAQueue(t *testing.T) {
 		d.kvctl("jobs show mails "+bob[1], 0, "state waiting", "failed tries 3", "coalesce bob")
 		d.kvctl("jobs cancel -failing mails "+bob[1], 2, "need -all")
 		d.kvctl("jobs list -contains <spam>", 0, " 7 waiting ")
+		for _, unset := range []string{"-lane=", "-contains="} {
+			d.kvctl("jobs cancel -all -yes "+unset+" mails", 2, "it is empty")
+		}
+		d.prints("jobs run mails "+bob[1]+" "+bob[1], "1\n")
 		d.prints("jobs cancel -all -yes -lane 7 mails", "1\n")
 		mended.Store(true)
 		d.prints("jobs run -all -yes mails", "2\n")

@@ -47,18 +47,14 @@ func changingQueue(what admin.Action, cmd command) command {
 	cmd.name, cmd.args, cmd.min, cmd.max = "jobs "+string(what), "QUEUE", 1, 1
 	cmd.online, cmd.onKeys, cmd.examples = true, true, "kvctl "+cmd.name+" mails"
 	cmd.setup = only(func(ctx context.Context, c *console, args []string) error {
-		q, err := queueIn(args)
+		d, err := c.connectQueue(ctx, args)
 		if err != nil {
 			return err
-		}
-		d, err := c.connectData(ctx)
-		if err != nil {
-			return err
-		} else if err := d.needQueue(ctx, c, q); err != nil {
+		} else if err := d.needQueue(ctx, c); err != nil {
 			return err
 		}
 		w := admin.Write{Action: what}
-		w.Add(admin.Entry{Key: q.Key(rawqueue.Paused)})
+		w.Add(admin.Entry{Key: d.queue.Key(rawqueue.Paused)})
 		_, err = d.write(ctx, w)
 		return err
 	})
@@ -81,10 +77,7 @@ func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
 		var jf jobFilter
 		jf.define(f, only != rawqueue.IsDead)
 		return func(ctx context.Context, c *console, args []string) error {
-			q, err := queueIn(args)
 			switch {
-			case err != nil:
-				return err
 			case *all == (len(args) > 1):
 				return usagef("give either IDs or -all")
 			case !*all && jf != jobFilter{}:
@@ -92,26 +85,19 @@ func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
 			case only != 0 && jf.State != 0 && jf.State != only:
 				return usagef("%s takes only a %s", cmd.name, jobs)
 			}
-			d, err := c.connectData(ctx)
+			d, err := c.connectQueue(ctx, args)
 			if err != nil {
 				return err
 			} else if jf.State = max(jf.State, only); *all {
-				return d.changeAllJobs(ctx, c, q, what, jf)
+				return d.changeAllJobs(ctx, c, what, jf)
 			}
-			w := admin.Write{Action: what}
-			for _, id := range args[1:] {
-				w.Add(admin.Entry{Key: q.DeadKey(id)})
+			ids := distinct(args[1:])
+			done, err := d.changeJobs(ctx, c, what, ids)
+			if err == nil && done < len(ids) {
+				return d.lacksJobs(ctx, c,
+					fmt.Sprintf("IDs that no %s of %s has: %d", jobs, args[0], len(ids)-done))
 			}
-			o, err := d.write(ctx, w)
-			if err != nil {
-				return err
-			}
-			if fmt.Fprintln(c.out, o.Done); o.Done < len(w.List) {
-				c.complain(fmt.Sprintf("IDs that no %s of %s has: %d", jobs, q.Name(),
-					len(w.List)-o.Done))
-				return exitLacking
-			}
-			return nil
+			return err
 		}
 	}
 	return cmd
@@ -119,12 +105,14 @@ func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
 
 // changeAllJobs changes exactly the jobs whose number the operator has agreed to. A second scan
 // would also find those that were put meanwhile, or that have failed again.
-func (d *dataClient) changeAllJobs(
-	ctx context.Context, c *console, q rawqueue.Queue, what admin.Action, jf jobFilter,
+func (d queueClient) changeAllJobs(
+	ctx context.Context, c *console, what admin.Action, jf jobFilter,
 ) error {
 	var ids []string
-	query := jf.query(q)
-	query.KeysOnly = jf == jobFilter{Filter: rawqueue.Filter{State: rawqueue.IsDead}}
+	query := jf.query(d.queue)
+	// Only its value tells a periodic run, but that is neither dead nor in a lane.
+	query.KeysOnly = jf.contains == "" && !jf.Failing &&
+		(jf.State == rawqueue.IsDead || jf.lane != "")
 	err := d.pages(ctx, "read", query, func(p admin.Page) error {
 		for _, e := range p.List {
 			if _, j, ok := jf.selects(e); ok && !j.IsRoutine() {
@@ -136,30 +124,40 @@ func (d *dataClient) changeAllJobs(
 	if err != nil {
 		return err
 	}
-	slices.Sort(ids)
 	jobs := "Jobs"
-	if ids = slices.Compact(ids); jf.State == rawqueue.IsDead {
+	if ids = distinct(ids); jf.State == rawqueue.IsDead {
 		jobs = "Dead jobs"
 	}
 	if len(ids) == 0 {
-		err = d.needQueue(ctx, c, q)
+		err = d.needQueue(ctx, c)
 	} else {
 		err = c.confirm(ctx, fmt.Sprintf("%s to %s: %d.", jobs, what, len(ids)))
 	}
-	done := 0
+	if err == nil {
+		_, err = d.changeJobs(ctx, c, what, ids)
+	}
+	return err
+}
+
+func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }
+
+// changeJobs changes the jobs with some IDs, and prints how many it has found.
+func (d queueClient) changeJobs(
+	ctx context.Context, c *console, what admin.Action, ids []string,
+) (done int, err error) {
 	for len(ids) > 0 && err == nil {
 		w := admin.Write{Action: what}
 		for full := false; len(ids) > 0 && !full; ids = ids[1:] {
-			full = w.Add(admin.Entry{Key: q.DeadKey(ids[0])})
+			full = w.Add(admin.Entry{Key: d.queue.DeadKey(ids[0])})
 		}
 		var o admin.Outcome
 		o, err = d.write(ctx, w)
 		done += o.Done
 	}
 	if err != nil && done > 0 {
-		return fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err, done)
+		err = fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err, done)
 	} else if err == nil {
 		_, err = fmt.Fprintln(c.out, done)
 	}
-	return err
+	return done, err
 }

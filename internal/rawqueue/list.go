@@ -47,6 +47,11 @@ func (f Filter) Kinds() (found []string) {
 	return found
 }
 
+// MayHaveLanes reports whether jobs with a lane can be in one of the Kinds of a Filter without one.
+func MayHaveLanes(kind string) bool {
+	return kind == newDead || kind == laneWaiting || kind == laneRunning
+}
+
 // Accepts reports whether the filter selects a job of its Kinds.
 func (f Filter) Accepts(j Job) bool {
 	return (!f.Failing || j.Failed > 0) && (f.Lane == "" || f.Lane == j.Lane())
