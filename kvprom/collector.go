@@ -2,6 +2,7 @@ package kvprom
 
 import (
 	"maps"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -17,6 +18,8 @@ type Collector struct {
 	requests func() []kv.RequestStats
 	voters   cluster.QuorumReporter      // nil: voters are not shown
 	descs    map[string]*prometheus.Desc // by name
+	labels   prometheus.Labels           // of all metrics
+	queuesOf *kv.Node                    // nil: queues are not shown
 }
 
 var _ prometheus.Collector = (*Collector)(nil)
@@ -32,15 +35,24 @@ func (l withLabels) apply(c *config) { maps.Copy(c.labels, l) }
 
 // WithLabels adds constant labels to every metric of the collector, such as the name of the
 // cluster. All collectors of a registry need the same label names. The label node cannot be
-// changed. If labels contains another name that the collector uses (state, replica, …), the
+// changed. If labels contains another name that the collector uses (state, queue, …), the
 // registry refuses the collector.
 func WithLabels(labels prometheus.Labels) Option { return withLabels(maps.Clone(labels)) }
 
 // New returns a collector of a node's metrics, to be registered with a prometheus.Registerer. Use
 // one collector per node and registry. A registry refuses a second one, like any duplicate.
 //
-// From now on the node counts its requests.
+// From now on the node counts its requests. The collector also shows the cluster's job queues.
 func New(node *kv.Node, opts ...Option) *Collector {
+	c := collectorOf(node, opts)
+	if made := queueCollectorsOf(node); !made.named.Load() {
+		made.finding.Store(true)
+		c.showQueues(node)
+	}
+	return c
+}
+
+func collectorOf(node *kv.Node, opts []Option) *Collector {
 	c := newCollector(node.Status, opts)
 	c.view, c.requests = node.View, node.Requests
 	c.voters, _ = node.Coordinator().(cluster.QuorumReporter)
@@ -59,11 +71,21 @@ func newCollector(status func() kv.Status, opts []Option) *Collector {
 		view:     func() cluster.View { return cluster.View{} },
 		requests: func() []kv.RequestStats { return nil },
 		descs:    map[string]*prometheus.Desc{},
+		labels:   conf.labels,
 	}
-	for _, d := range Definitions() {
-		c.descs[d.Name] = prometheus.NewDesc(d.Name, d.Help, d.Labels, conf.labels)
-	}
+	c.define(Definitions())
 	return c
+}
+
+func (c *Collector) showQueues(node *kv.Node) {
+	c.define(QueueDefinitions())
+	c.queuesOf = node
+}
+
+func (c *Collector) define(metrics []Definition) {
+	for _, d := range metrics {
+		c.descs[d.Name] = prometheus.NewDesc(d.Name, d.Help, d.Labels, c.labels)
+	}
 }
 
 // Describe implements prometheus.Collector. It sends the description of every metric that Collect
@@ -74,14 +96,20 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. It asks the voters, and waits five seconds at most.
+// Collect implements prometheus.Collector. It asks the voters and reads the job queues, and waits
+// five seconds at most.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
-	c.collectNode(ch)
+	s := c.collectNode(ch)
+	var queues sync.WaitGroup
+	defer queues.Wait()
+	if n := c.queuesOf; n != nil && !queueCollectorsOf(n).named.Load() && mayFindQueues(n, s) {
+		queues.Go(func() { c.findQueues(ch) })
+	}
 	c.collectVoters(ch)
 }
 
-// collectNode sends what the node knows without asking anybody.
-func (c *Collector) collectNode(ch chan<- prometheus.Metric) {
+// collectNode sends what the node knows without asking anybody, and returns its status.
+func (c *Collector) collectNode(ch chan<- prometheus.Metric) *kv.Status {
 	s := c.status()
 	for _, f := range families {
 		f.collect(&s, c.to(ch, f.Definition))
@@ -92,6 +120,7 @@ func (c *Collector) collectNode(ch chan<- prometheus.Metric) {
 		}
 	}
 	c.collectRequests(ch)
+	return &s
 }
 
 // to returns the function that sends the values of a gauge or a counter.

@@ -31,8 +31,8 @@ type Definition struct {
 	Only   string   // when the metric is shown; empty: always
 }
 
-// Definitions returns all metrics of a Collector, ordered by topic. The slices belong to the
-// caller.
+// Definitions returns all metrics of a Collector but the QueueDefinitions, ordered by topic. The
+// slices belong to the caller.
 func Definitions() []Definition {
 	out := []Definition{requestsTotal, requestErrors, requestDuration}
 	for _, f := range families {

@@ -5,9 +5,10 @@
 // It is a module of its own, so that only services that use Prometheus compile it.
 //
 // A [Collector] stores nothing. Each scrape takes one [kv.Node.Status] and one [kv.Node.Requests],
-// and asks the voters. It costs the same however many entries the node holds. There is nothing to
-// close, and no goroutine. A node that is closed is shown as closed, as long as its Collector is
-// registered. All nodes of a process go into one registry. The label node tells them apart.
+// asks the voters, and counts the jobs of each queue, up to 100,000 in each state. Apart from that,
+// it costs the same however many entries the node holds. There is nothing to close, and no
+// goroutine outlasts a scrape. A node that is closed is shown as closed, as long as its Collector
+// is registered. All nodes of a process go into one registry. The label node tells them apart.
 //
 // # Names
 //

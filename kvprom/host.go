@@ -3,6 +3,7 @@ package kvprom
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -29,11 +30,20 @@ func (*hostCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c *hostCollector) Collect(ch chan<- prometheus.Metric) {
-	var first *Collector
+	var first, finder *Collector
+	named := false
 	for _, n := range c.nodes() {
-		one := New(n, c.opts...)
-		one.collectNode(ch)
-		first = cmp.Or(first, one)
+		one := collectorOf(n, c.opts)
+		if s := one.collectNode(ch); finder == nil && mayFindQueues(n, s) {
+			finder = one
+			one.showQueues(n)
+		}
+		first, named = cmp.Or(first, one), named || queueCollectorsOf(n).named.Load()
+	}
+	var queues sync.WaitGroup
+	defer queues.Wait()
+	if finder != nil && !named {
+		queues.Go(func() { finder.findQueues(ch) })
 	}
 	if first != nil {
 		first.collectVoters(ch) // the nodes of a host share its coordinator

@@ -49,6 +49,10 @@ var incidents = map[string]struct {
 	"two-clocks":   {twoClocks, "ClocksDisagree"},
 	"last-week":    {certificateFor(7 * 24 * time.Hour), "CertificateExpiresSoon"},
 	"last-hour":    {certificateFor(time.Hour), "CertificateExpires"},
+	"failing-job":  {failingJob, "JobsFail"},
+	"hanging-job":  {hangingJob, "JobsOverdue"},
+	"paused-queue": {pausedQueue, "QueuePaused"},
+	"no-consumer":  {noConsumer, "QueueUnserved"},
 	"maintenance":  {maintenance, ""},
 	"hosts":        {hostsGrow, "CopiesLacking"},
 }

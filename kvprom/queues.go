@@ -2,11 +2,14 @@ package kvprom
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/kvqueue"
 )
 
@@ -16,21 +19,35 @@ type Queue interface {
 	Stats(context.Context, *kv.Node) (kvqueue.Stats, error)
 }
 
-// queueTimeout bounds a scrape of all queues of a collector.
-const queueTimeout = 4 * time.Second
+const (
+	// queueTimeout bounds a scrape of all queues of a collector.
+	queueTimeout = 4 * time.Second
+	// findTimeout keeps a store that does not answer from holding up the metrics that tell why.
+	findTimeout = time.Second
+)
 
-// NewQueues returns a collector of job queues. Their figures are those of the whole cluster, so
-// every host that registers it shows the same: aggregate them with max, not with sum.
+// queueCollectors tells which collectors were made for a node. A registry refuses two that describe
+// or show the same metric, and programs register both New and NewQueues.
+type queueCollectors struct {
+	finding atomic.Bool // one of New describes the metrics of queues
+	named   atomic.Bool // there is one of NewQueues
+}
+
+func queueCollectorsOf(n *kv.Node) *queueCollectors { return hook.Attached[queueCollectors](n) }
+
+// NewQueues returns a collector of exactly these job queues. Most programs do not need it, because
+// New and NewHost find all queues. Once NewQueues was called for a node, they leave queues to it.
 //
-// Each scrape asks the store, for four seconds at most, and counts the jobs. If that fails,
-// hessonite_queue_up is 0 and the queue's other metrics are left out.
+// The figures are those of the whole cluster, so every host shows the same: aggregate them with
+// max, not with sum. Each scrape asks the store, for four seconds at most, and counts the jobs. If
+// that fails, hessonite_queue_up is 0 and the queue's other metrics are left out.
 func NewQueues(n *kv.Node, queues ...Queue) prometheus.Collector {
 	c := &queueCollector{node: n, queues: queues, Collector: Collector{
-		descs: map[string]*prometheus.Desc{}}}
-	for _, d := range QueueDefinitions() {
-		c.descs[d.Name] = prometheus.NewDesc(d.Name, d.Help, d.Labels,
-			prometheus.Labels{"node": n.Status().ID})
-	}
+		descs: map[string]*prometheus.Desc{}, labels: prometheus.Labels{"node": n.Status().ID}}}
+	c.define(QueueDefinitions())
+	made := queueCollectorsOf(n)
+	made.named.Store(true)
+	c.described = made.finding.Load()
 	return c
 }
 
@@ -38,9 +55,48 @@ type queueCollector struct {
 	Collector // for its descriptions
 	node      *kv.Node
 	queues    []Queue
+	described bool // by the node's Collector
 }
 
-// QueueDefinitions returns all metrics of NewQueues. The slices belong to the caller.
+// Describe implements prometheus.Collector.
+func (c *queueCollector) Describe(ch chan<- *prometheus.Desc) {
+	if c.described { // a registry still needs a description to know this collector by
+		ch <- prometheus.NewDesc("hessonite_named_queues", "Never shown.", nil, c.labels)
+	} else {
+		c.Collector.Describe(ch)
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c *queueCollector) Collect(ch chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), queueTimeout)
+	defer cancel()
+	c.collectQueues(ctx, ch, c.node, c.queues)
+}
+
+// mayFindQueues reports whether a node should look for queues. The scan would make a store in
+// memory keep a key index, so there only a node looks on which a consumer has run.
+func mayFindQueues(n *kv.Node, s *kv.Status) bool {
+	cheap := onDisk(s) && s.CanRead && s.Index.State == kv.IndexReady
+	return (cheap || rawqueue.UseOf(n).Load()) && n.View().Unowned().IsEmpty()
+}
+
+// findQueues sends the metrics of all queues that it finds in time.
+func (c *Collector) findQueues(ch chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), queueTimeout)
+	defer cancel()
+	finding, cancel := context.WithTimeout(ctx, findTimeout)
+	defer cancel()
+	var queues []Queue
+	for name, err := range kvqueue.Names(c.queuesOf.Reader(finding)) {
+		if err == nil {
+			queues = append(queues, kvqueue.New[any](name, kvqueue.Options{}))
+		}
+	}
+	c.collectQueues(ctx, ch, c.queuesOf, queues)
+}
+
+// QueueDefinitions returns the metrics of job queues. The slices belong to the caller.
 func QueueDefinitions() []Definition {
 	const topic, known = "Job queues", "if the queue could be read"
 	return []Definition{
@@ -65,18 +121,17 @@ func QueueDefinitions() []Definition {
 	}
 }
 
-// Collect implements prometheus.Collector.
-func (c *queueCollector) Collect(ch chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), queueTimeout)
-	defer cancel()
+func (c *Collector) collectQueues(
+	ctx context.Context, ch chan<- prometheus.Metric, n *kv.Node, queues []Queue,
+) {
 	var to []put
 	for _, d := range QueueDefinitions() {
 		to = append(to, c.to(ch, d))
 	}
 	up, jobs, oldest, consumers, failed, lost := to[0], to[1], to[2], to[3], to[4], to[5]
 	failing, overdue, paused := to[6], to[7], to[8]
-	for _, q := range c.queues {
-		s, err := q.Stats(ctx, c.node)
+	for _, q := range queues {
+		s, err := q.Stats(ctx, n)
 		if up(bit(err == nil), q.Name()); err != nil {
 			continue
 		}

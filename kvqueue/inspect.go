@@ -7,7 +7,20 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
+
+// Names yields the names of the queues that have keys in the store, with one short scan for each.
+// An error is the last thing that it yields.
+func Names(r kv.Reader) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for q, err := range rawqueue.All(r) {
+			if !yield(q.Name(), err) {
+				return
+			}
+		}
+	}
+}
 
 // Stats describe a queue in the whole cluster.
 type Stats struct {

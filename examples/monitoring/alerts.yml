@@ -466,6 +466,56 @@ groups:
             Files were lost or damaged, or a check, a drill, a merge or the removal of old cuts
             fails. `kvctl status` says which. Look at the archive's store.
 
+      # Every host shows the same figures of a queue.
+      - alert: HessoniteJobsFail
+        expr: max by (job, queue) (hessonite_queue_failing_jobs) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The queue {{ $labels.queue }} has jobs that keep failing: {{ $value }}.'
+          description: >-
+            `kvctl jobs list -failing QUEUE` shows their errors. `kvctl jobs pause QUEUE` keeps them
+            from using up their tries. After the repair, resume the queue, and run them with
+            `kvctl jobs run -all -failing QUEUE`.
+
+      - alert: HessoniteJobsOverdue
+        expr: max by (job, queue) (hessonite_queue_overdue_jobs) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The queue {{ $labels.queue }} has jobs that run past its Timeout: {{ $value }}.'
+          description: >-
+            A handler ignores its context, and keeps a worker.
+            `kvctl jobs list -state running QUEUE` shows the jobs. Restart the host that names such
+            a job in its log.
+
+      - alert: HessoniteQueuePaused
+        expr: max by (job, queue) (hessonite_queue_paused) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The queue {{ $labels.queue }} is paused, so none of its jobs starts.
+          description: If its jobs may run again, end the pause with `kvctl jobs resume QUEUE`.
+
+      - alert: HessoniteQueueUnserved
+        expr: >-
+          max by (job, queue) (hessonite_queue_oldest_due_seconds) > 0
+          and max by (job, queue) (hessonite_queue_consumers) == 0
+          and max by (job, queue) (hessonite_queue_paused) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The queue {{ $labels.queue }} has no consumer, and a job has been due for
+            {{ $value | humanizeDuration }}.
+          description: >-
+            See that a host calls Work on it. `kvctl jobs list -limit 10 QUEUE` shows what waits. If
+            the queue is no longer used, remove its jobs with `kvctl jobs cancel -all QUEUE`.
+
       - alert: HessoniteExpiryLag
         expr: hessonite_expiry_lag_seconds > 300 and hessonite_can_write == 1
         for: 10m

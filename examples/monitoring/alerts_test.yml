@@ -500,3 +500,58 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 5m
         exp_samples: []
+
+  # Two hosts show jobs that fail for 20 minutes, and one that hangs for ten. A few retries do not
+  # count.
+  - interval: 1m
+    input_series:
+      - {series: 'hessonite_queue_failing_jobs{node="a", queue="mails"}', values: '24x20 0x10'}
+      - {series: 'hessonite_queue_failing_jobs{node="b", queue="mails"}', values: '24x20 0x10'}
+      - {series: 'hessonite_queue_failing_jobs{node="a", queue="flaky"}', values: '1x9 0 2x9 0x10'}
+      - {series: 'hessonite_queue_overdue_jobs{node="a", queue="pdfs"}', values: '1x10 0x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="HessoniteJobsOverdue", queue="pdfs"}', value: 1}
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="HessoniteJobsFail", queue="mails"}', value: 1}
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 22m
+        exp_samples: []
+
+  # Jobs are due without a consumer. That is no fault in a paused queue, nor if none is due.
+  - interval: 1m
+    input_series:
+      - {series: 'hessonite_queue_oldest_due_seconds{node="a", queue="mails"}', values: '60+60x70'}
+      - {series: 'hessonite_queue_consumers{node="a", queue="mails"}', values: '0x10 1x60'}
+      - {series: 'hessonite_queue_paused{node="a", queue="mails"}', values: '0x70'}
+      - {series: 'hessonite_queue_oldest_due_seconds{node="a", queue="held"}', values: '60+60x70'}
+      - {series: 'hessonite_queue_consumers{node="a", queue="held"}', values: '0x70'}
+      - {series: 'hessonite_queue_paused{node="a", queue="held"}', values: '1x65 0x5'}
+      - {series: 'hessonite_queue_oldest_due_seconds{node="a", queue="empty"}', values: '0x70'}
+      - {series: 'hessonite_queue_consumers{node="a", queue="empty"}', values: '0x70'}
+      - {series: 'hessonite_queue_paused{node="a", queue="empty"}', values: '0x70'}
+    promql_expr_test:
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: []
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="HessoniteQueueUnserved", queue="mails"}', value: 1}
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 59m
+        exp_samples: []
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 61m
+        exp_samples:
+          - {labels: '{alertname="HessoniteQueuePaused", queue="held"}', value: 1}
+      - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
+        eval_time: 67m
+        exp_samples: []
