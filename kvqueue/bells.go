@@ -27,13 +27,16 @@ const (
 // ring all the time starve no other. It does no I/O. Its times are ages of the consumer.
 type bells struct {
 	byPlace map[string]*bell
-	line    []*bell // without those that are being answered
+	line    []*bell // without those that are being answered, or are parked
+	// turns has the turns that the watch has shown, by the place of their lanes' bells.
+	turns map[string]string
 }
 
 type bell struct {
 	place   string
 	hash    uint32
 	gone    bool
+	parked  bool          // while its lane is in line, because an answer would change nothing
 	wasSeen bool          // within the window
 	from    time.Duration // when its owner may answer it
 }
@@ -42,6 +45,23 @@ func (bs *bells) add(place string) {
 	if bs.byPlace[place] == nil {
 		b := &bell{place: place, hash: crc32.ChecksumIEEE([]byte(place))}
 		bs.byPlace[place], bs.line = b, append(bs.line, b)
+	}
+	bs.unpark(place)
+}
+
+func (bs *bells) unpark(place string) {
+	if b := bs.byPlace[place]; b != nil && b.parked {
+		b.parked, b.wasSeen, bs.line = false, false, append(bs.line, b)
+	}
+}
+
+// noteTurn learns that a turn was set or deleted.
+func (bs *bells) noteTurn(turn string, deleted bool) {
+	if place := rawqueue.Bells + string(rawqueue.LaneAt(turn)); !deleted {
+		bs.turns[place] = turn
+	} else if bs.turns[place] == turn {
+		delete(bs.turns, place)
+		bs.unpark(place)
 	}
 }
 
@@ -119,6 +139,10 @@ func (c *consumer) answerBells(ctx context.Context) time.Duration {
 	chosen, next := c.mirror.bells.choose(c.mirror.shareOf(c.session.id, c.workers),
 		maxAnswers-c.answering, c.age())
 	for _, b := range chosen {
+		if c.rules().KeepsPlace(c.mirror.bells.turns[b.place]) {
+			b.parked, next = true, 0
+			continue
+		}
 		c.answering++
 		// The mirror shows a new turn late, so only one answer at a time may use the reserve.
 		urgent := c.urgent == nil && !c.mirror.turns.hasPrompt(urgentTurns)

@@ -15,6 +15,9 @@ import (
 // maxBatch is how many of the largest jobs fit into the answer to one GetMany.
 const maxBatch = kv.MaxValueSize/MaxJobSize - 4
 
+// maxHelping limits consumer.helping, and so how much longer it makes a round of the lanes.
+const maxHelping = 8
+
 // order says what to claim.
 type order struct {
 	jobs   []*waiter
@@ -38,6 +41,7 @@ type claimResult struct {
 	taken   []rawqueue.Job
 	left    []*waiter // the jobs and turns of the order that may still wait
 	suspect string    // the place of a job that must run alone
+	long    int       // how many of the visited lanes have further jobs to start
 }
 
 // dispatch begins a claim, if workers are free and jobs are due. It returns how soon to look again,
@@ -68,8 +72,9 @@ func (c *consumer) choose(free int) (o order, next time.Duration) {
 	if c.plainTurn.After(now.wall) { // the time has stepped back
 		c.plainTurn = now.wall
 	}
-	o.turns, next = m.turns.choose(s, free, now)
-	if len(o.turns) < free || c.plainTurn.Before(o.turns[0].due) {
+	lanes := max(1, free/c.helping)
+	o.turns, next = m.turns.choose(s, lanes, now)
+	if len(o.turns) < lanes || c.plainTurn.Before(o.turns[0].due) {
 		jobs, soon := m.choose(s, max(1, free/(len(o.turns)+1)), now)
 		if o.jobs, next = jobs, min(next, soon); len(jobs) > 0 {
 			c.plainTurn, free = now.wall, free-len(jobs)
@@ -145,6 +150,8 @@ func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) claimResult 
 		r.taken, r.suspect = append(r.taken, t.Jobs...), cmp.Or(r.suspect, t.Suspect)
 		if i < len(o.turns) && errs[i] != nil {
 			r.left = append(r.left, o.turns[i])
+		} else if t.More {
+			r.long++
 		}
 	}
 	if err := cmp.Or(errs...); err != nil && len(r.taken) == 0 {
@@ -159,6 +166,11 @@ func (c *consumer) start(r claimResult) {
 	giveBack(r.left)
 	r.session.release(r.size() - len(r.taken))
 	c.noteSuspects(r)
+	if 2*r.long > len(r.visits) {
+		c.helping = min(2*c.helping, maxHelping)
+	} else {
+		c.helping = max(c.helping/2, 1)
+	}
 	for _, job := range r.taken {
 		ctx, cancel := context.WithCancelCause(r.session.jobs)
 		c.held[job.Place] = &held{r.session, cancel}

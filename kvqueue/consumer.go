@@ -51,6 +51,9 @@ type consumer struct {
 	answering int       // bells
 	urgent    *bell     // the one of those that may use the reserve of a full store
 	plainTurn time.Time // when jobs without a lane were last claimed
+	// helping is how many free workers a visit should get. A visit costs far more than a job, so
+	// this grows while the lanes are long. Slow jobs free their workers one by one anyway.
+	helping   int
 	rescuing  bool
 	patrolAt  time.Duration // an age
 	healer    healer
@@ -70,7 +73,7 @@ func newConsumer(
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
 		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
 		healed: make(chan error, 1), answered: make(chan answered, maxAnswers),
-		age: clock.Start().Elapsed, healer: newHealer()}
+		age: clock.Start().Elapsed, healer: newHealer(), helping: 1}
 }
 
 func (c *consumer) run(ctx context.Context) error {

@@ -240,3 +240,44 @@ func TestVisitsOutOfTurnKeepPerLane(t *testing.T) {
 		}
 	})
 }
+
+func TestACancelledSuspectDoesNotIdleItsConsumer(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d := New[string]("q", Options{}), newDiary()
+		put(t, n, q, "long")
+		id := add(t, n, q, "suspect", Lane("a"), Delay(time.Second)).ID
+		put(t, n, q, "next", Delay(2*time.Second))
+		place := list(t, n, q, Filter{Lane: "a"})[0].Cursor
+		must(t, n.Set(t.Context(), q.store.Key(place), []byte(`1 {"lost":2} "suspect"`)))
+		work(n, q, 8, func(ctx context.Context, j *Job[string]) error {
+			d.note(j.Value)
+			<-ctx.Done()
+			return nil
+		})
+		time.Sleep(3100 * time.Millisecond)
+		must(t, steer(t, n, q.Cancel, id))
+		time.Sleep(time.Second)
+		d.has(t, "0s long", "3s next")
+	})
+}
+
+func TestLongLanesCostLittleMoreThanTheEndsOfTheirJobs(t *testing.T) {
+	testsize.Slow(t)
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		const jobs = 1280
+		q := New[int]("q", Options{PerLane: 32})
+		putMany(t, n, q, jobs, func(i int) any { return i % 40 })
+		var done atomic.Int64
+		before := n.Status().Transactions.Calls
+		work(n, q, 32, func(context.Context, *Job[int]) error {
+			time.Sleep(10 * time.Millisecond)
+			done.Add(1)
+			return nil
+		})
+		within(t, time.Minute, "all jobs", func() bool { return done.Load() == jobs })
+		perJob := float64(n.Status().Transactions.Calls-before) / jobs
+		if t.Log(perJob, "transactions for a job"); perJob > 2 {
+			t.Error("want at most 2")
+		}
+	})
+}

@@ -36,7 +36,8 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 		return nil, err
 	}
 	m := &mirror{running: map[string]time.Time{}, cancelled: map[string]bool{},
-		bells: bells{byPlace: map[string]*bell{}}, events: make(chan kv.Event, headSize)}
+		bells:  bells{byPlace: map[string]*bell{}, turns: map[string]string{}},
+		events: make(chan kv.Event, headSize)}
 	for _, kind := range append(rawqueue.Filter{State: rawqueue.IsRunning}.Kinds(),
 		rawqueue.Consumers, rawqueue.Cancelled, rawqueue.Paused, rawqueue.Bells) {
 		places, err := c.places(ctx, kind)
@@ -111,8 +112,10 @@ func (m *mirror) apply(place string, deleted bool) {
 		m.running[place] = time.Now()
 	case strings.HasPrefix(place, rawqueue.Turns) && deleted:
 		m.turns.remove(place)
+		m.bells.noteTurn(place, true)
 	case strings.HasPrefix(place, rawqueue.Turns):
 		m.turns.add(place)
+		m.bells.noteTurn(place, false)
 	case strings.HasPrefix(place, rawqueue.Bells) && deleted:
 		m.bells.remove(place)
 	case strings.HasPrefix(place, rawqueue.Bells):

@@ -105,7 +105,7 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 	for {
 		var err error
 		if o.Verdict == rawqueue.Finished && job.EndsSimply() {
-			err = c.node.Delete(ctx, c.store.Key(job.Place)) // no other claim has this key
+			err = c.store.EndSimply(ctx, c.node, job)
 		} else {
 			err = c.node.Transact(ctx, func(tx *kv.Tx) error { return c.settle(tx, job.Place, o) })
 		}

@@ -15,6 +15,7 @@ type Taken struct {
 	// Handled counts the places, from the first on, at which no job waits any more.
 	Handled int
 	Suspect string // the place of a job at which the claim has stopped, because it must run alone
+	More    bool   // the visited lane has further jobs to start
 
 	bytes int
 }

@@ -1,6 +1,7 @@
 package rawqueue
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -92,9 +93,17 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 	return true, nil
 }
 
-// EndsSimply reports whether deleting the key of a running job is all that Finished needs.
+// EndsSimply reports whether EndSimply does all that Finished needs for a running job.
 func (j Job) EndsSimply() bool {
-	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule)+len(j.Lane()) == 0
+	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule) == 0
+}
+
+// EndSimply removes a running job without reading it. No other claim has its key.
+func (q Queue) EndSimply(ctx context.Context, n *kv.Node, j Job) error {
+	if j.Lane() == "" {
+		return n.Delete(ctx, q.Key(j.Place))
+	}
+	return n.Transact(ctx, func(tx *kv.Tx) error { q.remove(tx, j); return nil })
 }
 
 // end does what follows from the end of a job, done, dead or cancelled.

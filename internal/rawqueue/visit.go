@@ -14,7 +14,7 @@ import (
 //
 // Whatever may give a lane a job to start rings its bell, and touches neither the head nor the
 // turn. So producers and endings conflict with nobody. Consumers answer the bell, and visit the
-// lane when its turn has come. Both read and write the head, so they happen one after the other.
+// lane when its turn has come. Both read the head and change it, so they go one after the other.
 // They only peek at the jobs and the seats: what they miss has rung the bell.
 
 func (q Queue) ring(tx *kv.Tx, l Lane, s space) { tx.Add(q.Key(Bells+string(l)), 1, s...) }
@@ -25,6 +25,13 @@ type Rules struct {
 	PerLane int       // 0 means no limit
 }
 
+// KeepsPlace reports whether a lane with that turn is in line, so that its bell changes nothing.
+// The visit that takes it out of line rings the bell.
+func (r Rules) KeepsPlace(turn string) bool {
+	at, _ := Timing(turn)
+	return turn != "" && isDue(turn, r.Now) && at.Sub(r.Now) < ClockSlack
+}
+
 // sight is what a transaction sees of a lane.
 type sight struct {
 	first []string // the places of the first waiting jobs; none if the lane is full
@@ -33,13 +40,14 @@ type sight struct {
 
 // look peeks at up to count waiting jobs. The transaction has read the head.
 func (q Queue) look(tx *kv.Tx, l Lane, r Rules, count int) (s sight, err error) {
-	if r.PerLane > 0 {
-		seats, err := q.places(tx.Peek(), l.in(laneRunning), kv.Limit(r.PerLane))
-		if s.seats = len(seats); err != nil || s.seats == r.PerLane {
-			return s, err
-		}
-	}
 	s.first, err = q.places(tx.Peek(), l.in(laneWaiting), kv.Limit(count))
+	if err != nil || r.PerLane == 0 || len(s.first) == 0 {
+		return s, err
+	}
+	seats, err := q.places(tx.Peek(), l.in(laneRunning), kv.Limit(r.PerLane))
+	if s.seats = len(seats); s.seats == r.PerLane {
+		s.first = nil
+	}
 	return s, err
 }
 
@@ -107,12 +115,8 @@ func (q Queue) Answer(
 
 func (q Queue) answer(tx *kv.Tx, l Lane, r Rules, urgent bool) error {
 	old, err := q.turnOf(tx, l)
-	if err != nil {
+	if err != nil || r.KeepsPlace(old) {
 		return err
-	}
-	// A lane that is in line keeps its place. The visit that takes it out of line rings the bell.
-	if at, _ := Timing(old); old != "" && isDue(old, r.Now) && at.Sub(r.Now) < ClockSlack {
-		return nil
 	}
 	s, err := q.look(tx, l, r, 1)
 	turn, due := "", len(s.first) > 0 && isDue(s.first[0], r.Now)
@@ -121,7 +125,9 @@ func (q Queue) answer(tx *kv.Tx, l Lane, r Rules, urgent bool) error {
 	} else if len(s.first) > 0 {
 		turn = l.turn(DueOf(s.first[0]), false)
 	}
-	if old != "" || due && urgent {
+	if turn == old {
+		return err // most often the lane is empty, and its last job has ended
+	} else if old != "" || due && urgent {
 		q.setTurn(tx, l, old, turn, reserve)
 	} else {
 		q.setTurn(tx, l, old, turn, ordinary)
@@ -141,6 +147,11 @@ type Visit struct {
 // Visit claims the first due jobs of a lane, and moves its turn behind those of the others. It does
 // nothing if another visit has used the turn.
 func (q Queue) Visit(tx *kv.Tx, c Claim, v Visit) (t Taken, _ error) {
+	if v.Turn != "" { // the run keeps both, which saves a round trip
+		if _, err := tx.GetMany(q.keys([]string{heads + string(v.Lane), v.Turn})); err != nil {
+			return t, err
+		}
+	}
 	old, err := q.turnOf(tx, v.Lane)
 	if err != nil {
 		return t, err
@@ -170,8 +181,8 @@ func (q Queue) Visit(tx *kv.Tx, c Claim, v Visit) (t Taken, _ error) {
 	turn := ""
 	switch full := v.PerLane > 0 && s.seats+len(t.Jobs) == v.PerLane; {
 	case !full && t.Handled < len(due):
-		if turn = v.Lane.turn(v.Now, true); turn == old { // consumers must see a new one
-			turn = v.Lane.turn(v.Now.Add(time.Microsecond), true)
+		if turn, t.More = v.Lane.turn(v.Now, true), true; turn == old {
+			turn = v.Lane.turn(v.Now.Add(time.Microsecond), true) // consumers must see a new one
 		}
 	case !full || s.seats > 0: // otherwise nothing can start before one of these jobs ends
 		q.ring(tx, v.Lane, reserve)
