@@ -75,18 +75,38 @@ func TestThePageOfJobs(t *testing.T) {
 		}
 		job := find(page, `class="id" href="(.*?)"`)
 		ask(job, "", http.StatusOK, "This job is waiting", "Run now")
-		ask(mails+"&tab=dead", "", http.StatusOK, "410", "Retry")
+		ask(mails+"&tab=dead", "", http.StatusOK, "410", "Retry", `value="delete"`)
+		ask("?queue=typo", "", http.StatusNotFound, "No queue has that name")
 
 		ids := find(page, `"ids" value="(\w.*?)"`)
 		cancel := "action=cancel&ids=" + strings.ReplaceAll(ids, " ", "+")
 		ask(mails, "http://other.example "+cancel, http.StatusForbidden)
 		ask(mails+"&"+cancel, "", http.StatusOK, "60 jobs")
-		ask(mails, own+"action=delete&ids=x", http.StatusBadRequest)
+		ask(mails, own+"action=import&ids=x", http.StatusBadRequest)
+		ask(ask(mails, own+strings.Replace(cancel, "cancel", "delete", 1), http.StatusSeeOther), "",
+			http.StatusOK, "0 jobs deleted.") // they are not dead
 		ask("?queue=a/b", own+cancel, http.StatusNotFound)
 		ask(ask(mails, own+"action=pause", http.StatusSeeOther), "", http.StatusOK,
 			"Resume the queue")
 		ask(ask(job, own+cancel, http.StatusSeeOther), "", http.StatusOK, "60 jobs cancelled.")
 		ask(job, "", http.StatusNotFound, "It may be done")
+
+		err = n.Transact(t.Context(), func(tx *kv.Tx) error {
+			return errors.Join(q.Put(tx, "\u202eflood", kvqueue.Lane("a}b")), q.Put(tx, "harmless"),
+				q.Put(tx, "harmless", kvqueue.Lane("z")))
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		lane := ask(find(ask(mails, "", http.StatusOK), `href="(\?lane=.*?)"`), "", http.StatusOK,
+			"flood", "Cancel 1 job")
+		job = ask(find(lane, `class="id" href="(.*?)"`), "", http.StatusOK, "flood")
+		if strings.Contains(lane, "harmless") || strings.Contains(job, "\u202e") {
+			t.Error("got jobs of other lanes, or a character that turns text around")
+		}
+		for _, odd := range []string{"%7B", "%7B%7D", "%7Bx%7D", "%7B%00%FF%7D"} {
+			ask(mails+"&tab=waiting&lane="+odd, "", http.StatusOK)
+		}
 
 		h = kvhttp.Jobs(n, kvhttp.JobsOptions{ReadOnly: true})
 		ask(mails, own+"action=resume", http.StatusForbidden)

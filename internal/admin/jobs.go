@@ -34,4 +34,5 @@ type QueueReport struct {
 type LaneReport struct {
 	Name string `json:"name"`
 	Due  int    `json:"due"`
+	Tag  string `json:"-"` // as in the lane's keys; lanes of different types may share a Name
 }

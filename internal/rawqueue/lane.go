@@ -16,6 +16,12 @@ type Lane string
 // MaxLaneSize limits the bytes of a Lane, which each ID of its jobs contains.
 const MaxLaneSize = 128
 
+// IsLane reports whether a text from outside may go into a key as a Lane.
+func IsLane(text string) bool {
+	return len(text) > len("{}") && len(text) <= MaxLaneSize && text[0] == '{' &&
+		strings.IndexByte(text, '}') == len(text)-1
+}
+
 // laneMark stands between the marks of an ID and its lane.
 const laneMark = "-"
 

@@ -29,6 +29,7 @@ func play(t *testing.T) album {
 	scene(t, "voters", func(t *testing.T) { voters(t, a) })
 	scene(t, "disk", func(t *testing.T) { disk(t, a) })
 	scene(t, "large", func(t *testing.T) { large(t, a) })
+	scene(t, "jobs", func(t *testing.T) { jobs(t, a) })
 	t.Run("hosts", func(t *testing.T) { hosts(t, a) })
 	return a
 }

@@ -96,7 +96,7 @@ func Queue(ctx context.Context, n *kv.Node, q rawqueue.Queue) (admin.QueueReport
 	})
 	for _, l := range sorted[:min(len(sorted), longestLanes)] {
 		report.LongestLanes = append(report.LongestLanes,
-			admin.LaneReport{Name: l.Text(), Due: lanes[l]})
+			admin.LaneReport{Name: l.Text(), Due: lanes[l], Tag: string(l)})
 	}
 	return report, err
 }

@@ -36,6 +36,7 @@ var (
 const (
 	timeout = 30 * time.Second
 	maxForm = 1 << 20 // the IDs of maxJobs fit
+	noQueue = "No queue has that name, or it is empty and has no consumer."
 )
 
 // Handler is safe for concurrent use.
@@ -55,7 +56,8 @@ func New(n *kv.Node, readOnly bool) *Handler {
 	t := template.New("").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(style) },
 		"count": count, "counted": words.Count, "span": words.Duration, "visible": words.Visible,
-		"link": link, "condition": conditionOf, "button": newButton,
+		"link": link, "condition": conditionOf, "button": newButton, "short": shortID,
+		"sum":      func(a, b int) int { return a + b },
 		"writable": func() bool { return !readOnly },
 		"stamp":    func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
 		"relative": func(t time.Time) string { return relative(t, n.Now()) },
@@ -89,12 +91,14 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, http.StatusForbidden,
 			"The request comes from another site. Nothing was changed.")
 	case (name != "" || !reads) && !rawqueue.IsName(name):
-		h.fail(w, r, http.StatusNotFound, "No queue has that name.")
+		h.fail(w, r, http.StatusNotFound, noQueue)
 	case !reads:
 		h.act(ctx, w, r, rawqueue.Named(name))
 	default:
 		v, err := h.read(ctx, query)
-		if errors.Is(err, kv.ErrNotFound) {
+		if errors.Is(err, errNoQueue) {
+			h.fail(w, r, http.StatusNotFound, noQueue)
+		} else if errors.Is(err, kv.ErrNotFound) {
 			h.fail(w, r, http.StatusNotFound, "No job has that ID. It may be done, or cancelled.")
 		} else if err != nil {
 			h.fail(w, r, http.StatusServiceUnavailable, "The store cannot be read: "+err.Error())
@@ -107,7 +111,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // outcomes says what each action that a form may ask for has done.
 var outcomes = map[admin.Action]string{
 	admin.RunNow: "made due", admin.Cancel: "cancelled", admin.Retry: "retried",
-	admin.Pause: "", admin.Resume: "",
+	admin.Delete: "deleted", admin.Pause: "", admin.Resume: "",
 }
 
 // act does what a button asks for. A form names its jobs by their IDs, so it changes only those

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"iter"
 	"maps"
 	"net/url"
@@ -41,7 +42,8 @@ type view struct {
 
 type queueView struct {
 	admin.QueueReport
-	Tab       string // failing, waiting, running or dead
+	Tab       string        // failing, waiting, running or dead
+	Lane      rawqueue.Lane // of the waiting jobs that are shown; "" for all
 	Rows      []job
 	Next      string // the cursor of the next rows
 	Groups    []group
@@ -49,10 +51,7 @@ type queueView struct {
 	Schedules []rawqueue.Series
 }
 
-// Tabs returns the values of Tab, in the order of the page.
-func (*queueView) Tabs() []string { return []string{"failing", "waiting", "running", "dead"} }
-
-// group has the jobs whose errors begin with the same line.
+// group has the jobs whose errors begin with the same line, or those of a lane.
 type group struct {
 	Error string
 	IDs   []string
@@ -67,6 +66,30 @@ type job struct {
 	Time                   time.Time // when it is due, or has died
 }
 
+// Tone returns a class of the style.
+func (j job) Tone() string {
+	switch {
+	case j.State == rawqueue.IsDead.String():
+		return "act"
+	case j.Failed > 0:
+		return "watch"
+	case j.State == rawqueue.IsRunning.String():
+		return "busy"
+	}
+	return "calm"
+}
+
+// shortID returns enough of an ID to tell rows apart. Its beginning is much the same in all.
+func shortID(id string) string {
+	const from, to = 17, 25 // the first of its random characters
+	if len(id) < to {
+		return id
+	}
+	return id[from:to]
+}
+
+var errNoQueue = errors.New("the queue has no keys")
+
 func jobOf(j rawqueue.Job) job {
 	out := job{History: j.History, ID: j.ID(), State: j.State().String(), Lane: j.Lane().Text(),
 		Time: j.Died}
@@ -78,7 +101,16 @@ func jobOf(j rawqueue.Job) job {
 
 func (h *Handler) read(ctx context.Context, query url.Values) (v view, err error) {
 	v.Name, v.Notice = query.Get("queue"), noticeOf(query)
-	switch q := rawqueue.Named(v.Name); {
+	q := rawqueue.Named(v.Name)
+	if v.Name != "" && !query.Has("job") {
+		// A slip in the name must not look like a queue that is all right.
+		if keys, err := h.node.Count(ctx, q.Key(""), kv.Limit(1)); err != nil {
+			return v, err
+		} else if keys == 0 && !query.Has("did") {
+			return v, errNoQueue
+		}
+	}
+	switch {
 	case v.Name == "":
 		v.Queues, err = data.Queues(ctx, h.node)
 	case query.Has("job"):
@@ -87,7 +119,7 @@ func (h *Handler) read(ctx context.Context, query url.Values) (v view, err error
 		v.Job = new(jobOf(j))
 		v.Job.Value = indented(j.Data)
 	default:
-		v.Queue, err = h.readQueue(ctx, q, query.Get("tab"), query.Get("after"))
+		v.Queue, err = h.readQueue(ctx, q, query)
 	}
 	return v, err
 }
@@ -102,8 +134,9 @@ func indented(value []byte) string {
 }
 
 func (h *Handler) readQueue(
-	ctx context.Context, q rawqueue.Queue, tab, after string,
+	ctx context.Context, q rawqueue.Queue, query url.Values,
 ) (v *queueView, err error) {
+	tab, after := query.Get("tab"), query.Get("after")
 	v, r := &queueView{Tab: tab}, h.node.Reader(ctx)
 	if v.QueueReport, err = data.Queue(ctx, h.node, q); err != nil {
 		return nil, err
@@ -113,11 +146,16 @@ func (h *Handler) readQueue(
 	if tab != "failing" && states[tab] == 0 {
 		if v.Tab = "waiting"; v.Failing > 0 {
 			v.Tab = "failing"
+		} else if v.Dead > 0 && v.Due+v.Scheduled == 0 {
+			v.Tab = "dead"
 		}
+	}
+	if lane := query.Get("lane"); tab == "waiting" && rawqueue.IsLane(lane) {
+		v.Lane = rawqueue.Lane(lane)
 	}
 	jobs, cursor := q.FailingJobs(r, after), rawqueue.Job.ID
 	if v.Tab != "failing" {
-		jobs = q.List(r, rawqueue.Filter{State: states[v.Tab]}, after)
+		jobs = q.List(r, rawqueue.Filter{State: states[v.Tab], Lane: v.Lane}, after)
 		cursor = func(j rawqueue.Job) string { return j.Place }
 	}
 	if err := v.readJobs(jobs, cursor); err != nil {
@@ -129,7 +167,7 @@ func (h *Handler) readQueue(
 func (v *queueView) readJobs(
 	jobs iter.Seq2[rawqueue.Job, error], cursor func(rawqueue.Job) string,
 ) error {
-	grouped := v.Tab == "failing" || v.Tab == "dead"
+	grouped := v.Tab == "failing" || v.Tab == "dead" || v.Lane != ""
 	byError, read, size, last := map[string][]string{}, 0, 0, ""
 	for j, err := range jobs {
 		if err != nil {
@@ -141,12 +179,15 @@ func (v *queueView) readJobs(
 			break
 		}
 		line, _, _ := strings.Cut(j.Error, "\n")
-		byError[line], read, size = append(byError[line], j.ID()), read+1, size+len(j.Data)
 		if v.Next == "" {
 			row := jobOf(j)
 			row.Error, row.Value = shortened([]byte(line)), shortened(j.Data)
 			v.Rows, last = append(v.Rows, row), cursor(j)
 		}
+		if v.Lane != "" {
+			line = "" // one group has them all
+		}
+		byError[line], read, size = append(byError[line], j.ID()), read+1, size+len(j.Data)
 	}
 	if !grouped {
 		return nil
@@ -156,7 +197,7 @@ func (v *queueView) readJobs(
 	})
 	v.Partial = v.Partial || len(lines) > maxGroups
 	for _, line := range lines[:min(len(lines), maxGroups)] {
-		v.Groups = append(v.Groups, group{line, byError[line]})
+		v.Groups = append(v.Groups, group{shortened([]byte(line)), byError[line]})
 	}
 	return nil
 }

@@ -1,0 +1,110 @@
+package browser
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvqueue"
+)
+
+type mail struct {
+	To       string `json:"to"`
+	Template string `json:"template"`
+}
+
+// send is a provider that refuses some mails.
+func send(ctx context.Context, j *kvqueue.Job[mail]) error {
+	switch j.Value.Template {
+	case "invoice":
+		return errors.New("mail provider: 503 Service Unavailable")
+	case "receipt":
+		return errors.New("render the attachment: context deadline exceeded")
+	case "welcome":
+		return kvqueue.Permanent(errors.New("550 no such mailbox"))
+	}
+	select {
+	case <-time.After(7 * time.Second):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// jobs is an incident: some mails fail, and one tenant floods the queue.
+func jobs(t *testing.T, a album) {
+	time.Sleep(time.Until(time.Date(2027, 1, 4, 14, 20, 0, 0, time.UTC))) // for the picture
+	n, _ := standalone(t, "n1")
+	defer n.Close()
+	h := kvhttp.Jobs(n, kvhttp.JobsOptions{})
+	keep := func(name, query, text string) {
+		if a[name] = record(h, "/"+query); !strings.Contains(a[name].text(), text) {
+			t.Errorf("%s: got %s, want %q", name, a[name].text(), text)
+		}
+	}
+	link := func(name, pattern string) string {
+		found := regexp.MustCompile(pattern).FindStringSubmatch(a[name].Body.String())
+		return html.UnescapeString(found[1])
+	}
+	keep("jobs-none", "", "There is no queue yet")
+	keep("jobs-typo", "?queue=typo", "No queue has that name")
+
+	mails := kvqueue.New[mail]("mails", kvqueue.Options{PerLane: 4,
+		Backoff: func(try int) time.Duration { return time.Duration(try*try) * 9 * time.Second }})
+	put := func(count int, to, template string) {
+		_, tenant, _ := strings.Cut(to, "@")
+		m := mail{to + ".example", template}
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) (err error) {
+			for range count {
+				err = errors.Join(err, mails.Put(tx, m, kvqueue.Lane(tenant)))
+			}
+			return err
+		}))
+	}
+	for range 3 {
+		n.Go(func(ctx context.Context) { _ = mails.Work(ctx, n, 8, send) })
+	}
+	for name, s := range map[string]kvqueue.Schedule{"hourly-digest": {Cron: "@hourly"},
+		"daily-report": {Cron: "0 9 * * *", Zone: "Europe/Berlin"}} {
+		must(t, mails.Repeat(t.Context(), n, name, s, mail{"ops@shop.example", name}))
+	}
+	const customers = "ann@birch bob@cedar eva@birch joe@maple kim@cedar liu@maple"
+	for i, to := range strings.Fields(customers) {
+		put(1, to, []string{"invoice", "invoice", "receipt"}[i%3])
+		time.Sleep(23 * time.Second)
+	}
+	put(2, "nobody@cedar", "welcome")
+	for tenant, count := range map[string]int{"acme": 1300, "fir": 340, "oak": 150, "elm": 70} {
+		put(count, "all@"+tenant, "newsletter")
+	}
+	others := map[string]*kvqueue.Queue[string]{}
+	for _, name := range []string{"exports", "thumbnails", "webhooks"} {
+		others[name] = kvqueue.New[string](name, kvqueue.Options{})
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			if name == "webhooks" {
+				others[name].Pause(tx)
+			}
+			return others[name].Put(tx, strings.Repeat("long", 100))
+		}))
+	}
+	n.Go(func(ctx context.Context) {
+		_ = others["thumbnails"].Work(ctx, n, 1,
+			func(context.Context, *kvqueue.Job[string]) error { return nil })
+	})
+	time.Sleep(45 * time.Second)
+
+	keep("jobs-queues", "", "No consumer")
+	keep("jobs", "?queue=mails", "4 jobs mail provider: 503")
+	keep("jobs-one", link("jobs", `class="id" href="(.*?)"`), "This job is waiting")
+	keep("jobs-lane", link("jobs", `href="(\?lane=.*?)"`), "1,000 jobs acme")
+	keep("jobs-paused", "?queue=webhooks&did=run&done=1", "Resume the queue")
+	for _, tab := range []string{"running", "dead"} {
+		keep("jobs-"+tab, "?queue=mails&tab="+tab, fmt.Sprint(tab, " jobs"))
+	}
+}
