@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/codes"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
@@ -15,12 +14,6 @@ import (
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
 )
-
-func ExampleJobs() {
-	tracer := kvotel.Jobs(otel.GetTracerProvider(), kvotel.JobsOptions{})
-	mails := kvqueue.New[string]("mails", kvqueue.Options{Tracer: tracer})
-	_ = mails
-}
 
 func TestAJobContinuesTheTraceOfItsPut(t *testing.T) {
 	for _, o := range []kvotel.JobsOptions{{}, {OwnTraces: true, Errors: true}} {

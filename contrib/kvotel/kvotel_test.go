@@ -17,6 +17,7 @@ import (
 	"github.com/hessonite/kv/contrib/kvotel"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvlock"
+	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -24,6 +25,12 @@ import (
 func Example() {
 	var options kvhost.Options
 	options.Node.Trace = kvotel.Trace(otel.GetTracerProvider(), kvotel.Options{})
+}
+
+func ExampleJobs() {
+	tracer := kvotel.Jobs(otel.GetTracerProvider(), kvotel.JobsOptions{})
+	mails := kvqueue.New[string]("mails", kvqueue.Options{Tracer: tracer})
+	_ = mails
 }
 
 type service struct {
