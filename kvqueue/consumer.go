@@ -25,7 +25,7 @@ const (
 )
 
 // consumer is one call of Work. Its loop owns the fields below the channels. The loop itself only
-// scans; claims, tries and renewals run in goroutines, and report through the channels.
+// reads; claims, tries and renewals run in goroutines, and report through the channels.
 type consumer struct {
 	*queue
 	node    *kv.Node
@@ -51,6 +51,9 @@ type consumer struct {
 	answering int       // bells
 	urgent    *bell     // the one of those that may use the reserve of a full store
 	plainTurn time.Time // when jobs without a lane were last claimed
+	// helping is how many free workers a visit should get. A visit costs far more than a job, so
+	// this grows while the lanes are long. Slow jobs free their workers one by one anyway.
+	helping   int
 	rescuing  bool
 	patrolAt  time.Duration // an age
 	healer    healer
@@ -70,7 +73,7 @@ func newConsumer(
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
 		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
 		healed: make(chan error, 1), answered: make(chan answered, maxAnswers),
-		age: clock.Start().Elapsed, healer: newHealer()}
+		age: clock.Start().Elapsed, healer: newHealer(), helping: 1}
 }
 
 func (c *consumer) run(ctx context.Context) error {
@@ -125,6 +128,8 @@ func (c *consumer) serve(ctx context.Context) error {
 		if err := c.fill(ctx, &m.head, rawqueue.Lines[:]...); err != nil {
 			return err
 		} else if err := c.fill(ctx, &m.turns, rawqueue.Turns); err != nil {
+			return err
+		} else if err := c.checkSuspect(ctx); err != nil {
 			return err
 		}
 		if c.session == nil || c.session.isLost() {
@@ -206,8 +211,12 @@ func (c *consumer) beginSession(ctx context.Context) {
 
 // shutDown waits for the jobs, and gives the lease up.
 func (c *consumer) shutDown() {
+	poll := time.NewTicker(patrolEvery)
+	defer poll.Stop()
 	for c.claiming || len(c.held) > 0 {
 		select {
+		case <-poll.C:
+			c.pollCancelled()
 		case token := <-c.ended:
 			c.forget(token)
 		case result := <-c.claimed:
@@ -216,6 +225,20 @@ func (c *consumer) shutDown() {
 	}
 	if c.session != nil {
 		c.endLease()
+	}
+}
+
+// pollCancelled stands in for the watch during Options.Grace. After an error, the next call tells.
+func (c *consumer) pollCancelled() {
+	if c.tries.Err() != nil {
+		return // all tries have been told to stop
+	}
+	ctx, cancel := context.WithTimeout(c.tries, finishGrace)
+	defer cancel()
+	notices, _ := c.places(ctx, rawqueue.Cancelled)
+	for _, place := range notices {
+		c.mirror.apply(place, false)
+		c.tellCancelled(place[len(rawqueue.Cancelled):])
 	}
 }
 

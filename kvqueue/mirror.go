@@ -36,7 +36,8 @@ func (c *consumer) openMirror(ctx context.Context) (*mirror, error) {
 		return nil, err
 	}
 	m := &mirror{running: map[string]time.Time{}, cancelled: map[string]bool{},
-		bells: bells{byPlace: map[string]*bell{}}, events: make(chan kv.Event, headSize)}
+		bells:  bells{byPlace: map[string]*bell{}, turns: map[string]string{}},
+		events: make(chan kv.Event, headSize)}
 	for _, kind := range append(rawqueue.Filter{State: rawqueue.IsRunning}.Kinds(),
 		rawqueue.Consumers, rawqueue.Cancelled, rawqueue.Paused, rawqueue.Bells) {
 		places, err := c.places(ctx, kind)
@@ -111,8 +112,10 @@ func (m *mirror) apply(place string, deleted bool) {
 		m.running[place] = time.Now()
 	case strings.HasPrefix(place, rawqueue.Turns) && deleted:
 		m.turns.remove(place)
+		m.bells.noteTurn(place, true)
 	case strings.HasPrefix(place, rawqueue.Turns):
 		m.turns.add(place)
+		m.bells.noteTurn(place, false)
 	case strings.HasPrefix(place, rawqueue.Bells) && deleted:
 		m.bells.remove(place)
 	case strings.HasPrefix(place, rawqueue.Bells):
@@ -130,21 +133,6 @@ func (m *mirror) apply(place string, deleted bool) {
 			m.members = slices.Insert(m.members, i, place)
 		}
 	}
-}
-
-// mayWait reports whether a job may still wait at a place. Of the jobs in lanes, the mirror knows
-// only those that run.
-func (m *mirror) mayWait(place string) bool {
-	if rawqueue.LaneAt(place) == "" {
-		_, found := m.find(place)
-		return found
-	}
-	for token := range m.running {
-		if rawqueue.IDOf(token) == rawqueue.IDOf(place) {
-			return false
-		}
-	}
-	return true
 }
 
 // shareOf returns the place of a session, whose own key the watch may not have shown yet.

@@ -13,9 +13,9 @@ const lanePostgres = "postgres"
 // serviceWorks measure kvqueue and kvtable, with and without flushes.
 func serviceWorks() (all []hostWork) {
 	for _, flush := range []bool{false, true} {
-		name, note := "", ""
+		name, note, chart := "", "", panel{"Put and run a job", 4}
 		if flush {
-			name, note = "-flushed", ", flushed"
+			name, note, chart = "-flushed", ", flushed", panel{}
 		}
 		jobs := setup{size: 100, flush: flush}
 		queues := []string{lanePostgres, laneNATS}
@@ -23,7 +23,10 @@ func serviceWorks() (all []hostWork) {
 			hostWork{name: "jobs-start" + name, title: "from a job's commit to its start" + note,
 				setup: jobs, do: member.PutJobs, clients: 1, paced: true, peers: queues},
 			hostWork{name: "jobs-rate" + name, title: "put and run jobs on three hosts" + note,
-				setup: jobs, do: member.PutJobs, peers: queues})
+				setup: jobs, do: member.PutJobs, peers: queues, chart: chart},
+			hostWork{name: "jobs-lanes" + name, title: "the same in 100 lanes" + note,
+				setup: setup{size: 100, flush: flush, only: "jobs-lanes"}, do: member.PutJobs,
+				keys: 100, peers: []string{lanePostgres}, want: 1})
 	}
 	return append(all, recordWorks()...)
 }
