@@ -59,8 +59,19 @@ func TestShortFileAndFailedSource(t *testing.T) {
 func TestLargeWindowIsRefused(t *testing.T) {
 	const frame = "\x28\xb5\x2f\xfd\x00\xa0\x01\x00\x00" // empty, with a window of 1 GiB
 	if _, err := io.ReadAll(packed.Open(strings.NewReader(frame), nil)); !errors.Is(err,
-		packed.ErrDamaged) {
+		packed.ErrWindow) {
 		t.Error(err)
+	}
+}
+
+func TestFilesOfTheZstdProgram(t *testing.T) {
+	const long = "\x28\xb5\x2f\xfd\x00\x88\x19\x00\x00abc" // with the window of --long
+	const skippable = "\x50\x2a\x4d\x18\x01\x00\x00\x00x"  // as pzstd begins a file
+	for _, file := range []string{long, skippable + "\x28\xb5\x2f\xfd\x00\x00\x19\x00\x00abc"} {
+		if got, err := io.ReadAll(packed.Open(strings.NewReader(file), nil)); string(got) != "abc" ||
+			err != nil {
+			t.Errorf("%q: got %q, %v", file, got, err)
+		}
 	}
 }
 
@@ -73,7 +84,8 @@ func FuzzOpen(f *testing.F) {
 		c := map[bool]packed.Cipher{true: all[1]}[decrypt]
 		n, err := io.Copy(io.Discard,
 			packed.Bounded(packed.Open(bytes.NewReader(file), c), new(int64(1<<20))))
-		if n > 1<<20 || err != nil && !errors.Is(err, packed.ErrDamaged) && err != packed.ErrKey {
+		if n > 1<<20 || err != nil && !errors.Is(err, packed.ErrDamaged) && err != packed.ErrKey &&
+			err != packed.ErrWindow {
 			t.Fatal(n, err)
 		}
 	})

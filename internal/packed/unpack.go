@@ -15,19 +15,23 @@ var (
 	ErrDamaged = errors.New("the packed file is damaged")
 	// ErrKey means that a file is encrypted, and no key that opens it was given.
 	ErrKey = errors.New("it is encrypted, and no key that opens it was given")
+	// ErrWindow means that a file is compressed in a way that takes too much memory to read.
+	ErrWindow = errors.New("zstd has packed it with a window of more than 128 MiB; " +
+		"unpack it first, with zstd -d --long=31")
 )
 
 const (
 	zstdMagic = "\x28\xb5\x2f\xfd"
 	ageMagic  = "age-encryption.org/"
-	// maxWindow bounds the memory of a reader. It is enough for all usual levels of zstd.
-	maxWindow = 8 << 20
+	// maxWindow bounds the memory of a reader. The zstd program has the same bound, which is enough
+	// for its options --long and --ultra.
+	maxWindow = 128 << 20
 )
 
 // Open returns the content of a file, which is packed or not. If the file is encrypted, c must open
 // it; otherwise c is nil. Open reads nothing before the first Read, and has no goroutine.
 //
-// An error of r comes back as it is, and all others match ErrDamaged or ErrKey.
+// An error of r comes back as it is, and all others match ErrDamaged, ErrKey or ErrWindow.
 func Open(r io.Reader, c Cipher) io.Reader { return &reader{source: source{r: r}, cipher: c} }
 
 type reader struct {
@@ -79,11 +83,16 @@ func (r *reader) begin() (_ io.Reader, err error) {
 		return nil, err
 	case string(start) == ageMagic:
 		return nil, ErrKey
-	case strings.HasPrefix(string(start), zstdMagic):
+	case strings.HasPrefix(string(start), zstdMagic), isSkippable(start):
 		return zstd.NewReader(in, zstd.WithDecoderConcurrency(1),
 			zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(maxWindow))
 	}
 	return in, nil
+}
+
+// isSkippable reports whether a file begins with a frame that zstd passes over, as those of pzstd do.
+func isSkippable(start []byte) bool {
+	return len(start) >= 4 && start[0]&0xf0 == 0x50 && string(start[1:4]) == "\x2a\x4d\x18"
 }
 
 func (r *reader) explain(err error) error {
@@ -94,6 +103,8 @@ func (r *reader) explain(err error) error {
 		return failed
 	case err == io.EOF, errors.Is(err, ErrKey):
 		return err
+	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
+		return ErrWindow
 	}
 	// Only the text: nobody may take a wrapped io.EOF for the end.
 	return fmt.Errorf("%w: %.200v", ErrDamaged, err)
