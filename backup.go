@@ -89,7 +89,8 @@ func (n *Node) BackupCluster(
 // this or another member of the group, the backup is incremental: it holds what was set and deleted
 // since then. Backup fails with ErrVersionGone if that is not possible any more: deletions since
 // that version are forgotten (Options.TombstoneBytes), a failover has dropped the version, or it is
-// of another group. Make a full backup then.
+// of another group. Make a full backup then. From feature level 7 on, keys that were born after
+// that version hardly count, if this node has made the backups since a full one without a restart.
 //
 // After a split, a backup has nothing of the other part. Both parts can continue a backup from
 // before the split, until they drop the other's shards. From then on that is ErrVersionGone.

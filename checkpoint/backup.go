@@ -27,6 +27,7 @@ type Summary struct {
 	Sections       int
 	Size           int64 // number of bytes that were read from the file
 	Complete       bool  // the end was reached, and everything matches
+	Exact          bool  // it goes only on top of a store that is at Since, and not above
 }
 
 // Version returns the point in the group's history at which the backup was made. A later backup can
@@ -86,6 +87,8 @@ func (u unpacked) Read(b []byte) (int, error) {
 	switch {
 	case errors.Is(err, packed.ErrDamaged):
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
+	case errors.Is(err, packed.ErrWindow):
+		err = fmt.Errorf("%w: %w", ErrLimit, err)
 	case err == packed.ErrKey: //nolint:errorlint // a wrong key of the caller's reader is no fault
 		err = fmt.Errorf("%w: %w", ErrFormat, err)
 	}
@@ -149,6 +152,7 @@ func (b *BackupReader) check(s *Section) error {
 	case HeaderSection:
 		h := &s.Header
 		b.sum.Cluster, b.sum.History, b.sum.Since, b.sum.Bytes, b.sum.Entries = h.Cluster, h.History, h.Since, h.Bytes, h.Entries
+		b.sum.Exact = h.Exact
 		if len(h.Shards) == 0 || h.Since == 0 && len(h.Shards) != cluster.NumShards ||
 			len(h.History.Reigns) == 0 {
 			return fmt.Errorf("%w: it is of %d shards and %d terms", ErrNotBackup, len(h.Shards),

@@ -50,7 +50,7 @@
 // The body of a header:
 //
 //	8   "hessckpt"
-//	2   version of the format, 0
+//	2   version of the format, 0; the highest bit is Header.Exact
 //	2   length of the cluster's name, then the name
 //	8   LSN that the receiver has to hold already; 0: none
 //	8   bytes expected, 8 entries expected; -1: not known
@@ -84,10 +84,11 @@
 //   - It is full or incremental. In a full backup, the header's "LSN that the receiver has to hold
 //     already" is 0. An incremental one holds a delta above that LSN for each shard. From
 //     feature level 6 on, it may hold a shard in full instead, which replaces what was there.
+//     From level 7 on, it may be exact: see [Header].
 //   - It names the slots of the group.
 //   - Nothing follows its end.
 //
-// The whole file may be compressed with zstd, with a window of at most 8 MiB.
+// The whole file may be compressed with zstd, with a window of at most 128 MiB.
 //
 // [Verify] reads a backup and reports what it is of, or where the first damage lies.
 //

@@ -39,7 +39,13 @@ type Header struct {
 	// Bytes and Entries are the totals that are expected, as an estimate; -1 means not known.
 	Bytes, Entries int64
 	Shards         []cluster.Shard // the shards that follow, in any order, each once
+	// Exact means that the receiver must hold exactly Since, and nothing later. The deletions of
+	// keys that did not exist at Since may be missing.
+	Exact bool
 }
+
+// exactMark is Header.Exact in the version of the format, so that earlier releases refuse the file.
+const exactMark = 1 << 15
 
 const magic = "hessckpt"
 
@@ -49,6 +55,9 @@ func (h *Header) validate() error {
 	}
 	if h.Bytes < -1 || h.Entries < -1 {
 		return fmt.Errorf("%d bytes and %d entries expected", h.Bytes, h.Entries)
+	}
+	if h.Exact && h.Since == 0 {
+		return fmt.Errorf("exact, but since no LSN")
 	}
 	var seen [cluster.NumShards]bool
 	for _, s := range h.Shards {
@@ -61,8 +70,11 @@ func (h *Header) validate() error {
 }
 
 func (h *Header) encode() ([]byte, error) {
-	b := []byte(magic)
-	b = binary.LittleEndian.AppendUint16(b, h.Format)
+	format := h.Format
+	if h.Exact {
+		format |= exactMark
+	}
+	b := binary.LittleEndian.AppendUint16([]byte(magic), format)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(h.Cluster)))
 	b = append(b, h.Cluster...)
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.Since))
@@ -80,7 +92,8 @@ func decodeHeader(b []byte) (Header, error) {
 	if string(d.take(len(magic))) != magic {
 		return Header{}, fmt.Errorf("%w: it does not begin with %q", ErrFormat, magic)
 	}
-	h := Header{Format: d.u16()}
+	format := d.u16()
+	h := Header{Format: format &^ exactMark, Exact: format&exactMark != 0}
 	if h.Format > FormatVersion {
 		return Header{}, fmt.Errorf("%w %d; this release reads up to %d", ErrVersion, h.Format, FormatVersion)
 	}

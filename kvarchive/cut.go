@@ -195,7 +195,7 @@ func (c *cut) settle() {
 	clear(c.seen)
 	for _, u := range c.uploads {
 		if u.needed {
-			c.merge.note(u.run())
+			c.merge.note(u)
 		} else if u.on.Version.LSN() > 0 { // a file since LSN 0 is a full one
 			c.seen[u.group] = u.head.Version()
 		}

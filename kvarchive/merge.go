@@ -38,7 +38,7 @@ type mergePart struct {
 
 	// The goroutine that makes the cuts owns these.
 	steps []run // that the chain has got since, one by one
-	void  bool  // the chain has been replaced
+	void  bool  // the chain has been replaced, or has got an exact file
 }
 
 // mergeEvery is how often chains are merged for Options.ThinAfter, which keeps the cuts just after.
@@ -89,7 +89,9 @@ func (h *holder) save(
 	defer puts.Wait()
 	ctx, cancel := h.withTimeout(ctx)
 	defer cancel()
-	for on := (chain{}).with(p.kept...); ; on = (chain{}) {
+	// The node may not know the deletions since the last kept file, but those since an earlier one.
+	for ; ; p.kept = withoutLast(p.kept) {
+		on := chain{}.with(p.kept...)
 		u := &upload{store: h.store, timeline: timeline, packer: packer, space: new(0),
 			group: p.file.Group, on: on, since: on.Version,
 			name: func(isFull bool) file {
@@ -119,6 +121,15 @@ func (h *holder) save(
 	}
 }
 
+// withoutLast returns the runs up to the last full or merged file before the last run.
+func withoutLast(runs []run) []run {
+	n := len(runs) - 1
+	for n > 0 && runs[n-1].Kind == step {
+		n--
+	}
+	return runs[:n:n]
+}
+
 // hasEnded reports whether the next cut can take the files. m may be nil.
 func (m *merge) hasEnded() bool {
 	if m != nil {
@@ -132,20 +143,23 @@ func (m *merge) hasEnded() bool {
 }
 
 // note tells the merge of a file that a cut has added to a chain. m may be nil.
-func (m *merge) note(r run) {
-	if m == nil || m.parts[r.Group] == nil {
+func (m *merge) note(u *upload) {
+	if m == nil || m.parts[u.group] == nil {
 		return
 	}
-	p := m.parts[r.Group]
-	p.steps, p.void = append(p.steps, r), p.void || r.Kind == full
+	p := m.parts[u.group]
+	p.steps, p.void = append(p.steps, u.run()), p.void || u.endsMerge()
 }
+
+// endsMerge reports whether a file of a cut cannot follow the file of a merge that it overlaps.
+func (u *upload) endsMerge() bool { return u.isFull() || u.head.Exact }
 
 // replacement returns the runs of a merged chain, if the merge has a file that fits. u is the
 // group's file of a cut that has begun after the merge's end, and added is what the cut has kept of
 // that.
 func (m *merge) replacement(u *upload, added []run) ([]run, bool) {
 	p := m.parts[u.group]
-	if p == nil || p.saved == nil || p.void || u.isFull() && len(added) > 0 {
+	if p == nil || p.saved == nil || p.void || u.endsMerge() && len(added) > 0 {
 		return nil, false
 	}
 	head := p.saved.head

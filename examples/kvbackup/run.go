@@ -61,7 +61,7 @@ func fits(last, next *checkpoint.Summary) string {
 	switch {
 	case next.History.Group != last.History.Group && !splitFrom(last, next):
 		return "does not fit on the one before: another group"
-	case next.Since > last.LSN:
+	case next.Since > last.LSN, next.Exact && next.Since != last.LSN:
 		return fmt.Sprintf("does not fit on the one before: that ends at LSN %d", last.LSN)
 	case next.LSN < last.LSN:
 		return "does not fit on the one before: it is older"

@@ -178,7 +178,7 @@ func (g Chain) check() error {
 		case f.Summary.Since > last.LSN:
 			return fmt.Errorf("%s is intact, but incremental: the file up to LSN %d is missing",
 				f.Path, f.Summary.Since)
-		case i > 0 && (f.Summary.LSN < last.LSN ||
+		case i > 0 && (f.Summary.LSN < last.LSN || f.Summary.Exact && f.Summary.Since != last.LSN ||
 			open && f.Summary.History.Common(last.History, math.MaxUint64, last.LSN) < last.LSN):
 			return fmt.Errorf("%s does not continue %s", f.Path, g.Files[i-1].Path)
 		}

@@ -60,7 +60,8 @@ func (n *Node) housekeep(ctx context.Context) error {
 }
 
 func (n *Node) purge(limit cluster.LSN) {
-	n.tidied(n.engine.Purge(limit, n.cfg.TombstoneBytes))
+	n.tidied(n.engine.Purge(n.Backups.PurgeLimit(limit), n.cfg.TombstoneBytes))
+	n.Backups.CollectIfDue(limit)
 }
 
 // tidied handles the outcome of a part of the housekeeping.

@@ -266,6 +266,9 @@ func (rs *restoring) continues(next *checkpoint.Summary) error {
 		return fmt.Errorf("%w: it is since LSN %d, the file before it ends at %d; "+
 			"a file between them is missing",
 			kverr.ErrBadBackup, next.Since, last.LSN)
+	case next.Exact && next.Since != last.LSN:
+		return fmt.Errorf("%w: it fits only on top of LSN %d, the file before it ends at %d; "+
+			"leave out the files between them", kverr.ErrBadBackup, next.Since, last.LSN)
 	case next.History.Common(last.History, math.MaxUint64, last.LSN) < last.LSN:
 		return fmt.Errorf("%w: a failover has dropped a part of what the file before it holds",
 			kverr.ErrBadBackup)

@@ -8,8 +8,6 @@ import (
 	"io"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
@@ -18,7 +16,6 @@ import (
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
-	"github.com/hessonite/kv/transport"
 )
 
 // A backup is one consistent prefix of the group's history, in a file of checkpoint format.
@@ -190,6 +187,10 @@ type file struct {
 	sum      checkpoint.Summary
 	captures []storage.Capture // nil once closed
 	rescue   bool              // the captures count, even if they are not known to be committed
+	since    cluster.Version   // on which the store's captures build; zero if they are full
+	horizon  cluster.LSN       // the highest of the store's shards
+	fromLog  bool              // the log has replaced the store's captures
+	keys     *keyFilter        // gets the keys that are written; may be nil
 	// emptied marks the shards that are full in an incremental file, because the log has emptied
 	// them.
 	emptied [cluster.NumShards]bool
@@ -213,6 +214,17 @@ func (svc *Service) capture(ctx context.Context, since cluster.Version) (*file, 
 
 // snapshot captures all shards as they are now.
 func (svc *Service) snapshot(since cluster.Version) (*file, error) {
+	b, err := svc.snapshotStore(since)
+	if errors.Is(err, storage.ErrHorizon) {
+		if b := svc.exactSnapshot(since); b != nil {
+			return b, nil
+		}
+	}
+	return b, err
+}
+
+// snapshotStore is snapshot with only the tombstones that the store has.
+func (svc *Service) snapshotStore(since cluster.Version) (*file, error) {
 	e, ok := svc.cfg.Engine.(storage.Snapshotter)
 	if !ok {
 		return nil, fmt.Errorf("%w: the engine (%T) takes no snapshots",
@@ -232,11 +244,11 @@ func (svc *Service) snapshot(since cluster.Version) (*file, error) {
 	if err != nil {
 		return nil, snapshotFault(err)
 	}
-	for i, c := range captures {
-		captures[i] = filteredCapture{c}
-	}
-	b := &file{svc: svc, captures: captures,
+	b := &file{svc: svc, captures: captures, since: since,
 		sum: checkpoint.Summary{History: base.History, Since: since.LSN(), LSN: base.LSN}}
+	for i, c := range captures {
+		captures[i], b.horizon = filteredCapture{c}, max(b.horizon, c.Horizon())
+	}
 	if !since.IsZero() && (since.LSN() > base.LSN || !replog.IsPartOf(base.History, since)) {
 		b.close()
 		return nil, fmt.Errorf("%w: %v is not in the history of this node; make a full backup",
@@ -252,89 +264,6 @@ func (b *file) close() {
 		}
 	}
 	b.captures = nil
-}
-
-// write writes the file.
-func (b *file) write(ctx context.Context, out *bufio.Writer) error {
-	svc := b.svc
-	h := checkpoint.Header{History: b.sum.History, Since: b.sum.Since}
-	if t, ok := svc.cfg.Transport.(transport.Clustered); ok {
-		h.Cluster = t.ClusterID()
-	}
-	for i := range b.captures {
-		bytes, entries := b.captures[i].Extent()
-		h.Bytes, h.Entries = h.Bytes+bytes, h.Entries+entries
-		h.Shards = append(h.Shards, cluster.Shard(i))
-	}
-	// Each file has a stream ID of its own, because parts of two files do not fit together.
-	w := checkpoint.NewWriter(checkpoint.NewFileSink(out), uint64(cluster.NewIncarnation()))
-	if err := w.Header(h); err != nil {
-		return err
-	}
-	if err := w.Slots(b.sum.Slots); err != nil {
-		return err
-	}
-	for i := range b.captures {
-		if err := b.writeShard(ctx, w, cluster.Shard(i)); err != nil {
-			return fmt.Errorf("shard %d: %w", i, err)
-		}
-	}
-	if !b.rescue {
-		if err := svc.waitCommitted(ctx, b.sum.Version()); err != nil {
-			return err
-		}
-	}
-	if err := w.Close(); err != nil {
-		return err
-	}
-	if err := out.Flush(); err != nil {
-		return err
-	}
-	t, level := w.Totals(), hclog.Info
-	if b.sum.Since > 0 { // an archive may write one each second
-		level = hclog.Debug
-	}
-	svc.log.Log(level, "backup written", "version", b.sum.Version().String(),
-		"since", uint64(b.sum.Since), "entries", t.Entries, "bytes", t.Bytes)
-	return nil
-}
-
-func (b *file) writeShard(
-	ctx context.Context, w *checkpoint.Writer, shard cluster.Shard,
-) error {
-	c := b.captures[shard]
-	h := checkpoint.ShardHeader{Shard: shard, LSN: c.LSN(), Horizon: c.Horizon()}
-	if b.sum.Since > 0 && !b.emptied[shard] {
-		h.Kind, h.Above = checkpoint.Delta, b.sum.Since
-	}
-	h.Bytes, h.Entries = c.Extent()
-	if err := w.BeginShard(h); err != nil {
-		return err
-	}
-	for {
-		var block storage.Block
-		err := b.svc.tasks.Do(func() (err error) {
-			block, err = c.Next()
-			return err
-		})
-		if errors.Is(err, io.EOF) {
-			c.Close() // frees what only this capture still holds
-			b.captures[shard] = nil
-			return w.EndShard()
-		}
-		if err != nil {
-			return snapshotFault(err)
-		}
-		if err := b.svc.sendLimit.Wait(ctx, len(block.Data)); err != nil {
-			return context.Cause(ctx)
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		if err := w.Block(block.Data, block.Entries, nil); err != nil {
-			return err
-		}
-	}
 }
 
 // waitCommitted waits until only a forced failover could still drop the record of that version.

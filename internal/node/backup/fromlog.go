@@ -44,7 +44,7 @@ func (b *file) useLog(ctx context.Context, since cluster.LSN) {
 		return
 	}
 	b.close()
-	b.sum.Since = since
+	b.sum.Since, b.sum.Exact, b.fromLog = since, false, true
 	for i := range shards {
 		shards[i].seal(b.sum.LSN)
 		b.captures = append(b.captures, filteredCapture{&shards[i]})

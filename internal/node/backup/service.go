@@ -45,9 +45,10 @@ type Service struct {
 
 	captureAll func(context.Context, txn.Since, func([]txn.Captured) error) error
 	shelf      shelf
+	earlier    recollection
 }
 
-// New returns a service. It has no goroutine between backups.
+// New returns a service. Between backups, only CollectIfDue starts a goroutine.
 func New(env Env) *Service {
 	cfg := env.Config
 	return &Service{
