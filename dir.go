@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -65,6 +67,15 @@ func (o *Options) checkID() error {
 		return fmt.Errorf("%w: Options.ID, %w", ErrInvalid, err)
 	}
 	return nil
+}
+
+// keyID returns Status.KeyID. An open store has the key that the options ask for.
+func (o *Options) keyID() string {
+	if o.Dir == "" {
+		return ""
+	}
+	key, _ := crypt.New(o.EncryptionKey) // the options were checked
+	return cmp.Or(key.ID(), survey.NoKey)
 }
 
 // identity is what a store knows of its node.

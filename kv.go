@@ -104,6 +104,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Link:               host.Link,
 		Refusal:            host.Refusal,
 		StatusURL:          o.StatusURL,
+		KeyID:              o.keyID(),
 		MinInSync:          o.MinInSync,
 		Lowered:            host.MinInSync,
 		LogBytes:           o.LogBytes,
@@ -304,8 +305,8 @@ func (n *Node) one(
 func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Version, error) {
 	ctx, c := n.newCall(ctx, "Write", nil)
 	defer c.recycle()
-	if len(b.ops) > 0 {
-		c.trace.uses(b.ops[0].Key)
+	for i := 0; c.trace != nil && i < len(b.ops); i++ {
+		c.trace.uses(b.ops[i].Key)
 	}
 	err := c.config.apply(opts, ofCalls)
 	if err == nil {

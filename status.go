@@ -55,6 +55,10 @@ type Status struct {
 	Archive      ArchiveStatus
 	Clock        ClockStatus
 
+	// KeyID is a fingerprint of Options.EncryptionKey that may be shown. It is "none" if Dir is not
+	// encrypted, and empty without Dir.
+	KeyID string
+
 	// Keys counts the entries. In a group that has split, or came out of a split, it counts those
 	// in the group's slots, and LeftoverKeys counts the others until they are dropped.
 	Keys         int64
@@ -226,6 +230,11 @@ type ArchiveStatus struct {
 	Trouble string
 	Checked time.Time // when all files of the latest cut were last read back and found intact
 	Drilled time.Time // when a drill last restored a cut: see kvarchive.Options.DrillDir
+	// Oldest is the oldest moment of the present timeline that can be restored, or zero if that is
+	// not known. Lost counts the moments that should be kept, and whose files are missing or damaged.
+	// Trouble then names them. Both are renewed about once an hour.
+	Oldest time.Time
+	Lost   int64
 }
 
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on
@@ -257,7 +266,7 @@ func status(s node.Status) Status {
 		Trouble: s.Trouble, Renewal: s.Renewal,
 		SyncsLog: s.SyncsLog, SyncsDelta: s.SyncsDelta, SyncsFull: s.SyncsFull,
 		SyncsDone: s.SyncsDone, SyncsFailed: s.SyncsFailed, DroppedTail: s.DroppedTail,
-		Damage: exported(s.Damage), Worker: s.Worker,
+		Damage: exported(s.Damage), Worker: s.Worker, KeyID: s.KeyID,
 		StaleMessages: s.StaleMessages, StaleEvents: s.StaleEvents,
 		Transitions: s.Transitions, Flaps: s.Flaps, Entered: s.Entered,
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -118,6 +119,9 @@ func TestRestartsInTurnEncryptAndChangeTheKey(t *testing.T) {
 		if c.showing() == nil {
 			c.Fatal("the search finds nothing without a key")
 		}
+		if got := c.up["a"].Node().Status().KeyID; got != "none" {
+			c.Errorf("got the key ID %q, want none", got)
+		}
 		members := func() map[cluster.MemberID]bool {
 			all := map[cluster.MemberID]bool{}
 			for _, g := range worker.Node().View().Groups {
@@ -140,6 +144,10 @@ func TestRestartsInTurnEncryptAndChangeTheKey(t *testing.T) {
 			}
 			if found := c.showing(); found != nil {
 				c.Fatalf("data is in %v", found)
+			}
+			key, _ := crypt.New(c.options("a").Node.EncryptionKey)
+			if got := c.up["a"].Node().Status().KeyID; got == "" || got != key.ID() {
+				c.Errorf("got the key ID %q, want %q", got, key.ID())
 			}
 		}
 		stop()

@@ -356,7 +356,8 @@ func TestPageShowsTransactions(t *testing.T) {
 func TestPageShowsTheArchive(t *testing.T) {
 	n := in(replica.Row{State: replica.Primary})
 	for want, a := range map[string]kv.ArchiveStatus{
-		"17 s ago": {Name: "main", LastCut: time.Unix(1, 0), Age: 17 * time.Second},
+		"17 s ago":         {Name: "main", LastCut: time.Unix(1, 0), Age: 17 * time.Second},
+		"lost moments: 11": {Name: "main", Oldest: time.Unix(1, 0), Lost: 11},
 		"none in 17 s <small>disk full": {
 			Name: "main", Age: 17 * time.Second, Failure: "disk full"},
 	} {

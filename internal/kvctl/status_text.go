@@ -3,12 +3,14 @@ package kvctl
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -30,6 +32,7 @@ func statusText(r kvhttp.ClusterReport) string {
 	p.notices()
 	p.work()
 	p.groups()
+	p.keys()
 	p.transactions()
 	p.archive()
 	p.voters()
@@ -159,6 +162,27 @@ func statusNumber(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
+// keys says nothing in a cluster that is not encrypted.
+func (p *statusPage) keys() {
+	var ids []string
+	hosts := map[string][]string{}
+	for _, n := range p.Nodes {
+		if n.KeyID == "" || slices.Contains(hosts[n.KeyID], n.Host) {
+			continue
+		}
+		if hosts[n.KeyID] = append(hosts[n.KeyID], n.Host); len(hosts[n.KeyID]) == 1 {
+			ids = append(ids, n.KeyID)
+		}
+	}
+	if len(ids) == 0 || len(ids) == 1 && ids[0] == survey.NoKey {
+		return
+	}
+	p.heading("Encryption keys")
+	for _, id := range ids {
+		p.paragraph("  ", id+": "+strings.Join(hosts[id], ", "))
+	}
+}
+
 // transactions says nothing in a cluster that has none.
 func (p *statusPage) transactions() {
 	t := p.Transactions
@@ -191,6 +215,10 @@ func (p *statusPage) archive() {
 	}
 	if a.Trouble != "" {
 		p.paragraph("  ", "Trouble: "+a.Trouble)
+	}
+	if a.Oldest != nil {
+		p.paragraph("  ", "The oldest moment that can be restored is "+
+			a.Oldest.UTC().Format(time.RFC3339Nano)+".")
 	}
 	if a.Checked != nil {
 		p.paragraph("  ", "Its files were read back at "+a.Checked.UTC().Format(time.RFC3339)+".")

@@ -3,6 +3,7 @@ package kvctl
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv/kvhttp"
 )
@@ -35,6 +36,22 @@ func TestStatusShowsTransactions(t *testing.T) {
 		text := statusText(kvhttp.ClusterReport{Transactions: &r})
 		if !strings.HasSuffix(text, want) {
 			t.Errorf("%q is not the end of\n%s", want, text)
+		}
+	}
+}
+
+func TestStatusShowsKeysAndTheOldestMoment(t *testing.T) {
+	r := kvhttp.ClusterReport{Nodes: []kvhttp.ClusterNode{{Host: "c", KeyID: "none"}}}
+	if text := statusText(r); strings.Contains(text, "Encryption") {
+		t.Errorf("without any key:\n%s", text)
+	}
+	for _, host := range []string{"a", "a", "b"} {
+		r.Nodes = append(r.Nodes, kvhttp.ClusterNode{Host: host, KeyID: "0123"})
+	}
+	r.Archive = &kvhttp.ArchiveReport{Oldest: new(time.UnixMilli(1500))}
+	for _, want := range []string{"0123: a, b\n", "none: c\n", "is 1970-01-01T00:00:01.5Z"} {
+		if text := statusText(r); !strings.Contains(text, want) {
+			t.Errorf("want %q in:\n%s", want, text)
 		}
 	}
 }

@@ -36,6 +36,11 @@ type Archive struct {
 	Checked   time.Time     `json:"checked,omitzero"`
 	CheckBy   time.Time     `json:"check_by,omitzero"` // after this, Checked is too old
 	Drilled   time.Time     `json:"drilled,omitzero"`
+
+	// Releases before feature level 7 leave these out. Loss is a part of Trouble too.
+	Oldest time.Time `json:"oldest,omitzero"`
+	Lost   int64     `json:"lost,omitempty"`
+	Loss   string    `json:"loss,omitempty"`
 }
 
 // RestoredAt returns when data of a cluster was last restored, in Unix milliseconds, or 0.
@@ -143,5 +148,5 @@ func (a Archive) status(name string, now time.Time) survey.Archive {
 	}
 	return survey.Archive{Name: name, LastCut: a.LastCut, Age: max(now.Sub(a.Since), 0),
 		WarnAfter: a.WarnAfter, Holder: a.Holder, Failure: cmp.Or(a.Failure, a.Trouble),
-		Trouble: a.Trouble, Checked: a.Checked, Drilled: a.Drilled}
+		Trouble: a.Trouble, Checked: a.Checked, Drilled: a.Drilled, Oldest: a.Oldest, Lost: a.Lost}
 }

@@ -111,6 +111,7 @@ type Status struct {
 	Evicted       int64
 	Expired       int64
 	CertExpires   time.Time
+	KeyID         string
 	ViewVersion   uint64
 	WriteRate     int64           // bytes per second that writers are limited to; 0: no limit
 	Delay         time.Duration   // the scheduling delay of this process
@@ -160,6 +161,7 @@ func (n *Node) Status() Status {
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired = n.Writes.Evicted(), n.Writes.Expired()
+	s.KeyID = n.cfg.KeyID
 	s.CertExpires, s.Transactions = n.certExpires(), n.Transactions.Stats()
 	s.Archive, s.Clock = n.Archives.worst(n.cfg.Time.Latest()), n.cfg.Time.Status()
 	s.Trouble, s.Renewal = n.health.found.Load().Trouble, n.lease.Renewal()

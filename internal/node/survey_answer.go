@@ -40,7 +40,7 @@ func (n *Node) describe() survey.Node {
 		Keys: s.Engine.Entries, Bytes: s.Engine.LiveBytes,
 		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
 		DiskLow: s.DiskLow(), DiskFull: s.Engine.DiskFull,
-		Changes: n.changes.recent(), Damage: survey.Text(s.Damage),
+		Changes: n.changes.recent(), Damage: survey.Text(s.Damage), KeyID: s.KeyID,
 		Delay: s.Delay, Starved: s.Delay >= StarvedFrom, Trouble: s.Trouble, Renewal: s.Renewal,
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
 		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,

@@ -83,6 +83,8 @@ type Node struct {
 	DiskFree, DiskBytes int64
 	DiskLow, DiskFull   bool
 	Damage              string // what Open has found in its store
+	// KeyID names its encryption key, or is NoKey. It is "" in memory, and from earlier releases.
+	KeyID string `json:",omitempty"`
 
 	// Index is the state of its key index, or "" from a release that has none. See kv.IndexStatus.
 	Index        string
@@ -99,6 +101,9 @@ type Node struct {
 	Changes []Change
 	Plan    Plan // only from the first node of a host
 }
+
+// NoKey is the KeyID of a node whose directory is not encrypted.
+const NoKey = "none"
 
 // Replica is a member as its primary sees it.
 type Replica struct {
@@ -131,6 +136,8 @@ type Archive struct {
 	Trouble         string    `json:",omitempty"`
 	Checked         time.Time `json:",omitzero"`
 	Drilled         time.Time `json:",omitzero"`
+	Oldest          time.Time `json:",omitzero"`
+	Lost            int64     `json:",omitempty"`
 }
 
 // IsWorseThan orders archives: first those that are late, then those with trouble.

@@ -133,6 +133,9 @@ type ClusterNode struct {
 	CertExpires   *time.Time `json:"cert_expires"`
 	MaxLevel      int        `json:"max_level"` // the highest feature level that it knows
 
+	// KeyID names its encryption key, or is "none". It is missing in memory, or if it is not known.
+	KeyID string `json:"key_id,omitempty"`
+
 	// Index is the state of its key index: "none", "building" or "ready". Work has the progress.
 	Index string `json:"index"`
 

@@ -192,6 +192,8 @@ type StoreReport struct {
 	MovedBytes       int64   `json:"moved_bytes"`     // by the cleaner in memory, since then
 	Evicted          int64   `json:"evicted"`         // entries, as primary, since then
 	ExpiryLagSeconds float64 `json:"expiry_lag_seconds"`
+	// KeyID names the encryption key, or is "none". It is missing in memory.
+	KeyID string `json:"key_id,omitempty"`
 	// InstallPauseSeconds is how long readers had to wait at the last switch to a synced store.
 	InstallPauseSeconds float64 `json:"install_pause_seconds"`
 	// WriteRate is the rate to which writers are slowed down. 0 means that they are not slowed
@@ -233,6 +235,8 @@ type ArchiveReport struct {
 	Trouble          string     `json:"trouble"`
 	Checked          *time.Time `json:"checked"`
 	Drilled          *time.Time `json:"drilled"`
+	Oldest           *time.Time `json:"oldest"`
+	Lost             int64      `json:"lost"`
 }
 
 // CounterReport counts events since the node was opened.

@@ -62,6 +62,8 @@ type Config struct {
 	// Lowered, if set, returns what a write needs now. That is never more than MinInSync.
 	Lowered func() int
 
+	KeyID string // see kv.Status
+
 	MinInSync          int   // least number of members in sync for a write; 0 or 1: any
 	LogBytes           int64 // size of the log
 	SyncBytesPerSecond int64 // 0: no limit

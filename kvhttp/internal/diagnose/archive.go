@@ -14,7 +14,7 @@ func archiveReport(a survey.Archive) *report.ArchiveReport {
 	return &report.ArchiveReport{Name: a.Name, LastCut: known(a.LastCut),
 		AgeSeconds: a.Age.Seconds(), WarnAfterSeconds: a.WarnAfter.Seconds(),
 		Holder: a.Holder, Failure: a.Failure, Trouble: a.Trouble, Checked: known(a.Checked),
-		Drilled: known(a.Drilled)}
+		Drilled: known(a.Drilled), Oldest: known(a.Oldest), Lost: a.Lost}
 }
 
 // archive returns the worst archive of the cluster, and a node that tells of it. For each archive,
@@ -38,8 +38,12 @@ func (c *reportBuilder) archive() (worst survey.Archive, by cluster.NodeID) {
 }
 
 // isLater does not go by the smaller age. A node that has just started knows of no cut, and counts
-// from its start.
+// from its start. Of a cluster that has no room for the news, only the holder knows the failure.
 func isLater(a, b survey.Archive) bool {
+	if a.LastCut.Equal(b.LastCut) && !a.LastCut.IsZero() &&
+		(a.Failure == a.Trouble) != (b.Failure == b.Trouble) {
+		return a.Failure != a.Trouble
+	}
 	return a.LastCut.After(b.LastCut) || a.LastCut.Equal(b.LastCut) && a.Age > b.Age
 }
 
@@ -50,7 +54,8 @@ func (c *reportBuilder) checkArchive() {
 		c.problem(report.VerdictWatch, "archive_trouble", by).
 			says("The archive %s cannot be relied on.", a.Name).because(a.Trouble).
 			advises("Correct what the cause names. After damage, the archive saves anew what the " +
-				"next cut needs, but earlier moments may be lost. To check one:").
+				"next cut needs. Lost moments show until their files are back, or they expire. " +
+				"To check one:").
 			run("verify -at TIME ARCHIVE")
 	}
 	if a.Overdue() <= 0 {

@@ -173,6 +173,7 @@ func (c *reportBuilder) addAnswer(out *report.ClusterNode, a survey.Node) {
 	out.State, out.Since, out.Index = a.State, known(c.At.Add(-a.Age)), a.Index
 	out.Epoch, out.LSN, out.Keys, out.Bytes = int64(a.HoldsEpoch), int64(a.LSN), a.Keys, a.Bytes
 	out.CertExpires, out.MaxLevel, out.DiskFull = known(a.CertExpires), int(a.MaxLevel), a.DiskFull
+	out.KeyID = a.KeyID
 	if a.DiskBytes > 0 || a.DiskFree > 0 || a.DiskFull {
 		out.DiskBytes, out.DiskFreeBytes = a.DiskBytes, a.DiskFree
 	}

@@ -74,7 +74,7 @@ func Report(p Snapshot, h *History) report.Report {
 		Store: report.StoreReport{Keys: s.Keys, Tombstones: s.Tombstones, LiveBytes: s.LiveBytes,
 			MemoryBytes: s.Memory, LogBytes: s.LogBytes,
 			DiskFreeBytes: s.DiskFree, DiskBytes: s.DiskBytes, DiskFull: s.DiskFull,
-			Evicted:      s.Evicted,
+			Evicted: s.Evicted, KeyID: s.KeyID,
 			WrittenBytes: s.Written, MovedBytes: s.Moved, ExpiryLagSeconds: s.ExpiryLag.Seconds(),
 			InstallPauseSeconds: s.InstallPause.Seconds(), WriteRate: s.WriteRate},
 		Index: report.IndexReport{State: s.Index.State.String(), DoneKeys: s.Index.Done,

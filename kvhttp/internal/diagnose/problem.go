@@ -40,6 +40,7 @@ func (c *reportBuilder) findProblems() {
 		c.checkCopies(g)
 	}
 	c.checkPlacement()
+	c.checkEncryption()
 	c.checkArchive()
 	c.checkQueues()
 	c.checkReleases()

@@ -117,6 +117,17 @@ func TestProblemsOfRareStates(t *testing.T) {
 			c.b.Archive = &survey.Archive{Name: "main", LastCut: time.Unix(1, 0),
 				Age: 11 * time.Minute, WarnAfter: time.Minute, Failure: "disk full"}
 		},
+		"Healthy:true.*not_encrypted.*encrypted on a, but lies in plain text on b": func(c c) {
+			c.a.KeyID, c.b.KeyID = "0123456789abcdef", survey.NoKey
+		},
+		`Problems:\[\].*KeyID:k1.*KeyID:k2`: func(c c) { c.a.KeyID, c.b.KeyID = "k1", "k2" },
+		`Problems:\[\].*KeyID:k3`:           func(c c) { c.a.KeyID = "k3" }, // b is older
+		"archive_late.*no room": func(c c) { // only the holder knows
+			a := survey.Archive{Name: "main", LastCut: time.Unix(1, 0), Age: time.Hour}
+			c.a.Archive = new(a)
+			a.Age, a.Failure = time.Minute, "no room"
+			c.b.Archive = &a
+		},
 		"archive_late.*archive far has made no cut in": func(c c) {
 			c.a.Archive = &survey.Archive{Name: "main", Age: time.Second, WarnAfter: time.Minute}
 			c.b.Archive = &survey.Archive{Name: "far", Age: time.Hour, WarnAfter: time.Minute}
