@@ -16,7 +16,8 @@ import (
 // The error is ErrTooLarge for more than 8,192 keys, or if the keys or the values of one group have
 // more than 64 MiB. GetMany needs feature level 3, and fails with ErrInvalid below it.
 func (n *Node) GetMany(ctx context.Context, keys [][]byte, opts ...ReadOption) ([]Item, error) {
-	ctx, t := n.traced(ctx, "GetMany", firstOf(keys))
+	ctx, t := n.traced(ctx, "GetMany", nil)
+	t.usesAll(keys)
 	r := n.meter.Load().begin(aRead)
 	found, err := n.n.Reads.GetMany(ctx, keys, readOptions(opts))
 	r.end(err)

@@ -17,8 +17,11 @@ type Call struct {
 	// transaction are part of its Call.
 	Op string
 	// Key is the key or the prefix. Of several keys it is the first. It may be empty.
-	Key   []byte
-	Began time.Time
+	Key []byte
+	// Unshared is how many bytes at the end of Key are not common to all keys of the call. So all
+	// begin with Key[:len(Key)-Unshared].
+	Unshared int
+	Began    time.Time
 	// Took includes the caller's own time in a function or in the loop over a scan.
 	Took time.Duration
 	// Runs is how often the function of a transaction or an Update has run. More than one run means
@@ -69,11 +72,12 @@ var waitCauses = [...]WaitCause{
 
 // tracing is a call that Options.Trace is going to see. It is nil if there is no such hook.
 type tracing struct {
-	node  *Node
-	ctx   context.Context // the caller's
-	call  Call
-	key   atomic.Pointer[[]byte]
-	waits trace.Waits
+	node     *Node
+	ctx      context.Context // the caller's
+	call     Call
+	key      atomic.Pointer[[]byte]
+	unshared atomic.Int64
+	waits    trace.Waits
 }
 
 // traced begins to trace a call. It and the methods of tracing are small enough to be inlined.
@@ -90,24 +94,36 @@ func (n *Node) beginTrace(ctx context.Context, op string, key []byte) (context.C
 	return trace.With(ctx, &t.waits), t
 }
 
-// uses notes the call's first key.
+// uses notes a key of the call.
 func (t *tracing) uses(key []byte) {
 	if t != nil {
 		t.keep(key)
 	}
 }
 
-func (t *tracing) keep(key []byte) {
-	if len(key) > 0 && t.key.Load() == nil {
-		t.key.Store(new(bytes.Clone(key[:min(len(key), MaxKeySize)])))
+// usesAll is uses for several keys.
+func (t *tracing) usesAll(keys [][]byte) {
+	if t != nil {
+		for _, key := range keys {
+			t.keep(key)
+		}
 	}
 }
 
-func firstOf(keys [][]byte) []byte {
-	if len(keys) == 0 {
-		return nil
+func (t *tracing) keep(key []byte) {
+	if len(key) == 0 || t.key.Load() == nil &&
+		t.key.CompareAndSwap(nil, new(bytes.Clone(key[:min(len(key), MaxKeySize)]))) {
+		return
 	}
-	return keys[0]
+	first, shared := *t.key.Load(), 0
+	for shared < min(len(first), len(key)) && first[shared] == key[shared] {
+		shared++
+	}
+	for n := int64(len(first) - shared); ; {
+		if was := t.unshared.Load(); was >= n || t.unshared.CompareAndSwap(was, n) {
+			return
+		}
+	}
 }
 
 // runs counts a run of the caller's function.
@@ -130,7 +146,7 @@ func (t *tracing) report(err error) {
 		c.Err, c.Failure = t.node.failed(err), errorKinds[kindOf(err)].name
 	}
 	if key := t.key.Load(); key != nil {
-		c.Key = *key
+		c.Key, c.Unshared = *key, int(t.unshared.Load())
 	}
 	var named trace.Waits // so that the waits on this node add up, whoever has noted them
 	for _, w := range t.waits.List() {

@@ -210,3 +210,29 @@ func BenchmarkTrace(b *testing.B) {
 		_ = n.Close()
 	}
 }
+
+func TestTraceTellsWhatAllKeysShare(t *testing.T) {
+	n, err := kv.Open(t.Context(), kv.Options{Trace: noteCall})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	keys := [][]byte{[]byte("{t}a/1"), []byte("{t}b"), []byte("{t}a/2")}
+	for _, c := range callsOf(t, func(ctx context.Context) error {
+		var b kv.Batch
+		for _, key := range keys {
+			b.Set(key, nil)
+		}
+		_, _ = n.Write(ctx, &b)
+		_, _ = n.GetMany(ctx, keys)
+		return n.Transact(ctx, func(tx *kv.Tx) error {
+			tx.Set(keys[0], nil)
+			_, err := tx.GetMany(keys[1:])
+			return err
+		})
+	}) {
+		if got := string(c.Key[:len(c.Key)-c.Unshared]); got != "{t}" {
+			t.Errorf("%s: got %q, want {t}", c.Op, got)
+		}
+	}
+}

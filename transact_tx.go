@@ -48,7 +48,7 @@ func (tx *ReadTx) Lookup(key []byte) (Item, error) {
 
 // GetMany reads up to 8,192 keys at a time, as Node.GetMany does. It asks their groups in parallel.
 func (tx *ReadTx) GetMany(keys [][]byte) ([]Item, error) {
-	tx.trace.uses(firstOf(keys))
+	tx.trace.usesAll(keys)
 	found, err := tx.t.Get(keys, tx.peek)
 	if err != nil {
 		return nil, exported(err)

@@ -55,7 +55,7 @@ func (o Options) describe(c kv.Call) (name string, attributes []attribute.KeyVal
 			attributes = append(attributes, attribute.String(key, value))
 		}
 	}
-	collection := collectionOf(c.Key)
+	collection := collectionOf(c.Key[:len(c.Key)-c.Unshared]) // only if all keys belong to it
 	add("db.system.name", "hessonite")
 	add("db.operation.name", c.Op)
 	add("db.namespace", o.Namespace)

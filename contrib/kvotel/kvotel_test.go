@@ -141,6 +141,19 @@ func TestTablesAndLocksAreSeen(t *testing.T) {
 			_ = n.Transact(ctx, func(tx *kv.Tx) error { return users.Put(tx, "ann") })
 		})
 		s.want(text, "Transact users: ", "db.collection.name=users", "hessonite.runs=1")
+		teams := kvtable.New("teams", func(u string) kvtable.Key { return kvtable.K(u) })
+		if err := teams.Prepare(t.Context(), n); err != nil {
+			t.Fatal(err)
+		}
+		_, text = s.request(func(ctx context.Context) {
+			_ = n.Transact(ctx, func(tx *kv.Tx) error {
+				_ = users.Put(tx, "bob")
+				return teams.Put(tx, "red")
+			})
+		})
+		if s.want(text, "Transact"); strings.Contains(text, "users") {
+			t.Errorf("a transaction on two tables has the wrong name: %s", text)
+		}
 		s.request(func(ctx context.Context) {
 			lock, err := kvlock.TryAcquire(ctx, n, "job", time.Minute)
 			if err != nil {
