@@ -76,6 +76,12 @@ func (r run) all() iter.Seq[file] {
 	}
 }
 
+// from returns the files of the run after the first n, without their measure.
+func (r run) from(n int) run {
+	r.Attempt.count += uint64(n)
+	return run{file: r.file, Files: r.Files - n}
+}
+
 // end returns the number after that of the last file.
 func (r run) end() uint64 { return r.Attempt.count + uint64(r.Files) }
 

@@ -19,10 +19,10 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-// The holder looks at its store in three ways. A glance opens the full files, and so soon notices a
+// The holder looks at its store in four ways. A glance opens the full files, and so soon notices a
 // store that was emptied. A sweep lists all files anyway. A check reads every byte that the last
-// cut needs, and compares checksums. None needs a key. The files were checked as backups before
-// they were packed.
+// cut needs, and compares checksums. A review does so for all cuts. None needs a key. The files
+// were checked as backups before they were packed.
 
 const glanceEvery = time.Minute
 
@@ -46,7 +46,8 @@ type findings struct {
 
 type failure struct {
 	text  string
-	times int // in a row
+	times int  // in a row
+	sure  bool // it is no passing fault
 }
 
 func (f *findings) found(d damage) {
@@ -57,7 +58,12 @@ func (f *findings) found(d damage) {
 }
 
 // report notes how a chore has ended.
-func (f *findings) report(what string, err error) {
+func (f *findings) report(what string, err error) { f.note(what, err, false) }
+
+// reportSure is report for a failure that shows the first time.
+func (f *findings) reportSure(what string, err error) { f.note(what, err, true) }
+
+func (f *findings) note(what string, err error, sure bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failures == nil {
@@ -66,16 +72,16 @@ func (f *findings) report(what string, err error) {
 	if err == nil {
 		delete(f.failures, what)
 	} else {
-		f.failures[what] = failure{survey.Text(err), f.failures[what].times + 1}
+		f.failures[what] = failure{survey.Text(err), f.failures[what].times + 1, sure}
 	}
 }
 
-// troubles returns the chores that have failed twice in a row.
+// troubles returns the chores that have failed twice in a row, or for sure.
 func (f *findings) troubles() (all []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, what := range slices.Sorted(maps.Keys(f.failures)) {
-		if failed := f.failures[what]; failed.times > 1 {
+		if failed := f.failures[what]; failed.times > 1 || failed.sure {
 			all = append(all, what+": "+failed.text)
 		}
 	}
@@ -262,15 +268,18 @@ func checkRun(
 
 // compare returns an error unless the stored bytes of the run's files have that measure.
 func (r run) compare(timeline string, found packed.Measure) error {
-	switch name := r.object(timeline); {
-	case found.Stored == r.Stored && found.Sum == r.Sum:
+	if found.Stored == r.Stored && found.Sum == r.Sum {
 		return nil
-	case r.Files == 1:
-		return fmt.Errorf("%w: the file %s has changed", kv.ErrBadBackup, name)
-	default:
-		return fmt.Errorf("%w: one of the %d files from %s on has changed",
-			kv.ErrBadBackup, r.Files, name)
 	}
+	return r.errChanged(timeline)
+}
+
+func (r run) errChanged(timeline string) error {
+	if r.Files == 1 {
+		return fmt.Errorf("%w: the file %s has changed", kv.ErrBadBackup, r.object(timeline))
+	}
+	return fmt.Errorf("%w: one of the %d files from %s on has changed",
+		kv.ErrBadBackup, r.Files, r.object(timeline))
 }
 
 // measureFile reads at most so many bytes of a file. It tries again, so that a long check outlasts

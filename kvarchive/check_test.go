@@ -27,6 +27,7 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 		inRig(t, 2, 1, func(r *rig) {
 			keys := newKeys(r.T)
 			r.options.CheckEvery, r.options.Cipher = 6*every, publicCipher(r.T, keys)
+			r.options.Keep = 20 * every
 			r.run(0)
 			r.work(0, 3)
 			r.run(1)
@@ -44,7 +45,7 @@ func TestDamageIsFoundAndRepaired(t *testing.T) {
 			pass(every / 10) // the status shows the damage before the cut that repairs it
 			r.options.Cipher = cipherOf(r.T, keys)
 			r.checkNow()
-			r.awaitTrouble(1, r.options.CheckEvery+2*every)
+			r.awaitTrouble(1, r.options.Keep+r.options.CheckEvery) // the lost moments expire
 			a := r.Node(1).Status().Archive
 			if time.Since(a.Checked) > r.options.CheckEvery+2*every {
 				r.Errorf("%+v: %+v", test, a)

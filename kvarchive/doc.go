@@ -36,6 +36,9 @@
 // each file of an earlier attempt that no cut needs, without regard to clocks. It deletes manifests
 // before their files.
 //
+// The holder notes in the cluster which cuts the store should have. So a manifest that was removed
+// does not pass for one that has expired.
+//
 // A cluster begins a new timeline if the store has a cut that the cluster does not know. That
 // happens to a copy of a cluster, and after a forced failover.
 package kvarchive

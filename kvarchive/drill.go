@@ -1,16 +1,19 @@
 package kvarchive
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
@@ -25,6 +28,41 @@ type drillResult struct {
 	Failure   string    `json:"failure,omitempty"` // of the last two drills
 	// FailureUntil ends a failure that no later drill confirms, because drills were switched off.
 	FailureUntil time.Time `json:"failure_until,omitzero"`
+
+	// These are written before a drill, so that one which never ends shows. Earlier releases leave
+	// them out.
+	Host  string        `json:"host,omitempty"`
+	Every time.Duration `json:"every,omitempty"`
+	Since time.Time     `json:"since,omitzero"` // when the first drill began
+}
+
+// trouble returns what is wrong with the drills, or "". every is the holder's DrillEvery.
+func (d drillResult) trouble(now time.Time, every time.Duration) string {
+	since := d.Succeeded
+	if since.IsZero() {
+		since = d.Since
+	}
+	switch {
+	case d.Failure != "" && now.Before(d.FailureUntil):
+		return "a drill has failed: " + d.Failure
+	case !since.IsZero() && now.Sub(since)/2 > cmp.Or(d.Every, every):
+		return fmt.Sprintf("no drill has succeeded since %s: one hangs, or %s no longer runs them; "+
+			"if none is wanted, call kvarchive.RetireDrills", since.UTC().Format(time.RFC3339),
+			cmp.Or(d.Host, "their host"))
+	}
+	return ""
+}
+
+// RetireDrills makes the cluster forget the drills of an archive, so that its status stops missing
+// them. Call it once no host has Options.DrillDir any more. name is Options.Name.
+func RetireDrills(ctx context.Context, n *kv.Node, name string) error {
+	a := archive{Options: Options{Name: cmp.Or(name, defaultName)}}
+	var b kv.Batch
+	b.Delete(a.key(drillSuffix))
+	if _, err := n.Write(ctx, &b); err != nil {
+		return fmt.Errorf("kvarchive: %w", err)
+	}
+	return nil
 }
 
 var errNoCut = errors.New("there is no cut yet")
@@ -35,10 +73,25 @@ func (a *archive) keepDrilling(ctx context.Context) {
 	failures := 0
 	for pause := a.Every; wait.Sleep(ctx, pause) == nil; {
 		var d drillResult
-		if !a.read(ctx, drillSuffix, &d) || d.Restored != a.restoredAt() {
+		if pause = a.Every; a.load(ctx, drillSuffix, &d) != nil {
+			continue
+		}
+		if d.Restored != a.restoredAt() {
 			d = drillResult{Restored: a.restoredAt()}
 		}
-		pause = a.DrillEvery - a.node.Now().Sub(d.Succeeded)
+		now, host := a.node.Now(), a.node.Status().ID
+		if node.InFuture(d.Succeeded, now) || node.InFuture(d.Since, now) {
+			d.Succeeded, d.Since = time.Time{}, time.Time{}
+		}
+		if d.Since.IsZero() || d.Host != host || d.Every != a.DrillEvery {
+			if d.Host, d.Every = host, a.DrillEvery; d.Since.IsZero() {
+				d.Since = now
+			}
+			if !a.saveDrill(ctx, d) {
+				continue
+			}
+		}
+		pause = a.DrillEvery - now.Sub(d.Succeeded)
 		if pause > 0 && pause <= a.DrillEvery {
 			continue
 		}
@@ -57,20 +110,24 @@ func (a *archive) keepDrilling(ctx context.Context) {
 			d.Failure, d.FailureUntil = survey.Text(err), a.node.Now().Add(a.DrillEvery)
 			pause = min(a.DrillEvery/4, time.Hour)
 		}
-		a.saveDrill(ctx, d)
+		if !a.saveDrill(ctx, d) {
+			pause = min(a.DrillEvery/4, time.Hour)
+		}
 	}
 }
 
-func (a *archive) saveDrill(ctx context.Context, d drillResult) {
+// saveDrill reports whether it has succeeded.
+func (a *archive) saveDrill(ctx context.Context, d drillResult) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	text, err := json.Marshal(d)
 	if err == nil {
-		err = a.node.Set(ctx, a.key(drillSuffix), text)
+		err = a.node.Set(ctx, a.key(drillSuffix), text, kv.Reserved())
 	}
 	if err != nil && ctx.Err() == nil {
 		a.log.Warn("the outcome of a drill was not noted", "error", err)
 	}
+	return err == nil
 }
 
 // drill restores the groups of the last cut from the store, one after the other.

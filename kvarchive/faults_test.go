@@ -276,13 +276,13 @@ func TestLargeFileAndASlowStore(t *testing.T) {
 func TestOwnKeysAreThoseOfTheLock(t *testing.T) {
 	inRig(t, 1, 1, func(r *rig) {
 		r.run(0)
-		pass(every / 2)
+		pass(3 * every)
 		var own []bool
 		for it, err := range r.Node(0).Scan(r.Context(), nil, kv.KeysOnly()) {
 			must(r, err)
 			own = append(own, isOwnKey(it.Key))
 		}
-		if len(own) != 4 || slices.Contains(own, false) {
+		if len(own) != 6 || slices.Contains(own, false) {
 			r.Errorf("own: %v", own)
 		}
 	})

@@ -26,8 +26,6 @@ const (
 // maxMarkerAge is how old the marker of a cluster without writes becomes.
 const maxMarkerAge = 10 * time.Minute
 
-var errHangs = errors.New("a call of the store ignores its context")
-
 // holder is the work of one host while it has the lock. One goroutine makes the cuts, and owns most
 // fields. Others merge, check and sweep, so that no cut waits for that. They read its plan, and
 // report their findings.
@@ -42,10 +40,15 @@ type holder struct {
 	findings findings
 	untidy   chan struct{} // a failed attempt, or the last holder, may have left files
 
+	losses   atomic.Pointer[losses]    // nil before its first sweep
+	reviewed atomic.Pointer[time.Time] // review.Covers; nil until that is known
+	suspect  atomic.Bool               // damage was mended, so a review is due
+
 	attempt attempt // the latest
 	state   state
 	last    manifest        // state.Manifest
 	unsent  bool            // last has yet to be stored
+	mended  bool            // last has replaced a broken chain
 	marked  clock.Stopwatch // since the marker was last stored
 	news    news
 	packer  packed.Packer
@@ -69,12 +72,16 @@ func (a *archive) hold(ctx context.Context, l *kvlock.Lock) error {
 	h.findings.wake = make(chan struct{}, 1)
 	defer h.tasks.Wait()
 	defer end(nil)
+	ctx = onHang(ctx, func(err error) { h.findings.reportSure("a check or a merge is stuck", err) })
 	// The lock becomes free even while this host is stuck in a call of the store.
 	h.tasks.Go(func() {
 		select {
 		case <-l.Context().Done():
 			end(context.Cause(l.Context()))
 		case <-ctx.Done():
+		}
+		if cause := context.Cause(ctx); errors.Is(cause, errHangs) {
+			h.tellHang(context.WithoutCancel(ctx), cause)
 		}
 		_ = l.Release(ctx) // or it expires
 	})
@@ -85,6 +92,7 @@ func (a *archive) hold(ctx context.Context, l *kvlock.Lock) error {
 	h.tasks.Go(func() { h.keepSweeping(ctx) })
 	h.tasks.Go(func() { h.keepGlancing(ctx) })
 	h.tasks.Go(func() { h.keepChecking(ctx) })
+	h.tasks.Go(func() { h.keepReviewing(ctx) })
 	a.log.Info("this host keeps the archive", "token", l.Token())
 	h.keepCutting(ctx)
 	return context.Cause(ctx)
@@ -107,8 +115,12 @@ func (h *holder) keepCutting(ctx context.Context) {
 			// So the primaries keep old entries for a bad store for half of the time at most.
 			pause = max(pause, pinned)
 		}
-		if err != nil || h.attempt.count == 1 {
+		if err != nil || h.attempt.count == 1 || h.mended {
 			signal(h.untidy)
+		}
+		if h.mended { // it is now settled which cuts the damage has cost
+			h.mended = false
+			h.suspect.Store(true)
 		}
 		h.tell(ctx, err)
 		_ = wait.SleepOrWake(ctx, pause, h.findings.wake)
@@ -135,7 +147,11 @@ func (h *holder) withTimeout(ctx context.Context) (context.Context, context.Canc
 // kept their captures.
 func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 	defer time.AfterFunc(h.Timeout+stallLimit, func() { h.end(errHangs) }).Stop()
-	ctx, cancel := h.withTimeout(ctx)
+	ctx, cancel := h.withTimeout(onHang(ctx, func(err error) {
+		if err != nil {
+			h.end(err)
+		}
+	}))
 	defer cancel()
 	if h.plan.Load() == nil {
 		err = h.takeOver(ctx)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -35,21 +36,48 @@ func newImpatient(s Store) impatient {
 
 const maxCompletion = time.Hour
 
+// hangLimit is how long a call that has stood still may take to heed its context.
+const hangLimit = 10 * time.Second
+
+var errHangs = errors.New("a call of the store hangs, as on a mount whose server is away")
+
+type hangKey struct{}
+
+// onHang returns a context for calls of the store. A system call on a hung mount heeds no context,
+// so nothing can end it. f then gets errHangs, and nil if the call returns after all. f must not
+// wait.
+func onHang(ctx context.Context, f func(error)) context.Context {
+	return context.WithValue(ctx, hangKey{}, f)
+}
+
 // stallWatch ends its context unless it is told of progress.
 type stallWatch struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	timer  *time.Timer
+	ctx   context.Context
+	timer *time.Timer
+	stop  func()
 }
 
 func watchStall(ctx context.Context) stallWatch {
+	hangs, _ := ctx.Value(hangKey{}).(func(error))
 	ctx, cancel := context.WithCancelCause(ctx)
-	return stallWatch{ctx, cancel, time.AfterFunc(stallLimit, func() { cancel(errStalled) })}
-}
-
-func (w stallWatch) stop() {
-	w.timer.Stop()
-	w.cancel(nil)
+	returned := make(chan struct{})
+	timer := time.AfterFunc(stallLimit, func() {
+		if cancel(errStalled); hangs == nil {
+			return
+		}
+		select {
+		case <-returned:
+		case <-time.After(hangLimit):
+			hangs(errHangs)
+			<-returned
+			hangs(nil)
+		}
+	})
+	return stallWatch{ctx, timer, sync.OnceFunc(func() {
+		timer.Stop()
+		cancel(nil)
+		close(returned)
+	})}
 }
 
 // explain replaces "context canceled" by its cause.
@@ -68,7 +96,9 @@ func (s impatient) Put(ctx context.Context, name string, r io.Reader) error {
 	defer w.stop()
 	content := &putReader{r: r, timer: w.timer, completion: time.Duration(s.completion.Load())}
 	err := w.explain("put", name, s.Store.Put(w.ctx, name, content))
-	if errors.Is(err, errStalled) && content.ended.Load() {
+	// The flush of a large file heeds no context, and may succeed after its host has given up.
+	late := content.size.Load() > fileBuffer && errors.Is(context.Cause(w.ctx), errStalled)
+	if (late || errors.Is(err, errStalled)) && content.ended.Load() {
 		s.completion.Store(int64(min(2*content.completion, maxCompletion)))
 	}
 	return err
@@ -80,11 +110,13 @@ type putReader struct {
 	timer      *time.Timer
 	completion time.Duration
 	ended      atomic.Bool
+	size       atomic.Int64
 }
 
 func (p *putReader) Read(b []byte) (int, error) {
 	p.timer.Stop()
 	n, err := p.r.Read(b)
+	p.size.Add(int64(n))
 	if p.ended.Store(err == io.EOF); err == io.EOF {
 		p.timer.Reset(p.completion)
 	} else {

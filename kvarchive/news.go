@@ -3,8 +3,12 @@ package kvarchive
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/survey"
@@ -34,10 +38,14 @@ func (a *archive) readNews(ctx context.Context) (n news, ok bool) {
 
 // followNews keeps the node's status up to date. Without news, the age there grows by itself.
 func (a *archive) followNews(ctx context.Context) {
+	var last news
 	for again := true; again; again = wait.Sleep(ctx, min(a.Every/2, lockTTL)) == nil {
 		if n, ok := a.readNews(ctx); ok {
-			a.show(n)
+			last = n
+		} else if a.full.Load() == nil {
+			continue
 		}
+		a.show(last)
 	}
 }
 
@@ -45,8 +53,36 @@ func (a *archive) show(n news) {
 	if n.Since.IsZero() {
 		n.Since = a.node.Now().Add(-a.began.Elapsed())
 	}
+	if f := a.full.Load(); f != nil && !n.LastCut.After(f.at) {
+		n.Failure = f.text
+	}
 	n.WarnAfter = a.WarnAfter
 	hook.NodeOf(a.node).Archives.Note(a.Name, n)
+}
+
+// refusal is a write of the archive that has found no space in the cluster.
+type refusal struct {
+	text string
+	at   time.Time
+}
+
+// noteFull makes this host show such an error until a later cut, because no news can tell of it.
+func (a *archive) noteFull(err error) {
+	if errors.Is(err, kv.ErrFull) {
+		a.full.Store(&refusal{"the cluster has no room for its notes: " + survey.Text(err),
+			a.node.Now()})
+	}
+}
+
+// tellHang tells why the holder gives up, in place of the goroutine that is stuck.
+func (h *holder) tellHang(ctx context.Context, cause error) {
+	h.log.Warn("this host gives up the archive", "error", cause)
+	n, ok := h.readNews(ctx)
+	if !ok {
+		n = news{Restored: h.restoredAt()}
+	}
+	n.Holder, n.Failure, n.WarnAfter = h.node.Status().ID, survey.Text(cause), h.WarnAfter
+	_ = h.note(ctx, node.NewsSuffix, n)
 }
 
 // tell lets all hosts know how an attempt has ended, and what else is wrong.
@@ -58,24 +94,26 @@ func (h *holder) tell(ctx context.Context, failure error) {
 		if n.CheckBy = n.Checked; n.Checked.IsZero() {
 			n.CheckBy = n.Since
 		}
+		if l := h.losses.Load(); l != nil { // until then, those of the last holder stay
+			n.Oldest, n.Lost, n.Loss = l.oldest, l.lost, l.String()
+		}
 		n.CheckBy, n.Trouble = n.CheckBy.Add(2*h.CheckEvery), h.trouble(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, lockTTL)
-	defer cancel()
-	_ = h.write(ctx, node.NewsSuffix, n) // otherwise the age grows, which is the alarm
+	_ = h.note(ctx, node.NewsSuffix, n) // otherwise the age grows, which is the alarm
 }
 
 // trouble returns all that is wrong apart from the cuts, or "". It also notes the last drill.
 func (h *holder) trouble(ctx context.Context) string {
-	all, now := h.findings.troubles(), h.node.Now()
+	all, now := []string{h.news.Loss}, h.node.Now()
 	if s := h.state; len(s.Broken) > 0 || now.Before(s.DamageUntil) {
-		all = append([]string{s.Damage}, all...)
+		all = append(all, s.Damage)
 	}
+	all = append(append(all, h.findings.troubles()...), h.lateReview(now))
 	var d drillResult
 	if h.read(ctx, drillSuffix, &d) && d.Restored == h.state.Restored {
-		if h.news.Drilled = d.Succeeded; d.Failure != "" && now.Before(d.FailureUntil) {
-			all = append(all, "a drill has failed: "+d.Failure)
-		}
+		h.news.Drilled, all = d.Succeeded, append(all, d.trouble(now, h.DrillEvery))
+	} else {
+		h.news.Drilled = time.Time{}
 	}
-	return strings.Join(all, "; ")
+	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), "; ")
 }

@@ -131,7 +131,8 @@ func (r *fileReader) explain(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return errMissing(r.name)
-	case errors.Is(err, ErrKey) && !r.content.Encrypted, errors.Is(err, packed.ErrDamaged):
+	case errors.Is(err, ErrKey) && !r.content.Encrypted, errors.Is(err, packed.ErrDamaged),
+		errors.Is(err, packed.ErrWindow): // the archive packs no file so
 		return fmt.Errorf("%w: %s: %v", kv.ErrBadBackup, r.name, err)
 	case errors.Is(err, ErrKey):
 		return fmt.Errorf("%s: %w", r.name, err)

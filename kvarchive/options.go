@@ -3,6 +3,7 @@ package kvarchive
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -37,11 +38,17 @@ type Options struct {
 	// has not succeeded for twice as long, the status reports a problem. Default 4 hours, or three
 	// times Every if that is longer.
 	CheckEvery time.Duration
-	// CheckBytesPerSecond limits how fast it reads them. Default 4 MiB, enough for 56 GiB.
+	// CheckAllEvery is how often the holder reads back all kept cuts of the timeline, with one
+	// request for each object. If that has not succeeded for twice as long, the status reports a
+	// problem. Default six times CheckEvery, so 24 hours.
+	CheckAllEvery time.Duration
+	// CheckBytesPerSecond limits how fast each of the two reads. Default 4 MiB, enough for a latest
+	// cut of 56 GiB, and for 337 GiB in all.
 	CheckBytesPerSecond int64
 	// DrillDir makes this host restore the latest cut into a folder of that directory now and then,
 	// and remove it again. It needs space for the largest group, and a Cipher that decrypts if the
-	// archive is encrypted. Set it on one host.
+	// archive is encrypted. Set it on one host. From then on the status reports a problem if no
+	// drill has succeeded for twice DrillEvery. To end that, see RetireDrills.
 	DrillDir string
 	// DrillEvery is the time from one drill to the next. Default 24 hours.
 	DrillEvery time.Duration
@@ -71,6 +78,7 @@ func (o Options) withDefaults() (Options, error) {
 	o.Timeout = cmp.Or(o.Timeout, 15*time.Minute)
 	o.WarnAfter = cmp.Or(o.WarnAfter, max(10*time.Minute, 3*o.Every))
 	o.CheckEvery = cmp.Or(o.CheckEvery, max(4*time.Hour, 3*o.Every))
+	o.CheckAllEvery = cmp.Or(o.CheckAllEvery, min(o.CheckEvery, math.MaxInt64/6)*6)
 	o.CheckBytesPerSecond = cmp.Or(o.CheckBytesPerSecond, 4<<20)
 	o.DrillEvery = cmp.Or(o.DrillEvery, 24*time.Hour)
 	o.Name = cmp.Or(o.Name, defaultName)
@@ -82,8 +90,9 @@ func (o Options) withDefaults() (Options, error) {
 	case min(o.Keep, o.Timeout, o.WarnAfter, o.DrillEvery,
 		cmp.Or(o.ThinAfter, o.Keep)) < time.Second:
 		fault = "Keep, ThinAfter, Timeout, WarnAfter and DrillEvery are a second or more"
-	case o.CheckEvery < 3*o.Every || o.CheckBytesPerSecond < 0:
-		fault = "CheckEvery is at least three times Every, and CheckBytesPerSecond is not negative"
+	case min(o.CheckEvery, o.CheckAllEvery) < 3*o.Every || o.CheckBytesPerSecond < 0:
+		fault = "CheckEvery and CheckAllEvery are at least three times Every, and " +
+			"CheckBytesPerSecond is not negative"
 	case !validPart(o.Name):
 		fault = fmt.Sprintf("%.40q is no name of an archive", o.Name)
 	case o.Cipher != nil && o.Cipher.ID() == "":

@@ -32,9 +32,9 @@ const (
 // same store. The host that holds a lock does the work, and all show the age of the last good cut
 // in kv.Status.Archive. The cluster needs feature level 5, and must take writes.
 //
-// Run goes on through all failures of the store and the cluster. A host whose cuts fail for a
-// minute lets another one try. Run returns the error of ctx, kv.ErrClosed, or at once kv.ErrInvalid
-// for bad options. If no host runs the archive any more, it becomes late: see Retire.
+// Run goes on through all failures of the store and the cluster. A host whose cuts fail or hang
+// for a minute lets another one try. Run returns the error of ctx, kv.ErrClosed, or at once
+// kv.ErrInvalid for bad options. If no host runs the archive any more, it becomes late: see Retire.
 //
 // For a planned stop, end ctx and wait for Run before the node is closed. Another host then takes
 // over at once.
@@ -64,7 +64,11 @@ func Run(ctx context.Context, n *kv.Node, s Store, o Options) error {
 		tasks.Go(func() { a.keepDrilling(ctx) })
 	}
 	for {
-		l, err := kvlock.Acquire(ctx, n, node.ArchiveTag+o.Name, lockTTL)
+		// Acquire would keep it to itself that the cluster has no room for the lock.
+		l, err := kvlock.TryAcquire(ctx, n, node.ArchiveTag+o.Name, lockTTL)
+		if a.noteFull(err); err != nil {
+			l, err = kvlock.Acquire(ctx, n, node.ArchiveTag+o.Name, lockTTL)
+		}
 		if err != nil {
 			return cmp.Or(ctx.Err(), err)
 		}
@@ -90,7 +94,8 @@ func Retire(ctx context.Context, n *kv.Node, name string) error {
 	}
 	var b kv.Batch
 	l.Guard(&b)
-	for _, suffix := range []string{node.NewsSuffix, stateSuffix, state1Suffix, drillSuffix} {
+	for _, suffix := range []string{node.NewsSuffix, stateSuffix, state1Suffix, drillSuffix,
+		ledgerSuffix, reviewSuffix} {
 		b.Delete(a.key(suffix))
 	}
 	if _, err = n.Write(ctx, &b); err == nil {
@@ -111,6 +116,7 @@ type archive struct {
 	began clock.Stopwatch
 
 	foreign atomic.Pointer[foreignTimeline] // for the next takeover
+	full    atomic.Pointer[refusal]         // the latest
 }
 
 func (a *archive) key(suffix string) []byte { return []byte(node.ArchivePrefix + a.Name + suffix) }

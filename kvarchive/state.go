@@ -117,7 +117,7 @@ func (h *holder) beginTimeline(ctx context.Context, from origin, why string) err
 	h.state = state{Timeline: newTimeline(now), Since: now, origin: from,
 		Encrypted: h.Cipher != nil}
 	h.last, h.unsent, h.news = manifest{}, false, news{}
-	if err := h.node.Set(ctx, []byte(node.ArchivePrefix), nil); err != nil {
+	if err := h.node.Set(ctx, []byte(node.ArchivePrefix), nil, kv.Reserved()); err != nil {
 		return err
 	}
 	if err := h.saveState(ctx); err != nil {
@@ -132,7 +132,7 @@ func (h *holder) commit(ctx context.Context, m manifest) (err error) {
 	if h.state.Manifest, err = seal(m); err != nil {
 		return err
 	}
-	h.last, h.unsent = m, true
+	h.last, h.unsent, h.mended = m, true, len(h.state.Broken) > 0
 	h.state.Broken, h.state.Encrypted = nil, packed.KeyOf(h.Cipher) != ""
 	return h.saveState(ctx)
 }
@@ -162,7 +162,27 @@ func (h *holder) write(ctx context.Context, suffix string, value any) error {
 	}
 	var b kv.Batch
 	h.lock.Guard(&b)
-	b.Set(h.key(suffix), text)
+	b.Set(h.key(suffix), text, kv.Reserved()) // a full store needs its backup most
 	_, err = h.node.Write(ctx, &b)
+	h.noteFull(err)
 	return err
+}
+
+// note is write for what a holder can do without.
+func (h *holder) note(ctx context.Context, suffix string, value any) error {
+	ctx, cancel := context.WithTimeout(ctx, lockTTL)
+	defer cancel()
+	return h.write(ctx, suffix, value)
+}
+
+// load decodes what note has written. A key that is missing or holds no JSON is no error.
+func (a *archive) load(ctx context.Context, suffix string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, lockTTL)
+	defer cancel()
+	text, err := a.node.Get(ctx, a.key(suffix), kv.Linearizable())
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return err
+	}
+	_ = json.Unmarshal(text, into)
+	return nil
 }

@@ -47,7 +47,7 @@ type Object struct {
 	Size int64  // in bytes
 }
 
-// Advisor is a Store that knows of settings which defeat an archive. The holder asks it before it
+// Advisor is a Store that knows of settings which defeat an archive. The holder asks it whenever it
 // removes old cuts, and shows an error as trouble.
 type Advisor interface {
 	Advise(ctx context.Context) error

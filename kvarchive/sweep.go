@@ -18,16 +18,15 @@ const listDelay = time.Minute
 
 func (h *holder) keepSweeping(ctx context.Context) {
 	every := min(max(h.Keep/10, h.Every), time.Hour)
-	// A sweep lists the whole timeline, so failures bring it forward only so far.
+	// A sweep lists the whole timeline, so failures bring it forward only so far, and less and less.
 	least, began := min(every, time.Minute), clock.Start()
-	for wait.SleepOrWake(ctx, every-least+h.Every, h.untidy) == nil {
+	pause := least
+	for wait.SleepOrWake(ctx, every-pause+h.Every, h.untidy) == nil {
 		p := h.plan.Load()
 		if p == nil {
 			continue
 		}
-		s := h.newSweep(p, hook.NodeOf(h.node).Earliest(), began.Elapsed())
-		err := s.run(ctx)
-		h.reportDamage(ctx, p, s.missing...)
+		err := h.sweep(ctx, h.newSweep(p, hook.NodeOf(h.node).Earliest(), began.Elapsed()))
 		// A holder that was deposed would take its successor's cuts for foreign ones.
 		if errors.Is(err, errForeignCut) && h.hasLock(ctx) {
 			h.foreign.Store(new(foreignTimeline(p.timeline)))
@@ -36,9 +35,37 @@ func (h *holder) keepSweeping(ctx context.Context) {
 		if h.findings.report("old cuts are not removed", err); err != nil && ctx.Err() == nil {
 			h.log.Warn("old cuts of the archive were not removed", "error", err)
 			signal(h.untidy)
+		} else {
+			pause = least
 		}
-		_ = wait.Sleep(ctx, least)
+		if _ = wait.Sleep(ctx, pause); err != nil {
+			pause = min(2*pause, 10*least, every)
+		}
 	}
+}
+
+// sweep runs a sweep, and passes on what it has found.
+func (h *holder) sweep(ctx context.Context, s *sweep) error {
+	var r review
+	if err := errors.Join(h.load(ctx, ledgerSuffix, &s.ledger),
+		h.load(ctx, reviewSuffix, &r)); err != nil {
+		return err
+	}
+	if r.Timeline == s.timeline {
+		s.changed = slices.Concat(r.Found, r.Before)
+	}
+	err := s.run(ctx)
+	h.reportDamage(ctx, s.plan, s.missing...)
+	if s.losses != nil {
+		h.losses.Store(s.losses)
+		_ = h.note(ctx, ledgerSuffix, s.ledger) // an older one does too
+	}
+	if advisor, ok := h.store.Store.(Advisor); ok {
+		ctx, cancel := context.WithTimeout(ctx, stallLimit)
+		defer cancel()
+		h.findings.reportSure("its store is set up wrongly", advisor.Advise(ctx))
+	}
+	return err
 }
 
 // sweep is one pass that deletes expired cuts, and the files that no cut needs. It uses nothing
@@ -47,15 +74,24 @@ type sweep struct {
 	Options
 	*plan
 	store     impatient
-	now       time.Time
+	clock     time.Time
+	now       time.Time           // as far as it trusts the clock with deletions
 	manifests map[uint64]manifest // that it has read, by their numbers; zero if one is lost
-	missing   []damage            // files of the last cut
+	thinned   [2]uint64           // as in ledger, after this sweep
+
+	files    inventory
+	unlisted map[file]error // what has come of opening the needed files that the list lacks
+	changed  []span         // the cuts that reviews have found damaged
+	ledger   ledger         // that of the sweep before, until losses is set
+	losses   *losses
+	missing  []damage // what the last cut lacks
 }
 
 // newSweep does not trust the clock beyond what it has seen pass: the time since the last cut
 // counts like a gap between two cuts, plus the time for which the holder has run.
 func (a *archive) newSweep(p *plan, now time.Time, heldFor time.Duration) *sweep {
-	s := &sweep{Options: a.Options, plan: p, store: a.store, now: now,
+	s := &sweep{Options: a.Options, plan: p, store: a.store, clock: now, now: now,
+		files: inventory{}, unlisted: map[file]error{},
 		manifests: map[uint64]manifest{p.last.Number: p.last}}
 	if most := p.last.Time.Add(s.maxGap(s.Keep) + heldFor); most.Before(now) {
 		s.now = most
@@ -67,10 +103,6 @@ func (a *archive) newSweep(p *plan, now time.Time, heldFor time.Duration) *sweep
 func (s *sweep) maxGap(age time.Duration) time.Duration { return max(age/4, 2*s.Every) }
 
 func (s *sweep) run(ctx context.Context) error {
-	// A store that refuses deletions shows now, and not only when the first cut expires.
-	if err := s.store.Delete(ctx, filePrefix(s.timeline)+"none"); err != nil {
-		return err
-	}
 	cuts, err := s.listCuts(ctx, s.store)
 	if err != nil {
 		return err
@@ -79,23 +111,29 @@ func (s *sweep) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	garbage, err := s.listFiles(ctx, cuts, kept)
+	if err == nil {
+		err = s.audit(ctx, cuts, kept)
+	}
+	if err != nil {
+		return err
+	}
+	var names []string // manifests go before their files
 	for _, c := range cuts {
-		if _, stays := slices.BinarySearchFunc(kept, c.Number, byNumber); stays {
-			continue
+		if _, stays := slices.BinarySearchFunc(kept, c.Number, byNumber); !stays {
+			names = append(names, c.object())
 		}
-		if err := s.store.Delete(ctx, c.object()); err != nil {
+	}
+	if names = append(names, garbage...); len(names) == 0 {
+		// A store that refuses deletions shows now, and not only when the first cut expires.
+		names = []string{filePrefix(s.timeline) + "none"}
+	}
+	for _, name := range names {
+		if err := s.store.Delete(ctx, name); err != nil {
 			return err
 		}
 	}
-	if err = s.removeFiles(ctx, cuts, kept); err == nil {
-		err = s.removeTimelines(ctx, kept)
-	}
-	if advisor, ok := s.store.Store.(Advisor); ok && err == nil {
-		ctx, cancel := context.WithTimeout(ctx, stallLimit)
-		defer cancel()
-		err = advisor.Advise(ctx)
-	}
-	return err
+	return s.removeTimelines(ctx, kept)
 }
 
 func byNumber(c cutName, number uint64) int { return cmp.Compare(c.Number, number) }
@@ -152,14 +190,9 @@ func (p *plan) listCuts(ctx context.Context, s Store) (cuts []cutName, _ error) 
 // its first cut. It begins with the newest. A cut whose manifest is lost belongs to none.
 func (s *sweep) eachStretch(ctx context.Context, cuts []cutName, f func(manifest, int)) error {
 	for last := len(cuts) - 1; last >= 0; last-- {
-		m, known := s.manifests[cuts[last].Number]
-		if !known {
-			var err error
-			if m, err = readManifest(ctx, s.store, cuts[last].object()); err != nil &&
-				!isLost(err) {
-				return err
-			}
-			s.manifests[cuts[last].Number] = m
+		m, err := s.manifest(ctx, cuts[last])
+		if err != nil {
+			return err
 		}
 		if m.Number > 0 {
 			last, _ = slices.BinarySearchFunc(cuts[:last], m.Stretch.Number, byNumber)
@@ -169,13 +202,26 @@ func (s *sweep) eachStretch(ctx context.Context, cuts []cutName, f func(manifest
 	return nil
 }
 
+// manifest returns zero if the manifest is lost.
+func (s *sweep) manifest(ctx context.Context, c cutName) (m manifest, err error) {
+	m, known := s.manifests[c.Number]
+	if !known {
+		if m, err = readManifest(ctx, s.store, c.object()); err != nil && !isLost(err) {
+			return m, err
+		}
+		s.manifests[c.Number] = m
+	}
+	return m, nil
+}
+
 // thin returns the cuts that Options.ThinAfter keeps. Of the old ones it takes only the first of a
 // stretch, because the others need all the steps before them.
 func (s *sweep) thin(ctx context.Context, cuts []cutName) (kept []cutName, _ error) {
-	if s.ThinAfter == 0 {
+	if s.ThinAfter == 0 || len(cuts) == 0 {
 		return cuts, nil
 	}
-	hourly, daily := s.olderThan(cuts, s.ThinAfter), s.olderThan(cuts, 7*s.ThinAfter)
+	hourly, daily := s.olderThan(cuts, s.thinAges()[0]), s.olderThan(cuts, s.thinAges()[1])
+	s.thinned = [2]uint64{cuts[hourly].Number, cuts[daily].Number}
 	var firsts []int
 	err := s.eachStretch(ctx, cuts[:hourly], func(_ manifest, i int) { firsts = append(firsts, i) })
 	var last time.Time
@@ -191,10 +237,15 @@ func (s *sweep) thin(ctx context.Context, cuts []cutName) (kept []cutName, _ err
 	return append(kept, cuts[hourly:]...), err
 }
 
+// listLag is listDelay, or less if cuts are kept only briefly.
+func (s *sweep) listLag() time.Duration {
+	return min(listDelay, s.Keep/2, cmp.Or(s.ThinAfter, s.Keep)/2)
+}
+
 // mayLackCuts reports whether a list lacks a number just before a recent cut. That cut may be in
 // the store, and not in its lists yet.
 func (s *sweep) mayLackCuts(listed []cutName) bool {
-	recent, before := min(listDelay, s.Keep/2, cmp.Or(s.ThinAfter, s.Keep)/2), uint64(0)
+	recent, before := s.listLag(), uint64(0)
 	for _, c := range append(slices.Clip(listed), s.last.cutName) {
 		if c.Number > before+1 && s.now.Sub(c.Time).Abs() < recent {
 			return true
@@ -204,43 +255,26 @@ func (s *sweep) mayLackCuts(listed []cutName) bool {
 	return false
 }
 
-// removeFiles deletes the files that no kept cut needs, and notes those that the last cut lacks.
-func (s *sweep) removeFiles(ctx context.Context, listed, kept []cutName) error {
+// listFiles fills the inventory, and returns the files that no kept cut needs.
+func (s *sweep) listFiles(ctx context.Context, listed, kept []cutName) (garbage []string, _ error) {
 	needed, unsure := runSet{}, s.mayLackCuts(listed)
 	need := func(m manifest, _ int) { needed.add(m.Chains) }
 	need(s.last, 0)
 	if err := s.eachStretch(ctx, kept, need); err != nil {
-		return err
-	}
-	var garbage []file
-	lacks := map[file]bool{}
-	for _, c := range s.last.Chains {
-		for _, r := range c.Runs {
-			for f := range r.all() {
-				lacks[f] = true
-			}
-		}
+		return nil, err
 	}
 	for o, err := range s.store.List(ctx, filePrefix(s.timeline)) {
 		if err != nil {
-			return err
+			return nil, err
 		}
-		f, ok := parseFile(s.timeline, o.Name)
-		delete(lacks, f)
-		if ok && !unsure && s.covers(f) && !needed.holds(run{file: f, Files: 1}) {
-			garbage = append(garbage, f)
-		}
-	}
-	for f := range lacks { // the list may be late
-		if _, err := readSize(ctx, s.store, f.object(s.timeline), 0); isLost(err) {
-			s.missing = append(s.missing, damage{files: run{file: f, Files: 1}, err: err})
-			break
+		switch f, ok := parseFile(s.timeline, o.Name); {
+		case !ok:
+		case needed.holds(run{file: f, Files: 1}):
+			s.files.add(f, o.Size)
+		case !unsure && s.covers(f):
+			garbage = append(garbage, o.Name)
 		}
 	}
-	for _, f := range garbage {
-		if err := s.store.Delete(ctx, f.object(s.timeline)); err != nil {
-			return err
-		}
-	}
-	return nil
+	s.files.sort()
+	return garbage, nil
 }

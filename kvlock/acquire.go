@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node"
 )
 
 const (
@@ -84,7 +86,8 @@ func newSeeker(n *kv.Node, name string, ttl time.Duration) (*seeker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &seeker{target: target{node: n, keys: k, ttl: ttl, clock: clock.New()}}, nil
+	return &seeker{target: target{node: n, keys: k, ttl: ttl, clock: clock.New(),
+		ofArchive: strings.HasPrefix(name, node.ArchiveTag)}}, nil
 }
 
 // try takes the lock if it is free and nobody waits for it.

@@ -20,6 +20,17 @@ type target struct {
 	keys  keys
 	ttl   time.Duration
 	clock clock.Clock
+
+	ofArchive bool
+}
+
+// options returns those of a write that takes the lock. The locks of archives may use the reserve
+// of a full store, so that its backups go on. Other locks may be too many for that.
+func (t target) options(opts ...kv.WriteOption) []kv.WriteOption {
+	if t.ofArchive {
+		return append(opts, kv.Reserved())
+	}
+	return opts
 }
 
 // renewAfter is how long a holder waits between renewals.
@@ -48,7 +59,8 @@ func (c *claim) take(ctx context.Context, sc scene, mine ticket) (err error) {
 	}
 	var b kv.Batch
 	b.Require(c.keys.token, sc.counter.Version)
-	b.Set(c.keys.lock, pendingValue(c.id), kv.IfAbsent(), kv.TTL(min(c.ttl, maxPending)))
+	b.Set(c.keys.lock, pendingValue(c.id),
+		c.options(kv.IfAbsent(), kv.TTL(min(c.ttl, maxPending)))...)
 	sc.vacate(&b, mine)
 	c.taken, err = c.node.Write(ctx, &b)
 	return err
@@ -60,11 +72,11 @@ func (c *claim) seal(ctx context.Context) (since time.Duration, err error) {
 	c.token = max(tokenAt(c.taken), c.count)
 	c.value = heldValue(c.id, c.token, c.node.Now(), idOf(c.node))
 	var b kv.Batch
-	b.Set(c.keys.lock, c.value, kv.IfVersion(c.taken), kv.TTL(c.ttl))
+	b.Set(c.keys.lock, c.value, c.options(kv.IfVersion(c.taken), kv.TTL(c.ttl))...)
 	// A counter rises by one with each write, so it is behind the LSN. If it is ahead all the same,
 	// as after a restore by an earlier release, it has to stay.
 	if othersCount(c.node) || c.token > tokenAt(c.taken) {
-		b.Set(c.keys.token, strconv.AppendUint(nil, c.token, 10))
+		b.Set(c.keys.token, strconv.AppendUint(nil, c.token, 10), c.options()...)
 	} else {
 		b.Delete(c.keys.token)
 	}
