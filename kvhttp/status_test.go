@@ -296,7 +296,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 		}
 		for f := range typ.Fields() {
 			count++
-			name := f.Tag.Get("json")
+			name := strings.TrimSuffix(f.Tag.Get("json"), ",omitempty")
 			if name == "" || name != strings.ToLower(name) ||
 				!strings.Contains(string(b), "`"+name+"`") {
 				t.Errorf("docs/run/status.md does not tell of %s.%s (%q)", typ.Name(), f.Name, name)

@@ -47,6 +47,7 @@ func ofAPrimary() kv.Status {
 			Intents: 145, Decisions: 146, OldestIntent: 147 * time.Millisecond, OldestHome: 148},
 		Archive: kv.ArchiveStatus{
 			Name: "main", Age: 151 * time.Second, WarnAfter: 152 * time.Second,
+			Lost: 153, Oldest: time.Unix(154, 0),
 		},
 	}
 }

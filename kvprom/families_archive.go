@@ -23,4 +23,13 @@ var archiveFamilies = []family{
 			"The tasks are checks, drills (test restores), merges and the removal of old cuts."},
 		when(hasArchive,
 			func(s *kv.Status) float64 { return float64(min(len(s.Archive.Trouble), 1)) })},
+	{Definition{Topic: "Archive", Name: "hessonite_archive_lost_moments", Type: Gauge,
+		Only: withArchive,
+		Help: "Cuts that the archive should keep, but whose files are missing or damaged."},
+		when(hasArchive, func(s *kv.Status) float64 { return float64(s.Archive.Lost) })},
+	{Definition{Topic: "Archive", Name: "hessonite_archive_oldest_timestamp_seconds", Type: Gauge,
+		Only: "if the node knows the oldest cut of an archive",
+		Help: "Unix time of the oldest cut that can be restored."},
+		when(func(s *kv.Status) bool { return !s.Archive.Oldest.IsZero() },
+			func(s *kv.Status) float64 { return float64(s.Archive.Oldest.Unix()) })},
 }
