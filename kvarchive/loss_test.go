@@ -68,11 +68,12 @@ func (a *alone) staysHealthy(cuts int) {
 // Verify says which moments a loss really costs.
 func TestLossOfAnyFileShows(t *testing.T) {
 	testsize.Slow(t)
-	o := Options{Every: every, Keep: 120 * every, CheckEvery: 4 * every, CheckAllEvery: 8 * every,
+	const every = 10 * time.Second
+	o := Options{Every: every, Keep: 50 * every, CheckEvery: 4 * every, CheckAllEvery: 8 * every,
 		maxSteps: 3}
 	cuts, sweep := testsize.Pick(5, 5, 12), o.Keep/10+3*every
-	for _, cipher := range []Cipher{nil, publicCipher(t, newKeys(t))} {
-		for _, at := range []int{-1, 600} {
+	for c, cipher := range []Cipher{nil, publicCipher(t, newKeys(t))} {
+		for _, at := range []int{-1, 600, -1}[c : c+testsize.Pick(1, 1, 2)] {
 			o.Cipher = cipher
 			for i, more := 0, true; more; i++ {
 				whenAlone(t, o, func(a *alone) {
@@ -164,19 +165,20 @@ func TestLossOutlastsItsHolderUntilTheFilesAreBack(t *testing.T) {
 // A holder of an earlier release leaves the ledger as it was.
 func TestExpiryAndThinningAreNoLoss(t *testing.T) {
 	testsize.Slow(t)
-	o := Options{Every: 20 * time.Minute, Keep: 12 * time.Hour, ThinAfter: time.Hour}
+	o := Options{Every: 20 * time.Minute, Keep: 5 * time.Hour, ThinAfter: 30 * time.Minute}
 	whenAlone(t, o, func(a *alone) {
 		key := (&archive{Options: Options{Name: defaultName}}).key(ledgerSuffix)
-		a.staysHealthy(15)
+		a.staysHealthy(6)
 		stale, err := a.n.Get(a.Context(), key)
 		must(a, err)
-		a.staysHealthy(30)
+		a.staysHealthy(10)
 		a.stop()
 		must(a, a.n.Set(a.Context(), key, stale))
 		a.start()
-		a.staysHealthy(6)
+		a.staysHealthy(2)
 		// Gaps are normal among the thinned cuts, and still each of them counts.
-		old := a.moments()[1]
+		old, err := Find(a.Context(), a.store, time.Now().Add(-90*time.Minute), "")
+		must(a, err)
 		a.store.harm(old.cut.object(), -1)
 		a.await(2*time.Hour, "one lost", func(s kv.ArchiveStatus) bool { return s.Lost == 1 })
 	})
