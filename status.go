@@ -231,8 +231,8 @@ type ArchiveStatus struct {
 	Checked time.Time // when all files of the latest cut were last read back and found intact
 	Drilled time.Time // when a drill last restored a cut: see kvarchive.Options.DrillDir
 	// Oldest is the oldest moment of the present timeline that can be restored, or zero if that is
-	// not known. Lost counts the moments that should be kept, and whose files are missing or damaged.
-	// Trouble then names them. Both are renewed about once an hour.
+	// not known. Lost counts the moments that should be kept, and whose files are missing or
+	// damaged. Trouble then names them. Both are renewed about once an hour.
 	Oldest time.Time
 	Lost   int64
 }

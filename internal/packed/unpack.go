@@ -90,7 +90,7 @@ func (r *reader) begin() (_ io.Reader, err error) {
 	return in, nil
 }
 
-// isSkippable reports whether a file begins with a frame that zstd passes over, as those of pzstd do.
+// isSkippable reports whether a file begins with a frame that zstd skips, as those of pzstd do.
 func isSkippable(start []byte) bool {
 	return len(start) >= 4 && start[0]&0xf0 == 0x50 && string(start[1:4]) == "\x2a\x4d\x18"
 }
