@@ -296,7 +296,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 		}
 		for f := range typ.Fields() {
 			count++
-			name := f.Tag.Get("json")
+			name := strings.TrimSuffix(f.Tag.Get("json"), ",omitempty")
 			if name == "" || name != strings.ToLower(name) ||
 				!strings.Contains(string(b), "`"+name+"`") {
 				t.Errorf("docs/run/status.md does not tell of %s.%s (%q)", typ.Name(), f.Name, name)
@@ -356,7 +356,8 @@ func TestPageShowsTransactions(t *testing.T) {
 func TestPageShowsTheArchive(t *testing.T) {
 	n := in(replica.Row{State: replica.Primary})
 	for want, a := range map[string]kv.ArchiveStatus{
-		"17 s ago": {Name: "main", LastCut: time.Unix(1, 0), Age: 17 * time.Second},
+		"17 s ago":         {Name: "main", LastCut: time.Unix(1, 0), Age: 17 * time.Second},
+		"lost moments: 11": {Name: "main", Oldest: time.Unix(1, 0), Lost: 11},
 		"none in 17 s <small>disk full": {
 			Name: "main", Age: 17 * time.Second, Failure: "disk full"},
 	} {
