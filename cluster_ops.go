@@ -43,9 +43,9 @@ func (g groupName) applyAssign(c *assignConfig) { c.name = string(g) }
 // bytes, without blanks at its ends. It must not look like the name of another group.
 func GroupName(name string) AssignOption { return groupName(name) }
 
-// AssignSlots gives slots that nobody owns to this node, and returns when the node serves them. An
-// Unassigned node becomes the primary of a new group. A primary adds the slots to its own group. A
-// replica must first Detach, or take over by Failover.
+// Without kvhost, AssignSlots gives slots that nobody owns to this node, and returns when the node
+// serves them. An Unassigned node becomes the primary of a new group. A primary adds the slots to
+// its own group. A replica must first Detach, or take over by Failover.
 //
 // The node may hold earlier data in the slots. AssignSlots keeps it if it is everything that the
 // slots' last owner acknowledged. Other data in the slots is removed first, unless Adopt is given.
@@ -60,9 +60,9 @@ func (n *Node) AssignSlots(ctx context.Context, slots cluster.SlotSet, opts ...A
 	return Adopted(a), exported(err)
 }
 
-// ReleaseSlots makes slots of this primary free. Their data stays on the node, but is not served.
-// ReleaseSlots waits until every member in sync has the last writes. It leaves the slots of other
-// groups alone, and fails with ErrInvalid if it is given only such slots.
+// Without kvhost, ReleaseSlots makes slots of this primary free. Their data stays on the node, but
+// is not served. ReleaseSlots waits until every member in sync has the last writes. It leaves the
+// slots of other groups alone, and fails with ErrInvalid if it is given only such slots.
 //
 // An error that matches ErrUnconfirmed means that the release is not decided yet. The node goes on
 // asking for it, and serves the slots again only if it is refused.
@@ -83,8 +83,8 @@ func (async) applyReplicate(c *replicateConfig) { c.async = true }
 // Status and Wait show how the sync goes on.
 func Async() ReplicateOption { return async{} }
 
-// Replicate makes this node a replica of a primary. It returns nil once the node is in sync:
-// whatever is acknowledged from then on is here too, and a failover may choose this node.
+// Without kvhost, Replicate makes this node a replica of a primary. It returns nil once the node is
+// in sync: whatever is acknowledged from then on is here too, and a failover may choose this node.
 //
 // Nothing is touched before the primary has answered. Earlier data is kept until the sync is
 // complete, and is then replaced in one step. If Replicate fails before that, the node is again
@@ -105,10 +105,10 @@ func (n *Node) Replicate(ctx context.Context, primaryID string, opts ...Replicat
 	return exported(n.n.Operator.Replicate(ctx, cluster.NodeID(primaryID), c.async))
 }
 
-// Detach makes the node stop following. The node keeps its data, and is Unassigned when Detach
-// returns. An error that matches ErrUnconfirmed means that the view does not show this yet. The
-// node goes on asking for it. An error that matches cluster.ErrRefused means that the node may have
-// the last copy of its group's data. It remains a member.
+// Without kvhost, Detach makes the node stop following. The node keeps its data, and is Unassigned
+// when Detach returns. An error that matches ErrUnconfirmed means that the view does not show this
+// yet. The node goes on asking for it. An error that matches cluster.ErrRefused means that the node
+// may have the last copy of its group's data. It remains a member.
 //
 // An error that matches ErrNoQuorum, but not ErrUnconfirmed, means that the coordinator has not
 // accepted the node since Open. The node may then be a member without knowing it. Call again.
@@ -134,17 +134,17 @@ type FailoverResult struct {
 	Lost    bool        // acknowledged writes may be missing
 }
 
-// Failover makes this replica take over its group, and returns when it is primary. Without Force
-// only a member of the in-sync set can take over, and the one that holds the most data of the
-// group's history does. If that is another node, the error names it.
+// Without kvhost, Failover makes this replica take over its group, and returns when it is primary.
+// Without Force only a member of the in-sync set can take over, and the one that holds the most
+// data of the group's history does. If that is another node, the error names it.
 func (n *Node) Failover(ctx context.Context, o FailoverOptions) (FailoverResult, error) {
 	r, err := n.n.Operator.Failover(ctx, o.Force, o.AssertDead)
 	return FailoverResult{Primary: string(r.Primary), Epoch: r.Epoch, LSN: r.LSN, Lost: r.Lost}, exported(err)
 }
 
-// HandOver makes another member of the in-sync set the primary in place of this node, which then
-// follows it. If toID is "", this node chooses the member. Writes wait meanwhile, and go to the new
-// primary.
+// Without kvhost, HandOver makes another member of the in-sync set the primary in place of this
+// node, which then follows it. If toID is "", this node chooses the member. Writes wait meanwhile,
+// and go to the new primary.
 //
 // Before it holds any write, HandOver waits while the member builds its key index
 // (ReplicaStatus.IndexAwaited). It goes on without the index when half of the time of ctx is over.
@@ -157,9 +157,9 @@ func (n *Node) HandOver(ctx context.Context, toID string) error {
 	return exported(n.n.Operator.HandOverAsPlanned(ctx, cluster.NodeID(toID)))
 }
 
-// Shutdown closes the node as planned, for instance after SIGTERM. A primary first hands over to
-// the best of its replicas in sync, or to the next one if that fails. A replica leaves the in-sync
-// set, as with Close. ctx bounds the hand-over, which waits for no key index.
+// Without kvhost, Shutdown closes the node as planned, for instance after SIGTERM. A primary first
+// hands over to the best of its replicas in sync, or to the next one if that fails. A replica
+// leaves the in-sync set, as with Close. ctx bounds the hand-over, which waits for no key index.
 //
 // The node is closed when Shutdown returns, whatever the error. An error means that there were
 // replicas and none took over, or that closing failed. Close says how long that waits for a disk.
@@ -169,9 +169,9 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	return errors.Join(err, n.Close())
 }
 
-// Join makes this node a member of the group with that name. The first node to call it opens the
-// group, with all slots that nobody owns. The others follow its primary. So all nodes of a group
-// can start with the same call, and restart with it.
+// Without kvhost, Join makes this node a member of the group with that name. The first node to call
+// it opens the group, with all slots that nobody owns. The others follow its primary. So all nodes
+// of a group can start with the same call, and restart with it.
 //
 // Join returns nil once the node leads the group, or is in sync so that a failover may choose it.
 // That may have been so before the call. A group that came out of the named one by Split counts as
@@ -204,10 +204,10 @@ func (s forgetStore) applyForget(c *forgetConfig) { c.store = cluster.StoreID(s)
 // store, nothing happens.
 func WithStore(id cluster.StoreID) ForgetOption { return forgetStore(id) }
 
-// Forget removes another node from the cluster's view. It is refused while that node is alive
-// (cluster.ErrAlive), and for a primary whose other members are all out of sync. If the node was
-// the only member of its group, the group's slots become free. If a forgotten node comes back, it
-// is Unassigned, and has its data.
+// Without kvhost, Forget removes another node from the cluster's view. It is refused while that
+// node is alive (cluster.ErrAlive), and for a primary whose other members are all out of sync. If
+// the node was the only member of its group, the group's slots become free. If a forgotten node
+// comes back, it is Unassigned, and has its data.
 func (n *Node) Forget(ctx context.Context, nodeID string, opts ...ForgetOption) error {
 	c := &forgetConfig{}
 	for _, o := range opts {
@@ -216,8 +216,8 @@ func (n *Node) Forget(ctx context.Context, nodeID string, opts ...ForgetOption) 
 	return exported(n.n.Operator.Forget(ctx, cluster.NodeID(nodeID), c.store))
 }
 
-// Reset drops the node's data and its assignment. The node is then Unassigned and empty. A
-// standalone node owns all slots again. Reset is the way out of Failed.
+// Without kvhost, Reset drops the node's data and its assignment. The node is then Unassigned and
+// empty. A standalone node owns all slots again. Reset is the way out of Failed.
 //
 // Reset is refused, and drops nothing, if the group would be left with members of which none is in
 // sync. An error that matches ErrUnconfirmed means that the outcome is open. The node goes on

@@ -5,10 +5,9 @@
 // Open a host with package kvhost. Each process of the service runs the same lines, with one peer
 // or with three:
 //
-//	h, err := kvhost.Open(ctx, kvhost.Options{
-//		Cluster: "bank", ID: id, Dir: dir, Peers: peers, WaitForAllPeers: true,
-//		RaiseLevelAfter: time.Hour, Node: kv.Options{Sync: kv.SyncAlways},
-//	})
+//	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
+//		Cluster: "bank", ID: id, Dir: dir, Peers: peers,
+//	}))
 //	if err != nil { … }
 //	defer h.Close()
 //
@@ -45,6 +44,7 @@
 //
 // Package kvhost places the data and repairs the cluster by itself. The following calls are for
 // programs that do that on their own, with a transport.Transport and a cluster.Coordinator.
+// Package cluster has their examples.
 //
 //   - Build a cluster: [Node.Join], [Node.AssignSlots], [Node.ReleaseSlots], [Node.Replicate].
 //   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],

@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"log"
 	"strings"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/transport"
 )
 
 // openWith opens a standalone node in memory that holds some entries, each given as "key=value".
@@ -93,36 +90,4 @@ func ExampleRestore() {
 	// 1 entries, as of LSN 3
 	// ann: 7 <nil>
 	// bob: key not found
-}
-
-// A node of a cluster serves restored data once it is assigned the slots with Adopt.
-func ExampleAdopt() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	old := openWith(ctx, "ann=7")
-	var full bytes.Buffer
-	if _, err := old.Backup(ctx, &full, kv.Version{}); err != nil {
-		log.Fatal(err)
-	}
-	_ = old.Close()
-
-	coordinator := cluster.NewMemory()
-	defer coordinator.Close()
-	n, err := kv.Open(ctx, kv.Options{ID: "n1", Transport: transport.NewNetwork().Node("n1"),
-		Coordinator: coordinator})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer n.Close()
-	result, err := kv.Restore(ctx, n, &full)
-	if err != nil {
-		log.Fatal(err)
-	}
-	adopted, err := n.AssignSlots(ctx, result.Slots, kv.Adopt()) // without Adopt the slots would begin empty
-	if err != nil {
-		log.Fatal(err)
-	}
-	value, err := n.Get(ctx, []byte("ann"))
-	fmt.Printf("%d slots, ann: %s %v\n", adopted.Slots.Len(), value, err)
-	// Output: 16384 slots, ann: 7 <nil>
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"log/slog"
+	"net"
 	"os"
 	"strconv"
 	"testing"
@@ -13,11 +14,52 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
 
-// A store of its own, in memory.
+// A host of a service. Here it is the only peer. On three machines, each runs the same lines with
+// its own ID, and with all three in Peers.
 func Example() {
+	ctx := context.Background()
+	dir, err := os.MkdirTemp("", "bank")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+
+	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
+		Cluster: "bank", ID: "a", Dir: dir, Peers: []string{"a=" + freeAddress()},
+	}))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer h.Close()
+
+	if err := h.Node().Transact(ctx, func(tx *kv.Tx) error { // all or nothing
+		tx.Add([]byte("balance/ann"), -7)
+		tx.Add([]byte("balance/bob"), 7)
+		return nil
+	}); err != nil {
+		log.Fatal(err)
+	}
+	bob, err := h.Node().Get(ctx, []byte("balance/bob"))
+	fmt.Printf("%s %v\n", bob, err)
+	// Output: 7 <nil>
+}
+
+// freeAddress stands for the fixed address that a real host has.
+func freeAddress() string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
+
+// A store without a cluster, in memory.
+func Example_inMemory() {
 	ctx := context.Background()
 	n, err := kv.Open(ctx, kv.Options{})
 	if err != nil {

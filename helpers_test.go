@@ -8,12 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsetup"
 )
 
-// TestMain lets a process of this test binary be one of the hosts of Example_threeNodesTCP.
 func TestMain(m *testing.M) {
-	if arg := os.Getenv(hostEnv); arg != "" {
-		runHost(arg)
-		return
-	}
 	testsetup.ManyStores()
 	os.Exit(m.Run())
 }

@@ -325,6 +325,8 @@ func (n *Node) Write(ctx context.Context, b *Batch, opts ...WriteOption) (Versio
 func (n *Node) Ready(ctx context.Context) error { return exported(n.n.Ready(ctx)) }
 
 // View returns the cluster's configuration as this node knows it.
+//
+// Unlike in bbolt and Badger, View is no transaction that reads. That is [Node.ReadTransact].
 func (n *Node) View() cluster.View { return n.n.View() }
 
 // Coordinator returns Options.Coordinator, or the one that a standalone node has made for itself.

@@ -2,8 +2,11 @@ package kv_test
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +20,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testcert"
 	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
@@ -119,18 +123,26 @@ func slipHosts(t *testing.T, secure bool) []*slipHost {
 		})
 	}
 	if secure {
-		certify(dir, hosts...)
+		certify(t, dir, hosts...)
 	}
 	return hosts
 }
 
 // certify gives hosts certificates of an authority of their own.
-func certify(dir string, hosts ...*slipHost) {
-	ca := newTLSAuthority(dir)
+func certify(t *testing.T, dir string, hosts ...*slipHost) {
+	write := func(name string, content []byte) string {
+		must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
+		return filepath.Join(dir, name)
+	}
+	ca := testcert.NewAuthority(t, "example authority", nil)
 	for _, h := range hosts {
+		cert, key := ca.Issue(t, func(c *x509.Certificate) {
+			c.URIs = []*url.URL{transport.NodeURI(h.tcp.ClusterID, h.tcp.NodeID)}
+		})
 		id := string(h.tcp.NodeID)
-		ca.issue(id, transport.NodeURI(h.tcp.ClusterID, h.tcp.NodeID))
-		h.tcp.TLSFiles = transport.TLSFiles{CertFile: filepath.Join(dir, id+".pem"), KeyFile: filepath.Join(dir, id+".key"), CAFile: filepath.Join(dir, "ca.pem")}
+		h.tcp.TLSFiles = transport.TLSFiles{CAFile: write("ca.pem", testcert.PEM(ca.Cert)),
+			CertFile: write(id+".pem", testcert.PEM(cert)),
+			KeyFile:  write(id+".key", testcert.KeyPEM(t, key))}
 	}
 }
 
@@ -159,7 +171,7 @@ func TestSlipsAreNamed(t *testing.T) {
 		"nobody at an address": {func(t *testing.T, h *slipHost) {
 			h.voter.Peers[0].Addr = testport.Addr(t)
 		}, []string{"n1", "127.0.0.1:", "correct its address in Peers"}, false},
-		"certificate":  {func(t *testing.T, h *slipHost) { certify(t.TempDir(), h) }, []string{"n1", "certificate", "CAFile"}, false},
+		"certificate":  {func(t *testing.T, h *slipHost) { certify(t, t.TempDir(), h) }, []string{"n1", "certificate", "CAFile"}, false},
 		"group's name": {func(_ *testing.T, h *slipHost) { h.group = "order" }, []string{`"order"`, `"orders"`, "correct the name"}, true},
 	} {
 		test := func(t *testing.T) {

@@ -6,9 +6,10 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// Split gives whole shards of this node's group (cluster.Shard.Slots) to members of it, which leave
-// with them as a group of their own. The first of them is preferred to lead it. A replica forwards
-// the call to its primary. Split returns the ID of the new group once both groups serve.
+// Without kvhost, Split gives whole shards of this node's group (cluster.Shard.Slots) to members of
+// it, which leave with them as a group of their own. The first of them is preferred to lead it. A
+// replica forwards the call to its primary. Split returns the ID of the new group once both groups
+// serve.
 //
 // No entry is copied, and all keep their versions. Requests for the slots wait for a moment, and
 // then go to the new group. A batch with keys of both groups fails with ErrCrossGroup from then on.

@@ -16,6 +16,8 @@ import (
 // keys of the same slot. If it stays empty, Update returns the version that f has seen. As
 // always, b.Set removes the expiry and the mark of an entry, unless it gets KeepTTL and Evictable.
 //
+// Unlike in bbolt and Badger, Update is no transaction over any keys. That is [Node.Transact].
+//
 // If another writer changes the key first, f runs again. So f must have no effect except on b, and
 // on variables that it sets anew each time. What its last run has added happens once, also in a
 // failover. After ErrUnconfirmed it has happened once or not at all.
@@ -28,8 +30,7 @@ import (
 // and so does every call below feature level 5. It then succeeds only if nobody changes the key
 // during a run and a round trip; it tries until ctx ends.
 //
-// Many Updates of one key hold each other up. For a counter, use Add. To read several keys, or to
-// write to other slots, use Transact.
+// Many Updates of one key hold each other up. For a counter, use Add.
 //
 // Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
 func (n *Node) Update(

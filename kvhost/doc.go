@@ -2,7 +2,8 @@
 //
 // Open starts a TCP transport, a voter of the coordinator and a node, all under one ID. In the
 // background the host bootstraps the cluster or joins it, and copies the data. Every host runs the
-// same program with the same Peers, at its first start and at every other.
+// same program with the same Peers, at its first start and at every other. [Recommended] gives it
+// the options for production.
 //
 // A host that Peers lists is a peer: it bootstraps the cluster, and votes. Every host with a
 // directory can hold copies, and runs one node for each. Package kvbalance decides which. With

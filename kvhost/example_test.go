@@ -7,9 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
-	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
 )
 
@@ -17,16 +15,12 @@ import (
 func ExampleOpen() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	h, err := kvhost.Open(ctx, kvhost.Options{
+	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
 		Cluster: "orders",
 		Dir:     "/var/lib/orders",
 		Peers:   []string{"a=a.example:7000", "b=b.example:7000", "c=c.example:7000"},
-		Logger:  kv.SlogLogger(slog.Default()),
-		Node:    kv.Options{Sync: kv.SyncAlways}, // so that writes survive a loss of power
-
-		WaitForAllPeers: true,      // so that emptied peers never create a second cluster
-		RaiseLevelAfter: time.Hour, // so that an upgrade finishes by itself
-	})
+		Log:     slog.Default(),
+	}))
 	if err != nil {
 		log.Fatal(err)
 	}

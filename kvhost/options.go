@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
@@ -22,7 +23,7 @@ import (
 )
 
 // Options configure a host. A peer needs Cluster, Dir and Peers. A worker, which is a host without
-// Dir, Advertise and Listen, needs only Cluster and Peers.
+// Dir, Advertise and Listen, needs only Cluster and Peers. Pass them through [Recommended].
 type Options struct {
 	// Cluster is the name of the cluster, the same on every host. Hosts of other clusters are
 	// refused.
@@ -121,7 +122,9 @@ type Options struct {
 	// worker a transport with an ID of its own. The host does not close the transport. Tests get a
 	// whole cluster from kvtest.NewHosts.
 	Transport transport.Transport
-	// Logger receives the log of all parts. Default: no log.
+	// Log receives the log of all parts. Default: no log.
+	Log *slog.Logger
+	// Logger takes the place of Log in a program that logs with hclog. Set only one of them.
 	Logger hclog.Logger
 	// Node holds the other options of the nodes. The host sets ID, Dir, Transport, Coordinator and
 	// Logger, so these must be empty. Two defaults differ: MinInSync is 2 with three or more peers
@@ -197,7 +200,12 @@ func newConfig(o Options) (c settings, err error) {
 	if c.followsPeers = c.Node.MinInSync == 0; c.followsPeers {
 		c.Node.MinInSync = c.defaultMinInSync(len(c.peers))
 	}
-	if c.Logger == nil {
+	switch {
+	case c.Log != nil && c.Logger != nil:
+		err = errors.Join(err, invalid("Options.Log and Options.Logger exclude each other"))
+	case c.Log != nil:
+		c.Logger = kv.SlogLogger(c.Log)
+	case c.Logger == nil:
 		c.Logger = hclog.NewNullLogger()
 	}
 	return c, err

@@ -38,10 +38,10 @@ func main() {
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	clients, err := net.Listen("tcp", *addr)
 	if err == nil {
-		err = run(ctx, clients, kvhost.Options{
+		err = run(ctx, clients, kvhost.Recommended(kvhost.Options{
 			Cluster: "shop", ID: *id, Dir: *dir, Peers: strings.Split(*peers, ","),
-			WaitForAllPeers: true, RaiseLevelAfter: time.Hour, Logger: kv.SlogLogger(slog.Default()),
-		})
+			Log: slog.Default(),
+		}))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "example:", err)

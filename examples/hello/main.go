@@ -15,11 +15,9 @@ import (
 
 func main() {
 	ctx, id, peers := context.Background(), os.Args[1], os.Args[2:]
-	h, err := kvhost.Open(ctx, kvhost.Options{
-		Cluster: "bank", ID: id, Dir: "data/" + id, Peers: peers, WaitForAllPeers: true,
-		RaiseLevelAfter: time.Hour,                       // an upgrade becomes final by itself
-		Node:            kv.Options{Sync: kv.SyncAlways}, // writes survive a loss of power
-	})
+	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
+		Cluster: "bank", ID: id, Dir: "data/" + id, Peers: peers,
+	}))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -26,14 +26,7 @@ const requestTimeout = 10 * time.Second
 
 func main() {
 	o := kvhost.Options{
-		Cluster: "store",
-		Logger:  kv.SlogLogger(slog.Default()),
-		// With SyncAlways the pods come back by themselves even if all nodes lose power.
-		Node: kv.Options{Sync: kv.SyncAlways, Patience: requestTimeout},
-		// Two pods that have lost their volumes must not bootstrap a cluster without the third.
-		WaitForAllPeers: true,
-		// For an hour after an update to a new release of Hessonite, the pods can go back.
-		RaiseLevelAfter: time.Hour,
+		Cluster: "store", Log: slog.Default(), Node: kv.Options{Patience: requestTimeout},
 	}
 	flag.StringVar(&o.Listen, "listen", ":7000", "address for the other hosts")
 	flag.StringVar(&o.Dir, "dir", "", "directory for this host's data")
@@ -45,6 +38,7 @@ func main() {
 	cert := flag.String("cert", "", "file with this host's certificate")
 	key := flag.String("key", "", "file with its key")
 	flag.Parse()
+	o = kvhost.Recommended(o)
 	o.Peers = strings.Split(*peers, ",")
 	o.TLSFiles = transport.TLSFiles{
 		CAFile: *ca, CertFile: *cert, KeyFile: *key, RequireURI: *ca != "",

@@ -115,7 +115,7 @@ func (c *client) deleteMany(keys [][]byte) {
 	for len(keys) > 0 {
 		part, size := 0, 0
 		// The batch names each key twice.
-		for part < len(keys) && part < delBatch && size < kv.MaxBatchSize/4 {
+		for part < len(keys) && part < delBatch && size < batchBytes/4 {
 			size += len(keys[part])
 			part++
 		}
@@ -235,7 +235,7 @@ func cmdFlushAll(c *client, args [][]byte) {
 			return
 		}
 		b.Delete(it.Key)
-		if size += len(it.Key); b.Len() == kv.MaxBatchOps || size > kv.MaxBatchSize/2 {
+		if size += len(it.Key); b.Len() == kv.MaxBatchOps || size > batchBytes/2 {
 			if size = 0; !write() {
 				return
 			}

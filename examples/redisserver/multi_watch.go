@@ -6,8 +6,11 @@ import (
 	"github.com/hessonite/kv"
 )
 
+// batchBytes of keys fit into a batch at every feature level.
+const batchBytes = 1 << 20
+
 // Watched keys may take half of a batch.
-const maxWatched, maxWatchedBytes = kv.MaxBatchOps / 2, kv.MaxBatchSize / 2
+const maxWatched, maxWatchedBytes = kv.MaxBatchOps / 2, batchBytes / 2
 
 var errWatched = errors.New("a watched key has changed")
 

@@ -18,17 +18,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/examples/shop/store"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 )
 
 func main() {
-	o := kvhost.Options{
-		Cluster: "shop", Spread: true, WaitForAllPeers: true, Logger: kv.SlogLogger(slog.Default()),
-		RaiseLevelAfter: time.Hour,
-	}
+	o := kvhost.Options{Cluster: "shop", Spread: true, Log: slog.Default()}
 	flag.StringVar(&o.ID, "id", "", "this host, by its ID in -peers")
 	flag.StringVar(&o.Dir, "dir", "", "directory for this host's data")
 	flag.StringVar(&o.Advertise, "advertise", "", "HOST:PORT of a further host, not in -peers")
@@ -39,7 +35,7 @@ func main() {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	if err := run(ctx, o, *addr); err != nil {
+	if err := run(ctx, kvhost.Recommended(o), *addr); err != nil {
 		fmt.Fprintln(os.Stderr, "shop:", err)
 		os.Exit(1)
 	}

@@ -64,12 +64,9 @@ func main() {
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	h, err := kvhost.Open(ctx, kvhost.Options{
+	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
 		Cluster: "signup", ID: *id, Dir: "data/" + *id, Peers: strings.Split(*peers, ","),
-		WaitForAllPeers: true,                            // never creates a second cluster
-		RaiseLevelAfter: time.Hour,                       // an upgrade becomes final by itself
-		Node:            kv.Options{Sync: kv.SyncAlways}, // writes survive a loss of power
-	})
+	}))
 	if err != nil {
 		log.Fatal(err)
 	}

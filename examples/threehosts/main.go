@@ -74,11 +74,10 @@ func main() {
 
 // run is the service, until ctx ends.
 func run(ctx context.Context, c config) error {
-	h, err := kvhost.Open(ctx, c.tuned(kvhost.Options{
-		Cluster: "orders", Peers: strings.Split(c.peers, ","), WaitForAllPeers: true,
-		ID: c.id, Dir: c.dir, Listen: c.listen, RaiseLevelAfter: time.Hour,
-		TLSFiles: c.tlsFiles(), Logger: kv.SlogLogger(slog.Default()),
-	}))
+	h, err := kvhost.Open(ctx, kvhost.Recommended(c.tuned(kvhost.Options{
+		Cluster: "orders", ID: c.id, Dir: c.dir, Peers: strings.Split(c.peers, ","),
+		Listen: c.listen, TLSFiles: c.tlsFiles(), Log: slog.Default(),
+	})))
 	if err != nil {
 		return err
 	}

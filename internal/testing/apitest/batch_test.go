@@ -294,6 +294,7 @@ func TestLargeBatchesNeedTheirLevel(t *testing.T) {
 				wantOutcome(t, errorOf(n.Write(ctx, &sets)), want)
 				wantOutcome(t, errorOf(n.Write(ctx, &expires)), want)
 				wantOutcome(t, n.Transact(ctx, func(tx *kv.Tx) error {
+					//lint:ignore SA1019 the test is about the levels at which this limit holds
 					if fits := tx.Room().WriteBytes > kv.MaxBatchSize; fits != (want == nil) {
 						t.Errorf("level %d leaves %+v", level, tx.Room())
 					}

@@ -1,4 +1,4 @@
-package kv_test
+package cluster_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package kv_test
+package cluster_test
 
 import (
 	"bufio"
@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -109,6 +110,15 @@ type host struct {
 	cmd           *exec.Cmd
 	in            io.WriteCloser
 	out           *bufio.Reader
+}
+
+// TestMain lets a process of this test binary be one of the three.
+func TestMain(m *testing.M) {
+	if arg := os.Getenv(hostEnv); arg != "" {
+		runHost(arg)
+		return
+	}
+	os.Exit(m.Run())
 }
 
 // hostEnv tells a process that it is one of the three.
