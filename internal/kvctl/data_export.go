@@ -22,7 +22,8 @@ func exportCommand() command {
 		summary: "write entries as JSON Lines",
 		about: `The entries are of one moment, in the order of their keys, with their expiries.
 Clients go on meanwhile. The file of -out appears only when it is complete. It
-is not encrypted. The exit status is 4 if no key has a PREFIX that was given.` +
+is not encrypted. The exit status is 4 if no key has a PREFIX that was given.
+By the first and the last line, import tells a whole export from a part.` +
 			aboutPrefixes + aboutOrigins,
 		examples: `kvctl export -out all.jsonl
 kvctl export -backup monday -out red.jsonl 'kvtable/*/r/red#' files/red/
@@ -53,7 +54,8 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 	write := func(w io.Writer) error {
 		out, due := bufio.NewWriterSize(w, 64<<10), everyFewSeconds()
 		q := admin.Query{Prefixes: prefixes, Export: true}
-		return e.read(ctx, c, q, func(p admin.Page) error {
+		_, _ = out.WriteString(source.FirstLine) // it goes out with the first page
+		err := e.read(ctx, c, q, func(p admin.Page) error {
 			for _, entry := range p.List {
 				_ = source.WriteLine(out, entry, true) // Flush has the error
 			}
@@ -62,6 +64,11 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 			}
 			return out.Flush()
 		})
+		if err != nil {
+			return err
+		}
+		_, _ = out.WriteString(source.LastLine(e.count))
+		return out.Flush()
 	}
 	if e.file == "" {
 		err = write(c.out)

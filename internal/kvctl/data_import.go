@@ -48,7 +48,7 @@ kvctl import -from bbolt app.db`,
 				"`TEXT` behind the name of a bucket of bbolt")
 			timeflag.Var(f, &j.leaseTTL, "lease-ttl", 0,
 				"let keys with a lease of etcd live this `TIME`")
-			j.keys.define(f)
+			j.keys.defineWith(f, parseBadgerKey)
 			return j.run
 		},
 	}
@@ -85,7 +85,8 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 	}
 	lacking := j.report()
 	switch {
-	case err != nil && !j.dryRun && j.settled > 0 && j.from != "redis":
+	case err != nil && !j.dryRun && j.settled > 0 && j.from != "redis" &&
+		!errors.Is(err, source.ErrBrokenOff):
 		// Not %w: an import may be repeated, so an unknown outcome is a failure like any other.
 		return fmt.Errorf("%v\nto go on, repeat the command; -skip %d passes over what is done",
 			err, j.settled)
@@ -119,7 +120,7 @@ func (j *importJob) open(
 		password := c.getenv("REDISCLI_AUTH")
 		return func() error { return source.Redis(ctx, name, password, j) }, closeSource, nil
 	case j.from == "badger":
-		return func() error { return source.Badger(ctx, name, j.keys.first(), j) }, closeSource, nil
+		return func() error { return source.Badger(ctx, name, j.keys, j) }, closeSource, nil
 	case j.from == "bbolt":
 		return func() error { return source.Bolt(name, j.separator, j) }, closeSource, nil
 	case j.from != "jsonl" && j.from != "etcd":

@@ -5,6 +5,8 @@ package kvctl
 import (
 	"fmt"
 	"net"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -52,4 +54,33 @@ func TestImportFromARealRedis(t *testing.T) {
 	if d.must(err); it.ExpiresAt.Sub(expires).Abs() > time.Minute {
 		t.Errorf("it expires at %v, want %v", it.ExpiresAt, expires)
 	}
+}
+
+// Redis counts the answers that wait for a client as its own memory.
+func TestAnImportMakesRedisEvictNothing(t *testing.T) {
+	d, n := realDesk(t)
+	addr := testport.Addr(t)
+	host, port, _ := net.SplitHostPort(addr)
+	d.start("Ready to accept", "redis-server", "--bind", host, "--port", port, "--save", "",
+		"--maxmemory-policy", "allkeys-lru")
+	cli := func(input string, words ...string) string {
+		return d.tool(input, append([]string{"redis-cli", "-h", host, "-p", port}, words...)...)
+	}
+	var want digest
+	var commands strings.Builder
+	for i, size := range append(slices.Repeat([]int{10_000, 100_000}, 100), 8<<20) {
+		want.add(fmt.Append(nil, i), append(make([]byte, size), 'a'), time.Time{})
+		fmt.Fprintf(&commands, "SETRANGE %d %d a\n", i, size)
+	}
+	cli(commands.String() + "ACL SETUSER reader on nopass ~* +@read\n")
+	_, info, _ := strings.Cut(cli("", "INFO", "memory"), "used_memory:")
+	used, err := strconv.Atoi(strings.Fields(info)[0])
+	d.must(err)
+	cli("", "CONFIG", "SET", "maxmemory", fmt.Sprint(used+256<<10))
+	d.kvctl("import -dry-run -from redis redis://"+addr, 0, "import: 201")
+	d.kvctl("import -from redis redis://reader@"+addr, 0, "Imported: 201")
+	if got := cli("", "DBSIZE"); got != "201\n" {
+		t.Errorf("Redis has lost keys, and has %s left", got)
+	}
+	holds(t, n, want)
 }

@@ -101,7 +101,8 @@ func TestAnyBytesAreShownSafelyAndCanBeTyped(t *testing.T) {
 			" a", "a\tb\nc", "\xff", "\x7f", "grün", `a\x00`} {
 			d.must(c.Node(0).Set(d.Context(), []byte(text), []byte(text)))
 			shown, value, _ := strings.Cut(strings.TrimSuffix(d.results("scan"), "\n"), "\t")
-			out := shown + value + strings.TrimSpace(d.results("export")) +
+			out := shown + value +
+				strings.Replace(strings.TrimSpace(d.results("export")), "\n", "", 2) +
 				strings.TrimSpace(d.results("get", "-quoted", shown))
 			if strings.ContainsFunc(out, func(r rune) bool {
 				return !unicode.IsPrint(r) || r == unicode.ReplacementChar

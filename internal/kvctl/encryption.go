@@ -19,7 +19,12 @@ const dirKeyFlag = "encryption-key-file"
 type dirKeys [][]byte
 
 func (k *dirKeys) define(f *flag.FlagSet) {
-	f.Var(dirKeysValue{k, new(error)}, dirKeyFlag, "`FILE` with the key of an encrypted directory")
+	k.defineWith(f, parseDirKeys)
+}
+
+func (k *dirKeys) defineWith(f *flag.FlagSet, parse func(string) (dirKeys, error)) {
+	f.Var(dirKeysValue{k, parse, new(error)}, dirKeyFlag,
+		"`FILE` with the key of an encrypted directory")
 }
 
 func (k dirKeys) first() []byte {
@@ -32,8 +37,9 @@ func (k dirKeys) first() []byte {
 // dirKeysValue keeps its error for dirKeysError. Package flag would print the argument with it, and
 // that may be the key itself.
 type dirKeysValue struct {
-	keys *dirKeys
-	err  *error
+	keys  *dirKeys
+	parse func(string) (dirKeys, error)
+	err   *error
 }
 
 func (dirKeysValue) String() string { return "" }
@@ -43,7 +49,7 @@ func (v dirKeysValue) Set(name string) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		err = fmt.Errorf("it takes the name of a file, and this one cannot be read: %w", e.Err)
 	} else if err == nil {
-		*v.keys, err = parseDirKeys(content)
+		*v.keys, err = v.parse(content)
 	}
 	*v.err = errors.Join(*v.err, err)
 	return nil
@@ -57,9 +63,8 @@ func dirKeysError(f *flag.FlagSet) error {
 	return nil
 }
 
-// parseDirKeys also takes the 16 and 24 bytes that another program's Badger may have.
 func parseDirKeys(content string) (keys dirKeys, _ error) {
-	if size := len(content); size == 16 || size == 24 || size == 32 {
+	if len(content) == 32 {
 		return dirKeys{[]byte(content)}, nil
 	}
 	for _, word := range strings.Fields(admin.TokenIn(content)) {
@@ -76,6 +81,27 @@ func parseDirKeys(content string) (keys dirKeys, _ error) {
 	if keys == nil {
 		return nil, errors.New("the file must have exactly the 32 bytes of the key, or the " +
 			"key in hexadecimal or base64")
+	}
+	return keys, nil
+}
+
+// parseBadgerKey returns each key of another program's Badger that a file may stand for. The size
+// does not tell: 32 characters are a key themselves, or 16 bytes in hexadecimal, or 24 in base64.
+func parseBadgerKey(content string) (keys dirKeys, _ error) {
+	add := func(key []byte, err error) {
+		if size := len(key); err == nil && (size == 16 || size == 24 || size == 32) {
+			keys = append(keys, key)
+		}
+	}
+	add([]byte(content), nil)
+	text := admin.TokenIn(content)
+	for _, word := range strings.Fields(text) {
+		add(hex.DecodeString(word))
+		add(base64.StdEncoding.DecodeString(word))
+	}
+	if add([]byte(text), nil); keys == nil {
+		return nil, errors.New("the file must have the 16, 24 or 32 bytes of the key, or the key " +
+			"in hexadecimal or base64")
 	}
 	return keys, nil
 }

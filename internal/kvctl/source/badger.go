@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/dgraph-io/badger/v4"
@@ -18,9 +19,23 @@ import (
 	own "github.com/hessonite/kv/internal/storage/badger"
 )
 
-// Badger reads the newest version of each key in a directory that no process has open. key is its
-// encryption key, or nil.
-func Badger(ctx context.Context, dir string, key []byte, to Sink) (err error) {
+// Badger reads the newest version of each key in a directory that no process has open. If it is
+// encrypted, one of keys must be its key.
+func Badger(ctx context.Context, dir string, keys [][]byte, to Sink) error {
+	if err := foreignFile(dir); err != nil {
+		return err
+	} else if len(keys) == 0 {
+		keys = [][]byte{nil}
+	}
+	for _, key := range keys {
+		if err := badgerWith(ctx, dir, key, to); !errors.Is(err, badger.ErrEncryptionKeyMismatch) {
+			return err
+		}
+	}
+	return fmt.Errorf("%s needs another key; give its own with -encryption-key-file, or none", dir)
+}
+
+func badgerWith(ctx context.Context, dir string, key []byte, to Sink) (err error) {
 	defer func() {
 		if r := recover(); r != nil { // Badger trusts its files
 			err = fmt.Errorf("%s is damaged: %.200v", dir, r)
@@ -45,8 +60,7 @@ func Badger(ctx context.Context, dir string, key []byte, to Sink) (err error) {
 		db, err = badger.OpenManaged(o.WithValueDir(o.Dir))
 	}
 	if errors.Is(err, badger.ErrEncryptionKeyMismatch) {
-		return fmt.Errorf("%s needs another key; give its own with -encryption-key-file, or none",
-			dir)
+		return err
 	} else if err != nil {
 		return fmt.Errorf("open %s with Badger v4: %.300v", dir, err)
 	}
@@ -64,6 +78,10 @@ func copyBadger(db *badger.DB, to Sink) error {
 		item := it.Item()
 		if item.ValueSize() > kv.MaxValueSize+1<<10 { // it is an estimate
 			to.LeaveOut(item.Key(), TooLong)
+			continue
+		} else if unmerged(txn, item) {
+			to.LeaveOut(item.Key(), "the value is in parts that only the program's MergeOperator "+
+				"can merge; let the program call Stop on that before it closes the database")
 			continue
 		}
 		value, err := item.ValueCopy(nil)
@@ -84,4 +102,19 @@ func copyBadger(db *badger.DB, to Sink) error {
 		to.Lacks(fmt.Sprintf("the byte UserMeta, which is set in entries: %d", withMeta))
 	}
 	return nil
+}
+
+// unmerged reports whether MergeOperator.Add has written an item on top of an earlier value.
+func unmerged(txn *badger.Txn, item *badger.Item) bool {
+	const mergeEntry = 1 << 3 // a flag that Badger shows only in this text
+	text := item.String()
+	flags, _ := strconv.ParseUint(text[strings.LastIndexByte(text, '=')+1:], 16, 8)
+	if flags&mergeEntry == 0 {
+		return false
+	}
+	versions := txn.NewKeyIterator(item.Key(), badger.IteratorOptions{})
+	defer versions.Close()
+	versions.Rewind()
+	versions.Next()
+	return versions.Valid() && !versions.Item().IsDeletedOrExpired()
 }

@@ -27,6 +27,9 @@ func Bolt(path, separator string, to Sink) (err error) {
 			err = fmt.Errorf("%s is damaged: %.200v", path, r)
 		}
 	}()
+	if err := foreignFile(path); errors.Is(err, errRedisDump) {
+		return err
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -43,6 +46,9 @@ func Bolt(path, separator string, to Sink) (err error) {
 	defer func() { err = errors.Join(err, db.Close()) }()
 	w := boltWalk{separator: []byte(separator), to: to}
 	err = db.View(func(tx *bbolt.Tx) error {
+		if ofEtcd(tx) {
+			return errEtcdSnapshot
+		}
 		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
 			return w.bucket(nil, name, b)
 		})
@@ -52,6 +58,13 @@ func Bolt(path, separator string, to Sink) (err error) {
 			w.sequences))
 	}
 	return err
+}
+
+// ofEtcd reports whether a file has the buckets of etcd. Their keys are revisions, and not the keys
+// that etcd's users know.
+func ofEtcd(tx *bbolt.Tx) bool {
+	return !slices.ContainsFunc([]string{"key", "meta", "lease", "members_removed"},
+		func(name string) bool { return tx.Bucket([]byte(name)) == nil })
 }
 
 type boltWalk struct {

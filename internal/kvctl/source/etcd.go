@@ -14,7 +14,9 @@ import (
 // lease ends. So keys with one expire after leaseTTL, or are left out if that is zero.
 func Etcd(file io.Reader, leaseTTL time.Duration, to Sink) error {
 	r, err := text(file)
-	if err != nil {
+	if errors.Is(err, errBoltFile) {
+		return errEtcdSnapshot
+	} else if err != nil {
 		return err
 	}
 	e := etcdFile{limit: &io.LimitedReader{R: r, N: maxLine}, leaseTTL: leaseTTL, to: to}

@@ -33,50 +33,15 @@ type line struct {
 	Expired     bool           `json:"expired,omitempty"`
 }
 
-// lastTime is the last millisecond that RFC 3339 has digits for.
-const lastTime = 253402300799999
-
-// FormatTime returns an expiry as lines have it.
-func FormatTime(millis int64) string {
-	return time.UnixMilli(min(millis, lastTime)).UTC().Format("2006-01-02T15:04:05.000Z")
-}
-
-// WriteLine writes an entry as one line, which has only printable characters.
-func WriteLine(w io.Writer, e admin.Entry, withValue bool) error {
-	l := line{Indexes: e.Indexes, Version: e.Version, Deleted: e.Deleted, Expired: e.Expired}
-	l.Key, l.KeyBase64 = textOrBytes(e.Key)
-	if withValue && !e.Deleted {
-		l.Value, l.ValueBase64 = textOrBytes(e.Value)
-	}
-	if e.Expires != 0 {
-		l.Expires = FormatTime(e.Expires)
-	}
-	out := json.NewEncoder(w)
-	out.SetEscapeHTML(false)
-	return out.Encode(l)
-}
-
-// IsText reports whether a terminal shows the bytes as they are, in lines.
-func IsText(b []byte) bool {
-	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool {
-		return !unicode.IsPrint(r) && r != '\n' && r != '\t'
-	})
-}
-
-func textOrBytes(b []byte) (*string, []byte) {
-	if IsText(b) {
-		return new(string(b)), nil
-	}
-	return nil, b
-}
-
-// Lines reads JSON Lines. It stops at the first bad line, and names it.
+// Lines reads JSON Lines. It stops at the first bad line, and names it. An export that lacks its
+// last line ends with ErrBrokenOff.
 func Lines(file io.Reader, to Sink) error {
 	r, err := text(file)
 	if err != nil {
 		return err
 	}
 	var b []byte
+	var exports frames
 	for number := 1; err == nil; number++ {
 		b, err = readLine(r, b[:0])
 		if err != nil && err != io.EOF {
@@ -89,14 +54,20 @@ func Lines(file io.Reader, to Sink) error {
 		if len(content) == 0 {
 			continue
 		}
-		e, fault := parseLine(content)
-		if fault != nil {
+		switch e, fault := parseLine(content); {
+		case fault == nil:
+			exports.entries++
+			if err := to.Put(e); err != nil {
+				return err
+			}
+		case exports.note(content):
+		case err == io.EOF && exports.open():
+			return fmt.Errorf("line %d: %w", number, ErrBrokenOff)
+		default:
 			return fmt.Errorf("line %d: %w", number, fault)
-		} else if err := to.Put(e); err != nil {
-			return err
 		}
 	}
-	return nil
+	return exports.check(to)
 }
 
 // readLine appends the next line to b. It ends with LF, CRLF or CR, or with io.EOF.
@@ -167,7 +138,9 @@ func parseLine(b []byte) (e admin.Entry, err error) {
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
 		if t, err := time.Parse(layout, strings.Replace(l.Expires, " ", "T", 1)); err == nil {
-			e.Expires = max(t.UnixMilli(), 1)
+			if t.Year() > 1 { // Go writes the year 1 for a time that is not set
+				e.Expires = max(t.UnixMilli(), 1)
+			}
 			return e, nil
 		}
 	}

@@ -7,19 +7,22 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
-
-	"github.com/hessonite/kv/internal/admin"
 )
 
 // Redis reads the strings of one database, with their expiries. The address is a URL such as
 // redis://USER@HOST:PORT/DB, or rediss://… for TLS. Redis goes on meanwhile, so the entries are not
 // of one moment, and one may come twice.
 func Redis(ctx context.Context, address, password string, to Sink) error {
-	if !strings.Contains(address, "://") {
+	if err := foreignFile(address); err != nil {
+		return err
+	} else if !strings.Contains(address, "://") {
 		address = "redis://" + address
 	}
 	u, err := url.Parse(address) // no error shows the address: it may hold a secret
@@ -42,8 +45,8 @@ func Redis(ctx context.Context, address, password string, to Sink) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	c := resp{bufio.NewReaderSize(patientConn{conn}, 64<<10), bufio.NewWriter(patientConn{conn})}
-	if err = c.begin(u, password, to); err == nil {
-		err = c.copyAll(to)
+	if err = c.logIn(u, password); err == nil {
+		err = c.copyDatabase(strings.Trim(u.Path, "/"), to)
 	}
 	if refusal, _ := errors.AsType[redisError](err); strings.HasPrefix(string(refusal), "NOAUTH") {
 		return fmt.Errorf("%w; put the password into REDISCLI_AUTH", err)
@@ -58,106 +61,61 @@ func (c resp) call(words ...string) ([]byte, error) {
 	return c.bytes()
 }
 
-// begin logs in, selects the database, and tells what the server has beside that.
-func (c resp) begin(u *url.URL, password string, to Sink) (err error) {
+func (c resp) logIn(u *url.URL, password string) (err error) {
 	if user := u.User.Username(); user != "" {
 		_, err = c.call("AUTH", user, password)
 	} else if password != "" {
 		_, err = c.call("AUTH", password)
 	}
-	db := strings.Trim(u.Path, "/")
-	if err == nil && db != "" && db != "0" {
-		_, err = c.call("SELECT", db)
+	return err
+}
+
+// copyDatabase also tells what the server has beside the database, and what it has lost meanwhile.
+func (c resp) copyDatabase(db string, to Sink) error {
+	if db != "" && db != "0" {
+		if _, err := c.call("SELECT", db); err != nil {
+			return err
+		}
 	}
-	if err != nil {
+	// From Redis 7.2 on, this keeps the import from changing which keys are evicted first.
+	if _, err := c.call("CLIENT", "NO-TOUCH", "ON"); err != nil && !refused(err) {
 		return err
 	}
-	info, err := c.call("INFO")
-	if errors.As(err, new(redisError)) { // the user may lack this command
-		return nil
+	before, err := c.info()
+	if err != nil {
+		return err
+	} else if before["cluster_enabled"] == "1" {
+		to.Lacks("this is one node of a Redis cluster; import each of its other masters too")
 	}
-	for line := range strings.Lines(string(info)) {
-		name, rest, _ := strings.Cut(strings.TrimSpace(line), ":")
-		if name == "cluster_enabled" && rest == "1" {
-			to.Lacks("this is one node of a Redis cluster; import each of its other masters too")
-		} else if db == "" && name != "db0" && strings.HasPrefix(name, "db") &&
-			strings.HasPrefix(rest, "keys=") {
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if db == "" && name != "db0" && strings.HasPrefix(name, "db") &&
+			strings.HasPrefix(before[name], "keys=") {
 			to.Lacks(fmt.Sprintf("Redis also has keys in database %.10s; add /%.10[1]s to "+
-				"the address",
-				name[2:]))
+				"the address", name[2:]))
 		}
+	}
+	if err := c.copyAll(to); err != nil {
+		return err
+	}
+	after, err := c.info()
+	was, _ := strconv.Atoi(before["evicted_keys"])
+	if is, _ := strconv.Atoi(after["evicted_keys"]); is > was {
+		to.Lacks(fmt.Sprintf("keys that Redis has evicted meanwhile, because it is at its "+
+			"maxmemory: up to %d", is-was))
 	}
 	return err
 }
 
-func (c resp) copyAll(to Sink) error {
-	for cursor := "0"; ; {
-		next, keys, err := c.scan(cursor)
-		if err != nil {
-			return err
-		}
-		asked := time.Now()
-		for _, key := range keys {
-			c.send("TYPE", key)
-			c.send("GET", key)
-			c.send("PTTL", key)
-		}
-		for _, key := range keys {
-			if err := c.copyKey([]byte(key), asked, to); err != nil {
-				return err
-			}
-		}
-		if cursor = next; cursor == "0" {
-			return nil
-		}
+// info returns the server's figures by their names, or none if the user lacks the command.
+func (c resp) info() (map[string]string, error) {
+	text, err := c.call("INFO")
+	if refused(err) {
+		return nil, nil
 	}
-}
-
-func (c resp) scan(cursor string) (next string, keys []string, err error) {
-	c.send("SCAN", cursor, "COUNT", "200")
-	var b []byte
-	var count int64
-	if _, err = c.number("*"); err == nil {
-		b, err = c.bytes()
+	all := map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		all[name] = value
 	}
-	if next = string(b); err == nil {
-		count, err = c.number("*")
-	}
-	if count > 1<<16 {
-		return "", nil, errNoRedis
-	}
-	for ; err == nil && count > 0; count-- {
-		b, err = c.bytes()
-		keys = append(keys, string(b))
-	}
-	return next, keys, err
-}
-
-// copyKey reads the three replies about a key.
-func (c resp) copyKey(key []byte, asked time.Time, to Sink) error {
-	kind, err := c.bytes()
-	if err != nil {
-		return err
-	}
-	value, fault := c.bytes()
-	refusal, _ := errors.AsType[redisError](fault)
-	wrongType := strings.HasPrefix(string(refusal), "WRONGTYPE")
-	if fault != nil && !wrongType && !errors.Is(fault, errLongBulk) {
-		return fault
-	}
-	switch ttl, err := c.number(":"); {
-	case err != nil:
-		return err
-	case wrongType:
-		to.LeaveOut(key, fmt.Sprintf("the key holds a %.20s, and only strings are carried over",
-			kind))
-	case fault != nil:
-		to.LeaveOut(key, TooLong)
-	case value == nil || ttl == -2: // it has gone meanwhile
-	case ttl >= 0:
-		return to.Put(admin.Entry{Key: key, Value: value, Expires: asked.UnixMilli() + ttl})
-	default:
-		return to.Put(admin.Entry{Key: key, Value: value})
-	}
-	return nil
+	return all, err
 }

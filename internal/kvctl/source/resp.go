@@ -40,6 +40,14 @@ type redisError string
 
 func (e redisError) Error() string { return fmt.Sprintf("Redis answers: %.200s", string(e)) }
 
+func refused(err error) bool { return errors.As(err, new(redisError)) }
+
+// wrongType reports whether a command for strings has met a key of another type.
+func wrongType(err error) bool {
+	refusal, _ := errors.AsType[redisError](err)
+	return strings.HasPrefix(string(refusal), "WRONGTYPE")
+}
+
 var (
 	errNoRedis  = errors.New("the answer is not that of Redis; for TLS, write rediss://")
 	errLongBulk = errors.New(TooLong)

@@ -114,8 +114,8 @@ func FuzzLines(f *testing.F) {
 		var file bytes.Buffer
 		var got collected
 		_ = WriteLine(&file, admin.Entry{Key: a, Value: b}, true)
-		if !IsText(file.Bytes()) {
-			t.Fatalf("%q is not printable", &file)
+		if line := bytes.TrimSuffix(file.Bytes(), []byte("\n")); bytes.ContainsFunc(line, Steers) {
+			t.Fatalf("%q would steer a terminal", &file)
 		}
 		err := Lines(&file, &got)
 		if err != nil || !bytes.Equal(got.entries[0].Key, a) ||
@@ -136,12 +136,12 @@ func FuzzEtcd(f *testing.F) {
 }
 
 func FuzzRedis(f *testing.F) {
-	f.Add([]byte("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n+string\r\n$1\r\nb\r\n:-1\r\n"))
+	f.Add([]byte("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n:1\r\n+string\r\n:-1\r\n$1\r\nb\r\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var got collected
 		_ = resp{bufio.NewReader(bytes.NewReader(b)), bufio.NewWriter(io.Discard)}.copyAll(&got)
 		for _, e := range got.entries {
-			if !bytes.Contains(b, e.Key) || !bytes.Contains(b, e.Value) {
+			if !bytes.Contains(b, e.Key) || !bytes.Contains(b, e.Value[:min(len(e.Value), askBytes)]) {
 				t.Fatalf("%+v was made up", e)
 			}
 		}

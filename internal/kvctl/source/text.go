@@ -24,6 +24,11 @@ func text(file io.Reader) (*bufio.Reader, error) {
 		}
 		r = bufio.NewReaderSize(unpacked, 64<<10)
 	}
+	if start, err := r.Peek(startBytes); foreign(start) != nil {
+		return nil, foreign(start)
+	} else if err != nil && err != io.EOF {
+		return nil, err
+	}
 	switch start, err := r.Peek(2); {
 	case err == io.EOF:
 	case err != nil:

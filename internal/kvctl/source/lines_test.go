@@ -1,0 +1,43 @@
+package source
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/hessonite/kv/internal/admin"
+)
+
+func TestOrdinaryTextStaysText(t *testing.T) {
+	for value, want := range map[string]string{
+		"山田\u3000太郎": "山田\u3000太郎", "12\u00a0€ & <b>": "12\u00a0€ & <b>",
+		"👩\u200d💻": "👩\u200d💻", "a\r\nb": `a\r\nb`, "a\u202e\u009b\x7f": `a\u202e\u009b\u007f`,
+		strings.Repeat("\x00", 9): `_base64":"AAAAAAAAAAAA`, "\xff": `_base64":"/w==`,
+	} {
+		var file bytes.Buffer
+		var back collected
+		_ = WriteLine(&file, admin.Entry{Key: []byte("k"), Value: []byte(value)}, true)
+		if got := file.String(); !strings.HasSuffix(got, want+"\"}\n") {
+			t.Errorf("%q: got %s, want %s", value, got, want)
+		} else if err := Lines(&file, &back); err != nil || string(back.entries[0].Value) != value {
+			t.Errorf("%q: got %+v back, %v", value, back, err)
+		}
+	}
+}
+
+func TestTheZeroTimeOfGoIsNoExpiry(t *testing.T) {
+	var got collected
+	err := Lines(strings.NewReader(`{"key":"a","value":"","expires":"0001-01-01T00:00:00Z"}`), &got)
+	if err != nil || got.entries[0].Expires != 0 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+// Earlier releases read every line as parseLine does. They must not take a frame for an entry.
+func TestAFrameIsNoEntry(t *testing.T) {
+	for _, frame := range []string{FirstLine, LastLine(1)} {
+		if e, err := parseLine([]byte(strings.TrimSpace(frame))); err == nil {
+			t.Errorf("%s: got %+v", frame, e)
+		}
+	}
+}

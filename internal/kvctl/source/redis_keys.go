@@ -1,0 +1,187 @@
+package source
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+)
+
+// Redis counts the answers that it has yet to send towards its maxmemory, and evicts keys to stay
+// below that. So an import learns the sizes first, and never asks for much at once.
+const (
+	// askBytes is the size of the buffer that Redis keeps for each client anyway.
+	askBytes = 16 << 10
+	// answerBytes is what the answers about a key take beside its value.
+	answerBytes = 32
+	// maxPasses is how often a long value is read before it counts as changing all the time.
+	maxPasses = 5
+)
+
+var errChanging = errors.New("the value is long, and has changed each time that it was read")
+
+func (c resp) copyAll(to Sink) error {
+	for cursor := "0"; ; {
+		next, keys, err := c.scan(cursor)
+		if err == nil {
+			err = c.copyKeys(keys, to)
+		}
+		if cursor = next; err != nil || cursor == "0" {
+			return err
+		}
+	}
+}
+
+func (c resp) scan(cursor string) (next string, keys []string, err error) {
+	c.send("SCAN", cursor, "COUNT", "100")
+	var b []byte
+	var count int64
+	if _, err = c.number("*"); err == nil {
+		b, err = c.bytes()
+	}
+	if next = string(b); err == nil {
+		count, err = c.number("*")
+	}
+	if count > 1<<16 {
+		return "", nil, errNoRedis
+	}
+	for ; err == nil && count > 0; count-- {
+		b, err = c.bytes()
+		keys = append(keys, string(b))
+	}
+	return next, keys, err
+}
+
+func (c resp) copyKeys(keys []string, to Sink) error {
+	sizes, err := c.sizes(keys)
+	for err == nil && len(keys) > 0 {
+		count, sum := 1, sizes[0]
+		for ; count < len(keys) && sum+sizes[count]+answerBytes <= askBytes; count++ {
+			sum += sizes[count] + answerBytes
+		}
+		switch {
+		case sum > kv.MaxValueSize:
+			to.LeaveOut([]byte(keys[0]), TooLong)
+		case sum > askBytes:
+			err = c.copyLong(keys[0], to)
+		default:
+			err = c.copyWhole(keys[:count], to)
+		}
+		keys, sizes = keys[count:], sizes[count:]
+	}
+	return err
+}
+
+// sizes returns the lengths of the keys' strings. If the user lacks the command, each counts as
+// long.
+func (c resp) sizes(keys []string) ([]int64, error) {
+	for _, key := range keys {
+		c.send("STRLEN", key)
+	}
+	sizes := make([]int64, len(keys))
+	for i := range sizes {
+		size, err := c.number(":")
+		if refused(err) && !wrongType(err) {
+			size = askBytes + 1
+		} else if err != nil && !wrongType(err) {
+			return nil, err
+		}
+		sizes[i] = min(max(size, 0), kv.MaxValueSize+1)
+	}
+	return sizes, nil
+}
+
+// copyWhole asks for all values at once.
+func (c resp) copyWhole(keys []string, to Sink) error {
+	asked := time.Now()
+	for _, key := range keys {
+		c.send("TYPE", key)
+		c.send("PTTL", key)
+		c.send("GET", key) // last, so that no command of ours finds a long answer waiting
+	}
+	for _, key := range keys {
+		kind, err := c.bytes()
+		if err != nil {
+			return err
+		}
+		ttl, err := c.number(":")
+		if err != nil {
+			return err
+		}
+		switch value, fault := c.bytes(); {
+		case wrongType(fault):
+			to.LeaveOut([]byte(key), fmt.Sprintf("the key holds a %.20s, and only strings are "+
+				"carried over", kind))
+		case errors.Is(fault, errLongBulk):
+			to.LeaveOut([]byte(key), TooLong)
+		case fault != nil:
+			return fault
+		default:
+			err = putString(to, key, value, asked, ttl)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func putString(to Sink, key string, value []byte, asked time.Time, ttl int64) error {
+	e := admin.Entry{Key: []byte(key), Value: value}
+	if value == nil || ttl == -2 { // it has gone meanwhile
+		return nil
+	} else if ttl >= 0 {
+		e.Expires = asked.UnixMilli() + ttl
+	}
+	return to.Put(e)
+}
+
+// copyLong copies one value in pieces.
+func (c resp) copyLong(key string, to Sink) error {
+	switch value, err := c.steadyValue(key); {
+	case errors.Is(err, errLongBulk), errors.Is(err, errChanging):
+		to.LeaveOut([]byte(key), err.Error())
+		return nil
+	case refused(err), err == nil && len(value) == 0: // GET tells why, or is all that the user has
+		return c.copyWhole([]string{key}, to)
+	case err != nil:
+		return err
+	default:
+		asked := time.Now()
+		c.send("PTTL", key)
+		ttl, err := c.number(":")
+		if err != nil {
+			return err
+		}
+		return putString(to, key, value, asked, ttl)
+	}
+}
+
+// steadyValue reads a value until two passes agree, because a writer may replace it between two
+// pieces. WATCH would tell that too, but a user who may only read lacks it.
+func (c resp) steadyValue(key string) ([]byte, error) {
+	var last []byte
+	for range maxPasses {
+		value, err := c.pieces(key)
+		if err != nil || bytes.Equal(value, last) {
+			return value, err
+		}
+		last = value
+	}
+	return nil, errChanging
+}
+
+func (c resp) pieces(key string) (value []byte, _ error) {
+	for len(value) <= kv.MaxValueSize {
+		piece, err := c.call("GETRANGE", key, strconv.Itoa(len(value)),
+			strconv.Itoa(len(value)+askBytes-1))
+		if value = append(value, piece...); err != nil || len(piece) < askBytes {
+			return value, err
+		}
+	}
+	return nil, errLongBulk
+}
