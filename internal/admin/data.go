@@ -77,11 +77,6 @@ func (q Query) Covers(key []byte) bool {
 		slices.ContainsFunc(q.Prefixes, func(p KeyPrefix) bool { return p.Covers(key) }))
 }
 
-// Accepts reports whether an entry meets Contains.
-func (q Query) Accepts(key, value []byte) bool {
-	return bytes.Contains(key, q.Contains) || bytes.Contains(value, q.Contains)
-}
-
 // Common returns what all keys of the query begin with.
 func (q Query) Common() (common []byte) {
 	for i, p := range q.Prefixes {
