@@ -94,8 +94,9 @@ func setCommand() command {
 -keep-ttl is given. Put -- before a VALUE that begins with a dash.
 
 It asks before it writes a key of a table, a queue or a lock. To correct a
-record of a table, give -record and the whole value. The record keeps its
-expiry. The running service then indexes it, or the change is taken back.`,
+record of a table, give -record and the whole value. It asks if that lacks a
+field which the record has. The record keeps its expiry. The running service
+then indexes it, or the change is taken back.`,
 		examples: `kvctl set config/mail smtp.example.com
 kvctl set -if-absent -ttl 1h maintenance on
 kvctl set -file logo.png logo.png
@@ -145,6 +146,11 @@ func (s *setJob) run(ctx context.Context, c *console, args []string) (err error)
 	}
 	if err != nil {
 		return err
+	}
+	if s.Records {
+		if err := s.confirmLostFields(ctx, c, e); err != nil {
+			return err
+		}
 	}
 	s.Action, s.List, s.TTL = admin.Set, []admin.Entry{e}, s.ttl.Milliseconds()
 	o, err := s.send(ctx, c)
