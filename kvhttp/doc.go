@@ -22,8 +22,9 @@
 //
 // The same handler serves the page of the whole cluster at "cluster", and a [ClusterReport] at
 // cluster.json. That page begins with the problems and their remedies. It then shows the work in
-// progress, the voters, the last failovers, the groups and all nodes. It links to each node that
-// has Options.StatusURL. On a host of package kvhost, "?node=ID" selects another node of the host.
+// progress, the voters, the last failovers, the groups, all nodes, and the sizes of the tables. It
+// links to each node that has Options.StatusURL. On a host of package kvhost, "?node=ID" selects
+// another node of the host.
 //
 // [Health] answers two probes. livez says whether the process is of any use. readyz says whether
 // the node will answer a request that is sent to it now, by itself or by forwarding. The body of
@@ -39,6 +40,6 @@
 //
 // [Admin] serves kvctl, and [Jobs] a page for job queues. These two show data, and change it.
 //
-// The handlers start no goroutine, except that Status uses Node.Observe, whose goroutine ends with
-// Node.Close. They can be asked before the node is ready, and after it is closed.
+// Only Status starts goroutines, to observe the node and to measure its tables. They end with
+// Node.Close. The handlers can be asked before the node is ready, and after it is closed.
 package kvhttp

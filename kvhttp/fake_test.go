@@ -11,6 +11,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
@@ -89,6 +90,7 @@ func (f *fake) picture() diagnose.Snapshot {
 
 func (f *fake) examine(context.Context) diagnose.Snapshot            { return f.picture() }
 func (f *fake) survey(context.Context) (report.ClusterReport, error) { return f.found, nil }
+func (f *fake) tables(report.ClusterReport) census.Figures           { return census.Figures{} }
 func (f *fake) siblings() []subject                                  { return f.others }
 
 // get asks a handler, and wants an answer of that code.

@@ -82,7 +82,7 @@ func (h *statusHandler) serveOverview(w http.ResponseWriter, r *http.Request, as
 	case asJSON:
 		reply.JSON(w, r, http.StatusOK, found)
 	default:
-		h.renderer.Cluster(w, r, found)
+		h.renderer.Cluster(w, r, found, h.own.tables(found))
 	}
 }
 

@@ -20,6 +20,7 @@ func commands() []command {
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
 		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
+		tablesCommand(),
 	}, jobCommands(), []command{
 		exportCommand(), importCommand(),
 		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),

@@ -126,9 +126,14 @@ func scanCommand() command {
 		name: "scan", args: "[PREFIX...]", max: -1, online: true, asks: true,
 		summary: "list keys and values, in the order of the keys",
 		about: `It prints a line for each entry, with tabs between the fields. On a running
-cluster, they are not of one moment: export gives that.` + aboutPrefixes + aboutOrigins,
+cluster, they are not of one moment: export gives that.
+
+-csv writes records of tables for a spreadsheet, with a column for each field.
+An apostrophe precedes each text that could pass for a formula, a number or a
+date.` + aboutPrefixes + aboutOrigins,
 		examples: `kvctl scan -keys -limit 20
 kvctl scan kvtable/users/r/ -contains ann@example.com
+kvctl scan -csv kvtable/users/r/ > users.csv
 kvctl scan -backup /mnt/archive -at 2027-01-31T14:05Z session/`,
 		setup: func(f *flag.FlagSet) action {
 			var s search
@@ -137,12 +142,17 @@ kvctl scan -backup /mnt/archive -at 2027-01-31T14:05Z session/`,
 			l.define(f)
 			f.BoolVar(&l.keysOnly, "keys", false, "leave the values out")
 			limit := f.Uint("limit", 0, "stop after `N` entries")
+			var sheet csvJob
+			sheet.define(f)
 			return func(ctx context.Context, c *console, args []string) error {
 				q, err := s.query(l.notation, args)
 				if err != nil {
 					return err
 				}
 				q.Limit, q.KeysOnly = int(min(*limit, 1<<31-1)), l.keysOnly
+				if sheet.wanted() {
+					return sheet.run(ctx, c, s.origin, l, q)
+				}
 				out, found := bufio.NewWriter(c.out), 0
 				err = s.read(ctx, c, q, func(p admin.Page) error {
 					for _, e := range p.List {

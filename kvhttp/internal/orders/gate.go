@@ -65,7 +65,7 @@ func onlyReads(route string) bool {
 	switch route {
 	case "GET status", "GET nodes", "GET identity", "POST check",
 		"GET groups", "GET backup", "POST cut", "GET data", "POST read", "POST watch",
-		"GET queues", "POST job":
+		"GET queues", "POST job", "POST tables":
 		return true
 	}
 	return false

@@ -59,6 +59,8 @@ func (a *Handler) Routes() map[string]routeFunc {
 		"POST write": a.serveWrite,
 		"GET queues": a.serveQueues,
 		"POST job":   a.servePages(data.Job),
+
+		"POST tables": a.serveTables,
 	}
 }
 

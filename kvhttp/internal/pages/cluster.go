@@ -32,6 +32,7 @@ type overview struct {
 	Nodes    folded[overviewNode]
 	Bar      []overviewGroup // all groups
 	Recent   *overviewEvent
+	Tables   overviewTables
 
 	Answering   int
 	Expected    int // nodes that answer or should: a drained one need not

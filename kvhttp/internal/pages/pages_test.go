@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/report"
 )
 
@@ -60,7 +61,8 @@ func TestOverviewShowsTheWorstFirst(t *testing.T) {
 		}
 	}
 	w := httptest.NewRecorder()
-	NewRenderer().Cluster(w, httptest.NewRequest("GET", "/cluster", nil), found)
+	NewRenderer().Cluster(w, httptest.NewRequest("GET", "/cluster", nil), found,
+		census.Figures{})
 	if !strings.Contains(w.Body.String(), "500 more are in cluster.json") {
 		t.Error("the page is not bounded")
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/reply"
 	"github.com/hessonite/kv/kvhttp/internal/words"
@@ -98,9 +99,13 @@ func (p *Renderer) Node(
 }
 
 // Cluster sends the page of the cluster. It fills in the last known URLs of silent nodes.
-func (p *Renderer) Cluster(w http.ResponseWriter, r *http.Request, found report.ClusterReport) {
+func (p *Renderer) Cluster(
+	w http.ResponseWriter, r *http.Request, found report.ClusterReport, tables census.Figures,
+) {
 	p.urls.complete(found.Nodes)
-	p.send(w, r, http.StatusOK, "cluster.html", makeOverview(found))
+	data := makeOverview(found)
+	data.Tables = makeTables(tables)
+	p.send(w, r, http.StatusOK, "cluster.html", data)
 }
 
 // Unavailable sends the page that says why a node could not ask the cluster.

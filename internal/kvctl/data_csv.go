@@ -1,0 +1,86 @@
+package kvctl
+
+import (
+	"bytes"
+	"context"
+	"flag"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/sheet"
+	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// csvJob is a scan that writes records as CSV.
+type csvJob struct {
+	on        bool
+	separator string
+}
+
+func (j *csvJob) define(f *flag.FlagSet) {
+	f.BoolVar(&j.on, "csv", false, "write the records of a table as CSV")
+	f.StringVar(&j.separator, "separator", ",", "the `CHARACTER` between the cells of -csv: , or ;")
+}
+
+func (j *csvJob) wanted() bool { return j.on || j.separator != "," }
+
+func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admin.Query) error {
+	switch {
+	case !j.on || j.separator != "," && j.separator != ";":
+		return usagef("-separator is a comma or a semicolon, for -csv")
+	case l.json || l.keysOnly:
+		return usagef("-csv goes with neither -json nor -keys")
+	case !onlyRecords(q.Prefixes):
+		return usagef("-csv is for the records of a table; give a PREFIX like kvtable/NAME/r/")
+	}
+	out, found := sheet.NewWriter(c.out, rune(j.separator[0])), 0
+	err := o.read(ctx, c, q, func(p admin.Page) error {
+		for _, e := range p.List {
+			if err := out.Write(l.row(e)); err != nil {
+				return err
+			}
+		}
+		found += len(p.List)
+		return nil
+	})
+	if err != nil {
+		return err
+	} else if found == 0 {
+		c.complain("no record was found; `kvctl tables` lists the tables")
+	}
+	return out.Close()
+}
+
+// onlyRecords narrows the prefix of a whole table to its records, and reports whether all prefixes
+// then select nothing else.
+func onlyRecords(prefixes []admin.KeyPrefix) bool {
+	for i, p := range prefixes {
+		table, _ := tableformat.Locate(p)
+		if string(p) == table.Prefix {
+			prefixes[i] = []byte(table.Records())
+		} else if table.Prefix == "" || !bytes.HasPrefix(p, []byte(table.Records())) {
+			return false
+		}
+	}
+	return len(prefixes) > 0
+}
+
+// row returns the cells of a record. Parentheses set the columns apart that are no fields.
+func (l layout) row(e admin.Entry) []sheet.Cell {
+	row := []sheet.Cell{sheet.Text("(key)", l.show(e.Key))}
+	if l.long {
+		expires := "never"
+		if e.Expires != 0 {
+			expires = source.FormatTime(e.Expires)
+		}
+		row = append(row, sheet.Text("(version)", e.Version), sheet.Text("(expires)", expires))
+	}
+	if r, err := rawtable.Decode(e.Key, e.Value); err == nil {
+		e.Value = r.Data
+	}
+	if fields, isJSON := sheet.Fields("(value)", e.Value); isJSON {
+		return append(row, fields...)
+	}
+	return append(row, sheet.Text("(value)", l.show(e.Value)))
+}

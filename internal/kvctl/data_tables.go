@@ -1,0 +1,121 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+func tablesCommand() command {
+	return command{
+		name: "tables", args: "[TABLE...]", max: -1, online: true,
+		summary: "show the sizes, indexes and largest partitions of tables",
+		about: `SIZE is that of the records and their index entries, in one copy. It is exact up
+to 1,000 records, and the count up to a million. Beyond that, the command reads
+only a part of a table, and marks its estimates with "about" or "over".
+
+The exit status is 4 if a TABLE has no keys.`,
+		examples: "kvctl tables\nkvctl tables -json users",
+		setup: func(f *flag.FlagSet) action {
+			asJSON := f.Bool("json", false, "print JSON")
+			return func(ctx context.Context, c *console, names []string) error {
+				all, err := c.measureTables(ctx, names)
+				switch {
+				case err != nil:
+				case *asJSON:
+					_, err = fmt.Fprintf(c.out, "%s\n", source.JSON(all))
+				case len(all) > 0:
+					_, err = fmt.Fprint(c.out, tablesText(all))
+				case len(names) == 0:
+					c.complain("there is no table")
+				}
+				if err != nil {
+					return err
+				}
+				return c.missTables(names, all)
+			}
+		},
+	}
+}
+
+func (c *console) measureTables(
+	ctx context.Context, names []string,
+) (all []admin.TableReport, _ error) {
+	for _, name := range names {
+		if !tableformat.IsName(name) {
+			return nil, usagef("%.100q is no name of a table", name)
+		}
+	}
+	d, err := c.connectData(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeWait)
+	defer cancel()
+	// During an upgrade, the first host that answers may not know the route.
+	for _, addr := range slices.Concat([]string{d.addr}, d.addrs) {
+		failure := d.post(ctx, addr, "tables", names, &all)
+		if failure == nil {
+			return all, nil
+		}
+		err = cmp.Or(err, failure)
+	}
+	return nil, err
+}
+
+func (c *console) missTables(names []string, found []admin.TableReport) (err error) {
+	for _, name := range names {
+		if !slices.ContainsFunc(found, func(t admin.TableReport) bool { return t.Name == name }) {
+			c.complain("there is no table " + name + ", or it has neither records nor indexes")
+			err = exitLacking
+		}
+	}
+	return err
+}
+
+func tablesText(all []admin.TableReport) string {
+	tables := [][]string{{"TABLE", "RECORDS", "SIZE", "LAYOUT"}}
+	indexes := [][]string{{"TABLE", "INDEX", "KIND", "STATE"}}
+	partitions := [][]string{{"TABLE", "LARGEST PARTITIONS", "RECORDS", "SIZE"}}
+	var notes string
+	for _, t := range all {
+		tables = append(tables, []string{t.Name,
+			admin.Figure(statusNumber(t.Records), t.RecordsEstimated, t.Capped),
+			admin.Figure(statusSize(t.Bytes), t.BytesEstimated, t.Capped),
+			map[bool]string{true: "partitioned"}[t.Partitioned]})
+		for _, x := range t.Indexes {
+			state := strings.TrimSuffix(x.State+", "+x.Backlog(), ", ")
+			indexes = append(indexes, []string{t.Name, x.Name, x.Kind, state})
+		}
+		for _, p := range t.Largest {
+			partitions = append(partitions, []string{t.Name, notation{}.brief([]byte(p.Name)),
+				admin.Figure(statusNumber(p.Records), false, p.Capped),
+				admin.Figure(statusSize(p.Bytes), p.BytesEstimated, p.Capped)})
+		}
+		if t.Unreadable {
+			notes += wrap("The host cannot read the list of the indexes of "+t.Name+".", "")
+		}
+		if len(t.Largest) > 0 && t.Searched < 1 {
+			notes += wrap(fmt.Sprintf("Only %.0f %% of %s was searched. The rest may have larger "+
+				"partitions, and its size may be far from the estimate.",
+				min(max(100*t.Searched, 1), 99), t.Name), "")
+		}
+	}
+	var parts []string
+	for _, rows := range [][][]string{tables, indexes, partitions} {
+		if len(rows) > 1 {
+			parts = append(parts, strings.Join(statusTable(rows), ""))
+		}
+	}
+	if notes != "" {
+		parts = append(parts, notes)
+	}
+	return strings.Join(parts, "\n")
+}

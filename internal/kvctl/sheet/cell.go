@@ -1,0 +1,111 @@
+package sheet
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/hessonite/kv/internal/kvctl/source"
+)
+
+// Cell is what a row has in one column.
+type Cell struct {
+	Column string
+	value  any // nil, a string, a json.Number, a bool, or a json.RawMessage with anything else
+}
+
+// size returns about how much memory the value takes.
+func (c Cell) size() int {
+	text, _ := c.value.(string)
+	raw, _ := c.value.(json.RawMessage)
+	return len(text) + len(raw)
+}
+
+// Text returns a cell that stays text.
+func Text(column, text string) Cell { return Cell{column, text} }
+
+// Fields returns a cell for each field of a JSON object, in their order. Any other JSON becomes one
+// cell, in the column named whole.
+func Fields(whole string, data []byte) (cells []Cell, isJSON bool) {
+	if !json.Valid(data) || !utf8.Valid(data) {
+		return nil, false
+	}
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.UseNumber()
+	next := func(column string) {
+		c := Cell{Column: column}
+		_ = d.Decode(&c.value) // the text is valid
+		switch c.value.(type) {
+		case map[string]any, []any:
+			c.value = json.RawMessage(source.JSON(c.value))
+		}
+		cells = append(cells, c)
+	}
+	if bytes.TrimSpace(data)[0] != '{' {
+		next(whole)
+		return cells, true
+	}
+	for _, _ = d.Token(); d.More(); {
+		token, _ := d.Token()
+		name, _ := token.(string)
+		if strings.HasPrefix(name, "(") || strings.HasPrefix(name, ".") {
+			name = "." + name // it must not pass for a column that is no field
+		}
+		next(name)
+	}
+	return cells, true
+}
+
+// exactDigits is how many digits a spreadsheet keeps of a number.
+const exactDigits = 15
+
+// String returns the cell as the file has it, before CSV's quotes.
+func (c Cell) String() string {
+	switch v := c.value.(type) {
+	case nil:
+		return ""
+	case string:
+		return asText(v)
+	case json.Number:
+		if digits := strings.TrimPrefix(string(v), "-"); len(digits) > exactDigits &&
+			!strings.ContainsAny(digits, ".eE") {
+			return "'" + string(v) // an ID must keep its last digits
+		}
+		return string(v)
+	case bool:
+		return strconv.FormatBool(v)
+	}
+	return asText(string(source.JSON(c.value)))
+}
+
+var (
+	// converted matches texts of digits, signs and the words that numbers, times and dates have.
+	converted = regexp.MustCompile(`(?i)^([^\pL\[{]|[etr]|[ap]m?|(jan|feb|m[aä]r|apr|ma[iy]|` +
+		`ju[nl]|aug|sep|o[ck]t|nov|de[cz])\pL{0,6})+$`)
+	// truth matches the other texts that are converted.
+	truth = regexp.MustCompile(`(?i)^\s*(true|false|wahr|falsch|vrai|faux|#\S+[!?A])\s*$`)
+	// splitOff matches a call that would begin a cell if the spreadsheet expects another separator.
+	// It then does not heed the quotes either.
+	splitOff = regexp.MustCompile(`([,;\t\r\n][ "]*)([=+@-][^,;\t\r\n]*[(|])`)
+)
+
+// asText returns a text in a form that a spreadsheet neither runs nor converts.
+func asText(text string) string {
+	if strings.ContainsFunc(text, func(r rune) bool {
+		return source.Steers(r) && !strings.ContainsRune("\t\r\n", r)
+	}) {
+		text = string(source.JSON(text)) // the file may go to a terminal
+	}
+	text = splitOff.ReplaceAllString(text, "$1'$2")
+	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, unicode.IsSpace))
+	if strings.ContainsRune("=+-@'＝＋－＠", first) || strings.IndexAny(text, "\t\r\n") == 0 ||
+		truth.MatchString(text) ||
+		strings.ContainsFunc(text, unicode.IsDigit) && converted.MatchString(text) {
+		return "'" + text
+	}
+	return text
+}

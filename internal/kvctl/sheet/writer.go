@@ -1,0 +1,103 @@
+package sheet
+
+import (
+	"encoding/csv"
+	"io"
+	"slices"
+)
+
+const (
+	// heldBytes is how much of the first rows a Writer holds back, to learn the columns.
+	heldBytes = 16 << 20
+	// cellBytes is what a held cell takes beside its text.
+	cellBytes = 64
+	// maxColumns keeps records that are maps from making more columns than a spreadsheet takes.
+	maxColumns = 1000
+	// more is the column with the cells that have none of their own, as JSON.
+	more = "(more)"
+)
+
+// Writer writes rows whose columns may differ, with a bounded amount of memory.
+type Writer struct {
+	w       io.Writer
+	out     *csv.Writer
+	columns []string
+	places  map[string]int // in columns
+
+	held    [][]Cell
+	room    int  // for further held rows, in bytes
+	started bool // the header is written
+}
+
+// NewWriter returns a Writer, which the caller must close.
+func NewWriter(w io.Writer, separator rune) *Writer {
+	out := csv.NewWriter(w)
+	out.Comma = separator
+	return &Writer{w: w, out: out, places: map[string]int{}, room: heldBytes}
+}
+
+// Write adds a row.
+func (s *Writer) Write(row []Cell) error {
+	if s.started {
+		return s.write(row)
+	}
+	s.held = append(s.held, row)
+	for _, c := range row {
+		if _, known := s.places[c.Column]; !known && len(s.columns) == maxColumns {
+			s.room = 0
+		} else if !known {
+			s.places[c.Column], s.columns = len(s.columns), append(s.columns, c.Column)
+		}
+		s.room -= cellBytes + len(c.Column) + c.size()
+	}
+	if s.room > 0 {
+		return nil
+	}
+	s.columns = append(s.columns, more)
+	return s.start()
+}
+
+// start writes the header and the held rows. Without the byte-order mark, Excel takes the file for
+// one in the local code page.
+func (s *Writer) start() error {
+	s.started = true
+	header := slices.Clone(s.columns)
+	for i, name := range header {
+		header[i] = asText(name)
+	}
+	_, err := io.WriteString(s.w, "\ufeff")
+	if err == nil {
+		err = s.out.Write(header)
+	}
+	for i := 0; err == nil && i < len(s.held); i++ {
+		err = s.write(s.held[i])
+	}
+	s.held = nil
+	return err
+}
+
+func (s *Writer) write(row []Cell) error {
+	texts, others := make([]string, len(s.columns)), map[string]any{}
+	for _, c := range row {
+		if i, known := s.places[c.Column]; known {
+			texts[i] = c.String()
+		} else {
+			others[c.Column] = c.value
+		}
+	}
+	if len(others) > 0 {
+		texts[len(texts)-1] = Cell{value: others}.String()
+	}
+	return s.out.Write(texts)
+}
+
+// Close writes what is left. Without rows, the file stays empty.
+func (s *Writer) Close() error {
+	if len(s.held) > 0 {
+		if err := s.start(); err != nil {
+			return err
+		}
+	}
+	s.out.Flush()
+	return s.out.Error()
+}

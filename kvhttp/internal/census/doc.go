@@ -1,0 +1,6 @@
+// Package census measures the tables of package kvtable, for kvctl and for the cluster's page.
+//
+// No table keeps a count, and reading a large one to its end would hurt the service. So each
+// measurement has an [Effort], and estimates what lies beyond that. Hashes spread records and
+// partitions evenly over the slots, so the first slots are a fair sample of a table.
+package census
