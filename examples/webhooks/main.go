@@ -3,7 +3,7 @@
 //
 //	go run -C examples ./webhooks
 //
-// README.md lists its requests, and starts it on three hosts.
+// README.md lists its requests, and starts it on three hosts as in production.
 package main
 
 import (
@@ -16,52 +16,65 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
-	"github.com/hessonite/kv"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
-	"github.com/hessonite/kv/kvhttp"
 )
 
 func main() {
-	o := kvhost.Options{Cluster: "webhooks", WaitForAllPeers: true, RaiseLevelAfter: time.Hour,
-		Logger: kv.SlogLogger(slog.Default()), Node: kv.Options{Sync: kv.SyncAlways}}
-	flag.StringVar(&o.ID, "id", "a", "this host, by its ID in -peers")
-	dir := flag.String("dir", "data", "directory in which each host keeps a folder")
-	peers := flag.String("peers", "a=127.0.0.1:7001", "all hosts: a=HOST:PORT,b=HOST:PORT,…")
-	addr := flag.String("http", "127.0.0.1:8001", "address for clients")
-	flag.Parse()
-	o.Dir, o.Peers = filepath.Join(*dir, o.ID), strings.Split(*peers, ",")
-
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	if err := run(ctx, o, *addr); err != nil {
+	c, err := configure(flag.CommandLine, os.Args[1:])
+	if err == nil {
+		err = run(ctx, c)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "webhooks:", err)
 		os.Exit(1)
 	}
 }
 
 // run is the service, until ctx ends.
-func run(ctx context.Context, o kvhost.Options, addr string) error {
-	h, err := kvhost.Open(ctx, o)
+func run(ctx context.Context, c config) error {
+	h, err := kvhost.Open(ctx, c.host)
 	if err != nil {
 		return err
 	}
 	defer h.Close() // running jobs go back to their queue, and primaries hand over
-	s := Service{h.Node(), post}
-	if err := h.Ready(ctx); err != nil {
-		return err
-	} else if err := s.start(ctx); err != nil {
-		return err
+	parts, ctx := errgroup.WithContext(ctx)
+	if c.ops != "" { // at once: operators need the status most while the host is not ready
+		parts.Go(func() error { return serve(ctx, c.ops, operators(h, c.password)) })
 	}
+	parts.Go(func() error {
+		s := Service{h.Node(), post}
+		if err := h.Ready(ctx); err != nil {
+			return err
+		} else if err := s.start(ctx); err != nil {
+			return err
+		}
+		if c.archive != nil {
+			s.n.Go(func(ctx context.Context) {
+				if err := kvarchive.Run(ctx, s.n, c.archive, c.cuts); ctx.Err() == nil {
+					slog.Error("the archive has stopped", "error", err)
+				}
+			})
+		}
+		mux := s.api()
+		if mux.Handle("/readyz", h.Health()); c.ops == "" {
+			mux.Handle("/admin/", admin(h))
+		}
+		return serve(ctx, c.http, mux)
+	})
+	return parts.Wait()
+}
 
-	mux := s.api()
-	mux.Handle("/readyz", h.Health())
-	mux.Handle("/admin/", h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}))
-	server := &http.Server{Addr: addr, Handler: mux, ReadHeaderTimeout: 10 * time.Second,
+// serve answers requests until ctx ends, and then waits for those that are running.
+func serve(ctx context.Context, addr string, h http.Handler) error {
+	server := &http.Server{Addr: addr, Handler: h, ReadHeaderTimeout: 10 * time.Second,
 		BaseContext: func(net.Listener) context.Context { return ctx }} // so the feeds end
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()
