@@ -94,7 +94,7 @@ func (c resp) copyDatabase(db string, to Sink) error {
 				"the address", name[2:]))
 		}
 	}
-	if err := c.copyAll(to); err != nil {
+	if err := (redisKeys{c, askFor(before)}).copyAll(to); err != nil {
 		return err
 	}
 	after, err := c.info()

@@ -14,8 +14,9 @@ import (
 // Redis counts the answers that it has yet to send towards its maxmemory, and evicts keys to stay
 // below that. So an import learns the sizes first, and never asks for much at once.
 const (
-	// askBytes is the size of the buffer that Redis keeps for each client anyway.
-	askBytes = 16 << 10
+	// minAsk is the size of the buffer that Redis keeps for each client anyway.
+	minAsk = 16 << 10
+	maxAsk = 1 << 20
 	// answerBytes is what the answers about a key take beside its value.
 	answerBytes = 32
 	// maxPasses is how often a long value is read before it counts as changing all the time.
@@ -24,7 +25,27 @@ const (
 
 var errChanging = errors.New("the value is long, and has changed each time that it was read")
 
-func (c resp) copyAll(to Sink) error {
+// redisKeys copies the keys of one database.
+type redisKeys struct {
+	resp
+	ask int // how many bytes it asks for at once
+}
+
+// askFor returns a small share of the memory that a server has left, by its INFO. Small steps cost
+// round trips, so only a server that is nearly full, or does not tell, gets the smallest.
+func askFor(info map[string]string) int {
+	limit, noLimit := strconv.ParseInt(info["maxmemory"], 10, 64)
+	used, noUse := strconv.ParseInt(info["used_memory"], 10, 64)
+	switch {
+	case noLimit != nil || noUse != nil:
+		return minAsk
+	case limit == 0:
+		return maxAsk
+	}
+	return int(min(max((limit-used)/64, minAsk), maxAsk))
+}
+
+func (c redisKeys) copyAll(to Sink) error {
 	for cursor := "0"; ; {
 		next, keys, err := c.scan(cursor)
 		if err == nil {
@@ -36,7 +57,7 @@ func (c resp) copyAll(to Sink) error {
 	}
 }
 
-func (c resp) scan(cursor string) (next string, keys []string, err error) {
+func (c redisKeys) scan(cursor string) (next string, keys []string, err error) {
 	c.send("SCAN", cursor, "COUNT", "100")
 	var b []byte
 	var count int64
@@ -56,17 +77,17 @@ func (c resp) scan(cursor string) (next string, keys []string, err error) {
 	return next, keys, err
 }
 
-func (c resp) copyKeys(keys []string, to Sink) error {
+func (c redisKeys) copyKeys(keys []string, to Sink) error {
 	sizes, err := c.sizes(keys)
 	for err == nil && len(keys) > 0 {
 		count, sum := 1, sizes[0]
-		for ; count < len(keys) && sum+sizes[count]+answerBytes <= askBytes; count++ {
+		for ; count < len(keys) && sum+sizes[count]+answerBytes <= c.ask; count++ {
 			sum += sizes[count] + answerBytes
 		}
 		switch {
 		case sum > kv.MaxValueSize:
 			to.LeaveOut([]byte(keys[0]), TooLong)
-		case sum > askBytes:
+		case sum > c.ask:
 			err = c.copyLong(keys[0], to)
 		default:
 			err = c.copyWhole(keys[:count], to)
@@ -78,25 +99,25 @@ func (c resp) copyKeys(keys []string, to Sink) error {
 
 // sizes returns the lengths of the keys' strings. If the user lacks the command, each counts as
 // long.
-func (c resp) sizes(keys []string) ([]int64, error) {
+func (c redisKeys) sizes(keys []string) ([]int, error) {
 	for _, key := range keys {
 		c.send("STRLEN", key)
 	}
-	sizes := make([]int64, len(keys))
+	sizes := make([]int, len(keys))
 	for i := range sizes {
 		size, err := c.number(":")
 		if refused(err) && !wrongType(err) {
-			size = askBytes + 1
+			size = int64(c.ask) + 1
 		} else if err != nil && !wrongType(err) {
 			return nil, err
 		}
-		sizes[i] = min(max(size, 0), kv.MaxValueSize+1)
+		sizes[i] = int(min(max(size, 0), kv.MaxValueSize+1))
 	}
 	return sizes, nil
 }
 
 // copyWhole asks for all values at once.
-func (c resp) copyWhole(keys []string, to Sink) error {
+func (c redisKeys) copyWhole(keys []string, to Sink) error {
 	asked := time.Now()
 	for _, key := range keys {
 		c.send("TYPE", key)
@@ -141,7 +162,7 @@ func putString(to Sink, key string, value []byte, asked time.Time, ttl int64) er
 }
 
 // copyLong copies one value in pieces.
-func (c resp) copyLong(key string, to Sink) error {
+func (c redisKeys) copyLong(key string, to Sink) error {
 	switch value, err := c.steadyValue(key); {
 	case errors.Is(err, errLongBulk), errors.Is(err, errChanging):
 		to.LeaveOut([]byte(key), err.Error())
@@ -163,7 +184,7 @@ func (c resp) copyLong(key string, to Sink) error {
 
 // steadyValue reads a value until two passes agree, because a writer may replace it between two
 // pieces. WATCH would tell that too, but a user who may only read lacks it.
-func (c resp) steadyValue(key string) ([]byte, error) {
+func (c redisKeys) steadyValue(key string) ([]byte, error) {
 	var last []byte
 	for range maxPasses {
 		value, err := c.pieces(key)
@@ -175,11 +196,11 @@ func (c resp) steadyValue(key string) ([]byte, error) {
 	return nil, errChanging
 }
 
-func (c resp) pieces(key string) (value []byte, _ error) {
+func (c redisKeys) pieces(key string) (value []byte, _ error) {
 	for len(value) <= kv.MaxValueSize {
 		piece, err := c.call("GETRANGE", key, strconv.Itoa(len(value)),
-			strconv.Itoa(len(value)+askBytes-1))
-		if value = append(value, piece...); err != nil || len(piece) < askBytes {
+			strconv.Itoa(len(value)+c.ask-1))
+		if value = append(value, piece...); err != nil || len(piece) < c.ask {
 			return value, err
 		}
 	}

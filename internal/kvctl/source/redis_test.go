@@ -61,7 +61,8 @@ func (f *fakeRedis) answer(words []string) string {
 
 func (f *fakeRedis) copied(t *testing.T) (got collected) {
 	t.Helper()
-	if err := (resp{bufio.NewReader(f), bufio.NewWriter(f)}).copyAll(&got); err != nil {
+	c := redisKeys{resp{bufio.NewReader(f), bufio.NewWriter(f)}, minAsk}
+	if err := c.copyAll(&got); err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range got.entries {
@@ -75,10 +76,10 @@ func (f *fakeRedis) copied(t *testing.T) (got collected) {
 func TestRedisIsAskedForLittleAtOnce(t *testing.T) {
 	for _, lacks := range []string{"nothing", "STRLEN", "GETRANGE"} {
 		f := &fakeRedis{values: map[string]string{}, lacks: lacks, onRange: func() {}}
-		for i, size := range []int{0, 1, 9000, 9000, 9000, askBytes, 2 * askBytes, 40_000} {
+		for i, size := range []int{0, 1, 9000, 9000, 9000, minAsk, 2 * minAsk, 40_000} {
 			f.values[fmt.Sprint(i)] = strings.Repeat(fmt.Sprint(i), size)
 		}
-		limit := askBytes + 2*answerBytes
+		limit := minAsk + 2*answerBytes
 		if lacks == "GETRANGE" {
 			limit = 40_000 + 2*answerBytes
 		}
@@ -94,13 +95,22 @@ func TestALongValueOfRedisIsNotTorn(t *testing.T) {
 		f, version := &fakeRedis{values: map[string]string{}, lacks: "nothing"}, 0
 		f.onRange = func() {
 			if version <= changes {
-				f.values["k"] = strings.Repeat(fmt.Sprintf("%3d", version), askBytes/2)
+				f.values["k"] = strings.Repeat(fmt.Sprintf("%3d", version), minAsk/2)
 				version++
 			}
 		}
 		f.onRange()
 		if got := f.copied(t); len(got.entries) != want || got.lacks != 1-want {
 			t.Errorf("%d changes: got %d entries, want %d", changes, len(got.entries), want)
+		}
+	}
+}
+
+func TestAFullRedisGetsTheSmallestSteps(t *testing.T) {
+	for limit, want := range map[string]int{"": minAsk, "0": maxAsk, "9000": minAsk,
+		"6410000": 100_000, "9000000000": maxAsk} {
+		if got := askFor(map[string]string{"used_memory": "10000", "maxmemory": limit}); got != want {
+			t.Errorf("maxmemory %q: got %d, want %d", limit, got, want)
 		}
 	}
 }

@@ -139,9 +139,10 @@ func FuzzRedis(f *testing.F) {
 	f.Add([]byte("*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n:1\r\n+string\r\n:-1\r\n$1\r\nb\r\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var got collected
-		_ = resp{bufio.NewReader(bytes.NewReader(b)), bufio.NewWriter(io.Discard)}.copyAll(&got)
+		c := resp{bufio.NewReader(bytes.NewReader(b)), bufio.NewWriter(io.Discard)}
+		_ = redisKeys{c, minAsk}.copyAll(&got)
 		for _, e := range got.entries {
-			if !bytes.Contains(b, e.Key) || !bytes.Contains(b, e.Value[:min(len(e.Value), askBytes)]) {
+			if !bytes.Contains(b, e.Key) || !bytes.Contains(b, e.Value[:min(len(e.Value), minAsk)]) {
 				t.Fatalf("%+v was made up", e)
 			}
 		}
