@@ -50,5 +50,5 @@
 //   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],
 //     [Node.Reset].
 //
-// docs/concepts.md explains hosts, groups and slots, and docs/use/guide.md is the guide.
+// docs/concepts.md explains hosts, groups and slots, and docs/guide.md is the guide.
 package kv

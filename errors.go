@@ -16,7 +16,7 @@ import (
 // whether that is worth a try.
 //
 // Reads and writes return the same errors whether this node served the request or forwarded it.
-// Only the cause of an ErrStorage is not forwarded. docs/use/errors.md describes each error in
+// Only the cause of an ErrStorage is not forwarded. docs/reference/errors.md describes each error in
 // detail.
 var (
 	// ErrNotFound means that the key holds nothing. Do not retry.

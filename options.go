@@ -36,7 +36,7 @@ type Options struct {
 	//
 	// If Dir is not encrypted yet, or with one of OldEncryptionKeys, Open first writes all its data
 	// anew. That takes time and free space, and loses nothing if it is interrupted. Afterwards only
-	// this key opens the directory. See docs/run/encryption.md.
+	// this key opens the directory. See docs/tasks/encrypt.md.
 	EncryptionKey []byte
 	// OldEncryptionKeys are keys that Dir may still have, to change from them to EncryptionKey.
 	OldEncryptionKeys [][]byte

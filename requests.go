@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 )
 
-// RequestStats counts the requests of one sort. docs/run/metrics.md lists the calls of each sort
+// RequestStats counts the requests of one sort. docs/reference/metrics.md lists the calls of each sort
 // and the kinds of errors. Later releases may add to both.
 type RequestStats struct {
 	Op     string            // "read", "write" or "scan"

@@ -77,7 +77,7 @@ type Status struct {
 	Expired   int64         // expired entries that it has removed as primary since Open
 	// DiskFree is the number of free bytes on the disk of Dir, and DiskBytes the number that Dir
 	// takes. Both are 0 in memory. DiskFull says that so little is free that writes are refused:
-	// see docs/run/troubleshooting.md. DiskLow warns of that: less is free than 1 GiB plus a
+	// see docs/tasks/troubleshooting.md. DiskLow warns of that: less is free than 1 GiB plus a
 	// quarter of DiskBytes.
 	DiskFree, DiskBytes int64
 	DiskFull, DiskLow   bool
@@ -93,13 +93,13 @@ type Status struct {
 	WriteRate int64
 	// SchedulingDelay is how long goroutines of this process have lately waited for a processor. It
 	// is 0 below 10 ms, and at most 2 s. Starved warns that it is 100 ms or more. The node still
-	// serves then, but slowly: see "A busy service" in docs/run/tuning.md.
+	// serves then, but slowly: see "A busy service" in docs/reference/options.md.
 	SchedulingDelay time.Duration
 	Starved         bool
 	// Trouble is what this node finds wrong with itself, such as a disk that hangs.
 	Trouble cluster.Ailment
 	// Sick lists the sick members of all groups, ordered by ID. Below feature level 6, a node knows
-	// that only of itself and of its replicas. See "Sick hosts" in docs/run/problems.md.
+	// that only of itself and of its replicas. See "Sick hosts" in docs/tasks/troubleshooting.md.
 	Sick []SickMember
 	// Renewal is how long a renewal of this node's lease usually takes: the way to the voters, and
 	// their flushes. 0 means that it is not known.

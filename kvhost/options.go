@@ -52,7 +52,7 @@ type Options struct {
 	//
 	// To change the peers, restart all hosts in turn with the new list, also those that leave. The
 	// voters, and the defaults of Copies and Node.MinInSync, follow once all running peers have it.
-	// The list must keep one of the old peers. See docs/run/peers.md.
+	// The list must keep one of the old peers. See docs/tasks/peers.md.
 	Peers []string
 	// WaitForAllPeers lets the peers found a cluster only when every one of them answers and is
 	// empty. Set it on all hosts. Without it, a majority is enough: two peers that have lost their
@@ -75,7 +75,7 @@ type Options struct {
 	// With Spread, Transact and Snapshot still take any keys, but those of one batch need the same
 	// {tag}. A default read may see one group's part of a transaction before another's. Half of one
 	// can remain after a forced failover or a release of slots: see "Transactions" in
-	// docs/use/guarantees.md.
+	// docs/reference/guarantees.md.
 	Spread bool
 	// SplitFloor is the fewest bytes that a split leaves in either part. Default: 16 MiB.
 	SplitFloor int64
@@ -84,7 +84,7 @@ type Options struct {
 	Zone string
 	// PrimaryZone names the zone in which primaries should be, usually that of most callers. A
 	// primary returns there once that zone has a healthy copy in sync. Give all hosts the same one.
-	// It needs feature level 6. Default: any zone. See docs/run/regions.md.
+	// It needs feature level 6. Default: any zone. See docs/tasks/regions.md.
 	PrimaryZone string
 	// SidelineFar lets writers go on without a replica that is much farther from the primary than
 	// the others. A write in three regions then takes one round trip to the nearest. The far
@@ -136,7 +136,7 @@ type Options struct {
 	// group. The host as a whole is limited by its disk.
 	//
 	// EncryptionKey encrypts the data of all nodes of this host. Hosts need not have the same key,
-	// so restarting them in turn encrypts a cluster, or changes its key: docs/run/encryption.md.
+	// so restarting them in turn encrypts a cluster, or changes its key: docs/tasks/encrypt.md.
 	Node kv.Options
 }
 

@@ -281,7 +281,7 @@ func TestJSONIsAsPromised(t *testing.T) {
 
 // Each field is described in the page for operators, under its name.
 func TestFieldsAreDocumented(t *testing.T) {
-	b, err := os.ReadFile("../docs/run/status.md")
+	b, err := os.ReadFile("../docs/reference/status.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -299,7 +299,7 @@ func TestFieldsAreDocumented(t *testing.T) {
 			name := strings.TrimSuffix(f.Tag.Get("json"), ",omitempty")
 			if name == "" || name != strings.ToLower(name) ||
 				!strings.Contains(string(b), "`"+name+"`") {
-				t.Errorf("docs/run/status.md does not tell of %s.%s (%q)", typ.Name(), f.Name, name)
+				t.Errorf("docs/reference/status.md does not tell of %s.%s (%q)", typ.Name(), f.Name, name)
 			}
 			visit(f.Type)
 		}

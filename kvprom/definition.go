@@ -23,7 +23,7 @@ const (
 
 // Definition describes one metric.
 type Definition struct {
-	Topic  string   // heading of the metric in docs/run/metrics.md
+	Topic  string   // heading of the metric in docs/reference/metrics.md
 	Name   string   // with its prefix
 	Type   Type     // Gauge, Counter or Histogram
 	Labels []string // in addition to node, which all metrics have

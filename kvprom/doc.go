@@ -36,8 +36,8 @@
 //
 // No label ever holds a key, a slot or the text of an error.
 //
-// [Definitions] lists all metrics. docs/run/metrics.md is generated from it. A dashboard and alert
+// [Definitions] lists all metrics. docs/reference/metrics.md is generated from it. A dashboard and alert
 // rules are in examples/monitoring.
 package kvprom
 
-//go:generate go run ./gen -o ../docs/run/metrics.md
+//go:generate go run ./gen -o ../docs/reference/metrics.md

@@ -32,5 +32,5 @@
 // do. A visit claims some jobs of a lane, and moves its turn to the end. Whatever may give a lane a
 // job to start rings its bell, and a consumer then gives it a turn.
 //
-// docs/use/jobs.md is the guide, and docs/reference/queue-format.md has the stored format.
+// docs/jobs.md is the guide, and docs/reference/formats.md has the stored format.
 package kvqueue

@@ -38,5 +38,5 @@
 // A sum is kept in the same way. An index or a sum is known by its name. If its function changes,
 // give it a new name.
 //
-// docs/use/tables.md is the guide, and docs/reference/formats.md has the stored format.
+// docs/tables.md is the guide, and docs/reference/formats.md has the stored format.
 package kvtable

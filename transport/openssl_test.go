@@ -13,9 +13,9 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// The commands of docs/run/operations.md make certificates with which nodes talk to each other.
+// The commands of docs/tasks/operations.md make certificates with which nodes talk to each other.
 func TestCommandsForCertificates(t *testing.T) {
-	page, err := os.ReadFile("../docs/run/operations.md")
+	page, err := os.ReadFile("../docs/tasks/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}

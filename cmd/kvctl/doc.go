@@ -10,5 +10,5 @@
 //
 // The exit status is 0 after success, 1 after a failure or a refusal, 2 for wrong arguments, 3 if
 // the outcome is unknown, and 4 if a key was not found or an import has left something out.
-// docs/run/kvctl.md and docs/run/data.md are the manual.
+// docs/reference/kvctl.md and docs/tasks/data.md are the manual.
 package main

@@ -1,5 +1,5 @@
 // Package kvotel makes an OpenTelemetry span of each call of a node, by the semantic conventions
-// for database clients. The span says where the time went. docs/use/tracing.md is the guide.
+// for database clients. The span says where the time went. docs/tasks/observe.md is the guide.
 //
 //	options.Node.Trace = kvotel.Trace(otel.GetTracerProvider(), kvotel.Options{})
 //

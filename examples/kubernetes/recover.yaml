@@ -1,4 +1,4 @@
-# Only for a majority of volumes that is lost for good. docs/run/deployment.md has the steps.
+# Only for a majority of volumes that is lost for good. docs/tasks/deploy.md has the steps.
 apiVersion: batch/v1
 kind: Job
 metadata:

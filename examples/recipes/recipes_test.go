@@ -9,7 +9,7 @@ import (
 
 // Each recipe has less than 60 lines, with imports and comments, and the manual shows all of it.
 func TestRecipesAreShortAndShown(t *testing.T) {
-	page, err := os.ReadFile("../../docs/use/recipes.md")
+	page, err := os.ReadFile("../../docs/tasks/recipes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func TestRecipesAreShortAndShown(t *testing.T) {
 		}
 		_, code, _ := strings.Cut(string(text), "\n)\n\n")
 		if !strings.Contains(string(page), "```go\n"+code+"```") {
-			t.Errorf("docs/use/recipes.md does not show %s as it is", file)
+			t.Errorf("docs/tasks/recipes.md does not show %s as it is", file)
 		}
 	}
 }

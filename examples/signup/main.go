@@ -1,5 +1,5 @@
 // Signup keeps users in a table, and welcomes each by a background job. It is the program of
-// docs/use/guide.md, and runs as one process or on three hosts.
+// docs/guide.md, and runs as one process or on three hosts.
 //
 //	go run -C examples ./signup ann@example.com
 package main

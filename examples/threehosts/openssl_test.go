@@ -16,7 +16,7 @@ import (
 // The commands of the page for beginners make certificates that the nodes accept.
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/use/getting-started.md")
+	page, err := os.ReadFile("../../docs/guide.md")
 	if err != nil {
 		t.Fatal(err)
 	}

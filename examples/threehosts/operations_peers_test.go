@@ -68,11 +68,11 @@ func TestOperationsOnPeers(t *testing.T) {
 			d.start("n1")
 		}},
 	}
-	page := readRunbook(t, "../../docs/run/peers.md")
+	page := readRunbook(t, "../../docs/tasks/peers.md")
 	page.prose = "" // the drill runs `kvctl plan` too
 	page.checkCoverage(t, headings(map[string][]procedure{"": procedures}))
 
-	d, operations := newDrill(t, installPrograms(t)), readRunbook(t, "../../docs/run/operations.md")
+	d, operations := newDrill(t, installPrograms(t)), readRunbook(t, "../../docs/tasks/operations.md")
 	d.do(operations.commands["Three hosts"][0]) // the token
 	d.services["n1"] = alone
 	d.start("n1")

@@ -18,8 +18,8 @@ import (
 // -v, the test prints each command and its output.
 func TestOperations(t *testing.T) {
 	t.Parallel()
-	page := readRunbook(t, "../../docs/run/operations.md")
-	own := readRunbook(t, "../../docs/run/operations-without-kvhost.md")
+	page := readRunbook(t, "../../docs/tasks/operations.md")
+	own := readRunbook(t, "../../docs/tasks/without-kvhost.md")
 	page.checkCoverage(t, headings(hostDrills, "Before you begin", "Three hosts"))
 	own.checkCoverage(t, headings(ownDrills, "Three hosts"))
 	if t.Failed() {

@@ -4,7 +4,7 @@
 //	go run . -what sync,writes -runs 5        measure, print tables with ratios, keep the figures in results.json
 //	go run . -what all -scale 0.01            everything, with a hundredth of the entries: does it work?
 //	go run . -what hosts,flushed -runs 5      three processes, beside etcd and NATS
-//	go run . -render ../../docs/performance   write the plots and the tables from its results.json, without measuring
+//	go run . -render ../../docs/internals/performance   write the plots and the tables from its results.json, without measuring
 //
 // A work is done by lanes: this library in its variants, and its peers. Every lane of every run is
 // a process of its own, so that no heap and no cache of one weighs on another; within a run the

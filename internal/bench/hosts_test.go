@@ -173,7 +173,7 @@ func TestRounded(t *testing.T) {
 
 // The chart and the table that users see come from the stored results, and from nowhere else.
 func TestPagesShowTheStoredResults(t *testing.T) {
-	const stored = "../../docs/performance"
+	const stored = "../../docs/internals/performance"
 	r, err := readMeasured(stored + "/results.json")
 	must(t, err)
 	dir := filepath.Join(t.TempDir(), "performance")

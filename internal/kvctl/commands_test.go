@@ -28,7 +28,7 @@ func TestWrongCommandLines(t *testing.T) {
 
 func TestEveryCommandIsExplained(t *testing.T) {
 	d := newDesk(t)
-	manual, err := os.ReadFile("../../docs/run/kvctl.md")
+	manual, err := os.ReadFile("../../docs/reference/kvctl.md")
 	d.must(err)
 	all := d.kvctl("--help", 0, "Commands:")
 	for _, cmd := range commands() {

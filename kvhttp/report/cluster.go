@@ -50,7 +50,7 @@ type ClusterReport struct {
 // changes no verdict.
 type Notice struct {
 	// Kind is "unprotected" (see transport.Stats.Unprotected), "starved" (see kv.Status.Starved),
-	// "distance", "far" or "declines". docs/run/problems.md explains them.
+	// "distance", "far" or "declines". docs/tasks/troubleshooting.md explains them.
 	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`
 	Nodes []string `json:"nodes"` // that it is about
@@ -59,7 +59,7 @@ type Notice struct {
 // Problem is something that is wrong with a cluster. Kind and Verdict are for programs. The texts
 // are for people, and may change.
 type Problem struct {
-	Kind    string   `json:"kind"`    // such as "dead_slots"; docs/run/problems.md lists all
+	Kind    string   `json:"kind"`    // such as "dead_slots"; docs/tasks/troubleshooting.md lists all
 	Verdict Verdict  `json:"verdict"` // VerdictWatch or VerdictAct
 	Text    string   `json:"text"`
 	Remedy  string   `json:"remedy"`

@@ -1,4 +1,4 @@
-// Command gen writes docs/run/metrics.md from the definitions of package kvprom. Run it by go
+// Command gen writes docs/reference/metrics.md from the definitions of package kvprom. Run it by go
 // generate in package kvprom.
 package main
 

@@ -8,7 +8,7 @@ import (
 // TestPageIsCurrent fails when what the collector shows and the page for readers have drifted
 // apart.
 func TestPageIsCurrent(t *testing.T) {
-	const file = "../../docs/run/metrics.md"
+	const file = "../../docs/reference/metrics.md"
 	got, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

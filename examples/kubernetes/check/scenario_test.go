@@ -107,7 +107,7 @@ func (l *load) drainedNode() {
 	l.settle()
 }
 
-// lostMajority takes the steps of docs/run/deployment.md. The survivor is a replica.
+// lostMajority takes the steps of docs/tasks/deploy.md. The survivor is a replica.
 func (l *load) lostMajority() {
 	names := l.podNames()
 	i := (slices.Index(names, l.primary()) + 1) % len(names)

@@ -75,7 +75,7 @@ func bare(s string) string {
 }
 
 // compiled returns the text of all Examples, and of all other programs that a page may quote. These
-// are the programs in examples/, the procedures of docs/run/operations.md, and the program that
+// are the programs in examples/, the procedures of docs/tasks/operations.md, and the program that
 // pkg.go.dev makes of each Example, with imports and a main function.
 func compiled(t *testing.T) string {
 	t.Helper()
@@ -234,13 +234,13 @@ func docNames(t *testing.T, dir string, f func(name string)) {
 	}
 }
 
-// docs/use/errors.md lists every exported error, so that a user who gets one finds it. Each
+// docs/reference/errors.md lists every exported error, so that a user who gets one finds it. Each
 // sentinel error of kv is the first cell of a row of its own. Errors of other packages have their
 // full names, and error types have theirs.
 func TestDocumentsNameEveryError(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
-	const page = "docs/use/errors.md"
+	const page = "docs/reference/errors.md"
 	b, err := os.ReadFile(page)
 	must(t, err)
 	first := map[string]bool{}
@@ -271,12 +271,12 @@ func TestDocumentsNameEveryError(t *testing.T) {
 	}
 }
 
-// docs/run/tuning.md, which says what each option trades, has a row for every field, with the right
+// docs/reference/options.md, which says what each option trades, has a row for every field, with the right
 // default.
 func TestDocumentsNameEveryOption(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
-	const page = "docs/run/tuning.md"
+	const page = "docs/reference/options.md"
 	fields := map[string]map[string][]string{} // by the heading of the first column, then by field
 	var table map[string][]string
 	for _, cells := range rows(t, page) {
@@ -329,7 +329,7 @@ func defaults(t *testing.T) map[string]string {
 	return out
 }
 
-// docs/run/troubleshooting.md quotes messages word for word as the program prints them, because
+// docs/tasks/troubleshooting.md quotes messages word for word as the program prints them, because
 // people search for them.
 func TestDocumentsQuoteTheProgram(t *testing.T) {
 	testsize.Slow(t)
@@ -347,16 +347,16 @@ func TestDocumentsQuoteTheProgram(t *testing.T) {
 			source.Write(b)
 		}
 	}
-	b, err := os.ReadFile("docs/run/troubleshooting.md")
+	b, err := os.ReadFile("docs/tasks/troubleshooting.md")
 	must(t, err)
 	page := strings.Join(strings.Fields(string(b)), " ")
 	quotes := regexp.MustCompile(`"([^"]*)"`).FindAllStringSubmatch(page, -1)
 	if len(quotes) < 20 {
-		t.Errorf("docs/run/troubleshooting.md has only %d quotes, want at least 20", len(quotes))
+		t.Errorf("docs/tasks/troubleshooting.md has only %d quotes, want at least 20", len(quotes))
 	}
 	for _, q := range quotes {
 		if !strings.Contains(source.String(), q[1]) {
-			t.Errorf("docs/run/troubleshooting.md quotes %q, which no source file holds", q[1])
+			t.Errorf("docs/tasks/troubleshooting.md quotes %q, which no source file holds", q[1])
 		}
 	}
 }

@@ -77,7 +77,7 @@ func TestGuaranteesNameTests(t *testing.T) {
 		}
 	}
 
-	const promises, mechanisms = "docs/use/guarantees.md", "docs/internals/protocol.md"
+	const promises, mechanisms = "docs/reference/guarantees.md", "docs/internals/protocol.md"
 	promised, kept := sections(t, promises), sections(t, mechanisms)
 	delete(promised, "What is assumed")
 	if len(promised) != len(kept) || len(kept) == 0 {

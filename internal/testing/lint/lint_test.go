@@ -131,7 +131,7 @@ func TestLintFoundationIsStandard(t *testing.T) {
 }
 
 // A service that embeds a node compiles only what a node needs. (Badger imports expvar, and so
-// net/http: docs/limits.md says what that brings.)
+// net/http: docs/promises.md says what that brings.)
 func TestLintRootIsLean(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)

@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// For each of these symptoms in docs/run/troubleshooting.md, Status shows what the page says, and
+// For each of these symptoms in docs/tasks/troubleshooting.md, Status shows what the page says, and
 // the page's remedy ends the problem.
 func TestOperationsSymptoms(t *testing.T) {
 	t.Parallel()

@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
-// The presets fail over as fast as docs/run/tuning.md says.
+// The presets fail over as fast as docs/reference/options.md says.
 func TestPresetsFailOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		options cluster.Options

@@ -16,7 +16,7 @@ import (
 )
 
 // Some runs have a second part, in which an operator puts a backup in the place of the group, by
-// the steps in docs/run/backup.md. Clients and faults go on meanwhile. A restore takes acknowledged
+// the steps in docs/tasks/backup.md. Clients and faults go on meanwhile. A restore takes acknowledged
 // writes back, which the clients of the first part would report. So this part has clients of its
 // own (restore_marks_test.go).
 

@@ -32,13 +32,13 @@ func (c *reportBuilder) noteUnprotected() {
 		notice.Text += fmt.Sprintf(" Not protected either: %s.", c.list(hosts[1:]))
 	}
 	notice.Text += " Whoever can pass for a node can read and change all data. Let only the " +
-		`cluster's hosts reach each other's ports, or see "Certificates" in docs/run/operations.md.`
+		`cluster's hosts reach each other's ports, or see "Certificates" in docs/tasks/operations.md.`
 	c.out.Notices = append(c.out.Notices, notice)
 }
 
 // StarvedAdvice follows the sentence that says who is starved.
 const StarvedAdvice = "Requests and failovers take longer. Give the service more CPUs, or let " +
-	`fewer of its goroutines compute at a time. See "A busy service" in docs/run/tuning.md.`
+	`fewer of its goroutines compute at a time. See "A busy service" in docs/reference/options.md.`
 
 // noteStarved tells of hosts whose goroutines wait long for a processor. That is no problem of the
 // report, because such hosts serve: a peak of traffic must not fail a script's check. It becomes

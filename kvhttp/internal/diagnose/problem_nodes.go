@@ -140,7 +140,7 @@ func (c *reportBuilder) checkCertificate(id cluster.NodeID) {
 		p = c.problem(report.VerdictAct, "cert_expired", id).
 			says("The certificate of %s has expired: it gets no new connection.", id)
 	}
-	p.advises(`Replace its files, as "Certificates" in docs/run/operations.md shows. It needs no ` +
+	p.advises(`Replace its files, as "Certificates" in docs/tasks/operations.md shows. It needs no ` +
 		"restart. Then check the date:").run("status")
 }
 

@@ -212,7 +212,7 @@ func TestTransactionsAddUp(t *testing.T) {
 }
 
 func TestProblemsAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile("../../../docs/run/problems.md")
+	doc, err := os.ReadFile("../../../docs/tasks/troubleshooting.md")
 	files, _ := filepath.Glob("problem_*s.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
@@ -222,7 +222,7 @@ func TestProblemsAreDocumented(t *testing.T) {
 		code, _ := os.ReadFile(file)
 		for _, m := range kinds.FindAllStringSubmatch(string(code), -1) {
 			if !strings.Contains(string(doc), "| `"+m[1]+"` |") {
-				t.Errorf("docs/run/problems.md lacks %s", m[1])
+				t.Errorf("docs/tasks/troubleshooting.md lacks %s", m[1])
 			}
 		}
 	}
