@@ -5,33 +5,53 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"log"
 	"os"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvqueue"
+	"github.com/hessonite/kv/kvtable"
+)
+
+type Order struct{ ID, Shop string }
+
+var (
+	orders   = kvtable.New("orders", func(o Order) kvtable.Key { return kvtable.K(o.ID) })
+	invoices = kvqueue.New[string]("invoices", kvqueue.Options{})
 )
 
 func main() {
 	ctx, id, peers := context.Background(), os.Args[1], os.Args[2:]
 	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
-		Cluster: "bank", ID: id, Dir: "data/" + id, Peers: peers,
+		Cluster: "shop", ID: id, Dir: "data/" + id, Peers: peers,
 	}))
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer h.Close()
+	n := h.Node()
+
+	// Any host may run a job, and takes over those of a host that dies.
+	go invoices.Work(ctx, n, 4, func(ctx context.Context, job *kvqueue.Job[string]) error {
+		order, err := orders.Get(n.Reader(ctx), kvtable.K(job.Value))
+		if err == nil {
+			log.Printf("%s: invoice for an order of shop %s", id, order.Shop)
+		}
+		return err
+	})
 	for range time.Tick(time.Second) {
-		err := h.Node().Transact(ctx, func(tx *kv.Tx) error { // all or nothing; tx can read too
-			tx.Add([]byte("balance/ann"), -7)
-			tx.Add([]byte("balance/bob"), 7)
-			return nil
+		order := Order{ID: rand.Text(), Shop: id}
+		err := n.Transact(ctx, func(tx *kv.Tx) error { // the record and its job, or neither
+			if err := orders.Insert(tx, order); err != nil {
+				return err
+			}
+			return invoices.Put(tx, order.ID)
 		})
 		if err != nil {
 			log.Print(err)
-		} else if bob, err := h.Node().Get(ctx, []byte("balance/bob")); err == nil {
-			log.Printf("%s: bob has %s", id, bob)
 		}
 	}
 }

@@ -2,11 +2,10 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -23,14 +22,13 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// start runs a host, and returns a function that waits for the next balance that it prints.
-func start(t *testing.T, dir string, args ...string) (*exec.Cmd, func() int) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+// start runs a host, and sends the shop of each invoice that it prints.
+func start(t *testing.T, dir string, shops chan<- string, args ...string) *exec.Cmd {
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(ctx, self, args...)
+	cmd := exec.CommandContext(t.Context(), self, args...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), hostEnv+"=1")
 	out, err := cmd.StderrPipe()
 	if err == nil {
@@ -39,34 +37,44 @@ func start(t *testing.T, dir string, args ...string) (*exec.Cmd, func() int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cancel(); _ = cmd.Wait() })
-	lines := bufio.NewScanner(out)
-	return cmd, func() int {
-		for lines.Scan() {
+	var reader sync.WaitGroup
+	t.Cleanup(func() { reader.Wait(); _ = cmd.Wait() })
+	reader.Go(func() {
+		for lines := bufio.NewScanner(out); lines.Scan(); {
 			t.Log(lines.Text())
-			_, balance, _ := strings.Cut(lines.Text(), "bob has ")
-			if n, err := strconv.Atoi(balance); err == nil {
-				return n
+			if _, shop, ok := strings.Cut(lines.Text(), "an order of shop "); ok {
+				select {
+				case shops <- shop:
+				case <-t.Context().Done():
+				}
 			}
 		}
-		t.Fatalf("%s printed no balance", args[0])
-		return 0
-	}
+	})
+	return cmd
 }
 
-// As the README says: three hosts transfer, and two go on when the third is killed.
+// As the README says: three hosts take orders, and two go on when the third is killed.
 func TestTwoHostsGoOn(t *testing.T) {
 	dir, a, b, c := t.TempDir(), "a="+testport.Addr(t), "b="+testport.Addr(t), "c="+testport.Addr(t)
-	victim, nextOfA := start(t, dir, "a", a, b, c)
-	_, nextOfB := start(t, dir, "b", a, b, c)
-	_, nextOfC := start(t, dir, "c", a, b, c)
-	before := max(nextOfA(), nextOfB(), nextOfC())
-	if before < 3*7 || before%7 != 0 {
-		t.Fatalf("after three transfers bob has %d", before)
+	shops, deadline := make(chan string), time.After(2*time.Minute)
+	await := func(missing map[string]int) {
+		for len(missing) > 0 {
+			select {
+			case shop := <-shops:
+				if missing[shop]--; missing[shop] <= 0 {
+					delete(missing, shop)
+				}
+			case <-deadline:
+				t.Fatalf("these invoices never came: %v", missing)
+			}
+		}
 	}
+	victim := start(t, dir, shops, "a", a, b, c)
+	start(t, dir, shops, "b", a, b, c)
+	start(t, dir, shops, "c", a, b, c)
+	await(map[string]int{"a": 1, "b": 1, "c": 1})
 	if err := victim.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	for nextOfB() < before+4*7 {
-	}
+	await(map[string]int{"b": 3, "c": 3})
 }
