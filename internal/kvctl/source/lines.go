@@ -20,7 +20,7 @@ import (
 // maxLine has room for the largest value, even if each of its bytes needs a backslash.
 const maxLine = 2*kv.MaxValueSize + 1<<20
 
-// line is an entry as JSON Lines have it. docs/tasks/data.md describes the format.
+// line is an entry as JSON Lines have it. docs/reference/formats.md has the format.
 type line struct {
 	Key         *string        `json:"key,omitempty"`
 	KeyBase64   []byte         `json:"key_base64,omitempty"`
