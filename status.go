@@ -93,7 +93,7 @@ type Status struct {
 	WriteRate int64
 	// SchedulingDelay is how long goroutines of this process have lately waited for a processor. It
 	// is 0 below 10 ms, and at most 2 s. Starved warns that it is 100 ms or more. The node still
-	// serves then, but slowly: see "A busy service" in docs/reference/options.md.
+	// serves then, but slowly: see "A busy service" in docs/tasks/deploy.md.
 	SchedulingDelay time.Duration
 	Starved         bool
 	// Trouble is what this node finds wrong with itself, such as a disk that hangs.

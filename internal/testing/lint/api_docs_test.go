@@ -20,6 +20,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -234,9 +235,13 @@ func docNames(t *testing.T, dir string, f func(name string)) {
 	}
 }
 
+// handBuilt is the page with the options and errors that only clusters without kvhost need.
+const handBuilt = "docs/tasks/without-kvhost.md"
+
 // docs/reference/errors.md lists every exported error, so that a user who gets one finds it. Each
 // sentinel error of kv is the first cell of a row of its own. Errors of other packages have their
-// full names, and error types have theirs.
+// full names, and error types have theirs. Those of the coordinator and the transport may stand on
+// the page of hand-built clusters instead.
 func TestDocumentsNameEveryError(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
@@ -261,39 +266,53 @@ func TestDocumentsNameEveryError(t *testing.T) {
 	if found < 20 {
 		t.Errorf("only %d errors were looked for, want at least 20", found)
 	}
-	for _, dir := range []string{"cluster", "cluster/consensus", "transport", "checkpoint",
-		"kvtable", "kvqueue"} {
-		docNames(t, dir, func(name string) {
-			if full := filepath.Base(dir) + "." + name; !strings.Contains(string(b), "`"+full+"`") && !strings.Contains(string(b), "`*"+full+"`") {
-				t.Errorf("%s does not mention %s", page, full)
-			}
-		})
+	mentions := func(pages, text string, dirs ...string) {
+		for _, dir := range dirs {
+			docNames(t, dir, func(name string) {
+				full := filepath.Base(dir) + "." + name
+				if !strings.Contains(text, "`"+full+"`") && !strings.Contains(text, "`*"+full+"`") {
+					t.Errorf("%s is not mentioned in %s", full, pages)
+				}
+			})
+		}
 	}
+	mentions(page, string(b), "checkpoint", "kvtable", "kvqueue", "kvlock", "kvcache", "kvhost",
+		"kvarchive")
+	more, err := os.ReadFile(handBuilt)
+	must(t, err)
+	mentions(page+" or "+handBuilt, string(b)+string(more), "cluster", "cluster/consensus",
+		"transport")
 }
 
-// docs/reference/options.md, which says what each option trades, has a row for every field, with the right
-// default.
+// Every option has a row in docs/reference/options.md, or on the page of hand-built clusters. The
+// options of a node have the right defaults there.
 func TestDocumentsNameEveryOption(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	const page = "docs/reference/options.md"
 	fields := map[string]map[string][]string{} // by the heading of the first column, then by field
-	var table map[string][]string
-	for _, cells := range rows(t, page) {
-		if name, ok := strings.CutPrefix(cells[0], "Field of "); ok {
-			table = map[string][]string{}
-			fields[strings.Trim(name, "`")] = table
-		} else if table != nil {
-			table[strings.Trim(cells[0], "`")] = cells
+	for _, page := range []string{page, handBuilt} {
+		var table map[string][]string
+		for _, cells := range rows(t, page) {
+			if name, ok := strings.CutPrefix(cells[0], "Field of "); ok {
+				table = map[string][]string{}
+				fields[strings.Trim(name, "`")] = table
+			} else if table != nil {
+				for name := range strings.SplitSeq(cells[0], ", ") {
+					table[strings.Trim(name, "`")] = cells
+				}
+			}
 		}
 	}
 	for name, o := range map[string]any{
-		"kv.Options": kv.Options{}, "cluster.Options": cluster.Options{}, "consensus.Options": consensus.Options{}, "consensus.Timing": consensus.Timing{},
-		"transport.TCPOptions": transport.TCPOptions{}, "transport.TLSFiles": transport.TLSFiles{},
+		"kv.Options": kv.Options{}, "kvhost.Options": kvhost.Options{},
+		"cluster.Options": cluster.Options{}, "consensus.Options": consensus.Options{},
+		"consensus.Timing": consensus.Timing{}, "transport.TCPOptions": transport.TCPOptions{},
+		"transport.TLSFiles": transport.TLSFiles{},
 	} {
 		for f := range reflect.TypeOf(o).Fields() {
 			if f.IsExported() && fields[name][f.Name] == nil {
-				t.Errorf("%s: the table of %s has no row for %s", page, name, f.Name)
+				t.Errorf("neither %s nor %s has a row for %s.%s", page, handBuilt, name, f.Name)
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
-// The presets fail over as fast as docs/reference/options.md says.
+// A failover takes less than half a second with ForTests, and a few leases at most with ForLAN.
 func TestPresetsFailOver(t *testing.T) {
 	for name, c := range map[string]struct {
 		options cluster.Options

@@ -17,7 +17,7 @@ const slowRenewal = 250 * time.Millisecond
 const (
 	adviceDisk   = "Check that disk, and what else uses it."
 	adviceLink   = "Check its network in both directions, and that its port is open."
-	adviceCPU    = `Give it more CPUs, or see "A busy service" in docs/reference/options.md.`
+	adviceCPU    = `Give it more CPUs, or see "A busy service" in docs/tasks/deploy.md.`
 	adviceVoters = "Give the voters faster disks, or keep other work away from those."
 
 	adviceFailover = "%s is in sync, and takes over within seconds. If failover is manual, order " +

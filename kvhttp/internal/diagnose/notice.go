@@ -38,7 +38,7 @@ func (c *reportBuilder) noteUnprotected() {
 
 // StarvedAdvice follows the sentence that says who is starved.
 const StarvedAdvice = "Requests and failovers take longer. Give the service more CPUs, or let " +
-	`fewer of its goroutines compute at a time. See "A busy service" in docs/reference/options.md.`
+	`fewer of its goroutines compute at a time. See "A busy service" in docs/tasks/deploy.md.`
 
 // noteStarved tells of hosts whose goroutines wait long for a processor. That is no problem of the
 // report, because such hosts serve: a peak of traffic must not fail a script's check. It becomes
