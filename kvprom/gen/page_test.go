@@ -2,7 +2,10 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/kvprom"
 )
 
 // TestPageIsCurrent fails when what the collector shows and the page for readers have drifted
@@ -15,5 +18,16 @@ func TestPageIsCurrent(t *testing.T) {
 	}
 	if string(got) != page() {
 		t.Errorf("%s does not show the metrics of package kvprom any more: run go generate in kvprom", file)
+	}
+}
+
+// The page may shorten a help text, but it has a row for every metric.
+func TestPageHasEveryMetric(t *testing.T) {
+	text := page()
+	for _, d := range append(kvprom.Definitions(), kvprom.QueueDefinitions()...) {
+		rows := strings.Count(text, "\n| `"+d.Name+"` |") + strings.Count(text, "\n| `"+d.Name+"{")
+		if rows != 1 {
+			t.Errorf("%s has %d rows, want 1", d.Name, rows)
+		}
 	}
 }
