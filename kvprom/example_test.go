@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvprom"
 )
 
@@ -49,6 +51,31 @@ func Example() {
 	// Output:
 	// hessonite_slots{node="n1"} 16384
 	// hessonite_state{node="n1",state="primary"} 1
+}
+
+// A host shows its metrics, its status pages and its probes. Serve mux only to operators.
+func ExampleNewHost() {
+	h, err := kvhost.Open(context.Background(), kvhost.Recommended(kvhost.Options{
+		Cluster: "shop",
+		ID:      "a",
+		Dir:     "/var/lib/shop",
+		Peers:   []string{"a=a.example:7000", "b=b.example:7000", "c=c.example:7000"},
+	}))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer h.Close()
+
+	mux := http.NewServeMux()
+	mux.Handle("/status/", http.StripPrefix("/status", kvhttp.Status(h.Node())))
+	mux.Handle("/livez", h.Health())
+	mux.Handle("/readyz", h.Health())
+
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(kvprom.NewHost(h.Nodes))
+	mux.Handle("/metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+
+	log.Print(http.ListenAndServe("127.0.0.1:8081", mux))
 }
 
 // The nodes of several clusters in one registry: all collectors have the same labels, with values
