@@ -1,13 +1,19 @@
-// Signup keeps users in a table, and welcomes each by a background job. It is the program of
-// docs/guide.md, and runs as one process or on three hosts.
+// Signup keeps users in a table, welcomes each by a background job, and sends daily reports. It is
+// the program of docs/guide.md, and runs as one process or on three hosts.
 //
-//	go run -C examples ./signup ann@example.com
+//	go run -C examples ./signup
+//	curl -X POST 127.0.0.1:8001/users/ann@example.com
 package main
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"flag"
+	"fmt"
 	"log"
+	"log/slog"
+	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -16,6 +22,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -45,56 +52,96 @@ func signUp(ctx context.Context, n *kv.Node, email string) error {
 	})
 }
 
-// start builds the indexes, and runs jobs until the node closes.
-func start(ctx context.Context, n *kv.Node, send func(to string) error) error {
+var (
+	signups = users.Sum("signups", func(u User) (kvtable.Key, int64) {
+		return kvtable.K(u.Domain), 1 // the key to count under, and the amount to add
+	})
+	reports = kvqueue.New[string]("reports", kvqueue.Options{Timeout: time.Minute})
+)
+
+// start prepares the table, schedules the report, and runs jobs until the node closes.
+func start(ctx context.Context, n *kv.Node, send func(to, text string) error) error {
 	if err := users.Prepare(ctx, n); err != nil {
 		return err
 	}
 	n.Go(func(ctx context.Context) {
 		_ = welcomes.Work(ctx, n, 8, func(_ context.Context, j *kvqueue.Job[string]) error {
-			return send(j.Value) // after an error, the job runs again
+			return send(j.Value, "welcome") // after an error, the job runs again
 		})
 	})
-	return nil
+	n.Go(func(ctx context.Context) {
+		_ = reports.Work(ctx, n, 1, func(ctx context.Context, j *kvqueue.Job[string]) error {
+			total, err := signups.Get(n.Reader(ctx), kvtable.K(j.Value))
+			if err != nil {
+				return err
+			}
+			return send("boss@"+j.Value, fmt.Sprint("users: ", total.Sum))
+		})
+	})
+	daily := kvqueue.Schedule{Cron: "0 9 * * *", Zone: "Europe/Berlin"}
+	return reports.Repeat(ctx, n, "daily", daily, "example.com")
+}
+
+func routes(n *kv.Node) *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /users/{email}", func(w http.ResponseWriter, r *http.Request) {
+		reply(w, "ok", signUp(r.Context(), n, r.PathValue("email")))
+	})
+	mux.HandleFunc("GET /newest/{domain}", func(w http.ResponseWriter, r *http.Request) {
+		page, err := byJoined.List(n.Reader(r.Context()),
+			kvtable.Query{Prefix: kvtable.K(r.PathValue("domain")), Reverse: true, Limit: 10})
+		reply(w, page.Items, err)
+	})
+	return mux
+}
+
+func reply(w http.ResponseWriter, result any, err error) {
+	switch {
+	case err == nil:
+		_ = json.NewEncoder(w).Encode(result)
+	case errors.Is(err, kv.ErrUnconfirmed): // the write may have happened
+		http.Error(w, err.Error(), http.StatusGatewayTimeout)
+	case errors.Is(err, kvtable.ErrExists):
+		http.Error(w, err.Error(), http.StatusConflict)
+	case errors.Is(err, kv.ErrInvalid), errors.Is(err, kv.ErrTooLarge):
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	default:
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	}
 }
 
 func main() {
 	id := flag.String("id", "a", "this host")
-	peers := flag.String("peers", "a=127.0.0.1:7001", "all hosts, as ID=HOST:PORT,…")
+	peers := flag.String("peers", "a=127.0.0.1:7001", "all hosts, as ID=HOST:PORT,...")
+	addr := flag.String("http", "127.0.0.1:8001", "the address for clients and kvctl")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
-		Cluster: "signup", ID: *id, Dir: "data/" + *id, Peers: strings.Split(*peers, ","),
-	}))
-	if err != nil {
+	if err := run(ctx, *id, *peers, *addr); err != nil && ctx.Err() == nil {
 		log.Fatal(err)
-	}
-	defer h.Close()
-	if err := serve(ctx, h); err != nil {
-		log.Print(err)
 	}
 }
 
-// serve signs up the addresses on the command line, and runs until the process is told to stop.
-func serve(ctx context.Context, h *kvhost.Host) error {
-	n, send := h.Node(), func(to string) error { log.Printf("welcome, %q", to); return nil }
-	if err := h.Ready(ctx); err != nil {
-		return err
-	} else if err := start(ctx, n, send); err != nil {
-		return err
-	}
-	for _, email := range flag.Args() {
-		if err := signUp(ctx, n, email); err != nil {
-			log.Print(err)
-		}
-	}
-	newest, err := byJoined.List(n.Reader(ctx),
-		kvtable.Query{Prefix: kvtable.K("example.com"), Reverse: true, Limit: 10})
+func run(ctx context.Context, id, peers, addr string) error {
+	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
+		Cluster: "signup", ID: id, Dir: "data/" + id, Peers: strings.Split(peers, ","),
+		Log: slog.Default(),
+	}))
 	if err != nil {
 		return err
 	}
-	log.Printf("the newest users of example.com: %q", newest.Items)
-	<-ctx.Done()
-	return nil
+	defer h.Close()
+	if err := h.Ready(ctx); err != nil {
+		return err
+	}
+	send := func(to, text string) error { log.Printf("mail to %q: %s", to, text); return nil }
+	if err := start(ctx, h.Node(), send); err != nil {
+		return err
+	}
+	mux := routes(h.Node())
+	mux.Handle("/admin/", h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}))
+	server := &http.Server{Addr: addr, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	context.AfterFunc(ctx, func() { server.Close() })
+	log.Print("serving on ", addr)
+	return server.ListenAndServe()
 }
