@@ -7,15 +7,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/transport"
 )
 
-// The commands of docs/tasks/operations.md make certificates with which nodes talk to each other.
+// The commands of docs/running.md make certificates with which nodes talk to each other.
 func TestCommandsForCertificates(t *testing.T) {
-	page, err := os.ReadFile("../docs/tasks/operations.md")
+	page, err := os.ReadFile("../docs/running.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +25,8 @@ func TestCommandsForCertificates(t *testing.T) {
 		t.Fatal("the page has no commands under Certificates")
 	}
 	dir := t.TempDir()
-	cmd := exec.Command("sh", "-ec", string(script[1]))
+	// listenFiles calls its cluster prod.
+	cmd := exec.Command("sh", "-ec", strings.ReplaceAll(string(script[1]), "orders", "prod"))
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

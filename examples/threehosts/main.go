@@ -6,7 +6,7 @@
 // The data is on disk, and the service goes on when one of the three hosts is down. Clients read
 // and write keys over HTTP, at any node; /status/ shows what the node is doing. With a token in
 // the environment variable KVCTL_TOKEN, kvctl can operate the cluster at the same address.
-// docs/guide.md starts three of them on one machine.
+// docs/running.md starts three of them.
 package main
 
 import (

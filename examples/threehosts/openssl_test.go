@@ -6,21 +6,20 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 )
 
-// The commands of the page for beginners make certificates that the nodes accept.
+// The commands of docs/running.md make certificates that the nodes accept.
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/guide.md")
+	page, err := os.ReadFile("../../docs/running.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile("(?s)```sh\n(mkdir tls\n.*?)```").FindSubmatch(page)
+	commands := regexp.MustCompile("(?s)\n## Certificates\n.*?\n```sh\n(.*?)```").FindSubmatch(page)
 	if commands == nil {
 		t.Fatal("the page has no commands for certificates")
 	}
@@ -31,7 +30,7 @@ func TestTLS(t *testing.T) {
 	if out, err := openssl.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	hosts := newHosts(t, "-tls", filepath.Join(openssl.Dir, "tls"))
+	hosts := newHosts(t, "-tls", openssl.Dir)
 	start(ctx, t, hosts...)
 	hosts[0].put(ctx, t, "secret")
 	hosts[1].expect(ctx, t, "secret")

@@ -29,20 +29,25 @@ func standalone() {
 	<-ctx.Done()
 }
 
-// An operator follows the page on peers, as in TestOperations.
+// peerHeadings are the sections of operations.md that TestOperationsOnPeers follows.
+var peerHeadings = []string{
+	"From a standalone node to one peer", "Changing the peers", "Back to a standalone node",
+}
+
+// An operator changes the peers, as in TestOperations.
 func TestOperationsOnPeers(t *testing.T) {
 	t.Parallel()
 	const alone = "standalone -dir /var/lib/store/kv -http 10.0.0.1:8001"
 	var onePeer string
 	procedures := []procedure{
-		{"From a standalone node to one peer", func(d *drill) {
+		{peerHeadings[0], func(d *drill) {
 			d.stop("n1")
 			onePeer = d.todo[0]
 			d.set("peers")
 			d.services["n1"] = d.next("threehosts")
 			d.start("n1")
 		}},
-		{"More peers, fewer, or others", func(d *drill) {
+		{peerHeadings[1], func(d *drill) {
 			d.set("peers")
 			for _, id := range peerIDs {
 				d.services[id] = as(d.services["n1"], "n1", id)
@@ -61,22 +66,19 @@ func TestOperationsOnPeers(t *testing.T) {
 			d.do(wait)
 			d.checkHosts("n1", "n1")
 		}},
-		{"Back to a standalone node", func(d *drill) {
+		{peerHeadings[2], func(d *drill) {
 			d.stop("n1")
 			d.do(d.on("n1", d.next("kvctl standalone")))
 			d.services["n1"] = alone
 			d.start("n1")
 		}},
 	}
-	page := readRunbook(t, "../../docs/tasks/peers.md")
-	page.prose = "" // the drill runs `kvctl plan` too
-	page.checkCoverage(t, headings(map[string][]procedure{"": procedures}))
-
-	d, operations := newDrill(t, installPrograms(t)), readRunbook(t, "../../docs/tasks/operations.md")
-	d.do(operations.commands["Three hosts"][0]) // the token
+	page := readRunbook(t, "../../docs/tasks/operations.md")
+	d := newDrill(t, installPrograms(t))
+	d.prepare(readRunbook(t, "../../docs/running.md"))
 	d.services["n1"] = alone
 	d.start("n1")
-	d.follow(operations, procedure{"Before you begin", beforeYouBegin})
+	d.write()
 	for _, p := range procedures {
 		d.follow(page, p)
 	}

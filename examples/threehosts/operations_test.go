@@ -18,10 +18,15 @@ import (
 // -v, the test prints each command and its output.
 func TestOperations(t *testing.T) {
 	t.Parallel()
+	first := readRunbook(t, "../../docs/running.md")
 	page := readRunbook(t, "../../docs/tasks/operations.md")
 	own := readRunbook(t, "../../docs/tasks/without-kvhost.md")
-	page.checkCoverage(t, headings(hostDrills, "Before you begin", "Three hosts"))
+	page.checkCoverage(t, append(headings(hostDrills), peerHeadings...))
 	own.checkCoverage(t, headings(ownDrills, "Three hosts"))
+	page.include(t, "../../docs/running.md", "Certificates")
+	page.include(t, "../../docs/tasks/deploy.md", "Replacing certificates")
+	page.include(t, "../../docs/tasks/upgrade.md", "Rolling upgrade")
+	page.include(t, "../../docs/tasks/backup.md", "One-off backups", "Restore a cluster")
 	if t.Failed() {
 		return
 	}
@@ -31,23 +36,26 @@ func TestOperations(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				d := newDrill(t, bin)
-				d.do(page.commands["Three hosts"][0]) // the token
-				d.follow(page, procedure{"Before you begin", beforeYouBegin})
-				d.follow(b, procedure{"Three hosts", found})
+				found(d)
 				for _, p := range procedures {
 					d.follow(b, p)
 				}
 			})
 		}
 	}
-	run(page, hostDrills, threeHosts)
-	run(own, ownDrills, ownThreeHosts)
+	run(page, hostDrills, func(d *drill) {
+		d.follow(first, procedure{"Three hosts", threeHosts})
+		d.follow(first, procedure{"Connect kvctl", connectKvctl})
+	})
+	run(own, ownDrills, func(d *drill) {
+		d.prepare(first)
+		d.follow(own, procedure{"Three hosts", ownThreeHosts})
+	})
 }
 
-// hostDrills follow operations.md. Each has a cluster of its own.
+// hostDrills follow operations.md, and some sections of other pages. Each has a cluster of its own.
 var hostDrills = map[string][]procedure{
 	"maintenance": {
-		{"Is the group healthy?", func(d *drill) { d.run("kvctl status -wait healthy") }},
 		{"Rolling restart", rollingRestart},
 		{"Rolling upgrade", rollingUpgrade},
 		{"Planned failover", plannedFailover},
@@ -69,7 +77,8 @@ var hostDrills = map[string][]procedure{
 		{"For good", quorumLostForGood},
 	},
 	"backup and certificates": {
-		{"Backup and restore", backupAndRestore},
+		{"One-off backups", backUp},
+		{"Restore a cluster", restore},
 		{"Certificates", certificates},
 		{"Replacing certificates", replaceCertificates},
 	},
@@ -88,19 +97,29 @@ var peerIDs = []string{"n1", "n2", "n3"}
 
 const allPeers = "n1 n2 n3"
 
-func beforeYouBegin(d *drill) {
+// prepare makes the token and sets kvctl's variables as running.md does, and starts no host.
+func (d *drill) prepare(first runbook) {
+	d.todo = first.commands["Three hosts"]
+	d.run("(umask")
+	d.todo = first.commands["Connect kvctl"]
 	d.set("export KVCTL_ADDR")
 	d.set("export KVCTL_TOKEN")
 }
 
 func threeHosts(d *drill) {
 	d.run("(umask")
+	d.set("export KVCTL_TOKEN")
 	d.set("peers")
 	service := d.next("threehosts")
 	for _, id := range peerIDs {
 		d.services[id] = as(service, "n1", id)
 	}
 	d.start(peerIDs...)
+}
+
+func connectKvctl(d *drill) {
+	d.set("export KVCTL_ADDR")
+	d.set("export KVCTL_TOKEN")
 	d.run("kvctl status -wait healthy")
 	d.checkHosts(allPeers, allPeers)
 }
@@ -279,11 +298,15 @@ func lostDiskOfVoter(d *drill) {
 	d.checkHosts(allPeers, allPeers)
 }
 
-func backupAndRestore(d *drill) {
+func backUp(d *drill) {
 	d.run("kvctl backup")
 	d.write()
 	d.says(d.run("kvctl backup -since"), "1 incremental")
 	d.do("rm -r monday") // the later one is complete by itself
+}
+
+func restore(d *drill) {
+	d.keys = d.keys[:len(d.keys)-1] // follow has written that one after the backup
 	d.running["n1"].put(d.ctx, d.T, "after the backup")
 
 	d.run("kvctl verify")
@@ -316,7 +339,7 @@ func (d *drill) checkRestored() {
 // The first certificates end within a week, so that there is a reason to replace them.
 func certificates(d *drill) {
 	d.run("openssl")
-	d.issue = strings.ReplaceAll(d.next("for"), "prod", "orders")
+	d.issue = d.next("for")
 	d.do(strings.Replace(d.issue, "-days 365", "-days 7", 1))
 	d.stop(peerIDs...)
 	for _, id := range peerIDs {

@@ -47,6 +47,17 @@ func readRunbook(t *testing.T, path string) runbook {
 	return b
 }
 
+// include adds the commands under some headings of another page.
+func (b runbook) include(t *testing.T, path string, headings ...string) {
+	t.Helper()
+	other := readRunbook(t, path)
+	for _, heading := range headings {
+		if b.commands[heading] = other.commands[heading]; len(b.commands[heading]) == 0 {
+			t.Errorf("%s has no commands under %q", path, heading)
+		}
+	}
+}
+
 // checkCoverage fails unless every command stands under one of the headings. A command within a
 // sentence must be the beginning of one of those.
 func (b runbook) checkCoverage(t *testing.T, headings []string) {

@@ -32,7 +32,7 @@ func (c *reportBuilder) noteUnprotected() {
 		notice.Text += fmt.Sprintf(" Not protected either: %s.", c.list(hosts[1:]))
 	}
 	notice.Text += " Whoever can pass for a node can read and change all data. Let only the " +
-		`cluster's hosts reach each other's ports, or see "Certificates" in docs/tasks/operations.md.`
+		`cluster's hosts reach each other's ports, or see "Certificates" in docs/running.md.`
 	c.out.Notices = append(c.out.Notices, notice)
 }
 

@@ -55,7 +55,7 @@ func (c *reportBuilder) checkQuorum() {
 			says("All voters have lost their disks, so there is nothing to recover the cluster " +
 				"from. Waiting does not help.").
 			advises("Bring those disks back if you can. Otherwise save each group from a host " +
-				`that holds a copy, and restore. Follow "Two clusters" in docs/tasks/peers.md:`).
+				`that holds a copy, and restore. Follow "Two clusters" in docs/tasks/operations.md:`).
 			run("backup -stale FILE")
 	case q.Lost != nil || len(emptied) > 0 && all-len(emptied) <= all/2:
 		c.problem(report.VerdictAct, "majority_lost", emptied...).
