@@ -11,6 +11,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -51,9 +52,16 @@ func run(ctx context.Context, c config) error {
 	}
 	parts.Go(func() error {
 		s := Service{h.Node(), post}
-		if err := h.Ready(ctx); err != nil {
-			return err
-		} else if err := s.start(ctx); err != nil {
+		// If Ready asks for an operator, keep running, so that kvctl can reach this host.
+		for err := h.Ready(ctx); err != nil; err = h.Ready(ctx) {
+			select {
+			case <-ctx.Done():
+				return err
+			case <-time.After(5 * time.Second):
+				log.Print("not ready: ", err)
+			}
+		}
+		if err := s.start(ctx); err != nil {
 			return err
 		}
 		if c.archive != nil {
