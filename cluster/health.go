@@ -8,9 +8,9 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 )
 
-// Ailment says what is wrong with a member. The values rise with the harm that the member would do
-// as a primary. They decide only which member does what, and when. No promise about data rests on
-// them.
+// Ailment says what is wrong with a member. Up to FailedStore, the values rise with the harm that
+// the member would do as a primary. They decide only which member does what, and when. No promise
+// about data rests on them.
 type Ailment uint8
 
 // The ailments. They are stored by their numbers.
@@ -24,12 +24,21 @@ const (
 	Unreachable         // nothing arrives from it; for a primary: from its replicas
 	HungDisk            // a commit on its disk has not ended
 	FailedStore         // its node is Failed
+	Unknown             // it has held writers up, and nothing shows why; from feature level 7 on
 )
+
+// Worse returns the worse of two ailments. Any sickness that is known counts for more than Unknown.
+func (a Ailment) Worse(b Ailment) Ailment {
+	if max(a, b) == Unknown && min(a, b) > Far {
+		return min(a, b)
+	}
+	return max(a, b)
+}
 
 // String returns the ailment in one or two words, such as "slow disk".
 func (a Ailment) String() string {
 	names := [...]string{"well", "far", "starved", "slow link", "slow disk", "full disk",
-		"unreachable", "hung disk", "failed store"}
+		"unreachable", "hung disk", "failed store", "unknown"}
 	if int(a) < len(names) {
 		return names[a]
 	}
@@ -51,7 +60,7 @@ type Health struct {
 }
 
 // Ailment returns the worse of Trouble and Sidelined.
-func (h Health) Ailment() Ailment { return max(h.Trouble, h.Sidelined) }
+func (h Health) Ailment() Ailment { return h.Trouble.Worse(h.Sidelined) }
 
 // IsFar reports whether the member is a healthy copy that is out of the in-sync set only for its
 // distance.
@@ -108,7 +117,7 @@ func (v View) sideline(g *Group, c Sideline) error {
 	if err != nil {
 		return err
 	}
-	if err := (Health{Sidelined: c.Cause, Probation: c.Probation}).check(); err != nil {
+	if err := (Health{Sidelined: c.Cause, Probation: c.Probation}).check(v.Level); err != nil {
 		return err
 	}
 	if c.By != g.Primary {
@@ -126,7 +135,7 @@ func (v View) setTrouble(c SetTrouble) (View, error) {
 		return v, err
 	}
 	g, member := v.GroupOf(n.ID)
-	switch err := (Health{Trouble: c.Trouble}).check(); {
+	switch err := (Health{Trouble: c.Trouble}).check(v.Level); {
 	case err != nil:
 		return v, err
 	case n.Incarnation != c.Incarnation:
@@ -163,8 +172,13 @@ func (m *Member) admit() {
 	m.Health.Sidelined, m.Health.Probation = Well, 0
 }
 
-func (h Health) check() error {
-	if h.Ailment() > FailedStore || h.Probation < 0 || h.Sidelined == Well && h.Probation != 0 {
+func (h Health) check(level uint32) error {
+	last := FailedStore
+	if feature.UnknownCause.OpenAt(level) {
+		last = Unknown
+	}
+	if h.Trouble > FailedStore || h.Sidelined > last || h.Probation < 0 ||
+		h.Sidelined == Well && h.Probation != 0 {
 		return fmt.Errorf("%w: a member cannot have the health %+v", ErrInvalid, h)
 	}
 	return nil
@@ -177,7 +191,7 @@ func (v View) checkHealth(bad func(string, ...any)) {
 	}
 	for _, g := range v.Groups {
 		for _, m := range g.Members {
-			if err := m.Health.check(); err != nil {
+			if err := m.Health.check(v.Level); err != nil {
 				bad("%w", err)
 			}
 			if m.InSync && m.Health.Sidelined != Well {

@@ -66,7 +66,7 @@ func TestRecordsOfHealthEnd(t *testing.T) {
 	p, r := s.member("p"), s.member("r")
 	s.refused(Sideline{s.on(), r, r, SlowDisk, 0}, ErrRefused)
 	s.refused(Sideline{s.on(), p, p, SlowDisk, 0}, ErrRefused)
-	s.refused(Sideline{s.on(), p, r, FailedStore + 1, 0}, ErrInvalid)
+	s.refused(Sideline{s.on(), p, r, Unknown + 1, 0}, ErrInvalid)
 	s.do(Sideline{s.on(), p, r, SlowDisk, time.Second})
 	s.says("r", FullDisk, true)
 	if m, _ := s.group().Member("r"); m.InSync ||
@@ -255,4 +255,24 @@ func TestFailoverWaitsForASoundMemberWithTrouble(t *testing.T) {
 	d.step(lease / 2)
 	_, _ = d.beat("r", false, Seal{Transition: id, LSN: 10})
 	d.promoted("r", 1)
+}
+
+// An earlier release would refuse the command, and so arrive at another view.
+func TestUnknownCauseNeedsLevelSeven(t *testing.T) {
+	for _, c := range healthCommands(t) {
+		if c, is := c.(Sideline); is {
+			v := viewWithHealth(t)
+			c.Cause, c.On = Unknown, v.Groups[c.Group].On()
+			if _, err := v.Apply(c); err != nil {
+				t.Errorf("at level %d: %v", v.Level, err)
+			}
+			v.Level = 6
+			if _, err := v.Apply(c); !errors.Is(err, ErrInvalid) {
+				t.Errorf("at level 6: got %v, want ErrInvalid", err)
+			}
+		}
+	}
+	if got := (Health{Trouble: HungDisk, Sidelined: Unknown}).Ailment(); got != HungDisk {
+		t.Errorf("got %v, want the cause that is known", got)
+	}
 }

@@ -92,7 +92,7 @@ func ailmentOf(host HostStatus, nodes []kv.Status) (worst cluster.Ailment) {
 	for _, n := range nodes {
 		for _, m := range n.Sick {
 			if cluster.NodeID(m.ID).Host() == host.ID {
-				worst = max(worst, m.Ailment)
+				worst = worst.Worse(m.Ailment)
 			}
 		}
 	}

@@ -13,7 +13,7 @@ var healthFamilies = []family{
 	{Definition{Topic: "Health", Name: "hessonite_member_sick", Type: Gauge,
 		Labels: []string{"member", "cause"}, Only: "for each sick member",
 		Help: "1 for each sick member of any group. The label cause is starved, slow_link, " +
-			"unreachable, slow_disk, full_disk, hung_disk or failed_store."},
+			"unreachable, slow_disk, full_disk, hung_disk, failed_store or unknown."},
 		func(s *kv.Status, put put) {
 			for _, m := range s.Sick {
 				put(1, m.ID, causeLabel(m.Ailment))

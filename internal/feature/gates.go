@@ -143,6 +143,9 @@ const (
 	// SharedTime lets a host shorten a lock or a lease that expires too late by the cluster's time.
 	// An older primary goes by its own clock, and might prolong the entry instead.
 	SharedTime Gate = 7
+	// UnknownCause lets the view record that nobody knows why a member is sidelined.
+	// An older node refuses such a view.
+	UnknownCause Gate = 7
 	// IdleLeases lets a heartbeat say that its primary is idle, so that the voters need not write.
 	// An older leader would not see that such a heartbeat asks for a lease.
 	IdleLeases Gate = 7

@@ -46,8 +46,8 @@ type Report struct {
 type SickReport struct {
 	ID   string `json:"id"`
 	Host string `json:"host"`
-	// Ailment is "starved", "slow link", "unreachable", "slow disk", "full disk", "hung disk" or
-	// "failed store".
+	// Ailment is "starved", "slow link", "unreachable", "slow disk", "full disk", "hung disk",
+	// "failed store" or "unknown".
 	Ailment   string `json:"ailment"`
 	Sidelined bool   `json:"sidelined"` // writes do not wait for it
 }

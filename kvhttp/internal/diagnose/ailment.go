@@ -47,6 +47,9 @@ func diagnosisOf(a cluster.Ailment) diagnosis {
 		return diagnosis{"sick_disk", "its disk is slow", adviceDisk}
 	case cluster.FullDisk:
 		return diagnosis{"sick_disk", "its disk is full", "Free space on that disk."}
+	case cluster.Unknown:
+		return diagnosis{"sick_host", "it has held writers up, and the cause is unknown",
+			"If that lasts or recurs, check its disk, its network and its processors."}
 	case cluster.HungDisk:
 		return diagnosis{"sick_disk", "its disk hangs", adviceDisk}
 	}

@@ -55,7 +55,16 @@ func withSick(p Snapshot, out summary) summary {
 
 // worstOfHosts returns the sickest member of each host, under the host's ID. The worst is first.
 func worstOfHosts(sick []kv.SickMember) (hosts []kv.SickMember) {
-	worstFirst := func(a, b kv.SickMember) int { return int(b.Ailment) - int(a.Ailment) }
+	worstFirst := func(a, b kv.SickMember) int {
+		worse := a.Ailment.Worse(b.Ailment)
+		switch {
+		case worse != b.Ailment:
+			return -1
+		case worse != a.Ailment:
+			return 1
+		}
+		return 0
+	}
 	for _, m := range slices.SortedStableFunc(slices.Values(sick), worstFirst) {
 		m.ID = cluster.NodeID(m.ID).Host()
 		if !slices.ContainsFunc(hosts, func(h kv.SickMember) bool { return h.ID == m.ID }) {
