@@ -133,11 +133,29 @@ func (d *driver) sealIfAsked(v cluster.View) {
 		return
 	}
 	// The coordinator would keep a seal for records that a reopened store lacks.
-	if err := d.n.flush(d.n.tasks.Context()); err != nil {
+	if err := d.flushForSeal(); err != nil {
 		d.n.fault(err)
 		return
 	}
 	d.seal = d.n.sealAt(g.Transition.ID)
 	d.publish(nil)
 	d.n.lease.Kick()
+}
+
+// flushForSeal flushes the store. If the disk hangs, the failover ends without this node. So the
+// driver goes on publishing views meanwhile, and requests find the new primary.
+func (d *driver) flushForSeal() error {
+	done := make(chan error, 1)
+	go func() { done <- d.n.flush(d.n.tasks.Context()) }()
+	for woken := false; ; woken = true {
+		select {
+		case err := <-done:
+			if woken {
+				d.kick() // the call was not only for the routes
+			}
+			return err
+		case <-d.wake:
+			d.publishView(d.n.coord.View())
+		}
+	}
 }
