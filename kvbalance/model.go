@@ -43,7 +43,7 @@ type host struct {
 func (h *host) active() bool { return !h.Away && !h.Draining }
 
 // ailing reports whether a copy that is not in sync here has no hope.
-func (h *host) ailing() bool { return h.Trouble != "" || !h.Away && h.Room <= 0 }
+func (h *host) ailing() bool { return h.Trouble != "" || h.Hung || !h.Away && h.Room <= 0 }
 
 // takes reports whether the host can take a new copy.
 func (h *host) takes(g *group) bool { return h.active() && !h.ailing() && h.Room >= g.needs() }
@@ -227,6 +227,8 @@ func (p *planner) unwanted(m cluster.Member) string {
 		return fmt.Sprintf("host %q is drained", h.ID)
 	case h.Away && isNew(m):
 		return fmt.Sprintf("host %q does not answer", h.ID)
+	case h.Hung && !m.InSync:
+		return fmt.Sprintf("the disk of host %q hangs", h.ID)
 	case h.ailing() && !m.InSync && !m.IsFar():
 		return fmt.Sprintf("host %q cannot hold the copy: %s",
 			h.ID, cmp.Or(h.Trouble, "it is full"))

@@ -194,6 +194,7 @@ func (r *runner) inputs(v cluster.View) (Hosts, Sizes) {
 				sizes[s] = max(sizes[s], bytes)
 			}
 		}
+		h.Hung = a.Stall >= r.GoneAfter
 		h.Starved, h.Unsteady = r.starved(id), r.returns.unsteady(id, h, time.Now())
 		hosts[id] = h
 	}

@@ -2,6 +2,7 @@ package kvbalance
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 )
@@ -24,6 +25,8 @@ type Report struct {
 	// Dropping lists the groups that it leads and that still hold shards of others, after a split.
 	// A copy that is made now would take those along.
 	Dropping []cluster.GroupID
+	// Stall is for how long its disk has made no progress. Measure leaves it to the caller.
+	Stall time.Duration `json:",omitempty"`
 	// Leaving makes the plan treat the host as drained. Measure leaves it to the caller.
 	Leaving bool `json:"-"`
 }
@@ -34,6 +37,8 @@ type Host struct {
 	Peer   bool // it is preferred without Spread
 	Away   bool // it does not answer
 	Gone   bool // it has been away for so long that its copies are made anew
+	// Hung means that its disk has hung for so long that its copies are made anew.
+	Hung bool
 	// Starved means that it has lately been starved while the planning host was not. It is given no
 	// group to lead, because it would hand that over again. From feature level 6 on, the view also
 	// tells which hosts are sick.
