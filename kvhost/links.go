@@ -22,7 +22,8 @@ type path struct {
 	// theirs are the good links of that host, as of a question at the time asked.
 	theirs map[string]health.Good
 	asked  time.Time
-	silent []string // the hosts that it has said it does not reach
+	silent []string      // the hosts that it has said it does not reach
+	commit time.Duration // report.Commit
 }
 
 // notePath notes an exchange with a host that began at the given time, and has ended now.
@@ -39,7 +40,7 @@ func (h *Host) notePath(id string, began time.Time, r report, err error) {
 		p = path{zone: zone}
 	}
 	p.Path, p.asked = p.Note(began, r.took, err != nil, delay), began
-	p.theirs, p.silent = r.Links, r.Silent
+	p.theirs, p.silent, p.commit = r.Links, r.Silent, r.Commit
 	h.paths[id] = p
 	maps.DeleteFunc(h.paths, func(_ string, p path) bool { return began.Sub(p.asked) > reportIdle })
 }
@@ -66,6 +67,7 @@ func (h *Host) link(to string) health.Link {
 	defer h.mu.Unlock()
 	direct := h.paths[to]
 	l := direct.Link(now)
+	l.Commit = direct.commit
 	l.SeesLess = slices.ContainsFunc(direct.silent, func(id string) bool {
 		_, good := h.paths[id].Good(now)
 		return good

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/kvbalance"
 	"github.com/hessonite/kv/transport"
@@ -41,6 +42,8 @@ type report struct {
 	// Links has the hosts to which its links are good, and Silent those that it does not reach.
 	Links  map[string]health.Good `json:",omitempty"`
 	Silent []string               `json:",omitempty"`
+	// Commit is how long the slowest of its nodes has lately taken for a commit.
+	Commit time.Duration `json:",omitempty"`
 	// MaxLevel is the feature level that it knows. Releases before feature.NamedLevels name none.
 	MaxLevel uint32 `json:",omitempty"`
 
@@ -66,7 +69,10 @@ func (h *Host) measure() report {
 		space = limit
 	}
 	copying := map[cluster.NodeID]float64{}
+	var commit, stall time.Duration
 	for _, n := range nodes {
+		took, waits := hook.NodeOf(n).DiskPace()
+		commit, stall = max(commit, took), max(stall, waits)
 		s := n.Status()
 		if s.DiskFree > 0 { // otherwise it is not known, or Measure finds the disk full
 			space = min(space, s.DiskFree)
@@ -77,9 +83,9 @@ func (h *Host) measure() report {
 	}
 	r := report{Report: kvbalance.Measure(nodes, space), Copying: copying,
 		Peers: h.cfg.peerIDs(), SetsCopies: h.cfg.Copies != 0, Unlisted: h.cfg.unlisted,
-		Changing: h.changing(), MaxLevel: cluster.MaxLevel}
+		Changing: h.changing(), MaxLevel: cluster.MaxLevel, Commit: commit}
 	r.Links, r.Silent = h.describeLinks()
-	r.Limit = h.cfg.Node.MaxMemory
+	r.Limit, r.Stall = h.cfg.Node.MaxMemory, stall
 	return r
 }
 
@@ -125,6 +131,9 @@ func (h *Host) gone(id string) bool {
 	c := h.contact(id)
 	return !c.silent.IsZero() && c.asked.Sub(c.silent) >= h.cfg.GoneAfter
 }
+
+// hung reports whether the disk of a host has hung for Options.GoneAfter.
+func (h *Host) hung(id string) bool { return h.contact(id).Stall >= h.cfg.GoneAfter }
 
 // Ask implements kvbalance.Local.
 func (l local) Ask(ctx context.Context, id string) (kvbalance.Report, error) {

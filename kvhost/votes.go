@@ -88,7 +88,7 @@ func (h *Host) leaves(ctx context.Context, v cluster.View, p consensus.Peer) boo
 			return false // it runs without this package
 		}
 	}
-	return !v.Placement.Paused && (info.Draining || h.gone(p.ID))
+	return !v.Placement.Paused && (info.Draining || h.gone(p.ID) || h.hung(p.ID))
 }
 
 // surplus returns the hosts that vote and are no peers, if there are more votes than peers.
@@ -105,7 +105,7 @@ func (h *Host) surplus(v cluster.View, voters []consensus.Peer) (ids []string) {
 // ableToVote returns the hosts that answer and are to stay.
 func (h *Host) ableToVote(v cluster.View) (able []consensus.Peer) {
 	for _, id := range slices.Sorted(maps.Keys(v.Hosts)) {
-		if c := h.contact(id); mayVote(v.Hosts[id]) && c.answers() && !c.Unlisted {
+		if c := h.contact(id); mayVote(v.Hosts[id]) && c.answers() && !c.Unlisted && !h.hung(id) {
 			able = append(able, consensus.Peer{ID: id, Addr: h.addrOf(id)})
 		}
 	}

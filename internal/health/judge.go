@@ -17,40 +17,68 @@ const (
 )
 
 // Judge returns what a member should do about the signs that it sees, and its next memory.
-func Judge(past Memory, s Signs) (Verdict, Memory) {
+func Judge(past Memory, s Signs) (Verdict, Memory) { return judge(past, s, roleTable, memberTable) }
+
+func judge(past Memory, s Signs, roles, members table) (Verdict, Memory) {
 	l := &look{Signs: s, Memory: past, least: Least(s.Group, s.MinInSync)}
-	l.recall()
-	if l.blind {
-		said := l.said // the view may not show it yet
-		if l.epoch != s.Group.Epoch {
-			said = s.Self.Health
+	if l.tick(); !l.blind {
+		l.recall()
+		l.measure()
+		l.judgeRole(roles)
+		if l.Serves {
+			l.judgeReplicas(members)
 		}
-		return Verdict{Trouble: said.Trouble, Declines: said.Declines}, l.Memory
+		l.epoch, l.primary = s.Group.Epoch, s.Group.Primary.Node
+		l.members = make(map[cluster.MemberID]history, len(l.all))
+		for _, m := range l.all {
+			l.members[m.MemberID] = m.history
+		}
 	}
-	l.measure()
-	l.judgeSelf()
-	l.said = cluster.Health{Trouble: l.verdict.Trouble, Declines: l.verdict.Declines}
-	if l.Serves {
-		l.judgeReplicas()
-	}
-	for _, m := range l.all {
-		l.members[m.MemberID] = m.history
+	l.verdict.Trouble, l.verdict.Declines = l.storeTrouble(), l.role&(resigned|heldDown) != 0
+	if l.role == resigned {
+		l.verdict.Trouble = max(l.verdict.Trouble, l.cause)
 	}
 	return l.verdict, l.Memory
+}
+
+// state is a state of a role or of a member. Each is one bit, so that a rule can name several.
+type state uint16
+
+// rule is one row of a table. text says when it applies, for docs/internals/health.md.
+type rule struct {
+	from, to state
+	text     string
+	applies  func(*look, *member) bool
+	then     func(*look, *member) // may be nil
+}
+
+type table []rule
+
+// next follows the first rule that applies to m, and returns the state to which it leads.
+func (t table) next(from state, l *look, m *member) state {
+	for _, r := range t {
+		if r.from&from != 0 && r.applies(l, m) {
+			if r.then != nil {
+				r.then(l, m)
+			}
+			return r.to
+		}
+	}
+	return from
 }
 
 // look is one call of Judge.
 type look struct {
 	Signs
 	Memory
-	verdict   Verdict
-	least     int
-	postponed bool          // it will ask for a failover when a hold-down allows
-	passed    time.Duration // since the last look
+	verdict Verdict
+	least   int
+	passed  time.Duration // since the last look
 
 	self   *member
 	others []*member
 	all    []*member // self comes first
+	heir   *member   // to whom this primary should give way now, or nil
 }
 
 // member is all that a look knows of one member.
@@ -62,56 +90,53 @@ type member struct {
 	ailment cluster.Ailment // by its signs, whether or not the set can spare it
 }
 
-// recall brings the memory up to this look.
-func (l *look) recall() {
-	if !l.looked.IsZero() {
+// tick notes the time. After a stop of this process, the answers of the others still wait to be
+// read. So one look is left out, but never two in a row: in a starved process all come late.
+func (l *look) tick() {
+	if l.members != nil {
 		l.passed = max(0, l.Clock-l.clock)
 	}
-	// After a stop of this process, the answers of the others still wait to be read. So one look is
-	// left out, but never two in a row: in a starved process all of them come late.
 	late := l.passed >= lateLook
-	l.looked, l.clock, l.blind = l.Now, l.Clock, late && !l.blind
-	if l.pauses = l.pauses.add(0, l.Now, pauseWindow); late {
-		l.pauses = l.pauses.add(l.passed-IdlePeriod, l.Now, pauseWindow)
+	l.clock, l.blind, l.pauses = l.Clock, late && !l.blind, l.fade(l.pauses, recent)
+	if late {
+		l.pauses += min(l.passed-IdlePeriod, pauseLimit*3/4) // one pause proves nothing
 	}
-	if l.blind {
-		return
-	}
-	old, newTerm := l.members, l.epoch != l.Group.Epoch
-	l.members, l.passed = make(map[cluster.MemberID]history, len(old)), min(l.passed, lateLook)
-	for _, signs := range append([]Member{l.Self}, l.Others...) {
-		m := &member{Member: signs, history: old[signs.MemberID]}
-		m.host = l.View.Hosts[m.Node.Host()]
-		if newTerm {
-			m.history = history{lasting: m.lasting, breaks: l.breaksOfNewTerm(m)}
-		}
-		if newTerm || m.CaughtUp {
-			m.checked = l.View.Nodes[m.Node].Incarnation
-		}
-		l.all = append(l.all, m)
-	}
-	l.self, l.others = l.all[0], l.all[1:]
-	if newTerm {
-		l.beginTerm()
-	}
+	l.passed = min(l.passed, lateLook)
 }
 
-// breaksOfNewTerm returns the breaks of a member's link with which a term begins. A primary whose
-// links flap may be back just in time to win each failover. Every such failover counts as a break,
-// or that primary would never see more than one.
-func (l *look) breaksOfNewTerm(m *member) tally {
-	if l.primary != l.Self.Node || l.Group.Primary != l.Self.MemberID || !l.hasLed {
-		return nil
+// recall joins the signs of each member with its history.
+func (l *look) recall() {
+	primary := l.Group.Primary.Node
+	for _, signs := range append([]Member{l.Self}, l.Others...) {
+		m := &member{Member: signs, history: l.members[signs.MemberID]}
+		m.host = l.View.Hosts[m.Node.Host()]
+		if l.all = append(l.all, m); !l.isNewTerm() {
+			continue
+		}
+		m.cost, m.run, m.kept, m.checked = 0, 0, 0, l.View.Nodes[m.Node].Incarnation
+		m.apart, m.behind, m.shutOut, m.missed = time.Time{}, time.Time{}, time.Time{}, time.Time{}
+		// A primary whose links flap may be back just in time to win each failover. Every such
+		// failover counts as a break, or that primary would never see more than one.
+		if m.breaks += time.Second; l.primary != primary || l.role&leading == 0 {
+			m.breaks, l.pauses = 0, 0
+		}
+		if m.Node == l.primary && m.Node != primary && (m.Delay >= sched.CalmBelow ||
+			m.host.Preferred && !l.View.Hosts[primary.Host()].Preferred) {
+			l.moved = l.moved.Start(l.Now)
+		}
 	}
-	return m.breaks.add(1, l.Now, pauseWindow)
+	l.self, l.others = l.all[0], l.all[1:]
 }
+
+func (l *look) isNewTerm() bool { return l.epoch != l.Group.Epoch }
+func (l *look) leads() bool     { return l.Group.Primary == l.Self.MemberID }
 
 // stays reports whether writers will go on waiting for a member.
 func (l *look) stays(m *member) bool { return m == l.self || m.InSync && m.Out.IsZero() }
 
 // hosts counts the hosts that have a member for which ok holds.
 func (l *look) hosts(ok func(*member) bool) int {
-	var hosts []string
+	hosts := make([]string, 0, 8)
 	for _, m := range l.all {
 		if ok(m) && !slices.Contains(hosts, m.Node.Host()) {
 			hosts = append(hosts, m.Node.Host())
@@ -121,25 +146,17 @@ func (l *look) hosts(ok func(*member) bool) int {
 }
 
 // without returns how long a write would take without m, if it waited for as few of the members
-// that count as it may, and each took as long as the function says. enough is false if too few
-// count.
+// that count as it may, and each took as long as the function says. It is 0 unless enough count.
 func (l *look) without(
 	m *member, counts func(*member) bool, takes func(*member) time.Duration,
 ) (write time.Duration, enough bool) {
-	var rest []*member
-	for _, o := range l.all {
-		if o != m && counts(o) {
-			rest = append(rest, o)
+	for _, limit := range l.all {
+		within := func(o *member) bool { return o != m && counts(o) && takes(o) <= takes(limit) }
+		if (!enough || takes(limit) < write) && l.hosts(within) >= l.least {
+			write, enough = takes(limit), true
 		}
 	}
-	slices.SortFunc(rest, func(a, b *member) int { return int(takes(a) - takes(b)) })
-	for i, o := range rest {
-		write = takes(o)
-		if l.hosts(func(m *member) bool { return slices.Contains(rest[:i+1], m) }) >= l.least {
-			return write, true
-		}
-	}
-	return write, false
+	return write, enough
 }
 
 // stretch lengthens a limit for a member by its distance, and by the delays of both processes.

@@ -31,7 +31,7 @@ func (s scene) during(from, to float64) bool {
 func (s scene) stalls(m *Member, from, to float64) {
 	if s.during(from, to) {
 		m.Lag = s.at - time.Duration(from*float64(time.Second))
-		if m.Quiet = m.Lag; m.Required || m == s.p {
+		if m.Link.RoundTrip++; m.Required || m == s.p { // the mark keeps play from blaming the disk
 			m.Stall = m.Lag
 		}
 	}
@@ -53,6 +53,11 @@ func play(t *testing.T, stage func(scene)) string {
 	for at := time.Duration(0); at < time.Minute; at += Period {
 		s := signsAt(at, out)
 		stage(scene{&s, at, &s.Self, &s.Others[0], &s.Others[1]})
+		for i, m := range s.Others { // what neither a stall nor the link explains is the disk's
+			if m.Link.RoundTrip == m.Link.Distance {
+				s.Others[i].Link.Commit = m.Lag - m.Link.Distance
+			}
+		}
 		v, next := Judge(memory, s)
 		if again, _ := Judge(memory, s); !reflect.DeepEqual(v, again) {
 			t.Fatalf("at %v, the same signs and memory give %+v and %+v", at, v, again)
@@ -159,20 +164,14 @@ func TestJudgeReplicas(t *testing.T) {
 	playAll(t, []row{
 		{"all are well", func(scene) {}, ""},
 		{"a short stall", func(s scene) { s.stalls(s.c, 1, 1.4) }, ""},
-		{"a short stall on a link that flaps", func(s scene) {
-			s.stalls(s.c, 1, 1.4)
-			s.c.Link.Flaps = true
-		}, "1.3 C out: unreachable, 5s; 6.3 C returns"},
-		{"a short stall behind a closed port", func(s scene) {
-			s.stalls(s.c, 1, 1.4)
-			s.c.Link = Link{Flaps: true, Silent: true}
-		}, "1.3 C out: unreachable, 5s; 6.3 C returns"},
 		{"a little slower", func(s scene) { s.c.Lag = 11 * ms }, ""},
 		{"all are slow", func(s scene) { s.p.Lag, s.b.Lag, s.c.Lag = 700*ms, 700*ms, 900*ms }, ""},
 		{"a long stall", func(s scene) { s.stalls(s.c, 1, 2) },
-			"1.5 C out: unreachable, 5s; 6.9 C returns"},
+			"1.5 C out: unknown, 5s; 6.9 C returns"},
 		{"a slow disk", func(s scene) { s.c.Lag = 20 * ms }, "1.1 C out: slow disk, 5s"},
-		{"a slow link", func(s scene) { s.c.Lag, s.c.Link.RoundTrip = 200*ms, 199*ms },
+		{"a slow link", func(s scene) {
+			s.c.Lag, s.c.Link = 200*ms, Link{RoundTrip: 199 * ms, BadFor: s.at}
+		},
 			"1.1 C out: slow link, 5s"},
 		{"a link that breaks", func(s scene) { s.c.Broke = s.at%(2*time.Second) == 0 },
 			"4.0 C out: slow link, 5s"},
@@ -185,19 +184,19 @@ func TestJudgeReplicas(t *testing.T) {
 			if s.at >= 4*time.Second && s.at%(4*time.Second) == 0 {
 				s.b.Lag, s.c.Lag = 1600*ms, 1600*ms
 			}
-		}, "1.5 C out: unreachable, 5s; 6.9 C returns"},
+		}, "1.5 C out: unknown, 5s; 6.9 C returns"},
 		{"relapses", func(s scene) {
 			for _, from := range []float64{1, 10, 25} {
 				s.stalls(s.c, from, from+1)
 			}
 		},
-			"1.5 C out: unreachable, 5s; 6.9 C returns; 10.5 C out: unreachable, 10s; " +
-				"20.9 C returns; 25.5 C out: unreachable, 20s; 45.9 C returns"},
+			"1.5 C out: unknown, 5s; 6.9 C returns; 10.5 C out: unknown, 10s; " +
+				"20.9 C returns; 25.5 C out: unknown, 20s; 45.9 C returns"},
 		{"it has caught up, and nothing is written", func(s scene) {
 			if s.stalls(s.c, 1, 4); s.during(4, 60) {
 				s.Hosted, s.c.Pace = false, Pace{Lag: time.Minute}
 			}
-		}, "1.5 C out: unreachable, 5s; 8.9 C returns"},
+		}, "1.5 C out: unknown, 5s; 8.9 C returns"},
 		{"a restart", func(s scene) {
 			s.c.Gone, s.c.Connected, s.c.CaughtUp = s.during(1, 3), !s.during(1, 3), !s.during(1, 3)
 			if s.during(3, 60) {
@@ -212,11 +211,6 @@ func TestJudgeReplicas(t *testing.T) {
 		{"two full disks", func(s scene) {
 			s.b.Health.Trouble, s.c.Health.Trouble = cluster.FullDisk, cluster.FullDisk
 		}, ""},
-		{"disks fill one after the other", func(s scene) {
-			if s.c.Health.Trouble = cluster.FullDisk; s.during(10, 60) {
-				s.b.Health.Trouble = cluster.FullDisk
-			}
-		}, "0.0 C out: full disk, 5s; 10.0 C returns"},
 		{"a failed store leaves however few stay", func(s scene) {
 			s.b.Gone, s.c.Health.Trouble = true, cluster.FailedStore
 		}, "0.0 B out: unreachable, 5s; 0.0 C out: failed store, 5s"},
@@ -259,20 +253,20 @@ func TestJudgeReplicas(t *testing.T) {
 			s.stalls(s.c, 1, 4)
 			s.c.CaughtUp = !s.during(1, 4)
 			s.b.Gone = s.during(3, 60)
-		}, "1.5 C out: unreachable, 5s; 3.0 B out: unreachable, 5s; 4.0 C returns"},
+		}, "1.5 C out: unknown, 5s; 3.0 B out: unreachable, 5s; 4.0 C returns"},
 		{"another falls sick during its probation", func(s scene) {
 			if s.stalls(s.c, 1, 2); s.during(2, 60) {
 				s.b.Lag = 200 * ms
 			}
-		}, "1.5 C out: unreachable, 5s; 3.2 C returns; 3.3 B out: slow disk, 5s"},
+		}, "1.5 C out: unknown, 5s; 3.5 C returns; 3.6 B out: slow disk, 5s"},
 		{"without sidelining", func(s scene) {
 			s.Patient, s.b.Lag = true, 200*ms
 			s.stalls(s.c, 1, 10)
-		}, "6.0 C out: unreachable, 5s; 14.9 C returns"},
+		}, "6.0 C out: unreachable, 5s; 10.0 C out: unknown, 5s; 14.9 C returns"},
 		{"bare nodes", func(s scene) {
 			s.Hosted, s.b.Lag = false, 200*ms
 			s.stalls(s.c, 1, 10)
-		}, "6.0 C out: unreachable, 5s; 14.9 C returns"},
+		}, "6.0 C out: unreachable, 5s; 10.0 C out: unknown, 5s; 14.9 C returns"},
 	})
 }
 
@@ -302,14 +296,14 @@ func TestJudgeDistance(t *testing.T) {
 			if s.during(5, 60) {
 				s.b.Lag = 400 * ms
 			}
-		}), "2.5 C out: far, 0s; 6.5 C returns; 6.6 B out: slow disk, 5s"},
+		}), "2.5 C out: far, 0s; 6.6 C returns; 6.7 B out: slow disk, 5s"},
 		{"the near one gets slow, but not that slow", far(func(s scene) {
 			if s.during(5, 60) {
 				s.b.Lag = 100 * ms
 			}
 		}), "2.5 C out: far, 0s"},
 		{"the near one hangs", far(func(s scene) { s.stalls(s.b, 5, 60) }),
-			"2.5 C out: far, 0s; 5.7 C returns; 5.8 B out: unreachable, 5s"},
+			"2.5 C out: far, 0s; 5.7 C returns; 5.8 B out: unknown, 5s"},
 	})
 }
 

@@ -14,8 +14,6 @@ type Pace struct {
 	Lag time.Duration
 	// Busy is for how long any record was under way.
 	Busy time.Duration
-	// Quiet is for how long a record has been under way and none has arrived.
-	Quiet time.Duration
 }
 
 // Meter measures the pace of one member. It follows one record at a time, so its cost does not grow
@@ -23,7 +21,6 @@ type Pace struct {
 type Meter struct {
 	mu               sync.Mutex    // no other lock is taken while it is held
 	followed, newest record        // followed is zero if no record is under way
-	reached          record        // the last that has arrived, and when; or when the next was sent
 	counted          time.Time     // up to when the followed record counts in busy
 	busy             time.Duration // since the last Read
 	sum              time.Duration // of the lags since then
@@ -41,7 +38,7 @@ func (m *Meter) Sent(lsn cluster.LSN, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.newest = (record{lsn, now}); m.followed.lsn == 0 {
-		m.followed, m.counted, m.reached.at = m.newest, now, now
+		m.followed, m.counted = m.newest, now
 	}
 }
 
@@ -49,9 +46,6 @@ func (m *Meter) Sent(lsn cluster.LSN, now time.Time) {
 func (m *Meter) Arrived(lsn cluster.LSN, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if lsn > m.reached.lsn {
-		m.reached = record{lsn, now}
-	}
 	if m.followed.lsn == 0 || lsn < m.followed.lsn {
 		return
 	}
@@ -75,12 +69,11 @@ func (m *Meter) Read(now time.Time) Pace {
 	if m.arrived > 0 {
 		m.lag = m.sum / time.Duration(m.arrived)
 	}
-	var p Pace
 	if m.followed.lsn != 0 {
 		m.count(now)
-		m.lag, p.Quiet = max(m.lag, now.Sub(m.followed.at)), now.Sub(m.reached.at)
+		m.lag = max(m.lag, now.Sub(m.followed.at))
 	}
-	p.Lag, p.Busy = m.lag, m.busy
+	p := Pace{Lag: m.lag, Busy: m.busy}
 	m.busy, m.sum, m.arrived = 0, 0, 0
 	return p
 }

@@ -9,7 +9,7 @@ type Link struct {
 	Distance, RoundTrip time.Duration
 	// BadFor is how long all exchanges have failed or been much slower than Distance.
 	BadFor time.Duration
-	// Flaps means that two exchanges within pauseWindow have failed or stalled.
+	// Flaps means that two exchanges within flapWindow have failed or stalled.
 	Flaps bool
 	// Silent means that the last exchange has failed.
 	Silent bool
@@ -17,6 +17,8 @@ type Link struct {
 	ShutOut bool
 	// SeesLess means that it says that it does not reach a third host, which this one does.
 	SeesLess bool
+	// Commit is how long its disks took for a commit, as it has last said, or zero.
+	Commit time.Duration
 	// Detours are the hosts whose own links to that host have been good all the while.
 	Detours []string
 }
@@ -26,7 +28,8 @@ type Link struct {
 const slowLinkFloor = 25 * time.Millisecond
 
 // spikeFloor is how much longer than twice its distance an exchange takes that counts as a stall.
-const spikeFloor = 100 * time.Millisecond
+// One lost packet costs less.
+const spikeFloor, flapWindow = 300 * time.Millisecond, 30 * time.Second
 
 // Path follows the exchanges of a host with another. The zero value has seen none.
 type Path struct {
@@ -57,7 +60,7 @@ func (p Path) Note(began time.Time, took time.Duration, failed bool, delay time.
 // Link returns what the path shows, without Detours.
 func (p Path) Link(now time.Time) Link {
 	l := Link{Distance: p.distance, RoundTrip: p.last, Silent: p.failed,
-		Flaps: now.Sub(p.spikes[0]) < pauseWindow}
+		Flaps: now.Sub(p.spikes[0]) < flapWindow}
 	if p.bad && p.first != p.latest { // one exchange proves nothing
 		l.BadFor = now.Sub(p.first)
 	}

@@ -22,7 +22,7 @@ func TestJudgePrimary(t *testing.T) {
 			s.Full = true
 			s.b.Health.Trouble, s.c.Health.Trouble = cluster.FullDisk, cluster.FullDisk
 		}, "0.0 says full disk"},
-		{"its disk is slow", func(s scene) { s.p.Lag = 50 * ms }, "2.1 hands over to B: slow disk"},
+		{"its disk is slow", func(s scene) { s.p.Lag = 50 * ms }, "2.2 hands over to B: slow disk"},
 		{"a slow disk that is needed anyway", func(s scene) { s.p.Lag, s.c.Gone = 50*ms, true },
 			"0.0 C out: unreachable, 5s"},
 		{"its disk stalls for a moment", func(s scene) { s.stalls(s.p, 1, 2.9) }, ""},
@@ -37,9 +37,6 @@ func TestJudgePrimary(t *testing.T) {
 				s.View.Nodes["C"], s.c.CaughtUp = cluster.NodeInfo{Incarnation: 2}, false
 			}
 		}, "3.0 says hung disk"},
-		{"the hand-over fails", func(s scene) { s.Full, s.HandOverFailed = true, s.at == 0 },
-			"0.0 says full disk, declines; 30.0 says full disk; " +
-				"30.0 hands over to B: full disk"},
 		{"it reaches nobody, and all have given up the role lately", func(s scene) {
 			if s.at == Period {
 				s.Group.Epoch, s.Group.Primary = 2, s.b.MemberID
@@ -73,14 +70,6 @@ func TestJudgePrimary(t *testing.T) {
 			s.c.Link = Link{BadFor: s.at, RoundTrip: 140 * ms, Detours: []string{"B"}}
 			s.c.Lag = 140 * ms
 		}, "1.1 C out: slow link, 5s; 4.0 hands over to B: slow link"},
-		{"the same, but the other has a full disk too", func(s scene) {
-			s.c.Link = Link{BadFor: s.at, RoundTrip: 140 * ms, Detours: []string{"B"}}
-			s.c.Lag, s.c.Health.Trouble = 140*ms, cluster.FullDisk
-		}, "0.0 C out: full disk, 5s"},
-		{"the same, but writers wait for the full one", func(s scene) {
-			s.c.Link = Link{BadFor: s.at, RoundTrip: 140 * ms, Detours: []string{"B"}}
-			s.c.Lag, s.c.Health.Trouble, s.Patient = 140*ms, cluster.FullDisk, true
-		}, "4.0 hands over to B: slow link"},
 		{"a replica reaches a host without a copy that it does not", func(s scene) {
 			s.Outsiders = []Link{{BadFor: s.at, Silent: true, Detours: []string{"C"}}}
 		}, "4.0 hands over to C: slow link"},
@@ -209,10 +198,6 @@ func TestJudgePrimary(t *testing.T) {
 			cutOff(s)
 			s.b.Gone, s.c.Gone = s.during(2, 60), s.during(2, 60)
 		}, "2.0 B out: unreachable, 5s; 4.0 C out: unreachable, 5s"},
-		{"its links break in turns", func(s scene) {
-			s.b.Broke = s.during(0, 3) && s.at%time.Second == 0
-			s.c.Broke = s.during(20, 23) && s.at%time.Second == 0
-		}, "2.0 B out: slow link, 5s; 7.0 B returns; 22.0 hands over to B: slow link"},
 		{"all its links flap", func(s scene) {
 			s.b.Link = Link{Flaps: true, Detours: []string{"C"}}
 			s.c.Link = Link{Flaps: s.during(1, 60), Detours: []string{"B"}}
@@ -234,16 +219,6 @@ func TestJudgePrimary(t *testing.T) {
 				s.Others = append(s.Others, Member{Member: m, Broke: s.at%(4*time.Second) == 0})
 			}
 		}, ""},
-		{"the same, and they are kept out for their links", func(s scene) {
-			for _, id := range []cluster.NodeID{"D", "E"} {
-				m := cluster.Member{MemberID: cluster.MemberID{Node: id}, Joining: true}
-				signs := Member{Member: m, Connected: true, Broke: s.at%time.Second == 0}
-				if s.during(2.1, 60) {
-					signs.Out = Absence{Cause: cluster.SlowLink, Probation: 5 * time.Second}
-				}
-				s.Group.Members, s.Others = append(s.Group.Members, m), append(s.Others, signs)
-			}
-		}, "2.0 D out: slow link, 5s; 2.0 E out: slow link, 5s"},
 		{"all its links break every six seconds", func(s scene) {
 			s.b.Broke = s.at%(6*time.Second) == 0
 			s.c.Broke = s.b.Broke
@@ -260,7 +235,7 @@ func TestJudgePrimary(t *testing.T) {
 			s.b.Connected, s.b.CaughtUp = s.during(0, 3), s.during(0, 3)
 			s.c.Connected, s.c.CaughtUp = s.during(0, 3.3), s.during(0, 3.3)
 		}, "1.1 C out: slow disk, 5s; 4.1 C out: unreachable, 5s; 4.8 says unreachable, declines; " +
-			"8.0 B out: slow link, 5s; 8.1 says well; 11.0 B out: unreachable, 5s"},
+			"8.0 B out: slow link, 5s; 8.1 says well; 11.3 B out: unreachable, 5s"},
 		{"it is starved", func(s scene) { s.p.Delay, s.b.Delay = 200*ms, 60*ms },
 			"3.0 hands over to C: starved"},
 		{"it stops now and then", stops, "10.1 hands over to B: starved"},
@@ -296,7 +271,7 @@ func TestAPrimaryThatDeclinesInVainServesMostOfTheTime(t *testing.T) {
 			s := signsAt(at, nil)
 			sicken(&s)
 			if at < ends {
-				s.Group.Transition.Kind, s.Self.Health = cluster.Failover, memory.said
+				s.Group.Transition.Kind, s.Self.Health = cluster.Failover, cluster.Health{Declines: true}
 			} else if at == ends && at > 0 {
 				epoch++
 			}

@@ -40,7 +40,7 @@ type Signs struct {
 
 	Failed, Full bool // the node's own store
 	// HandingOver means that the hand-over of the last verdict still runs. HandOverFailed means
-	// that it has failed since the last look.
+	// that the last one has failed.
 	HandingOver, HandOverFailed bool
 	// HandedOver is the last epoch that the node has tried to end by a hand-over, for any reason.
 	HandedOver cluster.Epoch
@@ -63,6 +63,7 @@ type Member struct {
 	Connected bool    // it has a link to the primary
 	CaughtUp  bool    // on that link
 	Broke     bool    // a link of its has ended since the last look
+	Large     bool    // a large record is on its way to it
 }
 
 // Absence says why a primary keeps a member out of the in-sync set.
@@ -80,7 +81,8 @@ func (a Absence) IsZero() bool { return a.Cause == cluster.Well }
 // MayThrottle reports whether writers may be slowed down so that the member catches up. They are
 // for one that was merely away, and not for one that was found slow or has relapsed.
 func (a Absence) MayThrottle() bool {
-	return a.IsZero() || a.Cause == cluster.Unreachable && a.Probation <= probationMin
+	away := a.Cause == cluster.Unreachable || a.Cause == cluster.Unknown
+	return a.IsZero() || away && a.Probation <= probationMin
 }
 
 // Verdict is what a member should do now.

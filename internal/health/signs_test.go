@@ -8,24 +8,24 @@ import (
 func TestMeter(t *testing.T) {
 	var m Meter
 	at := func(n time.Duration) time.Time { return start.Add(n * ms) }
-	reads := func(now, lag, busy, quiet time.Duration) {
+	reads := func(now, lag, busy time.Duration) {
 		t.Helper()
-		if got := m.Read(at(now)); got != (Pace{lag * ms, busy * ms, quiet * ms}) {
-			t.Fatalf("at %d: %+v, want %d, %d and %d ms", now, got, lag, busy, quiet)
+		if got := m.Read(at(now)); got != (Pace{lag * ms, busy * ms}) {
+			t.Fatalf("at %d: %+v, want %d and %d ms", now, got, lag, busy)
 		}
 	}
 	m.Sent(1, at(0))
 	m.Sent(2, at(4))
 	m.Arrived(1, at(10))
 	m.Arrived(2, at(24))
-	reads(100, 15, 24, 0)
-	reads(200, 15, 0, 0) // the last lag stays
+	reads(100, 15, 24)
+	reads(200, 15, 0) // the last lag stays
 
 	m.Sent(3, at(200))
 	m.Sent(4, at(210))
 	m.Arrived(3, at(220)) // nothing is sent after this, and 4 never arrives
-	reads(300, 90, 100, 80)
-	reads(400, 190, 100, 180)
+	reads(300, 90, 100)
+	reads(400, 190, 100)
 }
 
 func TestPath(t *testing.T) {
@@ -35,8 +35,8 @@ func TestPath(t *testing.T) {
 		direct = direct.Note(at(s), 90*ms/(1+s), false, 0)
 		other = other.Note(at(s), ms, false, 0)
 	}
-	direct = direct.Note(at(5), 300*ms, false, 0)
-	if l := direct.Link(at(6)); l.Distance != 18*ms || l.RoundTrip != 300*ms || l.BadFor != 0 {
+	direct = direct.Note(at(5), 400*ms, false, 0)
+	if l := direct.Link(at(6)); l.Distance != 18*ms || l.RoundTrip != 400*ms || l.BadFor != 0 {
 		t.Errorf("after one slow exchange: %+v", l)
 	}
 	direct = direct.Note(at(6), 2*time.Second, true, 0)

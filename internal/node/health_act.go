@@ -47,7 +47,8 @@ func (w *healthWatch) carryOut(v health.Verdict, s *health.Signs, term *insync.T
 		if a, changes := v.Absences[m.MemberID]; changes {
 			w.logAbsence(m, a)
 			term.Rule(m.MemberID, a, health.Least(s.Group, s.MinInSync))
-			if session := w.sessions[m.MemberID]; session != nil && !a.MayThrottle() {
+			session := w.sessions[m.MemberID]
+			if session != nil && !session.CaughtUp() && !a.MayThrottle() {
 				term.Unthrottle(session)
 			}
 			n.drv.kick()
@@ -62,6 +63,7 @@ func (w *healthWatch) carryOut(v health.Verdict, s *health.Signs, term *insync.T
 		w.start(&w.probing, func(context.Context) { n.Writes.Probe() })
 	}
 	if v.HandOver != "" {
+		w.handOverFailed.Store(false)
 		w.start(&w.handing, func(ctx context.Context) { w.handOver(ctx, v.HandOver, v.Because) })
 	}
 }

@@ -47,3 +47,10 @@ func hasStandIn(g cluster.Group, d cluster.Delays) bool {
 			(insync.MayStandIn(m.Health.Sidelined) || d.Hosts[m.Node.Host()] > 0)
 	})
 }
+
+// DiskPace returns how long a commit on the node's disk has lately taken, and for how long the disk
+// has made no progress.
+func (n *Node) DiskPace() (commit, stall time.Duration) {
+	found := n.health.found.Load()
+	return found.commit, found.stall
+}

@@ -37,7 +37,8 @@ type healthWatch struct {
 // findings are what Status shows of the last look.
 type findings struct {
 	health.Verdict
-	starved time.Time // see healthWatch
+	starved       time.Time     // see healthWatch
+	commit, stall time.Duration // see Node.DiskPace
 	// sickDisk means that this replica's disk hangs, or that its primary has found it slow.
 	sickDisk bool
 	epoch    cluster.Epoch // in which the node was primary at that look, or zero
@@ -99,7 +100,11 @@ func (w *healthWatch) look() (busy bool) {
 	v, state := n.coord.View(), n.state.Load()
 	g, me, listed := routing.Membership(v, n.state.Member())
 	if !listed || !n.state.AnnouncedIn(v) {
-		w.found.Store(&findings{})
+		s := health.Signs{Now: time.Now()}
+		if n.state.AnnouncedIn(v) { // a copy that was replaced because it hangs goes on saying so
+			w.lookAtDisk(&s)
+		}
+		w.found.Store(&findings{stall: s.Self.Stall})
 		w.memory = health.Memory{}
 		return false
 	}
@@ -111,7 +116,7 @@ func (w *healthWatch) look() (busy bool) {
 		Self:        health.Member{Member: me, Delay: delays.Own},
 		Leased:      n.lease.Valid(),
 		Failed:      state.Machine.State == replica.Failed,
-		HandingOver: w.handing.Load(), HandOverFailed: w.handOverFailed.Swap(false),
+		HandingOver: w.handing.Load(), HandOverFailed: w.handOverFailed.Load(),
 	}
 	w.lookAtDisk(&s)
 	for _, m := range g.Members {
@@ -134,7 +139,8 @@ func (w *healthWatch) look() (busy bool) {
 	verdict, w.memory = health.Judge(w.memory, s)
 	sickDisk := g.Primary != me.MemberID &&
 		(verdict.Trouble == cluster.HungDisk || me.Health.Sidelined == cluster.SlowDisk)
-	found := &findings{Verdict: verdict, starved: w.starved, sickDisk: sickDisk}
+	found := &findings{Verdict: verdict, starved: w.starved, sickDisk: sickDisk,
+		commit: s.Self.Lag, stall: s.Self.Stall}
 	if g.Primary == me.MemberID {
 		found.epoch = g.Epoch
 	}
@@ -191,6 +197,8 @@ func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy b
 		session := w.sessions[m.MemberID]
 		if session != nil {
 			m.Connected, m.CaughtUp, m.Pace = true, session.CaughtUp(), session.Pace.Read(s.Now)
+			m.Large = session.SendsLarge()
+			session.BoundBacklog(!m.Out.IsZero(), s.Now)
 		}
 		m.Broke = slices.Contains(ended, m.Node)
 		busy = busy || m.Required && (m.Busy > 0 || !term.Reached(m.MemberID, w.n.ring.Last()))

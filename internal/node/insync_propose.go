@@ -165,8 +165,8 @@ func (p *proposals) memberChanges(
 // view can hold it.
 func removal(v cluster.View, g cluster.Group, r *insync.Term, id cluster.MemberID) cluster.Command {
 	if a := r.Absence(id); !a.IsZero() && feature.Health.OpenAt(v.Level) {
-		return cluster.Sideline{On: g.On(), By: r.Self, Member: id, Cause: a.Cause,
-			Probation: a.Probation}
+		return cluster.Sideline{On: g.On(), By: r.Self, Member: id,
+			Cause: insync.CauseAt(a, v.Level), Probation: a.Probation}
 	}
 	return cluster.Shrink{On: g.On(), By: r.Self, Member: id}
 }
@@ -175,6 +175,7 @@ func removal(v cluster.View, g cluster.Group, r *insync.Term, id cluster.MemberI
 func records(v cluster.View, g cluster.Group, r *insync.Term) (want []cluster.Command) {
 	for _, m := range g.Members {
 		a := r.Absence(m.MemberID)
+		a.Cause = insync.CauseAt(a, v.Level)
 		if feature.Health.OpenAt(v.Level) && !m.InSync && !r.Requires(m.MemberID) &&
 			(a.Cause != m.Health.Sidelined || a.Probation != m.Health.Probation) {
 			want = append(want, cluster.Sideline{On: g.On(), By: r.Self, Member: m.MemberID,

@@ -56,6 +56,7 @@ type ReplicaStatus struct {
 	IndexAwaited bool
 	Sidelined    bool            // it is kept out of the set, although it follows
 	Cause        cluster.Ailment // why it is kept out
+	Recall       time.Duration   // how long it would need for its backlog, if it is kept out
 	Distance     time.Duration   // the shortest round trip that was seen to its host
 	Far          bool            // it is in sync, and every write waits for that distance
 }
@@ -205,12 +206,13 @@ func (n *Node) replicas(g cluster.Group, term *insync.Term, end cluster.LSN) []R
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
 			InSync: m.InSync && term.Counts(m.MemberID)}
 		if a := term.Absence(m.MemberID); !r.InSync {
-			r.Sidelined, r.Cause = a.StandsIn, a.Cause
+			r.Sidelined, r.Cause = a.StandsIn, insync.CauseAt(a, n.coord.View().Level)
 		}
 		r.Distance = n.linkTo(m.Node).Distance
 		r.Far = r.InSync && slices.Contains(n.health.found.Load().Far, m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
 			r.Linked, r.IndexAwaited = true, s.IndexAwaited()
+			r.Recall = s.RecallTime()
 			r.LSN, r.LagBytes, r.LastAck = s.Position()
 			r.Lag = uint64(max(end, r.LSN) - r.LSN)
 		} else {

@@ -56,7 +56,7 @@ func (n *Node) describe() survey.Node {
 		d.Replicas = append(d.Replicas, survey.Replica{Store: r.Store, InSync: r.InSync,
 			Linked: r.Linked, Lag: int64(r.Lag), LagBytes: r.LagBytes, LagTime: r.LagTime(),
 			IndexAwaited: r.IndexAwaited, Sidelined: r.Sidelined,
-			Cause: r.Cause, Distance: r.Distance, Far: r.Far})
+			Cause: r.Cause, Recall: r.Recall, Distance: r.Distance, Far: r.Far})
 	}
 	if s.Sync.Running {
 		d.Sync = &survey.Sync{Percent: s.Sync.Percent, Left: s.Sync.ETA}

@@ -110,6 +110,7 @@ type Replica struct {
 	Sidelined      bool
 
 	Cause    cluster.Ailment `json:",omitempty"` // see kv.ReplicaStatus
+	Recall   time.Duration   `json:",omitempty"` // how long it would need for its backlog
 	Distance time.Duration   `json:",omitempty"`
 	Far      bool            `json:",omitempty"`
 }

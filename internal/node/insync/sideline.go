@@ -27,7 +27,16 @@ type absence struct {
 
 // MayStandIn reports whether a member that was sidelined for a cause probably still follows.
 func MayStandIn(cause cluster.Ailment) bool {
-	return cause != cluster.Well && cause < cluster.Unreachable
+	return cause != cluster.Well && cause < cluster.Unreachable || cause == cluster.Unknown
+}
+
+// CauseAt returns the cause of an absence as other hosts can take it at a feature level. An earlier
+// release knows no cluster.Unknown, and takes a slow disk for the cause if it sees no other.
+func CauseAt(a health.Absence, level uint32) cluster.Ailment {
+	if a.Cause == cluster.Unknown && !feature.UnknownCause.OpenAt(level) {
+		return cluster.SlowDisk
+	}
+	return a.Cause
 }
 
 // HostsWith counts the hosts that have a member in sync for which ok holds.

@@ -44,6 +44,8 @@ type Session struct {
 
 	Pace health.Meter // of the records that are sent after the replica has caught up
 
+	backlog backlog
+
 	offers   chan *wire.Offer
 	probe    atomic.Uint64 // last probe that was received and not answered; 0: none
 	wake     chan struct{}
@@ -52,6 +54,7 @@ type Session struct {
 	told   cluster.LSN   // commit point that was last sent; used only by the goroutine that sends
 	level  uint32        // the view's feature level as last seen; likewise
 	sent   atomic.Uint64 // LSN up to which log was sent
+	bytes  atomic.Int64  // of that log
 	acked  atomic.Uint64
 	knows  atomic.Uint64 // see wire.Ack.View
 	large  atomic.Uint64 // LSN of the last entry that was larger than FrameBytes
@@ -83,10 +86,12 @@ func (s *Session) run(parent context.Context, first *wire.Offer) {
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.read(gctx) })
 	g.Go(func() error { return s.serve(gctx) })
-	err := g.Wait()
+	err := errors.Join(g.Wait(), context.Cause(ctx))
+	cancel(nil) // first: see BoundBacklog
+	s.Term.Unthrottle(s)
 	s.snd.env.Gone(s.Term, s.Member)
 	s.snd.log.Debug("the link of a replica ended", "replica", s.Member.Node,
-		"attempt", s.stamp.Attempt, "error", errors.Join(err, context.Cause(ctx)))
+		"attempt", s.stamp.Attempt, "error", err)
 }
 
 // read handles what the replica sends: offers, acknowledgements, probes and reports on its index.
@@ -192,7 +197,6 @@ func (s *Session) receives(lsn cluster.LSN) bool {
 // serve answers offers, and sends the log once nothing is left to be streamed.
 func (s *Session) serve(ctx context.Context) error {
 	defer s.pinned.Store(0)
-	defer s.Term.Unthrottle(s)
 	beat := time.NewTicker(s.snd.cfg.LinkTimeout / 4)
 	defer beat.Stop()
 	for {
@@ -239,7 +243,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 	defer tell.Stop()
 	others := yield.Turn{Starved: snd.cfg.Starved}
 	var chase chase
-	began, total := time.Now(), int64(0)
+	began := time.Now()
 	s.slowWriters()
 	for {
 		// Yield first, so that writers that are about to append share this frame. A frame for all
@@ -249,7 +253,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		body, last, err := snd.ring.Read(from, FrameBytes, reader)
 		if errors.Is(err, replog.ErrBehind) {
 			snd.log.Info("a replica fell behind the log", "replica", s.Member.Node, "lsn", from)
-			s.fellBehind(total, time.Since(began))
+			s.fellBehind(s.bytes.Load(), time.Since(began))
 			if err := s.send(ctx, wire.StampOnly(wire.KindBehind, s.stamp), nil); err != nil {
 				return err
 			}
@@ -282,7 +286,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 				s.throttle(rate)
 			}
 			from = last
-			total += int64(len(body))
+			s.bytes.Add(int64(len(body)))
 			s.sent.Store(uint64(from))
 			s.pin(from)
 			// In a starved process each wake-up may hold the session up for the next record.
@@ -367,6 +371,9 @@ func (s *Session) CaughtUp() bool { return s.caughtUp.Load() }
 
 // Acked returns the highest LSN that the replica has acknowledged on this link.
 func (s *Session) Acked() cluster.LSN { return cluster.LSN(s.acked.Load()) }
+
+// SendsLarge reports whether a record that is larger than FrameBytes is on its way.
+func (s *Session) SendsLarge() bool { return s.large.Load() > s.acked.Load() }
 
 // Sent returns the LSN up to which the log was sent.
 func (s *Session) Sent() cluster.LSN { return cluster.LSN(s.sent.Load()) }

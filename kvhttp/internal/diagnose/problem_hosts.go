@@ -54,6 +54,9 @@ func (c *reportBuilder) sickHosts() []cluster.NodeID {
 	}))
 }
 
+// longRecall is the backlog of a sidelined replica that is worth a word.
+const longRecall = 3 * time.Second
+
 // checkSick makes one problem of each sick host, by the worst ailment of its nodes.
 func (c *reportBuilder) checkSick() {
 	sick := c.nodes(c.sick)
@@ -61,13 +64,15 @@ func (c *reportBuilder) checkSick() {
 		ids := slices.DeleteFunc(slices.Clone(sick),
 			func(id cluster.NodeID) bool { return id.Host() != string(host) })
 		var worst cluster.Health
-		leads := false
+		leads, recall := false, time.Duration(0)
 		for _, id := range ids {
 			h := c.health(id)
 			worst.Trouble = max(worst.Trouble, h.Trouble)
-			worst.Sidelined = max(worst.Sidelined, h.Sidelined)
+			worst.Sidelined = worst.Sidelined.Worse(h.Sidelined)
 			worst.Probation = max(worst.Probation, h.Probation)
 			leads = leads || c.groupOf[id].Primary.Node == id
+			m, _ := c.groupOf[id].Member(id)
+			recall = max(recall, c.link(c.groupOf[id], m).Recall)
 		}
 		d := diagnosisOf(worst.Ailment())
 		p := c.problem(report.VerdictWatch, d.kind, ids...).says("%s is sick: %s.", host, d.says)
@@ -81,6 +86,10 @@ func (c *reportBuilder) checkSick() {
 			}
 		case worst.Sidelined != cluster.Well:
 			p.Text += " It is sidelined, so writes do not wait for it. " + weaker
+			if recall >= longRecall {
+				p.Text += fmt.Sprintf(" If another host were lost, writes would stop for about "+
+					"%.0f s, until it has caught up.", recall.Seconds())
+			}
 			then = "It returns by itself once it keeps pace:"
 			if worst.Probation > 0 {
 				then = fmt.Sprintf("It returns by itself once it has kept pace for %.0f s:",

@@ -1,0 +1,215 @@
+package health
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/sched"
+)
+
+// A member is sick if a measure of it exceeds both a fixed limit and what the others excuse. Each
+// member in sync excuses excuseFactor times the worst that it has shown itself, up to a maximum.
+// So hosts that take turns at being bad are all well, and one that stays bad is still found.
+const (
+	excuseFactor = 3
+	// Within recent, costs and breaks fade to about a third. Excuses do so within lately.
+	recent, lately = 20 * time.Second, 15 * time.Minute
+
+	// How long one stall may last. Healthy flushes stall for 300 ms now and then.
+	stallLimit, stallMax = 500 * time.Millisecond, 3 * time.Second
+	// How long a replica may hold writers up: without a pause, and now and then.
+	runLimit, costLimit, costMax = time.Second, 3 * time.Second, 15 * time.Second
+	// How long a replica may stand out as starved.
+	starvedLimit, starvedMax = 2 * time.Second, 15 * time.Second
+	// breakLimit lets a link break twice.
+	breakLimit = 2 * time.Second
+
+	// lagFloor is how much longer than twice the others' time a member may take.
+	lagFloor = 10 * time.Millisecond
+	// recordTurns is how many turns of the scheduler a record may take between busy hosts: to be
+	// sent, received, stored and acknowledged.
+	recordTurns = 4
+	// window is how long a scheduling delay, or a member that was gone, explains other signs.
+	window = 5 * time.Second
+)
+
+func lag(m *member) time.Duration { return max(m.Lag, m.Stall) }
+
+// fade returns what is left of an amount after the time since the last look.
+func (l *look) fade(amount, within time.Duration) time.Duration {
+	return time.Duration(float64(amount) * float64(within) / float64(within+l.passed))
+}
+
+// measure notes the signs of this look in the histories, and finds out what ails each replica.
+func (l *look) measure() {
+	for _, m := range l.all {
+		if m.starved += max(l.passed, 1); !l.standsOutAsStarved(m) {
+			m.starved = 0
+		}
+		if m.Delay >= sched.StarvedFrom {
+			m.delayed = l.Now
+		}
+		if m.cost, m.breaks = l.fade(m.cost, recent), l.fade(m.breaks, recent); l.Serves {
+			l.measurePace(m)
+		}
+		l.learn(m)
+	}
+	l.self.apart = since(l.self.apart, l.leads() && !l.Serves, l.Now)
+	for _, m := range l.others {
+		if m.ailment = m.Health.Trouble; !l.Serves {
+			continue
+		}
+		if m.ailment == cluster.HungDisk && l.stays(m) && m.Stall < l.excused(m).stall {
+			m.ailment = cluster.Well // it does not know that the other disks stall too
+		}
+		m.ailment = m.ailment.Worse(l.diagnose(m))
+	}
+}
+
+// learn updates what a member excuses. One that is kept out is no measure for the others.
+func (l *look) learn(m *member) {
+	note := func(excuse *time.Duration, shown, most time.Duration, counts bool) {
+		if *excuse = l.fade(*excuse, lately); counts && l.stays(m) {
+			*excuse = max(*excuse, min(excuseFactor*shown, most))
+		}
+	}
+	note(&m.excuses.stall, m.Stall, stallMax, m.slow)
+	note(&m.excuses.cost, m.cost, costMax, m.slow)
+	note(&m.excuses.starved, m.starved, starvedMax, true)
+}
+
+// excused returns what the others excuse in m. They excuse a load only if each has had one.
+func (l *look) excused(m *member) excuses {
+	e := excuses{starved: starvedMax}
+	for _, o := range l.all {
+		if x := o.excuses; o != m {
+			e = excuses{max(e.stall, x.stall), max(e.cost, x.cost), min(e.starved, x.starved)}
+		}
+	}
+	return e
+}
+
+// standsOutAsStarved compares scheduling delays. A primary must stand out from one successor, and a
+// replica from all that would stay. Below feature.DelayReports, a host may report no delay, however
+// busy it is.
+func (l *look) standsOutAsStarved(m *member) bool {
+	better := l.hosts(func(o *member) bool {
+		return l.stays(o) && sched.StandsOut(m.Delay, o.Delay)
+	})
+	return feature.DelayReports.OpenAt(l.View.Level) &&
+		(m == l.self && better > 0 || better >= l.least && sched.StandsOut(m.Delay, l.self.Delay))
+}
+
+func (l *look) measurePace(m *member) {
+	rest, enough := l.without(m, func(o *member) bool { return l.stays(o) || l.follows(o) }, lag)
+	rest = max(rest, m.Link.Distance)
+	// Between busy hosts, chance decides how many turns of the scheduler a record takes.
+	if l.hosts(func(o *member) bool { return !o.Gone && o.Delay < sched.CalmBelow }) == 0 {
+		rest = max(rest, recordTurns*min(l.self.Delay, m.Delay))
+	}
+	if m.slow = enough && lag(m) > 2*rest+lagFloor; m.slow {
+		busy := min(max(m.Busy, m.Stall), l.passed)
+		held := time.Duration(float64(busy) * float64(lag(m)-rest) / float64(lag(m)))
+		m.cost, m.run = m.cost+held, m.run+held
+	} else {
+		m.run = 0
+	}
+	// A member that catches up also ends its link if it falls behind the log, or has no room.
+	if m.Broke && (m.Required || !m.Out.MayThrottle() || m.Link.Flaps || m.starved > 0) {
+		m.breaks += time.Second
+	}
+	if m.Gone {
+		m.missed = l.Now
+	}
+	m.shutOut = since(m.shutOut, m.Link.ShutOut, l.Now)
+	m.behind = since(m.behind, !m.CaughtUp, l.Now)
+	m.apart = since(m.apart, !m.Connected && m != l.self, l.Now)
+}
+
+// isStarved reports whether a member has stood out as starved for too long.
+func (l *look) isStarved(m *member, limit time.Duration) bool {
+	return m.starved > limit && m.starved > l.excused(m).starved
+}
+
+// isCostly reports whether a member holds writers up, and has done so for too long. The limits are
+// multiplied by times.
+func (l *look) isCostly(m *member, times time.Duration) bool {
+	return m.slow && (min(m.run, m.cost) >= times*runLimit || m.cost >= times*costLimit) &&
+		m.cost >= l.excused(m).cost
+}
+
+// stalls reports whether a replica alone has made no progress for too long.
+func (l *look) stalls(m *member) bool {
+	stall, limit := m.Stall, sched.Stretch(stallLimit, l.self.Delay)+4*m.Link.Distance
+	if !m.Required {
+		stall = m.Lag
+	}
+	if m.Large { // the replica tells only now and then that parts of the record arrive
+		limit = l.graveLimit(m)
+	}
+	return m.slow && stall >= limit && stall >= l.excused(m).stall
+}
+
+// diagnose returns what the primary finds wrong with a replica.
+func (l *look) diagnose(m *member) cluster.Ailment {
+	switch {
+	case m.breaks > breakLimit && !m.Gone && l.quick() && l.self.starved == 0:
+		return l.explain(m)
+	case m.Gone, !m.Out.IsZero() && lasted(m.apart, l.stretch(stallLimit, m), l.Now):
+		return cluster.Unreachable
+	case l.Patient:
+	case l.isStarved(m, starvedLimit):
+		return cluster.Starved
+	case !l.Hosted, l.self.starved > 0: // a starved primary reads all answers late
+	case l.stalls(m), l.isCostly(m, 1):
+		return l.explain(m)
+	}
+	return cluster.Well
+}
+
+// explain returns why a replica holds writers up. It names only a cause for which there is a sign.
+func (l *look) explain(m *member) cluster.Ailment {
+	switch half := (lag(m) - m.Link.Distance) / 2; {
+	case m.starved > 0, l.Now.Sub(m.delayed) < window && l.Now.Sub(l.self.delayed) >= window:
+		return cluster.Starved
+	case m.breaks > breakLimit:
+		return cluster.SlowLink
+	case m.Link.Commit >= half:
+		return cluster.SlowDisk
+	case !m.Connected, m.Link.Silent && l.stalls(m):
+		return cluster.Unreachable
+	case m.Link.BadFor > 0 && m.Link.RoundTrip-m.Link.Distance >= half:
+		return cluster.SlowLink
+	}
+	return cluster.Unknown
+}
+
+// isLost reports whether writers must stop waiting for a member, however small the set becomes.
+// They are then refused cleanly, and do not hang.
+func (l *look) isLost(m *member) bool {
+	return m.Gone || m.Health.Trouble == cluster.FailedStore ||
+		m.Stall >= sched.Stretch(l.LagTimeout, max(l.self.Delay, m.Delay))
+}
+
+// graveLimit returns for how long a member may stall before the primary looks for another way. By
+// then it knows whether the coordinator still hears that member.
+func (l *look) graveLimit(m *member) time.Duration {
+	if l.quick() {
+		return l.stretch(l.Lease*3/2, m)
+	}
+	return l.stretch(max(l.Lease*3/2, l.LagTimeout), m)
+}
+
+// follows reports whether a member takes the log, at whatever pace.
+func (l *look) follows(m *member) bool {
+	return m.CaughtUp && !m.Gone && m.Health.Trouble != cluster.FailedStore &&
+		(m.Busy == 0 || lag(m) < l.graveLimit(m))
+}
+
+// silence returns how long a replica has stalled, or has had no link. It need not lack anything:
+// the writers may not get through to this node either.
+func (l *look) silence(m *member) time.Duration {
+	return max(m.Stall, l.Now.Sub(cmp.Or(m.apart, l.Now)))
+}
