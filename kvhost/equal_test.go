@@ -233,25 +233,26 @@ func TestShortStallIsNotBlamedOnTheLink(t *testing.T) {
 	})
 }
 
+// fill writes up to 150 kB a second beside a narrow link, and returns how many writes it made.
+func (w ward) fill(primary, narrow int, rate int64) (writes int) {
+	for _, i := range []int{primary, 3 - primary - narrow} {
+		w.Network.Rate(cluster.NodeID(kvtest.ID(i)), cluster.NodeID(kvtest.ID(narrow)), rate)
+	}
+	for began := time.Now(); time.Since(began) < 20*time.Second; writes++ {
+		err := w.Node(primary).Set(w.t.Context(), sickKey, make([]byte, 15_000))
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return writes
+}
+
 func TestBacklogOfASidelinedReplica(t *testing.T) {
 	testsize.Slow(t)
-	// fill writes up to 150 kB a second beside a narrow link, and returns how many writes it made.
-	fill := func(w ward, primary, narrow int, rate int64) (writes int) {
-		for _, i := range []int{primary, 3 - primary - narrow} {
-			w.Network.Rate(cluster.NodeID(kvtest.ID(i)), cluster.NodeID(kvtest.ID(narrow)), rate)
-		}
-		for began := time.Now(); time.Since(began) < 20*time.Second; writes++ {
-			err := w.Node(primary).Set(w.t.Context(), sickKey, make([]byte, 15_000))
-			if err != nil {
-				w.t.Fatal(err)
-			}
-			time.Sleep(100 * time.Millisecond)
-		}
-		return writes
-	}
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, other, narrow := w.apart()
-		fill(w, primary, narrow, 50_000)
+		w.fill(primary, narrow, 50_000)
 		w.Kill(other)
 		for began := time.Now(); w.Node(primary).Set(t.Context(), sickKey, nil) != nil; {
 			if time.Sleep(100 * time.Millisecond); time.Since(began) > 15*time.Second {
@@ -261,7 +262,7 @@ func TestBacklogOfASidelinedReplica(t *testing.T) {
 	})
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, narrow := w.apart()
-		if writes := fill(w, primary, narrow, 15_000); writes < 160 {
+		if writes := w.fill(primary, narrow, 15_000); writes < 160 {
 			t.Errorf("a hopeless replica has slowed writers down to %d writes", writes)
 		}
 		got := w.problems(primary)
