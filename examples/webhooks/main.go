@@ -11,7 +11,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -58,7 +57,7 @@ func run(ctx context.Context, c config) error {
 			case <-ctx.Done():
 				return err
 			case <-time.After(5 * time.Second):
-				log.Print("not ready: ", err)
+				slog.Error("not ready", "error", err)
 			}
 		}
 		if err := s.start(ctx); err != nil {
