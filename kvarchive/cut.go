@@ -64,7 +64,7 @@ func (h *holder) chainFor(slots cluster.SlotSet) (chain, bool) {
 	for _, old := range h.last.Chains {
 		if !slots.IsEmpty() && slots.Minus(old.Slots).IsEmpty() {
 			return old, !old.isEnded() && !slices.Contains(h.state.Broken, old.Group) &&
-				h.last.Key == packed.KeyOf(h.Cipher)
+				h.last.Key == packed.KeyOf(h.Cipher) && h.voided[old.Group] < maxVoided
 		}
 	}
 	return chain{}, false
@@ -144,10 +144,11 @@ func (c *cut) capture(ctx context.Context) error {
 	return err
 }
 
-// isNeeded reports whether a file that is complete changes what its chain restores.
+// isNeeded reports whether a file that is complete changes what its chain restores. An exact
+// file may hide changes that have cancelled each other out, and that a merge has seen half of.
 func (c *cut) isNeeded(u *upload) bool {
 	on, head := u.on, u.head
-	return u.isStreamed() || on.Group != u.group || !head.Slots.Equal(on.Slots) ||
+	return u.isStreamed() || head.Exact || on.Group != u.group || !head.Slots.Equal(on.Slots) ||
 		head.Cluster != c.last.Cluster || u.changes && head.Version() != on.Version
 }
 
@@ -202,5 +203,10 @@ func (c *cut) settle() {
 	}
 	if c.merged {
 		c.endMerge()
+	}
+	for _, u := range c.uploads {
+		if u.isFull() {
+			delete(c.voided, u.group)
+		}
 	}
 }

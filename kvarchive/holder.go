@@ -60,6 +60,7 @@ type holder struct {
 	// No merge begins within mergePause after one has failed.
 	mergeFailed clock.Stopwatch
 	mergePause  time.Duration
+	voided      map[cluster.GroupID]int // merges in a row that were void
 }
 
 // hold makes cuts while it has the lock, and returns why it has stopped.
@@ -68,7 +69,7 @@ func (a *archive) hold(ctx context.Context, l *kvlock.Lock) error {
 	h := &holder{archive: a, lock: l, end: end, untidy: make(chan struct{}, 1),
 		attempt: attempt{token: l.Token(), writer: randomWord()},
 		packer:  packed.Packer{Cipher: a.Cipher}, seen: map[cluster.GroupID]kv.Version{},
-		counts: counts{steps: map[cluster.GroupID]uint64{}}}
+		counts: counts{steps: map[cluster.GroupID]uint64{}}, voided: map[cluster.GroupID]int{}}
 	h.findings.wake = make(chan struct{}, 1)
 	defer h.tasks.Wait()
 	defer end(nil)

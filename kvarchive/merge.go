@@ -44,6 +44,10 @@ type mergePart struct {
 // mergeEvery is how often chains are merged for Options.ThinAfter, which keeps the cuts just after.
 const mergeEvery = time.Hour
 
+// maxVoided is after how many void merges in a row a cut saves the group in full. Otherwise a chain
+// whose steps are all exact would grow on, and none of its files would expire.
+const maxVoided = 8
+
 const mergeFails = "its files cannot be merged"
 
 // beginMerge begins a merge if one is due, and none is under way.
@@ -176,6 +180,11 @@ func (m *merge) replacement(u *upload, added []run) ([]run, bool) {
 func (h *holder) endMerge() {
 	m := h.merge
 	h.merge = nil
+	for id, p := range m.parts {
+		if h.voided[id]++; !p.void {
+			delete(h.voided, id)
+		}
+	}
 	h.findings.report(mergeFails, m.err)
 	if m.err != nil {
 		h.log.Warn("a merge of the archive has failed", "error", m.err)
