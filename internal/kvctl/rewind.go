@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/offline"
 )
 
@@ -18,8 +19,10 @@ func rewindCommand() command {
 running. kvctl first shows what it would add, change and delete, and asks. Later
 writes to what you select are undone, unless -only-add is given. All else stays.
 
--tenant selects the records whose ID begins with that text, integer or UUID, in
-all tables or in those of -table. Each of the three flags may be repeated.
+-tenant selects the records whose ID has that text, integer or UUID as its first
+part, in all tables or in those of -table. So -tenant 42 also takes order 42 of
+a table without tenants. Each of the three flags may be repeated. kvctl deletes
+no tenant, table or prefix that you name and of which the backup has nothing.
 
 Records are written with their indexes and sums. A record is left out if another
 one has taken its key in a unique index; the exit status is 4 then. In the end,
@@ -36,6 +39,8 @@ kvctl rewind -prefix config/ -dry-run monday`,
 			r.choice.defineSource(f, "take the archive as it was at `TIME`")
 			f.BoolVar(&r.dryRun, "dry-run", false, "only show what would change")
 			f.BoolVar(&r.onlyAdd, "only-add", false, "change and delete nothing that exists")
+			f.BoolVar(&r.otherCluster, "other-cluster", false,
+				"take a backup of a cluster with another name")
 			return r.run
 		},
 	}
@@ -47,7 +52,7 @@ kvctl rewind -prefix config/ -dry-run monday`,
 type rewindJob struct {
 	scope
 	choice
-	dryRun, onlyAdd bool
+	dryRun, onlyAdd, otherCluster bool
 
 	*console
 	client *dataClient
@@ -70,6 +75,9 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if r.at == "" {
 		printParagraphs(c.errs, describeBackup(set))
 	}
+	if err := r.checkCluster(ctx, c, set.Cluster()); err != nil {
+		return err
+	}
 	r.console, r.slots, r.source = c, set.Slots, offline.Select(r.query)
 	defer r.source.Close()
 	if err := r.source.ReadBackup(ctx, set); err != nil {
@@ -91,6 +99,23 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 		return fmt.Errorf("%v\nto go on, repeat the command%s", err, r.sameTime())
 	}
 	return err
+}
+
+// checkCluster catches a wrong address or archive, which would replace one cluster's data by
+// another's. Only the names count, because a restored cluster is of a new generation. A backup
+// has no name if it is of a standalone node, but also if the hosts have a transport without one.
+func (r *rewindJob) checkCluster(ctx context.Context, c *console, backedUp string) error {
+	if r.otherCluster || backedUp == "" {
+		return nil
+	}
+	var id admin.Identity
+	if err := r.client.persist(ctx, c, func(func()) error {
+		return r.client.get(ctx, r.client.addr, "identity", &id)
+	}); err != nil || id.Cluster == backedUp {
+		return err
+	}
+	return fmt.Errorf("nothing was changed: the backup is of cluster %.255q, and %s is not; if "+
+		"you mean that, give -other-cluster", backedUp, r.client.addr)
 }
 
 // sameTime names the cut, because "latest" and "2h ago" move on.

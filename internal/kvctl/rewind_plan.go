@@ -72,6 +72,11 @@ func (r *rewindJob) makePlan(ctx context.Context) error {
 			row.indexed = row.indexed || p.then != nil && showsIndexes(*p.then)
 			plan.found += oneIf(p.then != nil || p.expired)
 			plan.expired += oneIf(p.expired)
+			for _, s := range r.named {
+				if !s.found && s.keys.Covers(p.key) {
+					s.found, s.deletes = p.then != nil || p.expired, effect.delete > 0
+				}
+			}
 		}
 		return nil
 	})
@@ -81,6 +86,13 @@ func (r *rewindJob) makePlan(ctx context.Context) error {
 		r.complain("nothing was changed: the backup has no record or key of what you have " +
 			"selected; check the names, or give an earlier time")
 		return exitLacking
+	}
+	for _, s := range r.named {
+		if !s.found && s.deletes {
+			r.complain("nothing was changed: the backup has nothing of " + s.flag + ", so all of " +
+				"that would be deleted; check the name and the time, or leave it out")
+			return exitLacking
+		}
 	}
 	for _, t := range plan.tables {
 		if t.state, err = r.client.tableState(ctx, r.console, t.layout); err != nil {

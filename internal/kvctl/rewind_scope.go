@@ -24,6 +24,24 @@ type scope struct {
 	lanes []rawqueue.Lane // of the tenants
 	query admin.Query     // the data, and the jobs in the lanes
 	slots cluster.SlotSet // that the backup has
+	named []*selector
+}
+
+// selector is one -tenant, -table or -prefix, and what a plan has found of it.
+type selector struct {
+	flag           string
+	keys           admin.Query // of these, it selects those that the scope does
+	found, deletes bool
+}
+
+func (s *scope) name(flag, arg string, prefixes ...admin.KeyPrefix) {
+	s.named = append(s.named,
+		&selector{flag: flag + " " + admin.Quote(arg), keys: admin.Query{Prefixes: prefixes}})
+}
+
+// recordsOf returns the prefix of the records in a table whose stored ID begins with id.
+func recordsOf(table, id string) admin.KeyPrefix {
+	return []byte(tableformat.Layout{Prefix: tableformat.Root + table + "/"}.Records() + id)
 }
 
 func (s *scope) define(f *flag.FlagSet) {
@@ -39,12 +57,17 @@ func (s *scope) define(f *flag.FlagSet) {
 	f.Func("prefix", "the keys that begin with `PREFIX`", add(&s.prefixArgs))
 }
 
-func (s *scope) load() (err error) {
+func (s *scope) load() error {
 	if len(s.tenants)+len(s.tables)+len(s.prefixArgs) == 0 {
 		return usagef("give -tenant, -table or -prefix")
 	}
-	if s.data.Prefixes, err = s.prefixes(s.prefixArgs); err != nil {
-		return err
+	for _, arg := range s.prefixArgs {
+		prefixes, err := s.prefixes([]string{arg})
+		if err != nil {
+			return err
+		}
+		s.data.Prefixes = append(s.data.Prefixes, prefixes...)
+		s.name("-prefix", arg, prefixes...)
 	}
 	var ids []string
 	for _, arg := range s.tenants {
@@ -52,10 +75,13 @@ func (s *scope) load() (err error) {
 		if err != nil {
 			return err
 		}
+		var records []admin.KeyPrefix
 		for _, part := range partsWithText(string(tenant)) {
+			records = append(records, inBothLayouts(recordsOf("*", part))...)
 			ids = append(ids, part, keypart.Tagged(part))
 			s.lanes = append(s.lanes, rawqueue.Lane(keypart.Tag(part)))
 		}
+		s.name("-tenant", arg, records...)
 	}
 	tables := s.tables
 	if ids == nil {
@@ -66,10 +92,11 @@ func (s *scope) load() (err error) {
 	for _, name := range tables {
 		if s.tables != nil && !tableformat.IsName(name) {
 			return usagef("%.100q is no name of a table", name)
+		} else if s.tables != nil {
+			s.name("-table", name, recordsOf(name, ""))
 		}
-		records := tableformat.Layout{Prefix: tableformat.Root + name + "/"}.Records()
 		for _, id := range ids {
-			s.data.Prefixes = append(s.data.Prefixes, []byte(records+id))
+			s.data.Prefixes = append(s.data.Prefixes, recordsOf(name, id))
 		}
 	}
 	s.query = admin.Query{Prefixes: slices.Clone(s.data.Prefixes), Export: true}

@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/transport"
 )
 
 func (d *desk) put(n *kv.Node, s staff, people ...person) {
@@ -281,5 +282,48 @@ func TestArchivesInBuckets(t *testing.T) {
 				d.Errorf("%s has not read the archive:\n%s", line, &out)
 			}
 		}
+	})
+}
+
+// What a slip selects is not deleted, even if the backup has the rest of the selection.
+func TestRewindRefusesANameThatTheBackupLacks(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		old := d.staff(n, "old")
+		d.hire(n, old, "red", 1)
+		d.kvctl("backup monday", 0)
+		d.hire(n, old, "blue", 1)
+		d.hire(n, d.staff(n, "new"), "red", 1)
+		d.set(n, "files/a")
+		before := d.results("export")
+		for _, slip := range [][2]string{{"-table old", "-table new"},
+			{"-tenant red", "-tenant blue"}, {"-tenant red", "-prefix files/"},
+			{"-tenant red -table old", "-table new"}} {
+			d.kvctl("rewind -yes monday "+slip[0]+" "+slip[1], 4, "has nothing of "+slip[1])
+			d.kvctl("rewind -yes -only-add monday "+slip[0]+" "+slip[1], 0)
+		}
+		d.prints("export", before)
+	})
+}
+
+// ofShop is a transport of the cluster "shop".
+type ofShop struct{ transport.Transport }
+
+func (ofShop) ClusterID() string { return "shop" }
+
+func TestRewindRefusesABackupOfAnotherCluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	shop := func(t testing.TB, nodes int, _ ...kvtest.Option) *kvtest.Cluster {
+		return kvtest.NewGroup(t, nodes,
+			kvtest.WithOptions(func(_ int, o *kv.Options) { o.Transport = ofShop{o.Transport} }))
+	}
+	atDesk(t, shop, 1, func(d *desk, c *kvtest.Cluster) {
+		d.set(c.Node(0), "k/theirs")
+		d.kvctl("backup monday", 0)
+		d.kvctl("rewind -prefix k/ monday", 0)
+		d.set(d.elsewhere(), "k/ours")
+		d.kvctl("rewind -yes -prefix k/ monday", 1, `of cluster "shop"`, "-other-cluster")
+		d.prints("scan -keys k/", "k/ours\n")
+		d.kvctl("rewind -yes -other-cluster -prefix k/ monday", 0)
+		d.prints("scan -keys k/", "k/theirs\n")
 	})
 }
