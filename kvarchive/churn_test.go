@@ -120,7 +120,8 @@ func TestAChainOfExactStepsEnds(t *testing.T) {
 		for i, m := range (&rig{T: t, store: store}).moments() {
 			c, err := Describe(t.Context(), store, m)
 			must(t, err)
-			if steps := strings.Count(fmt.Sprint(c.Groups[0].Objects), "_step"); steps > maxVoided+2 {
+			steps := strings.Count(fmt.Sprint(c.Groups[0].Objects), "_step")
+			if steps > maxVoided+2 {
 				t.Errorf("cut %d needs %d steps", i+1, steps)
 			}
 		}
