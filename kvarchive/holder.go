@@ -147,7 +147,7 @@ func (h *holder) withTimeout(ctx context.Context) (context.Context, context.Canc
 // try makes one cut, after all that must precede it. It returns for how long the primaries have
 // kept their captures.
 func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
-	defer time.AfterFunc(h.Timeout+stallLimit, func() { h.end(errHangs) }).Stop()
+	defer time.AfterFunc(max(h.Timeout, h.Timeout+stallLimit), func() { h.end(errHangs) }).Stop()
 	ctx, cancel := h.withTimeout(onHang(ctx, func(err error) {
 		if err != nil {
 			h.end(err)

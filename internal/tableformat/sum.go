@@ -47,15 +47,16 @@ func (l Layout) CounterPair(sum, key string) (count, amount []byte) {
 	return []byte(base + "n"), []byte(base + "s")
 }
 
-// recount moves a record in the counters of a sum. Either listing may be nil.
+// recount moves a record in the counters of a sum. Either listing may be nil. Its writes are
+// reserved, so that a full store can still delete the record.
 func (l Layout) recount(tx *kv.Tx, sum string, had, now *Listing) {
 	add := func(key string, count, amount int64) {
 		countKey, amountKey := l.CounterPair(sum, key)
 		if count != 0 {
-			tx.Add(countKey, count)
+			tx.Add(countKey, count, kv.Reserved())
 		}
 		if amount != 0 {
-			tx.Add(amountKey, amount)
+			tx.Add(amountKey, amount, kv.Reserved())
 		}
 	}
 	oldKey, old, was := had.Counted()
