@@ -74,7 +74,8 @@ type aloneMember struct {
 }
 
 func openStandalone(ctx context.Context, c member.Config, o kv.Options) (member.Store, error) {
-	o.Dir = c.Dir
+	// Purges cost the same with any limit, but with the default they would begin only after 20 s.
+	o.Dir, o.TombstoneBytes = c.Dir, 2<<20
 	n, err := kv.Open(ctx, o)
 	if err != nil {
 		return nil, err

@@ -42,7 +42,8 @@ func TestTransactionDeletesAKeyThatThePrimaryCannotRead(t *testing.T) {
 	setup := txSetup{groups: 1, disk: true, options: func(i int, o *kv.Options) { dirs[i] = o.Dir }}
 	setup.run(t, func(t *testing.T, r *txRig) {
 		value := bytes.Repeat([]byte("v"), 8<<10)
-		r.set(string(value), r.a)
+		// A deletion reads only an entry that expires.
+		must(t, r.Node(caller).Set(r.ctx, r.a, value, kv.TTL(time.Hour)))
 		damageValue(t, dirs[primaryA], value)
 		r.transact(r.ctx, caller, func(tx *kv.Tx, _ int) error {
 			tx.Delete(r.a)

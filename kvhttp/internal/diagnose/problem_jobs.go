@@ -17,8 +17,9 @@ const (
 	// queuesTimeout bounds how long a status reads queues. It judges those that it has read by
 	// then.
 	queuesTimeout = time.Second
-	// triesToWorry keeps a job that fails once or twice out of the status.
-	triesToWorry = 3
+	// triesToWorry keeps a job that fails once or twice out of the status, unless there are
+	// jobsToWorry of them. Behind a backlog, no job may get to its third try for a long time.
+	triesToWorry, jobsToWorry = 3, 100
 	// unservedFor leaves consumers time to restart.
 	unservedFor = time.Minute
 )
@@ -70,7 +71,7 @@ func (c *reportBuilder) checkQueues() {
 	for _, t := range c.queues {
 		name := t.Queue.Name()
 		arg := cluster.NodeID(name)
-		if t.Tries >= triesToWorry {
+		if t.Tries >= triesToWorry || t.Failing >= jobsToWorry {
 			c.problem(report.VerdictWatch, "jobs_failing").
 				says("The queue %s has %s, with %d failed tries for the worst.", name,
 					words.Count(t.Failing, "failing job"), t.Tries).
