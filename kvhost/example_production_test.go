@@ -59,11 +59,12 @@ func runHost(ctx context.Context, id, dir, operators string, peers []string) err
 
 	// If Ready asks for an operator, keep running, so that kvctl can reach this host.
 	for err := h.Ready(ctx); err != nil; err = h.Ready(ctx) {
-		if ctx.Err() != nil {
+		select {
+		case <-ctx.Done():
 			return err
+		case <-time.After(5 * time.Second):
+			slog.Error("not ready", "error", err)
 		}
-		slog.Error("not ready", "error", err)
-		time.Sleep(5 * time.Second)
 	}
 	n.Go(func(ctx context.Context) {
 		store := kvarchive.Dir("/mnt/archive") // one directory that all hosts share

@@ -64,6 +64,11 @@ func anchors(t *testing.T, page string) map[string]bool {
 	return names
 }
 
+// withoutCode returns a page without its blocks of code, in which a generic call looks like a link.
+func withoutCode(page string) string {
+	return regexp.MustCompile("(?s)```.*?```").ReplaceAllString(page, "")
+}
+
 // bare returns a text without indentation and empty lines.
 func bare(s string) string {
 	var b strings.Builder
@@ -168,7 +173,7 @@ func TestDocumentsAreCompiled(t *testing.T) {
 				t.Errorf("%s: no Example holds\n%s", page, m[1])
 			}
 		}
-		for _, m := range links.FindAllStringSubmatch(string(b), -1) {
+		for _, m := range links.FindAllStringSubmatch(withoutCode(string(b)), -1) {
 			to := page
 			if m[1] != "" {
 				to = filepath.Join(filepath.Dir(page), m[1])
