@@ -20,9 +20,10 @@ running. kvctl first shows what it would add, change and delete, and asks. Later
 writes to what you select are undone, unless -only-add is given. All else stays.
 
 -tenant selects the records whose ID has that text, integer or UUID as its first
-part, in all tables or in those of -table. So -tenant 42 also takes order 42 of
-a table without tenants. Each of the three flags may be repeated. kvctl deletes
-no tenant, table or prefix that you name and of which the backup has nothing.
+part, in all tables or in those of -table. A tenant that is a number needs
+-table, because kvctl cannot tell tenant 42 from order 42. Each of the three
+flags may be repeated. kvctl deletes no tenant, table or prefix that you name
+and of which the backup has nothing.
 
 Records are written with their indexes and sums. A record is left out if another
 one has taken its key in a unique index; the exit status is 4 then. In the end,
@@ -89,6 +90,9 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if printParagraphs(c.out, r.describePlan()); r.dryRun {
 		return nil
 	}
+	if err := r.checkNumber(); err != nil {
+		return err
+	}
 	if r.plan.total() != (changes{}) {
 		if err := c.confirm(ctx); err != nil {
 			return err
@@ -116,6 +120,23 @@ func (r *rewindJob) checkCluster(ctx context.Context, c *console, backedUp strin
 	}
 	return fmt.Errorf("nothing was changed: the backup is of cluster %.255q, and %s is not; if "+
 		"you mean that, give -other-cluster", backedUp, r.client.addr)
+}
+
+// checkNumber keeps the rewind of tenant 42 from undoing the writes to order 42, which may be
+// another tenant's. Only the operator knows in which tables the first part of an ID is the tenant.
+func (r *rewindJob) checkNumber() error {
+	flags := ""
+	for _, t := range r.plan.tables {
+		if t.changes != (changes{}) {
+			flags += " -table " + plain(t.layout.Name())
+		}
+	}
+	if r.number == "" || r.tables != nil || flags == "" {
+		return nil
+	}
+	return usagef("nothing was changed: %s may also be the ID of other tenants' records; add "+
+		"those of these flags whose tables have the tenant as the first part of the ID:%s",
+		r.number, flags)
 }
 
 // sameTime names the cut, because "latest" and "2h ago" move on.

@@ -25,6 +25,8 @@ type scope struct {
 	query admin.Query     // the data, and the jobs in the lanes
 	slots cluster.SlotSet // that the backup has
 	named []*selector
+
+	number string // one of the tenants that are numbers
 }
 
 // selector is one -tenant, -table or -prefix, and what a plan has found of it.
@@ -74,6 +76,9 @@ func (s *scope) load() error {
 		tenant, err := s.key(arg)
 		if err != nil {
 			return err
+		}
+		if _, err := strconv.ParseUint(string(tenant), 10, 64); err == nil {
+			s.number = string(tenant)
 		}
 		var records []admin.KeyPrefix
 		for _, part := range partsWithText(string(tenant)) {

@@ -305,6 +305,26 @@ func TestRewindRefusesANameThatTheBackupLacks(t *testing.T) {
 	})
 }
 
+// Order 42 may be another tenant's, so its later writes must survive the rewind of tenant 42.
+func TestRewindOfANumberNeedsItsTables(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		write := func(data string) {
+			for _, key := range []string{"kvtable/orders/r/!b42#", "kvtable/users/r/!b42#ann#"} {
+				d.must(n.Set(d.Context(), []byte(key), []byte("1 0 $ "+data)))
+			}
+		}
+		write(`{"A":1}`)
+		d.kvctl("backup monday", 0)
+		write(`{"A":2}`)
+		before := d.results("export")
+		d.kvctl("rewind -dry-run -tenant 42 monday", 0, "orders 0 1 0 0", "users 0 1 0 0")
+		d.kvctl("rewind -yes -tenant 42 monday", 2, "-table orders -table users")
+		d.prints("export", before)
+		d.kvctl("rewind -yes -tenant 42 -table users monday", 0, "Written: 1")
+		d.kvctl("rewind -dry-run -tenant 42 monday", 0, "orders 0 1 0 0", "users 0 0 0 1")
+	})
+}
+
 // ofShop is a transport of the cluster "shop".
 type ofShop struct{ transport.Transport }
 
