@@ -34,8 +34,10 @@ func judge(past Memory, s Signs, roles, members table) (Verdict, Memory) {
 			l.members[m.MemberID] = m.history
 		}
 	}
-	l.verdict.Trouble, l.verdict.Declines = l.storeTrouble(), l.role&(resigned|heldDown) != 0
-	if l.role == resigned {
+	// A blind look must not ask for a failover of a term that it has not judged.
+	l.verdict.Trouble = l.storeTrouble()
+	l.verdict.Declines = l.role&(resigned|heldDown) != 0 && !(l.isNewTerm() && l.leads())
+	if l.role == resigned && l.verdict.Declines {
 		l.verdict.Trouble = max(l.verdict.Trouble, l.cause)
 	}
 	return l.verdict, l.Memory
