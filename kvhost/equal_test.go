@@ -272,6 +272,47 @@ func TestBacklogOfASidelinedReplica(t *testing.T) {
 	})
 }
 
+// A replica that would have been left in the set also returns to it.
+func TestReplicaReturnsBesideLargeValues(t *testing.T) {
+	testsize.Slow(t)
+	for name, c := range map[string]struct {
+		own, other int64 // bytes a second
+		small      time.Duration
+	}{
+		"nothing else":        {150 << 10, 150 << 10, 0},
+		"a little less quick": {200 << 10, 240 << 10, 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWard(t, nil, func(t *testing.T, w ward) {
+				primary, other, sick := w.apart()
+				w.HangDisk(sick)
+				w.write(primary, 800*time.Millisecond)
+				w.HealDisk(sick)
+				from := cluster.NodeID(kvtest.ID(primary))
+				w.Network.Rate(from, cluster.NodeID(kvtest.ID(sick)), c.own)
+				w.Network.Rate(from, cluster.NodeID(kvtest.ID(other)), c.other)
+				for began := time.Now(); len(w.group(primary).InSync()) < 3; {
+					if time.Since(began) > time.Minute {
+						t.Fatalf("it stays out: %v", w.group(primary))
+					}
+					w.set(primary, 300<<10)
+					w.write(primary, c.small)
+				}
+			})
+		})
+	}
+}
+
+// set writes a value of a size, and returns how long that took.
+func (w ward) set(through, size int) time.Duration {
+	w.t.Helper()
+	began := time.Now()
+	if err := w.Node(through).Set(w.t.Context(), sickKey, make([]byte, size)); err != nil {
+		w.t.Fatal(err)
+	}
+	return time.Since(began)
+}
+
 func TestHungDiskIsReplaced(t *testing.T) {
 	testsize.Slow(t)
 	soon := func(_ int, o *kvhost.Options) { o.GoneAfter = 5 * time.Second }

@@ -64,13 +64,15 @@ var memberTable = table{
 		func(_ *look, m *member) bool { return m.CaughtUp && m.kept >= farAfter },
 		func(_ *look, m *member) { m.Out.Cause = cluster.Far }},
 
-	{dropped, in, "It follows, and writes are refused without it",
+	{dropped | missing, in, "It follows, and writes are refused without it",
 		func(l *look, m *member) bool {
 			return !m.InSync && l.follows(m) && l.hosts(l.stays) < l.MinInSync
 		}, nil},
 	{sick, in, "It has kept pace for its probation, or a quarter of it if another member is sick",
 		func(l *look, m *member) bool {
-			return m.mayReturn() && l.follows(m) &&
+			// Large values, or slow disks everywhere, delay the members in sync as long as m.
+			advances := func(o *member) bool { return l.stays(o) && o.Stall < l.graveLimit(o) }
+			return m.mayReturn() && (l.follows(m) || !m.slow && l.hosts(advances) >= l.least) &&
 				(m.kept >= m.Out.Probation || m.kept >= m.Out.Probation/4 && l.otherIsSick())
 		}, nil},
 	{sick, in, "It has restarted, and its probation is at most 10 s",
@@ -163,8 +165,8 @@ func (l *look) count(m *member) {
 		if !l.sparesFar(m) || !l.isFar(m) || l.slowerThan(m) {
 			m.kept = 0
 		}
-	case !m.CaughtUp || m.Gone || m.Broke, m.slow && (!l.follows(m) || l.quick() &&
-		(l.stalls(m) || l.isCostly(m, 1))), l.isStarved(m, 0):
+	case !m.CaughtUp || m.Gone || m.Broke, m.run >= stallLimit && (!l.follows(m) || l.quick() &&
+		l.stalls(m)), l.quick() && l.isCostly(m, 1), l.isStarved(m, 0):
 		m.kept = 0
 	case l.quick() && m.slow && m.cost >= 2*l.othersCost(m):
 		m.kept = max(0, m.kept-5*l.passed)
