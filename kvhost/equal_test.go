@@ -272,6 +272,47 @@ func TestBacklogOfASidelinedReplica(t *testing.T) {
 	})
 }
 
+// The limit began while the replica could take a third of the writes. Now it takes a thirtieth.
+func TestLimitOnWritersEndsWhenTheyOutgrowTheReplica(t *testing.T) {
+	testsize.Slow(t)
+	inWard(t, nil, func(t *testing.T, w ward) {
+		primary, _, narrow := w.apart()
+		if w.fill(primary, narrow, 50_000); w.Node(primary).Status().WriteRate == 0 {
+			t.Fatal("writers are not slowed down")
+		}
+		for began, quick := time.Now(), 0; quick < 1000; time.Sleep(10 * time.Millisecond) {
+			if quick++; w.set(primary, 15_000) > 0 {
+				quick = 0
+			}
+			if time.Since(began) > 2*time.Minute {
+				t.Fatal("writers are still held to the replica's pace")
+			}
+		}
+	})
+}
+
+// The pause before a burst is no time that the replica has needed.
+func TestBurstIsNotSlowedForAFarReplica(t *testing.T) {
+	testsize.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		const home, far = 2, 1
+		w := ward{t: t}
+		w.Hosts = kvtest.NewHosts(t, 3, kvtest.WithNetwork(regions()),
+			kvtest.WithHostOptions(func(_ int, o *kvhost.Options) {
+				o.Zone, o.PrimaryZone, o.SidelineFar = "zone-"+o.ID, "zone-n3", true
+			}))
+		for i := range 12 { // the bursts begin at different times between two looks
+			time.Sleep(8*time.Second + time.Duration(i)*20*time.Millisecond)
+			w.has(far, cluster.Far)
+			for range 8 {
+				if took := w.set(home, 200<<10); took > 80*time.Millisecond {
+					t.Fatalf("a write took %v", took)
+				}
+			}
+		}
+	})
+}
+
 // A replica that would have been left in the set also returns to it.
 func TestReplicaReturnsBesideLargeValues(t *testing.T) {
 	testsize.Slow(t)

@@ -56,7 +56,7 @@ type Term struct {
 	outrun    map[cluster.MemberID]int64     // see Outran
 	gone      map[cluster.MemberID]bool      // see SetGone
 	sidelined map[cluster.MemberID]absence   // see sideline.go
-	slowFor   any                            // the sync that WriteLimit is for; nil without one
+	slowFor   map[any]int64                  // the rate to which each session limits writers
 	waiters   wait.LSNHeap                   // requests that wait for the commit point
 	last      wait.Holder                    // the replica that is furthest behind
 	spare     sync.Pool                      // of *wait.Waiter
@@ -72,7 +72,7 @@ func NewTerm(
 		Inherited: end, durable: durable, own: end, Group: group.ID, Epoch: group.Epoch,
 		ID: group.Reign, first: group.First, Self: self, Log: r,
 		required: map[cluster.MemberID]*required{}, gone: map[cluster.MemberID]bool{},
-		sidelined: map[cluster.MemberID]absence{},
+		sidelined: map[cluster.MemberID]absence{}, slowFor: map[any]int64{},
 	}
 	g.Observe(group, now)
 	return g

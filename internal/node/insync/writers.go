@@ -1,6 +1,11 @@
 package insync
 
-import "github.com/hessonite/kv/cluster"
+import (
+	"maps"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+)
 
 // Outran records that writers have outrun a member's link, and the rate, in bytes a second, to
 // which its next link must slow them down. Otherwise each new link could be outrun again. With rate
@@ -23,23 +28,32 @@ func (g *Term) Outran(id cluster.MemberID, rate int64) int64 {
 // session's sync is over.
 func (g *Term) Throttle(s any, rate int64) { g.LimitWriters(s, max(rate, MinWriteRate)) }
 
-// LimitWriters is Throttle without a lower bound on the rate.
+// LimitWriters is Throttle without a lower bound on the rate. Of the limits for several
+// sessions, the lowest applies.
 func (g *Term) LimitWriters(s any, rate int64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.slowFor = s
-	g.WriteLimit.Store(g.WriteLimit.Load().Replace(rate))
+	g.slowFor[s] = rate
+	g.limitLocked()
 }
 
-// Unthrottle ends the throttling if it was for that session. Writers that wait continue at once.
+// Unthrottle ends the limit for a session. If it was the last, writers that wait continue at once.
 func (g *Term) Unthrottle(s any) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.slowFor != s {
+	if _, limits := g.slowFor[s]; limits {
+		delete(g.slowFor, s)
+		g.limitLocked()
+	}
+}
+
+func (g *Term) limitLocked() {
+	if len(g.slowFor) == 0 {
+		g.WriteLimit.Swap(nil).Lift()
 		return
 	}
-	g.WriteLimit.Swap(nil).Lift()
-	g.slowFor = nil
+	rate := slices.Min(slices.Collect(maps.Values(g.slowFor)))
+	g.WriteLimit.Store(g.WriteLimit.Load().Replace(rate))
 }
 
 // MinWriteRate is the rate, in bytes a second, that writers always keep, however slow a replica is.

@@ -16,6 +16,10 @@ const maxSlowdown = 4
 // backlogLap is how long rates are measured at least.
 const backlogLap = time.Second
 
+// limitLasts is how long a limit lasts at most. It hides how much writers would write by now, so
+// one lap then measures that again.
+const limitLasts = time.Minute
+
 // progress says how far the log, its sending and the replica have come at one moment.
 type progress struct {
 	at               time.Time
@@ -27,6 +31,7 @@ type progress struct {
 type backlog struct {
 	from   progress     // where the lap began, or zero
 	wanted float64      // bytes a second that were written before the limit; 0 without one
+	since  time.Time    // when the limit began
 	recall atomic.Int64 // see Session.RecallTime
 }
 
@@ -60,7 +65,8 @@ func (s *Session) RecallTime() time.Duration { return time.Duration(s.backlog.re
 func (b *backlog) advance(p progress, bound time.Duration) (rate int64, changes bool) {
 	from, limited := b.from, b.wanted > 0
 	took, moved := p.at.Sub(from.at), p.acked > from.acked && p.sent > from.sent
-	measures := !p.at.IsZero() && !from.at.IsZero()
+	// A lap does not include a time in which the replica has everything, and is merely idle.
+	measures := p.acked < p.end && !from.at.IsZero()
 	if measures && (took < backlogLap || !moved && took < 2*bound) {
 		return 0, false
 	}
@@ -71,13 +77,17 @@ func (b *backlog) advance(p progress, bound time.Duration) (rate int64, changes 
 	}
 	size := float64(p.bytes-from.bytes) / float64(p.sent-from.sent) // of a record
 	carried := size * float64(p.acked-from.acked) / took.Seconds()
-	behind := size * float64(max(p.end, p.acked)-p.acked)
+	behind := size * float64(p.end-p.acked)
 	wanted := max(b.wanted, size*float64(p.end-from.end)/took.Seconds())
 	recall := behind / max(carried, 1)
 	b.recall.Store(int64(recall * float64(time.Second)))
 	share := bound.Seconds() / max(recall, 1e-3)
+	if !limited {
+		b.since = p.at
+	}
 	// A few records that take long are a slow disk or a long link, and fewer would take as long.
-	if share > 2 || !limited && (share > 1 || behind < FrameBytes) || carried < wanted/maxSlowdown {
+	if share > 2 || !limited && (share > 1 || behind < FrameBytes) || carried < wanted/maxSlowdown ||
+		p.at.Sub(b.since) >= limitLasts {
 		b.wanted = 0
 		return 0, limited
 	}

@@ -58,6 +58,28 @@ func TestSlowedWritersGoOnWhenTheSyncEnds(t *testing.T) {
 	})
 }
 
+// The limit for a backlog is set anew each second. It must not undo the limit for another's sync.
+func TestLowestLimitOnWritersApplies(t *testing.T) {
+	g, syncs, sidelined := newTerm(), &Session{}, &Session{}
+	is := func(want int64) {
+		t.Helper()
+		if l := g.WriteLimit.Load(); l == nil || l.Rate() != want {
+			t.Fatalf("the limit is %+v, want %d", l, want)
+		}
+	}
+	g.LimitWriters(syncs, 100)
+	g.LimitWriters(sidelined, 200)
+	is(100)
+	g.Unthrottle(sidelined)
+	is(100)
+	g.LimitWriters(sidelined, 200)
+	g.Unthrottle(syncs)
+	is(200)
+	if g.Unthrottle(sidelined); g.WriteLimit.Load() != nil {
+		t.Error("writers are slowed down for nobody")
+	}
+}
+
 // A sync may end in the very moment in which writers are slowed down for it.
 func TestWritersAreNotSlowedForASyncThatHasJustEnded(t *testing.T) {
 	g := newTerm()
