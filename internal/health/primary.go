@@ -138,7 +138,7 @@ func (l *look) isDetour(m *member) bool {
 func (l *look) bestHeir(cause cluster.Ailment) (best *member) {
 	rank := func(m *member) (rank int) {
 		// A host's trouble outlasts its fault by up to an hour, so it rules no heir out.
-		for _, flaw := range [...]bool{m.ailment != cluster.Well, m.Health.Declines,
+		for _, flaw := range [...]bool{!m.isWell(), m.Health.Declines,
 			m.host.Trouble != "", m.host.Draining, !m.host.Preferred} {
 			if rank *= 2; flaw {
 				rank++
@@ -167,8 +167,7 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 	switch cause {
 	case cluster.Well:
 		return fit && m.host.Preferred && !l.self.host.Preferred && !m.host.Draining &&
-			m.host.Trouble == "" && m.ailment == cluster.Well && !m.Health.Declines &&
-			m.Delay < sched.CalmBelow
+			m.host.Trouble == "" && m.isWell() && !m.Health.Declines && m.Delay < sched.CalmBelow
 	case cluster.Starved:
 		// If the whole machine has stopped, the other hosts on it have had their delays too.
 		return fit && !m.host.Draining && m.Health.Trouble == cluster.Well &&
@@ -176,11 +175,14 @@ func (l *look) doesBetter(m *member, cause cluster.Ailment) bool {
 	case cluster.SlowLink:
 		return m.Health.Trouble == cluster.Well && (badLinks || fit && l.isDetour(m))
 	case cluster.SlowDisk:
-		return fit && (m.ailment == cluster.Well || badLinks && m.Health.Trouble == cluster.Well)
+		return fit && (m.isWell() || badLinks && m.Health.Trouble == cluster.Well)
 	case cluster.HungDisk: // this node cannot answer in the failover, to show that m lacks writes
 		return m.Health.Trouble < cause && m.checked == l.View.Nodes[m.Node].Incarnation
 	}
 	return m.Health.Trouble < cause && (fit || cause > cluster.FullDisk)
 }
+
+// isWell also counts the trouble that the others excuse: it is enough to stay, but not to lead.
+func (m *member) isWell() bool { return max(m.ailment, m.Health.Trouble) == cluster.Well }
 
 func isBetter(a, than cluster.Ailment) bool { return a.Worse(than) != a }
