@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -264,6 +265,21 @@ func (w *world) checkUnique(rows []row, index string) {
 	}
 }
 
+// markedDuplicates counts the marks that rightly stay. A program without the index of nicks may
+// write a duplicate just before that index becomes unique. Only a user can resolve that.
+func (w *world) markedDuplicates(ctx context.Context, n *kv.Node) (count int) {
+	rows, _ := readModel(n.Reader(ctx))
+	layout := tableformat.Layout{Prefix: "kvtable/rows/", Partitioned: w.seed%2 == 1}
+	for _, v := range rows {
+		shares := func(o row) bool { return o.ID != v.ID && o.Nick == v.Nick }
+		if _, err := n.Get(ctx, layout.Mark("nick", v.id().String())); err == nil &&
+			slices.ContainsFunc(rows, shares) {
+			count++
+		}
+	}
+	return count
+}
+
 // checkTable looks at the table after the faults. No mark is left, and nothing needs a repair.
 func (w *world) checkTable(n *kv.Node) {
 	ctx := w.t.Context()
@@ -275,7 +291,8 @@ func (w *world) checkTable(n *kv.Node) {
 		built = 0
 	}
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		if count, err := n.Count(ctx, []byte("kvtable/rows/m/")); count == built && err == nil {
+		count, err := n.Count(ctx, []byte("kvtable/rows/m/"))
+		if err == nil && count-w.markedDuplicates(ctx, n) == built {
 			break
 		} else if time.Since(began) > 20*time.Second {
 			w.t.Fatalf("%d keys are left among the marks: %v", count, err)
