@@ -77,7 +77,7 @@ func (s *scope) load() error {
 		if err != nil {
 			return err
 		}
-		if _, err := strconv.ParseUint(string(tenant), 10, 64); err == nil {
+		if _, err := strconv.ParseUint(strings.TrimPrefix(string(tenant), "-"), 10, 64); err == nil {
 			s.number = string(tenant)
 		}
 		var records []admin.KeyPrefix

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvqueue"
@@ -322,6 +323,12 @@ func TestRewindOfANumberNeedsItsTables(t *testing.T) {
 		d.prints("export", before)
 		d.kvctl("rewind -yes -tenant 42 -table users monday", 0, "Written: 1")
 		d.kvctl("rewind -dry-run -tenant 42 monday", 0, "orders 0 1 0 0", "users 0 0 0 1")
+
+		negative := keypart.Append([]byte("kvtable/orders/r/"), int64(-42))
+		d.must(n.Set(d.Context(), negative, []byte(`1 0 $ {"A":1}`)))
+		d.kvctl("backup tuesday", 0)
+		d.must(n.Set(d.Context(), negative, []byte(`1 0 $ {"A":2}`)))
+		d.kvctl("rewind -yes -tenant=-42 tuesday", 2, "-table orders")
 	})
 }
 
