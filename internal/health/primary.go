@@ -138,7 +138,7 @@ func (l *look) isDetour(m *member) bool {
 func (l *look) bestHeir(cause cluster.Ailment) (best *member) {
 	rank := func(m *member) (rank int) {
 		// A host's trouble outlasts its fault by up to an hour, so it rules no heir out.
-		for _, flaw := range [...]bool{!m.isWell(), m.Health.Declines,
+		for _, flaw := range [...]bool{m.ailment != cluster.Well, m.Health.Declines,
 			m.host.Trouble != "", m.host.Draining, !m.host.Preferred} {
 			if rank *= 2; flaw {
 				rank++
