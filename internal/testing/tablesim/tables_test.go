@@ -265,19 +265,24 @@ func (w *world) checkUnique(rows []row, index string) {
 	}
 }
 
-// markedDuplicates counts the marks that rightly stay. A program without the index of nicks may
-// write a duplicate just before that index becomes unique. Only a user can resolve that.
-func (w *world) markedDuplicates(ctx context.Context, n *kv.Node) (count int) {
-	rows, _ := readModel(n.Reader(ctx))
+// lateDuplicates returns the rows whose marks the sweep cannot work off. A program without the
+// index of nicks wrote them just before that index became unique, with a nick that is taken.
+func (w *world) lateDuplicates(n *kv.Node) (late []row) {
+	ctx := w.t.Context()
 	layout := tableformat.Layout{Prefix: "kvtable/rows/", Partitioned: w.seed%2 == 1}
+	raw, _ := n.Get(ctx, layout.AnySchema())
+	if schema, _ := tableformat.DecodeSchema(raw); !schema.Named("nick").Unique {
+		return nil
+	}
+	rows, _ := readModel(n.Reader(ctx))
 	for _, v := range rows {
 		shares := func(o row) bool { return o.ID != v.ID && o.Nick == v.Nick }
 		if _, err := n.Get(ctx, layout.Mark("nick", v.id().String())); err == nil &&
 			slices.ContainsFunc(rows, shares) {
-			count++
+			late = append(late, v)
 		}
 	}
-	return count
+	return late
 }
 
 // checkTable looks at the table after the faults. No mark is left, and nothing needs a repair.
@@ -286,13 +291,21 @@ func (w *world) checkTable(n *kv.Node) {
 	if err := w.news[0].Prepare(ctx, n); err != nil {
 		w.t.Fatal(err)
 	}
+	for _, v := range w.lateDuplicates(n) { // as a user does whom Prepare has told of them
+		if err := n.Transact(ctx, func(tx *kv.Tx) error {
+			tx.Delete(modelKey(v.ID))
+			return w.news[0].Delete(tx, v.id())
+		}); err != nil {
+			w.t.Fatal(err)
+		}
+		w.trace.Add("deleted the late duplicate %v", v)
+	}
 	built := len(w.indexes) // keys among the marks that are none
 	if w.seed%2 == 1 {
 		built = 0
 	}
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		count, err := n.Count(ctx, []byte("kvtable/rows/m/"))
-		if err == nil && count-w.markedDuplicates(ctx, n) == built {
+		if count, err := n.Count(ctx, []byte("kvtable/rows/m/")); count == built && err == nil {
 			break
 		} else if time.Since(began) > 20*time.Second {
 			w.t.Fatalf("%d keys are left among the marks: %v", count, err)
