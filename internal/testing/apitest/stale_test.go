@@ -184,6 +184,7 @@ func TestStaleWaitsForALinkThatWasJustLost(t *testing.T) {
 		time.AfterFunc(100*time.Millisecond, c.Network.Heal)
 		_, err := r.Get(t.Context(), []byte("k"), kv.Stale(time.Millisecond))
 		must(t, err)
+		c.WaitState(1, replica.Following) // the read may have been answered just before
 		c.Network.Isolate("n2")
 		c.WaitState(1, replica.Stale)
 		for _, most := range []time.Duration{5 * time.Second, 0} { // later reads fail at once
