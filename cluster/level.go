@@ -54,7 +54,9 @@ import (
 //
 //   - A checksum in each new entry on disk.
 //   - Leases of idle primaries, for which the voters write nothing (Beat.Idle).
-const MaxLevel uint32 = 7
+//
+// Level 8 adds what docs/tasks/upgrade.md lists for it.
+const MaxLevel uint32 = 8
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.
 const ServiceLevel uint32 = uint32(feature.Transactions)
