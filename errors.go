@@ -53,6 +53,10 @@ var (
 	// means that the groups did not all hold their writes at one moment. With ErrNoOwner it means
 	// that too many requests wait for transactions. Retry later.
 	ErrBusy = kverr.ErrBusy
+	// ErrOverloaded means that more requests arrive than the store can serve, and that this one was
+	// turned away. The message says what is behind. Retry after a pause that grows, or drop the
+	// work. It also matches ErrBusy.
+	ErrOverloaded = kverr.ErrOverloaded
 	// ErrNotEnoughReplicas means that fewer members are in sync than Options.MinInSync requires.
 	// Nothing was applied, unless ErrUnconfirmed matches too.
 	ErrNotEnoughReplicas = kverr.ErrNotEnoughReplicas

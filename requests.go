@@ -45,6 +45,7 @@ var errorKinds = [...]struct {
 	{"not_found", anyOf(ErrNotFound)},
 	{"unconfirmed", anyOf(ErrUnconfirmed)}, // before its causes
 	{"conflict", anyOf(ErrConflict)},
+	{"overloaded", anyOf(ErrOverloaded)},
 	{"no_owner", anyOf(ErrNoOwner)},
 	{"moved", isMoved},
 	{"fenced", anyOf(ErrFenced)},

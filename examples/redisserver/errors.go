@@ -102,6 +102,8 @@ func (s *server) explain(err error) string {
 		return masterDown
 	case errors.Is(err, kv.ErrNotEnoughReplicas):
 		return noReplicas
+	case errors.Is(err, kv.ErrOverloaded):
+		return "TRYAGAIN the server is overloaded: nothing was done"
 	case errors.Is(err, kv.ErrFull):
 		return outOfMemory
 	case errors.Is(err, kv.ErrStorage):

@@ -32,6 +32,15 @@ var (
 	ErrOverflow          = errors.New("sum does not fit into 64 bits")
 )
 
+// ErrOverloaded is a sentinel too. It also matches ErrBusy: a release that does not know it sees
+// only that in an answer, and so still takes it for an error that passes.
+var ErrOverloaded error = overloaded{}
+
+type overloaded struct{}
+
+func (overloaded) Error() string        { return "the store is overloaded" }
+func (overloaded) Is(target error) bool { return target == ErrBusy }
+
 // Package kv has its own types MovedError, ConflictError and OpError with the same fields, and
 // converts these to them. The types here define the texts, and what the errors match. Those of kv
 // document what they mean.

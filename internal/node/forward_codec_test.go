@@ -78,6 +78,14 @@ func TestErrorsAnswerAlikeLocallyAndForwarded(t *testing.T) {
 	}
 }
 
+// An earlier release has no bit for ErrOverloaded. It goes by that of ErrBusy.
+func TestOverloadPassesForAnEarlierRelease(t *testing.T) {
+	got := throughWire(t, fmt.Errorf("%w: the disk is behind", kverr.ErrOverloaded))
+	if !errors.Is(got, kverr.ErrOverloaded) || !errors.Is(got, kverr.ErrBusy) {
+		t.Errorf("got %q, which must match ErrOverloaded and ErrBusy", got)
+	}
+}
+
 // The order of the sentinels is part of the protocol: it must never change.
 func TestWireErrorsOrder(t *testing.T) {
 	want := []error{kverr.ErrNotFound, kverr.ErrConflict, kverr.ErrCrossGroup, kverr.ErrNoOwner,
@@ -87,7 +95,7 @@ func TestWireErrorsOrder(t *testing.T) {
 		kverr.ErrVersionGone, kverr.ErrClosed,
 		kverr.ErrInvalid, context.Canceled, context.DeadlineExceeded,
 		storage.ErrDisk, storage.ErrDamaged, kverr.ErrNotInteger, kverr.ErrOverflow,
-		replog.ErrMisplaced}
+		replog.ErrMisplaced, kverr.ErrOverdue, kverr.ErrOverloaded}
 	for i, s := range want {
 		if wire.Sentinels[i] != s {
 			t.Errorf("bit %d is %v, it was %v", i, wire.Sentinels[i], s)

@@ -25,7 +25,7 @@ func Bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, Timeout)
 }
 
-// Retry calls f again while its error is that of an outage, until Bound(ctx) ends. It is for calls
+// Retry calls f again in an outage or an overload, until Bound(ctx) ends. It is for calls
 // that may be repeated, and whose failure costs more than a wait. If ctx has ended, it does not
 // call f at all.
 func Retry(ctx context.Context, f func(context.Context) error) error {
@@ -36,7 +36,7 @@ func Retry(ctx context.Context, f func(context.Context) error) error {
 	defer cancel()
 	for {
 		err := f(ctx)
-		if !mayPass(err) {
+		if !mayPass(err) && !kv.Retryable(err) {
 			return err
 		}
 		if wait.Sleep(ctx, retryPause) != nil {

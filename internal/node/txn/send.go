@@ -90,5 +90,6 @@ func inParallel[T any](parts []T, f func(T) error) error {
 // isLoss reports whether an error ends a run, but not its call.
 func isLoss(err error) bool {
 	return !errors.Is(err, kverr.ErrUnconfirmed) && !errors.Is(err, errUnguarded) &&
+		!errors.Is(err, kverr.ErrOverloaded) && // another run would only add to the load
 		(errors.Is(err, kverr.ErrConflict) || errors.Is(err, kverr.ErrBusy))
 }

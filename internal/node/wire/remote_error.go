@@ -21,6 +21,7 @@ var Sentinels = [...]error{
 	kverr.ErrVersionGone, kverr.ErrClosed, kverr.ErrInvalid,
 	context.Canceled, context.DeadlineExceeded, storage.ErrDisk, storage.ErrDamaged,
 	kverr.ErrNotInteger, kverr.ErrOverflow, replog.ErrMisplaced, kverr.ErrOverdue,
+	kverr.ErrOverloaded,
 }
 
 // remoteError is an error that another node returned. It matches the sentinels that the original
