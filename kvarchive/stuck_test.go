@@ -48,9 +48,11 @@ func TestHostWhoseMountHangsGivesWay(t *testing.T) {
 			a.await(stallLimit+2*hangLimit, "the cause", func(s kv.ArchiveStatus) bool {
 				return strings.Contains(s.Failure, errHangs.Error())
 			})
+			// The age proves nothing: status learns of a cut up to half an interval late.
+			began := n.Now()
 			a.start()
-			a.await(hangLimit, "a cut", func(s kv.ArchiveStatus) bool {
-				return s.Age < hangLimit && s.Failure == ""
+			a.await(hangLimit, "a new cut", func(s kv.ArchiveStatus) bool {
+				return !s.LastCut.Before(began) && s.Failure == ""
 			})
 		})
 	}
