@@ -119,8 +119,9 @@ func (l *look) recall() {
 		m.apart, m.behind, m.shutOut, m.missed = time.Time{}, time.Time{}, time.Time{}, time.Time{}
 		// A primary whose links flap may be back just in time to win each failover. Every such
 		// failover counts as a break, or that primary would never see more than one.
-		if m.breaks += time.Second; l.primary != primary || l.role&leading == 0 {
-			m.breaks, l.pauses = 0, 0
+		m.breaks, m.ends = m.breaks+time.Second, m.ends+time.Second
+		if l.primary != primary || l.role&leading == 0 {
+			m.breaks, m.ends, l.pauses = 0, 0, 0
 		}
 		if m.Node == l.primary && m.Node != primary && (m.Delay >= sched.CalmBelow ||
 			m.host.Preferred && !l.View.Hosts[primary.Host()].Preferred) {

@@ -51,7 +51,9 @@ func (l *look) measure() {
 		if m.Delay >= sched.StarvedFrom {
 			m.delayed = l.Now
 		}
-		if m.cost, m.breaks = l.fade(m.cost, recent), l.fade(m.breaks, recent); l.Serves {
+		m.cost = l.fade(m.cost, recent)
+		m.breaks, m.ends = l.fade(m.breaks, recent), l.fade(m.ends, recent)
+		if l.Serves {
 			l.measurePace(m)
 		}
 		l.learn(m)
@@ -116,9 +118,8 @@ func (l *look) measurePace(m *member) {
 	} else {
 		m.run = 0
 	}
-	// A member that catches up also ends its link if it falls behind the log, or has no room.
-	if m.Broke && (m.Required || !m.Out.MayThrottle() || m.Link.Flaps || m.starved > 0) {
-		m.breaks += time.Second
+	if m.Broke {
+		m.noteBreak()
 	}
 	if m.Gone {
 		m.missed = l.Now
@@ -126,6 +127,20 @@ func (l *look) measurePace(m *member) {
 	m.shutOut = since(m.shutOut, m.Link.ShutOut, l.Now)
 	m.behind = since(m.behind, !m.CaughtUp, l.Now)
 	m.apart = since(m.apart, !m.Connected && m != l.self, l.Now)
+}
+
+// noteBreak counts a link that has ended. A member that catches up also ends its link if it falls
+// behind the log, so that counts against it only beside another sign. It always counts against the
+// primary, which is blamed only if most links break: a link that never lasts has put its member out
+// of the set by the second break. Only a new copy is left out, since it may just have no room.
+func (m *member) noteBreak() {
+	againstIt := m.Required || !m.Out.MayThrottle() || m.Link.Flaps || m.starved > 0
+	if againstIt {
+		m.breaks += time.Second
+	}
+	if againstIt || !m.Joining || m.Restarted {
+		m.ends += time.Second
+	}
 }
 
 // isStarved reports whether a member has stood out as starved for too long.

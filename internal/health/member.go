@@ -138,7 +138,8 @@ func (l *look) judgeReplicas(t table) {
 			}
 			l.probe(m)
 		case from != to: // only new signs count against it
-			m.Out, m.kept, m.breaks, m.cost = Absence{}, 0, 0, min(m.cost, l.othersCost(m))
+			m.Out, m.kept, m.cost = Absence{}, 0, min(m.cost, l.othersCost(m))
+			m.breaks, m.ends = 0, 0
 		}
 		if m.Out.Cause != old.Cause {
 			m.changed = l.Now

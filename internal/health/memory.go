@@ -32,7 +32,8 @@ type history struct {
 	cost    time.Duration // how long it has held writers up; it fades
 	run     time.Duration // the same, since it last kept pace
 	starved time.Duration // how long it has stood out as starved, without a pause
-	breaks  time.Duration // a second for each break of its link; it fades
+	breaks  time.Duration // a second for each break of its link that counts against it; it fades
+	ends    time.Duration // the same for all breaks, which count against the primary
 	excuses excuses
 
 	// Since when it has had no link, has not caught up, and has been unable to dial this host, or

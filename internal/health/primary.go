@@ -110,7 +110,7 @@ func (l *look) reachesTooFew(proof time.Duration) bool {
 // this host, that the fault is probably its own.
 func (l *look) allLinksAreBad() bool {
 	return l.hosts(func(m *member) bool {
-		return m != l.self && m.Health.Trouble == cluster.Well && (m.breaks > breakLimit ||
+		return m != l.self && m.Health.Trouble == cluster.Well && (m.ends > breakLimit ||
 			lasted(m.shutOut, shutOutAfter, l.Now) || m.Link.Flaps && len(m.Link.Detours) > 0)
 	}) >= l.least
 }

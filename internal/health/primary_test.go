@@ -212,6 +212,11 @@ func TestJudgePrimary(t *testing.T) {
 			s.b.Broke = s.at%time.Second == 0
 			s.c.Broke = s.b.Broke
 		}, "2.0 hands over to B: slow link"},
+		{"all its links break, and one never lasts until its replica has caught up", func(s scene) {
+			s.b.Broke = s.at%time.Second == 0
+			s.c.Broke, s.c.Connected, s.c.CaughtUp = s.b.Broke, false, false
+			s.c.InSync, s.c.Required = false, false
+		}, "2.0 hands over to B: slow link"},
 		{"two new copies have no room, and end each sync at once", func(s scene) {
 			for _, id := range []cluster.NodeID{"D", "E"} {
 				m := cluster.Member{MemberID: cluster.MemberID{Node: id}, Joining: true}
