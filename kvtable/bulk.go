@@ -68,6 +68,8 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 		}
 		return match, nil
 	}
+	p := t.progress(n, "DeleteAll")
+	defer p.end()
 	for left := whole; q.Limit == 0 || deleted < q.Limit; {
 		size := readAtOnce * 2
 		if q.Limit > 0 {
@@ -78,6 +80,7 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 			return deleted, err
 		}
 		passed, count, err := t.step(ctx, n, ids, remove)
+		p.add(count)
 		if deleted += count; err == nil {
 			err = t.removeEmpty(ctx, n, lowered)
 		}
@@ -92,11 +95,8 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 // checkLayout fails as a write would if the table has another layout. A call on many records would
 // otherwise find none, and return nil. It asks only the partition of a prefix.
 func (t *Table[T]) checkLayout(ctx context.Context, n *kv.Node, prefix Key) error {
-	var s schema
-	if err := persist(ctx, func() (err error) {
-		s, err = t.readSchema(n.Reader(ctx, kv.Linearizable()), t.keys.Record(prefix.text))
-		return err
-	}); err != nil {
+	s, err := t.currentSchema(ctx, n, prefix)
+	if err != nil {
 		return err
 	}
 	return t.mayWrite(s)
@@ -130,9 +130,12 @@ func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err 
 	if err := t.checkLayout(ctx, n, Key{}); err != nil {
 		return 0, err
 	}
+	p := t.progress(n, "Rewrite")
+	defer p.end()
 	err = eachID(ctx, n, t.keys.Records(), func(ids []Key) (int, error) {
 		passed, count, err := t.step(ctx, n, ids, t.rewrite)
 		rewritten += count
+		p.add(passed)
 		return passed, err
 	})
 	return rewritten, err

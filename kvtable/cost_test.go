@@ -41,11 +41,9 @@ func pour(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
 	must(b, err)
 	var batch kv.Batch
 	for i := from; i < to; i++ {
-		u := numbered(i)
-		rec := &record{id: userID(u)}
-		rec.data, err = users.encode(u)
+		d, err := users.encode(numbered(i))
 		must(b, err)
-		rec.indexed, err = change[user]{table: users, id: rec.id}.listings(s, u)
+		rec, err := users.successor(s, nil, d)
 		must(b, err)
 		batch.Set(users.keys.Record(rec.id.text), users.keys.Encode(rec.stored()))
 		for _, x := range s.Indexes {

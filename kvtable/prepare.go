@@ -98,12 +98,15 @@ func (x *Index[T]) complete(ctx context.Context, n *kv.Node) error {
 // build gives every record its entries, and its claims if the index is unique. It returns early if
 // the index has changed in the schema.
 func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
+	p := t.progress(n, "build", "index", x.Name)
+	defer p.end()
 	for after := ""; ; {
 		keys, err := nextKeys(ctx, n, t.keys.Records(), after)
 		if err != nil || len(keys) == 0 {
 			return err
 		}
 		var reached string
+		var passed int
 		var overtaken, over bool
 		if err := transact(ctx, n, func(tx *kv.Tx) error {
 			progress, s, err := t.withSchema(tx, t.keys.Progress(x))
@@ -112,7 +115,7 @@ func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 				overtaken {
 				return err
 			}
-			passed, err := t.visit(tx, idsOf(keys), func(s schema, rec *record) error {
+			passed, err = t.visit(tx, idsOf(keys), func(s schema, rec *record) error {
 				if in := rec.in(x.Number); in != nil && !in.Marked && in.Claimed == x.Unique {
 					return nil
 				}
@@ -129,6 +132,8 @@ func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 		// Another process builds too. Doing the same work beside it would only slow both down.
 		if after = reached; overtaken {
 			sleep(ctx, 2*pause)
+		} else {
+			p.add(passed)
 		}
 	}
 }

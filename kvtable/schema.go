@@ -50,6 +50,15 @@ func (t *Table[T]) readSchema(r kv.Reader, beside []byte) (schema, error) {
 	return t.parseSchema(it)
 }
 
+// currentSchema reads the copy of the schema in the partition of a prefix.
+func (t *Table[T]) currentSchema(ctx context.Context, n *kv.Node, in Key) (s schema, err error) {
+	err = persist(ctx, func() error {
+		s, err = t.readSchema(n.Reader(ctx, kv.Linearizable()), t.keys.Record(in.text))
+		return err
+	})
+	return s, err
+}
+
 // withSchema reads a key, and the copy of the schema beside it, in one request.
 func (t *Table[T]) withSchema(r kv.Reader, key []byte) (kv.Item, schema, error) {
 	items, err := r.GetMany([][]byte{key, t.keys.SchemaBeside(key)})

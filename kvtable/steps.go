@@ -3,9 +3,13 @@ package kvtable
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/keypart"
 )
 
@@ -17,22 +21,67 @@ const (
 	stepSize = 4 * readAtOnce
 	// stepBytes is how much one transaction writes before it leaves the rest to the next.
 	stepBytes = 2 << 20
-	// stepPatience is how long a step is repeated while the store cannot serve it.
-	stepPatience = time.Minute
-	pause        = 100 * time.Millisecond
+	// stepPatience is how long a step is repeated while the store cannot serve it. A store that is
+	// only overloaded gets overloadPatience, and pauses that grow to overloadPause.
+	stepPatience     = time.Minute
+	pause            = 100 * time.Millisecond
+	overloadPatience = 15 * time.Minute
+	overloadPause    = 5 * time.Second
+	// progressEvery is the time between two lines in the log about one call.
+	progressEvery = 10 * time.Second
 )
 
+// passes reports whether an error of a step usually passes by itself.
+func passes(err error) bool {
+	return kv.Retryable(err) || errors.Is(err, kv.ErrUnconfirmed) ||
+		errors.Is(err, kv.ErrConflict) || errors.Is(err, ErrBuilding)
+}
+
 // persist calls f until it succeeds, fails for a reason that does not pass, or has failed for
-// stepPatience.
+// too long.
 func persist(ctx context.Context, f func() error) error {
-	for began := time.Now(); ; {
-		err := f()
-		passes := kv.Retryable(err) || errors.Is(err, kv.ErrUnconfirmed) ||
-			errors.Is(err, kv.ErrConflict) || errors.Is(err, ErrBuilding)
-		if !passes || time.Since(began) > stepPatience || !sleep(ctx, pause) {
+	began, backoff := time.Now(), pause
+	for served := began; ; { // an overloaded store still serves others
+		err, rest, giveUp := f(), pause, served.Add(stepPatience)
+		if errors.Is(err, kv.ErrOverloaded) {
+			backoff, served = min(2*backoff, overloadPause), time.Now()
+			rest, giveUp = backoff/2+rand.N(backoff/2), began.Add(overloadPatience)
+		}
+		if !passes(err) || time.Now().After(giveUp) || !sleep(ctx, rest) {
 			return err
 		}
 	}
+}
+
+// progress tells the node's log how far a long call has got. A short call logs nothing.
+type progress struct {
+	log         hclog.Logger
+	began, last time.Time
+	count       int
+}
+
+// progress begins the account of some work, such as "Load". args add to its lines.
+func (t *Table[T]) progress(n *kv.Node, work string, args ...any) *progress {
+	now := time.Now()
+	return &progress{began: now, last: now,
+		log: hook.NodeOf(n).Logger().With(append([]any{"table", t.name, "work", work}, args...)...)}
+}
+
+func (p *progress) add(records int) {
+	if p.count += records; time.Since(p.last) >= progressEvery {
+		p.last = time.Now()
+		p.say("work on a table goes on")
+	}
+}
+
+func (p *progress) end() {
+	if !p.last.Equal(p.began) {
+		p.say("work on a table has ended")
+	}
+}
+
+func (p *progress) say(what string) {
+	p.log.Info(what, "records", p.count, "took", time.Since(p.began).Round(time.Second))
 }
 
 func transact(ctx context.Context, n *kv.Node, f func(*kv.Tx) error) error {
@@ -109,9 +158,8 @@ func (t *Table[T]) visit(tx *kv.Tx, ids []Key, f func(schema, *record) error) (i
 	var records []*record
 	began := tx.Room()
 	for i := range ids {
-		if room := tx.Room(); began.WriteBytes-room.WriteBytes > stepBytes ||
-			began.Writes-room.Writes > 8*stepSize || began.Keys-room.Keys > 8*stepSize {
-			return max(i, 1), nil // a run that is spoiled has no room, and fails anyway
+		if hasWrittenMuch(tx, began, 8*stepSize) {
+			return max(i, 1), nil
 		}
 		if len(records) == 0 {
 			if records, err = t.readMany(tx, ids[i:min(i+readAtOnce, len(ids))]); err != nil {
@@ -126,6 +174,14 @@ func (t *Table[T]) visit(tx *kv.Tx, ids []Key, f func(schema, *record) error) (i
 		records = records[1:]
 	}
 	return len(ids), nil
+}
+
+// hasWrittenMuch reports whether tx has written stepBytes since it had some room, or has written or
+// read more than a number of keys. A run that is spoiled has no room, and fails anyway.
+func hasWrittenMuch(tx *kv.Tx, had kv.Room, keys int) bool {
+	room := tx.Room()
+	return had.WriteBytes-room.WriteBytes > stepBytes || had.Writes-room.Writes > keys ||
+		had.Keys-room.Keys > keys
 }
 
 // step is visit in a transaction of its own. It also returns for how many records f has said that
@@ -162,7 +218,8 @@ func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record, about string) error
 	}
 	next := *old
 	c := change[T]{table: t, id: old.id, old: old, upkeep: true, about: about}
-	if next.indexed, err = c.listings(s, v); err != nil {
+	next.indexed, err = c.listings(s, func(x *Index[T]) []string { return x.keysOf(v) })
+	if err != nil {
 		return err
 	}
 	return t.write(tx, s, old, &next)

@@ -65,6 +65,7 @@ type Table[T any] struct {
 type Index[T any] struct {
 	table  *Table[T]
 	name   string
+	place  int // among the indexes of the table
 	keys   func(T) []Key
 	unique bool
 	sum    bool // it belongs to a Sum, and its keys are followed by amounts
@@ -114,7 +115,7 @@ func (t *Table[T]) Multi(name string, keys func(T) []Key) *Index[T] {
 	if mustBeName(name); t.index(name) != nil {
 		panic(fmt.Sprintf("kvtable: table %q has two indexes named %q", t.name, name))
 	}
-	x := &Index[T]{table: t, name: name, keys: keys}
+	x := &Index[T]{table: t, name: name, place: len(t.indexes), keys: keys}
 	t.indexes = append(t.indexes, x)
 	return x
 }

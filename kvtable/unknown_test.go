@@ -90,7 +90,8 @@ func FuzzKeepUnknown(f *testing.F) {
 	f.Add(`{"Map":{"k":{"X":1},"k":null},"ptr":{}}`, `{"Map":{"k":{}},"Any":{"":[]}}`)
 	f.Fuzz(func(t *testing.T, old, next string) {
 		v, _ := narrowTable.decodeData([]byte(next))
-		want, err := narrowTable.encode(v)
+		d, err := narrowTable.encode(v)
+		want := d.data
 		if err != nil {
 			return
 		}

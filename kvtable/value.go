@@ -3,6 +3,7 @@ package kvtable
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
@@ -29,31 +30,54 @@ func (t *Table[T]) decodeData(data []byte) (v T, err error) {
 	return jsonvalue.Unmarshal[T](&t.jsonTypes, data)
 }
 
-// encode returns the bytes of a value. It refuses one that would come back changed from JSON. With
+// draft is a value that is ready to be written. It shares no memory with the value.
+type draft struct {
+	id      Key
+	data    []byte
+	keys    [][]string // for each declared index
+	expires time.Time  // if the table has Options.Expires
+}
+
+// encode returns the draft of a value. It refuses one that would come back changed from JSON. With
 // any codec it refuses one that would come back with other keys, because nobody could find that
 // record, or mend its indexes.
-func (t *Table[T]) encode(v T) (data []byte, err error) {
-	if t.options.Codec != nil {
-		data, err = t.options.Codec.Encode(v)
-	} else {
-		data, err = jsonvalue.Marshal(&t.jsonTypes, v)
+func (t *Table[T]) encode(v T) (d draft, err error) {
+	if d.id = t.id(v); d.id.isNone() {
+		return d, fmt.Errorf("%w: a record of table %q has the zero Key or a nil pointer as its ID",
+			kv.ErrInvalid, t.name)
+	} else if len(d.id.text) > MaxKeySize {
+		return d, t.tooLarge(d.id, "bytes in its ID", MaxKeySize)
 	}
-	if len(data) > MaxRecordSize {
-		return nil, t.tooLarge(t.id(v), "bytes", MaxRecordSize)
+	if t.options.Codec != nil {
+		d.data, err = t.options.Codec.Encode(v)
+		d.data = slices.Clone(d.data) // it may be a field of the value
+	} else {
+		d.data, err = jsonvalue.Marshal(&t.jsonTypes, v)
+	}
+	if len(d.data) > MaxRecordSize {
+		return d, t.tooLarge(d.id, "bytes", MaxRecordSize)
 	}
 	var back T
 	if err == nil {
-		back, err = t.decodeData(data)
+		back, err = t.decodeData(d.data)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: a value of table %q: %w", kv.ErrInvalid, t.name, err)
+		return d, fmt.Errorf("%w: a value of table %q: %w", kv.ErrInvalid, t.name, err)
 	}
-	differs := func(x *Index[T]) bool { return !slices.Equal(x.keysOf(v), x.keysOf(back)) }
-	if t.id(v) != t.id(back) || slices.ContainsFunc(t.indexes, differs) {
-		return nil, fmt.Errorf("%w: the keys of record %q of table %q change when it is encoded; "+
-			"is a field not exported, or a string no UTF-8?", kv.ErrInvalid, t.id(v), t.name)
+	same := d.id == t.id(back)
+	d.keys = make([][]string, len(t.indexes))
+	for i, x := range t.indexes {
+		d.keys[i] = x.keysOf(v)
+		same = same && slices.Equal(d.keys[i], x.keysOf(back))
 	}
-	return data, nil
+	if !same {
+		return d, fmt.Errorf("%w: the keys of record %q of table %q change when it is encoded; "+
+			"is a field not exported, or a string no UTF-8?", kv.ErrInvalid, d.id, t.name)
+	}
+	if t.options.Expires != nil {
+		d.expires = t.options.Expires(v).Truncate(time.Millisecond) // the store would round up
+	}
+	return d, nil
 }
 
 func (t *Table[T]) tooLarge(id Key, what string, limit int) error {

@@ -2,7 +2,6 @@ package kvtable
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -41,41 +40,38 @@ func (t *Table[T]) Update(tx *kv.Tx, id Key, change func(*T) error) (T, error) {
 }
 
 func (t *Table[T]) put(tx *kv.Tx, v T, replace bool) error {
-	id := t.id(v)
-	if id.isNone() {
-		return fmt.Errorf("%w: a record of table %q has the zero Key or a nil pointer as its ID",
-			kv.ErrInvalid, t.name)
-	} else if len(id.text) > MaxKeySize {
-		return t.tooLarge(id, "bytes in its ID", MaxKeySize)
-	}
-	data, err := t.encode(v)
+	d, err := t.encode(v)
 	if err != nil {
 		return err
 	}
-	old, s, err := t.readToWrite(tx, id)
+	old, s, err := t.readToWrite(tx, d.id)
 	if err != nil {
 		return err
 	} else if old != nil && !replace {
-		return fmt.Errorf("%w: %s in table %q", ErrExists, id.quoted(), t.name)
+		return fmt.Errorf("%w: %s in table %q", ErrExists, d.id.quoted(), t.name)
 	}
-	for _, x := range t.indexes {
-		if x.unique && s.Named(x.name).Number == 0 {
-			return x.notBuilt()
-		}
-	}
-	next := &record{id: id, version: t.options.Version}
-	if next.data, err = t.keepUnknown(old, data); err != nil {
-		return err
-	}
-	if t.options.Expires != nil {
-		next.expires = t.options.Expires(v).Truncate(time.Millisecond) // the store would round up
-	} else if old != nil {
-		next.expires = old.expires
-	}
-	if next.indexed, err = (change[T]{table: t, old: old, id: id}).listings(s, v); err != nil {
+	next, err := t.successor(s, old, d)
+	if err != nil {
 		return err
 	}
 	return t.write(tx, s, old, next)
+}
+
+// successor returns the record that replaces old, which may be nil.
+func (t *Table[T]) successor(s schema, old *record, d draft) (_ *record, err error) {
+	if err := t.hasUniqueIndexes(s); err != nil {
+		return nil, err
+	}
+	next := &record{id: d.id, version: t.options.Version, expires: d.expires}
+	if next.data, err = t.keepUnknown(old, d.data); err != nil {
+		return nil, err
+	}
+	if t.options.Expires == nil && old != nil {
+		next.expires = old.expires
+	}
+	next.indexed, err = change[T]{table: t, old: old, id: d.id}.listings(s,
+		func(x *Index[T]) []string { return d.keys[x.place] })
+	return next, err
 }
 
 // Delete deletes the record with an ID. It is no error if there is none. A program may delete what
@@ -111,6 +107,16 @@ func (t *Table[T]) mayWrite(s schema) error {
 	return nil
 }
 
+// hasUniqueIndexes refuses a program that relies on a unique index which Prepare has never made.
+func (t *Table[T]) hasUniqueIndexes(s schema) error {
+	for _, x := range t.indexes {
+		if x.unique && s.Named(x.name).Number == 0 {
+			return x.notBuilt()
+		}
+	}
+	return nil
+}
+
 // change works out what a record lists for each index after it is written.
 type change[T any] struct {
 	table *Table[T]
@@ -121,8 +127,10 @@ type change[T any] struct {
 	about  string // the index whose upkeep this is; empty for a write, and for all indexes
 }
 
-// listings returns the index keys of the next record, whose value is v.
-func (c change[T]) listings(s schema, v T) (all tableformat.Listings, _ error) {
+// listings returns the index keys of the next record. keysIn returns those of its value.
+func (c change[T]) listings(
+	s schema, keysIn func(*Index[T]) []string,
+) (all tableformat.Listings, _ error) {
 	t := c.table
 	for _, x := range s.Indexes {
 		had := c.old.in(x.Number)
@@ -132,7 +140,7 @@ func (c change[T]) listings(s schema, v T) (all tableformat.Listings, _ error) {
 			// That index may still have duplicates, which must not hold up this one.
 			all = append(all, *had)
 		case known != nil:
-			keys := known.keysOf(v)
+			keys := keysIn(known)
 			if had != nil && !had.Marked && c.old.version > t.options.Version {
 				keys = had.Keys // this program may misread the value
 			}
