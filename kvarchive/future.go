@@ -1,8 +1,10 @@
 package kvarchive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -49,4 +51,39 @@ func backdated(cuts []cutName, now time.Time) []cutName {
 		next = cuts[i].Time
 	}
 	return cuts
+}
+
+// endAfter returns the last date of a timeline in Unix ms, or 0 unless that is later than now.
+func endAfter(ctx context.Context, s Store, name string, now time.Time) (int64, error) {
+	if name == "" {
+		return 0, nil
+	}
+	all, err := listTimelines(ctx, s, name+"/")
+	if t := all[name]; err == nil && t != nil && t.ended().After(now) {
+		return t.ended().UnixMilli(), nil
+	}
+	return 0, err
+}
+
+// withoutSuperseded leaves out the timelines that only their dates make look like the latest. Such
+// a timeline was dated in the future when its successor began, and has not been written since. Its
+// own predecessors go with it.
+func withoutSuperseded(all map[string]*timeline) map[string]*timeline {
+	rest := maps.Clone(all)
+	for _, t := range all {
+		old := all[t.origin.Follows]
+		if old == nil || old.ended().UnixMilli() > t.origin.FollowsUntil {
+			continue
+		}
+		// Other predecessors may have been written beside their successors, and so be rivals.
+		for next := t; old != nil && rest[old.name] != nil && old.cluster == t.cluster &&
+			(next == t || old.name == next.origin.Upgrades || old.ended().Before(next.began())); {
+			delete(rest, old.name)
+			next, old = old, all[cmp.Or(old.origin.Upgrades, old.origin.Follows)]
+		}
+	}
+	if len(rest) == 0 { // damaged manifests follow each other in a circle
+		return all
+	}
+	return rest
 }

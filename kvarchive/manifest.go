@@ -40,6 +40,9 @@ type manifest struct {
 type origin struct {
 	Restored int64  `json:"restored,omitempty"` // node.RestoredAt, when it began
 	Follows  string `json:"follows,omitempty"`  // the timeline of which the cluster knew
+	// FollowsUntil is set if that timeline was dated in the future when this one began. It is the
+	// last of those dates, in Unix ms.
+	FollowsUntil int64 `json:"follows_until,omitempty"`
 	// Upgrades is a timeline in format 1 of the same life of the cluster. Hosts of an earlier
 	// release go on with that one.
 	Upgrades string `json:"upgrades,omitempty"`

@@ -113,6 +113,9 @@ func choose(all map[string]*timeline, at time.Time) (found cutName, _ error) {
 	if len(all) == 0 {
 		return found, fmt.Errorf("%w: there is no cut at all", ErrNoMoment)
 	}
+	if at.After(time.Now()) {
+		all = withoutSuperseded(all)
+	}
 	lives := livesOf(all)
 	var own *timeline
 	first := lives[0].cuts[0]

@@ -114,6 +114,10 @@ func (h *holder) beginFirstTimeline(ctx context.Context) error {
 func (h *holder) beginTimeline(ctx context.Context, from origin, why string) error {
 	from.Restored = h.restoredAt()
 	now := h.node.Now()
+	var err error
+	if from.FollowsUntil, err = endAfter(ctx, h.store, from.Follows, now); err != nil {
+		return err
+	}
 	h.state = state{Timeline: newTimeline(now), Since: now, origin: from,
 		Encrypted: h.Cipher != nil}
 	h.last, h.unsent, h.news = manifest{}, false, news{}
