@@ -39,6 +39,9 @@ var (
 	// Retry when the view has changed. It also ends the wait for a key that an undecided
 	// transaction holds: see Status.Transactions.
 	ErrNoOwner = kverr.ErrNoOwner
+	// ErrTimeUnknown means that the request needs the cluster's time, and has waited for it in vain.
+	// The message and Status.Clock say why. Retry. It also matches ErrNoOwner.
+	ErrTimeUnknown = kverr.ErrTimeUnknown
 	// ErrRecovering means that the node is a replica whose data is not fresh enough, or not yet.
 	// Retry, or read from the primary.
 	ErrRecovering = kverr.ErrRecovering

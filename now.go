@@ -10,12 +10,21 @@ import "time"
 // measure durations with package time. When the host has just started, or its clock has just
 // jumped, Now first asks the voters, which takes about a second if they are silent.
 //
-// A node has only its own clock if it is standalone, if its coordinator is not that of package
-// consensus, or if it has not reached any voter yet. In the last case, transactions wait for a
-// voter, and a write with ExpireAt fails with ErrRecovering if that clock turns out to be wrong.
+// The time is unknown until a voter has answered after such a start or jump, and while the voters'
+// clocks are more than three seconds apart and no majority decides. Status.Clock says so. Now
+// cannot fail, so it then returns the earliest clock, but not less than the last agreed time. A
+// write with ExpireAt waits, and fails with ErrRecovering if that guess turns out to be wrong. To
+// store the time, or to delete by it, use Tx.Now, which never lets a guess take effect.
+//
+// A node has only its own clock if it is standalone, or if its coordinator is not that of package
+// consensus.
 func (n *Node) Now() time.Time { return n.n.Now() }
 
-// Now returns the cluster's time, as Node.Now does. Each call reads the clock anew.
+// Now returns the cluster's time. Each call reads the clock anew.
+//
+// While the time is unknown, Now spoils the run, and the function runs again once the time is
+// known. In a snapshot Now waits instead. After Options.Patience, the call of the transaction or
+// the snapshot fails with ErrTimeUnknown.
 func (tx *ReadTx) Now() time.Time { return tx.t.Now() }
 
 // ClockStatus compares the wall clock of a node's host with the cluster's time.
@@ -23,7 +32,10 @@ type ClockStatus struct {
 	// Offset is by how much the host's clock is ahead. It is negative if that is behind.
 	Offset time.Duration
 	// Dispute is zero, unless the voters' clocks disagree and no majority decides between them. It
-	// then says how far they are apart, and Offset counts from the earliest. Entries are stamped by
-	// the latest clock meanwhile, and expire by the earliest.
+	// then says how far they are apart, and Offset counts from the earliest. Up to three seconds,
+	// entries are stamped by the latest clock, and expire by the earliest.
 	Dispute time.Duration
+	// Unknown says why the node does not know the cluster's time, and is empty if it does. Expiry,
+	// locks, jobs, Tx.Now and writes with an expiry wait meanwhile. All other requests go on.
+	Unknown string
 }

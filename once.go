@@ -14,7 +14,7 @@ import (
 type RequestID [16]byte
 
 // NewRequestID draws an ID by the cluster's time. It is good for five minutes.
-func (n *Node) NewRequestID() RequestID { return request.NewID(n.Now().UnixMilli()) }
+func (n *Node) NewRequestID() RequestID { return request.NewID(n.n.Latest().UnixMilli()) }
 
 // NewRequestID is Node.NewRequestID for a process that has no node. It goes by the machine's clock,
 // so the cluster refuses the ID if that clock is wrong by five minutes.

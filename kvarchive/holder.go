@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/packed"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvlock"
@@ -154,6 +155,9 @@ func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 		}
 	}))
 	defer cancel()
+	if _, err := hook.NodeOf(h.node).KnownTime(ctx); err != nil { // a cut is found by its time
+		return 0, err
+	}
 	if h.plan.Load() == nil {
 		err = h.takeOver(ctx)
 	} else {

@@ -23,7 +23,7 @@ func (h *holder) keepSweeping(ctx context.Context) {
 	pause := least
 	for wait.SleepOrWake(ctx, every-pause+h.Every, h.untidy) == nil {
 		p := h.plan.Load()
-		if p == nil {
+		if p == nil || hook.NodeOf(h.node).Time().Err() != nil {
 			continue
 		}
 		err := h.sweep(ctx, h.newSweep(p, hook.NodeOf(h.node).Earliest(), began.Elapsed()))

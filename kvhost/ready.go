@@ -129,7 +129,7 @@ func (h *Host) unready() error {
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
 	case h.awaitsVote(v, voter):
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
-	case !hook.NodeOf(h.node).Time().IsKnown():
+	case !hook.NodeOf(h.node).Time().HasHeard():
 		return fmt.Errorf("%w: no voter has told this host the time yet", kv.ErrRecovering)
 	}
 	if err := h.unserved(v); err != nil {

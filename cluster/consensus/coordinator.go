@@ -145,6 +145,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 			return nil, fmt.Errorf("open voter %q: %w", o.ID, errors.Join(err, c.closeStore()))
 		}
 	}
+	c.recallTime()
 	c.review()
 	c.answerSurveys() // first, or this voter would look like one of an older release
 	c.remove = o.Transport.Handle(wire.Protocol, c.serve)

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
@@ -19,11 +20,30 @@ type timeSource = private.Part[*clustertime.Clock]
 func (c *Coordinator) time() *clustertime.Clock { return *private.Of(&c.timeSource) }
 
 func (c *Coordinator) keepTime() {
-	env := clustertime.Env{Voters: c.timeVoters, Ask: c.askTime, Logger: c.log}
+	env := clustertime.Env{Voters: c.timeVoters, Ask: c.askTime, Keep: c.noteTime, Logger: c.log}
 	if c.opts.Passive {
 		env.AskWatched = c.askWatchedTime
 	}
 	c.time().Run(c.ctx, env)
+}
+
+// timeKey is the note that holds the last agreed time, in Unix ns.
+const timeKey = "hessonite/time"
+
+func (c *Coordinator) noteTime(unixNano int64) bool {
+	c.note(timeKey, binary.BigEndian.AppendUint64(nil, uint64(unixNano)),
+		func([]byte) bool { return true })
+	return !c.fsm.current().IsZero()
+}
+
+// recallTime tells the clock the time that was agreed before this voter's restart.
+func (c *Coordinator) recallTime() {
+	if c.store == nil {
+		return
+	}
+	if b := c.noted(timeKey); len(b) == 8 {
+		c.time().Recall(int64(binary.BigEndian.Uint64(b)))
+	}
 }
 
 // watchedVoter is the stream on which a passive coordinator gets its views.

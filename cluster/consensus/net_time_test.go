@@ -30,7 +30,7 @@ func TestTimeBesideOlderVoters(t *testing.T) {
 			g.open("v2")
 			g.open("v3")
 			g.until(5*time.Second, "the time is known", func() bool {
-				return clock.IsKnown() && clock.IsShared() == (want == 0)
+				return clock.HasHeard() && clock.IsShared() == (want == 0)
 			})
 			shift.Store(int64(time.Hour))
 			must(t, clock.Confirm(within(t, time.Second)))

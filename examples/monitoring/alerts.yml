@@ -225,9 +225,9 @@ groups:
         annotations:
           summary: The voters' clocks differ by {{ $value | humanizeDuration }}.
           description: >-
-            No majority decides, so entries and locks expire late, and periodic jobs, retries and
-            delayed jobs wait. `kvctl status` names the hosts. Correct the wrong clock, or start the
-            voter that is down.
+            No majority decides. Beyond three seconds the time is unknown: nothing expires, and
+            locks, jobs and writes with an expiry wait. `kvctl status` names the hosts. Correct the
+            wrong clock, or start the voter that is down.
 
       - alert: HessoniteFencedPrimary
         expr: hessonite_state{state="fenced"} == 1

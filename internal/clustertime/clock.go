@@ -22,6 +22,7 @@ type Clock struct {
 	changed wait.Event
 	wake    chan struct{} // holds a token when a caller waits for a round
 	callers callers
+	guessed atomic.Pointer[guess] // the last one
 }
 
 // state is the outcome of the rounds so far. It is not changed once it is published.
@@ -30,6 +31,8 @@ type state struct {
 	heard reading // from the start of the last round that a voter has helped
 	tried reading // from the start of the last round that has ended, or has been helped
 	ended bool    // there will be no further round
+	// floor is the last agreed Unix time of which this host knows, or zero.
+	floor time.Duration
 }
 
 // reading is a reading of the host's two clocks.
@@ -73,9 +76,10 @@ func (c *Clock) read() reading {
 	return reading{true, mono, limited(now.UnixNano()) - mono}
 }
 
-// Range returns the earliest and the latest time that it may be. They differ only while the voters'
-// clocks disagree and nothing decides between them, and before any voter has answered. Entries
-// expire by the earliest and are stamped by the latest, so none expires early. It does not wait.
+// Range returns the earliest and the latest time that it may be. It does not wait. Entries expire by
+// the earliest, which is in 1970 before any voter has answered and in a dispute, so that nothing
+// expires then. The latest stamps entries once Await has returned. At any time it stamps IDs and
+// ages, for which a wrong time costs only space or fairness.
 func (c *Clock) Range() (earliest, latest time.Time) {
 	if c == nil {
 		now := time.Now().Round(0)
@@ -83,10 +87,20 @@ func (c *Clock) Range() (earliest, latest time.Time) {
 	}
 	s, r := c.state.Load(), c.read()
 	lo, hi := s.offsets(r.skew)
-	if s.source == unknown {
+	if s.source == unknown || s.isDisputed() {
 		return time.UnixMilli(1), time.Unix(0, int64(r.mono+hi))
 	}
 	return time.Unix(0, int64(r.mono+lo)), time.Unix(0, int64(r.mono+hi))
+}
+
+// Nearest returns the time that is nearest to a Unix time in ms, among those that it may be.
+func (c *Clock) Nearest(unixMilli int64) int64 {
+	if c == nil {
+		return time.Now().UnixMilli()
+	}
+	r := c.read()
+	lo, hi := c.state.Load().offsets(r.skew)
+	return min(max(unixMilli, (r.mono+lo).Milliseconds()), (r.mono + hi).Milliseconds())
 }
 
 // Earliest returns the first result of Range.
@@ -113,20 +127,13 @@ func (c *Clock) Wall() time.Time {
 // clock. Call it before stamping, because the jump may be right: the monotonic clock stops while a
 // machine is paused. It waits for one round at most, and only ctx makes it fail.
 func (c *Clock) Settle(ctx context.Context) error {
-	if c.IsSettled() {
+	if c == nil || c.state.Load().isSettled(c.read()) {
 		return nil
 	}
 	return c.await(ctx, func(s *state) reading { return s.tried })
 }
 
-// IsSettled reports whether Settle would return at once.
-func (c *Clock) IsSettled() bool {
-	if c == nil {
-		return true
-	}
-	s := c.state.Load()
-	return s.ended || c.read().continues(s.tried)
-}
+func (s *state) isSettled(r reading) bool { return s.ended || r.continues(s.tried) }
 
 // Confirm is like Settle, but goes on waiting until a voter has helped.
 func (c *Clock) Confirm(ctx context.Context) error {
@@ -159,8 +166,8 @@ func (c *Clock) askSoon() {
 	}
 }
 
-// IsKnown is false until a voter has helped. It then hastens the next round.
-func (c *Clock) IsKnown() bool {
+// HasHeard is false until a voter has helped. It then hastens the next round.
+func (c *Clock) HasHeard() bool {
 	if c != nil && c.state.Load().source == unknown {
 		c.askSoon()
 		return false
@@ -169,4 +176,6 @@ func (c *Clock) IsKnown() bool {
 }
 
 // IsShared reports whether the time comes from the voters, and is not in dispute.
-func (c *Clock) IsShared() bool { return c != nil && c.state.Load().source == agreed }
+func (c *Clock) IsShared() bool {
+	return c != nil && c.state.Load().source == agreed && c.Err() == nil
+}

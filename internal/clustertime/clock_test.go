@@ -106,10 +106,10 @@ func TestHostThatStartsAloneExpiresNothing(t *testing.T) {
 		})[0]
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		if err := h.Confirm(ctx); err == nil || h.IsKnown() || h.Earliest().Year() != 1970 {
+		if err := h.Confirm(ctx); err == nil || h.HasHeard() || h.Earliest().Year() != 1970 {
 			t.Fatalf("got %v, and the time %v, want neither confirmed nor known", err, h.Earliest())
 		}
-		if !h.IsSettled() {
+		if !h.state.Load().isSettled(h.read()) {
 			t.Fatal("got callers that wait for each round, want them to wait for the first only")
 		}
 		h.silent.Store(false)

@@ -56,10 +56,11 @@ func (b belief) offsets(skew time.Duration) (earliest, latest time.Duration) {
 
 // poll is what a round has found out so far.
 type poll struct {
-	voters  int      // how many there are; 0 if this host is none, and so does not count votes
-	walls   []span   // the voters' wall clocks, with this host's own
-	beliefs []belief // of the other voters
-	older   int      // voters of an older release, which cast no vote
+	voters  int           // how many there are; 0 if this host is none, and so does not count votes
+	walls   []span        // the voters' wall clocks, with this host's own
+	beliefs []belief      // of the other voters
+	older   int           // voters of an older release, which cast no vote
+	floor   time.Duration // the latest state.floor of the other voters
 }
 
 // drift is by how much a span widens in each round, because monotonic clocks differ in their rates.

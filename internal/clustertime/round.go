@@ -16,7 +16,7 @@ const (
 	askEvery = time.Second
 	// A host that lacks the time asks again after minRetry, and doubles that pause each time.
 	minRetry = 20 * time.Millisecond
-	// disputedEvery is short, because entries are stamped too late until a further voter decides.
+	// disputedEvery is short, because requests wait until a further voter decides.
 	disputedEvery = 250 * time.Millisecond
 )
 
@@ -32,7 +32,10 @@ type Env struct {
 	Ask func(ctx context.Context, voter string, question []byte, sending func()) ([]byte, error)
 	// AskWatched, if set, asks the one voter to which this host has a stream anyway.
 	AskWatched func(ctx context.Context, question []byte, sending func()) ([]byte, error)
-	Logger     hclog.Logger
+	// Keep, if set, stores a Unix time in ns for Recall, and reports whether it could. It must not
+	// wait for a disk.
+	Keep   func(unixNano int64) bool
+	Logger hclog.Logger
 }
 
 // Run keeps the clock up to date until ctx ends.
@@ -42,6 +45,7 @@ func (c *Clock) Run(ctx context.Context, env Env) {
 	var told Status
 	for retry := time.Duration(0); ctx.Err() == nil; {
 		a.round(ctx)
+		a.keep()
 		told = c.logChange(env.Logger, told)
 		pause := askEvery
 		if s := c.state.Load(); s.heard != s.tried {
@@ -67,11 +71,28 @@ func (c *Clock) publish(change func(*state)) {
 	c.changed.Notify()
 }
 
+// believe publishes the outcome of a round that has helped.
+func (c *Clock) believe(b belief, p poll, began reading) {
+	c.publish(func(s *state) {
+		mono := c.read().mono
+		if s.source == agreed { // up to now
+			s.floor = mono + s.middle()
+		}
+		if b.source == agreed {
+			s.floor = mono + b.middle()
+		} else {
+			s.floor = max(s.floor, p.floor)
+		}
+		s.belief, s.heard, s.tried = b, began, began
+	})
+}
+
 // asker is the goroutine of Run.
 type asker struct {
 	*Clock
 	env  Env
-	turn int // which voter a host without a vote asks
+	turn int           // which voter a host without a vote asks
+	kept time.Duration // what Env.Keep has stored last
 }
 
 func (a *asker) round(ctx context.Context) {
@@ -109,7 +130,7 @@ func (a *asker) askOne(ctx context.Context, began reading, voters []string) bool
 	b, helped := decide(s.belief, p)
 	same := b.source == s.source && (b.source == ownClock || b.agrees(s.span))
 	if helped && (same || starts && b.source == agreed) {
-		a.publish(func(s *state) { s.belief, s.heard = b, began })
+		a.believe(b, p, began)
 		return true
 	}
 	a.turn++
@@ -134,7 +155,7 @@ func (a *asker) poll(ctx context.Context, began reading, voters []string, p poll
 		_, _, agree := p.median()
 		enough := agree || lacksTime && (b.source == agreed || b.source == was.source)
 		if helped && (left == 0 || enough) {
-			a.publish(func(s *state) { s.belief, s.heard, s.tried = b, began, began })
+			a.believe(b, p, began)
 		}
 		if left == 0 {
 			return
@@ -170,6 +191,7 @@ func (a *asker) next(answers <-chan answer, began reading) (_ answer, ok bool) {
 type answer struct {
 	wall   span
 	belief belief
+	floor  time.Duration
 	err    error
 }
 
@@ -194,6 +216,7 @@ func (p *poll) add(a answer) {
 	switch {
 	case a.err == nil:
 		p.walls, p.beliefs = append(p.walls, a.wall), append(p.beliefs, a.belief)
+		p.floor = max(p.floor, a.floor)
 	case errors.Is(a.err, ErrOlder):
 		p.older++
 	}

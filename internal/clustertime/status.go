@@ -18,24 +18,31 @@ type Status struct {
 	Offset time.Duration
 	// Dispute is how far the voters' clocks are apart, while nothing decides between them.
 	Dispute time.Duration
+	// Unknown says why the time is unknown, and is empty if it is known.
+	Unknown string
 }
 
 // IsWrong reports whether the other hosts have outvoted this host's wall clock.
-func (s Status) IsWrong() bool { return s.Dispute == 0 && s.Offset.Abs() >= WrongFrom }
+func (s Status) IsWrong() bool {
+	return s.Dispute == 0 && s.Unknown == "" && s.Offset.Abs() >= WrongFrom
+}
 
-// Status does not wait. It is zero if the host has no time but its own.
-func (c *Clock) Status() Status {
+// Status does not wait. It is zero if the host believes its own clock.
+func (c *Clock) Status() (out Status) {
 	if c == nil {
-		return Status{}
+		return out
 	}
-	s, skew := c.state.Load(), c.read().skew
+	s, r := c.state.Load(), c.read()
 	switch s.source {
 	case agreed:
-		return Status{Offset: skew - min(max(skew, s.lo), s.hi)}
+		out.Offset = r.skew - min(max(r.skew, s.lo), s.hi)
 	case disputed:
-		return Status{Offset: skew - s.lo, Dispute: s.width()}
+		out.Offset, out.Dispute = r.skew-s.lo, s.width()
 	}
-	return Status{}
+	if err := s.err(r); err != nil {
+		out.Unknown = err.Error()
+	}
+	return out
 }
 
 // logChange logs when the status has become better or worse than told, and returns the new one.
@@ -44,7 +51,7 @@ func (c *Clock) logChange(log hclog.Logger, told Status) Status {
 	switch {
 	case s.Dispute > 0 && told.Dispute == 0:
 		log.Warn("the voters' clocks disagree, and no majority decides; entries expire late",
-			"difference", s.Dispute.Round(time.Millisecond))
+			"difference", s.Dispute.Round(time.Millisecond), "time_is_known", s.Unknown == "")
 	case s.IsWrong() && !told.IsWrong():
 		log.Warn("this host's clock is wrong; the store goes by the cluster's time",
 			"offset", s.Offset.Round(time.Millisecond))

@@ -2,6 +2,7 @@ package clustertime
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,8 +10,9 @@ import (
 )
 
 // A question holds the asking host's Status.Offset, so that the voter can name a worker whose clock
-// is wrong. An answer holds the voter's wall clock, the source of its belief, and both ends of that
-// belief. All times are in nanoseconds. Later releases may append fields to both.
+// is wrong. An answer holds the voter's wall clock, the source of its belief, both ends of that
+// belief, and, except from v0.5, the last agreed time. All times are in nanoseconds. Later releases
+// may append fields to both.
 
 func (c *Clock) question() []byte {
 	var off time.Duration
@@ -26,13 +28,15 @@ func (c *Clock) Answer(from string, question []byte) []byte {
 	c.callers.note(from, time.Duration(d.Varint()))
 	s, r := c.state.Load(), c.read()
 	b := s.belief
-	// After a jump, the belief may be behind by a pause of the machine. That does no harm to a
-	// voter, which takes the latest belief, and a host without a vote asks the others before it
-	// steps back.
+	if errors.Is(s.err(r), errJumped) { // the belief may be behind by a pause of the machine
+		b = belief{}
+		c.askSoon()
+	}
 	body := binary.AppendVarint(nil, int64(r.mono+r.skew))
 	body = append(body, byte(b.source))
 	body = binary.AppendVarint(body, int64(r.mono+b.lo))
-	return binary.AppendVarint(body, int64(r.mono+b.hi))
+	body = binary.AppendVarint(body, int64(r.mono+b.hi))
+	return binary.AppendVarint(body, int64(s.floor))
 }
 
 // decodeAnswer reads an answer that was given between two readings of the monotonic clock.
@@ -40,12 +44,16 @@ func decodeAnswer(body []byte, sent, received time.Duration) answer {
 	d := codec.Decoder{B: body}
 	wall, from := limited(d.Varint()), source(d.U8())
 	lo, hi := limited(d.Varint()), limited(d.Varint())
+	var floor time.Duration
+	if len(d.B) > 0 {
+		floor = limited(d.Varint())
+	}
 	if from > agreed || lo > hi {
 		d.Fail("a belief")
 	}
 	if d.Err != nil {
 		return answer{err: fmt.Errorf("read a voter's time: %w", d.Err)}
 	}
-	return answer{wall: span{wall - received, wall - sent},
+	return answer{wall: span{wall - received, wall - sent}, floor: floor,
 		belief: belief{from, span{lo - received, hi - sent}}}
 }

@@ -32,6 +32,15 @@ var (
 	ErrOverflow          = errors.New("sum does not fit into 64 bits")
 )
 
+// ErrTimeUnknown is a sentinel too. It also matches ErrNoOwner, and only that crosses the network:
+// the sender of a write then waits and tries again, whatever its release.
+var ErrTimeUnknown error = timeUnknown{}
+
+type timeUnknown struct{}
+
+func (timeUnknown) Error() string        { return "the cluster's time is unknown" }
+func (timeUnknown) Is(target error) bool { return target == ErrNoOwner }
+
 // ErrOverloaded is a sentinel too. It also matches ErrBusy: a release that does not know it sees
 // only that in an answer, and so still takes it for an error that passes.
 var ErrOverloaded error = overloaded{}

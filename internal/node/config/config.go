@@ -120,15 +120,9 @@ type Hooks struct {
 // Earliest returns the cluster's time by which entries expire, in Unix ms.
 func (c *Config) Earliest() int64 { return c.Time.Earliest().UnixMilli() }
 
-// Latest returns the cluster's time by which entries and IDs are stamped, in Unix ms.
+// Latest returns the cluster's time by which IDs are stamped, in Unix ms. An entry is stamped by it
+// only while the time is known.
 func (c *Config) Latest() int64 { return c.Time.Latest().UnixMilli() }
-
-// Now returns the latest time too, but first asks the voters if that is due. So the caller must
-// hold no lock.
-func (c *Config) Now(ctx context.Context) time.Time {
-	_ = c.Time.Settle(ctx) // what the caller does next with ctx fails too
-	return c.Time.Latest()
-}
 
 // At calls Step, if it is set.
 func (h Hooks) At(s string) error {

@@ -15,10 +15,10 @@ func (srv *Server) Touch(ctx context.Context, key []byte, ttl int64) (request.It
 	for unsure, done := false, ttl <= 0; ; {
 		// Read linearizably: only a committed extension lets this call skip its own.
 		it, err := srv.Get(ctx, key, nil, request.ReadOptions{Linearizable: true})
-		if err == nil {
+		if err == nil && !done && it.ExpiresAt != 0 {
 			err = srv.state.NeedTime(ctx)
 		}
-		now := srv.cfg.Now(ctx).UnixMilli()
+		now := srv.cfg.Latest()
 		if err == nil && (done || it.ExpiresAt == 0 || it.ExpiresAt >= now+ttl-ttl/10) {
 			return it, nil
 		}

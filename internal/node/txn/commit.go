@@ -46,6 +46,9 @@ func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 	if err := tx.svc.Writes.CheckLevel(tx.ctx, ops, nil); err != nil {
 		return cluster.Version{}, err
 	}
+	if err := tx.svc.State.CheckExpiries(ops); err != nil {
+		return cluster.Version{}, err
+	}
 	if tx.isInOneGroup(ops) {
 		if v, err := tx.commitInOne(ops); !errors.Is(err, kverr.ErrCrossGroup) ||
 			errors.Is(err, kverr.ErrUnconfirmed) {

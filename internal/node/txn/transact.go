@@ -85,8 +85,6 @@ func (svc *Service) Transact(
 ) (cluster.Version, error) {
 	if err := svc.State.Need(ctx, feature.Transactions, "a transaction"); err != nil {
 		return cluster.Version{}, err
-	} else if err := svc.State.NeedTime(ctx); err != nil {
-		return cluster.Version{}, err
 	}
 	svc.calls.Add(1)
 	id, shift, slow, pause := request.RunID{Age: svc.newAge()}, int64(0), 0, time.Duration(0)
@@ -98,6 +96,12 @@ func (svc *Service) Transact(
 			svc.retries.Add(1)
 		}
 		v, err := tx.run(f)
+		if tx.awaitsTime() {
+			if err := svc.State.NeedTime(ctx); err != nil {
+				return cluster.Version{}, err
+			}
+			continue
+		}
 		if !isLoss(tx.spoiled()) {
 			return v, err
 		}
@@ -121,9 +125,6 @@ func (svc *Service) Transact(
 	}
 	return cluster.Version{}, ctx.Err()
 }
-
-// Now returns the cluster's time.
-func (tx *Tx) Now() time.Time { return tx.svc.Config.Now(tx.ctx) }
 
 // newAge returns an age that is younger than those of this node's earlier calls. But it follows a
 // step back of the cluster's time, or this node would lose every conflict.

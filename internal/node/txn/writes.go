@@ -37,6 +37,9 @@ func (tx *Tx) Write(op request.Op) {
 		_ = tx.Spoil(err)
 		return
 	}
+	if op.TTL != 0 || op.ExpiresAt != 0 {
+		tx.Now() // it spoils the run if the time is unknown
+	}
 	if op.IsGuard() {
 		op.Key, op.Old = bytes.Clone(op.Key), bytes.Clone(op.Old)
 		tx.guards = append(tx.guards, op)

@@ -28,7 +28,7 @@ func (srv *Server) writeHere(
 		return cluster.Version{}, err
 	}
 	if slices.ContainsFunc(ops, func(op request.Op) bool { return op.TTL != 0 }) {
-		if err := srv.cfg.Time.Settle(ctx); err != nil {
+		if err := srv.state.NeedTimeToStamp(ctx, o.Hops > 0); err != nil {
 			return cluster.Version{}, err
 		}
 	}

@@ -48,7 +48,11 @@ func (srv *Server) recallLocked(
 			return v.LSN(), nil
 		}
 	}
-	return 0, q.CheckAge(srv.cfg.Latest(), srv.CutoffLocked(slot))
+	now := srv.cfg.Latest()
+	if q.Source == request.GivenID { // in a dispute, it may be drawn by either clock
+		now = srv.cfg.Time.Nearest(q.Name.Time() - request.KeptGiven.Milliseconds())
+	}
+	return 0, q.CheckAge(now, srv.CutoffLocked(slot))
 }
 
 // canJudge reports whether a history tells if a try has happened. That holds for tries in its own

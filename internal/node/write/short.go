@@ -44,7 +44,7 @@ func (srv *Server) takesPlainWrites(s *state.Ownership) bool {
 func (srv *Server) appendPlain(
 	s *state.Ownership, op *request.Op, t *request.Try,
 ) (lsn cluster.LSN, failed error) {
-	if !s.Writable.Has(op.Slot) || op.TTL != 0 && !srv.cfg.Time.IsSettled() {
+	if !s.Writable.Has(op.Slot) || op.TTL != 0 && !srv.cfg.Time.IsCurrent() {
 		return 0, nil
 	}
 	sc := scratchPool.Get().(*scratch)

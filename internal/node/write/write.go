@@ -3,7 +3,6 @@ package write
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -34,13 +33,10 @@ func (srv *Server) Write(
 	if len(ops) == 0 {
 		return cluster.Version{}, nil
 	}
-	dated := func(op request.Op) bool { return op.ExpiresAt != 0 }
-	if o.Hops == 0 && slices.ContainsFunc(ops, dated) {
-		if err := srv.state.CheckCallersTime(ctx); err != nil {
+	if o.Hops == 0 { // senders check these
+		if err := srv.state.CheckCallersTime(ctx, ops); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}
-	}
-	if o.Hops == 0 { // senders check it
 		if err := srv.CheckLevel(ctx, ops, o.Request); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}

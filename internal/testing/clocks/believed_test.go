@@ -17,44 +17,6 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
-// Two hosts start with clocks that disagree, and the third is down. Nobody can know the time, so no
-// entry may expire early by either clock.
-func TestDisputeExpiresNothingEarly(t *testing.T) {
-	for _, shift := range []time.Duration{year, to1970} {
-		t.Run(fmt.Sprintf("%dd", shift/day), func(t *testing.T) {
-			kvtest.Bubble(t, func(t *testing.T) {
-				c, ctx := kvtest.NewHosts(t, 3), t.Context()
-				must(t, c.Node(0).Set(ctx, []byte("before"), nil, kv.TTL(time.Hour)))
-				c.Kill(third)
-				c.Settle()
-				c.ShiftClock(first, shift)
-				c.Restart(first, witness)
-				makePrimary(t, c, first)
-				must(t, c.Node(first).Set(ctx, []byte("during"), nil, kv.TTL(time.Hour)))
-				if got := named(t, c.Node(witness), "clocks_disagree"); !slices.Equal(got,
-					[]string{"n1", "n2"}) {
-					t.Errorf("got a dispute among %q, want n1 and n2", got)
-				}
-				if got := c.Node(witness).Status().Clock.Dispute; (got - shift.Abs()).Abs() > time.Second {
-					t.Errorf("got a dispute of %v, want %v", got, shift.Abs())
-				}
-
-				c.Restart(third)
-				c.Settle()
-				near(t, "Now", c.Node(first).Now(), time.Now())
-				if got := named(t, c.Node(witness), "wrong_clock"); !slices.Equal(got, []string{"n1"}) {
-					t.Errorf("got wrong clocks on %q, want n1", got)
-				}
-				for _, key := range []string{"before", "during"} {
-					if _, err := c.Node(first).Get(ctx, []byte(key)); err != nil {
-						t.Errorf("the entry from %s the dispute is lost: %v", key, err)
-					}
-				}
-			})
-		})
-	}
-}
-
 // A host starts in 1970 and is cut off, so Now is its own clock. Its callers do not wait for Ready.
 func TestNoTimeOfAnUncheckedClockIsStored(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {

@@ -63,8 +63,12 @@ func (c *reportBuilder) checkDispute() bool {
 		p.Text += fmt.Sprintf(" That of %s is the earliest, and that of %s the latest.",
 			first.Host(), last.Host())
 	}
-	p.Text += " Entries and locks expire late by that much, and periodic jobs, retries and " +
-		"delayed jobs wait."
+	if c.Answers[first].ClockDispute > clustertime.MaxDoubt {
+		p.Text += " So the time is unknown: nothing expires, and locks, jobs, the archive and " +
+			"writes with an expiry wait. Other requests go on."
+	} else {
+		p.Text += " Entries and locks expire late by that much, and jobs begin late."
+	}
 	p.advises("Correct the wrong clock, or start the voter that is down:").run("status")
 	return true
 }
