@@ -3,6 +3,8 @@ package kvqueue
 import (
 	"context"
 	"errors"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -183,5 +185,68 @@ func TestLeasesFromAClockThatWasAheadEnd(t *testing.T) {
 			time.Until(it.ExpiresAt) > time.Hour {
 			t.Errorf("got an idle lease until %v, and %v", it.ExpiresAt, err)
 		}
+	})
+}
+
+func TestASlowClockRepeatsNoPeriodAndEndsNoSnooze(t *testing.T) {
+	testsize.Slow(t)
+	const day = 24 * time.Hour
+	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
+		q, n := New[string]("q", Options{}), c.Node(0)
+		var ran []string
+		life := func(days time.Duration, value string) { // of the service, from 1 January on
+			shift(days * day)
+			must(t, q.Repeat(t.Context(), n, "p", Schedule{Cron: "@monthly"}, value))
+			ctx, stop := context.WithTimeout(t.Context(), 3*time.Second)
+			defer stop()
+			_ = q.Work(ctx, n, 1, func(_ context.Context, j *Job[string]) error {
+				if j.Period.IsZero() {
+					ran = append(ran, j.Value)
+					return Snooze(7 * day)
+				}
+				ran = append(ran, j.Period.Format("Jan"))
+				return nil
+			})
+		}
+		for _, days := range []time.Duration{20, 32, 61} {
+			life(days, "a")
+		}
+		put(t, n, q, "snoozes")
+		life(62, "a")
+		life(30, "a")   // within the periods that have run
+		life(-400, "b") // before all of them, and with another value
+		life(63, "b")
+		life(92, "b")
+		if got := strings.Join(ran, " "); got != "Feb Mar snoozes snoozes Apr" {
+			t.Errorf("got the runs %q", got)
+		}
+	})
+}
+
+func TestPeriodsThatRanEarlyAreLeftOutWhenTheyCome(t *testing.T) {
+	testsize.Slow(t)
+	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
+		q, n := New[int]("q", Options{}), c.Node(0)
+		var periods sync.Map
+		var runs atomic.Int64
+		shift(time.Hour) // so the series begins under the wrong clock
+		must(t, q.Repeat(t.Context(), n, "p", Schedule{Every: 2 * time.Second}, 0))
+		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
+			if _, again := periods.LoadOrStore(j.Period.Unix(), nil); again {
+				t.Errorf("got the period %v again", j.Period)
+			}
+			runs.Add(1)
+			return nil
+		})
+		began := time.Now()
+		more := func(count int64) {
+			want := runs.Load() + count
+			within(t, time.Minute, "further runs", func() bool { return runs.Load() >= want })
+		}
+		more(3)
+		shift(0)
+		more(3)
+		shift(time.Hour - time.Since(began) - 8*time.Second) // shortly before the first run
+		more(6)
 	})
 }

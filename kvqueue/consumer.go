@@ -38,7 +38,7 @@ type consumer struct {
 	claimed  chan claimResult // of the one claim that is under way
 	nudge    chan struct{}    // the lease has changed
 	rescued  chan struct{}    // the one rescue that is under way is over
-	healed   chan error       // of the one healing that is under way
+	healed   chan healed      // of the one pass of healing that is under way
 	answered chan answered    // of up to maxAnswers bells
 
 	tries     context.Context // outlasts that of Work by Options.Grace
@@ -72,8 +72,8 @@ func newConsumer(
 	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*held{},
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
 		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
-		healed: make(chan error, 1), answered: make(chan answered, maxAnswers),
-		age: clock.Start().Elapsed, healer: newHealer(), helping: 1}
+		healed: make(chan healed, 1), answered: make(chan answered, maxAnswers),
+		age: clock.Start().Elapsed, helping: 1}
 }
 
 func (c *consumer) run(ctx context.Context) error {
@@ -156,8 +156,8 @@ func (c *consumer) serve(ctx context.Context) error {
 			c.endAnswer(a)
 		case <-c.rescued:
 			c.rescuing = false
-		case err := <-c.healed:
-			c.healer.ended(err, c.age())
+		case pass := <-c.healed:
+			c.healer.end(pass, moment{c.node.Now(), c.age()})
 		case <-c.nudge:
 		case <-timer.C:
 		case <-ctx.Done():

@@ -1,8 +1,10 @@
 package kvqueue
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,5 +84,48 @@ func TestAChangeToCronBesideAnOldConsumerSkipsNoPeriod(t *testing.T) {
 		})
 		time.Sleep(2 * time.Minute)
 		d.has(t, "71s 00:01:00")
+	})
+}
+
+func TestAPeriodIsInTheZoneOfItsSchedule(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d := New[int]("q", Options{Backoff: steady}), newDiary()
+		s := Schedule{Cron: "1 9 */1 * sat-sun", Zone: "Asia/Tokyo"} // it is 09:00 on a Saturday
+		must(t, q.Repeat(t.Context(), n, "p", s, 0))
+		for r, err := range q.Schedules(n.Reader(t.Context())) {
+			if must(t, err); r.Schedule != s || r.Period.Location().String() != s.Zone {
+				t.Errorf("got %+v", r)
+			}
+		}
+		stored, err := n.Get(t.Context(), q.store.Key("c/p"))
+		if must(t, err); !strings.Contains(string(stored), `"cron":"1 9 * * sat-7"`) {
+			t.Errorf("got %s, want an expression that consumers of v0.5 read correctly", stored)
+		}
+		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
+			if d.note(j.Period.Format("15:04"), j.Period.Location()); j.Try == 1 {
+				return errors.New("no")
+			}
+			return nil
+		})
+		time.Sleep(70 * time.Second)
+		d.has(t, "60s 09:01 Asia/Tokyo", "62s 09:01 Asia/Tokyo")
+	})
+}
+
+func TestAHostThatLacksTheZoneCanSteerARun(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, d, ctx := New[int]("q", Options{}), newDiary(), t.Context()
+		rezone := func(from, to string) {
+			stored, err := n.Get(ctx, q.store.Key("c/p"))
+			must(t, err)
+			must(t, n.Set(ctx, q.store.Key("c/p"), bytes.Replace(stored, []byte(from), []byte(to), 1)))
+		}
+		must(t, q.Repeat(ctx, n, "p", Schedule{Cron: "* * * * *", Zone: "Asia/Tokyo"}, 0))
+		rezone("Tokyo", "Unknown")
+		must(t, steer(t, n, q.Cancel, list(t, n, q, Filter{})[0].ID))
+		rezone("Unknown", "Tokyo")
+		work(n, q, 1, func(context.Context, *Job[int]) error { d.note("ran"); return nil })
+		time.Sleep(130 * time.Second)
+		d.has(t, "120s ran")
 	})
 }

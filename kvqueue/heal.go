@@ -2,7 +2,6 @@ package kvqueue
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hessonite/kv/internal/rawqueue"
@@ -16,56 +15,70 @@ const (
 )
 
 // healer decides when a consumer looks for what a wrong clock or an operator has left stuck. It
-// does no I/O. Its times are ages of the consumer.
+// does no I/O. Its durations are ages of the consumer.
 type healer struct {
 	last    moment
-	at      time.Duration // no healing begins sooner
-	stirred bool          // a key was deleted since the last healing began
-	jobs    bool          // the next healing must look at the waiting jobs too
+	steady  moment        // since when the time has run without a jump
+	at      time.Duration // no routine pass begins sooner
+	fullAt  time.Duration // when the next full pass is due, or never
+	cursor  string        // see rawqueue.Healing
+	stirred bool          // a key was deleted since the last pass began
 	busy    bool
 }
 
-// newHealer begins with a full healing: a clock may have been ahead before the consumer started.
-func newHealer() healer { return healer{jobs: true} }
-
-// begins reports whether to heal now, and whether the jobs too. inUse says that jobs are running.
-func (h *healer) begins(now moment, inUse bool) (begins, jobs bool) {
-	if h.last.wall.Add(now.age-h.last.age).Sub(now.wall) > rawqueue.ClockSlack {
-		// The time has stepped back. The other hosts need a moment to learn that.
-		h.jobs, h.at = true, now.age+rawqueue.ClockSlack
-	}
-	if h.last = now; h.busy || now.age < h.at || !h.jobs && !h.stirred && !inUse {
-		return false, false
-	}
-	jobs = h.jobs
-	h.busy, h.stirred, h.jobs, h.at = true, false, false, now.age+healEvery
-	return true, jobs
+// healed is the end of a pass.
+type healed struct {
+	rawqueue.Healing
+	err error
 }
 
-// ended notes the end of a healing. One that has failed is repeated in full.
-func (h *healer) ended(err error, age time.Duration) {
-	if h.busy = false; err != nil {
-		h.jobs, h.at = true, age+2*clockEvery
+// begin reports whether a pass is due, and returns it. inUse says that jobs are running. The first
+// pass is a full one, because a clock may have been ahead before the consumer started.
+func (h *healer) begin(now moment, inUse bool) (pass rawqueue.Healing, due bool) {
+	if h.last.wall.IsZero() {
+		h.steady = now
+	} else if h.last.wall.Add(now.age-h.last.age).Sub(now.wall).Abs() > rawqueue.ClockSlack {
+		// The time has jumped. The other hosts need a moment to learn that.
+		h.steady, h.fullAt = now, now.age+rawqueue.ClockSlack
+	}
+	pass = rawqueue.Healing{Steady: h.steady.wall, Full: now.age >= h.fullAt, Cursor: h.cursor}
+	if h.last = now; h.busy || !pass.Full && (now.age < h.at || !h.stirred && !inUse) {
+		return pass, false
+	} else if pass.Full {
+		h.fullAt = never
+	}
+	h.busy, h.stirred, h.at = true, false, now.age+healEvery
+	return pass, true
+}
+
+// end notes the end of a pass. One that has failed is repeated in full.
+func (h *healer) end(pass healed, now moment) {
+	if h.busy, h.cursor = false, pass.Cursor; pass.err != nil {
+		h.fullAt = min(h.fullAt, now.age+2*clockEvery)
+	} else if !pass.Again.IsZero() {
+		// A full pass reads much, so many different pauses must not cause one pass each.
+		rest := min(max((now.age-h.steady.age)/2, time.Second), healEvery)
+		h.fullAt = min(h.fullAt, now.age+min(max(pass.Again.Sub(now.wall), rest), never/2))
 	}
 }
 
-// heal begins a healing if it is time for one. It returns how soon to look again.
+// heal begins a pass if it is time for one. It returns how soon to look again.
 func (c *consumer) heal(ctx context.Context) time.Duration {
 	now := moment{c.node.Now(), c.age()}
-	if begins, jobs := c.healer.begins(now, len(c.mirror.running) > 0); begins {
+	if pass, due := c.healer.begin(now, len(c.mirror.running) > 0); due {
 		c.tasks.Go(func() {
-			err := errors.Join(c.store.HealLeases(ctx, c.node), c.store.HealSeries(ctx, c.node))
-			if jobs {
-				err = errors.Join(err, c.store.HealJobs(ctx, c.node))
-			}
+			err := c.store.Heal(ctx, c.node, &pass)
 			if err != nil {
 				c.restAfter(ctx, "heal the queue", err)
 			}
-			c.healed <- err
+			c.healed <- healed{pass, err}
 		})
 	}
-	if left := c.healer.at - now.age; left > 0 {
-		return min(left, clockEvery)
+	next := clockEvery
+	for _, at := range []time.Duration{c.healer.at, c.healer.fullAt} {
+		if at > now.age {
+			next = min(next, at-now.age)
+		}
 	}
-	return clockEvery
+	return next
 }

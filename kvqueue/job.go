@@ -23,7 +23,8 @@ type Job[T any] struct {
 	Value T
 	Try   int  // from 1; a lost lease or an orderly stop does not raise it
 	Last  bool // the job is dead if this try fails
-	// Period is when the period began for which a job of Repeat runs. It is zero for other jobs.
+	// Period is when the period began for which a job of Repeat runs, in the zone of its schedule.
+	// It is zero for other jobs.
 	Period time.Time
 
 	queue *queue

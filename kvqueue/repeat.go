@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"time"
-	_ "time/tzdata" // for Schedule.Zone in an image without zone files
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
@@ -66,14 +65,14 @@ type Repeating[T any] struct {
 	Schedule Schedule
 	Value    T         // zero if it cannot be decoded
 	JobID    string    // of the run that waits or runs
-	Period   time.Time // of that run
+	Period   time.Time // of that run, in the zone of the schedule
 }
 
 // Schedules yields the periodic jobs of the queue. An error is the last thing that it yields.
 func (q *Queue[T]) Schedules(r kv.Reader) iter.Seq2[Repeating[T], error] {
 	return func(yield func(Repeating[T], error) bool) {
 		for p, err := range q.store.AllSeries(r) {
-			out := Repeating[T]{Name: p.Name, Schedule: Schedule(p.Schedule), JobID: p.Job,
+			out := Repeating[T]{Name: p.Name, Schedule: Schedule(p.Given()), JobID: p.Job,
 				Period: p.Period}
 			if json.Unmarshal(p.Value, &out.Value) != nil {
 				out.Value = *new(T)

@@ -50,8 +50,10 @@ func (q Queue) take(tx *kv.Tx, c Claim, j Job, stored []byte, t *Taken) error {
 	q.remove(tx, j)
 	j.Place = c.Place(j.ID())
 	tx.Set(q.Key(j.Place), stored, reserve...)
+	period, err := q.localPeriod(tx, j)
+	j.Period = period
 	t.Jobs = append(t.Jobs, j)
-	return nil
+	return err
 }
 
 func (q Queue) keys(places []string) [][]byte {

@@ -45,6 +45,56 @@ var cronWords = map[string]string{
 
 const maxCronSize = 1000
 
+var cronSynonyms = map[string]string{"@midnight": "@daily", "@annually": "@yearly"}
+
+// plainCron rewrites what consumers of v0.5 would refuse, or read otherwise than other crons do. A
+// series stores the result, so that all releases agree on its periods. An expression that needs no
+// change, or is wrong, comes back as it is.
+func plainCron(text string) string {
+	if len(text) > maxCronSize {
+		return text
+	}
+	words := strings.Fields(strings.ToLower(text))
+	if len(words) == 1 && words[0][0] == '@' {
+		return cmp.Or(cronSynonyms[words[0]], words[0])
+	} else if len(words) != len(cronFields) {
+		return text
+	}
+	before := slices.Clone(words)
+	for _, i := range []int{2, 4} { // the two kinds of days, for which a star has a meaning
+		items := strings.Split(words[i], ",")
+		_, err := cronFields[i].parse(words[i])
+		if err == nil && (slices.Contains(items, "*") || slices.Contains(items, "*/1")) {
+			words[i] = "*"
+		}
+	}
+	items := strings.Split(words[4], ",")
+	for i, item := range items {
+		items[i] = plainWeekdays(item)
+	}
+	if words[4] = strings.Join(items, ","); slices.Equal(words, before) {
+		return text
+	}
+	return strings.Join(words, " ")
+}
+
+// plainWeekdays deals with Sunday, which is both 0 and 7. It ends a range such as "sat-sun", but
+// steps such as "mon/2" end with Saturday.
+func plainWeekdays(item string) string {
+	days, _, strides := strings.Cut(item, "/")
+	first, last, isRange := strings.Cut(days, "-")
+	from, stride := cronFields[4].number(first), item[len(days):]
+	switch {
+	case from < 1 || from > 6:
+	case isRange && cronFields[4].number(last) == 0:
+		return first + "-7" + stride
+	case !isRange && strides:
+		return first + "-6" + stride
+	}
+	return item
+}
+
+// parseCron takes what plainCron returns.
 func parseCron(text string) (c cron, err error) {
 	if len(text) > maxCronSize {
 		return c, fmt.Errorf("it has more than %d bytes", maxCronSize)
@@ -52,7 +102,10 @@ func parseCron(text string) (c cron, err error) {
 		return c, errors.New("the time zone belongs into Zone")
 	}
 	words := strings.Fields(strings.ToLower(cmp.Or(cronWords[text], text)))
-	if len(words) != len(cronFields) {
+	if len(words) > 0 && words[0][0] == '@' {
+		return c, errors.New("the words with @ are @hourly, @daily, @midnight, @weekly, " +
+			"@monthly, @yearly and @annually; for an interval, use Every")
+	} else if len(words) != len(cronFields) {
 		return c, errors.New("it needs five fields: minute, hour, day, month and day of the week")
 	}
 	for i, into := range []*set{&c.minutes, &c.hours, &c.days, &c.months, &c.weekdays} {
@@ -85,7 +138,9 @@ func (f cronField) parse(list string) (s set, _ error) {
 		if strides {
 			step, _ = strconv.Atoi(stride)
 		}
-		if from < f.low || to < from || to > f.high || step < 1 || step > f.high {
+		if to >= f.low && to < from && from <= f.high {
+			return 0, fmt.Errorf("the range %q runs backwards; write it as two ranges", item)
+		} else if from < f.low || to < from || to > f.high || step < 1 || step > f.high {
 			return 0, fmt.Errorf("%q does not fit the %s, which goes from %d to %d",
 				item, f.what, f.low, f.high)
 		}

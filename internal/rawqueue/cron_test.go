@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	_ "time/tzdata"
 )
 
 func TestCronPeriods(t *testing.T) {
@@ -21,19 +20,27 @@ func TestCronPeriods(t *testing.T) {
 		{"0 12 * * *", "Pacific/Apia", "2011-12-29T22:00 2011-12-30T10:00 2011-12-30T22:00"},
 		{"@daily", "Europe/Berlin", "2040-12-29T23:00 2040-12-30T23:00 2040-12-31T23:00 " +
 			"2041-01-01T23:00"},
+		// 1 January 2027 is a Friday.
+		{"0 9 */1 * 1-5", "", "2027-01-01T09:00 2027-01-04T09:00"},
+		{"0 9 15 * */1", "", "2027-01-01T09:00 2027-01-15T09:00 2027-02-15T09:00"},
+		{"0 9 * * mon/2", "", "2027-01-01T09:00 2027-01-04T09:00 2027-01-06T09:00"},
+		{"0 9 * * SAT-sun", "", "2027-01-01T09:00 2027-01-02T09:00 2027-01-03T09:00 " +
+			"2027-01-09T09:00"},
+		{"@midnight", "", "2027-01-01T09:00 2027-01-02T00:00"},
+		{" @DAILY", "", "2027-01-01T09:00 2027-01-02T00:00"},
 		{"0 0 29 FEB *", "", "2096-02-29T00:00 2104-02-29T00:00"},
 		{"0 0 13 * fri", "", "2027-01-08T00:00 2027-01-13T00:00 2027-01-15T00:00"},
 		{"5,50/5 1-5/4 * * 6-7", "", "2027-01-03T01:55 2027-01-03T05:05 2027-01-03T05:50 " +
 			"2027-01-03T05:55 2027-01-09T01:05"},
 	} {
-		next, err := Schedule{Cron: c.cron, Zone: c.zone}.compile()
+		cal, err := Schedule{Cron: c.cron, Zone: c.zone}.compile()
 		if err != nil {
 			t.Fatal(err)
 		}
 		times := strings.Fields(c.times)
 		at, _ := time.Parse(layout, times[0])
 		for _, want := range times[1:] {
-			if at = next(at); at.Format(layout) != want {
+			if at = cal.next(at); at.Format(layout) != want {
 				t.Errorf("%q in %q: got %v, want %s", c.cron, c.zone, at, want)
 			}
 		}
@@ -54,10 +61,23 @@ func TestWrongSchedulesAreRefused(t *testing.T) {
 	}
 }
 
+func TestARefusalNamesItsCause(t *testing.T) {
+	for cron, want := range map[string]string{"@reboot": "words with @", "@every 1h": "use Every",
+		"0 22-2 * * *": "backwards", "0 0 * * fri-mon": "backwards", "0 0 *,x * *": "does not fit"} {
+		if err := (Schedule{Cron: cron}).Check(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", cron, err, want)
+		}
+	}
+}
+
 func FuzzCron(f *testing.F) {
 	f.Add("5,50/5 1-5/4 * jan-jun 6-7", uint32(1_800_000_000))
 	f.Fuzz(func(t *testing.T, text string, seconds uint32) {
-		next, err := Schedule{Cron: text, Zone: "America/Santiago"}.compile()
+		cal, err := Schedule{Cron: text, Zone: "America/Santiago"}.compile()
+		if plain := plainCron(text); plainCron(plain) != plain {
+			t.Fatalf("%q: got %q, which changes again", text, plain)
+		}
+		next := cal.next
 		if at := time.Unix(int64(seconds), 0); err == nil &&
 			(!next(at).After(at) || !next(next(at).Add(-1)).Equal(next(at))) {
 			t.Fatalf("%q: got %v after %v", text, next(at), at)

@@ -63,8 +63,8 @@ func FuzzEntry(f *testing.F) {
 		_, _ = Timing(string(b))
 		_, _, _ = ClaimOf(string(b)), laneOfID(string(b)).Text(), pastDue(string(b), time.Time{})
 		now := time.Unix(1e9, 0)
-		if p := decodeSeries("p", b); !p.Stopped && !p.upcoming(now).After(now) {
-			t.Fatalf("%q has the wrong next period %v", b, p.upcoming(now))
+		if p := decodeSeries("p", b, nil); p.isActive() && !p.after(now).After(now) {
+			t.Fatalf("%q has the wrong next period %v", b, p.after(now))
 		}
 	})
 }

@@ -2,6 +2,7 @@ package rawqueue
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,20 +14,54 @@ import (
 
 // The cluster believes a wrong clock if it is the only one, or if most voters share it. What was
 // stamped by a clock that was ahead would wait for that time. This file brings it back.
+//
+// A stamp in the future may as well be right, and the present clock slow. So healing only does what
+// is right in both cases: it ends a pause that has really passed, and starts a period that has
+// never run and whose beginning the consumer has seen.
 
 // ClockSlack is more than the cluster's time can differ between two hosts.
 const ClockSlack = 2 * time.Second
 
-// healBatch is how many jobs or series one step looks at. Their values fit into one GetMany.
-const healBatch = 8
+const (
+	// healBatch is how many jobs one step looks at. Their values fit into one GetMany.
+	healBatch = 8
+	// seriesPerPass is how many series a pass looks at that is not full. So the routine checks cost
+	// the same however many series a queue has.
+	seriesPerPass = 64
+)
+
+// Healing is one pass of Heal.
+type Healing struct {
+	// Steady is since when the consumer has seen the time run without a jump.
+	Steady time.Time
+	Full   bool   // look at all series, and at the jobs that are not due
+	Cursor string // where the last pass that was not full has stopped; Heal moves it
+	// Again is set by Heal: the earliest time at which a full pass will find more to do, or zero.
+	Again time.Time
+}
+
+func (h *Healing) againAt(t time.Time) {
+	if h.Again.IsZero() || t.Before(h.Again) {
+		h.Again = t
+	}
+}
+
+// Heal looks for leases, series and jobs that a wrong clock or an operator has left stuck.
+func (q Queue) Heal(ctx context.Context, n *kv.Node, h *Healing) error {
+	err := errors.Join(q.healLeases(ctx, n), q.healAllSeries(ctx, n, h))
+	if h.Full {
+		err = errors.Join(err, q.healAllJobs(ctx, n, h))
+	}
+	return err
+}
 
 // LeaseValue returns what the key of a consumer holds: its TTL in milliseconds.
 func LeaseValue(ttl time.Duration) []byte {
 	return strconv.AppendInt(nil, ttl.Milliseconds()+1, 10) // never less than the store makes of it
 }
 
-// HealLeases shortens the leases that last longer than their consumers have asked for.
-func (q Queue) HealLeases(ctx context.Context, n *kv.Node) error {
+// healLeases shortens the leases that last longer than their consumers have asked for.
+func (q Queue) healLeases(ctx context.Context, n *kv.Node) error {
 	for it, err := range n.Reader(ctx).Scan(q.Key(Consumers)) {
 		if millis, _ := strconv.ParseInt(string(it.Value), 10, 64); err == nil {
 			err = expiry.Shorten(ctx, n, it, time.Duration(millis)*time.Millisecond)
@@ -38,46 +73,92 @@ func (q Queue) HealLeases(ctx context.Context, n *kv.Node) error {
 	return nil
 }
 
-// HealSeries mends each series whose run does not wait where it should. That also replaces a run
+// healAllSeries mends each series whose run does not wait where it should. That also replaces a run
 // which somebody has deleted by its key.
-func (q Queue) HealSeries(ctx context.Context, n *kv.Node) error {
-	var all []Series
-	var places []string
-	for p, err := range q.AllSeries(n.Reader(ctx)) {
+func (q Queue) healAllSeries(ctx context.Context, n *kv.Node, h *Healing) error {
+	after, opts := "", []kv.ScanOption(nil)
+	if !h.Full {
+		after, h.Cursor, opts = h.Cursor, "", []kv.ScanOption{kv.Limit(seriesPerPass)}
+	}
+	var batch []Series
+	count, size := 0, 0
+	for p, err := range q.seriesAfter(n.Reader(ctx), after, opts...) {
 		if err != nil {
 			return err
+		} else if p.isActive() {
+			batch, size = append(batch, p), size+len(p.Value)
 		}
-		p.Value = nil
-		all, places = append(all, p), append(places, waitingPlace(p.Job, p.Period))
-	}
-	for some := range slices.Chunk(places, healBatch) {
-		runs, err := n.GetMany(ctx, q.keys(some))
-		for i := 0; err == nil && i < len(runs); i++ {
-			if p := all[i]; !runs[i].Exists() || p.Period.After(p.upcoming(n.Now())) {
-				err = n.Transact(ctx, func(tx *kv.Tx) error { return q.healSeries(tx, p.Name) })
+		if count++; !h.Full && count == seriesPerPass {
+			h.Cursor = p.places[0]
+			break
+		} else if len(batch) == sample || size > claimBytes {
+			if err := q.checkSeries(ctx, n, batch, h); err != nil {
+				return err
 			}
-		}
-		if all = all[len(some):]; err != nil {
-			return err
+			batch, size = nil, 0
 		}
 	}
-	return nil
+	return q.checkSeries(ctx, n, batch, h)
 }
 
-func (q Queue) healSeries(tx *kv.Tx, name string) error {
+// checkSeries finds with one read which series need a transaction.
+func (q Queue) checkSeries(ctx context.Context, n *kv.Node, batch []Series, h *Healing) error {
+	if len(batch) == 0 {
+		return nil
+	}
+	places := make([]string, len(batch))
+	for i, p := range batch {
+		places[i] = waitingPlace(p.Job, p.Period)
+	}
+	runs, err := n.GetMany(ctx, q.keys(places))
+	for i := 0; err == nil && i < len(runs); i++ {
+		if p := batch[i]; !runs[i].Exists() || !h.missedPeriod(p, n.Now()).IsZero() {
+			err = n.Transact(ctx, func(tx *kv.Tx) error { return q.healSeries(tx, p.Name, h) })
+		}
+	}
+	return err
+}
+
+// missedPeriod returns a period that has begun while the run of its series waits for a later one,
+// or the zero time. If such a period is still to come, it asks for a pass at that time.
+func (h *Healing) missedPeriod(p Series, now time.Time) (none time.Time) {
+	if !p.isActive() || !p.isAhead(now) {
+		return none
+	}
+	first := p.after(h.Steady)
+	if !first.Before(p.Period) {
+		return none
+	} else if first.After(now) {
+		h.againAt(first)
+		return none
+	}
+	return first
+}
+
+func (q Queue) healSeries(tx *kv.Tx, name string, h *Healing) error {
 	p, run, err := q.seriesWithRun(tx, name)
 	if err != nil {
 		return err
 	}
-	return q.mend(tx, p, run)
+	missed := h.missedPeriod(p, tx.Now())
+	if missed.IsZero() {
+		return q.mend(tx, p, run)
+	} else if run.State() == IsRunning {
+		h.againAt(tx.Now())
+		return nil
+	} else if run.State() == IsWaiting {
+		q.discard(tx, run)
+	}
+	p.Ended, p.Latest = time.Time{}, tx.Now().UTC()
+	return q.begin(tx, p, missed)
 }
 
-// HealJobs brings back the jobs that were put without a delay, or have begun a pause, while a clock
+// healAllJobs brings back the jobs that were put without a delay, or have begun a pause, while a clock
 // was ahead. It reads the keys of all jobs that are not due.
 //
 // A job that was put with a delay keeps its time. The present clock may be the wrong one, and such
 // a job must not start early.
-func (q Queue) HealJobs(ctx context.Context, n *kv.Node) error {
+func (q Queue) healAllJobs(ctx context.Context, n *kv.Node, h *Healing) error {
 	soon := n.Now().Add(ClockSlack)
 	for _, kind := range (Filter{State: IsWaiting}).Kinds() {
 		for after := kind; after != ""; {
@@ -92,7 +173,7 @@ func (q Queue) HealJobs(ctx context.Context, n *kv.Node) error {
 				return DueOf(place).Before(soon) || !IsPrompt(place) && isFirstWait(place)
 			})
 			for some := range slices.Chunk(page, healBatch) {
-				err := n.Transact(ctx, func(tx *kv.Tx) error { return q.healJobs(tx, some) })
+				err := n.Transact(ctx, func(tx *kv.Tx) error { return q.healJobs(tx, some, h) })
 				if err != nil {
 					return err
 				}
@@ -121,7 +202,7 @@ func (q Queue) healTurns(ctx context.Context, n *kv.Node, soon time.Time) error 
 	return err
 }
 
-func (q Queue) healJobs(tx *kv.Tx, places []string) error {
+func (q Queue) healJobs(tx *kv.Tx, places []string, h *Healing) error {
 	items, err := tx.Peek().GetMany(q.keys(places)) // most of them are as they should be
 	if err != nil {
 		return err
@@ -134,10 +215,15 @@ func (q Queue) healJobs(tx *kv.Tx, places []string) error {
 		}
 		if !it.Exists() || j.Unknown || since.Sub(now) < ClockSlack {
 			continue
+		}
+		// The pause began before the time last jumped. Since is rounded down to a millisecond.
+		pause := DueOf(j.Place).Sub(since).Truncate(time.Millisecond)
+		if over := h.Steady.Add(pause); pause > 0 && over.After(now) {
+			h.againAt(over)
 		} else if j, err = q.read(tx, j.Place); err != nil {
 			return err
 		} else if j.State() == IsWaiting {
-			q.move(tx, j, now.Add(DueOf(j.Place).Sub(since)), reserve)
+			q.move(tx, j, now.Add(min(pause, 0)), reserve)
 		}
 	}
 	return nil

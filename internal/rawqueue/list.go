@@ -63,7 +63,7 @@ func (q Queue) List(r kv.Reader, f Filter, after string) iter.Seq2[Job, error] {
 	after = after[:min(len(after), maxPlace)]
 	return func(yield func(Job, error) bool) {
 		for _, kind := range f.Kinds() {
-			if after > kind && !strings.HasPrefix(after, kind) {
+			if isBehind(after, kind) {
 				continue
 			}
 			for j, err := range q.scan(r, kind, max(kind, after)) {
@@ -74,6 +74,9 @@ func (q Queue) List(r kv.Reader, f Filter, after string) iter.Seq2[Job, error] {
 		}
 	}
 }
+
+// isBehind reports whether a place sorts behind all places of a kind.
+func isBehind(place, kind string) bool { return place > kind && !strings.HasPrefix(place, kind) }
 
 // scan yields the jobs of one kind behind a place.
 func (q Queue) scan(r kv.Reader, kind, after string) iter.Seq2[Job, error] {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	_ "time/tzdata" // for an image without zone files; hosts that only steer jobs need it too
 )
 
 // Schedule says when a periodic job is due. It has the fields of kvqueue.Schedule.
@@ -22,29 +23,58 @@ func (s Schedule) Check() error {
 	return err
 }
 
-// compile returns the function that gives the first beginning of a period after a time.
-func (s Schedule) compile() (next func(time.Time) time.Time, _ error) {
+// calendar is a compiled Schedule. The zero calendar is that of one which cannot be compiled.
+type calendar struct {
+	next func(time.Time) time.Time // the first beginning of a period after a time, in UTC
+	zone *time.Location            // nil without Cron
+}
+
+// inZone returns a period in the zone of the schedule. If the period was planned with other data
+// of that zone, it keeps the offset of that time, and so its date. Older releases store all periods
+// in UTC, so an offset of zero tells nothing.
+func (c calendar) inZone(period time.Time) time.Time {
+	if c.zone == nil {
+		return period
+	}
+	_, planned := period.Zone()
+	if _, offset := period.In(c.zone).Zone(); planned != 0 && planned != offset {
+		return period
+	}
+	return period.In(c.zone)
+}
+
+// latestReading returns when a period began: as it was planned, or when its local time comes by
+// this host's data of the zone, whichever is later.
+func (c calendar) latestReading(period time.Time) time.Time {
+	_, planned := period.Zone()
+	if c.zone == nil || planned == 0 {
+		return period
+	}
+	return later(period, firstShowing(period.UTC().Add(time.Duration(planned)*time.Second), c.zone))
+}
+
+func (s Schedule) compile() (none calendar, _ error) {
 	switch {
 	case s.Cron == "" && s.Zone != "":
-		return nil, errors.New("a schedule with Zone needs Cron")
+		return none, errors.New("a schedule with Zone needs Cron")
 	case s.Cron == "" && (s.Every < time.Millisecond || s.Every > maxEvery):
-		return nil, errors.New("a schedule needs Cron, or a period from 1 ms to 50 years")
+		return none, errors.New("a schedule needs Cron, or a period from 1 ms to 50 years")
 	case s.Cron == "":
-		return s.nextMultiple, nil
+		return calendar{next: s.nextMultiple}, nil
 	case s.Every != 0 || s.Offset != 0:
-		return nil, errors.New("a schedule with Cron has neither Every nor Offset")
+		return none, errors.New("a schedule with Cron has neither Every nor Offset")
 	case s.Zone == "Local" || s.Zone == "localtime":
-		return nil, errors.New(`hosts may differ in their local zone; name one, as "Europe/Berlin"`)
+		return none, errors.New(`hosts may differ in their local zone; name one, as "Europe/Berlin"`)
 	}
-	c, err := parseCron(s.Cron)
+	c, err := parseCron(plainCron(s.Cron))
 	if err != nil {
-		return nil, fmt.Errorf("the cron expression %.100q: %w", s.Cron, err)
+		return none, fmt.Errorf("the cron expression %.100q: %w", s.Cron, err)
 	}
 	zone, err := time.LoadLocation(s.Zone)
 	if err != nil {
-		return nil, fmt.Errorf("there is no time zone %.100q", s.Zone)
+		return none, fmt.Errorf("there is no time zone %.100q", s.Zone)
 	}
-	return func(t time.Time) time.Time { return c.nextIn(zone, t) }, nil
+	return calendar{func(t time.Time) time.Time { return c.nextIn(zone, t) }, zone}, nil
 }
 
 func (s Schedule) nextMultiple(t time.Time) time.Time {

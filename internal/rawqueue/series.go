@@ -2,6 +2,7 @@ package rawqueue
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"iter"
 	"slices"
@@ -12,6 +13,8 @@ import (
 
 // Series is a periodic job. It has one job at a time, called its run, whose end puts the next. So
 // no period can complete twice, and no process has to keep a timer.
+//
+// Older consumers drop the fields from Ran on, so a series must work without them.
 type Series struct {
 	Name string `json:"-"`
 	Schedule
@@ -22,44 +25,53 @@ type Series struct {
 	// Owed is a period that comes next, however late. Its run has made way for an extra one, or the
 	// end of the present run may not put it.
 	Owed time.Time `json:"owed,omitzero"`
-	// Skip is the last period whose run was cancelled before it was due, at the time Skipped.
+	// The periods from Skipped to Skip are left out: their runs were cancelled before they were due.
 	Skip    time.Time `json:"skip,omitzero"`
 	Skipped time.Time `json:"skipped,omitzero"`
 	// Stopped series are kept, so that a later Repeat knows the last run.
 	Stopped bool `json:"stopped,omitempty"`
 
-	next   func(time.Time) time.Time // nil if there is no such series
-	space  space                     // for writing it and its run
-	places []string                  // where it was found
-	hidden string                    // the ID of the run of the other kind, if both have the name
+	Ran []span `json:"ran,omitempty"` // the periods that must not run again, sorted
+	// Latest is the highest time at which the series was written. One in the future shows that the
+	// time has stepped back.
+	Latest time.Time `json:"latest,omitzero"`
+	// Written is Cron as the user wrote it, if plainCron has changed it.
+	Written string `json:"written,omitempty"`
+
+	calendar
+	space  space    // for writing it and its run
+	places []string // where it was found
+	hidden string   // the ID of the run of the other kind, if both have the name
 }
 
+// calendars saves a scan of many series from compiling one schedule again and again. It may be nil.
+type calendars map[Schedule]calendar
+
 // decodeSeries returns a stopped series for what it cannot read, which must keep no job from
-// ending.
-func decodeSeries(name string, raw []byte) (p Series) {
-	err := json.Unmarshal(raw, &p)
-	if err == nil {
-		p.next, err = p.compile()
-	}
-	if err != nil {
+// ending. If only the schedule is unknown here, as a new time zone may be, the series has no
+// calendar. Its run can then be steered and ended, and a consumer that knows it puts the next.
+func decodeSeries(name string, raw []byte, known calendars) (p Series) {
+	if json.Unmarshal(raw, &p) != nil || len(p.Ran) > maxSpans {
 		p = Series{Stopped: true}
+	} else if p.calendar = known[p.Schedule]; p.next == nil {
+		if p.calendar, _ = p.compile(); known != nil && len(known) < sample {
+			known[p.Schedule] = p.calendar
+		}
 	}
-	p.Name, p.space = name, reserve
+	if len(p.Ran) == 0 && !p.Ended.IsZero() {
+		p.Ran = []span{{Last: p.Ended}}
+	}
+	p.Name, p.space, p.Period = name, reserve, p.inZone(p.Period)
 	return p
 }
 
-// upcoming returns the first period after now that has not run yet. The time may have stepped back
-// a little, so Ended counts even if it lies ahead. If it lies far ahead, a clock was wrong.
-func (p Series) upcoming(now time.Time) time.Time {
-	from := now
-	if ahead := p.Ended.Sub(now); ahead > 0 &&
-		(ahead <= max(p.Every, time.Minute) || !p.Ended.After(p.next(now))) {
-		from = p.Ended
-	}
-	if p.Skip.After(from) && p.Skipped.Sub(now) <= time.Minute {
-		from = p.Skip
-	}
-	return p.next(from)
+// isActive reports whether this process can put further runs of the series.
+func (p Series) isActive() bool { return !p.Stopped && p.next != nil }
+
+// Given returns the schedule as it was passed to Repeat.
+func (p Series) Given() Schedule {
+	p.Cron = cmp.Or(p.Written, p.Cron)
+	return p.Schedule
 }
 
 // hasValue allows for the escapes that an older release adds whenever it writes a series.
@@ -75,11 +87,11 @@ func (q Queue) series(tx *kv.Tx, name string) (Series, error) {
 	items, err := tx.GetMany(q.keys([]string{schedules + name, crons + name}))
 	items = slices.DeleteFunc(items, func(it kv.Item) bool { return !it.Exists() })
 	if len(items) == 0 {
-		return decodeSeries(name, nil), err
+		return decodeSeries(name, nil, nil), err
 	}
-	p := decodeSeries(name, items[0].Value)
+	p := decodeSeries(name, items[0].Value, nil)
 	if len(items) > 1 {
-		p.hidden = decodeSeries(name, items[1].Value).Job
+		p.hidden = decodeSeries(name, items[1].Value, nil).Job
 	}
 	for _, it := range items {
 		p.places = append(p.places, q.Place(it.Key))
@@ -90,14 +102,33 @@ func (q Queue) series(tx *kv.Tx, name string) (Series, error) {
 // AllSeries yields the series that are not stopped. An error is the last thing that it yields.
 func (q Queue) AllSeries(r kv.Reader) iter.Seq2[Series, error] {
 	return func(yield func(Series, error) bool) {
+		for p, err := range q.seriesAfter(r, "") {
+			if !p.Stopped && !yield(p, err) {
+				return
+			}
+		}
+	}
+}
+
+// seriesAfter yields all series behind a place. An error is the last thing that it yields.
+func (q Queue) seriesAfter(
+	r kv.Reader, after string, opts ...kv.ScanOption,
+) iter.Seq2[Series, error] {
+	return func(yield func(Series, error) bool) {
+		known := calendars{}
 		for _, kind := range []string{crons, schedules} {
-			for it, err := range r.Scan(q.Key(kind)) {
+			if isBehind(after, kind) {
+				continue
+			}
+			for it, err := range r.Scan(q.Key(kind),
+				append(opts, kv.After(q.Key(max(kind, after))))...) {
 				if err != nil {
 					yield(Series{}, err)
 					return
 				}
-				p := decodeSeries(q.Place(it.Key)[len(kind):], it.Value)
-				if !p.Stopped && !yield(p, nil) {
+				place := q.Place(it.Key)
+				p := decodeSeries(place[len(kind):], it.Value, known)
+				if p.places = []string{place}; !yield(p, nil) {
 					return
 				}
 			}
@@ -123,6 +154,10 @@ func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
 	} else if run.State() == IsWaiting && run.Period.After(tx.Now()) {
 		q.discard(tx, run)
 	}
+	if p.Latest.IsZero() && p.isActive() && p.isAhead(tx.Now()) {
+		p.Latest = p.Period.UTC() // an older release has not recorded when it planned the run
+	}
+	p.Latest = later(p.Latest, tx.Now().UTC())
 	var raw bytes.Buffer
 	e := json.NewEncoder(&raw)
 	e.SetEscapeHTML(false) // or the value could outgrow the limit of a job
@@ -146,8 +181,8 @@ func (q Queue) begin(tx *kv.Tx, p Series, period time.Time) error {
 	if p.Cron != "" {
 		marks = markNew
 	}
-	p.Job, p.Period = newID(period, tx.Now(), 0, marks), period
-	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: period}, p.Value}, period, p.space)
+	p.Job, p.Period = newID(period, tx.Now(), 0, marks), p.inZone(period)
+	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: p.Period}, p.Value}, period, p.space)
 	return q.writeSeries(tx, p)
 }
 
@@ -156,30 +191,38 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 	p, run, err := q.seriesWithRun(tx, name)
 	if err != nil {
 		return err
-	} else if p.Schedule == s && p.hasValue(data) && !p.Stopped {
-		return q.mend(tx, p, run)
 	}
-	if p.Schedule != s || p.Stopped {
+	written := ""
+	if plain := plainCron(s.Cron); plain != s.Cron {
+		written, s.Cron = s.Cron, plain
+	}
+	samePeriods := p.Schedule == s && !p.Stopped
+	if samePeriods && p.hasValue(data) && p.Written == written {
+		return q.mend(tx, p, run)
+	} else if !samePeriods {
 		if p.Skip, p.Skipped = (time.Time{}), (time.Time{}); p.Stopped || p.Owed.After(tx.Now()) {
 			p.Owed = time.Time{}
 		}
 	}
-	p.Schedule, p.Value, p.Stopped, p.space = s, data, false, ordinary
-	if p.next, err = s.compile(); err != nil {
+	if p.Zone != s.Zone {
+		p.forgetLocalTimes()
+	}
+	p.Schedule, p.Written, p.Value, p.Stopped, p.space = s, written, data, false, ordinary
+	if p.calendar, err = s.compile(); err != nil {
 		return err
 	}
 	if run.State() == IsRunning {
 		// An older consumer may have the run. It does not see a series with Cron, so its end puts
 		// no next run. mend does that, but perhaps only after the next period has begun.
 		if s.Cron != "" && !hasMark(run.ID(), markNew) && p.Owed.IsZero() {
-			p.Ended = p.Period
+			p.noteRun(p.Period)
 			p.Owed = p.upcoming(tx.Now())
 		}
 		return q.writeSeries(tx, p) // its end goes by the new schedule and value
 	}
 	period := p.upcoming(tx.Now())
 	if run.State() == IsWaiting {
-		if q.discard(tx, run); !p.Period.After(tx.Now()) { // it is due, or has failed
+		if q.discard(tx, run); samePeriods || !p.Period.After(tx.Now()) { // due, or has failed
 			period = p.Period
 		}
 	}
@@ -201,18 +244,14 @@ func (q Queue) StopRepeating(tx *kv.Tx, name string) error {
 	return q.writeSeries(tx, p)
 }
 
-// mend gives a series a run if it has none, and moves a run back that waits beyond the next period.
+// mend gives a series a run if it has none, and shortens a backoff that lasts beyond the next period.
 func (q Queue) mend(tx *kv.Tx, p Series, run Job) error {
-	if p.Stopped || run.State() == IsRunning {
+	if !p.isActive() || run.State() == IsRunning {
 		return nil
-	}
-	switch next := p.upcoming(tx.Now()); {
-	case run.State() == 0:
+	} else if run.State() == 0 {
 		return q.beginNext(tx, p)
-	case p.Period.After(next):
-		q.discard(tx, run)
-		return q.begin(tx, p, next)
-	case dueText(DueOf(run.Place)) > dueText(next):
+	}
+	if next := p.upcoming(later(tx.Now(), p.Period)); dueText(DueOf(run.Place)) > dueText(next) {
 		q.move(tx, run, next, reserve)
 	}
 	return nil
@@ -226,12 +265,12 @@ func (q Queue) rerun(tx *kv.Tx, run Job, due time.Time, s space) error {
 	if err != nil {
 		return err
 	}
-	if p.Job == run.ID() && !p.Stopped {
+	if p.Job == run.ID() && p.isActive() {
 		if !p.hasValue(run.Data) {
 			q.discard(tx, run)
-			return q.begin(tx, p, earlier(p.Period, p.upcoming(tx.Now())))
+			return q.begin(tx, p, p.Period)
 		}
-		due = earlier(due, p.upcoming(tx.Now()))
+		due = earlier(due, p.upcoming(later(tx.Now(), p.Period)))
 	}
 	q.move(tx, run, due, s)
 	return nil
@@ -245,14 +284,15 @@ func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
 	}
 	switch p.Job = ""; {
 	case !p.Owed.IsZero():
-	case run.State() == IsWaiting && p.Period.After(tx.Now()): // it is cancelled
-		if !p.Stopped && !p.Period.After(p.upcoming(tx.Now())) {
-			p.Skip, p.Skipped = p.Period, tx.Now().UTC()
-		}
-	default:
-		p.Ended, p.Skip, p.Skipped = p.Period, time.Time{}, time.Time{}
+	case run.State() != IsWaiting || !p.Period.After(tx.Now()):
+		p.noteRun(p.Period)
+	case p.Stopped:
+	case p.isActive() && p.isAhead(tx.Now()): // healing may still need the periods before this one
+		p.Skip, p.Skipped = p.Period, p.Period
+	default: // it is cancelled before it is due
+		p.Skip, p.Skipped = p.Period, tx.Now().UTC()
 	}
-	if p.Stopped {
+	if !p.isActive() {
 		return q.writeSeries(tx, p)
 	}
 	return q.beginNext(tx, p)
@@ -267,6 +307,15 @@ func (q Queue) beginNext(tx *kv.Tx, p Series) error {
 	return q.begin(tx, p, next)
 }
 
+// localPeriod returns the period of a run in the zone of its schedule.
+func (q Queue) localPeriod(tx *kv.Tx, run Job) (time.Time, error) {
+	if run.Schedule == "" || !hasMark(run.ID(), markNew) { // it has no Cron
+		return run.Period, nil
+	}
+	p, err := q.series(tx, run.Schedule)
+	return p.inZone(run.Period), err
+}
+
 // makeExtra turns a run whose period has not begun into an extra one, and owes that period.
 func (q Queue) makeExtra(tx *kv.Tx, run *Job) error {
 	p, err := q.series(tx, run.Schedule)
@@ -276,11 +325,4 @@ func (q Queue) makeExtra(tx *kv.Tx, run *Job) error {
 	run.Period = tx.Now().UTC()
 	p.Owed, p.Period = p.Period, run.Period
 	return q.writeSeries(tx, p)
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }

@@ -38,7 +38,7 @@ func (q Queue) overtake(tx *kv.Tx, j Job) (twin Job, _ error) {
 // overtakeRun puts a job in the place of a run that is not due yet. That run's period is then owed.
 func (q Queue) overtakeRun(tx *kv.Tx, j Job) (twin Job, _ error) {
 	p, run, err := q.seriesWithRun(tx, j.Schedule)
-	if err != nil || p.Job == j.ID() || p.next == nil {
+	if err != nil || p.Job == j.ID() || len(p.places) == 0 {
 		return Job{}, err
 	} else if run.State() == IsWaiting && p.Period.After(tx.Now()) {
 		q.remove(tx, run)

@@ -1,0 +1,101 @@
+package rawqueue
+
+import (
+	"slices"
+	"time"
+)
+
+// This file decides which period of a series comes next. A series remembers the periods that have
+// run, so none runs twice, whatever a clock shows and however the data of its time zone changes.
+
+// span is a range of periods, with both ends. Periods are stored with the UTC offset that their
+// zone had when they were planned, so they also tell their local time.
+type span struct {
+	First time.Time `json:"first,omitzero"`
+	Last  time.Time `json:"last"`
+}
+
+// maxSpans limits Series.Ran. A new span begins whenever periods are left out.
+const maxSpans = 6
+
+// smallStep is how far the time may step back before a series runs the periods that it has left
+// out. After a smaller step it just waits.
+const smallStep = time.Minute
+
+// after returns the first period after t that has neither run nor been cancelled.
+func (p Series) after(t time.Time) time.Time {
+	closed := append(slices.Clip(p.Ran), span{p.Skipped, p.Skip})
+	for {
+		next := p.next(t)
+		i := slices.IndexFunc(closed, func(s span) bool {
+			return !next.Before(s.First) && !next.After(p.latestReading(s.Last))
+		})
+		if i < 0 {
+			return next
+		}
+		t = p.latestReading(closed[i].Last)
+	}
+}
+
+// upcoming returns the period that follows both now and the last run. The present clock may be the
+// wrong one, so only healing takes a series back before its last run.
+func (p Series) upcoming(now time.Time) time.Time { return p.after(later(now, p.Ended)) }
+
+// isAhead reports whether a clock has planned the run that was well ahead of the present one.
+func (p Series) isAhead(now time.Time) bool {
+	if p.Latest.IsZero() { // an older release has written the series
+		return p.Period.Sub(p.after(now)) > smallStep
+	}
+	return p.Latest.Sub(now) > smallStep
+}
+
+// noteRun records that a period has had its run.
+func (p *Series) noteRun(period time.Time) {
+	all := append(slices.Clone(p.Ran), span{period, period})
+	slices.SortStableFunc(all, func(a, b span) int { return a.First.Compare(b.First) })
+	p.Ended, p.Ran = period, all[:1]
+	for _, s := range all[1:] {
+		last := &p.Ran[len(p.Ran)-1]
+		if p.next != nil && p.next(p.latestReading(last.Last)).Before(s.First) {
+			p.Ran = append(p.Ran, s)
+		} else {
+			last.Last = later(last.Last, s.Last)
+		}
+	}
+	if len(p.Ran) <= maxSpans {
+		return
+	}
+	// Close the shortest gap, because the one that a wrong clock has made is long. The gaps next
+	// to this run stay open: the series may be about to need them.
+	shortest, gap := 0, func(i int) time.Duration { return p.Ran[i].First.Sub(p.Ran[i-1].Last) }
+	for i := 1; i < len(p.Ran); i++ {
+		isNear := !period.Before(p.Ran[i-1].First) && !period.After(p.Ran[i].Last)
+		if !isNear && (shortest == 0 || gap(i) < gap(shortest)) {
+			shortest = i
+		}
+	}
+	p.Ran[shortest-1].Last = p.Ran[shortest].Last
+	p.Ran = slices.Delete(p.Ran, shortest, shortest+1)
+}
+
+// forgetLocalTimes keeps only the instants of the periods, for a series that changes its zone.
+func (p *Series) forgetLocalTimes() {
+	p.Period, p.Ended, p.Owed = p.Period.UTC(), p.Ended.UTC(), p.Owed.UTC()
+	for i, s := range p.Ran {
+		p.Ran[i] = span{s.First.UTC(), s.Last.UTC()}
+	}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
