@@ -203,6 +203,9 @@ func (t *tree) unlink(l *leaf) {
 	if t.hand == l {
 		t.hand = l.next
 	}
+	// The B-tree keeps stale copies of bounds in the unused capacity of its nodes. Through its
+	// links, one such leaf would keep alive all that were removed after it.
+	l.data, l.ends, l.prev, l.next = nil, nil, nil, nil
 }
 
 // sweep takes the next leaf, and evicts the marks that nobody has read since its last turn. With
