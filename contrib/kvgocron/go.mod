@@ -6,7 +6,7 @@ replace github.com/hessonite/kv => ../../
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/hessonite/kv v0.0.0-20270104034012-d89329c5da1e
+	github.com/hessonite/kv v0.0.0-20270104113231-28c69b640641
 )
 
 require (
