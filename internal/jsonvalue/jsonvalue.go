@@ -3,7 +3,6 @@ package jsonvalue
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/big"
 	"reflect"
@@ -48,20 +47,17 @@ func tooDeep(data []byte) bool {
 		bytes.Count(data, []byte("["))+bytes.Count(data, []byte("{")) > maxDepth && !json.Valid(data)
 }
 
-// JSON has the character U+FFFD in place of each byte that is not UTF-8. The encoder escapes the
-// character only if it has put it there itself.
-var replacement, escapedReplacement = []byte("\ufffd"), []byte(`\ufffd`)
-
-var errNotUTF8 = errors.New("a text that is not UTF-8 would come back changed; use []byte")
-
 func check[T any](types *Types, v T, data []byte) error {
 	var back T
 	if err := json.Unmarshal(data, &back); err != nil {
 		return fmt.Errorf("it could not be decoded again: %w", err)
 	}
 	c := comparison{types: types}
-	if err := c.compare(reflect.ValueOf(&v).Elem(), reflect.ValueOf(&back).Elem()); err != nil {
+	before, after := reflect.ValueOf(&v).Elem(), reflect.ValueOf(&back).Elem()
+	if err := c.compare(before, after); err != nil {
 		return err
+	} else if replacesText(types, before, after, data) {
+		return errNotUTF8
 	}
 	// The texts show what happens inside interfaces, and inside types that decode themselves.
 	numbers, replaced := inexactNumbers(data), bytes.Count(data, escapedReplacement)

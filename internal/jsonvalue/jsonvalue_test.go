@@ -64,6 +64,15 @@ type (
 	}
 )
 
+// path encodes itself.
+type path struct {
+	text string
+	root *path
+}
+
+func (p path) MarshalText() ([]byte, error)  { return []byte(p.text), nil }
+func (p *path) UnmarshalText(b []byte) error { p.text, p.root = string(b), p; return nil }
+
 // colour can only be encoded.
 type colour int
 
@@ -123,6 +132,9 @@ func TestWhatWouldChangeIsRefused(t *testing.T) {
 	refuses(t, map[string]int{bad: 1}, "UTF-8")
 	refuses(t, object{"a": []any{object{bad: 1}}}, "UTF-8")
 	refuses(t, withDefault{Name: bad}, "UTF-8")
+	refuses(t, one[path]{path{text: bad}}, "UTF-8")
+	refuses(t, object{"a": &path{text: bad}}, "UTF-8")
+	refuses(t, map[path]int{{text: bad}: 1}, "UTF-8")
 
 	refuses(t, both{Billing: Billing{"Aston"}}, "field City")
 	refuses(t, both{Shipping: &Shipping{"Bexley"}}, "field City")
@@ -172,6 +184,7 @@ func TestWhatComesBackIsAccepted(t *testing.T) {
 	accepts(t, map[time.Time]int64{now: math.MaxInt64})
 	accepts(t, one[*big.Int]{new(big.Int).Lsh(big.NewInt(1), 2000)})
 	accepts(t, one[netip.Addr]{netip.MustParseAddr("192.0.2.1")})
+	accepts(t, one[path]{path{text: "caf\ufffd"}})
 	accepts(t, json.RawMessage(`{"b": 1234567890123456789, "a": "\ufffd"}`))
 	accepts(t, withDefault{Name: "ann"})
 	accepts(t, object{
