@@ -241,7 +241,7 @@ func (s *lintSource) checkGlobals(t *testing.T, f *ast.File) {
 }
 
 // No test is skipped, because a skipped test shows nothing. The quick size may leave out slow tests,
-// but only those that .ci/run finds and runs when their package changes.
+// but only those that say so in their first line, and .ci/run runs them.
 func TestLintTestsAreNotSkipped(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -70,13 +69,6 @@ func readChange(base string) (*change, error) {
 		}
 	}
 	return c, nil
-}
-
-// touches reports whether the file of a test has changed.
-func (c *change) touches(dir, name string) bool {
-	return slices.ContainsFunc(c.tests, func(f testFunc) bool {
-		return f.dir == dir && f.name == name
-	})
 }
 
 // code returns the tokens of Go source, without the comments that have no effect.

@@ -60,11 +60,17 @@ func (r *runner) repeat(flags []string) error {
 	return nil
 }
 
-// mustPass runs go test without further tries, and returns the results of the tests.
+// only returns the arguments with which go test runs some tests of one package count times.
+func only(flags []string, pkg string, count int, names ...string) []string {
+	return slices.Concat(flags, []string{"-run=^(" + strings.Join(names, "|") + ")$",
+		fmt.Sprint("-count=", count), "-failfast", pkg})
+}
+
+// mustPass runs go test, and returns the results of the tests.
 func (r *runner) mustPass(args []string) ([]*result, error) {
 	results, err := goTest(args...)
-	if err == nil && len(r.showFailures(results)) > 0 {
-		err = fmt.Errorf("go test %s has failed", strings.Join(args, " "))
+	if err == nil {
+		err = r.showFailures(results)
 	}
 	return slices.DeleteFunc(results, func(t *result) bool { return t.name == "" }), err
 }

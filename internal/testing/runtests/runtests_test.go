@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -81,7 +80,7 @@ func TestChangedFiles(t *testing.T) {
 	}
 }
 
-func TestFurtherTries(t *testing.T) {
+func TestOneFailureFailsTheCommand(t *testing.T) {
 	testsize.RealTime(t)
 	const edited = "replace 0o600 0o644"
 	for name, c := range map[string]struct {
@@ -90,12 +89,7 @@ func TestFurtherTries(t *testing.T) {
 		passes                     bool
 	}{
 		"passes":          {"test .", "", "", "", 1, true},
-		"fails once":      {"test .", "", "<1>", "took 2s, want 1s", 4, true},
-		"fails twice":     {"test .", "", "<1><4>", "too late", 4, false},
-		"was changed":     {"test .", edited, "<1>", "too late", 1, false},
-		"has a race":      {"test .", "", "<1>", "race detected during execution of test", 1, false},
-		"loses a write":   {"test .", "", "<1>", "a write is lost", 1, false},
-		"answers wrongly": {"test .", "", "<1>", "x = 3, want 4", 1, false},
+		"fails once":      {"test .", "", "<1>", "too late", 1, false},
 		"panics":          {"test .", "", "<1>", "panic", 1, false},
 		"exits":           {"test .", "", "<1>", "exit", 1, false},
 		"does not build":  {"test .", "echo 'package p; var _ = x' >p.go", "", "", 0, false},
@@ -111,10 +105,6 @@ func TestFurtherTries(t *testing.T) {
 			err := run(strings.Fields(c.command), &out)
 			if runs := len(read("runs")); (err == nil) != c.passes || runs != c.runs {
 				t.Errorf("got %v after %d runs, want %+v\n%s", err, runs, c, &out)
-			}
-			reported := strings.Contains(read("faults"), fmt.Sprintln(":", c.how))
-			if reported != (c.passes && c.failIn != "") {
-				t.Errorf("got the faults %q", read("faults"))
 			}
 		})
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // Slow leaves a test out of the quick size. It is for a test that takes more than about 150 ms
-// of processor time, unless it is one of the central tests of its package. Call it in the test's first
-// line: .ci/run finds it there, and runs the test whenever its package has changed.
+// of processor time, unless it is one of the central tests of its package. Call it in the test's
+// first line. .ci/run runs the test all the same.
 //
 // The test does run if the command line has -run, or a flag of the package such as -seed. Otherwise
 // a command that is meant to repeat a failure could pass without running the test.

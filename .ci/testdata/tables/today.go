@@ -1,4 +1,5 @@
-// The part of tables.go.txt that only today's code can build: its own orders, and the test.
+// The part of the program that only today's code can build: its own orders, and the test.
+
 package main
 
 import (
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/programs/driver"
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -17,12 +19,11 @@ import (
 func init() {
 	share, open = shareTables, openToday
 	orders["follow"], orders["check"] = follow, check
-	orders["add-sum"], orders["drop-sum"] = addSum, dropSum
 }
 
 // openToday also declares an index that the old program lacks, so that it has to leave marks.
 func openToday(name string) accounts {
-	t := declare(name, kvtable.Options[account]{Partitioned: name == "partitioned"})
+	t := openPartitioned(name)
 	if name == "shared" {
 		t.Index("moves", func(a account) key { return k(a.Moves) })
 	}
@@ -55,52 +56,42 @@ func check(ctx context.Context, n *kv.Node, t accounts) (any, error) {
 	return "ok", err
 }
 
-// addSum also checks the sum, and may be called again.
-func addSum(ctx context.Context, n *kv.Node, t accounts) (any, error) {
-	sum := t.Sum("total", func(a account) (key, int64) { return k(a.Tenant), int64(a.Balance) })
-	if err := t.Prepare(ctx, n); err != nil {
-		return nil, err
-	}
-	const each = accountCount / tenantCount
-	got, err := sum.Get(n.Reader(ctx), k(0))
-	want := kvtable.Total{Key: k(0), Count: each, Sum: each * opening}
-	if err != nil || got != want {
-		return nil, fmt.Errorf("got %v, %v, want %v", got, err, want)
-	}
-	return "ok", nil
-}
-
-func dropSum(ctx context.Context, n *kv.Node, t accounts) (any, error) {
-	return "ok", t.DropIndex(ctx, n, "total")
-}
-
 func shareTables(dir, oldProgram string) {
 	ids := []string{"old", "today", "old2"}
-	peers := freePeers(ids)
-	var hosts []host
+	peers := driver.FreePeers(ids)
+	var hosts []driver.Host
 	for i, program := range []string{oldProgram, os.Args[0], oldProgram} {
-		h := startHost(program, dir, ids[i], peers)
-		defer h.kill()
+		h := driver.Start(program, dir, ids[i], peers)
+		defer h.Kill()
 		hosts = append(hosts, h)
 	}
 	old, today := hosts[0], hosts[1]
-	old.expect("fill shared", "ok")
-	old.expect("spread shared", "ok")
+	old.Expect("fill shared", "ok")
+	old.Expect("spread shared", "ok")
 	writeTogether(old, today, "shared")
 
-	today.expect("fill partitioned", "ok")
-	untouched := today.ask("verify partitioned")
-	old.expect("refuse partitioned", "ok")
-	today.expect("verify partitioned", untouched)
-	today.expect("check partitioned", "ok")
+	today.Expect("fill partitioned", "ok")
+	untouched := today.Ask("verify partitioned")
+	knowsFormat2 := old.Ask("level") != "6"
+	if knowsFormat2 {
+		writeTogether(old, today, "partitioned")
+	} else {
+		old.Expect("refuse partitioned", "ok")
+		today.Expect("verify partitioned", untouched)
+		today.Expect("check partitioned", "ok")
+	}
 
-	today.expect("fill summed", "ok")
-	old.expect("verify summed", untouched)
-	today.expect("add-sum summed", "ok")
-	old.expect("refuse summed", "ok")
-	today.expect("add-sum summed", "ok")
-	today.expect("verify summed", untouched)
-	today.expect("drop-sum summed", "ok")
+	today.Expect("fill summed", "ok")
+	old.Expect("verify summed", untouched)
+	today.Expect("add-sum summed", "ok")
+	if knowsFormat2 {
+		old.Expect("add-sum summed", "ok")
+	} else {
+		old.Expect("refuse summed", "ok")
+	}
+	today.Expect("add-sum summed", "ok")
+	today.Expect("verify summed", untouched)
+	today.Expect("drop-sum summed", "ok")
 	writeTogether(old, today, "summed")
 }
 
@@ -108,23 +99,23 @@ func shareTables(dir, oldProgram string) {
 var made int
 
 // writeTogether lets both programs write a table at once. Both must then find each transfer in it.
-func writeTogether(old, today host, table string) {
-	old.expect("load "+table, "ok")
-	today.expect("load "+table, "ok")
-	today.expect("follow "+table, "ok")
-	for _, h := range []host{old, today} {
-		if got := h.ask("verify " + table); strings.HasPrefix(got, `"`) || got == "" {
-			log.Panicf("wrong under writes, on %s: %s", h.name, got)
+func writeTogether(old, today driver.Host, table string) {
+	old.Expect("load "+table, "ok")
+	today.Expect("load "+table, "ok")
+	today.Expect("follow "+table, "ok")
+	for _, h := range []driver.Host{old, today} {
+		if got := h.Ask("verify " + table); strings.HasPrefix(got, `"`) || got == "" {
+			log.Panicf("wrong under writes, on %s: %s", h.Name, got)
 		}
 	}
-	byOld, errOld := strconv.Atoi(old.ask("unload " + table))
-	byToday, errToday := strconv.Atoi(today.ask("unload " + table))
+	byOld, errOld := strconv.Atoi(old.Ask("unload " + table))
+	byToday, errToday := strconv.Atoi(today.Ask("unload " + table))
 	must(errors.Join(errOld, errToday))
-	found := old.ask("verify " + table)
+	found := old.Ask("verify " + table)
 	if want := byOld + byToday - made; !strings.HasPrefix(found, fmt.Sprint(want, " ")) {
 		log.Panicf("the table shows %s, want %d transfers", found, want)
 	}
 	made = byOld + byToday
-	today.expect("verify "+table, found)
-	today.expect("check "+table, "ok")
+	today.Expect("verify "+table, found)
+	today.Expect("check "+table, "ok")
 }

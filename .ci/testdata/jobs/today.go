@@ -1,4 +1,5 @@
-// The part of jobs.go.txt that only today's code can build: its own orders, and the test.
+// The part of the program that only today's code can build: its own orders, and the test.
+
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/programs/driver"
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvqueue"
 )
@@ -119,20 +121,20 @@ func schedules(ctx context.Context, n *kv.Node, names string) error {
 
 func shareJobs(dir, oldProgram string) {
 	ids := []string{"old", "old2", "changing"}
-	peers, hosts := freePeers(ids), make([]host, len(ids))
+	peers, hosts := driver.FreePeers(ids), make([]driver.Host, len(ids))
 	for i, id := range ids {
-		hosts[i] = startHost(oldProgram, dir, id, peers)
-		defer func() { hosts[i].kill() }()
+		hosts[i] = driver.Start(oldProgram, dir, id, peers)
+		defer func() { hosts[i].Kill() }()
 	}
 	old := hosts[0]
-	replace := func(program string) host {
-		hosts[2].kill()
-		hosts[2] = startHost(program, dir, ids[2], peers)
+	replace := func(program string) driver.Host {
+		hosts[2].Kill()
+		hosts[2] = driver.Start(program, dir, ids[2], peers)
 		return hosts[2]
 	}
-	all := func(h host, orders ...string) {
+	all := func(h driver.Host, orders ...string) {
 		for _, order := range orders {
-			h.expect(order, "ok")
+			h.Expect(order, "ok")
 		}
 	}
 	all(hosts[2], "repeat tick", "repeat changed", "put first")
