@@ -85,8 +85,8 @@ func cron(ctx context.Context, n *kv.Node, name string) error {
 	return q.Repeat(ctx, n, name, kvqueue.Schedule{Cron: "@yearly", Zone: "Europe/Berlin"}, name)
 }
 
-// runLater makes the run of a series due, while the queue is paused for today's consumers. The
-// order schedules ends that pause.
+// runLater makes the run of a series due, while the queue is paused. The orders resume and
+// schedules end that pause.
 func runLater(ctx context.Context, n *kv.Node, name string) error {
 	err := n.Transact(ctx, func(tx *kv.Tx) error { q.Pause(tx); return nil })
 	for p, failure := range q.Schedules(n.Reader(ctx)) {
@@ -147,7 +147,7 @@ func shareJobs(dir, oldProgram string) {
 	all(today, "run-later "+newKind+"yearly", "put last", "put-new last")
 
 	back := replace(oldProgram) // today's consumer dies with jobs of each kind
-	all(back, "work", "repeat tick", "put back", "drain", "ticks tick")
+	all(back, "resume", "work", "repeat tick", "put back", "drain", "ticks tick")
 
 	today = replace(os.Args[0])
 	all(today, "work", "schedules changed "+newKind+"yearly tick", "drain", "ticks tick")

@@ -72,7 +72,7 @@ func shareTables(dir, oldProgram string) {
 
 	today.Expect("fill partitioned", "ok")
 	untouched := today.Ask("verify partitioned")
-	knowsFormat2 := old.Ask("level") != "6"
+	knowsFormat2 := old.Ask("level shared") != "6"
 	if knowsFormat2 {
 		writeTogether(old, today, "partitioned")
 	} else {
