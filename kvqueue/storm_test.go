@@ -20,7 +20,6 @@ import (
 // killed. Each job has a counter, to which its Done adds 1 and its Cancel 100, in the same
 // transactions.
 func TestEachJobEndsOnceInAStorm(t *testing.T) {
-	testsize.Slow(t)
 	seed := testseed.For(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const perLane = 2

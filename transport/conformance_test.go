@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 	"github.com/hessonite/kv/transport/transporttest"
 )
@@ -17,7 +16,6 @@ func TestConformanceNetwork(t *testing.T) {
 }
 
 func TestConformanceTCP(t *testing.T) {
-	testsize.RealTime(t)
 	transporttest.Run(t, func(testing.TB) transporttest.Open {
 		return func(id cluster.NodeID) (transport.Transport, error) {
 			return transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: id, ClusterID: "test"})

@@ -167,7 +167,6 @@ var kills = flag.Int("kills", testsize.Pick(4, 8, 12), "how many processes are k
 // TestKill: whenever a process is killed, nothing that it acknowledged is lost, entries are whole,
 // and the directory can be opened: by itself, and as a copy.
 func TestKill(t *testing.T) {
-	testsize.Slow(t)
 	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))

@@ -181,7 +181,6 @@ func (c stepsCase) is(t testing.TB, e *Engine, want bool) {
 // A process that ends at any step of an install leaves the old data or the new, whole, and from the
 // step on that decides it the new. Open finishes what was decided, and nothing is left over.
 func TestCrashAtEachStepOfAnInstall(t *testing.T) {
-	testsize.Slow(t)
 	t.Parallel()
 	alike := testsize.Pick(1, 1, 3)
 	for _, c := range sampledCases() {

@@ -230,7 +230,6 @@ func (m *killModel) check(t *testing.T, n *kv.Node, open [killWriters]killOp) (n
 // records share an epoch and LSN. The directory can be opened in bounded time, and so can a copy
 // that was made at that moment.
 func TestKill(t *testing.T) {
-	testsize.Slow(t)
 	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))

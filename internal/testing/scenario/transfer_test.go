@@ -82,7 +82,6 @@ func fillTags(t *testing.T, n *kv.Node, tags, count, size int) {
 // The stream is cut at a hundred random points. Until the sync ends, only the old data is visible.
 // No block that has arrived is sent again.
 func TestScenario11CutAtHundredPoints(t *testing.T) {
-	testsize.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		const seed = 11
