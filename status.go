@@ -75,6 +75,9 @@ type Status struct {
 	ExpiryLag time.Duration // how long the removal of the oldest expired entry is overdue
 	Evicted   int64         // entries that this node has evicted as primary since Open
 	Expired   int64         // expired entries that it has removed as primary since Open
+	// CacheBytes is what this node's cache of entries takes of Options.CacheBytes, which all copies
+	// of a host share. It is 0 without Dir.
+	CacheBytes int64
 	// DiskFree is the number of free bytes on the disk of Dir, and DiskBytes the number that Dir
 	// takes. Both are 0 in memory. DiskFull says that so little is free that writes are refused:
 	// see docs/tasks/troubleshooting.md. DiskLow warns of that: less is free than 1 GiB plus a
@@ -259,7 +262,7 @@ func status(s node.Status) Status {
 		Keys: s.Engine.Entries, Tombstones: s.Engine.Tombstones, LiveBytes: s.Engine.LiveBytes,
 		Memory: s.Engine.Bytes, Written: s.Engine.Written, Moved: s.Engine.Moved,
 		ExpiryLag: time.Duration(s.Engine.Overdue) * time.Millisecond, Expired: s.Expired,
-		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes,
+		DiskFree: s.Engine.DiskFree, DiskBytes: s.Engine.DiskBytes, CacheBytes: s.Engine.CacheBytes,
 		DiskFull: s.Engine.DiskFull, DiskLow: s.DiskLow(), Evicted: s.Evicted,
 		InstallPause: time.Duration(s.Engine.InstallNS), WriteRate: s.WriteRate,
 		SchedulingDelay: s.Delay, Starved: s.Delay >= node.StarvedFrom,

@@ -151,6 +151,10 @@ var storeFamilies = []family{
 	{Definition{Topic: "Store", Name: "hessonite_disk_bytes", Type: Gauge, Only: withDisk,
 		Help: "Bytes of disk space that the data directory uses."},
 		when(onDisk, func(s *kv.Status) float64 { return float64(s.DiskBytes) })},
+	{Definition{Topic: "Store", Name: "hessonite_entry_cache_bytes", Type: Gauge, Only: withDisk,
+		Help: "Bytes of memory in the node's cache of entries. CacheBytes limits the sum of all " +
+			"copies on a host."},
+		when(onDisk, func(s *kv.Status) float64 { return float64(s.CacheBytes) })},
 	{Definition{Topic: "Store", Name: "hessonite_disk_full", Type: Gauge, Only: withDisk,
 		Help: "1 if the disk has so little free space that the node refuses writes."},
 		when(onDisk, func(s *kv.Status) float64 { return bit(s.DiskFull) })},

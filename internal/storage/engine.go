@@ -278,6 +278,7 @@ type Stats struct {
 	LiveBytes  int64 // valid encoded records, tombstones included
 	MarkBytes  int64 // size of the tombstones, as Purge counts it
 	Bytes      int64 // everything held: live data, dead data and indexes
+	CacheBytes int64 // of the cache of entries; 0 in memory
 	Written    int64 // bytes appended by Apply since the engine was opened
 	Moved      int64 // bytes that the cleaner has moved since then
 	Overdue    int64 // by how many ms the oldest expiry was overdue at the last Due

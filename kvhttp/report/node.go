@@ -192,6 +192,8 @@ type StoreReport struct {
 	MovedBytes       int64   `json:"moved_bytes"`     // by the cleaner in memory, since then
 	Evicted          int64   `json:"evicted"`         // entries, as primary, since then
 	ExpiryLagSeconds float64 `json:"expiry_lag_seconds"`
+	// CacheBytes is the memory of the node's cache of entries. It is missing if that is empty.
+	CacheBytes int64 `json:"cache_bytes,omitempty"`
 	// KeyID names the encryption key, or is "none". It is missing in memory.
 	KeyID string `json:"key_id,omitempty"`
 	// InstallPauseSeconds is how long readers had to wait at the last switch to a synced store.

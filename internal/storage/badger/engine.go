@@ -351,6 +351,8 @@ func (e *Engine) Stats() storage.Stats {
 		DiskFree:  e.space.Free.Load(),
 		DiskBytes: e.space.Taken.Load(),
 		DiskFull:  e.DiskFull(),
+
+		CacheBytes: e.entries.Bytes(),
 	}
 	c.mu.RLock()
 	for i := range c.stats.Shards {

@@ -72,7 +72,7 @@ func Report(p Snapshot, h *History) report.Report {
 		Group: groupReport(p),
 		Sync:  syncReport(s.Sync),
 		Store: report.StoreReport{Keys: s.Keys, Tombstones: s.Tombstones, LiveBytes: s.LiveBytes,
-			MemoryBytes: s.Memory, LogBytes: s.LogBytes,
+			MemoryBytes: s.Memory, LogBytes: s.LogBytes, CacheBytes: s.CacheBytes,
 			DiskFreeBytes: s.DiskFree, DiskBytes: s.DiskBytes, DiskFull: s.DiskFull,
 			Evicted: s.Evicted, KeyID: s.KeyID,
 			WrittenBytes: s.Written, MovedBytes: s.Moved, ExpiryLagSeconds: s.ExpiryLag.Seconds(),
