@@ -218,7 +218,7 @@ func (c *Coordinator) leaderSigns() health.LeaderSigns {
 		switch {
 		case !v.Votes || id == c.opts.ID:
 		case !c.raft().Reachable(v.ID):
-			s.Missing = true
+			s.Missing++
 		default:
 			silence := c.stretchFor(id, max(c.Lease(), cluster.DefaultLease)*5/4)
 			s.Followers = append(s.Followers, health.Follower{ID: id,

@@ -36,7 +36,7 @@ type LeaderSigns struct {
 	Write, Stall time.Duration
 	Delay        time.Duration // the scheduling delay of its process
 	Followers    []Follower    // that have a vote, and answer
-	Missing      bool          // another voter does not answer
+	Missing      int           // other voters that do not answer
 }
 
 // Follower is another voter as its leader sees it.
@@ -75,7 +75,7 @@ type LeaderMemory struct {
 	counted            time.Time
 	breaks             map[string]int // Follower.Breaks at the time counted
 	searched           time.Time      // the last search, if its cause may follow the lead
-	missing            bool           // LeaderSigns.Missing at the last look
+	missing            bool           // a voter was missing at the last look
 	offered            bool           // the last search of seekDetour was among mute voters
 	paused             bool           // it did not lead at the last look
 	gaveUp             HoldDown
@@ -116,12 +116,13 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	if v.Cause == cluster.Well && !m.gaveUp.Runs(s.Now) && lasted(m.far, reliefAfter/2, s.Now) {
 		v.Cause, v.Within, v.Reach = cluster.SlowLink, v.Within+2*nearest, nearest/leaderNearer
 	}
-	misses := s.Missing || slices.ContainsFunc(s.Followers, isMute)
+	missing := s.Missing > 0
+	misses := missing || slices.ContainsFunc(s.Followers, isMute)
 	if !misses && !m.missed.IsZero() {
 		m.searched = time.Time{} // a later election is no result of a search for that voter's sake
 	}
-	if s.Missing != m.missing { // a voter that is back needs time for its first request
-		m.missed, m.missing = time.Time{}, s.Missing
+	if missing != m.missing { // a voter that is back needs time for its first request
+		m.missed, m.missing = time.Time{}, missing
 	}
 	m.missed = since(m.missed, misses, s.Now)
 	if m.sick = since(m.sick, v.Cause != cluster.Well, s.Now); m.sick.IsZero() {
@@ -155,7 +156,7 @@ func (m *LeaderMemory) seekDetour(v LeaderVerdict, s LeaderSigns) LeaderVerdict 
 	}
 	m.searched, m.nextDetour = s.Now, s.Now.Add(min(s.Now.Sub(m.missed)/2, searchPauseMax))
 	// If one voter is missing and another is mute, the searches take turns: either may be hopeless.
-	m.offered = slices.ContainsFunc(s.Followers, isMute) && !(s.Missing && m.offered)
+	m.offered = slices.ContainsFunc(s.Followers, isMute) && !(s.Missing > 0 && m.offered)
 	if m.offered {
 		return s.offerToUnheard(isMute)
 	}
@@ -192,7 +193,7 @@ func JudgeTakeOver(s LeaderSigns, unheard string) LeaderVerdict {
 	}
 	var to []string
 	for _, f := range s.Followers {
-		if s.Missing && !sched.StandsOut(f.Delay, s.Delay) {
+		if s.Missing > 0 && !sched.StandsOut(f.Delay, s.Delay) {
 			to = append(to, f.ID)
 		}
 	}
@@ -217,12 +218,15 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 	all := func(holds func(Follower) bool) bool {
 		return !slices.ContainsFunc(s.Followers, func(f Follower) bool { return !holds(f) })
 	}
+	// If every majority needs this voter's disk, another leader would wait for it too. And that
+	// one would need this voter's vote, which it does not get while this voter's log is longer.
+	spared := len(s.Followers) > s.Missing+1
 	switch {
-	case s.Stall > sched.Stretch(leaderStall, s.Delay):
+	case spared && s.Stall > sched.Stretch(leaderStall, s.Delay):
 		return cluster.HungDisk
 	case all(isMute):
 		return cluster.Unreachable // even a successor whose disk is no quicker would do better
-	case IsTooSlowToLead(s.Write, s.Delay):
+	case spared && IsTooSlowToLead(s.Write, s.Delay):
 		return cluster.SlowDisk
 	case m.gaveUp.Runs(s.Now):
 	case len(s.Followers) > 1 && m.linksBreak(s):

@@ -44,11 +44,19 @@ func TestJudgeLeader(t *testing.T) {
 			LeaderSigns{Followers: []Follower{{ID: "a", RoundTrip: 1e9}, {ID: "b"}}}, ""},
 		{"late answers of starved hosts", LeaderSigns{Delay: 1e8,
 			Followers: two(Follower{RoundTrip: 400 * ms, Delay: 1e8})}, ""},
-		{"a voter is missing", LeaderSigns{Missing: true, Followers: []Follower{{ID: "a"}}},
+		{"a voter is missing", LeaderSigns{Missing: 1, Followers: []Follower{{ID: "a"}}},
 			"{slow link [a] 1s 500ms true false} at 4s"},
 		{"a voter is missing, and another cannot dial it",
-			LeaderSigns{Missing: true, Followers: []Follower{{ID: "a"}, {ID: "b", Mute: true}}},
+			LeaderSigns{Missing: 1, Followers: []Follower{{ID: "a"}, {ID: "b", Mute: true}}},
 			"{slow link [b] 1s 500ms false true} at 4s"},
+		{"slow, and a majority needs it",
+			LeaderSigns{Write: 150 * ms, Stall: time.Second, Followers: []Follower{{ID: "a"}}}, ""},
+		{"slow, and the other follower is missing",
+			LeaderSigns{Write: 150 * ms, Missing: 1, Followers: []Follower{{ID: "a"}}},
+			"{slow link [a] 1s 500ms true false} at 4s"},
+		{"slow, and three of five are a majority without it", LeaderSigns{Write: 150 * ms,
+			Missing: 1, Followers: append(two(Follower{}), Follower{ID: "c"})},
+			"{slow disk [a b c] 75ms 0s false false} at 0s 1s 2s 4s"},
 		{"nobody answers", LeaderSigns{Stall: time.Minute}, ""},
 	} {
 		var memory LeaderMemory
@@ -74,7 +82,7 @@ func TestJudgeLeader(t *testing.T) {
 func TestLeaderSearchesForAMissingAndAMuteVoterInTurns(t *testing.T) {
 	var memory LeaderMemory
 	var got []string
-	s := LeaderSigns{Leads: true, Missing: true,
+	s := LeaderSigns{Leads: true, Missing: 1,
 		Followers: []Follower{{ID: "a"}, {ID: "b", Mute: true}}}
 	for at := time.Duration(0); at < 10*time.Second; at += Period {
 		var v LeaderVerdict

@@ -77,6 +77,9 @@ type Node struct {
 	sender  *sender
 	rival   rival
 
+	requestTimeout time.Duration // of one request, unless it is stretched
+	slowestVote    atomic.Int64  // how long it has taken, since there was last a leader
+
 	running  atomic.Pointer[raft.Raft] // nil before Start
 	calls    gate
 	timingMu sync.Mutex // held to change Raft's time-outs; taken alone
@@ -86,7 +89,8 @@ type Node struct {
 // Raft's requests.
 func New(config Config, env Env, storage Storage, m StateMachine, layer *raftnet.Layer,
 	timeout time.Duration) *Node {
-	n := &Node{config: config, env: env, storage: storage, fsm: fsm{m}, layer: layer}
+	n := &Node{config: config, env: env, storage: storage, fsm: fsm{m}, layer: layer,
+		requestTimeout: timeout}
 	n.network = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{Stream: layer,
 		MaxPool: 3, MaxRPCsInFlight: maxInFlight, Timeout: timeout,
 		Logger: newLogger(config.Logger)})

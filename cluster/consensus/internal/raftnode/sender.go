@@ -221,5 +221,5 @@ func (t *sender) RequestVote(id raft.ServerID, at raft.ServerAddress,
 	if t.n.env.NamesDisk() {
 		sent.ID = nil
 	}
-	return t.Transport.RequestVote(id, at, &sent, resp)
+	return t.n.requestVote(id, at, &sent, resp)
 }

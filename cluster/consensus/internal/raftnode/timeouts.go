@@ -13,21 +13,24 @@ import (
 	"github.com/hessonite/kv/internal/wait"
 )
 
-// StretchTimeouts keeps Raft's time-outs in line with Env.Election, until the voter closes. When a
-// load begins, it has to act before the first of them is over. So if delays are reported, it looks
-// often, and its period must not keep step with Badger's timers of 50 ms: of two timers that are
-// due together, the first loses a turn of the scheduler.
+// StretchTimeouts keeps Raft's time-outs in line with Env.Election and with late votes, until the
+// voter closes. When a load begins, it has to act before the first of them is over. So if delays
+// are reported, it looks often, and its period must not keep step with Badger's timers of 50 ms: of
+// two timers that are due together, the first loses a turn of the scheduler.
 func (n *Node) StretchTimeouts(delays bool) {
 	period := n.config.Heartbeat
 	if delays {
 		period /= 13
 	}
 	sched.Every(n.env.Context, period, func(time.Time) {
-		r, want := n.raft(), n.env.Election()
-		is := r.ReloadableConfig().HeartbeatTimeout
+		r, needed, voting := n.raft(), n.env.Election(), n.votingTime()
+		want, is := max(needed, voting), r.ReloadableConfig().HeartbeatTimeout
 		if want > is || want < is*3/4 || want < is && want == n.config.Heartbeat {
 			n.timingMu.Lock()
 			defer n.timingMu.Unlock()
+			if voting > max(needed, is) { // the next election has already begun
+				setTimeouts(r, want+1) // Raft sets its timer anew when the time-out gets shorter
+			}
 			setTimeouts(r, want)
 		}
 	})
