@@ -37,6 +37,13 @@ func (s scene) stalls(m *Member, from, to float64) {
 	}
 }
 
+// queues fills the link to C. The link to B is busy for a part of each period.
+func (s scene) queues(busy time.Duration) {
+	s.p.Busy, s.b.Pace = ms, Pace{Lag: 25 * ms, Busy: busy}
+	s.c.Pace = Pace{Lag: 400 * ms, Busy: Period, Queued: 374 * ms}
+	s.b.Link.RoundTrip, s.c.Link.RoundTrip = 1, 1 // the mark keeps play from blaming the disks
+}
+
 func (s scene) distant(m *Member, d time.Duration) {
 	m.Lag, m.Link = d, Link{Distance: d, RoundTrip: d}
 }
@@ -173,6 +180,18 @@ func TestJudgeReplicas(t *testing.T) {
 			s.c.Lag, s.c.Link = 200*ms, Link{RoundTrip: 199 * ms, BadFor: s.at}
 		},
 			"1.1 C out: slow link, 5s"},
+		{"the writers' queue forms at it", func(s scene) { s.queues(95 * ms) }, ""},
+		{"exchanges wait in that queue too", func(s scene) {
+			s.queues(95 * ms)
+			s.c.Link = Link{RoundTrip: 400 * ms, BadFor: s.at}
+		}, ""},
+		{"it has a queue while the others are often idle", func(s scene) { s.queues(50 * ms) },
+			"1.1 C out: unknown, 5s"},
+		{"it stalls with a queue", func(s scene) { s.queues(95 * ms); s.stalls(s.c, 1, 2) },
+			"1.5 C out: unknown, 5s"},
+		{"its link delays a steady stream", func(s scene) {
+			s.c.Lag, s.c.Queued, s.c.Link = 200*ms, 199*ms, Link{RoundTrip: 199 * ms, BadFor: s.at}
+		}, "1.1 C out: slow link, 5s"},
 		{"a link that breaks", func(s scene) { s.c.Broke = s.at%(2*time.Second) == 0 },
 			"4.0 C out: slow link, 5s"},
 		{"a member on a good link begins to catch up again and again", func(s scene) {

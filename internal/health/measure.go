@@ -31,11 +31,16 @@ const (
 	// recordTurns is how many turns of the scheduler a record may take between busy hosts: to be
 	// sent, received, stored and acknowledged.
 	recordTurns = 4
+	// busyWindow is about the time in which the members' shares of busy time are compared.
+	busyWindow = time.Second
 	// window is how long a scheduling delay, or a member that was gone, explains other signs.
 	window = 5 * time.Second
 )
 
 func lag(m *member) time.Duration { return max(m.Lag, m.Stall) }
+
+// standsOut reports whether one time is so much longer than another that work should go elsewhere.
+func standsOut(slow, other time.Duration) bool { return slow > 2*other+lagFloor }
 
 // fade returns what is left of an amount after the time since the last look.
 func (l *look) fade(amount, within time.Duration) time.Duration {
@@ -44,6 +49,9 @@ func (l *look) fade(amount, within time.Duration) time.Duration {
 
 // measure notes the signs of this look in the histories, and finds out what ails each replica.
 func (l *look) measure() {
+	for _, m := range l.all { // first, because each member is compared with the others
+		m.busy = l.fade(m.busy, busyWindow) + m.Busy
+	}
 	for _, m := range l.all {
 		if m.starved += max(l.passed, 1); !l.standsOutAsStarved(m) {
 			m.starved = 0
@@ -105,13 +113,13 @@ func (l *look) standsOutAsStarved(m *member) bool {
 }
 
 func (l *look) measurePace(m *member) {
-	rest, enough := l.without(m, func(o *member) bool { return l.stays(o) || l.follows(o) }, lag)
+	rest, enough := l.without(m, l.takesLog, lag)
 	rest = max(rest, m.Link.Distance)
 	// Between busy hosts, chance decides how many turns of the scheduler a record takes.
 	if l.hosts(func(o *member) bool { return !o.Gone && o.Delay < sched.CalmBelow }) == 0 {
 		rest = max(rest, recordTurns*min(l.self.Delay, m.Delay))
 	}
-	if m.slow = enough && lag(m) > 2*rest+lagFloor; m.slow {
+	if m.slow = enough && standsOut(lag(m), rest) && !l.onlyQueues(m, rest); m.slow {
 		busy := min(max(m.Busy, m.Stall), l.passed)
 		held := time.Duration(float64(busy) * float64(lag(m)-rest) / float64(lag(m)))
 		m.cost, m.run = m.cost+held, m.run+held
@@ -127,6 +135,36 @@ func (l *look) measurePace(m *member) {
 	m.shutOut = since(m.shutOut, m.Link.ShutOut, l.Now)
 	m.behind = since(m.behind, !m.CaughtUp, l.Now)
 	m.apart = since(m.apart, !m.Connected && m != l.self, l.Now)
+}
+
+func (l *look) takesLog(m *member) bool { return l.stays(m) || l.follows(m) }
+
+// onlyQueues reports whether a member lags only because writers are as fast as the whole group.
+// Their queue then forms at the slowest member, however little slower that is, and without it would
+// form at the next. rest is the lag of the others.
+func (l *look) onlyQueues(m *member, rest time.Duration) bool {
+	if !l.stays(m) || standsOut(max(m.Lag-m.Queued, m.Stall), rest) {
+		return false
+	}
+	// All take the same records, so those that are idle for a third of the time are much faster.
+	busy, _ := l.without(m, l.takesLog, func(o *member) time.Duration { return o.busy })
+	if 3*busy < 2*m.busy {
+		return false
+	}
+	// A delay on its link looks like a queue too. Exchanges with its host show that delay, but they
+	// also wait behind the log on a link that is full. The other links are then nearly full too.
+	transit, _ := l.without(m, l.takesLog, func(o *member) time.Duration {
+		if o == l.self {
+			return 0
+		}
+		return lag(o) - o.Link.Commit - o.Link.Distance
+	})
+	return !m.linkIsSlow() || transit > max(lagFloor, rest/2)
+}
+
+// linkIsSlow reports whether exchanges with a member's host explain half of its lag.
+func (m *member) linkIsSlow() bool {
+	return m.Link.BadFor > 0 && m.Link.RoundTrip-m.Link.Distance >= (lag(m)-m.Link.Distance)/2
 }
 
 // noteBreak counts a link that has ended. A member that catches up also ends its link if it falls
@@ -186,16 +224,16 @@ func (l *look) diagnose(m *member) cluster.Ailment {
 
 // explain returns why a replica holds writers up. It names only a cause for which there is a sign.
 func (l *look) explain(m *member) cluster.Ailment {
-	switch half := (lag(m) - m.Link.Distance) / 2; {
+	switch {
 	case m.starved > 0, l.Now.Sub(m.delayed) < window && l.Now.Sub(l.self.delayed) >= window:
 		return cluster.Starved
 	case m.breaks > breakLimit:
 		return cluster.SlowLink
-	case m.Link.Commit >= half:
+	case m.Link.Commit >= (lag(m)-m.Link.Distance)/2:
 		return cluster.SlowDisk
 	case !m.Connected, m.Link.Silent && l.stalls(m):
 		return cluster.Unreachable
-	case m.Link.BadFor > 0 && m.Link.RoundTrip-m.Link.Distance >= half:
+	case m.linkIsSlow():
 		return cluster.SlowLink
 	}
 	return cluster.Unknown

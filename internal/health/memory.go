@@ -31,6 +31,7 @@ type Memory struct {
 type history struct {
 	cost    time.Duration // how long it has held writers up; it fades
 	run     time.Duration // the same, since it last kept pace
+	busy    time.Duration // how long records were under way to it; it fades
 	starved time.Duration // how long it has stood out as starved, without a pause
 	breaks  time.Duration // a second for each break of its link that counts against it; it fades
 	ends    time.Duration // the same for all breaks, which count against the primary

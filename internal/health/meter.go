@@ -14,6 +14,9 @@ type Pace struct {
 	Lag time.Duration
 	// Busy is for how long any record was under way.
 	Busy time.Duration
+	// Queued is how much of Lag a record waits while the member takes earlier ones: all of it but
+	// the longest time between two of its acknowledgements.
+	Queued time.Duration
 }
 
 // Meter measures the pace of one member. It follows one record at a time, so its cost does not grow
@@ -25,7 +28,9 @@ type Meter struct {
 	busy             time.Duration // since the last Read
 	sum              time.Duration // of the lags since then
 	arrived          int           // records in sum
-	lag              time.Duration // as last read
+	lag, pause       time.Duration // as last read
+	advanced         record        // the last acknowledgement; its time skips idle times
+	longest          time.Duration // between two acknowledgements, since the last Read
 }
 
 type record struct {
@@ -38,7 +43,7 @@ func (m *Meter) Sent(lsn cluster.LSN, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.newest = (record{lsn, now}); m.followed.lsn == 0 {
-		m.followed, m.counted = m.newest, now
+		m.followed, m.counted, m.advanced.at = m.newest, now, now
 	}
 }
 
@@ -46,7 +51,13 @@ func (m *Meter) Sent(lsn cluster.LSN, now time.Time) {
 func (m *Meter) Arrived(lsn cluster.LSN, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.followed.lsn == 0 || lsn < m.followed.lsn {
+	if m.followed.lsn == 0 {
+		return
+	}
+	if lsn > m.advanced.lsn {
+		m.longest, m.advanced = max(m.longest, now.Sub(m.advanced.at)), record{lsn, now}
+	}
+	if lsn < m.followed.lsn {
 		return
 	}
 	m.count(now)
@@ -69,11 +80,15 @@ func (m *Meter) Read(now time.Time) Pace {
 	if m.arrived > 0 {
 		m.lag = m.sum / time.Duration(m.arrived)
 	}
+	if m.arrived > 0 || m.longest > 0 {
+		m.pause = m.longest
+	}
 	if m.followed.lsn != 0 {
 		m.count(now)
 		m.lag = max(m.lag, now.Sub(m.followed.at))
+		m.pause = max(m.pause, now.Sub(m.advanced.at))
 	}
-	p := Pace{Lag: m.lag, Busy: m.busy}
-	m.busy, m.sum, m.arrived = 0, 0, 0
+	p := Pace{Lag: m.lag, Busy: m.busy, Queued: max(0, m.lag-m.pause)}
+	m.busy, m.sum, m.arrived, m.longest = 0, 0, 0, 0
 	return p
 }

@@ -44,8 +44,10 @@ to a third in %v. A load is excused only if all other members have had one.
 | Holding writers up now and then, within about %v | %v | %v | %v |
 | Standing out as starved | %v | %v | %v |
 
-A member holds writers up while it takes more than twice as long as the others, plus %v. A replica
-is also sick if its link breaks three times in quick succession.
+A member holds writers up while it takes more than twice as long as the others, plus %v. But when
+writers are as fast as the group, their whole queue forms at the slowest member. So the time in that
+queue counts only if the others are idle for a third of the time, or if the member's link alone is
+slow. A replica is also sick if its link breaks three times in quick succession.
 `
 
 func page(t *testing.T) string {

@@ -8,24 +8,24 @@ import (
 func TestMeter(t *testing.T) {
 	var m Meter
 	at := func(n time.Duration) time.Time { return start.Add(n * ms) }
-	reads := func(now, lag, busy time.Duration) {
+	reads := func(now, lag, busy, queued time.Duration) {
 		t.Helper()
-		if got := m.Read(at(now)); got != (Pace{lag * ms, busy * ms}) {
-			t.Fatalf("at %d: %+v, want %d and %d ms", now, got, lag, busy)
+		if got := m.Read(at(now)); got != (Pace{lag * ms, busy * ms, queued * ms}) {
+			t.Fatalf("at %d: %+v, want %d, %d and %d ms", now, got, lag, busy, queued)
 		}
 	}
 	m.Sent(1, at(0))
 	m.Sent(2, at(4))
 	m.Arrived(1, at(10))
 	m.Arrived(2, at(24))
-	reads(100, 15, 24)
-	reads(200, 15, 0) // the last lag stays
+	reads(100, 15, 24, 1)
+	reads(200, 15, 0, 1) // the last lag stays
 
 	m.Sent(3, at(200))
 	m.Sent(4, at(210))
 	m.Arrived(3, at(220)) // nothing is sent after this, and 4 never arrives
-	reads(300, 90, 100)
-	reads(400, 190, 100)
+	reads(300, 90, 100, 10)
+	reads(400, 190, 100, 10)
 }
 
 func TestPath(t *testing.T) {
