@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -248,47 +250,41 @@ func (w ward) fill(primary, narrow int, rate int64) (writes int) {
 	return writes
 }
 
+// Writers do not pay for the backlog, so the report must tell an operator what a recall would cost.
 func TestBacklogOfASidelinedReplica(t *testing.T) {
 	testsize.Slow(t)
-	inWard(t, nil, func(t *testing.T, w ward) {
-		primary, other, narrow := w.apart()
-		w.fill(primary, narrow, 50_000)
-		w.Kill(other)
-		for began := time.Now(); w.Node(primary).Set(t.Context(), sickKey, nil) != nil; {
-			if time.Sleep(100 * time.Millisecond); time.Since(began) > 15*time.Second {
-				t.Fatal("writes still wait for the backlog")
+	for rate, want := range map[int64]report.Verdict{
+		110_000: report.VerdictWatch, 50_000: report.VerdictAct, 15_000: report.VerdictAct,
+	} {
+		inWard(t, nil, func(t *testing.T, w ward) {
+			primary, other, narrow := w.apart()
+			if writes := w.fill(primary, narrow, rate); writes < 160 {
+				t.Errorf("a link of %d B/s has slowed writers down to %d writes", rate, writes)
 			}
-		}
-	})
-	inWard(t, nil, func(t *testing.T, w ward) {
-		primary, _, narrow := w.apart()
-		if writes := w.fill(primary, narrow, 15_000); writes < 160 {
-			t.Errorf("a hopeless replica has slowed writers down to %d writes", writes)
-		}
-		got := w.problems(primary)
-		if !strings.Contains(got, "writes would stop for about") || strings.Contains(got, "disk") {
-			t.Errorf("the report says: %s", got)
-		}
-	})
-}
-
-// The limit began while the replica could take a third of the writes. Now it takes a thirtieth.
-func TestLimitOnWritersEndsWhenTheyOutgrowTheReplica(t *testing.T) {
-	testsize.Slow(t)
-	inWard(t, nil, func(t *testing.T, w ward) {
-		primary, _, narrow := w.apart()
-		if w.fill(primary, narrow, 50_000); w.Node(primary).Status().WriteRate == 0 {
-			t.Fatal("writers are not slowed down")
-		}
-		for began, quick := time.Now(), 0; quick < 1000; time.Sleep(10 * time.Millisecond) {
-			if quick++; w.set(primary, 15_000) > 0 {
-				quick = 0
+			r, err := kvhttp.Survey(t.Context(), w.Node(primary))
+			if err != nil || len(r.Problems) != 1 {
+				t.Fatalf("the report has %+v: %v", r.Problems, err)
 			}
-			if time.Since(began) > 2*time.Minute {
-				t.Fatal("writers are still held to the replica's pace")
+			p, seconds := r.Problems[0], 0.0
+			_, estimate, _ := strings.Cut(p.Text, "writes would stop for about ")
+			if _, err := fmt.Sscan(estimate, &seconds); err != nil || p.Verdict != want ||
+				strings.Contains(p.Text, "disk") {
+				t.Fatalf("with %d B/s, want %v and an estimate: %+v", rate, want, p)
 			}
-		}
-	})
+			if seconds > time.Minute.Seconds() {
+				return
+			}
+			w.Kill(other)
+			began := time.Now()
+			for w.Node(primary).Set(t.Context(), sickKey, nil) != nil &&
+				time.Since(began) < 2*time.Minute {
+				time.Sleep(100 * time.Millisecond)
+			}
+			if took := time.Since(began).Seconds(); took < seconds/2 || took > 2*seconds {
+				t.Errorf("the recall has taken %.1f s, and the report said %v", took, seconds)
+			}
+		})
+	}
 }
 
 // The pause before a burst is no time that the replica has needed.

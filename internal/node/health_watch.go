@@ -198,7 +198,7 @@ func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy b
 		if session != nil {
 			m.Connected, m.CaughtUp, m.Pace = true, session.CaughtUp(), session.Pace.Read(s.Now)
 			m.Large = session.SendsLarge()
-			session.BoundBacklog(!m.Out.IsZero(), s.Now)
+			session.MeasureBacklog(!m.Out.IsZero(), s.Now)
 		}
 		m.Broke = slices.Contains(ended, m.Node)
 		busy = busy || m.Required && (m.Busy > 0 || !term.Reached(m.MemberID, w.n.ring.Last()))

@@ -54,7 +54,6 @@ type Session struct {
 	told   cluster.LSN   // commit point that was last sent; used only by the goroutine that sends
 	level  uint32        // the view's feature level as last seen; likewise
 	sent   atomic.Uint64 // LSN up to which log was sent
-	bytes  atomic.Int64  // of that log
 	acked  atomic.Uint64
 	knows  atomic.Uint64 // see wire.Ack.View
 	large  atomic.Uint64 // LSN of the last entry that was larger than FrameBytes
@@ -87,7 +86,7 @@ func (s *Session) run(parent context.Context, first *wire.Offer) {
 	g.Go(func() error { return s.read(gctx) })
 	g.Go(func() error { return s.serve(gctx) })
 	err := errors.Join(g.Wait(), context.Cause(ctx))
-	cancel(nil) // first: see BoundBacklog
+	cancel(nil)
 	s.Term.Unthrottle(s)
 	s.snd.env.Gone(s.Term, s.Member)
 	s.snd.log.Debug("the link of a replica ended", "replica", s.Member.Node,
@@ -243,7 +242,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 	defer tell.Stop()
 	others := yield.Turn{Starved: snd.cfg.Starved}
 	var chase chase
-	began := time.Now()
+	began, bytes := time.Now(), int64(0)
 	s.slowWriters()
 	for {
 		// Yield first, so that writers that are about to append share this frame. A frame for all
@@ -253,7 +252,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		body, last, err := snd.ring.Read(from, FrameBytes, reader)
 		if errors.Is(err, replog.ErrBehind) {
 			snd.log.Info("a replica fell behind the log", "replica", s.Member.Node, "lsn", from)
-			s.fellBehind(s.bytes.Load(), time.Since(began))
+			s.fellBehind(bytes, time.Since(began))
 			if err := s.send(ctx, wire.StampOnly(wire.KindBehind, s.stamp), nil); err != nil {
 				return err
 			}
@@ -286,7 +285,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 				s.throttle(rate)
 			}
 			from = last
-			s.bytes.Add(int64(len(body)))
+			bytes += int64(len(body))
 			s.sent.Store(uint64(from))
 			s.pin(from)
 			// In a starved process each wake-up may hold the session up for the next record.

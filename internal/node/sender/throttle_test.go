@@ -58,24 +58,24 @@ func TestSlowedWritersGoOnWhenTheSyncEnds(t *testing.T) {
 	})
 }
 
-// The limit for a backlog is set anew each second. It must not undo the limit for another's sync.
+// The limit for one replica's sync must not undo the limit for another's.
 func TestLowestLimitOnWritersApplies(t *testing.T) {
-	g, syncs, sidelined := newTerm(), &Session{}, &Session{}
+	g, slow, quick := newTerm(), &Session{}, &Session{}
 	is := func(want int64) {
 		t.Helper()
 		if l := g.WriteLimit.Load(); l == nil || l.Rate() != want {
 			t.Fatalf("the limit is %+v, want %d", l, want)
 		}
 	}
-	g.LimitWriters(syncs, 100)
-	g.LimitWriters(sidelined, 200)
+	g.LimitWriters(slow, 100)
+	g.LimitWriters(quick, 200)
 	is(100)
-	g.Unthrottle(sidelined)
+	g.Unthrottle(quick)
 	is(100)
-	g.LimitWriters(sidelined, 200)
-	g.Unthrottle(syncs)
+	g.LimitWriters(quick, 200)
+	g.Unthrottle(slow)
 	is(200)
-	if g.Unthrottle(sidelined); g.WriteLimit.Load() != nil {
+	if g.Unthrottle(quick); g.WriteLimit.Load() != nil {
 		t.Error("writers are slowed down for nobody")
 	}
 }

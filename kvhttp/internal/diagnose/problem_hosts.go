@@ -54,8 +54,9 @@ func (c *reportBuilder) sickHosts() []cluster.NodeID {
 	}))
 }
 
-// longRecall is the backlog of a sidelined replica that is worth a word.
-const longRecall = 3 * time.Second
+// The backlog of a sidelined replica is worth a word from longRecall on. From graveRecall on an
+// operator must act: writes would fail after the default Patience, and nothing bounds the backlog.
+const longRecall, graveRecall = 3 * time.Second, 10 * time.Second
 
 // checkSick makes one problem of each sick host, by the worst ailment of its nodes.
 func (c *reportBuilder) checkSick() {
@@ -94,6 +95,10 @@ func (c *reportBuilder) checkSick() {
 			if worst.Probation > 0 {
 				then = fmt.Sprintf("It returns by itself once it has kept pace for %.0f s:",
 					worst.Probation.Seconds())
+			}
+			if recall >= graveRecall {
+				p.Verdict = report.VerdictAct
+				then = "Until it is repaired, write less, and stop no other host. " + then
 			}
 		default:
 			p.Text += " It is not sidelined, so writes may wait for it."
