@@ -52,6 +52,7 @@ type sickHost struct {
 	core  rig.Core
 	story string        // its faults, for messages
 	lease time.Duration // if its faults stretch its leases
+	flush time.Duration // if its disk is slow
 	harms bool
 	cured bool
 }
@@ -92,6 +93,7 @@ func (p *sickHost) slowDisk() (string, bool) {
 	d := p.spread(max(20*time.Millisecond, p.w.plan.promptly()), 2*time.Second)
 	p.w.fleet.HarmDisk(p.i, false)
 	p.w.fleet.SlowDisk(p.i, d)
+	p.flush = d
 	return fmt.Sprintf(" (%v)", d), true
 }
 

@@ -45,10 +45,13 @@ func (w *trial) outlast() {
 	from = from.Add(s.sick[0].lease * time.Duration(min(len(w.plan.live.ailments), 2)))
 	w.trace.add("for good: %v; the core must serve in %v", s, time.Until(from))
 	s.probes = w.startProbes(core, from)
-	if err := s.observe(); err != nil {
+	err := s.observe()
+	if s.probes.stop(); err == nil {
+		err = s.loseEachOther()
+	}
+	if err != nil {
 		w.fail("%v [%v; now %s]", err, s, w.roles(core))
 	}
-	s.probes.stop()
 	for _, p := range s.sick {
 		p.cured = true
 	}
