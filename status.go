@@ -92,7 +92,7 @@ type Status struct {
 	// InstallPause is how long readers had to wait at the last switch to a synced store.
 	InstallPause time.Duration
 	// WriteRate is the rate, in bytes per second, to which writers are slowed down so that a sync
-	// can end, or for the backlog of a sidelined replica. 0 means that they are not slowed down.
+	// can end. 0 means that they are not slowed down.
 	WriteRate int64
 	// SchedulingDelay is how long goroutines of this process have lately waited for a processor. It
 	// is 0 below 10 ms, and at most 2 s. Starved warns that it is 100 ms or more. The node still
