@@ -212,8 +212,7 @@ func (p *capture) Next() (b storage.Block, err error) {
 	}
 	if end && p.passed != p.want {
 		// Badger leaves out keys that it cannot read.
-		return storage.Block{}, fmt.Errorf("%w: shard %d has %d entries, %d were found; reset "+
-			"the node and let it sync anew",
+		return storage.Block{}, fmt.Errorf("%w: shard %d has %d entries, %d were found",
 			storage.ErrDamaged, p.shard, p.want, p.passed)
 	}
 	if b.Entries == 0 {

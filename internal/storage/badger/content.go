@@ -67,6 +67,7 @@ type content struct {
 	removing     bool // a remover is running
 	doubted      bool // Open checks everything, however long that takes
 	uncounted    bool // Open has not counted the keys
+	recounted    bool // Open has found other counts than the ring has; see recount.go
 
 	mu        sync.RWMutex
 	stats     stats.Store

@@ -75,16 +75,16 @@ func compactOnce(e *Engine) {
 	}
 }
 
-// Only a read needs the checksum of the entry.
+// The entry needs no checksum of its own.
 func TestMemberFindsAFlippedBitInATable(t *testing.T) {
 	for _, by := range []string{"read", "capture", "scrub", "compaction"} {
 		t.Run(by, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				e := withBadTable(t, true, by == "read")
+				e := withBadTable(t, true, false)
 				switch by {
 				case "read":
 					_, err := valueOfKey(e, "k")
-					wantDamage(t, err, `"k"`)
+					wantDamage(t, err, ".sst")
 				case "capture":
 					wantDamage(t, captureOfKey(t, e, "k"), ".sst")
 				case "scrub":

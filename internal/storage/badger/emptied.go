@@ -45,8 +45,11 @@ func (c *content) leftOver(txn *badger.Txn, it *badger.Item) bool {
 	return upTo != 0 && it.Version() <= upTo
 }
 
-// find is txn.Get without leftovers.
+// find is txn.Get without leftovers, from verified blocks.
 func (c *content) find(txn *badger.Txn, key []byte) (*badger.Item, error) {
+	if err := c.verifyLookup(key, txn.ReadTs()); err != nil {
+		return nil, err
+	}
 	it, err := txn.Get(key)
 	if err == nil && c.leftOver(txn, it) {
 		return nil, badger.ErrKeyNotFound

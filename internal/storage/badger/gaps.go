@@ -210,3 +210,11 @@ func (p *passing) end() {
 		p.g.Scans.Add(-1)
 	}
 }
+
+// dropGaps forgets all gaps, because a scan may have missed keys.
+func (c *content) dropGaps() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.gaps = nil
+	c.watches.Store(false)
+}

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/hessonite/kv/cluster"
@@ -57,18 +58,37 @@ func (c *content) storedKeys(r storage.Range, reverse bool, f func(key []byte) b
 	}
 	defer c.guard(faults(), &err)
 	defer c.pins.End(c.pins.Begin())
+	start := k.from
+	if reverse {
+		start = k.to
+	}
+	if err := c.verifySeek(start, reverse); err != nil {
+		return err
+	}
 	p := c.pass(indexSlot, nil)
 	defer p.end()
 	txn := c.read(p.seq)
 	defer txn.Discard()
 	w := indexmerge.NewWalk(txn, k.from, k.to, reverse)
 	defer w.Close()
-	p.liveKeys(&w, reverse, f)
-	return nil
+	return p.liveKeys(&w, k, reverse, f)
 }
 
-// liveKeys calls f with the live keys of a walk. It uses and notes gaps.
-func (p *passing) liveKeys(w *indexmerge.Walk, reverse bool, f func(key []byte) bool) {
+// liveKeys calls f with the live keys of a walk. It uses and notes gaps. It verifies each
+// stretch of keys that it has read, before it jumps to the next one.
+func (p *passing) liveKeys(
+	w *indexmerge.Walk, k keyRange, reverse bool, f func(key []byte) bool,
+) error {
+	start, end, jump := k.from, k.to, p.gaps.End
+	if reverse {
+		start, end, jump = k.to, k.from, p.gaps.Start
+	}
+	verify := func(upTo []byte) error {
+		if reverse {
+			return p.c.verifyScanned(upTo, start)
+		}
+		return p.c.verifyScanned(start, upTo)
+	}
 	var first, last []byte // of the present series of dead keys
 	note := func() {
 		if p.dead >= gapKeys && reverse {
@@ -78,10 +98,13 @@ func (p *passing) liveKeys(w *indexmerge.Walk, reverse bool, f func(key []byte) 
 		}
 	}
 	for w.Next() {
+		if w.Disordered {
+			return cmp.Or(verify(end), errMended)
+		}
 		if w.Live {
 			note()
 			if p.dead = 0; !f(w.Key[1:]) {
-				return
+				return verify(w.Key)
 			}
 			continue
 		}
@@ -94,13 +117,14 @@ func (p *passing) liveKeys(w *indexmerge.Walk, reverse bool, f func(key []byte) 
 			note()
 			p.dead = gapKeys
 		}
-		jump := p.gaps.End
-		if reverse {
-			jump = p.gaps.Start
-		}
 		if to := jump(w.Key); to != nil {
+			if err := verify(w.Key); err != nil {
+				return err
+			}
+			start = to
 			w.Seek(to)
 		}
 	}
 	note()
+	return verify(end)
 }

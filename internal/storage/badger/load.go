@@ -152,12 +152,12 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, e
 // over all keys, and verifies the others.
 func (c *content) count() (err error) {
 	var f *stats.Store
-	if !c.doubted {
+	if !c.doubted && !c.mayRecount() {
 		f = c.savedCounts()
 	}
 	if c.uncounted = f != nil; f == nil {
 		if f, err = c.recount(c.readSeq.Load()); err == nil {
-			err = c.takeStored(f)
+			err = c.takeCounted(f)
 		}
 	}
 	if err == nil {
@@ -260,11 +260,14 @@ func (c *content) eachWith(
 	defer c.guard(faults(), &err)
 	txn := c.read(seq)
 	defer txn.Discard()
-	it := txn.NewIterator(c.within(txn, s, prefix))
-	defer it.Close()
 	if from == nil {
 		from = layout.ShardFirst(s)
 	}
+	if err := c.verifySeek(from, false); err != nil {
+		return err
+	}
+	it := txn.NewIterator(c.within(txn, s, prefix))
+	defer it.Close()
 	for it.Seek(from); it.Valid(); it.Next() {
 		key := it.Item().Key()
 		if !layout.InShard(key, s) {
@@ -275,8 +278,12 @@ func (c *content) eachWith(
 			return fmt.Errorf("read shard %d: %w", s, err)
 		}
 		if !f(key, st) {
-			break
+			return c.verifyScanned(from, key)
 		}
 	}
-	return nil
+	end := shardKeys(s).To
+	if len(prefix) >= layout.SlotSize {
+		end = layout.PrefixEnd(prefix)
+	}
+	return c.verifyScanned(from, end)
 }

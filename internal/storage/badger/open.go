@@ -217,6 +217,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 		c.head.Store(uint64(c.base.LSN))
 		c.storedLSN.Store(uint64(c.base.LSN))
 		c.clearSuspicion()
+		c.endRecount()
 		_ = c.ledger.Save(c.fs) // the next safe position tries again
 		err = d.Tidy(name)      // the safe position needs no staging file
 	}
@@ -240,6 +241,9 @@ func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error)
 		c = newContent(s, &e.o.Hooks)
 		c.doubted = doubted
 		err = e.loadAsItIs(c)
+	}
+	if err == nil {
+		err = c.storeCounts()
 	}
 	switch {
 	case err != nil:

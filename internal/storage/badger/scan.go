@@ -2,6 +2,7 @@ package badger
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
 	"github.com/dgraph-io/badger/v4"
@@ -134,64 +135,89 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 	return run(p, txn, c.within(txn, slot.Shard(), layout.Key(nil, slot, prefix)), k, f)
 }
 
+// ascend verifies each stretch of keys that it has read, before it jumps to the next one.
 func (p *passing) ascend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, f visitor) error {
+	from := p.next(k.from)
+	if err := p.c.verifySeek(from, false); err != nil {
+		return err
+	}
 	it := cursor.NewForward(txn, o)
 	defer it.Close()
-	for it.Seek(p.next(k.from)); it.Before(k.to); {
-		switch x := it.Item(); {
-		case layout.IsHidden(x.Key()):
-			it.Seek(layout.PrefixEnd(layout.HiddenPrefix(p.slot)))
-		case isTombstone(x):
-			p.skip()
-			it.Next()
-		default:
-			p.alive(x.Key())
-			if goOn, err := f(x); !goOn || err != nil {
-				return err
-			}
-			p.begin(x.Key())
-			if to := p.jump(); to != nil {
-				it.Seek(to)
-			} else {
-				it.Next()
-			}
-		}
-	}
-	p.alive(k.to)
-	return nil
-}
-
-func (p *passing) descend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, f visitor) error {
-	it := cursor.NewBackward(txn, o, layout.SlotSize+record.MaxKey)
-	defer it.Close()
-	if from := p.jumpBack(k.to); from != nil {
-		k.to = from
-	}
-	for it.SeekBelow(k.to); it.From(k.from); {
+	for it.Seek(from); it.Before(k.to); {
+		var to []byte
 		x := it.Item()
 		switch {
 		case layout.IsHidden(x.Key()):
-			it.SeekBelow(layout.HiddenPrefix(p.slot))
-			continue
+			to = layout.PrefixEnd(layout.HiddenPrefix(p.slot))
 		case isTombstone(x):
 			p.skip()
+		default:
+			p.alive(x.Key())
+			if goOn, err := f(x); err != nil { // the key itself may be damaged
+				return cmp.Or(p.c.verifyScanned(from, k.to), err)
+			} else if !goOn {
+				return p.c.verifyScanned(from, x.Key())
+			}
+			p.begin(x.Key())
+			to = p.jump()
+		}
+		if to == nil {
+			it.Next()
+			continue
+		}
+		if err := p.c.verifyScanned(from, x.Key()); err != nil {
+			return err
+		}
+		from = to
+		it.Seek(to)
+	}
+	p.alive(k.to)
+	return p.c.verifyScanned(from, k.to)
+}
+
+// descend is ascend backwards.
+func (p *passing) descend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, f visitor) error {
+	if from := p.jumpBack(k.to); from != nil {
+		k.to = from
+	}
+	if err := p.c.verifySeek(k.to, true); err != nil {
+		return err
+	}
+	it := cursor.NewBackward(txn, o, layout.SlotSize+record.MaxKey)
+	defer it.Close()
+	for it.SeekBelow(k.to); it.From(k.from); {
+		var below []byte
+		x := it.Item()
+		switch {
+		case layout.IsHidden(x.Key()):
+			below = layout.HiddenPrefix(p.slot)
+		case isTombstone(x):
+			p.skip()
+			below = p.jumpBack(x.Key())
 		default:
 			if p.long() {
 				p.note(string(x.Key())+"\x00", string(p.from))
 			}
-			if goOn, err := f(x); !goOn || err != nil {
-				return err
+			if goOn, err := f(x); err != nil {
+				return cmp.Or(p.c.verifyScanned(k.from, k.to), err)
+			} else if !goOn {
+				return p.c.verifyScanned(x.Key(), k.to)
 			}
 			p.beginBelow(x.Key())
+			below = p.jumpBack(x.Key())
 		}
-		if from := p.jumpBack(x.Key()); from != nil {
-			it.SeekBelow(from)
-		} else {
+		if below == nil {
 			it.Next()
+			continue
 		}
+		if err := p.c.verifyScanned(x.Key(), k.to); err != nil {
+			return err
+		}
+		k.to = below
+		it.SeekBelow(below)
 	}
 	if it.Err() == nil && p.long() {
 		p.note(string(k.from), string(p.from))
 	}
-	return it.Err()
+	return cmp.Or(it.Err(), p.c.verifyScanned(k.from, k.to))
 }

@@ -30,8 +30,10 @@ const (
 	scrubAfter = 10 * time.Second
 	scrubStep  = 1 << 20
 	scrubPause = 50 * time.Millisecond
-	// Between two passes the scrub rests scrubRest times as long as the last one took, within bounds.
-	scrubRest                  = 100
+	// Between two passes the scrub rests scrubRest times as long as the last one took. It rests less
+	// if that lets a pass begin once in scrubEvery, but at least busyScrubRest times as long.
+	scrubRest, busyScrubRest   = 100, 4
+	scrubEvery                 = 50 * time.Minute
 	minScrubRest, maxScrubRest = 5 * time.Minute, 24 * time.Hour
 	// scrubFile holds one byte: the shard at which the next pass begins to read entries. A long pass
 	// writes it once in scrubNoteEvery, so that all shards get their turn despite frequent restarts.
@@ -59,7 +61,7 @@ func (e *Engine) scrubber() {
 		began := time.Now()
 		err := (&scrubPass{e: e, c: c, verified: c != last}).run()
 		last, ended = c, time.Now()
-		rest = min(max(scrubRest*ended.Sub(began), minScrubRest), maxScrubRest)
+		rest = restAfterScrub(ended.Sub(began))
 		if err != nil && !errors.Is(err, errQuit) && e.queue.Err() == nil {
 			rest = minScrubRest
 			e.log.Warn("cannot check the store for damage", "dir", e.o.Dir, "error", err)
@@ -69,6 +71,11 @@ func (e *Engine) scrubber() {
 			e.log.Error("the store is damaged, and has no other copy", "dir", e.o.Dir, "error", found)
 		}
 	}
+}
+
+func restAfterScrub(took time.Duration) time.Duration {
+	rest := min(scrubRest*took, max(scrubEvery-took, busyScrubRest*took))
+	return min(max(rest, minScrubRest), maxScrubRest)
 }
 
 // scrubPass is one pass. It ends early if its content is no longer the base.
@@ -113,7 +120,10 @@ func (p *scrubPass) step(f func() error) (err error) {
 	}
 	defer p.c.release()
 	defer p.c.guard(faults(), &err)
-	if err = f(); errors.Is(err, storage.ErrDamaged) {
+	if err = f(); errors.Is(err, errMended) {
+		err = f()
+	}
+	if errors.Is(err, storage.ErrDamaged) {
 		p.c.monitor.Fail(err)
 	}
 	return err

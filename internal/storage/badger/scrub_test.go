@@ -50,6 +50,16 @@ func TestScrubFindsWhatOpenHasNotRead(t *testing.T) {
 	})
 }
 
+// A pass reads the data twice. Up to a few gigabytes, damage is found within an hour.
+func TestScrubOfAFewGigabytesRepeatsWithinAnHour(t *testing.T) {
+	for _, size := range []time.Duration{1 << 20, 100 << 20, 1 << 30, 5 << 30} {
+		took := 2 * size / scrubStep * scrubPause
+		if rest := restAfterScrub(took); 2*took+rest > time.Hour || rest < busyScrubRest*took {
+			t.Errorf("%d bytes: got a rest of %v after a pass of %v", size, rest, took)
+		}
+	}
+}
+
 // After a restart, the scrub begins with the shard at which it had stopped.
 func TestScrubGoesOnAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -61,6 +61,7 @@ type store struct {
 	safeFile *progress.SafeFile // likewise
 	always   bool               // each run is flushed
 	dataKey  *pb.DataKey        // Badger's own; nil: it is not encrypted
+	reads    *guard.Reads       // nil in memory
 	ledger   *vlog.Ledger       // nil in memory; only used while securing
 	alone    *atomic.Bool       // the engine's
 	sums     *checksums         // likewise
@@ -181,8 +182,10 @@ func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*sto
 		if s.dataKey, err = guard.ReadDataKey(dir, key); err != nil {
 			return nil, errors.Join(err, s.close())
 		}
+		s.reads, w.Changed = guard.NewReads(dir, s.dataKey), s.followTables
 	}
 	w.Opened(s.db)
+	s.followTables()
 	s.refs.Store(1)
 	if !s.inMemory {
 		if s.progress, err = progress.Open(dir, e.point); err == nil {
@@ -264,6 +267,9 @@ func (s *store) close() error {
 	s.monitor.Close()
 	s.monitor.AwaitFlatten()
 	s.monitor.AwaitSpace(s.roomForMemtables)
+	if s.reads != nil {
+		defer s.reads.Close()
+	}
 	if err := errors.Join(guard.CloseDatabase(s.db), s.progress.Close(), s.safeFile.Close()); err != nil {
 		return fmt.Errorf("close the database in %s: %w", s.dir, err)
 	}

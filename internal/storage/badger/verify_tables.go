@@ -19,7 +19,8 @@ import (
 
 // The checksum of an entry cannot show that a bad block has hidden the entry, and older entries have
 // none. So the blocks themselves are verified before anything lasting follows from what they show:
-// before a capture passes them on, before a value log is removed, and when a compaction ends.
+// by each read (verify_reads.go), before a capture passes them on, before a value log is removed,
+// and when a compaction ends.
 
 // verifyTables checks the blocks that may have some of the keys. quit may be nil.
 func (s *store) verifyTables(keys guard.Keys, quit <-chan struct{}) error {
@@ -56,7 +57,7 @@ func (s *store) verifyTable(id uint64, keys guard.Keys) error {
 	err := tables.Verify(id, keys)
 	switch {
 	case err == nil, errors.Is(err, fs.ErrNotExist) && s.isGone():
-	case !slices.ContainsFunc(s.db.Tables(), func(t badger.TableInfo) bool { return t.ID == id }):
+	case !s.hasTable(id):
 		return nil // a compaction has removed it meanwhile
 	case errors.Is(err, fs.ErrNotExist) && s.alone.Load():
 		s.findings.setFile(err)
@@ -64,6 +65,10 @@ func (s *store) verifyTable(id uint64, keys guard.Keys) error {
 		s.monitor.Fail(err)
 	}
 	return err
+}
+
+func (s *store) hasTable(id uint64) bool {
+	return slices.ContainsFunc(s.db.Tables(), func(t badger.TableInfo) bool { return t.ID == id })
 }
 
 // verifyMerged checks a table that a compaction has just merged into others. It is too late to mend

@@ -68,6 +68,11 @@ func readIndex(table []byte) summed {
 	return summed{len(rest), index, sum}
 }
 
+func readBlock(table []byte, at, end int, dk *pb.DataKey) summed {
+	data, sum := cutChecksum(decrypt(table[at:end:len(table)], dk))
+	return summed{at, data, sum}
+}
+
 // decrypt returns nil for bytes that cannot be decrypted.
 func decrypt(data []byte, dk *pb.DataKey) []byte {
 	if dk == nil {
@@ -110,10 +115,7 @@ func verifyBlocks(table []byte, dk *pb.DataKey, keys Keys) (highest uint64, err 
 	for i := max(0, firstFrom(keys.From)-1); i < count; i++ {
 		index.Offsets(&block, i)
 		at, end := int(block.Offset()), int(block.Offset()+block.Len())
-		read := func(table []byte) summed {
-			data, sum := cutChecksum(decrypt(table[at:end:len(table)], dk))
-			return summed{at, data, sum}
-		}
+		read := func(table []byte) summed { return readBlock(table, at, end, dk) }
 		if !read(table).sound() {
 			return 0, &badPart{fmt.Sprintf("the block at byte %d fails its checksum", at), end, read}
 		}

@@ -44,11 +44,16 @@
 //   - manifest.go, applyManifestChange: it allocates as many levels as an entry names.
 //   - levels.go, revertToManifest: it removes the tables that a damaged MANIFEST does not name.
 //   - table/table.go, initIndex: it reads the footer of a table without a check of its lengths.
-//   - level_handler.go, levelHandler.get: it takes a block that it cannot read for absent keys.
 //   - db.go, Open: it refuses a file that names an unknown key, but leaves goroutines behind.
 //   - key_registry.go: it makes a new key in place of a lost one, and allocates any length.
 //   - value.go, valueLog.Read: after damage to the header of an encrypted log it returns noise.
 //   - discard.go, InitDiscardStats: it takes the length and the numbers of DISCARD as they are.
+//
+// [Reads] verifies what a single read depends on:
+//
+//   - level_handler.go, levelHandler.get, and table/iterator.go: a block that fails its checksum
+//     counts as absent keys, and nobody is told. So Badger's own verification is switched off.
+//   - table/table.go, fetchIndex: it verifies an index and its Bloom filter only when it opens them.
 //
 // [MakeDataKey] and [WithKey] keep Badger from making data keys:
 //

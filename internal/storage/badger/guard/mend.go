@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"os"
+	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4/pb"
 )
@@ -12,6 +13,10 @@ import (
 // would come back. But if just one bit has flipped, the block's CRC-32C says which. That of a block
 // of 4 KiB tells one flipped bit from two, and takes random damage for one bit once in 130,000
 // cases. The checksums of the entries remain for those.
+
+// RecountFile is an empty file that a correction leaves beside the table. A write may have missed
+// its key while the bit was flipped, so the counts of the database may be wrong.
+const RecountFile = "RECOUNT"
 
 const (
 	// maxFlips is how many parts of one table are mended.
@@ -30,7 +35,8 @@ func mend(path string, dk *pb.DataKey) bool {
 	for {
 		_, err := verifyBlocks(table, dk, Keys{})
 		if err == nil {
-			return writeBytes(path, table, changed) == nil
+			return os.WriteFile(filepath.Join(filepath.Dir(path), RecountFile), nil, 0o600) == nil &&
+				writeBytes(path, table, changed) == nil
 		}
 		part, ok := errors.AsType[*badPart](err)
 		if !ok || len(changed) == maxFlips {

@@ -28,6 +28,7 @@ type Monitor struct {
 	Files   *Descriptors
 	Space   func() error       // returns an error if a compaction has no space
 	Merged  func(table uint64) // gets each input of a compaction before its file goes; may be nil
+	Changed func()             // is called when a compaction has replaced tables; may be nil
 	report  func(error)        // reports a fault: nothing may be committed or answered any more
 	stuck   func(error)        // reports what keeps the database from being closed
 	closing chan struct{}
@@ -207,6 +208,9 @@ func (w *Monitor) done(compactor int) {
 	}
 	if c == nil || db == nil {
 		return
+	}
+	if w.Changed != nil {
+		w.Changed()
 	}
 	c.held.release(list, w.Merged)
 	if lost := c.lost(); lost > 0 {

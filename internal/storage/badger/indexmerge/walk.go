@@ -16,6 +16,8 @@ type Walk struct {
 	Key      []byte // valid until the next call of Next
 	Live     bool
 	Versions int
+	// Disordered says that Key does not follow the key before it, which only damage explains.
+	Disordered bool
 }
 
 // NewWalk begins a walk over the keys from from on, and below to. The caller closes it.
@@ -48,6 +50,7 @@ func (w *Walk) Next() bool {
 		!w.reverse && bytes.Compare(x.Key(), w.to) >= 0 {
 		return false
 	}
+	w.Disordered = w.Key != nil && bytes.Compare(x.Key(), w.Key) < 0 != w.reverse
 	w.Key, w.Live, w.Versions = append(w.Key[:0], x.Key()...), !x.IsDeletedOrExpired(), 1
 	for w.it.Next(); w.it.Valid() && bytes.Equal(w.it.Item().Key(), w.Key); w.it.Next() {
 		if w.Versions++; w.reverse { // backwards, the newest version comes last
@@ -58,7 +61,10 @@ func (w *Walk) Next() bool {
 }
 
 // Seek leaves out the keys before key. Next has to follow.
-func (w *Walk) Seek(key []byte) { w.it.Seek(key) }
+func (w *Walk) Seek(key []byte) {
+	w.Key = nil
+	w.it.Seek(key)
+}
 
 // Close ends the walk.
 func (w *Walk) Close() { w.it.Close() }

@@ -3,10 +3,7 @@ package mapped
 import (
 	"errors"
 	"fmt"
-	"os"
 	"runtime/debug"
-
-	"github.com/dgraph-io/ristretto/v2/z"
 
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -17,28 +14,16 @@ var ErrFault = errors.New("cannot be read")
 // Read calls f with the content of a file, which is valid until f returns. If the disk does not
 // deliver a page, or the file shrinks meanwhile, the error matches ErrFault.
 func Read(path string, f func(data []byte) error) (err error) {
-	file, err := os.Open(path)
+	data, err := Open(path)
 	if err != nil {
 		return err
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return err
-	}
-	if info.Size() == 0 {
-		return f(nil)
-	}
-	data, err := z.Mmap(file, false, info.Size())
-	if err != nil {
-		return fmt.Errorf("map %s: %w", path, err)
 	}
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("%w: %s %w: %v", storage.ErrDisk, path, ErrFault, cause)
 		}
-		err = errors.Join(err, z.Munmap(data))
+		err = errors.Join(err, data.Close())
 	}()
 	return f(data)
 }

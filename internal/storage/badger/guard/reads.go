@@ -1,0 +1,130 @@
+package guard
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/pb"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+)
+
+// Reads verifies the parts of the tables on which one read of Badger depends. It has its own map of
+// each table, for which the kernel does not read ahead. So a check before a lookup also fetches the
+// few pages that Badger is about to need. Badger's own maps keep their read-ahead, which scans and
+// compactions need.
+//
+// The checks return the tables that are suspect. A table may also be suspect because a compaction
+// has just removed it, so [Tables.Verify] has the last word.
+type Reads struct {
+	dir string
+	key *pb.DataKey
+	// runs holds each table of level 0 by itself, and each other level in the order of its keys.
+	runs atomic.Pointer[[][]*readTable]
+
+	mu     sync.Mutex // of Refresh and Close; it is taken before that of a table
+	tables map[uint64]*readTable
+}
+
+// NewReads returns the checks for the tables in dir, which know no table before Refresh. key is nil
+// unless the database is encrypted.
+func NewReads(dir string, key *pb.DataKey) *Reads {
+	r := &Reads{dir: dir, key: key}
+	r.runs.Store(new([][]*readTable))
+	return r
+}
+
+// Refresh takes over the present tables of the database. Later ones are not checked until the next
+// call.
+func (r *Reads) Refresh(db *badger.DB) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replace(db.Tables())
+}
+
+// Close unmaps all tables.
+func (r *Reads) Close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.replace(nil)
+}
+
+func (r *Reads) replace(list []badger.TableInfo) {
+	if len(list) == len(r.tables) &&
+		!slices.ContainsFunc(list, func(t badger.TableInfo) bool { return r.tables[t.ID] == nil }) {
+		return
+	}
+	slices.SortFunc(list, func(a, b badger.TableInfo) int {
+		return cmp.Or(cmp.Compare(a.Level, b.Level), y.CompareKeys(a.Left, b.Left))
+	})
+	var runs [][]*readTable
+	tables := make(map[uint64]*readTable, len(list))
+	for i, info := range list {
+		t := r.tables[info.ID]
+		if t == nil {
+			t = &readTable{id: info.ID, path: table.NewFilename(info.ID, r.dir), key: r.key,
+				first: y.ParseKey(info.Left), last: y.ParseKey(info.Right)}
+		}
+		if tables[t.id] = t; i == 0 || info.Level == 0 || info.Level != list[i-1].Level {
+			runs = append(runs, nil)
+		}
+		runs[len(runs)-1] = append(runs[len(runs)-1], t)
+	}
+	r.runs.Store(&runs)
+	for id, t := range r.tables {
+		if tables[id] == nil {
+			t.close()
+		}
+	}
+	r.tables = tables
+}
+
+// CheckKey checks what a lookup of a key at a version reads.
+func (r *Reads) CheckKey(key []byte, version uint64) (suspects []uint64) {
+	hash := y.Hash(key)
+	return r.check(key, key, func(x *tableIndex) bool { return x.checkKey(key, hash, version) })
+}
+
+// CheckRange checks what an iterator reads between two keys, both of which are in the range.
+func (r *Reads) CheckRange(first, last []byte) (suspects []uint64) {
+	from, to := y.KeyWithTs(first, newest), y.KeyWithTs(last, 0)
+	return r.check(first, last, func(x *tableIndex) bool { return x.checkRange(from, to) })
+}
+
+// CheckSeek checks what an iterator reads first if it begins at a key.
+func (r *Reads) CheckSeek(key []byte, reverse bool) (suspects []uint64) {
+	at := y.KeyWithTs(key, newest)
+	for _, run := range *r.runs.Load() {
+		i := firstReaching(run, key)
+		if reverse && (i == len(run) || bytes.Compare(run[i].first, key) > 0) {
+			i--
+		}
+		if i >= 0 && i < len(run) &&
+			!run[i].check(func(x *tableIndex) bool { return x.checkRange(at, at) }) {
+			suspects = append(suspects, run[i].id)
+		}
+	}
+	return suspects
+}
+
+// firstReaching returns the first table of a run that does not end before a key.
+func firstReaching(run []*readTable, key []byte) int {
+	return sort.Search(len(run), func(i int) bool { return bytes.Compare(run[i].last, key) >= 0 })
+}
+
+func (r *Reads) check(first, last []byte, sound func(*tableIndex) bool) (suspects []uint64) {
+	for _, run := range *r.runs.Load() {
+		i := firstReaching(run, first)
+		for ; i < len(run) && bytes.Compare(run[i].first, last) <= 0; i++ {
+			if !run[i].check(sound) {
+				suspects = append(suspects, run[i].id)
+			}
+		}
+	}
+	return suspects
+}

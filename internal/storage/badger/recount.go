@@ -1,0 +1,63 @@
+package badger
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/stats"
+)
+
+// If Open counts other keys than the ring says, keys may be lost, so it refuses the store. But a
+// write that has missed its key in a damaged table has counted it twice, and then every entry is
+// intact once the table is corrected. So a store that is alone accepts what it counts if it has
+// guard.RecountFile. A correction leaves that file, and an operator may create it.
+
+func (c *content) recountPath() string { return filepath.Join(c.dir, guard.RecountFile) }
+
+func (c *content) mayRecount() bool {
+	_, err := os.Lstat(c.recountPath())
+	return err == nil && c.alone.Load()
+}
+
+// takeCounted is takeStored for the result of a pass over all keys.
+func (c *content) takeCounted(f *stats.Store) error {
+	err := c.takeStored(f)
+	switch {
+	case err == nil || !c.alone.Load():
+		return err
+	case !c.mayRecount():
+		return fmt.Errorf("%w; or create the empty file %s to go on with the entries that are there",
+			err, c.recountPath())
+	}
+	for i := range f.Shards {
+		stored := &c.stats.Shards[i].Stored
+		stored.Entries, stored.Tombstones = f.Shards[i].Entries, f.Shards[i].Tombstones
+	}
+	c.recounted = true
+	c.findings.setFile(fmt.Errorf("the keys were counted anew: %w", err))
+	return c.takeStored(f)
+}
+
+// storeCounts replaces the counts in the ring, if takeCounted has corrected them.
+func (c *content) storeCounts() error {
+	if !c.recounted {
+		return nil
+	}
+	b := c.begin()
+	defer b.discard()
+	for s := range cluster.NumShards {
+		b.d.Shard(cluster.Shard(s))
+	}
+	return b.commitBase(c.base.LSN)
+}
+
+// endRecount removes guard.RecountFile, once right counts are safe. If that fails, the next Open
+// counts again.
+func (c *content) endRecount() {
+	if c.mayRecount() {
+		_ = c.fs.Remove(c.recountPath())
+	}
+}
