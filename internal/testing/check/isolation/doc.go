@@ -23,6 +23,18 @@
 // reads. So the model says nothing about progress. A snapshot is only its cut, without the saved
 // entries. Nothing expires, and no read misses a write that is on its way to the disk.
 //
+// # Local runs
+//
+// A second model (local_*.go) has the runs that read the copy on their own host. It takes for
+// granted what the first one shows, so a read at a primary is one step that checks all earlier
+// ones. In return the group of x and z has a log, a commit point, receipts, and a replica. That
+// replica may lag, be ahead of the commit point, follow a primary that was replaced, and miss a
+// split. A commit may be sent twice. A run that fails before its adoption may have seen any
+// committed state, also one from before its call.
+//
+// Ranges are left out, because a replica registers them as a primary does. So are the rules that
+// only save runs or time: which replicas are used, and what follows a lost run.
+//
 // # Planted defects
 //
 // Each call of planted turns one rule of the protocol off. The tests plant each such defect, and

@@ -9,6 +9,7 @@ const (
 	failovers  faults = 1 << iota // or hand-overs, or splits that are withdrawn
 	forgetting                    // of one run, which was silent or broken
 	splits
+	resending // of a commit that carries an adoption; only in the model of local runs
 )
 
 func (m *model) faultSteps() {

@@ -3,6 +3,7 @@ package isolation
 import (
 	"testing"
 
+	"github.com/hessonite/kv/internal/testing/check/explore"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -71,6 +72,11 @@ func TestFaultsTogether(t *testing.T) {
 }
 
 func holds(t *testing.T, w world, all [][]call) {
+	t.Helper()
+	holdsIn(t, search, w, all)
+}
+
+func holdsIn(t *testing.T, search func(world, []call, string) explore.Result, w world, all [][]call) {
 	t.Helper()
 	states := 0
 	for _, calls := range all {

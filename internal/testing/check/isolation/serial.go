@@ -4,37 +4,53 @@ const notSerial = "no serial order explains this history"
 
 // broken judges a history once all its calls have ended.
 func (m *model) broken(s *state) string {
-	succeeded := true
+	o := outcome{calls: m.calls, final: s.values}
 	for i := range m.calls {
 		if s.runs[i].phase != done {
 			return ""
 		}
-		succeeded = succeeded && s.runs[i].succeeded
+		o.histories[i] = s.runs[i].history
 	}
-	m.allSucceed = m.allSucceed || succeeded
-	if !m.serial(s, 0, m.start) {
+	m.allSucceed = m.allSucceed || o.allSucceeded()
+	if !o.serial(0, m.start) {
 		return notSerial
 	}
 	return ""
 }
 
+// outcome is what some calls have seen and left behind.
+type outcome struct {
+	calls     []call
+	histories [maxCalls]history
+	final     values
+}
+
+func (o *outcome) allSucceeded() bool {
+	for i := range o.calls {
+		if !o.histories[i].succeeded {
+			return false
+		}
+	}
+	return true
+}
+
 // serial reports whether the calls that are not yet placed can follow one by one, from the values
 // v. Each must see what it saw, and follow those that had ended before it began. The last must
-// leave the values of s.
-func (m *model) serial(s *state, placed uint8, v values) bool {
-	if placed == 1<<len(m.calls)-1 {
-		return v == s.values
+// leave the final values.
+func (o *outcome) serial(placed uint8, v values) bool {
+	if placed == 1<<len(o.calls)-1 {
+		return v == o.final
 	}
-	for i := range m.calls {
-		r, seen, next := &s.runs[i], values{}, v
-		seen.copyFrom(&v, r.saw)
-		if placed&(1<<i) != 0 || r.after&^placed != 0 || seen != r.got {
+	for i := range o.calls {
+		h, seen, next := &o.histories[i], values{}, v
+		seen.copyFrom(&v, h.saw)
+		if placed&(1<<i) != 0 || h.after&^placed != 0 || seen != h.got {
 			continue
 		}
-		if r.succeeded {
-			m.calls[i].write(&next, allKeys, i)
+		if h.succeeded {
+			o.calls[i].write(&next, allKeys, i)
 		}
-		if m.serial(s, placed|1<<i, next) {
+		if o.serial(placed|1<<i, next) {
 			return true
 		}
 	}

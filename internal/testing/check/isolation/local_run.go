@@ -1,0 +1,210 @@
+package isolation
+
+import "github.com/hessonite/kv/internal/testing/check/explore"
+
+type localPhase uint8
+
+const (
+	running     localPhase = iota
+	registering            // a read that has fetched first; only with a defect
+	adopting               // the adoption waits for the commit point
+	sending                // the commit is on its way
+	answering              // its answer waits for the commit point
+	prepared               // a write across groups waits for its intent to be committed
+	decided                // it has yet to resolve that
+	ended
+)
+
+// localRun is a call of the local model.
+type localRun struct {
+	history
+	phase localPhase
+	at    uint8 // an index into call.reads
+
+	registered keys // at the copy
+	brokenHere bool
+	outdated   bool // the copy's link or view has changed
+	left       bool // it reads at the primaries
+	checked    bool // a primary has confirmed what it has read
+
+	adopted keys // what its tokens stand for
+	broken  bool
+
+	awaits  uint8 // the entry that it waits for
+	dropped bool  // a failover has dropped that
+	refused bool  // what the answer will be
+	resent  bool
+	stray   bool // an earlier try of the commit is still on its way
+}
+
+// pending returns the keys that the run has read at the copy, and that no primary has adopted.
+func (r *localRun) pending() keys { return r.saw &^ r.adopted }
+
+// step yields a step of the present call.
+func (m *localModel) step(what string, change func(t *localState, r *localRun)) {
+	m.to = *m.from
+	r := &m.to.runs[m.index]
+	if !r.begun {
+		r.begun = true
+		for i := range m.calls {
+			if m.to.runs[i].phase == ended {
+				r.after |= 1 << i
+			}
+		}
+	}
+	change(&m.to, r)
+	m.yield(&m.to, explore.Step{Who: m.call.name, What: what})
+}
+
+// end ends a run. One that fails before its adoption may have seen a state from before its call.
+func (r *localRun) end(succeeded bool) {
+	if r.succeeded = succeeded; !succeeded && !r.checked {
+		r.after = 0
+	}
+	r.got.set(^r.saw, absent)
+	*r = localRun{history: r.history, phase: ended, stray: r.stray}
+}
+
+func (m *localModel) fail(what string) {
+	m.step(what, func(_ *localState, r *localRun) { r.end(false) })
+}
+
+func (m *localModel) callSteps() {
+	s, r := m.from, m.run
+	if r.stray {
+		m.commit(true)
+	}
+	switch {
+	case r.phase == ended || r.awaits > s.commit:
+	case r.phase == running && len(m.call.reads) == 0:
+		m.write()
+	case r.phase == running:
+		m.runSteps()
+	case r.phase == registering:
+		m.step("registers its read", m.deliver)
+	case r.phase == sending:
+		m.commit(false)
+		m.resend("resends its commit, whose first try is delayed", true)
+	case r.phase == decided:
+		m.step("resolves", func(t *localState, r *localRun) {
+			k := m.call.writes() & (x | z)
+			t.intents &^= k
+			m.store(t, k)
+			r.phase, r.awaits = answering, t.end
+		})
+	case r.dropped:
+		m.afterDrop()
+	case r.phase == adopting:
+		m.step("is adopted", func(_ *localState, r *localRun) {
+			r.phase, r.awaits, r.checked = running, 0, true
+		})
+	case r.phase == prepared:
+		m.decide()
+	default:
+		m.step("gets its answer", func(_ *localState, r *localRun) { r.end(!r.refused) })
+		m.resend("resends its commit, whose answer is lost", false)
+	}
+}
+
+// runSteps are those of a transaction that reads. It may be adopted at any moment, and then read on
+// at the copy or at the primaries.
+func (m *localModel) runSteps() {
+	s, r := m.from, m.run
+	if r.pending() != 0 {
+		m.adopt()
+	}
+	switch {
+	case int(r.at) < len(m.call.reads):
+		k := m.call.reads[r.at].keys
+		if !r.left {
+			m.readCopy(k)
+		}
+		if r.pending() == 0 || m.planted("a run reads at a primary without an adoption") {
+			m.readPrimary(k)
+		}
+	case m.call.writes() != 0:
+		if r.pending() == 0 || m.call.writes()&^s.logged() == 0 {
+			m.step("sends its commit", func(_ *localState, r *localRun) { r.phase = sending })
+		}
+	case r.pending() == 0 || m.planted("a run that writes nothing is not adopted"):
+		m.step("returns", func(_ *localState, r *localRun) { r.end(true) })
+	}
+}
+
+func (m *localModel) readCopy(k keys) {
+	r, c := m.run, &m.from.copy
+	for n := range numKeys {
+		if k.has(n) && c.changedAt[n] > c.known && !m.planted("a read passes the commit point") {
+			return
+		}
+	}
+	switch {
+	case k&y != 0 || k&z != 0 && c.split || c.doubts || r.outdated:
+	case c.intents&k != 0 && !m.planted("a local read passes an intent"):
+	case r.brokenHere:
+		m.fail("is broken at its copy")
+	case m.planted("a local read is fetched before it is registered"):
+		m.step("fetches from the copy", func(t *localState, r *localRun) {
+			r.got.copyFrom(&t.copy.values, k)
+			r.phase = registering
+		})
+	default:
+		m.step("reads the copy", func(t *localState, r *localRun) {
+			r.got.copyFrom(&t.copy.values, k)
+			m.deliver(t, r)
+		})
+	}
+}
+
+func (m *localModel) deliver(_ *localState, r *localRun) {
+	k := m.call.reads[r.at].keys
+	r.phase, r.at, r.checked = running, r.at+1, false
+	r.registered, r.saw = r.registered|k, r.saw|k
+}
+
+// readPrimary is a read as the first model has it: it waits for intents and for the commit point,
+// and checks all earlier reads.
+func (m *localModel) readPrimary(k keys) {
+	switch s := m.from; {
+	case m.run.broken:
+		m.fail("reads at a primary, and is broken")
+	case (s.intents|s.uncommitted())&k == 0:
+		m.step("reads at a primary", func(t *localState, r *localRun) {
+			r.got.copyFrom(&t.values, k)
+			r.at, r.left, r.checked = r.at+1, true, r.pending() == 0
+			r.adopted, r.saw = r.adopted|k, r.saw|k
+			r.registered, r.brokenHere, r.outdated = 0, false, false
+		})
+	}
+}
+
+// compare reads again what a run has read at the copy. It reports whether the primary has to wait
+// first, and whether all is equal.
+func (m *localModel) compare(k keys) (waits, equal bool) {
+	s, r := m.from, m.run
+	if m.planted("an adoption skips slots that have left") {
+		k &= s.logged()
+	}
+	var now, then values
+	now.copyFrom(&s.values, k)
+	then.copyFrom(&r.got, k)
+	return s.intents&k != 0 && !m.planted("an adoption passes an intent"),
+		k&^s.logged() == 0 && (now == then || m.planted("an adoption compares nothing")) &&
+			(!r.broken || m.planted("an adoption does not check the earlier ones"))
+}
+
+func (m *localModel) adopt() {
+	switch waits, equal := m.compare(m.run.pending()); {
+	case waits:
+	case !equal:
+		m.fail("fails its adoption")
+	default:
+		m.step("passes the comparison", func(t *localState, r *localRun) {
+			r.phase, r.adopted = adopting, r.saw
+			r.broken = false
+			if !m.planted("an adoption does not wait for the commit point") {
+				r.awaits = t.end
+			}
+		})
+	}
+}
