@@ -25,7 +25,7 @@ func (t *Table) PendingIn(r storage.Range) *Pending {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var entries []*entry
-	for e := range t.overlapping(scope{span: &r}) {
+	for e := range t.overlapping(scope{span: &span{Range: r}}) {
 		if e.of.mode == intent && e.use != request.Guards {
 			entries = append(entries, e)
 		}

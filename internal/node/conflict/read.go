@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -41,7 +42,19 @@ func (t *Table) ReadKeys(run *Run, keys []storage.Key) *Read {
 func (t *Table) ReadRange(run *Run, r storage.Range, reverse bool) *Read {
 	// The table keeps the bounds for longer than the request lives.
 	r = storage.Range{From: bytes.Clone(r.From), To: bytes.Clone(r.To)}
-	return t.newRead(run, scope{span: &r}, reverse)
+	return t.newRead(run, scope{span: &span{Range: r}}, reverse)
+}
+
+// In says in which slots the read of a range looks. If that is only one, the read has nothing to do
+// with the keys of others. The jobs of a queue share a prefix, for example, and a search for one of
+// them must not conflict with all.
+func (rd *Read) In(slots cluster.SlotSet) *Read {
+	if slots.Len() == 1 {
+		for slot := range slots.All() {
+			rd.scope.span.inOne, rd.scope.span.slot = true, slot
+		}
+	}
+	return rd
 }
 
 func (t *Table) newRead(run *Run, s scope, reverse bool) *Read {
@@ -216,8 +229,8 @@ func (rd *Read) Close(cursor []byte) (bool, error) {
 	}
 	span := rd.scope.span
 	if cursor != nil {
-		trimmed := span.Through(bytes.Clone(cursor), rd.reverse)
-		span = &trimmed
+		span = new(*span)
+		span.Range = span.Through(bytes.Clone(cursor), rd.reverse)
 	}
 	if rd.hit != nil && (span == nil || span.Has(rd.hit)) {
 		return false, nil
@@ -247,11 +260,12 @@ func (rd *Read) own() (entries []*entry) {
 
 // join merges a range into another one of its run that it touches, so that a scan has one range.
 func (t *Table) join(e *entry) {
-	reaches := func(a, b *storage.Range) bool {
+	reaches := func(a, b *span) bool {
 		return a.To == nil || bytes.Compare(a.To, b.From) >= 0
 	}
 	for _, o := range t.ranges {
 		if o == e || o.of != e.of || o.read != nil || o.use != e.use ||
+			o.span.inOne != e.span.inOne || o.span.inOne && o.span.slot != e.span.slot ||
 			!reaches(o.span, e.span) || !reaches(e.span, o.span) {
 			continue
 		}

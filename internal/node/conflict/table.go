@@ -96,7 +96,7 @@ type entry struct {
 	of    *holder
 	key   string
 	shard cluster.Shard
-	span  *storage.Range // nil for a key
+	span  *span // nil for a key
 	use   request.Use
 	since time.Time
 	// read is set until the read that has made the entry has its answer. Until then a write does
@@ -104,10 +104,28 @@ type entry struct {
 	read *Read
 }
 
+// span is the keys of a range, in one slot or in all.
+type span struct {
+	storage.Range
+	inOne bool
+	slot  cluster.Slot // if inOne
+}
+
+// has reports whether the span has a key.
+func (s *span) has(key []byte) bool {
+	return s.Has(key) && (!s.inOne || cluster.KeySlot(key) == s.slot)
+}
+
+// meets reports whether two spans may have a key in common.
+func (s *span) meets(other *span) bool {
+	both := s.Between(other.From, other.To)
+	return !both.IsEmpty() && (!s.inOne || !other.inOne || s.slot == other.slot)
+}
+
 // scope is what a request is about: some keys, or a range.
 type scope struct {
 	keys []storage.Key
-	span *storage.Range
+	span *span
 	use  request.Use   // of the range, and of all keys if uses is nil
 	uses []request.Use // of each key
 }
@@ -156,8 +174,7 @@ func ring(bell chan struct{}) {
 func (t *Table) enter(h *holder, s scope, rd *Read) {
 	now := time.Now()
 	if s.span != nil {
-		span := *s.span
-		e := &entry{of: h, span: &span, use: s.use, since: now, read: rd}
+		e := &entry{of: h, span: new(*s.span), use: s.use, since: now, read: rd}
 		h.entries, t.ranges = append(h.entries, e), append(t.ranges, e)
 		t.spans.Add(1)
 	}
@@ -218,7 +235,7 @@ func (t *Table) at(key []byte, yield func(*entry) bool) bool {
 		}
 	}
 	for _, e := range t.ranges {
-		if e.span.Has(key) && !yield(e) {
+		if e.span.has(key) && !yield(e) {
 			return false
 		}
 	}
@@ -238,13 +255,13 @@ func (t *Table) overlapping(s scope) iter.Seq2[*entry, request.Use] {
 			return
 		}
 		for _, e := range t.ranges {
-			both := e.span.Between(s.span.From, s.span.To)
-			if !both.IsEmpty() && !yield(e, s.use) {
+			if e.span.meets(s.span) && !yield(e, s.use) {
 				return
 			}
 		}
 		for key, list := range t.keys {
-			if key < string(s.span.From) || s.span.To != nil && key >= string(s.span.To) {
+			if key < string(s.span.From) || s.span.To != nil && key >= string(s.span.To) ||
+				s.span.inOne && cluster.KeySlot([]byte(key)) != s.span.slot {
 				continue
 			}
 			for _, e := range list {

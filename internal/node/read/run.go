@@ -145,7 +145,7 @@ func (srv *Server) pageInTable(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, shared int,
 ) (page scan.KeyPage, err error) {
 	now := srv.cfg.Earliest()
-	rd := srv.table.ReadRange(run, q.Range, q.Reverse).Share(shared)
+	rd := srv.table.ReadRange(run, q.Range, q.Reverse).In(q.Slots).Share(shared)
 	err = srv.readInTable(ctx, s, rd, shardsOf(q.Slots), func() (_ []byte, again bool, err error) {
 		if page, err = srv.storedPage(ctx, q); err == nil {
 			now = min(now, srv.cfg.Earliest())
