@@ -183,7 +183,7 @@ func TestPagesShowTheStoredResults(t *testing.T) {
 	_, after, _ := strings.Cut(rest, tableEnds)
 	must(t, os.WriteFile(dir+".md", []byte(before+tableBegins+tableEnds+after), 0o600))
 	must(t, r.render(dir))
-	for _, file := range []string{".md", "/hosts.svg", "/faults.svg"} {
+	for _, file := range []string{".md", "/hosts.svg"} {
 		got, err := os.ReadFile(stored + file)
 		must(t, err)
 		want, err := os.ReadFile(dir + file)

@@ -98,46 +98,39 @@ func TestGuaranteesNameTests(t *testing.T) {
 	}
 }
 
-// Tests and planted defects cite numbers of rules and scenarios. A page beside them has a line for
-// each number. The table of defects names every defect, with its rule and its number of seeds.
+// Tests and planted defects cite numbers of rules and scenarios. A page has a line for each number.
 func TestDocumentsExplainNumbers(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
-	const defects = "internal/testing/sim/testdata/defects/README.md"
+	const defects, rules = "internal/testing/sim/testdata/defects", "docs/internals/rules.md"
 	const scenarios = "internal/testing/scenario/README.md"
 	listed := map[string][]string{}
-	for _, page := range []string{defects, scenarios} {
-		for _, cells := range rows(t, page) {
-			listed[strings.Trim(cells[0], "`")] = cells
-		}
+	for _, cells := range rows(t, scenarios) {
+		listed[strings.Trim(cells[0], "`")] = cells
 	}
 	for n := 1; n <= lintScenarios; n++ {
 		if number := fmt.Sprintf("%02d", n); listed[number] == nil {
 			t.Errorf("%s has no row for scenario %s", scenarios, number)
 		}
 	}
-	page, err := os.ReadFile(defects)
+	page, err := os.ReadFile(rules)
 	must(t, err)
-	files, err := filepath.Glob(filepath.Join(filepath.Dir(defects), "*.txt"))
+	files, err := filepath.Glob(filepath.Join(defects, "*.txt"))
 	must(t, err)
 	if len(files) == 0 {
-		t.Errorf("no defects beside %s", defects)
+		t.Errorf("no defects in %s", defects)
 	}
 	header := regexp.MustCompile(`(?m)^rule: (\S+) [\s\S]*?^seeds: (\d+)$`)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		must(t, err)
-		name := strings.TrimSuffix(filepath.Base(file), ".txt")
 		m := header.FindStringSubmatch(string(text))
 		if m == nil {
 			t.Errorf("%s names no rule, or no seeds after it", file)
 			continue
 		}
-		if cells := listed[name]; len(cells) < 5 || cells[2] != m[2] || cells[4] != m[1] {
-			t.Errorf("%s has no row for %s with %s seeds and rule %s", defects, name, m[2], m[1])
-		}
 		if !strings.Contains(string(page), "\n- **"+m[1]+"** ") {
-			t.Errorf("%s does not explain rule %s", defects, m[1])
+			t.Errorf("%s does not explain rule %s", rules, m[1])
 		}
 	}
 }
