@@ -22,8 +22,7 @@ const maxHelping = 8
 type order struct {
 	jobs   []*waiter
 	turns  []*waiter        // of lanes
-	visits []rawqueue.Visit // one for each of those, or one out of turn
-	alone  bool             // see isolation
+	visits []rawqueue.Visit // one for each of those
 }
 
 // size returns how many jobs the order may bring.
@@ -40,7 +39,6 @@ type claimResult struct {
 	session *session
 	taken   []rawqueue.Job
 	left    []*waiter // the jobs and turns of the order that may still wait
-	suspect string    // the place of a job that must run alone
 	long    int       // how many of the visited lanes have further jobs to start
 }
 
@@ -50,9 +48,6 @@ func (c *consumer) dispatch() time.Duration {
 	free := min(c.workers-len(c.held), maxBatch)
 	if c.claiming || free == 0 || c.mirror.paused {
 		return never
-	}
-	if next, isolates := c.isolate(); isolates {
-		return next
 	}
 	o, next := c.choose(free)
 	if o.size() == 0 {
@@ -141,21 +136,23 @@ func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) claimResult 
 		}
 		c.claims.Add(int64(len(places)))
 		transact(last, func(tx *kv.Tx) (rawqueue.Taken, error) {
-			return c.store.Take(tx, claim, places, o.alone)
+			return c.store.Take(tx, claim, places)
 		})
 	}
 	visits.Wait()
 	r := claimResult{order: o, session: s, left: slices.Clone(o.jobs[taken[last].Handled:])}
 	for i, t := range taken {
-		r.taken, r.suspect = append(r.taken, t.Jobs...), cmp.Or(r.suspect, t.Suspect)
+		r.taken = append(r.taken, t.Jobs...)
 		if i < len(o.turns) && errs[i] != nil {
 			r.left = append(r.left, o.turns[i])
 		} else if t.More {
 			r.long++
 		}
 	}
-	if err := cmp.Or(errs...); err != nil && len(r.taken) == 0 {
-		c.restAfter(s.jobs, "claim jobs", err)
+	// New jobs would add to an overload, so they wait longer than endings and renewals do.
+	if err := cmp.Or(errs...); err != nil && len(r.taken) == 0 &&
+		c.restAfter(s.jobs, "claim jobs", err) && errors.Is(err, kv.ErrOverloaded) {
+		sleep(s.jobs, overloadPause())
 	}
 	return r
 }
@@ -165,7 +162,6 @@ func (c *consumer) start(r claimResult) {
 	c.claiming = false
 	giveBack(r.left)
 	r.session.release(r.size() - len(r.taken))
-	c.noteSuspects(r)
 	if 2*r.long > len(r.visits) {
 		c.helping = min(2*c.helping, maxHelping)
 	} else {

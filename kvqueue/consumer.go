@@ -53,11 +53,10 @@ type consumer struct {
 	plainTurn time.Time // when jobs without a lane were last claimed
 	// helping is how many free workers a visit should get. A visit costs far more than a job, so
 	// this grows while the lanes are long. Slow jobs free their workers one by one anyway.
-	helping   int
-	rescuing  bool
-	patrolAt  time.Duration // an age
-	healer    healer
-	isolation isolation
+	helping  int
+	rescuing bool
+	patrolAt time.Duration // an age
+	healer   healer
 }
 
 // held is a job that has a worker.
@@ -129,8 +128,6 @@ func (c *consumer) serve(ctx context.Context) error {
 			return err
 		} else if err := c.fill(ctx, &m.turns, rawqueue.Turns); err != nil {
 			return err
-		} else if err := c.checkSuspect(ctx); err != nil {
-			return err
 		}
 		if c.session == nil || c.session.isLost() {
 			c.beginSession(ctx)
@@ -198,7 +195,7 @@ func (c *consumer) beginSession(ctx context.Context) {
 	}
 	// After ctx has ended, the lease is still needed until the last job has returned.
 	leasing, end := context.WithCancel(context.WithoutCancel(ctx))
-	s := newSession(c.tries)
+	s := newSession(c.tries, rawqueue.Capacity{Workers: c.workers, PerLane: c.options.PerLane})
 	c.session, c.endLease = s, end
 	c.tasks.Go(func() {
 		c.keepLease(leasing, s)
@@ -248,7 +245,12 @@ func (c *consumer) restAfter(ctx context.Context, what string, err error) bool {
 		return false
 	}
 	c.options.Logger.Info("the store has failed; trying again", "to", what, "error", err)
-	timer := time.NewTimer(min(retryPause, c.options.Lease/10) + rand.N(retryPause/4))
+	return sleep(ctx, min(retryPause, c.options.Lease/10)+rand.N(retryPause/4))
+}
+
+// sleep reports false if ctx has ended first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -72,7 +72,7 @@ func TestAChangeToCronBesideAnOldConsumerSkipsNoPeriod(t *testing.T) {
 		time.Sleep(time.Second)
 		run, old := list(t, n, q, Filter{})[0], rawqueue.Claim{Consumer: "old"}
 		transact(t, n, func(tx *kv.Tx) error {
-			_, err := q.store.Take(tx, old, []string{run.Cursor}, false)
+			_, err := q.store.Take(tx, old, []string{run.Cursor})
 			return err
 		})
 		must(t, q.Repeat(ctx, n, "p", Schedule{Cron: "1 0 * * *"}, 0))

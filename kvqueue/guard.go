@@ -20,7 +20,8 @@ type failure struct {
 	permanent bool
 	snoozes   bool
 	snooze    snooze
-	full      bool // the store has refused a write of the handler
+	// The store has refused a write of the handler.
+	full, overloaded bool
 }
 
 // examine calls the methods of an error. They panic if it is a nil pointer, for example.
@@ -32,7 +33,7 @@ func examine(err error) (f failure) {
 	}()
 	_, f.permanent = errors.AsType[permanent](err)
 	f.snooze, f.snoozes = errors.AsType[snooze](err)
-	f.full = errors.Is(err, kv.ErrFull)
+	f.full, f.overloaded = errors.Is(err, kv.ErrFull), errors.Is(err, kv.ErrOverloaded)
 	f.text = err.Error()
 	return f
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -137,24 +136,6 @@ func TestTheCostOfLanesFollowsTheJobs(t *testing.T) {
 	}
 }
 
-func TestASuspectInALaneRunsAlone(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		q, d := New[int]("q", Options{}), newDiary()
-		put(t, n, q, 3)
-		put(t, n, q, 2, Lane("a"), Delay(time.Second))
-		put(t, n, q, 1, Lane("b"), Delay(2*time.Second))
-		place := list(t, n, q, Filter{Lane: "a"})[0].Cursor
-		must(t, n.Set(t.Context(), q.store.Key(place), []byte(`1 {"lost":2} 2`)))
-		work(n, q, 8, func(_ context.Context, j *Job[int]) error {
-			d.note(j.Value)
-			time.Sleep(time.Duration(j.Value) * time.Second)
-			return nil
-		})
-		time.Sleep(7 * time.Second)
-		d.has(t, "0s 3", "3s 2", "5s 1")
-	})
-}
-
 func TestLanesDoNotWaitForAClockThatWasAhead(t *testing.T) {
 	testsize.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
@@ -213,51 +194,6 @@ func TestAStoreThatIsFullOfLanesDrains(t *testing.T) {
 		})
 		defer func() { t.Log(done.Load(), "of", jobs-1, "jobs have run") }()
 		within(t, 3*time.Minute, "all jobs", func() bool { return done.Load() == jobs-1 })
-	})
-}
-
-func TestVisitsOutOfTurnKeepPerLane(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		q, first := New[int]("q", Options{}), true
-		put(t, n, q, 1, Lane("a"))
-		lane, _ := laneOf("a")
-		visit := func(tx *kv.Tx, consumer string) error {
-			_, err := q.store.Visit(tx, rawqueue.Claim{Consumer: consumer}, rawqueue.Visit{
-				Rules: rawqueue.Rules{Now: n.Now(), PerLane: 1}, Lane: lane, Count: 1, Alone: true})
-			return err
-		}
-		transact(t, n, func(tx *kv.Tx) error {
-			err := visit(tx, "slow")
-			if first { // meanwhile another consumer finds another job at the front
-				first = false
-				put(t, n, q, 2, Lane("a"), At(time.Time{}))
-				transact(t, n, func(tx *kv.Tx) error { return visit(tx, "quick") })
-			}
-			return err
-		})
-		if got := list(t, n, q, Filter{State: Running}); len(got) > 1 {
-			t.Errorf("got the running jobs %+v, want at most one", got)
-		}
-	})
-}
-
-func TestACancelledSuspectDoesNotIdleItsConsumer(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		q, d := New[string]("q", Options{}), newDiary()
-		put(t, n, q, "long")
-		id := add(t, n, q, "suspect", Lane("a"), Delay(time.Second)).ID
-		put(t, n, q, "next", Delay(2*time.Second))
-		place := list(t, n, q, Filter{Lane: "a"})[0].Cursor
-		must(t, n.Set(t.Context(), q.store.Key(place), []byte(`1 {"lost":2} "suspect"`)))
-		work(n, q, 8, func(ctx context.Context, j *Job[string]) error {
-			d.note(j.Value)
-			<-ctx.Done()
-			return nil
-		})
-		time.Sleep(3100 * time.Millisecond)
-		must(t, steer(t, n, q.Cancel, id))
-		time.Sleep(time.Second)
-		d.has(t, "0s long", "3s next")
 	})
 }
 

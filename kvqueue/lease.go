@@ -2,7 +2,6 @@ package kvqueue
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"sync"
 	"time"
@@ -29,8 +28,8 @@ type session struct {
 	short   bool      // the key has the short lease, and will keep it while holding > 0
 }
 
-func newSession(ctx context.Context) *session {
-	s := &session{id: rand.Text()[:16], wake: make(chan struct{}, 1), used: time.Now()}
+func newSession(ctx context.Context, c rawqueue.Capacity) *session {
+	s := &session{id: c.NewConsumerID(), wake: make(chan struct{}, 1), used: time.Now()}
 	s.jobs, s.lose = context.WithCancelCause(ctx)
 	return s
 }

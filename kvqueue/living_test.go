@@ -108,7 +108,7 @@ func TestAJobKeepsItsID(t *testing.T) {
 	forEachKind(t, func(t *testing.T, n *kv.Node, kind func(string) PutOption) {
 		q, d := New[int]("q", Options{Tries: 1}), newDiary()
 		first := add(t, n, q, 1, kind("key"), Delay(time.Hour))
-		if again := add(t, n, q, 2, kind("key")); first.Duplicate ||
+		if again := add(t, n, q, 2, kind("key"), Delay(time.Hour)); first.Duplicate ||
 			again != (Added{first.ID, true}) {
 			t.Errorf("got %+v after %+v", again, first)
 		}

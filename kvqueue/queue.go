@@ -110,14 +110,31 @@ func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 // Unique makes Put do nothing if a job with the same key waits or runs, or has ended within
 // Options.Remember. It is the way to repeat a transaction after kv.ErrUnconfirmed. A job may put
 // itself again with its own key, after Done and in the same transaction.
-func Unique(key string) PutOption { return func(c *putConfig) { c.unique = &key } }
-
-// Coalesce makes Put do nothing if a job with the same key waits, so that one keeps its value. If a
-// job with the key is running, Put adds one more, which starts after that try. It suits work such
-// as "bring this account up to date". It cannot be combined with Unique.
 //
-// Consumers of v0.4 do not see such jobs.
-func Coalesce(key string) PutOption { return func(c *putConfig) { c.coalesce = &key } }
+// The key belongs to the whole queue. For one that each tenant has, see UniqueInLane.
+func Unique(key string) PutOption { return func(c *putConfig) { c.unique, c.InLane = &key, false } }
+
+// Coalesce makes Put add no job if one with the same key waits. That one keeps its value. It is due
+// no later than the new job would have been, unless it is in the pause after a failed try. If a job
+// with the key is running, Put adds one more, which starts after that try. It suits work such as
+// "bring this account up to date". It cannot be combined with Unique.
+//
+// The key belongs to the whole queue. For one that each tenant has, see CoalesceInLane. Consumers
+// of v0.4 do not see such jobs.
+func Coalesce(key string) PutOption {
+	return func(c *putConfig) { c.coalesce, c.InLane = &key, false }
+}
+
+// UniqueInLane is Unique with a key that belongs to the job's Lane. Other lanes may have the same
+// key, and it is stored with the lane's partition. Without Lane, Put fails with kv.ErrInvalid.
+func UniqueInLane(key string) PutOption {
+	return func(c *putConfig) { c.unique, c.InLane = &key, true }
+}
+
+// CoalesceInLane is Coalesce with a key that belongs to the job's Lane, as for UniqueInLane.
+func CoalesceInLane(key string) PutOption {
+	return func(c *putConfig) { c.coalesce, c.InLane = &key, true }
+}
 
 // Put adds a job, which exists once tx has committed. Without Unique and Coalesce it reads nothing,
 // so it never conflicts with another producer, and never waits for a consumer. If it fails, it has
@@ -150,6 +167,8 @@ func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
 		err = c.fault
 	case c.unique != nil && c.coalesce != nil:
 		err = fmt.Errorf("%w: a job has either Unique or Coalesce", kv.ErrInvalid)
+	case c.InLane && c.Lane == "":
+		err = fmt.Errorf("%w: UniqueInLane and CoalesceInLane need the option Lane", kv.ErrInvalid)
 	case c.unique != nil:
 		c.Unique, err = *c.unique, checkKey("Unique", *c.unique)
 	case c.coalesce != nil:

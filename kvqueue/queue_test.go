@@ -130,7 +130,8 @@ func TestFailuresAndDeadJobs(t *testing.T) {
 			must(t, err)
 			found = append(found, j)
 		}
-		if len(found) != 3 || string(found[0].Data) != "7" || found[1].Error != "410" ||
+		if len(found) != 3 || string(found[0].Data) != "7" || found[0].Tries != 4 ||
+			found[1].Error != "410" ||
 			found[2].Tries != 4 || found[2].Error != context.DeadlineExceeded.Error() {
 			t.Fatalf("%+v", found)
 		}
@@ -143,7 +144,7 @@ func TestFailuresAndDeadJobs(t *testing.T) {
 		time.Sleep(time.Second)
 		d.has(t, "0s hopeless 1 false", "0s bad 1 false", "2s bad 2 false", "4s bad 3 false",
 			"7s bad 4 true", "70s bad 1 false")
-		if s := stats(t, n, q); s != (Stats{Dead: 1, Consumers: 1, Failures: 6}) {
+		if s := stats(t, n, q); s != (Stats{Dead: 1, Consumers: 1, Failures: 9}) {
 			t.Errorf("%+v", s)
 		}
 	})

@@ -218,30 +218,6 @@ func TestRetriedJobsWaitForTheirTwins(t *testing.T) {
 	}
 }
 
-func TestAJobThatHasLostTwoLeasesRunsAlone(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		q, d := New[int]("q", Options{Lease: time.Second}), newDiary()
-		suspect := func(id string, seconds int) {
-			key := fmt.Appendf(q.Prefix(), "j/w/%017d/{%s}", 0, id)
-			must(t, n.Set(t.Context(), key, fmt.Appendf(nil, `1 {"lost":2} %d`, seconds)))
-		}
-		work(n, q, 8, func(_ context.Context, j *Job[int]) error {
-			d.note(j.Value)
-			time.Sleep(time.Duration(j.Value) * time.Second)
-			return nil
-		})
-		put(t, n, q, 3)
-		time.Sleep(time.Second)
-		suspect("a", 2)
-		suspect("b", 1)
-		put(t, n, q, 15)
-		time.Sleep(6 * time.Second)
-		suspect("c", 0) // does not wait for ever
-		time.Sleep(15 * time.Second)
-		d.has(t, "0s 3", "3s 2", "5s 1", "6s 15", "17s 0")
-	})
-}
-
 func TestTroubleShowsInStats(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[string]("q", Options{Timeout: time.Second, Lease: time.Second,
@@ -281,22 +257,6 @@ func TestHTMLCountsAtItsOwnSize(t *testing.T) {
 	})
 }
 
-func TestASuspectThatHangsDoesNotHoldUpItsConsumer(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		q, d := New[string]("q", Options{Lease: time.Second}), newDiary()
-		key := fmt.Appendf(q.Prefix(), "j/w/%017d/{a}", 0)
-		must(t, n.Set(t.Context(), key, []byte(`1 {"lost":2} "hangs"`)))
-		put(t, n, q, "next")
-		work(n, q, 2, func(ctx context.Context, j *Job[string]) error {
-			d.note(j.Value)
-			<-ctx.Done()
-			return nil
-		})
-		time.Sleep(12 * time.Second)
-		d.has(t, "0s hangs", "10s next")
-	})
-}
-
 func TestStopRepeatingKeepsARetriedRun(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q, ctx := New[string]("q", Options{Tries: 1}), t.Context()
@@ -309,6 +269,46 @@ func TestStopRepeatingKeepsARetriedRun(t *testing.T) {
 		must(t, q.StopRepeating(ctx, n, "p"))
 		if got := list(t, n, q, Filter{}); len(got) != 1 || got[0].ID != id {
 			t.Errorf("got %+v, want only the retried run", got)
+		}
+	})
+}
+
+func TestNoConsumerIdlesForAJobThatHasLostLeases(t *testing.T) {
+	forEachKind(t, func(t *testing.T, n *kv.Node, kind func(string) PutOption) {
+		q, d := New[string]("q", Options{}), newDiary()
+		id := add(t, n, q, "long", kind("key")).ID
+		stored := q.store.Key(list(t, n, q, Filter{})[0].Cursor)
+		must(t, n.Set(t.Context(), stored, []byte(`1 {"lost":4} "long"`)))
+		put(t, n, q, "short", Delay(time.Second))
+		work(n, q, 2, func(_ context.Context, j *Job[string]) error {
+			if d.note(j.Value); j.Value == "short" {
+				return nil
+			}
+			time.Sleep(5 * time.Second)
+			return Snooze(time.Hour)
+		})
+		time.Sleep(6 * time.Second)
+		d.has(t, "0s long", "1s short")
+		if j, err := q.store.Get(n.Reader(t.Context()), id); err != nil || j.Lost != 0 {
+			t.Errorf("got %+v and %v, want no lost lease after a snooze", j, err)
+		}
+	})
+}
+
+func TestAnOverloadedStoreUsesUpNoTry(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, began := New[int]("q", Options{Tries: 1}), time.Now()
+		var runs atomic.Int64
+		put(t, n, q, 0)
+		work(n, q, 1, func(context.Context, *Job[int]) error {
+			if runs.Add(1); time.Since(began) < 10*time.Second {
+				return fmt.Errorf("save: %w", kv.ErrOverloaded)
+			}
+			return nil
+		})
+		time.Sleep(14 * time.Second)
+		if s := stats(t, n, q); s != (Stats{Consumers: 1}) || runs.Load() < 5 || runs.Load() > 11 {
+			t.Errorf("got %d runs, and %+v", runs.Load(), s)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime/debug"
 	"time"
 
@@ -18,7 +19,8 @@ import (
 // start roughly in the order in which they are due.
 //
 // If f returns nil, the job is done. An error or a panic means another try after Options.Backoff.
-// An error that matches kv.ErrFull counts as no try: the job runs again after ten seconds.
+// An error that matches kv.ErrFull or kv.ErrOverloaded counts as no try: the job runs again after
+// ten seconds, or after one to three.
 // f's context ends Options.Grace after ctx, after Options.Timeout, with the cause ErrCancelled, and
 // with the cause ErrLeaseLost when another host may have the job. It also ends when the job is
 // over. Work waits through every outage of the store.
@@ -67,7 +69,8 @@ func (q *Queue[T]) try(
 	if e.Unknown {
 		end.err = Permanent(errors.New("the job is in no format that this release knows"))
 	} else if err := json.Unmarshal(e.Data, &j.Value); err != nil {
-		end.err = Permanent(fmt.Errorf("the job cannot be decoded: %w", err))
+		// During a rolling update, the next try may go to a program that can decode it.
+		end.err = fmt.Errorf("the job cannot be decoded: %w", err)
 	} else {
 		end.err = f(ctx, j)
 	}
@@ -95,6 +98,10 @@ func (c *consumer) work(ctx context.Context, s *session, job rawqueue.Job) {
 
 // fullPause is how long a job waits after a try that a full store has spoiled.
 const fullPause = 10 * time.Second
+
+// overloadPause returns how long a job or a claim waits after an overloaded store has refused it.
+// The pauses differ, so that the refused work does not come back all at once.
+func overloadPause() time.Duration { return time.Second + rand.N(2*time.Second) }
 
 // finish stores the outcome of a try. It goes on until that has worked, the lease is over, or the
 // consumer's time to stop is. Then others take the job back.
@@ -139,6 +146,8 @@ func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outco
 		return rawqueue.Outcome{Verdict: rawqueue.Released}
 	case f.full:
 		o.Verdict, o.Pause = rawqueue.Deferred, fullPause
+	case f.overloaded:
+		return rawqueue.Outcome{Verdict: rawqueue.Deferred, Pause: overloadPause()}
 	case job.Failed+1 < c.options.Tries:
 		o.Verdict, o.Pause = rawqueue.Failed, c.backoff(job.Failed+1)
 	}

@@ -5,33 +5,22 @@ import "github.com/hessonite/kv"
 // claimBytes is how much one claim moves before it leaves the rest to the next.
 const claimBytes = 4 << 20
 
-// IsSuspect reports whether a job may be what ends its hosts. Such a job runs alone, so that it
-// takes no others along, and dies of no other.
-func (j Job) IsSuspect() bool { return j.Lost >= 2 }
-
 // Taken is the result of a claim.
 type Taken struct {
 	Jobs []Job // at their running places
 	// Handled counts the places, from the first on, at which no job waits any more.
 	Handled int
-	Suspect string // the place of a job at which the claim has stopped, because it must run alone
-	More    bool   // the visited lane has further jobs to start
+	More    bool // the visited lane has further jobs to start
 
 	bytes int
 }
 
-// Take moves the waiting jobs at some places to the running places of a claim. alone says that the
-// consumer will run nothing beside them.
-func (q Queue) Take(tx *kv.Tx, c Claim, places []string, alone bool) (t Taken, _ error) {
+// Take moves the waiting jobs at some places to the running places of a claim.
+func (q Queue) Take(tx *kv.Tx, c Claim, places []string) (t Taken, _ error) {
 	items, err := tx.GetMany(q.keys(places))
 	for i := 0; err == nil && i < len(items) && t.bytes <= claimBytes; i++ {
 		if items[i].Exists() {
-			j := JobAt(places[i], items[i].Value)
-			if j.IsSuspect() && !alone {
-				t.Suspect = j.Place
-				break
-			}
-			err = q.take(tx, c, j, items[i].Value, &t)
+			err = q.take(tx, c, JobAt(places[i], items[i].Value), items[i].Value, &t)
 		}
 		t.Handled++
 	}

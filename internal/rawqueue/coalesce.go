@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hessonite/kv"
 )
@@ -20,7 +21,7 @@ func (q Queue) coalesced(tx *kv.Tx, key []byte, except string) (jobs []Job, _ er
 	for id := range strings.FieldsSeq(string(list)) {
 		if id == except {
 			continue
-		} else if j, err := q.find(tx, id); err != nil {
+		} else if j, err := q.findWaiting(tx, id); err != nil {
 			return nil, err
 		} else if j.isAlive() {
 			jobs = append(jobs, j)
@@ -51,13 +52,48 @@ func firstIn(jobs []Job, s State) Job {
 
 // joinCoalesced lists a new job, or returns the ID of the waiting job that stands for it. The
 // transaction has then read that job, so it commits before the job starts.
-func (q Queue) joinCoalesced(tx *kv.Tx, key []byte, id string) (holder string, _ error) {
+//
+// That job is due no later than the new one would have been, except in the pause after a failure.
+// Otherwise a burst of puts would use up its tries.
+func (q Queue) joinCoalesced(
+	tx *kv.Tx, key []byte, id string, due time.Time,
+) (holder string, _ error) {
 	jobs, err := q.coalesced(tx, key, "")
-	if waits := firstIn(jobs, IsWaiting); err != nil || waits.State() != 0 {
-		return waits.ID(), err
+	if err != nil {
+		return "", err
+	} else if firstIn(jobs, IsWaiting).State() == 0 {
+		q.listCoalesced(tx, key, jobs, id)
+		return "", nil
 	}
-	q.listCoalesced(tx, key, jobs, id)
-	return "", nil
+	for _, j := range jobs {
+		if j.State() == IsWaiting && (j.Failed+j.Lost == 0 || j.Snoozed) {
+			q.hasten(tx, j, later(due, tx.Now()), ordinary)
+			return j.ID(), nil
+		}
+	}
+	return firstIn(jobs, IsWaiting).ID(), nil
+}
+
+// hasten makes a waiting job due by a time. One that waits for a running twin stays where it is.
+func (q Queue) hasten(tx *kv.Tx, j Job, due time.Time, s space) {
+	if !j.Behind && !isDue(j.Place, due) {
+		q.move(tx, j, due, s)
+	}
+}
+
+// mergeCoalesced lets a waiting job with the same key stand for a dead one that is retried. It
+// returns the zero Job if none waits. Every claim of such a job reads all that have its key, so
+// they must stay few.
+func (q Queue) mergeCoalesced(tx *kv.Tx, j Job) (twin Job, _ error) {
+	if len(j.Coalesce) == 0 {
+		return twin, nil
+	}
+	others, err := q.coalesced(tx, j.Coalesce, j.ID())
+	if twin = firstIn(others, IsWaiting); twin.State() != 0 {
+		q.remove(tx, j)
+		q.hasten(tx, twin, tx.Now(), reserve)
+	}
+	return twin, err
 }
 
 // wakeCoalesced makes the jobs due that wait for a try of j. If j has ended, it leaves the list.

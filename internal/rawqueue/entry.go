@@ -17,7 +17,7 @@ type Entry struct {
 // so a job must run correctly without them.
 type History struct {
 	Failed   int       `json:"failed,omitempty"` // tries
-	Lost     int       `json:"lost,omitempty"`   // leases
+	Lost     int       `json:"lost,omitempty"`   // leases, since its handler last returned
 	Error    string    `json:"error,omitempty"`  // of the last try
 	Died     time.Time `json:"died,omitzero"`
 	Unique   []byte    `json:"unique,omitempty"`
@@ -29,6 +29,8 @@ type History struct {
 	Since int64 `json:"since,omitempty"`
 	// Behind says that the job may have to wait for a twin: see twin.go.
 	Behind bool `json:"behind,omitempty"`
+	// Snoozed says that the last try has asked for the pause, and has not failed.
+	Snoozed bool `json:"snoozed,omitempty"`
 	// Trace stands for the trace of the call that has put the job.
 	Trace string `json:"trace,omitempty"`
 	// Coalesce is only in jobs of the new kind, which that consumer never sees.
@@ -82,6 +84,12 @@ func (j Job) State() State { return StateOf(j.Place) }
 
 // Lane returns the job's lane, or "".
 func (j Job) Lane() Lane { return laneOfID(j.ID()) }
+
+// UniqueKey returns the key that was given to Unique, or "".
+func (j Job) UniqueKey() string { return strings.TrimPrefix(string(j.Unique), j.Lane().scope()) }
+
+// CoalesceKey returns the key that was given to Coalesce, or "".
+func (j Job) CoalesceKey() string { return strings.TrimPrefix(string(j.Coalesce), j.Lane().scope()) }
 
 // isAlive reports whether the job waits or runs.
 func (j Job) isAlive() bool { return j.State() == IsWaiting || j.State() == IsRunning }

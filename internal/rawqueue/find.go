@@ -24,10 +24,8 @@ func (q Queue) read(r kv.Reader, place string) (Job, error) {
 func (q Queue) locate(r kv.Reader, id string) (string, error) {
 	prefix, tag := Watched, "{"+id+"}"
 	if l := laneOfID(id); l != "" {
-		if due, err := r.Get(q.Key(l.in(dueTimes) + id)); err == nil {
-			return l.in(laneWaiting) + string(due) + "/" + id, nil
-		} else if !errors.Is(err, kv.ErrNotFound) {
-			return "", err
+		if place, err := q.locateInLane(r, l, id); place != "" || err != nil {
+			return place, err
 		}
 		prefix, tag = l.in(laneRunning), string(l)
 	}
@@ -40,6 +38,17 @@ func (q Queue) locate(r kv.Reader, id string) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// locateInLane returns the place of a job that waits in a lane, or "".
+func (q Queue) locateInLane(r kv.Reader, l Lane, id string) (string, error) {
+	due, err := r.Get(q.Key(l.in(dueTimes) + id))
+	if errors.Is(err, kv.ErrNotFound) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	return l.in(laneWaiting) + string(due) + "/" + id, nil
 }
 
 // spareScans is how many of a transaction's scans find leaves to its caller.
@@ -62,6 +71,26 @@ func (q Queue) find(tx *kv.Tx, id string) (Job, error) {
 		return q.lookIn(tx.Peek(), tx, id)
 	}
 	return q.lookIn(tx, tx, id)
+}
+
+// findWaiting is find for a job that most likely waits where it was put. It looks there first,
+// because a peek always asks the primary, while the host's own copy may answer a plain read.
+func (q Queue) findWaiting(tx *kv.Tx, id string) (Job, error) {
+	if !isID(id) {
+		return Job{}, nil
+	}
+	place, err := waitingPlace(id, firstDue(id)), error(nil)
+	if l := laneOfID(id); l != "" {
+		place, err = q.locateInLane(tx, l, id)
+	}
+	var j Job
+	if place != "" {
+		j, err = q.read(tx, place)
+	}
+	if err != nil || j.State() != 0 {
+		return j, err
+	}
+	return q.find(tx, id)
 }
 
 // lookIn locates a job with one reader, and reads it with another.

@@ -76,6 +76,10 @@ func (l Lane) Text() string {
 // in returns what the lane's places of a kind begin with.
 func (l Lane) in(kind string) string { return kind + string(l) + "/" }
 
+// scope returns what the keys of Unique and Coalesce begin with that belong to the lane. It has the
+// lane's hash tag. Older consumers take it for a part of the key, and so handle it correctly.
+func (l Lane) scope() string { return string(l) + "\x00" }
+
 // turn returns the place of the lane's turn. A prompt turn is due whatever its time, which only
 // says where the lane stands among the others.
 func (l Lane) turn(at time.Time, prompt bool) string {

@@ -15,6 +15,7 @@ type Order struct {
 	Serial uint32
 	// At most one of the keys is set.
 	Unique, Coalesce string
+	InLane           bool // that key belongs to the lane, and not to the whole queue
 	Trace            string
 }
 
@@ -28,6 +29,17 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 	} else if o.Delay <= 0 {
 		marks = markPrompt
 	}
+	if o.InLane && o.Unique != "" {
+		o.Unique = o.Lane.scope() + o.Unique
+	} else if o.InLane {
+		o.Coalesce = o.Lane.scope() + o.Coalesce
+	}
+	if o.Coalesce != "" && o.Lane == "" && o.At == nil { // so its ID tells where it waits
+		if o.Delay > 0 {
+			due = due.Add(time.Millisecond - 1)
+		}
+		due = due.Truncate(time.Millisecond)
+	}
 	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce), Trace: o.Trace}, data}
 	if o.Coalesce != "" || o.Lane != "" {
 		marks += markNew + o.Lane.inID()
@@ -36,7 +48,7 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 	if o.Unique != "" {
 		holder, err = q.takeUnique(tx, o.Unique, id)
 	} else if o.Coalesce != "" {
-		holder, err = q.joinCoalesced(tx, e.Coalesce, id)
+		holder, err = q.joinCoalesced(tx, e.Coalesce, id, due)
 	}
 	if err != nil {
 		return "", false, err

@@ -21,10 +21,10 @@ const (
 	Lost             // counts against MaxLosses
 	Released         // by an orderly stop, or before it began; counts against nothing
 	Snoozed          // the job waits for Pause; counts against nothing
-	Deferred         // the store is full: the job waits for Pause, and stays as it is
+	Deferred         // the store is full or overloaded: the job waits for Pause, and stays as it is
 )
 
-// MaxLosses is how many lost leases kill a job. The job itself may be what ends its hosts.
+// MaxLosses is how many lost leases in a row kill a job. The job itself may be what ends its hosts.
 const MaxLosses = 5
 
 const maxErrorSize = 2 << 10
@@ -49,6 +49,9 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 	j, err := q.read(tx, place)
 	if err != nil || j.State() != IsRunning {
 		return false, err
+	} else if o.Verdict == Finished {
+		q.discard(tx, j)
+		return true, q.end(tx, j, o.Remember)
 	}
 	now := tx.Now()
 	due, s := now, reserve
@@ -57,24 +60,24 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 		due = first
 	}
 	switch o.Verdict {
-	case Finished:
-		q.discard(tx, j)
-		return true, q.end(tx, j, o.Remember)
 	case Failed, Hopeless:
+		j.Lost, j.Snoozed = 0, false // the handler has returned, so it has not ended its process
 		j.Failed, due, s = j.Failed+1, now.Add(o.Pause), ordinary
 		j.Error = strings.ToValidUTF8(o.Error[:min(len(o.Error), maxErrorSize)], "?")
 		tx.Add(q.Key(failures), 1)
 		q.markFailing(tx, j, o.Pause)
 	case Snoozed:
+		j.Lost, j.Snoozed = 0, true
 		due, s = now.Add(o.Pause), ordinary
 	case Deferred:
 		due = now.Add(o.Pause)
 	case Lost:
-		if j.Lost++; j.Lost >= MaxLosses {
+		if j.Lost, j.Snoozed = j.Lost+1, false; j.Lost >= MaxLosses {
 			o.Verdict, j.Error = Hopeless, fmt.Sprintf("its lease was lost %d times", j.Lost)
 		} else if j.Lost > 1 {
-			// They come back apart, because a process may have several consumers, or older ones.
-			due, j.Since = now.Add(rand.N(min(o.Lease, time.Hour)<<j.Lost)), now.UnixMilli()
+			// The jobs of a dead host come back apart. If one of them has ended that process, it is
+			// unlikely to take the same others along again.
+			due, j.Since = now.Add(rand.N(min(o.Lease, time.Hour)<<(j.Lost-2))), now.UnixMilli()
 		}
 		tx.Add(q.Key(losses), 1, reserve...)
 		tx.Delete(q.OverdueKey(j.Place))

@@ -3,6 +3,7 @@ package rawqueue
 import (
 	"context"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -31,7 +32,13 @@ type figures struct {
 	n     *kv.Node
 	now   time.Time
 	err   error
-	lanes map[Lane]int // their due jobs
+	lanes map[Lane]int    // their due jobs
+	late  map[Lane]string // the place of a job that has been due for more than LongWait
+}
+
+func (q Queue) newFigures(ctx context.Context, n *kv.Node) *figures {
+	return &figures{q: q, ctx: ctx, n: n, now: n.Now(), lanes: map[Lane]int{},
+		late: map[Lane]string{}}
 }
 
 // count adds the number of the places that begin with kind.
@@ -56,32 +63,62 @@ func (f *figures) each(kind string, visit func(kv.Item) bool, opts ...kv.ScanOpt
 	}
 }
 
-// noteWaiting raises OldestDue for a job. One that was put for a time in the past has waited only
-// since it was put, which its ID tells.
-func (f *figures) noteWaiting(place string) {
+// waited returns how long a job has been due. One that was put for a time in the past has waited
+// only since it was put, which its ID tells.
+func (f *figures) waited(place string) time.Duration {
 	waited := f.now.Sub(DueOf(place))
 	if sincePut := f.now.Sub(firstDue(IDOf(place))); sincePut >= 0 { // else RunNow has moved it
 		waited = min(waited, sincePut)
 	}
-	f.OldestDue = max(f.OldestDue, waited)
+	return waited
 }
 
-// countLanes counts the waiting jobs of all lanes. Their keys sort by the lane first, so it has to
-// read them.
-func (f *figures) countLanes() {
-	count := 0
-	f.each(laneWaiting, func(it kv.Item) bool {
-		place, into := f.q.Place(it.Key), &f.Scheduled
-		if !DueOf(place).After(f.now) {
-			into = &f.Due
-			f.lanes[LaneAt(place)]++
-			f.noteWaiting(place)
+// noteWaiting raises OldestDue for a job, and keeps the job of its lane that has waited longest.
+func (f *figures) noteWaiting(place string) {
+	waited := f.waited(place)
+	if f.OldestDue = max(f.OldestDue, waited); waited > LongWait {
+		if l := LaneAt(place); f.late[l] == "" || waited > f.waited(f.late[l]) {
+			f.late[l] = place
 		}
-		*into, count = min(*into+1, MaxCount), count+1
-		return true
-	}, kv.KeysOnly(), kv.Limit(MaxCount))
-	f.Capped = f.Capped || max(count, f.Due, f.Scheduled) >= MaxCount
+	}
 }
+
+// The bounds of walkLanes: the keys of one scan, and how many scans it makes after MaxCount keys.
+const minPage, maxPage, maxSkips = 8, 1024, 1000
+
+// walkLanes reads the waiting jobs of all lanes. Their keys sort by the lane first, so no range
+// holds just the due ones. It reads the first exact keys without a gap. Then it skips the rest of a
+// lane at the end of each scan, so that the many jobs of one lane hide no other's.
+func (f *figures) walkLanes(exact int) {
+	after, size, skips := laneWaiting, maxPage, 0
+	for read := 0; f.err == nil && skips < maxSkips && read < exact+MaxCount; {
+		var page []string
+		page, f.err = f.q.places(f.n.Reader(f.ctx), laneWaiting, kv.After(f.q.Key(after)),
+			kv.Limit(size))
+		lanes, lane := 0, ""
+		for _, place := range page {
+			if prefix := lanePrefix(place); prefix != lane {
+				lanes, lane = lanes+1, prefix
+			}
+			if DueOf(place).After(f.now) {
+				f.Scheduled = min(f.Scheduled+1, MaxCount)
+			} else {
+				f.Due = min(f.Due+1, MaxCount)
+				f.lanes[LaneAt(place)]++
+				f.noteWaiting(place)
+			}
+		}
+		read += len(page)
+		if f.Capped = f.Capped || max(read, f.Due, f.Scheduled) >= MaxCount; len(page) < size {
+			return
+		} else if after = page[size-1]; read >= exact {
+			after, size, skips = max(after, lane+"\xff"), min(minPage*lanes, maxPage), skips+1
+		}
+	}
+}
+
+// lanePrefix returns what the places of a lane's waiting jobs begin with, given one of them.
+func lanePrefix(place string) string { return place[:strings.IndexByte(place, '}')+1] }
 
 // readTrouble reads the figures that cost little however long the queue is.
 func (f *figures) readTrouble() {
@@ -95,10 +132,6 @@ func (f *figures) readTrouble() {
 			return f.now.Sub(DueOf(place)) > f.OldestDue+time.Millisecond
 		}, kv.KeysOnly(), kv.Limit(sample))
 	}
-	f.each(laneWaiting, func(it kv.Item) bool {
-		f.noteWaiting(f.q.Place(it.Key))
-		return true
-	}, kv.KeysOnly(), kv.Limit(sample))
 	if f.err != nil {
 		return
 	}
@@ -112,12 +145,12 @@ func (f *figures) readTrouble() {
 
 // Stats reads the figures of the queue. It also returns how many of the due jobs each lane has.
 func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, error) {
-	f := figures{q: q, ctx: ctx, n: n, now: n.Now(), lanes: map[Lane]int{}}
+	f := q.newFigures(ctx, n)
 	for _, k := range kinds {
 		switch k.state {
 		case IsWaiting:
 			if k.prefix == laneWaiting {
-				f.countLanes()
+				f.walkLanes(MaxCount)
 				continue
 			}
 			notDue := q.Key(k.prefix + dueText(f.now.Add(time.Microsecond)))

@@ -18,14 +18,17 @@ func (q Queue) dead(tx *kv.Tx, id string) (j Job, err error) {
 	return j, err
 }
 
-// Retry makes a dead job due again, with all its tries.
+// Retry makes a dead job due again, with all its tries, or merges it into a waiting job with its
+// key of Coalesce.
 func (q Queue) Retry(tx *kv.Tx, id string) error {
 	j, err := q.dead(tx, id)
 	if err != nil {
 		return err
 	}
-	twin, err := q.overtake(tx, j)
-	if err != nil {
+	twin, err := q.mergeCoalesced(tx, j)
+	if err != nil || twin.isAlive() {
+		return err
+	} else if twin, err = q.overtake(tx, j); err != nil {
 		return err
 	}
 	j.Failed, j.Lost, j.Died, j.Behind = 0, 0, time.Time{}, twin.isAlive()

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
@@ -41,16 +42,21 @@ type Use struct{ atomic.Bool }
 // UseOf returns the Use of a node.
 func UseOf(n *kv.Node) *Use { return hook.Attached[Use](n) }
 
-// Trouble is what the status needs to know of a queue. Its Stats do not count jobs by their state.
+// Trouble is what the status needs to know of a queue. Its counts of jobs by their state are not
+// complete.
 type Trouble struct {
 	Queue Queue
 	Stats
-	Tries int // the most that have failed, among the first failing jobs
+	Tries int   // the most that have failed, among the first failing jobs
+	Stall Stall // it counts only after ConfirmStall
 }
+
+// lanesTimeout keeps a queue with very many lanes from hiding its other trouble, or that of others.
+const lanesTimeout = 250 * time.Millisecond
 
 // Trouble reads what costs little however long the queue is.
 func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
-	f, most := figures{q: q, ctx: ctx, n: n, now: n.Now()}, 0
+	f, most := q.newFigures(ctx, n), 0
 	if f.readTrouble(); f.Failing > 0 {
 		f.each(failing, func(it kv.Item) bool {
 			tries, _ := strconv.Atoi(string(it.Value))
@@ -58,5 +64,14 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 			return true
 		}, kv.Limit(sample))
 	}
-	return Trouble{q, f.Stats, most}, f.err
+	if f.err != nil {
+		return Trouble{}, f.err
+	}
+	var cancel func()
+	f.ctx, cancel = context.WithTimeout(ctx, lanesTimeout)
+	defer cancel()
+	f.walkLanes(0)
+	f.ctx, f.err = ctx, nil // what it has seen by then is true
+	stall := f.findStall()
+	return Trouble{q, f.Stats, most, stall}, f.err
 }

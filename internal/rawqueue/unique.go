@@ -67,10 +67,10 @@ func (q Queue) holderLives(tx *kv.Tx, id string) (bool, error) {
 	if !isID(id) {
 		return false, nil
 	}
-	j, err := q.lookIn(tx.Peek(), tx.Peek(), id)
-	if err == nil && !j.isAlive() {
-		j, err = q.find(tx, id)
+	if place, err := q.locate(tx.Peek(), id); place != "" || err != nil {
+		return err == nil, err
 	}
+	j, err := q.find(tx, id)
 	return j.isAlive(), err
 }
 

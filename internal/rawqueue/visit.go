@@ -139,23 +139,21 @@ func (q Queue) answer(tx *kv.Tx, l Lane, r Rules, urgent bool) error {
 type Visit struct {
 	Rules
 	Lane  Lane
-	Turn  string // which the visit uses up; "" for one out of turn
+	Turn  string // which the visit uses up
 	Count int    // of jobs, at most
-	Alone bool   // as for Take
 }
 
 // Visit claims the first due jobs of a lane, and moves its turn behind those of the others. It does
 // nothing if another visit has used the turn.
 func (q Queue) Visit(tx *kv.Tx, c Claim, v Visit) (t Taken, _ error) {
-	if v.Turn != "" { // the run keeps both, which saves a round trip
-		if _, err := tx.GetMany(q.keys([]string{heads + string(v.Lane), v.Turn})); err != nil {
-			return t, err
-		}
+	// The run keeps both, which saves a round trip.
+	if _, err := tx.GetMany(q.keys([]string{heads + string(v.Lane), v.Turn})); err != nil {
+		return t, err
 	}
 	old, err := q.turnOf(tx, v.Lane)
 	if err != nil {
 		return t, err
-	} else if v.Turn != "" && v.Turn != old {
+	} else if v.Turn != old {
 		if _, err = tx.Get(q.Key(v.Turn)); err == nil { // somebody has deleted its head
 			tx.Delete(q.Key(v.Turn))
 			q.ring(tx, v.Lane, reserve)
@@ -163,8 +161,6 @@ func (q Queue) Visit(tx *kv.Tx, c Claim, v Visit) (t Taken, _ error) {
 			err = nil
 		}
 		return t, err
-	} else if old == "" { // two visits that both find no head would not conflict
-		return t, nil
 	}
 	s, err := q.look(tx, v.Lane, v.Rules, v.Count+1)
 	if err != nil {
@@ -177,7 +173,7 @@ func (q Queue) Visit(tx *kv.Tx, c Claim, v Visit) (t Taken, _ error) {
 	if v.PerLane > 0 {
 		v.Count = min(v.Count, v.PerLane-s.seats)
 	}
-	t, err = q.Take(tx, c, due[:min(len(due), v.Count)], v.Alone)
+	t, err = q.Take(tx, c, due[:min(len(due), v.Count)])
 	turn := ""
 	switch full := v.PerLane > 0 && s.seats+len(t.Jobs) == v.PerLane; {
 	case !full && t.Handled < len(due):

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	kv "github.com/hessonite/kv"
@@ -20,8 +21,8 @@ const (
 	// triesToWorry keeps a job that fails once or twice out of the status, unless there are
 	// jobsToWorry of them. Behind a backlog, no job may get to its third try for a long time.
 	triesToWorry, jobsToWorry = 3, 100
-	// unservedFor leaves consumers time to restart.
-	unservedFor = time.Minute
+	// secondLook is how long the status waits before it confirms that a queue is stalled.
+	secondLook = 250 * time.Millisecond
 )
 
 // SurveyWithQueues is Survey, and also tells of job queues that are in trouble.
@@ -33,6 +34,7 @@ func SurveyWithQueues(ctx context.Context, n *kv.Node) (report.ClusterReport, er
 	c := newReportBuilder(found)
 	if mayScan(found, rawqueue.UseOf(n).Load()) {
 		c.queues = readQueues(ctx, n)
+		confirmStalls(ctx, n, c.queues)
 	}
 	return c.build(), nil
 }
@@ -65,6 +67,25 @@ func readQueues(ctx context.Context, n *kv.Node) (found []rawqueue.Trouble) {
 	return found
 }
 
+// confirmStalls looks once more at the queues that seem stalled, because a busy consumer also has
+// free workers for a moment. It drops each stall that it cannot confirm.
+func confirmStalls(ctx context.Context, n *kv.Node, queues []rawqueue.Trouble) {
+	ctx, cancel := WithTimeout(ctx, n, secondLook+queuesTimeout)
+	defer cancel()
+	pause := sync.OnceFunc(func() {
+		select {
+		case <-time.After(secondLook):
+		case <-ctx.Done():
+		}
+	})
+	for i, t := range queues {
+		if t.Stall.Free > 0 {
+			pause()
+			queues[i].Stall = t.Queue.ConfirmStall(ctx, n, t.Stall)
+		}
+	}
+}
+
 // checkQueues only warns, so that failing jobs hold up no rolling restart. It shows no values and
 // no errors, because those are the users' data.
 func (c *reportBuilder) checkQueues() {
@@ -89,12 +110,20 @@ func (c *reportBuilder) checkQueues() {
 			c.problem(report.VerdictWatch, "queue_paused").
 				says("The queue %s is paused, so none of its jobs starts.", name).
 				advises("When its jobs may run again:").run("jobs resume", arg)
-		} else if t.Consumers == 0 && t.OldestDue > unservedFor {
+		} else if t.Consumers == 0 && t.OldestDue > rawqueue.LongWait {
 			c.problem(report.VerdictWatch, "queue_unserved").
 				says("The queue %s has no consumer, and a job has been due for %s.", name,
 					words.Duration(t.OldestDue.Seconds())).
 				advises("See that a host calls Work on it. To see what waits:").
 				run("jobs list -limit 10", arg)
+		} else if t.Stall.Free > 0 {
+			c.problem(report.VerdictWatch, "queue_stalled").
+				says("The queue %s has %s, but a job has been due for %s.", name,
+					words.Count(t.Stall.Free, "free worker"),
+					words.Duration(t.Stall.Waited.Seconds())).
+				advises("Its consumers may be stopping, too old for the job, or unable to write. "+
+					"Read their logs, and restart them. To see what waits:").
+				run("jobs list -state waiting -limit 10", arg)
 		}
 	}
 }

@@ -1,0 +1,125 @@
+package rawqueue
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// This file finds due jobs that wait although a worker could take them. It goes by the jobs and the
+// leases alone, so it does not depend on the cause.
+
+// LongWait is how long a job may be due before the status asks why. It leaves consumers time to
+// restart.
+const LongWait = time.Minute
+
+// Capacity is how many jobs a consumer runs at once. It is a part of the consumer's ID, so
+// publishing it costs no write.
+type Capacity struct {
+	Workers int
+	PerLane int // 0 means no limit
+}
+
+// NewConsumerID returns an ID that no other consumer has.
+func (c Capacity) NewConsumerID() string {
+	return fmt.Sprintf("%.16s-%d-%d", rand.Text(), c.Workers, c.PerLane)
+}
+
+// capacityOf returns the least that a consumer can have, if it is too old to tell.
+func capacityOf(consumer string) (c Capacity) {
+	_, numbers, _ := strings.Cut(consumer, "-")
+	if _, err := fmt.Sscanf(numbers, "%d-%d", &c.Workers, &c.PerLane); err != nil {
+		return Capacity{1, 1}
+	}
+	return c
+}
+
+// Stall is a job that has waited long, although workers are free and its lane has room.
+type Stall struct {
+	Free   int // workers; 0 means that there is no stall
+	Waited time.Duration
+
+	place string
+	usage usage
+}
+
+// usage is what the consumers were doing in one look, or in several.
+type usage struct {
+	renewed map[string]time.Duration // by consumer: how long ago it has renewed its lease
+	running map[string]bool          // places
+	// These count the running jobs.
+	ofConsumer map[string]int
+	ofLane     map[Lane]int
+}
+
+// readUsage adds the present running jobs to those that were seen before.
+func (f *figures) readUsage(before map[string]bool) usage {
+	u := usage{map[string]time.Duration{}, map[string]bool{}, map[string]int{}, map[Lane]int{}}
+	maps.Copy(u.running, before)
+	f.each(Consumers, func(it kv.Item) bool {
+		millis, _ := strconv.ParseInt(string(it.Value), 10, 64)
+		renewed := it.ExpiresAt.Add(-time.Duration(millis) * time.Millisecond)
+		u.renewed[f.q.Place(it.Key)[len(Consumers):]] = f.now.Sub(renewed)
+		return true
+	}, kv.Limit(sample))
+	for _, kind := range (Filter{State: IsRunning}).Kinds() {
+		f.each(kind, func(it kv.Item) bool {
+			u.running[f.q.Place(it.Key)] = true
+			return true
+		}, kv.KeysOnly(), kv.Limit(MaxCount))
+	}
+	for place := range u.running {
+		u.ofConsumer[ClaimOf(place).Consumer]++
+		u.ofLane[LaneAt(place)]++
+	}
+	return u
+}
+
+// freeFor returns how many workers could take a job of a lane that has waited for so long.
+//
+// The lease of an idle consumer outlasts its death by minutes. So while others work, a consumer
+// counts only if it has renewed its lease since the job became due.
+func (u usage) freeFor(l Lane, waited time.Duration) (free int) {
+	for id, renewed := range u.renewed {
+		c := capacityOf(id)
+		hasRoom := l == "" || c.PerLane == 0 || u.ofLane[l] < c.PerLane
+		if hasRoom && (renewed < waited || len(u.running) == 0) {
+			free += min(max(c.Workers-u.ofConsumer[id], 0), MaxCount)
+		}
+	}
+	return free
+}
+
+// findStall returns the late job that has waited longest of those which could start.
+func (f *figures) findStall() (s Stall) {
+	if len(f.late) == 0 || f.Paused {
+		return s
+	}
+	u := f.readUsage(nil)
+	for l, place := range f.late {
+		if waited := f.waited(place); waited > s.Waited {
+			if free := u.freeFor(l, waited); free > 0 {
+				s = Stall{free, waited, place, u}
+			}
+		}
+	}
+	return s
+}
+
+// ConfirmStall returns the zero Stall unless the job still waits, and the workers are still free. A
+// job that ran in either look counts as running in both, so a consumer that is merely between two
+// jobs has no free worker.
+func (q Queue) ConfirmStall(ctx context.Context, n *kv.Node, s Stall) Stall {
+	f := q.newFigures(ctx, n)
+	s.Free = f.readUsage(s.usage.running).freeFor(LaneAt(s.place), s.Waited)
+	if _, err := n.Lookup(ctx, q.Key(s.place)); err != nil || f.err != nil || s.Free == 0 {
+		return Stall{}
+	}
+	return s
+}
