@@ -124,8 +124,8 @@ func nextHits(
 }
 
 // Rewrite stores all records of lower versions in the present one, and returns their number. After
-// that, Options.Upgrade may forget those versions. So call it when no older program runs any more.
-// It works in small transactions. After an error, call it again.
+// that, only records from a backup need Options.Upgrade. So call it when no older program runs any
+// more. It works in small transactions. After an error, call it again.
 func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err error) {
 	if err := t.checkLayout(ctx, n, Key{}); err != nil {
 		return 0, err

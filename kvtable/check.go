@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -23,16 +24,29 @@ type Report struct {
 // alone. It compares the sums in a snapshot, and holds all their keys in memory for that.
 //
 // It fails with ErrSchema for a record that it cannot decode, and with a *TakenError if two records
-// have the same key in a unique index. Delete or change such a record, and call it again.
+// have the same key in a unique index. It still repairs the others. Delete or change such a record,
+// and call it again.
 func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 	var report Report
 	err := t.mendSchema(ctx, n, true)
 	if err == nil { // first, because a counter that is no number would fail the repair of records
 		err = t.checkSums(ctx, n, &report.Totals)
 	}
+	var unfit error // the first record that cannot be repaired
+	repair := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
+		repaired, err := t.repair(tx, s, rec)
+		if isFinal(err) {
+			unfit = cmp.Or(unfit, err)
+			return false, nil
+		}
+		return repaired, err
+	}
 	if err == nil {
+		p := t.progress(n, "Check")
+		defer p.end()
 		err = eachID(ctx, n, t.keys.Records(), func(ids []Key) (int, error) {
-			passed, repaired, err := t.step(ctx, n, ids, t.repair)
+			passed, repaired, err := t.step(ctx, n, ids, repair)
+			p.add(passed)
 			report.Records, report.Repaired = report.Records+passed, report.Repaired+repaired
 			return passed, err
 		})
@@ -44,7 +58,7 @@ func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 			}
 		}
 	}
-	return report, err
+	return report, cmp.Or(err, unfit)
 }
 
 // repair reindexes a record, unless it has the right keys, and each has its entry and claim.
@@ -65,7 +79,7 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 	for _, x := range t.indexes {
 		stored := s.Named(x.name)
 		in := old.in(stored.Number)
-		if !stored.Kept() || stored.Sum != x.sum {
+		if !stored.Kept() || !x.isKindOf(stored) {
 			continue
 		} else if in == nil {
 			sound = false

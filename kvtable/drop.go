@@ -49,11 +49,14 @@ func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error
 		} else if x.Dropped {
 			return t.clear(ctx, n, x)
 		}
-		dropped := storedIndex{Name: name, Number: x.Number, Dropped: true}
-		if err := t.advance(ctx, n, x, dropped); err != nil {
+		if err := t.advance(ctx, n, x, dropped(x)); err != nil {
 			return err
 		}
 	}
+}
+
+func dropped(x storedIndex) storedIndex {
+	return storedIndex{Name: x.Name, Number: x.Number, Dropped: true}
 }
 
 // clear deletes the keys of a dropped index. Each step reads the schema, because another process

@@ -14,13 +14,16 @@ import (
 const maxMarks = 500
 
 func (x *Index[T]) notBuilt() error {
+	if why := x.table.unbuilt.Load(); why != nil {
+		return fmt.Errorf("%w: %s, because a build has failed: %v", ErrBuilding, x.title(), *why)
+	}
 	return fmt.Errorf("%w: %s waits for Prepare, or was dropped", ErrBuilding, x.title())
 }
 
 // builtIn returns the index as the schema has it, if it may answer queries.
 func (x *Index[T]) builtIn(s schema) (storedIndex, error) {
 	stored := s.Named(x.name)
-	if !stored.Kept() || !stored.Built || stored.Sum != x.sum {
+	if !stored.Kept() || !stored.Built || !x.isKindOf(stored) {
 		return stored, x.notBuilt()
 	}
 	return stored, nil

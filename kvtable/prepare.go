@@ -1,13 +1,24 @@
 package kvtable
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/hook"
 )
 
-const maxDuplicates = 100 // keys in an error, and IDs for each of them
+const (
+	// checkWait is how long a process that could start waits for a check that kvctl has requested.
+	// That of a large table would keep all processes from starting for an hour.
+	checkWait = 10 * time.Second
+	// buildWait is how long PrepareInBackground waits for a build.
+	buildWait = time.Second
+)
 
 // Prepare makes the table, its indexes and its sums ready. Each process calls it when it starts,
 // and any number may do so at once. It returns soon if there is nothing to do.
@@ -20,11 +31,75 @@ const maxDuplicates = 100 // keys in an error, and IDs for each of them
 // Change or delete them, and call it again. It fails with ErrSchema if it finds, in a sample of the
 // records, that the function of the ID or of an index has changed, and if the stored table has
 // another Options.Partitioned.
+//
+// If a record keeps it from building something, it takes back what would refuse the writes of the
+// program that runs on: the new sums, and the uniqueness that it could not establish.
 func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
+	if err := t.registerAll(ctx, n); err != nil {
+		return err
+	}
+	return t.completeOrTakeBack(ctx, n, t.indexes)
+}
+
+// PrepareInBackground is Prepare for a service that must start while a new index or sum of a large
+// table is being built. It waits up to a second for the build, which then goes on until it is
+// complete or the node closes. Meanwhile all writes work, and so do the queries of all other
+// indexes. Those of the new one fail with ErrBuilding. To wait for it, call Prepare.
+//
+// It does wait for an index that is to become unique, because writes rely on that. If the build
+// fails later, the node's log and the errors of the queries say why.
+func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
+	if err := t.registerAll(ctx, n); err != nil {
+		return err
+	}
+	unique := slices.DeleteFunc(slices.Clone(t.indexes), func(x *Index[T]) bool { return !x.unique })
+	if err := t.completeOrTakeBack(ctx, n, unique); err != nil {
+		return err
+	}
+	built := make(chan error, 1)
+	n.Go(func(ctx context.Context) {
+		err := t.completeAtLength(ctx, n)
+		if err != nil && ctx.Err() == nil {
+			t.unbuilt.Store(&err)
+			hook.NodeOf(n).Logger().Error("the build of an index has failed", "table", t.name,
+				"error", err)
+		}
+		built <- err
+	})
+	waiting, cancel := context.WithTimeout(ctx, buildWait)
+	defer cancel()
+	select {
+	case err := <-built:
+		return err
+	case <-waiting.Done():
+		return nil
+	}
+}
+
+// completeAtLength builds all indexes, however long the store is away in between.
+func (t *Table[T]) completeAtLength(ctx context.Context, n *kv.Node) (err error) {
+	defer asError(&err)
+	for {
+		err := t.completeOrTakeBack(ctx, n, t.indexes)
+		wasDropped := errors.Is(err, ErrBuilding)
+		if err == nil || isFinal(err) || wasDropped || !sleep(ctx, sweepRest) {
+			return err
+		}
+	}
+}
+
+// registerAll checks the declaration, and makes all writers keep its indexes.
+func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
 	if err := t.mendSchema(ctx, n, false); err != nil {
 		return err
 	}
-	if err := persist(ctx, func() error { return t.checkSample(ctx, n) }); err != nil {
+	sample := func() error { return t.checkSample(ctx, n) }
+	err := persist(ctx, sample)
+	if errors.Is(err, ErrSchema) { // kvctl may have written records that list other keys
+		t.awaitCheck(ctx, n)
+		err = cmp.Or(ctx.Err(), persist(ctx, sample))
+	}
+	if err != nil {
 		return err
 	}
 	// All are registered before one is built, so that the first build writes the keys of all.
@@ -33,9 +108,56 @@ func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
 			return err
 		}
 	}
+	t.unbuilt.Store(nil)
 	t.startSweeping(n)
+	waiting, cancel := withShare(ctx, checkWait)
+	defer cancel()
+	t.awaitCheck(waiting, n)
+	return nil
+}
+
+// isFinal reports whether a build has failed because of a record, and so would fail again.
+func isFinal(err error) bool {
+	return slices.ContainsFunc([]error{ErrSchema, ErrTaken, kv.ErrInvalid, kv.ErrTooLarge,
+		kv.ErrOverflow, kv.ErrNotInteger}, func(target error) bool { return errors.Is(err, target) })
+}
+
+func (t *Table[T]) completeOrTakeBack(
+	ctx context.Context, n *kv.Node, indexes []*Index[T],
+) (err error) {
+	panicked := true
+	defer func() {
+		if panicked || isFinal(err) {
+			if failure := t.takeBack(ctx, n); failure != nil {
+				err = fmt.Errorf("%w; what was half built is left, because of: %v", err, failure)
+			}
+		}
+	}()
+	err, panicked = t.completeAll(ctx, n, indexes), false
+	return err
+}
+
+// takeBack ends what is half built and refuses other programs' writes. A plain index refuses none,
+// so it keeps its progress for the next try.
+func (t *Table[T]) takeBack(ctx context.Context, n *kv.Node) error {
+	var sums []storedIndex
 	for _, x := range t.indexes {
-		if err := x.complete(ctx, n); err != nil {
+		stored, err := t.lookUp(ctx, n, x.name)
+		switch next := stored; {
+		case err != nil || !stored.Kept() || !x.isKindOf(stored):
+		case x.sum && !stored.Built:
+			sums = append(sums, dropped(stored))
+			err = t.advance(ctx, n, stored, dropped(stored))
+		case x.unique && stored.Unique && !stored.Claimed:
+			next.Unique = false
+			err = t.advance(ctx, n, stored, next)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, x := range sums {
+		if err := t.clear(ctx, n, x); err != nil {
 			return err
 		}
 	}
@@ -60,109 +182,5 @@ func (x *Index[T]) register(ctx context.Context, n *kv.Node) error {
 	if err != nil || stored.Kept() {
 		return err
 	}
-	return t.advance(ctx, n, stored, storedIndex{Name: x.name, Sum: x.sum})
-}
-
-// complete takes the steps that the index still lacks. A unique index is first built as a plain
-// one. So duplicates are found while no writer is refused yet.
-func (x *Index[T]) complete(ctx context.Context, n *kv.Node) error {
-	for t := x.table; ; {
-		stored, err := t.lookUp(ctx, n, x.name)
-		next := stored
-		switch {
-		case err != nil:
-		case !stored.Kept():
-			err = x.notBuilt()
-		case stored.Sum != x.sum:
-			err = x.otherKind()
-		case !stored.Built:
-			next.Built, err = true, t.build(ctx, n, stored)
-		case !x.unique || stored.Claimed:
-			return nil
-		case !stored.Unique:
-			next.Unique, err = true, persist(ctx, func() error {
-				return x.findDuplicates(n.Reader(ctx))
-			})
-		default:
-			next.Claimed, err = true, t.build(ctx, n, stored)
-		}
-		if err == nil {
-			err = t.advance(ctx, n, stored, next)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// build gives every record its entries, and its claims if the index is unique. It returns early if
-// the index has changed in the schema.
-func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
-	p := t.progress(n, "build", "index", x.Name)
-	defer p.end()
-	for after := ""; ; {
-		keys, err := nextKeys(ctx, n, t.keys.Records(), after)
-		if err != nil || len(keys) == 0 {
-			return err
-		}
-		var reached string
-		var passed int
-		var overtaken, over bool
-		if err := transact(ctx, n, func(tx *kv.Tx) error {
-			progress, s, err := t.withSchema(tx, t.keys.Progress(x))
-			reached = string(progress.Value)
-			if over, overtaken = s.Named(x.Name) != x, reached > after; err != nil || over ||
-				overtaken {
-				return err
-			}
-			passed, err = t.visit(tx, idsOf(keys), func(s schema, rec *record) error {
-				if in := rec.in(x.Number); in != nil && !in.Marked && in.Claimed == x.Unique {
-					return nil
-				}
-				return t.reindex(tx, s, rec, x.Name)
-			})
-			if err == nil {
-				reached = keys[passed-1]
-				tx.Set(t.keys.Progress(x), []byte(reached))
-			}
-			return err
-		}); err != nil || over {
-			return err
-		}
-		// Another process builds too. Doing the same work beside it would only slow both down.
-		if after = reached; overtaken {
-			sleep(ctx, 2*pause)
-		} else {
-			p.add(passed)
-		}
-	}
-}
-
-// findDuplicates returns a *TakenError if records share a key.
-func (x *Index[T]) findDuplicates(r kv.Reader) error {
-	found := &TakenError{Table: x.table.name, Index: x.name}
-	var run Duplicate
-	endRun := func() {
-		if len(run.IDs) > 1 {
-			found.Duplicates = append(found.Duplicates, run)
-		}
-	}
-	for h, err := range x.walk(r, span{}, 0) {
-		if err != nil {
-			return err
-		}
-		if key, _ := tableformat.ParsePlace(h.place); key != run.Key.text {
-			if endRun(); len(found.Duplicates) == maxDuplicates {
-				return found
-			}
-			run = Duplicate{Key: Key{key}}
-		}
-		if len(run.IDs) < maxDuplicates {
-			run.IDs = append(run.IDs, h.id)
-		}
-	}
-	if endRun(); len(found.Duplicates) > 0 {
-		return found
-	}
-	return nil
+	return t.advance(ctx, n, stored, x.declaration())
 }

@@ -3,7 +3,11 @@ package kvtable
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -138,6 +142,94 @@ func TestChangedFunctionsAndRawWrites(t *testing.T) {
 		is(t, put(t, n, users, user{ID: "x", Email: "1@x"}), ErrTaken)
 		if copies := countKeys(t, n, "kvtable/users/s/"); copies != len(l.Schemas()) {
 			t.Errorf("%d copies of the schema", copies)
+		}
+	})
+}
+
+// The build fails on records that the sample has missed.
+func TestFailedPrepareLeavesTheOldProgramWriting(t *testing.T) {
+	for name, fails := range map[string]func(*Table[user]){
+		"expiry": func(*Table[user]) {},
+		"overflow": func(next *Table[user]) {
+			next.Sum("huge", func(u user) (Key, int64) { return K(1), math.MaxInt64 / 2 })
+		},
+		"duplicates": func(next *Table[user]) { next.Unique("age", age) },
+		"panic": func(next *Table[user]) {
+			next.Index("tag", func(u user) Key { return K(u.Tags[0]) })
+		},
+	} {
+		bubble(t, func(t *testing.T, n *kv.Node) {
+			ctx, ends := t.Context(), time.Now().Add(time.Hour)
+			old := New("users", userID, Options[user]{Expires: func(u user) time.Time {
+				return map[bool]time.Time{true: ends}[u.Age < 0]
+			}})
+			next := New("users", userID)
+			next.Sum("count", func(user) (Key, int64) { return K(1), 1 })
+			fails(next)
+			if name == "expiry" {
+				must(t, put(t, n, old, user{ID: "trial", Age: -1}))
+			}
+			for _, x := range next.indexes {
+				must(t, x.register(ctx, n))
+			}
+			for i := range 3 { // without marks, as if they were older than the indexes
+				must(t, n.Set(ctx, old.keys.Record(fmt.Sprint(i, "#")),
+					fmt.Appendf(nil, `1 0 $ {"ID":"%d"}`, i)))
+			}
+			if err := next.completeAtLength(ctx, n); !isFinal(err) {
+				t.Fatalf("%s: got %v, want a failure", name, err)
+			}
+			must(t, put(t, n, old, user{ID: "later", Age: -1}))
+			if left := countKeys(t, n, "kvtable/users/c/"); left > 0 {
+				t.Errorf("%s: got %d counters, want none", name, left)
+			}
+		})
+	}
+}
+
+func TestServiceStartsWhileAnIndexIsBuilt(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, old, users := t.Context(), New("users", userID), New("users", userID)
+		old.Unique("email", email)
+		must(t, old.Prepare(ctx, n))
+		must(t, put(t, n, old, manyUsers(400)...))
+		var slow atomic.Bool
+		byEmail := users.Unique("email", email)
+		byAge := users.Index("age", func(u user) Key {
+			if u.ID == "u00300" && slow.Swap(false) {
+				time.Sleep(time.Minute)
+			}
+			return age(u)
+		})
+		slow.Store(true)
+		starting, cancel := context.WithTimeout(ctx, 2*buildWait)
+		must(t, users.PrepareInBackground(starting, n))
+		cancel()
+		must(t, put(t, n, users, user{ID: "a", Email: "a", Age: 200}))
+		lists(t, n, byEmail, Query{Prefix: K("a")}, "a")
+		_, err := byAge.List(n.Reader(ctx), Query{})
+		is(t, err, ErrBuilding)
+		time.Sleep(2 * time.Minute)
+		lists(t, n, byAge, Query{From: K(100)}, "a")
+		isSound(t, n, users, 401)
+
+		// Writes rely on a unique index, so its failure is that of the call.
+		unique := New("users", userID)
+		unique.Unique("age", age)
+		is(t, unique.PrepareInBackground(ctx, n), ErrTaken)
+
+		failing := New("users", userID)
+		byTag := failing.Index("tag", func(u user) Key {
+			if u.ID == "u00300" {
+				time.Sleep(2 * buildWait)
+				panic("no tag")
+			}
+			return Key{}
+		})
+		must(t, failing.PrepareInBackground(ctx, n))
+		time.Sleep(time.Minute)
+		if _, err = byTag.List(n.Reader(ctx), Query{}); !strings.Contains(err.Error(), "no tag") {
+			t.Errorf("got %v, want the cause of the failure", err)
 		}
 	})
 }

@@ -42,6 +42,12 @@ func (t *Table[T]) serveRequest(ctx context.Context, n *kv.Node, seen *bool) err
 	return nil
 }
 
+// awaitCheck waits until no check is requested any more.
+func (t *Table[T]) awaitCheck(ctx context.Context, n *kv.Node) {
+	for errors.Is(t.serveRequest(ctx, n, new(bool)), errRequested) && sleep(ctx, pause) {
+	}
+}
+
 // answer checks the table, and then deletes the request or stores the error in it. If a write
 // fails here, or kvctl has asked again meanwhile, the request stays and is served again.
 func (t *Table[T]) answer(ctx context.Context, n *kv.Node, request kv.Version) {
@@ -68,11 +74,7 @@ func (t *Table[T]) answer(ctx context.Context, n *kv.Node, request kv.Version) {
 // restoreIndexes takes the steps of Prepare. The check comes before the build, because a table that
 // was deleted under writers may have records that list entries which are gone.
 func (t *Table[T]) restoreIndexes(ctx context.Context, n *kv.Node, check bool) (err error) {
-	defer func() { // it would end the process, and again at each start
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: panic: %v", ErrSchema, p)
-		}
-	}()
+	defer asError(&err)
 	if err := t.mendSchema(ctx, n, false); err != nil {
 		return err
 	}
@@ -89,10 +91,8 @@ func (t *Table[T]) restoreIndexes(ctx context.Context, n *kv.Node, check bool) (
 	if check {
 		_, err = t.Check(ctx, n)
 	}
-	for _, x := range kept {
-		if err == nil {
-			err = x.complete(ctx, n)
-		}
+	if err != nil {
+		return err
 	}
-	return err
+	return t.completeAll(ctx, n, kept)
 }

@@ -22,7 +22,7 @@ func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node) error {
 		return err
 	}
 	for _, x := range t.indexes {
-		if stored := s.Named(x.name); stored.Kept() && stored.Sum != x.sum {
+		if stored := s.Named(x.name); stored.Kept() && !x.isKindOf(stored) {
 			return x.otherKind()
 		}
 	}

@@ -3,6 +3,7 @@ package kvtable
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -97,6 +98,22 @@ func sleep(ctx context.Context, d time.Duration) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// withShare returns a context that ends after d, or after half of the time that ctx has left.
+func withShare(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		d = min(d, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, d)
+}
+
+// asError is deferred in background work. A panic of the table's functions would end the process,
+// and again at each start.
+func asError(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("%w: panic: %v", ErrSchema, p)
 	}
 }
 

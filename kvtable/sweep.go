@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // This file works off the marks that writers leave for indexes which they lack.
@@ -21,11 +22,8 @@ const (
 	flagRest = time.Minute
 )
 
-// startSweeping starts the table's one sweeper on a node.
+// startSweeping starts the table's one sweeper on a node, which also answers kvctl.
 func (t *Table[T]) startSweeping(n *kv.Node) {
-	if len(t.indexes) == 0 {
-		return
-	}
 	n.Go(func(ctx context.Context) {
 		if _, running := t.sweeping.LoadOrStore(n, nil); running {
 			return
@@ -45,7 +43,7 @@ func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool
 	if err != nil {
 		return err
 	}
-	err = t.serveRequest(ctx, n, requested)
+	err = errors.Join(t.serveReviews(ctx, n), t.serveRequest(ctx, n, requested))
 	for _, x := range t.indexes {
 		err = errors.Join(err, x.sweep(ctx, n))
 	}
@@ -65,7 +63,7 @@ func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool
 			return err
 		}
 		if name, _, _ := strings.Cut(string(e.Key[len(base):]), "/"); !e.Deleted &&
-			(name == "" || t.index(name) != nil) {
+			(name == "" || name == tableformat.ReviewName || t.index(name) != nil) {
 			*requested = name == ""
 			break
 		}
@@ -117,7 +115,7 @@ func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 				}
 			}()
 			stored := s.Named(x.name)
-			if in := rec.in(stored.Number); in != nil && in.Marked && stored.Sum == x.sum {
+			if in := rec.in(stored.Number); in != nil && in.Marked && x.isKindOf(stored) {
 				if err := t.reindex(tx, s, rec, x.name); err != nil {
 					unfit = err // an error of the store fails the transaction by itself
 				}

@@ -24,7 +24,8 @@ type Options[T any] struct {
 	Version int
 	// Upgrade makes a value of a record with a lower version, each time that one is read. It must
 	// keep the record's ID and index keys. Without it, the record is decoded as it is. Rewrite
-	// stores all records in the present version.
+	// stores all records in the present version. Keep it as long as you keep backups of such
+	// records: kvctl brings them back only into a program that has it.
 	Upgrade func(version int, data []byte) (T, error)
 	// Expires returns when a record is to vanish, or the zero time for never. Without it, Put keeps
 	// the expiry that a record has. If the function changes, raise Version: an old program would
@@ -58,7 +59,8 @@ type Table[T any] struct {
 	seen       seenTypes // of the IDs
 	jsonTypes  jsonvalue.Types
 	lastSchema atomic.Pointer[parsedSchema]
-	sweeping   sync.Map // the nodes on which marks are worked off
+	sweeping   sync.Map              // the nodes on which marks are worked off
+	unbuilt    atomic.Pointer[error] // why PrepareInBackground has given up
 }
 
 // Index finds the records of a table by another key than their ID.
@@ -135,11 +137,17 @@ func (t *Table[T]) index(name string) *Index[T] {
 
 // declared returns this program's declaration of a stored index or sum, or nil.
 func (t *Table[T]) declared(stored storedIndex) *Index[T] {
-	if x := t.index(stored.Name); x != nil && x.sum == stored.Sum {
+	if x := t.index(stored.Name); x != nil && x.isKindOf(stored) {
 		return x
 	}
 	return nil
 }
+
+// declaration returns the index as it enters the schema.
+func (x *Index[T]) declaration() storedIndex { return storedIndex{Name: x.name, Sum: x.sum} }
+
+// isKindOf reports whether a stored index of this name is of the same kind.
+func (x *Index[T]) isKindOf(stored storedIndex) bool { return stored.Sum == x.sum }
 
 // keysOf returns the keys that a value has in the index, sorted, as a record lists them.
 func (x *Index[T]) keysOf(v T) (keys []string) {

@@ -11,16 +11,18 @@ import (
 
 // decode returns the value of a record, upgraded if it is older.
 func (t *Table[T]) decode(r *record) (v T, err error) {
-	if r.version < t.options.Version && t.options.Upgrade != nil {
-		v, err = t.options.Upgrade(r.version, r.data)
-	} else {
-		v, err = t.decodeData(r.data)
-	}
-	if err != nil {
+	if v, err = t.convert(r.version, r.data); err != nil {
 		err = fmt.Errorf("%w: record %q of table %q, version %d, cannot be decoded: %w",
 			ErrSchema, r.id, t.name, r.version, err)
 	}
 	return v, err
+}
+
+func (t *Table[T]) convert(version int, data []byte) (T, error) {
+	if version < t.options.Version && t.options.Upgrade != nil {
+		return t.options.Upgrade(version, data)
+	}
+	return t.decodeData(data)
 }
 
 func (t *Table[T]) decodeData(data []byte) (v T, err error) {

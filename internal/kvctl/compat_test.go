@@ -94,6 +94,7 @@ func TestCompatExport(t *testing.T) {
 			was.Archived()
 			atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
 				d.kvctl("import -raw all.jsonl -yes", 0)
+				d.prints("delete -yes kvtable/users/m/", "1\n") // the request for a check
 				was.CheckScan(d.Context(), d.T, c.Node(0))
 				was.CheckTable(d.Context(), d.T, c.Node(0))
 			})

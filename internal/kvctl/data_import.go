@@ -28,7 +28,8 @@ Keys that hold something stay as they are, unless -overwrite is given. So an
 import that has stopped can simply be repeated. It is no transaction: clients
 see the entries as they arrive.
 
-Records of tables are written with their indexes. Keys of queues and locks are
+Records of tables are written with their indexes, unless the running service
+cannot read them. In the end, it checks each table. Keys of queues and locks are
 left out. -raw copies them, and whole tables that no program uses, as they are.
 
 In the end, it lists what it could not carry over. The exit status is 4 then.`,
@@ -48,6 +49,7 @@ kvctl import -from bbolt app.db`,
 				"`TEXT` behind the name of a bucket of bbolt")
 			timeflag.Var(f, &j.leaseTTL, "lease-ttl", 0,
 				"let keys with a lease of etcd live this `TIME`")
+			j.reviewer.define(f)
 			j.keys.defineWith(f, parseBadgerKey)
 			return j.run
 		},
@@ -83,8 +85,8 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 	if err = read(); !j.failed && ctx.Err() == nil {
 		err = errors.Join(err, j.flush())
 	}
-	if err == nil {
-		err = j.finishTables()
+	if !j.failed && ctx.Err() == nil {
+		err = errors.Join(err, j.checkTables())
 	}
 	lacking := j.report()
 	switch {

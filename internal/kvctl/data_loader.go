@@ -26,7 +26,8 @@ type loader struct {
 	percent                func() int64 // of the source; nil if that is not known
 	due                    func() bool
 
-	tables map[string]*importedTable // by their prefixes
+	tables   map[string]*importedTable // by their prefixes
+	reviewer reviewer
 
 	batch, copies admin.Entries // copies are the keys of tables that -raw copies as they are
 	read, settled uint          // entries; the settled ones are not waiting in the batch
@@ -130,6 +131,9 @@ func (l *loader) write(entries admin.Entries, records bool) (err error) {
 func (l *loader) flush() error {
 	if err := l.write(l.copies, false); err != nil {
 		return err
+	} else if err := l.reviewBatch(); err != nil {
+		l.failed = true
+		return err
 	} else if err := l.write(l.batch, true); err != nil {
 		return err
 	}
@@ -170,12 +174,14 @@ func (l *loader) report() (lacking bool) {
 }
 
 // reportCauses prints what was not carried over, and returns whether there is any.
-func (l *loader) reportCauses() bool {
+func (l *loader) reportCauses() bool { return l.reportCausesAs("Left out") }
+
+func (l *loader) reportCausesAs(fate string) bool {
 	for _, c := range l.causes {
 		if c.count > maxExamples {
 			c.examples = append(c.examples, "…")
 		}
-		fmt.Fprintf(l.out, "Left out: %d, because %s\n  %s\n", c.count, plain(c.why),
+		fmt.Fprintf(l.out, "%s: %d, because %s\n  %s\n", fate, c.count, plain(c.why),
 			strings.Join(c.examples, "\n  "))
 	}
 	for _, what := range l.lacks {

@@ -12,11 +12,12 @@ import (
 
 // importedTable is what an import knows of a table.
 type importedTable struct {
-	request *checkRequest // nil if the table has its list of indexes, or has never had one
+	layout  tableformat.Layout
+	indexed bool          // in the source or in the cluster
+	request *checkRequest // the last one
 	// copied says that -raw copies the table's keys as they are. Otherwise the import writes the
 	// records together with their index entries.
-	copied  bool
-	schemas int // copies of the list of indexes that were copied
+	copied bool
 }
 
 // shortPatience replaces checkPatience once a request has had no answer. The cluster is probably a
@@ -41,9 +42,6 @@ func (l *loader) meetTable(e admin.Entry) (copied bool, err error) {
 		}
 		l.tables[layout.Prefix] = t
 	}
-	if t.copied && bytes.HasPrefix(e.Key, layout.AllSchemas()) {
-		t.schemas++
-	}
 	return t.copied && !bytes.Equal(e.Key, layout.Request()), nil
 }
 
@@ -52,8 +50,8 @@ func (l *loader) meetTable(e admin.Entry) (copied bool, err error) {
 func (l *loader) readyTable(
 	layout tableformat.Layout, whole, indexed bool,
 ) (_ *importedTable, err error) {
-	t := new(importedTable)
 	state, err := l.client.tableState(l.ctx, l.console, layout)
+	t := &importedTable{layout: layout, indexed: whole || indexed || state.schema.Last > 0}
 	continues := l.raw && l.skip > 0 && state.asked // a copy that has stopped
 	if err != nil || !continues && !state.lacksIndexes(whole || indexed) {
 		return t, err
@@ -70,38 +68,73 @@ func (l *loader) readyTable(
 	// Copied keys fit neither other indexes nor other counters, and records alone would list
 	// entries that do not exist. So only a whole table is copied, which no program uses.
 	t.copied = l.raw && !t.request.answered && (whole && state.schema.Format == 0 || continues)
+	if err == nil && !t.request.answered && !t.copied && !l.reviewer.off {
+		err = l.reviewer.table(layout).fallSilent(l.ctx, l.console, l.client)
+	}
 	return t, err
 }
 
-// finishTables ends an import that has written all its entries.
-func (l *loader) finishTables() error {
-	for _, t := range l.tables {
-		if !t.copied {
+// reviewBatch leaves out the records that the service cannot read. One that lists other index keys
+// than its value has, as after an edit of the export, is left for the service to index.
+func (l *loader) reviewBatch() error {
+	if l.dryRun {
+		return nil
+	}
+	found, err := l.reviewer.review(l.ctx, l.console, l.client, l.batch.List)
+	if err != nil {
+		return err
+	}
+	var accepted admin.Entries
+	for i, e := range l.batch.List {
+		refusal, wrong := found[i]
+		if refusal != "" {
+			l.LeaveOut(e.Key, refusal)
 			continue
+		} else if wrong {
+			e.Indexes = nil
 		}
-		layout := t.request.table
-		request, err := l.client.readAll(l.ctx, l.console, admin.Query{Key: layout.Request()})
-		if err != nil {
-			return err
-		}
-		if len(request) == 1 && request[0].Version == t.request.version.String() &&
-			t.schemas == len(layout.Schemas()) { // it is whole, so it needs no check
-			w := admin.Write{Action: admin.Delete}
-			w.Add(admin.Entry{Key: layout.Request()})
-			t.request = nil
-			_, err = l.client.writeAgain(l.ctx, l.console, w)
-		} else if t.request, err = l.client.requestCheck(l.ctx, l.console, layout); err == nil {
-			err = l.client.awaitCheck(l.ctx, l.console, t.request)
-		}
-		if err != nil {
-			return err
+		accepted.Add(e)
+	}
+	l.batch = accepted
+	// Records that nobody has reviewed need their check even if the import is interrupted.
+	for _, t := range l.tables {
+		if t.indexed && t.request == nil && !l.isReviewed(t) {
+			if t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
+func (l *loader) isReviewed(t *importedTable) bool {
+	return !l.reviewer.off && !t.copied && !l.reviewer.table(t.layout).silent
+}
+
+// checkTables has the service check the tables, all at once. The index keys and amounts that a
+// source lists for a record need not be those of its value.
+func (l *loader) checkTables() (err error) {
+	for _, t := range l.tables {
+		if !t.indexed {
+			continue
+		}
+		if t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout); err != nil {
+			return err
+		} else if t.copied || l.reviewer.table(t.layout).silent {
+			t.request.giveUp = time.Now().Add(shortPatience)
+		}
+	}
+	for _, t := range l.tables {
+		if t.indexed && err == nil {
+			err = l.client.awaitCheck(l.ctx, l.console, t.request)
+		}
+	}
+	return err
+}
+
 // reportTables returns whether the service has failed to repair a table.
 func (l *loader) reportTables() (failed bool) {
+	printParagraphs(l.out, l.reviewer.unreviewed())
 	for _, prefix := range slices.Sorted(maps.Keys(l.tables)) {
 		if r := l.tables[prefix].request; r != nil && r.trouble() != "" {
 			printParagraphs(l.out, []string{r.trouble()})

@@ -25,9 +25,10 @@ part, in all tables or in those of -table. A tenant that is a number needs
 flags may be repeated. kvctl deletes no tenant, table or prefix that you name
 and of which the backup has nothing.
 
-Records are written with their indexes and sums. A record is left out if another
-one has taken its key in a unique index; the exit status is 4 then. In the end,
-the running service checks each table. Jobs and locks stay as they are.
+Nothing is changed if the running service cannot read one of the records. They
+are written with their indexes and sums. A record is left out if another one has
+taken its key in a unique index; the exit status is 4 then. In the end, the
+service checks each table. Jobs and locks stay as they are.
 
 It is no transaction: clients see the records as they arrive. After a break,
 repeat the command with the same time.`,
@@ -38,6 +39,7 @@ kvctl rewind -prefix config/ -dry-run monday`,
 			var r rewindJob
 			r.scope.define(f)
 			r.choice.defineSource(f, "take the archive as it was at `TIME`")
+			r.loader.reviewer.define(f)
 			f.BoolVar(&r.dryRun, "dry-run", false, "only show what would change")
 			f.BoolVar(&r.onlyAdd, "only-add", false, "change and delete nothing that exists")
 			f.BoolVar(&r.otherCluster, "other-cluster", false,
@@ -47,9 +49,9 @@ kvctl rewind -prefix config/ -dry-run monday`,
 	}
 }
 
-// rewindJob compares a selection of a backup with the cluster: once to show the plan, once to
-// delete, and once to write. It keeps no list of the differences, so it needs little memory, and a
-// second run finds just what the first one has left.
+// rewindJob compares a selection of a backup with the cluster: to show the plan, to have the
+// records reviewed, to delete, and to write. It keeps no list of the differences, so it needs little
+// memory, and a second run finds just what the first one has left.
 type rewindJob struct {
 	scope
 	choice

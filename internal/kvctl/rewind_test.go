@@ -2,7 +2,9 @@ package kvctl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -176,7 +178,8 @@ func TestRewindUndoesASwapOfUniqueKeys(t *testing.T) {
 		d.put(n, s, person{"red", "0", "x", 1}, person{"red", "1", "0@red", 1},
 			person{"red", "2", "1@red", 1}, person{"red", "0", "2@red", 1},
 			person{"red", "3", "y", 1}, person{"blue", "0", "3@red", 1})
-		d.kvctl("rewind -yes -tenant red monday", 4, "Written: 3", "Left out: 1")
+		d.kvctl("rewind -yes -tenant red monday", 4, "Written: 3", "Left out: 1",
+			"delete them with `kvctl delete -record`")
 		d.kvctl("get kvtable/staff/r/red#3#", 0, `"Email":"y"`)
 		d.sound(n, s, 5)
 		d.kvctl("rewind -yes -table staff monday", 0, "Written: 1 Deleted: 1")
@@ -352,5 +355,91 @@ func TestRewindRefusesABackupOfAnotherCluster(t *testing.T) {
 		d.prints("scan -keys k/", "k/ours\n")
 		d.kvctl("rewind -yes -other-cluster -prefix k/ monday", 0)
 		d.prints("scan -keys k/", "k/theirs\n")
+	})
+}
+
+type product struct {
+	Shop, ID     string
+	Price, Cents int64 `json:",omitempty"`
+}
+
+// shop starts a program with a version of the table "products".
+func (d *desk) shop(n *kv.Node, o kvtable.Options[product]) *kvtable.Table[product] {
+	t := kvtable.New("products", func(p product) kvtable.Key { return kvtable.K(p.Shop, p.ID) }, o)
+	d.must(t.Prepare(d.Context(), n))
+	return t
+}
+
+func TestRecordsOfAForgottenVersionAreRefused(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		write := func(table *kvtable.Table[product], p product) {
+			d.must(n.Transact(d.Context(), func(tx *kv.Tx) error { return table.Put(tx, p) }))
+		}
+		write(d.shop(n, kvtable.Options[product]{}), product{"acme", "hat", 5, 0})
+		d.kvctl("backup monday", 0)
+		d.kvctl("export -out monday.jsonl", 0)
+		const rewind = "rewind -yes -tenant acme monday"
+		refused := func(why string) {
+			t.Helper()
+			before := d.results("export")
+			d.kvctl(rewind, 4, "Refused: 1, because "+why, "nothing was changed")
+			d.kvctl("import monday.jsonl", 4, "Left out: 1, because "+why)
+			d.prints("export", before)
+		}
+
+		n = d.elsewhere()
+		d.must(n.Set(d.Context(), []byte("kvtable/products/r/acme#cap#"), []byte("1 1 $ {}")))
+		refused("it has version 0, the table has version 1, and no running program")
+
+		n = d.elsewhere()
+		write(d.shop(n, kvtable.Options[product]{Version: 1}), product{"acme", "cap", 0, 900})
+		refused("it has version 0, and the service has version 1 and no Options.Upgrade")
+		d.kvctl(rewind+" -no-review", 0, "Written: 1 Deleted: 1")
+
+		var failure error
+		n = d.elsewhere()
+		products := d.shop(n, kvtable.Options[product]{Version: 1,
+			Upgrade: func(_ int, data []byte) (p product, _ error) {
+				err := json.Unmarshal(data, &p)
+				return product{p.Shop, p.ID, 0, 100 * p.Price}, cmp.Or(failure, err)
+			}})
+		failure = errors.New("too old")
+		refused("the service cannot decode it: too old")
+		failure = nil
+		d.kvctl(rewind, 0, "Written: 1")
+		if hat, err := products.Get(n.Reader(d.Context()), kvtable.K("acme", "hat")); hat.Cents != 500 {
+			t.Errorf("got %v, %v; want 500 cents", hat, err)
+		}
+	})
+}
+
+func TestImportOfAnEditedExport(t *testing.T) {
+	testsize.Slow(t)
+	alone(t, func(d *desk, n *kv.Node) {
+		s, ages := d.payroll(n, "staff", true)
+		d.hire(n, s, "red", 5)
+		all := d.results("export")
+		edit := func(pairs ...string) { d.write("edited", strings.NewReplacer(pairs...).Replace(all)) }
+
+		edit(`Age\":30`, `Age\":3`, `Email\":\"1@red`, `Email\":\"0@red`,
+			`Email\":\"2@red\"`, `Email\":2`, `ID\":\"3`, `ID\":\"7`)
+		d.kvctl("import -overwrite edited", 4, "Imported: 2", "cannot decode it", "another ID",
+			"unique index")
+		d.adds(n, ages, 5, 96)
+		d.sound(n, s, 5)
+
+		// The service is stopped, and its table has the indexes of the export.
+		for _, line := range []string{"import -overwrite edited", "import -raw -yes edited"} {
+			edit(`Age\":30`, `Age\":3`)
+			if n = d.elsewhere(); !strings.Contains(line, "-raw") {
+				d.write("all", all)
+				d.kvctl("import -raw -yes all", 0)
+				d.kvctl("delete -yes kvtable/staff/m/", 0)
+			}
+			d.kvctl(line, 0, "No running program has checked")
+			s, ages = d.payroll(n, "staff", true)
+			d.adds(n, ages, 5, 15)
+			d.sound(n, s, 5)
+		}
 	})
 }

@@ -3,6 +3,8 @@ package kvctl
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/rawtable"
@@ -15,6 +17,10 @@ const maxRefusedBytes = 16 << 20
 // carryOut does what the plan has announced. Each record changes in a transaction with its index
 // entries and sums, so a break leaves every table usable.
 func (r *rewindJob) carryOut(ctx context.Context) error {
+	r.loader.console = r.console
+	if err := r.review(ctx); err != nil {
+		return err
+	}
 	// If this fails, the records that follow may be the cure. The last check tells.
 	if _, err := r.checkTables(ctx, (*tablePlan).lacksIndexes); err != nil {
 		return err
@@ -30,8 +36,12 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 		err = w.writeOlder(ctx)
 	}
 	fmt.Fprintf(r.out, "Written: %d\nDeleted: %d\n", w.written, w.deleted)
-	r.loader.console = r.console
 	lacking := r.loader.reportCauses()
+	if w.taken {
+		printParagraphs(r.out, []string{"If records have swapped their keys in a unique index, " +
+			"delete them with `kvctl delete -record`, and repeat the rewind."})
+	}
+	printParagraphs(r.out, r.loader.reviewer.unreviewed())
 	if err != nil {
 		return err
 	}
@@ -53,6 +63,45 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 		return exitLacking
 	}
 	return nil
+}
+
+// review refuses the whole rewind if the service cannot read one of its records. Leaving those out
+// could mean that the rewind only deletes.
+func (r *rewindJob) review(ctx context.Context) error {
+	if !slices.ContainsFunc(r.plan.tables, func(t *tablePlan) bool { return t.add+t.change > 0 }) ||
+		r.loader.reviewer.off {
+		return nil
+	}
+	var batch admin.Entries
+	reviewed, due := 0, everyFewSeconds()
+	flush := func() error {
+		found, err := r.loader.reviewer.review(ctx, r.console, r.client, batch.List)
+		for i, e := range batch.List {
+			if found[i] != "" {
+				r.loader.LeaveOut(e.Key, found[i])
+			}
+		}
+		if reviewed, batch = reviewed+len(batch.List), (admin.Entries{}); due() {
+			fmt.Fprintf(r.errs, "Records reviewed: %d\n", reviewed)
+		}
+		return err
+	}
+	err := r.compare(ctx, func(p pair) error {
+		_, id := tableformat.Locate(p.key)
+		if effect := r.effect(p); id != "" && effect.add+effect.change > 0 && batch.Add(*p.then) {
+			return flush()
+		}
+		return nil
+	})
+	if err == nil {
+		err = flush()
+	}
+	if err != nil || !r.loader.reportCausesAs("Refused") {
+		return err
+	}
+	r.complain("nothing was changed: the service cannot read these records; deploy a program " +
+		"that can, or give -no-review if you know better")
+	return exitLacking
 }
 
 // checkTables has the service check some tables, all at once.
@@ -78,6 +127,8 @@ type rewindWriter struct {
 	*rewindJob
 	due                                  func() bool
 	planned, written, deleted, unindexed int
+
+	taken bool // a record was left out because of a unique index
 
 	batch admin.Entries
 	// refused are records that may fit once later ones have given up their keys in unique indexes.
@@ -145,6 +196,7 @@ func (w *rewindWriter) writeOlder(ctx context.Context) error {
 	}
 	for _, record := range w.refused {
 		w.loader.LeaveOut(record.Key, record.why)
+		w.taken = w.taken || strings.Contains(record.why, "unique index")
 	}
 	return err
 }

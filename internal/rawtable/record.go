@@ -25,16 +25,8 @@ func namesIn(s tableformat.Schema) map[int]string {
 	names := map[int]string{}
 	for _, x := range s.Indexes {
 		if x.Kept() {
-			names[x.Number] = nameOf(x)
+			names[x.Number] = x.Label()
 		}
 	}
 	return names
-}
-
-// nameOf tells a sum from an index that has its name in another cluster, or at another time.
-func nameOf(x tableformat.Index) string {
-	if x.Sum {
-		return "sum:" + x.Name
-	}
-	return x.Name
 }

@@ -5,6 +5,7 @@
 //	record.go   the value of a record
 //	schema.go   the list of indexes
 //	sum.go      the counters of sums
+//	review.go   kvctl's question whether a program can read some records
 //	change.go   the writes that replace or delete a record
 //
 // IDs and index keys are the texts of package keypart, without a hash tag. Only Layout adds one.

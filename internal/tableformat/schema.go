@@ -45,6 +45,14 @@ type Index struct {
 // Kept reports whether writers keep the index.
 func (x Index) Kept() bool { return x.Number != 0 && !x.Dropped }
 
+// Label tells a sum from an index that has its name in another cluster, or at another time.
+func (x Index) Label() string {
+	if x.Sum {
+		return "sum:" + x.Name
+	}
+	return x.Name
+}
+
 var validName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
 
 // IsName reports whether a table or an index may have this name.

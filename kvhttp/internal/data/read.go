@@ -96,6 +96,10 @@ func (r *reading) scan(from kv.Reader) error {
 }
 
 func (r *reading) add(from kv.Reader, it kv.Item) (err error) {
+	if table, _ := tableformat.Locate(it.Key); r.Export && table.Prefix != "" &&
+		bytes.Equal(it.Key, table.Request()) { // each import makes its own
+		return nil
+	}
 	if r.found++; r.Count {
 		r.page.Count++
 		return nil

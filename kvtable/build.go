@@ -1,0 +1,152 @@
+package kvtable
+
+import (
+	"context"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file builds the indexes and sums that Prepare has registered.
+
+const maxDuplicates = 100 // keys in an error, and IDs for each of them
+
+// completeAll builds some indexes. No sum counts as built before all are, so that a failure can
+// take back all new sums, none of which has answered a query.
+func (t *Table[T]) completeAll(ctx context.Context, n *kv.Node, indexes []*Index[T]) error {
+	var sums []*Index[T]
+	for _, x := range indexes {
+		if x.sum {
+			sums = append(sums, x)
+		} else if err := x.complete(ctx, n); err != nil {
+			return err
+		}
+	}
+	var counted []storedIndex
+	for _, x := range sums {
+		stored, err := t.lookUp(ctx, n, x.name)
+		if err == nil && stored.Kept() && !stored.Built && x.isKindOf(stored) {
+			counted, err = append(counted, stored), t.build(ctx, n, stored)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, stored := range counted {
+		built := stored
+		built.Built = true
+		if err := t.advance(ctx, n, stored, built); err != nil {
+			return err
+		}
+	}
+	for _, x := range sums { // another process may have dropped one meanwhile
+		if err := x.complete(ctx, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// complete takes the steps that the index still lacks. A unique index is first built as a plain
+// one. So duplicates are found while no writer is refused yet.
+func (x *Index[T]) complete(ctx context.Context, n *kv.Node) error {
+	for t := x.table; ; {
+		stored, err := t.lookUp(ctx, n, x.name)
+		next := stored
+		switch {
+		case err != nil:
+		case !stored.Kept():
+			err = x.notBuilt()
+		case !x.isKindOf(stored):
+			err = x.otherKind()
+		case !stored.Built:
+			next.Built, err = true, t.build(ctx, n, stored)
+		case !x.unique || stored.Claimed:
+			return nil
+		case !stored.Unique:
+			next.Unique, err = true, persist(ctx, func() error {
+				return x.findDuplicates(n.Reader(ctx))
+			})
+		default:
+			next.Claimed, err = true, t.build(ctx, n, stored)
+		}
+		if err == nil {
+			err = t.advance(ctx, n, stored, next)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// build gives every record its entries, and its claims if the index is unique. It returns early if
+// the index has changed in the schema.
+func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
+	p := t.progress(n, "build", "index", x.Name)
+	defer p.end()
+	for after := ""; ; {
+		keys, err := nextKeys(ctx, n, t.keys.Records(), after)
+		if err != nil || len(keys) == 0 {
+			return err
+		}
+		var reached string
+		var passed int
+		var overtaken, over bool
+		if err := transact(ctx, n, func(tx *kv.Tx) error {
+			progress, s, err := t.withSchema(tx, t.keys.Progress(x))
+			reached = string(progress.Value)
+			if over, overtaken = s.Named(x.Name) != x, reached > after; err != nil || over ||
+				overtaken {
+				return err
+			}
+			passed, err = t.visit(tx, idsOf(keys), func(s schema, rec *record) error {
+				if in := rec.in(x.Number); in != nil && !in.Marked && in.Claimed == x.Unique {
+					return nil
+				}
+				return t.reindex(tx, s, rec, x.Name)
+			})
+			if err == nil {
+				reached = keys[passed-1]
+				tx.Set(t.keys.Progress(x), []byte(reached))
+			}
+			return err
+		}); err != nil || over {
+			return err
+		}
+		// Another process builds too. Doing the same work beside it would only slow both down.
+		if after = reached; overtaken {
+			sleep(ctx, 2*pause)
+		} else {
+			p.add(passed)
+		}
+	}
+}
+
+// findDuplicates returns a *TakenError if records share a key.
+func (x *Index[T]) findDuplicates(r kv.Reader) error {
+	found := &TakenError{Table: x.table.name, Index: x.name}
+	var run Duplicate
+	endRun := func() {
+		if len(run.IDs) > 1 {
+			found.Duplicates = append(found.Duplicates, run)
+		}
+	}
+	for h, err := range x.walk(r, span{}, 0) {
+		if err != nil {
+			return err
+		}
+		if key, _ := tableformat.ParsePlace(h.place); key != run.Key.text {
+			if endRun(); len(found.Duplicates) == maxDuplicates {
+				return found
+			}
+			run = Duplicate{Key: Key{key}}
+		}
+		if len(run.IDs) < maxDuplicates {
+			run.IDs = append(run.IDs, h.id)
+		}
+	}
+	if endRun(); len(found.Duplicates) > 0 {
+		return found
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package kvtable
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file tells kvctl whether this program can read the records that kvctl is about to write.
+
+// serveReviews answers the questions that are waiting. Of several programs, the first one counts.
+func (t *Table[T]) serveReviews(ctx context.Context, n *kv.Node) error {
+	base := t.keys.Reviews()
+	for question, err := range n.Scan(ctx, []byte(base), kv.Linearizable()) {
+		if err != nil {
+			return err
+		}
+		var candidates []tableformat.Candidate
+		if json.Unmarshal(question.Value, &candidates) != nil {
+			continue // a later release may understand it
+		}
+		findings := []tableformat.Finding{}
+		for i, c := range candidates {
+			if stale, refusal := t.review(c); stale || refusal != "" {
+				findings = append(findings, tableformat.Finding{Candidate: i, Refusal: refusal})
+			}
+		}
+		answer, _ := json.Marshal(findings) // it has only numbers and texts
+		err = n.Set(ctx, t.keys.Findings(string(question.Key[len(base):])), answer, kv.IfAbsent(),
+			kv.TTL(tableformat.ReviewTTL))
+		if err == nil {
+			err = n.Delete(ctx, question.Key)
+		}
+		if err != nil && !errors.Is(err, kv.ErrConflict) {
+			return err
+		}
+	}
+	return nil
+}
+
+// review reports whether a record lists other keys than its value has, or why this program cannot
+// take it. A refusal names no record, because kvctl groups records by it.
+func (t *Table[T]) review(c tableformat.Candidate) (stale bool, refusal string) {
+	defer func() { // it would end the process
+		if p := recover(); p != nil {
+			refusal = fmt.Sprintf("it makes a function of the table panic: %.200v", p)
+		}
+	}()
+	if table, id := tableformat.Locate(c.Key); table != t.keys || id == "" {
+		return false, tableformat.ErrLayout.Error()
+	}
+	rec, err := t.keys.DecodeValue(c.Key, c.Value)
+	switch own := t.options.Version; {
+	case err != nil:
+		return false, err.Error()
+	case rec.Version > own:
+		return false, fmt.Sprintf("it has version %d, and the service only %d", rec.Version, own)
+	case rec.Version < own && t.options.Upgrade == nil:
+		// The program would decode it as it is, and cannot know whether a field has changed.
+		return false, fmt.Sprintf("it has version %d, and the service has version %d and no "+
+			"Options.Upgrade", rec.Version, own)
+	}
+	v, err := t.convert(rec.Version, rec.Data)
+	if err != nil {
+		return false, fmt.Sprintf("the service cannot decode it: %.200v", err)
+	} else if t.id(v).text != rec.ID {
+		return false, "its value has another ID than its key"
+	}
+	total := 0
+	for _, x := range t.indexes {
+		keys := x.keysOf(v)
+		if total += len(keys); total > MaxIndexKeys || x.checkLimits(Key{}, keys) != nil {
+			return false, "it is beyond the limits of " + x.title()
+		}
+		stale = stale || slices.ContainsFunc(rec.Indexed, func(in listing) bool {
+			return c.Indexes[in.Number] == x.declaration().Label() && !in.Marked &&
+				!slices.Equal(in.Keys, keys)
+		})
+	}
+	if stale && rec.Version < t.options.Version {
+		return false, fmt.Sprintf("the service's Options.Upgrade changes its index keys or "+
+			"amounts, and so may not know version %d", rec.Version)
+	}
+	return stale, ""
+}
