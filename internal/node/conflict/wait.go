@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/trace"
@@ -246,28 +247,13 @@ func (t *Table) leave(a *asker) {
 	}
 }
 
-// Seats limits how many requests wait in a table at a time. The requests of one stream share one.
-type Seats interface {
-	// Take reports whether one more may wait. If so, Leave follows.
-	Take() bool
-	Leave()
-}
-
-type seatsKey struct{}
-
-// WithSeats returns a context whose requests wait only if they get a seat.
-func WithSeats(ctx context.Context, s Seats) context.Context {
-	return context.WithValue(ctx, seatsKey{}, s)
-}
-
 // Await waits until the request should ask again. The caller holds no lock.
 func (t *Table) Await(ctx context.Context, w *Wait) error {
-	if seats, ok := ctx.Value(seatsKey{}).(Seats); ok {
-		if !seats.Take() {
-			return ErrCrowded
-		}
-		defer seats.Leave()
+	seat, ok := admit.Sit(ctx)
+	if !ok {
+		return ErrCrowded
 	}
+	defer seat.Leave()
 	pause := t.o.Patience()
 	if !w.since.IsZero() {
 		if pause -= time.Since(w.since); pause <= 0 {
@@ -291,6 +277,8 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 	case <-w.obstacle:
 	case <-w.own:
 	case <-timer.C:
+	case <-seat.Cancelled():
+		return context.Canceled
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
@@ -23,13 +24,17 @@ type Client struct {
 	state  *state.Shared
 	to     routing.Target
 	stream transport.Stream
-	out    *sender
+	out    *Sender
 	gone   chan struct{} // closed when the stream has ended, after err was set
 	err    error
 	asked  chan struct{} // has an item if a request was sent since watch last looked
 	took   time.Duration // how long connecting took: the peer may be far away
 	heard  atomic.Uint64 // number of answers received
 	hangs  atomic.Bool   // the peer has not answered lately, and did not answer a hello either
+
+	// See flow.go.
+	sent                   atomic.Uint64 // bytes
+	unreceived, unanswered *admit.Gate
 
 	mu      sync.Mutex
 	pending pending
@@ -92,6 +97,8 @@ func (c *Client) run(ctx context.Context) {
 		w.done <- struct{}{}
 	}
 	c.mu.Unlock()
+	c.unreceived.Close(c.unsent())
+	c.unanswered.Close(c.unsent())
 }
 
 // watch finds out whether the peer hangs while callers wait for its answers. A peer that hangs gets
@@ -176,6 +183,12 @@ func (c *Client) receive(ctx context.Context) error {
 		if h.Err != nil {
 			return h.Err
 		}
+		if id == receiptID {
+			d := codec.Decoder{B: f.Body}
+			c.unreceived.Advance(d.U64())
+			f.Release()
+			continue
+		}
 		c.mu.Lock()
 		w := c.pending.take(id)
 		c.mu.Unlock()
@@ -202,6 +215,7 @@ func (c *Client) Send(ctx context.Context, head codec.Encoder, body []byte) (*Re
 	}
 	head.U64(w.id)
 	if c.out.Send(ctx, c.gone, transport.Frame{Head: head.B, Body: body}) {
+		c.noteSent(len(head.B) + len(body))
 		return w, nil
 	}
 	if err := ctx.Err(); err != nil {
@@ -223,7 +237,9 @@ func (c *Client) Await(ctx context.Context, w *Reply) (transport.Frame, error) {
 		c.spare.Put(w)
 		return f, nil
 	case <-ctx.Done():
-		c.forget(w)
+		if c.forget(w); ctx.Err() == context.Canceled { // the peer knows the deadline
+			c.cancel(w.id)
+		}
 		return transport.Frame{}, ctx.Err()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/routing"
@@ -99,7 +100,8 @@ func (c *Pool) dial(ctx context.Context, t routing.Target, d *pendingDial) {
 	}
 	d.client = &Client{cfg: c.cfg, state: c.state, to: t, took: took,
 		stream: s, out: NewSender(s, func() {}), pending: pending{last: firstID},
-		gone: make(chan struct{}), asked: make(chan struct{}, 1)}
+		gone: make(chan struct{}), asked: make(chan struct{}, 1),
+		unreceived: admit.NewGate(linkRounds), unanswered: admit.NewFixedGate(maxUnanswered)}
 	c.m[t] = d.client
 	c.tasks.Go(d.client.run)
 }

@@ -7,9 +7,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/trace"
@@ -19,58 +20,136 @@ import (
 
 // Handle handles a stream of forwarded requests.
 func (srv *Server) Handle(stream transport.Stream) {
-	w := newWorkers()
-	ctx, cancel := context.WithCancel(conflict.WithSeats(srv.tasks.Context(), w))
-	out := conn.NewSender(stream, srv.served.End)
+	ctx, cancel := context.WithCancel(srv.tasks.Context())
+	in := &inbound{srv: srv, stream: stream, out: conn.NewSender(stream, srv.served.End),
+		timeouts: wait.NewTimeouts(ctx), quick: srv.newQuick(),
+		from: caller{srv: srv, peer: stream.Peer()}}
+	defer in.from.leave()
 	var wg sync.WaitGroup
+	in.reads, in.others = newWorkers(&wg, in.run), newWorkers(&wg, in.run)
 	wg.Go(func() {
-		out.Run(ctx)
+		in.out.Run(ctx)
 		cancel() // the stream is broken: no other answer would arrive
 	})
-	timeouts := wait.NewTimeouts(ctx)
-	w.run = func(j job, x *exchange) {
-		answer, err := srv.answerRequest(timeouts, j, x)
-		j.frame.Release()
-		if err != nil {
-			srv.log.Warn("a peer sent a malformed request", "peer", stream.Peer().ID, "error", err)
-			stream.Close()
-			srv.served.End()
-			return
-		}
-		if !out.Send(ctx, nil, answer) {
-			srv.served.End()
-		}
-	}
-	quick, from := srv.newQuick(), &caller{srv: srv, peer: stream.Peer()}
-	defer from.leave()
-	for {
+	for ctx.Err() == nil {
 		f, err := stream.Recv(ctx)
-		if err != nil {
+		if err != nil || !in.take(ctx, f) {
 			break
-		}
-		srv.served.Begin()
-		var j job
-		answer, ok := from.refuse(ctx, f)
-		if !ok {
-			answer, j, ok = quick.try(ctx, f)
-		}
-		if ok {
-			f.Release()
-			if !out.Send(ctx, nil, answer) {
-				srv.served.End()
-			}
-			continue
-		}
-		if !w.give(ctx, &wg, j) {
-			srv.served.End()
 		}
 	}
 	cancel()
-	close(w.jobs)
+	dropped := in.reads.stop() + in.others.stop()
 	wg.Wait()
-	for range out.Unsent() {
+	for range dropped + in.out.Unsent() {
 		srv.served.End()
 	}
+}
+
+// inbound is a stream of forwarded requests.
+type inbound struct {
+	srv      *Server
+	stream   transport.Stream
+	out      *conn.Sender
+	timeouts *wait.Timeouts
+	// Reads have workers of their own, so that slow scans hold up no lease and no commit.
+	reads, others *workers
+
+	// These belong to the goroutine that receives.
+	quick    *Quick
+	from     caller
+	receipts conn.Receipts
+}
+
+// take answers a request, or gives it to the workers. It returns false if the request is malformed.
+func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
+	srv := in.srv
+	h, err := decodeRequestHead(f.Head)
+	if err != nil {
+		in.reject(err)
+		return false
+	}
+	if receipt, due := in.receipts.Note(f); due && feature.FlowControl.OpenAt(conn.SenderLevel(h.id)) {
+		srv.served.Begin()
+		in.send(ctx, receipt)
+	}
+	if h.kind == conn.CancelKind {
+		in.reads.cancel(h.id)
+		in.others.cancel(h.id)
+		f.Release()
+		return true
+	}
+	srv.served.Begin()
+	var j job
+	answer, ok := in.from.refuse(ctx, h)
+	if !ok {
+		answer, j, ok = in.quick.try(ctx, f, h)
+	}
+	switch {
+	case ok:
+		f.Release()
+		in.send(ctx, answer)
+	case h.kind < kinds && srv.handlers[h.kind].reads(f.Body):
+		in.reads.give(ctx, j)
+	default:
+		in.others.give(ctx, j)
+	}
+	return true
+}
+
+// send sends a frame that served has counted, unless ctx ends first.
+func (in *inbound) send(ctx context.Context, f transport.Frame) {
+	if !in.out.SendInTime(ctx, f) {
+		in.srv.served.End()
+	}
+}
+
+func (in *inbound) reject(malformed error) {
+	in.srv.log.Warn("a peer sent a malformed request", "peer", in.from.peer.ID, "error", malformed)
+	in.stream.Close()
+}
+
+// run is what a worker does with a job.
+func (in *inbound) run(w *workers, j job, x *exchange) {
+	defer j.frame.Release()
+	left, useless := in.timeLeft(j)
+	ctx, release := in.timeouts.After(left)
+	defer release()
+	if useless != nil {
+		in.send(ctx, refusal(j.head, useless))
+		return
+	}
+	answer, err := in.srv.answerRequest(&seat{Context: ctx, of: w, id: j.head.id}, j, x)
+	if err != nil {
+		in.reject(err)
+		in.srv.served.End()
+		return
+	}
+	in.send(ctx, answer)
+}
+
+// timeLeft returns the time-out of a job, which counts from its arrival. It returns an error if the
+// job should not be begun any more. One that has spent half of its time in the backlog is turned
+// away, or the workers would get only requests that are about to expire.
+func (in *inbound) timeLeft(j job) (time.Duration, error) {
+	if j.since.IsZero() {
+		return j.head.timeout, nil
+	}
+	waited, left, ample := time.Since(j.since), time.Duration(0), in.srv.state.RequestTimeout(false)
+	if j.head.timeout > 0 {
+		left, ample = max(j.head.timeout-waited, 1), j.head.timeout/2
+	}
+	if j.rest != nil { // it has happened
+		return left, nil
+	}
+	select {
+	case <-j.cancelled:
+		return left, context.Canceled
+	default:
+	}
+	if waited > ample {
+		return left, in.srv.state.Overload.Refuse(admit.Requests, string(in.from.peer.ID))
+	}
+	return left, nil
 }
 
 // requestHeader is the header of a request.
@@ -92,13 +171,19 @@ func decodeRequestHead(b []byte) (requestHeader, error) {
 // Answer carries out one request as Handle does, and returns the answer. It returns an error if the
 // request is malformed.
 func (srv *Server) Answer(ctx context.Context, request transport.Frame) (transport.Frame, error) {
+	h, err := decodeRequestHead(request.Head)
+	if err != nil {
+		return transport.Frame{}, err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answer, j, ok := srv.newQuick().try(ctx, request)
+	answer, j, ok := srv.newQuick().try(ctx, request, h)
 	if ok {
 		return answer, nil
 	}
-	return srv.answerRequest(wait.NewTimeouts(ctx), j, new(exchange))
+	ctx, release := wait.NewTimeouts(ctx).After(h.timeout)
+	defer release()
+	return srv.answerRequest(ctx, j, new(exchange))
 }
 
 // exchange is the memory that a goroutine uses for one request after the other.
@@ -110,14 +195,9 @@ type exchange struct {
 // answerRequest does a job, and returns the answer. It returns an error if the request is
 // malformed.
 func (srv *Server) answerRequest(
-	timeouts *wait.Timeouts, j job, x *exchange,
-) (transport.Frame, error) {
-	h, err := decodeRequestHead(j.frame.Head)
-	if err != nil {
-		return transport.Frame{}, err
-	}
-	ctx, release := timeouts.After(h.timeout)
-	defer release()
+	ctx context.Context, j job, x *exchange,
+) (_ transport.Frame, err error) {
+	h := j.head
 	var waits *trace.Waits
 	if h.traced {
 		waits = new(trace.Waits)

@@ -63,12 +63,11 @@ func (q *Quick) Answer(size int) *codec.Encoder {
 
 // try returns the answer to a request, or else the job that a worker has to do for it.
 func (q *Quick) try(
-	ctx context.Context, f transport.Frame,
+	ctx context.Context, f transport.Frame, h requestHeader,
 ) (answer transport.Frame, j job, ok bool) {
-	srv, j := q.srv, job{frame: f}
-	h, err := decodeRequestHead(f.Head)
+	srv, j := q.srv, job{frame: f, head: h}
 	s := srv.state.Serving.Load()
-	if err != nil || s == nil || h.kind >= kinds || q.handlers[h.kind] == nil ||
+	if s == nil || h.kind >= kinds || q.handlers[h.kind] == nil ||
 		srv.served.Refuses() || srv.state.Routes.Load().Version < h.view {
 		return answer, j, false
 	}

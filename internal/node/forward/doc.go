@@ -6,6 +6,6 @@
 //	send.go     finds the primary, sends a request, and tells what a lost answer means
 //	retry.go    waits while no node serves a slot
 //	answer.go   takes the requests of a stream, and calls their handlers
-//	workers.go  bounds how many requests of a stream run, and how many wait for transactions
+//	workers.go  bounds how many requests of a stream run, and how many wait
 //	release.go  refuses programs that are too old for the cluster
 package forward

@@ -5,7 +5,6 @@ import (
 
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -27,9 +26,10 @@ func Served(srv *Server) int { return int(srv.served.Count()) }
 func TryAtOnce(
 	ctx context.Context, srv *Server, f transport.Frame,
 ) (answer transport.Frame, atOnce, later bool) {
-	answer, j, atOnce := srv.newQuick().try(ctx, f)
+	h, _ := decodeRequestHead(f.Head)
+	answer, j, atOnce := srv.newQuick().try(ctx, f, h)
 	if j.rest != nil {
-		answer, _ = srv.answerRequest(wait.NewTimeouts(ctx), j, new(exchange))
+		answer, _ = srv.answerRequest(ctx, j, new(exchange))
 	}
 	return answer, atOnce, j.rest != nil
 }

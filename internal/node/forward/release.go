@@ -33,10 +33,9 @@ type caller struct {
 }
 
 // refuse returns the answer to a request if its sender is too old for the cluster's level.
-func (c *caller) refuse(ctx context.Context, f transport.Frame) (transport.Frame, bool) {
-	h, err := decodeRequestHead(f.Head)
+func (c *caller) refuse(ctx context.Context, h requestHeader) (transport.Frame, bool) {
 	knows := conn.SenderLevel(h.id)
-	if err != nil || knows >= cluster.MaxLevel {
+	if knows >= cluster.MaxLevel {
 		return transport.Frame{}, false
 	}
 	if !c.older {
@@ -54,7 +53,7 @@ func (c *caller) refuse(ctx context.Context, f transport.Frame) (transport.Frame
 	}
 	// This matches no sentinel. The sender would take ErrInvalid for the outcome of a write that it
 	// repeats, although an earlier try may have happened.
-	err = fmt.Errorf("kv: %q runs a release that is too old: the cluster is at feature level %d, "+
+	err := fmt.Errorf("kv: %q runs a release that is too old: the cluster is at feature level %d, "+
 		"which never goes down; start a newer release there", c.peer.ID, level)
 	if !c.refused {
 		c.refused = true

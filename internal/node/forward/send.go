@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/trace"
@@ -147,6 +149,15 @@ func (a *Answered) Release() { a.frame.Release() }
 // decoded next, even if Call returns an error.
 func (srv *Server) Call(
 	ctx context.Context, t routing.Target, kind Kind, e *codec.Encoder,
+) (Answered, error) {
+	return srv.CallWrite(ctx, t, kind, admit.Claim{}, func() *codec.Encoder { return e })
+}
+
+// CallWrite is Call for a request that waits while the connection is behind, unless it claims no
+// bytes. It is encoded only after that, so that the wait costs no copy.
+func (srv *Server) CallWrite(
+	ctx context.Context, t routing.Target, kind Kind, claim admit.Claim,
+	encode func() *codec.Encoder,
 ) (d Answered, err error) {
 	if err := ctx.Err(); err != nil {
 		return d, err // not a byte of it was sent
@@ -162,17 +173,16 @@ func (srv *Server) Call(
 	if err != nil {
 		return d, notDialled(t, err)
 	}
-	timeout := time.Duration(0)
-	if dl, ok := ctx.Deadline(); ok {
-		if timeout = time.Until(dl); timeout <= 0 {
-			return d, context.DeadlineExceeded // ctx itself may end only a moment later
+	if claim.Bytes > 0 {
+		if err := c.Admit(ctx, claim); err != nil {
+			return d, err
 		}
+		defer c.Answered(claim)
 	}
-	h := codec.Encoder{B: e.B[:0:requestHead]}
-	h.U8(uint8(kind | flags))
-	h.U64(uint64(timeout))
-	h.U64(srv.state.Routes.Load().Version)
-	w, err := c.Send(ctx, h, e.B[requestHead:])
+	w, err := srv.send(ctx, c, kind|flags, encode())
+	if claim.Bytes > 0 {
+		c.Sent(claim)
+	}
 	if err != nil {
 		return d, err
 	}
@@ -190,6 +200,23 @@ func (srv *Server) Call(
 		return d, nil
 	}
 	return d, refusedBy(t, wire.ReadError(&d.Decoder))
+}
+
+// send puts the header before a request, and sends it.
+func (srv *Server) send(
+	ctx context.Context, c *conn.Client, kind Kind, e *codec.Encoder,
+) (*conn.Reply, error) {
+	timeout := time.Duration(0)
+	if dl, ok := ctx.Deadline(); ok {
+		if timeout = time.Until(dl); timeout <= 0 {
+			return nil, context.DeadlineExceeded // ctx itself may end only a moment later
+		}
+	}
+	h := codec.Encoder{B: e.B[:0:requestHead]}
+	h.U8(uint8(kind))
+	h.U64(uint64(timeout))
+	h.U64(srv.state.Routes.Load().Version)
+	return c.Send(ctx, h, e.B[requestHead:])
 }
 
 // refusedBy returns the error of a request that another node has answered with err.

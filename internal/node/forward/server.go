@@ -53,7 +53,11 @@ type Handler struct {
 	Answer func(ctx context.Context, kind Kind, d *codec.Decoder, e *codec.Encoder) error
 	// AtOnce may be nil. It is called once for each stream.
 	AtOnce func() AtOnce
+	// Reads reports whether a request reads data, and so may take long. nil means that all do.
+	Reads func(body []byte) bool
 }
+
+func (h *Handler) reads(body []byte) bool { return h.Reads == nil || h.Reads(body) }
 
 // Register sets the handler for some kinds of requests. Call it before the first stream arrives.
 func (srv *Server) Register(h Handler, kinds ...Kind) {

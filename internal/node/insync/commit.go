@@ -17,6 +17,7 @@ func (g *Term) advance() {
 	if len(g.required) == 0 && !g.durable {
 		g.Solo.Store(true)
 		g.waiters.WakeAfter(1<<63-1, waitedFor)
+		g.toCommit.Advance(uint64(g.Log.Last()))
 		g.Log.Commits.Notify()
 		return
 	}
@@ -25,6 +26,7 @@ func (g *Term) advance() {
 		// on every member of it.
 		_, end := g.Log.Bounds()
 		g.commit.Store(max(g.commit.Load(), uint64(end)))
+		g.toCommit.Advance(uint64(end))
 	}
 	low := cluster.LSN(1<<63 - 1)
 	if g.durable {
@@ -42,6 +44,7 @@ func (g *Term) advance() {
 	}
 	g.commit.Store(uint64(low))
 	g.waiters.WakeAfter(low, waitedFor)
+	g.toCommit.Advance(uint64(low))
 	g.Log.Commits.Notify()
 }
 
@@ -52,6 +55,7 @@ func (g *Term) CommittedHere(lsn cluster.LSN) {
 	if lsn > g.own {
 		g.own = lsn
 		g.locals.Wake(lsn)
+		g.toDisk.Advance(uint64(lsn))
 		g.advance()
 	}
 }

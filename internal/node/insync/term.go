@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
@@ -47,6 +48,8 @@ type Term struct {
 	// hosts run its members. They are set under mu. Each write may read them, without it.
 	inSync, hosts atomic.Int32
 
+	toCommit, toDisk *admit.Gate // see Admission
+
 	durable bool // records count as held by this node only once its store has committed them
 
 	mu        sync.Mutex
@@ -73,6 +76,7 @@ func NewTerm(
 		ID: group.Reign, first: group.First, Self: self, Log: r,
 		required: map[cluster.MemberID]*required{}, gone: map[cluster.MemberID]bool{},
 		sidelined: map[cluster.MemberID]absence{}, slowFor: map[any]int64{},
+		toCommit: admit.NewGate(commitRounds), toDisk: admit.NewGate(commitRounds),
 	}
 	g.Observe(group, now)
 	return g
@@ -136,6 +140,8 @@ func (g *Term) Fence() {
 	g.Fenced.Store(true)
 	g.waiters.End(ErrFencedWait)
 	g.locals.End(ErrFencedWait)
+	g.toCommit.Close(ErrHeld)
+	g.toDisk.Close(ErrHeld)
 }
 
 // Unfence lets the term continue after its lease was lost and granted again in the same epoch.
@@ -149,6 +155,8 @@ func (g *Term) Unfence() {
 		}
 	}
 	g.Fenced.Store(false)
+	g.toCommit.Reopen()
+	g.toDisk.Reopen()
 	g.Log.OpenGate(g.Epoch, g.first)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 )
 
 // Outran records that writers have outrun a member's link, and the rate, in bytes a second, to
@@ -50,10 +51,17 @@ func (g *Term) Unthrottle(s any) {
 func (g *Term) limitLocked() {
 	if len(g.slowFor) == 0 {
 		g.WriteLimit.Swap(nil).Lift()
+		g.limitWindows(admit.MaxWindow)
 		return
 	}
 	rate := slices.Min(slices.Collect(maps.Values(g.slowFor)))
 	g.WriteLimit.Store(g.WriteLimit.Load().Replace(rate))
+	g.limitWindows(rate / 4) // so no write that was admitted waits for more than a quarter second
+}
+
+func (g *Term) limitWindows(bytes int64) {
+	g.toCommit.Limit(bytes)
+	g.toDisk.Limit(bytes)
 }
 
 // MinWriteRate is the rate, in bytes a second, that writers always keep, however slow a replica is.

@@ -44,6 +44,8 @@ type Stager interface {
 	Stage(recs []record.Record, sums map[string]int64) ([]record.Record, error)
 	// Staged reports that this is in the log.
 	Staged()
+	// Decides reports whether the entry commits the transaction.
+	Decides() bool
 }
 
 // PutRunID encodes a RunID.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/insync"
@@ -46,7 +47,8 @@ type Shared struct {
 	Barred   atomic.Pointer[[]GivenSlots] // see BarredSlots
 	Held     Holds                        // slots that this node owns but does not serve
 	Peak     peakDelay
-	Moved    wait.Event // the snapshot, the view or the served slots have changed
+	Overload admit.Record // the requests that any part of the node has turned away
+	Moved    wait.Event   // the snapshot, the view or the served slots have changed
 
 	cfg      *config.Config
 	snapshot atomic.Pointer[Snapshot]

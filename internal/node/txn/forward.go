@@ -5,10 +5,13 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/write"
 )
 
 // send brings a message to the primary of a slot, on this node or another one, and returns the
@@ -66,14 +69,21 @@ func (svc *Service) forward(
 	if err != nil {
 		return a, err
 	}
-	kind, e := forward.Message, forward.NewRequest(m.size())
+	kind, claim := forward.Message, admit.Claim{}
 	if m.kind == msgPrepare || m.kind == msgCommit {
 		kind = forward.MessageOnce
 	}
-	e.U8(hops + 1)
-	e.U16(uint16(slot))
-	m.put(e)
-	d, err := svc.Peers.Call(ctx, t, kind, e) // not released: the items are parts of its frame
+	if kind == forward.MessageOnce && len(m.ops) > 0 {
+		claim = write.ClaimOf(m.ops, request.WriteOptions{Run: &m.run, Ends: m.kind == msgCommit})
+	}
+	// The answer is not released: the items are parts of its frame.
+	d, err := svc.Peers.CallWrite(ctx, t, kind, claim, func() *codec.Encoder {
+		e := forward.NewRequest(m.size())
+		e.U8(hops + 1)
+		e.U16(uint16(slot))
+		m.put(e)
+		return e
+	})
 	if err != nil && d.Err == nil {
 		return a, err
 	}
@@ -87,6 +97,11 @@ func (svc *Service) forward(
 		err = kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	return a, err
+}
+
+// isRead reports whether a forwarded message reads data. Its kind follows the hops and the slot.
+func isRead(body []byte) bool {
+	return len(body) > 3 && (kind(body[3]) == msgRead || kind(body[3]) == msgPage)
 }
 
 // answerForwarded answers a message of another node.

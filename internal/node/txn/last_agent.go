@@ -76,6 +76,8 @@ func (l *lastCommit) Stage(
 	return append(c.recs, l.decision.record()), nil
 }
 
+func (l *lastCommit) Decides() bool { return true }
+
 func (l *lastCommit) Staged() {
 	l.svc.ledger.note(&change{decided: l.decision}, nil, 0)
 	l.svc.Table.End(l.m.run.ID)

@@ -46,7 +46,7 @@ type Service struct {
 func New(env Env) *Service {
 	svc := &Service{Env: env}
 	svc.ledger.init(env.Table)
-	svc.Peers.Register(forward.Handler{Answer: svc.answerForwarded},
+	svc.Peers.Register(forward.Handler{Answer: svc.answerForwarded, Reads: isRead},
 		forward.Message, forward.MessageOnce)
 	return svc
 }

@@ -54,6 +54,8 @@ func (st *staging) Stage(
 	return intents, nil
 }
 
+func (st *staging) Decides() bool { return false }
+
 func (st *staging) Staged() {
 	for _, p := range st.parts {
 		st.ledger.addIntent(p.place, st.head, p.recs, p.value)

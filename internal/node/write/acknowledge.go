@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
@@ -19,6 +20,9 @@ import (
 func (srv *Server) acknowledge(
 	ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.WriteOptions,
 ) (err error) {
+	if srv.disk != nil || !needsNoWait(r, o) {
+		defer stepAside(ctx).Leave()
+	}
 	if o.Local {
 		err = r.WaitHere(ctx, lsn)
 	} else {
@@ -28,6 +32,12 @@ func (srv *Server) acknowledge(
 		return err
 	}
 	return srv.stillEntitled(r, lsn, o)
+}
+
+// stepAside frees the worker of a forwarded write that only waits for a commit, if it can.
+func stepAside(ctx context.Context) admit.Seat {
+	seat, _ := admit.Sit(ctx)
+	return seat
 }
 
 // needsNoWait reports whether acknowledge would not wait, on a primary in memory.
@@ -72,6 +82,7 @@ func (srv *Server) answerUnchanged(
 	if seen > 0 {
 		v = insync.VersionAt(srv.engine, r, seen)
 	}
+	defer stepAside(ctx).Leave()
 	if err := srv.lease.Confirm(ctx, r, seen); err != nil ||
 		!o.Request.HasID() && !o.Try.Repeated() {
 		return v, err
@@ -84,6 +95,7 @@ func (srv *Server) answerUnchanged(
 func (srv *Server) answerRefused(
 	ctx context.Context, r *insync.Term, seen cluster.LSN, refusal error,
 ) error {
+	defer stepAside(ctx).Leave()
 	if err := srv.lease.Confirm(ctx, r, seen); err != nil {
 		// Whatever the key holds, nothing was written.
 		return cmp.Or(kverr.Without(err, kverr.ErrUnconfirmed), kverr.ErrFenced)

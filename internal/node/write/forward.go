@@ -28,6 +28,16 @@ func (srv *Server) forwardWrite(
 	if err != nil {
 		return cluster.Version{}, err
 	}
+	d, err := srv.peers.CallWrite(ctx, t, forward.Write, ClaimOf(ops, o),
+		func() *codec.Encoder { return encodeWrite(ops, o) })
+	defer d.Release()
+	if !d.Came {
+		return cluster.Version{}, err
+	}
+	return readWritten(&d.Decoder, err, o.Request)
+}
+
+func encodeWrite(ops []request.Op, o request.WriteOptions) *codec.Encoder {
 	e := forward.NewRequest(opsSize(ops) + request.OpSize*len(ops))
 	e.Bool(o.Local)
 	e.U8(o.Hops + 1)
@@ -41,12 +51,7 @@ func (srv *Server) forwardWrite(
 	if o.Run != nil {
 		request.PutRun(e, o.Run)
 	}
-	d, err := srv.peers.Call(ctx, t, forward.Write, e)
-	defer d.Release()
-	if !d.Came {
-		return cluster.Version{}, err
-	}
-	return readWritten(&d.Decoder, err, o.Request)
+	return e
 }
 
 // readWritten returns the outcome of a write from its answer. An answer that does not decode may

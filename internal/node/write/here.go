@@ -35,16 +35,9 @@ func (srv *Server) writeHere(
 	if o.Try.Repeated() && r.MayMissATail() {
 		return cluster.Version{}, errUnheard
 	}
-	if l := r.WriteLimit.Load(); l != nil {
-		throttled := trace.Begin(ctx)
-		err := l.Wait(ctx, opsSize(ops))
-		if throttled.End(trace.Replica); err != nil {
-			return cluster.Version{}, err
-		}
-	}
 	sc := scratchPool.Get().(*scratch)
 	sc.request, sc.try, sc.writer.Run = o.Request, o.Try, o.Run
-	lsn, seen, err := srv.appendInTurn(ctx, r, ops, sc)
+	lsn, seen, err := srv.appendInTurn(ctx, r, ops, o, sc)
 	sc.reset()
 	sc.request, sc.try, sc.writer, sc.wait, sc.now = nil, nil, conflict.Writer{}, nil, 0
 	scratchPool.Put(sc)

@@ -47,7 +47,7 @@ func (c *call) repeatsByReceipt(err error) (bool, error) {
 		q.Unsure, q.Sent = true, q.LeavesReceipt()
 	case q.Wanted != 0:
 		q.Shift += q.Wanted - q.Name.Time()
-	case q.Source == request.DrawnID && !q.Unsure:
+	case !q.Unsure && (q.Source == request.DrawnID || errors.Is(err, kverr.ErrOverloaded)):
 		return false, err
 	}
 	if c.began.IsZero() {

@@ -6,14 +6,13 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
-	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/trace"
 )
 
 // This file is where writes meet the conflict table. Within one group, the commit of a run is a
@@ -23,7 +22,7 @@ import (
 var (
 	errWaits = errors.New("the write has to wait in the conflict table")
 	// ErrHeld means that this node cannot append to a slot at the moment.
-	ErrHeld = kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+	ErrHeld = insync.ErrHeld
 )
 
 // routedBy returns the operations whose slots decide where a write goes. A commit goes to its home
@@ -35,18 +34,13 @@ func routedBy(ops []request.Op, run *request.Run) []request.Op {
 	return ops
 }
 
-// appendInTurn calls appendOps, and waits if the conflict table says so. It holds no lock
-// meanwhile: the commit that it waits for may need the same shard, or space.
+// appendInTurn calls appendAdmitted, and waits if the conflict table says so. It holds no lock and
+// no admission meanwhile: the commit that it waits for may need the same shard, or space.
 func (srv *Server) appendInTurn(
-	ctx context.Context, r *insync.Term, ops []request.Op, sc *scratch,
+	ctx context.Context, r *insync.Term, ops []request.Op, o request.WriteOptions, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
-	for {
-		var appending trace.Timer
-		if srv.disk != nil { // the store holds writers up while its disk is behind
-			appending = trace.Begin(ctx)
-		}
-		lsn, seen, err = srv.appendOps(ctx, r, ops, sc)
-		if appending.End(trace.Disk); err != errWaits {
+	for claim := ClaimOf(ops, o); ; claim.Class = max(claim.Class, admit.Finishing) {
+		if lsn, seen, err = srv.appendAdmitted(ctx, r, ops, o.Local, claim, sc); err != errWaits {
 			break
 		}
 		if err = srv.table.Await(ctx, sc.wait); err != nil {
@@ -144,7 +138,8 @@ func (srv *Server) commitRunLocked(
 func (srv *Server) Prepare(
 	ctx context.Context, r *insync.Term, ops []request.Op, run *request.Run,
 ) error {
-	_, err := srv.writeHere(ctx, r, ops, request.WriteOptions{Run: run, Repeats: true})
+	o := request.WriteOptions{Run: run, Repeats: true, Ends: run.Stager != nil && run.Stager.Decides()}
+	_, err := srv.writeHere(ctx, r, ops, o)
 	return err
 }
 

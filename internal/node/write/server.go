@@ -66,6 +66,7 @@ func New(env Env) *Server {
 	srv.disk, _ = cfg.Engine.(storage.Durable)
 	srv.writeIDs.sender = drawSender()
 	srv.peers.Register(forward.Handler{Answer: srv.answerWrite,
+		Reads:  func([]byte) bool { return false },
 		AtOnce: func() forward.AtOnce { return (&atOnce{srv: srv}).set }}, forward.Write)
 	return srv
 }

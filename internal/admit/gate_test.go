@@ -1,0 +1,240 @@
+package admit
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hessonite/kv/internal/kverr"
+)
+
+// pipe is a link behind a gate. It takes bytes at a rate, and they are done a latency later.
+type pipe struct {
+	*Gate
+	mu       sync.Mutex
+	rate     float64 // bytes a second
+	latency  time.Duration
+	free     time.Time
+	position uint64
+}
+
+func (p *pipe) set(rate float64, latency time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rate, p.latency = rate, latency
+}
+
+// write returns for how long the bytes were behind the gate.
+func (p *pipe) write(ctx context.Context, c Claim) (time.Duration, error) {
+	if err := p.Enter(ctx, c, time.Minute); err != nil {
+		return 0, err
+	}
+	p.mu.Lock()
+	if p.position++; p.free.Before(time.Now()) {
+		p.free = time.Now()
+	}
+	p.free = p.free.Add(time.Duration(float64(c.Bytes) / p.rate * 1e9))
+	position, took := p.position, time.Until(p.free)+p.latency
+	p.Add(position, c.Bytes)
+	p.mu.Unlock()
+	p.Leave(c)
+	time.Sleep(took)
+	p.Advance(position)
+	return took, nil
+}
+
+// saturate writes with many clients. It returns the rate and the longest latency of the last second.
+func (p *pipe) saturate(t *testing.T, size int, d time.Duration) (rate float64, worst time.Duration) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer time.AfterFunc(d, cancel).Stop()
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	from := time.Now().Add(d - time.Second)
+	for range 200 {
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				took, err := p.write(ctx, Claim{Bytes: size})
+				if mu.Lock(); err == nil && ctx.Err() == nil && time.Now().After(from) {
+					rate, worst = rate+float64(size), max(worst, took)
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	return rate, worst
+}
+
+// One gate meets one link after the other. Each is used to the full, and has a short queue.
+func TestWindowFollowsRateAndDistance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &pipe{Gate: NewGate(3)}
+		for _, link := range []struct {
+			rate    float64
+			latency time.Duration
+		}{
+			{1e6, time.Millisecond}, {40e6, 200 * time.Millisecond}, {40e6, time.Millisecond},
+			{2e5, time.Millisecond}, {2e6, 250 * time.Millisecond},
+		} {
+			p.set(link.rate, link.latency)
+			size := int(link.rate / 200)
+			rate, worst := p.saturate(t, size, 12*time.Second)
+			if most := 3*link.latency + 250*time.Millisecond; rate < 0.9*link.rate || worst > most {
+				t.Errorf("on %+v: got %.0f bytes a second, and a latency of %v; want the full "+
+					"rate, within %v", link, rate, worst, most)
+			}
+		}
+	})
+}
+
+func TestOneStallDoesNotLengthenTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &pipe{Gate: NewGate(3), rate: 1e6}
+		p.saturate(t, 5000, 2*time.Second)
+		p.free = time.Now().Add(3 * time.Second)
+		if rate, worst := p.saturate(t, 5000, 5*time.Second); rate < 0.9e6 || worst > time.Second/10 {
+			t.Errorf("got %.0f bytes a second, and a latency of %v", rate, worst)
+		}
+	})
+}
+
+// line is a gate that lets one write pass at a time, and is taken.
+type line struct {
+	*Gate
+	wg     sync.WaitGroup
+	passed []string
+}
+
+var holder = Claim{Bytes: 1}
+
+func newLine() *line {
+	l := &line{Gate: NewFixedGate(1)}
+	l.TryEnter(holder)
+	return l
+}
+
+// join adds a waiter, which holds the gate for d once it has passed.
+func (l *line) join(ctx context.Context, name string, c Claim, d time.Duration) {
+	l.wg.Go(func() {
+		if l.Enter(ctx, c, time.Hour) == nil {
+			l.passed = append(l.passed, name)
+			time.Sleep(d)
+			l.Leave(c)
+		}
+	})
+	synctest.Wait()
+}
+
+func TestNoLaneWaitsBehindAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLine()
+		for range 50 {
+			l.join(t.Context(), "bulk", Claim{Bytes: 100_000}, time.Millisecond)
+			l.join(t.Context(), "flood", Claim{Bytes: 100}, time.Millisecond)
+		}
+		l.join(t.Context(), "medium", Claim{Bytes: 2000}, time.Millisecond)
+		l.join(t.Context(), "lease", Claim{Bytes: 100, Class: Lease}, time.Millisecond)
+		l.join(t.Context(), "end", Claim{Bytes: 100_000, Class: Finishing}, time.Millisecond)
+		l.Leave(holder)
+		l.wg.Wait()
+		want := []string{"lease", "end", "flood", "medium", "bulk"}
+		if got := l.passed[:len(want)]; !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
+
+func TestOrderOfALane(t *testing.T) {
+	for name, c := range map[string]struct {
+		deadline time.Duration
+		want     string
+	}{
+		"in order while all are in time": {time.Minute, "old"},
+		"else the highest fresh rank":    {time.Second, "high"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLine()
+				join := func(name string, rank uint64) {
+					ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
+					t.Cleanup(cancel)
+					l.join(ctx, name, Claim{Bytes: 1, Rank: rank}, 0)
+				}
+				join("old", 9)
+				time.Sleep(600 * time.Millisecond)
+				join("low", 1)
+				join("high", 3)
+				join("middle", 2)
+				l.Leave(holder)
+				if l.wg.Wait(); len(l.passed) != 4 || l.passed[0] != c.want {
+					t.Errorf("got %v, want all four, and %s first", l.passed, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestEachWaitEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, errClosed := newLine(), errors.New("closed")
+		ends := func(ctx context.Context, want error, after time.Duration) {
+			t.Helper()
+			began := time.Now()
+			if err := l.Enter(ctx, holder, 10*time.Second); err != want || time.Since(began) != after {
+				t.Errorf("got %v after %v, want %v after %v", err, time.Since(began), want, after)
+			}
+		}
+		ends(t.Context(), kverr.ErrOverloaded, 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+		defer cancel()
+		ends(ctx, kverr.ErrOverloaded, 7*time.Second)
+		time.AfterFunc(time.Millisecond, cancel)
+		ends(ctx, context.Canceled, time.Millisecond)
+		time.AfterFunc(time.Second, func() { l.Close(errClosed) })
+		ends(t.Context(), errClosed, time.Second)
+		ends(t.Context(), errClosed, 0)
+		l.Reopen()
+		l.Leave(holder)
+		if ends(t.Context(), nil, 0); l.Waiting() != 0 {
+			t.Errorf("%d still wait", l.Waiting())
+		}
+	})
+}
+
+func TestFullLaneTurnsAwayOnlyItsOwn(t *testing.T) {
+	l := newLine()
+	for i := range maxWaiters + 1 {
+		if _, _, err := l.queue(t.Context(), holder, time.Hour); (err != nil) != (i == maxWaiters) {
+			t.Fatalf("waiter %d got %v", i, err)
+		}
+	}
+	if _, _, err := l.queue(t.Context(), Claim{Bytes: 1, Class: Lease}, time.Hour); err != nil {
+		t.Errorf("a lease got %v", err)
+	}
+}
+
+// Writes give up at the very moment at which they get their turn. No room may get lost.
+func TestRoomIsKeptInRaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewFixedGate(3)
+		var wg sync.WaitGroup
+		for i := range 50 {
+			wg.Go(func() {
+				for range 20 {
+					c := Claim{Bytes: 1 + i%3}
+					if g.Enter(t.Context(), c, time.Duration(i%5)*time.Millisecond) == nil {
+						time.Sleep(time.Millisecond)
+						g.Leave(c)
+					}
+				}
+			})
+		}
+		if wg.Wait(); g.room.Load() != 3 || g.Waiting() != 0 {
+			t.Errorf("got room for %d, and %d waiters; want 3 and none", g.room.Load(), g.Waiting())
+		}
+	})
+}

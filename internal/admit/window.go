@@ -1,0 +1,94 @@
+package admit
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// minWindow is how many bytes may always be under way.
+	minWindow = 16 << 10
+	// firstWindow applies until something was measured.
+	firstWindow = 1 << 20
+	// MaxWindow bounds the memory, however fast and far the other end is.
+	MaxWindow = 16 << 20
+	// markBytes is how many bytes share a mark at least. So most small writes take no lock.
+	markBytes = 4 << 10
+	// slack is how long writes may queue behind a gate, beyond what the full rate needs.
+	slack = 25 * time.Millisecond
+)
+
+// window follows the rate and the latency of what is behind a gate, as the congestion window of
+// TCP Vegas does. It is as large as what gets done within target.
+type window struct {
+	size   int64
+	limit  int64         // of size
+	rounds time.Duration // how many times its shortest latency the other end needs for its full rate
+	target time.Duration // the longest that bytes should be under way; 0 until one was measured
+
+	marks    []mark // what is under way, oldest first
+	underWay int64
+	done     int64  // all bytes that have ever been done
+	reached  uint64 // position
+
+	// light is the latency of the last mark that had hardly any bytes before it, and lightAt when
+	// it was done.
+	light   time.Duration
+	lightAt time.Time
+}
+
+// mark stands for some bytes that are done when a position is reached.
+type mark struct {
+	position uint64
+	bytes    int64
+	at       time.Time
+	ahead    int64 // window.underWay at that time
+	done     int64 // window.done at that time
+}
+
+// room returns how many more bytes may be under way.
+func (w *window) room() int64 { return min(w.size, w.limit) - w.underWay }
+
+func (w *window) add(position uint64, bytes int64, now time.Time) {
+	if position <= w.reached {
+		return
+	}
+	if len(w.marks) > 0 && w.target > 0 && now.Sub(w.marks[0].at) > w.target {
+		w.size = minWindow // until the overdue bytes are done, and tell the rate
+	}
+	w.marks = append(w.marks, mark{position, bytes, now, w.underWay, w.done})
+	w.underWay += bytes
+}
+
+// isDue reports whether advance has anything to do.
+func (w *window) isDue() bool { return len(w.marks) > 0 && w.marks[0].position <= w.reached }
+
+// advance drops the marks that were reached, and adapts the window to the oldest of them.
+func (w *window) advance(now time.Time) {
+	first := w.marks[0]
+	for w.isDue() {
+		w.underWay -= w.marks[0].bytes
+		w.done += w.marks[0].bytes
+		w.marks = w.marks[1:]
+	}
+	took := max(now.Sub(first.at), time.Microsecond)
+	w.aim(first, took, now)
+	fits := float64(w.done-first.done) * float64(w.target) / float64(took)
+	// Few writes do not show how many would fit. So the window shrinks only if they were late.
+	if took <= w.target {
+		fits = max(fits, float64(w.size))
+	}
+	w.size = int64(math.Min(max(fits, minWindow), MaxWindow))
+}
+
+// aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
+// the cause, and only the second time in a row, because one stall says nothing.
+func (w *window) aim(m mark, took time.Duration, now time.Time) {
+	if enough := w.rounds*took + slack; w.target == 0 || enough < w.target {
+		w.target = enough
+	}
+	if m.ahead <= minWindow && !m.at.Before(w.lightAt) {
+		w.target = max(w.target, min(took, w.light)*3/2+slack)
+		w.light, w.lightAt = took, now
+	}
+}

@@ -1,0 +1,114 @@
+package conn
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/transport"
+)
+
+// A stream delivers in order, and queues megabytes. On a narrow link, every request would wait
+// behind these, and arrive after its caller has given up. So the receiver tells how far it has come,
+// and writes wait before they are sent. Other requests are small, and do not wait.
+
+const (
+	// blockBytes is how many bytes of requests one receipt stands for.
+	blockBytes = 8 << 10
+	// receiptID is the ID in the head of a receipt. No request has it. The body is the number of
+	// whole blocks that have arrived.
+	receiptID = 0
+	// linkRounds is how many round trips of bytes keep a link busy.
+	linkRounds = 2
+
+	// A primary keeps a write in memory until it answers. So a connection has at most maxUnanswered
+	// bytes of writes above smallWrite under way. The primary bounds the small ones by their number.
+	maxUnanswered = 16 << 20
+	smallWrite    = 4 << 10
+
+	// CancelKind is the first byte of a request that cancels the one with its ID, and has no answer.
+	// Package forward has the other kinds.
+	CancelKind = 0x7f
+)
+
+// Receipts counts what a stream has received.
+type Receipts struct{ bytes uint64 }
+
+// Note counts a request, and returns a receipt if one is due.
+func (r *Receipts) Note(f transport.Frame) (receipt transport.Frame, due bool) {
+	before := r.bytes / blockBytes
+	if r.bytes += uint64(f.Len()); r.bytes/blockBytes == before {
+		return receipt, false
+	}
+	e := codec.Encoder{B: make([]byte, 0, 16)}
+	e.U64(receiptID)
+	e.U64(r.bytes / blockBytes)
+	return transport.Frame{Head: e.B[:8:8], Body: e.B[8:]}, true
+}
+
+func (c *Client) hasFlowControl() bool {
+	return feature.FlowControl.OpenAt(c.state.Routes.Load().Level)
+}
+
+// noteSent counts a request that the stream will deliver.
+func (c *Client) noteSent(bytes int) {
+	total := c.sent.Add(uint64(bytes))
+	blocks := total/blockBytes - (total-uint64(bytes))/blockBytes
+	if blocks > 0 && c.hasFlowControl() {
+		c.unreceived.Add(total/blockBytes, int(blocks*blockBytes))
+	}
+}
+
+// Admit waits until a write may be sent. After nil, the caller calls Sent when it has sent the
+// write or failed to, and Answered when it no longer waits for the answer.
+func (c *Client) Admit(ctx context.Context, w admit.Claim) error {
+	if w.Bytes > smallWrite {
+		if err := c.enter(ctx, c.unanswered, w); err != nil {
+			return err
+		}
+	}
+	err := c.enter(ctx, c.unreceived, w)
+	if err != nil {
+		c.Answered(w)
+	}
+	return err
+}
+
+func (c *Client) enter(ctx context.Context, g *admit.Gate, w admit.Claim) error {
+	if g.TryEnter(w) {
+		return nil
+	}
+	err := g.Enter(ctx, w, c.state.RequestTimeout(false))
+	if errors.Is(err, kverr.ErrOverloaded) {
+		return c.state.Overload.Refuse(admit.Link, string(c.to.Node))
+	}
+	return err
+}
+
+// Sent follows Admit.
+func (c *Client) Sent(w admit.Claim) { c.unreceived.Leave(w) }
+
+// Answered follows Admit.
+func (c *Client) Answered(w admit.Claim) {
+	if w.Bytes > smallWrite {
+		c.unanswered.Leave(w)
+	}
+}
+
+// cancel tells the peer that nobody waits for a request any more, if that takes no wait.
+func (c *Client) cancel(id uint64) {
+	if !c.hasFlowControl() {
+		return
+	}
+	var e codec.Encoder
+	e.U8(CancelKind)
+	e.U64(0) // no time-out
+	e.U64(0) // no view
+	e.U64(id)
+	if c.out.offer(transport.Frame{Head: e.B}) {
+		c.noteSent(len(e.B))
+	}
+}

@@ -1,0 +1,47 @@
+package insync
+
+import (
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/replog"
+)
+
+// commitRounds is how many times the shortest commit a write takes at a group's full rate: it waits
+// for the run that the primary's disk is writing, for its own, and for one of a replica.
+const commitRounds = 3
+
+// ErrHeld means that this node cannot append to a slot at the moment.
+var ErrHeld = kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
+
+// Admission returns the gate that a write passes before it is appended. One with AckLocal has
+// another gate, because it waits only for this node's disk.
+func (g *Term) Admission(local bool) *admit.Gate {
+	if local {
+		return g.toDisk
+	}
+	return g.toCommit
+}
+
+// Appended tells the gate of a write that this is in the log.
+func (g *Term) Appended(local bool, lsn cluster.LSN, bytes int) {
+	gate := g.Admission(local)
+	gate.Add(uint64(lsn), bytes)
+	if !g.durable && (local || g.Solo.Load()) { // nothing else would say that it is done
+		gate.Advance(uint64(lsn))
+	}
+}
+
+// Bottleneck returns what writes wait for: a sync, this node's disk, or a replica and its ID.
+func (g *Term) Bottleneck(local bool) (admit.Cause, string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case len(g.slowFor) > 0:
+		return admit.Sync, ""
+	case local, len(g.required) == 0,
+		g.durable && uint64(g.own) <= g.commit.Load() && g.own < g.Log.Last():
+		return admit.Disk, ""
+	}
+	return admit.Replica, string(g.last.Node)
+}

@@ -1,0 +1,93 @@
+package write
+
+import (
+	"context"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/trace"
+)
+
+// This file is where a write waits while the group is behind: before it is appended, so that it can
+// still be turned away. Entries that end intents, and those that no caller asks for, do not wait.
+
+// maxReserved is the largest write that counts as finishing because it only deletes, or is Reserved.
+const maxReserved = 32 << 10
+
+// ClaimOf describes a write to the gates on its way.
+func ClaimOf(ops []request.Op, o request.WriteOptions) admit.Claim {
+	c := admit.Claim{Bytes: opsSize(ops)}
+	if o.Run != nil {
+		c.Rank = o.Run.ID.Age.Random
+	}
+	switch {
+	case o.Run == nil && isLease(ops):
+		c.Class = admit.Lease
+	case o.Ends, o.Run != nil && o.Run.ID.N > 0, // it holds intents, and may hold locks
+		o.Try.Repeated(), o.Request != nil && o.Request.Sent, // only this try can tell the outcome
+		c.Bytes <= maxReserved && isReserved(ops): // such as the end of a job
+		c.Class = admit.Finishing
+	}
+	return c
+}
+
+// isLease reports whether a write renews an entry as kvlock and kvqueue do.
+func isLease(ops []request.Op) bool {
+	op := &ops[0]
+	return renews(ops) || len(ops) == 1 && op.Reserved && op.Cond == request.CondVersion &&
+		op.TTL != 0 && len(op.Value) <= maxRenewed
+}
+
+// appendAdmitted waits until the term admits a write, and calls appendOps.
+func (srv *Server) appendAdmitted(
+	ctx context.Context, r *insync.Term, ops []request.Op, local bool, c admit.Claim, sc *scratch,
+) (lsn, seen cluster.LSN, err error) {
+	gate := r.Admission(local)
+	if !gate.TryEnter(c) {
+		if err := srv.awaitAdmission(ctx, r, local, c); err != nil {
+			return 0, 0, err
+		}
+	}
+	defer gate.Leave(c)
+	if l := r.WriteLimit.Load(); l != nil && c.Class != admit.Lease {
+		throttled := trace.Begin(ctx)
+		err := l.Wait(ctx, c.Bytes)
+		if throttled.End(trace.Replica); err != nil {
+			return 0, 0, err
+		}
+	}
+	if srv.disk != nil { // the store holds writers up while its disk is behind
+		defer trace.Begin(ctx).End(trace.Disk)
+	}
+	if lsn, seen, err = srv.appendOps(ctx, r, ops, sc); lsn > 0 {
+		bytes := 0 // a new expiry writes the whole value, which the claim does not know
+		for i := range sc.recs {
+			bytes += sc.recs[i].Size()
+		}
+		r.Appended(local, lsn, max(bytes, c.Bytes))
+	}
+	return lsn, seen, err
+}
+
+func (srv *Server) awaitAdmission(
+	ctx context.Context, r *insync.Term, local bool, c admit.Claim,
+) error {
+	timer := trace.Begin(ctx)
+	err := r.Admission(local).Enter(ctx, c, srv.state.RequestTimeout(false))
+	if err != kverr.ErrOverloaded && !timer.On() {
+		return err
+	}
+	cause, peer := r.Bottleneck(local)
+	if cause == admit.Disk {
+		timer.End(trace.Disk)
+	} else if timer.On() {
+		timer.Add(trace.Wait{Cause: trace.Replica, Node: peer, Took: timer.Took()})
+	}
+	if err == kverr.ErrOverloaded {
+		return srv.state.Overload.Refuse(cause, peer)
+	}
+	return err
+}

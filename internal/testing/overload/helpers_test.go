@@ -1,0 +1,169 @@
+package overload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvtest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// noise returns bytes that cannot be compressed.
+func noise(size int) []byte {
+	b := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}
+
+func anyKey() []byte { return fmt.Append(nil, "k", rand.N(500)) }
+
+// newHosts returns three hosts with one group, or with three, whose round trips take that long.
+func newHosts(t *testing.T, spread bool, roundTrip time.Duration) *kvtest.Hosts {
+	c := kvtest.NewHosts(t, 3,
+		kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.Spread = spread }))
+	c.Settle()
+	for i := range 3 {
+		c.SlowLink(i, (i+1)%3, roundTrip/2)
+		c.SlowLink((i+1)%3, i, roundTrip/2)
+	}
+	return c
+}
+
+// narrowLinks limits each stream between the hosts.
+func narrowLinks(c *kvtest.Hosts, bytesPerSecond int64) {
+	for i := range 3 {
+		c.Network.Rate(cluster.NodeID(kvtest.ID(i)), cluster.NodeID(kvtest.ID((i+1)%3)),
+			bytesPerSecond)
+	}
+}
+
+// slowDisks delays each commit, which takes up to 1 MiB.
+func slowDisks(c *kvtest.Hosts, d time.Duration) {
+	for i := range 3 {
+		c.SlowDisk(i, d)
+	}
+}
+
+// primaries names the term of each group.
+func primaries(c *kvtest.Hosts) string {
+	epochs := map[string]cluster.Epoch{}
+	for _, g := range c.Node(0).View().Groups {
+		epochs[g.Name] = g.Epoch
+	}
+	return fmt.Sprint(epochs)
+}
+
+type call func(context.Context) error
+
+// closedLoop returns how many calls a second succeed if each client waits for its answer.
+func closedLoop(t *testing.T, clients int, d time.Duration, f call) float64 {
+	var wg sync.WaitGroup
+	var done atomic.Int64
+	from := time.Now().Add(d / 2) // the first half warms up
+	end := from.Add(d)
+	for range clients {
+		wg.Go(func() {
+			for time.Now().Before(end) {
+				if err := f(t.Context()); err != nil {
+					t.Errorf("a client that waits for its answers got %v", err)
+					return
+				}
+				if now := time.Now(); now.After(from) && !now.After(end) {
+					done.Add(1)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return float64(done.Load()) / d.Seconds()
+}
+
+// clients make calls in an open loop.
+type clients struct {
+	t        *testing.T
+	call     call
+	deadline time.Duration
+	cancels  bool // they have no deadline, and cancel instead, as those of net/http do
+	wg       sync.WaitGroup
+
+	succeeded, turnedAway, unconfirmed atomic.Int64
+}
+
+// phase tells what has become of the requests that began within some time.
+type phase struct {
+	offered   int
+	succeeded atomic.Int64 // is final after clients.wg.Wait
+	perSecond float64      // successes in that time, whenever the requests began
+}
+
+// offer begins requests at a rate. Each has three tries.
+func (c *clients) offer(perSecond float64, d time.Duration) *phase {
+	p, before := new(phase), c.succeeded.Load()
+	for end := time.Now().Add(d); time.Now().Before(end); p.offered++ {
+		c.wg.Go(func() {
+			if c.try() || c.try() || c.try() {
+				p.succeeded.Add(1)
+				c.succeeded.Add(1)
+			}
+		})
+		time.Sleep(min(time.Duration(rand.ExpFloat64()/perSecond*1e9), time.Until(end)))
+	}
+	p.perSecond = float64(c.succeeded.Load()-before) / d.Seconds()
+	return p
+}
+
+func (c *clients) try() bool {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	defer cancel()
+	if c.cancels {
+		defer time.AfterFunc(c.deadline, cancel).Stop()
+	} else {
+		ctx, cancel = context.WithTimeout(ctx, c.deadline)
+		defer cancel()
+	}
+	err := c.call(ctx)
+	switch {
+	case errors.Is(err, kv.ErrUnconfirmed):
+		c.unconfirmed.Add(1)
+	case errors.Is(err, kv.ErrOverloaded):
+		if c.turnedAway.Add(1); !kv.Retryable(err) {
+			c.t.Errorf("got %v, which is not retryable", err)
+		}
+	case err != nil && !errors.Is(err, context.DeadlineExceeded) &&
+		!errors.Is(err, context.Canceled):
+		c.t.Errorf("got %v", err)
+	}
+	return err == nil
+}
+
+// meanwhile calls f ten times a second, until the returned function is called.
+func meanwhile(f func()) (stop func()) {
+	var wg sync.WaitGroup
+	over := make(chan struct{})
+	wg.Go(func() {
+		for tick := time.Tick(100 * time.Millisecond); ; {
+			select {
+			case <-tick:
+				wg.Go(f)
+			case <-over:
+				return
+			}
+		}
+	})
+	return func() { close(over); wg.Wait() }
+}
