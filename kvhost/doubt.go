@@ -71,7 +71,7 @@ type port interface {
 }
 
 // loyal is the transport of a host's node. It sends requests only to the cluster whose view the
-// host follows.
+// host follows, and only once that cluster has admitted this process.
 type loyal struct {
 	port
 	host *Host
@@ -81,6 +81,11 @@ type loyal struct {
 func (t loyal) Dial(
 	ctx context.Context, to transport.Peer, p transport.Protocol,
 ) (transport.Stream, error) {
+	if p != survey.NodeProtocol {
+		if err := t.host.awaitAdmission(ctx); err != nil {
+			return nil, cmp.Or(t.host.refusal(), fmt.Errorf("%w: %w", transport.ErrUnreachable, err))
+		}
+	}
 	s, err := t.port.Dial(ctx, to, p)
 	if p != wire.ProtoRequest && p != wire.ProtoWatch {
 		return s, err
@@ -94,6 +99,30 @@ func (t loyal) Dial(
 		return nil, err
 	}
 	return s, nil
+}
+
+// errNotAdmitted is the error of a host whose ID belongs to another process.
+var errNotAdmitted = errors.New("the cluster still knows another process under this ID; " +
+	"if that lasts, two hosts have the same ID")
+
+// isListedIn reports whether a view lists this process.
+func (h *Host) isListedIn(v cluster.View) bool {
+	listed, known := v.Nodes[cluster.NodeID(h.cfg.ID)]
+	return known && uint64(listed.Incarnation) == h.incarnation.Load()
+}
+
+// awaitAdmission waits while the view lists another process under this host's ID. That is the one
+// before a restart, or else this process runs on a copy of a directory whose host still runs.
+func (h *Host) awaitAdmission(ctx context.Context) error {
+	for {
+		v := h.coord.View()
+		if _, known := v.Nodes[cluster.NodeID(h.cfg.ID)]; !known || h.isListedIn(v) {
+			return nil
+		}
+		if !sleep(ctx, readyPoll) {
+			return errNotAdmitted
+		}
+	}
 }
 
 // checkGeneration returns nil if a node is of this host's cluster. A node that has none yet may

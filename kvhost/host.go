@@ -26,7 +26,9 @@ import (
 // Host is one process of a cluster. All methods are safe for concurrent use.
 type Host struct {
 	cfg       settings
-	transport transport.Transport
+	transport transport.Transport // behind fence
+	fence     *fence
+	moved     bool // Peers had the address of no voter in the log, at Open
 	coord     *consensus.Coordinator
 	mux       *mux.Mux  // of transport, for the nodes
 	shared    hook.Host // by the nodes
@@ -35,6 +37,8 @@ type Host struct {
 	served    atomic.Pointer[time.Time] // when only the feature level was first seen lacking
 	upgrade   atomic.Pointer[string]    // see Status.Upgrade
 	change    change                    // of the peers
+
+	incarnation atomic.Uint64 // of the first node, once that is open
 
 	mu       sync.Mutex
 	nodes    map[int]*kv.Node // by number
@@ -49,6 +53,7 @@ type Host struct {
 	closeErr      error
 	ownsTransport bool   // the host has started it, and closes it
 	stopReports   func() // nil unless the host answers for its reports
+	stopFence     func() // nil unless it answers for its former addresses
 }
 
 // Open listens, loads Options.Dir, and returns. It waits for no other host. In the background the
@@ -82,7 +87,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()
 	h.shared.Plan, h.shared.Link = h.planSummary, h.link
 	h.shared.Health = health.Options{Patient: cfg.KeepSlowReplicas, SidelineFar: cfg.SidelineFar}
-	if h.transport, err = cfg.listen(); err != nil {
+	if err := h.openTransport(); err != nil {
 		return nil, err
 	}
 	h.ownsTransport = cfg.Transport == nil
@@ -116,6 +121,7 @@ func (h *Host) startLoops() {
 	h.round.Store(&round{})
 	if h.cfg.Dir != "" {
 		h.stopReports = h.transport.Handle(protoReport, h.serveReports)
+		h.loops.Go(func() { h.fence.keep(h.life) })
 		h.loops.Go(h.balance)
 		h.loops.Go(h.logProgress)
 		h.loops.Go(h.mendStores)
@@ -141,6 +147,7 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 	}
 	tests := private.Of(&h.cfg.Node)
 	private.Of(&o).Hooks, private.Of(&o).Wall = tests.Voter, tests.Node.Wall
+	private.Of(&o).Admits = h.isListedIn
 	if h.cfg.Dir != "" {
 		o.StandBy, o.Voter = true, !h.cfg.isPeer
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)

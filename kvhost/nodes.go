@@ -69,6 +69,9 @@ func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 	}
 	n, err := kv.Open(ctx, o)
 	if err == nil {
+		if number == 1 {
+			h.incarnation.Store(uint64(n.Status().Incarnation))
+		}
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.nodes[number] = n

@@ -53,6 +53,10 @@ type Options struct {
 	// To change the peers, restart all hosts in turn with the new list, also those that leave. The
 	// voters, and the defaults of Copies and Node.MinInSync, follow once all running peers have it.
 	// The list must keep one of the old peers. See docs/tasks/operations.md.
+	//
+	// A host whose list has the address of none of its earlier voters does not dial those, because
+	// its directory may be a copy of one that is still in use. So move the peers all at once, or one
+	// in each round of restarts. For copies, see docs/tasks/staging.md.
 	Peers []string
 	// WaitForAllPeers lets the peers found a cluster only when every one of them answers and is
 	// empty. Set it on all hosts. Without it, a majority is enough: two peers that have lost their

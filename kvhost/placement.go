@@ -3,6 +3,7 @@ package kvhost
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -73,6 +74,9 @@ func (h *Host) place(ctx context.Context, change func(*cluster.Placement)) error
 func (h *Host) decide(ctx context.Context, build func(cluster.View) (cluster.Command, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, h.stretch(h.cfg.Node.Patience))
 	defer cancel()
+	if err := h.awaitAdmission(ctx); err != nil && h.life.Err() == nil {
+		return alias{fmt.Errorf("%w: %w", kv.ErrNoQuorum, err), ctx.Err()}
+	}
 	for h.life.Err() == nil {
 		err := kv.ErrNoQuorum
 		switch v := h.coord.View(); {

@@ -119,11 +119,14 @@ func (h *Host) unready() error {
 		return fmt.Errorf("%w: Peers has changed, and most of the earlier peers must run until "+
 			"the votes have moved; start them with the new Peers; if their disks are gone, the "+
 			"command is `kvctl recover -dir DIR`", kv.ErrNoQuorum)
+	case voter.Leader == "" && h.moved:
+		return fmt.Errorf("%w: all addresses in Peers are new, so this host does not dial the "+
+			"earlier ones; start most of the voters with this list; to run a copy of one host "+
+			"alone, see docs/tasks/staging.md", kv.ErrNoQuorum)
 	case voter.Leader == "":
 		return kv.ErrNoQuorum
 	case !announced(v, s) && known:
-		return fmt.Errorf("%w: the cluster still knows another process under this ID; "+
-			"if that lasts, two hosts have the same ID", kv.ErrRecovering)
+		return fmt.Errorf("%w: %w", kv.ErrRecovering, errNotAdmitted)
 	case !announced(v, s),
 		h.cfg.Dir != "" && feature.Placement.OpenAt(v.Level) && v.Hosts[s.ID].ID == "":
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)

@@ -116,7 +116,8 @@ func putHostAside(fsys disk.FS, dir string) error {
 	aside := filepath.Join(dir, datadir.FormerHostPrefix+cluster.NewID().String()[:8])
 	for _, f := range files {
 		switch stem, _ := mux.Parse(cluster.NodeID(f.Name())); stem {
-		case nodeDir, voterDir, retiredDir, ownerFile, ownerFile + disk.TempSuffix:
+		case nodeDir, voterDir, retiredDir, ownerFile, ownerFile + disk.TempSuffix, formerFile,
+			formerFile + disk.TempSuffix:
 			if err := disk.MkdirAll(fsys, aside); err != nil {
 				return err
 			}

@@ -33,6 +33,26 @@ func (c *settings) checkTransport() error {
 // ClusterName returns Options.Cluster, which is also the transport's ClusterID.
 func (h administered) ClusterName() string { return h.cfg.Cluster }
 
+// openTransport sets the host's transport, behind its fence.
+func (h *Host) openTransport() error {
+	former, moved, err := h.cfg.formerAddresses()
+	if err != nil {
+		return err
+	}
+	t, err := h.cfg.listen()
+	if err != nil {
+		return err
+	}
+	if h.moved = moved; moved {
+		h.cfg.Logger.Warn("Peers has the address of no earlier voter, so this host has moved with "+
+			"its cluster, or is a copy; it does not dial the former addresses", "former", former)
+	}
+	if h.fence, h.transport = newFence(t, &h.cfg, former); !h.cfg.isWorker() {
+		h.stopFence = h.fence.serve()
+	}
+	return nil
+}
+
 // listen returns Options.Transport, or else starts the host's own.
 func (c *settings) listen() (transport.Transport, error) {
 	if c.Transport != nil {
@@ -55,6 +75,9 @@ func (c *settings) listen() (transport.Transport, error) {
 func (h *Host) closeTransport() error {
 	if h.stopReports != nil {
 		h.stopReports()
+	}
+	if h.stopFence != nil {
+		h.stopFence()
 	}
 	h.dropContacts(0)
 	if !h.ownsTransport {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -67,6 +68,12 @@ func (c *Coordinator) correctAddress(logged string) {
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, 2*c.stepTimeout())
 	defer cancel()
+	// A process that the cluster has not admitted may run on a copy, beside the real voter.
+	for admits := private.Of(&c.opts).Admits; admits != nil && !admits(c.View()); {
+		if wait.Sleep(ctx, askPause) != nil {
+			return
+		}
+	}
 	list, err := c.Voters(ctx)
 	if err == nil && !slices.ContainsFunc(list, func(p Peer) bool { return p.ID == c.opts.ID }) {
 		return // it was removed, which its own log may never show

@@ -115,6 +115,8 @@ type testHooks = private.Part[hooks]
 type hooks struct {
 	disk.Hooks
 	Wall func() time.Time // replaces the host's wall clock
+	// Admits, if set, reports whether a view lists this process.
+	Admits func(cluster.View) bool
 }
 
 // fs returns what changes the voter's files.

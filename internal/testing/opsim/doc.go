@@ -11,6 +11,9 @@
 //   - Following the advice ends with one cluster, in which every host is ready.
 //   - No directory drops an acknowledged write that no other holds, and the last cluster has every
 //     one that some directory holds. The exception is a step whose advice has named the loss.
+//   - A copy of any directories that starts under other addresses never dials the original, and
+//     neither do the empty hosts and the workers that join it. copies_test.go also runs such copies
+//     over TCP and TLS, and moves whole clusters.
 //
 // # Using it
 //

@@ -103,6 +103,9 @@ func run(t *testing.T, seed uint64) {
 	time.Sleep(talk)
 	s.checkOneAcknowledges()
 	o.repair()
+	if seed%2 == 1 { // it has numbers of its own, so that the seeds of regressions still hold
+		s.startCopies(rand.New(rand.NewPCG(seed, 1)))
+	}
 	s.checkAllIsThere()
 }
 
