@@ -71,7 +71,7 @@
 //
 // The ring says whether the index can be trusted, and its keys are counted, too. It is built anew
 // if an earlier release has written last, after a salvage or an install that Open has finished, if
-// the count is wrong, and after a full sync. A goroutine merges the slots in rounds of bounded
+// the count is wrong, and after a full sync. A goroutine merges the slots within bounded
 // memory (package indexmerge), and has the writer correct the index in small steps
 // (index_build.go). It goes on after a restart. Until it has ended, [Engine.Keys] returns
 // storage.ErrNoIndex.

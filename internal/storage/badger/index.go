@@ -25,7 +25,7 @@ type keyIndex struct {
 	// off is set in a staging store. It has no index, so that a full sync takes no longer.
 	off    bool
 	cursor []byte // where Open has found the build; nil: it begins anew
-	// touched notes the keys of the index that have changed in this round of the build.
+	// touched notes the keys of the index that have changed since the build's merge began.
 	touched *touched
 }
 

@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/maphash"
@@ -17,14 +18,18 @@ import (
 // indexRetry is how long a build waits after an error, such as a full disk.
 const indexRetry = time.Second
 
+// maxTouched is how many keys may be born or die before a build begins a new merge where it stands.
+// The note of those keys names ever more others too, and each of them costs a lookup.
+const maxTouched = 200_000
+
 // indexer builds the key index of a content, or corrects the one that is there. It reads beside the
 // writer, and has that commit the differences in small steps. Writers keep the index meanwhile.
 type indexer struct {
 	e       *Engine
 	c       *content
-	r       *indexmerge.Round
-	read    bool // the round has its keys
-	resumed bool // an earlier process has built a part
+	cursor  []byte            // the index is complete below this key
+	merge   *indexmerge.Merge // nil: the next step begins one at the cursor
+	resumed bool              // an earlier process has built a part
 }
 
 // setBase makes a content the base, and returns the one before it. It starts to build the index if
@@ -45,13 +50,13 @@ func (e *Engine) setBase(c *content) (old *content) {
 	return old
 }
 
-// begin lets the next round begin at a key of the index, or at the first one.
+// begin lets the build begin at a key of the index, or at the first one.
 func (ix *indexer) begin(from []byte) {
 	if from == nil {
 		from = layout.IndexKey(nil)
 		ix.c.index.done.Store(0)
 	}
-	ix.r, ix.read = indexmerge.NewRound(from), false
+	ix.cursor, ix.merge = from, nil
 }
 
 // run builds until the index is ready, or its content is no longer the base.
@@ -60,6 +65,7 @@ func (ix *indexer) run() {
 	for warned := false; !ix.c.index.ready(); {
 		rest, err := ix.advance()
 		if err != nil {
+			ix.merge = nil
 			if e.cur.Load() != ix.c || e.closed.Load() || e.queue.Err() != nil {
 				return
 			}
@@ -84,48 +90,45 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 	if err := ix.e.space.Need(ix.e.o.MinFree / 4 * 9); err != nil {
 		return 0, err
 	}
-	if ix.r.AtEnd() {
+	if bytes.Equal(ix.cursor, layout.IndexEnd) {
 		return 0, ix.finish()
 	}
-	if !ix.read {
-		if err := ix.readRound(); err != nil {
-			return 0, err
-		}
+	if ix.merge == nil {
+		return 0, ix.beginMerge()
 	}
-	var s indexmerge.Step
+	var s *indexmerge.Step
 	if err := ix.reading(func() (err error) {
-		s, err = ix.c.compare(ix.r)
+		s, err = ix.c.mergeSome(ix.merge)
 		return err
-	}); err != nil {
+	}); err != nil || s == nil {
 		return 0, err
 	}
-	began, done := time.Now(), ix.c.index.done.Load()+int64(s.Taken)
+	x, touched := &ix.c.index, 0
+	began, done := time.Now(), x.done.Load()+int64(s.Taken)
 	if err := ix.commit(layout.RunIndexing, func(b *batch) error {
-		return b.correct(&s, done)
+		touched = x.touched.adds
+		return b.correct(s, done)
 	}); err != nil {
 		return 0, err
 	}
-	ix.c.index.done.Store(done)
-	if next := ix.r.Advance(&s); next != ix.r {
-		ix.r, ix.read = next, false
+	x.done.Store(done)
+	x.total.Store(ix.c.visible())
+	// With several passes the cursor lags, and a new merge would repeat too much.
+	if ix.cursor = s.Cursor; touched > maxTouched && !ix.merge.Postponed() {
+		ix.merge = nil
 	}
 	return time.Since(began), nil
 }
 
-// readRound reads the keys of a round. It holds on to old versions for one shard at a time.
-func (ix *indexer) readRound() error {
-	c, r := ix.c, ix.r
+// beginMerge begins a merge at the cursor. The writer notes from now on which keys change.
+func (ix *indexer) beginMerge() error {
 	err := ix.onWriter(func() error {
-		c.index.touched = &touched{seed: maphash.MakeSeed()}
+		ix.c.index.touched = &touched{seed: maphash.MakeSeed()}
 		return nil
 	})
 	if err == nil {
-		err = r.Read(func(s cluster.Shard) error {
-			return ix.reading(func() error { return c.mergeShard(r, s) })
-		})
+		ix.merge = indexmerge.New(ix.cursor, ix.c.filledSlots())
 	}
-	c.index.total.Store(c.visible())
-	ix.read = err == nil
 	return err
 }
 
@@ -196,7 +199,7 @@ func (ix *indexer) commit(flag byte, fill func(*batch) error) error {
 }
 
 // correct adds a step of a build, and the cursor after it. A key that may have been born or have
-// died since the round began is looked up.
+// died since the merge began is looked up.
 func (b *batch) correct(s *indexmerge.Step, done int64) (err error) {
 	defer b.c.guard(faults(), &err)
 	for _, fix := range s.Fixes {
@@ -213,5 +216,5 @@ func (b *batch) correct(s *indexmerge.Step, done int64) (err error) {
 		}
 	}
 	return b.set(layout.CursorKey,
-		append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.Next...))
+		append(binary.LittleEndian.AppendUint64(nil, uint64(done)), s.Cursor...))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -43,14 +44,14 @@ func restarted(t *testing.T, e *Engine, kill bool) *Engine {
 }
 
 // leaveStale lets an engine write as an earlier release. Its index then lacks keys, and has others
-// in error. A build takes several rounds, because of a large slot.
+// in error. A build takes several steps.
 func leaveStale(t *testing.T, e *Engine) {
 	t.Helper()
 	commitKeys(t, e, false, numbered("a%d", 0, 20)...)
 	asEarlierRelease(t, e)
 	commitKeys(t, e, true, numbered("a%d", 0, 10)...)
 	commitKeys(t, e, false, numbered("k%d", 0, indexmerge.StepKeys)...)
-	commitKeys(t, e, false, numbered("{x}%d", 0, 2*indexmerge.FirstQuota)...)
+	commitKeys(t, e, false, numbered("{x}%d", 0, indexmerge.StepKeys)...)
 }
 
 // gate lets only so many steps of a build pass.
@@ -78,7 +79,7 @@ func TestStaleIndexIsNotTrusted(t *testing.T) {
 		o := beforePowerLoss(t)
 		o.Hooks.Step = g.hook
 		e := openTest(t, o)
-		commitKeys(t, e, false, numbered("{x}%02d", 10, 10+2*indexmerge.FirstQuota)...)
+		commitKeys(t, e, false, numbered("{x}%02d", 10, 74)...)
 		for i := range 4 {
 			asEarlierRelease(t, e)
 			commitKeys(t, e, true, fmt.Sprintf("{x}%02d", 10+i))
@@ -172,7 +173,10 @@ func TestBuildBesideWriters(t *testing.T) {
 	c.index.built = make(chan struct{})
 	ix := &indexer{e: e, c: c}
 	ix.begin(nil)
-	check(t, ix.readRound())
+	for ix.merge == nil || !ix.merge.Opened() {
+		_, err := ix.advance()
+		check(t, err)
+	}
 	commitKeys(t, e, true, "dies")
 	commitKeys(t, e, false, "reborn", "born")
 	slot := cluster.KeySlot([]byte("x"))
@@ -228,24 +232,61 @@ func TestDamagedIndexIsBuiltAnew(t *testing.T) {
 	})
 }
 
-// With the longest keys, a round keeps to its memory and a step fits a transaction.
+// With the longest keys, a merge keeps to its memory and a step fits a transaction.
 func TestBuildWithLongKeys(t *testing.T) {
 	testsize.Slow(t)
 	e := openTest(t, Options{Hooks: realSizes})
-	asEarlierRelease(t, e)
 	format := "%04d" + strings.Repeat("k", record.MaxKey-4)
-	for i := 0; i < indexmerge.RoundBytes/record.MaxKey+32; i += 32 {
+	const n = indexmerge.MaxBytes/record.MaxKey + 32
+	commitKeys(t, e, false, numbered(format, n-16, n+16)...) // these stay in the index
+	asEarlierRelease(t, e)
+	for i := 0; i < n; i += 32 {
 		commitKeys(t, e, false, numbered(format, i, i+32)...)
 	}
-	r := indexmerge.NewRound(layout.IndexKey(nil))
-	for s := range cluster.NumShards {
-		check(t, e.cur.Load().mergeShard(r, cluster.Shard(s)))
-		if n := r.Len() * record.MaxKey; n > indexmerge.RoundBytes {
-			t.Fatalf("a round holds %d bytes", n)
+	commitKeys(t, e, true, numbered(format, n, n+16)...)
+	c := e.cur.Load()
+	m := indexmerge.New(layout.IndexKey(nil), c.filledSlots())
+	for !m.Opened() {
+		_, err := c.mergeSome(m)
+		if check(t, err); m.Bytes() > indexmerge.MaxBytes {
+			t.Fatalf("a merge holds %d bytes", m.Bytes())
 		}
 	}
-	if bytes.Equal(r.Bound(), layout.IndexEnd) {
-		t.Error("the round has all keys")
+	if !m.Postponed() {
+		t.Error("the merge has all slots")
 	}
 	checkIndexed(t, restarted(t, e, false))
+}
+
+// However uneven the slots are, a build reads each key about once.
+func TestMergeReadsEachKeyOnce(t *testing.T) {
+	e := openTest(t, Options{})
+	asEarlierRelease(t, e)
+	keys := numbered("{large}%0100d", 0, 3000)
+	for tenant := range 300 {
+		keys = append(keys, numbered(fmt.Sprintf("{small%d}%%d", tenant), 0, 10)...)
+	}
+	setAll(t, e, keys, "")
+	c := e.cur.Load()
+	r, read := slotReader{c: c, txn: c.read(latest)}, 0
+	defer r.close()
+	source := func(slot cluster.Slot, from []byte, f func([]byte) bool) error {
+		return r.read(slot, from, func(key []byte) bool { read++; return f(key) })
+	}
+	m := indexmerge.New(layout.IndexKey(nil), c.filledSlots())
+	for !m.Opened() {
+		check(t, m.Open(source))
+	}
+	var got []string
+	for s := (indexmerge.Step{}); !bytes.Equal(s.Cursor, layout.IndexEnd); {
+		var err error
+		s, err = m.Next(r.txn, source)
+		check(t, err)
+		for _, fix := range s.Fixes {
+			got = append(got, string(fix.Key[1:]))
+		}
+	}
+	if slices.Sort(keys); !slices.Equal(got, keys) || read > len(keys)*101/100 {
+		t.Errorf("got %d of %d keys, after reading %d", len(got), len(keys), read)
+	}
 }

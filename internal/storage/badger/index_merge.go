@@ -1,35 +1,83 @@
 package badger
 
 import (
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/yield"
 )
 
-// mergeShard adds the keys of a shard to a round, as readers see it now.
-func (c *content) mergeShard(r *indexmerge.Round, s cluster.Shard) (err error) {
-	defer c.guard(faults(), &err)
-	defer c.pins.End(c.pins.Begin())
-	first := cluster.Slot(s) * cluster.SlotsPerShard
+// filledSlots returns the slots that have entries which users see.
+func (c *content) filledSlots() (slots []cluster.Slot) {
 	c.mu.RLock()
-	seq, counts := c.readSeq.Load(), [cluster.SlotsPerShard]int32(c.stats.Counts[first:])
-	c.mu.RUnlock()
-	if counts == [cluster.SlotsPerShard]int32{} {
-		return nil
+	defer c.mu.RUnlock()
+	for slot, n := range c.stats.Counts {
+		if n > 0 {
+			slots = append(slots, cluster.Slot(slot))
+		}
 	}
-	txn := c.read(seq)
-	defer txn.Discard()
-	it := txn.NewIterator(c.within(txn, s, layout.ShardPrefix(s)))
-	defer it.Close()
-	r.ReadShard(it, s, counts[:])
-	return nil
+	return slots
 }
 
-// compare returns the next step of a round.
-func (c *content) compare(r *indexmerge.Round) (s indexmerge.Step, err error) {
+// mergeSome does the next part of a merge, on what readers see now. It returns nil if that has
+// only opened slots.
+func (c *content) mergeSome(m *indexmerge.Merge) (_ *indexmerge.Step, err error) {
 	defer c.guard(faults(), &err)
 	defer c.pins.End(c.pins.Begin())
-	txn := c.read(c.readSeq.Load())
-	defer txn.Discard()
-	return r.Compare(txn), nil
+	r := slotReader{c: c, txn: c.read(c.readSeq.Load())}
+	defer r.close()
+	if !m.Opened() {
+		return nil, m.Open(r.read)
+	}
+	s, err := m.Next(r.txn, r.read)
+	return &s, err
+}
+
+// slotReader reads the keys of any slot with one iterator.
+type slotReader struct {
+	c      *content
+	txn    *badger.Txn
+	it     *badger.Iterator // nil before the first read
+	passed int
+	others yield.Turn
+}
+
+// read implements indexmerge.Source.
+func (r *slotReader) read(slot cluster.Slot, from []byte, f func(key []byte) bool) error {
+	first, end := layout.Key(nil, slot, from), layout.Key(nil, slot+1, nil)
+	if err := r.c.verifySeek(first, false); err != nil {
+		return err
+	}
+	if r.it == nil {
+		r.it = r.txn.NewIterator(badger.IteratorOptions{})
+	}
+	for r.it.Seek(first); r.it.Valid() && layout.SlotOf(r.it.Item().Key()) == slot; {
+		x := r.it.Item()
+		if layout.IsHidden(x.Key()) {
+			if err := r.c.verifyScanned(first, x.Key()); err != nil {
+				return err
+			}
+			first = layout.PrefixEnd(layout.HiddenPrefix(slot))
+			r.it.Seek(first)
+			continue
+		}
+		if x.UserMeta()&layout.FlagTombstone == 0 && !r.c.leftOver(r.txn, x) &&
+			!f(x.Key()[layout.SlotSize:]) {
+			return r.c.verifyScanned(first, x.Key())
+		}
+		if r.passed++; r.passed%(8*politeKeys) == 0 {
+			r.others.Give()
+		}
+		r.it.Next()
+	}
+	return r.c.verifyScanned(first, end)
+}
+
+func (r *slotReader) close() {
+	if r.it != nil {
+		r.it.Close()
+	}
+	r.txn.Discard()
 }

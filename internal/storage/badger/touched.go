@@ -6,6 +6,7 @@ import "hash/maphash"
 // that have not changed: keys share its bits.
 type touched struct {
 	seed maphash.Seed
+	adds int
 	bits [1 << 14]uint64 // 128 KiB; 200,000 changed keys share them with every sixth other key
 }
 
@@ -17,6 +18,7 @@ func (t *touched) place(key []byte) (word int, bit uint64) {
 func (t *touched) add(key []byte) {
 	word, bit := t.place(key)
 	t.bits[word] |= bit
+	t.adds++
 }
 
 func (t *touched) has(key []byte) bool {

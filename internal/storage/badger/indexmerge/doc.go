@@ -1,6 +1,8 @@
 // Package indexmerge compares the key index of the disk engine with the keys in its slots.
 //
-// A build merges the slots in rounds. Each round takes the next keys of every slot, up to a bound
-// that falls while it reads. A heap with the next key of each slot would need fewer seeks, but with
-// the longest keys it would take half a gigabyte.
+// Each slot has its keys in order, so one merge of all slots gives the keys that the index should
+// have. The merge reads each key once, into a small buffer for its slot.
+//
+// A buffer holds at least one key, and with the longest keys all buffers would take half a gigabyte.
+// So a slot that does not fit is postponed, and a further pass over the index merges those slots.
 package indexmerge
