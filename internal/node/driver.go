@@ -236,7 +236,8 @@ func (d *driver) deadlineFired() {
 		return
 	}
 	from := d.armed
-	if d.m.Phase == replica.Receiving || d.m.Phase == replica.CatchingUp {
+	switch d.m.Phase {
+	case replica.Receiving, replica.CatchingUp, replica.Installing:
 		from = d.n.link.LastProgress()
 	}
 	if d.m.Phase != replica.Waiting {

@@ -59,6 +59,7 @@ type Sender struct {
 	mu       sync.Mutex                  // no other lock is taken while it is held
 	sessions map[cluster.NodeID]*Session // a newer link of a replica replaces an older one
 	ended    []cluster.NodeID            // see TakeEnded
+	kept     []keptPin
 }
 
 // New returns a Sender without sessions.

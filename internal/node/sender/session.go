@@ -60,6 +60,7 @@ type Session struct {
 	ackAt  clock.Moment  // of the last acknowledgement
 	pinned atomic.Uint64
 	paced  atomic.Int64 // bytes that wait for the rate limit
+	reads  atomic.Bool  // a capture has got on since the last beat
 	round  atomic.Pointer[round]
 	index  atomic.Pointer[replicaIndex] // nil before the first report
 	prompt atomic.Bool                  // see AskForIndex
@@ -195,7 +196,6 @@ func (s *Session) receives(lsn cluster.LSN) bool {
 
 // serve answers offers, and sends the log once nothing is left to be streamed.
 func (s *Session) serve(ctx context.Context) error {
-	defer s.pinned.Store(0)
 	beat := time.NewTicker(s.snd.cfg.LinkTimeout / 4)
 	defer beat.Stop()
 	for {
@@ -253,6 +253,7 @@ func (s *Session) sendLog(ctx context.Context, from cluster.LSN, beat *time.Tick
 		if errors.Is(err, replog.ErrBehind) {
 			snd.log.Info("a replica fell behind the log", "replica", s.Member.Node, "lsn", from)
 			s.fellBehind(bytes, time.Since(began))
+			snd.keepPin(s)
 			if err := s.send(ctx, wire.StampOnly(wire.KindBehind, s.stamp), nil); err != nil {
 				return err
 			}
@@ -334,6 +335,9 @@ func (s *Session) beat() wire.Beat {
 	s.told = s.Term.Committed()
 	m := wire.Beat{Stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view()}
+	if s.reads.Load() && s.reads.Swap(false) { // the replica must not take the sync for stuck
+		m.Behind = max(m.Behind, 1)
+	}
 	_, m.KeepIndex = s.snd.asksForIndex()
 	s.snd.link.LastCommit.Note(&m)
 	return m

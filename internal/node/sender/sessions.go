@@ -89,7 +89,32 @@ func (snd *Sender) Pinned() cluster.LSN {
 			low = min(low, p)
 		}
 	}
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	snd.kept = slices.DeleteFunc(snd.kept, func(k keptPin) bool { return time.Now().After(k.until) })
+	for _, k := range snd.kept {
+		low = min(low, k.lsn)
+	}
 	return low
+}
+
+// keptPin is the pin of a session that has ended, or is about to.
+type keptPin struct {
+	node  cluster.NodeID
+	lsn   cluster.LSN
+	until time.Time
+}
+
+// keepPin keeps the tombstones of a replica that has fallen behind the log, until it has had time to
+// come back with a new link. Without them it would need its shards in full, and might fall behind
+// again by the end of that.
+func (snd *Sender) keepPin(s *Session) {
+	back := snd.cfg.StretchFor(s.Member.Node, snd.cfg.RetryMax+2*snd.cfg.ConnectTimeout)
+	pin := keptPin{s.Member.Node, cluster.LSN(s.pinned.Load()), time.Now().Add(back)}
+	snd.mu.Lock()
+	defer snd.mu.Unlock()
+	snd.kept = append(
+		slices.DeleteFunc(snd.kept, func(k keptPin) bool { return k.node == pin.node }), pin)
 }
 
 // Heard reports whether a member has sent anything on its link since a moment.

@@ -46,10 +46,15 @@ type capture struct {
 	entries int64
 	sent    int64
 	count   int64
+	// progress is called once for progressKeys keys, and for each table that is verified.
+	progress func()
 }
+
+const progressKeys = 1024
 
 var (
 	_ storage.Capture     = (*capture)(nil)
+	_ storage.SlowCapture = (*capture)(nil)
 	_ storage.Snapshotter = (*Engine)(nil)
 )
 
@@ -97,7 +102,7 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 	}
 	sh := &c.stats.Shards[shard]
 	p := &capture{c: c, shard: shard, lsn: c.base.LSN, horizon: sh.Horizon, seq: c.readSeq.Load()}
-	p.want = sh.Entries + sh.Tombstones
+	p.want, p.progress = sh.Entries+sh.Tombstones, func() {}
 	p.bytes, p.entries = sh.Live, p.want
 	p.token = layout.Token{Content: c.id, Generation: sh.Generation, Above: req.Above, At: p.lsn}
 	if err := p.check(req); err != nil {
@@ -117,8 +122,8 @@ func (c *content) capture(shard cluster.Shard, req storage.CaptureRequest) (*cap
 // open starts the pass.
 func (p *capture) open() error {
 	if p.want > 0 && !p.c.inMemory { // the count is enough for an empty shard
-		err := cmp.Or(p.c.verifyTables(shardKeys(p.shard), nil), datadir.CheckTaint(p.c.dir))
-		if err != nil {
+		err := p.c.verifyTablesWhile(shardKeys(p.shard), func() bool { p.progress(); return true })
+		if err = cmp.Or(err, datadir.CheckTaint(p.c.dir)); err != nil {
 			return err
 		}
 	}
@@ -167,6 +172,9 @@ func (p *capture) guess(above cluster.LSN) (bytes, entries int64) {
 	return int64(share * float64(p.bytes)), int64(share * float64(p.entries))
 }
 
+// OnProgress implements storage.SlowCapture.
+func (p *capture) OnProgress(f func()) { p.progress = f }
+
 // LSN implements storage.Capture.
 func (p *capture) LSN() cluster.LSN { return p.lsn }
 
@@ -205,7 +213,9 @@ func (p *capture) Next() (b storage.Block, err error) {
 			end = false
 			break
 		}
-		p.passed++
+		if p.passed++; p.passed%progressKeys == 0 {
+			p.progress()
+		}
 		if err := p.take(&b, p.it.Item(), key); err != nil {
 			return storage.Block{}, fmt.Errorf("read shard %d: %w", p.shard, err)
 		}

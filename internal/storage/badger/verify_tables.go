@@ -24,11 +24,16 @@ import (
 
 // verifyTables checks the blocks that may have some of the keys. quit may be nil.
 func (s *store) verifyTables(keys guard.Keys, quit <-chan struct{}) error {
+	return s.verifyTablesWhile(keys, func() bool { return !isClosed(quit) })
+}
+
+// verifyTablesWhile is verifyTables, and asks before each table whether to go on.
+func (s *store) verifyTablesWhile(keys guard.Keys, goOn func() bool) error {
 	if s.inMemory {
 		return nil
 	}
 	for _, t := range s.db.Tables() {
-		if isClosed(quit) {
+		if !goOn() {
 			return errQuit
 		}
 		if bytes.Compare(y.ParseKey(t.Right), keys.From) < 0 ||
