@@ -10,9 +10,6 @@ import (
 
 // This file connects the engine with its cache of entries.
 
-// maxViewed is the most keys that a read looks for in the cache, because commits wait meanwhile.
-const maxViewed = 256
-
 // view returns the cache as it is now. It knows nothing if c is no longer the base.
 func (e *Engine) view(c *content) cache.View {
 	v := e.entries.View()

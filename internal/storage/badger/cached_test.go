@@ -198,3 +198,35 @@ func TestSightOfACutoffKeepsTheCounts(t *testing.T) {
 		t.Errorf("got %d hidden entries, want 1", got)
 	}
 }
+
+// A long page fills the cache when it is read again. A single pass over the data does not.
+func TestLongPageIsCachedWhenItRepeats(t *testing.T) {
+	names := numbered("{q}%04d", 0, 1000)
+	var keys []storage.Key
+	for _, name := range names {
+		keys = append(keys, storage.Key{Slot: gapSlot, Key: []byte(name)})
+	}
+	for name, read := range map[string]func(*Engine) ([]storage.Entry, error){
+		"keys": func(e *Engine) ([]storage.Entry, error) { return e.GetMany(keys, 1<<20) },
+		"scan": func(e *Engine) ([]storage.Entry, error) {
+			page, _, err := e.Scan(gapSlot, []byte("{q}"), nil, len(keys), 1<<20)
+			return page, err
+		},
+	} {
+		e := openTest(t, Options{Cache: cache.NewBudget(0)})
+		setAll(t, e, names, "value")
+		for turn := range 3 {
+			if turn == 2 { // only the cache has the keys now
+				all := func([]byte) bool { return true }
+				check(t, e.do(func(c *content) error { return c.drop(gapSlot.Shard(), all) }))
+			}
+			page, err := read(e)
+			if check(t, err); len(page) != len(keys) || string(page[len(keys)-1].Value) != "value" {
+				t.Fatalf("%s, turn %d: got %d entries, or a wrong one", name, turn, len(page))
+			}
+			if cached := e.entries.Bytes() > 0; cached != (turn > 0) {
+				t.Errorf("%s, turn %d: got cached = %v", name, turn, cached)
+			}
+		}
+	}
+}

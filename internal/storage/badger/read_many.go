@@ -103,7 +103,7 @@ func (r *reading) fromCache() (head cluster.LSN) {
 	r.stamp = v.Stamp
 	for i, k := range r.keys {
 		var known cache.Detail
-		if len(r.keys) <= maxViewed {
+		if len(r.keys) <= cache.MaxRead { // commits wait meanwhile
 			r.out[i], known = v.Get(k.Slot, k.Key, r.want)
 		}
 		if r.out[i].Key, r.out[i].Tombstone = nil, known == cache.Absent; known == cache.Nothing {
@@ -149,7 +149,9 @@ func (r *reading) fromMemory(head cluster.LSN) bool {
 func (r *reading) fromDatabase(goOn func(int, *storage.Entry) bool) (_ []storage.Entry, err error) {
 	var found []cache.Found
 	var buf []byte
-	c, fills := r.c, len(r.missing) > 0 && len(r.keys) <= cache.MaxRead && r.stamp.Admits()
+	c := r.c
+	// The last key stands for the read. The first one may stand for the scan that has found them.
+	fills := len(r.missing) > 0 && r.stamp.AdmitsMany(len(r.keys), r.keys[len(r.keys)-1].Key)
 	var txn *badger.Txn
 	if len(r.missing) > 0 {
 		defer c.guard(faults(), &err)

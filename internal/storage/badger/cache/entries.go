@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"hash/maphash"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,8 @@ type Entries struct {
 	viewed atomic.Bool   // since the last call of ClearIfIdle
 	floor  atomic.Uint64 // the version of the last clear
 
+	repeats repeats
+
 	// mu comes after the locks of the shards. Under it, only Publish takes another lock.
 	mu      sync.RWMutex
 	on      bool
@@ -38,7 +41,9 @@ type Entries struct {
 }
 
 // NewEntries returns a cache that is suspended.
-func NewEntries(b *Budget) *Entries { return &Entries{budget: b} }
+func NewEntries(b *Budget) *Entries {
+	return &Entries{budget: b, repeats: repeats{seed: maphash.MakeSeed()}}
+}
 
 // Suspend empties the cache, and keeps it so until Resume.
 func (c *Entries) Suspend() {

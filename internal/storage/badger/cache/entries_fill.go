@@ -14,13 +14,8 @@ import (
 // A single key is then simply left out. A range would never be filled if it is busy, so its reader
 // gets the changes that it may have missed.
 
-const (
-	// MaxRead is the most keys of a read that fills the cache. A longer one would only displace the
-	// entries that short ones read again and again.
-	MaxRead = 128
-	// maxMissed is how many changes a range may have while it is read.
-	maxMissed = 1024
-)
+// maxMissed is how many changes a range may have while it is read.
+const maxMissed = 1024
 
 // Found is what the database holds for a key.
 type Found struct {
@@ -103,7 +98,9 @@ func (f *Fill) Add(e *storage.Entry) {
 	if f == nil || f.void {
 		return
 	}
-	if f.void = len(f.marks) == MaxRead || len(e.Key) >= maxKey || record.LooksHidden(e.Key); !f.void {
+	f.void = len(f.marks) == MaxRead || len(e.Key) >= maxKey || record.LooksHidden(e.Key) ||
+		len(f.marks) == shortRead && !f.cache.repeats.seen(f.marks[0].key())
+	if !f.void {
 		at := len(f.buf)
 		f.buf = appendMark(f.buf, e.Key, e, f.detail, true)
 		f.marks = append(f.marks, f.buf[at:])
