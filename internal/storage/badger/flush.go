@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
 // syncFiles flushes everything that the database has. Badger's own Sync leaves out the log of a
@@ -17,8 +19,10 @@ func (c *content) syncFiles() error {
 	if err != nil {
 		return err
 	}
+	flushedBelow, newest := c.flushedBelow.Load(), uint64(0)
 	for _, f := range list {
-		if ext := filepath.Ext(f.Name()); ext != ".mem" && ext != ".vlog" {
+		id, isLog := vlog.ParseName(f.Name())
+		if newest = max(newest, id); !isWriteAheadLog(f.Name()) && (!isLog || id < flushedBelow) {
 			continue // Badger flushes tables when it makes them
 		}
 		err := c.fs.Sync(filepath.Join(c.dir, f.Name()))
@@ -29,5 +33,6 @@ func (c *content) syncFiles() error {
 	if err := c.fs.Sync(c.dir); err != nil {
 		return err
 	}
+	c.flushedBelow.Store(newest) // Badger finishes a value log before it begins the next
 	return c.hooks.at("flushed")
 }

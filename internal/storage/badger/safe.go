@@ -39,6 +39,7 @@ type safety struct {
 	// another than the committer flushes the journal. They are begun in this order, after the pen.
 	securing, flushing chore
 	counted            progress.Safe    // whose stats are saved; only used while securing
+	flushedBelow       atomic.Uint64    // the value logs with lower numbers are finished and flushed
 	found              journal.Position // where Open has found the journal's end
 
 	// content.mu guards these. offered is the state that becomes safe next.

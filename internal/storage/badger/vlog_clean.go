@@ -45,6 +45,9 @@ const (
 	// Others are busy if they write busyBytes within calmAfter.
 	busyBytes = 1 << 20
 	calmAfter = 30 * time.Second
+	// Each start begins a new log. If more than maxSmallLogs have less than one part in smallLogShare
+	// of a full one, they are merged.
+	maxSmallLogs, smallLogShare = 16, 32
 )
 
 // cleaning is how far this work has come. Only the sweeper uses it.
@@ -144,12 +147,27 @@ func (e *Engine) cleaningIsDue(w *cleaning, total int64) bool {
 		return false
 	}
 	w.dead, w.urgency, w.clean, w.due = dead, urgency, clean, false
-	if urgency == vlog.Full || dead >= step {
+	if urgency == vlog.Full || dead >= step || w.crowded() {
 		return true
 	}
 	// Little has died since Open. Reading all logs for their samples pays only if they are too large.
 	_, tables, _ := c.tables()
 	return total >= (e.Held()-tables)*5/4
+}
+
+func (w *cleaning) isSmall(log *finishedLog) bool {
+	return log.size < w.of.logSize()/smallLogShare
+}
+
+// crowded reports whether there are too many small logs.
+func (w *cleaning) crowded() bool {
+	small := 0
+	for _, log := range w.logs {
+		if w.isSmall(log) && !log.dropped && log.scrub <= w.clean {
+			small++
+		}
+	}
+	return small > maxSmallLogs
 }
 
 // renewDeadest chooses logs, and adds to w.spent those in which it has left nothing live.
@@ -163,7 +181,7 @@ func (e *Engine) renewDeadest(w *cleaning) error {
 		return err
 	}
 	began := time.Now()
-	usage, err := w.estimate()
+	usage, err := w.estimate(w.urgency == vlog.Full)
 	if err != nil {
 		return err
 	}
@@ -272,8 +290,9 @@ func (l *finishedLog) sample(data []byte, dk *pb.DataKey) error {
 	return err
 }
 
-// estimate returns the usage of the logs that may be cleaned.
-func (w *cleaning) estimate() (usage []vlog.Usage, err error) {
+// estimate returns the usage of the logs that may be cleaned. full says that the disk is.
+func (w *cleaning) estimate(full bool) (usage []vlog.Usage, err error) {
+	crowded := w.crowded() && !full
 	for id, log := range w.logs {
 		if !log.sampled || log.dropped || log.scrub > w.clean {
 			continue
@@ -287,6 +306,9 @@ func (w *cleaning) estimate() (usage []vlog.Usage, err error) {
 			}); err != nil {
 				return nil, err
 			}
+		}
+		if crowded && w.isSmall(log) {
+			u.Live = 0 // Choose then takes it, and it is too small to matter for the space
 		}
 		log.samples, usage = live, append(usage, u)
 	}

@@ -140,9 +140,9 @@ func (j *Journal) brokenAt(at Position) error {
 		storage.ErrDamaged, j.path(at.Segment), at.Offset)
 }
 
-// Trim removes the oldest segments while the journal takes more than keep bytes, and those whose
-// runs were all written before since. It never removes the segment of the safe position, which the
-// owner must have recorded.
+// Trim removes the oldest segments while the journal takes more than keep bytes or has many small
+// segments, and those whose runs were all written before since. It never removes the segment of the
+// safe position, which the owner must have recorded.
 func (j *Journal) Trim(safe Position, keep int64, since time.Time) error {
 	for {
 		number, ok := j.giveUpOldest(safe, keep, since)
@@ -169,13 +169,22 @@ func (j *Journal) giveUpOldest(safe Position, keep int64, since time.Time) (uint
 	}
 	oldest, next := j.segments[0].number, j.segments[1]
 	unread := j.marks[0].Segment > oldest
-	if oldest >= safe.Segment || !unread && j.bytes() <= keep && next.made >= since.Unix() {
+	if oldest >= safe.Segment || !unread && !j.exceeds(keep) && next.made >= since.Unix() {
 		return 0, false
 	}
 	j.marks = j.marks[slices.IndexFunc(j.marks, func(m Position) bool {
 		return m.Segment > oldest
 	}):]
 	return oldest, true
+}
+
+// spareSegments is how many segments a journal may have beyond those that its bytes would fill. Each
+// start begins a new one.
+const spareSegments = 16
+
+func (j *Journal) exceeds(keep int64) bool {
+	bytes := j.bytes()
+	return bytes > keep || int64(len(j.segments)) > bytes/j.o.SegmentBytes+spareSegments
 }
 
 // Bytes returns the size of the journal's files.

@@ -18,17 +18,23 @@ func List(dir string) (map[uint64]fs.FileInfo, error) {
 	}
 	logs := map[uint64]fs.FileInfo{}
 	for _, f := range list {
-		number, ok := strings.CutSuffix(f.Name(), ".vlog")
-		if !ok {
-			continue
-		}
-		id, err := strconv.ParseUint(number, 10, 32)
-		info, ierr := f.Info()
-		if err == nil && ierr == nil {
-			logs[id] = info
+		if id, ok := ParseName(f.Name()); ok {
+			if info, err := f.Info(); err == nil {
+				logs[id] = info
+			}
 		}
 	}
 	return logs, nil
+}
+
+// ParseName returns the number of a value log, or false if the name is not that of one.
+func ParseName(name string) (id uint64, ok bool) {
+	number, ok := strings.CutSuffix(name, ".vlog")
+	if !ok {
+		return 0, false
+	}
+	id, err := strconv.ParseUint(number, 10, 32)
+	return id, err == nil
 }
 
 // Path returns the path of the value log with that number.
