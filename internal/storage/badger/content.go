@@ -40,6 +40,8 @@ type content struct {
 
 	emptied [cluster.NumShards]atomic.Pointer[emptying] // the last emptying of each shard
 
+	unverified atomic.Bool // some tables have not been verified since Open
+
 	scrubs scrubCount
 	index  keyIndex
 

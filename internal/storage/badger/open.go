@@ -18,8 +18,9 @@ import (
 )
 
 // Open opens the directory, and creates the store if the directory is missing or empty. If an
-// install was decided but not finished, Open finishes it first. It verifies all tables. It counts
-// the keys and reads the long values only if they are few (scrub.go).
+// install was decided but not finished, Open finishes it first. It verifies all tables, counts
+// the keys and reads the long values only if they are few, or if it has a reason for doubt
+// (quick_open.go, suspect.go). Otherwise the scrub does that.
 //
 // Errors match storage.ErrOptions, ErrLocked, ErrForeign, ErrKey, ErrDamaged or ErrDisk. After an
 // error, the data in the directory is as it was.
@@ -148,6 +149,7 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	} else if d.Key != nil {
 		e.log.Info("the store is encrypted", "dir", e.o.Dir, "key_id", d.Key.ID())
 	}
+	_ = e.trim(c) // for a process that ends before the securer, which tries again
 	e.setBase(c)
 	e.restart(c.base)
 	e.delta = stats.NewDelta()
@@ -180,12 +182,15 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 		return nil, diskerr.Damaged("%s has no %s", d.Path, datadir.CurrentFile)
 	}
 	found := newFindings()
-	var outlast func(error)
+	check := e.planCheck(d.File(name))
 	if e.alone.Load() {
-		outlast = found.setFile
+		check.Outlast = found.setFile
 	}
-	if err := d.Verify(ctx, name, outlast); err != nil {
+	if err := d.Verify(ctx, name, check); err != nil {
 		return nil, err
+	}
+	if err := e.noteUnverified(d.File(name), check.Partial); err != nil {
+		return nil, diskerr.Explain(d.Path, err)
 	}
 	if err := d.FinishSwitch(); err != nil {
 		return nil, err
@@ -216,6 +221,7 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	if err == nil {
 		c.head.Store(uint64(c.base.LSN))
 		c.storedLSN.Store(uint64(c.base.LSN))
+		c.unverified.Store(check.Partial)
 		c.clearSuspicion()
 		c.endRecount()
 		_ = c.ledger.Save(c.fs) // the next safe position tries again

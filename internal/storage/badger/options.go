@@ -116,6 +116,8 @@ type Hooks struct {
 	FS       disk.FS                  // instead of the operating system's
 	// QuickValues is up to how many bytes of value logs Open reads, in place of quickValues.
 	QuickValues int64
+	// QuickTables is up to how many bytes of tables Open verifies, in place of quickTables.
+	QuickTables int64
 	// QuickKeys is up to how many keys Open counts, in place of quickKeys.
 	QuickKeys int64
 	// Small gives the databases small memtables and tables, which makes them cheaper to open and

@@ -2,7 +2,6 @@ package badger
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/hessonite/kv/cluster"
@@ -17,10 +16,7 @@ import (
 
 func (c *content) recountPath() string { return filepath.Join(c.dir, guard.RecountFile) }
 
-func (c *content) mayRecount() bool {
-	_, err := os.Lstat(c.recountPath())
-	return err == nil && c.alone.Load()
-}
+func (c *content) mayRecount() bool { return c.alone.Load() && exists(c.recountPath()) }
 
 // takeCounted is takeStored for the result of a pass over all keys.
 func (c *content) takeCounted(f *stats.Store) error {

@@ -82,7 +82,7 @@ func restAfterScrub(took time.Duration) time.Duration {
 type scrubPass struct {
 	e        *Engine
 	c        *content
-	verified bool  // the tables have just been verified or written
+	verified bool  // the content has just been opened or written
 	unpaid   int64 // bytes read since the last pause
 }
 
@@ -134,7 +134,7 @@ func (p *scrubPass) files() error {
 	c := p.c
 	var tables []badger.TableInfo
 	err := p.step(func() error {
-		if !p.verified {
+		if !p.verified || c.unverified.Load() {
 			tables = c.db.Tables()
 		}
 		err := c.checkLists()
@@ -152,6 +152,9 @@ func (p *scrubPass) files() error {
 			}
 			return nil
 		})
+	}
+	if err == nil {
+		c.noteVerified()
 	}
 	return cmp.Or(err, p.step(p.reviewFindings))
 }

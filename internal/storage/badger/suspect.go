@@ -10,8 +10,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
 
-// Open verifies all tables. But counting the keys of a large store and reading its long values
-// would take too long, so it leaves that to the scrub, unless it has a reason for doubt.
+// Counting the keys of a large store and reading its long values would take too long, so Open leaves
+// that to the scrub, unless it has a reason for doubt.
 
 const (
 	// Open itself reads value logs of up to quickValues bytes.
@@ -34,10 +34,7 @@ func (c *content) checksValues() bool {
 	return c.doubted || err != nil || total <= cmp.Or(c.hooks.QuickValues, quickValues)
 }
 
-func (c *content) isSuspect() bool {
-	_, err := os.Stat(filepath.Join(c.dir, suspectFile))
-	return err == nil
-}
+func (c *content) isSuspect() bool { return exists(filepath.Join(c.dir, suspectFile)) }
 
 // suspect makes the next Open check everything. If that fails, the scrub finds the damage again.
 func (c *content) suspect() {

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
@@ -20,10 +22,27 @@ import (
 // is bad, Badger acts as if its keys were not there. If a damaged MANIFEST does not name a table,
 // Badger removes that table. So everything is checked before Badger opens it.
 
-// Verify checks the files of a database. It changes nothing, unless outlast is not nil. It then
-// corrects flipped bits in tables, and accepts value logs of a wrong length, whose loss costs only
-// their own values. It reports both to outlast, perhaps from several goroutines at once.
-func (d *Dir) Verify(ctx context.Context, name string, outlast func(damage error)) error {
+// Check says how Verify checks a database.
+type Check struct {
+	// Outlast lets Verify correct flipped bits in tables, and accept value logs of a wrong length,
+	// whose loss costs only their own values. It gets both, perhaps from several goroutines at once.
+	Outlast func(damage error)
+	// If the tables have more than QuickAbove bytes, and that is not 0, only those with versions above
+	// Safe are verified in full. Of the others, the index and the engine's own keys are.
+	QuickAbove int64
+	Safe       uint64
+	// Progress gets the bytes of tables that are done, like Outlast. It may be nil.
+	Progress func(done, total int64)
+
+	// Verify sets Partial if it has not verified all tables in full.
+	Partial bool
+}
+
+// Verify checks the files of a database. It changes nothing, unless check has Outlast. check may be
+// nil.
+func (d *Dir) Verify(ctx context.Context, name string, check *Check) error {
+	check = cmp.Or(check, &Check{})
+	outlast := check.Outlast
 	dir := d.File(name)
 	if info, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return diskerr.Damaged("%s names %s, which is missing", CurrentFile, dir)
@@ -60,7 +79,11 @@ func (d *Dir) Verify(ctx context.Context, name string, outlast func(damage error
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, diskerr.Explain(d.Path, err))
 	}
-	d.Tabled, err = guard.Tables{Dir: dir, Key: dk, Mended: outlast}.VerifyAll(ctx, tables)
+	all := guard.Tables{Dir: dir, Key: dk, Mended: outlast, Progress: check.Progress}
+	if check.Partial = check.QuickAbove > 0 && all.Size(tables) > check.QuickAbove; check.Partial {
+		all.Old, all.OfOld = check.Safe, guard.Keys{From: []byte{layout.MetaPrefix}}
+	}
+	d.Tabled, err = all.VerifyAll(ctx, tables)
 	if err == nil && d.Left.Closed && d.Tabled < progress.ReadSafe(dir).Seq {
 		return diskerr.Damaged("%s does not list the newest tables", path)
 	}

@@ -30,6 +30,30 @@ type Tables struct {
 	// Mended allows flipped bits to be corrected, if it is not nil. It is called for each table that
 	// had some, perhaps by several goroutines at once.
 	Mended func(what error)
+
+	// The following fields are for VerifyAll.
+
+	// Of a table without versions above Old, only the blocks that may have OfOld are verified.
+	Old   uint64
+	OfOld Keys
+	// Progress gets the bytes that are done after each table, if it is not nil.
+	Progress func(done, total int64)
+}
+
+// Size returns the bytes of those tables whose files exist.
+func (t Tables) Size(tables map[uint64]badger.TableManifest) (bytes int64) {
+	for id := range tables {
+		bytes += t.size(id)
+	}
+	return bytes
+}
+
+func (t Tables) size(id uint64) int64 {
+	info, err := os.Stat(table.NewFilename(id, t.Dir))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
 }
 
 // VerifyAll reads the tables of a closed database, and returns the highest version in them.
@@ -43,7 +67,8 @@ func (t Tables) VerifyAll(
 		}
 	}
 	ids := slices.Sorted(maps.Keys(tables))
-	var next atomic.Int64
+	total := t.Size(tables)
+	var next, done atomic.Int64
 	var errs [verifyWorkers]error
 	var highs [verifyWorkers]uint64
 	var wg sync.WaitGroup
@@ -56,8 +81,11 @@ func (t Tables) VerifyAll(
 				}
 				if errs[w] = ctx.Err(); errs[w] == nil {
 					high := uint64(0)
-					high, errs[w] = t.verify(ids[i], Keys{}, readWhole)
+					high, errs[w] = t.verifyClosed(ids[i])
 					highs[w] = max(highs[w], high)
+				}
+				if t.Progress != nil {
+					t.Progress(done.Add(t.size(ids[i])), total)
 				}
 				if errs[w] != nil {
 					next.Store(int64(len(ids))) // the others need not go on
@@ -68,6 +96,15 @@ func (t Tables) VerifyAll(
 	}
 	wg.Wait()
 	return slices.Max(highs[:]), errors.Join(errs[:]...)
+}
+
+func (t Tables) verifyClosed(id uint64) (highest uint64, err error) {
+	if t.Old > 0 {
+		if highest, err = t.verify(id, t.OfOld, mapped.Read); err != nil || highest <= t.Old {
+			return highest, err
+		}
+	}
+	return t.verify(id, Keys{}, readWhole)
 }
 
 // Verify checks the blocks of one table that may have some of the keys. If the file is missing, the
