@@ -101,7 +101,9 @@ func TestThePageOfJobs(t *testing.T) {
 		lane := ask(find(ask(mails, "", http.StatusOK), `href="(\?lane=.*?)"`), "", http.StatusOK,
 			"flood", "Cancel 1 job")
 		job = ask(find(lane, `class="id" href="(.*?)"`), "", http.StatusOK, "flood")
-		if strings.Contains(lane, "harmless") || strings.Contains(job, "\u202e") {
+		if strings.Contains(lane, `value="run"`) {
+			t.Error("got a button that runs jobs before their time")
+		} else if strings.Contains(lane, "harmless") || strings.Contains(job, "\u202e") {
 			t.Error("got jobs of other lanes, or a character that turns text around")
 		}
 		for _, odd := range []string{"%7B", "%7B%7D", "%7Bx%7D", "%7B%00%FF%7D"} {
@@ -110,7 +112,7 @@ func TestThePageOfJobs(t *testing.T) {
 
 		h = kvhttp.Jobs(n, kvhttp.JobsOptions{ReadOnly: true})
 		ask(mails, own+"action=resume", http.StatusForbidden)
-		if strings.Contains(ask(mails+"&tab=dead", "", http.StatusOK, "Paused"), "<form") {
+		if strings.Contains(ask(mails+"&tab=dead", "", http.StatusOK, "Paused"), `method="post"`) {
 			t.Error("got a button on a page that only reads")
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -28,11 +29,12 @@ const (
 // reads; claims, tries and renewals run in goroutines, and report through the channels.
 type consumer struct {
 	*queue
-	node    *kv.Node
-	workers int
-	try     func(context.Context, rawqueue.Job, *ending)
-	age     func() time.Duration // since Work was called; no wall clock changes it
-	tasks   sync.WaitGroup
+	node     *kv.Node
+	workers  int
+	try      func(context.Context, rawqueue.Job, *ending)
+	age      func() time.Duration // since Work was called; no wall clock changes it
+	tasks    sync.WaitGroup
+	keepFrom atomic.Int64 // the age from which it keeps done jobs: see success
 
 	ended    chan string      // the token of each job that is over
 	claimed  chan claimResult // of the one claim that is under way

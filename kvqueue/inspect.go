@@ -82,7 +82,10 @@ func (q *Queue[T]) Dead(r kv.Reader, after string) iter.Seq2[DeadJob[T], error] 
 // has the ID. The job waits for another that has its Unique key by now, and for a run of its
 // schedule that is due or has begun. If a job with its Coalesce key waits, that one becomes due
 // and stands for it, as after a Put.
-func (q *Queue[T]) Retry(tx *kv.Tx, id string) error { return q.store.Retry(tx, id) }
+func (q *Queue[T]) Retry(tx *kv.Tx, id string) error {
+	return q.store.Retry(tx, id, q.options.KeepDone)
+}
 
-// Delete deletes a dead job. It fails with kv.ErrNotFound if no dead job has the ID.
+// Delete deletes a dead job, or one that Options.KeepDone keeps. It fails with kv.ErrNotFound if no
+// such job has the ID.
 func (q *Queue[T]) Delete(tx *kv.Tx, id string) error { return q.store.Delete(tx, id) }

@@ -27,9 +27,10 @@ type Job[T any] struct {
 	// It is zero for other jobs.
 	Period time.Time
 
-	queue *queue
-	token string // the place where it runs
-	done  atomic.Bool
+	queue   *queue
+	token   string // the place where it runs
+	success rawqueue.Outcome
+	done    atomic.Bool
 }
 
 // Done finishes the job when tx commits. So whatever else tx writes happens exactly once. Done
@@ -42,7 +43,7 @@ func (j *Job[T]) Done(tx *kv.Tx) error {
 		return nil // a test has made this Job, to call a function of Work by itself
 	}
 	j.done.Store(true)
-	return j.queue.settle(tx, j.token, rawqueue.Outcome{Verdict: rawqueue.Finished})
+	return j.queue.settle(tx, j.token, j.success)
 }
 
 // Permanent wraps an error that another try would not mend. The job is then dead at once.

@@ -21,20 +21,30 @@ import (
 // Consumers of v0.4 do not see such jobs.
 func Lane(part any) PutOption { return func(c *putConfig) { c.Lane, c.fault = laneOf(part) } }
 
-func laneOf(part any) (l rawqueue.Lane, err error) {
+func laneOf(part any) (rawqueue.Lane, error) {
+	encoded, err := encodePart("a lane", part)
+	if err != nil {
+		return "", err
+	}
+	l := rawqueue.Lane(keypart.Tag(encoded))
+	if len(l) > rawqueue.MaxLaneSize {
+		return "", fmt.Errorf("%w: a lane takes more than %d bytes in a key",
+			kv.ErrTooLarge, rawqueue.MaxLaneSize-len("{#}"))
+	}
+	return l, nil
+}
+
+// encodePart returns one part as it is in a key. what names it in an error.
+func encodePart(what string, part any) (_ string, err error) {
 	defer func() {
 		if recover() != nil {
-			err = fmt.Errorf("%w: this %T cannot be a lane", kv.ErrInvalid, part)
+			err = fmt.Errorf("%w: this %T cannot be %s", kv.ErrInvalid, part, what)
 		}
 	}()
 	// The panics are for types that are no parts, and for nil.
 	key := kvtable.K(reflect.Indirect(reflect.ValueOf(part)).Interface())
 	if len(keypart.Split(key.String())) != 1 {
-		return "", fmt.Errorf("%w: a lane is exactly one part of a key", kv.ErrInvalid)
+		return "", fmt.Errorf("%w: %s is exactly one part of a key", kv.ErrInvalid, what)
 	}
-	if l = rawqueue.Lane(keypart.Tag(key.String())); len(l) > rawqueue.MaxLaneSize {
-		return "", fmt.Errorf("%w: a lane takes more than %d bytes in a key",
-			kv.ErrTooLarge, rawqueue.MaxLaneSize-len("{#}"))
-	}
-	return l, nil
+	return key.String(), nil
 }

@@ -13,14 +13,16 @@ import (
 // State says what a job is doing.
 type State int
 
-// The states of a job. One that is done has none, because it is gone.
+// The states of a job. One that is done or cancelled is gone, unless Options.KeepDone keeps it.
 const (
-	Waiting = State(rawqueue.IsWaiting) // for a worker, for its time, or for its next try
-	Running = State(rawqueue.IsRunning) // a consumer has claimed it
-	Dead    = State(rawqueue.IsDead)    // it waits for an operator
+	Waiting   = State(rawqueue.IsWaiting) // for a worker, for its time, or for its next try
+	Running   = State(rawqueue.IsRunning) // a consumer has claimed it
+	Dead      = State(rawqueue.IsDead)    // it waits for an operator
+	Done      = State(rawqueue.IsDone)
+	Cancelled = State(rawqueue.IsCancelled)
 )
 
-// String returns "waiting", "running" or "dead", and "any" for the zero State.
+// String returns the name in lower case, such as "waiting", and "any" for the zero State.
 func (s State) String() string { return rawqueue.State(s).String() }
 
 // Info describes a job in any state.
@@ -29,11 +31,14 @@ type Info[T any] struct {
 	Value T      // zero if Data cannot be decoded
 	Data  []byte // the value as it is stored
 	State State
-	Due   time.Time // of a waiting job
+	Due   time.Time // of a waiting job; of a finished one, when it was first due
 	Died  time.Time // of a dead job
 	Tries int       // that have failed
 	Error string    // of the last one, up to 2 KiB
-	// Schedule is the name that was given to Repeat, if the job is a run of a periodic job.
+	// Created is when the job was put, if its producer had Options.KeepDone. Started is when the last
+	// try of a done job began, and Finished when the job was done or cancelled.
+	Created, Started, Finished time.Time
+	// Schedule is the name that was given to Repeat, as text, if the job is a run of a periodic job.
 	Schedule string
 	// Lane is nil for a job without one. Texts come back as string, and integers as int64 or
 	// uint64.
@@ -46,18 +51,17 @@ type Info[T any] struct {
 
 func infoOf[T any](j rawqueue.Job) Info[T] {
 	info := Info[T]{ID: j.ID(), Data: j.Data, State: State(j.State()), Died: j.Died,
-		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule, Lane: j.Lane().Part(),
+		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule.Text(), Lane: j.Lane().Part(),
+		Due: j.Due(), Created: j.Created, Started: j.Started, Finished: j.Finished,
 		Trace: j.Trace, Cursor: j.Place}
-	if info.State == Waiting {
-		info.Due = rawqueue.DueOf(j.Place)
-	}
 	if json.Unmarshal(j.Data, &info.Value) != nil {
 		info.Value = *new(T)
 	}
 	return info
 }
 
-// Get returns the job with an ID. It fails with kv.ErrNotFound once the job is done or cancelled.
+// Get returns the job with an ID. It fails with kv.ErrNotFound once the job is done or cancelled,
+// and Options.KeepDone has passed.
 func (q *Queue[T]) Get(r kv.Reader, id string) (Info[T], error) {
 	j, err := q.store.Get(r, id)
 	if err != nil {
@@ -76,15 +80,18 @@ type Filter struct {
 
 // List yields the dead, the running and the waiting jobs. Within a state, plain jobs come first,
 // then those with Coalesce or Cron, and then lane after lane. In each of these, waiting jobs are in
-// the order in which they are due. Unless r is a transaction or a snapshot, a job that changes
-// meanwhile may come twice, or not at all. An error is the last thing that List yields.
+// the order in which they are due. The cancelled and the done jobs that Options.KeepDone keeps come
+// last, each with the newest first.
+//
+// Unless r is a transaction or a snapshot, a job that changes meanwhile may come twice, or not at
+// all. An error is the last thing that List yields.
 func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
 	return func(yield func(Info[T], error) bool) {
-		if f.State < 0 || f.State > Dead {
+		if f.State < 0 || f.State > Cancelled {
 			yield(Info[T]{}, fmt.Errorf("%w: %d is no state of a job", kv.ErrInvalid, f.State))
 			return
 		}
-		raw := rawqueue.Filter{State: rawqueue.State(f.State), Failing: f.Failing}
+		raw := rawqueue.Filter{State: rawqueue.State(f.State), Finished: true, Failing: f.Failing}
 		if f.Lane != nil {
 			var err error
 			if raw.Lane, err = laneOf(f.Lane); err != nil {
@@ -102,12 +109,14 @@ func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
 	}
 }
 
-// Cancel removes a job in any state, and frees its Unique key at once. It fails with kv.ErrNotFound
-// if no job has the ID.
+// Cancel removes a job that waits, runs or is dead, and frees its Unique key at once. It fails with
+// kv.ErrNotFound if no such job has the ID.
 //
 // If the job is running, its handler's context ends with the cause ErrCancelled, and Done fails.
 // Cancelling the run of a periodic job leaves out that period, and the schedule goes on.
-func (q *Queue[T]) Cancel(tx *kv.Tx, id string) error { return q.store.Cancel(tx, id) }
+func (q *Queue[T]) Cancel(tx *kv.Tx, id string) error {
+	return q.store.Cancel(tx, id, q.options.KeepDone)
+}
 
 // RunNow makes a waiting job due. It fails with kv.ErrNotFound if no waiting job has the ID.
 //

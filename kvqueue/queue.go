@@ -36,6 +36,9 @@ type Options struct {
 	// Remember is how long after the end of a job its Unique key stays taken. Default one hour. If
 	// it is negative, the key is free at once.
 	Remember time.Duration
+	// KeepDone is how long a job that is done or cancelled stays for Get and List, with its value,
+	// its times, its tries and its last error. Default: it is gone at once.
+	KeepDone time.Duration
 	// PerLane is how many jobs of one lane may run at once in the whole cluster. It counts leases,
 	// so a handler that ignores its context may outlast its seat. Default: no limit.
 	PerLane int
@@ -63,14 +66,15 @@ type queue struct {
 }
 
 // New declares a queue. A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics
-// for any other name, for a Lease below 100 ms, and for negative Tries, PerLane, Timeout or Grace.
+// for any other name, for a Lease below 100 ms, and for negative Tries, PerLane, Timeout, Grace or
+// KeepDone.
 func New[T any](name string, o Options) *Queue[T] {
 	if !rawqueue.IsName(name) {
 		panic(fmt.Sprintf(`kvqueue: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
 	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || min(o.Tries, o.PerLane) < 0 ||
-		min(o.Timeout, o.Grace) < 0 {
-		panic("kvqueue: Lease must be at least 100 ms, and Tries, PerLane, Timeout and Grace not " +
-			"negative")
+		min(o.Timeout, o.Grace, o.KeepDone) < 0 {
+		panic("kvqueue: Lease must be at least 100 ms, and Tries, PerLane, Timeout, Grace and " +
+			"KeepDone not negative")
 	}
 	o.Lease, o.Tries = cmp.Or(o.Lease, 30*time.Second), cmp.Or(o.Tries, 20)
 	if o.Remember = cmp.Or(o.Remember, time.Hour); o.Backoff == nil {
@@ -154,7 +158,7 @@ type Added struct {
 
 // Add is Put with an answer.
 func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
-	c := putConfig{Order: rawqueue.Order{Serial: q.puts.Add(1)}}
+	c := putConfig{Order: rawqueue.Order{Serial: q.puts.Add(1), Keep: q.options.KeepDone}}
 	for _, o := range opts {
 		o(&c)
 	}

@@ -1,8 +1,10 @@
 package kvqueue
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -35,12 +37,25 @@ type Schedule struct {
 //
 // A run is a job like any other. It is tried again if its host dies, and after an error, at the
 // latest when the next period begins. The next run is put when it is done or dead. So runs never
-// overlap, and periods that pass meanwhile are left out. A name follows the rule for that of a
-// queue.
+// overlap, and periods that pass meanwhile are left out. No period runs twice, even if the time
+// steps back. The name is any text of 1 to about 1,000 bytes.
 func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedule, v T) error {
-	if !rawqueue.IsName(name) {
-		return fmt.Errorf(`%w: the name %.100q is not 1 to 100 letters, digits, or "_.-"`,
-			kv.ErrInvalid, name)
+	if name == "" {
+		return fmt.Errorf("%w: the name of a periodic job is empty", kv.ErrInvalid)
+	}
+	return n.Transact(ctx, func(tx *kv.Tx) error { return q.RepeatTx(tx, name, s, v) })
+}
+
+// RepeatTx is Repeat as a part of a transaction, such as the one that creates a tenant. The name is
+// one part of a key, as for kvtable.K. If RepeatTx fails, return its error from the transaction.
+//
+// The only option that it takes is Lane. The runs are then jobs of that lane, and the schedule is
+// stored with the lane's partition. Its name belongs to the lane, so all tenants may use the same.
+// A consumer of v0.5 keeps such a schedule going, but puts its next run outside the lane.
+func (q *Queue[T]) RepeatTx(tx *kv.Tx, name any, s Schedule, v T, opts ...PutOption) error {
+	stored, err := seriesName(name, opts)
+	if err != nil {
+		return err
 	} else if err := rawqueue.Schedule(s).Check(); err != nil {
 		return fmt.Errorf("%w: %w", kv.ErrInvalid, err)
 	}
@@ -48,32 +63,67 @@ func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedu
 	if err != nil {
 		return err
 	}
-	return n.Transact(ctx, func(tx *kv.Tx) error {
-		return q.store.Repeat(tx, name, rawqueue.Schedule(s), data)
-	})
+	return q.store.Repeat(tx, stored, rawqueue.Schedule(s), data, q.options.KeepDone)
 }
 
 // StopRepeating ends what Repeat has begun. A run that has begun goes on to its end. It is no error
 // if there is no such name.
 func (q *Queue[T]) StopRepeating(ctx context.Context, n *kv.Node, name string) error {
-	return n.Transact(ctx, func(tx *kv.Tx) error { return q.store.StopRepeating(tx, name) })
+	return n.Transact(ctx, func(tx *kv.Tx) error {
+		if err := q.StopRepeatingTx(tx, name); !errors.Is(err, kv.ErrNotFound) {
+			return err
+		}
+		return nil
+	})
+}
+
+// StopRepeatingTx is StopRepeating as a part of a transaction. Give it the name and the Lane that
+// RepeatTx got. It fails with kv.ErrNotFound if there is no such schedule, so a forgotten lane does
+// not leave one running.
+func (q *Queue[T]) StopRepeatingTx(tx *kv.Tx, name any, opts ...PutOption) error {
+	stored, err := seriesName(name, opts)
+	if err != nil {
+		return err
+	}
+	return q.store.StopRepeating(tx, stored)
+}
+
+func seriesName(name any, opts []PutOption) (rawqueue.SeriesName, error) {
+	var c putConfig
+	for _, o := range opts {
+		o(&c)
+	}
+	part, err := encodePart("the name of a periodic job", name)
+	switch {
+	case err != nil || c.fault != nil:
+		return "", cmp.Or(err, c.fault)
+	case c != putConfig{Order: rawqueue.Order{Lane: c.Lane}}:
+		return "", fmt.Errorf("%w: a periodic job takes no option but Lane", kv.ErrInvalid)
+	case len(part) > MaxUniqueSize:
+		return "", fmt.Errorf("%w: the name of a periodic job takes more than %d bytes in a key",
+			kv.ErrInvalid, MaxUniqueSize)
+	}
+	return rawqueue.NameSeries(c.Lane, part), nil
 }
 
 // Repeating describes a periodic job.
 type Repeating[T any] struct {
-	Name     string
+	Name     string // as text
 	Schedule Schedule
 	Value    T         // zero if it cannot be decoded
 	JobID    string    // of the run that waits or runs
 	Period   time.Time // of that run, in the zone of the schedule
+	// Key and Lane are the name and the lane for StopRepeatingTx. Texts come back as string, and
+	// integers as int64 or uint64. Lane is nil for a periodic job without one.
+	Key, Lane any
 }
 
 // Schedules yields the periodic jobs of the queue. An error is the last thing that it yields.
 func (q *Queue[T]) Schedules(r kv.Reader) iter.Seq2[Repeating[T], error] {
 	return func(yield func(Repeating[T], error) bool) {
 		for p, err := range q.store.AllSeries(r) {
-			out := Repeating[T]{Name: p.Name, Schedule: Schedule(p.Given()), JobID: p.Job,
-				Period: p.Period}
+			out := Repeating[T]{Name: p.Name.Text(), Schedule: Schedule(p.Given()), JobID: p.Job,
+				Period: p.Period, Key: p.Name.Part(), Lane: p.Name.Lane().Part()}
 			if json.Unmarshal(p.Value, &out.Value) != nil {
 				out.Value = *new(T)
 			}

@@ -43,6 +43,7 @@ func (q *Queue[T]) Work(
 
 // ending is how a try has ended. It is filled in even if the function ends its goroutine.
 type ending struct {
+	success    rawqueue.Outcome // what to store if the try succeeds; set before it begins
 	err        error
 	calledDone bool
 }
@@ -54,7 +55,7 @@ func (q *Queue[T]) try(
 	ctx context.Context, e rawqueue.Job, f func(context.Context, *Job[T]) error, end *ending,
 ) {
 	j := &Job[T]{ID: e.ID(), Try: e.Failed + 1, Last: e.Failed+1 >= q.options.Tries,
-		Period: e.Period, queue: q.queue, token: e.Place}
+		Period: e.Period, queue: q.queue, token: e.Place, success: end.success}
 	end.err = errors.New("the job has ended its goroutine")
 	ctx, endTrace := q.beginTrace(ctx, e)
 	defer func() {
@@ -78,7 +79,7 @@ func (q *Queue[T]) try(
 
 // work runs one job, and settles it. It returns the job's token to the consumer's loop.
 func (c *consumer) work(ctx context.Context, s *session, job rawqueue.Job) {
-	end := new(ending)
+	end := &ending{success: c.success()}
 	if timeout := c.options.Timeout; timeout > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -99,6 +100,20 @@ func (c *consumer) work(ctx context.Context, s *session, job rawqueue.Job) {
 // fullPause is how long a job waits after a try that a full store has spoiled.
 const fullPause = 10 * time.Second
 
+// success returns the outcome of a try that begins now, and succeeds.
+//
+// A full store refuses the record of a done job, and with it the handler's call of Done. It must
+// drain all the same, so a consumer that has met ErrFull keeps no records for a while.
+func (c *consumer) success() rawqueue.Outcome {
+	o := rawqueue.Outcome{Verdict: rawqueue.Finished}
+	if c.options.KeepDone > 0 && c.age() >= time.Duration(c.keepFrom.Load()) {
+		o.Keep, o.Started = c.options.KeepDone, c.node.Now()
+	}
+	return o
+}
+
+func (c *consumer) noteFull() { c.keepFrom.Store(int64(c.age() + 3*fullPause)) }
+
 // overloadPause returns how long a job or a claim waits after an overloaded store has refused it.
 // The pauses differ, so that the refused work does not come back all at once.
 func overloadPause() time.Duration { return time.Second + rand.N(2*time.Second) }
@@ -106,18 +121,25 @@ func overloadPause() time.Duration { return time.Second + rand.N(2*time.Second) 
 // finish stores the outcome of a try. It goes on until that has worked, the lease is over, or the
 // consumer's time to stop is. Then others take the job back.
 func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
-	o := c.judge(s, job, end.err)
+	o := end.success
+	if end.err != nil {
+		o = c.judge(s, job, end.err)
+	}
 	ctx, cancel := c.toFinish(s)
 	defer cancel()
 	for {
 		var err error
-		if o.Verdict == rawqueue.Finished && job.EndsSimply() {
+		if o.Verdict == rawqueue.Finished && o.Keep == 0 && job.EndsSimply() {
 			err = c.store.EndSimply(ctx, c.node, job)
 		} else {
 			err = c.node.Transact(ctx, func(tx *kv.Tx) error { return c.settle(tx, job.Place, o) })
 		}
 		if errors.Is(err, kv.ErrFull) && o.Grows() {
 			o.Verdict, o.Pause = rawqueue.Deferred, max(o.Pause, fullPause)
+			continue
+		} else if errors.Is(err, kv.ErrFull) && o.Keep > 0 {
+			o.Keep = 0
+			c.noteFull()
 			continue
 		} else if err == nil && o.Error != "" {
 			c.options.Logger.Warn("a job has failed", "job", job.ID(), "error", end.err)
@@ -130,9 +152,6 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 
 // judge returns what follows from the error of a try.
 func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outcome {
-	if err == nil {
-		return rawqueue.Outcome{Verdict: rawqueue.Finished}
-	}
 	f := examine(err)
 	o := rawqueue.Outcome{Verdict: rawqueue.Hopeless,
 		Error: cmp.Or(f.text, "an error without text")}
@@ -145,6 +164,7 @@ func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outco
 	case s.jobs.Err() != nil:
 		return rawqueue.Outcome{Verdict: rawqueue.Released}
 	case f.full:
+		c.noteFull()
 		o.Verdict, o.Pause = rawqueue.Deferred, fullPause
 	case f.overloaded:
 		return rawqueue.Outcome{Verdict: rawqueue.Deferred, Pause: overloadPause()}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -74,6 +75,43 @@ func (d queueClient) lacksJobs(ctx context.Context, c *console, complaint string
 	return exitLacking
 }
 
+const jobStates = "waiting, running, dead, done or cancelled"
+
+const aboutShortIDs = "An ID may be the short one that the page of jobs shows.\n"
+
+// fullIDs replaces the short IDs among some, for which it reads the keys of all jobs of a filter.
+// One that no job has stays as it is.
+func (d queueClient) fullIDs(ctx context.Context, ids []string, f rawqueue.Filter) ([]string, error) {
+	full := map[string]string{}
+	for _, id := range ids {
+		if rawqueue.IsShortID(id) {
+			full[id] = ""
+		}
+	}
+	if len(full) == 0 {
+		return ids, nil
+	}
+	query := jobFilter{Filter: f}.query(d.queue)
+	query.KeysOnly = true
+	err := d.pages(ctx, "read", query, func(p admin.Page) error {
+		for _, e := range p.List {
+			_, place := rawqueue.Locate(e.Key)
+			id := rawqueue.IDOf(place)
+			if other, wanted := full[rawqueue.ShortID(id)]; other != "" && other != id {
+				return fmt.Errorf("%q and %q have the same short ID; give the whole one", other, id)
+			} else if wanted {
+				full[rawqueue.ShortID(id)] = id
+			}
+		}
+		return nil
+	})
+	ids = slices.Clone(ids)
+	for i, id := range ids {
+		ids[i] = cmp.Or(full[id], id)
+	}
+	return ids, err
+}
+
 // jobFilter has the flags that select jobs.
 type jobFilter struct {
 	rawqueue.Filter
@@ -88,13 +126,13 @@ func (jf *jobFilter) define(f *flag.FlagSet, states bool) {
 		return
 	}
 	f.BoolVar(&jf.Failing, "failing", false, "only living jobs that have had a failed try")
-	f.Func("state", "only jobs in a `STATE`: waiting, running or dead", func(s string) error {
-		for jf.State = rawqueue.IsWaiting; jf.State <= rawqueue.IsDead; jf.State++ {
+	f.Func("state", "only jobs in a `STATE`: "+jobStates, func(s string) error {
+		for jf.State = rawqueue.IsWaiting; jf.State <= rawqueue.IsCancelled; jf.State++ {
 			if jf.State.String() == s {
 				return nil
 			}
 		}
-		return errors.New("it is not waiting, running or dead")
+		return errors.New("it is not " + jobStates)
 	})
 }
 
@@ -130,8 +168,10 @@ func listJobsCommand() command {
 	return listingJobs(0, command{
 		name: "jobs list", summary: "list the jobs of a queue, or of all",
 		about: `It prints a line for each job: the queue, the ID, its lane, its state, when it
-is due or has died, its failed tries, the last error, and its value.` + aboutOrigins,
-		examples: "kvctl jobs list -failing\nkvctl jobs list -state waiting -limit 10 mails",
+is due, has died or has finished, its failed tries, the last error, and its
+value. Done and cancelled jobs come last, if the option KeepDone keeps them.` + aboutOrigins,
+		examples: "kvctl jobs list -failing\nkvctl jobs list -state waiting -limit 10 mails\n" +
+			"kvctl jobs list -contains ann@example.com mails",
 	})
 }
 
@@ -151,6 +191,7 @@ func listingJobs(only rawqueue.State, cmd command) command {
 			if err != nil {
 				return err
 			}
+			jf.Finished = !jf.Failing
 			out, found := bufio.NewWriter(c.out), uint(0)
 			err = o.read(ctx, c, jf.query(queue), func(p admin.Page) error {
 				for _, e := range p.List {
@@ -190,15 +231,12 @@ func explainNoJobs(ctx context.Context, c *console, args []string, onlyDead bool
 	return err
 }
 
-// timeOf returns when a job is due, or has died.
+// timeOf returns when a job is due, has died or has finished.
 func timeOf(j rawqueue.Job) string {
-	switch j.State() {
-	case rawqueue.IsWaiting:
-		return source.FormatTime(rawqueue.DueOf(j.Place).UnixMilli())
-	case rawqueue.IsDead:
-		return source.FormatTime(j.Died.UnixMilli())
+	if j.State() == rawqueue.IsRunning {
+		return "-"
 	}
-	return "-"
+	return source.FormatTime(j.Time().UnixMilli())
 }
 
 func printJob(out *bufio.Writer, q rawqueue.Queue, j rawqueue.Job, withState bool) {
@@ -212,16 +250,21 @@ func printJob(out *bufio.Writer, q rawqueue.Queue, j rawqueue.Job, withState boo
 func showJobCommand() command {
 	return command{
 		name: "jobs show", args: "QUEUE ID", min: 2, max: 2, online: true,
-		summary:  "show one job",
-		about:    "The exit status is 4 if no job has the ID, as after the job is done.",
+		summary: "show one job",
+		about: aboutShortIDs + "The exit status is 4 if no job has the ID, as after the job is\n" +
+			"done, unless the option KeepDone keeps it.",
 		examples: "kvctl jobs show mails " + exampleJobID,
 		setup: only(func(ctx context.Context, c *console, args []string) error {
 			d, err := c.connectQueue(ctx, args)
 			if err != nil {
 				return err
 			}
+			ids, err := d.fullIDs(ctx, args[1:], rawqueue.Filter{Finished: true})
+			if err != nil {
+				return err
+			}
 			var j rawqueue.Job
-			query := admin.Query{Key: d.queue.DeadKey(args[1])}
+			query := admin.Query{Key: d.queue.DeadKey(ids[0])}
 			err = d.pages(ctx, "job", query, func(p admin.Page) error {
 				for _, e := range p.List {
 					_, j, _ = jobFilter{}.selects(e)
@@ -247,18 +290,19 @@ func jobText(j rawqueue.Job) string {
 		}
 	}
 	line("id", j.ID())
-	switch line("state", j.State().String()); j.State() {
-	case rawqueue.IsWaiting:
-		line("due", timeOf(j))
-	case rawqueue.IsDead:
-		line("died", timeOf(j))
+	line("state", j.State().String())
+	for i, t := range []time.Time{j.Created, j.Due(), j.Started, j.Died, j.Finished} {
+		if !t.IsZero() {
+			line([]string{"created", "due", "started", "died", "finished"}[i],
+				source.FormatTime(t.UnixMilli()))
+		}
 	}
 	line("failed tries", strconv.Itoa(j.Failed))
 	line("lost leases", strconv.Itoa(j.Lost))
 	line("lane", j.Lane().Text())
-	line("unique", string(j.Unique))
-	line("coalesce", string(j.Coalesce))
-	if line("schedule", j.Schedule); j.Schedule != "" {
+	line("unique", j.UniqueKey())
+	line("coalesce", j.CoalesceKey())
+	if line("schedule", j.Schedule.Text()); j.Schedule != "" {
 		line("period", source.FormatTime(j.Period.UnixMilli()))
 	}
 	line("trace", j.Trace)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
@@ -78,5 +79,32 @@ func TestAnIncidentInAQueue(t *testing.T) {
 			!strings.Contains(left, "periodic") {
 			t.Errorf("got %d mails, and the jobs %q", sent.Load(), left)
 		}
+	})
+}
+
+func TestFinishedJobsAndShortIDs(t *testing.T) {
+	testsize.Slow(t)
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{KeepDone: time.Hour})
+		var ann, bob kvqueue.Added
+		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
+			var errs [2]error
+			ann, errs[0] = q.Add(tx, "ann", kvqueue.Lane("acme"), kvqueue.UniqueInLane("hello"))
+			bob, errs[1] = q.Add(tx, "bob", kvqueue.Delay(time.Hour))
+			return errors.Join(errs[0], errs[1], q.RepeatTx(tx, 7, kvqueue.Schedule{Cron: "@yearly"},
+				"periodic", kvqueue.Lane("acme")))
+		}))
+		n.Go(func(ctx context.Context) {
+			_ = q.Work(ctx, n, 1, func(context.Context, *kvqueue.Job[string]) error { return nil })
+		})
+		time.Sleep(time.Second)
+		d.prints("jobs cancel mails "+rawqueue.ShortID(bob.ID)+" "+bob.ID, "1\n")
+		d.kvctl("jobs show mails "+rawqueue.ShortID(ann.ID), 0, "state done", "created", "started",
+			"finished", "unique hello")
+		d.kvctl("jobs show mails AAAAAAAA", 4, "no job of mails has that ID")
+		d.kvctl("jobs list -contains ann -lane acme mails", 0, " acme done ")
+		d.kvctl("jobs list -state cancelled mails", 0, bob.ID)
+		d.kvctl("jobs cancel -all -state done mails", 2, "cannot be changed")
+		d.prints("jobs cancel -all -yes -lane acme mails", "0\n") // neither done nor periodic ones
 	})
 }

@@ -68,7 +68,7 @@ func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
 	cmd.name, cmd.args = "jobs "+string(what), "QUEUE [ID...]"
 	cmd.min, cmd.max = 1, admin.MaxEntries
 	cmd.online, cmd.asks, cmd.onKeys = true, true, true
-	cmd.about += "It prints their number.\n" +
+	cmd.about += "It prints their number.\n" + aboutShortIDs +
 		"The exit status is 4 if an ID is not that of a " + jobs + "."
 	cmd.examples = "kvctl " + cmd.name + " mails " + exampleJobID + "\n" +
 		"kvctl " + cmd.name + " -all -contains timeout mails"
@@ -84,6 +84,8 @@ func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
 				return usagef("the flags that select jobs need -all")
 			case only != 0 && jf.State != 0 && jf.State != only:
 				return usagef("%s takes only a %s", cmd.name, jobs)
+			case jf.State.IsFinished():
+				return usagef("a job that is %v cannot be changed", jf.State)
 			}
 			d, err := c.connectQueue(ctx, args)
 			if err != nil {
@@ -91,7 +93,11 @@ func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
 			} else if jf.State = max(jf.State, only); *all {
 				return d.changeAllJobs(ctx, c, what, jf)
 			}
-			ids := distinct(args[1:])
+			ids, err := d.fullIDs(ctx, args[1:], jf.Filter)
+			if err != nil {
+				return err
+			}
+			ids = distinct(ids)
 			done, err := d.changeJobs(ctx, c, what, ids)
 			if err == nil && done < len(ids) {
 				return d.lacksJobs(ctx, c,
@@ -110,9 +116,8 @@ func (d queueClient) changeAllJobs(
 ) error {
 	var ids []string
 	query := jf.query(d.queue)
-	// Only its value tells a periodic run, but that is neither dead nor in a lane.
-	query.KeysOnly = jf.contains == "" && !jf.Failing &&
-		(jf.State == rawqueue.IsDead || jf.lane != "")
+	// Only its value tells whether a living job is a periodic run.
+	query.KeysOnly = jf.contains == "" && !jf.Failing && jf.State == rawqueue.IsDead
 	err := d.pages(ctx, "read", query, func(p admin.Page) error {
 		for _, e := range p.List {
 			if _, j, ok := jf.selects(e); ok && !j.IsRoutine() {

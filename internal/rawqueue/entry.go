@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Entry is what the key of a job holds, whether it waits, runs or is dead.
+// Entry is what the key of a job holds, in any state.
 type Entry struct {
 	History
 	Data []byte // the value, as JSON
@@ -16,13 +16,13 @@ type Entry struct {
 // History is what the queue knows of a job. A consumer of 557936d6 drops the fields after Period,
 // so a job must run correctly without them.
 type History struct {
-	Failed   int       `json:"failed,omitempty"` // tries
-	Lost     int       `json:"lost,omitempty"`   // leases, since its handler last returned
-	Error    string    `json:"error,omitempty"`  // of the last try
-	Died     time.Time `json:"died,omitzero"`
-	Unique   []byte    `json:"unique,omitempty"`
-	Schedule string    `json:"schedule,omitempty"` // the name of a periodic job
-	Period   time.Time `json:"period,omitzero"`    // when its period began
+	Failed   int        `json:"failed,omitempty"` // tries
+	Lost     int        `json:"lost,omitempty"`   // leases, since its handler last returned
+	Error    string     `json:"error,omitempty"`  // of the last try
+	Died     time.Time  `json:"died,omitzero"`
+	Unique   []byte     `json:"unique,omitempty"`
+	Schedule SeriesName `json:"schedule,omitempty"` // the name of a periodic job
+	Period   time.Time  `json:"period,omitzero"`    // when its period began
 
 	// Since is when the job came back to wait, in Unix milliseconds. A time in the future shows
 	// that a clock was ahead, and by how much.
@@ -33,6 +33,12 @@ type History struct {
 	Snoozed bool `json:"snoozed,omitempty"`
 	// Trace stands for the trace of the call that has put the job.
 	Trace string `json:"trace,omitempty"`
+	// Keep is the producer's KeepDone. Created is set only with that, and Started and Finished only
+	// in the record of a finished job.
+	Keep     time.Duration `json:"keep,omitempty"`
+	Created  time.Time     `json:"created,omitzero"`
+	Started  time.Time     `json:"started,omitzero"` // its last try
+	Finished time.Time     `json:"finished,omitzero"`
 	// Coalesce is only in jobs of the new kind, which that consumer never sees.
 	Coalesce []byte `json:"coalesce,omitempty"`
 }
@@ -41,6 +47,13 @@ const (
 	entryFormat = "1 "
 	noHistory   = "{} "
 )
+
+// keepFor notes what the record of a new job will need.
+func (h *History) keepFor(keep time.Duration, now time.Time) {
+	if keep > 0 {
+		h.Keep, h.Created = keep, now.UTC()
+	}
+}
 
 // encode returns text such as: 1 {"failed":1,"error":"timeout"} {"To":"ann@example.com"}
 func (e Entry) encode() []byte {
@@ -84,6 +97,28 @@ func (j Job) State() State { return StateOf(j.Place) }
 
 // Lane returns the job's lane, or "".
 func (j Job) Lane() Lane { return laneOfID(j.ID()) }
+
+// Due returns when a waiting job is due, and when a finished one was first due. It is zero for
+// other jobs.
+func (j Job) Due() (due time.Time) {
+	if j.State() == IsWaiting {
+		return DueOf(j.Place)
+	} else if j.State().IsFinished() {
+		return firstDue(j.ID())
+	}
+	return due
+}
+
+// Time returns what tells most of a job: when it is due, has died or has finished. It is zero for
+// a running job.
+func (j Job) Time() time.Time {
+	if j.State() == IsDead {
+		return j.Died
+	} else if j.State().IsFinished() {
+		return j.Finished
+	}
+	return j.Due()
+}
 
 // UniqueKey returns the key that was given to Unique, or "".
 func (j Job) UniqueKey() string { return strings.TrimPrefix(string(j.Unique), j.Lane().scope()) }

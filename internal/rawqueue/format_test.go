@@ -37,7 +37,7 @@ func TestPlacesOfTheNewKinds(t *testing.T) {
 	var got []string
 	for _, id := range []string{bare + "nx", bare + "x" + lane.inID()} {
 		for _, place := range []string{waitingPlace(id, at), Claim{"C", 7}.Place(id), deadPlace(id),
-			failingPlace(id)} {
+			failingPlace(id), finishedPlace(done, id)} {
 			if got = append(got, strings.Replace(place, bare, "ID", 1)); IDOf(place) != id {
 				t.Errorf("got the ID %q of %q", IDOf(place), place)
 			}
@@ -45,8 +45,10 @@ func TestPlacesOfTheNewKinds(t *testing.T) {
 	}
 	got = append(got, lane.turn(at, true), lane.turn(at, false))
 	if want := strings.Fields(`j/x/00000000000000007/{IDnx} j/s/C/7/{IDnx} e/{IDnx} f/{IDnx}
+		z/d/00000000000/{IDnx}
 		l/w/{a/b#}/00000000000000007/IDx-YS9iIw j/t/{a/b#}/C/7/IDx-YS9iIw e/{IDx-YS9iIw}
-		f/{a/b#}/IDx-YS9iIw j/o/00000000000000007n{a/b#} j/o/00000000000000007/{a/b#}`,
+		f/{a/b#}/IDx-YS9iIw z/d/00000000000{a/b#}/IDx-YS9iIw
+		j/o/00000000000000007n{a/b#} j/o/00000000000000007/{a/b#}`,
 	); !slices.Equal(got, want) {
 		t.Errorf("the format has changed: %q", got)
 	}
@@ -62,6 +64,7 @@ func FuzzEntry(f *testing.F) {
 		}
 		_, _ = Timing(string(b))
 		_, _, _ = ClaimOf(string(b)), laneOfID(string(b)).Text(), pastDue(string(b), time.Time{})
+		_, _ = SeriesName(b).Lane(), SeriesName(b).Text()
 		now := time.Unix(1e9, 0)
 		if p := decodeSeries("p", b, nil); p.isActive() && !p.after(now).After(now) {
 			t.Fatalf("%q has the wrong next period %v", b, p.after(now))

@@ -112,7 +112,8 @@ func (q Queue) checkSeries(ctx context.Context, n *kv.Node, batch []Series, h *H
 	}
 	runs, err := n.GetMany(ctx, q.keys(places))
 	for i := 0; err == nil && i < len(runs); i++ {
-		if p := batch[i]; !runs[i].Exists() || !h.missedPeriod(p, n.Now()).IsZero() {
+		if p := batch[i]; !runs[i].Exists() || p.hasStrayed() ||
+			!h.missedPeriod(p, n.Now()).IsZero() {
 			err = n.Transact(ctx, func(tx *kv.Tx) error { return q.healSeries(tx, p.Name, h) })
 		}
 	}
@@ -135,7 +136,7 @@ func (h *Healing) missedPeriod(p Series, now time.Time) (none time.Time) {
 	return first
 }
 
-func (q Queue) healSeries(tx *kv.Tx, name string, h *Healing) error {
+func (q Queue) healSeries(tx *kv.Tx, name SeriesName, h *Healing) error {
 	p, run, err := q.seriesWithRun(tx, name)
 	if err != nil {
 		return err

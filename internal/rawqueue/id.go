@@ -29,6 +29,20 @@ func isID(id string) bool {
 	return id != "" && len(id) <= maxID && !strings.ContainsAny(id, "/{}")
 }
 
+// The short form of an ID is the first of its random characters.
+const shortFrom, shortSize = timeDigits + 6, 8
+
+// ShortID returns enough of an ID to tell jobs apart. Its beginning is much the same in all.
+func ShortID(id string) string {
+	if len(id) < shortFrom+shortSize {
+		return id
+	}
+	return id[shortFrom : shortFrom+shortSize]
+}
+
+// IsShortID reports whether a text has the length of a short ID.
+func IsShortID(text string) bool { return len(text) == shortSize }
+
 func hasMark(id, mark string) bool {
 	marks, _, _ := strings.Cut(id[min(len(id), bareID):], laneMark)
 	return strings.Contains(marks, mark)

@@ -62,8 +62,10 @@ func (l Lane) Part() any {
 }
 
 // Text returns the part for people.
-func (l Lane) Text() string {
-	switch part := l.Part().(type) {
+func (l Lane) Text() string { return partText(l.Part()) }
+
+func partText(part any) string {
+	switch part := part.(type) {
 	case nil:
 		return ""
 	case [16]byte:

@@ -47,6 +47,9 @@ const (
 	running, newRunning = "j/r/", "j/s/" // then the consumer, the number of the claim, and the ID
 	dead, newDead       = "d/", "e/"     // then the job's ID
 
+	// The records of finished jobs: see finishedPlace.
+	cancelled, done = "z/c/", "z/d/"
+
 	// In these, the lane comes first. The place of a running job is its seat in the lane.
 	laneWaiting, laneRunning = "l/w/", "j/t/"
 )
@@ -82,13 +85,18 @@ const (
 	IsWaiting State = iota + 1
 	IsRunning
 	IsDead
+	IsDone
+	IsCancelled
 )
 
+// IsFinished reports whether only the record of a job is left.
+func (s State) IsFinished() bool { return s == IsDone || s == IsCancelled }
+
 func (s State) String() string {
-	if s < IsWaiting || s > IsDead {
+	if s < IsWaiting || s > IsCancelled {
 		return "any"
 	}
-	return [...]string{"waiting", "running", "dead"}[s-IsWaiting]
+	return [...]string{"waiting", "running", "dead", "done", "cancelled"}[s-IsWaiting]
 }
 
 // kinds lists where jobs can be, in the order of their keys.
@@ -99,6 +107,7 @@ var kinds = [...]struct {
 	{dead, IsDead}, {newDead, IsDead},
 	{running, IsRunning}, {newRunning, IsRunning}, {laneRunning, IsRunning},
 	{waiting, IsWaiting}, {newWaiting, IsWaiting}, {laneWaiting, IsWaiting},
+	{cancelled, IsCancelled}, {done, IsDone},
 }
 
 // StateOf returns the state of the job at a place.

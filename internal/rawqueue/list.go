@@ -5,21 +5,31 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 )
 
-// Get returns the job with an ID, or kv.ErrNotFound.
+// Get returns the job with an ID, or its record, or kv.ErrNotFound.
 func (q Queue) Get(r kv.Reader, id string) (j Job, err error) {
 	tries := 3 // reads that are not of one moment may miss a job that is just being moved
 	switch r := r.(type) {
 	case *kv.Tx:
-		j, err = q.find(r, id)
+		if j, err = q.finished(r, id); err == nil && j.State() == 0 {
+			j, err = q.find(r, id)
+		}
 		tries = 0
 	case *kv.ReadTx:
 		tries = 1
 	}
 	for ; tries > 0 && isID(id) && err == nil && j.State() == 0; tries-- {
-		j, err = q.lookIn(r, r, id)
+		if j, err = q.lookIn(r, r, id); err == nil && j.State() == 0 {
+			j, err = q.finished(r, id)
+		}
 	}
+	return existing(j, err)
+}
+
+// existing turns the zero Job into kv.ErrNotFound.
+func existing(j Job, err error) (Job, error) {
 	if err == nil && j.State() == 0 {
 		err = kv.ErrNotFound
 	}
@@ -28,9 +38,10 @@ func (q Queue) Get(r kv.Reader, id string) (j Job, err error) {
 
 // Filter selects jobs.
 type Filter struct {
-	State   State // 0 means any
-	Failing bool  // only jobs with a failed try
-	Lane    Lane  // "" means any
+	State    State // 0 means any, but a finished one only with Finished
+	Finished bool
+	Failing  bool // only jobs with a failed try
+	Lane     Lane // "" means any
 }
 
 // Kinds returns what the places of the jobs begin with, in order.
@@ -38,7 +49,8 @@ func (f Filter) Kinds() (found []string) {
 	for _, k := range kinds {
 		switch {
 		case f.State != 0 && f.State != k.state:
-		case f.Lane == "" || k.prefix == newDead:
+		case f.State == 0 && k.state.IsFinished() && !f.Finished:
+		case f.Lane == "" || k.prefix == newDead || k.state.IsFinished():
 			found = append(found, k.prefix)
 		case k.prefix == laneWaiting || k.prefix == laneRunning:
 			found = append(found, f.Lane.in(k.prefix))
@@ -49,7 +61,7 @@ func (f Filter) Kinds() (found []string) {
 
 // MayHaveLanes reports whether jobs with a lane can be in one of the Kinds of a Filter without one.
 func MayHaveLanes(kind string) bool {
-	return kind == newDead || kind == laneWaiting || kind == laneRunning
+	return kind == newDead || kind == laneWaiting || kind == laneRunning || StateOf(kind).IsFinished()
 }
 
 // Accepts reports whether the filter selects a job of its Kinds.
@@ -57,8 +69,8 @@ func (f Filter) Accepts(j Job) bool {
 	return (!f.Failing || j.Failed > 0) && (f.Lane == "" || f.Lane == j.Lane())
 }
 
-// List yields jobs in the order of their places, from behind after on. An error is the last thing
-// that it yields.
+// List yields jobs in the order of their places, from behind after on. Finished jobs come in the
+// reverse order, so the newest is the first. An error is the last thing that it yields.
 func (q Queue) List(r kv.Reader, f Filter, after string) iter.Seq2[Job, error] {
 	after = after[:min(len(after), maxPlace)]
 	return func(yield func(Job, error) bool) {
@@ -66,7 +78,16 @@ func (q Queue) List(r kv.Reader, f Filter, after string) iter.Seq2[Job, error] {
 			if isBehind(after, kind) {
 				continue
 			}
-			for j, err := range q.scan(r, kind, max(kind, after)) {
+			var opts []kv.ScanOption
+			if strings.HasPrefix(after, kind) {
+				opts = append(opts, kv.After(q.Key(after)))
+			}
+			if StateOf(kind).IsFinished() {
+				if opts = append(opts, kv.Reverse()); f.Lane != "" {
+					opts = append(opts, kv.InSlot(cluster.KeySlot([]byte(f.Lane))))
+				}
+			}
+			for j, err := range q.scan(r, kind, opts...) {
 				if (err != nil || f.Accepts(j)) && !yield(j, err) || err != nil {
 					return
 				}
@@ -78,10 +99,10 @@ func (q Queue) List(r kv.Reader, f Filter, after string) iter.Seq2[Job, error] {
 // isBehind reports whether a place sorts behind all places of a kind.
 func isBehind(place, kind string) bool { return place > kind && !strings.HasPrefix(place, kind) }
 
-// scan yields the jobs of one kind behind a place.
-func (q Queue) scan(r kv.Reader, kind, after string) iter.Seq2[Job, error] {
+// scan yields the jobs of one kind.
+func (q Queue) scan(r kv.Reader, kind string, opts ...kv.ScanOption) iter.Seq2[Job, error] {
 	return func(yield func(Job, error) bool) {
-		for it, err := range r.Scan(q.Key(kind), kv.After(q.Key(after))) {
+		for it, err := range r.Scan(q.Key(kind), opts...) {
 			if err != nil {
 				yield(Job{}, err)
 				return
@@ -99,7 +120,7 @@ func (q Queue) DeadJobs(r kv.Reader, after string) iter.Seq2[Job, error] {
 		after = "{" + after[:min(len(after), maxID)] + "}"
 	}
 	return func(yield func(Job, error) bool) {
-		next, stop := iter.Pull2(q.scan(r, newDead, newDead+after))
+		next, stop := iter.Pull2(q.scan(r, newDead, kv.After(q.Key(newDead+after))))
 		defer stop()
 		other, failure, more := next()
 		// upTo yields the jobs of the new kind that come first. Without a job, that is all.
@@ -111,7 +132,7 @@ func (q Queue) DeadJobs(r kv.Reader, after string) iter.Seq2[Job, error] {
 			}
 			return true
 		}
-		for j, err := range q.scan(r, dead, dead+after) {
+		for j, err := range q.scan(r, dead, kv.After(q.Key(dead+after))) {
 			if err == nil && !upTo(j) || !yield(j, err) || err != nil {
 				return
 			}

@@ -17,6 +17,7 @@ type Order struct {
 	Unique, Coalesce string
 	InLane           bool // that key belongs to the lane, and not to the whole queue
 	Trace            string
+	Keep             time.Duration // see History
 }
 
 // Put adds a job, and returns its ID. If another job stands for it, Put returns that one's ID, and
@@ -41,7 +42,7 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 		due = due.Truncate(time.Millisecond)
 	}
 	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce), Trace: o.Trace}, data}
-	if o.Coalesce != "" || o.Lane != "" {
+	if e.keepFor(o.Keep, now); o.Coalesce != "" || o.Lane != "" {
 		marks += markNew + o.Lane.inID()
 	}
 	id, holder := newID(due, now, o.Serial, marks), ""
@@ -91,6 +92,13 @@ func (q Queue) remove(tx *kv.Tx, j Job) {
 func (q Queue) discard(tx *kv.Tx, j Job) {
 	if q.remove(tx, j); j.Failed > 0 {
 		tx.Delete(q.Key(failingPlace(j.ID())))
+	}
+}
+
+// withdraw discards a job that no other replaces.
+func (q Queue) withdraw(tx *kv.Tx, j Job) {
+	if q.discard(tx, j); j.State() == IsWaiting && j.Lane() != "" {
+		q.ring(tx, j.Lane(), reserve) // the lane may not need its turn any more
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 //
 // Older consumers drop the fields from Ran on, so a series must work without them.
 type Series struct {
-	Name string `json:"-"`
+	Name SeriesName `json:"-"`
 	Schedule
 	Value  json.RawMessage `json:"value"`
 	Job    string          `json:"job"`            // the ID of the run
@@ -28,7 +28,7 @@ type Series struct {
 	// The periods from Skipped to Skip are left out: their runs were cancelled before they were due.
 	Skip    time.Time `json:"skip,omitzero"`
 	Skipped time.Time `json:"skipped,omitzero"`
-	// Stopped series are kept, so that a later Repeat knows the last run.
+	// Stopped series are kept for stoppedFor, so that a later Repeat knows the last run.
 	Stopped bool `json:"stopped,omitempty"`
 
 	Ran []span `json:"ran,omitempty"` // the periods that must not run again, sorted
@@ -36,7 +36,8 @@ type Series struct {
 	// time has stepped back.
 	Latest time.Time `json:"latest,omitzero"`
 	// Written is Cron as the user wrote it, if plainCron has changed it.
-	Written string `json:"written,omitempty"`
+	Written string        `json:"written,omitempty"`
+	Keep    time.Duration `json:"keep,omitempty"` // for History
 
 	calendar
 	space  space    // for writing it and its run
@@ -44,13 +45,17 @@ type Series struct {
 	hidden string   // the ID of the run of the other kind, if both have the name
 }
 
+// stoppedFor is how long a series stays after it was stopped and its last run has ended. It must
+// not stay for ever, because its name may be that of a deleted tenant.
+const stoppedFor = 30 * 24 * time.Hour
+
 // calendars saves a scan of many series from compiling one schedule again and again. It may be nil.
 type calendars map[Schedule]calendar
 
 // decodeSeries returns a stopped series for what it cannot read, which must keep no job from
 // ending. If only the schedule is unknown here, as a new time zone may be, the series has no
 // calendar. Its run can then be steered and ended, and a consumer that knows it puts the next.
-func decodeSeries(name string, raw []byte, known calendars) (p Series) {
+func decodeSeries(name SeriesName, raw []byte, known calendars) (p Series) {
 	if json.Unmarshal(raw, &p) != nil || len(p.Ran) > maxSpans {
 		p = Series{Stopped: true}
 	} else if p.calendar = known[p.Schedule]; p.next == nil {
@@ -68,6 +73,9 @@ func decodeSeries(name string, raw []byte, known calendars) (p Series) {
 // isActive reports whether this process can put further runs of the series.
 func (p Series) isActive() bool { return !p.Stopped && p.next != nil }
 
+// hasStrayed reports whether an older consumer has put the run, which knows of no lane for it.
+func (p Series) hasStrayed() bool { return laneOfID(p.Job) != p.Name.Lane() }
+
 // Given returns the schedule as it was passed to Repeat.
 func (p Series) Given() Schedule {
 	p.Cron = cmp.Or(p.Written, p.Cron)
@@ -83,8 +91,8 @@ func (p Series) hasValue(data []byte) bool {
 }
 
 // series reads a series. If both kinds have the name, an older release has written its own since.
-func (q Queue) series(tx *kv.Tx, name string) (Series, error) {
-	items, err := tx.GetMany(q.keys([]string{schedules + name, crons + name}))
+func (q Queue) series(tx *kv.Tx, name SeriesName) (Series, error) {
+	items, err := tx.GetMany(q.keys([]string{schedules + string(name), crons + string(name)}))
 	items = slices.DeleteFunc(items, func(it kv.Item) bool { return !it.Exists() })
 	if len(items) == 0 {
 		return decodeSeries(name, nil, nil), err
@@ -127,7 +135,7 @@ func (q Queue) seriesAfter(
 					return
 				}
 				place := q.Place(it.Key)
-				p := decodeSeries(place[len(kind):], it.Value, known)
+				p := decodeSeries(SeriesName(place[len(kind):]), it.Value, known)
 				if p.places = []string{place}; !yield(p, nil) {
 					return
 				}
@@ -137,7 +145,7 @@ func (q Queue) seriesAfter(
 }
 
 // seriesWithRun also returns the run, or the zero Job if none waits or runs.
-func (q Queue) seriesWithRun(tx *kv.Tx, name string) (p Series, run Job, err error) {
+func (q Queue) seriesWithRun(tx *kv.Tx, name SeriesName) (p Series, run Job, err error) {
 	if p, err = q.series(tx, name); err == nil {
 		run, err = q.find(tx, p.Job)
 	}
@@ -162,14 +170,17 @@ func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
 	e := json.NewEncoder(&raw)
 	e.SetEscapeHTML(false) // or the value could outgrow the limit of a job
 	err := e.Encode(p)
-	place := schedules + p.Name
+	place := schedules + string(p.Name)
 	if p.Cron != "" {
-		place = crons + p.Name
+		place = crons + string(p.Name)
 	}
 	for _, old := range p.places {
 		if old != place {
 			tx.Delete(q.Key(old))
 		}
+	}
+	if p.Stopped && p.Job == "" {
+		p.space = append(slices.Clip(p.space), kv.TTL(stoppedFor))
 	}
 	tx.Set(q.Key(place), bytes.TrimSpace(raw.Bytes()), p.space...)
 	return err
@@ -178,16 +189,20 @@ func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
 // begin puts the run of a period, and writes the series.
 func (q Queue) begin(tx *kv.Tx, p Series, period time.Time) error {
 	marks := ""
-	if p.Cron != "" {
-		marks = markNew
+	if l := p.Name.Lane(); p.Cron != "" || l != "" {
+		marks = markNew + l.inID()
 	}
 	p.Job, p.Period = newID(period, tx.Now(), 0, marks), p.inZone(period)
-	q.wait(tx, p.Job, Entry{History{Schedule: p.Name, Period: p.Period}, p.Value}, period, p.space)
+	run := Entry{History{Schedule: p.Name, Period: p.Period}, p.Value}
+	run.keepFor(p.Keep, tx.Now())
+	q.wait(tx, p.Job, run, period, p.space)
 	return q.writeSeries(tx, p)
 }
 
 // Repeat begins a series, or changes it. It also mends it.
-func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
+func (q Queue) Repeat(
+	tx *kv.Tx, name SeriesName, s Schedule, data []byte, keep time.Duration,
+) error {
 	p, run, err := q.seriesWithRun(tx, name)
 	if err != nil {
 		return err
@@ -197,7 +212,7 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 		written, s.Cron = s.Cron, plain
 	}
 	samePeriods := p.Schedule == s && !p.Stopped
-	if samePeriods && p.hasValue(data) && p.Written == written {
+	if samePeriods && p.hasValue(data) && p.Written == written && p.Keep == keep {
 		return q.mend(tx, p, run)
 	} else if !samePeriods {
 		if p.Skip, p.Skipped = (time.Time{}), (time.Time{}); p.Stopped || p.Owed.After(tx.Now()) {
@@ -207,7 +222,8 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 	if p.Zone != s.Zone {
 		p.forgetLocalTimes()
 	}
-	p.Schedule, p.Written, p.Value, p.Stopped, p.space = s, written, data, false, ordinary
+	p.Schedule, p.Written, p.Value, p.Keep = s, written, data, keep
+	p.Stopped, p.space = false, ordinary
 	if p.calendar, err = s.compile(); err != nil {
 		return err
 	}
@@ -229,15 +245,18 @@ func (q Queue) Repeat(tx *kv.Tx, name string, s Schedule, data []byte) error {
 	return q.begin(tx, p, period)
 }
 
-// StopRepeating ends a series. A run that has begun goes on to its end.
-func (q Queue) StopRepeating(tx *kv.Tx, name string) error {
+// StopRepeating ends a series, or fails with kv.ErrNotFound. A run that has begun goes on to its
+// end.
+func (q Queue) StopRepeating(tx *kv.Tx, name SeriesName) error {
 	p, run, err := q.seriesWithRun(tx, name)
 	if err != nil || p.Stopped {
-		return err
+		return cmp.Or(err, kv.ErrNotFound)
 	}
 	// Only its error tells a run that was dead, and is retried, from one that has not begun.
 	if run.State() == IsWaiting && run.Failed+run.Lost == 0 && run.Error == "" {
-		q.remove(tx, run)
+		q.withdraw(tx, run)
+		p.Job = ""
+	} else if run.State() == 0 {
 		p.Job = ""
 	}
 	p.Stopped, p.Value = true, nil
@@ -250,6 +269,9 @@ func (q Queue) mend(tx *kv.Tx, p Series, run Job) error {
 		return nil
 	} else if run.State() == 0 {
 		return q.beginNext(tx, p)
+	} else if p.hasStrayed() && isFirstWait(run.Place) && run.Failed == 0 {
+		q.discard(tx, run)
+		return q.begin(tx, p, p.Period)
 	}
 	if next := p.upcoming(later(tx.Now(), p.Period)); dueText(DueOf(run.Place)) > dueText(next) {
 		q.move(tx, run, next, reserve)
@@ -309,7 +331,7 @@ func (q Queue) beginNext(tx *kv.Tx, p Series) error {
 
 // localPeriod returns the period of a run in the zone of its schedule.
 func (q Queue) localPeriod(tx *kv.Tx, run Job) (time.Time, error) {
-	if run.Schedule == "" || !hasMark(run.ID(), markNew) { // it has no Cron
+	if run.Schedule == "" || !hasMark(run.ID(), markNew) { // then it has no Cron
 		return run.Period, nil
 	}
 	p, err := q.series(tx, run.Schedule)

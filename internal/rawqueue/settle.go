@@ -35,6 +35,9 @@ type Outcome struct {
 	Error           string
 	Pause           time.Duration // before the next try
 	Lease, Remember time.Duration
+	// These are for the record of a job that is Finished. There is none if Keep is zero.
+	Keep    time.Duration
+	Started time.Time
 }
 
 // Grows reports whether the outcome makes its job larger. A full store refuses that, and takes
@@ -51,6 +54,8 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 		return false, err
 	} else if o.Verdict == Finished {
 		q.discard(tx, j)
+		j.Started = o.Started.UTC()
+		q.record(tx, done, j, o.Keep)
 		return true, q.end(tx, j, o.Remember)
 	}
 	now := tx.Now()
@@ -96,7 +101,8 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 	return true, nil
 }
 
-// EndsSimply reports whether EndSimply does all that Finished needs for a running job.
+// EndsSimply reports whether EndSimply does all that Finished needs for a running job, if it
+// leaves no record.
 func (j Job) EndsSimply() bool {
 	return j.Failed+len(j.Unique)+len(j.Coalesce)+len(j.Schedule) == 0
 }

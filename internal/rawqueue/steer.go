@@ -1,6 +1,7 @@
 package rawqueue
 
 import (
+	"errors"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -19,15 +20,19 @@ func (q Queue) dead(tx *kv.Tx, id string) (j Job, err error) {
 }
 
 // Retry makes a dead job due again, with all its tries, or merges it into a waiting job with its
-// key of Coalesce.
-func (q Queue) Retry(tx *kv.Tx, id string) error {
+// key of Coalesce. It then counts as cancelled, and keep is for its record.
+func (q Queue) Retry(tx *kv.Tx, id string, keep time.Duration) error {
 	j, err := q.dead(tx, id)
 	if err != nil {
 		return err
 	}
 	twin, err := q.mergeCoalesced(tx, j)
-	if err != nil || twin.isAlive() {
+	if err != nil {
 		return err
+	} else if twin.isAlive() {
+		j.Error = "merged into the job " + twin.ID() + ", after: " + j.Error
+		q.record(tx, cancelled, j, keep)
+		return nil
 	} else if twin, err = q.overtake(tx, j); err != nil {
 		return err
 	}
@@ -37,9 +42,12 @@ func (q Queue) Retry(tx *kv.Tx, id string) error {
 	return nil
 }
 
-// Delete deletes a dead job.
+// Delete deletes a dead job, or the record of a finished one.
 func (q Queue) Delete(tx *kv.Tx, id string) error {
 	j, err := q.dead(tx, id)
+	if errors.Is(err, kv.ErrNotFound) {
+		j, err = existing(q.finished(tx, id))
+	}
 	if err == nil {
 		q.remove(tx, j)
 	}
@@ -50,23 +58,22 @@ func (q Queue) Delete(tx *kv.Tx, id string) error {
 // reconnecting.
 const cancelledFor = time.Minute
 
-// Cancel removes a job in any state, and frees its keys.
-func (q Queue) Cancel(tx *kv.Tx, id string) error {
-	j, err := q.Get(tx, id)
+// Cancel removes a job that has not finished, and frees its keys. keep is for its record.
+func (q Queue) Cancel(tx *kv.Tx, id string, keep time.Duration) error {
+	j, err := existing(q.find(tx, id))
 	if err != nil {
 		return err
 	}
-	if q.discard(tx, j); j.State() == IsRunning {
+	if q.withdraw(tx, j); j.State() == IsRunning {
 		tx.Set(q.Key(Cancelled+j.Place), nil, kv.TTL(cancelledFor), kv.Reserved())
-	} else if j.State() == IsWaiting && j.Lane() != "" {
-		q.ring(tx, j.Lane(), reserve) // the lane may not need its turn any more
 	}
+	q.record(tx, cancelled, j, keep)
 	return q.end(tx, j, -1)
 }
 
 // RunNow makes a waiting job due.
 func (q Queue) RunNow(tx *kv.Tx, id string) error {
-	j, err := q.Get(tx, id)
+	j, err := q.find(tx, id)
 	switch {
 	case err != nil:
 		return err

@@ -29,7 +29,7 @@ func Write(ctx context.Context, n *kv.Node, request admin.Write) (admin.Outcome,
 	case w.Action == admin.Delete:
 		err = w.inSteps(ctx, w.List, w.delete)
 	case jobActions[w.Action] != nil:
-		err = w.inSteps(ctx, w.List, w.steer)
+		err = w.steerAll(ctx)
 	case w.Action == admin.Import:
 		err = w.load(ctx)
 	default:

@@ -56,7 +56,8 @@ func New(n *kv.Node, readOnly bool) *Handler {
 	t := template.New("").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(style) },
 		"count": count, "counted": words.Count, "span": words.Duration, "visible": words.Visible,
-		"link": link, "condition": conditionOf, "button": newButton, "short": shortID,
+		"link": link, "condition": conditionOf, "button": newButton, "short": rawqueue.ShortID,
+		"joined":   joined,
 		"sum":      func(a, b int) int { return a + b },
 		"writable": func() bool { return !readOnly },
 		"stamp":    func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
@@ -92,6 +93,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"The request comes from another site. Nothing was changed.")
 	case (name != "" || !reads) && !rawqueue.IsName(name):
 		h.fail(w, r, http.StatusNotFound, noQueue)
+	case len(query.Get("find")) > maxSearchText:
+		h.fail(w, r, http.StatusBadRequest, "The text to search for is too long.")
 	case !reads:
 		h.act(ctx, w, r, rawqueue.Named(name))
 	default:

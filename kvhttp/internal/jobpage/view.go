@@ -42,28 +42,37 @@ type view struct {
 
 type queueView struct {
 	admin.QueueReport
-	Tab       string        // failing, waiting, running or dead
+	Tab       string        // failing, a state, or "found"
 	Lane      rawqueue.Lane // of the waiting jobs that are shown; "" for all
 	Rows      []job
 	Next      string // the cursor of the next rows
 	Groups    []group
 	Partial   bool // the groups do not have all jobs
 	Schedules []rawqueue.Series
+
+	Done, Cancelled int // the jobs that KeepDone keeps
+	Search          search
 }
 
 // group has the jobs whose errors begin with the same line, or those of a lane.
 type group struct {
 	Error string
 	IDs   []string
+	// Failing are those with a failed try. The button "Run now" leaves the others alone, because
+	// they wait for a time that their producer has chosen.
+	Failing []string
 }
-
-// Joined returns the IDs as a form has them.
-func (g group) Joined() string { return strings.Join(g.IDs, " ") }
 
 type job struct {
 	rawqueue.History
 	ID, State, Lane, Value string
-	Time                   time.Time // when it is due, or has died
+	UniqueKey, CoalesceKey string
+	Time                   time.Time // as rawqueue.Job.Time
+}
+
+// Event returns the word for Time.
+func (j job) Event() string {
+	return cmp.Or(map[string]string{"waiting": "due", "dead": "died"}[j.State], j.State)
 }
 
 // Tone returns a class of the style.
@@ -71,6 +80,10 @@ func (j job) Tone() string {
 	switch {
 	case j.State == rawqueue.IsDead.String():
 		return "act"
+	case j.State == rawqueue.IsDone.String():
+		return "ok"
+	case j.State == rawqueue.IsCancelled.String():
+		return "calm"
 	case j.Failed > 0:
 		return "watch"
 	case j.State == rawqueue.IsRunning.String():
@@ -79,24 +92,19 @@ func (j job) Tone() string {
 	return "calm"
 }
 
-// shortID returns enough of an ID to tell rows apart. Its beginning is much the same in all.
-func shortID(id string) string {
-	const from, to = 17, 25 // the first of its random characters
-	if len(id) < to {
-		return id
-	}
-	return id[from:to]
-}
-
 var errNoQueue = errors.New("the queue has no keys")
 
 func jobOf(j rawqueue.Job) job {
-	out := job{History: j.History, ID: j.ID(), State: j.State().String(), Lane: j.Lane().Text(),
-		Time: j.Died}
-	if j.State() == rawqueue.IsWaiting {
-		out.Time = rawqueue.DueOf(j.Place)
-	}
-	return out
+	return job{History: j.History, ID: j.ID(), State: j.State().String(), Lane: j.Lane().Text(),
+		UniqueKey: j.UniqueKey(), CoalesceKey: j.CoalesceKey(), Time: j.Time()}
+}
+
+// rowOf returns a job with only the beginnings of its error and its value.
+func rowOf(j rawqueue.Job) job {
+	row := jobOf(j)
+	line, _, _ := strings.Cut(j.Error, "\n")
+	row.Error, row.Value = shortened([]byte(line)), shortened(j.Data)
+	return row
 }
 
 func (h *Handler) read(ctx context.Context, query url.Values) (v view, err error) {
@@ -141,8 +149,19 @@ func (h *Handler) readQueue(
 	if v.QueueReport, err = data.Queue(ctx, h.node, q); err != nil {
 		return nil, err
 	}
-	states := map[string]rawqueue.State{"waiting": rawqueue.IsWaiting,
-		"running": rawqueue.IsRunning, "dead": rawqueue.IsDead}
+	if v.Done, err = q.CountFinished(ctx, h.node, rawqueue.IsDone); err != nil {
+		return nil, err
+	} else if v.Cancelled, err = q.CountFinished(ctx, h.node, rawqueue.IsCancelled); err != nil {
+		return nil, err
+	} else if err := v.readSchedules(q, r); err != nil {
+		return nil, err
+	} else if text := strings.TrimSpace(query.Get("find")); text != "" {
+		return v, v.search(q, r, text, after)
+	}
+	states := map[string]rawqueue.State{}
+	for s := rawqueue.IsWaiting; s <= rawqueue.IsCancelled; s++ {
+		states[s.String()] = s
+	}
 	if tab != "failing" && states[tab] == 0 {
 		if v.Tab = "waiting"; v.Failing > 0 {
 			v.Tab = "failing"
@@ -158,17 +177,14 @@ func (h *Handler) readQueue(
 		jobs = q.List(r, rawqueue.Filter{State: states[v.Tab], Lane: v.Lane}, after)
 		cursor = func(j rawqueue.Job) string { return j.Place }
 	}
-	if err := v.readJobs(jobs, cursor); err != nil {
-		return nil, err
-	}
-	return v, v.readSchedules(q, r)
+	return v, v.readJobs(jobs, cursor)
 }
 
 func (v *queueView) readJobs(
 	jobs iter.Seq2[rawqueue.Job, error], cursor func(rawqueue.Job) string,
 ) error {
 	grouped := v.Tab == "failing" || v.Tab == "dead" || v.Lane != ""
-	byError, read, size, last := map[string][]string{}, 0, 0, ""
+	byError, read, size, last := map[string]group{}, 0, 0, ""
 	for j, err := range jobs {
 		if err != nil {
 			return err
@@ -178,26 +194,33 @@ func (v *queueView) readJobs(
 		if v.Partial = read == maxJobs || size > maxBytes; v.Partial || v.Next != "" && !grouped {
 			break
 		}
-		line, _, _ := strings.Cut(j.Error, "\n")
 		if v.Next == "" {
-			row := jobOf(j)
-			row.Error, row.Value = shortened([]byte(line)), shortened(j.Data)
-			v.Rows, last = append(v.Rows, row), cursor(j)
+			v.Rows, last = append(v.Rows, rowOf(j)), cursor(j)
 		}
+		if read, size = read+1, size+len(j.Data); j.IsRoutine() {
+			continue // whoever cancels a flood does not mean the lane's periodic jobs
+		}
+		line, _, _ := strings.Cut(j.Error, "\n")
 		if v.Lane != "" {
 			line = "" // one group has them all
 		}
-		byError[line], read, size = append(byError[line], j.ID()), read+1, size+len(j.Data)
+		g := byError[line]
+		if g.IDs = append(g.IDs, j.ID()); j.Failed > 0 {
+			g.Failing = append(g.Failing, j.ID())
+		}
+		byError[line] = g
 	}
 	if !grouped {
 		return nil
 	}
 	lines := slices.SortedFunc(maps.Keys(byError), func(a, b string) int {
-		return cmp.Or(len(byError[b])-len(byError[a]), strings.Compare(a, b))
+		return cmp.Or(len(byError[b].IDs)-len(byError[a].IDs), strings.Compare(a, b))
 	})
 	v.Partial = v.Partial || len(lines) > maxGroups
 	for _, line := range lines[:min(len(lines), maxGroups)] {
-		v.Groups = append(v.Groups, group{shortened([]byte(line)), byError[line]})
+		g := byError[line]
+		g.Error = shortened([]byte(line))
+		v.Groups = append(v.Groups, g)
 	}
 	return nil
 }
@@ -245,6 +268,9 @@ func conditionOf(q admin.QueueReport) condition {
 type button struct{ Action, Label, IDs string }
 
 func newButton(action, label, ids string) button { return button{action, label, ids} }
+
+// joined returns IDs as a form has them.
+func joined(ids []string) string { return strings.Join(ids, " ") }
 
 // link returns a query of names and values.
 func link(pairs ...string) string {
