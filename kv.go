@@ -110,6 +110,8 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		LogBytes:           o.LogBytes,
 		SyncBytesPerSecond: o.SyncBytesPerSecond,
 		TombstoneBytes:     o.TombstoneBytes,
+		TombstonesGrow:     opts.TombstoneBytes == 0,
+		TombstoneAge:       o.TombstoneAge,
 		SnapshotBytes:      o.SnapshotBytes,
 		Timing: config.Timing{
 			OpenTimeout:    openTimeout,

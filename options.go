@@ -89,8 +89,12 @@ type Options struct {
 	// TombstoneBytes limits the space for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
 	// early if a write would find no space in MaxMemory otherwise, and down to 1/64 of MaxMemory
-	// before entries are evicted. Default 16 MiB.
+	// before entries are evicted. Default: an eighth of the data, between 16 and 256 MiB.
 	TombstoneBytes int64
+	// TombstoneAge is after how long a tombstone goes even if there is space, because its key may
+	// name a person who was erased. An archive saves each group in full at least so often. Give all
+	// hosts the same. Default 30 days, at least an hour. Negative: never.
+	TombstoneAge time.Duration
 	// SnapshotBytes limits the old entries that a primary keeps in memory for running Snapshots.
 	// Each counts once, and so does each new key. Above it, the oldest snapshot fails with
 	// ErrVersionGone. Default 64 MiB.
@@ -184,6 +188,9 @@ func (o Options) Validate() error {
 	if o.StatusURL != "" && !survey.IsLink(o.StatusURL) {
 		fault("Options.StatusURL must look like https://host/path/, without user or password")
 	}
+	if o.TombstoneAge > 0 && o.TombstoneAge < time.Hour {
+		fault("Options.TombstoneAge is %v, at least an hour", o.TombstoneAge)
+	}
 	if len(o.ID) > cluster.MaxNodeID {
 		fault("Options.ID has %d bytes, at most %d", len(o.ID), cluster.MaxNodeID)
 	}
@@ -210,6 +217,7 @@ func (o Options) Validate() error {
 func (o Options) withDefaults() Options {
 	o.LogBytes = orDefault(o.LogBytes, 16<<20)
 	o.TombstoneBytes = orDefault(o.TombstoneBytes, 16<<20)
+	o.TombstoneAge = orDefault(o.TombstoneAge, 30*24*time.Hour)
 	o.SnapshotBytes = orDefault(o.SnapshotBytes, 64<<20)
 	o.SyncPatience = orDefault(o.SyncPatience, 30*time.Second)
 	o.LagTimeout = orDefault(o.LagTimeout, 5*time.Second)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -29,7 +30,9 @@ type chain struct {
 	Runs    []run           `json:"runs,omitempty"`
 	// Excess means that the full file is from before a split, and holds other slots too.
 	Excess bool `json:"excess,omitempty"`
-	links       // in place of Runs, in format 1
+	// Saved is when the full file was made. Earlier releases do not note it.
+	Saved time.Time `json:"saved,omitzero"`
+	links           // in place of Runs, in format 1
 }
 
 // run is a row of files with consecutive numbers. Only steps come in runs of more than one.

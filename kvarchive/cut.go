@@ -37,6 +37,7 @@ type cut struct {
 	earlier map[cluster.GroupID]chain // on which its files may build
 	since   map[cluster.GroupID]kv.Version
 	uploads []*upload
+	limit   *deadline
 
 	captured time.Time     // a moment after that of the cut; zero if there was none
 	pinned   time.Duration // for which the primaries kept their captures
@@ -44,8 +45,8 @@ type cut struct {
 	merged   bool          // it has dealt with the merge that has ended
 }
 
-func newCut(h *holder) *cut {
-	c := &cut{holder: h, earlier: map[cluster.GroupID]chain{},
+func newCut(h *holder, limit *deadline) *cut {
+	c := &cut{holder: h, limit: limit, earlier: map[cluster.GroupID]chain{},
 		since: map[cluster.GroupID]kv.Version{}, merged: h.merge.hasEnded()}
 	for id, g := range h.node.View().Groups {
 		if old, ok := h.chainFor(g.Slots); ok {
@@ -128,7 +129,7 @@ func (c *cut) capture(ctx context.Context) error {
 			return nil, errNewGroup
 		}
 		u := &upload{store: c.store, timeline: c.state.Timeline, packer: &c.packer, space: &space,
-			group: id, groupName: g.Name, on: c.earlier[id], since: c.since[id],
+			group: id, groupName: g.Name, on: c.earlier[id], since: c.since[id], limit: c.limit,
 			name: func(isFull bool) file {
 				if isFull {
 					return c.nextFile(id, full)
@@ -178,13 +179,18 @@ func (c *cut) chainAfter(u *upload) chain {
 	if u.needed {
 		added, c.changed = []run{u.run()}, true
 		next.Excess = next.Excess || !u.head.Slots.Equal(next.Slots)
-		next = next.with(added...)
+		if next = next.with(added...); u.isFull() {
+			next.Saved = c.captured.UTC().Truncate(time.Second)
+		}
 	}
 	if c.merged {
 		if runs, ok := c.merge.replacement(u, added); ok {
-			excess := next.Excess && runs[0] == next.Runs[0]
-			next, c.changed = chain{}.with(runs...), true
-			next.Excess = excess
+			old := next
+			if next, c.changed = (chain{}).with(runs...), true; runs[0] == old.Runs[0] {
+				next.Excess, next.Saved = old.Excess, old.Saved
+			} else {
+				next.Saved = c.merge.began.UTC().Truncate(time.Second)
+			}
 		}
 	}
 	next.Group, next.Name, next.Slots = u.group, u.groupName, u.head.Slots

@@ -22,7 +22,8 @@
 //
 // When a chain has grown long, the holder saves the group again beside the cuts: in full, or since
 // an earlier file of the chain. A later cut takes that file in place of those that it covers. The
-// data comes from the cluster and not from the store, so hosts need no key to decrypt.
+// data comes from the cluster and not from the store, so hosts need no key to decrypt. A chain whose
+// full file has reached kv.Options.TombstoneAge gets a new one, so that erased data expires.
 //
 // In the cluster, the archive has keys that begin with "kvarchive:" and "kvlock:{kvarchive}".
 //

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -139,22 +138,15 @@ func signal(ch chan<- struct{}) {
 	}
 }
 
-// withTimeout bounds a cut or a merge.
-func (h *holder) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, h.Timeout, fmt.Errorf(
-		"%w: a cut or a merge may take %v (Options.Timeout)", context.DeadlineExceeded, h.Timeout))
-}
-
 // try makes one cut, after all that must precede it. It returns for how long the primaries have
 // kept their captures.
 func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
-	defer time.AfterFunc(max(h.Timeout, h.Timeout+stallLimit), func() { h.end(errHangs) }).Stop()
-	ctx, cancel := h.withTimeout(onHang(ctx, func(err error) {
+	ctx, limit, stop := h.withDeadline(onHang(ctx, func(err error) {
 		if err != nil {
 			h.end(err)
 		}
-	}))
-	defer cancel()
+	}), func() { h.end(errHangs) })
+	defer stop()
 	if _, err := hook.NodeOf(h.node).KnownTime(ctx); err != nil { // a cut is found by its time
 		return 0, err
 	}
@@ -179,10 +171,10 @@ func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 		return 0, errRestored
 	}
 	h.attempt.count++
-	c := newCut(h)
+	c := newCut(h, limit)
 	m, err := c.make(ctx)
 	if errors.Is(err, errNewGroup) {
-		c = newCut(h)
+		c = newCut(h, limit)
 		m, err = c.make(ctx)
 	}
 	if err == nil && c.changed {

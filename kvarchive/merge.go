@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/packed"
 	"github.com/hessonite/kv/internal/wait"
@@ -52,9 +53,12 @@ const mergeFails = "its files cannot be merged"
 
 // beginMerge begins a merge if one is due, and none is under way.
 func (h *holder) beginMerge(ctx context.Context) {
-	thin := h.ThinAfter > 0 && h.node.Now().Sub(h.last.Stretch.Time).Abs() >= mergeEvery
+	now := h.node.Now()
+	thin := h.ThinAfter > 0 && now.Sub(h.last.Stretch.Time).Abs() >= mergeEvery
 	due := func(maxSteps int) func(chain) bool {
-		return func(c chain) bool { return c.isDue(maxSteps) || thin && c.steps() > 0 }
+		return func(c chain) bool {
+			return c.isDue(maxSteps) || thin && c.steps() > 0 || h.isTooOld(c, now)
+		}
 	}
 	if !slices.ContainsFunc(h.last.Chains, due(h.maxSteps)) {
 		h.findings.report(mergeFails, nil) // a cut may have saved the group in full
@@ -63,13 +67,15 @@ func (h *holder) beginMerge(ctx context.Context) {
 	if h.merge != nil || h.mergeFailed.Elapsed() < h.mergePause {
 		return
 	}
-	m := &merge{began: h.node.Now(), took: clock.Start(), after: h.counts.others,
+	m := &merge{began: now, took: clock.Start(), after: h.counts.others,
 		ended: make(chan struct{}), parts: map[cluster.GroupID]*mergePart{}}
 	for _, c := range h.last.Chains {
 		// Chains that will soon be due come along, because a sweep reads a manifest for each merge.
 		if due((h.maxSteps + 1) / 2)(c) {
-			m.parts[c.Group] = &mergePart{file: h.nextFile(c.Group, merged), kept: c.keptByMerge(),
-				upTo: c.Version}
+			p := &mergePart{file: h.nextFile(c.Group, merged), upTo: c.Version}
+			if m.parts[c.Group] = p; !h.isTooOld(c, now) {
+				p.kept = c.keptByMerge()
+			}
 		}
 	}
 	h.merge = m
@@ -85,19 +91,29 @@ func (h *holder) beginMerge(ctx context.Context) {
 	})
 }
 
+// isTooOld reports whether a chain needs a new full file because of its age. Until it has one, it
+// holds all that was deleted since the last.
+func (h *holder) isTooOld(c chain, now time.Time) bool {
+	saved, age := c.Saved, hook.NodeOf(h.node).TombstoneAge()
+	if saved.IsZero() {
+		saved = h.state.Since
+	}
+	return age > 0 && now.Sub(saved).Abs() >= age
+}
+
 // save stores the file of a part. It uses nothing that the holder changes.
 func (h *holder) save(
 	ctx context.Context, timeline string, packer *packed.Packer, p *mergePart,
 ) error {
 	var puts sync.WaitGroup
 	defer puts.Wait()
-	ctx, cancel := h.withTimeout(ctx)
-	defer cancel()
+	ctx, limit, stop := h.withDeadline(ctx, nil)
+	defer stop()
 	// The node may not know the deletions since the last kept file, but those since an earlier one.
 	for ; ; p.kept = withoutLast(p.kept) {
 		on := chain{}.with(p.kept...)
 		u := &upload{store: h.store, timeline: timeline, packer: packer, space: new(0),
-			group: p.file.Group, on: on, since: on.Version,
+			group: p.file.Group, on: on, since: on.Version, limit: limit,
 			name: func(isFull bool) file {
 				f := p.file
 				if isFull {

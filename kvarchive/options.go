@@ -28,7 +28,8 @@ type Options struct {
 	// as the one before a restore. Set it only if no other cluster of that name uses the store.
 	ExpireOtherTimelines bool
 	// Timeout bounds one cut or merge, and so how long the nodes keep overwritten entries for a
-	// slow store. It must allow for a full backup. Default 15 minutes.
+	// slow store. It must allow for a full backup. Default: 15 minutes, and a second more for each
+	// MiB that is saved.
 	Timeout time.Duration
 	// WarnAfter is the age of the last good cut from which the status reports a problem. Default 10
 	// minutes, or three times Every if that is longer.
@@ -62,6 +63,8 @@ type Options struct {
 	// Logger gets failures, and changes of the holder. Default: the node's logger.
 	Logger hclog.Logger
 
+	timeoutGrows bool // Timeout is the default
+
 	// Tests lower these.
 	maxSteps    int           // of a chain before it is merged
 	damageShown time.Duration // after it was found, so that an alert can fire
@@ -75,7 +78,9 @@ const (
 func (o Options) withDefaults() (Options, error) {
 	o.Every = cmp.Or(o.Every, 10*time.Second)
 	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
-	o.Timeout = cmp.Or(o.Timeout, 15*time.Minute)
+	if o.Timeout == 0 {
+		o.Timeout, o.timeoutGrows = defaultTimeout, true
+	}
 	o.WarnAfter = cmp.Or(o.WarnAfter, max(10*time.Minute, 3*o.Every))
 	o.CheckEvery = cmp.Or(o.CheckEvery, max(4*time.Hour, 3*o.Every))
 	o.CheckAllEvery = cmp.Or(o.CheckAllEvery, min(o.CheckEvery, math.MaxInt64/6)*6)

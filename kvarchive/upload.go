@@ -25,6 +25,7 @@ type upload struct {
 	timeline string
 	packer   *packed.Packer
 	space    *int // what the buffers of all uploads may still take
+	limit    *deadline
 	name     func(isFull bool) file
 
 	group     cluster.GroupID
@@ -178,6 +179,7 @@ func (u *upload) copy(w *checkpoint.Writer, s checkpoint.Section) error {
 		return w.BeginShard(s.Shard)
 	case checkpoint.BlockSection:
 		u.look(s.Data)
+		u.limit.bytes.Add(int64(len(s.Data)))
 		return w.Block(s.Data, s.Entries, nil)
 	case checkpoint.ShardEndSection:
 		return w.EndShard()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -19,6 +18,8 @@ func (n *Node) housekeep(ctx context.Context) error {
 	var rest time.Time // no search for expired entries before this time
 	passed, archivesRead := 0, time.Now()
 	var starvation starvationLog
+	tombstones := purger{Node: n}
+	tombstones.beginAge()
 	t := time.NewTimer(every)
 	defer t.Stop()
 	// This is not a ticker. After a late turn, the next one would come early, and Settle would take
@@ -44,11 +45,12 @@ func (n *Node) housekeep(ctx context.Context) error {
 					rest = now.Add(time.Duration(passed) * lookCost)
 				}
 				limit := min(s.Term.Committed(), n.sender.Pinned())
-				n.purge(limit)
+				tombstones.purge(limit)
 			}
 		case replica.Following:
-			n.purge(n.link.Commit())
+			tombstones.purge(n.link.Commit())
 		}
+		tombstones.beginAge()
 		if e, ok := n.engine.(storage.Settler); ok {
 			n.tidied(e.Settle())
 		}
@@ -57,11 +59,6 @@ func (n *Node) housekeep(ctx context.Context) error {
 			n.readArchives()
 		}
 	}
-}
-
-func (n *Node) purge(limit cluster.LSN) {
-	n.tidied(n.engine.Purge(n.Backups.PurgeLimit(limit), n.cfg.TombstoneBytes))
-	n.Backups.CollectIfDue(limit)
 }
 
 // tidied handles the outcome of a part of the housekeeping.

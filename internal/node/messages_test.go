@@ -131,6 +131,20 @@ func testMessages() []message {
 	}
 }
 
+func TestAnAnswerCarriesTimeMarks(t *testing.T) {
+	for _, cache := range []bool{false, true} {
+		a := testAnswer()
+		a.Cache, a.Marks = cache, storage.TimeMarks{{LSN: 3, At: 1 << 41}, {LSN: 9, At: 1 << 42}}
+		b := a.Encode()
+		if got, err := decodesAnswer(b); err != nil || !reflect.DeepEqual(got, a) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+		if _, err := decodesAnswer(b[:len(b)-1]); err == nil {
+			t.Error("wrong: half a mark was accepted")
+		}
+	}
+}
+
 func TestMessagesRoundTrip(t *testing.T) {
 	for _, m := range testMessages() {
 		got, err := m.decode(m.bytes)

@@ -62,6 +62,7 @@ type Engine interface {
 	Queries
 	KeyIndex
 	Receipts
+	Tombstones
 
 	Kind() cluster.StoreKind
 

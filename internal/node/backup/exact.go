@@ -16,15 +16,16 @@ import (
 // The file lacks the deletions of keys that were born after that version. So it is right only on
 // top of exactly that version, and says so in its header.
 func (svc *Service) exactSnapshot(since cluster.Version) *file {
-	r, ok := svc.earlier.look()
-	if !ok || !slices.Contains(r.bases, since) {
+	if r, ok := svc.earlier.look(); !ok || !slices.Contains(r.bases, since) {
 		return nil
 	}
 	b, err := svc.snapshotStore(cluster.Version{})
 	if err != nil {
 		return nil
 	}
-	if !r.reaches(b) || since.LSN() > b.sum.LSN || !replog.IsPartOf(b.sum.History, since) {
+	r, _ := svc.earlier.look() // now it has all that the store had dropped before the snapshot
+	if !slices.Contains(r.bases, since) || !r.reaches(b) || since.LSN() > b.sum.LSN ||
+		!replog.IsPartOf(b.sum.History, since) {
 		b.close()
 		return nil
 	}
@@ -77,14 +78,9 @@ func (c *exactCapture) Next() (out storage.Block, err error) {
 
 func (c *exactCapture) recall() error {
 	c.deleted = map[loggedKey]record.Record{}
-	for _, b := range c.earlier.batches {
-		if err := eachRecord(b.tombstones[c.shard], func(r record.Record, _ []byte) {
-			if r.LSN > c.since {
-				c.deleted[loggedKey{r.Slot, string(r.Key)}] = r
-			}
-		}); err != nil {
-			return err
+	return eachRecord(c.earlier.tombstones[c.shard], func(r record.Record, _ []byte) {
+		if r.LSN > c.since {
+			c.deleted[loggedKey{r.Slot, string(r.Key)}] = r
 		}
-	}
-	return nil
+	})
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -9,11 +10,30 @@ import (
 // nothing to do with: shard markers, intents and decisions, and the tombstones of these.
 type filteredCapture struct{ storage.Capture }
 
+func isOfOtherGroups(r record.Record) bool {
+	return record.IsSign(r.Slot, r.Key) || record.IsTxnKey(r.Slot, r.Key)
+}
+
 func (c filteredCapture) Next() (storage.Block, error) {
+	return nextWithout(c.Capture, isOfOtherGroups)
+}
+
+// liveCapture leaves the tombstones out of a full capture. A restore has no use for them, and their
+// keys may name a person who was erased.
+type liveCapture struct{ storage.Capture }
+
+func (c liveCapture) Horizon() cluster.LSN { return c.LSN() }
+
+func (c liveCapture) Next() (storage.Block, error) {
+	return nextWithout(c.Capture, func(r record.Record) bool { return r.Tombstone })
+}
+
+// nextWithout returns the next block that is not empty without the unwanted records.
+func nextWithout(c storage.Capture, unwanted func(record.Record) bool) (storage.Block, error) {
 	for {
-		b, err := c.Capture.Next()
+		b, err := c.Next()
 		if err == nil {
-			b, err = filter(b)
+			b, err = filter(b, unwanted)
 		}
 		if err != nil || len(b.Data) > 0 {
 			return b, err
@@ -21,8 +41,8 @@ func (c filteredCapture) Next() (storage.Block, error) {
 	}
 }
 
-// filter returns the block without such records. It copies the bytes only if there are any.
-func filter(b storage.Block) (storage.Block, error) {
+// filter returns the block without the unwanted records. It copies only if there are any.
+func filter(b storage.Block, unwanted func(record.Record) bool) (storage.Block, error) {
 	var kept []byte
 	from := 0 // what lies before it is in kept, or left out
 	for at := 0; at < len(b.Data); {
@@ -30,7 +50,7 @@ func filter(b storage.Block) (storage.Block, error) {
 		if err != nil {
 			return storage.Block{}, err
 		}
-		if record.IsSign(r.Slot, r.Key) || record.IsTxnKey(r.Slot, r.Key) {
+		if unwanted(r) {
 			kept, from = append(kept, b.Data[from:at]...), at+size
 			b.Entries--
 		}

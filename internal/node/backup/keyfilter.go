@@ -23,8 +23,8 @@ type keyFilter struct {
 	keys  atomic.Int64 // about how many it has
 }
 
-func newKeyFilter(keys, maxBytes int64) *keyFilter {
-	size := min(max(keys*filterBytesPerKey, minFilterBytes), maxBytes)
+func newKeyFilter(keys int64) *keyFilter {
+	size := max(keys*filterBytesPerKey, minFilterBytes)
 	return &keyFilter{seed: maphash.MakeSeed(), words: make([]atomic.Uint64, size/8+1)}
 }
 

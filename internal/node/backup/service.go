@@ -48,7 +48,7 @@ type Service struct {
 	earlier    recollection
 }
 
-// New returns a service. Between backups, only CollectIfDue starts a goroutine.
+// New returns a service. Between backups it has no goroutine.
 func New(env Env) *Service {
 	cfg := env.Config
 	return &Service{

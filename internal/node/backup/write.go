@@ -67,6 +67,9 @@ func (b *file) writeShard(
 	ctx context.Context, w *checkpoint.Writer, shard cluster.Shard,
 ) error {
 	c := b.captures[shard]
+	if b.sum.Since == 0 {
+		c = liveCapture{c}
+	}
 	h := checkpoint.ShardHeader{Shard: shard, LSN: c.LSN(), Horizon: c.Horizon()}
 	if b.sum.Since > 0 && !b.emptied[shard] {
 		h.Kind, h.Above = checkpoint.Delta, b.sum.Since

@@ -70,6 +70,9 @@ type Config struct {
 	TombstoneBytes     int64 // size of the tombstones that are kept for replicas that are away
 	SnapshotBytes      int64 // size of the old entries that are kept for snapshots
 
+	TombstonesGrow bool          // TombstoneBytes is only the least limit: see TombstoneLimit
+	TombstoneAge   time.Duration // after which a tombstone goes; not above 0: never
+
 	Timing
 	// Hooks are called at certain steps by tests of this module. Nil functions are not called.
 	Hooks Hooks

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,6 +24,10 @@ func (a *Attempt) prepare(ans *wire.Answer) error {
 	if ans.InPlace {
 		a.parked.drop()
 		return nil
+	}
+	if len(ans.Marks) > 0 && !slices.Equal(ans.Marks, a.rcv.engine.TimeMarks()) {
+		// Without them, the tombstones would be as new again. A faulty disk fails the sync anyway.
+		_ = a.rcv.engine.SetTimeMarks(ans.Marks)
 	}
 	if s := a.parked.staging; s != nil && ans.Keep {
 		err := s.Rehistory(ans.History)

@@ -63,6 +63,9 @@ func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
 		a.Bytes = stats.LiveBytes * full / cluster.NumShards
 		a.Entries = stats.Entries * full / cluster.NumShards
 		a.Cache = snd.cfg.Evicts() && snd.state.Has(feature.Eviction)
+		if snd.state.Has(feature.TimeMarks) {
+			a.Marks = snd.engine.TimeMarks()
+		}
 		snd.startRound(s, o, a)
 	}
 	return a

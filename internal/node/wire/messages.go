@@ -151,6 +151,9 @@ type Answer struct {
 	// Cache: the primary evicts, so its data fills any limit. It is sent only if it is set, from
 	// feature.Eviction on.
 	Cache bool
+	// Marks tell the age of the tombstones that are streamed. They are sent only if there are any,
+	// after Cache, from feature.TimeMarks on.
+	Marks storage.TimeMarks
 }
 
 // Encode returns the head of a frame with the message.
@@ -173,8 +176,12 @@ func (a *Answer) Encode() []byte {
 		e.Bool(p.Resume)
 		e.Uvarint(uint64(p.Above))
 	}
-	if a.Cache {
-		e.Bool(true)
+	if a.Cache || len(a.Marks) > 0 {
+		e.Bool(a.Cache)
+	}
+	for _, m := range a.Marks {
+		e.U64(uint64(m.LSN))
+		e.U64(uint64(m.At))
 	}
 	return e.B
 }
@@ -191,8 +198,13 @@ func DecodeAnswer(d *codec.Decoder) (*Answer, error) {
 		}
 		p.Stream, p.Resume, p.Above = d.Bool(), d.Bool(), cluster.LSN(d.Uvarint())
 	}
-	if a.Cache = len(d.B) > 0; a.Cache && !d.Bool() {
-		d.Fail("a flag that is not set")
+	if len(d.B) > 0 {
+		if a.Cache = d.Bool(); !a.Cache && len(d.B) == 0 {
+			d.Fail("a flag that is not set")
+		}
+	}
+	for len(d.B) > 0 && len(a.Marks) < storage.MaxTimeMarks {
+		a.Marks = append(a.Marks, storage.TimeMark{LSN: cluster.LSN(d.U64()), At: int64(d.U64())})
 	}
 	if a.Bytes < 0 || a.Entries < 0 {
 		d.Fail("negative size")

@@ -26,6 +26,13 @@ const indexShare = 16
 func (c *content) refill(
 	s cluster.Shard, from []byte, each func(key []byte, st layout.State) bool,
 ) (at []byte, err error) {
+	return c.refillAtLeast(0, s, from, each)
+}
+
+// refillAtLeast is refill with room for at least so many tombstones.
+func (c *content) refillAtLeast(
+	room int, s cluster.Shard, from []byte, each func(key []byte, st layout.State) bool,
+) (at []byte, err error) {
 	p := c.pins.Begin()
 	defer c.pins.End(p)
 	f := &stats.Refill{}
@@ -41,7 +48,7 @@ func (c *content) refill(
 			sh.Refill = nil
 		}
 	}()
-	due, tombstones := stats.Index{Limit: limit}, stats.Index{Limit: limit}
+	due, tombstones := stats.Index{Limit: limit}, stats.Index{Limit: max(limit, room)}
 	err = c.eachUntil(s, from, seq, func(key []byte, st layout.State) bool {
 		c.visited.Add(1)
 		switch {

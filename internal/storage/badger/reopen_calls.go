@@ -170,6 +170,19 @@ func (r *Reopener) Snapshot(above cluster.LSN) (storage.Base, []storage.Capture,
 	return r.cur.Load().Snapshot(above)
 }
 
+// TimeMarks calls Engine.TimeMarks.
+func (r *Reopener) TimeMarks() storage.TimeMarks { return r.cur.Load().TimeMarks() }
+
+// SetTimeMarks calls Engine.SetTimeMarks.
+func (r *Reopener) SetTimeMarks(m storage.TimeMarks) error { return r.cur.Load().SetTimeMarks(m) }
+
+// OldestTombstones calls Engine.OldestTombstones.
+func (r *Reopener) OldestTombstones(
+	above, limit cluster.LSN, keep int64,
+) ([]byte, cluster.LSN, error) {
+	return r.cur.Load().OldestTombstones(above, limit, keep)
+}
+
 // Stage calls Engine.Stage.
 func (r *Reopener) Stage(p storage.StagePlan) (storage.Staging, error) {
 	return r.cur.Load().Stage(p)

@@ -65,6 +65,7 @@ type Engine struct {
 	overdue   atomic.Int64
 	installNS atomic.Int64
 	dueFrom   atomic.Uint32 // the shard at which the next Due starts
+	marks     atomic.Pointer[storage.TimeMarks]
 	settler   settler
 	hand      hand
 	squeezed  atomic.Uint64 // LSN at which Squeeze has freed all that it can; 0: it may free more

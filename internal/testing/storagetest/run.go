@@ -59,6 +59,7 @@ func Run(t *testing.T, open Factory) {
 		{"AtomicInstall", testAtomicInstall},
 		{"Readers", testReaders},
 		{"Snapshot", testSnapshot},
+		{"OldestTombstones", testOldestTombstones},
 	}
 	for _, tc := range tests {
 		t.Run(tc.name, func(t *testing.T) { tc.run(t, open) })

@@ -85,6 +85,8 @@ type Meta struct {
 	Ends []byte `json:",omitempty"`
 	// Openings are the last notes about groups that the node was about to open.
 	Openings []storage.Opening `json:",omitempty"`
+	// TimeMarks tell the age of the tombstones. A release that does not know them drops them.
+	TimeMarks storage.TimeMarks `json:",omitempty"`
 	// Key is the ID of the key with which the directory is encrypted, or "".
 	Key string `json:",omitempty"`
 	// Base names the base in place of CURRENT, from SwitchKey to FinishSwitch.
@@ -98,7 +100,7 @@ type Meta struct {
 // format.
 func (m Meta) Checksum() string {
 	m.Boot, m.File, m.Incarnation, m.Sum = "", "", 0, ""
-	m.Volume, m.Alone = "", false
+	m.Volume, m.Alone, m.TimeMarks = "", false, nil
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
 	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
 }
@@ -170,6 +172,13 @@ func (d *Dir) Openings() []storage.Opening {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.Meta.Openings
+}
+
+// TimeMarks returns Meta.TimeMarks.
+func (d *Dir) TimeMarks() storage.TimeMarks {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.Meta.TimeMarks
 }
 
 // SetStoreID durably gives the data another identity.

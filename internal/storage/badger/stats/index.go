@@ -57,6 +57,22 @@ func (x *Index) First() (it Item, ok, spent bool) {
 	return Item{}, false, x.bound != nil
 }
 
+// Bound returns the item from which on the index knows nothing, or false if it has all items.
+func (x *Index) Bound() (Item, bool) {
+	if x.bound == nil {
+		return Item{}, false
+	}
+	return *x.bound, true
+}
+
+// Len returns the number of items that the index holds.
+func (x *Index) Len() int {
+	if x.tree == nil {
+		return 0
+	}
+	return x.tree.Len()
+}
+
 // Each calls f with the items in ascending order, until f returns false. It reports whether f has
 // seen all items that there are.
 func (x *Index) Each(f func(Item) bool) (all bool) {
