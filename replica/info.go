@@ -54,7 +54,7 @@ const (
 	ReceiveDeadline
 	// CatchUpDeadline: while no record of the log arrives. Progress postpones it.
 	CatchUpDeadline
-	// InstallDeadline: from the start of an install until it is durable.
+	// InstallDeadline: while the disk takes no work of an install. Progress postpones it.
 	InstallDeadline
 	// RetryDeadline: from a failed attempt until the next one, with backoff and jitter.
 	RetryDeadline

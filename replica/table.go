@@ -90,7 +90,7 @@ var table = [numEvents][]entry{
 		goes(resyncing, always, stale, newAttempt, do{leave, StartLink},
 			"the attempt has made no progress; the base is unchanged"),
 		goes(installing, always, failed, nothing, do{leave},
-			"an install that takes too long counts as a storage fault; the staged data is left "+
+			"an install without progress counts as a storage fault; the staged data is left "+
 				"for the next Open"),
 		goes(draining, always, fenced, nothing, do{FenceReign},
 			"the coordinator may still complete the hand-over, so the node serves again only "+

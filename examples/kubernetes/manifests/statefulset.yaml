@@ -77,7 +77,7 @@ spec:
               drop: [ALL]
           volumeMounts:
             - {name: data, mountPath: /var/lib/store}
-          # Opening reads all the data once. This allows ten minutes.
+          # After two crashes in a row, opening reads all the data. This allows ten minutes.
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 1
