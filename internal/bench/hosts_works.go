@@ -75,7 +75,7 @@ func hostWorks() []hostWork {
 	all := []hostWork{
 		{name: "hosts-load", title: "load 300,000 entries of 100 bytes", setup: plain,
 			do: member.Load, want: 2},
-		{name: "hosts-overwrite", title: "overwrite them", setup: plain,
+		{name: "hosts-overwrite", title: "overwrite 300,000 entries of 100 bytes", setup: plain,
 			do: member.Overwrite, want: 3.5, chart: panel{"Write a key", 5}},
 		{name: "hosts-single", title: "the same, one writer at a follower", setup: plain,
 			do: member.Overwrite, clients: 1, at: atFollower, want: 1.2},
