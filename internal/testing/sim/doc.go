@@ -53,10 +53,12 @@
 // worker, and at times the archive (hosted_test.go). They have the same clients and checks. Their
 // faults are those of rig.Fleet, and stops and starvation. In a third of them, one wall clock jumps
 // by days and years. Half of them have the default time-outs, and a third have Spread. No operator
-// repairs their groups.
+// repairs their groups. In two of seven, callers at times arrive faster than the links can carry
+// their writes, and try again when they fail (burst_test.go).
 //
 // Seeds from 3,000,000 on are liveness runs on kvhost. After a few such faults, a host falls sick
-// for good, and the others must serve as if it were dead (liveness_test.go).
+// for good, and the others must serve as if it were dead (liveness_test.go). Beside a slow disk,
+// each other host then dies in turn (liveness_deaths_test.go).
 //
 // # What must hold
 //
@@ -80,6 +82,7 @@
 //	go test -run Seeds -seeds 20000          more
 //	go test -run Seeds -plan hosts           only on kvhost
 //	go test -run Seeds -plan liveness        with hosts that stay sick
+//	go test -run Seeds -plan bursts          with more writes than a group can take
 //	go test -run Seeds -plan split           only with splits
 //	go test -run Seeds -plan starved         mostly late wake-ups
 //	go test -run Seeds -locks -seeds 5000    only the clients of the lock, which is faster

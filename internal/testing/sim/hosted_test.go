@@ -18,7 +18,7 @@ func (p *plan) host(seed uint64, r *rand.Rand) {
 	p.split, p.more = p.fleet.Spread, p.fleet.Hosts()-simNodes
 	p.raft, p.disk, p.auto, p.lease = true, true, true, cluster.DefaultLease
 	p.lossy, p.wander, p.spare, p.rate, p.bulk, p.syncRate = false, false, false, 0, 0, 0
-	p.defaults = seed%2 == 0
+	p.defaults, p.bursts = seed%2 == 0, seed%7 < 2
 	p.faults = p.faults[:6+r.IntN(5)]
 }
 
@@ -33,6 +33,7 @@ func (w *trial) runOnHosts() {
 	w.startExtras()
 	for _, f := range w.plan.faults {
 		w.schedule.Pass(f.wait)
+		w.strikeBurst(f.n)
 		w.strikeHost(f.n, w.rng(1000+uint64(f.n)))
 	}
 	w.schedule.Finish()
@@ -42,6 +43,7 @@ func (w *trial) runOnHosts() {
 		w.outlast()
 	}
 	w.fleet.Rest()
+	w.burstCalmly()
 	w.ending.Store(true)
 	w.clients.Wait()
 	w.fleet.EndArchive()
@@ -49,6 +51,7 @@ func (w *trial) runOnHosts() {
 	w.await(500*time.Millisecond, w.groupsEqual)
 	if !w.t.Failed() {
 		w.finishGroups()
+		w.finishBursts()
 	}
 	w.finishExtras()
 }

@@ -38,6 +38,7 @@ func (p *plan) sicken(seed uint64) {
 	p.fleet.Copies, p.fleet.Archive = 0, false
 	p.fleet.Spread, p.fleet.Grows = r.IntN(4) == 0, r.IntN(6) == 0
 	p.split, p.more = p.fleet.Spread, p.fleet.Hosts()-simNodes
+	p.bursts = false
 	p.defaults, p.extras, p.faults = true, extras{}, p.faults[:r.IntN(4)]
 }
 

@@ -23,6 +23,7 @@ type plan struct {
 	misreport bool // hosts report no delay, or a wrong one (reports_test.go)
 	hosted    bool // the nodes are those of kvhost (hosted_test.go)
 	defaults  bool // and have its time-outs and sizes
+	bursts    bool // callers outrun them at times (burst_test.go)
 	fleet     rig.Plan
 	live      *liveness // nil unless hosts fall sick for good (liveness_test.go)
 	more      int       // nodes besides the first three
@@ -111,7 +112,7 @@ func (p plan) has(properties string) bool {
 			"damage": p.damage, "starve": p.starve, "starved": p.starved, "misreport": p.misreport,
 			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps, "hosts": p.hosted, "grows": p.fleet.Grows,
-			"archive": p.fleet.Archive}[name]
+			"archive": p.fleet.Archive, "bursts": p.bursts}[name]
 		if !known {
 			has, known = p.live.has(name)
 		}

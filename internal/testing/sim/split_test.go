@@ -29,7 +29,8 @@ func firstOf(properties string, first uint64) uint64 {
 			return firstLivenessSeed + first
 		}
 	}
-	if first < rig.FirstHostSeed && slices.Contains(strings.Split(properties, ","), "hosts") {
+	onHosts := func(name string) bool { return name == "hosts" || name == "bursts" }
+	if first < rig.FirstHostSeed && slices.ContainsFunc(strings.Split(properties, ","), onHosts) {
 		return rig.FirstHostSeed + first
 	}
 	if first < firstSplitSeed && slices.Contains(strings.Split(properties, ","), "split") {

@@ -77,6 +77,7 @@ type trial struct {
 	trail    trail
 	mirrors  mirrors
 	cache    cache
+	burstLog burstLog
 	voters   *voters // nil without Raft
 
 	clients   sync.WaitGroup

@@ -128,6 +128,8 @@ func (w *trial) lookAtLog(n *kv.Node, s kv.Status) {
 		room += largestPaced
 	case w.plan.cache:
 		room += largestCached
+	case w.plan.bursts:
+		room += largestBurst
 	}
 	held := s.LogBytes
 	if held > room && w.plan.disk { // a starved node commits late
