@@ -18,6 +18,7 @@ type ReadTx struct {
 	t     *txn.Tx
 	peek  bool
 	trace *tracing
+	notes *map[string]any // see keysOnly.Notes
 }
 
 // Tx is a ReadTx that can write. Its writes wait at the caller until the function returns. Its

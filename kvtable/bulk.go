@@ -41,6 +41,10 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 	} else if whole.prefix == "" && K(q.From, q.To, q.Since, q.Until).IsZero() {
 		return 0, fmt.Errorf("%w: DeleteAll needs a Prefix, a bound or StartsWith", kv.ErrInvalid)
 	}
+	if q.Skip > 0 || whole.skip > 0 {
+		return 0, fmt.Errorf("%w: DeleteAll takes no Skip; give it the Next of a page as After",
+			kv.ErrInvalid)
+	}
 	for _, bound := range []string{q.From.text, q.To.text} {
 		if bound != "" && !strings.HasPrefix(bound, q.Prefix.text) {
 			return 0, fmt.Errorf("%w: From and To are whole keys, so they begin with the parts of "+

@@ -21,7 +21,7 @@ type Report struct {
 // Check compares every record with the indexes and sums that this program declares, and repairs
 // them. Only raw writes to the table's keys, and a function that has changed, make that necessary.
 // It works in small transactions, beside other writers, and leaves records of higher versions
-// alone. It compares the sums in a snapshot, and holds all their keys in memory for that.
+// alone. To compare the sums, it holds all their keys in memory.
 //
 // It fails with ErrSchema for a record that it cannot decode, and with a *TakenError if two records
 // have the same key in a unique index. It still repairs the others. Delete or change such a record,

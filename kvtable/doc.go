@@ -15,6 +15,8 @@
 // package kvqueue. Reads take a kv.Reader: a transaction, a snapshot, or Node.Reader. A table works
 // the same on a standalone node, on a cluster, through a worker, and after any split.
 //
+// In merges several prefixes, Where filters, and Load puts many records.
+//
 // With Options.Partitioned, all that begins with the same part, such as a tenant, lies in one
 // group. Then more hosts carry more calls. Choose that when the table is new, because it cannot
 // change.
@@ -38,5 +40,6 @@
 // A sum is kept in the same way. An index or a sum is known by its name. If its function changes,
 // give it a new name.
 //
-// docs/tables.md is the guide, and docs/reference/formats.md has the stored format.
+// docs/tables.md is the guide, docs/reference/formats.md has the stored format, and
+// docs/internals/tables.md says why the promises hold.
 package kvtable

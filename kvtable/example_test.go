@@ -71,6 +71,11 @@ func Example() {
 	})
 	fmt.Println(len(page.Items), err)
 
+	page, err = byJoined.In(kvtable.K("red"), kvtable.K("blue")).
+		Where(func(u User) bool { return u.Credit == 0 }).
+		List(n.Reader(ctx), kvtable.Query{Reverse: true, Limit: 20})
+	fmt.Println(len(page.Items), err)
+
 	for u, err := range users.All(n.Reader(ctx), kvtable.Query{Prefix: kvtable.K("red")}) {
 		if err == nil {
 			err = n.Transact(ctx, func(tx *kv.Tx) error {
@@ -95,6 +100,7 @@ func Example() {
 	// <nil>
 	// ann <nil>
 	// 1 <nil>
+	// 1 <nil>
 	// 1 30 <nil>
 	// 1 <nil>
 }
@@ -115,24 +121,14 @@ func Example_move() {
 		log.Fatal(err)
 	}
 
-	for u, err := range oldUsers.All(n.Reader(ctx), kvtable.Query{}) {
-		if id := kvtable.K(u.Team, u.ID); err == nil {
-			err = n.Transact(ctx, func(tx *kv.Tx) error {
-				u, err := oldUsers.Get(tx, id)
-				if err != nil {
-					return err
-				}
-				return errors.Join(users.Insert(tx, u), oldUsers.Delete(tx, id))
-			})
-		}
-		if err != nil && !errors.Is(err, kv.ErrNotFound) {
-			log.Fatal(err)
-		}
-	}
+	loaded, err := users.Load(ctx, n, oldUsers.All(n.Reader(ctx), kvtable.Query{}))
+	fmt.Println(loaded, err)
 
 	total, err := credit.Get(n.Reader(ctx), kvtable.K("red"))
 	fmt.Println(total.Count, total.Sum, err)
-	// Output: 1 5 <nil>
+	// Output:
+	// 1 <nil>
+	// 1 5 <nil>
 }
 
 func ExampleTable_Follow() {

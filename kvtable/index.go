@@ -47,24 +47,16 @@ func (x *Index[T]) holder(r kv.Reader, claim kv.Item, number int, key Key) (v T,
 // List returns a page of the records, in the order of their keys. It reads only that page, however
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
 // In a transaction it takes up to three of the 64 scans.
-func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) { return x.table.page(x, r, q) }
+func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) { return x.whole().List(r, q) }
 
 // All yields the records in the order of their keys. An error is the last thing that it yields.
 //
 // Outside a transaction or snapshot, it stops at the last key that there was at its start. A record
 // whose key moves ahead of the loop, but not beyond that one, comes again.
-func (x *Index[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return x.table.all(x, r, q) }
+func (x *Index[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return x.whole().All(r, q) }
 
-// Count returns how many records All would yield. It reads them all, but decodes none.
-func (x *Index[T]) Count(r kv.Reader, q Query) (count int, _ error) {
-	for _, err := range x.table.hits(x, r, q, false) {
-		if err != nil {
-			return 0, err
-		}
-		count++
-	}
-	return count, nil
-}
+// Count returns how many records All would yield. It reads their index keys, and not the records.
+func (x *Index[T]) Count(r kv.Reader, q Query) (count int, _ error) { return x.whole().Count(r, q) }
 
 func (x *Index[T]) types() *seenTypes { return &x.seen }
 
@@ -87,7 +79,8 @@ func (x *Index[T]) first(r kv.Reader, s span) (place string, _ error) {
 func (x *Index[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
 		w := walker[T]{Index: x, r: r, span: s, yield: func(h hit, _ error) bool {
-			if key, _ := tableformat.ParsePlace(h.place); len(key) > MaxKeySize { // a marked record
+			if key, _ := tableformat.ParsePlace(h.place); len(key) > MaxKeySize &&
+				h.record != nil { // a marked record
 				yield(hit{}, x.table.tooLarge(h.id, "bytes in an index key", MaxKeySize))
 				return false
 			}
@@ -105,43 +98,61 @@ func (x *Index[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 // marks are read first, a mark goes only after its record has entries, and marking deletes none.
 type walker[T any] struct {
 	*Index[T]
-	r      kv.Reader
-	span   span
-	yield  func(hit, error) bool
-	number int
-	marked []hit // in the order of the span; those that are yet to come
-	done   bool  // the caller has stopped
+	r        kv.Reader
+	span     span // its skip is what is left of that
+	yield    func(hit, error) bool
+	number   int
+	marked   []hit           // in the order of the span; those that are yet to come
+	isMarked map[string]bool // by ID, also outside the span; only if the walk skips
+	done     bool            // the caller has stopped
 }
 
 func (w *walker[T]) run(want int) error {
+	base := w.table.keys.Entries(w.name)
 	err := w.findMarked()
 	if err == nil {
-		w.span, err = w.span.ending(w.r, w.table.keys.Entries(w.name))
+		w.span, err = w.span.ending(w.r, base)
 	}
 	if err != nil {
 		return err
 	}
-	// Entries of expired records yield nothing. If the wanted number was too few for that reason, a
-	// second scan goes on without a limit.
-	full, err := w.readEntries(want)
-	if full && err == nil && !w.done {
-		_, err = w.readEntries(0)
+	// If each record is read anyway, the scan may yield entries that are gone. That spares a disk
+	// the lookup of each.
+	option := store().Candidates()
+	if w.span.skip > 0 {
+		option = kv.KeysOnly()
 	}
-	for err == nil && !w.done && len(w.marked) > 0 {
-		w.done, w.marked = !w.yield(w.marked[0], nil), w.marked[1:]
+	for chunk, err := range w.span.chunks(w.r, base, option, want) {
+		if err == nil {
+			err = w.pass(chunk)
+		}
+		if err != nil || w.done {
+			return err
+		}
 	}
-	if err != nil || w.done {
-		return err
+	for ; !w.done && len(w.marked) > 0; w.marked = w.marked[1:] {
+		w.give(w.marked[0])
+	}
+	if w.done {
+		return nil
 	}
 	return w.stillBuilt(w.r, w.span, w.number)
 }
+
+func (w *walker[T]) give(h hit) { w.done, w.span.skip = !w.yield(h, nil), w.span.skip-1 }
 
 func (w *walker[T]) findMarked() error {
 	number, records, err := w.readMarks(w.r, w.span)
 	if w.number = number; err != nil {
 		return err
 	}
+	if w.span.skip > 0 {
+		w.isMarked = map[string]bool{}
+	}
 	for _, rec := range records {
+		if rec != nil && w.isMarked != nil {
+			w.isMarked[rec.id.text] = true
+		}
 		for _, key := range w.presentKeys(rec, w.number) {
 			if at := w.table.keys.Place(key, rec.id.text); w.span.has(at) {
 				w.marked = append(w.marked, hit{at, rec})
@@ -166,57 +177,43 @@ func (x *Index[T]) presentKeys(rec *record, number int) []string {
 	return in.Keys
 }
 
-// readEntries passes up to limit entries, and reports whether there were that many.
-func (w *walker[T]) readEntries(limit int) (full bool, _ error) {
-	base, count := w.table.keys.Entries(w.name), 0
-	places := make([]string, 0, min(limit, readAtOnce))
-	for it, err := range w.span.scan(w.r, base, candidates(), kv.Limit(limit)) {
-		if err != nil {
-			return false, err
-		}
-		if places, count = append(places, string(it.Key[len(base):])), count+1; len(places) ==
-			readAtOnce {
-			if err := w.pass(places); err != nil || w.done {
-				return false, err
-			}
-			places = places[:0]
-		}
-	}
-	return limit > 0 && count == limit, w.pass(places)
-}
-
-// candidates is KeysOnly for a scan that may also yield entries that are gone. That spares a disk
-// the lookup of each.
-func candidates() kv.ScanOption {
-	return kv.KeysOnly().(interface{ Candidates() kv.ScanOption }).Candidates()
-}
-
-// pass reads the records of some entries, and yields those that still have the entry's key.
-func (w *walker[T]) pass(places []string) error {
-	ids := make([]Key, len(places))
-	for i, at := range places {
-		_, ids[i].text = tableformat.ParsePlace(at)
-	}
-	records, err := w.table.readMany(w.r, ids)
-	if err != nil {
-		return err
-	}
-	for i, at := range places {
-		keys, shown := w.presentKeys(records[i], w.number), false
-		for !w.done && len(w.marked) > 0 && w.span.compare(w.marked[0].place, at) <= 0 {
+// pass yields the records of some entries that still have the entry's key. It reads none while it
+// skips, because only the entries of marked and expired records can be out of date.
+func (w *walker[T]) pass(entries []entry) (err error) {
+	var records []*record // of the entries that are left, once one is needed
+	for ; len(entries) > 0; entries = entries[1:] {
+		at, shown := entries[0].place, false
+		for ; !w.done && len(w.marked) > 0 &&
+			w.span.compare(w.marked[0].place, at) <= 0; w.marked = w.marked[1:] {
 			shown = w.marked[0].place == at
-			w.done, w.marked = !w.yield(w.marked[0], nil), w.marked[1:]
-		}
-		key, _ := tableformat.ParsePlace(at)
-		if !w.done && !shown && slices.Contains(keys, key) {
-			w.done = !w.yield(hit{at, records[i]}, nil)
+			w.give(w.marked[0])
 		}
 		if w.done {
 			return nil
+		} else if records == nil && (w.span.skip <= 0 || entries[0].expiring) {
+			if records, err = w.recordsOf(entries); err != nil {
+				return err
+			}
 		}
-	}
-	if len(places) > 0 {
-		w.span = w.span.after(places[len(places)-1])
+		key, id := tableformat.ParsePlace(at)
+		if records == nil {
+			if !w.isMarked[id] {
+				w.give(hit{place: at})
+			}
+			continue
+		}
+		if !shown && slices.Contains(w.presentKeys(records[0], w.number), key) {
+			w.give(hit{at, records[0]})
+		}
+		records = records[1:]
 	}
 	return nil
+}
+
+func (w *walker[T]) recordsOf(entries []entry) ([]*record, error) {
+	ids := make([]Key, len(entries))
+	for i, e := range entries {
+		_, ids[i].text = tableformat.ParsePlace(e.place)
+	}
+	return w.table.readMany(w.r, ids)
 }

@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -33,7 +34,7 @@ func (x *Index[T]) builtIn(s schema) (storedIndex, error) {
 // index, and whether that may have marks.
 func (x *Index[T]) state(r kv.Reader, in span) (number int, flagged bool, _ error) {
 	t := x.table
-	s, err := t.readSchema(r, []byte(t.keys.Entries(x.name)+in.prefix))
+	s, err := t.readSchema(r, []byte(t.keys.Entries(x.name)+in.home()))
 	if err != nil {
 		return 0, false, err
 	}
@@ -50,18 +51,12 @@ func (x *Index[T]) readMarks(r kv.Reader, in span) (number int, _ []*record, err
 			return number, nil, err
 		}
 	}
-	base := t.keys.Marks(x.name)
-	var ids []Key
-	for it, err := range r.Scan([]byte(base), kv.Limit(maxMarks+2)) {
-		if err != nil {
-			return 0, nil, err
-		} else if len(it.Key) > len(base) {
-			ids = append(ids, Key{keypart.Untagged(string(it.Key[len(base):]))})
-		} else if number == 0 {
-			number, _ = strconv.Atoi(string(it.Value))
-		}
+	marks, err := x.listMarks(r)
+	if err != nil {
+		return 0, nil, err
 	}
-	if number == 0 {
+	ids := marks.ids
+	if number = cmp.Or(number, marks.built); number == 0 {
 		return 0, nil, x.notBuilt()
 	} else if len(ids) > maxMarks {
 		return 0, nil, fmt.Errorf("%w: programs without %s have written more than %d records; if "+
@@ -70,6 +65,34 @@ func (x *Index[T]) readMarks(r kv.Reader, in span) (number int, _ []*record, err
 	}
 	records, err := t.readMany(r, ids)
 	return number, records, err
+}
+
+// markList is what a scan of an index's marks shows.
+type markList struct {
+	built int // the number of the index, if that stands among the marks
+	ids   []Key
+}
+
+// listMarks scans the marks once in each run of a transaction, which has only so many scans. A
+// write that marks a record clears the notes of its run.
+func (x *Index[T]) listMarks(r kv.Reader) (marks markList, _ error) {
+	base, notes := x.table.keys.Marks(x.name), store().Notes(r)
+	if noted, ok := notes[base].(markList); ok {
+		return noted, nil
+	}
+	for it, err := range r.Scan([]byte(base), kv.Limit(maxMarks+2)) {
+		if err != nil {
+			return marks, err
+		} else if len(it.Key) > len(base) {
+			marks.ids = append(marks.ids, Key{keypart.Untagged(string(it.Key[len(base):]))})
+		} else {
+			marks.built, _ = strconv.Atoi(string(it.Value))
+		}
+	}
+	if notes != nil && len(marks.ids) <= maxMarks { // a deletion may make room for those beyond
+		notes[base] = marks
+	}
+	return marks, nil
 }
 
 // stillBuilt fails if the index with this number was dropped, and so may have lost entries while a

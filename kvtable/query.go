@@ -1,12 +1,11 @@
 package kvtable
 
 import (
-	"cmp"
-	"encoding/base64"
 	"fmt"
 	"iter"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/keypart"
 )
 
 // Query selects records by their IDs, or by their keys in an index. The zero value selects all.
@@ -33,6 +32,10 @@ type Query struct {
 	// kv.ErrInvalid if one of its parts has another type than all keys have there, such as an
 	// integer where they have a time or a float. So does the Prefix of DeleteAll.
 	AnyType bool
+	// Skip leaves out so many records at the beginning of the result. The cursor of After lies
+	// behind those, so Skip then has no effect. Without Where, it reads only the keys of what it
+	// skips. Still, a cursor costs less, and misses no record when earlier ones are deleted.
+	Skip int
 }
 
 // Page is a part of the result of a query.
@@ -45,8 +48,8 @@ const defaultLimit = 100
 
 // hit is a record at one place of a result.
 type hit struct {
-	place string
-	*record
+	place   string
+	*record // may be nil within span.skip
 }
 
 // keyed is a table, an index or a sum.
@@ -76,104 +79,69 @@ func (t *Table[T]) first(r kv.Reader, s span) (string, error) {
 
 // List returns a page of the records, in the order of their IDs. It reads only that page, however
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
-func (t *Table[T]) List(r kv.Reader, q Query) (Page[T], error) { return t.page(t, r, q) }
+func (t *Table[T]) List(r kv.Reader, q Query) (Page[T], error) { return t.whole().List(r, q) }
 
 // All yields the records in the order of their IDs. An error is the last thing that it yields.
 // Outside a transaction or snapshot, it stops at the last ID that there was at its start.
-func (t *Table[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return t.all(t, r, q) }
+func (t *Table[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return t.whole().All(r, q) }
 
 // Count returns how many records All would yield. It reads all their keys.
-func (t *Table[T]) Count(r kv.Reader, q Query) (count int, _ error) {
-	s, err := t.spanOf(t, r, q)
-	if err != nil {
-		return 0, err
-	}
-	for _, err := range s.scan(r, t.keys.Records(), kv.KeysOnly(), kv.Limit(q.Limit)) {
-		if err != nil {
-			return 0, err
-		}
-		count++
-	}
-	return count, nil
-}
+func (t *Table[T]) Count(r kv.Reader, q Query) (count int, _ error) { return t.whole().Count(r, q) }
 
 func (t *Table[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
 		base := t.keys.Records()
 		s, err := s.ending(r, base)
+		if err == nil && (s.among != nil || s.skip > 0) {
+			err = t.walkByKeys(r, s, want, yield)
+		} else if err == nil {
+			err = t.walkByScan(r, s, want, yield)
+		}
 		if err != nil {
 			yield(hit{}, err)
-			return
-		}
-		for it, err := range s.scan(r, base, kv.Limit(want)) {
-			var h hit
-			if err == nil {
-				h.record, err = t.parse(it)
-			}
-			if err == nil {
-				h.place = string(it.Key[len(base):])
-			}
-			if !yield(h, err) || err != nil {
-				return
-			}
 		}
 	}
 }
 
-func (t *Table[T]) page(from source, r kv.Reader, q Query) (Page[T], error) {
-	s, err := t.spanOf(from, r, q)
-	if err != nil {
-		return Page[T]{}, err
-	} else if q.Limit > MaxLimit {
-		return Page[T]{}, fmt.Errorf("%w: Query.Limit is above %d", kv.ErrTooLarge, MaxLimit)
+func (t *Table[T]) walkByScan(r kv.Reader, s span, want int, yield func(hit, error) bool) error {
+	base := t.keys.Records()
+	for it, err := range s.scan(r, base, kv.Limit(want)) {
+		var rec *record
+		if err == nil {
+			rec, err = t.parse(it)
+		}
+		if err != nil || !yield(hit{string(it.Key[len(base):]), rec}, nil) {
+			return err
+		}
 	}
-	limit, last := cmp.Or(q.Limit, defaultLimit), ""
-	page := Page[T]{Items: make([]T, 0, min(limit, defaultLimit))}
-	for h, err := range from.walk(r, s, limit+1) {
+	return nil
+}
+
+// walkByKeys is for a walk that passes far more keys than it needs records.
+func (t *Table[T]) walkByKeys(r kv.Reader, s span, want int, yield func(hit, error) bool) error {
+	skip := s.skip
+	for chunk, err := range s.chunks(r, t.keys.Records(), kv.KeysOnly(), want) {
 		if err != nil {
-			return Page[T]{}, err
-		} else if len(page.Items) == limit {
-			page.Next = base64.RawURLEncoding.EncodeToString([]byte(last))
-			break
+			return err
 		}
-		v, err := t.decode(h.record)
+		for ; skip > 0 && len(chunk) > 0; skip, chunk = skip-1, chunk[1:] {
+			if !yield(hit{place: chunk[0].place}, nil) {
+				return nil
+			}
+		}
+		ids := make([]Key, len(chunk))
+		for i, e := range chunk {
+			ids[i].text = keypart.Untagged(e.place)
+		}
+		records, err := t.readMany(r, ids)
 		if err != nil {
-			return Page[T]{}, err
+			return err
 		}
-		page.Items, last = append(page.Items, v), h.place
-	}
-	return page, nil
-}
-
-func (t *Table[T]) all(from source, r kv.Reader, q Query) iter.Seq2[T, error] {
-	return func(yield func(T, error) bool) {
-		// The caller may write records ahead of the loop. A transaction's scan does not show those.
-		_, inTx := r.(transaction)
-		for h, err := range t.hits(from, r, q, !inTx) {
-			var v T
-			if err == nil {
-				v, err = t.decode(h.record)
-			}
-			if !yield(v, err) || err != nil {
-				return
+		for i, rec := range records {
+			if rec != nil && !yield(hit{chunk[i].place, rec}, nil) {
+				return nil
 			}
 		}
 	}
-}
-
-// hits yields the whole result of a query, up to its Limit.
-func (t *Table[T]) hits(from source, r kv.Reader, q Query, ends bool) iter.Seq2[hit, error] {
-	return func(yield func(hit, error) bool) {
-		s, err := t.spanOf(from, r, q)
-		if s.ends = ends; err != nil {
-			yield(hit{}, err)
-			return
-		}
-		count := 0
-		for h, err := range from.walk(r, s, q.Limit) {
-			if count++; !yield(h, err) || count == q.Limit {
-				return
-			}
-		}
-	}
+	return nil
 }

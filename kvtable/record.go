@@ -64,6 +64,9 @@ func (t *Table[T]) parse(it kv.Item) (*record, error) {
 
 // write replaces a record. old may be nil. If it fails, it has written nothing.
 func (t *Table[T]) write(tx *kv.Tx, s schema, old, next *record) error {
+	if next.indexed.Marked() {
+		clear(store().Notes(tx))
+	}
 	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old.stored(), Next: next.stored()}.
 		Write(tx)
 	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {

@@ -59,7 +59,7 @@ func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node) error {
 }
 
 func (x *Index[T]) otherKind() error {
-	return fmt.Errorf("%w: %s has the name of a stored index or sum of the other kind; give it a "+
+	return fmt.Errorf("%w: %s has the name of a stored index or sum of another kind; give it a "+
 		"new name", ErrSchema, x.title())
 }
 

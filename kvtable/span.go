@@ -1,10 +1,14 @@
 package kvtable
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"iter"
+	"math"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/keypart"
@@ -18,10 +22,17 @@ type span struct {
 	reverse          bool
 	// ends makes a walk stop at the last place that there is when it begins.
 	ends bool
+	// skip is how many hits a walk may yield without their records, at its beginning.
+	skip int
+	// among, if set, selects the places with these prefixes. They then sort by their ranks, and
+	// prefix, from and to apply to those.
+	among prefixSet
 }
 
-// maxCursor is the length of the longest Next: a key and an ID, and the escapes in a hash tag.
-const maxCursor = 5 * MaxKeySize
+var errCursor = fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrInvalid)
+
+// maxCursor is the length of the longest Next: a key, an ID, a hash tag's escapes, and a number.
+const maxCursor = 5*MaxKeySize + 32
 
 // spanOf returns what a query selects, after it has checked the types of its bounds.
 func (t *Table[T]) spanOf(from keyed, r kv.Reader, q Query) (span, error) {
@@ -49,17 +60,60 @@ func (q Query) span(l tableformat.Layout) (span, error) {
 	if !q.Until.IsZero() {
 		s = s.below(l.Stored(q.Prefix.text + q.Until.text))
 	}
-	if q.Limit < 0 {
-		return s, fmt.Errorf("%w: Query.Limit is negative", kv.ErrInvalid)
+	if q.Limit < 0 || q.Skip < 0 {
+		return s, fmt.Errorf("%w: Query.Limit or Query.Skip is negative", kv.ErrInvalid)
 	} else if q.After == "" {
+		s.skip = min(q.Skip, maxSkip)
 		return s, nil
 	}
-	after, err := base64.RawURLEncoding.DecodeString(q.After)
-	if err != nil || len(after) == 0 {
-		return s, fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrInvalid)
+	place, skip, skips := strings.Cut(q.After, ".")
+	after, err := base64.RawURLEncoding.DecodeString(place)
+	if err == nil && skips {
+		s.skip, err = strconv.Atoi(skip)
+	}
+	if err != nil || len(after) == 0 || s.skip < 0 || s.skip > maxSkip {
+		return s, errCursor
 	}
 	return s.after(string(after)), nil
 }
+
+// maxSkip is more than any table has, and leaves room for a limit.
+const maxSkip = math.MaxInt / 4
+
+// cursor returns the Next of a page that ends at a place, and has yet to skip some records.
+func (s span) cursor(place string, skip int) string {
+	next := base64.RawURLEncoding.EncodeToString([]byte(s.rank(place)))
+	if skip > 0 {
+		next += "." + strconv.Itoa(skip)
+	}
+	return next
+}
+
+// wanted returns after how many hits a query with a limit ends. 0 means none.
+func (s span) wanted(limit int) int {
+	if limit == 0 {
+		return 0
+	}
+	return s.skip + min(limit, maxSkip)
+}
+
+// rank returns the text by which a place sorts.
+func (s span) rank(place string) string {
+	if s.among == nil {
+		return place
+	}
+	return rankIn(s.among.of(place), place)
+}
+
+// home returns the beginning of some place of the span, which leads to its partition.
+func (s span) home() string {
+	if s.among == nil {
+		return s.prefix
+	}
+	return s.among[0]
+}
+
+func (s span) isEmpty() bool { return s.to != "" && s.to <= s.from }
 
 func (s span) notBelow(place string) span {
 	s.from = max(s.from, place)
@@ -80,7 +134,7 @@ func (s span) backwards() span {
 
 // after returns what is left of the span behind a place.
 func (s span) after(place string) span {
-	if s.reverse {
+	if place = s.rank(place); s.reverse {
 		return s.below(place)
 	}
 	return s.notBelow(place + "\x00")
@@ -96,6 +150,10 @@ func (s span) cutBehind(place string) (before, behind span) {
 }
 
 func (s span) has(place string) bool {
+	if s.among != nil && s.among.of(place) == "" {
+		return false
+	}
+	place = s.rank(place)
 	return strings.HasPrefix(place, s.prefix) && s.from <= place && (s.to == "" || place < s.to)
 }
 
@@ -104,26 +162,87 @@ func (s span) compare(a, b string) int {
 	if s.reverse {
 		a, b = b, a
 	}
-	return strings.Compare(a, b)
+	return strings.Compare(s.rank(a), s.rank(b))
 }
 
-// scan yields the keys of the store that are base and a place of the span.
+// scan yields the keys of the store that are base and a place of the span, which has one prefix.
 func (s span) scan(r kv.Reader, base string, opts ...kv.ScanOption) iter.Seq2[kv.Item, error] {
+	if s.isEmpty() {
+		return func(func(kv.Item, error) bool) {}
+	}
+	return r.Scan([]byte(base+s.prefix), s.options(base, opts...)...)
+}
+
+func (s span) options(base string, opts ...kv.ScanOption) []kv.ScanOption {
 	var to []byte
 	if s.to != "" {
-		if to = []byte(base + s.to); s.to <= s.from {
-			return func(func(kv.Item, error) bool) {}
-		}
+		to = []byte(base + s.to)
 	}
 	if opts = append(opts, kv.Between([]byte(base+s.from), to)); s.reverse {
 		opts = append(opts, kv.Reverse())
 	}
-	return r.Scan([]byte(base+s.prefix), opts...)
+	return opts
+}
+
+// keys is scan for any span, with an option that leaves out the values. The caller expects to stop
+// after want keys; 0 means that it takes all. Some may turn out to have no record. If the wanted
+// number was too few for that reason, a second scan goes on without a limit.
+func (s span) keys(
+	r kv.Reader, base string, option kv.ScanOption, want int,
+) iter.Seq2[kv.Item, error] {
+	if s.among != nil {
+		return s.merged(r, base, option, want)
+	}
+	return func(yield func(kv.Item, error) bool) {
+		count, last := 0, []byte(nil)
+		for it, err := range s.scan(r, base, option, kv.Limit(want)) {
+			if count, last = count+1, it.Key; !yield(it, err) || err != nil {
+				return
+			}
+		}
+		if want > 0 && count == want {
+			s.after(string(last[len(base):])).scan(r, base, option)(yield)
+		}
+	}
+}
+
+// entry is a key of the store, without its base.
+type entry struct {
+	place string
+	// expiring says that its record may be gone. An index entry outlives that by up to a minute.
+	expiring bool
+}
+
+// chunks yields what keys does, as many at a time as one request can read the records of. The next
+// chunk replaces the last.
+func (s span) chunks(
+	r kv.Reader, base string, option kv.ScanOption, want int,
+) iter.Seq2[[]entry, error] {
+	return func(yield func([]entry, error) bool) {
+		chunk, count := make([]entry, 0, min(cmp.Or(want, readAtOnce), readAtOnce)), 0
+		for it, err := range s.keys(r, base, option, want) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			chunk = append(chunk, entry{string(it.Key[len(base):]),
+				!it.ExpiresAt.IsZero() && time.Until(it.ExpiresAt) < 2*time.Minute})
+			if count++; len(chunk) == readAtOnce || count == want {
+				if !yield(chunk, nil) {
+					return
+				}
+				chunk = chunk[:0]
+			}
+		}
+		if len(chunk) > 0 {
+			yield(chunk, nil)
+		}
+	}
 }
 
 // first returns the first place in the span for which the store has a key behind base, or "".
 func (s span) first(r kv.Reader, base string) (string, error) {
-	for it, err := range s.scan(r, base, kv.KeysOnly(), kv.Limit(1)) {
+	for it, err := range s.keys(r, base, kv.KeysOnly(), 1) {
 		if err != nil {
 			return "", err
 		}
@@ -142,9 +261,9 @@ func (s span) ending(r kv.Reader, base string) (span, error) {
 	case last == "":
 		s.from, s.to = "\x00", "\x00" // nothing
 	case s.reverse:
-		s = s.notBelow(last)
+		s = s.notBelow(s.rank(last))
 	default:
-		s = s.below(last + "\x00")
+		s = s.below(s.rank(last) + "\x00")
 	}
 	return s, err
 }

@@ -31,17 +31,35 @@ type Total struct {
 // Sum panics in a table with Options.Expires, because records expire without a transaction.
 // Programs on v0.4 of this package cannot use a table while it has a sum.
 func (t *Table[T]) Sum(name string, of func(T) (Key, int64)) *Sum[T] {
+	return t.sum(name, false, func(v T) ([]Key, int64) {
+		key, amount := of(v)
+		return []Key{key}, amount
+	})
+}
+
+// MultiSum declares a sum that counts a record under any number of keys, such as its tags, once
+// under each. Otherwise it is like Sum. Its keys count towards MaxIndexKeys.
+//
+// It needs feature level 8, and Prepare fails with kv.ErrInvalid below that. Programs on v0.5 of
+// this package cannot use a table while it has such a sum.
+func (t *Table[T]) MultiSum(name string, of func(T) ([]Key, int64)) *Sum[T] {
+	return t.sum(name, true, of)
+}
+
+func (t *Table[T]) sum(name string, multi bool, of func(T) ([]Key, int64)) *Sum[T] {
 	if t.options.Expires != nil {
 		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so can have no sum", t.name))
 	}
-	x := t.Index(name, func(v T) Key {
-		key, amount := of(v)
-		if key.isNone() {
-			return Key{}
+	x := t.Multi(name, func(v T) (counted []Key) {
+		keys, amount := of(v)
+		for _, key := range keys {
+			if !key.isNone() {
+				counted = append(counted, Key{tableformat.Counted(key.text, amount)})
+			}
 		}
-		return Key{tableformat.Counted(key.text, amount)}
+		return counted
 	})
-	x.sum = true
+	x.sum, x.multi = true, multi
 	return &Sum[T]{x}
 }
 
@@ -68,6 +86,36 @@ func (s *Sum[T]) Get(r kv.Reader, key Key) (Total, error) {
 	return totals[0], nil
 }
 
+// GetMany returns the totals of several keys, with one request for up to 2,000 of them. A key that
+// no record has is not in the map.
+func (s *Sum[T]) GetMany(r kv.Reader, keys ...Key) (map[Key]Total, error) {
+	var texts []string
+	for _, key := range keys {
+		if !key.isNone() && len(key.text) <= MaxKeySize {
+			texts = append(texts, key.text)
+		}
+	}
+	slices.Sort(texts)
+	found := map[Key]Total{}
+	for some := range slices.Chunk(slices.Compact(texts), 2000) {
+		places := make([]string, len(some))
+		for i, key := range some {
+			places[i] = s.place(key)
+		}
+		var totals []Total
+		if err := inTxIfNeeded(r, func(r kv.Reader) (err error) {
+			totals, err = s.totals(r, some, span{among: newPrefixSet(places)}, 0)
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		for _, total := range totals {
+			found[total.Key] = total
+		}
+	}
+	return found, nil
+}
+
 // totalsAtOnce is how many totals All reads with one request.
 const totalsAtOnce = 500
 
@@ -89,12 +137,12 @@ func (s *Sum[T]) All(r kv.Reader, q Query) iter.Seq2[Total, error] {
 			}
 			in, _ = in.cutBehind(last)
 		}
-		size := min(cmp.Or(q.Limit, totalsAtOnce), totalsAtOnce)
-		for count, more := 0, true; err == nil && more; size = totalsAtOnce {
+		size := min(cmp.Or(in.wanted(q.Limit), totalsAtOnce), totalsAtOnce)
+		for count, more := -in.skip, true; err == nil && more; size = totalsAtOnce {
 			var totals []Total
 			totals, in, more, err = s.next(r, in, size)
 			for _, total := range totals {
-				if count++; !yield(total, nil) || count == q.Limit {
+				if count++; count > 0 && (!yield(total, nil) || count == q.Limit) {
 					return
 				}
 			}

@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,10 @@ type sumKey struct{ sum, key string }
 // sumKeysOf returns the keys under which a record is counted.
 func sumKeysOf(s schema, rec *record) (keys []sumKey) {
 	for _, x := range s.Indexes {
-		if key, _, counted := rec.in(x.Number).Counted(); counted && x.Sum && x.Kept() {
-			keys = append(keys, sumKey{x.Name, key})
+		if x.Sum && x.Kept() {
+			for key := range rec.in(x.Number).Amounts {
+				keys = append(keys, sumKey{x.Name, key})
+			}
 		}
 	}
 	return keys
@@ -76,26 +79,19 @@ func emptyPairs(r kv.Reader, pairs [][]byte) (empty [][]byte, _ error) {
 var errOvertaken = errors.New("kvtable: the sum has changed since it was compared")
 
 // checkSums makes the counters agree with the amounts that the records list. Every writer changes
-// both alike, so what they differ by in a snapshot can be added later, while the sum is in use.
+// both alike, so what they differ by at one moment can be added later, while the sum is in use.
 func (t *Table[T]) checkSums(ctx context.Context, n *kv.Node, wrong *int) error {
-	for _, x := range t.indexes {
-		for x.sum {
-			var c comparison
-			err := persist(ctx, func() error {
-				return n.Snapshot(ctx, t.Prefix(), func(tx *kv.ReadTx) (err error) {
-					c, err = x.compareSum(tx)
-					return err
-				})
-			})
-			if err == nil {
-				err = x.mendSum(ctx, n, c, wrong)
-			}
-			if err == nil {
-				err = t.removeEmpty(ctx, n, c.unused)
-			}
-			if err == nil {
-				break
-			} else if !errors.Is(err, errOvertaken) {
+	for again := t.hasSum(); again; {
+		sums, err := t.compareSums(ctx, n)
+		if err != nil {
+			return err
+		}
+		again = false
+		for _, c := range sums {
+			err := c.mend(ctx, n, wrong)
+			if errors.Is(err, errOvertaken) {
+				again = true
+			} else if err != nil {
 				return err
 			}
 		}
@@ -103,74 +99,145 @@ func (t *Table[T]) checkSums(ctx context.Context, n *kv.Node, wrong *int) error 
 	return nil
 }
 
-// comparison is what a snapshot has shown of a sum.
-type comparison struct {
+// firstMove is after how many writes to a table a comparison moves to a new snapshot. It moves
+// sooner after a snapshot was lost, down to after each write, and gives up at last.
+const firstMove, compareTries = 4096, 50
+
+// compareSums reads the records and the counters of all sums, as they were at one moment.
+func (t *Table[T]) compareSums(ctx context.Context, n *kv.Node) ([]*comparison[T], error) {
+	for try, every := 1, firstMove; ; try, every = try+1, max(every/4, 1) {
+		var all comparisons[T]
+		err := persist(ctx, func() error {
+			all = comparisons[T]{table: t}
+			p := t.progress(n, "compare sums")
+			defer p.end()
+			m := &movingSnapshot{n: n, table: t.Prefix(), fold: &all, every: every,
+				size: min(max(8*every, 256), 4096), passed: p.add}
+			return m.run(ctx, func(tx *kv.ReadTx) (err error) {
+				m.bases, err = all.begin(tx)
+				return err
+			})
+		})
+		// A failover may come long after persist has begun to count.
+		if !errors.Is(err, kv.ErrVersionGone) && !kv.Retryable(err) || ctx.Err() != nil ||
+			try == compareTries || kv.Retryable(err) && all.sums == nil {
+			return all.sums, err
+		}
+	}
+}
+
+// comparisons is the fold of a table's records and counters.
+type comparisons[T any] struct {
+	table *Table[T]
+	sums  []*comparison[T]
+}
+
+// comparison is what the records list for a sum, and what its counters hold.
+type comparison[T any] struct {
+	*Index[T]
 	number  int
-	repairs int64 // what Layout.Repairs has held
-	wrong   [][]miscount
-	unused  []sumKey // keys with a counter, and without a record
+	repairs int64 // what Layout.Repairs has held at the beginning
+	base    string
+	want    tally
+	has     map[string]counter // by the keys of the store
+}
+
+type counter struct {
+	value   int64
+	garbled bool // it holds no number
 }
 
 // miscount is a counter that held another value than it should.
 type miscount struct {
-	key       []byte
-	has, want int64
-	garbled   bool // it held no number
+	key []byte
+	counter
+	want int64
 }
 
-func (x *Index[T]) compareSum(tx *kv.ReadTx) (c comparison, _ error) {
-	t := x.table
-	it, s, err := t.withSchema(tx, t.keys.Repairs(x.name))
-	stored := s.Named(x.name)
-	if err != nil || !stored.Kept() || !stored.Sum {
-		return c, err
-	}
-	c.number = stored.Number
-	c.repairs, _ = parseCounter(it)
-	want := tally{}
-	for h, err := range t.walk(tx, span{}, 0) {
+// begin finds the sums, and returns the prefixes of the keys that it needs.
+func (all *comparisons[T]) begin(tx *kv.ReadTx) (bases []string, _ error) {
+	t := all.table
+	for _, x := range t.indexes {
+		if !x.sum {
+			continue
+		}
+		it, s, err := t.withSchema(tx, t.keys.Repairs(x.name))
 		if err != nil {
-			return c, err
-		} else if key, amount, counted := h.in(c.number).Counted(); counted {
-			want.add(key, 1, amount)
+			return nil, err
+		} else if stored := s.Named(x.name); stored.Kept() && x.isKindOf(stored) {
+			c := &comparison[T]{Index: x, number: stored.Number, base: t.keys.Counters(x.name),
+				want: tally{}, has: map[string]counter{}}
+			c.repairs, _ = parseCounter(it)
+			all.sums, bases = append(all.sums, c), append(bases, c.base)
 		}
 	}
-	base, has := t.keys.Counters(x.name), map[string]kv.Item{}
-	for it, err := range tx.Scan([]byte(base)) {
-		if err != nil {
-			return c, err
+	if bases != nil {
+		bases = append(bases, t.keys.Records())
+	}
+	slices.Sort(bases)
+	return bases, nil
+}
+
+func (all *comparisons[T]) add(it kv.Item, sign int64) error {
+	for _, c := range all.sums {
+		if !bytes.HasPrefix(it.Key, []byte(c.base)) {
+			continue
+		} else if value, ok := parseCounter(it); sign > 0 {
+			c.has[string(it.Key)] = counter{value, !ok}
+		} else {
+			delete(c.has, string(it.Key))
 		}
-		has[string(it.Key)] = it
-		if key, _ := tableformat.ParsePlace(string(it.Key[len(base):])); want[key] == nil {
-			want.add(key, 0, 0)
-			c.unused = append(c.unused, sumKey{x.name, key})
+		return nil
+	}
+	rec, err := all.table.parse(it)
+	for _, c := range all.sums {
+		for key, amount := range rec.in(c.number).Amounts {
+			c.want.add(key, sign, sign*amount)
 		}
 	}
-	for key, total := range want {
+	return err
+}
+
+// mend corrects the counters, and removes those that count nothing.
+func (c *comparison[T]) mend(ctx context.Context, n *kv.Node, mended *int) error {
+	var unused []sumKey
+	for stored := range c.has {
+		if key, _ := tableformat.ParsePlace(stored[len(c.base):]); c.want[key] == nil ||
+			c.want[key].count == 0 {
+			c.want.add(key, 0, 0)
+			unused = append(unused, sumKey{c.name, key})
+		}
+	}
+	var all [][]miscount
+	for key, total := range c.want {
 		if !total.amount.IsInt64() {
-			return c, fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, Key{key}.quoted(), x.title())
+			return fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, Key{key}.quoted(), c.title())
 		}
-		count, amount := t.keys.CounterPair(x.name, key)
+		count, amount := c.table.keys.CounterPair(c.name, key)
 		var wrong []miscount
-		for _, m := range []miscount{{key: count, want: total.count},
-			{key: amount, want: total.amount.Int64()}} {
-			value, ok := parseCounter(has[string(m.key)])
-			if m.has, m.garbled = value, !ok; m.garbled || m.has != m.want {
+		for _, m := range []miscount{{count, c.has[string(count)], total.count},
+			{amount, c.has[string(amount)], total.amount.Int64()}} {
+			if m.garbled || m.value != m.want {
 				wrong = append(wrong, m)
 			}
 		}
 		if wrong != nil {
-			c.wrong = append(c.wrong, wrong)
+			all = append(all, wrong)
 		}
 	}
-	return c, nil
+	if err := c.correct(ctx, n, all, mended); err != nil {
+		return err
+	}
+	return c.table.removeEmpty(ctx, n, unused)
 }
 
-// mendSum corrects the counters. Each step raises the number of repairs, so that neither another
+// correct adds what counters lack. Each step raises the number of repairs, so that neither another
 // Check nor a step that is repeated adds the same difference again.
-func (x *Index[T]) mendSum(ctx context.Context, n *kv.Node, c comparison, mended *int) error {
-	t := x.table
-	for some := range slices.Chunk(c.wrong, stepSize) {
+func (c comparison[T]) correct(
+	ctx context.Context, n *kv.Node, wrong [][]miscount, mended *int,
+) error {
+	x, t := c.Index, c.table
+	for some := range slices.Chunk(wrong, stepSize) {
 		if err := transact(ctx, n, func(tx *kv.Tx) error {
 			it, s, err := t.withSchema(tx, t.keys.Repairs(x.name))
 			if err != nil {
@@ -190,7 +257,7 @@ func (x *Index[T]) mendSum(ctx context.Context, n *kv.Node, c comparison, mended
 				// The difference may wrap around, which cancels out in the result. Writers cannot
 				// have added to a counter that is no number.
 				value, _ := parseCounter(it)
-				if value += m.want - m.has; m.garbled {
+				if value += m.want - m.value; m.garbled {
 					value = m.want
 				}
 				tx.Set(m.key, strconv.AppendInt(nil, value, 10))

@@ -6,6 +6,7 @@ import (
 	"math/big"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -128,8 +129,10 @@ func (s *Sum[T]) corrected(
 			continue
 		}
 		v, err := x.table.decode(rec)
-		if key, amount, counted := had.Counted(); counted && in.has(s.place(key)) {
-			if err != nil {
+		for key, amount := range had.Amounts {
+			if !in.has(s.place(key)) {
+				continue
+			} else if err != nil {
 				return nil, err
 			}
 			counters.add(key, -1, -amount)
@@ -167,7 +170,7 @@ func (t tally) add(key string, count, amount int64) {
 	c := t[key]
 	if c == nil {
 		c = new(counted)
-		t[key] = c
+		t[strings.Clone(key)] = c // it may be a part of a record's long head
 	}
 	c.count += count
 	c.amount.Add(&c.amount, big.NewInt(amount))

@@ -202,15 +202,12 @@ func TestCheckRepairsASumWhileItIsInUse(t *testing.T) {
 		is(t, err, ErrSchema)
 
 		// Another Check has compared too, and comes second. A writer gets in before either mends.
-		var late comparison
-		must(t, n.Snapshot(ctx, users.Prefix(), func(tx *kv.ReadTx) (err error) {
-			late, err = ages.index.compareSum(tx)
-			return err
-		}))
+		late, err := users.compareSums(ctx, n)
+		must(t, err)
 		must(t, put(t, n, users, user{"e", "red", 100, nil}))
 		var mended int
-		must(t, ages.index.mendSum(ctx, n, late, &mended))
-		is(t, ages.index.mendSum(ctx, n, late, &mended), errOvertaken)
+		must(t, late[0].mend(ctx, n, &mended))
+		is(t, late[0].mend(ctx, n, &mended), errOvertaken)
 		want := []Total{{K("blue"), 1, 7}, {K("red"), 2, 106}}
 		hasTotals(t, n.Reader(ctx), ages, Query{}, want...)
 

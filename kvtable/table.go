@@ -71,6 +71,7 @@ type Index[T any] struct {
 	keys   func(T) []Key
 	unique bool
 	sum    bool // it belongs to a Sum, and its keys are followed by amounts
+	multi  bool // that Sum is a MultiSum
 	seen   seenTypes
 }
 
@@ -144,10 +145,14 @@ func (t *Table[T]) declared(stored storedIndex) *Index[T] {
 }
 
 // declaration returns the index as it enters the schema.
-func (x *Index[T]) declaration() storedIndex { return storedIndex{Name: x.name, Sum: x.sum} }
+func (x *Index[T]) declaration() storedIndex {
+	return storedIndex{Name: x.name, Sum: x.sum, Multi: x.multi}
+}
 
 // isKindOf reports whether a stored index of this name is of the same kind.
-func (x *Index[T]) isKindOf(stored storedIndex) bool { return stored.Sum == x.sum }
+func (x *Index[T]) isKindOf(stored storedIndex) bool {
+	return stored.Sum == x.sum && stored.Multi == x.multi
+}
 
 // keysOf returns the keys that a value has in the index, sorted, as a record lists them.
 func (x *Index[T]) keysOf(v T) (keys []string) {

@@ -105,6 +105,31 @@ func (t *Table[T]) checkParts(from keyed, r kv.Reader, parts []string, first int
 	return nil
 }
 
+// checkRests is checkBounds for a query of several prefixes. One that has keys stands for all.
+func (t *Table[T]) checkRests(from keyed, r kv.Reader, q Query, among prefixSet) error {
+	rests, prefix := []Key{q.Since, q.Until}, keypart.Split(keypart.Untagged(among[0]))
+	if q.StartsWith != "" {
+		rests = append(rests, K(q.StartsWith))
+	}
+	known := true
+	for _, rest := range rests {
+		for i, part := range keypart.Split(rest.text) {
+			known = known && from.types().allow(len(prefix)+i, part)
+		}
+	}
+	if known || q.AnyType {
+		return nil
+	} else if tx, ok := r.(transaction); ok {
+		r = tx.Peek()
+	}
+	place, err := from.first(r, span{among: among})
+	if err != nil || place == "" {
+		return err
+	}
+	q.Prefix = Key{keypart.Untagged(among.of(place))}
+	return t.checkBounds(from, r, q)
+}
+
 // checkPrefix checks the Prefix of DeleteAll, which would otherwise delete nothing in silence.
 func (t *Table[T]) checkPrefix(from keyed, r kv.Reader, q Query) error {
 	if q.Prefix.IsZero() || q.AnyType {

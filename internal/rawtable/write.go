@@ -67,9 +67,7 @@ func (p *Place) Put(r tableformat.Record, names map[int]string) (*tableformat.Re
 		}
 		now.Marked = true
 		for _, in := range given {
-			_, _, counted := in.Counted()
-			if names[in.Number] == x.Label() && !in.Marked &&
-				(!x.Sum || counted || in.Keys == nil) {
+			if names[in.Number] == x.Label() && !in.Marked && in.Fits(x) {
 				now = tableformat.Listing{Number: x.Number, Keys: in.Keys, Claimed: x.Unique}
 			}
 		}

@@ -18,7 +18,7 @@ func FuzzRecord(f *testing.F) {
 			return
 		}
 		for _, x := range r.Indexed {
-			x.Counted()
+			x.Amounts(func(string, int64) bool { return true })
 		}
 		back, err := l.DecodeValue(l.Record(r.ID), l.Encode(r))
 		if err != nil || !reflect.DeepEqual(r, back) {

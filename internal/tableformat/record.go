@@ -27,7 +27,7 @@ type Record struct {
 // Listing is what a record has in one index.
 type Listing struct {
 	Number  int      // of the index
-	Keys    []string // sorted; each has an entry. In a sum, at most one, made by Counted
+	Keys    []string // sorted; each has an entry. In a sum, they are made by Counted
 	Claimed bool     // each has a claim too
 	Marked  bool     // they may be those of an earlier value
 }

@@ -36,6 +36,7 @@ type Index struct {
 	// Number tells the index from an earlier one with its name, whose keys records may still have.
 	Number  int  `json:"number"`
 	Sum     bool `json:"sum,omitempty"`     // it has counters in place of entries
+	Multi   bool `json:"multi,omitempty"`   // a sum that counts a record under several keys
 	Built   bool `json:"built,omitempty"`   // every record has its entries, or a mark
 	Unique  bool `json:"unique,omitempty"`  // writers claim their keys
 	Claimed bool `json:"claimed,omitempty"` // every record has its claims
@@ -47,7 +48,9 @@ func (x Index) Kept() bool { return x.Number != 0 && !x.Dropped }
 
 // Label tells a sum from an index that has its name in another cluster, or at another time.
 func (x Index) Label() string {
-	if x.Sum {
+	if x.Multi {
+		return "multisum:" + x.Name
+	} else if x.Sum {
 		return "sum:" + x.Name
 	}
 	return x.Name
@@ -86,7 +89,7 @@ func (s Schema) MayHaveMarks(x Index) bool {
 func DecodeSchema(value []byte) (s Schema, _ error) {
 	odd := func(x Index) bool { return !IsName(x.Name) }
 	if len(value) > 0 && (json.Unmarshal(value, &s) != nil || s.Format < s.format() ||
-		s.Format > 2 || slices.ContainsFunc(s.Indexes, odd)) {
+		s.Format > 3 || slices.ContainsFunc(s.Indexes, odd)) {
 		return Schema{}, ErrSchemaFormat
 	}
 	return s, nil
@@ -94,7 +97,9 @@ func DecodeSchema(value []byte) (s Schema, _ error) {
 
 // format is the lowest one that can describe the table.
 func (s Schema) format() int {
-	if s.Partitioned || s.HasSum() {
+	if slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.Multi && x.Kept() }) {
+		return 3
+	} else if s.Partitioned || s.HasSum() {
 		return 2
 	}
 	return 1

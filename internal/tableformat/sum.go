@@ -2,6 +2,7 @@ package tableformat
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,13 +21,23 @@ func ParseCounted(text string) (key string, amount int64, valid bool) {
 	return text[:end], amount, err == nil && end > 0 && amount != math.MinInt64
 }
 
-// Counted returns the key and the amount with which the counters of a sum include a record. The
+// Amounts yields the keys and the amounts with which the counters of a sum include a record. The
 // listing may be nil.
-func (x *Listing) Counted() (key string, amount int64, counted bool) {
-	if x == nil || len(x.Keys) != 1 {
-		return "", 0, false
+func (x *Listing) Amounts(yield func(key string, amount int64) bool) {
+	for i := 0; x != nil && i < len(x.Keys); i++ {
+		if key, amount, valid := ParseCounted(x.Keys[i]); valid && !yield(key, amount) {
+			return
+		}
 	}
-	return ParseCounted(x.Keys[0])
+}
+
+// Fits reports whether a listing is one that a writer of an index or a sum could have made.
+func (x *Listing) Fits(index Index) bool {
+	invalid := func(text string) bool {
+		_, _, valid := ParseCounted(text)
+		return !valid
+	}
+	return !index.Sum || (index.Multi || len(x.Keys) <= 1) && !slices.ContainsFunc(x.Keys, invalid)
 }
 
 // Counters returns the prefix of a sum's counters.
@@ -59,20 +70,29 @@ func (l Layout) recount(tx *kv.Tx, sum string, had, now *Listing) {
 			tx.Add(amountKey, amount, kv.Reserved())
 		}
 	}
-	oldKey, old, was := had.Counted()
-	newKey, next, is := now.Counted()
-	switch {
-	case was && is && oldKey == newKey && (old < 0) == (next < 0):
-		add(newKey, 0, next-old) // two steps could overflow on their way to a sum that fits
-	case was && is && oldKey == newKey:
-		add(newKey, 0, -old) // their difference may not fit, and both steps go the same way
-		add(newKey, 0, next)
-	default:
-		if was {
-			add(oldKey, -1, -old)
+	type counted struct {
+		key    string
+		amount int64
+	}
+	gained := make([]counted, 0, 4)
+	for key, amount := range now.Amounts {
+		gained = append(gained, counted{key, amount})
+	}
+	for key, old := range had.Amounts {
+		i := slices.IndexFunc(gained, func(c counted) bool { return c.key == key })
+		if i < 0 {
+			add(key, -1, -old)
+			continue
 		}
-		if is {
-			add(newKey, 1, next)
+		if next := gained[i].amount; (old < 0) == (next < 0) {
+			add(key, 0, next-old) // two steps could overflow on their way to a sum that fits
+		} else {
+			add(key, 0, -old) // their difference may not fit, and both steps go the same way
+			add(key, 0, next)
 		}
+		gained = slices.Delete(gained, i, i+1)
+	}
+	for _, c := range gained {
+		add(c.key, 1, c.amount)
 	}
 }

@@ -27,6 +27,7 @@ var lintOwnClock = map[string]string{
 	"kvcache/outage.go":                        "compares the deadline of a context",
 	"kvqueue/lease.go":                         "measures durations",
 	"kvqueue/mirror.go":                        "measures durations",
+	"kvtable/span.go":                          "decides only whether a record is read to be sure",
 	"kvtable/steps.go":                         "measures durations",
 	"internal/backupset/write.go":              "dates a backup for its reader",
 	"internal/storage/badger/datadir/aside.go": "names a directory",

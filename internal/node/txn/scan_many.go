@@ -1,0 +1,96 @@
+package txn
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
+)
+
+// rangesPerScan is how many ranges of ScanMany count as one of MaxScans. So a run has at most a
+// quarter of the ranges that a primary keeps.
+const rangesPerScan = 4
+
+// ScanMany reads several ranges at the same time, each up to its limit. continues says that each
+// goes on where one of an earlier call has ended. A primary joins the two, so that costs no scan.
+func (tx *Tx) ScanMany(
+	prefixes [][]byte, opts []request.ScanOptions, continues, peek bool,
+) ([][]request.Item, error) {
+	if err := tx.enter(); err != nil {
+		return nil, err
+	}
+	peek = peek && !tx.isSnapshot()
+	tx.turns.peeks = peek
+	found, away, err := tx.scanMany(prefixes, opts, continues, peek)
+	if !away {
+		tx.leave()
+	}
+	if err != nil {
+		return nil, tx.Spoil(err)
+	}
+	return found, nil
+}
+
+// prefetched is a scan whose stored entries are read before it runs.
+type prefetched struct {
+	*scanning
+	read   pages
+	stored []request.Item
+}
+
+func (tx *Tx) scanMany(
+	prefixes [][]byte, opts []request.ScanOptions, continues, peek bool,
+) (found [][]request.Item, away bool, _ error) {
+	if !continues && !peek && !tx.isSnapshot() {
+		if tx.scans += (len(prefixes) + rangesPerScan - 1) / rangesPerScan; tx.scans > MaxScans {
+			return nil, false, fmt.Errorf("%w: a transaction has at most %d scans, and %d prefixes "+
+				"count as one; use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
+		}
+	}
+	scans := make([]*prefetched, len(prefixes))
+	for i, prefix := range prefixes {
+		s, err := tx.newScan(prefix, &opts[i], true) // it is counted above
+		if err != nil {
+			return nil, false, err
+		}
+		scans[i] = &prefetched{scanning: s, read: s.readPages}
+		if s.peeks = peek; peek {
+			scans[i].read = s.peekPages(bytes.Clone(prefix), opts[i])
+		}
+	}
+	// In two levels, so that groupsAtOnce squared are under way.
+	if err := inParallel(slices.Collect(slices.Chunk(scans, groupsAtOnce)),
+		func(some []*prefetched) error { return inParallel(some, (*prefetched).fetch) },
+	); err != nil {
+		return nil, false, err
+	} else if err := tx.verify(); err != nil {
+		return nil, false, err
+	}
+	found = make([][]request.Item, len(scans))
+	for i, s := range scans {
+		s.yield = func(it request.Item) bool {
+			found[i] = append(found[i], it)
+			return true
+		}
+		if err := s.run(func(_ int, take func([]request.Item) bool) error {
+			take(s.stored)
+			return nil
+		}); err != nil {
+			return nil, s.away, err
+		}
+	}
+	return found, false, nil
+}
+
+func (s *prefetched) fetch() error {
+	if s.q.IsEmpty() {
+		return nil
+	}
+	// Each of the run's own deletions may hide a stored entry.
+	return s.read(s.q.Limit+len(s.own), func(items []request.Item) bool {
+		s.stored = append(s.stored, items...)
+		return true
+	})
+}

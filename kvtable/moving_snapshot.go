@@ -1,0 +1,154 @@
+package kvtable
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/node/watch"
+)
+
+// A primary keeps all that is overwritten during a snapshot, up to Options.SnapshotBytes. So one
+// snapshot cannot last while a large table is read beside its writers. This file reads the table
+// through a series of them instead. When it moves to the next, it takes back each entry that it has
+// read and that has changed in between, and reads that entry again. The log tells which those are.
+
+// fold adds up entries. Its result must not depend on their order.
+type fold interface {
+	// add counts an entry once more if sign is 1, and once less if it is -1.
+	add(it kv.Item, sign int64) error
+}
+
+// movingSnapshot gives a fold the entries under some prefixes of a table as they were at one moment.
+type movingSnapshot struct {
+	n      *kv.Node
+	table  []byte   // its prefix
+	bases  []string // in their order
+	fold   fold
+	every  int       // after how many writes to the table it moves on
+	size   int       // how many entries it reads before it looks for such writes
+	passed func(int) // is told of the entries that were read
+
+	tx       *kv.ReadTx
+	end      func() // ends tx
+	position watch.Position
+	cursor   string          // the fold has all entries of tx up to this key
+	changed  map[string]bool // has all keys under the bases that have changed from tx to position
+	writes   int             // to any key of the table, in that time
+}
+
+// run calls begin with the first snapshot, and then reads the entries.
+func (m *movingSnapshot) run(ctx context.Context, begin func(*kv.ReadTx) error) (err error) {
+	m.position, err = hook.NodeOf(m.n).Watches.Position(ctx, watch.Options{AllGroups: true})
+	if err != nil {
+		return err
+	} else if m.tx, m.end, err = m.open(ctx); err != nil {
+		return err
+	}
+	defer func() { m.end() }()
+	if err := begin(m.tx); err != nil {
+		return err
+	}
+	m.changed = map[string]bool{}
+	for _, base := range m.bases {
+		for more := true; more; {
+			if more, err = m.read(base); err == nil && more {
+				err = m.keepUp(ctx)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// open returns a snapshot of the table, which lasts until end is called.
+func (m *movingSnapshot) open(ctx context.Context) (_ *kv.ReadTx, end func(), err error) {
+	next, end := iter.Pull(func(yield func(*kv.ReadTx) bool) {
+		err = m.n.Snapshot(ctx, m.table, func(tx *kv.ReadTx) error {
+			yield(tx)
+			return nil
+		})
+	})
+	tx, _ := next()
+	return tx, end, err
+}
+
+// read passes the next entries under a base, and reports whether there may be more.
+func (m *movingSnapshot) read(base string) (more bool, _ error) {
+	limit, count := m.size, 0
+	for it, err := range m.tx.Scan([]byte(base), kv.After([]byte(max(m.cursor, base))),
+		kv.Limit(limit)) {
+		if err == nil {
+			err = m.fold.add(it, 1)
+		}
+		if err != nil {
+			return false, err
+		}
+		m.cursor, count = string(it.Key), count+1
+	}
+	m.passed(count)
+	return count == limit, nil
+}
+
+// keepUp moves to a new snapshot if the table has had enough writes.
+func (m *movingSnapshot) keepUp(ctx context.Context) error {
+	if err := m.noteChanges(ctx); err != nil || m.writes < m.every {
+		return err
+	}
+	old, endOld, changed := m.tx, m.end, m.changed
+	tx, end, err := m.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer endOld()
+	// Each of the changes that come now may lie before the new snapshot or behind it.
+	m.tx, m.end, m.changed, m.writes = tx, end, map[string]bool{}, 0
+	if err := m.noteChanges(ctx); err != nil {
+		return err
+	}
+	maps.Copy(changed, m.changed)
+	var keys [][]byte
+	for key := range changed {
+		if key <= m.cursor {
+			keys = append(keys, []byte(key))
+		}
+	}
+	if err := m.foldKeys(old, keys, -1); err != nil {
+		return err
+	}
+	endOld()
+	return m.foldKeys(tx, keys, 1)
+}
+
+func (m *movingSnapshot) noteChanges(ctx context.Context) (err error) {
+	m.position, err = hook.NodeOf(m.n).Watches.Changes(ctx, m.table, m.position, func(k []byte) {
+		key := string(k)
+		if m.writes++; slices.ContainsFunc(m.bases, func(base string) bool {
+			return key > base && strings.HasPrefix(key, base)
+		}) {
+			m.changed[key] = true
+		}
+	})
+	return err
+}
+
+func (m *movingSnapshot) foldKeys(tx *kv.ReadTx, keys [][]byte, sign int64) error {
+	for some := range slices.Chunk(keys, readAtOnce) {
+		items, err := tx.GetMany(some)
+		for i := 0; err == nil && i < len(items); i++ {
+			if items[i].Exists() {
+				err = m.fold.add(items[i], sign)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

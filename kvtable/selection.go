@@ -1,0 +1,211 @@
+package kvtable
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// Selection is a table or an index that In or Where has narrowed. It holds no data, and is safe for
+// concurrent use if its filters are.
+type Selection[T any] struct {
+	table    *Table[T]
+	from     source
+	merges   bool // it comes from In
+	prefixes []Key
+	filters  []func(T) bool
+}
+
+func (t *Table[T]) whole() Selection[T] { return Selection[T]{table: t, from: t} }
+func (x *Index[T]) whole() Selection[T] { return Selection[T]{table: x.table, from: x} }
+
+// In selects the records whose IDs begin with one of the prefixes, as Index.In does for keys.
+func (t *Table[T]) In(prefixes ...Key) Selection[T] { return t.whole().in(prefixes) }
+
+// In selects the records whose keys begin with one of the prefixes, and sorts them by the rest of
+// their keys. With keys of K(author, time), that is a feed of several authors. It asks for all
+// prefixes together. No prefix selects nothing.
+//
+// Since, Until and StartsWith of a query apply to that rest. A query fails with kv.ErrInvalid if it
+// has Prefix, From or To, or if a prefix is the zero Key. A cursor stays good if the prefixes
+// change. There may be up to MaxLimit of them. In a transaction, four count as one of the 64 scans.
+func (x *Index[T]) In(prefixes ...Key) Selection[T] { return x.whole().in(prefixes) }
+
+func (sel Selection[T]) in(prefixes []Key) Selection[T] {
+	sel.merges, sel.prefixes = true, slices.Clone(prefixes)
+	return sel
+}
+
+// Where selects the records for which keep returns true, as Selection.Where does.
+func (t *Table[T]) Where(keep func(T) bool) Selection[T] { return t.whole().Where(keep) }
+
+// Where selects the records for which keep returns true, as Selection.Where does.
+func (x *Index[T]) Where(keep func(T) bool) Selection[T] { return x.whole().Where(keep) }
+
+// Where selects the records for which keep returns true. A query reads and decodes each record in
+// its range to find out, so narrow that range first. Limit and Skip count the records that are kept.
+func (sel Selection[T]) Where(keep func(T) bool) Selection[T] {
+	sel.filters = append(slices.Clip(sel.filters), keep)
+	return sel
+}
+
+// List returns a page of the records. After Where, it looks at up to ten times Limit records, but
+// at least 1,000 and at most 20,000. So a page may be short or empty, and still have a Next.
+func (sel Selection[T]) List(r kv.Reader, q Query) (Page[T], error) {
+	s, err := sel.span(r, q)
+	if err != nil {
+		return Page[T]{}, err
+	} else if q.Limit > MaxLimit {
+		return Page[T]{}, fmt.Errorf("%w: Query.Limit is above %d", kv.ErrTooLarge, MaxLimit)
+	}
+	limit, last := cmp.Or(q.Limit, defaultLimit), ""
+	page := Page[T]{Items: make([]T, 0, min(limit, defaultLimit))}
+	skip, left := s.skip, s.skip+limit // of the hits that the page may pass
+	if sel.filters != nil {
+		s.skip, left = 0, min(max(10*limit, 1000), 2*MaxLimit)
+	}
+	for h, err := range sel.walk(r, s, left+1) {
+		if err != nil {
+			return Page[T]{}, err
+		} else if len(page.Items) == limit || left == 0 {
+			page.Next = s.cursor(last, skip)
+			break
+		}
+		v, kept, err := sel.take(h, &skip)
+		if err != nil {
+			return Page[T]{}, err
+		} else if last, left = h.place, left-1; kept {
+			page.Items = append(page.Items, v)
+		}
+	}
+	return page, nil
+}
+
+// All yields the records. An error is the last thing that it yields. Outside a transaction or
+// snapshot, it stops at the last key that there was at its start.
+func (sel Selection[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] {
+	// The caller may write records ahead of the loop. A transaction's scan does not show those.
+	_, inTx := r.(transaction)
+	return sel.all(r, q, !inTx)
+}
+
+func (sel Selection[T]) all(r kv.Reader, q Query, ends bool) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var v T
+		s, err := sel.span(r, q)
+		if s.ends = ends; err != nil {
+			yield(v, err)
+			return
+		}
+		skip, want, count := s.skip, s.wanted(q.Limit), 0
+		if sel.filters != nil {
+			s.skip, want = 0, 0
+		}
+		for h, err := range sel.walk(r, s, want) {
+			var kept bool
+			if v = *new(T); err == nil {
+				v, kept, err = sel.take(h, &skip)
+			}
+			if !kept && err == nil {
+				continue
+			} else if count++; !yield(v, err) || err != nil || count == q.Limit {
+				return
+			}
+		}
+	}
+}
+
+// Count returns how many records All would yield. Without Where, it reads only their keys.
+func (sel Selection[T]) Count(r kv.Reader, q Query) (count int, _ error) {
+	if sel.filters != nil {
+		for _, err := range sel.all(r, q, false) {
+			if count++; err != nil {
+				return 0, err
+			}
+		}
+		return count, nil
+	}
+	s, err := sel.span(r, q)
+	if err != nil {
+		return 0, err
+	}
+	skip, want := s.skip, s.wanted(q.Limit)
+	s.skip = math.MaxInt
+	for _, err := range sel.walk(r, s, want) {
+		if count++; err != nil {
+			return 0, err
+		} else if count == want {
+			break
+		}
+	}
+	return max(count-skip, 0), nil
+}
+
+// take returns the value of a hit, unless a filter refuses it or it is one of those to skip.
+func (sel Selection[T]) take(h hit, skip *int) (v T, kept bool, err error) {
+	if sel.filters != nil || *skip == 0 {
+		if v, err = sel.table.decode(h.record); err != nil {
+			return v, false, err
+		}
+	}
+	for _, keep := range sel.filters {
+		if !keep(v) {
+			return v, false, nil
+		}
+	}
+	if *skip > 0 {
+		*skip--
+		return v, false, nil
+	}
+	return v, true, nil
+}
+
+func (sel Selection[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
+	if sel.merges && len(sel.prefixes) == 0 {
+		return func(func(hit, error) bool) {}
+	}
+	return sel.from.walk(r, s, want)
+}
+
+// span returns what a query selects, after it has checked the types of its bounds.
+func (sel Selection[T]) span(r kv.Reader, q Query) (s span, err error) {
+	if sel.merges {
+		s, err = sel.mergedSpan(r, q)
+	} else {
+		s, err = sel.table.spanOf(sel.from, r, q)
+	}
+	if err == nil && q.After != "" && s.skip > 0 && sel.filters == nil {
+		err = errCursor // only a filter ends a page before it has skipped enough
+	}
+	return s, err
+}
+
+func (sel Selection[T]) mergedSpan(r kv.Reader, q Query) (span, error) {
+	if !K(q.Prefix, q.From, q.To).IsZero() {
+		return span{}, fmt.Errorf("%w: after In, a query takes no Prefix, From or To; use Since "+
+			"and Until", kv.ErrInvalid)
+	} else if len(sel.prefixes) > MaxLimit {
+		return span{}, fmt.Errorf("%w: In has more than %d prefixes", kv.ErrTooLarge, MaxLimit)
+	}
+	stored := make([]string, len(sel.prefixes))
+	for i, prefix := range sel.prefixes {
+		if prefix.isNone() {
+			return span{}, fmt.Errorf("%w: a prefix of In is the zero Key, or has a nil pointer",
+				kv.ErrInvalid)
+		} else if len(prefix.text) > MaxKeySize {
+			return span{}, fmt.Errorf("%w: a prefix of In has more than %d bytes",
+				kv.ErrTooLarge, MaxKeySize)
+		}
+		stored[i] = sel.table.keys.Stored(prefix.text)
+	}
+	s, err := q.span(tableformat.Layout{}) // the rest of a key has no hash tag
+	if s.among = newPrefixSet(stored); err != nil || s.among == nil {
+		return s, err
+	}
+	return s, sel.table.checkRests(sel.from, r, q, s.among)
+}
