@@ -44,8 +44,8 @@ func TestThePageFindsFinishedJobs(t *testing.T) {
 		page := shows(mails+"&find=acme", 50, "Search further")
 		shows(link(page, `rel="next" href="(.*?)"`), 10, "done")
 		shows(link(shows(mails+"&tab=done", 50, "More jobs"), `rel="next" href="(.*?)"`), 10, "")
-		if job := shows(link(page, `class="id" href="(.*?)"`), 0, "Last try began"); strings.Contains(
-			job, `method="post"`) {
+		job := shows(link(page, `class="id" href="(.*?)"`), 0, "Last try began")
+		if strings.Contains(job, `method="post"`) {
 			s.Error("got a button for a job that is done")
 		}
 
@@ -55,7 +55,8 @@ func TestThePageFindsFinishedJobs(t *testing.T) {
 		if h.ServeHTTP(w, r); w.Code != http.StatusSeeOther {
 			s.Fatalf("got %d", w.Code)
 		}
-		for _, text := range []string{"+471+", late.ID, strings.ToLower(rawqueue.ShortID(late.ID))} {
+		short := strings.ToLower(rawqueue.ShortID(late.ID))
+		for _, text := range []string{"+471+", late.ID, short} {
 			shows(mails+"&find="+text, 1, ">cancelled")
 		}
 		shows(mails+"&find="+url.QueryEscape(`"><b>`), 0, `value="&#34;&gt;&lt;b&gt;"`)

@@ -12,41 +12,41 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
-// maxBatch is how many of the largest jobs fit into the answer to one GetMany.
-const maxBatch = kv.MaxValueSize/MaxJobSize - 4
+// maxClaimSize is how many of the largest jobs fit into the answer to one GetMany.
+const maxClaimSize = kv.MaxValueSize/MaxJobSize - 4
 
-// maxHelping limits consumer.helping, and so how much longer it makes a round of the lanes.
-const maxHelping = 8
+// maxBatchSize limits consumer.batchSize, and so how much longer it makes a round of the lanes.
+const maxBatchSize = 8
 
-// order says what to claim.
-type order struct {
-	jobs   []*waiter
-	turns  []*waiter        // of lanes
-	visits []rawqueue.Visit // one for each of those
+// claimPlan says what to claim.
+type claimPlan struct {
+	jobs     []*waiter
+	entries  []*waiter          // of the run queue
+	dequeues []rawqueue.Dequeue // one for each of those
 }
 
-// size returns how many jobs the order may bring.
-func (o order) size() int {
+// size returns how many jobs the plan may bring.
+func (o claimPlan) size() int {
 	size := len(o.jobs)
-	for _, v := range o.visits {
+	for _, v := range o.dequeues {
 		size += v.Count
 	}
 	return size
 }
 
 type claimResult struct {
-	order
+	claimPlan
 	session *session
 	taken   []rawqueue.Job
-	left    []*waiter // the jobs and turns of the order that may still wait
-	long    int       // how many of the visited lanes have further jobs to start
+	left    []*waiter // the jobs and entries of the plan that may still wait
+	long    int       // how many of the dequeued lanes have further jobs to start
 }
 
 // dispatch begins a claim, if workers are free and jobs are due. It returns how soon to look again,
 // or never if an event will tell.
 func (c *consumer) dispatch() time.Duration {
-	free := min(c.workers-len(c.held), maxBatch)
-	if c.claiming || free == 0 || c.mirror.paused {
+	free := min(c.workers-len(c.held), maxClaimSize)
+	if c.claiming || free == 0 || c.cache.paused {
 		return never
 	}
 	o, next := c.choose(free)
@@ -54,40 +54,40 @@ func (c *consumer) dispatch() time.Duration {
 		return next
 	} else if !c.beginClaim(o) {
 		giveBack(o.jobs)
-		giveBack(o.turns)
+		giveBack(o.entries)
 	}
 	return never
 }
 
-// choose divides the free workers among the lanes whose turn it is. The jobs without a lane count
-// as one more, whose turn only this consumer knows.
-func (c *consumer) choose(free int) (o order, next time.Duration) {
-	m, rules := c.mirror, c.rules()
+// choose divides the free workers among the first lanes of the run queue. The jobs without a lane
+// count as one more, whose position only this consumer knows.
+func (c *consumer) choose(free int) (o claimPlan, next time.Duration) {
+	m, rules := c.cache, c.rules()
 	s, now := m.shareOf(c.session.id, c.workers), moment{rules.Now, c.age()}
-	if c.plainTurn.After(now.wall) { // the time has stepped back
-		c.plainTurn = now.wall
+	if c.plainClaimed.After(now.wall) { // the time has stepped back
+		c.plainClaimed = now.wall
 	}
-	lanes := max(1, free/c.helping)
-	o.turns, next = m.turns.choose(s, lanes, now)
-	if len(o.turns) < lanes || c.plainTurn.Before(o.turns[0].due) {
-		jobs, soon := m.choose(s, max(1, free/(len(o.turns)+1)), now)
+	lanes := max(1, free/c.batchSize)
+	o.entries, next = m.entries.choose(s, lanes, now)
+	if len(o.entries) < lanes || c.plainClaimed.Before(o.entries[0].due) {
+		jobs, soon := m.choose(s, max(1, free/(len(o.entries)+1)), now)
 		if o.jobs, next = jobs, min(next, soon); len(jobs) > 0 {
-			c.plainTurn, free = now.wall, free-len(jobs)
+			c.plainClaimed, free = now.wall, free-len(jobs)
 		}
 	}
-	if len(o.turns) > free {
-		giveBack(o.turns[free:])
-		o.turns = o.turns[:free]
+	if len(o.entries) > free {
+		giveBack(o.entries[free:])
+		o.entries = o.entries[:free]
 	}
-	for _, turn := range o.turns {
-		o.visits = append(o.visits, rawqueue.Visit{Rules: rules, Lane: rawqueue.LaneAt(turn.place),
-			Turn: turn.place, Count: free / len(o.turns)})
+	for _, entry := range o.entries {
+		o.dequeues = append(o.dequeues, rawqueue.Dequeue{Rules: rules,
+			Lane: rawqueue.LaneAt(entry.qkey), Entry: entry.qkey, Count: free / len(o.entries)})
 	}
 	return o, next
 }
 
 // beginClaim reports false if the session must get its short lease first.
-func (c *consumer) beginClaim(o order) bool {
+func (c *consumer) beginClaim(o claimPlan) bool {
 	s := c.session
 	if !s.hold(o.size()) {
 		return false
@@ -106,10 +106,10 @@ func giveBack(jobs []*waiter) {
 
 // claim moves waiting jobs to running keys of a session: in one transaction for each lane, and one
 // for the jobs without a lane. An orderly stop waits for it, or its jobs would count as lost.
-func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) claimResult {
+func (c *consumer) claim(s *session, claim rawqueue.Claim, o claimPlan) claimResult {
 	ctx, cancel := c.toFinish(s)
 	defer cancel()
-	last := len(o.visits)
+	last := len(o.dequeues)
 	taken, errs := make([]rawqueue.Taken, last+1), make([]error, last+1)
 	transact := func(i int, f func(*kv.Tx) (rawqueue.Taken, error)) {
 		errs[i] = c.node.Transact(ctx, func(tx *kv.Tx) (err error) {
@@ -117,34 +117,35 @@ func (c *consumer) claim(s *session, claim rawqueue.Claim, o order) claimResult 
 			return err
 		})
 		if errs[i] != nil {
-			// If it has committed all the same, the watch shows the jobs, and patrol returns them.
+			// If it has committed all the same, the watch shows the jobs, and a rescue returns
+			// them.
 			taken[i] = rawqueue.Taken{}
 		}
 	}
-	var visits sync.WaitGroup
-	for i, v := range o.visits {
-		visits.Go(func() {
+	var dequeues sync.WaitGroup
+	for i, v := range o.dequeues {
+		dequeues.Go(func() {
 			transact(i, func(tx *kv.Tx) (rawqueue.Taken, error) {
-				return c.store.Visit(tx, claim, v)
+				return c.store.Dequeue(tx, claim, v)
 			})
 		})
 	}
 	if len(o.jobs) > 0 {
-		places := make([]string, len(o.jobs))
+		qkeys := make([]string, len(o.jobs))
 		for i, w := range o.jobs {
-			places[i] = w.place
+			qkeys[i] = w.qkey
 		}
-		c.claims.Add(int64(len(places)))
+		c.claims.Add(int64(len(qkeys)))
 		transact(last, func(tx *kv.Tx) (rawqueue.Taken, error) {
-			return c.store.Take(tx, claim, places)
+			return c.store.Take(tx, claim, qkeys)
 		})
 	}
-	visits.Wait()
-	r := claimResult{order: o, session: s, left: slices.Clone(o.jobs[taken[last].Handled:])}
+	dequeues.Wait()
+	r := claimResult{claimPlan: o, session: s, left: slices.Clone(o.jobs[taken[last].Handled:])}
 	for i, t := range taken {
 		r.taken = append(r.taken, t.Jobs...)
-		if i < len(o.turns) && errs[i] != nil {
-			r.left = append(r.left, o.turns[i])
+		if i < len(o.entries) && errs[i] != nil {
+			r.left = append(r.left, o.entries[i])
 		} else if t.More {
 			r.long++
 		}
@@ -162,63 +163,15 @@ func (c *consumer) start(r claimResult) {
 	c.claiming = false
 	giveBack(r.left)
 	r.session.release(r.size() - len(r.taken))
-	if 2*r.long > len(r.visits) {
-		c.helping = min(2*c.helping, maxHelping)
+	if 2*r.long > len(r.dequeues) {
+		c.batchSize = min(2*c.batchSize, maxBatchSize)
 	} else {
-		c.helping = max(c.helping/2, 1)
+		c.batchSize = max(c.batchSize/2, 1)
 	}
 	for _, job := range r.taken {
 		ctx, cancel := context.WithCancelCause(r.session.jobs)
-		c.held[job.Place] = &held{r.session, cancel}
-		c.tellCancelled(job.Place)
+		c.held[job.QueueKey] = &held{r.session, cancel}
+		c.tellCancelled(job.QueueKey)
 		c.tasks.Go(func() { c.work(ctx, r.session, job) })
 	}
-}
-
-// patrol begins to take back the jobs that nobody works on. It returns how soon to look again.
-func (c *consumer) patrol(ctx context.Context) time.Duration {
-	now := c.age()
-	if len(c.mirror.running) == 0 || c.rescuing {
-		return never
-	} else if now < c.patrolAt {
-		return c.patrolAt - now
-	}
-	c.patrolAt = now + patrolEvery
-	self := c.session.id
-	underWay := rawqueue.Claim{Consumer: self, Number: c.sequence} // its jobs are not held yet
-	strays := c.mirror.strays(self, patrolEvery, func(token string) bool {
-		return c.held[token] != nil || c.claiming && rawqueue.ClaimOf(token) == underWay
-	})
-	if len(strays) > 0 {
-		c.rescuing = true
-		c.tasks.Go(func() {
-			defer signal(c.rescued)
-			for _, token := range strays {
-				if err := c.rescue(ctx, token, self); err != nil {
-					c.restAfter(ctx, "take a job back", err)
-					return
-				}
-			}
-		})
-	}
-	return patrolEvery
-}
-
-// rescue takes one job back, unless its session has a lease after all.
-func (c *consumer) rescue(ctx context.Context, token, self string) error {
-	err := c.node.Transact(ctx, func(tx *kv.Tx) error {
-		holder := rawqueue.ClaimOf(token).Consumer
-		if holder == self {
-			return c.settle(tx, token, rawqueue.Outcome{Verdict: rawqueue.Released})
-		}
-		_, err := tx.Get(c.store.Key(rawqueue.Consumers + holder))
-		if errors.Is(err, kv.ErrNotFound) {
-			return c.settle(tx, token, rawqueue.Outcome{Verdict: rawqueue.Lost})
-		}
-		return err
-	})
-	if errors.Is(err, ErrLeaseLost) {
-		return nil
-	}
-	return err
 }

@@ -150,7 +150,7 @@ func TestAPromptJobIsDueWhateverItsTime(t *testing.T) {
 		put(t, n, q, 0)
 		for it, err := range n.Scan(t.Context(), q.Prefix()) {
 			must(t, err)
-			h.add(q.store.Place(it.Key))
+			h.add(q.store.QueueKey(it.Key))
 		}
 		chosen, _ := h.choose(share{of: 1}, 2, moment{wall: time.Now().Add(-month)})
 		if len(chosen) != 1 || chosen[0] != h.jobs[1] {

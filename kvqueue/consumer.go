@@ -20,8 +20,8 @@ const (
 	retryPause = 200 * time.Millisecond
 	// finishGrace is how long a consumer that stops tries to store the outcome of a job.
 	finishGrace = 5 * time.Second
-	// patrolEvery is how often a consumer looks for strays in its mirror, while any job runs.
-	patrolEvery = 500 * time.Millisecond
+	// rescueEvery is how often a consumer looks for orphans in its watch cache, while any job runs.
+	rescueEvery = 500 * time.Millisecond
 	never       = time.Duration(math.MaxInt64)
 )
 
@@ -41,24 +41,25 @@ type consumer struct {
 	nudge    chan struct{}    // the lease has changed
 	rescued  chan struct{}    // the one rescue that is under way is over
 	healed   chan healed      // of the one pass of healing that is under way
-	answered chan answered    // of up to maxAnswers bells
+	enqueued chan enqueued    // of up to maxEnqueues ready flags
 
-	tries     context.Context // outlasts that of Work by Options.Grace
-	mirror    *mirror
-	session   *session
-	endLease  func()           // stops the renewals of the session
-	held      map[string]*held // by token
-	sequence  uint64           // of claims
-	claiming  bool
-	answering int       // bells
-	urgent    *bell     // the one of those that may use the reserve of a full store
-	plainTurn time.Time // when jobs without a lane were last claimed
-	// helping is how many free workers a visit should get. A visit costs far more than a job, so
-	// this grows while the lanes are long. Slow jobs free their workers one by one anyway.
-	helping  int
-	rescuing bool
-	patrolAt time.Duration // an age
-	healer   healer
+	tries        context.Context // outlasts that of Work by Options.Grace
+	cache        *watchCache
+	session      *session
+	endLease     func()           // stops the renewals of the session
+	held         map[string]*held // by token
+	sequence     uint64           // of claims
+	claiming     bool
+	enqueuing    int        // ready flags
+	urgent       *readyFlag // the one of those that may use the reserve of a full store
+	plainClaimed time.Time  // when jobs without a lane were last claimed
+	// batchSize is how many free workers a dequeue from a lane should get. That costs far more than
+	// a job, so this grows while the lanes are long. Slow jobs free their workers one by one
+	// anyway.
+	batchSize int
+	rescuing  bool
+	rescueAt  time.Duration // an age
+	healer    healer
 }
 
 // held is a job that has a worker.
@@ -73,8 +74,8 @@ func newConsumer(
 	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*held{},
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
 		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
-		healed: make(chan healed, 1), answered: make(chan answered, maxAnswers),
-		age: clock.Start().Elapsed, helping: 1}
+		healed: make(chan healed, 1), enqueued: make(chan enqueued, maxEnqueues),
+		age: clock.Start().Elapsed, batchSize: 1}
 }
 
 func (c *consumer) run(ctx context.Context) error {
@@ -83,11 +84,11 @@ func (c *consumer) run(ctx context.Context) error {
 	defer c.beginGrace(ctx)()
 	defer c.shutDown()
 	for {
-		m, err := c.openMirror(ctx)
+		m, err := c.openCache(ctx)
 		if err == nil {
-			c.mirror = m
+			c.cache = m
 			err = c.serve(ctx)
-			c.mirror.stop()
+			c.cache.stop()
 		}
 		// ErrInvalid says that the cluster's feature level has no transactions.
 		if errors.Is(err, kv.ErrInvalid) || !c.restAfter(ctx, "read the queue", err) {
@@ -118,23 +119,23 @@ func (c *consumer) beginGrace(ctx context.Context) (end func()) {
 	return func() { cancel(nil) }
 }
 
-// serve is the consumer's loop. It returns when its mirror cannot go on.
+// serve is the consumer's loop. It returns when its watch cache cannot go on.
 func (c *consumer) serve(ctx context.Context) error {
-	m, timer := c.mirror, time.NewTimer(never)
+	m, timer := c.cache, time.NewTimer(never)
 	defer timer.Stop()
 	for token := range m.cancelled {
 		c.tellCancelled(token)
 	}
 	for ctx.Err() == nil {
-		if err := c.fill(ctx, &m.head, rawqueue.Lines[:]...); err != nil {
+		if err := c.fill(ctx, &m.head, rawqueue.TimeOrdered[:]...); err != nil {
 			return err
-		} else if err := c.fill(ctx, &m.turns, rawqueue.Turns); err != nil {
+		} else if err := c.fill(ctx, &m.entries, rawqueue.RunQueue); err != nil {
 			return err
 		}
 		if c.session == nil || c.session.isLost() {
 			c.beginSession(ctx)
 		}
-		timer.Reset(min(c.dispatch(), c.answerBells(ctx), c.patrol(ctx), c.heal(ctx)))
+		timer.Reset(min(c.dispatch(), c.enqueueLanes(ctx), c.startRescue(ctx), c.heal(ctx)))
 		select {
 		case e, open := <-m.events:
 			if !open {
@@ -151,8 +152,8 @@ func (c *consumer) serve(ctx context.Context) error {
 			}
 		case result := <-c.claimed:
 			c.start(result)
-		case a := <-c.answered:
-			c.endAnswer(a)
+		case a := <-c.enqueued:
+			c.endEnqueue(a)
 		case <-c.rescued:
 			c.rescuing = false
 		case pass := <-c.healed:
@@ -166,18 +167,18 @@ func (c *consumer) serve(ctx context.Context) error {
 }
 
 func (c *consumer) apply(e kv.Event) {
-	place := c.store.Place(e.Key)
-	c.healer.stirred = c.healer.stirred || e.Deleted
-	if c.mirror.apply(place, e.Deleted); e.Deleted && place == rawqueue.Consumers+c.session.id {
+	qkey := c.store.QueueKey(e.Key)
+	c.healer.sawDeletion = c.healer.sawDeletion || e.Deleted
+	if c.cache.apply(qkey, e.Deleted); e.Deleted && qkey == rawqueue.Consumers+c.session.id {
 		c.session.lose(ErrLeaseLost) // the primary's clock has run ahead of this one
-	} else if token, is := strings.CutPrefix(place, rawqueue.Cancelled); is {
+	} else if token, is := strings.CutPrefix(qkey, rawqueue.Cancelled); is {
 		c.tellCancelled(token)
 	}
 }
 
 // tellCancelled ends the context of a try, if this consumer holds its job and that is cancelled.
 func (c *consumer) tellCancelled(token string) {
-	if h := c.held[token]; h != nil && c.mirror.cancelled[token] {
+	if h := c.held[token]; h != nil && c.cache.cancelled[token] {
 		h.cancel(ErrCancelled)
 	}
 }
@@ -210,7 +211,7 @@ func (c *consumer) beginSession(ctx context.Context) {
 
 // shutDown waits for the jobs, and gives the lease up.
 func (c *consumer) shutDown() {
-	poll := time.NewTicker(patrolEvery)
+	poll := time.NewTicker(rescueEvery)
 	defer poll.Stop()
 	for c.claiming || len(c.held) > 0 {
 		select {
@@ -234,10 +235,10 @@ func (c *consumer) pollCancelled() {
 	}
 	ctx, cancel := context.WithTimeout(c.tries, finishGrace)
 	defer cancel()
-	notices, _ := c.places(ctx, rawqueue.Cancelled)
-	for _, place := range notices {
-		c.mirror.apply(place, false)
-		c.tellCancelled(place[len(rawqueue.Cancelled):])
+	notices, _ := c.queueKeys(ctx, rawqueue.Cancelled)
+	for _, qkey := range notices {
+		c.cache.apply(qkey, false)
+		c.tellCancelled(qkey[len(rawqueue.Cancelled):])
 	}
 }
 

@@ -76,7 +76,7 @@ func TestAChangeToCronBesideAnOldConsumerSkipsNoPeriod(t *testing.T) {
 			return err
 		})
 		must(t, q.Repeat(ctx, n, "p", Schedule{Cron: "1 0 * * *"}, 0))
-		must(t, n.Delete(ctx, q.store.Key(old.Place(run.ID))))
+		must(t, n.Delete(ctx, q.store.Key(old.QueueKey(run.ID))))
 		time.Sleep(70 * time.Second)
 		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
 			d.note(j.Period.Format(time.TimeOnly))
@@ -118,7 +118,8 @@ func TestAHostThatLacksTheZoneCanSteerARun(t *testing.T) {
 		rezone := func(from, to string) {
 			stored, err := n.Get(ctx, q.store.Key("c/p"))
 			must(t, err)
-			must(t, n.Set(ctx, q.store.Key("c/p"), bytes.Replace(stored, []byte(from), []byte(to), 1)))
+			stored = bytes.Replace(stored, []byte(from), []byte(to), 1)
+			must(t, n.Set(ctx, q.store.Key("c/p"), stored))
 		}
 		must(t, q.Repeat(ctx, n, "p", Schedule{Cron: "* * * * *", Zone: "Asia/Tokyo"}, 0))
 		rezone("Tokyo", "Unknown")

@@ -28,9 +28,10 @@
 // Done checks. A consumer has one lease for all its jobs: a key that expires unless it is renewed.
 // When it has expired, any other consumer moves the jobs back.
 //
-// The jobs of a lane wait apart. Consumers know only the lanes' turns, which sort by time as jobs
-// do. A visit claims some jobs of a lane, and moves its turn to the end. Whatever may give a lane a
-// job to start rings its bell, and a consumer then gives it a turn.
+// The jobs of a lane wait apart. Consumers know only the run queue, which has an entry for each
+// lane with a job to start. They dequeue a batch of the first lane's jobs, and move its entry to
+// the end.
 //
-// docs/jobs.md is the guide, and docs/reference/formats.md has the stored format.
+// docs/jobs.md is the guide, docs/internals/jobs.md says why the promises hold, and
+// docs/reference/formats.md has the stored format.
 package kvqueue

@@ -16,21 +16,22 @@ const (
 	stealAfter = 25 * time.Millisecond
 )
 
-// head is a consumer's copy of the first waiting jobs, or of the first turns of lanes. It decides
-// which of them to claim. It does no I/O, and gets the time as a value.
+// head is a consumer's copy of the first waiting jobs, or of the first entries of the run queue. It
+// decides which of them to claim. It does no I/O, and gets the time as a value.
 //
 // Scans only ever go on from the horizon. So they never pass over the keys of finished jobs, which
 // the engine may keep as tombstones for a while.
 type head struct {
-	jobs    []*waiter // sorted by inLine; all that there are up to the horizon
-	horizon string    // the last job that was loaded or kept, as rawqueue.InLine gives it
+	jobs    []*waiter // sorted by compareDue; all that there are up to the horizon
+	horizon string    // the last job that was loaded or kept, as rawqueue.SortKey gives it
 	whole   bool      // there is no job beyond the horizon
 	gone    int       // how many jobs have left
+	prompts int       // how many of the jobs are prompt
 }
 
-// waiter is a job that waits, or a turn.
+// waiter is a job that waits, or an entry of the run queue.
 type waiter struct {
-	place  string
+	qkey   string
 	due    time.Time
 	prompt bool // it is due in any case
 	hash   uint32
@@ -42,60 +43,64 @@ type waiter struct {
 	seenGone int
 }
 
-func inLine(a, b string) int { return strings.Compare(rawqueue.InLine(a), rawqueue.InLine(b)) }
+func compareDue(a, b string) int {
+	return strings.Compare(rawqueue.SortKey(a), rawqueue.SortKey(b))
+}
 
-func (h *head) find(place string) (int, bool) {
-	return slices.BinarySearchFunc(h.jobs, place, func(w *waiter, place string) int {
-		return inLine(w.place, place)
+func (h *head) find(qkey string) (int, bool) {
+	return slices.BinarySearchFunc(h.jobs, qkey, func(w *waiter, qkey string) int {
+		return compareDue(w.qkey, qkey)
 	})
 }
 
-func (h *head) add(place string) {
-	i, found := h.find(place)
-	if found || !h.whole && rawqueue.InLine(place) > h.horizon {
+func (h *head) add(qkey string) {
+	i, found := h.find(qkey)
+	if found || !h.whole && rawqueue.SortKey(qkey) > h.horizon {
 		return
 	}
-	w := &waiter{place: place, hash: crc32.ChecksumIEEE([]byte(place))}
-	w.due, w.prompt = rawqueue.Timing(place)
+	w := &waiter{qkey: qkey, hash: crc32.ChecksumIEEE([]byte(qkey))}
+	if w.due, w.prompt = rawqueue.Timing(qkey); w.prompt {
+		h.prompts++
+	}
 	if h.jobs = slices.Insert(h.jobs, i, w); len(h.jobs) > 2*headSize {
+		h.uncount(h.jobs[headSize:]...)
 		h.jobs = slices.Delete(h.jobs, headSize, len(h.jobs))
-		h.horizon, h.whole = rawqueue.InLine(h.jobs[headSize-1].place), false
+		h.horizon, h.whole = rawqueue.SortKey(h.jobs[headSize-1].qkey), false
 	}
 }
 
-func (h *head) remove(place string) {
-	if i, found := h.find(place); found {
+func (h *head) remove(qkey string) {
+	if i, found := h.find(qkey); found {
+		h.uncount(h.jobs[i])
 		copy(h.jobs[1:i+1], h.jobs[:i]) // most jobs leave near the front
 		h.jobs[0], h.jobs, h.gone = nil, h.jobs[1:], h.gone+1
 	}
 }
 
-// hasPrompt reports whether at least count waiters are due in any case.
-func (h *head) hasPrompt(count int) bool {
-	for i := 0; i < len(h.jobs) && count > 0; i++ {
-		if h.jobs[i].prompt {
-			count--
+func (h *head) uncount(leaving ...*waiter) {
+	for _, w := range leaving {
+		if w.prompt {
+			h.prompts--
 		}
 	}
-	return count == 0
 }
 
 // needsMore reports whether a scan should load the jobs behind the horizon.
 func (h *head) needsMore() bool { return !h.whole && len(h.jobs) < headSize/2 }
 
 // load adds the results of such scans, each of which was limited to headSize.
-func (h *head) load(places []string) {
-	slices.SortFunc(places, inLine)
-	places = places[:min(len(places), headSize)]
-	if h.whole = len(places) < headSize; len(places) > 0 {
-		h.horizon = rawqueue.InLine(places[len(places)-1])
+func (h *head) load(qkeys []string) {
+	slices.SortFunc(qkeys, compareDue)
+	qkeys = qkeys[:min(len(qkeys), headSize)]
+	if h.whole = len(qkeys) < headSize; len(qkeys) > 0 {
+		h.horizon = rawqueue.SortKey(qkeys[len(qkeys)-1])
 	}
-	for _, place := range places {
-		h.add(place)
+	for _, qkey := range qkeys {
+		h.add(qkey)
 	}
 }
 
-// share is the place of a consumer among all.
+// share is the position of a consumer among all.
 type share struct {
 	index, of int
 	workers   int // of this consumer
@@ -120,11 +125,14 @@ func (h *head) choose(s share, count int, now moment) (chosen []*waiter, next ti
 	next = never
 	size := min(max(16, 4*s.of*s.workers), headSize/2)
 	var others []*waiter
-	waits := false
+	waits, prompts := false, h.prompts
 	for _, w := range h.jobs {
-		if len(chosen) == count || size == 0 {
+		if len(chosen) == count || size == 0 || waits && prompts == 0 {
 			break
-		} else if w.taken {
+		} else if w.prompt {
+			prompts--
+		}
+		if w.taken {
 			continue
 		} else if !w.prompt && w.due.After(now.wall) {
 			if !waits { // the first is the soonest

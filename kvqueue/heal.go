@@ -17,13 +17,13 @@ const (
 // healer decides when a consumer looks for what a wrong clock or an operator has left stuck. It
 // does no I/O. Its durations are ages of the consumer.
 type healer struct {
-	last    moment
-	steady  moment        // since when the time has run without a jump
-	at      time.Duration // no routine pass begins sooner
-	fullAt  time.Duration // when the next full pass is due, or never
-	cursor  string        // see rawqueue.Healing
-	stirred bool          // a key was deleted since the last pass began
-	busy    bool
+	last        moment
+	steady      moment        // since when the time has run without a jump
+	at          time.Duration // no routine pass begins sooner
+	fullAt      time.Duration // when the next full pass is due, or never
+	cursor      string        // see rawqueue.Healing
+	sawDeletion bool          // a key was deleted since the last pass began
+	busy        bool
 }
 
 // healed is the end of a pass.
@@ -42,12 +42,12 @@ func (h *healer) begin(now moment, inUse bool) (pass rawqueue.Healing, due bool)
 		h.steady, h.fullAt = now, now.age+rawqueue.ClockSlack
 	}
 	pass = rawqueue.Healing{Steady: h.steady.wall, Full: now.age >= h.fullAt, Cursor: h.cursor}
-	if h.last = now; h.busy || !pass.Full && (now.age < h.at || !h.stirred && !inUse) {
+	if h.last = now; h.busy || !pass.Full && (now.age < h.at || !h.sawDeletion && !inUse) {
 		return pass, false
 	} else if pass.Full {
 		h.fullAt = never
 	}
-	h.busy, h.stirred, h.at = true, false, now.age+healEvery
+	h.busy, h.sawDeletion, h.at = true, false, now.age+healEvery
 	return pass, true
 }
 
@@ -65,7 +65,7 @@ func (h *healer) end(pass healed, now moment) {
 // heal begins a pass if it is time for one. It returns how soon to look again.
 func (c *consumer) heal(ctx context.Context) time.Duration {
 	now := moment{c.node.Now(), c.age()}
-	if pass, due := c.healer.begin(now, len(c.mirror.running) > 0); due {
+	if pass, due := c.healer.begin(now, len(c.cache.running) > 0); due {
 		c.tasks.Go(func() {
 			err := c.store.Heal(ctx, c.node, &pass)
 			if err != nil {

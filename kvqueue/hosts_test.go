@@ -154,7 +154,7 @@ func TestAJobThatItsConsumerDoesNotHold(t *testing.T) {
 		base := q.store.Key(rawqueue.Consumers)
 		for it, err := range n.Scan(t.Context(), base) {
 			must(t, err)
-			token := rawqueue.Claim{Consumer: string(it.Key[len(base):]), Number: 99}.Place("id")
+			token := rawqueue.Claim{Consumer: string(it.Key[len(base):]), Number: 99}.QueueKey("id")
 			must(t, n.Set(t.Context(), q.store.Key(token), []byte("1 {} 0")))
 		}
 		time.Sleep(3 * time.Second)

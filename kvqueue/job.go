@@ -28,7 +28,7 @@ type Job[T any] struct {
 	Period time.Time
 
 	queue   *queue
-	token   string // the place where it runs
+	token   string // the queue key where it runs
 	success rawqueue.Outcome
 	done    atomic.Bool
 }
@@ -66,7 +66,7 @@ type snooze time.Duration
 
 func (s snooze) Error() string { return "kvqueue: snooze for " + time.Duration(s).String() }
 
-// settle ends a try. It fails with ErrLeaseLost if the token's job has left its place.
+// settle ends a try. It fails with ErrLeaseLost if the token's job no longer runs there.
 func (q *queue) settle(tx *kv.Tx, token string, o rawqueue.Outcome) error {
 	o.Lease, o.Remember = q.options.Lease, q.options.Remember
 	found, err := q.store.Settle(tx, token, o)

@@ -16,7 +16,8 @@ func TestTheEarlierTimeWinsExceptAfterAFailure(t *testing.T) {
 	for name, lane := range map[string][]PutOption{"plain": nil, "lane": {Lane("a")}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, n *kv.Node) {
-				q := New[int]("q", Options{Backoff: func(int) time.Duration { return 9 * time.Second }})
+				q := New[int]("q", Options{
+					Backoff: func(int) time.Duration { return 9 * time.Second }})
 				d, answers := newDiary(), []error{errors.New("no"), Snooze(time.Hour), nil}
 				work(n, q, 1, func(_ context.Context, j *Job[int]) (err error) {
 					d.note(j.Value, j.Try)

@@ -174,7 +174,7 @@ func TestWhatALaneMayBe(t *testing.T) {
 	})
 }
 
-// Turns for all these lanes would take more than the reserve.
+// RunQueue for all these lanes would take more than the reserve.
 func TestAStoreThatIsFullOfLanesDrains(t *testing.T) {
 	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestAStoreThatIsFullOfLanesDrains(t *testing.T) {
 		var done atomic.Int64
 		work(n, q, 4, func(context.Context, *Job[int]) error {
 			if done.Add(1) <= 4 {
-				time.Sleep(5 * time.Second) // meanwhile the consumer answers bells
+				time.Sleep(5 * time.Second) // meanwhile the consumer enqueues lanes
 			}
 			return nil
 		})

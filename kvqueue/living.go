@@ -35,10 +35,11 @@ type Info[T any] struct {
 	Died  time.Time // of a dead job
 	Tries int       // that have failed
 	Error string    // of the last one, up to 2 KiB
-	// Created is when the job was put, if its producer had Options.KeepDone. Started is when the last
-	// try of a done job began, and Finished when the job was done or cancelled.
+	// Created is when the job was put, if its producer had Options.KeepDone. Started is when the
+	// last try of a done job began, and Finished when the job was done or cancelled.
 	Created, Started, Finished time.Time
-	// Schedule is the name that was given to Repeat, as text, if the job is a run of a periodic job.
+	// Schedule is the name that was given to Repeat, as text, if the job is a run of a periodic
+	// job.
 	Schedule string
 	// Lane is nil for a job without one. Texts come back as string, and integers as int64 or
 	// uint64.
@@ -53,7 +54,7 @@ func infoOf[T any](j rawqueue.Job) Info[T] {
 	info := Info[T]{ID: j.ID(), Data: j.Data, State: State(j.State()), Died: j.Died,
 		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule.Text(), Lane: j.Lane().Part(),
 		Due: j.Due(), Created: j.Created, Started: j.Started, Finished: j.Finished,
-		Trace: j.Trace, Cursor: j.Place}
+		Trace: j.Trace, Cursor: j.QueueKey}
 	if json.Unmarshal(j.Data, &info.Value) != nil {
 		info.Value = *new(T)
 	}

@@ -32,7 +32,7 @@ func steer(t *testing.T, n *kv.Node, method func(*kv.Tx, string) error, id strin
 	return n.Transact(t.Context(), func(tx *kv.Tx) error { return method(tx, id) })
 }
 
-// putOptions has one option for each kind of place in which a job can be.
+// putOptions has one option for each kind of queue key in which a job can be.
 var putOptions = map[string]func(key string) PutOption{
 	"plain":    func(key string) PutOption { return Unique(key) },
 	"coalesce": func(key string) PutOption { return Coalesce(key) },

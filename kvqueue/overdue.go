@@ -24,7 +24,7 @@ func (c *consumer) watchOverdue(s *session, job rawqueue.Job) (stop func()) {
 	timer := time.AfterFunc(c.overdueAfter(), func() {
 		defer close(over)
 		c.options.Logger.Warn("a job still runs after its Timeout", "job", job.ID())
-		c.markOverdue(ctx, c.store.OverdueKey(job.Place))
+		c.markOverdue(ctx, c.store.OverdueKey(job.QueueKey))
 	})
 	return func() {
 		if cancel(); !timer.Stop() {

@@ -40,7 +40,7 @@ type Options struct {
 	// its times, its tries and its last error. Default: it is gone at once.
 	KeepDone time.Duration
 	// PerLane is how many jobs of one lane may run at once in the whole cluster. It counts leases,
-	// so a handler that ignores its context may outlast its seat. Default: no limit.
+	// so a handler that ignores its context may run beside the next job. Default: no limit.
 	PerLane int
 	// Grace is how long running handlers may go on after Work's context has ended. Default: their
 	// contexts end at once.

@@ -46,6 +46,7 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 			return w
 		}
 		workers, ids := []int{start(), start()}, []string{add(t, n, q, 0).ID}
+		keys := map[string]string{} // by ID
 		steerOne := func(f func(tx *kv.Tx, id string) error) {
 			id := ids[max(0, len(ids)-1-r.IntN(10))]
 			if err := steer(t, n, f, id); err != nil && !errors.Is(err, kv.ErrNotFound) {
@@ -71,18 +72,18 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 				opts := [][]PutOption{nil, {Lane(key)}, {Lane(key)}, {Coalesce(key)},
 					{Coalesce(key), Lane(r.IntN(2))}, {Lane(key), Delay(time.Second)}}[r.IntN(6)]
 				if a := add(t, n, q, step, opts...); !a.Duplicate {
-					ids = append(ids, a.ID)
+					ids, keys[a.ID] = append(ids, a.ID), key
 				}
 			}
 			time.Sleep(time.Duration(r.IntN(60)) * time.Millisecond)
-			seats := map[rawqueue.Lane]int{}
+			inLane := map[rawqueue.Lane]int{}
 			must(t, n.ReadTransact(t.Context(), func(tx *kv.ReadTx) error {
-				clear(seats)
+				clear(inLane)
 				running := rawqueue.Filter{State: rawqueue.IsRunning}
 				for j, err := range q.store.List(tx, running, "") {
-					if seats[j.Lane()]++; err != nil {
+					if inLane[j.Lane()]++; err != nil {
 						return err
-					} else if j.Lane() != "" && seats[j.Lane()] > perLane {
+					} else if j.Lane() != "" && inLane[j.Lane()] > perLane {
 						return fmt.Errorf("got too many jobs in the lane %s", j.Lane())
 					}
 				}
@@ -93,7 +94,16 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 		// That is less than the minute after which a job with Coalesce would look by itself.
 		within(t, testsize.Pick(50*time.Second, 50*time.Second, time.Hour), "no job", func() bool {
 			for _, j := range deadJobs(t, n, q) {
-				must(t, steer(t, n, q.Retry, j.ID))
+				transact(t, n, func(tx *kv.Tx) error {
+					err := q.Retry(tx, j.ID)
+					if _, gone := q.Get(tx, j.ID); errors.Is(gone, kv.ErrNotFound) {
+						if list, _ := tx.Get(q.store.Key("k/" + keys[j.ID])); len(list) == 0 {
+							return fmt.Errorf("job %s is lost in Retry, and has no twin", j.ID)
+						}
+						tx.Add(counter(j.ID), 100) // merged into its twin
+					}
+					return err
+				})
 			}
 			empty := true
 			must(t, n.ReadTransact(t.Context(), func(tx *kv.ReadTx) error {

@@ -3,7 +3,6 @@ package kvqueue
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -30,7 +29,9 @@ func TestAScheduleComesAndGoesWithItsTenant(t *testing.T) {
 		_ = n.Transact(ctx, func(tx *kv.Tx) error {
 			return errors.Join(q.RepeatTx(tx, "bill", each, "never", Lane("x")), errors.New("no"))
 		})
-		transact(t, n, func(tx *kv.Tx) error { return q.RepeatTx(tx, "bill", each, "acme", Lane("acme")) })
+		transact(t, n, func(tx *kv.Tx) error {
+			return q.RepeatTx(tx, "bill", each, "acme", Lane("acme"))
+		})
 		for it, err := range n.Scan(ctx, q.Prefix()) {
 			if must(t, err); cluster.KeySlot(it.Key) != cluster.KeySlot([]byte("{acme#}")) {
 				t.Errorf("got the key %q outside the tenant's slot", it.Key)
@@ -46,7 +47,9 @@ func TestAScheduleComesAndGoesWithItsTenant(t *testing.T) {
 		})
 		time.Sleep(25 * time.Second)
 		stop := func(opts ...PutOption) error {
-			return n.Transact(ctx, func(tx *kv.Tx) error { return q.StopRepeatingTx(tx, "bill", opts...) })
+			return n.Transact(ctx, func(tx *kv.Tx) error {
+				return q.StopRepeatingTx(tx, "bill", opts...)
+			})
 		}
 		if err := stop(); !errors.Is(err, kv.ErrNotFound) {
 			t.Errorf("got %v without the lane, want ErrNotFound", err)
@@ -97,7 +100,8 @@ func TestWhatTheNameOfAScheduleMayBe(t *testing.T) {
 			t.Errorf("got %d runs, want two of each schedule", runs.Load())
 		}
 		transact(t, n, func(tx *kv.Tx) error {
-			for i, err := range []error{q.RepeatTx(tx, nil, each, 0), q.RepeatTx(tx, struct{}{}, each, 0),
+			for i, err := range []error{q.RepeatTx(tx, nil, each, 0),
+				q.RepeatTx(tx, struct{}{}, each, 0),
 				q.RepeatTx(tx, strings.Repeat("x", MaxUniqueSize), each, 0),
 				q.RepeatTx(tx, "p", each, 0, Delay(1)), q.RepeatTx(tx, "p", each, 0, Unique("k")),
 				q.RepeatTx(tx, "p", each, 0, Lane(nil))} {
@@ -120,7 +124,7 @@ func TestSchedulesCostNothingBetweenTheirRuns(t *testing.T) {
 				transact(t, n, func(tx *kv.Tx) (err error) {
 					for i := first; i < first+100; i++ {
 						err = errors.Join(err, q.RepeatTx(tx, "bill",
-							Schedule{Cron: "@monthly", Zone: "Europe/Berlin"}, i, Lane(fmt.Sprint(i))))
+							Schedule{Cron: "@monthly", Zone: "Europe/Berlin"}, i, Lane(i)))
 					}
 					return err
 				})

@@ -55,7 +55,7 @@ func (q *Queue[T]) try(
 	ctx context.Context, e rawqueue.Job, f func(context.Context, *Job[T]) error, end *ending,
 ) {
 	j := &Job[T]{ID: e.ID(), Try: e.Failed + 1, Last: e.Failed+1 >= q.options.Tries,
-		Period: e.Period, queue: q.queue, token: e.Place, success: end.success}
+		Period: e.Period, queue: q.queue, token: e.QueueKey, success: end.success}
 	end.err = errors.New("the job has ended its goroutine")
 	ctx, endTrace := q.beginTrace(ctx, e)
 	defer func() {
@@ -87,7 +87,7 @@ func (c *consumer) work(ctx context.Context, s *session, job rawqueue.Job) {
 	}
 	defer func() {
 		c.finish(s, job, end)
-		c.ended <- job.Place
+		c.ended <- job.QueueKey
 	}()
 	if c.options.Timeout > 0 {
 		defer c.watchOverdue(s, job)()
@@ -132,7 +132,9 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 		if o.Verdict == rawqueue.Finished && o.Keep == 0 && job.EndsSimply() {
 			err = c.store.EndSimply(ctx, c.node, job)
 		} else {
-			err = c.node.Transact(ctx, func(tx *kv.Tx) error { return c.settle(tx, job.Place, o) })
+			err = c.node.Transact(ctx, func(tx *kv.Tx) error {
+				return c.settle(tx, job.QueueKey, o)
+			})
 		}
 		if errors.Is(err, kv.ErrFull) && o.Grows() {
 			o.Verdict, o.Pause = rawqueue.Deferred, max(o.Pause, fullPause)
@@ -153,7 +155,7 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 // judge returns what follows from the error of a try.
 func (c *consumer) judge(s *session, job rawqueue.Job, err error) rawqueue.Outcome {
 	f := examine(err)
-	o := rawqueue.Outcome{Verdict: rawqueue.Hopeless,
+	o := rawqueue.Outcome{Verdict: rawqueue.Fatal,
 		Error: cmp.Or(f.text, "an error without text")}
 	switch {
 	case s.isLost():

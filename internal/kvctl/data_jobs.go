@@ -81,7 +81,9 @@ const aboutShortIDs = "An ID may be the short one that the page of jobs shows.\n
 
 // fullIDs replaces the short IDs among some, for which it reads the keys of all jobs of a filter.
 // One that no job has stays as it is.
-func (d queueClient) fullIDs(ctx context.Context, ids []string, f rawqueue.Filter) ([]string, error) {
+func (d queueClient) fullIDs(
+	ctx context.Context, ids []string, f rawqueue.Filter,
+) ([]string, error) {
 	full := map[string]string{}
 	for _, id := range ids {
 		if rawqueue.IsShortID(id) {
@@ -95,8 +97,8 @@ func (d queueClient) fullIDs(ctx context.Context, ids []string, f rawqueue.Filte
 	query.KeysOnly = true
 	err := d.pages(ctx, "read", query, func(p admin.Page) error {
 		for _, e := range p.List {
-			_, place := rawqueue.Locate(e.Key)
-			id := rawqueue.IDOf(place)
+			_, qkey := rawqueue.Locate(e.Key)
+			id := rawqueue.IDOf(qkey)
 			if other, wanted := full[rawqueue.ShortID(id)]; other != "" && other != id {
 				return fmt.Errorf("%q and %q have the same short ID; give the whole one", other, id)
 			} else if wanted {
@@ -148,8 +150,8 @@ func (jf jobFilter) query(q rawqueue.Queue) (query admin.Query) {
 
 // selects decodes an entry of that query, and reports whether the filter selects the job.
 func (jf jobFilter) selects(e admin.Entry) (rawqueue.Queue, rawqueue.Job, bool) {
-	q, place := rawqueue.Locate(e.Key)
-	j := rawqueue.JobAt(place, e.Value)
+	q, qkey := rawqueue.Locate(e.Key)
+	j := rawqueue.JobAt(qkey, e.Value)
 	return q, j, j.State() != 0 && jf.Accepts(j) &&
 		!(jf.Failing && jf.State == 0 && j.State() == rawqueue.IsDead) &&
 		(jf.lane == "" || jf.lane == j.Lane().Text()) && j.Contains(jf.contains)

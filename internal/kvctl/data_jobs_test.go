@@ -91,8 +91,8 @@ func TestFinishedJobsAndShortIDs(t *testing.T) {
 			var errs [2]error
 			ann, errs[0] = q.Add(tx, "ann", kvqueue.Lane("acme"), kvqueue.UniqueInLane("hello"))
 			bob, errs[1] = q.Add(tx, "bob", kvqueue.Delay(time.Hour))
-			return errors.Join(errs[0], errs[1], q.RepeatTx(tx, 7, kvqueue.Schedule{Cron: "@yearly"},
-				"periodic", kvqueue.Lane("acme")))
+			return errors.Join(errs[0], errs[1], q.RepeatTx(tx, 7,
+				kvqueue.Schedule{Cron: "@yearly"}, "periodic", kvqueue.Lane("acme")))
 		}))
 		n.Go(func(ctx context.Context) {
 			_ = q.Work(ctx, n, 1, func(context.Context, *kvqueue.Job[string]) error { return nil })

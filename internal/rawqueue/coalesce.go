@@ -10,7 +10,7 @@ import (
 )
 
 // The key of Coalesce lists the jobs that have it: usually one, or one that runs and one more. A
-// claim lets a job wait Behind while another of them runs, and the end of that try wakes it.
+// claim lets a job wait Blocked while another of them runs, and the end of that try wakes it.
 
 // coalesced returns the jobs with a key that wait or run, except one.
 func (q Queue) coalesced(tx *kv.Tx, key []byte, except string) (jobs []Job, _ error) {
@@ -76,7 +76,7 @@ func (q Queue) joinCoalesced(
 
 // hasten makes a waiting job due by a time. One that waits for a running twin stays where it is.
 func (q Queue) hasten(tx *kv.Tx, j Job, due time.Time, s space) {
-	if !j.Behind && !isDue(j.Place, due) {
+	if !j.Blocked && !isDue(j.QueueKey, due) {
 		q.move(tx, j, due, s)
 	}
 }
@@ -103,8 +103,8 @@ func (q Queue) wakeCoalesced(tx *kv.Tx, j Job, ended bool) error {
 		return err
 	}
 	for _, other := range others {
-		if other.State() == IsWaiting && other.Behind {
-			other.Behind = false
+		if other.State() == IsWaiting && other.Blocked {
+			other.Blocked = false
 			q.move(tx, other, tx.Now(), reserve)
 		}
 	}

@@ -63,8 +63,10 @@ func TestWrongSchedulesAreRefused(t *testing.T) {
 
 func TestARefusalNamesItsCause(t *testing.T) {
 	for cron, want := range map[string]string{"@reboot": "words with @", "@every 1h": "use Every",
-		"0 22-2 * * *": "backwards", "0 0 * * fri-mon": "backwards", "0 0 *,x * *": "does not fit"} {
-		if err := (Schedule{Cron: cron}).Check(); err == nil || !strings.Contains(err.Error(), want) {
+		"0 22-2 * * *": "backwards", "0 0 * * fri-mon": "backwards",
+		"0 0 *,x * *": "does not fit"} {
+		err := Schedule{Cron: cron}.Check()
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", cron, err, want)
 		}
 	}

@@ -27,8 +27,8 @@ type History struct {
 	// Since is when the job came back to wait, in Unix milliseconds. A time in the future shows
 	// that a clock was ahead, and by how much.
 	Since int64 `json:"since,omitempty"`
-	// Behind says that the job may have to wait for a twin: see twin.go.
-	Behind bool `json:"behind,omitempty"`
+	// Blocked says that the job may have to wait for a twin: see twin.go.
+	Blocked bool `json:"behind,omitempty"`
 	// Snoozed says that the last try has asked for the pause, and has not failed.
 	Snoozed bool `json:"snoozed,omitempty"`
 	// Trace stands for the trace of the call that has put the job.
@@ -78,22 +78,22 @@ func Decode(b []byte) (e Entry, known bool) {
 
 // Job is a job as it was read.
 type Job struct {
-	Place string
+	QueueKey string
 	Entry
 	Unknown bool // its format; Data then has all that is stored
 }
 
-// JobAt decodes the value at a place.
-func JobAt(place string, value []byte) Job {
+// JobAt decodes the value at a queue key.
+func JobAt(qkey string, value []byte) Job {
 	e, known := Decode(value)
-	return Job{place, e, !known}
+	return Job{qkey, e, !known}
 }
 
 // ID returns the job's ID.
-func (j Job) ID() string { return IDOf(j.Place) }
+func (j Job) ID() string { return IDOf(j.QueueKey) }
 
 // State returns the job's state. That of the zero Job is 0.
-func (j Job) State() State { return StateOf(j.Place) }
+func (j Job) State() State { return StateOf(j.QueueKey) }
 
 // Lane returns the job's lane, or "".
 func (j Job) Lane() Lane { return laneOfID(j.ID()) }
@@ -102,7 +102,7 @@ func (j Job) Lane() Lane { return laneOfID(j.ID()) }
 // other jobs.
 func (j Job) Due() (due time.Time) {
 	if j.State() == IsWaiting {
-		return DueOf(j.Place)
+		return DueOf(j.QueueKey)
 	} else if j.State().IsFinished() {
 		return firstDue(j.ID())
 	}
@@ -124,7 +124,9 @@ func (j Job) Time() time.Time {
 func (j Job) UniqueKey() string { return strings.TrimPrefix(string(j.Unique), j.Lane().scope()) }
 
 // CoalesceKey returns the key that was given to Coalesce, or "".
-func (j Job) CoalesceKey() string { return strings.TrimPrefix(string(j.Coalesce), j.Lane().scope()) }
+func (j Job) CoalesceKey() string {
+	return strings.TrimPrefix(string(j.Coalesce), j.Lane().scope())
+}
 
 // isAlive reports whether the job waits or runs.
 func (j Job) isAlive() bool { return j.State() == IsWaiting || j.State() == IsRunning }

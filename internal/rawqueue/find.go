@@ -7,25 +7,25 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// read returns the job at a place, or the zero Job.
-func (q Queue) read(r kv.Reader, place string) (Job, error) {
-	value, err := r.Get(q.Key(place))
+// read returns the job at a queue key, or the zero Job.
+func (q Queue) read(r kv.Reader, qkey string) (Job, error) {
+	value, err := r.Get(q.Key(qkey))
 	if errors.Is(err, kv.ErrNotFound) {
 		return Job{}, nil
 	} else if err != nil {
 		return Job{}, err
 	}
-	return JobAt(place, value), nil
+	return JobAt(qkey, value), nil
 }
 
-// locate returns the place of a job that waits or runs, or "". It scans the slot of the ID, which
-// has one in 16,384 of the jobs. An index would be faster, but older consumers would not keep it.
-// A lane has one, because all its jobs share a slot.
+// locate returns the queue key of a job that waits or runs, or "". It scans the slot of the ID,
+// which has one in 16,384 of the jobs. An index would be faster, but older consumers would not keep
+// it. A lane has one, because all its jobs share a slot.
 func (q Queue) locate(r kv.Reader, id string) (string, error) {
 	prefix, tag := Watched, "{"+id+"}"
 	if l := laneOfID(id); l != "" {
-		if place, err := q.locateInLane(r, l, id); place != "" || err != nil {
-			return place, err
+		if qkey, err := q.locateInLane(r, l, id); qkey != "" || err != nil {
+			return qkey, err
 		}
 		prefix, tag = l.in(laneRunning), string(l)
 	}
@@ -33,14 +33,14 @@ func (q Queue) locate(r kv.Reader, id string) (string, error) {
 	for it, err := range r.Scan(q.Key(prefix), kv.InSlot(slot), kv.KeysOnly()) {
 		if err != nil {
 			return "", err
-		} else if place := q.Place(it.Key); StateOf(place) != 0 && IDOf(place) == id {
-			return place, nil
+		} else if qkey := q.QueueKey(it.Key); StateOf(qkey) != 0 && IDOf(qkey) == id {
+			return qkey, nil
 		}
 	}
 	return "", nil
 }
 
-// locateInLane returns the place of a job that waits in a lane, or "".
+// locateInLane returns the queue key of a job that waits in a lane, or "".
 func (q Queue) locateInLane(r kv.Reader, l Lane, id string) (string, error) {
 	due, err := r.Get(q.Key(l.in(dueTimes) + id))
 	if errors.Is(err, kv.ErrNotFound) {
@@ -79,13 +79,13 @@ func (q Queue) findWaiting(tx *kv.Tx, id string) (Job, error) {
 	if !isID(id) {
 		return Job{}, nil
 	}
-	place, err := waitingPlace(id, firstDue(id)), error(nil)
+	qkey, err := waitingKey(id, firstDue(id)), error(nil)
 	if l := laneOfID(id); l != "" {
-		place, err = q.locateInLane(tx, l, id)
+		qkey, err = q.locateInLane(tx, l, id)
 	}
 	var j Job
-	if place != "" {
-		j, err = q.read(tx, place)
+	if qkey != "" {
+		j, err = q.read(tx, qkey)
 	}
 	if err != nil || j.State() != 0 {
 		return j, err
@@ -95,11 +95,11 @@ func (q Queue) findWaiting(tx *kv.Tx, id string) (Job, error) {
 
 // lookIn locates a job with one reader, and reads it with another.
 func (q Queue) lookIn(scans, reads kv.Reader, id string) (Job, error) {
-	place, err := q.locate(scans, id)
+	qkey, err := q.locate(scans, id)
 	if err != nil {
 		return Job{}, err
-	} else if place == "" {
-		place = deadPlace(id)
+	} else if qkey == "" {
+		qkey = deadKey(id)
 	}
-	return q.read(reads, place)
+	return q.read(reads, qkey)
 }

@@ -14,9 +14,9 @@ import (
 // not know the options of the queue, such as kvctl.
 const KeepAsPut = time.Duration(-1)
 
-// finishedPlace begins with the time in the ID, so the records of all lanes sort together. It has
+// finishedKey begins with the time in the ID, so the records of all lanes sort together. It has
 // the job's hash tag, so the job's end stays in one group.
-func finishedPlace(kind, id string) string {
+func finishedKey(kind, id string) string {
 	kind += id[:min(len(id), timeDigits)]
 	if l := laneOfID(id); l != "" {
 		return l.in(kind) + id
@@ -32,7 +32,7 @@ func (q Queue) record(tx *kv.Tx, kind string, j Job, keep time.Duration) {
 	}
 	if keep > 0 {
 		j.Finished, j.Keep, j.Since = tx.Now().UTC(), 0, 0
-		tx.Set(q.Key(finishedPlace(kind, j.ID())), j.encode(), kv.TTL(keep))
+		tx.Set(q.Key(finishedKey(kind, j.ID())), j.encode(), kv.TTL(keep))
 	}
 }
 
@@ -41,11 +41,11 @@ func (q Queue) finished(r kv.Reader, id string) (Job, error) {
 	if !isID(id) {
 		return Job{}, nil
 	}
-	places := []string{finishedPlace(done, id), finishedPlace(cancelled, id)}
-	items, err := r.GetMany(q.keys(places))
+	qkeys := []string{finishedKey(done, id), finishedKey(cancelled, id)}
+	items, err := r.GetMany(q.keys(qkeys))
 	for i, it := range items {
 		if it.Exists() {
-			return JobAt(places[i], it.Value), nil
+			return JobAt(qkeys[i], it.Value), nil
 		}
 	}
 	return Job{}, err

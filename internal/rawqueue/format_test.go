@@ -24,26 +24,26 @@ func TestStoredFormat(t *testing.T) {
 		}
 	}
 	q := Named("q")
-	got := fmt.Sprintf("%s %s %s %s", q.Key(waitingPlace("id", at)),
-		q.Key(Claim{"C", 7}.Place("id")), q.Key(Consumers+"C"), q.Key(deadPlace("id")))
+	got := fmt.Sprintf("%s %s %s %s", q.Key(waitingKey("id", at)),
+		q.Key(Claim{"C", 7}.QueueKey("id")), q.Key(Consumers+"C"), q.Key(deadKey("id")))
 	if got != "kvqueue/q/j/w/01798588800000000/{id} kvqueue/q/j/r/C/7/{id} kvqueue/q/j/c/C "+
 		"kvqueue/q/d/{id}" {
 		t.Errorf("the format has changed: %s", got)
 	}
 }
 
-func TestPlacesOfTheNewKinds(t *testing.T) {
+func TestKeysOfTheNewKinds(t *testing.T) {
 	at, bare, lane := time.UnixMicro(7), strings.Repeat("0", bareID), Lane("{a/b#}")
 	var got []string
 	for _, id := range []string{bare + "nx", bare + "x" + lane.inID()} {
-		for _, place := range []string{waitingPlace(id, at), Claim{"C", 7}.Place(id), deadPlace(id),
-			failingPlace(id), finishedPlace(done, id)} {
-			if got = append(got, strings.Replace(place, bare, "ID", 1)); IDOf(place) != id {
-				t.Errorf("got the ID %q of %q", IDOf(place), place)
+		for _, qkey := range []string{waitingKey(id, at), Claim{"C", 7}.QueueKey(id), deadKey(id),
+			failingKey(id), finishedKey(done, id)} {
+			if got = append(got, strings.Replace(qkey, bare, "ID", 1)); IDOf(qkey) != id {
+				t.Errorf("got the ID %q of %q", IDOf(qkey), qkey)
 			}
 		}
 	}
-	got = append(got, lane.turn(at, true), lane.turn(at, false))
+	got = append(got, lane.entry(at, true), lane.entry(at, false))
 	if want := strings.Fields(`j/x/00000000000000007/{IDnx} j/s/C/7/{IDnx} e/{IDnx} f/{IDnx}
 		z/d/00000000000/{IDnx}
 		l/w/{a/b#}/00000000000000007/IDx-YS9iIw j/t/{a/b#}/C/7/IDx-YS9iIw e/{IDx-YS9iIw}

@@ -89,7 +89,7 @@ func (q Queue) healAllSeries(ctx context.Context, n *kv.Node, h *Healing) error 
 			batch, size = append(batch, p), size+len(p.Value)
 		}
 		if count++; !h.Full && count == seriesPerPass {
-			h.Cursor = p.places[0]
+			h.Cursor = p.qkeys[0]
 			break
 		} else if len(batch) == sample || size > claimBytes {
 			if err := q.checkSeries(ctx, n, batch, h); err != nil {
@@ -106,11 +106,11 @@ func (q Queue) checkSeries(ctx context.Context, n *kv.Node, batch []Series, h *H
 	if len(batch) == 0 {
 		return nil
 	}
-	places := make([]string, len(batch))
+	qkeys := make([]string, len(batch))
 	for i, p := range batch {
-		places[i] = waitingPlace(p.Job, p.Period)
+		qkeys[i] = waitingKey(p.Job, p.Period)
 	}
-	runs, err := n.GetMany(ctx, q.keys(places))
+	runs, err := n.GetMany(ctx, q.keys(qkeys))
 	for i := 0; err == nil && i < len(runs); i++ {
 		if p := batch[i]; !runs[i].Exists() || p.hasStrayed() ||
 			!h.missedPeriod(p, n.Now()).IsZero() {
@@ -154,8 +154,8 @@ func (q Queue) healSeries(tx *kv.Tx, name SeriesName, h *Healing) error {
 	return q.begin(tx, p, missed)
 }
 
-// healAllJobs brings back the jobs that were put without a delay, or have begun a pause, while a clock
-// was ahead. It reads the keys of all jobs that are not due.
+// healAllJobs brings back the jobs that were put without a delay, or have begun a pause, while a
+// clock was ahead. It reads the keys of all jobs that are not due.
 //
 // A job that was put with a delay keeps its time. The present clock may be the wrong one, and such
 // a job must not start early.
@@ -163,15 +163,15 @@ func (q Queue) healAllJobs(ctx context.Context, n *kv.Node, h *Healing) error {
 	soon := n.Now().Add(ClockSlack)
 	for _, kind := range (Filter{State: IsWaiting}).Kinds() {
 		for after := kind; after != ""; {
-			page, err := q.places(n.Reader(ctx), kind, kv.After(q.Key(after)), kv.Limit(sample))
+			page, err := q.queueKeys(n.Reader(ctx), kind, kv.After(q.Key(after)), kv.Limit(sample))
 			if err != nil {
 				return err
 			}
 			if after = ""; len(page) == sample {
 				after = pastDue(page[sample-1], soon)
 			}
-			page = slices.DeleteFunc(page, func(place string) bool {
-				return DueOf(place).Before(soon) || !IsPrompt(place) && isFirstWait(place)
+			page = slices.DeleteFunc(page, func(qkey string) bool {
+				return DueOf(qkey).Before(soon) || !IsPrompt(qkey) && isFirstWait(qkey)
 			})
 			for some := range slices.Chunk(page, healBatch) {
 				err := n.Transact(ctx, func(tx *kv.Tx) error { return q.healJobs(tx, some, h) })
@@ -181,47 +181,47 @@ func (q Queue) healAllJobs(ctx context.Context, n *kv.Node, h *Healing) error {
 			}
 		}
 	}
-	return q.healTurns(ctx, n, soon)
+	return q.healRunQueue(ctx, n, soon)
 }
 
 // pastDue returns where a scan goes on behind a waiting job, if it wants none that is due by a
 // time.
-func pastDue(place string, by time.Time) string {
-	end := strings.LastIndexByte(place, '/')
-	return max(place, place[:max(0, end-dueDigits)]+dueText(by))
+func pastDue(qkey string, by time.Time) string {
+	end := strings.LastIndexByte(qkey, '/')
+	return max(qkey, qkey[:max(0, end-dueDigits)]+dueText(by))
 }
 
-// healTurns rings the bells of the lanes that got in line at a time in the future. All others would
-// keep passing them.
-func (q Queue) healTurns(ctx context.Context, n *kv.Node, soon time.Time) error {
-	turns, err := q.places(n.Reader(ctx), Turns, kv.After(q.Key(Turns+dueText(soon))))
-	for _, turn := range turns {
-		if _, prompt := Timing(turn); prompt && err == nil {
-			_, err = n.Add(ctx, q.Key(Bells+string(LaneAt(turn))), 1, reserve...)
+// healRunQueue sets the ready flags of the lanes that were enqueued at a time in the future. All
+// others would keep passing them.
+func (q Queue) healRunQueue(ctx context.Context, n *kv.Node, soon time.Time) error {
+	entries, err := q.queueKeys(n.Reader(ctx), RunQueue, kv.After(q.Key(RunQueue+dueText(soon))))
+	for _, entry := range entries {
+		if _, prompt := Timing(entry); prompt && err == nil {
+			_, err = n.Add(ctx, q.Key(ReadyFlags+string(LaneAt(entry))), 1, reserve...)
 		}
 	}
 	return err
 }
 
-func (q Queue) healJobs(tx *kv.Tx, places []string, h *Healing) error {
-	items, err := tx.Peek().GetMany(q.keys(places)) // most of them are as they should be
+func (q Queue) healJobs(tx *kv.Tx, qkeys []string, h *Healing) error {
+	items, err := tx.Peek().GetMany(q.keys(qkeys)) // most of them are as they should be
 	if err != nil {
 		return err
 	}
 	for i, it := range items {
-		j, now := JobAt(places[i], it.Value), tx.Now()
+		j, now := JobAt(qkeys[i], it.Value), tx.Now()
 		since := time.UnixMilli(j.Since)
-		if IsPrompt(j.Place) {
-			since = DueOf(j.Place)
+		if IsPrompt(j.QueueKey) {
+			since = DueOf(j.QueueKey)
 		}
 		if !it.Exists() || j.Unknown || since.Sub(now) < ClockSlack {
 			continue
 		}
 		// The pause began before the time last jumped. Since is rounded down to a millisecond.
-		pause := DueOf(j.Place).Sub(since).Truncate(time.Millisecond)
+		pause := DueOf(j.QueueKey).Sub(since).Truncate(time.Millisecond)
 		if over := h.Steady.Add(pause); pause > 0 && over.After(now) {
 			h.againAt(over)
-		} else if j, err = q.read(tx, j.Place); err != nil {
+		} else if j, err = q.read(tx, j.QueueKey); err != nil {
 			return err
 		} else if j.State() == IsWaiting {
 			q.move(tx, j, now.Add(min(pause, 0)), reserve)

@@ -16,7 +16,7 @@ const (
 	maxID      = 2 * MaxLaneSize
 
 	markPrompt = "n" // the job was put to run now
-	markNew    = "x" // its places are of the new kind
+	markNew    = "x" // its queue keys are of the new kind
 )
 
 func newID(due, now time.Time, serial uint32, marks string) string {
@@ -59,10 +59,10 @@ func firstDue(id string) time.Time {
 }
 
 // isFirstWait reports whether a waiting job still has the due time with which it was put.
-func isFirstWait(place string) bool {
-	return DueOf(place).UnixMilli() == firstDue(IDOf(place)).UnixMilli()
+func isFirstWait(qkey string) bool {
+	return DueOf(qkey).UnixMilli() == firstDue(IDOf(qkey)).UnixMilli()
 }
 
-// IsPrompt reports whether a waiting job is due whatever its place says. It was put without a
+// IsPrompt reports whether a waiting job is due whatever its queue key says. It was put without a
 // delay, so a later time only shows that the producer's clock was ahead.
-func IsPrompt(place string) bool { return hasMark(IDOf(place), markPrompt) && isFirstWait(place) }
+func IsPrompt(qkey string) bool { return hasMark(IDOf(qkey), markPrompt) && isFirstWait(qkey) }

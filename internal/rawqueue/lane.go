@@ -10,7 +10,7 @@ import (
 )
 
 // Lane is the hash tag of a partition, such as "{acme#}". The zero Lane is that of the jobs that
-// have none. All places of a lane have its tag, so a visit commits in one group.
+// have none. All queue keys of a lane have its tag, so a claim in it commits in one group.
 type Lane string
 
 // MaxLaneSize limits the bytes of a Lane, which each ID of its jobs contains.
@@ -43,12 +43,12 @@ func laneOfID(id string) Lane {
 	return Lane("{" + string(tag) + "}")
 }
 
-// LaneAt returns the lane of the job, the turn or the bell at a place.
-func LaneAt(place string) Lane {
-	if StateOf(place) != 0 {
-		return laneOfID(IDOf(place))
-	} else if i := strings.IndexByte(place, '{'); i >= 0 {
-		return Lane(place[i:])
+// LaneAt returns the lane of the job, the run-queue entry or the ready flag at a queue key.
+func LaneAt(qkey string) Lane {
+	if StateOf(qkey) != 0 {
+		return laneOfID(IDOf(qkey))
+	} else if i := strings.IndexByte(qkey, '{'); i >= 0 {
+		return Lane(qkey[i:])
 	}
 	return ""
 }
@@ -75,33 +75,34 @@ func partText(part any) string {
 	}
 }
 
-// in returns what the lane's places of a kind begin with.
+// in returns what the lane's queue keys of a kind begin with.
 func (l Lane) in(kind string) string { return kind + string(l) + "/" }
 
 // scope returns what the keys of Unique and Coalesce begin with that belong to the lane. It has the
 // lane's hash tag. Older consumers take it for a part of the key, and so handle it correctly.
 func (l Lane) scope() string { return string(l) + "\x00" }
 
-// turn returns the place of the lane's turn. A prompt turn is due whatever its time, which only
-// says where the lane stands among the others.
-func (l Lane) turn(at time.Time, prompt bool) string {
+// entry returns the queue key of the lane's run-queue entry. A prompt one is due whatever its time,
+// which only says where the lane stands among the others.
+func (l Lane) entry(at time.Time, prompt bool) string {
 	if prompt {
-		return Turns + dueText(at) + markPrompt + string(l)
+		return RunQueue + dueText(at) + markPrompt + string(l)
 	}
-	return Turns + dueText(at) + "/" + string(l)
+	return RunQueue + dueText(at) + "/" + string(l)
 }
 
-// Timing returns when the job or the turn at a place is due, and whether it is due in any case.
-func Timing(place string) (due time.Time, prompt bool) {
-	rest, isTurn := strings.CutPrefix(place, Turns)
-	if !isTurn {
-		return DueOf(place), IsPrompt(place)
+// Timing returns when the job or the run-queue entry at a queue key is due, and whether it is due
+// in any case.
+func Timing(qkey string) (due time.Time, prompt bool) {
+	rest, isEntry := strings.CutPrefix(qkey, RunQueue)
+	if !isEntry {
+		return DueOf(qkey), IsPrompt(qkey)
 	}
 	digits := min(len(rest), dueDigits)
 	return DueOf(rest[:digits] + "/"), strings.HasPrefix(rest[digits:], markPrompt)
 }
 
-func isDue(place string, now time.Time) bool {
-	due, prompt := Timing(place)
+func isDue(qkey string, now time.Time) bool {
+	due, prompt := Timing(qkey)
 	return prompt || !due.After(now)
 }

@@ -44,7 +44,7 @@ type Filter struct {
 	Lane     Lane // "" means any
 }
 
-// Kinds returns what the places of the jobs begin with, in order.
+// Kinds returns what the queue keys of the jobs begin with, in order.
 func (f Filter) Kinds() (found []string) {
 	for _, k := range kinds {
 		switch {
@@ -61,7 +61,8 @@ func (f Filter) Kinds() (found []string) {
 
 // MayHaveLanes reports whether jobs with a lane can be in one of the Kinds of a Filter without one.
 func MayHaveLanes(kind string) bool {
-	return kind == newDead || kind == laneWaiting || kind == laneRunning || StateOf(kind).IsFinished()
+	return kind == newDead || kind == laneWaiting || kind == laneRunning ||
+		StateOf(kind).IsFinished()
 }
 
 // Accepts reports whether the filter selects a job of its Kinds.
@@ -69,10 +70,10 @@ func (f Filter) Accepts(j Job) bool {
 	return (!f.Failing || j.Failed > 0) && (f.Lane == "" || f.Lane == j.Lane())
 }
 
-// List yields jobs in the order of their places, from behind after on. Finished jobs come in the
-// reverse order, so the newest is the first. An error is the last thing that it yields.
+// List yields jobs in the order of their queue keys, from behind after on. Finished jobs come in
+// the reverse order, so the newest is the first. An error is the last thing that it yields.
 func (q Queue) List(r kv.Reader, f Filter, after string) iter.Seq2[Job, error] {
-	after = after[:min(len(after), maxPlace)]
+	after = after[:min(len(after), maxQueueKey)]
 	return func(yield func(Job, error) bool) {
 		for _, kind := range f.Kinds() {
 			if isBehind(after, kind) {
@@ -96,8 +97,8 @@ func (q Queue) List(r kv.Reader, f Filter, after string) iter.Seq2[Job, error] {
 	}
 }
 
-// isBehind reports whether a place sorts behind all places of a kind.
-func isBehind(place, kind string) bool { return place > kind && !strings.HasPrefix(place, kind) }
+// isBehind reports whether a queue key sorts behind all queue keys of a kind.
+func isBehind(qkey, kind string) bool { return qkey > kind && !strings.HasPrefix(qkey, kind) }
 
 // scan yields the jobs of one kind.
 func (q Queue) scan(r kv.Reader, kind string, opts ...kv.ScanOption) iter.Seq2[Job, error] {
@@ -106,7 +107,7 @@ func (q Queue) scan(r kv.Reader, kind string, opts ...kv.ScanOption) iter.Seq2[J
 			if err != nil {
 				yield(Job{}, err)
 				return
-			} else if !yield(JobAt(q.Place(it.Key), it.Value), nil) {
+			} else if !yield(JobAt(q.QueueKey(it.Key), it.Value), nil) {
 				return
 			}
 		}

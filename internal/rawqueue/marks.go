@@ -14,7 +14,7 @@ import (
 // failingSlack is how long the mark of a failing job outlasts its backoff.
 const failingSlack = time.Hour
 
-func failingPlace(id string) string {
+func failingKey(id string) string {
 	if l := laneOfID(id); l != "" {
 		return l.in(failing) + id
 	}
@@ -25,7 +25,7 @@ func failingPlace(id string) string {
 func (q Queue) FailingPrefix() []byte { return q.Key(failing) }
 
 func (q Queue) markFailing(tx *kv.Tx, j Job, pause time.Duration) {
-	tx.Set(q.Key(failingPlace(j.ID())), strconv.AppendInt(nil, int64(j.Failed), 10),
+	tx.Set(q.Key(failingKey(j.ID())), strconv.AppendInt(nil, int64(j.Failed), 10),
 		kv.TTL(min(max(pause, 0), maxEvery)+failingSlack))
 }
 
@@ -34,13 +34,13 @@ func (q Queue) markFailing(tx *kv.Tx, j Job, pause time.Duration) {
 func (q Queue) FailingJobs(r kv.Reader, after string) iter.Seq2[Job, error] {
 	from := failing
 	if isID(after) {
-		from = failingPlace(after)
+		from = failingKey(after)
 	}
 	return func(yield func(Job, error) bool) {
 		for it, err := range r.Scan(q.Key(failing), kv.After(q.Key(from)), kv.KeysOnly()) {
 			var j Job
 			if err == nil {
-				j, err = q.lookIn(r, r, IDOf(q.Place(it.Key)))
+				j, err = q.lookIn(r, r, IDOf(q.QueueKey(it.Key)))
 			}
 			if (err != nil || j.isAlive()) && !yield(j, err) || err != nil {
 				return
@@ -51,4 +51,4 @@ func (q Queue) FailingJobs(r kv.Reader, after string) iter.Seq2[Job, error] {
 
 // OverdueKey returns the key of the mark of a try that has run past its time limit. The try's
 // consumer sets and deletes it.
-func (q Queue) OverdueKey(runningPlace string) []byte { return q.Key(overdue + runningPlace) }
+func (q Queue) OverdueKey(runningKey string) []byte { return q.Key(overdue + runningKey) }

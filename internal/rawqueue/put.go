@@ -41,7 +41,8 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 		}
 		due = due.Truncate(time.Millisecond)
 	}
-	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce), Trace: o.Trace}, data}
+	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce),
+		Trace: o.Trace}, data}
 	if e.keepFor(o.Keep, now); o.Coalesce != "" || o.Lane != "" {
 		marks += markNew + o.Lane.inID()
 	}
@@ -70,35 +71,35 @@ var ordinary, reserve = space(nil), space{kv.Reserved()}
 
 // wait stores a job that has no key as a waiting one.
 func (q Queue) wait(tx *kv.Tx, id string, e Entry, due time.Time, s space) {
-	place := waitingPlace(id, due)
-	tx.Set(q.Key(place), e.encode(), s...)
+	qkey := waitingKey(id, due)
+	tx.Set(q.Key(qkey), e.encode(), s...)
 	if l := laneOfID(id); l != "" {
 		tx.Set(q.Key(l.in(dueTimes)+id), []byte(dueText(due)), s...)
-		q.ring(tx, l, s)
+		q.markReady(tx, l, s)
 	}
 }
 
 // remove deletes the key of a job.
 func (q Queue) remove(tx *kv.Tx, j Job) {
-	tx.Delete(q.Key(j.Place))
+	tx.Delete(q.Key(j.QueueKey))
 	if l := j.Lane(); l != "" && j.State() == IsWaiting {
 		tx.Delete(q.Key(l.in(dueTimes) + j.ID()))
 	} else if l != "" && j.State() == IsRunning {
-		q.ring(tx, l, reserve) // a seat is free
+		q.markReady(tx, l, reserve) // the lane has room again
 	}
 }
 
 // discard deletes the key of a job that will not wait or run again, and its mark.
 func (q Queue) discard(tx *kv.Tx, j Job) {
 	if q.remove(tx, j); j.Failed > 0 {
-		tx.Delete(q.Key(failingPlace(j.ID())))
+		tx.Delete(q.Key(failingKey(j.ID())))
 	}
 }
 
 // withdraw discards a job that no other replaces.
 func (q Queue) withdraw(tx *kv.Tx, j Job) {
 	if q.discard(tx, j); j.State() == IsWaiting && j.Lane() != "" {
-		q.ring(tx, j.Lane(), reserve) // the lane may not need its turn any more
+		q.markReady(tx, j.Lane(), reserve) // the lane may not need its entry any more
 	}
 }
 

@@ -64,7 +64,8 @@ func (s Schedule) compile() (none calendar, _ error) {
 	case s.Every != 0 || s.Offset != 0:
 		return none, errors.New("a schedule with Cron has neither Every nor Offset")
 	case s.Zone == "Local" || s.Zone == "localtime":
-		return none, errors.New(`hosts may differ in their local zone; name one, as "Europe/Berlin"`)
+		return none, errors.New(
+			`hosts may differ in their local zone; name one, as "Europe/Berlin"`)
 	}
 	c, err := parseCron(plainCron(s.Cron))
 	if err != nil {

@@ -25,7 +25,8 @@ type Series struct {
 	// Owed is a period that comes next, however late. Its run has made way for an extra one, or the
 	// end of the present run may not put it.
 	Owed time.Time `json:"owed,omitzero"`
-	// The periods from Skipped to Skip are left out: their runs were cancelled before they were due.
+	// The periods from Skipped to Skip are left out: their runs were cancelled before they were
+	// due.
 	Skip    time.Time `json:"skip,omitzero"`
 	Skipped time.Time `json:"skipped,omitzero"`
 	// Stopped series are kept for stoppedFor, so that a later Repeat knows the last run.
@@ -41,7 +42,7 @@ type Series struct {
 
 	calendar
 	space  space    // for writing it and its run
-	places []string // where it was found
+	qkeys  []string // where it was found
 	hidden string   // the ID of the run of the other kind, if both have the name
 }
 
@@ -102,7 +103,7 @@ func (q Queue) series(tx *kv.Tx, name SeriesName) (Series, error) {
 		p.hidden = decodeSeries(name, items[1].Value, nil).Job
 	}
 	for _, it := range items {
-		p.places = append(p.places, q.Place(it.Key))
+		p.qkeys = append(p.qkeys, q.QueueKey(it.Key))
 	}
 	return p, err
 }
@@ -118,7 +119,7 @@ func (q Queue) AllSeries(r kv.Reader) iter.Seq2[Series, error] {
 	}
 }
 
-// seriesAfter yields all series behind a place. An error is the last thing that it yields.
+// seriesAfter yields all series behind a queue key. An error is the last thing that it yields.
 func (q Queue) seriesAfter(
 	r kv.Reader, after string, opts ...kv.ScanOption,
 ) iter.Seq2[Series, error] {
@@ -134,9 +135,9 @@ func (q Queue) seriesAfter(
 					yield(Series{}, err)
 					return
 				}
-				place := q.Place(it.Key)
-				p := decodeSeries(SeriesName(place[len(kind):]), it.Value, known)
-				if p.places = []string{place}; !yield(p, nil) {
+				qkey := q.QueueKey(it.Key)
+				p := decodeSeries(SeriesName(qkey[len(kind):]), it.Value, known)
+				if p.qkeys = []string{qkey}; !yield(p, nil) {
 					return
 				}
 			}
@@ -170,19 +171,19 @@ func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
 	e := json.NewEncoder(&raw)
 	e.SetEscapeHTML(false) // or the value could outgrow the limit of a job
 	err := e.Encode(p)
-	place := schedules + string(p.Name)
+	qkey := schedules + string(p.Name)
 	if p.Cron != "" {
-		place = crons + string(p.Name)
+		qkey = crons + string(p.Name)
 	}
-	for _, old := range p.places {
-		if old != place {
+	for _, old := range p.qkeys {
+		if old != qkey {
 			tx.Delete(q.Key(old))
 		}
 	}
 	if p.Stopped && p.Job == "" {
 		p.space = append(slices.Clip(p.space), kv.TTL(stoppedFor))
 	}
-	tx.Set(q.Key(place), bytes.TrimSpace(raw.Bytes()), p.space...)
+	tx.Set(q.Key(qkey), bytes.TrimSpace(raw.Bytes()), p.space...)
 	return err
 }
 
@@ -263,17 +264,18 @@ func (q Queue) StopRepeating(tx *kv.Tx, name SeriesName) error {
 	return q.writeSeries(tx, p)
 }
 
-// mend gives a series a run if it has none, and shortens a backoff that lasts beyond the next period.
+// mend gives a series a run if it has none, and shortens a backoff that lasts beyond the next
+// period.
 func (q Queue) mend(tx *kv.Tx, p Series, run Job) error {
 	if !p.isActive() || run.State() == IsRunning {
 		return nil
 	} else if run.State() == 0 {
 		return q.beginNext(tx, p)
-	} else if p.hasStrayed() && isFirstWait(run.Place) && run.Failed == 0 {
+	} else if p.hasStrayed() && isFirstWait(run.QueueKey) && run.Failed == 0 {
 		q.discard(tx, run)
 		return q.begin(tx, p, p.Period)
 	}
-	if next := p.upcoming(later(tx.Now(), p.Period)); dueText(DueOf(run.Place)) > dueText(next) {
+	if next := p.upcoming(later(tx.Now(), p.Period)); dueText(DueOf(run.QueueKey)) > dueText(next) {
 		q.move(tx, run, next, reserve)
 	}
 	return nil

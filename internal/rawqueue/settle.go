@@ -17,7 +17,7 @@ type Verdict int
 const (
 	Finished Verdict = iota
 	Failed           // the job waits for its next try
-	Hopeless         // the try has failed, and the job is dead
+	Fatal            // the try has failed, and the job is dead
 	Lost             // counts against MaxLosses
 	Released         // by an orderly stop, or before it began; counts against nothing
 	Snoozed          // the job waits for Pause; counts against nothing
@@ -41,15 +41,15 @@ type Outcome struct {
 }
 
 // Grows reports whether the outcome makes its job larger. A full store refuses that, and takes
-// Deferred in its place.
+// Deferred instead.
 func (o Outcome) Grows() bool {
-	return o.Verdict == Failed || o.Verdict == Hopeless || o.Verdict == Snoozed
+	return o.Verdict == Failed || o.Verdict == Fatal || o.Verdict == Snoozed
 }
 
 // Settle takes a running job to where its outcome says: away, back to waiting, or to the dead. It
-// reports false if no job is at the place.
-func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) {
-	j, err := q.read(tx, place)
+// reports false if no job is at the queue key.
+func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (found bool, _ error) {
+	j, err := q.read(tx, qkey)
 	if err != nil || j.State() != IsRunning {
 		return false, err
 	} else if o.Verdict == Finished {
@@ -65,7 +65,7 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 		due = first
 	}
 	switch o.Verdict {
-	case Failed, Hopeless:
+	case Failed, Fatal:
 		j.Lost, j.Snoozed = 0, false // the handler has returned, so it has not ended its process
 		j.Failed, due, s = j.Failed+1, now.Add(o.Pause), ordinary
 		j.Error = strings.ToValidUTF8(o.Error[:min(len(o.Error), maxErrorSize)], "?")
@@ -78,19 +78,19 @@ func (q Queue) Settle(tx *kv.Tx, place string, o Outcome) (found bool, _ error) 
 		due = now.Add(o.Pause)
 	case Lost:
 		if j.Lost, j.Snoozed = j.Lost+1, false; j.Lost >= MaxLosses {
-			o.Verdict, j.Error = Hopeless, fmt.Sprintf("its lease was lost %d times", j.Lost)
+			o.Verdict, j.Error = Fatal, fmt.Sprintf("its lease was lost %d times", j.Lost)
 		} else if j.Lost > 1 {
 			// The jobs of a dead host come back apart. If one of them has ended that process, it is
 			// unlikely to take the same others along again.
 			due, j.Since = now.Add(rand.N(min(o.Lease, time.Hour)<<(j.Lost-2))), now.UnixMilli()
 		}
 		tx.Add(q.Key(losses), 1, reserve...)
-		tx.Delete(q.OverdueKey(j.Place))
+		tx.Delete(q.OverdueKey(j.QueueKey))
 	}
-	if o.Verdict == Hopeless {
+	if o.Verdict == Fatal {
 		q.discard(tx, j)
 		j.Died, j.Since = now.UTC(), 0
-		tx.Set(q.Key(deadPlace(j.ID())), j.encode(), s...)
+		tx.Set(q.Key(deadKey(j.ID())), j.encode(), s...)
 		return true, q.end(tx, j, o.Remember)
 	} else if j.Schedule != "" {
 		return true, q.rerun(tx, j, due, s)
@@ -110,7 +110,7 @@ func (j Job) EndsSimply() bool {
 // EndSimply removes a running job without reading it. No other claim has its key.
 func (q Queue) EndSimply(ctx context.Context, n *kv.Node, j Job) error {
 	if j.Lane() == "" {
-		return n.Delete(ctx, q.Key(j.Place))
+		return n.Delete(ctx, q.Key(j.QueueKey))
 	}
 	return n.Transact(ctx, func(tx *kv.Tx) error { q.remove(tx, j); return nil })
 }

@@ -45,14 +45,14 @@ type Stall struct {
 	Free   int // workers; 0 means that there is no stall
 	Waited time.Duration
 
-	place string
+	qkey  string
 	usage usage
 }
 
 // usage is what the consumers were doing in one look, or in several.
 type usage struct {
 	renewed map[string]time.Duration // by consumer: how long ago it has renewed its lease
-	running map[string]bool          // places
+	running map[string]bool          // queue keys
 	// These count the running jobs.
 	ofConsumer map[string]int
 	ofLane     map[Lane]int
@@ -65,18 +65,18 @@ func (f *figures) readUsage(before map[string]bool) usage {
 	f.each(Consumers, func(it kv.Item) bool {
 		millis, _ := strconv.ParseInt(string(it.Value), 10, 64)
 		renewed := it.ExpiresAt.Add(-time.Duration(millis) * time.Millisecond)
-		u.renewed[f.q.Place(it.Key)[len(Consumers):]] = f.now.Sub(renewed)
+		u.renewed[f.q.QueueKey(it.Key)[len(Consumers):]] = f.now.Sub(renewed)
 		return true
 	}, kv.Limit(sample))
 	for _, kind := range (Filter{State: IsRunning}).Kinds() {
 		f.each(kind, func(it kv.Item) bool {
-			u.running[f.q.Place(it.Key)] = true
+			u.running[f.q.QueueKey(it.Key)] = true
 			return true
 		}, kv.KeysOnly(), kv.Limit(MaxCount))
 	}
-	for place := range u.running {
-		u.ofConsumer[ClaimOf(place).Consumer]++
-		u.ofLane[LaneAt(place)]++
+	for qkey := range u.running {
+		u.ofConsumer[ClaimOf(qkey).Consumer]++
+		u.ofLane[LaneAt(qkey)]++
 	}
 	return u
 }
@@ -102,10 +102,10 @@ func (f *figures) findStall() (s Stall) {
 		return s
 	}
 	u := f.readUsage(nil)
-	for l, place := range f.late {
-		if waited := f.waited(place); waited > s.Waited {
+	for l, qkey := range f.late {
+		if waited := f.waited(qkey); waited > s.Waited {
 			if free := u.freeFor(l, waited); free > 0 {
-				s = Stall{free, waited, place, u}
+				s = Stall{free, waited, qkey, u}
 			}
 		}
 	}
@@ -117,8 +117,8 @@ func (f *figures) findStall() (s Stall) {
 // jobs has no free worker.
 func (q Queue) ConfirmStall(ctx context.Context, n *kv.Node, s Stall) Stall {
 	f := q.newFigures(ctx, n)
-	s.Free = f.readUsage(s.usage.running).freeFor(LaneAt(s.place), s.Waited)
-	if _, err := n.Lookup(ctx, q.Key(s.place)); err != nil || f.err != nil || s.Free == 0 {
+	s.Free = f.readUsage(s.usage.running).freeFor(LaneAt(s.qkey), s.Waited)
+	if _, err := n.Lookup(ctx, q.Key(s.qkey)); err != nil || f.err != nil || s.Free == 0 {
 		return Stall{}
 	}
 	return s

@@ -33,7 +33,7 @@ type figures struct {
 	now   time.Time
 	err   error
 	lanes map[Lane]int    // their due jobs
-	late  map[Lane]string // the place of a job that has been due for more than LongWait
+	late  map[Lane]string // the queue key of a job that has been due for more than LongWait
 }
 
 func (q Queue) newFigures(ctx context.Context, n *kv.Node) *figures {
@@ -41,7 +41,7 @@ func (q Queue) newFigures(ctx context.Context, n *kv.Node) *figures {
 		late: map[Lane]string{}}
 }
 
-// count adds the number of the places that begin with kind.
+// count adds the number of the queue keys that begin with kind.
 func (f *figures) count(into *int, kind string, opts ...kv.ScanOption) {
 	if f.err == nil && *into < MaxCount {
 		var count int
@@ -51,7 +51,7 @@ func (f *figures) count(into *int, kind string, opts ...kv.ScanOption) {
 	}
 }
 
-// each calls visit with the first entries whose places begin with kind, until it returns false.
+// each calls visit with the first entries whose queue keys begin with kind, until it returns false.
 func (f *figures) each(kind string, visit func(kv.Item) bool, opts ...kv.ScanOption) {
 	if f.err != nil {
 		return
@@ -65,20 +65,20 @@ func (f *figures) each(kind string, visit func(kv.Item) bool, opts ...kv.ScanOpt
 
 // waited returns how long a job has been due. One that was put for a time in the past has waited
 // only since it was put, which its ID tells.
-func (f *figures) waited(place string) time.Duration {
-	waited := f.now.Sub(DueOf(place))
-	if sincePut := f.now.Sub(firstDue(IDOf(place))); sincePut >= 0 { // else RunNow has moved it
+func (f *figures) waited(qkey string) time.Duration {
+	waited := f.now.Sub(DueOf(qkey))
+	if sincePut := f.now.Sub(firstDue(IDOf(qkey))); sincePut >= 0 { // else RunNow has moved it
 		waited = min(waited, sincePut)
 	}
 	return waited
 }
 
 // noteWaiting raises OldestDue for a job, and keeps the job of its lane that has waited longest.
-func (f *figures) noteWaiting(place string) {
-	waited := f.waited(place)
+func (f *figures) noteWaiting(qkey string) {
+	waited := f.waited(qkey)
 	if f.OldestDue = max(f.OldestDue, waited); waited > LongWait {
-		if l := LaneAt(place); f.late[l] == "" || waited > f.waited(f.late[l]) {
-			f.late[l] = place
+		if l := LaneAt(qkey); f.late[l] == "" || waited > f.waited(f.late[l]) {
+			f.late[l] = qkey
 		}
 	}
 }
@@ -93,19 +93,19 @@ func (f *figures) walkLanes(exact int) {
 	after, size, skips := laneWaiting, maxPage, 0
 	for read := 0; f.err == nil && skips < maxSkips && read < exact+MaxCount; {
 		var page []string
-		page, f.err = f.q.places(f.n.Reader(f.ctx), laneWaiting, kv.After(f.q.Key(after)),
+		page, f.err = f.q.queueKeys(f.n.Reader(f.ctx), laneWaiting, kv.After(f.q.Key(after)),
 			kv.Limit(size))
 		lanes, lane := 0, ""
-		for _, place := range page {
-			if prefix := lanePrefix(place); prefix != lane {
+		for _, qkey := range page {
+			if prefix := lanePrefix(qkey); prefix != lane {
 				lanes, lane = lanes+1, prefix
 			}
-			if DueOf(place).After(f.now) {
+			if DueOf(qkey).After(f.now) {
 				f.Scheduled = min(f.Scheduled+1, MaxCount)
 			} else {
 				f.Due = min(f.Due+1, MaxCount)
-				f.lanes[LaneAt(place)]++
-				f.noteWaiting(place)
+				f.lanes[LaneAt(qkey)]++
+				f.noteWaiting(qkey)
 			}
 		}
 		read += len(page)
@@ -117,19 +117,19 @@ func (f *figures) walkLanes(exact int) {
 	}
 }
 
-// lanePrefix returns what the places of a lane's waiting jobs begin with, given one of them.
-func lanePrefix(place string) string { return place[:strings.IndexByte(place, '}')+1] }
+// lanePrefix returns what the queue keys of a lane's waiting jobs begin with, given one of them.
+func lanePrefix(qkey string) string { return qkey[:strings.IndexByte(qkey, '}')+1] }
 
 // readTrouble reads the figures that cost little however long the queue is.
 func (f *figures) readTrouble() {
 	f.count(&f.Consumers, Consumers)
 	f.count(&f.Failing, failing)
 	f.count(&f.Overdue, overdue)
-	for _, line := range Lines {
+	for _, line := range TimeOrdered {
 		f.each(line, func(it kv.Item) bool {
-			place := f.q.Place(it.Key)
-			f.noteWaiting(place)
-			return f.now.Sub(DueOf(place)) > f.OldestDue+time.Millisecond
+			qkey := f.q.QueueKey(it.Key)
+			f.noteWaiting(qkey)
+			return f.now.Sub(DueOf(qkey)) > f.OldestDue+time.Millisecond
 		}, kv.KeysOnly(), kv.Limit(sample))
 	}
 	if f.err != nil {

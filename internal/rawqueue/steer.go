@@ -11,7 +11,7 @@ import (
 
 func (q Queue) dead(tx *kv.Tx, id string) (j Job, err error) {
 	if isID(id) {
-		j, err = q.read(tx, deadPlace(id))
+		j, err = q.read(tx, deadKey(id))
 	}
 	if err == nil && j.State() != IsDead {
 		err = kv.ErrNotFound
@@ -36,7 +36,7 @@ func (q Queue) Retry(tx *kv.Tx, id string, keep time.Duration) error {
 	} else if twin, err = q.overtake(tx, j); err != nil {
 		return err
 	}
-	j.Failed, j.Lost, j.Died, j.Behind = 0, 0, time.Time{}, twin.isAlive()
+	j.Failed, j.Lost, j.Died, j.Blocked = 0, 0, time.Time{}, twin.isAlive()
 	j.Since = tx.Now().UnixMilli()
 	q.move(tx, j, tx.Now(), reserve) // it is smaller without Died
 	return nil
@@ -65,7 +65,7 @@ func (q Queue) Cancel(tx *kv.Tx, id string, keep time.Duration) error {
 		return err
 	}
 	if q.withdraw(tx, j); j.State() == IsRunning {
-		tx.Set(q.Key(Cancelled+j.Place), nil, kv.TTL(cancelledFor), kv.Reserved())
+		tx.Set(q.Key(Cancelled+j.QueueKey), nil, kv.TTL(cancelledFor), kv.Reserved())
 	}
 	q.record(tx, cancelled, j, keep)
 	return q.end(tx, j, -1)
@@ -79,8 +79,8 @@ func (q Queue) RunNow(tx *kv.Tx, id string) error {
 		return err
 	case j.State() != IsWaiting:
 		return kv.ErrNotFound
-	case !DueOf(j.Place).After(tx.Now()):
-		return nil // it keeps its place
+	case !DueOf(j.QueueKey).After(tx.Now()):
+		return nil // it keeps its position
 	case j.Schedule != "":
 		if err := q.makeExtra(tx, &j); err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 )
 
 // A dead job that is retried may have a twin by then: another job with its key, or another
-// run of its series. It is then marked as Behind, and each claim checks whether it may start.
+// run of its series. It is then marked as Blocked, and each claim checks whether it may start.
 
 // overtake makes a job the one that its key or its series names. If the twin has to go
 // first, it returns that instead.
@@ -38,7 +38,7 @@ func (q Queue) overtake(tx *kv.Tx, j Job) (twin Job, _ error) {
 // overtakeRun puts a job in the place of a run that is not due yet. That run's period is then owed.
 func (q Queue) overtakeRun(tx *kv.Tx, j Job) (twin Job, _ error) {
 	p, run, err := q.seriesWithRun(tx, j.Schedule)
-	if err != nil || p.Job == j.ID() || len(p.places) == 0 {
+	if err != nil || p.Job == j.ID() || len(p.qkeys) == 0 {
 		return Job{}, err
 	} else if run.State() == IsWaiting && p.Period.After(tx.Now()) {
 		q.remove(tx, run)
@@ -52,19 +52,19 @@ func (q Queue) overtakeRun(tx *kv.Tx, j Job) (twin Job, _ error) {
 
 // mayStart reports whether a claim may take a waiting job. If not, the job waits a little longer.
 func (q Queue) mayStart(tx *kv.Tx, j *Job) (bool, error) {
-	if !j.Behind && len(j.Coalesce) == 0 {
+	if !j.Blocked && len(j.Coalesce) == 0 {
 		return true, nil
 	}
 	twin, err := q.overtake(tx, *j)
 	if err != nil || !twin.isAlive() {
-		j.Behind = false
+		j.Blocked = false
 		return err == nil, err
 	}
 	pause := time.Second + rand.N(4*time.Second)
-	if j.Behind = true; len(j.Coalesce) > 0 {
+	if j.Blocked = true; len(j.Coalesce) > 0 {
 		pause += time.Minute // in case somebody deletes the twin by its key; else that wakes it
 	} else if twin.State() == IsWaiting {
-		pause += min(max(DueOf(twin.Place).Sub(tx.Now()), 0), time.Minute)
+		pause += min(max(DueOf(twin.QueueKey).Sub(tx.Now()), 0), time.Minute)
 	}
 	q.move(tx, *j, tx.Now().Add(pause), reserve)
 	return false, nil

@@ -67,7 +67,7 @@ func (q Queue) holderLives(tx *kv.Tx, id string) (bool, error) {
 	if !isID(id) {
 		return false, nil
 	}
-	if place, err := q.locate(tx.Peek(), id); place != "" || err != nil {
+	if qkey, err := q.locate(tx.Peek(), id); qkey != "" || err != nil {
 		return err == nil, err
 	}
 	j, err := q.find(tx, id)

@@ -185,7 +185,7 @@ func (w *world) try(ctx context.Context, n *kv.Node, j *kvqueue.Job[string]) err
 	if j.Value != "" {
 		w.latest.Store(&named{j.ID, name})
 	}
-	if lane := (rawqueue.Job{Place: j.ID}).Lane(); lane != "" {
+	if lane := (rawqueue.Job{QueueKey: j.ID}).Lane(); lane != "" {
 		w.checkSeats(ctx, n, lane)
 		time.Sleep(rig.Between(r, 0, 300*time.Millisecond)) // so that the lane fills up
 	}
@@ -286,7 +286,11 @@ func (w *world) isEmpty(ctx context.Context, n *kv.Node) (empty bool) {
 			if empty = false; err == nil && !strings.Contains(j.Error, "lease was lost") {
 				w.t.Errorf("a job has died of %s", j.Error)
 			}
-			return cmp.Or(err, w.queue.Retry(tx, j.ID))
+			err = cmp.Or(err, w.queue.Retry(tx, j.ID))
+			if _, gone := w.queue.Get(tx, j.ID); errors.Is(gone, kv.ErrNotFound) {
+				tx.Add([]byte("cancelled/"+j.Value), 1) // merged into its twin
+			}
+			return err
 		}
 		// Beside the jobs, these are the keys of lanes and of Coalesce.
 		for _, kind := range strings.Fields("j/w/ j/r/ j/x/ j/s/ j/t/ l/ j/o/ j/b/ k/") {

@@ -48,11 +48,11 @@ func (w *writing) steerAll(ctx context.Context) (err error) {
 
 // steer does one of the jobActions. A job that is not there does not count as done.
 func (w *writing) steer(tx *kv.Tx, e admin.Entry, s *step, keep time.Duration) error {
-	q, place := rawqueue.Locate(e.Key)
+	q, qkey := rawqueue.Locate(e.Key)
 	if q == "" {
 		return fmt.Errorf("%w: %.200q is not the key of a queue", kv.ErrInvalid, e.Key)
 	}
-	err := jobActions[w.Action](q, tx, rawqueue.IDOf(place), keep)
+	err := jobActions[w.Action](q, tx, rawqueue.IDOf(qkey), keep)
 	if err == nil {
 		s.Done++
 	} else if errors.Is(err, kv.ErrNotFound) {
@@ -63,15 +63,15 @@ func (w *writing) steer(tx *kv.Tx, e admin.Entry, s *step, keep time.Duration) e
 
 // Job answers a query with the job that its key names, at the key that the job has now.
 func Job(ctx context.Context, n *kv.Node, query admin.Query, send Send) error {
-	q, place := rawqueue.Locate(query.Key)
+	q, qkey := rawqueue.Locate(query.Key)
 	if q == "" {
 		return fmt.Errorf("%w: %.200q is not the key of a queue", kv.ErrInvalid, query.Key)
 	}
 	var page admin.Page
 	err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
-		j, err := q.Get(tx, rawqueue.IDOf(place))
+		j, err := q.Get(tx, rawqueue.IDOf(qkey))
 		if err == nil {
-			page.List = []admin.Entry{{Key: q.Key(j.Place)}}
+			page.List = []admin.Entry{{Key: q.Key(j.QueueKey)}}
 			page.List[0].Value, err = tx.Get(page.List[0].Key)
 		}
 		return err

@@ -41,7 +41,7 @@ func (v *queueView) search(q rawqueue.Queue, r kv.Reader, text, after string) er
 		} else if matches(j, text) {
 			v.Rows = append(v.Rows, rowOf(j))
 		}
-		v.Search.Read, size, last = v.Search.Read+1, size+len(j.Data)+len(j.Error), j.Place
+		v.Search.Read, size, last = v.Search.Read+1, size+len(j.Data)+len(j.Error), j.QueueKey
 	}
 	return nil
 }
@@ -49,7 +49,8 @@ func (v *queueView) search(q rawqueue.Queue, r kv.Reader, text, after string) er
 // matches reports whether a text is a job's short ID or its lane, or is in its value or its last
 // error. Upper and lower case are the same.
 func matches(j rawqueue.Job, text string) bool {
-	if strings.EqualFold(text, rawqueue.ShortID(j.ID())) || strings.EqualFold(text, j.Lane().Text()) {
+	if strings.EqualFold(text, rawqueue.ShortID(j.ID())) ||
+		strings.EqualFold(text, j.Lane().Text()) {
 		return true
 	}
 	j.Data, j.Error = bytes.ToLower(j.Data), strings.ToLower(j.Error)

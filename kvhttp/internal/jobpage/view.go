@@ -175,7 +175,7 @@ func (h *Handler) readQueue(
 	jobs, cursor := q.FailingJobs(r, after), rawqueue.Job.ID
 	if v.Tab != "failing" {
 		jobs = q.List(r, rawqueue.Filter{State: states[v.Tab], Lane: v.Lane}, after)
-		cursor = func(j rawqueue.Job) string { return j.Place }
+		cursor = func(j rawqueue.Job) string { return j.QueueKey }
 	}
 	return v, v.readJobs(jobs, cursor)
 }
