@@ -2,6 +2,7 @@ package kvhost
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,6 +22,8 @@ import (
 // A worker or an empty host that joins a copy learns the original's addresses from the view and the
 // log. So before a host first dials any other address, it asks its peers for their former ones. A
 // peer also says who has called it, which clears the address of a host that has stayed in place.
+// A host without Dir also asks each peer when they first meet. It may dial such an address only much
+// later, when its peers are down.
 
 // protoFormer is where a host answers with its addressBook. Earlier releases do not answer.
 const protoFormer transport.Protocol = "former"
@@ -44,7 +47,8 @@ type addressBook struct {
 type fence struct {
 	transport.Transport
 	cfg     *settings
-	changed chan struct{} // holds a token while the former addresses are not on the disk
+	changed chan struct{}       // holds a token while the former addresses are not on the disk
+	reached chan transport.Peer // peers that a dial has just reached
 
 	mu      sync.Mutex // never held across a wait
 	former  map[string]bool
@@ -57,7 +61,8 @@ type fence struct {
 // newFence wraps a transport. The result has the same optional interfaces, or neutral ones.
 func newFence(t transport.Transport, cfg *settings, former []string) (*fence, transport.Transport) {
 	f := &fence{Transport: t, cfg: cfg, changed: make(chan struct{}, 1),
-		former: map[string]bool{}, callers: map[string]bool{t.Addr(): true},
+		reached: make(chan transport.Peer, len(cfg.peers)),
+		former:  map[string]bool{}, callers: map[string]bool{t.Addr(): true},
 		cleared: map[string]bool{}, asked: map[string]time.Time{}, met: map[string]transport.Peer{}}
 	for _, addr := range former {
 		f.former[addr] = true
@@ -141,11 +146,43 @@ func (f *fence) Dial(
 	}
 	s, err := f.Transport.Dial(ctx, to, p)
 	if err == nil && listed && to.Addr != f.Addr() {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		f.met[to.Addr] = transport.Peer{ID: s.Peer().ID, Addr: to.Addr}
+		f.noteReached(transport.Peer{ID: s.Peer().ID, Addr: to.Addr})
 	}
 	return s, err
+}
+
+func (f *fence) noteReached(p transport.Peer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.met[p.Addr] = p
+	select {
+	case f.reached <- p:
+	default:
+	}
+}
+
+// askEarly asks each peer once for its former addresses when a dial reaches it, until ctx ends.
+func (f *fence) askEarly(ctx context.Context) {
+	for answered := map[string]bool{}; len(answered) < len(f.cfg.peers); {
+		select {
+		case p := <-f.reached:
+			if answered[p.Addr] {
+				continue
+			}
+			asking, cancel := context.WithTimeout(ctx, f.timeout())
+			book, err := survey.Ask(asking, f.Transport, p, protoFormer, survey.Decode[addressBook])
+			if cancel(); err == nil || errors.Is(err, transport.ErrNoHandler) {
+				f.learn(book.Former)
+				answered[p.Addr] = true
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (f *fence) timeout() time.Duration {
+	return sched.Stretch(vetTimeout, cluster.DelaysOf(f.Transport).Max())
 }
 
 var errFormer = fmt.Errorf("%w: that address is from before all Peers were changed, and no host "+
@@ -183,7 +220,7 @@ func (f *fence) clearLocked(addr string) {
 // whomToAsk returns the peers to ask about an address now, and until when. Peers that the host has
 // not met cannot have told it the address.
 func (f *fence) whomToAsk(addr string) (peers []transport.Peer, until time.Time) {
-	timeout := sched.Stretch(vetTimeout, cluster.DelaysOf(f.Transport).Max())
+	timeout := f.timeout()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	asked, before := f.asked[addr]
@@ -206,22 +243,27 @@ func (f *fence) askPeers(ctx context.Context, peers []transport.Peer, addr strin
 	defer cancel()
 	_ = inParallel(peers, func(p transport.Peer) error {
 		book, err := survey.Ask(ctx, f.Transport, p, protoFormer, survey.Decode[addressBook])
-		if err == nil && f.learn(book, addr) {
+		if f.learn(book.Former); slices.Contains(book.Callers, addr) {
+			f.clear(addr)
 			cancel()
 		}
 		return err
 	})
 }
 
-// learn takes over the former addresses of a peer, and reports whether the peer clears addr.
-func (f *fence) learn(book addressBook, addr string) (cleared bool) {
+// clear lets the host dial an address from which a peer was called.
+func (f *fence) clear(addr string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if cleared = slices.Contains(book.Callers, addr); cleared {
-		f.clearLocked(addr)
-		f.dropFormerLocked(addr)
-	}
-	for _, old := range book.Former {
+	f.clearLocked(addr)
+	f.dropFormerLocked(addr)
+}
+
+// learn takes over the former addresses of a peer.
+func (f *fence) learn(former []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, old := range former {
 		if !f.former[old] && !f.callers[old] && !f.cleared[old] && !f.cfg.listsAddr(old) &&
 			len(f.former) < maxAddresses && len(old) <= cluster.MaxAddr &&
 			len(strings.Fields(old)) == 1 {
@@ -229,7 +271,6 @@ func (f *fence) learn(book addressBook, addr string) (cleared bool) {
 			f.noteChange()
 		}
 	}
-	return cleared
 }
 
 func (f *fence) book() addressBook {

@@ -33,10 +33,12 @@ func (c *settings) formerAddresses() (former []string, moved bool, _ error) {
 	}
 	former = strings.Fields(string(text))
 	stored := c.storedAddresses()
-	if len(stored) == 0 {
+	// An unlisted host goes by its last address. A transport that the caller has put there shows that
+	// it has not moved. Otherwise it may be a copy, and would make its peers dial the original.
+	if len(stored) == 0 || c.unlisted && c.Transport != nil {
 		return former, false, nil
 	}
-	if c.unlisted { // it would tell its new peers to dial the original
+	if c.unlisted {
 		return nil, false, invalid("Options.Peers has neither this host nor the address of any "+
 			"earlier voter, so %s may be another host's by now; correct Peers, or set "+
 			"Options.Advertise", c.Advertise)

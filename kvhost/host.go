@@ -127,6 +127,8 @@ func (h *Host) startLoops() {
 		h.loops.Go(h.mendStores)
 		h.loops.Go(h.followPeers)
 		h.loops.Go(h.forgetDeparted)
+	} else {
+		h.loops.Go(func() { h.fence.askEarly(h.life) })
 	}
 	if !h.cfg.isWorker() {
 		h.loops.Go(h.tendVotes)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/transport"
@@ -77,6 +78,23 @@ func (s staging) run(t *testing.T, net network) {
 	original.votesAtHome()
 }
 
+// A worker of a copy has learned the original's addresses, and has no peer left to ask about them.
+func TestWorkerOfACopyThatHasStopped(t *testing.T) {
+	testsize.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		_, copies := production(t, inMemory(transport.NewNetwork()), "bc")
+		copies.start("bc")
+		copies.start("w")
+		_, err := copies.running["w"].Coordinator().Voters(copies.within(time.Minute))
+		must(t, err)
+		time.Sleep(time.Second)
+		copies.stop("bc")
+		if err := copies.sign("w", time.Minute); err == nil {
+			t.Fatal("a worker without a cluster takes a write")
+		}
+	})
+}
+
 // One directory runs alone after a recovery, as on a laptop, or with empty peers beside it.
 func TestRecoveredCopy(t *testing.T) {
 	testsize.Slow(t)
@@ -135,13 +153,15 @@ func TestProcessThatIsNotAdmittedDoesNothing(t *testing.T) {
 // A host that was taken out of Peers goes by its last address, which a copy must not do.
 func TestCopyThatIsNoPeerNeedsAnAddress(t *testing.T) {
 	testsize.Slow(t)
+	free := map[string]string{} // the host would use TCP if it were not refused
+	for id := range strings.SplitSeq("abcde", "") {
+		free["production-"+id], free["staging-"+id] = testport.Addr(t), testport.Addr(t)
+	}
 	synctest.Test(t, func(t *testing.T) {
-		original, copies := production(t, inMemory(transport.NewNetwork()), "c")
-		original.stop("c")
-		end, err := copies.net.listen("c", original.addrs["c"])
-		must(t, err)
-		defer end.Close()
-		_, err = kvhost.Open(t.Context(), kvhost.Options{Cluster: "orders", Transport: end,
+		net := inMemory(transport.NewNetwork())
+		net.addr = func(name string) string { return free[name] }
+		_, copies := production(t, net, "c")
+		_, err := kvhost.Open(t.Context(), kvhost.Options{Cluster: "orders", ID: "c",
 			Dir: filepath.Join(copies.root, "c"), Peers: []string{"a=" + copies.addrs["a"]}})
 		if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), "Options.Advertise") {
 			t.Fatalf("got %v, want the advice to set Advertise", err)
