@@ -95,8 +95,12 @@ func TestCompatExport(t *testing.T) {
 			atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
 				d.kvctl("import -raw all.jsonl -yes", 0)
 				d.prints("delete -yes kvtable/users/m/", "1\n") // the request for a check
+				if len(was.Orders) > 0 {
+					d.prints("delete -yes kvtable/orders/m/", "1\n")
+				}
 				was.CheckScan(d.Context(), d.T, c.Node(0))
 				was.CheckTable(d.Context(), d.T, c.Node(0))
+				was.CheckPartitions(d.Context(), d.T, c.Node(0))
 			})
 		})
 	}

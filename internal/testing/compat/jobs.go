@@ -26,7 +26,7 @@ func (s *State) CheckJobs(ctx context.Context, t testing.TB, n *kv.Node) {
 	}
 	got, err := mails.Stats(ctx, n)
 	must(t, err)
-	got.OldestDue = 0
+	got.OldestDue, got.Failing, got.Overdue = 0, 0, 0 // v0.4 has no keys for the last two
 	left := kvqueue.Stats{Due: 3, Scheduled: 2, Running: 1, Dead: 1, Failures: 2}
 	if got != left {
 		t.Errorf("the queue has %+v, not %+v", got, left)

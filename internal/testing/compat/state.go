@@ -37,6 +37,8 @@ type State struct {
 
 	Users  []User   // see CheckTable
 	Jobs   bool     // see CheckJobs
+	Orders []Order  // see CheckPartitions
+	Lanes  bool     // see CheckLanes
 	Export bool     // "export" has all.jsonl, with the state "closed"
 	AgeKey string   // decrypts the archive and the set in "sealed", which have that state too
 	Nodes  []string // standalone nodes: each name is that of a folder, and of a state

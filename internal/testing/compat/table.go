@@ -70,9 +70,9 @@ func (s *State) CheckTable(ctx context.Context, t testing.TB, n *kv.Node) {
 	must(t, users.Prepare(ctx, n))
 }
 
-func yields(t testing.TB, query iter.Seq2[User, error], want ...User) {
+func yields[T any](t testing.TB, query iter.Seq2[T, error], want ...T) {
 	t.Helper()
-	var got []User
+	var got []T
 	for u, err := range query {
 		must(t, err)
 		got = append(got, u)
