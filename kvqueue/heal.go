@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
@@ -64,6 +65,9 @@ func (h *healer) end(pass healed, now moment) {
 
 // heal begins a pass if it is time for one. It returns how soon to look again.
 func (c *consumer) heal(ctx context.Context) time.Duration {
+	if hook.NodeOf(c.node).Time().Err() != nil {
+		return time.Second // the time is unknown, so Now is only a guess
+	}
 	now := moment{c.node.Now(), c.age()}
 	if pass, due := c.healer.begin(now, len(c.cache.running) > 0); due {
 		c.tasks.Go(func() {

@@ -29,6 +29,11 @@ const MaxLosses = 5
 
 const maxErrorSize = 2 << 10
 
+// errorText returns what a job keeps of an error.
+func errorText(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxErrorSize)], "?")
+}
+
 // Outcome is how a try has ended, with the options of its consumer that matter then.
 type Outcome struct {
 	Verdict
@@ -68,7 +73,7 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (found bool, _ error) {
 	case Failed, Fatal:
 		j.Lost, j.Snoozed = 0, false // the handler has returned, so it has not ended its process
 		j.Failed, due, s = j.Failed+1, now.Add(o.Pause), ordinary
-		j.Error = strings.ToValidUTF8(o.Error[:min(len(o.Error), maxErrorSize)], "?")
+		j.Error = errorText(o.Error)
 		tx.Add(q.Key(failures), 1)
 		q.markFailing(tx, j, o.Pause)
 	case Snoozed:
