@@ -14,8 +14,8 @@ type JobsOptions struct {
 }
 
 // Jobs returns the handler of a page for the queues of package kvqueue. The page shows all queues
-// of the cluster, their failing jobs grouped by the error, and each job with its value. Its buttons
-// run, cancel and retry jobs, and pause queues.
+// of the cluster, their failing jobs grouped by the error, and each job with its value. It has a
+// search box, and its buttons run, cancel and retry jobs, and pause queues.
 //
 // The handler checks no login. Whoever reaches it can read and remove every job, so mount it behind
 // the login of your operators, at any path:

@@ -89,6 +89,38 @@ func ExampleSchedule() {
 	fmt.Println(err)
 }
 
+func ExampleQueue_RepeatTx() {
+	var n *kv.Node
+	signUp := func(ctx context.Context, tenant, zone string) error {
+		return n.Transact(ctx, func(tx *kv.Tx) error {
+			tx.Set([]byte("tenant/"+tenant), nil)
+			monthly := kvqueue.Schedule{Cron: "@monthly", Zone: zone}
+			return exports.RepeatTx(tx, "usage", monthly, tenant, kvqueue.Lane(tenant))
+		})
+	}
+	leave := func(ctx context.Context, tenant string) error {
+		return n.Transact(ctx, func(tx *kv.Tx) error {
+			tx.Delete([]byte("tenant/" + tenant))
+			return exports.StopRepeatingTx(tx, "usage", kvqueue.Lane(tenant))
+		})
+	}
+	fmt.Println(signUp(context.Background(), "acme", "Asia/Tokyo"))
+	fmt.Println(leave(context.Background(), "acme"))
+}
+
+var receipts = kvqueue.New[Mail]("receipts", kvqueue.Options{KeepDone: 7 * 24 * time.Hour})
+
+func ExampleQueue_List() {
+	var n *kv.Node
+	done := kvqueue.Filter{State: kvqueue.Done}
+	for j, err := range receipts.List(n.Reader(context.Background()), done) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("the mail to", j.Value.To, "went out at", j.Finished)
+	}
+}
+
 func ExampleQueue_Dead() {
 	var n *kv.Node
 	ctx := context.Background()

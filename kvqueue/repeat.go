@@ -21,8 +21,8 @@ type Schedule struct {
 	Offset time.Duration `json:"offset,omitempty"`
 
 	// Cron has five fields, as in "0 9 * * mon-fri": the minute, the hour, the day of the month,
-	// the month and the day of the week. Or it is one of @hourly, @daily, @weekly, @monthly and
-	// @yearly. Consumers of v0.4 do not see such a schedule, nor its runs.
+	// the month and the day of the week. Or it is one of @hourly, @daily, @midnight, @weekly,
+	// @monthly, @yearly and @annually. Consumers of v0.4 do not see such a schedule, nor its runs.
 	Cron string `json:"cron,omitempty"`
 	// Zone is the time zone of Cron, such as "Europe/Berlin". Default: UTC. A time that a change of
 	// the clocks skips counts at that change, and a time that it repeats counts only the first

@@ -12,6 +12,9 @@
 // the end the queue must drain. Each job is then either cancelled, or what it has written with Done
 // is there exactly once. No period has completed twice.
 //
+// TestRollingRestarts kills and restarts each host in turn, under long jobs. No due job may wait
+// for longer than a lease and a few seconds while a worker is free and its lane has room.
+//
 // The faults are kills, cut links, splits and cancelled callers. Seeds from 2,000,000 on run on
 // package kvhost, with the faults of rig.Fleet. In a third of those, one wall clock jumps. In this
 // directory:
