@@ -54,6 +54,7 @@ type Status struct {
 	Transactions TransactionStatus
 	Archive      ArchiveStatus
 	Clock        ClockStatus
+	Overload     OverloadStatus
 
 	// KeyID is a fingerprint of Options.EncryptionKey that may be shown. It is "none" if Dir is not
 	// encrypted, and empty without Dir.
@@ -277,6 +278,7 @@ func status(s node.Status) Status {
 	out.Transactions = TransactionStatus{Calls: t.Calls, Conflicts: t.Conflicts, Retries: t.Retries,
 		Runs: t.Runs, Intents: t.Intents, Decisions: t.Decisions,
 		OldestIntent: t.Oldest, OldestHome: t.OldestHome}
+	out.Overload = overloadStatus(s.Overload)
 	out.Clock = ClockStatus(s.Clock)
 	if s.Archive != nil {
 		out.Archive = ArchiveStatus(*s.Archive)

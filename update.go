@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/txn"
@@ -30,7 +31,8 @@ import (
 // and so does every call below feature level 5. It then succeeds only if nobody changes the key
 // during a run and a round trip; it tries until ctx ends.
 //
-// Many Updates of one key hold each other up. For a counter, use Add.
+// Many Updates of one key hold each other up, and fail with ErrOverloaded if they would spend more
+// than half of their time waiting for each other. For a counter, use Add.
 //
 // Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
 func (n *Node) Update(
@@ -97,7 +99,9 @@ type update struct {
 // read begins a run. It returns what the key holds, or that it holds nothing, and whether that is
 // known to be committed.
 func (u *update) read(ctx context.Context, needsCommit bool) (_ Item, committed bool, err error) {
-	u.place.wait(ctx, u.lost > 0)
+	if !u.place.wait(ctx, u.lost > 0) {
+		return Item{}, false, u.n.n.Overload().Refuse(admit.Key, "")
+	}
 	if err := ctx.Err(); err != nil {
 		return Item{}, false, err
 	}

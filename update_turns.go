@@ -23,12 +23,18 @@ type turns struct {
 type queue struct {
 	token   chan struct{} // full while one of them has its turn
 	key     string
-	members int // guarded by turns.mu
+	members int       // guarded by turns.mu
+	moved   time.Time // when the turn last passed on; likewise
 }
 
-// turnTimeout is how long an Update waits before it tries out of turn. So a function that hangs
-// does not stop the others.
-const turnTimeout = time.Second
+const (
+	// turnTimeout is how long the turn may stay with one Update before the others try out of turn.
+	// So a function that hangs does not stop them.
+	turnTimeout = time.Second
+	// In a queue of minCrowd or more that moves, an Update waits for only half of its time, so that
+	// those who get the turn can still use it. None waits in a queue above maxCrowd.
+	minCrowd, maxCrowd = 8, 1 << 15
+)
 
 // turn is the place of one Update.
 type turn struct {
@@ -38,21 +44,68 @@ type turn struct {
 	has   bool   // it holds the token
 }
 
-// wait joins the key's queue if there is one, and waits for the turn. An Update that has lost against
-// another writer begins a queue.
-func (t *turn) wait(ctx context.Context, lost bool) {
+// wait joins the key's queue if there is one, and waits for the turn. An Update that has lost
+// against another writer begins a queue. wait returns false if the key is overloaded.
+func (t *turn) wait(ctx context.Context, lost bool) bool {
 	if t.has || t.queue == nil && !t.join(lost) {
-		return
+		return true
+	}
+	if members, _ := t.look(); members > maxCrowd && !lost {
+		return false
 	}
 	defer trace.Begin(ctx).End(trace.Lock)
-	timer := time.NewTimer(turnTimeout)
-	defer timer.Stop()
-	select {
-	case t.queue.token <- struct{}{}:
-		t.has = true
-	case <-timer.C:
-	case <-ctx.Done():
+	began := time.Now()
+	var halfTime <-chan time.Time
+	if end, ok := ctx.Deadline(); ok {
+		halfTime = time.After(end.Sub(began) / 2)
 	}
+	// A goroutine that leaves the select loses its place in the line. So a timer's function finds
+	// out whether the turn is stuck.
+	over, stop := t.watch()
+	defer stop()
+	for {
+		select {
+		case t.queue.token <- struct{}{}:
+			t.has = true
+		case <-halfTime:
+			if members, moved := t.look(); members >= minCrowd && moved.After(began) {
+				return false
+			}
+			continue
+		case <-over:
+		case <-ctx.Done():
+		}
+		return true
+	}
+}
+
+// watch returns a channel that is closed when the turn has not passed on for turnTimeout.
+func (t *turn) watch() (over <-chan struct{}, stop func()) {
+	stuck, q, mu := make(chan struct{}), t.queue, &t.of.mu
+	var timer *time.Timer // nil after stop
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(turnTimeout, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if left := turnTimeout - time.Since(q.moved); left <= 0 {
+			close(stuck)
+		} else if timer != nil {
+			timer.Reset(left)
+		}
+	})
+	return stuck, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		timer.Stop()
+		timer = nil
+	}
+}
+
+func (t *turn) look() (members int, moved time.Time) {
+	t.of.mu.Lock()
+	defer t.of.mu.Unlock()
+	return t.queue.members, t.queue.moved
 }
 
 func (t *turn) join(begin bool) bool {
@@ -77,11 +130,12 @@ func (t *turn) leave() {
 	if t.queue == nil {
 		return
 	}
-	if t.has {
-		<-t.queue.token
-	}
 	t.of.mu.Lock()
 	defer t.of.mu.Unlock()
+	if t.has {
+		<-t.queue.token
+		t.queue.moved = time.Now()
+	}
 	if t.queue.members--; t.queue.members == 0 {
 		delete(t.of.queues, t.queue.key)
 	}

@@ -9,6 +9,8 @@ import (
 
 func causeLabel(a cluster.Ailment) string { return strings.ReplaceAll(a.String(), " ", "_") }
 
+var overloadCauses = []string{"disk", "replica", "sync", "link", "key", "scans", "requests"}
+
 var healthFamilies = []family{
 	{Definition{Topic: "Health", Name: "hessonite_member_sick", Type: Gauge,
 		Labels: []string{"member", "cause"}, Only: "for each sick member",
@@ -50,6 +52,16 @@ var healthFamilies = []family{
 			"network trip to the voters and the voters' disk flushes."},
 		when(func(s *kv.Status) bool { return leads(s) && s.Renewal > 0 },
 			func(s *kv.Status) float64 { return s.Renewal.Seconds() })},
+	{Definition{Topic: "Health", Name: "hessonite_overload_refusals_total", Type: Counter,
+		Labels: []string{"cause"},
+		Help: "Requests that the node has turned away with ErrOverloaded, whichever node had the " +
+			"call. The label cause names what could not keep up: disk, replica, sync, link, key, " +
+			"scans or requests."},
+		func(s *kv.Status, put put) {
+			for _, cause := range overloadCauses {
+				put(float64(s.Overload.Refused[cause]), cause)
+			}
+		}},
 	{Definition{Topic: "Health", Name: "hessonite_clock_offset_seconds", Type: Gauge,
 		Help: "How far the host's wall clock is ahead of the cluster's time. The value is " +
 			"negative if the clock is behind."},

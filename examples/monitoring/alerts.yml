@@ -113,6 +113,18 @@ groups:
             works around one sick host by itself, so there look for several. Without kvhost, take
             a slow replica out with `kvctl detach NODE`, or run `kvctl handover PRIMARY`.
 
+      - alert: HessoniteOverloaded
+        expr: rate(hessonite_overload_refusals_total[1m]) > 0
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.node }} is overloaded ({{ $labels.cause }}).
+          description: >-
+            It turns requests away, and serves the others at its full rate. `kvctl status` says
+            what cannot keep up. Put off bulk work, and see that callers pause before they try
+            again. If the load is usual, the cluster needs faster disks or links, or more groups.
+
       # A sick member comes back for a try now and then.
       - alert: HessoniteMemberSick
         expr: max by (job, member, cause) (max_over_time(hessonite_member_sick[1m]))

@@ -243,6 +243,18 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteWritersSlowed", alertstate="firing", severity="warning", job="h", instance="a", node="n1"}', value: 1}
 
+  # An overload that lasts, and a burst of half a minute.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_overload_refusals_total{job="h", instance="a", node="n1", cause="disk"}', values: '0x4 0+100x40'}
+      - {series: 'hessonite_overload_refusals_total{job="h", instance="b", node="n2", cause="link"}', values: '0x4 100 200x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HessoniteOverloaded", alertstate="firing", severity="warning", job="h", instance="a", node="n1", cause="disk"}', value: 1}
+
   # A link that flaps, faster than it is scraped: the gauges show nothing of it.
   - interval: 15s
     input_series:

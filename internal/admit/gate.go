@@ -22,6 +22,7 @@ type Gate struct {
 	room     atomic.Int64
 	waiting  atomic.Int32 // changed under mu
 	unmarked atomic.Int64 // bytes that Add has not told the window yet
+	marked   atomic.Bool  // the window has a mark, so it will get a measurement
 
 	mu     sync.Mutex
 	window window
@@ -123,8 +124,7 @@ func (g *Gate) giveUp(w *waiter, cancelled bool) bool {
 	}
 	l := &g.lanes.all[w.lane()]
 	if l.remove(w); cancelled {
-		l.quitAt = time.Now()
-		l.quitAfter = l.quitAt.Sub(w.since)
+		l.noteQuit(time.Since(w.since))
 	}
 	g.waiting.Add(-1)
 	return true
@@ -151,7 +151,7 @@ func (g *Gate) serve() {
 
 // Add tells that bytes are under way until Advance reaches a position.
 func (g *Gate) Add(position uint64, bytes int) {
-	if g.unmarked.Add(int64(bytes)) < markBytes {
+	if g.unmarked.Add(int64(bytes)) < markBytes && g.marked.Load() {
 		return
 	}
 	g.change(func(w *window) { w.add(position, g.unmarked.Swap(0), time.Now()) })
@@ -177,6 +177,7 @@ func (g *Gate) change(f func(*window)) {
 	before := g.window.room()
 	f(&g.window)
 	g.room.Add(g.window.room() - before)
+	g.marked.Store(len(g.window.marks) > 0)
 	g.serve()
 }
 

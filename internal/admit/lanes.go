@@ -73,10 +73,10 @@ type lane struct {
 	served  int64 // all bytes that have passed after a wait
 	turn    int64 // the lane with the lowest is served next
 
-	// A caller without a deadline may cancel instead. quitAfter is how long the last such waiter
-	// had waited, and quitAt when it left.
+	// A caller without a deadline may cancel instead. These are moving averages: the share of the
+	// waiters that have left in that way, and how long they had waited.
+	quitShare float64
 	quitAfter time.Duration
-	quitAt    time.Time
 }
 
 func (l *lane) add(w *waiter) {
@@ -97,27 +97,36 @@ func (l *lane) remove(w *waiter) {
 // passes, of those that have not waited for long.
 func (l *lane) next(now time.Time) *waiter {
 	oldest, newest := l.inOrder.Front().Value.(*waiter), l.inOrder.Back().Value.(*waiter)
-	ample, waited := l.ampleFor(newest, now), now.Sub(oldest.since)
+	ample, waited := l.ampleFor(newest), now.Sub(oldest.since)
 	// At the lane's recent rate, the newest would wait for bytes/served times as long as the oldest.
 	served := l.served - oldest.served
 	if waited <= ample/2 || float64(l.bytes)*float64(waited) <= float64(served)*float64(ample) {
 		return oldest
 	}
 	for w := l.byRank[0]; w.Rank > 0; w = l.byRank[0] {
-		if now.Sub(w.since) <= l.ampleFor(w, now)/2 {
+		if now.Sub(w.since) <= l.ampleFor(w)/2 {
 			return w
 		}
 		w.Rank = 0
 		heap.Fix(&l.byRank, 0)
 	}
-	return oldest
+	return newest
 }
 
-func (l *lane) ampleFor(w *waiter, now time.Time) time.Duration {
-	if now.Sub(l.quitAt) < l.quitAfter {
+// ampleFor goes by the callers that cancel, if these are many.
+func (l *lane) ampleFor(w *waiter) time.Duration {
+	if l.quitShare > 0.25 {
 		return min(w.ample, l.quitAfter/2)
 	}
 	return w.ample
+}
+
+// averaged is over about how many waiters the averages of a lane are taken.
+const averaged = 16
+
+func (l *lane) noteQuit(waited time.Duration) {
+	l.quitShare += (1 - l.quitShare) / averaged
+	l.quitAfter += time.Duration(float64(waited-l.quitAfter) / averaged / l.quitShare)
 }
 
 // lanes share the bytes by start-time fair queuing.
@@ -147,6 +156,7 @@ func (ls *lanes) take(now time.Time) *waiter {
 	}
 	w := first.next(now)
 	first.remove(w)
+	first.quitShare -= first.quitShare / averaged
 	cost := int64(w.Bytes)
 	if first.served += cost; w.Class == Finishing {
 		cost /= finishingShares

@@ -18,11 +18,12 @@ const (
 	Sync     Cause = "sync"
 	Link     Cause = "link"
 	Key      Cause = "key"
+	Scans    Cause = "scans"
 	Requests Cause = "requests"
 )
 
 // Causes lists all causes.
-var Causes = [...]Cause{Disk, Replica, Sync, Link, Key, Requests}
+var Causes = [...]Cause{Disk, Replica, Sync, Link, Key, Scans, Requests}
 
 // Describe says in words what cannot keep up. peer is the other node, if the cause has one.
 func (c Cause) Describe(peer string) string {
@@ -37,8 +38,12 @@ func (c Cause) Describe(peer string) string {
 		return fmt.Sprintf("writes arrive faster than they can be forwarded to %q", peer)
 	case Key:
 		return "too many transactions or updates wait for one key"
+	case Scans:
+		return "too many scans wait for each other while the key index is built"
+	case Requests:
+		return fmt.Sprintf("requests of %q arrive faster than they are carried out", peer)
 	}
-	return fmt.Sprintf("requests of %q arrive faster than they are carried out", peer)
+	return fmt.Sprintf("the cause is %q", string(c)) // of a later release
 }
 
 // lasts is how long a node counts as overloaded after it has turned a request away.

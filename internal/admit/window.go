@@ -1,7 +1,7 @@
 package admit
 
 import (
-	"math"
+	"slices"
 	"time"
 )
 
@@ -9,13 +9,16 @@ const (
 	// minWindow is how many bytes may always be under way.
 	minWindow = 16 << 10
 	// firstWindow applies until something was measured.
-	firstWindow = 1 << 20
+	firstWindow = 256 << 10
 	// MaxWindow bounds the memory, however fast and far the other end is.
 	MaxWindow = 16 << 20
-	// markBytes is how many bytes share a mark at least. So most small writes take no lock.
+	// markBytes is how many bytes share a mark, while there is one already. So most small writes
+	// take no lock.
 	markBytes = 4 << 10
 	// slack is how long writes may queue behind a gate, beyond what the full rate needs.
 	slack = 25 * time.Millisecond
+	// maxTarget keeps a large write on a narrow link from passing for a long distance.
+	maxTarget = 2 * time.Second
 )
 
 // window follows the rate and the latency of what is behind a gate, as the congestion window of
@@ -65,12 +68,12 @@ func (w *window) isDue() bool { return len(w.marks) > 0 && w.marks[0].position <
 
 // advance drops the marks that were reached, and adapts the window to the oldest of them.
 func (w *window) advance(now time.Time) {
-	first := w.marks[0]
-	for w.isDue() {
-		w.underWay -= w.marks[0].bytes
-		w.done += w.marks[0].bytes
-		w.marks = w.marks[1:]
+	first, n := w.marks[0], 0
+	for ; n < len(w.marks) && w.marks[n].position <= w.reached; n++ {
+		w.underWay -= w.marks[n].bytes
+		w.done += w.marks[n].bytes
 	}
+	w.marks = slices.Delete(w.marks, 0, n)
 	took := max(now.Sub(first.at), time.Microsecond)
 	w.aim(first, took, now)
 	fits := float64(w.done-first.done) * float64(w.target) / float64(took)
@@ -78,17 +81,20 @@ func (w *window) advance(now time.Time) {
 	if took <= w.target {
 		fits = max(fits, float64(w.size))
 	}
-	w.size = int64(math.Min(max(fits, minWindow), MaxWindow))
+	w.size = int64(min(max(fits, minWindow), MaxWindow))
 }
 
 // aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
 // the cause, and only the second time in a row, because one stall says nothing.
 func (w *window) aim(m mark, took time.Duration, now time.Time) {
-	if enough := w.rounds*took + slack; w.target == 0 || enough < w.target {
+	if enough := min(w.rounds*took+slack, maxTarget); w.target == 0 {
+		w.target = enough
+	} else if enough < w.target {
+		w.size = int64(float64(w.size) * float64(enough) / float64(w.target))
 		w.target = enough
 	}
 	if m.ahead <= minWindow && !m.at.Before(w.lightAt) {
-		w.target = max(w.target, min(took, w.light)*3/2+slack)
+		w.target = min(max(w.target, min(took, w.light)*3/2+slack), maxTarget)
 		w.light, w.lightAt = took, now
 	}
 }

@@ -211,7 +211,7 @@ func (n *Node) startMemberLoops() {
 // openRequests makes the parts that serve reads, writes and transactions.
 func (n *Node) openRequests() {
 	table := conflict.New(conflict.Options{
-		Stretch: n.cfg.Stretch, SnapshotBytes: n.cfg.SnapshotBytes, Time: n.cfg.Time,
+		Stretch: n.cfg.Stretch, Overload: &n.state.Overload, SnapshotBytes: n.cfg.SnapshotBytes, Time: n.cfg.Time,
 		Patience: func() time.Duration { return n.state.RequestTimeout(false) },
 	})
 	n.Peers = forward.New(forward.Env{Config: n.cfg, State: n.state, Lease: n.lease,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/clustertime"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/sender"
@@ -95,6 +96,7 @@ type Status struct {
 	Transactions  txn.Stats
 	Archive       *survey.Archive
 	Clock         clustertime.Status
+	Overload      admit.Status
 	LogBytes      int64
 	LogShipped    int64 // LogBytes without what the engine has yet to commit
 	LogFloor      cluster.LSN
@@ -129,6 +131,9 @@ func (s *Status) DiskLow() bool {
 	return e.DiskFull || e.DiskFree > 0 && e.DiskFree < 1<<30+e.DiskBytes/4
 }
 
+// Overload returns where the requests are counted that the node turns away.
+func (n *Node) Overload() *admit.Record { return &n.state.Overload }
+
 func (n *Node) certExpires() time.Time {
 	if t, ok := n.cfg.Transport.(transport.StatsProvider); ok {
 		return t.Stats().CertificateExpires
@@ -162,7 +167,7 @@ func (n *Node) Status() Status {
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired = n.Writes.Evicted(), n.Writes.Expired()
-	s.KeyID = n.cfg.KeyID
+	s.KeyID, s.Overload = n.cfg.KeyID, n.state.Overload.Status()
 	s.CertExpires, s.Transactions = n.certExpires(), n.Transactions.Stats()
 	s.Archive, s.Clock = n.Archives.worst(n.cfg.Time.Latest()), n.cfg.Time.Status()
 	s.Trouble, s.Renewal = n.health.found.Load().Trouble, n.lease.Renewal()

@@ -45,6 +45,7 @@ func (n *Node) describe() survey.Node {
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
 		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,
 	}
+	d.Overload, d.OverloadPeer = string(s.Overload.Cause), s.Overload.Peer
 	d.ClockOffset, d.ClockDispute = s.Clock.Offset, s.Clock.Dispute
 	d.WrongClocks = n.cfg.Time.WrongCallers()
 	n.describeService(&d)

@@ -52,6 +52,9 @@ type Node struct {
 	Trouble cluster.Ailment `json:",omitempty"` // see kv.Status
 	Renewal time.Duration   `json:",omitempty"`
 
+	Overload     string `json:",omitempty"` // the cause; see kv.OverloadStatus
+	OverloadPeer string `json:",omitempty"`
+
 	ClockOffset  time.Duration `json:",omitempty"` // see kv.ClockStatus
 	ClockDispute time.Duration `json:",omitempty"`
 	// WrongClocks are the offsets of hosts that ask its voter for the time, and whose clocks are

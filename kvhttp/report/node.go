@@ -96,6 +96,9 @@ type NodeReport struct {
 	// Trouble is the ailment that the node finds in itself, as in SickReport, or "".
 	Trouble        string  `json:"trouble"`
 	RenewalSeconds float64 `json:"renewal_seconds"` // how long a renewal of its lease usually takes
+	// Overload and OverloadPeer are Cause and Peer of kv.OverloadStatus, or missing.
+	Overload     string `json:"overload,omitempty"`
+	OverloadPeer string `json:"overload_peer,omitempty"`
 }
 
 // StateReport is the state of the node's machine, and its row in the table of states: see

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/clustertime"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
@@ -23,6 +24,8 @@ type Options struct {
 	SnapshotBytes int64
 	// Time tells the cluster's time, in which ages are given.
 	Time *clustertime.Clock
+	// Overload counts the requests that are turned away. It may be nil.
+	Overload *admit.Record
 }
 
 // Table is the conflict table of one node.

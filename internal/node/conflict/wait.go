@@ -45,6 +45,9 @@ type Wait struct {
 	until    time.Time       // it may break the obstacle from then on; zero: never
 	since    time.Time       // Options.Patience counts from here; zero: it does not count
 	first    time.Time       // when the request began to wait
+	// ahead is how many requests wait before it, and crowd how many in all. Both are 0 unless the
+	// queue has moved since the request began to wait.
+	ahead, crowd int
 }
 
 // A request leaves its queue when one part in spareShare of its time is left, or maxSpare. So its
@@ -54,6 +57,11 @@ const (
 	spareShare = 8
 	maxSpare   = 100 * time.Millisecond
 )
+
+// In a queue of minCrowd or more that moves, a request waits for only half of its time. If it is not
+// at the head by then, the key is overloaded. Otherwise every run would get its lock with hardly any
+// time left. No request joins a queue of maxCrowd, because each looks at all the others.
+const minCrowd, maxCrowd = 8, 8192
 
 func (m Mode) writes() bool { return m == write || m == prepare }
 
@@ -127,7 +135,7 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	var obstacle *entry
 	var losers []*holder
 	var now, until time.Time
-	onlyCuts := true
+	onlyCuts, moved, ahead, crowd := true, true, 0, 0
 	for e, use := range t.overlapping(s) {
 		h := e.of
 		if h == a.place || !a.meets(e, use) {
@@ -136,6 +144,9 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		if now.IsZero() {
 			now = time.Now()
 			t.arrive(a, now)
+		}
+		if h.waits {
+			crowd++
 		}
 		var at time.Time
 		if h.mode == intent {
@@ -147,6 +158,11 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 			continue
 		}
 		onlyCuts = onlyCuts && (h.mode == Cut || !h.stalled.IsZero())
+		if h.waits {
+			ahead++
+		} else {
+			moved = moved && e.since.After(a.since)
+		}
 		// Each waiter waits for the one before it, so that one release wakes one request.
 		if obstacle == nil || h.waits && (!obstacle.of.waits || obstacle.of.id.Beats(h.id)) {
 			obstacle, until = e, at
@@ -159,6 +175,10 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		t.breakAll(losers)
 		return nil
 	}
+	crowd /= max(len(s.keys), 1) // a waiter is met once for each key
+	if a.place == nil && crowd >= maxCrowd {
+		return &Wait{}
+	}
 	if a.place == nil {
 		a.place = &holder{id: a.id, mode: a.mode, waits: true}
 		t.enter(a.place, s, nil)
@@ -167,6 +187,9 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	}
 	a.place.noteStall(onlyCuts, now)
 	w := a.waitFor(obstacle, until, run)
+	if moved {
+		w.ahead, w.crowd = ahead, crowd
+	}
 	if run == nil && !a.plain { // so that Abandon finds it
 		t.queued[a.id], w.own = a.place, a.place.signal()
 	}
@@ -249,6 +272,9 @@ func (t *Table) leave(a *asker) {
 
 // Await waits until the request should ask again. The caller holds no lock.
 func (t *Table) Await(ctx context.Context, w *Wait) error {
+	if w.obstacle == nil { // it has got no place in the queue
+		return t.overloaded()
+	}
 	seat, ok := admit.Sit(ctx)
 	if !ok {
 		return ErrCrowded
@@ -266,6 +292,11 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 			return cmp.Or(ctx.Err(), errLate)
 		}
 		pause = min(pause, left)
+		if half := time.Until(end) - end.Sub(w.first)/2; half > 0 {
+			pause = min(pause, half)
+		} else if w.ahead > 0 && w.crowd >= minCrowd {
+			return t.overloaded()
+		}
 	}
 	if !w.until.IsZero() {
 		pause = min(pause, time.Until(w.until))
@@ -283,4 +314,11 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 		return ctx.Err()
 	}
 	return nil
+}
+
+func (t *Table) overloaded() error {
+	if t.o.Overload == nil {
+		return kverr.ErrOverloaded
+	}
+	return t.o.Overload.Refuse(admit.Key, "")
 }

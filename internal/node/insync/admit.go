@@ -25,9 +25,12 @@ func (g *Term) Admission(local bool) *admit.Gate {
 
 // Appended tells the gate of a write that this is in the log.
 func (g *Term) Appended(local bool, lsn cluster.LSN, bytes int) {
+	isDone := func() bool { return !g.durable && (local || g.Solo.Load()) }
+	if isDone() {
+		return
+	}
 	gate := g.Admission(local)
-	gate.Add(uint64(lsn), bytes)
-	if !g.durable && (local || g.Solo.Load()) { // nothing else would say that it is done
+	if gate.Add(uint64(lsn), bytes); isDone() { // the last replica has just left
 		gate.Advance(uint64(lsn))
 	}
 }

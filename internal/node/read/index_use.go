@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
@@ -54,6 +56,9 @@ func (e *scannedStore) Keys(
 	return e.Store.Keys(ctx, r, reverse, f)
 }
 
+// maxTurnWait is how long a page without a deadline waits for its turn.
+const maxTurnWait = time.Minute
+
 // awaitTurn lets pages of many slots take turns while a disk builds its key index. Each of them has
 // to visit every slot, and together they would leave the build no processor time. The caller calls
 // done when it has read its page.
@@ -61,10 +66,10 @@ func (srv *Server) awaitTurn(ctx context.Context, manySlots bool) (done func(), 
 	if !manySlots || srv.disk == nil || srv.engine.Index().State == storage.IndexReady {
 		return func() {}, nil
 	}
-	select {
-	case srv.unindexed <- struct{}{}:
-		return func() { <-srv.unindexed }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	page := admit.Claim{Bytes: 1}
+	err = srv.unindexed.Enter(ctx, page, maxTurnWait)
+	if err == kverr.ErrOverloaded {
+		err = srv.state.Overload.Refuse(admit.Scans, "")
 	}
+	return func() { srv.unindexed.Leave(page) }, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // The keys of a page fit into one batch. Otherwise these do not compile.
@@ -83,10 +85,17 @@ func deletionsOf(items []request.Item, inKeyOrder bool) []request.Op {
 
 // deleteAll writes deletions, and returns how many were acknowledged. It divides them if they are
 // of several groups: after a split, or with Sorted, where they may also be too many for one batch.
+// It backs off while the store is overloaded.
 func (srv *Server) deleteAll(
 	ctx context.Context, ops []request.Op, o request.WriteOptions,
 ) (int, error) {
 	_, err := srv.writes.Write(ctx, ops, o)
+	for pause := time.Duration(0); isTurnedAway(err); _, err = srv.writes.Write(ctx, ops, o) {
+		pause = wait.Double(pause, 10*time.Millisecond, time.Second)
+		if wait.Sleep(ctx, pause) != nil {
+			return 0, err
+		}
+	}
 	if err == nil {
 		return len(ops), nil
 	}
@@ -99,4 +108,8 @@ func (srv *Server) deleteAll(
 	}
 	rest, err := srv.deleteAll(ctx, ops[len(ops)/2:], o)
 	return first + rest, err
+}
+
+func isTurnedAway(err error) bool {
+	return errors.Is(err, kverr.ErrOverloaded) && !errors.Is(err, kverr.ErrUnconfirmed)
 }

@@ -2,6 +2,7 @@ package read
 
 import (
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
@@ -45,7 +46,7 @@ type Server struct {
 	writes  *write.Server
 
 	indexUse  indexUse
-	unindexed chan struct{} // holds a token while a page is read without the key index
+	unindexed *admit.Gate // lets one page at a time be read without the key index
 }
 
 // New returns a server, and registers it for the reads of other nodes. It starts no goroutine.
@@ -54,7 +55,7 @@ func New(env Env) *Server {
 	srv := &Server{
 		env: env, cfg: cfg, state: env.State, engine: cfg.Engine, ring: env.Log,
 		coord: cfg.Coordinator, lease: env.Lease, link: env.Link, table: env.Table,
-		peers: env.Peers, writes: env.Writes, unindexed: make(chan struct{}, 1),
+		peers: env.Peers, writes: env.Writes, unindexed: admit.NewFixedGate(1),
 	}
 	srv.disk, _ = cfg.Engine.(storage.Durable)
 	srv.scanned = &scannedStore{cfg.Engine, &srv.indexUse}

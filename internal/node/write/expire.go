@@ -3,14 +3,17 @@ package write
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/wait"
 )
 
 // ExpireDue appends the deletions of entries that have expired. It does so in several steps, so
@@ -29,7 +32,7 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 		if s == nil || s.Term != r {
 			return passed
 		}
-		last := cluster.LSN(0)
+		last, bytes := cluster.LSN(0), 0
 		passed = 0
 		for _, k := range keys {
 			if !s.Writable.Has(k.Slot) {
@@ -42,11 +45,17 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 			} else if err != nil {
 				return passed
 			}
-			last = max(last, lsn)
+			last, bytes = max(last, lsn), bytes+len(k.Key)+record.HeaderSize
+		}
+		if last > 0 {
+			r.Appended(false, last, bytes)
 		}
 		// Before the deletions are committed, the engine would return the same entries again. It
 		// may return fewer than asked for although there are more, so go on until none is deleted.
 		if len(keys) < want && last == 0 || r.WaitHere(ctx, last) != nil {
+			return passed
+		}
+		if len(keys) == want && !awaitRoom(ctx, r, bytes) {
 			return passed
 		}
 		if passed == want {
@@ -54,6 +63,24 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 		}
 	}
 	return passed
+}
+
+// awaitRoom lets a mass expiry take turns with the writes, or it would hold up all their commits.
+// It is never turned away: a snapshot relies on ExpireDue to go on until ctx or the term ends.
+func awaitRoom(ctx context.Context, r *insync.Term, bytes int) bool {
+	gate, claim := r.Admission(false), admit.Claim{Bytes: bytes, Class: admit.Finishing}
+	for {
+		switch err := gate.Enter(ctx, claim, time.Minute); {
+		case err == nil:
+			gate.Leave(claim)
+			return true
+		case err != kverr.ErrOverloaded:
+			return false
+		}
+		if wait.Sleep(ctx, 10*time.Millisecond) != nil {
+			return false
+		}
+	}
 }
 
 // Expire appends the deletion of an entry that has expired. gone is false if the key holds

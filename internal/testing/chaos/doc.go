@@ -32,6 +32,7 @@
 //	go test -run TestHostsGrow -kills 100 -v         how soon copies are back; add -timeout 3h
 //	go test -run TestBusyService -busy 1m -v         each kind of load; add -timeout 30m
 //	go test -run TestSaturated -saturate 10m -v      load must cause no failover; add -timeout 20m
+//	go test -run TestOverload -overload 30s -v       four times the capacity, with little memory
 //	go test -run TestDamagedHosts -damages 200 -v    a file of one host is damaged; add -timeout 2h
 //	go test -run TestPowerLoss -outages 90 -v        as many losses of power
 //	go test -run TestSickDisk -sick 1m -v            each kind of sick disk; add -timeout 30m

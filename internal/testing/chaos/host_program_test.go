@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
 )
@@ -29,6 +30,7 @@ type hostArg struct {
 	Spread, SyncAlways  bool
 	SplitFloor          int64
 	GoneAfter, Patience time.Duration
+	CommitDelay         time.Duration // makes the disks of its nodes slow
 }
 
 // hostProgram is all that a service needs besides its own work.
@@ -38,6 +40,9 @@ func hostProgram(a childArg, log hclog.Logger) error {
 	node := kv.Options{Patience: a.Host.Patience}
 	if a.Host.SyncAlways {
 		node.Sync = kv.SyncAlways
+	}
+	if d := a.Host.CommitDelay; d > 0 {
+		private.Of(&node).Disk.Commit = func() error { time.Sleep(d); return nil }
 	}
 	if len(a.Host.Peers) == 0 {
 		return standaloneProgram(ctx, a, log)

@@ -81,6 +81,9 @@ func TestReportNamesTheSickHost(t *testing.T) {
 			_, link := c.addThird(cluster.Well)
 			link.Distance, link.Far = 150*time.Millisecond, true
 		},
+		"Verdict:watch.*" + only("overloaded", `a is overloaded.*replica "b"`): func(c c) {
+			c.a.Overload, c.a.OverloadPeer = "replica", "b"
+		},
 		only("slow_voters", "a waits 600 ms"): func(c c) {
 			c.a.Renewal = 600 * time.Millisecond
 		},

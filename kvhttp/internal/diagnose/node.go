@@ -67,6 +67,7 @@ func Report(p Snapshot, h *History) report.Report {
 			Incarnation:            fmt.Sprintf("%016x", uint64(s.Incarnation)),
 			StoreID:                s.StoreID.String(),
 			SchedulingDelaySeconds: s.SchedulingDelay.Seconds(), Starved: s.Starved,
+			Overload: s.Overload.Cause, OverloadPeer: s.Overload.Peer,
 			Trouble: ailmentName(s.Trouble), RenewalSeconds: secondsIfKnown(s.Renewal)},
 		State: stateReport(s),
 		Group: groupReport(p),

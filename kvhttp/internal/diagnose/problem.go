@@ -35,6 +35,7 @@ func (c *reportBuilder) findProblems() {
 		c.checkSpace(id)
 		c.checkCertificate(id)
 		c.checkIntent(id)
+		c.checkOverload(id)
 	}
 	for _, g := range c.groups {
 		c.checkCopies(g)

@@ -22,7 +22,7 @@ const fencedTooLong = 15 * time.Second
 func Summarize(p Snapshot) report.Summary {
 	out := judge(p)
 	if p.Status.State != replica.Failed && p.Status.State != replica.Closed {
-		out = withVoters(p, withSick(p, withDisk(p.Status, withIntent(p, out))))
+		out = withVoters(p, withSick(p, withDisk(p.Status, withIntent(p, withOverload(p.Status, out)))))
 	}
 	names := apartIn(p)
 	out.Text, out.Advice = names.Replace(out.Text), names.Replace(out.Advice)

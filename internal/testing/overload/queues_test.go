@@ -1,0 +1,213 @@
+package overload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtest"
+)
+
+var hot = []byte("hot")
+
+// onHosts runs f with the primary of one group, and another host.
+func onHosts(
+	t *testing.T, roundTrip time.Duration, f func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node),
+) {
+	testsize.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := newHosts(t, false, roundTrip)
+		p := c.Primary(hot)
+		f(t, c, c.Node(p), c.Node((p+1)%3))
+	})
+}
+
+func TestBusyKeyKeepsItsRate(t *testing.T) {
+	for name, write := range map[string]func(context.Context, *kv.Node) error{
+		"Transact": func(ctx context.Context, n *kv.Node) error {
+			return n.Transact(ctx, func(tx *kv.Tx) error {
+				_, _ = tx.Get(hot)
+				time.Sleep(40 * time.Millisecond)
+				_, _ = tx.Get([]byte("cold"))
+				tx.Set(hot, nil)
+				return nil
+			})
+		},
+		"Update": func(ctx context.Context, n *kv.Node) error {
+			_, err := n.Update(ctx, hot, func(_ kv.Item, b *kv.Batch) error {
+				time.Sleep(20 * time.Millisecond)
+				b.Set(hot, nil)
+				return nil
+			})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onHosts(t, 20*time.Millisecond, func(t *testing.T, c *kvtest.Hosts, _, _ *kv.Node) {
+				write := func(ctx context.Context) error { return write(ctx, c.Node(rand.N(3))) }
+				capacity := closedLoop(t, 8, 4*time.Second, write)
+				load := &clients{t: t, call: write, deadline: time.Second}
+				load.offer(5*capacity, 2*time.Second)
+				got := load.offer(5*capacity, 4*time.Second).perSecond
+				load.wg.Wait()
+				t.Logf("%.1f of %.1f a second; turned away %d, unconfirmed %d", got, capacity,
+					load.turnedAway.Load(), load.unconfirmed.Load())
+				if got < 0.6*capacity {
+					t.Errorf("at five times the capacity of %.0f/s, %.0f/s succeeded", capacity, got)
+				}
+			})
+		})
+	}
+}
+
+// Neither writes that wait for their commit nor those that have expired hold up a host's reads.
+func TestReadsPassWaitingWrites(t *testing.T) {
+	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, _, other *kv.Node) {
+		must(t, other.Set(t.Context(), hot, nil))
+		slowDisks(c, 200*time.Millisecond)
+		stop := meanwhile(func() {
+			began := time.Now()
+			if _, err := other.Get(t.Context(), hot); err != nil || time.Since(began) > 0 {
+				t.Errorf("a Get took %v, and got %v", time.Since(began), err)
+			}
+		})
+		defer stop()
+		load := &clients{t: t, deadline: time.Second,
+			call: func(ctx context.Context) error { return other.Set(ctx, anyKey(), nil) }}
+		p := load.offer(3000, time.Second/2)
+		if load.wg.Wait(); int(p.succeeded.Load()) != p.offered || load.unconfirmed.Load() > 0 {
+			t.Errorf("%d of %d writes succeeded, and %d tries were unconfirmed",
+				p.succeeded.Load(), p.offered, load.unconfirmed.Load())
+		}
+	})
+}
+
+// flood writes 100 keys of 20 KB at once, and returns the errors by key.
+func flood(ctx context.Context, n *kv.Node) map[string]error {
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	errs, value := map[string]error{}, noise(20_000)
+	for i := range 100 {
+		wg.Go(func() {
+			key := fmt.Sprint("flood", i)
+			err := n.Set(ctx, []byte(key), value)
+			mu.Lock()
+			defer mu.Unlock()
+			errs[key] = err
+		})
+	}
+	wg.Wait()
+	return errs
+}
+
+// saturate keeps a host's writes waiting, until the returned function is called.
+func saturate(t *testing.T, n *kv.Node) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	value := noise(20_000)
+	for range 100 {
+		wg.Go(func() {
+			for ctx.Err() == nil {
+				_ = n.Set(ctx, anyKey(), value)
+			}
+		})
+	}
+	time.Sleep(8 * time.Second) // until the first window has drained
+	return func() { cancel(); wg.Wait() }
+}
+
+func TestWriteThatIsTurnedAwayHasNotHappenedAndIsShown(t *testing.T) {
+	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node) {
+		narrowLinks(c, 200_000)
+		for cause, n := range map[string]*kv.Node{"replica": primary, "link": other} {
+			_, err := n.DeletePrefix(t.Context(), []byte("flood"))
+			must(t, err)
+			saturate(t, n)()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			errs, refused := flood(ctx, n), uint64(0)
+			cancel()
+			if s := n.Status().Overload; s.Cause != cause || s.Peer == "" {
+				t.Errorf("got %+v, want the cause %s and a peer", s, cause)
+			}
+			time.Sleep(15 * time.Second)
+			for key, err := range errs {
+				if !errors.Is(err, kv.ErrOverloaded) {
+					continue
+				}
+				refused++
+				if _, got := n.Get(t.Context(), []byte(key)); got != kv.ErrNotFound ||
+					!strings.Contains(err.Error(), "writes arrive faster") {
+					t.Errorf("%s got %v, and then a Get %v", key, err, got)
+				}
+			}
+			if s := n.Status().Overload; s.Cause != "" || refused < 50 || s.Refused[cause] < 50 {
+				t.Errorf("got %+v after %d refusals, want no cause any more", s, refused)
+			}
+		}
+	})
+}
+
+// The caller has no deadline, so only a message can tell the primary that it has given up.
+func TestCancelledWriteIsDropped(t *testing.T) {
+	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node) {
+		narrowLinks(c, 1_000_000)
+		stop := saturate(t, primary)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(300*time.Millisecond, cancel)
+		err := other.Set(ctx, hot, noise(20_000))
+		time.Sleep(5 * time.Second)
+		stop()
+		if _, got := other.Get(t.Context(), hot); !errors.Is(err, context.Canceled) ||
+			got != kv.ErrNotFound {
+			t.Errorf("Set got %v, and then Get %v; want the write to be dropped", err, got)
+		}
+	})
+}
+
+func TestMassExpiryHoldsUpNoWrite(t *testing.T) {
+	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, _ *kv.Node) {
+		narrowLinks(c, 100_000)
+		var b kv.Batch
+		for i := range 4000 {
+			b.Set(fmt.Appendf(nil, "%0100d", i), nil, kv.TTL(10*time.Second))
+		}
+		_, err := primary.Write(t.Context(), &b)
+		must(t, err)
+		stop := meanwhile(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			if err := primary.Set(ctx, hot, nil); err != nil {
+				t.Errorf("a write got %v", err)
+			}
+		})
+		time.Sleep(15 * time.Second)
+		if stop(); primary.Status().Expired != 4000 {
+			t.Errorf("%d of 4000 entries have expired", primary.Status().Expired)
+		}
+	})
+}
+
+// Without overload, distance costs no more than its round trip.
+func TestDistantHostsKeepTheirRate(t *testing.T) {
+	const roundTrip, writers = 160 * time.Millisecond, 64
+	onHosts(t, roundTrip, func(t *testing.T, _ *kvtest.Hosts, primary, other *kv.Node) {
+		time.Sleep(5 * time.Second)
+		for _, size := range []int{100, 12_000} {
+			for trips, n := range map[int]*kv.Node{1: primary, 2: other} {
+				value := noise(size)
+				got := closedLoop(t, writers, 10*roundTrip,
+					func(ctx context.Context) error { return n.Set(ctx, anyKey(), value) })
+				if want := writers / roundTrip.Seconds() / float64(trips); got < 0.95*want {
+					t.Errorf("%d bytes, %d round trips: got %.0f/s, want %.0f", size, trips, got, want)
+				}
+			}
+		}
+	})
+}
