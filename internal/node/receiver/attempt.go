@@ -22,17 +22,6 @@ import (
 
 var errSilent = errors.New("nothing was heard from the primary")
 
-// parking keeps the staging store of an attempt that has ended, so that the next attempt can
-// continue with it. Attempts run one at a time, and the driver touches the store only between them.
-type parking struct{ staging storage.Staging }
-
-func (p *parking) drop() {
-	if p.staging != nil {
-		p.staging.Drop()
-		p.staging = nil
-	}
-}
-
 // Attempt is one try of a replica to catch up with its primary, and then to follow it. It dials the
 // primary and offers what the node has. It receives shards into the staging store, and then the log
 // that follows them. Once it has caught up, it applies the log for as long as the link lasts.
@@ -87,9 +76,7 @@ func (a *Attempt) start() {
 		defer close(a.Done)
 		defer cancel()
 		err := a.run(ctx)
-		if errors.Is(err, storage.ErrSpoiled) || errors.Is(err, storage.ErrIncomplete) {
-			a.parked.drop() // the next attempt would fail with it in the same way
-		}
+		a.parked.failed(err)
 		if ctx.Err() != nil {
 			return // stopped by the driver, which needs no event
 		}
@@ -355,6 +342,9 @@ func (a *Attempt) follow(ctx context.Context) error {
 		if err := a.keepCommitted(ctx, ans); err != nil {
 			return err
 		}
+		if a.prefersAll(ans) && a.stageAll(ans) {
+			continue
+		}
 		if err := a.prepare(ans); err != nil {
 			return err
 		}
@@ -370,7 +360,9 @@ func (a *Attempt) follow(ctx context.Context) error {
 			a.post(replica.Refetch, nil)
 		}
 		first = false
-		if err := a.receive(ctx, ans); err != nil {
+		if err := a.receive(ctx, ans); errors.Is(err, errTooMuchToMerge) {
+			a.stageAll(ans) // without the space, the next round resumes this one
+		} else if err != nil {
 			return err
 		}
 		a.post(replica.Received, nil)

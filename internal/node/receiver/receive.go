@@ -45,19 +45,11 @@ func (a *Attempt) prepare(ans *wire.Answer) error {
 		return nil
 	}
 	a.parked.drop()
-	if c, ok := a.rcv.cfg.Cache(); ok && ans.Cache {
-		c.Budget().SawEvictable() // otherwise the old data would leave no space for the sync
-	}
 	p := storage.StagePlan{History: ans.History, Bytes: ans.Bytes}
 	for i := range p.Kinds {
 		p.Kinds[i] = ans.Plans[i].Kind
 	}
-	s, err := a.rcv.engine.Stage(p)
-	if err != nil {
-		return fmt.Errorf("create a staging store: %w", err)
-	}
-	a.parked.staging = s
-	return nil
+	return a.stage(ans, p)
 }
 
 // receive reads the checkpoint streams of one round, and handles the frames of the link meanwhile.
@@ -66,6 +58,7 @@ func (a *Attempt) receive(ctx context.Context, ans *wire.Answer) error {
 	defer cancel()
 	g, gctx := errgroup.WithContext(ctx)
 	a.rcv.status.expect(ans)
+	defer a.rcv.watchDisk(a.parked.staging)()
 	for i := range ans.Streams {
 		g.Go(func() error { return a.receiveStream(gctx, ans, i) })
 	}
@@ -118,7 +111,8 @@ func (a *Attempt) heardBeat(d *codec.Decoder) error {
 	a.end = max(a.end, m.End)
 	a.rcv.link.Beat(m)
 	a.Probes.Echo(m.Echo, m.End)
-	// The primary has more, and only its rate limit holds that back. The sync is not stuck.
+	// The primary has more: its rate limit holds that back, or it is still reading. The sync is not
+	// stuck.
 	if m.Behind > 0 {
 		a.rcv.link.Gained()
 	}
@@ -183,6 +177,7 @@ func (a *Attempt) receiveStream(ctx context.Context, ans *wire.Answer, index uin
 			}
 			if err == nil { // what could not be kept is no progress
 				rcv.status.received(len(sec.Data), sec.Entries)
+				err = staging.count(int64(sec.Entries))
 			}
 		case checkpoint.ShardEndSection:
 			err = staging.End(shard)

@@ -86,6 +86,7 @@ func (a *Attempt) caughtUp() {
 // It returns the LSN of the new base.
 func (a *Attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN, error) {
 	rcv, s := a.rcv, a.parked.staging
+	defer rcv.watchDisk(s)()
 	var recs []record.Record
 	for {
 		if at >= s.Target() && a.laps.caughtUp(at, a.end, time.Now()) {
@@ -140,7 +141,7 @@ func (a *Attempt) replayStaged(ctx context.Context, at cluster.LSN) (cluster.LSN
 		rcv.log.Warn("records that a failover had dropped were dropped here too",
 			"records", tail, "epoch", uint64(a.Epoch))
 	}
-	a.parked.staging = nil
+	*a.parked = parking{}
 	rcv.ring.Restart(at)
 	a.caughtUp()
 	a.post(replica.Installed, nil)

@@ -76,3 +76,21 @@ func TestRepeatedAcks(t *testing.T) {
 		})
 	}
 }
+
+// A replica that has fallen behind the log needs its tombstones when it comes back on a new link.
+func TestPinOutlastsTheLinkOfAReplicaThatFellBehind(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		snd := &Sender{cfg: &config.Config{
+			Timing: config.Timing{RetryMax: 5 * time.Second, ConnectTimeout: time.Second},
+		}}
+		s := &Session{Member: replicaID}
+		s.pin(7)
+		snd.keepPin(s)
+		if time.Sleep(6 * time.Second); snd.Pinned() != 7 {
+			t.Errorf("during the replica's backoff: got %d, want 7", snd.Pinned())
+		}
+		if time.Sleep(2 * time.Second); snd.Pinned() == 7 {
+			t.Error("got a pin for a replica that stays away")
+		}
+	})
+}

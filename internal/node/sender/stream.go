@@ -31,6 +31,7 @@ func streams() uint8 {
 // round is what the primary streams for one answer. The replica opens the streams.
 type round struct {
 	id     uint64
+	kind   storage.StageKind // see planSync
 	ans    *wire.Answer
 	offer  *wire.Offer
 	begun  time.Time
@@ -47,7 +48,6 @@ func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
 	a, kind := planSync(src, o)
 	a.Stamp = s.stamp
 	s.pin(a.LogFrom)
-	snd.Counts.answered(kind)
 	full := int64(0)
 	for _, p := range a.Plans {
 		if !p.Stream {
@@ -66,14 +66,16 @@ func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
 		if snd.state.Has(feature.TimeMarks) {
 			a.Marks = snd.engine.TimeMarks()
 		}
-		snd.startRound(s, o, a)
+		snd.startRound(s, o, a, kind)
+	} else {
+		snd.Counts.answered(kind)
 	}
 	return a
 }
 
 // startRound makes the streams of the answer available. From the fourth round of a session on, it
 // slows writers down to half the rate of the last round: otherwise the rounds might never end.
-func (snd *Sender) startRound(s *Session, o *wire.Offer, a *wire.Answer) {
+func (snd *Sender) startRound(s *Session, o *wire.Offer, a *wire.Answer, kind storage.StageKind) {
 	prev := s.round.Load()
 	a.Round = 1
 	if prev != nil {
@@ -83,7 +85,7 @@ func (snd *Sender) startRound(s *Session, o *wire.Offer, a *wire.Answer) {
 			snd.throttleForRound(s, a.Round, int64(rate))
 		}
 	}
-	s.round.Store(&round{id: a.Round, ans: a, offer: o, begun: time.Now()})
+	s.round.Store(&round{id: a.Round, kind: kind, ans: a, offer: o, begun: time.Now()})
 }
 
 // ServeCheckpoint handles a checkpoint stream. It sends the stream's part of the shards of a round,
@@ -111,6 +113,9 @@ func (snd *Sender) ServeCheckpoint(stream transport.Stream) {
 		r.served[open.Index].Swap(true) {
 		snd.Counts.StaleMessages.Add(1)
 		return
+	}
+	if open.Index == 0 { // not before: a replica may answer with another offer
+		snd.Counts.answered(r.kind)
 	}
 	ctx, cancel = context.WithCancel(s.ctx) // the streams of a session end with it
 	defer cancel()
@@ -232,6 +237,9 @@ func (snd *Sender) streamShard(
 		return err
 	}
 	defer c.Close()
+	if slow, ok := c.(storage.SlowCapture); ok {
+		slow.OnProgress(func() { s.reads.Store(true) })
+	}
 	kind := checkpoint.Full
 	if p.Kind == storage.StageDelta {
 		kind = checkpoint.Delta
