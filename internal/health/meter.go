@@ -54,7 +54,7 @@ func (m *Meter) Arrived(lsn cluster.LSN, now time.Time) {
 	if m.followed.lsn == 0 {
 		return
 	}
-	if lsn > m.advanced.lsn {
+	if lsn != m.advanced.lsn { // a store that was replaced may go on at a lower one
 		m.longest, m.advanced = max(m.longest, now.Sub(m.advanced.at)), record{lsn, now}
 	}
 	if lsn < m.followed.lsn {

@@ -26,6 +26,12 @@ func TestMeter(t *testing.T) {
 	m.Arrived(3, at(220)) // nothing is sent after this, and 4 never arrives
 	reads(300, 90, 100, 10)
 	reads(400, 190, 100, 10)
+
+	m.Arrived(4, at(400))
+	m.Read(at(400))
+	m.Sent(1, at(400)) // the store was replaced
+	m.Arrived(1, at(450))
+	reads(500, 50, 50, 0)
 }
 
 func TestPath(t *testing.T) {
