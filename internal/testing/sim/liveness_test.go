@@ -38,7 +38,9 @@ func (w *trial) outlast() {
 	}
 	s.sick = append(s.sick, w.fallSick(sick[0], w.plan.live.ailments, core))
 	for _, i := range sick[1:] {
-		s.sick = append(s.sick, w.fallSick(i, drawAilments(w.rng(13100)), core))
+		// Its links to the first are bad too. A slow primary stays if it alone reaches a host.
+		others := append(slices.Clone(core), sick[0])
+		s.sick = append(s.sick, w.fallSick(i, drawAilments(w.rng(13100)), others))
 	}
 	// The promise begins after the present lease. If the host has a further fault, its hand-over
 	// may first fail, which takes as long.
