@@ -144,6 +144,9 @@ const (
 	Delete Action = "delete"
 	Import Action = "import"
 	Retry  Action = "retry" // the keys are those of dead jobs
+	// DropIndex takes one entry, with the prefix of a table as its key and the name of an index as
+	// its value. Repeat it until Outcome.Done is 1.
+	DropIndex Action = "drop-index"
 )
 
 // Write changes keys.

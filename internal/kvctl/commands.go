@@ -20,7 +20,7 @@ func commands() []command {
 		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
 		copiesCommand(), spreadCommand(),
 		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
-		tablesCommand(),
+		tablesCommand(), dropIndexCommand(),
 	}, jobCommands(), []command{
 		exportCommand(), importCommand(), rewindCommand(),
 		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),

@@ -48,6 +48,36 @@ func move(b *testing.B, program string, count int, from, to string) {
 	measure(b, "", "cmp", "all", "second")
 }
 
+// BenchmarkRecords exports a table of records of about 250 bytes, from a store and from its backup.
+// kvctl's memory must not grow with their number.
+func BenchmarkRecords(b *testing.B) {
+	program := filepath.Join(b.TempDir(), "kvctl")
+	if out, err := exec.Command("go", "build", "-o", program, "../../cmd/kvctl").CombinedOutput(); err != nil {
+		b.Fatalf("%v\n%s", err, out)
+	}
+	for _, count := range []int{200_000, 1_000_000} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			b.Chdir(b.TempDir())
+			withStore(b, "", func(n *kv.Node) {
+				for from := 0; from < count; from += 2000 {
+					var batch kv.Batch
+					for i := from; i < from+2000; i++ {
+						batch.Set(fmt.Appendf(nil, "kvtable/notes/r/%08d#", i),
+							fmt.Appendf(nil, `1 0 $ {"ID":"%08d","Text":"%0220d"}`, i, i))
+					}
+					if _, err := n.Write(b.Context(), &batch); err != nil {
+						b.Fatal(err)
+					}
+				}
+				measure(b, "live", program, "export", "-records", "-out", "live")
+				measure(b, "", program, "backup", "backup")
+			})
+			measure(b, "backup", program, "export", "-records", "-backup", "backup", "-out", "second")
+			measure(b, "", "cmp", "live/notes.jsonl", "second/notes.jsonl")
+		})
+	}
+}
+
 func withStore(b *testing.B, dir string, f func(*kv.Node)) {
 	n, err := kv.Open(b.Context(), kv.Options{Dir: dir})
 	if err != nil {

@@ -14,19 +14,24 @@ import (
 
 // csvJob is a scan that writes records as CSV.
 type csvJob struct {
-	on        bool
+	on, exact bool
 	separator string
 }
 
 func (j *csvJob) define(f *flag.FlagSet) {
 	f.BoolVar(&j.on, "csv", false, "write the records of a table as CSV")
+	f.BoolVar(&j.exact, "exact", false, "with -csv: for programs, with all text as it is")
 	f.StringVar(&j.separator, "separator", ",", "the `CHARACTER` between the cells of -csv: , or ;")
 }
 
-func (j *csvJob) wanted() bool { return j.on || j.separator != "," }
+func (j *csvJob) wanted() bool { return j.on || j.exact || j.separator != "," }
 
 func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admin.Query) error {
 	switch {
+	case !j.on && j.exact:
+		return usagef("-exact needs -csv")
+	case j.exact && isTerminal(c.out):
+		return usagef("-exact writes control characters as they are; send it to a file or a pipe")
 	case !j.on || j.separator != "," && j.separator != ";":
 		return usagef("-separator is a comma or a semicolon, for -csv")
 	case l.json || l.keysOnly:
@@ -35,6 +40,7 @@ func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admi
 		return usagef("-csv is for the records of a table; give a PREFIX like kvtable/NAME/r/")
 	}
 	out, found := sheet.NewWriter(c.out, rune(j.separator[0])), 0
+	out.Exact = j.exact
 	err := o.read(ctx, c, q, func(p admin.Page) error {
 		for _, e := range p.List {
 			if err := out.Write(l.row(e)); err != nil {

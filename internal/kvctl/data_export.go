@@ -19,20 +19,27 @@ import (
 func exportCommand() command {
 	return command{
 		name: "export", args: "[PREFIX...]", max: -1, online: true, asks: true,
-		summary: "write entries as JSON Lines",
+		summary: "write entries, or the plain records of tables, as JSON Lines",
 		about: `The entries are of one moment, in the order of their keys, with their expiries.
 Clients go on meanwhile. The file of -out appears only when it is complete. It
 is not encrypted. The exit status is 4 if no key has a PREFIX that was given.
 By the first and the last line, import tells a whole export from a part.` +
-			aboutPrefixes + aboutOrigins,
+			aboutPrefixes + `
+
+-records is for other programs, such as DuckDB, jq and PostgreSQL. It writes
+TABLE.jsonl into the new or empty directory of -out, with the JSON of one record
+on each line. A table whose records are no JSON is named and left out, and the
+exit status is then 4.` + aboutOrigins,
 		examples: `kvctl export -out all.jsonl
 kvctl export -backup monday -out red.jsonl 'kvtable/*/r/red#' files/red/
-kvctl export -backup /mnt/archive -at latest config/ | kvctl import -`,
+kvctl export -backup /mnt/archive -at latest config/ | kvctl import -
+kvctl export -records -tenant acme -out acme`,
 		setup: func(f *flag.FlagSet) action {
 			var e exportJob
 			e.origin.define(f)
 			e.notation.define(f)
-			f.Func("out", "write to the new `FILE`, and not to the standard output",
+			e.records.define(f)
+			f.Func("out", "write to the new `FILE`; with -records, into that directory",
 				nonEmpty(&e.file))
 			return e.run
 		},
@@ -42,11 +49,15 @@ kvctl export -backup /mnt/archive -at latest config/ | kvctl import -`,
 type exportJob struct {
 	origin
 	notation
-	file  string
-	count int
+	records recordsJob
+	file    string
+	count   int
 }
 
 func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
+	if e.records.wanted() {
+		return e.records.run(ctx, c, e, args)
+	}
 	prefixes, err := e.prefixes(args)
 	if err != nil {
 		return err

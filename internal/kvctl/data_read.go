@@ -130,7 +130,8 @@ cluster, they are not of one moment: export gives that.
 
 -csv writes records of tables for a spreadsheet, with a column for each field.
 An apostrophe precedes each text that could pass for a formula, a number or a
-date.` + aboutPrefixes + aboutOrigins,
+date. For programs, add -exact: each text is then unchanged and in quotes, and
+null is an empty cell without quotes.` + aboutPrefixes + aboutOrigins,
 		examples: `kvctl scan -keys -limit 20
 kvctl scan kvtable/users/r/ -contains ann@example.com
 kvctl scan -csv kvtable/users/r/ > users.csv

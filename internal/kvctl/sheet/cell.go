@@ -15,18 +15,19 @@ import (
 // Cell is what a row has in one column.
 type Cell struct {
 	Column string
-	value  any // nil, a string, a json.Number, a bool, or a json.RawMessage with anything else
+	value  any    // nil, a string, a json.Number, a bool, or a json.RawMessage with anything else
+	stored string // a list or an object, as the record has it
 }
 
 // size returns about how much memory the value takes.
 func (c Cell) size() int {
 	text, _ := c.value.(string)
 	raw, _ := c.value.(json.RawMessage)
-	return len(text) + len(raw)
+	return len(text) + len(raw) + len(c.stored)
 }
 
 // Text returns a cell that stays text.
-func Text(column, text string) Cell { return Cell{column, text} }
+func Text(column, text string) Cell { return Cell{Column: column, value: text} }
 
 // Fields returns a cell for each field of a JSON object, in their order. Any other JSON becomes one
 // cell, in the column named whole.
@@ -37,11 +38,12 @@ func Fields(whole string, data []byte) (cells []Cell, isJSON bool) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
 	next := func(column string) {
-		c := Cell{Column: column}
+		c, from := Cell{Column: column}, d.InputOffset()
 		_ = d.Decode(&c.value) // the text is valid
 		switch c.value.(type) {
 		case map[string]any, []any:
 			c.value = json.RawMessage(source.JSON(c.value))
+			c.stored = string(bytes.TrimLeft(data[from:d.InputOffset()], ": \t\r\n"))
 		}
 		cells = append(cells, c)
 	}
@@ -59,6 +61,27 @@ func Fields(whole string, data []byte) (cells []Cell, isJSON bool) {
 	}
 	return cells, true
 }
+
+// exact returns the cell as a program gets it, with CSV's quotes. Only text has those, so that a
+// reader can tell an empty text from null, and "7" from 7.
+func (c Cell) exact() string {
+	switch v := c.value.(type) {
+	case nil:
+		return ""
+	case string:
+		return quoted(v)
+	case json.Number:
+		return string(v)
+	case bool:
+		return strconv.FormatBool(v)
+	}
+	if c.stored != "" {
+		return quoted(c.stored)
+	}
+	return quoted(string(source.JSON(c.value)))
+}
+
+func quoted(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
 
 // exactDigits is how many digits a spreadsheet keeps of a number.
 const exactDigits = 15
@@ -88,9 +111,6 @@ var (
 		`ju[nl]|aug|sep|o[ck]t|nov|de[cz])\pL{0,6})+$`)
 	// truth matches the other texts that are converted.
 	truth = regexp.MustCompile(`(?i)^\s*(true|false|wahr|falsch|vrai|faux|#\S+[!?A])\s*$`)
-	// splitOff matches a call that would begin a cell if the spreadsheet expects another separator.
-	// It then does not heed the quotes either.
-	splitOff = regexp.MustCompile(`([,;\t\r\n][ "]*)([=+@-][^,;\t\r\n]*[(|])`)
 )
 
 // asText returns a text in a form that a spreadsheet neither runs nor converts.
@@ -100,7 +120,6 @@ func asText(text string) string {
 	}) {
 		text = string(source.JSON(text)) // the file may go to a terminal
 	}
-	text = splitOff.ReplaceAllString(text, "$1'$2")
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, unicode.IsSpace))
 	if strings.ContainsRune("=+-@'＝＋－＠", first) || strings.IndexAny(text, "\t\r\n") == 0 ||
 		truth.MatchString(text) ||

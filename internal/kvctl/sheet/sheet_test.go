@@ -2,6 +2,7 @@ package sheet
 
 import (
 	"encoding/csv"
+	"errors"
 	"strings"
 	"testing"
 )
@@ -15,13 +16,13 @@ func TestTextStaysText(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "Smith & Sons", "12 Main Street", "ann7@example.com", "May",
-		"2027-01-31T14:05:00Z", "list:\n- a", "山田\u3000太郎", "a;b"} {
+		"2027-01-31T14:05:00Z", "list:\n- a", "山田\u3000太郎", "a;b",
+		"Smith, -5 (or more)", "a;=b|c", "a\n@b (c)"} {
 		if got := asText(text); got != text {
 			t.Errorf("%q: got %q, want it unchanged", text, got)
 		}
 	}
-	for text, want := range map[string]string{"a;=cmd|'x'!A1": "a;'=cmd|'x'!A1",
-		"a\n@SUM(1)": "a\n'@SUM(1)", "a\x1b[2J": `"a\u001b[2J"`} {
+	for text, want := range map[string]string{"a\x1b[2J": `"a\u001b[2J"`} {
 		if got := asText(text); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
@@ -55,6 +56,22 @@ func TestEveryFieldGetsIntoTheFile(t *testing.T) {
 		if got := written(t, room, records...); got != want {
 			t.Errorf("room %d: got\n%swant\n%s", room, got, want)
 		}
+	}
+}
+
+func TestTheExactFormChangesNothing(t *testing.T) {
+	var file strings.Builder
+	w := NewWriter(&file, ';')
+	w.Exact = true
+	row, _ := Fields("(value)", []byte(`{"=a":"007","b":"","c":null,"d":12345678901234567890,`+
+		`"e": {"z":1.0,"a":["\u0026"]},"f":"\u001b\"\r\n","g":true}`))
+	if err := errors.Join(w.Write(row), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	const want = `"=a";"b";"c";"d";"e";"f";"g"` + "\n" +
+		`"007";"";;12345678901234567890;"{""z"":1.0,""a"":[""\u0026""]}";` + "\"\x1b\"\"\r\n\";true\n"
+	if file.String() != want {
+		t.Errorf("got\n%swant\n%s", &file, want)
 	}
 }
 

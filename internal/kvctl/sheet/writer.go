@@ -1,9 +1,10 @@
 package sheet
 
 import (
+	"bufio"
 	"encoding/csv"
 	"io"
-	"slices"
+	"strings"
 )
 
 const (
@@ -19,7 +20,10 @@ const (
 
 // Writer writes rows whose columns may differ, with a bounded amount of memory.
 type Writer struct {
-	w       io.Writer
+	// Exact makes the file one for programs. Set it before the first row.
+	Exact bool
+
+	w       *bufio.Writer
 	out     *csv.Writer
 	columns []string
 	places  map[string]int // in columns
@@ -31,9 +35,10 @@ type Writer struct {
 
 // NewWriter returns a Writer, which the caller must close.
 func NewWriter(w io.Writer, separator rune) *Writer {
-	out := csv.NewWriter(w)
+	buffered := bufio.NewWriter(w)
+	out := csv.NewWriter(buffered) // it takes this buffer for its own
 	out.Comma = separator
-	return &Writer{w: w, out: out, places: map[string]int{}, room: heldBytes}
+	return &Writer{w: buffered, out: out, places: map[string]int{}, room: heldBytes}
 }
 
 // Write adds a row.
@@ -61,14 +66,14 @@ func (s *Writer) Write(row []Cell) error {
 // one in the local code page.
 func (s *Writer) start() error {
 	s.started = true
-	header := slices.Clone(s.columns)
-	for i, name := range header {
-		header[i] = asText(name)
+	header := make([]Cell, len(s.columns))
+	for i, name := range s.columns {
+		header[i] = Text(name, name)
 	}
-	_, err := io.WriteString(s.w, "\ufeff")
-	if err == nil {
-		err = s.out.Write(header)
+	if !s.Exact {
+		_, _ = s.w.WriteString("\ufeff") // the next write has the error
 	}
+	err := s.writeLine(header)
 	for i := 0; err == nil && i < len(s.held); i++ {
 		err = s.write(s.held[i])
 	}
@@ -77,18 +82,33 @@ func (s *Writer) start() error {
 }
 
 func (s *Writer) write(row []Cell) error {
-	texts, others := make([]string, len(s.columns)), map[string]any{}
+	cells, others := make([]Cell, len(s.columns)), map[string]any{}
 	for _, c := range row {
 		if i, known := s.places[c.Column]; known {
-			texts[i] = c.String()
+			cells[i] = c
 		} else {
 			others[c.Column] = c.value
 		}
 	}
 	if len(others) > 0 {
-		texts[len(texts)-1] = Cell{value: others}.String()
+		cells[len(cells)-1] = Cell{value: others}
 	}
-	return s.out.Write(texts)
+	return s.writeLine(cells)
+}
+
+func (s *Writer) writeLine(cells []Cell) error {
+	texts, text := make([]string, len(cells)), Cell.String
+	if s.Exact {
+		text = Cell.exact
+	}
+	for i, c := range cells {
+		texts[i] = text(c)
+	}
+	if !s.Exact {
+		return s.out.Write(texts)
+	}
+	_, err := s.w.WriteString(strings.Join(texts, string(s.out.Comma)) + "\n")
+	return err
 }
 
 // Close writes what is left. Without rows, the file stays empty.
@@ -99,5 +119,5 @@ func (s *Writer) Close() error {
 		}
 	}
 	s.out.Flush()
-	return s.out.Error()
+	return s.w.Flush()
 }

@@ -30,6 +30,8 @@ func Write(ctx context.Context, n *kv.Node, request admin.Write) (admin.Outcome,
 		err = w.inSteps(ctx, w.List, w.delete)
 	case jobActions[w.Action] != nil:
 		err = w.steerAll(ctx)
+	case w.Action == admin.DropIndex && one:
+		err = w.dropIndex(ctx, w.List[0])
 	case w.Action == admin.Import:
 		err = w.load(ctx)
 	default:

@@ -1,0 +1,264 @@
+package kvctl
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// recordsJob is an export that writes a file of plain records for each table.
+type recordsJob struct {
+	on              bool
+	tables, tenants []string
+}
+
+func (j *recordsJob) define(f *flag.FlagSet) {
+	add := func(to *[]string) func(string) error {
+		return func(arg string) error {
+			*to = append(*to, arg)
+			return nonEmpty(new(string))(arg)
+		}
+	}
+	f.BoolVar(&j.on, "records", false, "write the JSON of each table's records to DIR/TABLE.jsonl")
+	f.Func("table", "with -records: only the table `NAME`", add(&j.tables))
+	f.Func("tenant", "with -records: only records whose ID has `PART` as its first part",
+		add(&j.tenants))
+}
+
+func (j *recordsJob) wanted() bool { return j.on || len(j.tables)+len(j.tenants) > 0 }
+
+// query selects the records. It also selects one copy of each table's list of indexes, so that a
+// table without records gets its file.
+func (j *recordsJob) query(n notation) (admin.Query, error) {
+	q, ids, tables := admin.Query{Export: true}, []string{""}, j.tables
+	if j.tenants != nil {
+		ids = nil
+	}
+	for _, arg := range j.tenants {
+		tenant, err := n.key(arg)
+		if err != nil {
+			return q, err
+		}
+		for _, part := range partsWithText(string(tenant)) {
+			ids = append(ids, part, keypart.Tagged(part))
+		}
+	}
+	if tables == nil {
+		tables = []string{"*"}
+	}
+	for _, name := range tables {
+		if j.tables != nil && !tableformat.IsName(name) {
+			return q, usagef("%.100q is no name of a table", name)
+		}
+		table := tableformat.Layout{Prefix: tableformat.Root + name + "/"}
+		q.Prefixes = append(q.Prefixes, table.AnySchema())
+		for _, id := range ids {
+			q.Prefixes = append(q.Prefixes, []byte(table.Records()+id))
+		}
+	}
+	return q, nil
+}
+
+func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []string) error {
+	switch {
+	case !j.on:
+		return usagef("-table and -tenant need -records")
+	case e.file == "":
+		return usagef("-records needs -out DIR")
+	case len(args) > 0:
+		return usagef("-records takes no PREFIX; give -table or -tenant")
+	}
+	q, err := j.query(e.notation)
+	if err != nil {
+		return err
+	}
+	var files recordFiles
+	err = createWholeDir(e.file, func(dir string) error {
+		files.dir = dir
+		due := everyFewSeconds()
+		err := e.read(ctx, c, q, func(p admin.Page) error {
+			for _, entry := range p.List {
+				if err := files.add(entry); err != nil {
+					return err
+				}
+			}
+			if due() {
+				fmt.Fprintf(c.errs, "Records so far: %d\n", files.total())
+			}
+			return nil
+		})
+		return errors.Join(err, files.closeLast())
+	})
+	if errors.As(err, new(usageError)) {
+		return err
+	} else if err != nil {
+		return fmt.Errorf("the export has failed: %w", err)
+	}
+	return j.report(c, e.notation, &files)
+}
+
+// report lists the files, and says what they lack.
+func (j *recordsJob) report(c *console, n notation, files *recordFiles) (err error) {
+	for _, t := range files.tables {
+		if t.leftOut != "" {
+			c.complain(fmt.Sprintf("table %s is left out, because the record %s %s", plain(t.name),
+				n.brief(t.culprit), t.leftOut))
+			err = exitLacking
+			continue
+		}
+		if fmt.Fprintf(c.errs, "%s.jsonl: %d\n", t.name, t.count); t.oldest != t.newest {
+			c.complain(fmt.Sprintf("table %s has records of the versions %d to %d; they are "+
+				"written as stored, without Upgrade", t.name, t.oldest, t.newest))
+		}
+	}
+	for _, name := range j.tables {
+		if !slices.ContainsFunc(files.tables, func(t *recordFile) bool { return t.name == name }) {
+			c.complain("no record of table " + name + " was found; `kvctl tables` lists the tables")
+			err = exitLacking
+		}
+	}
+	if fmt.Fprintf(c.errs, "Exported: %d\n", files.total()); files.total() == 0 && j.tenants != nil {
+		c.complain("no record has such a tenant as the first part of its ID")
+		err = exitLacking
+	}
+	return err
+}
+
+// recordFiles writes entries that come in the order of their keys, so one table after the other.
+type recordFiles struct {
+	dir    string
+	tables []*recordFile
+
+	// These are of the last table. file is nil if it is closed.
+	file *os.File
+	out  *bufio.Writer
+	line bytes.Buffer
+}
+
+// recordFile is what has become of a table.
+type recordFile struct {
+	name           string
+	count          int
+	oldest, newest int // versions of the records
+	leftOut        string
+	culprit        []byte // the key that leftOut speaks of
+}
+
+func (f *recordFiles) total() (n int) {
+	for _, t := range f.tables {
+		n += t.count
+	}
+	return n
+}
+
+func (f *recordFiles) add(e admin.Entry) error {
+	layout, id := tableformat.Locate(e.Key)
+	if layout.Prefix == "" || !tableformat.IsName(layout.Name()) {
+		return nil // no table has such a key, and the name may be that of no file
+	}
+	if len(f.tables) == 0 || f.tables[len(f.tables)-1].name != layout.Name() {
+		if err := f.begin(layout.Name()); err != nil {
+			return err
+		}
+	}
+	t := f.tables[len(f.tables)-1]
+	if id == "" || t.leftOut != "" {
+		return nil
+	}
+	r, err := rawtable.Decode(e.Key, e.Value)
+	if err != nil {
+		return f.leaveOut(t, e.Key, "is in no format that this release knows")
+	}
+	// This checks the text, and drops only the white space that a codec may have put in.
+	if f.line.Reset(); !utf8.Valid(r.Data) || json.Compact(&f.line, r.Data) != nil {
+		return f.leaveOut(t, e.Key, "is no JSON; does the table have its own codec?")
+	}
+	if t.count++; t.count == 1 {
+		t.oldest, t.newest = r.Version, r.Version
+	}
+	t.oldest, t.newest = min(t.oldest, r.Version), max(t.newest, r.Version)
+	f.line.WriteByte('\n')
+	_, err = f.out.Write(f.line.Bytes())
+	return err
+}
+
+func (f *recordFiles) begin(name string) (err error) {
+	if err := f.closeLast(); err != nil {
+		return err
+	}
+	// Two names may be the same to a file system that ignores case.
+	f.file, err = os.OpenFile(filepath.Join(f.dir, name+".jsonl"),
+		os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err == nil {
+		f.out, f.tables = bufio.NewWriterSize(f.file, 64<<10), append(f.tables, &recordFile{name: name})
+	}
+	return err
+}
+
+// leaveOut removes the file of the last table. With a part of its records, it would pass for whole.
+func (f *recordFiles) leaveOut(t *recordFile, key []byte, why string) error {
+	file := f.file
+	f.file, t.count, t.leftOut, t.culprit = nil, 0, why, bytes.Clone(key)
+	return errors.Join(file.Close(), os.Remove(file.Name()))
+}
+
+func (f *recordFiles) closeLast() error {
+	file := f.file
+	if f.file = nil; file == nil {
+		return nil
+	}
+	return errors.Join(f.out.Flush(), file.Sync(), file.Close())
+}
+
+// createWholeDir has write fill a temporary directory with flushed files. They appear under the
+// name, which is new or an empty directory, when all are complete.
+func createWholeDir(name string, write func(dir string) error) error {
+	name = filepath.Clean(name)
+	// A directory that exists may be a mount point, which no other can replace.
+	exists, parent, prefix := pathExists(name), filepath.Dir(name), filepath.Base(name)
+	if exists {
+		if list, err := os.ReadDir(name); err != nil || len(list) > 0 {
+			return fmt.Errorf("%s is no empty directory, and an export overwrites nothing", name)
+		}
+		parent, prefix = name, ""
+	}
+	temp, err := os.MkdirTemp(parent, prefix+".partial-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(temp)
+	if err := write(temp); err != nil {
+		return err
+	}
+	if exists {
+		err = moveFiles(temp, name)
+	} else if err = (disk.OS{}).Sync(temp); err == nil {
+		err = os.Rename(temp, name)
+	}
+	if err != nil {
+		return err
+	}
+	return disk.OS{}.Sync(parent)
+}
+
+func moveFiles(from, to string) error {
+	list, err := os.ReadDir(from)
+	for i := 0; err == nil && i < len(list); i++ {
+		err = os.Rename(filepath.Join(from, list[i].Name()), filepath.Join(to, list[i].Name()))
+	}
+	return err
+}

@@ -1,0 +1,211 @@
+package kvctl
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtable"
+	"github.com/hessonite/kv/kvtest"
+)
+
+type sale struct {
+	Tenant string
+	ID     uint64
+	Email  string
+	Cents  int64
+	Note   string
+	Tags   []string
+	Lines  [][]int64
+	Placed time.Time
+}
+
+var oddTexts = []string{"", "007", "=1+1", `"a",\n\.`, "two\r\nlines\t\x01\x02\x1b", " $ {", "<&>",
+	"山田\u2028😀\ufeff", "null"}
+
+// someSales have large numbers, odd text and nested lists. They are in the order of their IDs.
+func someSales(count int) (all []sale) {
+	for i := range count {
+		s := sale{Tenant: []string{"acme", "acme corp", "zed"}[i*3/count],
+			ID: math.MaxUint64 - uint64(count-i), Cents: 1<<53 + int64(i), Note: oddTexts[i%len(oddTexts)],
+			Tags: oddTexts[:i%4], Lines: [][]int64{{int64(i), math.MinInt64}, {}, {int64(i % 5)}},
+			Placed: time.Date(2027, time.Month(1+i%3), 1, 0, 0, i, 0, time.UTC)}
+		s.Email = fmt.Sprint([]string{"ann", "bob"}[i%2], "@", s.Tenant, ".example")
+		all = append(all, s)
+	}
+	return all
+}
+
+func (d *desk) sales(n *kv.Node, name string, partitioned bool) *kvtable.Table[sale] {
+	t := kvtable.New(name, func(s sale) kvtable.Key { return kvtable.K(s.Tenant, s.ID) },
+		kvtable.Options[sale]{Partitioned: partitioned})
+	t.Index("email", func(s sale) kvtable.Key { return kvtable.K(s.Tenant, s.Email) })
+	d.must(t.Prepare(d.Context(), n))
+	return t
+}
+
+func loadAll[T any](d *desk, n *kv.Node, t *kvtable.Table[T], values ...T) {
+	d.Helper()
+	_, err := t.Load(d.Context(), n, func(yield func(T, error) bool) {
+		slices.Values(values)(func(v T) bool { return yield(v, nil) })
+	})
+	d.must(err)
+}
+
+// rowsOf is the function of docs/tasks/questions.md.
+func rowsOf[T any](file io.Reader) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		in := json.NewDecoder(file)
+		in.DisallowUnknownFields()
+		for {
+			var row T
+			if err := in.Decode(&row); err == io.EOF || !yield(row, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// loadsAs loads a file into an empty table, and compares that.
+func loadsAs[T any](d *desk, n *kv.Node, t *kvtable.Table[T], file string, want []T) {
+	d.Helper()
+	_, err := t.Load(d.Context(), n, rowsOf[T](strings.NewReader(d.content(file))))
+	d.must(err)
+	var got []T
+	for v, err := range t.All(n.Reader(d.Context()), kvtable.Query{}) {
+		d.must(err)
+		got = append(got, v)
+	}
+	if !reflect.DeepEqual(got, want) {
+		d.Errorf("%s: got %d records, want %d, or others:\n%.2000v", file, len(got), len(want), got)
+	}
+}
+
+func (d *desk) content(file string) string {
+	d.Helper()
+	b, err := os.ReadFile(file)
+	d.must(err)
+	return string(b)
+}
+
+// hasLines checks which files a directory has, and how many lines each.
+func (d *desk) hasLines(dir, want string) {
+	d.Helper()
+	list, err := os.ReadDir(dir)
+	d.must(err)
+	var got []string
+	for _, f := range list {
+		got = append(got, fmt.Sprint(f.Name(), ":", strings.Count(d.content(dir+"/"+f.Name()), "\n")))
+	}
+	if strings.Join(got, " ") != want {
+		d.Errorf("%s: got %s, want %s", dir, got, want)
+	}
+}
+
+func TestExportedRecordsLoadAsTheyWere(t *testing.T) {
+	testsize.Slow(t)
+	t.Chdir(t.TempDir())
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n, want := c.Node(0), someSales(30)
+		loadAll(d, n, d.sales(n, "sales", true), want...)
+		loadAll(d, n, d.sales(n, "sales.old", false), want[:15]...)
+		d.sales(n, "unused", false)
+		d.set(n, "plain")
+		d.kvctl("backup monday", 0)
+		d.archiveOneCut(n)
+		for dir, from := range map[string]string{"live": "", "backup": " -backup monday",
+			"cut": " -backup archive -at latest"} {
+			d.kvctl("export -records -out "+dir+from, 0, "sales.jsonl: 30", "Exported: 45")
+			d.hasLines(dir, "sales.jsonl:30 sales.old.jsonl:15 unused.jsonl:0")
+			d.kvctl("export -records -tenant acme -out acme-"+dir+from, 0)
+			d.hasLines("acme-"+dir, "sales.jsonl:10 sales.old.jsonl:10 unused.jsonl:0")
+		}
+		d.must(os.Mkdir("empty", 0o700))
+		d.kvctl("export -records -table sales -tenant zed -tenant acme -out empty/", 0)
+		d.hasLines("empty", "sales.jsonl:20")
+		d.kvctl("export -records -out empty", 1, "overwrites nothing")
+		d.kvctl("export -records -table sails -out a", 4, "no record of table sails")
+		d.kvctl("export -records -tenant acne -out b", 4, "such a tenant")
+		d.kvctl("export -records -backup nowhere -out c", 1)
+		for _, line := range []string{"-records", "-table sales -out c", "-records -out c kvtable/",
+			"-records -table ../x -out c"} {
+			d.kvctl("export "+line, 2)
+		}
+		if left, _ := os.ReadDir("."); slices.ContainsFunc(left, func(f os.DirEntry) bool {
+			return f.Name() == "c" || strings.Contains(f.Name(), "partial")
+		}) {
+			d.Errorf("wrong: a failed export has left one of %v", left)
+		}
+
+		other := d.elsewhere()
+		for _, dir := range []string{"live", "backup", "cut"} {
+			loadsAs(d, other, d.sales(other, dir, false), dir+"/sales.jsonl", want)
+		}
+	})
+}
+
+// textCodec stores a text as it is.
+type textCodec struct{}
+
+func (textCodec) Encode(s string) ([]byte, error) { return []byte(s), nil }
+func (textCodec) Decode(b []byte) (string, error) { return string(b), nil }
+
+func TestATableThatHoldsNoJSONIsLeftOut(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		for name, texts := range map[string][]string{"indented": {"{\n \"a\": \" \"\n}\n"},
+			"raw": {"1", "no JSON", "true"}} {
+			loadAll(d, n, kvtable.New(name, func(s string) kvtable.Key { return kvtable.K(s) },
+				kvtable.Options[string]{Codec: textCodec{}}), texts...)
+		}
+		d.kvctl("export -records -out all", 4, "table raw is left out", "own codec", "Exported: 1")
+		if d.hasLines("all", "indented.jsonl:1"); d.content("all/indented.jsonl") != "{\"a\":\" \"}\n" {
+			d.Errorf("got %q", d.content("all/indented.jsonl"))
+		}
+	})
+}
+
+func TestExactCSV(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		d.put(n, d.staff(n, "staff"), person{"", "007", "=1+1", -3})
+		d.prints("scan -csv -exact kvtable/staff/", `"(key)","Team","ID","Email","Age"`+"\n"+
+			`"kvtable/staff/r/#007#","","007","=1+1",-3`+"\n")
+		d.kvctl("scan -exact kvtable/staff/", 2, "-csv")
+	})
+}
+
+func TestAnIndexIsDropped(t *testing.T) {
+	testsize.Slow(t)
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n := c.Node(0)
+		for name, partitioned := range map[string]bool{"staff": true, "guests": false} {
+			s, ages := d.payroll(n, name, partitioned)
+			d.hire(n, s, "red", 3)
+			d.kvctl("drop-index "+name+" email", 1, "unique", "nothing was changed")
+			d.sound(n, s, 3)
+			d.kvctl("drop-index -yes "+name+" email", 0, "Dropped")
+			d.kvctl("drop-index "+name+" email", 0, "Dropped")
+			d.prints("count kvtable/"+name+"/i/ kvtable/"+name+"/u/", "0\n")
+			d.prints("count kvtable/"+name+"/r/", "3\n")
+			d.adds(n, ages, 3, 90)
+			d.kvctl("drop-index -yes "+name+" ages", 0)
+			if _, err := ages.Get(n.Reader(d.Context()), kvtable.K("red")); err == nil ||
+				errors.Is(err, kv.ErrNotFound) {
+				d.Errorf("the dropped sum: got %v", err)
+			}
+		}
+		d.kvctl("drop-index staff emial", 4, "no index emial")
+		d.kvctl("drop-index stuff email", 4)
+		d.kvctl("drop-index staff a/b", 2)
+	})
+}

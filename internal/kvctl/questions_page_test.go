@@ -1,0 +1,190 @@
+//go:build linux && duckdb
+
+package kvctl
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/big"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/kvtable"
+)
+
+type customer struct{ Tenant, Email, Name, Country string }
+
+func customers(name string) *kvtable.Table[customer] {
+	return kvtable.New(name, func(c customer) kvtable.Key { return kvtable.K(c.Tenant, c.Email) })
+}
+
+// shell runs a script, and returns its output.
+func (d *desk) shell(script string) string {
+	d.Helper()
+	var errs strings.Builder
+	cmd := exec.CommandContext(d.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
+	cmd.Stderr = &errs
+	out, err := cmd.Output()
+	if err != nil {
+		d.Fatalf("%s\n%v\n%s%s", script, err, out, &errs)
+	}
+	return string(out)
+}
+
+func (d *desk) shellPrints(script, want string) {
+	d.Helper()
+	if got := d.shell(script); got != want {
+		d.Errorf("%s\ngot\n%.1000s\nwant\n%.1000s", script, got, want)
+	}
+}
+
+// startPostgres runs Debian's server on a socket in a directory of its own, and points psql there.
+func (d *desk) startPostgres() {
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
+	if len(found) == 0 {
+		d.Fatal("install Debian's package postgresql")
+	}
+	dir, err := os.MkdirTemp("", "pg") // a socket needs a short path
+	d.must(err)
+	d.Cleanup(func() { _ = os.RemoveAll(dir) })
+	attr := &syscall.SysProcAttr{}
+	if os.Getuid() == 0 { // the server refuses root
+		const nobody = 65534
+		attr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
+		d.must(os.Chown(dir, nobody, nobody))
+	}
+	run := func(program string, args ...string) {
+		cmd := exec.Command(filepath.Join(filepath.Dir(found[len(found)-1]), program), args...)
+		cmd.SysProcAttr, cmd.Dir = attr, dir
+		if out, err := cmd.CombinedOutput(); err != nil {
+			d.Fatalf("%s: %v\n%s", program, err, out)
+		}
+	}
+	for name, value := range map[string]string{"PGHOST": dir, "PGPORT": "5432", "PGUSER": "test",
+		"PGDATABASE": "postgres", "PGCLIENTENCODING": "UTF8"} {
+		d.Setenv(name, value)
+	}
+	run("initdb", "-D", "data", "-U", "test", "-A", "trust", "--no-sync", "--no-locale", "-E", "UTF8")
+	run("pg_ctl", "-D", "data", "-l", "log", "-w", "-o", "-F -h '' -k "+dir, "start")
+	d.Cleanup(func() { run("pg_ctl", "-D", "data", "-m", "immediate", "-w", "stop") })
+}
+
+// Each command of docs/tasks/questions.md runs as it stands there, with the real programs.
+func TestThePageOfQuestions(t *testing.T) {
+	d := newDesk(t)
+	var scripts []string
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").
+		FindAllStringSubmatch(d.content("../../docs/tasks/questions.md"), -1) {
+		scripts = append(scripts, strings.ReplaceAll(m[1], "/mnt/archive", "archive"))
+	}
+	if len(scripts) != 5 {
+		t.Fatalf("the page has %d scripts, want 5", len(scripts))
+	}
+	home := t.TempDir()
+	d.shell("go build -o " + home + " ../../cmd/kvctl")
+	t.Chdir(home)
+	t.Setenv("HOME", home)
+	t.Setenv("PATH", home+":"+os.Getenv("PATH"))
+	d.write(".duckdbrc", "SET autoinstall_known_extensions = false;\n")
+	d.startPostgres()
+
+	var o kv.Options
+	private.Of(&o).Node.Wall = func() time.Time { return time.Now().Add(-8*time.Hour - time.Minute) }
+	n, err := kv.Open(t.Context(), o)
+	d.must(err)
+	t.Cleanup(func() { d.must(n.Close()) })
+	server := httptest.NewServer(deskAdmin(n))
+	t.Cleanup(server.Close)
+	t.Setenv("KVCTL_ADDR", server.URL)
+	t.Setenv("KVCTL_TOKEN", "secret")
+
+	orders := someSales(3000)
+	var users []customer
+	for _, tenant := range []string{"acme", "acme corp", "zed"} {
+		for _, name := range []string{"ann", "bob"} {
+			users = append(users, customer{tenant, name + "@" + tenant + ".example",
+				oddTexts[len(users)], map[string]string{"ann": "DE", "bob": "NO"}[name]})
+		}
+	}
+	loadAll(d, n, d.sales(n, "orders", true), orders...)
+	loadAll(d, n, customers("users"), users...)
+	d.archiveOneCut(n)
+
+	d.askDuckDB(scripts[0], orders)
+
+	var anns []sale
+	for row, err := range rowsOf[sale](strings.NewReader(d.shell(scripts[1]))) {
+		d.must(err)
+		anns = append(anns, row)
+	}
+	if want := slices.DeleteFunc(slices.Clone(orders), func(s sale) bool {
+		return s.Email != "ann@acme.example"
+	}); !slices.EqualFunc(anns, want, func(a, b sale) bool {
+		return a.Note == b.Note && a.Placed.Equal(b.Placed)
+	}) {
+		t.Errorf("jq: got %d orders, want %d, or others", len(anns), len(want))
+	}
+
+	d.shell(scripts[2])
+	d.shell(scripts[2]) // the next night
+	d.shell("psql -X -At -c 'SELECT doc FROM orders' > back.jsonl")
+	loadsAs(d, n, d.sales(n, "back", false), "back.jsonl", orders)
+
+	// The users go to PostgreSQL as CSV, and move in from there.
+	d.shell(scripts[3])
+	d.shell(`psql -X -v ON_ERROR_STOP=1 \
+		-c 'CREATE TABLE users (key text, tenant text, email text, full_name text NOT NULL, country text)' \
+		-c '\copy users FROM users.csv (FORMAT csv, HEADER)'`)
+	d.shell(scripts[4])
+	loadsAs(d, n, customers("moved"), "users.jsonl", users)
+}
+
+// askDuckDB compares the answers to the page's question, and to four more, with the model's.
+func (d *desk) askDuckDB(script string, orders []sale) {
+	counts, cents := map[string]int{}, map[string]*big.Int{"DE": {}, "NO": {}}
+	months, notes, tags, lines := map[string]int{}, map[string]int{}, map[string]int{}, int64(0)
+	for _, s := range orders {
+		country := map[string]string{"ann": "DE", "bob": "NO"}[s.Email[:3]]
+		counts[country]++
+		cents[country].Add(cents[country], big.NewInt(s.Cents))
+		months[s.Placed.Format("2006-01")]++
+		notes[fmt.Sprintf("x%X", s.Note)]++
+		for _, tag := range s.Tags {
+			tags[fmt.Sprintf("x%X", tag)]++
+		}
+		lines += s.Lines[0][0] * s.Lines[2][0]
+	}
+	d.shellPrints(script, fmt.Sprintf("Country,orders,cents\nDE,%d,%d\nNO,%d,%d\n",
+		counts["DE"], cents["DE"], counts["NO"], cents["NO"]))
+
+	ask := func(query, want string) {
+		d.Helper()
+		d.shellPrints(`duckdb -csv -noheader -c "`+query+`"`, want)
+	}
+	table := func(counts map[string]int) (text string) {
+		for _, key := range slices.Sorted(maps.Keys(counts)) {
+			text += fmt.Sprintf("%s,%d\n", key, counts[key])
+		}
+		return text
+	}
+	const file, grouped = " FROM 'night/orders.jsonl'", " GROUP BY ALL ORDER BY ALL"
+	ask("SELECT strftime(Placed, '%Y-%m'), count(*)"+file+grouped, table(months))
+	ask("SELECT 'x' || hex(Note), count(*)"+file+grouped, table(notes))
+	ask("SELECT 'x' || hex(tag), count(*) FROM (SELECT unnest(Tags) AS tag"+file+")"+grouped,
+		table(tags))
+	last := slices.MaxFunc(orders, func(a, b sale) int { return cmp.Compare(a.ID, b.ID) })
+	ask("SELECT max(ID), count(DISTINCT ID), min(Lines[1][2]), sum(Lines[1][1] * Lines[3][1]) "+
+		"FROM read_json('night/orders.jsonl', sample_size = -1)",
+		fmt.Sprintf("%d,%d,%d,%d\n", last.ID, len(orders), last.Lines[0][1], lines))
+}
