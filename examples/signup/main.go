@@ -8,7 +8,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -96,18 +95,11 @@ func routes(n *kv.Node) *http.ServeMux {
 }
 
 func reply(w http.ResponseWriter, result any, err error) {
-	switch {
-	case err == nil:
-		_ = json.NewEncoder(w).Encode(result)
-	case errors.Is(err, kv.ErrUnconfirmed): // the write may have happened
-		http.Error(w, err.Error(), http.StatusGatewayTimeout)
-	case errors.Is(err, kvtable.ErrExists):
-		http.Error(w, err.Error(), http.StatusConflict)
-	case errors.Is(err, kv.ErrInvalid), errors.Is(err, kv.ErrTooLarge):
-		http.Error(w, err.Error(), http.StatusBadRequest)
-	default:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	if err != nil {
+		http.Error(w, err.Error(), kvhttp.StatusCode(err))
+		return
 	}
+	_ = json.NewEncoder(w).Encode(result)
 }
 
 func main() {

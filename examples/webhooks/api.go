@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -103,7 +103,7 @@ func (s Service) feed(w http.ResponseWriter, r *http.Request) {
 		from, err = s.n.Position(r.Context(), kv.AllGroups())
 	}
 	if err != nil {
-		http.Error(w, err.Error(), statusCode(err))
+		http.Error(w, err.Error(), kvhttp.StatusCode(err))
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -136,21 +136,9 @@ func (f request) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	answer, err := f(r)
 	if err != nil {
-		http.Error(w, err.Error(), statusCode(err))
+		http.Error(w, err.Error(), kvhttp.StatusCode(err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(answer)
-}
-
-func statusCode(err error) int {
-	switch {
-	case errors.Is(err, kv.ErrNotFound):
-		return http.StatusNotFound
-	case errors.Is(err, kvtable.ErrTaken):
-		return http.StatusConflict
-	case errors.Is(err, kv.ErrInvalid), errors.Is(err, kv.ErrTooLarge):
-		return http.StatusBadRequest
-	}
-	return http.StatusServiceUnavailable
 }
