@@ -65,7 +65,7 @@ jobs:
         uses: actions/setup-node@v5
         with:
           node-version: 20
-      - if: matrix.step == 's3' || matrix.step == 'deployment'
+      - if: matrix.step == 's3' || matrix.step == 'questions' || matrix.step == 'deployment'
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

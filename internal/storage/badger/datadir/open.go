@@ -49,9 +49,9 @@ func Open(o *Options) (d *Dir, err error) {
 		return d, nil
 	}
 	if runtime.GOOS == "windows" {
-		return nil, fmt.Errorf("data in a directory is not supported on windows, where it could "+
-			"not be made durable: %w",
-			errors.ErrUnsupported)
+		return nil, fmt.Errorf("data in a directory is not supported on Windows, where it could "+
+			"not be made durable; run the program in WSL, with the directory in WSL's own file "+
+			"system: %w", errors.ErrUnsupported)
 	}
 	if o.OpenErr != nil {
 		if err := o.OpenErr(); err != nil {
