@@ -137,3 +137,45 @@ func TestWorkerAsksOneVoterAndIsNamed(t *testing.T) {
 		}
 	})
 }
+
+// All machines wake from a pause. The worker asks before the voters have noticed that.
+func TestVotersPassOnNoTimeFromBeforeAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hosts := start(t, 4, func([]*host) {})
+		time.Sleep(5*time.Second + 500*ms)
+		for _, h := range hosts {
+			h.shift.Store(int64(hour))
+		}
+		if err := hosts[3].Await(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		wantTime(t, hosts[3], hour, 0)
+	})
+}
+
+func TestGuessIsTheEarliestClockButNotBeforeTheLastAgreedTime(t *testing.T) {
+	for name, c := range map[string]struct{ wrong, agreed, want time.Duration }{
+		"a fast clock":              {wrong: 8 * hour, agreed: -hour, want: 0},
+		"a slow clock":              {wrong: -8 * hour, agreed: -hour, want: -hour + 2*keepEvery},
+		"a slow clock, a short cut": {wrong: -8 * hour, agreed: -keepEvery, want: 0},
+		"two slow clocks":           {wrong: -8 * hour, agreed: hour, want: hour},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			hosts := start(t, 4, func(hosts []*host) {
+				hosts[0].shift.Store(int64(c.wrong))
+				hosts[1].Recall(began.Add(c.agreed).UnixNano()) // the others learn it from that one
+				hosts[2].silent.Store(true)
+			})
+			time.Sleep(5 * time.Second)
+			for _, i := range []int{0, 1, 3} {
+				got, err := hosts[i].Now()
+				if off := got.Sub(began) - c.want; !errors.Is(err, errDisputed) || off < -time.Second ||
+					off > 6*time.Second || hosts[i].Earliest().Year() != 1970 {
+					t.Errorf("%s, host %d: got %v and %v, want %v in a dispute, and no expiry",
+						name, i, got.Sub(began), err, c.want)
+				}
+			}
+		})
+	}
+}
