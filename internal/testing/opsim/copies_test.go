@@ -69,7 +69,7 @@ func (s staging) run(t *testing.T, net network) {
 		if round == 0 {
 			original.restartInTurn("abc")
 		} else {
-			time.Sleep(2 * time.Second)
+			net.idle()
 		}
 		copies.stop(all)
 	}

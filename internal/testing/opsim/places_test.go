@@ -29,11 +29,14 @@ import (
 type network struct {
 	addr   func(name string) string
 	listen func(id, addr string) (transport.Transport, error) // a worker has no address
+	// idle gives hosts time to do harm. In real time, the steps of a test take long enough.
+	idle func()
 }
 
 func inMemory(net *transport.Network) network {
 	return network{
 		addr: func(name string) string { return name + ":1" },
+		idle: func() { time.Sleep(2 * time.Second) },
 		listen: func(id, addr string) (transport.Transport, error) {
 			return net.Listen(transport.MemoryOptions{NodeID: cluster.NodeID(id),
 				ClusterID: "orders", Addr: addr})
@@ -51,6 +54,7 @@ func overTCP(t *testing.T, secure bool) network {
 	}
 	return network{
 		addr: func(string) string { return testport.Addr(t) },
+		idle: func() {},
 		listen: func(id, addr string) (transport.Transport, error) {
 			o := transport.TCPOptions{NodeID: cluster.NodeID(id), ClusterID: "orders", Advertise: addr}
 			if secure {
@@ -200,7 +204,7 @@ func (p *place) restartInTurn(ids string) {
 	p.t.Helper()
 	for id := range strings.SplitSeq(ids, "") {
 		p.stop(id)
-		time.Sleep(2 * time.Second) // long enough for another process to take its place
+		p.net.idle() // another process could take its place now
 		p.start(id)
 	}
 }
@@ -214,7 +218,9 @@ func (p *place) within(d time.Duration) context.Context {
 // await fails the test unless check returns nil within a minute.
 func (p *place) await(check func() error) {
 	p.t.Helper()
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+	poll := time.NewTicker(200 * time.Millisecond)
+	defer poll.Stop()
+	for began := time.Now(); ; <-poll.C {
 		if err := check(); err == nil {
 			return
 		} else if time.Since(began) > time.Minute {
