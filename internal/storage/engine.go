@@ -316,6 +316,10 @@ type Durable interface {
 	// Applied returns the LSN of the last record that was applied to a shard, or 0. Once that is
 	// committed, readers see all that the shard had at the call. It needs no lock.
 	Applied(cluster.Shard) cluster.LSN
+	// AppliedToKeys and AppliedInRange are Applied for some keys, and for a part of a shard.
+	// They may return 0 for a record that is committed already.
+	AppliedToKeys([]Key) cluster.LSN
+	AppliedInRange(cluster.Shard, Range) cluster.LSN
 	// OnCommit sets a function that is called after each committed run. It gets the LSN that the
 	// base has now, or the fault that ended all committing. The engine calls it from a goroutine of
 	// its own, one call at a time, and without holding a lock. OnCommit is called once, before the
