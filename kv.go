@@ -99,6 +99,7 @@ func Open(ctx context.Context, opts Options) (*Node, error) {
 		Hosted:             set.Hosted,
 		Worker:             host.Worker,
 		Budget:             host.Budget,
+		Copies:             host.Copies,
 		Plan:               host.Plan,
 		Health:             host.Health,
 		Link:               host.Link,

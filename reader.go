@@ -32,7 +32,7 @@ type Reader interface {
 // or EarlierData, a read does not wait, and makes no such promise.
 func (n *Node) Reader(ctx context.Context, opts ...ReadScanOption) Reader {
 	r := &nodeReader{n: n, ctx: ctx, scan: []ScanOption{Sorted()},
-		read: make([]ReadOption, 0, len(opts)+1)}
+		read: make([]ReadOption, 0, len(opts)+1), plain: len(opts) == 0}
 	for _, o := range opts {
 		r.read, r.scan = append(r.read, o), append(r.scan, o)
 	}
@@ -50,10 +50,11 @@ func (afterIntents) applyRead(o node.ReadOptions) node.ReadOptions {
 func (a afterIntents) applyScan(o *node.ScanOptions) { readWith(o, a) }
 
 type nodeReader struct {
-	n    *Node
-	ctx  context.Context
-	read []ReadOption
-	scan []ScanOption
+	n     *Node
+	ctx   context.Context
+	read  []ReadOption
+	scan  []ScanOption
+	plain bool // it was given no options
 }
 
 func (r *nodeReader) Get(key []byte) ([]byte, error) { return r.n.Get(r.ctx, key, r.read...) }

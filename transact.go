@@ -19,6 +19,10 @@ import (
 // after a second. Another transaction does so only if f takes time of its own, besides that of its
 // reads. A call whose locks are broken in this way twice fails with ErrConflict.
 //
+// On a host with a copy of the data, f reads that copy, and the whole call takes one round trip to
+// the primary. A run may then see a state from before the call. If it has, f runs again, even if it
+// has returned an error or panicked. If the primary cannot be asked, the call returns that error.
+//
 // When ctx ends, the call returns at once, and the node frees its keys within a few round trips.
 //
 // If Transact returns nil, the writes have happened once, in every group. After ErrUnconfirmed they
@@ -124,5 +128,8 @@ func (o *ownError) or(err error, end func(error) error) error {
 		_ = end(nil)
 		return o.err
 	}
-	return end(err)
+	if failed := end(err); err == nil || !errors.Is(o.err, err) {
+		return failed
+	}
+	return o.err // it passes on a failed read, and may say more
 }

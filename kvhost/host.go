@@ -84,6 +84,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 		paths: map[string]path{}}
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
 	h.shared.Cache = cache.NewBudget(cfg.Node.CacheBytes)
+	h.shared.Copies = new(sync.Map)
 	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()
 	h.shared.Plan, h.shared.Link = h.planSummary, h.link
 	h.shared.Health = health.Options{Patient: cfg.KeepSlowReplicas, SidelineFar: cfg.SidelineFar}

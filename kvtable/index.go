@@ -11,7 +11,11 @@ import (
 
 // Get returns the record with exactly this key, or kv.ErrNotFound. Of several, it returns the one
 // with the lowest ID.
-func (x *Index[T]) Get(r kv.Reader, key Key) (v T, _ error) {
+func (x *Index[T]) Get(r kv.Reader, key Key) (T, error) {
+	return inOneRequest(r, func(r kv.Reader) (T, error) { return x.get(r, key) })
+}
+
+func (x *Index[T]) get(r kv.Reader, key Key) (v T, _ error) {
 	t := x.table
 	if key.isNone() || len(key.text) > MaxKeySize {
 		return v, kv.ErrNotFound

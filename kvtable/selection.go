@@ -49,6 +49,7 @@ func (x *Index[T]) Where(keep func(T) bool) Selection[T] { return x.whole().Wher
 
 // Where selects the records for which keep returns true. A query reads and decodes each record in
 // its range to find out, so narrow that range first. Limit and Skip count the records that are kept.
+// keep must have no side effects, because a page may be read twice.
 func (sel Selection[T]) Where(keep func(T) bool) Selection[T] {
 	sel.filters = append(slices.Clip(sel.filters), keep)
 	return sel
@@ -57,6 +58,14 @@ func (sel Selection[T]) Where(keep func(T) bool) Selection[T] {
 // List returns a page of the records. After Where, it looks at up to ten times Limit records, but
 // at least 1,000 and at most 20,000. So a page may be short or empty, and still have a Next.
 func (sel Selection[T]) List(r kv.Reader, q Query) (Page[T], error) {
+	if _, ofTable := sel.from.(*Table[T]); ofTable && !sel.merges && sel.filters == nil &&
+		q.Limit < scanPage && q.Skip == 0 { // it takes one request in any case
+		return sel.list(r, q)
+	}
+	return inOneRequest(r, func(r kv.Reader) (Page[T], error) { return sel.list(r, q) })
+}
+
+func (sel Selection[T]) list(r kv.Reader, q Query) (Page[T], error) {
 	s, err := sel.span(r, q)
 	if err != nil {
 		return Page[T]{}, err

@@ -1,6 +1,8 @@
 package hook
 
 import (
+	"sync"
+
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/health"
@@ -36,6 +38,7 @@ type Settings struct {
 type Host struct {
 	Budget *config.Budget // for the syncs of all nodes of the host
 	Cache  *cache.Budget  // for their caches of entries
+	Copies *sync.Map      // see config.Config.Copies
 	Plan   func() survey.Plan
 	Nodes  any  // a func() []*kv.Node, for the status pages; this package cannot import kv
 	Worker bool // see config.Config.Worker

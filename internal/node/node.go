@@ -18,10 +18,12 @@ import (
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/lease"
+	"github.com/hessonite/kv/internal/node/local"
 	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/receiver"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/reverse"
 	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/state"
@@ -133,6 +135,9 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	n.proposals = newProposals(n)
 	n.receiver = receiver.New(receiver.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Link: n.link, Limit: n.syncLimit,
+		Follow: func(l *uplink.Link, at cluster.LSN) *local.Copy {
+			return n.Transactions.Copies.Follow(l, at)
+		},
 		Post: n.drv.post, Flush: n.flush, HasBase: n.hasBase, Propose: n.propose,
 	})
 	n.lease = lease.New(lease.Env{
@@ -220,6 +225,11 @@ func (n *Node) openRequests() {
 	n.Writes = write.New(write.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Lease: n.lease, Link: n.link, Tasks: n.tasks,
 		Table: table, Peers: n.Peers, Fault: n.fault, Tidied: n.tidied,
+		Adopt: func(
+			ctx context.Context, s *state.Ownership, id request.RunID, set *request.ReadSet,
+		) (uint64, cluster.LSN, error) {
+			return n.Reads.Adopt(ctx, s, id, set)
+		},
 		Pinned: func() cluster.LSN { return n.sender.Pinned() },
 	})
 	n.Reads = read.New(read.Env{
@@ -229,7 +239,7 @@ func (n *Node) openRequests() {
 	})
 	n.Transactions = txn.New(txn.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Tasks: n.tasks, Table: table,
-		Peers: n.Peers, Writes: n.Writes, Reads: n.Reads,
+		Peers: n.Peers, Writes: n.Writes, Reads: n.Reads, Link: n.link,
 		Capture: func(slots cluster.SlotSet, since txn.Since) (txn.Capture, error) {
 			return n.Backups.Capture(slots, since)
 		},

@@ -2,6 +2,7 @@ package config
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -45,6 +46,9 @@ type Config struct {
 	// heartbeats, and can be in no group.
 	Worker bool
 	Budget *Budget // shared with the host's other nodes; nil: SyncBytesPerSecond applies
+
+	// Copies is shared with the host's other nodes, for package local. It may be nil.
+	Copies *sync.Map
 
 	// Surveys get these two. Plan is nil without a host.
 	StatusURL string

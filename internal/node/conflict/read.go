@@ -30,6 +30,7 @@ type Read struct {
 	run     *Run // nil for a read of no transaction
 	scope   scope
 	reverse bool
+	adopts  bool
 	hit     []byte // the first key in the read's direction that was written since it began
 }
 
@@ -65,6 +66,14 @@ func (t *Table) newRead(run *Run, s scope, reverse bool) *Read {
 	return rd
 }
 
+// Scope returns the keys of the read, or else its range.
+func (rd *Read) Scope() ([]storage.Key, storage.Range) {
+	if rd.scope.span == nil {
+		return rd.scope.keys, storage.Range{}
+	}
+	return nil, rd.scope.span.Range
+}
+
 // Share says that the run is not expected to write the last n keys of the read, or to write into
 // its range. Other readers may then lock them too.
 func (rd *Read) Share(n int) *Read {
@@ -74,6 +83,13 @@ func (rd *Read) Share(n int) *Read {
 		s.uses = append(make([]request.Use, len(s.keys)-n, len(s.keys)),
 			slices.Repeat([]request.Use{request.Shares}, n)...)
 	}
+	return rd
+}
+
+// Adopts says that the run has made the read elsewhere, and that it is only repeated here. Even in a
+// run with locks it then waits for none: a commit that has its locks must not queue again.
+func (rd *Read) Adopts() *Read {
+	rd.adopts, rd.scope.use = true, request.Shares
 	return rd
 }
 
@@ -104,13 +120,14 @@ func (rd *Read) tryEnter() (*Wait, error) {
 		return nil, rd.run.loss()
 	}
 	var w *Wait
-	switch rd.mode {
-	case Shared:
+	switch {
+	case rd.adopts:
+	case rd.mode == Shared:
 		rd.scope.use, rd.scope.uses = request.Shares, nil
 		fallthrough
-	case Exclusive:
+	case rd.mode == Exclusive:
 		w = t.admit(&rd.asker, rd.scope, rd.run)
-	case Cut:
+	case rd.mode == Cut:
 		w = t.giveWay(&rd.asker, rd.scope, rd.run)
 	}
 	if w != nil {

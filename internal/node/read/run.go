@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
@@ -75,13 +76,20 @@ func (srv *Server) getManyAmongIntents(
 func (srv *Server) ReadKeys(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, keys []storage.Key, shared int,
 ) ([]request.Item, error) {
-	var shards routing.ShardMask
-	for _, k := range keys {
-		shards.Add(k.Slot.Shard())
+	items, seen, err := srv.keysInTable(ctx, s, srv.table.ReadKeys(run, keys).Share(shared), keys)
+	if err != nil {
+		return nil, err
 	}
+	return items, srv.ConfirmRead(ctx, s, seen)
+}
+
+// keysInTable carries out a read of keys. seen is the highest LSN that the items depend on.
+func (srv *Server) keysInTable(
+	ctx context.Context, s *state.Ownership, rd *conflict.Read, keys []storage.Key,
+) (_ []request.Item, seen cluster.LSN, err error) {
 	var entries []storage.Entry
 	now := srv.cfg.Earliest()
-	err := srv.readInTable(ctx, s, srv.table.ReadKeys(run, keys).Share(shared), &shards,
+	err = srv.readInTable(ctx, s, rd, shardsOfKeys(keys),
 		func() (_ []byte, again bool, err error) {
 			if entries, err = srv.readEntries(keys); err == nil {
 				now = min(now, srv.cfg.Earliest())
@@ -90,13 +98,12 @@ func (srv *Server) ReadKeys(
 			return nil, again, err
 		})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	seen := cluster.LSN(0)
 	for i := range entries {
 		seen = max(seen, entries[i].LSN)
 	}
-	return srv.itemsOf(s.Term, entries), srv.ConfirmRead(ctx, s, seen)
+	return srv.itemsOf(s.Term, entries), seen, nil
 }
 
 // ReadPage is ReadKeys for a page in key order, of slots that the node serves.
@@ -111,7 +118,7 @@ func (srv *Server) ReadPage(
 		} else if end != nil {
 			part.Range = q.Through(end, q.Reverse)
 		}
-		page, err := srv.pageInTable(ctx, s, run, part, shared)
+		page, err := srv.pageInTable(ctx, s, srv.rangeOf(run, part).Share(shared), part)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -123,7 +130,7 @@ func (srv *Server) ReadPage(
 			continue
 		}
 		err = srv.ConfirmRead(ctx, s, srv.ring.Last())
-		return srv.pageItems(s, page), bytes.Clone(page.Cursor), err
+		return srv.pageItems(s.Term, page), bytes.Clone(page.Cursor), err
 	}
 }
 
@@ -141,11 +148,15 @@ func (srv *Server) likelyEnd(
 	return page.Cursor, err
 }
 
+// rangeOf begins the read of a page.
+func (srv *Server) rangeOf(run *conflict.Run, q scan.KeyQuery) *conflict.Read {
+	return srv.table.ReadRange(run, q.Range, q.Reverse).In(q.Slots)
+}
+
 func (srv *Server) pageInTable(
-	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, shared int,
+	ctx context.Context, s *state.Ownership, rd *conflict.Read, q scan.KeyQuery,
 ) (page scan.KeyPage, err error) {
 	now := srv.cfg.Earliest()
-	rd := srv.table.ReadRange(run, q.Range, q.Reverse).In(q.Slots).Share(shared)
 	err = srv.readInTable(ctx, s, rd, shardsOf(q.Slots), func() (_ []byte, again bool, err error) {
 		if page, err = srv.storedPage(ctx, q); err == nil {
 			now = min(now, srv.cfg.Earliest())
@@ -181,7 +192,7 @@ func (srv *Server) readInTable(
 		var cursor []byte
 		again := false
 		if err = rd.AwaitIntents(ctx); err == nil && look != nil {
-			if err = srv.awaitDisk(ctx, s, shards); err == nil {
+			if err = srv.awaitDisk(ctx, s, rd, shards); err == nil {
 				cursor, again, err = look()
 			}
 		}
@@ -199,16 +210,24 @@ func (srv *Server) readInTable(
 	return unconfirmedRead(err)
 }
 
-// awaitDisk waits until the store shows all that the log has for some shards. Under load the end of
-// the log is never committed, but most shards have nothing pending.
+// awaitDisk waits until the store shows all that the log has for the keys or the range of a read.
+// It waits for no other write: under load a busy shard always has one that is not flushed.
 func (srv *Server) awaitDisk(
-	ctx context.Context, s *state.Ownership, shards *routing.ShardMask,
+	ctx context.Context, s *state.Ownership, rd *conflict.Read, shards *routing.ShardMask,
 ) error {
 	if srv.disk == nil {
 		return ctx.Err()
 	}
-	last := cluster.LSN(0)
-	shards.Each(func(shard cluster.Shard) { last = max(last, srv.disk.Applied(shard)) })
+	keys, span := rd.Scope()
+	if keys != nil {
+		return s.Term.WaitHere(ctx, srv.disk.AppliedToKeys(keys))
+	}
+	last, shown := cluster.LSN(0), srv.engine.Base().LSN
+	shards.Each(func(shard cluster.Shard) {
+		if srv.disk.Applied(shard) > max(shown, last) {
+			last = max(last, srv.disk.AppliedInRange(shard, span))
+		}
+	})
 	return s.Term.WaitHere(ctx, last)
 }
 
@@ -246,7 +265,7 @@ func (srv *Server) SnapshotPage(
 	if err == nil {
 		page, err = srv.table.RestorePage(run, q, page)
 	}
-	return srv.pageItems(s, page), bytes.Clone(page.Cursor), err
+	return srv.pageItems(s.Term, page), bytes.Clone(page.Cursor), err
 }
 
 // storedPage reads a page in key order. One slot needs no key index. A full page always has a
@@ -267,8 +286,8 @@ func (srv *Server) storedPage(ctx context.Context, q scan.KeyQuery) (p scan.KeyP
 	return p, err
 }
 
-func (srv *Server) pageItems(s *state.Ownership, p scan.KeyPage) []request.Item {
-	items := srv.itemsOf(s.Term, p.Entries)
+func (srv *Server) pageItems(r *insync.Term, p scan.KeyPage) []request.Item {
+	items := srv.itemsOf(r, p.Entries)
 	for i := range items {
 		items[i].Key = p.Entries[i].Key
 	}
@@ -281,6 +300,14 @@ func keysOf(entries []storage.Entry) []storage.Key {
 		keys[i] = storage.Key{Slot: cluster.KeySlot(entries[i].Key), Key: entries[i].Key}
 	}
 	return keys
+}
+
+func shardsOfKeys(keys []storage.Key) *routing.ShardMask {
+	var m routing.ShardMask
+	for _, k := range keys {
+		m.Add(k.Slot.Shard())
+	}
+	return &m
 }
 
 func shardsOf(slots cluster.SlotSet) *routing.ShardMask {

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/local"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/wire"
@@ -51,7 +52,8 @@ type Attempt struct {
 	behind  int64       // bytes of log between what was sent and that end
 	history cluster.History
 	laps    laps
-	onBase  bool // the log is applied to the base, which is a prefix of history
+	// copy is set while the log is applied to the base, which is then a prefix of history.
+	copy *local.Copy
 }
 
 // Start begins an attempt to sync with the primary of the machine's group and epoch. With untilUp

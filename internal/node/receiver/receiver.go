@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/local"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/reverse"
 	"github.com/hessonite/kv/internal/node/state"
@@ -28,6 +29,8 @@ type Env struct {
 	Link   *uplink.Tracker
 	Limit  *wait.Limiter // of the bytes that syncs receive
 
+	// Follow begins a copy for the transactions of this host.
+	Follow func(*uplink.Link, cluster.LSN) *local.Copy
 	// Post gives the state machine an event. It must not wait.
 	Post func(replica.Event, error)
 	// Flush waits until the engine has committed everything that was applied.

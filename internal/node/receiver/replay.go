@@ -42,7 +42,8 @@ func (a *Attempt) replay(ctx context.Context, ans *wire.Answer) error {
 		}
 		rcv.status.replaying(true)
 	}
-	a.onBase = true
+	a.copy = rcv.env.Follow(&a.Link, at)
+	defer a.copy.End()
 	for {
 		if !a.CaughtUp.Load() && a.laps.caughtUp(at, a.end, time.Now()) {
 			a.caughtUp()
@@ -194,11 +195,13 @@ func (a *Attempt) applyToBase(
 		if first == 0 {
 			first = rcv.batch.first()
 		}
+		a.copy.Arrive(rcv.batch.recs)
 		if at, err = rcv.batch.apply(rcv.engine, at); err == nil {
 			end, rest = at, rest[size:]
 		}
 	}
 	rcv.batch.forget()
+	a.copy.Applied(end)
 	if done := body[:len(body)-len(rest)]; len(done) > 0 {
 		// The log must contain what the base contains, even if a later entry was bad.
 		rcv.ring.CopyEntries(done, first, end)
@@ -228,8 +231,9 @@ func (a *Attempt) nextLog(ctx context.Context) ([]byte, error) {
 		a.laps.heard = true
 		a.rcv.link.Beat(m)
 		a.KeepIndex.Store(m.KeepIndex)
-		if a.onBase {
+		if a.copy != nil {
 			a.rcv.link.LastCommit.Note(&m)
+			a.copy.Heard(&m)
 		}
 		a.rcv.ring.Commits.Notify()
 		if a.Probes.Echo(m.Echo, m.End) {

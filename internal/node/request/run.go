@@ -32,6 +32,9 @@ type Run struct {
 	// Tokens are those under which the run has read. The write is refused unless all are intact.
 	Tokens []uint64
 	Reads  bool // the run has read something, here or elsewhere
+	// Local is what it has read from a replica, and no token stands for yet, or nil. The write is
+	// refused unless the primary reads the same. It needs feature.LocalReads.
+	Local *ReadSet
 	// Stager is set if the run spans groups. It is not forwarded.
 	Stager Stager
 }
@@ -60,10 +63,18 @@ func ReadRunID(d *codec.Decoder) RunID {
 	return RunID{Age{int64(d.U64()), d.U64()}, d.Uvarint()}
 }
 
+// readsLocally stands in the place of Run.Reads if a ReadSet follows.
+const readsLocally = 2
+
 // PutRun encodes a Run. In a write it follows the Request.
 func PutRun(e *codec.Encoder, r *Run) {
 	PutRunID(e, r.ID)
-	e.Bool(r.Reads)
+	if r.Local == nil {
+		e.Bool(r.Reads)
+	} else {
+		e.U8(readsLocally)
+		putReadSet(e, r.Local)
+	}
 	e.Uvarint(uint64(len(r.Tokens)))
 	for _, t := range r.Tokens {
 		e.U64(t)
@@ -72,7 +83,13 @@ func PutRun(e *codec.Encoder, r *Run) {
 
 // ReadRun decodes a Run.
 func ReadRun(d *codec.Decoder) Run {
-	r := Run{ID: ReadRunID(d), Reads: d.Bool()}
+	r := Run{ID: ReadRunID(d)}
+	if len(d.B) > 0 && d.B[0] == readsLocally {
+		d.U8()
+		r.Reads, r.Local = true, readReadSet(d)
+	} else {
+		r.Reads = d.Bool()
+	}
 	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 		r.Tokens = append(r.Tokens, d.U64())
 	}

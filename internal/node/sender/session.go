@@ -332,9 +332,11 @@ func (s *Session) beat() wire.Beat {
 	if p != 0 && !s.snd.lease.Valid() {
 		p = 0
 	}
+	// Before the view: a hold that ends has raised that.
+	all := feature.LocalReads.OpenAt(s.snd.state.Routes.Load().Level) && !s.snd.state.Held.Any()
 	s.told = s.Term.Committed()
 	m := wire.Beat{Stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
-		Echo: p, View: s.view()}
+		Echo: p, View: s.view(), ServesAll: all}
 	if s.reads.Load() && s.reads.Swap(false) { // the replica must not take the sync for stuck
 		m.Behind = max(m.Behind, 1)
 	}

@@ -19,6 +19,10 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 	switch m.kind {
 	case msgRead, msgPage:
 		return svc.answerRead(ctx, s, m)
+	case msgAdopt:
+		return svc.answerAdopt(ctx, s, m)
+	case msgLockAhead:
+		return svc.answerLockAhead(ctx, s, m)
 	case msgCheck:
 		run, err := svc.Table.Check(m.run.ID, m.run.Tokens, s)
 		if err != nil {

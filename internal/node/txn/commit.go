@@ -26,8 +26,8 @@ const (
 	abortWait = conflict.LockLimit / 10
 )
 
-// commit makes the run's writes happen. Without writes there is nothing to do: each read has
-// checked the earlier ones.
+// commit makes the run's writes happen. Without writes there is nothing to do: each read at a
+// primary has checked the earlier ones, and checkOutcome sees to those of a copy.
 func (tx *Tx) commit() (cluster.Version, error) {
 	switch {
 	case len(tx.guards) > 0:
@@ -49,11 +49,19 @@ func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 	if err := tx.svc.State.CheckExpiries(ops); err != nil {
 		return cluster.Version{}, err
 	}
+	if !tx.commitCanCarry(ops) {
+		if err := tx.adopt(false); err != nil {
+			return cluster.Version{}, err
+		}
+	}
 	if tx.isInOneGroup(ops) {
 		if v, err := tx.commitInOne(ops); !errors.Is(err, kverr.ErrCrossGroup) ||
 			errors.Is(err, kverr.ErrUnconfirmed) {
 			return v, err
 		}
+	}
+	if err := tx.adopt(false); err != nil {
+		return cluster.Version{}, err
 	}
 	if size := tx.writes.size.Bytes(); size > MaxSpanBytes {
 		return cluster.Version{}, fmt.Errorf("%w: a transaction across groups writes %d bytes, "+
@@ -77,7 +85,11 @@ func (tx *Tx) isInOneGroup(ops []request.Op) bool {
 
 // commitInOne commits with one write, which happens once as that of an Update does.
 func (tx *Tx) commitInOne(ops []request.Op) (cluster.Version, error) {
-	run := &request.Run{ID: tx.id, Reads: len(tx.tokens) > 0}
+	set, err := tx.pendingSet()
+	if err != nil {
+		return cluster.Version{}, err
+	}
+	run := &request.Run{ID: tx.id, Reads: len(tx.tokens) > 0 || set != nil, Local: set}
 	for _, t := range tx.tokens {
 		run.Tokens = append(run.Tokens, t.value)
 	}
@@ -85,6 +97,13 @@ func (tx *Tx) commitInOne(ops []request.Op) (cluster.Version, error) {
 		request.WriteOptions{Run: run, Request: &request.Request{Source: request.DrawnID}})
 	for _, t := range tx.tokens {
 		t.ends = err == nil
+	}
+	if err == nil {
+		tx.svc.Copies.Committed(v)
+	}
+	// Any other answer has either checked the reads, or does not depend on them.
+	if !errors.Is(err, kverr.ErrCrossGroup) || errors.Is(err, kverr.ErrUnconfirmed) {
+		tx.local.dropPending()
 	}
 	if errors.Is(err, kverr.ErrUnconfirmed) { // it may still wait for a lock
 		tx.giveUp(ops[0].Slot)

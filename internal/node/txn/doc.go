@@ -3,9 +3,13 @@
 // The caller's side is on the node that has the call:
 //
 //	transact.go   runs the function until a run succeeds
+//	call.go       decides from the lost runs how the next one reads
 //	turns.go      tells the function's time from that of its reads, and refuses a second goroutine
 //	read.go       reads, and checks that all reads are of one state
 //	scan.go       the same for scans
+//	local.go      reads a copy on this host instead
+//	adopt.go      has the primary check those reads, on every way out of a run
+//	lock_ahead.go locks what earlier runs have read, with one request
 //	writes.go     collects the writes, and shows them to the run's reads
 //	commit.go     commits in one group, or in two phases across groups
 //	last_agent.go lets the home's group commit without a prepare

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
@@ -101,7 +102,8 @@ func (svc *Service) forward(
 
 // isRead reports whether a forwarded message reads data. Its kind follows the hops and the slot.
 func isRead(body []byte) bool {
-	return len(body) > 3 && (kind(body[3]) == msgRead || kind(body[3]) == msgPage)
+	return len(body) > 3 &&
+		slices.Contains([]kind{msgRead, msgPage, msgAdopt, msgLockAhead}, kind(body[3]))
 }
 
 // answerForwarded answers a message of another node.

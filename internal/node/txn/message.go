@@ -18,23 +18,25 @@ type kind uint8
 
 // The kinds of messages. Their numbers are part of the protocol.
 const (
-	msgRead    kind = iota + 1 // keys; with a token, of a snapshot
-	msgPage                    // likewise for a page in key order
-	msgCheck                   // are the tokens intact?
-	msgEnd                     // forget the run
-	msgLock                    // the first round of a cut
-	msgPin                     // its second round
-	msgPrepare                 // append intents
-	msgRenew                   // to the home: the caller is alive
-	msgCommit                  // to the home; with ops, it is the last agent
-	msgResolve                 // turn intents into records, or drop them
-	msgAsk                     // to the home: what has become of the transaction?
-	msgForget                  // to homes: these transactions have no intent left
-	msgCapture                 // the second round of a cut for a backup
+	msgRead      kind = iota + 1 // keys; with a token, of a snapshot
+	msgPage                      // likewise for a page in key order
+	msgCheck                     // are the tokens intact?
+	msgEnd                       // forget the run
+	msgLock                      // the first round of a cut
+	msgPin                       // its second round
+	msgPrepare                   // append intents
+	msgRenew                     // to the home: the caller is alive
+	msgCommit                    // to the home; with ops, it is the last agent
+	msgResolve                   // turn intents into records, or drop them
+	msgAsk                       // to the home: what has become of the transaction?
+	msgForget                    // to homes: these transactions have no intent left
+	msgCapture                   // the second round of a cut for a backup
+	msgAdopt                     // take over what a run has read from a copy; needs feature.LocalReads
+	msgLockAhead                 // lock keys and ranges without reading them; likewise
 )
 
 // pageItems is how many items a page has at most.
-const pageItems = 256
+const pageItems = request.MaxPageItems
 
 // message is a request for a primary. Each kind uses some of the fields.
 type message struct {
@@ -48,7 +50,9 @@ type message struct {
 	// out if it is 0, and needs feature.SharedLocks otherwise.
 	shared int
 	hold   time.Duration // for how long a cut holds off writes
-	since  Since         // of a backup; query.Slots are all that it has locked
+	locks  *read.Locks
+	plain  bool  // the adoption is that of default reads, which wait for no replica
+	since  Since // of a backup; query.Slots are all that it has locked
 
 	txn   record.ReceiptID // names the commit of a run
 	home  cluster.Slot
@@ -59,6 +63,7 @@ type message struct {
 	// yes means: pin at once (msgLock), it has committed (msgResolve), abort it even if the caller
 	// is alive (msgAsk), the function has been quick so far (msgRead, msgPage, msgCheck), a request
 	// of the run may be under way (msgEnd). Primaries below feature level 6 ignore the last two.
+	// msgLockAhead uses it as msgRead does, and for msgAdopt it means that the run ends.
 	yes bool
 }
 
@@ -85,7 +90,7 @@ type answer struct {
 
 	wanted  int64 // of the home: it wants an ID with this time
 	outcome outcome
-	version cluster.Version // of a commit that has resolved all intents, or of a capture
+	version cluster.Version // of a commit without intents left, a capture, or msgLockAhead
 	left    []cluster.Slot  // whose intents a commit has not resolved
 }
 
@@ -112,6 +117,10 @@ func (m *message) put(e *codec.Encoder) {
 	case msgCapture:
 		e.Text(m.query.Slots.String())
 		putSince(e, m.since)
+	case msgAdopt:
+		e.Bool(m.plain)
+	case msgLockAhead:
+		putLocks(e, m.locks)
 	case msgForget:
 		putFinished(e, m.done)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:
@@ -137,6 +146,10 @@ func decodeMessage(b []byte) (*message, error) {
 		m.query, m.hold = readQuery(&d), time.Duration(min(d.Uvarint(), uint64(conflict.Silence)))
 	case msgCapture:
 		m.query.Slots, m.since = wire.ReadSlots(&d), readSince(&d)
+	case msgAdopt:
+		m.plain = d.Bool()
+	case msgLockAhead:
+		m.locks = readLocks(&d)
 	case msgForget:
 		m.done = readFinished(&d)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:
@@ -156,7 +169,7 @@ func decodeMessage(b []byte) (*message, error) {
 		m.kind == msgRead && m.mode == conflict.Cut
 	if m.mode > conflict.Cut || m.kind == msgPrepare && len(m.ops) == 0 ||
 		(m.kind == msgCommit && len(m.ops) == 0 || m.kind == msgResolve) && len(m.slots) == 0 ||
-		ofCut && len(m.run.Tokens) == 0 {
+		ofCut && len(m.run.Tokens) == 0 || (m.kind == msgAdopt) != (m.run.Local != nil) {
 		d.Fail("an incomplete message")
 	}
 	return m, d.End()

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -123,6 +124,26 @@ func sharingMessages() (list []sample) {
 	return list
 }
 
+// localMessages are those that feature level 8 adds.
+func localMessages() (list []sample) {
+	add := func(name string, m *message) { list = append(list, sample{name, m, m.encode()}) }
+	keys := []storage.Key{{Slot: sampleSlot, Key: sampleKey}}
+	span := request.Span{Slots: cluster.Slots(64, 8191),
+		Range: storage.PrefixRange([]byte("{g}")).Between([]byte("{g}b"), []byte("{g}y"))}
+	var d request.Digester
+	d.Add([]request.Item{{Key: sampleKey, Value: []byte("value"), ExpiresAt: 5,
+		Version: cluster.NewVersion(cluster.GroupID{1, 2}, 3, 4)}, {}})
+	add("adopt keys", &message{kind: msgAdopt, yes: true, plain: true, run: request.Run{
+		ID: sampleRun, Reads: true, Local: &request.ReadSet{Keys: keys, Digest: d.Take()}}})
+	add("adopt a page", &message{kind: msgAdopt, run: request.Run{ID: sampleRun, Reads: true,
+		Tokens: []uint64{SampleToken}, Local: &request.ReadSet{Pages: []request.Page{
+			{Span: span, Reverse: true, KeysOnly: true, Count: 2, Digest: d.Take()}}}}})
+	add("lock ahead", &message{kind: msgLockAhead, run: request.Run{ID: sampleRun},
+		mode: conflict.Exclusive, locks: &read.Locks{Keys: keys, SharedKeys: 1,
+			Spans: []request.Span{span}}})
+	return list
+}
+
 func sampleAnswers() (list []sample) {
 	add := func(name string, a answer) { list = append(list, sample{name, a, a.encode()}) }
 	v, none := cluster.NewVersion(cluster.GroupID{1, 2}, 3, 4), []request.Item{}
@@ -161,24 +182,28 @@ func checkGolden(t *testing.T, file string, decode format, samples []sample) {
 func TestGoldenMessages(t *testing.T) {
 	checkGolden(t, "testdata/wire1-level5-messages.txt", messageFormat, sampleMessages())
 	checkGolden(t, "testdata/wire1-level6-messages.txt", messageFormat, sharingMessages())
+	checkGolden(t, "testdata/wire1-level8-messages.txt", messageFormat, localMessages())
 	checkGolden(t, "testdata/wire1-level5-answers.txt", answerFormat, sampleAnswers())
 }
 
 func TestIncompleteMessagesAreRefused(t *testing.T) {
 	keys := []storage.Key{{Key: sampleKey}}
 	for _, m := range []*message{
-		{}, {kind: msgCapture + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
+		{}, {kind: msgLockAhead + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
 		{kind: msgResolve}, {kind: msgPin}, {kind: msgCheck, mode: conflict.Cut + 1},
 		{kind: msgAsk, home: cluster.NumSlots}, {kind: msgCapture},
 		{kind: msgCommit, slots: []cluster.Slot{cluster.NumSlots}},
 		{kind: msgForget, done: make([]finished, maxForgets+1)},
+		{kind: msgAdopt}, {kind: msgCheck, run: request.Run{Local: &request.ReadSet{}}},
+		{kind: msgLockAhead, locks: &read.Locks{SharedKeys: 1}},
+		{kind: msgLockAhead, locks: &read.Locks{Spans: make([]request.Span, 1)}},
 		{kind: msgRead, keys: keys, mode: conflict.Cut}, // only a lock begins a cut
 	} {
 		if _, err := decodeMessage(m.encode()); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%.200s: %v", fmt.Sprintf("%+v", m), err)
 		}
 	}
-	for _, s := range sampleMessages() {
+	for _, s := range append(sampleMessages(), localMessages()...) {
 		for n := range len(s.code) {
 			if _, err := decodeMessage(s.code[:n]); err == nil {
 				t.Errorf("%s is accepted with %d of %d bytes", s.name, n, len(s.code))
@@ -213,7 +238,7 @@ func fuzzFormat(f *testing.F, decode format, samples []sample) {
 }
 
 func FuzzMessage(f *testing.F) {
-	fuzzFormat(f, messageFormat, append(sampleMessages(), sharingMessages()...))
+	fuzzFormat(f, messageFormat, slices.Concat(sampleMessages(), sharingMessages(), localMessages()))
 }
 
 func FuzzAnswer(f *testing.F) { fuzzFormat(f, answerFormat, sampleAnswers()) }

@@ -85,6 +85,9 @@ func (tx *Tx) get(keys [][]byte, own *writes) ([]request.Item, error) {
 	if err != nil {
 		return nil, err
 	}
+	if done, err := tx.getLocal(wanted, items); done || err != nil {
+		return items, err
+	}
 	// The last read needs no check, and a check on this host costs little. So its keys come first.
 	near, far := divide(wanted, func(k wantedKey) bool { return tx.svc.isNear(k.Slot) })
 	for _, round := range [...][]wantedKey{near, far} {

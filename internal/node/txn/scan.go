@@ -11,7 +11,6 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
@@ -103,6 +102,9 @@ func slotsOf(prefix []byte) cluster.SlotSet {
 type pages func(limit int, take func([]request.Item) bool) error
 
 func (s *scanning) readPages(limit int, take func([]request.Item) bool) error {
+	if err := s.tx.beginScan(s.q.Slots); err != nil {
+		return err
+	}
 	q := scan.MergeQuery{Range: s.q.Range, Reverse: s.q.Reverse, Page: pageItems, Limit: limit}
 	return scan.Merge(s.tx.ctx, s, q, take)
 }
@@ -187,6 +189,9 @@ func (s *scanning) show(key []byte, stored request.Item) bool {
 func (s *scanning) Key(it *request.Item) []byte { return it.Key }
 
 func (s *scanning) Divide(slots cluster.SlotSet) []cluster.SlotSet {
+	if s.tx.local.on && !s.q.Slots.IsEmpty() { // its copy has them all, even if the view has changed
+		return []cluster.SlotSet{s.q.Slots}
+	}
 	return s.tx.svc.State.Routes.Load().Divide(slots.Intersect(s.q.Slots))
 }
 
@@ -199,9 +204,15 @@ func (s *scanning) Ask(
 	if s.tx.sharesLocks() && !s.wrote {
 		m.shared = 1
 	}
-	a, err := s.tx.read(cluster.Slot(routing.FirstSlot(slots)), m)
+	a, done, err := s.tx.pageLocal(m.query)
+	if !done && err == nil {
+		a, err = s.tx.read(firstOf(slots), m)
+	}
 	if err == nil && (!a.covers(slots) || a.cursor != nil && !r.Has(a.cursor)) {
 		err = fmt.Errorf("%w: a page that makes no progress", codec.ErrMalformed)
+	}
+	if err == nil && s.tx.local.mayLockAhead {
+		s.tx.noteSpan(coveredBy(m.query, a.cursor))
 	}
 	return scan.Answer[request.Item]{Slots: a.served, Items: a.items, Cursor: a.cursor}, err
 }

@@ -60,8 +60,14 @@ func (tx *Tx) scanMany(
 			scans[i].read = s.peekPages(bytes.Clone(prefix), opts[i])
 		}
 	}
+	remote := scans
+	for ; len(remote) > 0 && tx.local.on && !peek; remote = remote[1:] { // a copy is read in turn
+		if err := remote[0].fetch(); err != nil {
+			return nil, false, err
+		}
+	}
 	// In two levels, so that groupsAtOnce squared are under way.
-	if err := inParallel(slices.Collect(slices.Chunk(scans, groupsAtOnce)),
+	if err := inParallel(slices.Collect(slices.Chunk(remote, groupsAtOnce)),
 		func(some []*prefetched) error { return inParallel(some, (*prefetched).fetch) },
 	); err != nil {
 		return nil, false, err

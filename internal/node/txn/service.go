@@ -10,9 +10,11 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
+	"github.com/hessonite/kv/internal/node/local"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/write"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -27,6 +29,7 @@ type Env struct {
 	Peers  *forward.Server
 	Writes *write.Server
 	Reads  *read.Server
+	Link   *uplink.Tracker
 	// Capture captures the store for a backup of these slots.
 	Capture func(cluster.SlotSet, Since) (Capture, error)
 }
@@ -34,17 +37,22 @@ type Env struct {
 // Service runs the transactions of one node, and answers those of all nodes for its slots.
 type Service struct {
 	Env
+	Copies *local.Copies // on this host
+
 	ledger ledger
 	done   finishedList
 
 	lastAge                   atomic.Int64
 	calls, conflicts, retries atomic.Uint64
+	localRuns                 atomic.Uint64
 }
 
 // New returns a service, and registers it for the messages of other nodes. It starts no goroutine;
 // see Sweep.
 func New(env Env) *Service {
 	svc := &Service{Env: env}
+	svc.Copies = local.New(local.Env{Config: env.Config, State: env.State, Tasks: env.Tasks,
+		Link: env.Link, Reads: env.Reads, WritesOf: writesOf})
 	svc.ledger.init(env.Table)
 	svc.Peers.Register(forward.Handler{Answer: svc.answerForwarded, Reads: isRead},
 		forward.Message, forward.MessageOnce)
@@ -57,6 +65,7 @@ type Stats struct {
 	Calls     uint64 // of Transact and ReadTransact
 	Conflicts uint64 // runs that have lost to another writer, or whose primary has changed
 	Retries   uint64 // runs after the first one of a call
+	LocalRuns uint64 // runs that have read a copy on this host
 
 	// These are of the node as a primary, now.
 	Runs       int // open runs and snapshots
@@ -70,7 +79,7 @@ type Stats struct {
 // Stats returns the stats.
 func (svc *Service) Stats() Stats {
 	s := Stats{Calls: svc.calls.Load(), Conflicts: svc.conflicts.Load(),
-		Retries: svc.retries.Load()}
+		Retries: svc.retries.Load(), LocalRuns: svc.localRuns.Load()}
 	s.Runs, s.Entries = svc.Table.Size()
 	svc.ledger.count(&s)
 	return s

@@ -21,12 +21,7 @@ import (
 )
 
 const (
-	// optimisticRuns is how many runs a call loses before it takes locks.
-	optimisticRuns = 2
-	// maxSlowRuns is how often a call may lose its locks by holding them for too long. A slow
-	// function would stall writers again in every run.
-	maxSlowRuns = 2
-	// From quickRuns on, a call pauses between runs, for up to maxPause.
+	// After quickRuns lost runs, a call pauses between runs, for up to maxPause.
 	quickRuns = 4
 	maxPause  = 100 * time.Millisecond
 )
@@ -59,10 +54,14 @@ type Tx struct {
 	scans  int
 	writes writes
 	guards []request.Op
+	local  localRun
+	// finished means that the function has got to its end without a failed read or write.
+	finished bool
 
 	mu         sync.Mutex // for requests in parallel, and for renewals
 	tokens     []*token
 	keys       map[string]readKey
+	spans      []request.Span // that its scans have passed, if a later run may lock them
 	keyBytes   int
 	cached     int            // bytes of the values in keys
 	unchecked  []*token       // of the last round of reads, until verify
@@ -87,14 +86,9 @@ func (svc *Service) Transact(
 		return cluster.Version{}, err
 	}
 	svc.calls.Add(1)
-	id, shift, slow, pause := request.RunID{Age: svc.newAge()}, int64(0), 0, time.Duration(0)
-	wrote, refused := map[string]bool(nil), false
-	for ; ctx.Err() == nil; id.N++ {
-		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: modeOf(id, readOnly), shift: shift,
-			wrote: wrote, refused: refused}
-		if id.N > 0 {
-			svc.retries.Add(1)
-		}
+	c := call{svc: svc, readOnly: readOnly, id: request.RunID{Age: svc.newAge()}}
+	for pause := time.Duration(0); ctx.Err() == nil; {
+		tx := c.next(ctx)
 		v, err := tx.run(f)
 		if tx.awaitsTime() {
 			if err := svc.State.NeedTime(ctx); err != nil {
@@ -105,16 +99,10 @@ func (svc *Service) Transact(
 		if !isLoss(tx.spoiled()) {
 			return v, err
 		}
-		if errors.Is(tx.spoiled(), kverr.ErrConflict) {
-			svc.conflicts.Add(1)
+		if err := c.lose(tx); err != nil {
+			return cluster.Version{}, err
 		}
-		if why := tx.tooSlow(); why != nil {
-			if slow++; slow == maxSlowRuns {
-				return cluster.Version{}, why
-			}
-		}
-		wrote, refused = tx.writes.addKeysTo(wrote), refused || namesAKey(tx.spoiled())
-		if shift = tx.shift; id.N >= quickRuns {
+		if c.lost > quickRuns {
 			pause = wait.Double(pause, time.Millisecond, maxPause)
 			pausing := trace.Begin(ctx)
 			err := svc.Tasks.Sleep(ctx, pause/2+rand.N(pause/2))
@@ -140,28 +128,23 @@ func (svc *Service) newAge() request.Age {
 	}
 }
 
-func modeOf(id request.RunID, readOnly bool) conflict.Mode {
-	switch {
-	case id.N < optimisticRuns:
-		return conflict.Optimistic
-	case readOnly:
-		return conflict.Shared
-	}
-	return conflict.Exclusive
-}
-
 // run calls f, and commits what it has written. The run ends also if f panics.
 func (tx *Tx) run(f func(*Tx) error) (v cluster.Version, err error) {
 	defer tx.end()
 	defer every(conflict.Silence/4, tx.renew)()
+	if err := tx.lockAhead(); err != nil {
+		return v, tx.Spoil(err)
+	}
 	tx.beginFunction()
-	err = f(tx)
-	if tx.endFunction(); err == nil && tx.spoiled() == nil {
-		if v, err = tx.commit(); err != nil {
-			_ = tx.Spoil(err)
+	err = tx.callChecked(f)
+	if tx.endFunction(); tx.spoiled() == nil {
+		if tx.finished = true; err == nil {
+			if v, err = tx.commit(); err != nil {
+				_ = tx.Spoil(err)
+			}
 		}
 	}
-	return v, cmp.Or(err, tx.spoiled())
+	return v, cmp.Or(tx.checkOutcome(), err, tx.spoiled())
 }
 
 // isQuick reports whether the run takes locks, and its function has taken little time of its own.
@@ -207,6 +190,7 @@ func (tx *Tx) known() []*token {
 
 // renew tells the primaries that the caller is alive.
 func (tx *Tx) renew() {
+	tx.local.due.Store(true)
 	for _, t := range tx.known() {
 		tx.svc.background(func(ctx context.Context) {
 			if errors.Is(tx.check(ctx, t, false), kverr.ErrConflict) {
@@ -219,6 +203,7 @@ func (tx *Tx) renew() {
 // end lets the primaries forget the run. It does not wait for other nodes.
 func (tx *Tx) end() {
 	tx.turns.state.Store(over)
+	tx.endReader()
 	tx.mu.Lock()
 	unanswered := slices.Clip(tx.unanswered)
 	tx.mu.Unlock()

@@ -266,7 +266,16 @@ type Beat struct {
 	// KeepIndex says that scans use the primary's key index. It is sent only if it is set, after
 	// View, from feature.ReplicaIndexes on.
 	KeepIndex bool
+	// ServesAll says that no other group can have got a slot that View gives to this one. It shares
+	// the byte of KeepIndex, from feature.LocalReads on.
+	ServesAll bool
 }
+
+// The flags of a Beat.
+const (
+	beatKeepIndex = 1 << iota
+	beatServesAll
+)
 
 // Encode returns the head of a frame with the message.
 func (m *Beat) Encode(kind Kind) []byte {
@@ -277,11 +286,18 @@ func (m *Beat) Encode(kind Kind) []byte {
 	e.U64(uint64(m.Commit))
 	e.Uvarint(uint64(max(m.Behind, 0)))
 	e.U64(m.Echo)
-	if m.View != 0 || m.KeepIndex {
+	flags := uint8(0)
+	if m.KeepIndex {
+		flags |= beatKeepIndex
+	}
+	if m.ServesAll {
+		flags |= beatServesAll
+	}
+	if m.View != 0 || flags != 0 {
 		e.U64(m.View)
 	}
-	if m.KeepIndex {
-		e.Bool(true)
+	if flags != 0 {
+		e.U8(flags)
 	}
 	return e.B
 }
@@ -293,8 +309,12 @@ func DecodeBeat(d *codec.Decoder) (Beat, error) {
 	if len(d.B) > 0 {
 		m.View = d.U64()
 	}
-	if m.KeepIndex = len(d.B) > 0; m.KeepIndex && !d.Bool() {
-		d.Fail("a flag that is not set")
+	if len(d.B) > 0 {
+		flags := d.U8()
+		m.KeepIndex, m.ServesAll = flags&beatKeepIndex != 0, flags&beatServesAll != 0
+		if flags == 0 || flags > beatKeepIndex|beatServesAll {
+			d.Fail("no flag, or an unknown one")
+		}
 	}
 	return m, d.End()
 }

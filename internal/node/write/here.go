@@ -37,7 +37,7 @@ func (srv *Server) writeHere(
 	}
 	sc := scratchPool.Get().(*scratch)
 	sc.request, sc.try, sc.writer.Run = o.Request, o.Try, o.Run
-	lsn, seen, err := srv.appendInTurn(ctx, r, ops, o, sc)
+	lsn, seen, err := srv.appendAdopted(ctx, r, ops, o, sc)
 	sc.reset()
 	sc.request, sc.try, sc.writer, sc.wait, sc.now = nil, nil, conflict.Writer{}, nil, 0
 	scratchPool.Put(sc)

@@ -1,6 +1,7 @@
 package write
 
 import (
+	"context"
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
@@ -9,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/storage"
@@ -25,6 +27,10 @@ type Env struct {
 	Tasks  *wait.Tasks
 	Table  *conflict.Table
 	Peers  *forward.Server
+	// Adopt is read.Server.Adopt.
+	Adopt func(
+		context.Context, *state.Ownership, request.RunID, *request.ReadSet,
+	) (token uint64, seen cluster.LSN, err error)
 	// Fault ends the node's service after its storage has failed. It must not wait.
 	Fault func(error)
 	// Tidied takes the outcome of a clean-up in the store, and calls Fault if that has failed.

@@ -193,7 +193,8 @@ func (r *txRig) loseTwice(tx *kv.ReadTx, run int) (lost bool) {
 	if run > 2 {
 		return false
 	}
-	bait := []byte("bait")
+	// A new key each time, because a run with locks may hold those that the earlier runs have read.
+	bait := fmt.Append(nil, "{bait}", r.baits.Add(1))
 	_, _ = tx.Get(bait)
 	_ = r.Node(primaryA).Set(r.ctx, bait, nil)
 	_, _ = tx.Get([]byte("{bait}notices it"))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,6 +39,7 @@ type txRig struct {
 	// is not the last agent, and prepares too.
 	allPrepare bool
 
+	baits  atomic.Int32 // of loseTwice
 	tasks  sync.WaitGroup
 	mu     sync.Mutex
 	faults []*messageFault

@@ -16,6 +16,8 @@ type client struct {
 	r   *rand.Rand
 	p   *process
 	ctx context.Context
+	// gaveUp means that its last Transact has returned the error of the function.
+	gaveUp bool
 }
 
 func (w *world) newClient() *client {
@@ -98,8 +100,9 @@ func (c *client) ended(what string, err error) outcome {
 // transact calls Transact with a function that writes. Some runs then give up.
 func (c *client) transact(f func(*kv.Tx) error) outcome {
 	var v kv.Version
-	runs := 0
+	runs, before := 0, uint64(0)
 	err := c.p.Transact(c.ctx, func(tx *kv.Tx) error {
+		before = localRuns(c.p.Node)
 		if runs++; runs > 1 {
 			c.w.total.add(lostRuns)
 		}
@@ -110,24 +113,28 @@ func (c *client) transact(f func(*kv.Tx) error) outcome {
 	}, kv.WriteVersion(&v))
 	if err == nil && v.IsZero() {
 		c.w.total.add(crossCommits)
+	} else if err == nil && localRuns(c.p.Node) > before {
+		c.w.total.add(localCommits)
 	}
+	c.gaveUp = errors.Is(err, errGivenUp)
 	return c.ended("Transact", err)
 }
 
 // view calls ReadTransact or Snapshot.
-func (c *client) view(prefix string, f func(what string, tx *kv.ReadTx) error) {
+func (c *client) view(prefix string, f func(what string, tx *kv.ReadTx) error) outcome {
 	if c.r.IntN(2) == 0 {
-		c.ended("ReadTransact",
+		return c.ended("ReadTransact",
 			c.p.ReadTransact(c.ctx, func(tx *kv.ReadTx) error { return f("ReadTransact", tx) }))
-		return
 	}
 	err := c.p.Snapshot(c.ctx, []byte(prefix), func(tx *kv.ReadTx) error {
 		c.dawdle()
 		return f("Snapshot", tx)
 	})
-	if c.ended("Snapshot", err) == done {
+	out := c.ended("Snapshot", err)
+	if out == done {
 		c.w.total.add("snapshots")
 	}
+	return out
 }
 
 // get reads keys, one by one or together. It calls found for each, with "" if it holds nothing.

@@ -5,7 +5,8 @@
 //
 //   - Lists, as in Elle. Calls read lists and append unique numbers, by transactions, snapshots,
 //     plain writes and Linearizable reads. Their dependencies and their order in time form no
-//     cycle. Failed runs count as readers. Nothing appears twice, or after a refusal.
+//     cycle. Failed runs count as readers: each has seen one committed state, which may be an
+//     old one only if it has read a copy. Nothing appears twice, or after a refusal.
 //   - A bank whose accounts open and close. The sum is right in every run and in every snapshot.
 //   - Phantoms. A call inserts a key only if its scan finds too few, and otherwise deletes one.
 //   - Counters. Each call adds a bit of its own, some under the guard of a key that changes hands.
@@ -15,7 +16,8 @@
 // Each fault waits for a step of the protocol on the network, such as a prepare. It then cuts or
 // slows a link, cancels or kills the caller, kills or isolates a primary, freezes a view, splits a
 // group, moves a copy or hands over. One seed in eight runs on disk, and in one of seven the
-// clocks are minutes apart. No fault destroys the last copy of any data.
+// clocks are minutes apart. No fault destroys the last copy of any data. Four seeds in eleven keep
+// one group for long, so that most runs read the copy on their own host.
 //
 // Seeds from 2,000,000 on run on package kvhost, mostly with Spread (hosted_test.go). There the
 // hosts split and move their groups by themselves, and the faults include those of rig.Fleet.

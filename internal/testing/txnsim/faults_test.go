@@ -19,16 +19,22 @@ func (w *world) torment() {
 		faults = w.hostFaults()
 	}
 	steps := []step{stepPrepare, stepPrepare, stepCommit, stepCommit, stepResolve, stepCheck,
-		stepRead, stepPage, stepWrite, stepLock}
+		stepRead, stepPage, stepWrite, stepLock, stepAdopt}
+	if w.whole { // the steps of local runs
+		steps = []step{stepWrite, stepWrite, stepWrite, stepAdopt, stepAdopt, stepLockAhead}
+	}
 	for round := range rounds {
 		w.launch(3)
 		at, fault := pick(w.r, steps...), pick(w.r, faults...)
 		if round == 1 && w.added() < len(w.hosts) { // early, so that faults hit the moves
 			fault = w.operate
-		} else if round < 3 && w.fleet == nil && len(w.view().Groups) == 1 {
+		} else if round < 3 && !w.whole && w.fleet == nil && len(w.view().Groups) == 1 {
 			fault = w.split
 		} else if round%4 == 3 { // so that every seed has a chance to leave intents behind
 			at = pick(w.r, stepPrepare, stepCommit)
+			if w.whole {
+				at = stepWrite
+			}
 			fault = pick(w.r, w.killCaller, w.abandon, w.strand)
 		}
 		fault(w.ambush(at))

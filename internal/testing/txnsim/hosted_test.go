@@ -14,7 +14,7 @@ import (
 // openFleet starts three hosts and a worker. Most clusters have three groups from the start.
 func (w *world) openFleet() {
 	p := rig.DrawPlan(w.r)
-	p.Spread = w.r.IntN(8) > 0
+	p.Spread = w.r.IntN(8) > 0 && !w.whole
 	w.lease, w.net = cluster.DefaultLease, transport.NewNetwork(transport.WithSeed(w.seed))
 	w.note("%T", w.load)
 	w.makeRoom(p.Hosts())

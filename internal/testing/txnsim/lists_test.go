@@ -55,12 +55,18 @@ func (l *lists) end(o op, out outcome) {
 }
 
 // read adds what some keys hold to o. It also records these reads by themselves: even a run that
-// fails sees only a state that has existed.
+// fails sees only a state that has existed. If it has read a copy, that state may be from before
+// its call, so the caller records the reads again once they have decided the call's outcome.
 func (l *lists) read(c *client, tx *kv.ReadTx, keys []string, o *op) error {
 	found := func(key, list string) { o.reads = append(o.reads, access{key, list}) }
+	before := localRuns(c.p.Node)
 	defer func() {
+		alone := *o
+		if localRuns(c.p.Node) > before {
+			alone.begin = 0
+		}
 		if !c.p.dead.Load() {
-			l.end(*o, done)
+			l.end(alone, done)
 		}
 	}()
 	if c.r.IntN(5) > 0 {
@@ -99,6 +105,9 @@ func (l *lists) transact(c *client) {
 		}
 		return nil
 	})
+	if c.gaveUp && out == refused {
+		l.end(op{what: o.what + ", which gave up,", begin: o.begin, reads: o.reads}, done)
+	}
 	if l.end(o, out); blindly && out != unknown {
 		l.blind.Delete(blind)
 	}
@@ -130,13 +139,15 @@ func ignoreAbsence(err error) error {
 
 func (l *lists) view(c *client) {
 	begin := l.tick()
-	c.view(listPrefix, func(what string, tx *kv.ReadTx) error {
-		o := l.newOp(c, what)
+	var o op
+	out := c.view(listPrefix, func(what string, tx *kv.ReadTx) error {
+		o = l.newOp(c, what)
 		if what == "Snapshot" { // its moment is before the function
 			o.begin = begin
 		}
 		return l.read(c, tx, c.some(l.names, 4), &o)
 	})
+	l.end(o, out)
 }
 
 func (l *lists) get(c *client) {
@@ -210,9 +221,13 @@ func (l *lists) setBlindly(c *client) {
 }
 
 func (l *lists) finish(c *client) error {
+	var o op
 	err := c.p.ReadTransact(c.ctx, func(tx *kv.ReadTx) error {
-		o := l.newOp(c, "the last read")
+		o = l.newOp(c, "the last read")
 		return l.read(c, tx, l.names, &o)
 	})
+	if err == nil {
+		l.end(o, done)
+	}
 	return errors.Join(err, check(l.ops))
 }

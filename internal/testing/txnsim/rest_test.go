@@ -51,7 +51,8 @@ func leftOver(v cluster.View, all []*kv.Node) error {
 	for _, n := range all {
 		inner := hook.NodeOf(n)
 		nodes[inner.ID()] = n
-		if s := inner.Transactions.Stats(); s.Runs+s.Entries+s.Intents+s.Decisions > 0 {
+		if s := inner.Transactions.Stats(); s.Runs+s.Entries+s.Intents+s.Decisions+
+			inner.Transactions.Copies.Runs() > 0 {
 			return fmt.Errorf("%s has %+v", inner.ID(), s)
 		}
 	}

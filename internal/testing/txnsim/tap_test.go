@@ -29,6 +29,9 @@ const (
 	stepResolve
 	stepAsk
 	stepForget
+	_ // stepCapture
+	stepAdopt
+	stepLockAhead
 )
 
 // The layout of forwarded requests, as package forward sends them.
@@ -130,6 +133,11 @@ func (t *tap) sent(s sighting, a asked) *trap {
 		t.count(lastCommits)
 	} else if s.step == stepCommit {
 		t.count(preparedCommits)
+	}
+	if s.step == stepAdopt {
+		t.count(adoptions)
+	} else if s.step == stepLockAhead {
+		t.count(locksAhead)
 	}
 	for i, tr := range t.traps {
 		if tr.wants(s) {

@@ -38,6 +38,7 @@ type workload interface {
 type world struct {
 	seed  uint64
 	disk  bool
+	whole bool // it begins with one group, and is in no hurry to split, so most runs are local
 	load  workload
 	total *tally
 
@@ -79,7 +80,8 @@ func newProcess(i int, n *kv.Node) *process {
 }
 
 func newWorld(seed uint64, total *tally) *world {
-	return &world{seed: seed, disk: seed%8 == 0, total: total, r: rand.New(rand.NewPCG(seed, 0))}
+	return &world{seed: seed, disk: seed%8 == 0, whole: seed%11 > 6, total: total,
+		r: rand.New(rand.NewPCG(seed, 0))}
 }
 
 func (w *world) newWorkload() workload {

@@ -1,0 +1,290 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/trace"
+)
+
+// ErrElsewhere means that the primary has to answer a read. The Reader is of no further use.
+var ErrElsewhere = errors.New("the copy on this host cannot answer the read")
+
+const (
+	// maxWait is how long a read waits for changes to settle. That takes a round trip and a flush.
+	maxWait = 8 * time.Millisecond
+	// promptEvery is how often it asks the primary for the commit point meanwhile.
+	promptEvery = time.Millisecond
+	// maxLooks is how often a read begins anew, because further changes have arrived.
+	maxLooks = 3
+	// maxFetch is how long a read waits for the store. It allows for a busy processor.
+	maxFetch = 50 * time.Millisecond
+)
+
+// Reader reads a copy for one run. It is for one goroutine, but any may call End.
+type Reader struct {
+	c       *Copy
+	id      request.RunID
+	run     *conflict.Run
+	place   *place
+	emptied int
+}
+
+// Begin returns a Reader of the copy that has a slot, or nil if none is fit. The caller calls End.
+func (cs *Copies) Begin(id request.RunID, slot cluster.Slot) *Reader {
+	for c := range cs.each {
+		p := c.placeNow()
+		if !p.slots.Has(slot) || !c.isFit() {
+			continue
+		}
+		c.mu.Lock()
+		emptied := c.emptied
+		c.mu.Unlock()
+		return &Reader{c: c, id: id, place: p, emptied: emptied,
+			run: c.table.Begin(id, conflict.Optimistic, 0, nil)}
+	}
+	return nil
+}
+
+// End lets the copy forget the run.
+func (r *Reader) End() { r.c.table.End(r.id) }
+
+// Has reports whether the copy has a slot.
+func (r *Reader) Has(slot cluster.Slot) bool { return r.place.slots.Has(slot) }
+
+// HasAll reports whether the copy has all of the slots.
+func (r *Reader) HasAll(slots cluster.SlotSet) bool { return slots.Minus(r.place.slots).IsEmpty() }
+
+// Check returns conflict.ErrBroken if the copy has got a write to something that was read.
+func (r *Reader) Check() error {
+	_, err := r.c.table.Check(r.id, []uint64{r.run.Token}, nil)
+	return err
+}
+
+// inspect calls f, which may be nil, while the copy stands still. It returns the LSN up to which
+// the log is settled, or ErrElsewhere if the copy is not what it was at the run's first read.
+//
+// A slot that has left the group stays in the store as it was, while the others go on. This node's
+// view may show that late. But the primary has stopped serving the slot before anybody else could
+// write to it, and says so with each record that it has sent since.
+func (r *Reader) inspect(f func()) (cluster.LSN, error) {
+	c, sh := r.c, r.c.env.State
+	shown := c.shown()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	settled := c.settle(shown)
+	switch {
+	case c.ended, c.emptied != r.emptied, settled < c.changes.unknown,
+		!c.servesAll, c.servedBy > r.place.routes.Version,
+		sh.Routes.Load() != r.place.routes, len(sh.BarredSlots()) > 0:
+		return 0, ErrElsewhere
+	case f != nil:
+		f()
+	}
+	return settled, nil
+}
+
+// awaited returns the LSN that has to be settled before some keys can be read, or 0.
+func (r *Reader) awaited(keys []storage.Key) (lsn cluster.LSN, err error) {
+	_, err = r.inspect(func() {
+		if lsn = r.c.changes.lastOf(keys); r.c.intents.hasAny(keys) {
+			lsn = never
+		}
+	})
+	return lsn, err
+}
+
+// IsBusy reports whether one of the keys is being written.
+func (r *Reader) IsBusy(keys []storage.Key) bool {
+	lsn, _ := r.awaited(keys)
+	return lsn > 0
+}
+
+// Keys reads keys, as read.Server.ReadKeys does. It may keep them after it has returned.
+func (r *Reader) Keys(ctx context.Context, keys []storage.Key) ([]request.Item, error) {
+	p, err := r.read(ctx, r.c.table.ReadKeys(r.run, keys), func() (p page, _ cluster.LSN, _ error) {
+		if lsn, err := r.awaited(keys); lsn > 0 || err != nil {
+			return p, lsn, err
+		}
+		p, err := r.fetch(ctx, r.c.onDisk, func(context.Context) (p page, err error) {
+			p.items, err = r.c.env.Reads.StoredKeys(keys)
+			return p, err
+		})
+		return p, 0, err
+	})
+	return p.items, err
+}
+
+// Page is Keys for a page in key order.
+func (r *Reader) Page(
+	ctx context.Context, q scan.KeyQuery,
+) (items []request.Item, cursor []byte, err error) {
+	c, needsIndex := r.c, q.Slots.Len() > 1
+	if needsIndex && c.onDisk && c.env.Config.Engine.Index().State != storage.IndexReady {
+		return nil, nil, ErrElsewhere
+	}
+	rd := c.table.ReadRange(r.run, q.Range, q.Reverse).In(q.Slots)
+	p, err := r.read(ctx, rd, func() (p page, lsn cluster.LSN, err error) {
+		// Only the page tells which changes matter, and by then they may have settled.
+		var open []change
+		_, err = r.inspect(func() { open = append(c.changes.in(&q), c.intents.in(&q)...) })
+		if err != nil {
+			return p, 0, err
+		}
+		// A store in memory builds its key index when it is first asked for it.
+		p, err = r.fetch(ctx, c.onDisk || needsIndex, func(ctx context.Context) (p page, err error) {
+			p.items, p.cursor, err = c.env.Reads.StoredPage(ctx, q)
+			return p, err
+		})
+		covered := q.Range
+		if p.cursor != nil {
+			covered = covered.Through(p.cursor, q.Reverse)
+		}
+		for _, ch := range open {
+			if covered.Has(ch.key) {
+				lsn = max(lsn, ch.lsn)
+			}
+		}
+		return p, lsn, err
+	})
+	return p.items, p.cursor, err
+}
+
+// page is what a read has fetched.
+type page struct {
+	items  []request.Item
+	cursor []byte
+}
+
+// read takes the steps of a conflict.Read. look fetches, or returns the LSN that it has to wait for.
+func (r *Reader) read(
+	ctx context.Context, rd *conflict.Read, look func() (page, cluster.LSN, error),
+) (page, error) {
+	if err := rd.Enter(ctx); err != nil {
+		return page{}, err
+	}
+	var deadline time.Time
+	for range maxLooks {
+		p, awaited, err := look()
+		if err == nil && awaited > 0 {
+			if deadline.IsZero() {
+				deadline = time.Now().Add(maxWait)
+			}
+			err = r.await(ctx, awaited, deadline)
+		} else if err == nil {
+			err = r.vouchFor(p.items)
+		}
+		if err != nil {
+			return page{}, err
+		}
+		if awaited == 0 {
+			if closed, err := rd.Close(p.cursor); closed || err != nil {
+				return p, err
+			}
+		}
+		rd.Again()
+	}
+	return page{}, ErrElsewhere
+}
+
+// vouchFor returns nil if items that were just fetched may be used.
+func (r *Reader) vouchFor(items []request.Item) error {
+	now := int64(0)
+	if slices.ContainsFunc(items, func(it request.Item) bool {
+		if it.ExpiresAt != 0 && now == 0 {
+			now = r.c.env.Config.Latest()
+		}
+		return it.ExpiresAt != 0 && it.ExpiresAt <= now // only a primary expires entries
+	}) {
+		return ErrElsewhere
+	}
+	_, err := r.inspect(nil)
+	return err
+}
+
+// Await waits until the copy has a version that is committed.
+func (r *Reader) Await(ctx context.Context, v cluster.Version) error {
+	if !r.c.isOf(v) {
+		return ErrElsewhere
+	}
+	r.c.Committed(v)
+	return r.await(ctx, v.LSN(), time.Now().Add(maxWait))
+}
+
+// await waits until the log is settled up to an LSN.
+func (r *Reader) await(ctx context.Context, lsn cluster.LSN, deadline time.Time) error {
+	if lsn == never {
+		return ErrElsewhere
+	}
+	c := r.c
+	var tick *time.Ticker
+	for {
+		moved, shown := c.moved.Wait(), c.env.Link.Applied.Wait()
+		if settled, err := r.inspect(nil); err != nil || settled >= lsn {
+			return err
+		}
+		if tick == nil {
+			defer trace.Begin(ctx).End(trace.Replica)
+			tick = time.NewTicker(promptEvery)
+			defer tick.Stop()
+			c.link.Prompt()
+		}
+		select {
+		case <-moved:
+		case <-shown:
+		case <-tick.C:
+			if !time.Now().Before(deadline) {
+				return ErrElsewhere
+			}
+			c.link.Prompt()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// fetch calls f, which reads the store. Whatever is wrong with that, the primary may do better. If
+// f may be slow, it runs in a task, so that a disk that hangs does not hold up the caller.
+func (r *Reader) fetch(
+	ctx context.Context, mayBeSlow bool, f func(context.Context) (page, error),
+) (page, error) {
+	var p page
+	var err error
+	if !mayBeSlow {
+		if p, err = f(ctx); err != nil {
+			return page{}, ErrElsewhere
+		}
+		return p, nil
+	}
+	var decided atomic.Bool // by whoever comes first: the task, or the caller that gives it up
+	done := make(chan struct{})
+	r.c.env.Tasks.Go(func(ctx context.Context) {
+		defer close(done)
+		if p, err = f(ctx); decided.Swap(true) {
+			r.c.overdue.Add(-1)
+		}
+	})
+	timer := time.NewTimer(maxFetch)
+	defer timer.Stop()
+	select {
+	case <-done:
+		if err != nil {
+			return page{}, ErrElsewhere
+		}
+		return p, nil
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	if !decided.Swap(true) {
+		r.c.overdue.Add(1)
+	}
+	return page{}, ErrElsewhere
+}

@@ -1,0 +1,146 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// This file has both ends of the reads that a run makes at a replica: see package local.
+
+// Adopt reads again what a run has read from a replica, and compares. If all is equal, it returns
+// the run's token, as if the run had read here. Otherwise the error is conflict.ErrBroken.
+//
+// It does not wait for the commit point. An answer that depends on these reads has to wait for
+// seen: a key may be absent again only by a deletion that a failover will undo.
+func (srv *Server) Adopt(
+	ctx context.Context, s *state.Ownership, id request.RunID, set *request.ReadSet,
+) (token uint64, seen cluster.LSN, err error) {
+	if !servesKeys(s, set.Keys) || slices.ContainsFunc(set.Pages,
+		func(p request.Page) bool { return !servesSpan(s, p.Span) }) {
+		return 0, 0, conflict.ErrBroken
+	}
+	run := srv.table.Begin(id, conflict.Optimistic, 0, s)
+	if len(set.Keys) > 0 {
+		seen, err = srv.compareKeys(ctx, s, run, set)
+	}
+	for i := 0; err == nil && i < len(set.Pages); i++ {
+		err = srv.comparePage(ctx, s, run, &set.Pages[i])
+		seen = max(seen, srv.logEnd())
+	}
+	if err != nil {
+		return 0, 0, err
+	}
+	return run.Token, seen, nil
+}
+
+func servesKeys(s *state.Ownership, keys []storage.Key) bool {
+	return !slices.ContainsFunc(keys, func(k storage.Key) bool { return !s.Slots.Has(k.Slot) })
+}
+
+func servesSpan(s *state.Ownership, span request.Span) bool {
+	return span.Slots.Minus(s.Set).IsEmpty()
+}
+
+// logEnd returns an LSN up to which the log has all that the store shows. On disk, readers see a
+// record a moment before the log shows it.
+func (srv *Server) logEnd() cluster.LSN { return max(srv.ring.Last(), srv.engine.Base().LSN) }
+
+func (srv *Server) compareKeys(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, set *request.ReadSet,
+) (cluster.LSN, error) {
+	items, seen, err := srv.keysInTable(ctx, s, srv.table.ReadKeys(run, set.Keys).Adopts(), set.Keys)
+	if err != nil && !errors.Is(err, errManyBytes) { // the values may have grown
+		return 0, err
+	}
+	var d request.Digester
+	if d.Add(items); err != nil || d.Take() != set.Digest {
+		return 0, conflict.ErrBroken
+	}
+	return seen, nil
+}
+
+// comparePage may need several pages, because a page ends by what its store has to skip.
+func (srv *Server) comparePage(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, p *request.Page,
+) error {
+	q := scan.KeyQuery{Slots: p.Slots, Query: storage.Query{Range: p.Range, Reverse: p.Reverse,
+		KeysOnly: p.KeysOnly, Limit: p.Count + 1, Bytes: PageBytes}}
+	var d request.Digester
+	for !q.IsEmpty() {
+		page, err := srv.pageInTable(ctx, s, srv.rangeOf(run, q).Adopts(), q)
+		if err != nil {
+			return err
+		}
+		if q.Limit -= len(page.Entries); q.Limit <= 0 {
+			return conflict.ErrBroken
+		}
+		if d.Add(srv.pageItems(s.Term, page)); page.Cursor == nil {
+			break
+		}
+		q.Range = q.After(page.Cursor, q.Reverse)
+	}
+	if d.Take() != p.Digest {
+		return conflict.ErrBroken
+	}
+	return nil
+}
+
+// Locks are keys and ranges that a run wants to lock without reading them. It needs only shared
+// locks on the last ones of each list.
+type Locks struct {
+	Keys                    []storage.Key
+	Spans                   []request.Span
+	SharedKeys, SharedSpans int
+}
+
+// Lock takes locks for a run. It returns a version that is committed, and that no write to the
+// locked keys is later than.
+func (srv *Server) Lock(
+	ctx context.Context, s *state.Ownership, run *conflict.Run, l *Locks,
+) (v cluster.Version, err error) {
+	if !servesKeys(s, l.Keys) ||
+		slices.ContainsFunc(l.Spans, func(span request.Span) bool { return !servesSpan(s, span) }) {
+		return v, conflict.ErrBroken
+	}
+	if len(l.Keys) > 0 {
+		rd := srv.table.ReadKeys(run, l.Keys).Share(l.SharedKeys)
+		err = srv.readInTable(ctx, s, rd, shardsOfKeys(l.Keys), nil)
+	}
+	for i := 0; err == nil && i < len(l.Spans); i++ {
+		rd := srv.table.ReadRange(run, l.Spans[i].Range, false).In(l.Spans[i].Slots)
+		if i >= len(l.Spans)-l.SharedSpans {
+			rd.Share(1)
+		}
+		err = srv.readInTable(ctx, s, rd, shardsOf(l.Spans[i].Slots), nil)
+	}
+	if err != nil {
+		return v, err
+	}
+	last := srv.ring.Last()
+	return s.Term.Version(last), srv.ConfirmRead(ctx, s, last)
+}
+
+// StoredKeys returns what the store of a replica shows, as ReadKeys would. It checks nothing.
+func (srv *Server) StoredKeys(keys []storage.Key) ([]request.Item, error) {
+	entries, err := srv.readEntries(keys)
+	return srv.itemsOf(nil, entries), err
+}
+
+// StoredPage is StoredKeys for a page in key order.
+func (srv *Server) StoredPage(
+	ctx context.Context, q scan.KeyQuery,
+) (items []request.Item, cursor []byte, err error) {
+	page, err := srv.storedPage(ctx, q)
+	return srv.pageItems(nil, page), slices.Clone(page.Cursor), err
+}
+
+// HasSickDisk reports whether this node's disk hangs, or was found slow. It does not wait.
+func (srv *Server) HasSickDisk() bool { return srv.env.SickDisk() }

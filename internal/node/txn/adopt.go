@@ -1,0 +1,180 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+)
+
+// What a run has read from a copy counts only once the primary has adopted it: it reads the same,
+// compares, and gives the run an ordinary token. Mostly the commit carries the adoption.
+
+// maxAdopted is how many bytes the primary reads for one adoption, unless a single read had more.
+const maxAdopted = 16 << 20
+
+// makeRoom counts a read that is about to be added to the pending ones. If one message could not
+// hold them all, it has the earlier ones adopted. The run stays at its copy.
+func (tx *Tx) makeRoom(keys, pages, bytes int) error {
+	l := &tx.local
+	if len(l.pending.Keys)+keys > request.MaxManyKeys ||
+		len(l.pending.Pages)+pages > request.MaxSpans || l.bytes+bytes > maxAdopted {
+		if err := tx.adopt(false); err != nil {
+			return err
+		}
+	}
+	l.bytes += bytes
+	if !l.used.Swap(true) {
+		tx.svc.localRuns.Add(1)
+	}
+	return nil
+}
+
+// pendingSet returns the reads that wait for their adoption, or nil. It spares the primary those
+// that the copy already knows to be outdated. No read may be added until dropPending.
+func (tx *Tx) pendingSet() (*request.ReadSet, error) {
+	l := &tx.local
+	if l.pending.IsEmpty() {
+		return nil, nil
+	}
+	if err := l.reader.Check(); err != nil {
+		l.lostAtCopy = true
+		return nil, err
+	}
+	if l.pending.Digest == (request.Digest{}) {
+		l.pending.Digest = l.digester.Take()
+	}
+	return new(l.pending), nil
+}
+
+func (l *localRun) dropPending() { l.pending, l.bytes = request.ReadSet{}, 0 }
+
+// adopt has the primary adopt the pending reads. With last, the primary then forgets the run.
+func (tx *Tx) adopt(last bool) error {
+	l := &tx.local
+	if l.unadopted != nil {
+		return l.unadopted
+	}
+	set, err := tx.pendingSet()
+	if set == nil {
+		l.unadopted = err
+		return err
+	}
+	m := &message{kind: msgAdopt, run: request.Run{ID: tx.id, Local: set}, yes: last, plain: l.only}
+	if l.token.value != 0 {
+		m.run.Tokens = []uint64{l.token.value}
+	}
+	a, err := tx.send(l.token.slot, m)
+	if err != nil {
+		l.unadopted, l.lostAtCopy = err, isLoss(err)
+		return err
+	}
+	l.dropPending()
+	l.token.ends = last
+	tx.noteLocalToken(a.token)
+	return nil
+}
+
+// noteLocalToken takes the token of an answer that has checked the earlier one, if there was any.
+func (tx *Tx) noteLocalToken(value uint64) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	if t := tx.local.token; t.value == 0 {
+		t.value, tx.tokens = value, append(tx.tokens, t)
+	}
+}
+
+// commitCanCarry reports whether a commit can carry the pending reads. They must be of the group
+// that it goes to, and fit into its frame.
+func (tx *Tx) commitCanCarry(ops []request.Op) bool {
+	l := &tx.local
+	return l.pending.IsEmpty() || l.bytes+tx.writes.size.Bytes() <= MaxSpanBytes &&
+		!slices.ContainsFunc(ops, func(op request.Op) bool { return !l.reader.Has(op.Slot) })
+}
+
+// checkOutcome is the gate that each run passes on its way out. Until the primary has adopted its
+// reads, a run may have seen an outdated state, and so neither its success nor its error nor its
+// panic may reach the caller. If checkOutcome returns an error, that is the outcome instead.
+func (tx *Tx) checkOutcome() error {
+	l, spoiled := &tx.local, tx.spoiled()
+	switch {
+	case !l.used.Load() || isLoss(spoiled):
+		return nil
+	case errors.Is(spoiled, errShared): // another goroutine may still be reading
+		return spoiled
+	case l.only && spoiled != nil: // nobody will hear of this run
+		return spoiled
+	}
+	err := tx.adopt(true)
+	if err != nil {
+		tx.turns.err.Store(&err)
+	}
+	return err
+}
+
+// callChecked calls the function of a run. A panic goes on only if it passes checkOutcome.
+func (tx *Tx) callChecked(f func(*Tx) error) (err error) {
+	returned := false
+	defer func() {
+		if returned || !tx.local.used.Load() {
+			return
+		}
+		tx.endFunction()
+		if tx.finished = tx.spoiled() == nil; tx.checkOutcome() == nil {
+			return
+		}
+		p := recover()
+		if err = tx.spoiled(); !isLoss(err) {
+			err = fmt.Errorf("%w; the function has panicked, perhaps over outdated values: %v", err, p)
+			tx.turns.err.Store(&err)
+		}
+	}()
+	err = f(tx)
+	returned = true
+	return err
+}
+
+// ReadLocally tries f once, as a run that reads only a copy on this host. It promises what reads
+// through a Reader do, and takes one request for all of them. If it returns false, f may have seen
+// an outdated state, and the caller reads in the usual way.
+// The caller has asked MayReadLocally.
+func (svc *Service) ReadLocally(ctx context.Context, f func(*Tx) error) (done bool, err error) {
+	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}}
+	tx.local.on, tx.local.only = true, true
+	if _, err = tx.run(f); err == nil || tx.local.unadopted != nil && !isLoss(err) {
+		return true, err // another try would wait for the same primary
+	}
+	return false, nil
+}
+
+// MayReadLocally reports whether this host has a replica, and the cluster can adopt reads.
+func (svc *Service) MayReadLocally() bool {
+	return feature.LocalReads.OpenAt(svc.State.Routes.Load().Level) && svc.Copies.Any()
+}
+
+// answerAdopt is the primary's side of adopt.
+func (svc *Service) answerAdopt(
+	ctx context.Context, s *state.Ownership, m *message,
+) (answer, error) {
+	token, seen, err := svc.Reads.Adopt(ctx, s, m.run.ID, m.run.Local)
+	if err == nil { // all reads of the run are current at this moment
+		_, err = svc.Table.Check(m.run.ID, append(slices.Clip(m.run.Tokens), token), s)
+	}
+	if m.yes {
+		svc.Table.End(m.run.ID)
+	}
+	if m.plain {
+		seen = 0 // a default read waits for no replica
+	}
+	if err == nil {
+		err = svc.Reads.ConfirmRead(ctx, s, seen)
+	}
+	if err != nil {
+		svc.Table.End(m.run.ID) // the caller may have no token that would lead it here
+	}
+	return answer{token: token}, err
+}

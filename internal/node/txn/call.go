@@ -1,0 +1,98 @@
+package txn
+
+import (
+	"context"
+	"errors"
+
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/request"
+)
+
+const (
+	// optimisticRuns is how many runs a call loses before it takes locks.
+	optimisticRuns = 2
+	// aheadRuns is how many runs a call loses that have locked ahead. Each run may read other keys,
+	// so only locks that it takes as it reads guarantee its turn.
+	aheadRuns = 2
+	// maxSlowRuns is how often a call may lose its locks by holding them for too long. A slow
+	// function would stall writers again in every run.
+	maxSlowRuns = 2
+)
+
+// call is what one call of Transact has learned from its lost runs. It decides how the next one
+// reads.
+type call struct {
+	svc      *Service
+	readOnly bool
+	id       request.RunID // of the next run
+
+	lost, slow int  // runs that count as lost; those of them that held locks for too long
+	ahead      int  // how many of them count against aheadRuns
+	remote     bool // its optimistic runs read at the primaries
+
+	// The next run gets these.
+	shift   int64
+	wrote   map[string]bool
+	refused bool
+	reads   earlierReads
+}
+
+// next returns the next run.
+func (c *call) next(ctx context.Context) *Tx {
+	tx := &Tx{svc: c.svc, ctx: ctx, id: c.id, shift: c.shift, wrote: c.wrote, refused: c.refused}
+	switch {
+	case c.lost < optimisticRuns:
+		tx.mode = conflict.Optimistic
+	case c.readOnly:
+		tx.mode = conflict.Shared
+	default:
+		tx.mode = conflict.Exclusive
+	}
+	switch tx.local.mayLockAhead = c.svc.MayReadLocally(); {
+	case !tx.local.mayLockAhead:
+	case !tx.locks():
+		tx.local.on = !c.remote
+	case c.ahead < aheadRuns:
+		tx.local.on, tx.local.ahead = true, new(c.reads)
+	}
+	if c.id.N++; tx.id.N > 0 {
+		c.svc.retries.Add(1)
+	}
+	return tx
+}
+
+// lose notes a run that has lost. It returns an error if the call has to end.
+func (c *call) lose(tx *Tx) error {
+	l := &tx.local
+	c.shift, c.wrote = tx.shift, tx.writes.addKeysTo(c.wrote)
+	c.refused = c.refused || namesAKey(tx.spoiled())
+	if l.mayLockAhead {
+		c.reads.add(tx)
+	}
+	// At a primary, a run that writes nothing is done with its last read. A local one has to stay
+	// intact until its function returns, and must not come to lock its keys for that reason.
+	if l.lostAtCopy && len(tx.writes.ops) == 0 && (tx.finished || c.readOnly && !tx.locks()) {
+		if c.remote = true; tx.locks() {
+			c.ahead = aheadRuns
+		}
+		return nil
+	}
+	if c.lost++; errors.Is(tx.spoiled(), kverr.ErrConflict) {
+		c.svc.conflicts.Add(1)
+	}
+	if l.ahead != nil {
+		c.ahead++
+	}
+	why := tx.tooSlow()
+	switch {
+	case why == nil:
+	case l.stray: // it may have lost over a key that it had not locked
+		c.ahead = aheadRuns
+	default:
+		if c.slow++; c.slow == maxSlowRuns {
+			return why
+		}
+	}
+	return nil
+}
