@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/local"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
@@ -169,6 +170,7 @@ func TestRingKeepsUpWithTheBase(t *testing.T) {
 	b := entries(t, 10, counts...)
 	b[len(b)-1-10-2] ^= 1 // in the key of the last one
 	a := &Attempt{rcv: rcv}
+	a.copy = local.New(local.Env{Config: cfg}).Follow(&a.Link, 0)
 	at, err := a.applyToBase(t.Context(), 0, b)
 	if _, end := rcv.ring.Bounds(); err == nil || at == 0 || end != at || e.Base().LSN != at {
 		t.Errorf("%v: applied up to %d, the base is at %d, the ring ends at %d", err, at,
