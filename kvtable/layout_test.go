@@ -25,13 +25,16 @@ type goldenTable struct {
 }
 
 func eachGolden(t *testing.T, f func(t *testing.T, n *kv.Node, file string, g goldenTable)) {
-	for _, name := range []string{"format1", "format2-sum", "format2-partitioned"} {
+	for _, name := range []string{"format1", "format2-sum", "format2-partitioned", "format3"} {
 		o := Options[user]{Version: 2, Partitioned: name == "format2-partitioned"}
 		g := goldenTable{Table: New("users", userID, o), old: New("users", userID, o)}
 		g.Multi("tags", tags)
 		g.byEmail, g.byAge = g.Unique("email", email), g.Index("age", age)
 		if g.old.Unique("email", email); name != "format1" {
 			g.ages = g.Sum("ages", func(u user) (Key, int64) { return K("}", 1), int64(u.Age) })
+		}
+		if name == "format3" {
+			g.MultiSum("ages-of-tags", agesOfTags)
 		}
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, n *kv.Node) { f(t, n, "testdata/"+name+".txt", g) })

@@ -19,6 +19,7 @@ import (
 func init() {
 	share, open = shareTables, openToday
 	orders["follow"], orders["check"] = follow, check
+	orders["refuse-multisum"] = refuseMultiSum
 }
 
 // openToday also declares an index that the old program lacks, so that it has to leave marks.
@@ -56,6 +57,16 @@ func check(ctx context.Context, n *kv.Node, t accounts) (any, error) {
 	return "ok", err
 }
 
+// refuseMultiSum expects that no MultiSum comes about while the old program can write, because that
+// one would not subtract the records that it deletes.
+func refuseMultiSum(ctx context.Context, n *kv.Node, t accounts) (any, error) {
+	t.MultiSum("both", func(a account) ([]key, int64) { return []key{k(a.Tenant), k("all")}, 1 })
+	if err := t.Prepare(ctx, n); !errors.Is(err, kv.ErrInvalid) {
+		return nil, fmt.Errorf("got %v, want a refusal at this feature level", err)
+	}
+	return "ok", nil
+}
+
 func shareTables(dir, oldProgram string) {
 	ids := []string{"old", "today", "old2"}
 	peers := driver.FreePeers(ids)
@@ -68,6 +79,7 @@ func shareTables(dir, oldProgram string) {
 	old, today := hosts[0], hosts[1]
 	old.Expect("fill shared", "ok")
 	old.Expect("spread shared", "ok")
+	today.Expect("refuse-multisum shared", "ok")
 	writeTogether(old, today, "shared")
 
 	today.Expect("fill partitioned", "ok")

@@ -3,9 +3,9 @@
 //
 // Old and new programs write one table side by side, while the new ones build, drop and rebuild
 // their indexes. Each transaction also writes a plain key, which is the model of its record. Every
-// query must agree with those keys, and no unique key may be taken twice. So must every sum. The
-// tables of odd seeds are partitioned. In a second table, DeleteAll and Check run beside the
-// writers.
+// query must agree with those keys, also with In, Where and Skip, and so must every sum. No unique
+// key may be taken twice. The tables of odd seeds are partitioned. In a second table, Load,
+// DeleteAll and Check run beside the writers.
 //
 // A producer puts jobs with and without lanes, cancels them, and pauses the queue. Consumers on all
 // nodes fail, panic, snooze, stall and stop. No lane may have more running jobs than PerLane. In

@@ -17,12 +17,27 @@ import (
 
 const (
 	exactSums = "sums in a transaction or snapshot"
+	multiSums = "sums with several keys"
 	looseSums = "sums outside one"
 )
 
 // The keys of the first sum lie in the partition of their rows. Those of the second do not, and a
-// row moves between them.
-var sumNames = [...]string{"ages-of-team", "nicks-of-age"}
+// row moves between them. The third is a MultiSum.
+var sumNames = [...]string{"ages-of-team", "nicks-of-age", "ages-of-tags"}
+
+func amountsIn(sum string) func(row) ([]kvtable.Key, int64) {
+	if sum == sumNames[2] {
+		return func(r row) ([]kvtable.Key, int64) { return r.tagKeys(), int64(r.Age - 2) }
+	}
+	return several(amountIn(sum))
+}
+
+func several[T any](of func(T) (kvtable.Key, int64)) func(T) ([]kvtable.Key, int64) {
+	return func(v T) ([]kvtable.Key, int64) {
+		key, amount := of(v)
+		return []kvtable.Key{key}, amount
+	}
+}
 
 func amountIn(sum string) func(row) (kvtable.Key, int64) {
 	return func(r row) (kvtable.Key, int64) {
@@ -40,10 +55,11 @@ func amountIn(sum string) func(row) (kvtable.Key, int64) {
 func writesKey(team int) []byte { return fmt.Append(nil, "writes/", team) }
 
 // addUp is the model of a sum.
-func addUp[T any](records []T, of func(T) (kvtable.Key, int64)) []kvtable.Total {
+func addUp[T any](records []T, of func(T) ([]kvtable.Key, int64)) []kvtable.Total {
 	totals := map[kvtable.Key]kvtable.Total{}
 	for _, v := range records {
-		if key, amount := of(v); !key.IsZero() {
+		keys, amount := of(v)
+		for _, key := range slices.DeleteFunc(keys, kvtable.Key.IsZero) {
 			totals[key] = kvtable.Total{Key: key, Count: totals[key].Count + 1,
 				Sum: totals[key].Sum + amount}
 		}
@@ -65,7 +81,7 @@ func collect[T any](all iter.Seq2[T, error]) (list []T, _ error) {
 
 func (w *world) querySum(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	name := rig.Pick(r, sumNames[:]...)
-	q := kvtable.Query{Reverse: r.IntN(2) == 0, Limit: r.IntN(4)}
+	q := kvtable.Query{Reverse: r.IntN(2) == 0, Limit: r.IntN(4), Skip: r.IntN(2)}
 	compare := func(tx *kv.ReadTx) error { return w.compareSum(tx, name, q) }
 	switch r.IntN(5) {
 	case 0:
@@ -80,14 +96,27 @@ func (w *world) querySum(ctx context.Context, n *kv.Node, r *rand.Rand) {
 func (w *world) compareSum(tx *kv.ReadTx, name string, q kvtable.Query) error {
 	rows, err := readModel(tx)
 	got, sumErr := collect(w.sums[name].All(tx, q))
-	if err = cmp.Or(err, sumErr); err != nil {
+	asked := []kvtable.Key{kvtable.K(0), kvtable.K(2), kvtable.K(3)}
+	some, manyErr := w.sums[name].GetMany(tx, asked...)
+	if err = cmp.Or(err, sumErr, manyErr); err != nil {
 		return err
 	}
-	want := addUp(rows, amountIn(name))
+	want, wantSome := addUp(rows, amountsIn(name)), map[kvtable.Key]kvtable.Total{}
+	for _, total := range want {
+		if slices.Contains(asked, total.Key) {
+			wantSome[total.Key] = total
+		}
+	}
+	if !maps.Equal(some, wantSome) {
+		w.t.Errorf("%s: GetMany got %v, want %v", name, some, wantSome)
+	}
+	if name == sumNames[2] {
+		w.count(multiSums)
+	}
 	if q.Reverse {
 		slices.Reverse(want)
 	}
-	if q.Limit > 0 {
+	if want = want[min(q.Skip, len(want)):]; q.Limit > 0 {
 		want = want[:min(q.Limit, len(want))]
 	}
 	if w.count(exactSums); !slices.Equal(got, want) {
@@ -118,7 +147,7 @@ func (w *world) compareTeam(ctx context.Context, n *kv.Node, team int, byGet boo
 		return
 	}
 	rows = slices.DeleteFunc(rows, func(v row) bool { return v.team() != team })
-	want := addUp(rows, amountIn(sumNames[0]))
+	want := addUp(rows, amountsIn(sumNames[0]))
 	if w.count(looseSums); !slices.Equal(got, want) {
 		w.t.Errorf("outside a transaction, team %d got %v, want %v", team, got, want)
 	}
@@ -144,6 +173,7 @@ func (s *lots) declareLots(partitioned bool) {
 
 func (w *world) churn(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	program := rig.Pick(r, w.oldLots, w.newLots, w.newLots)
+	draw := func() lot { return lot{r.IntN(2), r.IntN(3), r.IntN(4), r.IntN(7) - 3} }
 	switch what := r.IntN(12); {
 	case what < 2:
 		q := kvtable.Query{Prefix: kvtable.K(r.IntN(2))}
@@ -160,8 +190,13 @@ func (w *world) churn(ctx context.Context, n *kv.Node, r *rand.Rand) {
 		_ = w.newLots.Prepare(ctx, n) // a node that has restarted sweeps again
 	case what < 7:
 		_ = n.ReadTransact(ctx, w.compareLots)
+	case what < 8:
+		loaded, err := program.Load(ctx, n, func(yield func(lot, error) bool) {
+			for i := 0; i < 4 && yield(draw(), nil); i++ {
+			}
+		})
+		w.trace.Add("load lots: %d, %v", loaded, err)
 	default:
-		draw := func() lot { return lot{r.IntN(2), r.IntN(3), r.IntN(4), r.IntN(7) - 3} }
 		a, b := draw(), draw()
 		err := n.Transact(ctx, func(tx *kv.Tx) error {
 			return cmp.Or(program.Put(tx, a), program.Put(tx, b))
@@ -176,8 +211,9 @@ func (w *world) compareLots(tx *kv.ReadTx) error {
 	if err = cmp.Or(err, sumErr); err != nil {
 		return err
 	}
-	if w.count(exactSums); !slices.Equal(got, addUp(all, lot.ofKind)) {
-		w.t.Errorf("the lots %v got the sums %v, want %v", all, got, addUp(all, lot.ofKind))
+	want := addUp(all, several(lot.ofKind))
+	if w.count(exactSums); !slices.Equal(got, want) {
+		w.t.Errorf("the lots %v got the sums %v, want %v", all, got, want)
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 const (
 	exactQueries   = "queries in a transaction"
 	looseQueries   = "queries outside one"
+	mergedQueries  = "queries of several prefixes"
 	refusedAsTaken = "keys that were taken"
 )
 
@@ -52,6 +53,13 @@ const teams, teamSize = 3, 4
 func (r oldRow) team() int       { return r.ID / teamSize }
 func (r oldRow) id() kvtable.Key { return kvtable.K(r.team(), r.ID) }
 
+func (r row) tagKeys() (keys []kvtable.Key) {
+	for _, tag := range r.Tags {
+		keys = append(keys, kvtable.K(tag))
+	}
+	return keys
+}
+
 func (r row) keys(index string) []int {
 	return map[string][]int{"email": {r.Email}, "nick": {r.Nick}, "age": {r.Age},
 		"tags": r.Tags, "team": {r.Age}}[index]
@@ -76,17 +84,13 @@ func (s *tables) declareTables(partitioned bool) {
 			"nick":  declareNick("nick", func(r row) kvtable.Key { return kvtable.K(r.Nick) }),
 			"age":   t.Index("age", func(r row) kvtable.Key { return kvtable.K(r.Age) }),
 			"team":  t.Index("team", func(r row) kvtable.Key { return kvtable.K(r.team(), r.Age) }),
-			"tags": t.Multi("tags", func(r row) (keys []kvtable.Key) {
-				for _, tag := range r.Tags {
-					keys = append(keys, kvtable.K(tag))
-				}
-				return keys
-			}),
+			"tags":  t.Multi("tags", row.tagKeys),
 		}
 		s.sums = map[string]*kvtable.Sum[row]{}
-		for _, name := range sumNames {
+		for _, name := range sumNames[:2] {
 			s.sums[name] = t.Sum(name, amountIn(name))
 		}
+		s.sums[sumNames[2]] = t.MultiSum(sumNames[2], amountsIn(sumNames[2]))
 	}
 }
 
@@ -151,7 +155,7 @@ func (w *world) checkTaken(tx *kv.Tx, index string, v row) {
 func (w *world) deploy(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	switch what := r.IntN(20); {
 	case what == 0:
-		name := rig.Pick(r, "age", "team", sumNames[0], sumNames[1])
+		name := rig.Pick(r, "age", "team", sumNames[0], sumNames[1], sumNames[2])
 		w.trace.Add("drop %s: %v", name, w.olds[0].DropIndex(ctx, n, name))
 	case what == 1:
 		err := w.news[1].Prepare(ctx, n)
@@ -172,13 +176,16 @@ type question struct {
 	index           string
 	from, to, limit int
 	reverse         bool
-	team            int // only for the index of that name
+	teams           []int // only for the index "team"; with more than one, the query uses In
+	oddNicks        bool
+	skip            int
 }
 
 func (q question) ofModel(rows []row) (answer []row) {
 	for key := q.from; key < q.to; key++ {
 		for _, v := range rows {
-			if slices.Contains(v.keys(q.index), key) && (q.index != "team" || v.team() == q.team) {
+			if slices.Contains(v.keys(q.index), key) && (!q.oddNicks || hasOddNick(v)) &&
+				(q.index != "team" || slices.Contains(q.teams, v.team())) {
 				answer = append(answer, v)
 			}
 		}
@@ -186,18 +193,42 @@ func (q question) ofModel(rows []row) (answer []row) {
 	if q.reverse {
 		slices.Reverse(answer)
 	}
-	return answer
+	return answer[min(q.skip, len(answer)):]
+}
+
+func hasOddNick(v row) bool { return v.Nick%2 == 1 }
+
+type lister interface {
+	List(kv.Reader, kvtable.Query) (kvtable.Page[row], error)
+	Count(kv.Reader, kvtable.Query) (int, error)
+	Where(func(row) bool) kvtable.Selection[row]
+}
+
+func (w *world) queryFor(q question) (from lister, query kvtable.Query) {
+	from, query = w.indexes[q.index], kvtable.Query{Since: kvtable.K(q.from),
+		Until: kvtable.K(q.to), Reverse: q.reverse, Limit: q.limit, Skip: q.skip}
+	var prefixes []kvtable.Key
+	for _, team := range q.teams {
+		prefixes = append(prefixes, kvtable.K(team))
+	}
+	switch {
+	case q.index != "team":
+		query.From, query.To = query.Since, query.Until
+		query.Since, query.Until = kvtable.Key{}, kvtable.Key{}
+	case len(prefixes) == 1:
+		query.Prefix = prefixes[0]
+	default:
+		from = w.indexes[q.index].In(prefixes...)
+	}
+	if q.oddNicks {
+		from = from.Where(hasOddNick)
+	}
+	return from, query
 }
 
 func (w *world) ask(r kv.Reader, q question) (answer []row, _ error) {
-	query := kvtable.Query{From: kvtable.K(q.from), To: kvtable.K(q.to), Reverse: q.reverse,
-		Limit: q.limit}
-	if q.index == "team" {
-		query = kvtable.Query{Prefix: kvtable.K(q.team), Since: query.From, Until: query.To,
-			Reverse: q.reverse, Limit: q.limit}
-	}
-	for {
-		page, err := w.indexes[q.index].List(r, query)
+	for from, query := w.queryFor(q); ; {
+		page, err := from.List(r, query)
 		if answer, query.After = append(answer, page.Items...), page.Next; page.Next == "" {
 			return answer, err
 		}
@@ -207,10 +238,18 @@ func (w *world) ask(r kv.Reader, q question) (answer []row, _ error) {
 func same(a, b row) bool { return a.oldRow == b.oldRow && slices.Equal(a.Tags, b.Tags) }
 
 func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
-	q := question{rig.Pick(r, "email", "nick", "age", "tags", "team"), r.IntN(3), 3 + r.IntN(150),
-		3 + r.IntN(12), r.IntN(2) == 0, r.IntN(teams)}
-	if r.IntN(2) == 0 {
-		_ = n.ReadTransact(ctx, func(tx *kv.ReadTx) error { return w.compare(tx, q) })
+	q := question{index: rig.Pick(r, "email", "nick", "age", "tags", "team", "team"),
+		from: r.IntN(3), to: 3 + r.IntN(150), limit: 3 + r.IntN(12), reverse: r.IntN(2) == 0,
+		teams: r.Perm(teams)[:1+r.IntN(teams)], oddNicks: r.IntN(3) == 0}
+	compare := func(tx *kv.ReadTx) error { return w.compare(tx, q) }
+	switch how := r.IntN(6); {
+	case how == 0:
+		q.skip = r.IntN(3)
+		_ = n.Snapshot(ctx, nil, compare)
+		return
+	case how < 3:
+		q.skip = r.IntN(3)
+		_ = n.ReadTransact(ctx, compare)
 		return
 	}
 	// Outside a transaction, a query must show what nobody has changed meanwhile.
@@ -239,11 +278,17 @@ func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
 func (w *world) compare(tx *kv.ReadTx, q question) error {
 	rows, err := readModel(tx)
 	got, askErr := w.ask(tx, q)
-	if err = cmp.Or(err, askErr); err != nil {
+	from, query := w.queryFor(q)
+	query.Limit = 0
+	count, countErr := from.Count(tx, query)
+	if err = cmp.Or(err, askErr, countErr); err != nil {
 		return err
 	}
-	if w.count(exactQueries); !slices.EqualFunc(got, q.ofModel(rows), same) {
-		w.t.Errorf("%+v shows %v, want %v", q, got, q.ofModel(rows))
+	if w.count(exactQueries); !slices.EqualFunc(got, q.ofModel(rows), same) || count != len(got) {
+		w.t.Errorf("%+v shows %v and counts %d, want %v", q, got, count, q.ofModel(rows))
+	}
+	if q.index == "team" && len(q.teams) > 1 {
+		w.count(mergedQueries)
 	}
 	w.checkUnique(rows, "email")
 	for _, v := range rows[:min(len(rows), 2)] {
@@ -313,7 +358,7 @@ func (w *world) checkTable(n *kv.Node) {
 	}
 	for index := range w.indexes {
 		if err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
-			return w.compare(tx, question{index: index, to: 1000})
+			return w.compare(tx, question{index: index, to: 1000, teams: []int{0, 2}})
 		}); err != nil {
 			w.t.Error(err)
 		}

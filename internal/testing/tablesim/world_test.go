@@ -51,7 +51,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Log(total.counts)
 	for _, what := range []string{exactQueries, looseQueries, exactSums, looseSums, jobsDone,
-		fullLanes, refusedAsTaken} {
+		fullLanes, refusedAsTaken, mergedQueries, multiSums} {
 		if *seedCount > 1 && total.counts[what] == 0 {
 			t.Errorf("the seeds had no %s", what)
 		}
