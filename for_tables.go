@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -70,6 +71,17 @@ func (tx *ReadTx) scanMany(
 		}
 	}
 	return found, nil
+}
+
+// Count counts the entries of a scan where they are stored, if r is that of Node.Reader.
+func (keysOnly) Count(r Reader, prefix []byte, opts []ScanOption) (_ int, can bool, _ error) {
+	nr, can := r.(*nodeReader)
+	if !can {
+		return 0, false, nil
+	}
+	count, err := nr.n.Count(nr.ctx, prefix,
+		slices.Concat(nr.scan, opts, []ScanOption{afterIntents{}})...)
+	return count, true, err
 }
 
 // Notes returns a map that lives as long as one run of a transaction, or a snapshot. For a Reader

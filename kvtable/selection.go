@@ -144,6 +144,13 @@ func (sel Selection[T]) Count(r kv.Reader, q Query) (count int, _ error) {
 		return 0, err
 	}
 	skip, want := s.skip, s.wanted(q.Limit)
+	if t := sel.table; sel.from == source(t) && !sel.merges && !s.isEmpty() {
+		base := t.keys.Records()
+		if count, can, err := store().Count(r, []byte(base+s.prefix),
+			s.options(base, kv.Limit(want))); can {
+			return max(count-skip, 0), err
+		}
+	}
 	s.skip = math.MaxInt
 	for _, err := range sel.walk(r, s, want) {
 		if count++; err != nil {

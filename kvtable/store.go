@@ -7,6 +7,7 @@ type storeExtras interface {
 	Candidates() kv.ScanOption
 	ScanMany(r kv.Reader, prefixes [][]byte, opts [][]kv.ScanOption, continues bool) (
 		[][]kv.Item, error)
+	Count(r kv.Reader, prefix []byte, opts []kv.ScanOption) (_ int, can bool, _ error)
 	Notes(kv.Reader) map[string]any
 }
 
