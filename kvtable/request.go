@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,6 +26,10 @@ var errRequested = errors.New("kvtable: a check of the table is requested")
 // belongs to the sweeper, and says that there has been a request since the last answer.
 func (t *Table[T]) serveRequest(ctx context.Context, n *kv.Node, seen *bool) error {
 	request, err := lookUp(n.Reader(ctx), t.keys.Request())
+	if request.Exists() && len(request.Value) == 0 && t.letOthersAnswer(ctx, n) {
+		*seen = true
+		request, err = lookUp(n.Reader(ctx), t.keys.Request())
+	}
 	if err != nil {
 		return err
 	}
@@ -40,6 +45,15 @@ func (t *Table[T]) serveRequest(ctx context.Context, n *kv.Node, seen *bool) err
 		return t.restoreIndexes(ctx, n, false)
 	}
 	return nil
+}
+
+// letOthersAnswer pauses if this program lacks an index of the table, and reports whether it has.
+// A program that declares them all gives kvctl the better answer.
+func (t *Table[T]) letOthersAnswer(ctx context.Context, n *kv.Node) bool {
+	s, _ := t.readSchema(n.Reader(ctx), t.keys.AnySchema()) // an error shows in the next step
+	return slices.ContainsFunc(s.Indexes, func(x storedIndex) bool {
+		return x.Kept() && t.declared(x) == nil
+	}) && sleep(ctx, 3*pause)
 }
 
 // awaitCheck waits until no check is requested any more.

@@ -24,6 +24,7 @@ func (t *Table[T]) serveReviews(ctx context.Context, n *kv.Node) error {
 		if json.Unmarshal(question.Value, &candidates) != nil {
 			continue // a later release may understand it
 		}
+		t.letOthersAnswer(ctx, n)
 		findings := []tableformat.Finding{}
 		for i, c := range candidates {
 			if stale, refusal := t.review(c); stale || refusal != "" {

@@ -418,6 +418,10 @@ func TestImportOfAnEditedExport(t *testing.T) {
 	alone(t, func(d *desk, n *kv.Node) {
 		s, ages := d.payroll(n, "staff", true)
 		d.hire(n, s, "red", 5)
+		for range 8 { // programs that only read the table, and know none of its indexes
+			d.must(kvtable.New("staff", func(p person) kvtable.Key { return kvtable.K(p.Team, p.ID) },
+				kvtable.Options[person]{Partitioned: true}).Prepare(d.Context(), n))
+		}
 		all := d.results("export")
 		edit := func(pairs ...string) { d.write("edited", strings.NewReplacer(pairs...).Replace(all)) }
 
