@@ -51,7 +51,8 @@ func (n *Node) Begin(ctx context.Context) (*OpenTx, error) {
 }
 
 // Commit ends the transaction. If it returns nil, the writes have happened once, in every group.
-// After ErrUnconfirmed they have happened wholly or not at all. After any other error they have not.
+// After ErrUnconfirmed they have happened wholly or not at all. After any other error they have
+// not.
 //
 // If a read has failed with another error than ErrNotFound, or a write was refused, Commit returns
 // that error. It fails with ErrTimeUnknown if the transaction has needed the cluster's time while

@@ -93,7 +93,7 @@ type Options struct {
 	TombstoneBytes int64
 	// TombstoneAge is after how long a tombstone goes even if there is space, because its key may
 	// name a person who was erased. An archive saves each group in full at least so often. Give all
-	// hosts the same. Default 30 days, at least an hour. Negative: never.
+	// hosts the same, and at least an hour. Negative: never. Default 30 days.
 	TombstoneAge time.Duration
 	// SnapshotBytes limits the old entries that a primary keeps in memory for running Snapshots.
 	// Each counts once, and so does each new key. Above it, the oldest snapshot fails with

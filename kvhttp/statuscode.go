@@ -30,7 +30,8 @@ import (
 // clients that may know these.
 func StatusCode(err error) int {
 	is := func(targets ...error) bool {
-		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
+		return slices.ContainsFunc(targets,
+			func(target error) bool { return errors.Is(err, target) })
 	}
 	switch {
 	case err == nil:

@@ -44,7 +44,8 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 	}
 	x := schema.Named(name)
 	if x.Number == 0 {
-		c.complain(fmt.Sprintf("table %s has no index %s; `kvctl tables` lists them", args[0], name))
+		c.complain(fmt.Sprintf("table %s has no index %s; `kvctl tables` lists them",
+			args[0], name))
 		return exitLacking
 	}
 	if !x.Dropped {

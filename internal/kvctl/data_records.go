@@ -131,7 +131,8 @@ func (j *recordsJob) report(c *console, n notation, files *recordFiles) (err err
 			err = exitLacking
 		}
 	}
-	if fmt.Fprintf(c.errs, "Exported: %d\n", files.total()); files.total() == 0 && j.tenants != nil {
+	fmt.Fprintf(c.errs, "Exported: %d\n", files.total())
+	if files.total() == 0 && j.tenants != nil {
 		c.complain("no record has such a tenant as the first part of its ID")
 		err = exitLacking
 	}
@@ -204,7 +205,8 @@ func (f *recordFiles) begin(name string) (err error) {
 	f.file, err = os.OpenFile(filepath.Join(f.dir, name+".jsonl"),
 		os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err == nil {
-		f.out, f.tables = bufio.NewWriterSize(f.file, 64<<10), append(f.tables, &recordFile{name: name})
+		f.out = bufio.NewWriterSize(f.file, 64<<10)
+		f.tables = append(f.tables, &recordFile{name: name})
 	}
 	return err
 }

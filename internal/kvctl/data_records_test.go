@@ -38,8 +38,9 @@ var oddTexts = []string{"", "007", "=1+1", `"a",\n\.`, "two\r\nlines\t\x01\x02\x
 func someSales(count int) (all []sale) {
 	for i := range count {
 		s := sale{Tenant: []string{"acme", "acme corp", "zed"}[i*3/count],
-			ID: math.MaxUint64 - uint64(count-i), Cents: 1<<53 + int64(i), Note: oddTexts[i%len(oddTexts)],
-			Tags: oddTexts[:i%4], Lines: [][]int64{{int64(i), math.MinInt64}, {}, {int64(i % 5)}},
+			ID: math.MaxUint64 - uint64(count-i), Cents: 1<<53 + int64(i),
+			Note: oddTexts[i%len(oddTexts)], Tags: oddTexts[:i%4],
+			Lines:  [][]int64{{int64(i), math.MinInt64}, {}, {int64(i % 5)}},
 			Placed: time.Date(2027, time.Month(1+i%3), 1, 0, 0, i, 0, time.UTC)}
 		s.Email = fmt.Sprint([]string{"ann", "bob"}[i%2], "@", s.Tenant, ".example")
 		all = append(all, s)
@@ -106,7 +107,8 @@ func (d *desk) hasLines(dir, want string) {
 	d.must(err)
 	var got []string
 	for _, f := range list {
-		got = append(got, fmt.Sprint(f.Name(), ":", strings.Count(d.content(dir+"/"+f.Name()), "\n")))
+		lines := strings.Count(d.content(dir+"/"+f.Name()), "\n")
+		got = append(got, fmt.Sprint(f.Name(), ":", lines))
 	}
 	if strings.Join(got, " ") != want {
 		d.Errorf("%s: got %s, want %s", dir, got, want)
@@ -169,7 +171,8 @@ func TestATableThatHoldsNoJSONIsLeftOut(t *testing.T) {
 				kvtable.Options[string]{Codec: textCodec{}}), texts...)
 		}
 		d.kvctl("export -records -out all", 4, "table raw is left out", "own codec", "Exported: 1")
-		if d.hasLines("all", "indented.jsonl:1"); d.content("all/indented.jsonl") != "{\"a\":\" \"}\n" {
+		d.hasLines("all", "indented.jsonl:1")
+		if d.content("all/indented.jsonl") != "{\"a\":\" \"}\n" {
 			d.Errorf("got %q", d.content("all/indented.jsonl"))
 		}
 	})

@@ -75,7 +75,8 @@ func (d *desk) startPostgres() {
 		"PGDATABASE": "postgres", "PGCLIENTENCODING": "UTF8"} {
 		d.Setenv(name, value)
 	}
-	run("initdb", "-D", "data", "-U", "test", "-A", "trust", "--no-sync", "--no-locale", "-E", "UTF8")
+	run("initdb", "-D", "data", "-U", "test", "-A", "trust", "--no-sync", "--no-locale",
+		"-E", "UTF8")
 	run("pg_ctl", "-D", "data", "-l", "log", "-w", "-o", "-F -h '' -k "+dir, "start")
 	d.Cleanup(func() { run("pg_ctl", "-D", "data", "-m", "immediate", "-w", "stop") })
 }
@@ -100,7 +101,9 @@ func TestThePageOfQuestions(t *testing.T) {
 	d.startPostgres()
 
 	var o kv.Options
-	private.Of(&o).Node.Wall = func() time.Time { return time.Now().Add(-8*time.Hour - time.Minute) }
+	private.Of(&o).Node.Wall = func() time.Time {
+		return time.Now().Add(-8*time.Hour - time.Minute)
+	}
 	n, err := kv.Open(t.Context(), o)
 	d.must(err)
 	t.Cleanup(func() { d.must(n.Close()) })
@@ -144,7 +147,8 @@ func TestThePageOfQuestions(t *testing.T) {
 	// The users go to PostgreSQL as CSV, and move in from there.
 	d.shell(scripts[3])
 	d.shell(`psql -X -v ON_ERROR_STOP=1 \
-		-c 'CREATE TABLE users (key text, tenant text, email text, full_name text NOT NULL, country text)' \
+		-c 'CREATE TABLE users (key text, tenant text, email text,
+			full_name text NOT NULL, country text)' \
 		-c '\copy users FROM users.csv (FORMAT csv, HEADER)'`)
 	d.shell(scripts[4])
 	loadsAs(d, n, customers("moved"), "users.jsonl", users)

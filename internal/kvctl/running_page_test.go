@@ -66,8 +66,10 @@ func (d *desk) archiveOneCut(n *kv.Node) {
 	store, ended := kvarchive.Dir("archive"), make(chan error)
 	go func() { ended <- kvarchive.Run(ctx, n, store, kvarchive.Options{}) }()
 	defer func() { stop(); <-ended }()
+	poll := time.NewTicker(time.Second)
+	defer poll.Stop()
 	for range 60 {
-		time.Sleep(time.Second)
+		<-poll.C
 		if _, err := kvarchive.Find(ctx, store, time.Now(), ""); err == nil {
 			return
 		}
