@@ -21,12 +21,12 @@ type inTransaction interface{ readTx() *ReadTx }
 func (tx *ReadTx) readTx() *ReadTx { return tx }
 
 // ScanMany returns the keys of several scans, each of which has a Limit. It asks for them together.
-// For continues, see txn.Tx.ScanMany.
+// For series, see txn.Tx.ScanMany.
 func (keysOnly) ScanMany(
-	r Reader, prefixes [][]byte, opts [][]ScanOption, continues bool,
+	r Reader, prefixes [][]byte, opts [][]ScanOption, series *int,
 ) ([][]Item, error) {
 	if in, ok := r.(inTransaction); ok {
-		return in.readTx().scanMany(prefixes, opts, continues)
+		return in.readTx().scanMany(prefixes, opts, series)
 	}
 	var scans errgroup.Group
 	if _, concurrent := r.(*nodeReader); concurrent {
@@ -52,14 +52,14 @@ func (keysOnly) ScanMany(
 }
 
 func (tx *ReadTx) scanMany(
-	prefixes [][]byte, opts [][]ScanOption, continues bool,
+	prefixes [][]byte, opts [][]ScanOption, series *int,
 ) ([][]Item, error) {
 	tx.trace.usesAll(prefixes)
 	options := make([]request.ScanOptions, len(opts))
 	for i := range opts {
 		options[i] = scanOptions(opts[i])
 	}
-	scans, err := tx.t.ScanMany(prefixes, options, continues, tx.peek)
+	scans, err := tx.t.ScanMany(prefixes, options, series, tx.peek)
 	if err != nil {
 		return nil, exported(err)
 	}

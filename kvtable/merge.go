@@ -67,6 +67,7 @@ type merge struct {
 	waiting  []*branch
 	least    int  // that a branch asks for
 	hasAsked bool // for the beginning of each branch
+	series   int  // belongs to ScanMany
 }
 
 // branch is the scan under one prefix.
@@ -138,7 +139,7 @@ func (m *merge) refill() error {
 		low, prefixes = append(low, b), append(prefixes, []byte(m.base+b.left.prefix))
 		opts = append(opts, b.left.options(m.base, m.option, kv.Limit(b.size)))
 	}
-	found, err := store().ScanMany(m.r, prefixes, opts, m.hasAsked)
+	found, err := store().ScanMany(m.r, prefixes, opts, &m.series)
 	if m.hasAsked = true; err != nil {
 		return err
 	}

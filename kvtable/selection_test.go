@@ -272,3 +272,33 @@ func TestSkipAndCountReadNoRecordsButThoseThatMayHaveExpired(t *testing.T) {
 			"u00001", "u00000")
 	})
 }
+
+func TestLoopOverManyPrefixesDoesNotMeetItsOwnWrites(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c, users := kvtest.NewGroup(t, 2), tenants(true)
+		n, all := c.Node(1-c.Primary()), manyUsers(100)
+		must(t, users.Prepare(t.Context(), n))
+		var teams []Key
+		for i := range 400 {
+			all[i%100].Email, teams = "0", append(teams, K(fmt.Sprint(i)))
+		}
+		must(t, put(t, n, users, all...))
+		if page, err := users.In(teams...).List(n.Reader(t.Context()), Query{}); len(page.Items) != 100 {
+			t.Errorf("got %d records, %v, from more prefixes than a run takes", len(page.Items), err)
+		}
+		visits := 0
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			visits = 0
+			for u, err := range users.In(teams[:250]...).All(tx, Query{Limit: 150}) {
+				u.ID, visits = "z"+u.ID, visits+1
+				if err = cmp.Or(err, users.Put(tx, u)); err != nil {
+					return err
+				}
+			}
+			return nil
+		}))
+		if visits != 100 {
+			t.Errorf("got %d visits, want 100", visits)
+		}
+	})
+}

@@ -13,17 +13,19 @@ import (
 // quarter of the ranges that a primary keeps.
 const rangesPerScan = 4
 
-// ScanMany reads several ranges at the same time, each up to its limit. continues says that each
-// goes on where one of an earlier call has ended. A primary joins the two, so that costs no scan.
+// ScanMany reads several ranges at the same time, each up to its limit. A series of calls shares
+// series, which is 0 at first. In the later calls, each range goes on where an earlier one has
+// ended. A primary joins the two, so that costs no scan. As one scan does, the whole series shows
+// the writes that the run had made when it began.
 func (tx *Tx) ScanMany(
-	prefixes [][]byte, opts []request.ScanOptions, continues, peek bool,
+	prefixes [][]byte, opts []request.ScanOptions, series *int, peek bool,
 ) ([][]request.Item, error) {
 	if err := tx.enter(); err != nil {
 		return nil, err
 	}
 	peek = peek && !tx.isSnapshot()
 	tx.turns.peeks = peek
-	found, away, err := tx.scanMany(prefixes, opts, continues, peek)
+	found, away, err := tx.scanMany(prefixes, opts, series, peek)
 	if !away {
 		tx.leave()
 	}
@@ -41,8 +43,12 @@ type prefetched struct {
 }
 
 func (tx *Tx) scanMany(
-	prefixes [][]byte, opts []request.ScanOptions, continues, peek bool,
+	prefixes [][]byte, opts []request.ScanOptions, series *int, peek bool,
 ) (found [][]request.Item, away bool, _ error) {
+	continues := *series > 0
+	if !continues {
+		*series = 1 + len(tx.writes.ops)
+	}
 	if !continues && !peek && !tx.isSnapshot() {
 		if tx.scans += (len(prefixes) + rangesPerScan - 1) / rangesPerScan; tx.scans > MaxScans {
 			return nil, false, fmt.Errorf("%w: a transaction has at most %d scans, and %d prefixes "+
@@ -55,6 +61,7 @@ func (tx *Tx) scanMany(
 		if err != nil {
 			return nil, false, err
 		}
+		s.ops = *series - 1
 		scans[i] = &prefetched{scanning: s, read: s.readPages}
 		if s.peeks = peek; peek {
 			scans[i].read = s.peekPages(bytes.Clone(prefix), opts[i])
