@@ -103,8 +103,8 @@
 //
 // Badger writes through memory maps, so a full disk would end the process. The engine stops before
 // that (Options.MinFree). Badger also treats a block that it cannot read as if its keys did not
-// exist. So Open (quick_open.go) or the scrub verifies the files, reads verify their blocks (verify_reads.go), the keys are
-// counted, and each capture counts them again.
+// exist. So reads verify their blocks (verify_reads.go), Open or the scrub verifies the files
+// (quick_open.go), the keys are counted, and each capture counts them again.
 // Damage in a log looks like that log's end. So Open compares the database with its safe position,
 // and the journal with a file that names its last frame (package progress, loss.go). The scrub
 // checks an open store again and again (scrub.go), and damage.go says what follows from a finding.

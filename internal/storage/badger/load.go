@@ -156,7 +156,10 @@ func (c *content) count() (err error) {
 		f = c.savedCounts()
 	}
 	if c.uncounted = f != nil; f == nil {
-		if f, err = c.recount(c.readSeq.Load()); err == nil {
+		if f, err = c.recount(c.readSeq.Load()); errors.Is(err, errMended) {
+			f, err = c.recount(c.readSeq.Load())
+		}
+		if err == nil {
 			err = c.takeCounted(f)
 		}
 	}

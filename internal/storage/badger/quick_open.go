@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 )
 
@@ -33,9 +34,11 @@ func (e *Engine) planCheck(dir string) *datadir.Check {
 	check, left := &datadir.Check{Progress: e.logCheck()}, e.dir.Left
 	doubt := left.Copied || exists(filepath.Join(dir, suspectFile)) ||
 		!left.Closed && (!left.Journaled || exists(filepath.Join(dir, unverifiedFile)))
-	if !doubt && !e.needsRekey() { // a new key would give damaged blocks fresh checksums
-		check.QuickAbove = cmp.Or(e.o.Hooks.QuickTables, quickTables)
-		check.Safe = progress.ReadSafe(dir).Seq
+	safe := progress.ReadSafe(dir)
+	readsAll := e.needsRekey() || progress.ReadCounts(dir, safe) == nil ||
+		exists(filepath.Join(dir, guard.RecountFile))
+	if verifiesReads && !doubt && !readsAll {
+		check.QuickAbove, check.Safe = cmp.Or(e.o.Hooks.QuickTables, quickTables), safe.Seq
 	}
 	return check
 }

@@ -61,7 +61,7 @@ type store struct {
 	safeFile *progress.SafeFile // likewise
 	always   bool               // each run is flushed
 	dataKey  *pb.DataKey        // Badger's own; nil: it is not encrypted
-	reads    *guard.Reads       // nil in memory
+	reads    *guard.Reads       // nil in memory, and without verifiesReads
 	ledger   *vlog.Ledger       // nil in memory; only used while securing
 	alone    *atomic.Bool       // the engine's
 	sums     *checksums         // likewise
@@ -182,7 +182,9 @@ func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*sto
 		if s.dataKey, err = guard.ReadDataKey(dir, key); err != nil {
 			return nil, errors.Join(err, s.close())
 		}
-		s.reads, w.Changed = guard.NewReads(dir, s.dataKey), s.followTables
+		if verifiesReads {
+			s.reads, w.Changed = guard.NewReads(dir, s.dataKey), s.followTables
+		}
 	}
 	w.Opened(s.db)
 	s.followTables()

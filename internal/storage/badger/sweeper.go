@@ -24,7 +24,7 @@ func (e *Engine) sweeper() {
 		}
 		e.learnIfDue()
 		e.withBase(func(c *content) {
-			c.followTables()
+			c.followFlushes()
 			e.heedCopies(c)
 			_ = c.fitIndexCache() // the monitor has heard of a fault
 			if e.warnOfSpace(e.clean(&r, c)) {

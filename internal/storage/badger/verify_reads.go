@@ -2,6 +2,7 @@ package badger
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 
 	"github.com/hessonite/kv/internal/storage"
@@ -12,12 +13,14 @@ import (
 // then store the wrong result. So reads verify the blocks on which they depend: a lookup before
 // Badger reads them, and a scan afterwards, when it knows how far it has come.
 
+// verifiesReads is false where a second map of each table would halve the size of a store.
+const verifiesReads = bits.UintSize == 64
+
 // errMended is the error of a scan that has read a table before a flipped bit was corrected.
 var errMended = fmt.Errorf("%w: a flipped bit was corrected during this read; read again",
 	storage.ErrDamaged)
 
-// followTables lets reads verify the tables that there are now. Badger does not report the table
-// that it has made of a memtable, so the sweeper calls this in each turn.
+// followTables lets reads verify the tables that there are now.
 func (s *store) followTables() {
 	if s.reads == nil {
 		return
@@ -25,6 +28,14 @@ func (s *store) followTables() {
 	var err error // the monitor hears of a fault
 	defer s.guard(faults(), &err)
 	s.reads.Refresh(s.db)
+}
+
+// followFlushes calls followTables if Badger has made a table of a memtable, which it does not
+// report. The sweeper calls it. It must not list the tables in each turn: see hasTable.
+func (s *store) followFlushes() {
+	if s.reads != nil && s.db.Levels()[0].NumTables != s.reads.LevelZero() {
+		s.followTables()
+	}
 }
 
 // verifyLookup verifies what a lookup of a key at a sequence number is going to read.

@@ -27,7 +27,9 @@ func setAll(t testing.TB, e *Engine, keys []string, value string) {
 		var recs []record.Record
 		for _, k := range part {
 			key := []byte(k)
-			recs = append(recs, record.Record{Slot: cluster.KeySlot(key), Key: key, Value: []byte(value)})
+			recs = append(recs, record.Record{
+				Slot: cluster.KeySlot(key), Key: key, Value: []byte(value),
+			})
 		}
 		commitRecords(t, e, recs...)
 	}

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
+	"path/filepath"
 
-	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/hessonite/kv/cluster"
@@ -72,8 +71,12 @@ func (s *store) verifyTable(id uint64, keys guard.Keys) error {
 	return err
 }
 
+// hasTable reports whether a table is still a part of the database. It does not ask Badger, which
+// reads each table's index for that, and keeps a lock for ever if one cannot be read.
 func (s *store) hasTable(id uint64) bool {
-	return slices.ContainsFunc(s.db.Tables(), func(t badger.TableInfo) bool { return t.ID == id })
+	tables, _, err := guard.ReadManifest(filepath.Join(s.dir, guard.ManifestFile))
+	_, listed := tables[id]
+	return listed || err != nil
 }
 
 // verifyMerged checks a table that a compaction has just merged into others. It is too late to mend

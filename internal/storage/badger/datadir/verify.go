@@ -27,8 +27,8 @@ type Check struct {
 	// Outlast lets Verify correct flipped bits in tables, and accept value logs of a wrong length,
 	// whose loss costs only their own values. It gets both, perhaps from several goroutines at once.
 	Outlast func(damage error)
-	// If the tables have more than QuickAbove bytes, and that is not 0, only those with versions above
-	// Safe are verified in full. Of the others, the index and the engine's own keys are.
+	// If the tables have more than QuickAbove bytes, and that is not 0, only those with versions
+	// above Safe are verified in full. Of the others, the index and the engine's own keys are.
 	QuickAbove int64
 	Safe       uint64
 	// Progress gets the bytes of tables that are done, like Outlast. It may be nil.

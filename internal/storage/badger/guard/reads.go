@@ -25,7 +25,8 @@ type Reads struct {
 	dir string
 	key *pb.DataKey
 	// runs holds each table of level 0 by itself, and each other level in the order of its keys.
-	runs atomic.Pointer[[][]*readTable]
+	runs      atomic.Pointer[[][]*readTable]
+	levelZero atomic.Int64
 
 	mu     sync.Mutex // of Refresh and Close; it is taken before that of a table
 	tables map[uint64]*readTable
@@ -47,6 +48,9 @@ func (r *Reads) Refresh(db *badger.DB) {
 	r.replace(db.Tables())
 }
 
+// LevelZero returns how many tables level 0 had at the last Refresh.
+func (r *Reads) LevelZero() int { return int(r.levelZero.Load()) }
+
 // Close unmaps all tables.
 func (r *Reads) Close() {
 	r.mu.Lock()
@@ -62,6 +66,7 @@ func (r *Reads) replace(list []badger.TableInfo) {
 	slices.SortFunc(list, func(a, b badger.TableInfo) int {
 		return cmp.Or(cmp.Compare(a.Level, b.Level), y.CompareKeys(a.Left, b.Left))
 	})
+	r.levelZero.Store(int64(sort.Search(len(list), func(i int) bool { return list[i].Level > 0 })))
 	var runs [][]*readTable
 	tables := make(map[uint64]*readTable, len(list))
 	for i, info := range list {
