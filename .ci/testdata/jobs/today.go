@@ -19,7 +19,8 @@ import (
 
 func init() {
 	release, share, before = "today", shareJobs, keepHeld
-	options.PerLane, options.Tracer = 2, tracer{}
+	options.PerLane, options.Tracer, options.KeepDone = 2, tracer{}, time.Hour
+	orders["tenant"], orders["in-lane"], orders["kept"] = tenant, inLane, kept
 	orders["hold"], orders["put-new"], orders["both"] = hold, putNew, both
 	orders["cron"], orders["run-later"], orders["schedules"] = cron, runLater, schedules
 }
@@ -71,7 +72,9 @@ func putNew(ctx context.Context, n *kv.Node, phase string) (err error) {
 		err = n.Transact(ctx, func(tx *kv.Tx) error {
 			return errors.Join(putOne(tx, value+"-lane", kvqueue.Lane(i%3), delay),
 				putOne(tx, value+"-unique", kvqueue.Lane(i%3), kvqueue.Unique(value), delay),
-				putOne(tx, value+"-coalesced", kvqueue.Coalesce(value), delay))
+				putOne(tx, value+"-coalesced", kvqueue.Coalesce(value), delay),
+				putOne(tx, value+"-own", kvqueue.Lane(i%3), kvqueue.CoalesceInLane(value), delay),
+				putOne(tx, value+"-once", kvqueue.Lane(i%3), kvqueue.UniqueInLane(value), delay))
 		})
 	}
 	return err
@@ -82,7 +85,38 @@ func both(ctx context.Context, n *kv.Node, _ string) error { return awaitKeys(ct
 
 // cron begins a series, or changes one with Every.
 func cron(ctx context.Context, n *kv.Node, name string) error {
-	return q.Repeat(ctx, n, name, kvqueue.Schedule{Cron: "@yearly", Zone: "Europe/Berlin"}, name)
+	return q.Repeat(ctx, n, name, kvqueue.Schedule{Cron: "@ANNUALLY", Zone: "Europe/Berlin"}, name)
+}
+
+// tenant begins a series in a lane, under a name that no earlier release accepts.
+func tenant(ctx context.Context, n *kv.Node, value string) error {
+	return n.Transact(ctx, func(tx *kv.Tx) error {
+		return q.RepeatTx(tx, "zoë's bill", kvqueue.Schedule{Every: 200 * time.Millisecond}, value,
+			kvqueue.Lane("zoë"))
+	})
+}
+
+// inLane waits until a run of that series is in its lane, and then stops it.
+func inLane(ctx context.Context, n *kv.Node, _ string) error {
+	return errors.Join(await(ctx, n, func() (string, error) {
+		runs := kvqueue.Filter{Lane: "zoë", State: kvqueue.Waiting}
+		for _, err := range q.List(n.Reader(ctx), runs) {
+			return "", err
+		}
+		return "a run in the tenant's lane", nil
+	}), n.Transact(ctx, func(tx *kv.Tx) error {
+		return q.StopRepeatingTx(tx, "zoë's bill", kvqueue.Lane("zoë"))
+	}))
+}
+
+// kept checks that the records of done jobs have outlasted the old release.
+func kept(ctx context.Context, n *kv.Node, value string) error {
+	for j, err := range q.List(n.Reader(ctx), kvqueue.Filter{State: kvqueue.Done}) {
+		if err != nil || j.Value == value {
+			return err
+		}
+	}
+	return fmt.Errorf("lost: the record of the job %s", value)
 }
 
 // runLater makes the run of a series due, while the queue is paused. The orders resume and
@@ -141,6 +175,7 @@ func shareJobs(dir, oldProgram string) {
 
 	today := replace(os.Args[0])
 	all(today, "work", "repeat tick", "cron "+newKind+"yearly", "ticks changed", "drain", "hold")
+	all(today, "tenant "+newKind+"tenant")
 	all(old, "work", "put mixed")
 	all(hosts[1], "work")
 	all(today, "put mixed", "put-new mixed", "both", "ticks tick", "cron changed")
@@ -148,7 +183,9 @@ func shareJobs(dir, oldProgram string) {
 
 	back := replace(oldProgram) // today's consumer dies with jobs of each kind
 	all(back, "resume", "work", "repeat tick", "put back", "drain", "ticks tick")
+	all(back, "ticks "+newKind+"tenant")
 
 	today = replace(os.Args[0])
-	all(today, "work", "schedules changed "+newKind+"yearly tick", "drain", "ticks tick")
+	all(today, "resume", "work", "ticks "+newKind+"tenant", "in-lane", "kept first-old0")
+	all(today, "schedules changed "+newKind+"yearly tick", "drain", "ticks tick")
 }
