@@ -21,7 +21,7 @@ func TestJobsAreSteeredInABrowser(t *testing.T) {
 	n, err := kv.Open(t.Context(), kv.Options{})
 	must(t, err)
 	defer n.Close()
-	q := kvqueue.New[string]("mails", kvqueue.Options{
+	q := kvqueue.New[string]("mails", kvqueue.Options{KeepDone: time.Hour,
 		Backoff: func(int) time.Duration { return time.Hour }})
 	must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
 		return q.Put(tx, markup, kvqueue.Lane(markup))
@@ -85,6 +85,11 @@ func TestJobsAreSteeredInABrowser(t *testing.T) {
 	click("summary")
 	click("button[value=cancel]")
 	shows("1 job cancelled.")
+	eval[bool](t, tab, `$("[name=find]").value = "ONERROR", true`)
+	click(".search button")
+	shows("FOUND JOBS")
+	click("a.id")
+	shows("This job is cancelled")
 	if s := stats(); !s.Paused || s.Scheduled != 0 {
 		t.Errorf("got %+v", s)
 	}

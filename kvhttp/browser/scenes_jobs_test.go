@@ -55,7 +55,7 @@ func jobs(t *testing.T, a album) {
 	keep("jobs-none", "", "There is no queue yet")
 	keep("jobs-typo", "?queue=typo", "No queue has that name")
 
-	mails := kvqueue.New[mail]("mails", kvqueue.Options{PerLane: 4,
+	mails := kvqueue.New[mail]("mails", kvqueue.Options{PerLane: 4, KeepDone: time.Hour,
 		Backoff: func(try int) time.Duration { return time.Duration(try*try) * 9 * time.Second }})
 	put := func(count int, to, template string) {
 		_, tenant, _ := strings.Cut(to, "@")
@@ -104,7 +104,10 @@ func jobs(t *testing.T, a album) {
 	keep("jobs-one", link("jobs", `class="id" href="(.*?)"`), "This job is waiting")
 	keep("jobs-lane", link("jobs", `href="(\?lane=.*?)"`), "1,000 jobs acme")
 	keep("jobs-paused", "?queue=webhooks&did=run&done=1", "Resume the queue")
-	for _, tab := range []string{"running", "dead"} {
+	keep("jobs-found", "?queue=mails&find=elm", "found jobs")
+	keep("jobs-found-none", "?queue=mails&find=zoe", "No job has that text")
+	for _, tab := range []string{"running", "dead", "done"} {
 		keep("jobs-"+tab, "?queue=mails&tab="+tab, fmt.Sprint(tab, " jobs"))
 	}
+	keep("jobs-one-done", link("jobs-done", `class="id" href="(.*?)"`), "This job is done")
 }
