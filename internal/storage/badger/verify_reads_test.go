@@ -190,7 +190,7 @@ func BenchmarkVerifiedReads(b *testing.B) {
 	}
 	setAll(b, e, keys, strings.Repeat("v", 250))
 	c := e.cur.Load()
-	time.Sleep(3 * renewEvery) // for the compaction
+	c.followTables()
 	ops := []struct {
 		name string
 		do   func(slot cluster.Slot, key []byte) error

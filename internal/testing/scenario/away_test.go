@@ -60,22 +60,20 @@ func churn(t *testing.T, n *kv.Node, pause time.Duration) (stop func()) {
 // A member is away while much changes, and returns beside a busy writer. Each step of a merge takes
 // a second here, so that a merge takes minutes, as it does for millions of records.
 func TestMemberThatWasAwayIsBackAfterOneSync(t *testing.T) {
+	testsize.Slow(t)
 	for _, tc := range []struct {
-		name         string
-		deletedIn    cluster.Shard // so many shards lose a key, whose tombstone is purged
-		changed      int
-		cramped      bool // the disk has no space for a second copy
-		merged, slow bool
+		name      string
+		deletedIn cluster.Shard // so many shards lose a key, whose tombstone is purged
+		changed   int
+		cramped   bool // the disk has no space for a second copy
+		merged    bool
 	}{
 		{name: "half of the shards in full", deletedIn: 128},
-		{name: "large deltas", changed: 26_000, slow: true},
-		{name: "a few shards in full", deletedIn: 8, merged: true, slow: true},
+		{name: "large deltas", changed: 26_000},
+		{name: "a few shards in full", deletedIn: 8, merged: true},
 		{name: "no space", deletedIn: 128, cramped: true, merged: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			if tc.slow {
-				testsize.Slow(t)
-			}
 			bubble(t, func(t *testing.T) {
 				var mergeSteps atomic.Int64
 				var cramped atomic.Bool
@@ -216,12 +214,10 @@ func (s slowStaging) Install(lsn cluster.LSN) error {
 
 // A step of a sync may outlast every deadline, as long as it gets on. One that hangs may not.
 func TestNoDeadlineOfASyncCountsProgressAsNone(t *testing.T) {
+	testsize.Slow(t)
 	for _, call := range []string{"capture", "end of a shard", "install"} {
 		for _, works := range []bool{true, false} {
 			t.Run(fmt.Sprint(call, ", gets on: ", works), func(t *testing.T) {
-				if !works {
-					testsize.Slow(t)
-				}
 				bubble(t, func(t *testing.T) {
 					c := newCluster(t, 2, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
 						o.LogBytes, o.JournalBytes = 1, -1
