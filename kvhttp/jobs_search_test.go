@@ -12,11 +12,13 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
 )
 
 func TestThePageFindsFinishedJobs(t *testing.T) {
+	testsize.Slow(t)
 	inQueueScene(t, kvqueue.Options{KeepDone: time.Hour}, func(s queueScene) {
 		s.put(60, kvqueue.Lane("Acme"))
 		var late kvqueue.Added

@@ -23,7 +23,6 @@ type queueScene struct {
 }
 
 func inQueueScene(t *testing.T, o kvqueue.Options, f func(queueScene)) {
-	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		n, err := kv.Open(t.Context(), kv.Options{})
 		s := queueScene{t, n, kvqueue.New[int]("mails", o)}
@@ -77,6 +76,7 @@ func (s queueScene) warns(want string) {
 }
 
 func TestStatusWarnsOfADueJobBesideFreeWorkers(t *testing.T) {
+	testsize.Slow(t)
 	inQueueScene(t, kvqueue.Options{PerLane: 2}, func(s queueScene) {
 		s.work(4, time.Hour)
 		s.put(5, kvqueue.Lane("full"))
@@ -100,6 +100,7 @@ func TestStatusWarnsOfADueJobBesideFreeWorkers(t *testing.T) {
 }
 
 func TestStatusTakesABacklogForNoStall(t *testing.T) {
+	testsize.Slow(t)
 	inQueueScene(t, kvqueue.Options{}, func(s queueScene) {
 		s.put(500)
 		s.put(500, kvqueue.Lane("acme"))
@@ -113,6 +114,7 @@ func TestStatusTakesABacklogForNoStall(t *testing.T) {
 }
 
 func TestDelayedJobsOfOtherLanesHideNoDueJob(t *testing.T) {
+	testsize.Slow(t)
 	inQueueScene(t, kvqueue.Options{}, func(s queueScene) {
 		ctx, stop := context.WithTimeout(s.Context(), time.Second)
 		defer stop()
