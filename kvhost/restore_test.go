@@ -137,6 +137,7 @@ func TestRecoverRefusesDamagedData(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		last, second, third := c.roles()
+		time.Sleep(2 * time.Second) // by then its store has noted that it is not the only copy
 		c.count(last, 1)
 		must(c.T, c.up[last].Node().Set(c.Context(), []byte("k"), make([]byte, 5000)))
 		fails(c.T, Recover(c.Context(), c.options(last).Dir), kv.ErrLocked)
