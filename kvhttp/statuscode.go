@@ -7,8 +7,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/kvlock"
-	"github.com/hessonite/kv/kvtable"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // StatusCode returns the HTTP status with which a service answers a request that has ended with an
@@ -38,7 +37,7 @@ func StatusCode(err error) int {
 		return http.StatusOK
 	case is(kv.ErrUnconfirmed):
 		return http.StatusGatewayTimeout
-	case is(kvtable.ErrSchema): // it may wrap any error of a codec
+	case is(kverr.ErrTableSchema): // it may wrap any error of a codec
 		return http.StatusInternalServerError
 	case is(kv.ErrTooLarge):
 		return http.StatusRequestEntityTooLarge
@@ -48,11 +47,11 @@ func StatusCode(err error) int {
 		return http.StatusNotFound
 	case is(kv.ErrFull):
 		return http.StatusInsufficientStorage
-	case kv.Retryable(err), is(kv.ErrClosed, kvtable.ErrBuilding, kvlock.ErrLost, context.Canceled,
-		context.DeadlineExceeded):
+	case kv.Retryable(err), is(kv.ErrClosed, kverr.ErrBuilding, kverr.ErrLockLost,
+		context.Canceled, context.DeadlineExceeded):
 		return http.StatusServiceUnavailable
-	case is(kv.ErrConflict, kv.ErrNotInteger, kv.ErrOverflow, kv.ErrVersionGone, kvtable.ErrExists,
-		kvtable.ErrTaken, kvlock.ErrHeld):
+	case is(kv.ErrConflict, kv.ErrNotInteger, kv.ErrOverflow, kv.ErrVersionGone,
+		kverr.ErrRecordExists, kverr.ErrKeyTaken, kverr.ErrLockHeld):
 		return http.StatusConflict
 	}
 	return http.StatusInternalServerError

@@ -7,16 +7,17 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/wait"
 )
 
 // Errors of this package. Match them with errors.Is. All others are those of package kv.
 var (
 	// ErrHeld means that TryAcquire found the lock taken or waited for, by any process.
-	ErrHeld = errors.New("kvlock: the lock is held")
+	ErrHeld = kverr.ErrLockHeld
 	// ErrLost is the cause of a lock's context if somebody else may hold the lock by now. From
 	// TryAcquire it means that the lock expired before the store had confirmed it: try again.
-	ErrLost = errors.New("kvlock: the lock may be lost")
+	ErrLost = kverr.ErrLockLost
 )
 
 // retryPause follows a failed request. It is short, since the node itself waits for a primary.

@@ -49,23 +49,17 @@ func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error
 		} else if x.Dropped {
 			return t.clear(ctx, n, x)
 		}
-		if err := t.advance(ctx, n, x, dropped(x)); err != nil {
+		if err := t.advance(ctx, n, x, x.AsDropped()); err != nil {
 			return err
 		}
 	}
-}
-
-func dropped(x storedIndex) storedIndex {
-	return storedIndex{Name: x.Name, Number: x.Number, Dropped: true}
 }
 
 // clear deletes the keys of a dropped index. Each step reads the schema, because another process
 // may register a new index with the same name.
 func (t *Table[T]) clear(ctx context.Context, n *kv.Node, x storedIndex) error {
 	replaced := errors.New("the index was registered again")
-	bases := []string{t.keys.Entries(x.Name), t.keys.Claims(x.Name), t.keys.Marks(x.Name),
-		t.keys.Counters(x.Name)}
-	for _, base := range bases {
+	for _, base := range t.keys.PrefixesOf(x.Name) {
 		if err := eachStep(ctx, n, base, func(keys []string) (int, error) {
 			return len(keys), transact(ctx, n, func(tx *kv.Tx) error {
 				if now, err := t.storedIndex(tx, x.Name); now != x {

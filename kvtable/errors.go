@@ -1,9 +1,10 @@
 package kvtable
 
 import (
-	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // Errors of this package. Match them with errors.Is. A call that fails has written nothing to its
@@ -14,20 +15,20 @@ import (
 // kv.ErrInvalid, and one above the limits is kv.ErrTooLarge.
 var (
 	// ErrExists means that Insert has found a record with the same ID.
-	ErrExists = errors.New("kvtable: the record exists")
+	ErrExists = kverr.ErrRecordExists
 	// ErrTaken means that another record has the same key in a unique index. errors.As finds a
 	// *TakenError.
-	ErrTaken = errors.New("kvtable: the key is taken")
+	ErrTaken = kverr.ErrKeyTaken
 	// ErrSchema means that this program does not fit what is stored. It lacks a unique index, would
 	// erase a part of a record that it does not know, cannot decode a record, has changed the
 	// function of an index or Options.Partitioned, or gives a record an expiry in a table with a
 	// sum. Run a program that fits.
-	ErrSchema = errors.New("kvtable: the program does not fit the table")
+	ErrSchema = kverr.ErrTableSchema
 	// ErrBuilding means that an index or a sum cannot answer yet. Prepare has not built it, or
 	// programs that lack it have just written many records. Retry after a pause; kv.Retryable does
 	// not know this error. A write gets it if Prepare was never called, and the table is
 	// partitioned or has a unique index.
-	ErrBuilding = errors.New("kvtable: the index is not ready")
+	ErrBuilding = kverr.ErrBuilding
 )
 
 // Duplicate is a key of an index that several records have, or would have.

@@ -152,8 +152,8 @@ func (t *Table[T]) takeBack(ctx context.Context, n *kv.Node) error {
 		switch next := stored; {
 		case err != nil || !stored.Kept() || !x.isKindOf(stored):
 		case x.sum && !stored.Built:
-			sums = append(sums, dropped(stored))
-			err = t.advance(ctx, n, stored, dropped(stored))
+			sums = append(sums, stored.AsDropped())
+			err = t.advance(ctx, n, stored, stored.AsDropped())
 		case x.unique && stored.Unique && !stored.Claimed:
 			next.Unique = false
 			err = t.advance(ctx, n, stored, next)

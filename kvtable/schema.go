@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -83,15 +82,7 @@ func (t *Table[T]) advance(ctx context.Context, n *kv.Node, from, to storedIndex
 		if err != nil || s.Named(from.Name) != from {
 			return err
 		}
-		next := to
-		if next.Number == 0 {
-			s.Last++
-			next.Number = s.Last
-		}
-		s.Indexes = append(slices.DeleteFunc(slices.Clone(s.Indexes),
-			func(x storedIndex) bool { return x == from }), next)
-		tx.Delete(t.keys.Progress(from))
-		t.keys.WriteSchema(tx, s)
+		t.keys.Replace(tx, s, from, to)
 		return nil
 	})
 }

@@ -2,6 +2,7 @@ package tableformat
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -31,10 +32,13 @@ func FuzzSchema(f *testing.F) {
 	f.Add([]byte(`{"format":1,"indexes":[{"name":"a","number":1}]}`))
 	f.Add([]byte(`{"format":1,"partitioned":true}`))
 	f.Add([]byte(`{"format":2,"indexes":[{"name":"a","number":1,"sum":true}],"marked":[1]}`))
-	f.Add([]byte(`{"format":3}`))
+	f.Add([]byte(`{"format":2,"indexes":[{"name":"a","number":1,"sum":true,"multi":true}]}`))
+	f.Add([]byte(`{"format":4}`))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		s, err := DecodeSchema(value)
-		if err == nil && (s.Format > 2 || s.Format < 2 && (s.Partitioned || s.HasSum())) {
+		multi := slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.Multi && x.Kept() })
+		if err == nil && (s.Format > 3 || s.Format < 3 && multi ||
+			s.Format < 2 && (s.Partitioned || s.HasSum())) {
 			t.Fatalf("%q is accepted as %+v", value, s)
 		}
 	})

@@ -53,6 +53,11 @@ func (l Layout) AllMarks() string { return l.Prefix + "m/" }
 // Marks returns the prefix of an index's marks.
 func (l Layout) Marks(index string) string { return l.AllMarks() + index + "/" }
 
+// PrefixesOf returns the prefixes of the keys that go when an index or a sum is dropped.
+func (l Layout) PrefixesOf(index string) []string {
+	return []string{l.Entries(index), l.Claims(index), l.Marks(index), l.Counters(index)}
+}
+
 // Stored returns an ID or an index key, or its beginning, as it follows one of the prefixes.
 // keypart.Untagged is the way back.
 func (l Layout) Stored(key string) string {

@@ -46,6 +46,9 @@ type Index struct {
 // Kept reports whether writers keep the index.
 func (x Index) Kept() bool { return x.Number != 0 && !x.Dropped }
 
+// AsDropped returns what the schema keeps of the index once it is dropped.
+func (x Index) AsDropped() Index { return Index{Name: x.Name, Number: x.Number, Dropped: true} }
+
 // Label tells a sum from an index that has its name in another cluster, or at another time.
 func (x Index) Label() string {
 	if x.Multi {
@@ -132,6 +135,19 @@ func (l Layout) WriteSchema(tx *kv.Tx, s Schema) {
 			tx.Delete(l.Built(x.Name))
 		}
 	}
+}
+
+// Replace writes the schema with an index in its next state. If to has the number 0, it gets a new
+// one.
+func (l Layout) Replace(tx *kv.Tx, s Schema, from, to Index) {
+	if to.Number == 0 {
+		s.Last++
+		to.Number = s.Last
+	}
+	s.Indexes = append(slices.DeleteFunc(slices.Clone(s.Indexes),
+		func(x Index) bool { return x == from }), to)
+	tx.Delete(l.Progress(from))
+	l.WriteSchema(tx, s)
 }
 
 // Create stores the first schema of a partitioned table, which keeps writers of the other layout

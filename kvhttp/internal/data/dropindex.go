@@ -8,8 +8,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/tableformat"
-	"github.com/hessonite/kv/kvtable"
 )
 
 // dropTurn is how long one request deletes the entries of an index. kvctl then sends the next.
@@ -20,20 +20,18 @@ func (w *writing) dropIndex(ctx context.Context, e admin.Entry) error {
 	table, _ := tableformat.Locate(e.Key)
 	if table.Prefix == "" || !tableformat.IsName(table.Name()) {
 		return fmt.Errorf("%w: %.200q is the prefix of no table", kv.ErrInvalid, e.Key)
+	} else if !tableformat.IsName(string(e.Value)) {
+		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, e.Value)
 	}
-	value, err := w.n.Get(ctx, table.AnySchema(), kv.Linearizable())
+	_, err := w.n.Get(ctx, table.AnySchema(), kv.Linearizable())
 	if errors.Is(err, kv.ErrNotFound) {
 		return fmt.Errorf("table %s has no indexes", table.Name())
 	} else if err != nil {
 		return err
 	}
-	schema, _ := tableformat.DecodeSchema(value) // DropIndex reports one that is unknown
-	// Dropping reads no record, so any type will do.
-	t := kvtable.New(table.Name(), func(struct{}) kvtable.Key { return kvtable.Key{} },
-		kvtable.Options[struct{}]{Partitioned: schema.Partitioned})
 	turn, cancel := context.WithTimeout(ctx, dropTurn)
 	defer cancel()
-	if err = t.DropIndex(turn, w.n, string(e.Value)); err == nil {
+	if err = rawtable.DropIndex(turn, w.n, table, string(e.Value)); err == nil {
 		w.outcome.Done = 1
 	} else if turn.Err() != nil && ctx.Err() == nil {
 		return nil

@@ -1,0 +1,14 @@
+package kverr
+
+import "errors"
+
+// Errors of packages kvtable and kvlock, which document them. They are here because kvhttp matches
+// them, and cannot import those packages: their tests start hosts, which import kvhttp.
+var (
+	ErrRecordExists = errors.New("kvtable: the record exists")
+	ErrKeyTaken     = errors.New("kvtable: the key is taken")
+	ErrTableSchema  = errors.New("kvtable: the program does not fit the table")
+	ErrBuilding     = errors.New("kvtable: the index is not ready")
+	ErrLockHeld     = errors.New("kvlock: the lock is held")
+	ErrLockLost     = errors.New("kvlock: the lock may be lost")
+)
