@@ -119,7 +119,8 @@ func (t *turn) take(
 	}
 	t.hosts, err = s.start(ctx, member.Config{
 		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size,
-		Records: u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)})
+		Warehouses: u.warehouses,
+		Records:    u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)})
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +176,11 @@ func (t *turn) do(ctx context.Context, h *hostWork) (figures, error) {
 			return nil, err
 		}
 	}
-	return t.calls(h, members)
+	f, err := t.calls(h, members)
+	if err == nil && h.do == member.Trade {
+		_, err = askAll(members[:1], member.Order{Do: member.CheckBooks})
+	}
+	return f, err
 }
 
 func (t *turn) order(h *hostWork) member.Order {

@@ -54,7 +54,11 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 		return openTenants(ctx, kvMember{h, c.Spread, c.AllHosts(), kvService{}})
 	}
 	s, err := openService(ctx, c, h.Node())
-	return kvMember{h, c.Spread, c.AllHosts(), s}, err
+	m := kvMember{h, c.Spread, c.AllHosts(), s}
+	if err == nil && c.Warehouses > 0 {
+		return openOrders(ctx, m)
+	}
+	return m, err
 }
 
 func (m kvMember) Set(ctx context.Context, key string, value []byte) error {

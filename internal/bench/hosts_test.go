@@ -38,7 +38,7 @@ func smokeHosts(t *testing.T, store string) {
 	must(t, os.Chmod(filepath.Dir(tmp), 0o711)) // PostgreSQL does not run as root
 	o := options{what: "hosts,local,list,transfer.,failover.", stores: store, runs: 1, scale: 0.001,
 		seconds: 0.02, results: filepath.Join(t.TempDir(), "results.json")}
-	o.what, o.seconds = o.what+",records-write.,records-list,jobs-rate.,jobs-lanes.", 0.1
+	o.what, o.seconds = o.what+",records-write.,records-list,jobs-rate.,jobs-lanes.,orders-one", 0.1
 	long := testsize.Pick(false, false, true)
 	if long {
 		o.what, o.profiles = o.what+",flushed,large,transfer,busy-light", t.TempDir()

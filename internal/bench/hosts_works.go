@@ -21,6 +21,7 @@ const clientsPerHost = 16
 type setup struct {
 	entries, size  int
 	cache          int // bytes of kv's cache at scale 1; 0: its default
+	warehouses     int // of package orders
 	flush, spread  bool
 	records, alone bool   // as in member.Config
 	only           string // the name of a work that leaves the cluster unfit for others

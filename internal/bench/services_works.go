@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hessonite/kv/internal/bench/member"
@@ -28,7 +29,7 @@ func serviceWorks() (all []hostWork) {
 				setup: setup{size: 100, flush: flush, only: "jobs-lanes"}, do: member.PutJobs,
 				keys: 100, peers: []string{lanePostgres}, want: 1})
 	}
-	return append(all, recordWorks()...)
+	return slices.Concat(all, recordWorks(), orderWorks())
 }
 
 const servicesBegin = "<!-- internal/bench -render writes this table of records and jobs -->\n"

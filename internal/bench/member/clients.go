@@ -137,6 +137,8 @@ func (c *client) call(ctx context.Context, o Order, i int) error {
 		return c.putJob(ctx, o)
 	case ListRecords, ListAnywhere, ListBesideWrites:
 		return c.listRecords(ctx, i, o.Do)
+	case Trade:
+		return c.trade(ctx)
 	case Insert:
 		return c.insertRecord(ctx, i)
 	case Load, Overwrite, ChangeScore, ChangeText:

@@ -10,6 +10,8 @@ import (
 	"runtime/pprof"
 	"sync/atomic"
 	"time"
+
+	"github.com/hessonite/kv/internal/bench/orders"
 )
 
 // Hosts is the number of processes, unless Config.More adds some.
@@ -29,6 +31,7 @@ type Config struct {
 	Size       int  // the mean size of a value
 	Records    bool // the entries are the records of a Table
 	Alone      bool // only host 0 has clients, and the store is not replicated
+	Warehouses int  // if not 0, the store has the tables of package orders, with Entries items
 	CacheBytes int  // only for kv; 0: its default
 
 	More      int    // further hosts, which hold data but do not vote; only for kv
@@ -255,6 +258,8 @@ func (s *service) do(o Order) (Report, error) {
 		return s.outlast(ctx)
 	case TellRoles, HandOver:
 		return s.steer(o)
+	case CheckBooks:
+		return Report{}, s.ordersSize().Check(ctx, s.store.(orders.Store))
 	case SlowFlushes:
 		return Report{}, slowFlushes(o.Lasting)
 	case FillDisk:
@@ -264,6 +269,8 @@ func (s *service) do(o Order) (Report, error) {
 		return Report{}, fillDisk(s.Dir)
 	}
 	switch {
+	case o.Do == Load && s.Warehouses > 0:
+		return s.loadOrders()
 	case o.Do == PutJobs:
 		return s.runJobs(o)
 	case o.Paced:

@@ -16,9 +16,9 @@ import (
 // postgresStore is a client of the one server, which host 0 starts.
 type postgresStore struct {
 	member.NoKeys
-	pool  *pgxpool.Pool
-	river *river.Client[pgx.Tx]
-	run   func(member.Job)
+	postgresOrders // it has the pool
+	river          *river.Client[pgx.Tx]
+	run            func(member.Job)
 }
 
 const recordsSchema = `
@@ -66,7 +66,7 @@ func (s *postgresStore) createTables(ctx context.Context) error {
 		_, err = migrator.Migrate(ctx, rivermigrate.DirectionUp, nil)
 	}
 	if err == nil {
-		_, err = s.pool.Exec(ctx, recordsSchema)
+		_, err = s.pool.Exec(ctx, recordsSchema+";"+ordersSchema)
 	}
 	return err
 }
@@ -74,7 +74,7 @@ func (s *postgresStore) createTables(ctx context.Context) error {
 // Settle also gives the planner fresh statistics.
 func (s *postgresStore) Settle(ctx context.Context, _ bool) error {
 	return member.Await(ctx, func() error {
-		_, err := s.pool.Exec(ctx, "analyze records")
+		_, err := s.pool.Exec(ctx, "analyze")
 		return err
 	})
 }
