@@ -32,8 +32,9 @@ func (srv *Server) Adopt(
 		seen, err = srv.compareKeys(ctx, s, run, set)
 	}
 	for i := 0; err == nil && i < len(set.Pages); i++ {
-		err = srv.comparePage(ctx, s, run, &set.Pages[i])
-		seen = max(seen, srv.logEnd())
+		var last cluster.LSN
+		last, err = srv.comparePage(ctx, s, run, &set.Pages[i])
+		seen = max(seen, last)
 	}
 	if err != nil {
 		return 0, 0, err
@@ -48,10 +49,6 @@ func servesKeys(s *state.Ownership, keys []storage.Key) bool {
 func servesSpan(s *state.Ownership, span request.Span) bool {
 	return span.Slots.Minus(s.Set).IsEmpty()
 }
-
-// logEnd returns an LSN up to which the log has all that the store shows. On disk, readers see a
-// record a moment before the log shows it.
-func (srv *Server) logEnd() cluster.LSN { return max(srv.ring.Last(), srv.engine.Base().LSN) }
 
 func (srv *Server) compareKeys(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, set *request.ReadSet,
@@ -70,27 +67,28 @@ func (srv *Server) compareKeys(
 // comparePage may need several pages, because a page ends by what its store has to skip.
 func (srv *Server) comparePage(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, p *request.Page,
-) error {
+) (seen cluster.LSN, _ error) {
 	q := scan.KeyQuery{Slots: p.Slots, Query: storage.Query{Range: p.Range, Reverse: p.Reverse,
 		KeysOnly: p.KeysOnly, Limit: p.Count + 1, Bytes: PageBytes}}
 	var d request.Digester
 	for !q.IsEmpty() {
 		page, err := srv.pageInTable(ctx, s, srv.rangeOf(run, q).Adopts(), q)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		if q.Limit -= len(page.Entries); q.Limit <= 0 {
-			return conflict.ErrBroken
+			return 0, conflict.ErrBroken
 		}
+		seen = max(seen, srv.seenBy(page, q.Slots))
 		if d.Add(srv.pageItems(s.Term, page)); page.Cursor == nil {
 			break
 		}
 		q.Range = q.After(page.Cursor, q.Reverse)
 	}
 	if d.Take() != p.Digest {
-		return conflict.ErrBroken
+		return 0, conflict.ErrBroken
 	}
-	return nil
+	return seen, nil
 }
 
 // Locks are keys and ranges that a run wants to lock without reading them. It needs only shared

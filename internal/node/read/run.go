@@ -129,9 +129,27 @@ func (srv *Server) ReadPage(
 			q.Range = q.After(page.Cursor, q.Reverse)
 			continue
 		}
-		err = srv.ConfirmRead(ctx, s, srv.ring.Last())
+		err = srv.ConfirmRead(ctx, s, srv.seenBy(page, q.Slots))
 		return srv.pageItems(s.Term, page), bytes.Clone(page.Cursor), err
 	}
+}
+
+// seenBy returns the highest LSN that a page depends on, which has just been read from some slots.
+// If it waited for the end of the log instead, each page of a long run would take one more commit
+// under load, with the run's locks held.
+//
+// What earlier terms have deleted needs no note: every wait covers the log that a term has inherited.
+func (srv *Server) seenBy(p scan.KeyPage, slots cluster.SlotSet) (seen cluster.LSN) {
+	for shard := range slots.Shards() {
+		seen = max(seen, srv.writes.LastDeletion(shard))
+	}
+	// On disk, readers see a record a moment before the log shows it.
+	_, end := srv.ring.Bounds()
+	seen = min(seen, max(end, srv.engine.Base().LSN))
+	for i := range p.Entries {
+		seen = max(seen, p.Entries[i].LSN)
+	}
+	return seen
 }
 
 // likelyEnd returns the key with which a page would end now, if the read may have to wait. It then

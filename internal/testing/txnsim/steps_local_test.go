@@ -176,6 +176,11 @@ func TestNoOutcomeOfAStaleRunLeaves(t *testing.T) {
 				inTrio(t, func(s *trio) {
 					s.holdLog(near)
 					s.set(s.x, "new", kv.AckLocal())
+					defer func() {
+						if p := recover(); p != nil {
+							s.t.Errorf("the call panics: %v", p)
+						}
+					}()
 					var seen []string
 					s.must(s.Node(near).Transact(s.ctx, func(tx *kv.Tx) error {
 						value, err := read(tx, s.x)
@@ -484,7 +489,8 @@ func TestLargeReadSetIsAdoptedInParts(t *testing.T) {
 		s.must(s.Node(near).Transact(s.ctx, func(tx *kv.Tx) error {
 			value, _ := byGet(tx, s.x)
 			_, err := tx.GetMany(keys)
-			if runs++; runs == 1 {
+			if runs++; runs == 1 { // the primary forgets the first part, so nothing breaks that
+				hook.NodeOf(s.Node(leader)).Transactions.Table.Sweep(nil)
 				s.holdLog(near)
 				s.set(s.x, "new", kv.AckLocal())
 			}

@@ -2,9 +2,11 @@ package txnsim
 
 import (
 	"testing"
+	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -33,4 +35,52 @@ func TestScanOfOneSlotConflictsOnlyWithinIt(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A read waits for the flush of what it covers, and for no other write of the same slot.
+func TestReadWaitsOnlyForItsOwnKeys(t *testing.T) {
+	inBothReads(t, func(t *testing.T, read reading) {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, n, e := watchedNode(t)
+			quiet, written, set := []byte("{shop}quiet"), []byte("{shop}written"), make(chan error, 1)
+			testcluster.Must(t, n.Set(ctx, quiet, []byte("old")))
+			e.beforeCommit.set(func() { time.Sleep(10 * time.Millisecond) })
+			go func() { set <- n.Set(ctx, written, []byte("new")) }()
+			synctest.Wait()
+			began := time.Now()
+			testcluster.Must(t, n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
+				if _, err := read(tx, quiet); err != nil || time.Since(began) > 0 {
+					t.Errorf("the read of another key has waited for %v: %v", time.Since(began), err)
+				}
+				value, err := read(tx, written)
+				if value != "new" {
+					t.Errorf("the pending write is read as %q", value)
+				}
+				return err
+			}))
+			testcluster.Must(t, <-set)
+		})
+	})
+}
+
+// A page at the primary waits for the commit of what it shows or lacks, and of nothing else.
+func TestPageWaitsOnlyForWhatItDependsOn(t *testing.T) {
+	for _, c := range []struct {
+		key, value string
+		waits      bool
+	}{{"{shop}other", "new", false}, {"{shop}read", "new", true}, {"{shop}read", "", true}} {
+		inTrio(t, func(s *trio) {
+			key := []byte("{shop}read")
+			s.set(key, "old")
+			s.holdLog(far)
+			s.set([]byte(c.key), c.value, kv.AckLocal())
+			s.must(s.Node(leader).ReadTransact(s.ctx, func(tx *kv.ReadTx) error {
+				_, err := byScan(tx, key)
+				return err
+			}))
+			if s.isHeld(far) == c.waits {
+				s.t.Errorf("beside a write of %q to %s, waiting is not %v", c.value, c.key, c.waits)
+			}
+		})
+	}
 }

@@ -149,7 +149,7 @@ func TestReadWaitsForAPendingWrite(t *testing.T) {
 	})
 }
 
-// A read waits for the disk if any of its shards has a pending write, and only then.
+// A read waits for the disk if any of its keys has a pending write.
 func TestReadWaitsOnlyForItsOwnShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const commitTime = 10 * time.Millisecond
