@@ -4,8 +4,8 @@ import "github.com/hessonite/kv/internal/admit"
 
 // OverloadStatus tells whether a node turns requests away with ErrOverloaded, and why.
 type OverloadStatus struct {
-	// Cause is what cannot keep up. It is empty if the node has turned nothing away for ten seconds.
-	// Later releases may add causes.
+	// Cause is what cannot keep up. It is empty if the node has turned nothing away for ten
+	// seconds. Later releases may add causes.
 	//
 	//	disk      the disk of this primary
 	//	replica   the replica Peer, or the link to it

@@ -32,8 +32,8 @@ type Gate struct {
 
 // NewGate returns an open gate. For its full rate, what is behind it needs the bytes of so many
 // times its shortest latency.
-func NewGate(rounds int) *Gate {
-	return newGate(window{size: firstWindow, limit: MaxWindow, rounds: time.Duration(rounds)})
+func NewGate(rounds float64) *Gate {
+	return newGate(window{size: firstWindow, limit: MaxWindow, rounds: rounds})
 }
 
 // NewFixedGate returns a gate that bounds only the bytes between Enter and Leave.
@@ -128,6 +128,14 @@ func (g *Gate) giveUp(w *waiter, cancelled bool) bool {
 	}
 	g.waiting.Add(-1)
 	return true
+}
+
+// NoteQuit tells that a write has passed, and that its caller has cancelled it that long after it
+// came. Such writes make room quickly, so the queue would seem to move well.
+func (g *Gate) NoteQuit(c Claim, after time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.lanes.all[c.lane()].noteQuit(after)
 }
 
 // Leave follows Enter.

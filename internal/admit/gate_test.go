@@ -47,8 +47,10 @@ func (p *pipe) write(ctx context.Context, c Claim) (time.Duration, error) {
 	return took, nil
 }
 
-// saturate writes with many clients. It returns the rate and the longest latency of the last second.
-func (p *pipe) saturate(t *testing.T, size int, d time.Duration) (rate float64, worst time.Duration) {
+// saturate has many clients write. It returns the rate and the worst latency of the last second.
+func (p *pipe) saturate(
+	t *testing.T, size int, d time.Duration,
+) (rate float64, worst time.Duration) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer time.AfterFunc(d, cancel).Stop()
 	var wg sync.WaitGroup
@@ -96,7 +98,8 @@ func TestOneStallDoesNotLengthenTheQueue(t *testing.T) {
 		p := &pipe{Gate: NewGate(3), rate: 1e6}
 		p.saturate(t, 5000, 2*time.Second)
 		p.free = time.Now().Add(3 * time.Second)
-		if rate, worst := p.saturate(t, 5000, 5*time.Second); rate < 0.9e6 || worst > time.Second/10 {
+		rate, worst := p.saturate(t, 5000, 5*time.Second)
+		if rate < 0.9e6 || worst > time.Second/10 {
 			t.Errorf("got %.0f bytes a second, and a latency of %v", rate, worst)
 		}
 	})
@@ -184,7 +187,8 @@ func TestEachWaitEnds(t *testing.T) {
 		ends := func(ctx context.Context, want error, after time.Duration) {
 			t.Helper()
 			began := time.Now()
-			if err := l.Enter(ctx, holder, 10*time.Second); err != want || time.Since(began) != after {
+			err := l.Enter(ctx, holder, 10*time.Second)
+			if err != want || time.Since(began) != after {
 				t.Errorf("got %v after %v, want %v after %v", err, time.Since(began), want, after)
 			}
 		}

@@ -98,13 +98,13 @@ func (l *lane) remove(w *waiter) {
 func (l *lane) next(now time.Time) *waiter {
 	oldest, newest := l.inOrder.Front().Value.(*waiter), l.inOrder.Back().Value.(*waiter)
 	ample, waited := l.ampleFor(newest), now.Sub(oldest.since)
-	// At the lane's recent rate, the newest would wait for bytes/served times as long as the oldest.
+	// At the lane's recent rate, the newest would wait bytes/served times as long as the oldest.
 	served := l.served - oldest.served
 	if waited <= ample/2 || float64(l.bytes)*float64(waited) <= float64(served)*float64(ample) {
 		return oldest
 	}
 	for w := l.byRank[0]; w.Rank > 0; w = l.byRank[0] {
-		if now.Sub(w.since) <= l.ampleFor(w)/2 {
+		if now.Sub(w.since) <= l.ampleFor(w)/4 {
 			return w
 		}
 		w.Rank = 0

@@ -26,7 +26,7 @@ const (
 type window struct {
 	size   int64
 	limit  int64         // of size
-	rounds time.Duration // how many times its shortest latency the other end needs for its full rate
+	rounds float64       // see NewGate
 	target time.Duration // the longest that bytes should be under way; 0 until one was measured
 
 	marks    []mark // what is under way, oldest first
@@ -87,7 +87,7 @@ func (w *window) advance(now time.Time) {
 // aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
 // the cause, and only the second time in a row, because one stall says nothing.
 func (w *window) aim(m mark, took time.Duration, now time.Time) {
-	if enough := min(w.rounds*took+slack, maxTarget); w.target == 0 {
+	if enough := min(time.Duration(w.rounds*float64(took))+slack, maxTarget); w.target == 0 {
 		w.target = enough
 	} else if enough < w.target {
 		w.size = int64(float64(w.size) * float64(enough) / float64(w.target))

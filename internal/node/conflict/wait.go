@@ -58,9 +58,9 @@ const (
 	maxSpare   = 100 * time.Millisecond
 )
 
-// In a queue of minCrowd or more that moves, a request waits for only half of its time. If it is not
-// at the head by then, the key is overloaded. Otherwise every run would get its lock with hardly any
-// time left. No request joins a queue of maxCrowd, because each looks at all the others.
+// In a queue of minCrowd or more that moves, a request waits for only half of its time. If it is
+// not at the head by then, the key is overloaded. Otherwise every run would get its lock with
+// hardly any time left. No request joins a queue of maxCrowd, because each looks at all the others.
 const minCrowd, maxCrowd = 8, 8192
 
 func (m Mode) writes() bool { return m == write || m == prepare }

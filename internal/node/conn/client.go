@@ -35,6 +35,7 @@ type Client struct {
 	// See flow.go.
 	sent                   atomic.Uint64 // bytes
 	unreceived, unanswered *admit.Gate
+	unadmitted             atomic.Int32 // writes that wait at these
 
 	mu      sync.Mutex
 	pending pending
@@ -164,11 +165,18 @@ func (c *Client) listen(ctx context.Context) bool {
 	return false
 }
 
-// waited reports whether a caller waits for an answer.
+func (c *Client) wakeWatch() {
+	select {
+	case c.asked <- struct{}{}:
+	default:
+	}
+}
+
+// waited reports whether a caller waits for an answer, or to send.
 func (c *Client) waited() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.pending.count > 0
+	return c.pending.count > 0 || c.unadmitted.Load() > 0
 }
 
 func (c *Client) receive(ctx context.Context) error {
@@ -209,10 +217,7 @@ func (c *Client) Send(ctx context.Context, head codec.Encoder, body []byte) (*Re
 	if !added {
 		return nil, c.unsent()
 	}
-	select {
-	case c.asked <- struct{}{}:
-	default:
-	}
+	c.wakeWatch()
 	head.U64(w.id)
 	if c.out.Send(ctx, c.gone, transport.Frame{Head: head.B, Body: body}) {
 		c.noteSent(len(head.B) + len(body))

@@ -3,6 +3,7 @@ package conn
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
@@ -12,8 +13,8 @@ import (
 )
 
 // A stream delivers in order, and queues megabytes. On a narrow link, every request would wait
-// behind these, and arrive after its caller has given up. So the receiver tells how far it has come,
-// and writes wait before they are sent. Other requests are small, and do not wait.
+// behind these, and arrive after its caller has given up. So the receiver tells how far it has
+// come, and writes wait before they are sent. Other requests are small, and do not wait.
 
 const (
 	// blockBytes is how many bytes of requests one receipt stands for.
@@ -25,12 +26,12 @@ const (
 	linkRounds = 2
 
 	// A primary keeps a write in memory until it answers. So a connection has at most maxUnanswered
-	// bytes of writes above smallWrite under way. The primary bounds the small ones by their number.
+	// bytes of writes above smallWrite under way. The primary bounds the number of small ones.
 	maxUnanswered = 16 << 20
 	smallWrite    = 4 << 10
 
-	// CancelKind is the first byte of a request that cancels the one with its ID, and has no answer.
-	// Package forward has the other kinds.
+	// CancelKind is the first byte of a request that cancels the one with its ID. It has no
+	// answer. Package forward has the other kinds.
 	CancelKind = 0x7f
 )
 
@@ -81,6 +82,9 @@ func (c *Client) enter(ctx context.Context, g *admit.Gate, w admit.Claim) error 
 	if g.TryEnter(w) {
 		return nil
 	}
+	c.unadmitted.Add(1)
+	defer c.unadmitted.Add(-1)
+	c.wakeWatch() // the peer may hang
 	err := g.Enter(ctx, w, c.state.RequestTimeout(false))
 	if errors.Is(err, kverr.ErrOverloaded) {
 		return c.state.Overload.Refuse(admit.Link, string(c.to.Node))
@@ -96,6 +100,12 @@ func (c *Client) Answered(w admit.Claim) {
 	if w.Bytes > smallWrite {
 		c.unanswered.Leave(w)
 	}
+}
+
+// NoteQuit tells that the caller of a write has cancelled it, that long after it called Admit.
+func (c *Client) NoteQuit(w admit.Claim, after time.Duration) {
+	c.unanswered.NoteQuit(w, after)
+	c.unreceived.NoteQuit(w, after)
 }
 
 // cancel tells the peer that nobody waits for a request any more, if that takes no wait.

@@ -68,7 +68,8 @@ func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
 		in.reject(err)
 		return false
 	}
-	if receipt, due := in.receipts.Note(f); due && feature.FlowControl.OpenAt(conn.SenderLevel(h.id)) {
+	receipt, due := in.receipts.Note(f)
+	if due && feature.FlowControl.OpenAt(conn.SenderLevel(h.id)) {
 		srv.served.Begin()
 		in.send(ctx, receipt)
 	}

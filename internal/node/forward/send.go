@@ -174,10 +174,15 @@ func (srv *Server) CallWrite(
 		return d, notDialled(t, err)
 	}
 	if claim.Bytes > 0 {
+		began := time.Now()
 		if err := c.Admit(ctx, claim); err != nil {
 			return d, err
 		}
-		defer c.Answered(claim)
+		defer func() {
+			if c.Answered(claim); err != nil && ctx.Err() == context.Canceled {
+				c.NoteQuit(claim, time.Since(began))
+			}
+		}()
 	}
 	w, err := srv.send(ctx, c, kind|flags, encode())
 	if claim.Bytes > 0 {

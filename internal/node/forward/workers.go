@@ -16,8 +16,8 @@ const (
 	maxBacklog      = 16384
 	maxBacklogBytes = 8 << 20
 	// Requests that wait for a transaction, for admission or for their commit do not count against
-	// maxServed. Otherwise they could fill the stream, and keep out the commit that would free them.
-	// So many of them may wait while the requests that workers have are no larger than
+	// maxServed. Otherwise they could fill the stream, and keep out the commit that would free
+	// them. So many of them may wait while the requests that workers have are no larger than
 	// maxWaitingBytes in all. Half of maxServed always may.
 	maxWaiting      = 16384
 	maxWaitingBytes = 64 << 20

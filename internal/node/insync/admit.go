@@ -7,9 +7,9 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 )
 
-// commitRounds is how many times the shortest commit a write takes at a group's full rate: it waits
-// for the run that the primary's disk is writing, for its own, and for one of a replica.
-const commitRounds = 3
+// commitRounds is how many times the shortest commit a write takes at a group's full rate. It waits
+// for the run that the disks are writing, and for its own. The rest lets the window grow.
+const commitRounds = 2.5
 
 // ErrHeld means that this node cannot append to a slot at the moment.
 var ErrHeld = kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)

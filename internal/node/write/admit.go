@@ -14,7 +14,7 @@ import (
 // This file is where a write waits while the group is behind: before it is appended, so that it can
 // still be turned away. Entries that end intents do not wait.
 
-// maxReserved is the largest write that counts as finishing because it only deletes, or is Reserved.
+// maxReserved is the largest write that counts as finishing because it deletes, or is Reserved.
 const maxReserved = 32 << 10
 
 // ClaimOf describes a write to the gates on its way.

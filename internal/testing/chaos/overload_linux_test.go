@@ -110,5 +110,6 @@ func TestOverload(t *testing.T) {
 		}
 		return nil
 	})
-	t.Logf("a second without a failure has ended after %v", time.Since(began).Round(time.Millisecond))
+	t.Logf("a second without a failure has ended after %v",
+		time.Since(began).Round(time.Millisecond))
 }

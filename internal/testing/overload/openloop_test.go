@@ -32,7 +32,9 @@ var writes = map[string]func(ctx context.Context, n *kv.Node, value []byte) erro
 		return n.Set(ctx, anyKey(), value)
 	},
 	"insert": func(ctx context.Context, n *kv.Node, value []byte) error {
-		return n.Transact(ctx, func(tx *kv.Tx) error { return docs.Insert(tx, doc{rand.Int(), value}) })
+		return n.Transact(ctx, func(tx *kv.Tx) error {
+			return docs.Insert(tx, doc{rand.Int(), value})
+		})
 	},
 	"job": func(ctx context.Context, n *kv.Node, value []byte) error {
 		return n.Transact(ctx, func(tx *kv.Tx) error { return jobs.Put(tx, value) })
@@ -57,16 +59,12 @@ type trial struct {
 }
 
 func trials() []trial {
-	list := []trial{
-		{"set", "link", time.Second, "all", false},
-		{"set", "link", time.Second, "remote", true},
-		{"groups", "link", time.Second, "all", false},
-	}
+	list := []trial{{"set", "link", time.Second, "remote", false}}
 	if testsize.Pick(true, true, false) {
-		return list
+		return append(list, trial{"job", "link", time.Second, "all", false})
 	}
-	list = []trial{list[1], {"set", "disk", time.Second, "remote", true},
-		{"set", "link", time.Second, "remote", false}}
+	list = append(list, trial{"set", "link", time.Second, "remote", true},
+		trial{"set", "disk", time.Second, "remote", true})
 	for _, write := range []string{"set", "insert", "job", "groups"} {
 		for _, behind := range []string{"disk", "link"} {
 			list = append(list, trial{write, behind, time.Second, "all", false},
@@ -130,6 +128,9 @@ func (tr trial) run(t *testing.T) {
 	half := load.offer(capacity/2, tr.deadline)
 	once := load.offer(capacity, tr.deadline)
 	twice := load.offer(2*capacity, 2*tr.deadline)
+	if tr.cancels { // the store learns their patience only when the first of them give up
+		load.offer(5*capacity, 2*tr.deadline)
+	}
 	fivefold := load.offer(5*capacity, 4*tr.deadline)
 	load.offer(capacity/2, 2*tr.deadline)
 	after := load.offer(capacity/2, 3*tr.deadline)

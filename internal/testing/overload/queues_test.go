@@ -12,6 +12,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvqueue"
+	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -19,7 +21,8 @@ var hot = []byte("hot")
 
 // onHosts runs f with the primary of one group, and another host.
 func onHosts(
-	t *testing.T, roundTrip time.Duration, f func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node),
+	t *testing.T, roundTrip time.Duration,
+	f func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node),
 ) {
 	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
@@ -60,7 +63,7 @@ func TestBusyKeyKeepsItsRate(t *testing.T) {
 				t.Logf("%.1f of %.1f a second; turned away %d, unconfirmed %d", got, capacity,
 					load.turnedAway.Load(), load.unconfirmed.Load())
 				if got < 0.6*capacity {
-					t.Errorf("at five times the capacity of %.0f/s, %.0f/s succeeded", capacity, got)
+					t.Errorf("at five times %.0f/s, %.0f/s succeeded", capacity, got)
 				}
 			})
 		})
@@ -108,10 +111,10 @@ func flood(ctx context.Context, n *kv.Node) map[string]error {
 }
 
 // saturate keeps a host's writes waiting, until the returned function is called.
-func saturate(t *testing.T, n *kv.Node) (stop func()) {
+func saturate(t *testing.T, n *kv.Node, size int) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
-	value := noise(20_000)
+	value := noise(size)
 	for range 100 {
 		wg.Go(func() {
 			for ctx.Err() == nil {
@@ -129,7 +132,7 @@ func TestWriteThatIsTurnedAwayHasNotHappenedAndIsShown(t *testing.T) {
 		for cause, n := range map[string]*kv.Node{"replica": primary, "link": other} {
 			_, err := n.DeletePrefix(t.Context(), []byte("flood"))
 			must(t, err)
-			saturate(t, n)()
+			saturate(t, n, 20_000)()
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			errs, refused := flood(ctx, n), uint64(0)
 			cancel()
@@ -158,7 +161,7 @@ func TestWriteThatIsTurnedAwayHasNotHappenedAndIsShown(t *testing.T) {
 func TestCancelledWriteIsDropped(t *testing.T) {
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node) {
 		narrowLinks(c, 1_000_000)
-		stop := saturate(t, primary)
+		stop := saturate(t, primary, 20_000)
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(300*time.Millisecond, cancel)
 		err := other.Set(ctx, hot, noise(20_000))
@@ -167,6 +170,27 @@ func TestCancelledWriteIsDropped(t *testing.T) {
 		if _, got := other.Get(t.Context(), hot); !errors.Is(err, context.Canceled) ||
 			got != kv.ErrNotFound {
 			t.Errorf("Set got %v, and then Get %v; want the write to be dropped", err, got)
+		}
+	})
+}
+
+// The link to the primary is full of writes whose callers have given up. A write that waits behind
+// them goes to the next primary when this one falls silent.
+func TestWriteBeforeAFullLinkOutlastsAFailover(t *testing.T) {
+	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, _, other *kv.Node) {
+		must(t, other.Set(t.Context(), hot, nil))
+		p := c.Primary(hot)
+		for _, i := range []int{(p + 1) % 3, (p + 2) % 3} {
+			c.DeadLink(p, i)
+			c.DeadLink(i, p)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+		defer cancel()
+		flood(ctx, other)
+		time.Sleep(10 * time.Millisecond)
+		began := time.Now()
+		if err := other.Set(t.Context(), hot, nil); err != nil || time.Since(began) > 4*time.Second {
+			t.Errorf("got %v after %v", err, time.Since(began))
 		}
 	})
 }
@@ -194,6 +218,49 @@ func TestMassExpiryHoldsUpNoWrite(t *testing.T) {
 	})
 }
 
+// Other writers keep the lane of the bulk work so full that its steps are turned away.
+func TestBulkWorkBacksOffAndGoesOn(t *testing.T) {
+	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node) {
+		const count = 1000
+		must(t, docs.Prepare(t.Context(), primary))
+		must(t, primary.Transact(t.Context(), func(tx *kv.Tx) (err error) {
+			for i := range count {
+				tx.Set(fmt.Appendf(nil, "old%0100d", i), nil)
+				err = errors.Join(err, docs.Insert(tx, doc{ID: i}))
+			}
+			return errors.Join(err, jobs.Put(tx, nil))
+		}))
+		narrowLinks(c, 100_000)
+		stop := saturate(t, primary, 100_000)
+		defer time.AfterFunc(time.Minute, stop).Stop()
+		defer stop()
+		var wg sync.WaitGroup
+		for name, work := range map[string]func() (int, error){
+			"DeletePrefix": func() (int, error) {
+				return other.DeletePrefix(t.Context(), []byte("old"))
+			},
+			"DeleteAll": func() (int, error) {
+				return docs.DeleteAll(t.Context(), other, kvtable.Query{From: kvtable.K(0)})
+			},
+		} {
+			wg.Go(func() {
+				if got, err := work(); got != count || err != nil {
+					t.Errorf("%s got %d and %v, want %d", name, got, err, count)
+				}
+			})
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		_ = jobs.Work(ctx, other, 1, func(ctx context.Context, _ *kvqueue.Job[[]byte]) error {
+			defer cancel()
+			if time.Sleep(30 * time.Second); ctx.Err() != nil {
+				t.Errorf("the job was ended: %v", context.Cause(ctx))
+			}
+			return nil
+		})
+		wg.Wait()
+	})
+}
+
 // Without overload, distance costs no more than its round trip.
 func TestDistantHostsKeepTheirRate(t *testing.T) {
 	const roundTrip, writers = 160 * time.Millisecond, 64
@@ -205,7 +272,7 @@ func TestDistantHostsKeepTheirRate(t *testing.T) {
 				got := closedLoop(t, writers, 10*roundTrip,
 					func(ctx context.Context) error { return n.Set(ctx, anyKey(), value) })
 				if want := writers / roundTrip.Seconds() / float64(trips); got < 0.95*want {
-					t.Errorf("%d bytes, %d round trips: got %.0f/s, want %.0f", size, trips, got, want)
+					t.Errorf("%d bytes, %d trips: got %.0f/s, want %.0f", size, trips, got, want)
 				}
 			}
 		}
