@@ -23,7 +23,7 @@ type fold interface {
 	add(it kv.Item, sign int64) error
 }
 
-// movingSnapshot gives a fold the entries under some prefixes of a table as they were at one moment.
+// movingSnapshot gives a fold the entries under some prefixes of a table, all of one moment.
 type movingSnapshot struct {
 	n      *kv.Node
 	table  []byte   // its prefix

@@ -55,7 +55,8 @@ func TestSumsAreComparedBesideWritersThatOutrunASnapshot(t *testing.T) {
 			must(t, sum.mend(ctx, n, &mended))
 		}
 		if report, err := users.Check(ctx, n); mended != 1 || report.Totals != 0 || err != nil {
-			t.Errorf("got %d totals mended, and then %+v, %v; want 1, and none", mended, report, err)
+			t.Errorf("got %d totals mended, and then %+v, %v; want 1, and none",
+				mended, report, err)
 		}
 	})
 }

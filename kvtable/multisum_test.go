@@ -23,7 +23,8 @@ func TestMultiSumFollowsAllWriters(t *testing.T) {
 			eachReader(t, n, func(kind string, r kv.Reader) {
 				hasTotals(t, r, byTag, Query{}, want...)
 				hasTotals(t, r, byTag, Query{Skip: 1, Limit: 1}, want[1])
-				got, err := byTag.GetMany(r, want[0].Key, K("none"), want[1].Key, Key{}, want[0].Key)
+				got, err := byTag.GetMany(r, want[0].Key, K("none"),
+					want[1].Key, Key{}, want[0].Key)
 				if !maps.Equal(got, map[Key]Total{want[0].Key: want[0], want[1].Key: want[1]}) {
 					t.Fatalf("%s: GetMany got %v, %v; want %v", kind, got, err, want[:2])
 				}
@@ -32,7 +33,8 @@ func TestMultiSumFollowsAllWriters(t *testing.T) {
 		must(t, old.Prepare(ctx, n))
 		must(t, put(t, n, old, user{"a", "red", 1, []string{"x", "y", "x"}}))
 		withoutSweeper(t, n, users)
-		must(t, put(t, n, users, user{"b", "red", 10, []string{"y", "z"}}, user{"c", "red", 5, nil}))
+		must(t, put(t, n, users, user{"b", "red", 10, []string{"y", "z"}},
+			user{"c", "red", 5, nil}))
 		has(Total{K("x"), 1, 1}, Total{K("y"), 2, 11}, Total{K("z"), 1, 10})
 		must(t, put(t, n, users, user{"a", "red", -2, []string{"y", "z"}}))
 		has(Total{K("y"), 2, 8}, Total{K("z"), 2, 8})

@@ -79,13 +79,14 @@ func tenantCost(t *testing.T, groups int, partitioned bool) (insert, page int) {
 
 func TestATenantCostsTheSameAmongManyGroups(t *testing.T) {
 	testsize.Slow(t)
-	insert, page := tenantCost(t, 1, true)
-	t.Logf("1 group: %d messages for an insert, %d for a page", insert, page)
-	for _, groups := range testsize.Pick([]int{16}, []int{16}, []int{2, 3, 8, 16}) {
+	// With one group, the caller would read all tenants from its own copy, which costs less.
+	insert, page := tenantCost(t, 2, true)
+	t.Logf("2 groups: %d messages for an insert, %d for a page", insert, page)
+	for _, groups := range testsize.Pick([]int{16}, []int{16}, []int{1, 3, 8, 16}) {
 		gotInsert, gotPage := tenantCost(t, groups, true)
 		t.Logf("%d groups: %d messages for an insert, %d for a page", groups, gotInsert, gotPage)
 		if gotInsert > 2*insert || gotPage > 2*page {
-			t.Errorf("got more than twice the messages of one group")
+			t.Errorf("got more than twice the messages of two groups")
 		}
 	}
 }

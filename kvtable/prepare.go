@@ -53,7 +53,8 @@ func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
 	if err := t.registerAll(ctx, n); err != nil {
 		return err
 	}
-	unique := slices.DeleteFunc(slices.Clone(t.indexes), func(x *Index[T]) bool { return !x.unique })
+	unique := slices.DeleteFunc(slices.Clone(t.indexes),
+		func(x *Index[T]) bool { return !x.unique })
 	if err := t.completeOrTakeBack(ctx, n, unique); err != nil {
 		return err
 	}
@@ -125,7 +126,8 @@ func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
 // isFinal reports whether a build has failed because of a record, and so would fail again.
 func isFinal(err error) bool {
 	return slices.ContainsFunc([]error{ErrSchema, ErrTaken, kv.ErrInvalid, kv.ErrTooLarge,
-		kv.ErrOverflow, kv.ErrNotInteger}, func(target error) bool { return errors.Is(err, target) })
+		kv.ErrOverflow, kv.ErrNotInteger},
+		func(target error) bool { return errors.Is(err, target) })
 }
 
 func (t *Table[T]) completeOrTakeBack(

@@ -48,7 +48,7 @@ func (t *Table[T]) Where(keep func(T) bool) Selection[T] { return t.whole().Wher
 func (x *Index[T]) Where(keep func(T) bool) Selection[T] { return x.whole().Where(keep) }
 
 // Where selects the records for which keep returns true. A query reads and decodes each record in
-// its range to find out, so narrow that range first. Limit and Skip count the records that are kept.
+// its range to find out, so narrow that range first. Limit and Skip count only what is kept.
 // keep must have no side effects, because a page may be read twice.
 func (sel Selection[T]) Where(keep func(T) bool) Selection[T] {
 	sel.filters = append(slices.Clip(sel.filters), keep)

@@ -75,8 +75,10 @@ func TestInWhereAndSkipAgreeWithAModel(t *testing.T) {
 			must(t, put(t, n, map[bool]*Table[user]{true: users, false: old}[i < 55], u))
 		}
 		for range testsize.Pick(40, 400, 4000) {
-			onIndex, odd, in := random.IntN(2) == 0, random.IntN(2) == 0, random.Perm(6)[:random.IntN(5)]
-			q := Query{Reverse: random.IntN(2) == 0, Limit: 3 + random.IntN(9), Skip: random.IntN(7)}
+			onIndex, odd := random.IntN(2) == 0, random.IntN(2) == 0
+			in := random.Perm(6)[:random.IntN(5)]
+			q := Query{Reverse: random.IntN(2) == 0, Limit: 3 + random.IntN(9),
+				Skip: random.IntN(7)}
 			var prefixes []Key
 			for _, i := range in {
 				prefixes = append(prefixes, K(teams[i]), K(teams[i]))
@@ -97,7 +99,8 @@ func TestInWhereAndSkipAgreeWithAModel(t *testing.T) {
 			var want []user
 			for _, u := range model {
 				if slices.Contains(prefixes, K(u.Email)) && (!odd || u.Age%2 == 1) &&
-					(q.Since.IsZero() || q.Since.text <= rest(u).text && rest(u).text < q.Until.text) {
+					(q.Since.IsZero() ||
+						q.Since.text <= rest(u).text && rest(u).text < q.Until.text) {
 					want = append(want, u)
 				}
 			}
@@ -133,7 +136,8 @@ func TestInAtItsEdges(t *testing.T) {
 		page, _ := byAge.In(red, blue).List(r, Query{Limit: 2})
 		selects(t, r, byAge.In(red), Query{After: page.Next}, "cid") // bob's team has left the feed
 		must(t, n.Transact(ctx, func(tx *kv.Tx) error {
-			must(t, errors.Join(users.Delete(tx, K(red, "ann")), users.Put(tx, user{"dan", "red", 0, nil})))
+			must(t, errors.Join(users.Delete(tx, K(red, "ann")),
+				users.Put(tx, user{"dan", "red", 0, nil})))
 			selects(t, tx, byAge.In(red, blue), Query{Limit: 1}, "dan", "bob", "amy", "cid")
 			selects(t, tx.Peek(), byAge.In(red, blue), Query{Skip: 3}, "cid")
 			return nil
@@ -216,7 +220,8 @@ func TestPageOfAFilterDoesBoundedWork(t *testing.T) {
 			Where(func(u user) bool { return strings.HasSuffix(u.ID, "00") })
 		page, err := rare.List(r, Query{Skip: 2, Limit: 5})
 		if len(page.Items) != 0 || page.Next == "" || looked != 1000 {
-			t.Errorf("got %+v, %v after %d records; want an empty page after 1000", page, err, looked)
+			t.Errorf("got %+v, %v after %d records; want an empty page after 1000",
+				page, err, looked)
 		}
 		selects(t, r, rare, Query{Skip: 2, Limit: 5}, "u01800")
 		page, _ = rare.List(r, Query{Skip: 3})
@@ -252,7 +257,8 @@ func TestSkipAndCountReadNoRecordsButThoseThatMayHaveExpired(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, began := kvtest.NewGroup(t, 2), time.Now()
 		users := New("users", userID, Options[user]{Expires: func(u user) time.Time {
-			return began.Add(map[bool]time.Duration{true: time.Minute, false: time.Hour}[u.Age == 89])
+			return began.Add(map[bool]time.Duration{true: time.Minute,
+				false: time.Hour}[u.Age == 89])
 		}})
 		byAge, n := users.Index("age", age), c.Node(1-c.Primary())
 		must(t, users.Prepare(t.Context(), n))
@@ -263,7 +269,8 @@ func TestSkipAndCountReadNoRecordsButThoseThatMayHaveExpired(t *testing.T) {
 			if !slices.Equal(names(page.Items), []string{"u00070", "u00071"}) || r.records != 3 {
 				t.Errorf("got %v, %v from %d records, want 3", page.Items, err, r.records)
 			}
-			if count, err := sel.Count(r, Query{Skip: 5, Limit: 80}); count != 80 || r.records != 3 {
+			if count, err := sel.Count(r, Query{Skip: 5, Limit: 80}); count != 80 ||
+				r.records != 3 {
 				t.Errorf("got the count %d, %v from %d records", count, err, r.records-3)
 			}
 		}
@@ -283,8 +290,10 @@ func TestLoopOverManyPrefixesDoesNotMeetItsOwnWrites(t *testing.T) {
 			all[i%100].Email, teams = "0", append(teams, K(fmt.Sprint(i)))
 		}
 		must(t, put(t, n, users, all...))
-		if page, err := users.In(teams...).List(n.Reader(t.Context()), Query{}); len(page.Items) != 100 {
-			t.Errorf("got %d records, %v, from more prefixes than a run takes", len(page.Items), err)
+		page, err := users.In(teams...).List(n.Reader(t.Context()), Query{})
+		if len(page.Items) != 100 {
+			t.Errorf("got %d records, %v, from more prefixes than a run takes",
+				len(page.Items), err)
 		}
 		visits := 0
 		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {

@@ -50,8 +50,8 @@ kvctl rewind -prefix config/ -dry-run monday`,
 }
 
 // rewindJob compares a selection of a backup with the cluster: to show the plan, to have the
-// records reviewed, to delete, and to write. It keeps no list of the differences, so it needs little
-// memory, and a second run finds just what the first one has left.
+// records reviewed, to delete, and to write. It keeps no list of the differences, so it needs
+// little memory, and a second run finds just what the first one has left.
 type rewindJob struct {
 	scope
 	choice

@@ -407,7 +407,8 @@ func TestRecordsOfAForgottenVersionAreRefused(t *testing.T) {
 		refused("the service cannot decode it: too old")
 		failure = nil
 		d.kvctl(rewind, 0, "Written: 1")
-		if hat, err := products.Get(n.Reader(d.Context()), kvtable.K("acme", "hat")); hat.Cents != 500 {
+		hat, err := products.Get(n.Reader(d.Context()), kvtable.K("acme", "hat"))
+		if hat.Cents != 500 {
 			t.Errorf("got %v, %v; want 500 cents", hat, err)
 		}
 	})
@@ -419,11 +420,14 @@ func TestImportOfAnEditedExport(t *testing.T) {
 		s, ages := d.payroll(n, "staff", true)
 		d.hire(n, s, "red", 5)
 		for range 8 { // programs that only read the table, and know none of its indexes
-			d.must(kvtable.New("staff", func(p person) kvtable.Key { return kvtable.K(p.Team, p.ID) },
+			d.must(kvtable.New("staff",
+				func(p person) kvtable.Key { return kvtable.K(p.Team, p.ID) },
 				kvtable.Options[person]{Partitioned: true}).Prepare(d.Context(), n))
 		}
 		all := d.results("export")
-		edit := func(pairs ...string) { d.write("edited", strings.NewReplacer(pairs...).Replace(all)) }
+		edit := func(pairs ...string) {
+			d.write("edited", strings.NewReplacer(pairs...).Replace(all))
+		}
 
 		edit(`Age\":30`, `Age\":3`, `Email\":\"1@red`, `Email\":\"0@red`,
 			`Email\":\"2@red\"`, `Email\":2`, `ID\":\"3`, `ID\":\"7`)

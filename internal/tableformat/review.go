@@ -16,7 +16,9 @@ const ReviewTTL = 2 * time.Minute
 func (l Layout) Reviews() string { return l.Marks(ReviewName) }
 
 // Findings returns the key of the answer to a question, which is a list of Findings.
-func (l Layout) Findings(id string) []byte { return []byte(l.Prefix + "b/" + ReviewName + "/" + id) }
+func (l Layout) Findings(id string) []byte {
+	return []byte(l.Prefix + "b/" + ReviewName + "/" + id)
+}
 
 // Candidate is a record that kvctl wants to write.
 type Candidate struct {

@@ -51,8 +51,8 @@ func (tx *Tx) scanMany(
 	}
 	if !continues && !peek && !tx.isSnapshot() {
 		if tx.scans += (len(prefixes) + rangesPerScan - 1) / rangesPerScan; tx.scans > MaxScans {
-			return nil, false, fmt.Errorf("%w: a transaction has at most %d scans, and %d prefixes "+
-				"count as one; use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
+			return nil, false, fmt.Errorf("%w: a transaction has at most %d scans, and %d "+
+				"prefixes count as one; use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
 		}
 	}
 	scans := make([]*prefetched, len(prefixes))
