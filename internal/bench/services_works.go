@@ -37,6 +37,9 @@ const servicesBegin = "<!-- internal/bench -render writes this table of records 
 func (r *results) servicesTable() string {
 	rows := [][]string{{"Work", "Hessonite", "PostgreSQL", "NATS"}}
 	for _, h := range serviceWorks() {
+		if r.Works[h.name] == nil {
+			continue
+		}
 		row := []string{sentence(h.title)}
 		for _, store := range []string{laneKV, lanePostgres, laneNATS} {
 			row = append(row, r.serviceCell(&h, store))
