@@ -263,19 +263,18 @@ func (s *trio) setBoth(value string) {
 }
 
 func TestLocalRunSeesOneState(t *testing.T) {
-	for name, between := range map[string]func(s *trio){
-		"a write": func(s *trio) { s.setBoth("new") },
-		"a new link": func(s *trio) {
-			s.Network.Cut(nodeID(leader), nodeID(near))
-			synctest.Wait()
-			s.setBoth("new")
-			s.awaitLocal()
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
+	for _, relink := range []bool{false, true} {
+		t.Run(fmt.Sprint("new link=", relink), func(t *testing.T) {
 			inBothReads(t, func(t *testing.T, read reading) {
 				inTrio(t, func(s *trio) {
-					wantOneState(s.t, s.Node(near), read, s.x, s.z, func() { between(s) })
+					wantOneState(s.t, s.Node(near), read, s.x, s.z, func() {
+						if relink {
+							s.Network.Cut(nodeID(leader), nodeID(near))
+							synctest.Wait()
+						}
+						s.setBoth("new")
+						s.awaitLocal()
+					})
 				})
 			})
 		})
