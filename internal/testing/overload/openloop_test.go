@@ -77,13 +77,13 @@ func trials() []trial {
 // Clients offer half of the capacity, then once, twice and five times as much, and then half again.
 // Meanwhile another host holds a lock, and writes a small key.
 func TestOpenLoop(t *testing.T) {
+	testsize.Slow(t)
 	for _, tr := range trials() {
 		name := fmt.Sprintf("%s-%s-%v-%s", tr.write, tr.behind, tr.deadline, tr.from)
 		if tr.cancels {
 			name += "-cancels"
 		}
 		t.Run(name, func(t *testing.T) {
-			testsize.Slow(t)
 			kvtest.Bubble(t, tr.run)
 		})
 	}
