@@ -41,12 +41,15 @@ func TestEveryKindOfWriteBreaksARun(t *testing.T) {
 	inOneAndTwoGroups(t, func(t *testing.T, r *txRig) {
 		p, two := r.Node(r.Len()-2), []byte("2")
 		writes := map[string]func() error{
-			"Set":       func() error { return p.Set(r.ctx, r.b, two) },
-			"forwarded": func() error { return r.Node(caller).Set(r.ctx, r.b, two, kv.AckLocal()) },
-			"Delete":    func() error { return p.Delete(r.ctx, r.b) },
-			"Add":       func() error { return errorOf(p.Add(r.ctx, r.b, 1)) },
-			"Persist":   func() error { return p.Persist(r.ctx, r.b) },
-			"expiry":    func() error { time.Sleep(300 * time.Millisecond); return nil },
+			"Set": func() error { return p.Set(r.ctx, r.b, two) },
+			"forwarded": func() error {
+				defer time.Sleep(time.Millisecond) // or the next run may read its copy without it
+				return r.Node(caller).Set(r.ctx, r.b, two, kv.AckLocal())
+			},
+			"Delete":  func() error { return p.Delete(r.ctx, r.b) },
+			"Add":     func() error { return errorOf(p.Add(r.ctx, r.b, 1)) },
+			"Persist": func() error { return p.Persist(r.ctx, r.b) },
+			"expiry":  func() error { time.Sleep(300 * time.Millisecond); return nil },
 			"commit": func() error {
 				return p.Transact(r.ctx, func(tx *kv.Tx) error { tx.Set(r.b, two); return nil })
 			},

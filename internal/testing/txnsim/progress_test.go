@@ -176,6 +176,7 @@ func (c *crowd) count(err error) {
 		c.done.Add(1)
 	case errors.Is(err, kv.ErrUnconfirmed):
 		c.unknown.Add(1)
+	case errors.Is(err, kv.ErrOverloaded): // half of its time has passed in a long queue
 	case !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded):
 		c.t.Errorf("a transfer has failed: %v", err)
 	}
