@@ -55,7 +55,12 @@ import (
 //   - A checksum in each new entry on disk.
 //   - Leases of idle primaries, for which the voters write nothing (Beat.Idle).
 //
-// Level 8 adds what docs/tasks/upgrade.md lists for it.
+// Level 8 adds:
+//
+//   - Receipts and cancellations on the streams of forwarded requests.
+//   - Transactions that read the copy on their own host, and whose reads the primary adopts.
+//   - The age of tombstones in the answer to a sync.
+//   - Sums that count a record under several keys.
 const MaxLevel uint32 = 8
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.
