@@ -116,7 +116,8 @@ func (tx *Tx) checkOutcome() error {
 	return err
 }
 
-// callChecked calls the function of a run. A panic goes on only if it passes checkOutcome.
+// callChecked calls the function of a run. A panic goes on only if it passes checkOutcome. That of
+// a run that has lost does not, because nobody can tell any more whether its reads were current.
 func (tx *Tx) callChecked(f func(*Tx) error) (err error) {
 	returned := false
 	defer func() {
@@ -124,7 +125,7 @@ func (tx *Tx) callChecked(f func(*Tx) error) (err error) {
 			return
 		}
 		tx.endFunction()
-		if tx.finished = tx.spoiled() == nil; tx.checkOutcome() == nil {
+		if tx.finished = tx.spoiled() == nil; tx.checkOutcome() == nil && !isLoss(tx.spoiled()) {
 			return
 		}
 		p := recover()

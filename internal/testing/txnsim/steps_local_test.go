@@ -163,6 +163,14 @@ func TestNoOutcomeOfAStaleRunLeaves(t *testing.T) {
 		"error":   func(*trio, *kv.Tx) error { return errStale },
 		"panic":   func(*trio, *kv.Tx) error { panic(errStale) },
 		"write":   func(s *trio, tx *kv.Tx) error { tx.Set(s.z, nil); return nil },
+		"panic after a failed read": func(s *trio, tx *kv.Tx) error {
+			s.releaseLog()
+			synctest.Wait()
+			if _, err := tx.Get(s.z); !errors.Is(err, kv.ErrConflict) {
+				s.t.Errorf("the read of a broken run returns %v", err)
+			}
+			panic(errStale)
+		},
 		"write of nothing": func(_ *trio, tx *kv.Tx) error {
 			tx.Delete([]byte("absent"))
 			return nil
