@@ -2,13 +2,16 @@ package badger
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
@@ -59,6 +62,35 @@ func TestSecondCrashMakesOpenVerifyEverything(t *testing.T) {
 			t.Fatalf("after the scrub, a crash is the first one again: got %v", err)
 		}
 		_ = e.Close()
+	})
+}
+
+// A recovery gives each key what it had at the safe position. That is in a table which Open has not
+// verified, and a flipped bit there must not make it delete the key.
+func TestRecoveryVerifiesWhatItRestores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const name, value = "{x}150 balance", "one thousand"
+		o := beforePowerLoss(t)
+		o.Hooks.QuickKeys, o.Hooks.QuickTables = 1, 1
+		e := openTest(t, o)
+		setAll(t, e, numbered("{x}%03d", 0, 300), strings.Repeat("v", 100))
+		setAll(t, e, []string{name}, value)
+		e = restarted(t, e, false)
+		check(t, e.do(func(c *content) error { // as a renewal does, which no journal repeats
+			b, txn := c.begin(), c.read(c.seq)
+			defer b.discard()
+			defer txn.Discard()
+			key := layout.Key(nil, cluster.KeySlot([]byte(name)), []byte(name))
+			return errors.Join(b.restore(txn, key, false), b.commitBase(c.base.LSN))
+		}))
+		o.Dir = copyOf(t, o.Dir)
+		table := files(t, o.Dir, "*.sst")[0]
+		b, err := os.ReadFile(table)
+		check(t, err)
+		flipBit(t, table, strings.LastIndex(string(b[:strings.Index(string(b), value)]), "ance"))
+		if got, err := valueOfKey(openTest(t, o), name); got != value {
+			t.Errorf("got %q, %v; want %q", got, err, value)
+		}
 	})
 }
 

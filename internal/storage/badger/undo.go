@@ -102,6 +102,10 @@ func (c *content) doomed(l *loss) (func(key []byte) bool, error) {
 // restore gives a key what an earlier read has found there. The stats are those of that read. If
 // doomed is set, it removes that entry instead.
 func (b *batch) restore(earlier *badger.Txn, key []byte, doomed bool) error {
+	// Open may not have verified the table of that entry.
+	if err := b.c.verifyLookup(key, earlier.ReadTs()); err != nil {
+		return err
+	}
 	it, err := earlier.Get(key)
 	switch {
 	case errors.Is(err, badger.ErrKeyNotFound):
