@@ -63,3 +63,26 @@ func TestTheGapOfAWrongClockOutlastsShorterOnes(t *testing.T) {
 		t.Errorf("got the period %v after %v", got, right)
 	}
 }
+
+// A consumer of v0.5 stores only the last period that has run. After a clock was ahead, it brings
+// the run back, but keeps that period.
+func TestASeriesThatAnOlderConsumerHasHealedGoesOn(t *testing.T) {
+	const day, ended = 24 * time.Hour, `{"every":86400000000000,"ended":"2030-01-01T00:00:00Z",`
+	now := time.Date(2027, 1, 5, 0, 0, 0, 0, time.UTC)
+	p := decodeSeries("p", []byte(ended+`"period":"2027-01-05T00:00:00Z"}`), nil)
+	if got := p.upcoming(now); !got.Equal(now.Add(day)) {
+		t.Errorf("before the run: got the period %v after %v", got, now)
+	}
+	p.noteRun(p.Period)
+	if got := p.upcoming(now); !got.Equal(now.Add(day)) {
+		t.Errorf("after the run: got the period %v after %v", got, now)
+	}
+	if got := p.upcoming(time.Date(2029, 12, 31, 0, 0, 0, 0, time.UTC)); got.Day() != 2 {
+		t.Errorf("got the period %v, want the one after that which has run early", got)
+	}
+	// Without that sign, the present clock may be the wrong one.
+	p = decodeSeries("p", []byte(ended+`"period":"2030-01-02T00:00:00Z"}`), nil)
+	if got := p.after(now); !got.Equal(p.Period) {
+		t.Errorf("got the period %v, which may have run", got)
+	}
+}

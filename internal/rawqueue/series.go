@@ -64,8 +64,12 @@ func decodeSeries(name SeriesName, raw []byte, known calendars) (p Series) {
 			known[p.Schedule] = p.calendar
 		}
 	}
-	if len(p.Ran) == 0 && !p.Ended.IsZero() {
+	if len(p.Ran) == 0 && !p.Ended.IsZero() { // an older release has written the series
 		p.Ran = []span{{Last: p.Ended}}
+		// If it has healed the series after a clock was ahead, the periods up to Ended are open.
+		if !p.Period.IsZero() && later(p.Period, p.Owed).Before(p.Ended) {
+			p.Ran[0].First, p.Ended = p.Ended, time.Time{}
+		}
 	}
 	p.Name, p.space, p.Period = name, reserve, p.inZone(p.Period)
 	return p
