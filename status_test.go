@@ -42,6 +42,9 @@ func TestStatusCountsTransactions(t *testing.T) {
 			if tx.Set(key, nil); !errors.Is(err, kv.ErrNotFound) {
 				return err
 			}
+			// The primary hears of a run that reads a copy only once that has lasted a while.
+			time.Sleep(time.Second)
+			_, _ = tx.Get([]byte("other"))
 			if got := primary.Status().Transactions; got != (kv.TransactionStatus{Runs: 1}) {
 				t.Errorf("the primary has %+v, want one open run", got)
 			}
