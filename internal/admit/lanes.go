@@ -26,6 +26,8 @@ type Claim struct {
 	// Rank decides who passes if not all can. The parts of a transaction have the same, so that
 	// the gates of all its groups decide alike. For 0, the gate draws one.
 	Rank uint64
+	// Early says that further commits have to follow within the caller's time, as after a prepare.
+	Early bool
 }
 
 // Leases and finishing writes have a lane each. Ordinary writes have one for each range of sizes:

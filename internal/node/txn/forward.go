@@ -76,6 +76,7 @@ func (svc *Service) forward(
 	}
 	if kind == forward.MessageOnce && len(m.ops) > 0 {
 		claim = write.ClaimOf(m.ops, request.WriteOptions{Run: &m.run, Ends: m.kind == msgCommit})
+		claim.Early = m.kind == msgPrepare
 	}
 	// The answer is not released: the items are parts of its frame.
 	d, err := svc.Peers.CallWrite(ctx, t, kind, claim, func() *codec.Encoder {

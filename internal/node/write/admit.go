@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/trace"
 )
 
@@ -21,7 +22,7 @@ const maxReserved = 32 << 10
 func ClaimOf(ops []request.Op, o request.WriteOptions) admit.Claim {
 	c := admit.Claim{Bytes: opsSize(ops)}
 	if o.Run != nil {
-		c.Rank = o.Run.ID.Age.Random
+		c.Rank, c.Early = o.Run.ID.Age.Random, o.Run.Stager != nil && !o.Ends
 	}
 	switch {
 	case o.Run == nil && isLease(ops):
@@ -63,13 +64,17 @@ func (srv *Server) appendAdmitted(
 		defer trace.Begin(ctx).End(trace.Disk)
 	}
 	if lsn, seen, err = srv.appendOps(ctx, r, ops, sc); lsn > 0 {
-		bytes := 0 // a new expiry writes the whole value, which the claim does not know
-		for i := range sc.recs {
-			bytes += sc.recs[i].Size()
-		}
-		r.Appended(local, lsn, max(bytes, c.Bytes))
+		// A new expiry writes the whole value, which the claim does not know.
+		r.Appended(local, lsn, max(sizeOfRecords(sc.recs), c.Bytes))
 	}
 	return lsn, seen, err
+}
+
+func sizeOfRecords(recs []record.Record) (bytes int) {
+	for i := range recs {
+		bytes += recs[i].Size()
+	}
+	return bytes
 }
 
 func (srv *Server) awaitAdmission(

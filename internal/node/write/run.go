@@ -157,7 +157,11 @@ func (srv *Server) ResolveLocked(r *insync.Term, recs []record.Record) (cluster.
 		return 0, kverr.Both(kverr.ErrFull, err)
 	}
 	srv.table.Save(recs, srv.engine)
-	return srv.logLocked(r, recs, nil)
+	lsn, err := srv.logLocked(r, recs, nil)
+	if lsn > 0 { // it passes no gate, but the gate must not take its queue for distance
+		r.Appended(false, lsn, sizeOfRecords(recs))
+	}
+	return lsn, err
 }
 
 // RecallLocked looks for the receipt of a request in a slot, as a write does before it happens.

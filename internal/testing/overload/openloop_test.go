@@ -61,7 +61,8 @@ type trial struct {
 func trials() []trial {
 	list := []trial{{"set", "link", time.Second, "remote", false}}
 	if testsize.Pick(true, true, false) {
-		return append(list, trial{"job", "link", time.Second, "all", false})
+		return append(list, trial{"job", "link", time.Second, "all", false},
+			trial{"groups", "link", time.Second, "all", false})
 	}
 	list = append(list, trial{"set", "link", time.Second, "remote", true},
 		trial{"set", "disk", time.Second, "remote", true})
