@@ -248,3 +248,32 @@ func TestWritersAreSlowedForAReplicaThatChasesTheLog(t *testing.T) {
 		<-written
 	})
 }
+
+func TestLeasePassesALargeWriteThatIsSlowedDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, _, _ := slowPair(t)
+		write := func(op request.Op) (cluster.Version, error) {
+			return g.primary.Writes.Write(t.Context(), []request.Op{op}, request.WriteOptions{})
+		}
+		lease := request.Op{Key: []byte("lease"), TTL: 60_000, Reserved: true}
+		version, err := write(lease)
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.primary.state.Serving.Load().Term.Throttle(t, 256<<10)
+		written := make(chan struct{})
+		go func() {
+			defer close(written)
+			for range 2 {
+				_, _ = write(request.Op{Key: []byte("large"), Value: make([]byte, 2<<20)})
+			}
+		}()
+		time.Sleep(time.Second)
+		lease.Cond, lease.Version = request.CondVersion, version
+		began := time.Now()
+		if _, err := write(lease); err != nil || time.Since(began) > 100*time.Millisecond {
+			t.Errorf("the renewal took %v, and got %v", time.Since(began), err)
+		}
+		<-written
+	})
+}
