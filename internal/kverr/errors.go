@@ -78,7 +78,9 @@ type ConflictError struct {
 }
 
 func (e *ConflictError) Error() string {
-	if e.Current.IsZero() {
+	if len(e.Key) == 0 {
+		return "the transaction has lost to another writer"
+	} else if e.Current.IsZero() {
 		return fmt.Sprintf("condition not met: key %q holds nothing", e.Key)
 	}
 	return fmt.Sprintf("condition not met: key %q is at version %v", e.Key, e.Current)
