@@ -140,10 +140,12 @@ func TestUnreadablePage(t *testing.T) {
 	defer e.Close()
 	tables, err := filepath.Glob(filepath.Join(storeDir(e), "*.sst"))
 	check(t, err)
+	key := []byte("{bulk}1")
+	_, _, err = e.Get(cluster.KeySlot(key), []byte("{bulk}2"), nil) // maps the table while it is whole
+	check(t, err)
 	for _, path := range tables {
 		check(t, os.Truncate(path, 0))
 	}
-	key := []byte("{bulk}1")
 	if _, _, err := e.Get(cluster.KeySlot(key), key, nil); !errors.Is(err, storage.ErrDisk) ||
 		len(tables) == 0 {
 		t.Errorf("a read of %d tables that are gone: %v", len(tables), err)

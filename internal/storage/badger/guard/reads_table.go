@@ -39,7 +39,13 @@ type readTable struct {
 // no file descriptor left, passes. The scrub reports a file that is missing.
 func (t *readTable) check(sound func(*tableIndex) bool) (ok bool) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() { _ = recover() }() // a damaged offset or an unreadable page fails the check
+	// A damaged offset fails the check. An unreadable page is no damage: Badger's own read meets it
+	// next, and reports a fault of the disk.
+	defer func() {
+		if _, unreadable := recover().(interface{ Addr() uintptr }); unreadable {
+			ok = true
+		}
+	}()
 	t.mu.RLock()
 	if t.index == nil && !t.closed {
 		if t.mu.RUnlock(); !t.open() {
