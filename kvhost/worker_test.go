@@ -140,7 +140,7 @@ func TestWorkersLeaveNothingBehind(t *testing.T) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
 		c.settle("a")
-		a, goroutines := c.up["a"], runtime.NumGoroutine()
+		a := c.up["a"]
 		view, workers := a.Node().View(), testsize.Pick(12, 12, 300)
 		entries := func(during func()) uint64 { // of Raft's log; the leases need some
 			before, end := a.coord.Status().Last, time.Now().Add(7*time.Second)
@@ -156,7 +156,9 @@ func TestWorkersLeaveNothingBehind(t *testing.T) {
 			must(c.T, <-written)
 			return a.coord.Status().Last - before
 		}
-		idle := entries(func() {})
+		// Each kind of request leaves an idle goroutine on the hosts' own streams.
+		idle := entries(func() { c.finds("a", allIsWell) })
+		goroutines := runtime.NumGoroutine()
 		busy := entries(func() {
 			_ = inParallel(make([]int, workers), func(int) error { c.passBy(); return nil })
 			c.finds("a", allIsWell)
