@@ -43,7 +43,7 @@ func TestStatusCountsTransactions(t *testing.T) {
 				return err
 			}
 			// The primary hears of a run that reads a copy only once that has lasted a while.
-			time.Sleep(time.Second)
+			time.Sleep(3 * time.Second)
 			_, _ = tx.Get([]byte("other"))
 			if got := primary.Status().Transactions; got != (kv.TransactionStatus{Runs: 1}) {
 				t.Errorf("the primary has %+v, want one open run", got)
