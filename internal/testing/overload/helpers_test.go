@@ -116,9 +116,12 @@ func (c *clients) offer(perSecond float64, d time.Duration) *phase {
 	p, before := new(phase), c.succeeded.Load()
 	for end := time.Now().Add(d); time.Now().Before(end); p.offered++ {
 		c.wg.Go(func() {
-			if c.try() || c.try() || c.try() {
-				p.succeeded.Add(1)
-				c.succeeded.Add(1)
+			for range 3 {
+				if c.try() {
+					p.succeeded.Add(1)
+					c.succeeded.Add(1)
+					return
+				}
 			}
 		})
 		time.Sleep(min(time.Duration(rand.ExpFloat64()/perSecond*1e9), time.Until(end)))
