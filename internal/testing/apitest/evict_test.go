@@ -151,6 +151,7 @@ func TestEvictableAfterSyncAndFailover(t *testing.T) {
 		before := p.Status().SyncsFull
 		c.Network.Cut("n1", "n2")
 		c.Network.Partition("n2", "n1")
+		time.Sleep(time.Millisecond) // a session that fell behind first would keep its tombstones
 		pour(t, p, long+"b", 300, 10_000, kv.Evictable(), kv.AckLocal())
 		time.Sleep(10 * time.Second)
 		c.Network.Heal()
