@@ -53,7 +53,10 @@ func (s *hostService) Offer(o Offer, out *Served) error {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	for began := time.Now(); time.Since(began) < o.For; out.Offered++ {
 		key := fmt.Append(nil, "k", out.Offered%500)
-		wg.Go(func() { _ = write(key) || write(key) || write(key) })
+		wg.Go(func() {
+			for try := 0; try < 3 && !write(key); try++ {
+			}
+		})
 		metrics.Read(live)
 		out.Heap = max(out.Heap, live[0].Value.Uint64())
 		time.Sleep(time.Duration(out.Offered+1)*time.Second/time.Duration(o.PerSecond) -
