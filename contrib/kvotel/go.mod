@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hessonite/kv => ../../
 
 require (
-	github.com/hessonite/kv v0.0.0-20270104113231-28c69b640641
+	github.com/hessonite/kv v0.0.0-20270104162053-ee7d16514bf8
 	go.opentelemetry.io/otel v1.41.0
 	go.opentelemetry.io/otel/trace v1.41.0
 )
