@@ -103,9 +103,9 @@ func (g *Gate) queue(
 	if longest = patience; hasDeadline {
 		left := end.Sub(w.since)
 		w.ample, longest = left/2, left-min(left/2, max(left/8, 2*g.window.target))
-	}
-	if c.Early {
-		w.ample, longest = w.ample/3, longest/3
+		if c.Early {
+			w.ample, longest = w.ample/3, longest/3
+		}
 	}
 	switch {
 	case g.closed != nil:
