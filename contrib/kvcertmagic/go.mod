@@ -6,7 +6,7 @@ replace github.com/hessonite/kv => ../../
 
 require (
 	github.com/caddyserver/certmagic v0.25.6
-	github.com/hessonite/kv v0.0.0-20270104162053-ee7d16514bf8
+	github.com/hessonite/kv v0.0.0-20270104162932-4f91e38551e3
 )
 
 require (

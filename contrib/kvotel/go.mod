@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hessonite/kv => ../../
 
 require (
-	github.com/hessonite/kv v0.0.0-20270104162053-ee7d16514bf8
+	github.com/hessonite/kv v0.0.0-20270104162932-4f91e38551e3
 	go.opentelemetry.io/otel v1.41.0
 	go.opentelemetry.io/otel/trace v1.41.0
 )
