@@ -84,26 +84,17 @@ func (w *window) advance(now time.Time) {
 	w.size = int64(min(max(fits, minWindow), MaxWindow))
 }
 
-func (w *window) targetFor(latency time.Duration) time.Duration {
-	return min(time.Duration(w.rounds*float64(latency))+slack, maxTarget)
-}
-
 // aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
 // the cause, and only the second time in a row, because one stall says nothing.
 func (w *window) aim(m mark, took time.Duration, now time.Time) {
-	if enough := w.targetFor(took); w.target == 0 {
+	if enough := min(time.Duration(w.rounds*float64(took))+slack, maxTarget); w.target == 0 {
 		w.target = enough
 	} else if enough < w.target {
 		w.size = int64(float64(w.size) * float64(enough) / float64(w.target))
 		w.target = enough
 	}
 	if m.ahead <= minWindow && !m.at.Before(w.lightAt) {
-		if latency := min(took, w.light); m.ahead == 0 && latency > 2*w.target {
-			// What was measured before says nothing any more, so the window begins anew.
-			w.target, w.size = w.targetFor(latency), max(w.size, firstWindow)
-		} else {
-			w.target = min(max(w.target, latency*3/2+slack), maxTarget)
-		}
+		w.target = min(max(w.target, min(took, w.light)*3/2+slack), maxTarget)
 		w.light, w.lightAt = took, now
 	}
 }
