@@ -6,7 +6,7 @@ replace github.com/hessonite/kv => ../../
 
 require (
 	github.com/caddyserver/certmagic v0.25.6
-	github.com/hessonite/kv v0.0.0-20270104162932-4f91e38551e3
+	github.com/hessonite/kv v0.0.0-20270104163739-6d845c0d8a50
 )
 
 require (
