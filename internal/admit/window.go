@@ -84,17 +84,25 @@ func (w *window) advance(now time.Time) {
 	w.size = int64(min(max(fits, minWindow), MaxWindow))
 }
 
+func targetFor(rounds float64, latency time.Duration) time.Duration {
+	return min(time.Duration(rounds*float64(latency))+slack, maxTarget)
+}
+
 // aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
 // the cause, and only the second time in a row, because one stall says nothing.
 func (w *window) aim(m mark, took time.Duration, now time.Time) {
-	if enough := min(time.Duration(w.rounds*float64(took))+slack, maxTarget); w.target == 0 {
+	if enough := targetFor(w.rounds, took); w.target == 0 {
 		w.target = enough
 	} else if enough < w.target {
 		w.size = int64(float64(w.size) * float64(enough) / float64(w.target))
 		w.target = enough
 	}
 	if m.ahead <= minWindow && !m.at.Before(w.lightAt) {
-		w.target = min(max(w.target, min(took, w.light)*3/2+slack), maxTarget)
+		rounds := w.rounds // with less, the window could stay too small for good
+		if m.ahead > 0 {
+			rounds = 1.5 // the latency includes a wait for the bytes ahead
+		}
+		w.target = max(w.target, targetFor(rounds, min(took, w.light)))
 		w.light, w.lightAt = took, now
 	}
 }

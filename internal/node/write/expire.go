@@ -23,7 +23,9 @@ import (
 // engine returns these each time, perhaps before others, so ExpireDue has to ask for more. passed
 // is how many of them the last call found. ExpireDue returns how many it found this time.
 func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
-	const run = 256
+	// A step of a mass expiry ends early at a closed gate, once it has stepBytes. Longer steps would
+	// keep the writes waiting on a narrow link.
+	const run, stepBytes = 256, 8 << 10
 	begun := srv.cfg.Earliest() // what expires later is for the next turn
 	for ctx.Err() == nil && !r.Fenced.Load() {
 		want := run + passed
@@ -45,10 +47,15 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 			} else if err != nil {
 				return passed
 			}
-			last, bytes = max(last, lsn), bytes+len(k.Key)+record.HeaderSize
-		}
-		if last > 0 {
-			r.Appended(false, last, bytes)
+			if lsn == 0 {
+				continue
+			}
+			size := len(k.Key) + record.HeaderSize
+			last, bytes = max(last, lsn), bytes+size
+			r.Appended(false, last, size)
+			if len(keys) == want && bytes >= stepBytes && !r.Admission(false).IsOpen() {
+				break
+			}
 		}
 		// Before the deletions are committed, the engine would return the same entries again. It
 		// may return fewer than asked for although there are more, so go on until none is deleted.

@@ -288,3 +288,21 @@ func TestDistantHostsKeepTheirRate(t *testing.T) {
 		}
 	})
 }
+
+// The window was measured on quick disks. When these become slow, it must not hold back a load that
+// they can still take.
+func TestWindowFollowsDisksThatBecomeSlow(t *testing.T) {
+	testsize.Slow(t)
+	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, _ *kv.Node) {
+		value := noise(100_000)
+		write := func(ctx context.Context) error { return primary.Set(ctx, anyKey(), value) }
+		must(t, write(t.Context()))
+		slowDisks(c, 100*time.Millisecond) // they take about 90 such writes a second
+		time.Sleep(5 * time.Second)        // until the leases allow for the voters' slow disks
+		load := &clients{t: t, call: write, deadline: time.Second}
+		p := load.offer(30, 3*time.Second)
+		if load.wg.Wait(); int(p.succeeded.Load()) != p.offered {
+			t.Errorf("%d of %d writes succeeded", p.succeeded.Load(), p.offered)
+		}
+	})
+}
