@@ -124,24 +124,32 @@ func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, re
 				keys[i], ids[i].text = tableformat.ParsePlace(at)
 				full[i] = []byte(base + at)
 			}
-			items, readErr := tx.GetMany(full)
-			for i, it := range items {
-				if claims {
+			if claims && err == nil {
+				var items []kv.Item
+				items, err = tx.GetMany(full)
+				for i, it := range items {
 					ids[i] = Key{string(it.Value)}
 				}
 			}
 			records, recordErr := t.readMany(tx, ids)
-			if err = errors.Join(err, readErr, recordErr); err != nil {
+			if err = errors.Join(err, recordErr); err != nil {
 				return err
 			}
-			strays = 0
+			var suspects [][]byte // they may be gone since the scan
 			for i, rec := range records {
-				if items[i].Exists() && !rec.in(stored.Number).Has(keys[i]) {
-					tx.Delete(full[i])
+				if !rec.in(stored.Number).Has(keys[i]) {
+					suspects = append(suspects, full[i])
+				}
+			}
+			items, err := tx.GetMany(suspects)
+			strays = 0
+			for i, it := range items {
+				if it.Exists() {
+					tx.Delete(suspects[i])
 					strays++
 				}
 			}
-			return nil
+			return err
 		})
 		if err == nil {
 			*removed += strays
