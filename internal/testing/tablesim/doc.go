@@ -7,6 +7,9 @@
 // key may be taken twice. The tables of odd seeds are partitioned. In a second table, Load,
 // DeleteAll and Check run beside the writers.
 //
+// That holds in every run of a function, also in one that reads its host's copy and then fails. No
+// function may see a row whose transaction does not commit.
+//
 // A producer puts jobs with and without lanes, cancels them, and pauses the queue. Consumers on all
 // nodes fail, panic, snooze, stall and stop. No lane may have more running jobs than PerLane. In
 // the end the queue must drain. Each job is then either cancelled, or what it has written with Done

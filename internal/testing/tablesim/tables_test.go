@@ -44,6 +44,7 @@ type tables struct {
 	indexes   map[string]*kvtable.Index[row]
 	sums      map[string]*kvtable.Sum[row]
 	confirmed sync.Map  // the writes whose transactions have returned nil
+	seen      sync.Map  // the rows that functions have read, by their writes
 	nickSince time.Time // when Nick became unique; only deploy and checkTable use it
 }
 
@@ -115,6 +116,7 @@ func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	err := n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		v := drawn
 		tx.Add(writesKey(v.team()), 1)
+		tx.Set(receiptKey(v.Write), nil)
 		switch {
 		case deletes:
 			tx.Delete(modelKey(v.ID))
@@ -122,7 +124,9 @@ func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
 		case program < len(w.olds):
 			var before row
 			raw, _ := tx.Get(modelKey(v.ID))
-			_ = json.Unmarshal(raw, &before)
+			if json.Unmarshal(raw, &before) == nil {
+				w.saw(before)
+			}
 			v.Tags, err = before.Tags, w.olds[program].Put(tx, v.oldRow)
 		default:
 			err = w.news[program-len(w.olds)].Put(tx, v)
@@ -241,8 +245,15 @@ func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	q := question{index: rig.Pick(r, "email", "nick", "age", "tags", "team", "team"),
 		from: r.IntN(3), to: 3 + r.IntN(150), limit: 3 + r.IntN(12), reverse: r.IntN(2) == 0,
 		teams: r.Perm(teams)[:1+r.IntN(teams)], oddNicks: r.IntN(3) == 0}
-	compare := func(tx *kv.ReadTx) error { return w.compare(tx, q) }
-	switch how := r.IntN(6); {
+	compare := func(tx *kv.ReadTx) error {
+		before := localRuns(n)
+		err := w.compare(tx, q)
+		if err == nil && localRuns(n) > before {
+			w.count(localQueries)
+		}
+		return err
+	}
+	switch how := r.IntN(7); {
 	case how == 0:
 		q.skip = r.IntN(3)
 		_ = n.Snapshot(ctx, nil, compare)
@@ -250,6 +261,12 @@ func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	case how < 3:
 		q.skip = r.IntN(3)
 		_ = n.ReadTransact(ctx, compare)
+		return
+	case how == 3:
+		_ = n.Transact(ctx, func(tx *kv.Tx) error {
+			tx.Set([]byte("queried"), nil)
+			return compare(&tx.ReadTx)
+		})
 		return
 	}
 	// Outside a transaction, a query must show what nobody has changed meanwhile.
@@ -278,6 +295,7 @@ func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
 func (w *world) compare(tx *kv.ReadTx, q question) error {
 	rows, err := readModel(tx)
 	got, askErr := w.ask(tx, q)
+	w.saw(slices.Concat(rows, got)...)
 	from, query := w.queryFor(q)
 	query.Limit = 0
 	count, countErr := from.Count(tx, query)

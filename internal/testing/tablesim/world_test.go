@@ -51,7 +51,7 @@ func TestSeeds(t *testing.T) {
 	}
 	t.Log(total.counts)
 	for _, what := range []string{exactQueries, looseQueries, exactSums, looseSums, jobsDone,
-		fullLanes, refusedAsTaken, mergedQueries, multiSums} {
+		fullLanes, refusedAsTaken, mergedQueries, multiSums, localQueries} {
 		if *seedCount > 1 && total.counts[what] == 0 {
 			t.Errorf("the seeds had no %s", what)
 		}
@@ -137,6 +137,7 @@ func (w *world) run(t *testing.T) {
 		w.fleet.Rest()
 	}
 	w.checkJobs(w.nodes[0].Load())
+	w.checkSeen(w.nodes[0].Load())
 	w.checkTable(w.nodes[0].Load())
 	w.checkLots(w.nodes[0].Load())
 }
