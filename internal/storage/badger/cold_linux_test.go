@@ -3,6 +3,7 @@ package badger
 import (
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"unsafe"
@@ -56,15 +57,18 @@ func TestColdLookupReadsAFewPages(t *testing.T) {
 	e = openTest(t, o)
 	tables := files(t, dir, "*.sst")
 	before := cachedBytes(t, tables, true)
-	const lookups = 20
-	for range lookups {
+	var fetched []int
+	for range 21 {
 		key := []byte(keys[rand.IntN(len(keys))])
 		if _, found, err := e.Get(cluster.KeySlot(key), key, nil); !found {
 			t.Fatalf("lost %s: %v", key, err)
 		}
+		now := cachedBytes(t, tables, false)
+		fetched, before = append(fetched, now-before), now
 	}
-	each := (cachedBytes(t, tables, false) - before) / lookups
-	if t.Logf("%d bytes for each lookup", each); each > 6*os.Getpagesize() {
-		t.Errorf("got %d bytes for each lookup, want a few pages", each)
+	// Badger's own map can meet a page that the kernel has marked for read-ahead. That fetches one
+	// window, so this goes by the median.
+	if slices.Sort(fetched); fetched[len(fetched)/2] > 6*os.Getpagesize() {
+		t.Errorf("the lookups have fetched %d bytes, want a few pages each", fetched)
 	}
 }
