@@ -114,6 +114,8 @@ func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, re
 	if claims {
 		base = t.keys.Claims(x.name)
 	}
+	p := t.progress(n, "remove strays", "index", x.name)
+	defer p.end()
 	return eachStep(ctx, n, base, func(found []string) (int, error) {
 		var strays int
 		err := transact(ctx, n, func(tx *kv.Tx) error {
@@ -153,6 +155,7 @@ func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, re
 		})
 		if err == nil {
 			*removed += strays
+			p.add(len(found))
 		}
 		return len(found), err
 	})
