@@ -93,8 +93,8 @@ func TestWindowFollowsRateAndDistance(t *testing.T) {
 	})
 }
 
-// A disk commits together all that has come during its last commit. So two writes take twice as long
-// as one, as on a narrow link, and only a third shows that the disk can do more.
+// A disk commits together all that has come during its last commit. So two writes take twice as
+// long as one, as on a narrow link, and only a third shows that the disk can do more.
 func TestWindowGrowsBehindADiskThatHasBecomeSlow(t *testing.T) {
 	w, now := &NewGate(2.5).window, time.Now()
 	var position, running uint64
