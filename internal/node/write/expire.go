@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -29,7 +30,7 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 	begun := srv.cfg.Earliest() // what expires later is for the next turn
 	for ctx.Err() == nil && !r.Fenced.Load() {
 		want := run + passed
-		keys, _ := srv.engine.Due(min(begun, srv.cfg.Earliest()), want)
+		keys := srv.due(ctx, min(begun, srv.cfg.Earliest()), want)
 		s := srv.state.Serving.Load()
 		if s == nil || s.Term != r {
 			return passed
@@ -70,6 +71,19 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 		}
 	}
 	return passed
+}
+
+// due returns up to want keys that have expired by now, or none if ctx ends first. The engine takes
+// one such call at a time, while each snapshot and the node's sweep make their own.
+func (srv *Server) due(ctx context.Context, now int64, want int) []storage.DueKey {
+	select {
+	case srv.looking <- struct{}{}:
+	case <-ctx.Done():
+		return nil
+	}
+	defer func() { <-srv.looking }()
+	keys, _ := srv.engine.Due(now, want)
+	return keys
 }
 
 // awaitRoom lets a mass expiry take turns with the writes, or it would hold up all their commits.

@@ -54,6 +54,7 @@ type Server struct {
 	peers  *forward.Server
 
 	freeing chan struct{} // holds a token while a goroutine frees space
+	looking chan struct{} // holds a token while a goroutine asks the engine what has expired
 	evict   evictor
 	expired atomic.Int64 // entries that this node has deleted because they had expired
 
@@ -68,7 +69,7 @@ func New(env Env) *Server {
 	srv := &Server{
 		env: env, cfg: cfg, state: env.State, engine: cfg.Engine, ring: env.Log, lease: env.Lease,
 		link: env.Link, tasks: env.Tasks, table: env.Table, peers: env.Peers,
-		freeing: make(chan struct{}, 1),
+		freeing: make(chan struct{}, 1), looking: make(chan struct{}, 1),
 	}
 	srv.disk, _ = cfg.Engine.(storage.Durable)
 	srv.writeIDs.sender = drawSender()
