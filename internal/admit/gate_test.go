@@ -96,29 +96,34 @@ func TestWindowFollowsRateAndDistance(t *testing.T) {
 // A disk commits together all that has come during its last commit. So two writes take twice as
 // long as one, as on a narrow link, and only a third shows that the disk can do more.
 func TestWindowGrowsBehindADiskThatHasBecomeSlow(t *testing.T) {
-	w, now := &NewGate(2.5).window, time.Now()
-	var position, running uint64
-	commit := func(d time.Duration) (bytes int64) {
-		before := w.done
-		for w.room() > 0 && w.underWay < 2<<20 {
-			position++
-			if w.add(position, 100_000, now); running == w.reached {
-				running = position // the disk was idle
+	for _, size := range []int64{1000, 20_000, 100_000} {
+		for _, ms := range []time.Duration{10, 15, 18, 20, 25, 27, 30, 50, 100} {
+			w, now := &NewGate(2.5).window, time.Now()
+			var position, running uint64
+			commit := func(d time.Duration) (bytes int64) {
+				before := w.done
+				for w.room() > 0 && w.underWay < 2<<20 {
+					position++
+					if w.add(position, size, now); running == w.reached {
+						running = position // the disk was idle
+					}
+				}
+				now, w.reached, running = now.Add(d), running, position
+				w.advance(now)
+				return w.done - before
+			}
+			for range 100 {
+				commit(time.Millisecond)
+			}
+			slow := ms * time.Millisecond
+			for range 3 * time.Second / slow {
+				commit(slow)
+			}
+			if bytes := commit(slow) + commit(slow); bytes < 1e6 {
+				t.Errorf("writes of %d bytes, commits of %v: after 3s, two commits did %d bytes",
+					size, slow, bytes)
 			}
 		}
-		now, w.reached, running = now.Add(d), running, position
-		w.advance(now)
-		return w.done - before
-	}
-	commit(time.Millisecond)
-	var bytes int64
-	for i := range 30 {
-		if done := commit(100 * time.Millisecond); i >= 20 {
-			bytes += done
-		}
-	}
-	if bytes < 5e6 {
-		t.Errorf("in the third second, %d bytes were done, with a window of %d", bytes, w.size)
 	}
 }
 

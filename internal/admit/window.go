@@ -19,6 +19,9 @@ const (
 	slack = 25 * time.Millisecond
 	// maxTarget keeps a large write on a narrow link from passing for a long distance.
 	maxTarget = 2 * time.Second
+	// lateTargets is for how many target times all bytes may be late, before the window has to
+	// shrink whatever the rate.
+	lateTargets = 16
 )
 
 // window follows the rate and the latency of what is behind a gate, as the congestion window of
@@ -38,6 +41,8 @@ type window struct {
 	// it was done.
 	light   time.Duration
 	lightAt time.Time
+
+	lateSince time.Time // zero if the last mark was in time
 }
 
 // mark stands for some bytes that are done when a position is reached.
@@ -77,9 +82,16 @@ func (w *window) advance(now time.Time) {
 	took := max(now.Sub(first.at), time.Microsecond)
 	w.aim(first, took, now)
 	fits := float64(w.done-first.done) * float64(w.target) / float64(took)
-	// Few writes do not show how many would fit. So the window shrinks only if they were late.
-	if took <= w.target {
-		fits = max(fits, float64(w.size))
+	switch {
+	case took <= w.target:
+		// Few writes do not show how many would fit. So the window shrinks only if they were late.
+		fits, w.lateSince = max(fits, float64(w.size)), time.Time{}
+	case w.lateSince.IsZero():
+		w.lateSince = now
+	case now.Sub(w.lateSince) > lateTargets*w.target:
+		// The last write that passes reaches beyond the window. So the rate alone can keep a few
+		// large writes under way for good, and none is ever alone to show that the disk is slower.
+		fits = min(fits, float64(w.size)*float64(w.target)/float64(took))
 	}
 	w.size = int64(min(max(fits, minWindow), MaxWindow))
 }
