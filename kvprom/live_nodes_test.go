@@ -268,3 +268,17 @@ func hangingDisk(j *job) {
 	j.Cleanup(writers.Wait)
 	j.keeps(func() { writers.Go(func() { j.writes(n) }) })
 }
+
+// longBurst offers ten times as much as the link to the replica carries.
+func longBurst(j *job) {
+	c := j.group(2, 2, kvtest.WithOptions(func(_ int, o *kv.Options) {
+		o.LinkTimeout, o.LagTimeout = patience, time.Hour
+	}))
+	c.Network.Rate("n1", "n2", 100<<10)
+	value := noise(100 << 10)
+	var writers sync.WaitGroup
+	j.Cleanup(writers.Wait)
+	j.keeps(func() {
+		writers.Go(func() { _ = c.Node(0).Set(within(j, time.Second), []byte("k"), value) })
+	})
+}

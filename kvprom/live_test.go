@@ -45,6 +45,7 @@ var incidents = map[string]struct {
 	"full-disk":    {diskWith(400 << 20), "DiskFull"},
 	"broken-disk":  {brokenDisk, "NodeFailed MemberSick"},
 	"hanging-disk": {hangingDisk, "ExpiryLag WritersWait"},
+	"long-burst":   {longBurst, "Overloaded"},
 	"wrong-clock":  {wrongClock, "WrongClock"},
 	"two-clocks":   {twoClocks, "ClocksDisagree"},
 	"last-week":    {certificateFor(7 * 24 * time.Hour), "CertificateExpiresSoon"},
