@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,8 +104,13 @@ func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
 		c.loseDisk("a", "b", "c")
 		must(c.T, Restore(c.Context(), c.options("a"), backup()...))
 		c.start("b", "c") // Restore was not called for them
-		err := c.open(c.options("a")).Ready(c.within(time.Minute))
-		fails(c.T, err, consensus.ErrOtherCluster, `["b" "c"]`, "the cluster that has your data")
+		a := c.open(c.options("a"))
+		// It gives way as soon as one of the two has answered.
+		c.until("the error names both hosts", func() bool {
+			err := a.Ready(c.within(time.Minute))
+			fails(c.T, err, consensus.ErrOtherCluster, "the cluster that has your data")
+			return c.Failed() || strings.Contains(err.Error(), `["b" "c"]`)
+		})
 		c.loseDisk("b", "c")
 		c.start("b", "c")
 		c.count("b", 2)
