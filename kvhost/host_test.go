@@ -70,8 +70,11 @@ func TestWriteWaitsForASecondCopy(t *testing.T) {
 		primary, second, third := c.roles()
 		must(c.T, c.up[second].Close())
 		must(c.T, c.up[third].Node().Close()) // its voter goes on
-		time.Sleep(10 * time.Second)
 		h := c.up[primary]
+		c.until("the primary is alone in sync", func() bool {
+			g, _ := h.Node().View().Owner(0)
+			return len(g.InSync()) == 1
+		})
 		fails(c.T, h.Ready(c.within(time.Second)), kv.ErrNotEnoughReplicas, second+":1")
 		if probe(h, "/readyz") == http.StatusOK {
 			c.Error("ready without a second copy")
