@@ -72,11 +72,7 @@ type restoring struct {
 
 func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 	op := rs.op
-	if err := op.state.Wait(ctx,
-		func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
-		return err
-	}
-	if err := op.MayRestore(); err != nil {
+	if err := op.MayRestore(ctx); err != nil {
 		return err
 	}
 	for i, r := range files {
@@ -94,7 +90,7 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 	if err := op.state.WaitView(ctx, op.state.AnnouncedIn); err != nil {
 		return kverr.Both(kverr.ErrUnconfirmed, err)
 	}
-	if err := op.MayRestore(); err != nil { // the node's state may have changed meanwhile
+	if err := op.MayRestore(ctx); err != nil { // the node's state may have changed meanwhile
 		return err
 	}
 	if err := op.cfg.Hooks.At("restore"); err != nil {
@@ -112,8 +108,12 @@ func (rs *restoring) run(ctx context.Context, files []io.Reader) error {
 }
 
 // MayRestore returns nil if the node's data may be replaced in its present state. Otherwise the
-// error says how the node gets into such a state.
-func (op *operator) MayRestore() error {
+// error says how the node gets into such a state. It waits for a node that is still opening.
+func (op *operator) MayRestore(ctx context.Context) error {
+	if err := op.state.Wait(ctx,
+		func(s *state.Snapshot) bool { return s.Machine.State != replica.Opening }); err != nil {
+		return err
+	}
 	s := op.state.Load()
 	fail := func(err error, heals bool, hint string) error {
 		return &kverr.OpError{Op: "restore", Err: err, Hint: hint, Heals: heals}

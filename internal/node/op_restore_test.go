@@ -13,9 +13,30 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
+	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/replica"
 )
+
+// kvctl asks before it sends a backup, perhaps a moment after the node was opened.
+func TestMayRestoreWaitsForANodeThatIsOpening(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		coordinator := cluster.NewMemory()
+		defer coordinator.Close()
+		n := bareNode().on(coordinator)
+		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Opening}})
+		answer := make(chan error, 1)
+		go func() { answer <- n.Operator.MayRestore(t.Context()) }()
+		synctest.Wait()
+		n.state.Store(&state.Snapshot{Machine: replica.Machine{State: replica.Unassigned}})
+		n.state.Moved.Notify()
+		if err := <-answer; err != nil {
+			t.Error(err)
+		}
+	})
+}
 
 // FuzzRestoreRecords: whatever lies in the blocks of a file whose checksums fit, it is taken, or
 // refused with a typed error; and what was taken can be installed.

@@ -150,7 +150,7 @@ func (a *Handler) restoreTarget(r *http.Request) (*kv.Node, error) {
 		return nil, err
 	}
 	// Of the nodes in a group, MayRestore admits only a standalone one.
-	if err := hook.NodeOf(n).Operator.MayRestore(); err != nil ||
+	if err := hook.NodeOf(n).Operator.MayRestore(r.Context()); err != nil ||
 		n.Status().State != replica.Unassigned {
 		return n, err
 	}
