@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -62,8 +63,10 @@ type Transitions struct {
 	list []replica.Transition
 }
 
-// Observe starts to record the transitions of a node.
+// Observe starts to record the transitions of a node in a bubble. A node tells its observers of a
+// transition only after it shows the new state, so Observe first lets that news pass.
 func Observe(n *kv.Node) *Transitions {
+	synctest.Wait()
 	t := &Transitions{}
 	n.Observe(func(tr replica.Transition) {
 		t.mu.Lock()
