@@ -219,6 +219,7 @@ func TestEverydayWritesNeedTheLevel(t *testing.T) {
 		must(t, n.Set(ctx, k, []byte("1"), kv.TTL(time.Second)))
 		_, err := n.Touch(ctx, k, time.Hour)
 		must(t, err)
+		time.Sleep(time.Second / 2) // each node says which level it knows
 		_, err = c.Coordinator.Propose(ctx, cluster.SetLevel{Level: cluster.MaxLevel})
 		must(t, err)
 		addOne(t, n, 2)
