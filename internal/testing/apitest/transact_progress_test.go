@@ -137,6 +137,9 @@ func TestLongScanAmongWritersFinishes(t *testing.T) {
 					if err == nil && len(items) != count {
 						return fmt.Errorf("%d keys", len(items))
 					}
+					if runs == 1 {
+						time.Sleep(10 * time.Millisecond) // so that a write surely comes between
+					}
 					return err
 				})
 			}).ends(nil).after(0, 500*time.Millisecond)
