@@ -9,7 +9,7 @@ replace (
 )
 
 require (
-	github.com/hessonite/kv v0.0.0-20270104163739-6d845c0d8a50
+	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc
 	github.com/hessonite/kv/contrib/s3archive v0.0.0
 	github.com/hessonite/kv/kvprom v0.0.0
 	github.com/minio/minio-go/v7 v7.4.1

@@ -6,7 +6,7 @@ replace github.com/hessonite/kv => ../../
 
 require (
 	github.com/caddyserver/certmagic v0.25.6
-	github.com/hessonite/kv v0.0.0-20270104163739-6d845c0d8a50
+	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc
 )
 
 require (

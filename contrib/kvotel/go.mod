@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hessonite/kv => ../../
 
 require (
-	github.com/hessonite/kv v0.0.0-20270104163739-6d845c0d8a50
+	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc
 	go.opentelemetry.io/otel v1.41.0
 	go.opentelemetry.io/otel/trace v1.41.0
 )
