@@ -156,6 +156,6 @@
 //
 // Put the commands in order with anything that provides a total order. Compute views with
 // View.Apply, publish them with a Publisher, and pass heartbeats to a Controller at the place where
-// the order is decided. clustertest.Run tests the result. If the coordinator also implements
+// the order is decided. If the coordinator also implements
 // LivenessReporter, writers do not have to wait for members that are gone.
 package cluster

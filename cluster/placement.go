@@ -11,7 +11,7 @@ import (
 // MaxReason is the length limit of Move.Reason and HostInfo.Trouble, in bytes.
 const MaxReason = 1024
 
-// Placement says how the cluster wants its data placed on hosts. Package kvbalance acts on it.
+// Placement says how the cluster wants its data placed on hosts. Package kvhost acts on it.
 type Placement struct {
 	Copies int  // of each entry; zero until the placement is set
 	Spread bool // all hosts take their share of the slots

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/kvbalance"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/kvhttp"
 )
 

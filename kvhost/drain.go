@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/kvbalance"
+	"github.com/hessonite/kv/internal/kvbalance"
 )
 
 // ErrNowhere means that no other host can take a copy or the vote of a host that is drained.

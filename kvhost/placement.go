@@ -9,8 +9,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/kvbalance"
 )
 
 // round is the outcome of one round of the planner.

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/internal/sched"
-	"github.com/hessonite/kv/kvbalance"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvbalance"
+	"github.com/hessonite/kv/internal/kvbalance"
 )
 
 // Status tells what the cluster is doing about the places of its copies, as one host sees it. A

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/internal/survey"
-	"github.com/hessonite/kv/kvbalance"
 )
 
 // planSummary tells a survey what the planner has left to do, which the view does not show.

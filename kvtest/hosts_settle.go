@@ -8,7 +8,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvbalance"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/replica"
 )

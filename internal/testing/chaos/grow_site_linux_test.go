@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvbalance"
+	"github.com/hessonite/kv/internal/kvbalance"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 // imports counts against every package that imports it.
 var lintLayers = [][]string{
 	{"cmd/...", "internal/kvctl/...", "contrib/..."},
-	{"kv..."}, // what is built on the public API
+	{"kv...", "internal/kvbalance"}, // what is built on the public API
 	{""},      // the public API
 	{"internal/node/..."},
 	{"cluster/consensus/...", "internal/storage/badger/...", "internal/storage/memory/..."},
@@ -25,8 +25,8 @@ var lintLayers = [][]string{
 
 // lintForTests are the packages that only tests use. They stand outside the layers, and may import
 // anything.
-var lintForTests = []string{"internal/testing/...", "kvtest/...", "cluster/clustertest",
-	"transport/transporttest", "kvarchive/archivetest"}
+var lintForTests = []string{"internal/testing/...", "kvtest/...", "transport/transporttest",
+	"kvarchive/archivetest"}
 
 // lintMatches reports whether one of the patterns matches a package. "x/..." includes x.
 func lintMatches(name string, patterns ...string) bool {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	. "github.com/hessonite/kv/kvbalance"
+	. "github.com/hessonite/kv/internal/kvbalance"
 
 	"github.com/hessonite/kv"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	. "github.com/hessonite/kv/kvbalance"
+	. "github.com/hessonite/kv/internal/kvbalance"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
