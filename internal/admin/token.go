@@ -1,28 +1,13 @@
 package admin
 
 import (
-	"encoding/binary"
 	"strings"
-	"unicode/utf16"
+
+	"github.com/hessonite/kv/internal/textfile"
 )
 
-// TokenIn returns the token in the content of a file. It drops the white space at the ends, and a
-// byte-order mark. It also decodes UTF-16, which `>` of PowerShell writes.
+// TokenIn returns the token in the content of a file, without the white space at its ends. Half a
+// character at the end goes too: one is left of UTF-16 if the caller has trimmed a line end.
 func TokenIn(content string) string {
-	switch {
-	case strings.HasPrefix(content, "\xff\xfe"):
-		content = fromUTF16([]byte(content), binary.LittleEndian)
-	case strings.HasPrefix(content, "\xfe\xff"):
-		content = fromUTF16([]byte(content), binary.BigEndian)
-	}
-	return strings.TrimSpace(strings.TrimPrefix(content, "\ufeff"))
-}
-
-// fromUTF16 ignores an odd byte at the end. One is left if the caller has trimmed a line end.
-func fromUTF16(b []byte, order binary.ByteOrder) string {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i:])
-	}
-	return string(utf16.Decode(units))
+	return strings.TrimSpace(strings.TrimSuffix(textfile.Text([]byte(content)), "\ufffd"))
 }

@@ -42,6 +42,7 @@ var lintDirect = map[string]string{
 	"github.com/go-json-experiment/json": "kvtable: decodes records",
 	"golang.org/x/sync":                  "errgroup, semaphore",
 	"golang.org/x/sys":                   "a clock that runs through suspend",
+	"golang.org/x/text":                  "byte-order marks and UTF-16; accents in a search",
 	"github.com/anishathalye/porcupine":  "tests: linearizability",
 	"pgregory.net/rapid":                 "tests: properties",
 }
