@@ -61,7 +61,9 @@ import (
 //   - Transactions that read the copy on their own host, and whose reads the primary adopts.
 //   - The age of tombstones in the answer to a sync.
 //   - Sums that count a record under several keys.
-const MaxLevel uint32 = 8
+//
+// Level 9 adds what the gates of that level in internal/feature name.
+const MaxLevel uint32 = 9
 
 // ServiceLevel is the feature level that follows GrowthLevel. MaxLevel lists what it adds.
 const ServiceLevel uint32 = uint32(feature.Transactions)

@@ -6,6 +6,10 @@ type Gate uint32
 // OpenAt reports whether a cluster at that feature level may use the feature.
 func (g Gate) OpenAt(level uint32) bool { return level >= uint32(g) }
 
+// Floor is the lowest level at which a cluster serves. It is the highest that v0.6 knows. A store of
+// a lower level is raised to it when it opens, and programs that know less are refused.
+const Floor uint32 = 8
+
 // The gates, by level. Level 0 is what the first release knew.
 const (
 	// SlotReleaseEnd lets a release of slots record the LSN at which the group left them.
@@ -152,4 +156,17 @@ const (
 	// AfterIntents lets a forwarded read wait for intents without being linearizable.
 	// An older primary cannot decode such a request.
 	AfterIntents Gate = 7
+
+	// HashedSessions lets kvscs store a session under the hash of its token.
+	// A host of v0.6 would not find the session, and its logout would leave it.
+	HashedSessions Gate = 9
+	// LaneKeys lets the keys of Unique and Coalesce belong to the job's lane.
+	// A host of v0.6 would not see that such a key is taken.
+	LaneKeys Gate = 9
+	// EncryptedCursors lets a page of a table hide the key at which it has ended.
+	// A host of v0.6 could not go on from such a cursor.
+	EncryptedCursors Gate = 9
+	// FinishedByEnd lets a queue keep its finished jobs in the order in which they have ended.
+	// A host of v0.6 would not find them.
+	FinishedByEnd Gate = 9
 )
