@@ -104,7 +104,7 @@ func ExampleHealth() {
 
 func ExampleJobs() {
 	var n *kv.Node
-	var requireOperator func(http.Handler) http.Handler // your own login
+	var isOperator func(*http.Request) bool // your own check
 	mux := http.NewServeMux()
-	mux.Handle("/admin/jobs", requireOperator(kvhttp.Jobs(n, kvhttp.JobsOptions{})))
+	mux.Handle("/admin/jobs", kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: isOperator}))
 }

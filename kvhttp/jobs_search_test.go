@@ -28,7 +28,7 @@ func TestThePageFindsFinishedJobs(t *testing.T) {
 		}))
 		s.work(8, time.Millisecond)
 		time.Sleep(time.Second)
-		h := kvhttp.Jobs(s.n, kvhttp.JobsOptions{})
+		h := kvhttp.Jobs(s.n, kvhttp.JobsOptions{Admit: anybody})
 		shows := func(query string, rows int, want string) string {
 			s.Helper()
 			w := httptest.NewRecorder()

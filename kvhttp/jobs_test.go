@@ -41,7 +41,7 @@ func TestThePageOfJobs(t *testing.T) {
 			})
 		})
 		time.Sleep(time.Second / 2)
-		h := kvhttp.Jobs(n, kvhttp.JobsOptions{})
+		h := kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: anybody})
 		ask := func(query, form string, code int, wants ...string) string {
 			t.Helper()
 			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/jobs"+query, nil)
@@ -110,7 +110,7 @@ func TestThePageOfJobs(t *testing.T) {
 			ask(mails+"&tab=waiting&lane="+odd, "", http.StatusOK)
 		}
 
-		h = kvhttp.Jobs(n, kvhttp.JobsOptions{ReadOnly: true})
+		h = kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: anybody, ReadOnly: true})
 		ask(mails, own+"action=resume", http.StatusForbidden)
 		if strings.Contains(ask(mails+"&tab=dead", "", http.StatusOK, "Paused"), `method="post"`) {
 			t.Error("got a button on a page that only reads")

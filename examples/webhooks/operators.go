@@ -23,10 +23,11 @@ func operators(h *kvhost.Host, password string) http.Handler {
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 
+	isOperator := knows(password)
 	mux := http.NewServeMux()
 	mux.Handle("/{$}", http.RedirectHandler("status/cluster", http.StatusFound))
-	mux.Handle("/status/", login(password, http.StripPrefix("/status", kvhttp.Status(n))))
-	mux.Handle("/jobs", login(password, kvhttp.Jobs(n, kvhttp.JobsOptions{})))
+	mux.Handle("/status/", login(isOperator, http.StripPrefix("/status", kvhttp.Status(n))))
+	mux.Handle("/jobs", login(isOperator, kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: isOperator})))
 	mux.Handle("/metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 	mux.Handle("/livez", h.Health())
 	mux.Handle("/readyz", h.Health())
@@ -39,13 +40,21 @@ func admin(h *kvhost.Host) http.Handler {
 	return h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")})
 }
 
-// login admits any user who knows the password. It compares hashes, so that the time of its answer
+// knows admits any user who knows the password. It compares hashes, so that the time of its answer
 // tells nothing of the password.
-func login(password string, next http.Handler) http.Handler {
+func knows(password string) func(*http.Request) bool {
 	want := sha256.Sum256([]byte(password))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return func(r *http.Request) bool {
 		_, given, _ := r.BasicAuth()
-		if got := sha256.Sum256([]byte(given)); subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
+		got := sha256.Sum256([]byte(given))
+		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	}
+}
+
+// login makes the browser of anybody but an operator ask for the password.
+func login(isOperator func(*http.Request) bool, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !isOperator(r) {
 			w.Header().Set("WWW-Authenticate", `Basic realm="webhooks", charset="UTF-8"`)
 			http.Error(w, "log in with the operators' password", http.StatusUnauthorized)
 			return

@@ -16,6 +16,8 @@ import (
 	"github.com/hessonite/kv/kvqueue"
 )
 
+func anybody(*http.Request) bool { return true }
+
 func TestJobsAreSteeredInABrowser(t *testing.T) {
 	const markup = `<img src=x onerror="document.title='run'"><b id="made">`
 	n, err := kv.Open(t.Context(), kv.Options{})
@@ -56,7 +58,8 @@ func TestJobsAreSteeredInABrowser(t *testing.T) {
 	click := func(selector string) { eval[bool](t, tab, `$("`+selector+`").click(), true`) }
 	await(func() bool { return stats().Failing == 1 })
 
-	server := httptest.NewServer(http.StripPrefix("/jobs", kvhttp.Jobs(n, kvhttp.JobsOptions{})))
+	page := kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: anybody})
+	server := httptest.NewServer(http.StripPrefix("/jobs", page))
 	defer server.Close()
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `<html><form method="post" action="%s/jobs?queue=mails">`+

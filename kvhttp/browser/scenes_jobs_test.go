@@ -42,7 +42,7 @@ func jobs(t *testing.T, a album) {
 	time.Sleep(time.Until(time.Date(2027, 1, 4, 14, 20, 0, 0, time.UTC))) // for the picture
 	n, _ := standalone(t, "n1")
 	defer n.Close()
-	h := kvhttp.Jobs(n, kvhttp.JobsOptions{})
+	h := kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: anybody})
 	keep := func(name, query, text string) {
 		if a[name] = record(h, "/"+query); !strings.Contains(a[name].text(), text) {
 			t.Errorf("%s: got %s, want %q", name, a[name].text(), text)

@@ -37,19 +37,25 @@ const (
 	timeout = 30 * time.Second
 	maxForm = 1 << 20 // the IDs of maxJobs fit
 	noQueue = "No queue has that name, or it is empty and has no consumer."
+	noAdmit = "The page of jobs admits nobody. Set kvhttp.JobsOptions.Admit to a function that " +
+		"reports whether a request comes from an operator."
 )
 
 // Handler is safe for concurrent use.
 type Handler struct {
 	node      *kv.Node
+	admit     func(*http.Request) bool
 	readOnly  bool
 	templates *template.Template
 	policy    string
 	origins   *http.CrossOriginProtection
 }
 
-// New returns the handler of a node's page.
-func New(n *kv.Node, readOnly bool) *Handler {
+// New returns the handler of a node's page. Without admit, it refuses all requests.
+func New(n *kv.Node, admit func(*http.Request) bool, readOnly bool) *Handler {
+	if admit == nil {
+		hook.NodeOf(n).Logger().Error(noAdmit)
+	}
 	// A browser drops carriage returns before it hashes, and git may have added some.
 	style := strings.ReplaceAll(pages.Style()+pageStyle, "\r", "")
 	sum := sha256.Sum256([]byte(style))
@@ -63,8 +69,8 @@ func New(n *kv.Node, readOnly bool) *Handler {
 		"stamp":    func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
 		"relative": func(t time.Time) string { return relative(t, n.Now()) },
 	})
-	return &Handler{node: n, readOnly: readOnly, templates: template.Must(t.Parse(pageText)),
-		origins: http.NewCrossOriginProtection(),
+	return &Handler{node: n, admit: admit, readOnly: readOnly,
+		templates: template.Must(t.Parse(pageText)), origins: http.NewCrossOriginProtection(),
 		// No script runs, so a value or an error can do nothing, whatever it contains.
 		policy: "default-src 'none'; style-src 'sha256-" +
 			base64.StdEncoding.EncodeToString(sum[:]) +
@@ -83,6 +89,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	name := query.Get("queue")
 	switch reads := r.Method == http.MethodGet || r.Method == http.MethodHead; {
+	case h.admit == nil:
+		http.Error(w, noAdmit, http.StatusForbidden)
+	case !h.admit(r):
+		http.Error(w, "Only operators may use the page of jobs.", http.StatusForbidden)
 	case !reads && r.Method != http.MethodPost:
 		head.Set("Allow", "GET, HEAD, POST")
 		h.fail(w, r, http.StatusMethodNotAllowed, "The page takes only GET, HEAD and POST.")
