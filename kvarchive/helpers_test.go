@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -34,12 +33,8 @@ func (r *rig) Context() context.Context { return r.T.Context() }
 const every = time.Second
 
 func newRig(t *testing.T, store *memoryStore, nodes int, opts ...kvtest.Option) *rig {
-	r := &rig{T: t, Cluster: kvtest.NewGroup(t, nodes, opts...), store: store,
+	return &rig{T: t, Cluster: kvtest.NewGroup(t, nodes, opts...), store: store,
 		options: Options{Every: every, Keep: time.Hour, damageShown: 6 * every}}
-	r.WaitStatus(0, "at level 5", func(kv.Status) bool {
-		return r.Node(0).View().Level >= cluster.ServiceLevel
-	})
-	return r
 }
 
 func inRig(t *testing.T, nodes, groups int, f func(r *rig)) {

@@ -30,7 +30,7 @@ const (
 
 // Run archives the cluster of n in s, until ctx ends or n is closed. Call it on each host, with the
 // same store. The host that holds a lock does the work, and all show the age of the last good cut
-// in kv.Status.Archive. The cluster needs feature level 5, and must take writes.
+// in kv.Status.Archive. The cluster must take writes.
 //
 // Run goes on through all failures of the store and the cluster. A host whose cuts fail or hang
 // for a minute lets another one try. Run returns the error of ctx, kv.ErrClosed, or at once

@@ -107,7 +107,7 @@ func (s *server) rewind(t *testing.T) {
 		n.Go(func(ctx context.Context) {
 			_ = kvarchive.Run(ctx, n, st, kvarchive.Options{Every: time.Second / 4, Cipher: cipher})
 		})
-		admin := httptest.NewServer(c.Host(i).Admin(kvhttp.AdminOptions{Token: "secret"}))
+		admin := httptest.NewServer(c.Host(i).Admin(kvhttp.AdminOptions{Token: "a-token-for-this-test"}))
 		defer admin.Close()
 		addrs = append(addrs, admin.URL)
 	}
@@ -116,7 +116,7 @@ func (s *server) rewind(t *testing.T) {
 		cmd := exec.CommandContext(ctx, tool, strings.Fields(line)...)
 		cmd.Dir, cmd.Env = dir, []string{"AWS_ENDPOINT_URL=http://" + s.addr,
 			"AWS_ACCESS_KEY_ID=" + accessKey, "AWS_SECRET_ACCESS_KEY=" + secretKey,
-			"KVCTL_ADDR=" + strings.Join(addrs, ","), "KVCTL_TOKEN=secret"}
+			"KVCTL_ADDR=" + strings.Join(addrs, ","), "KVCTL_TOKEN=a-token-for-this-test"}
 		out, err := cmd.CombinedOutput()
 		t.Logf("$ kvctl %s\n%s", line, out)
 		must(t, err)

@@ -52,7 +52,7 @@ func TestTokenGoesOnlyToTheAddresses(t *testing.T) {
 		d.kvctl("level -addr=", 2, "no address")
 		d.env = map[string]string{"KVCTL_ADDR": "http://n1"}
 		d.kvctl("level", 2, "no token")
-		d.env["KVCTL_TOKEN_FILE"] = d.file([]byte("secret\r\n"))
+		d.env["KVCTL_TOKEN_FILE"] = d.file([]byte(deskToken + "\r\n"))
 		d.kvctl("level", 0)
 		d.kvctl("reset n1 -yes -token-file "+d.file([]byte("old")), 1, "access denied")
 		d.kvctl("level -token-file "+d.file([]byte("a\nb")), 1, "one line")

@@ -215,22 +215,6 @@ func TestCutThatBreaksOffIsRepeated(t *testing.T) {
 	})
 }
 
-func TestBackupBelowTheLevelOfCuts(t *testing.T) {
-	t.Chdir(t.TempDir())
-	old := func(t testing.TB, n int, _ ...kvtest.Option) *kvtest.Cluster {
-		view := cluster.View{Version: 1, Level: cluster.GrowthLevel}
-		return twoGroups(t, n, kvtest.WithCoordinator(cluster.WithView(view)))
-	}
-	atDesk(t, old, 2, func(d *desk, c *kvtest.Cluster) {
-		d.kvctl("backup out", 0, "by itself", "half a transaction: a cut needs feature level 5")
-		err := kv.BackupDir(d.Context(), c.Node(0), "go")
-		if !errors.Is(err, kv.ErrInvalid) {
-			d.Errorf("BackupDir: %v", err)
-		}
-		d.glob("*", 1)
-	})
-}
-
 func TestStandaloneNodeAndItsDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	kvtest.Bubble(t, func(t *testing.T) {

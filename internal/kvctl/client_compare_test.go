@@ -13,7 +13,7 @@ import (
 )
 
 func hostAdmin(c *kvtest.Hosts, i int) http.Handler {
-	return c.Host(i).Admin(kvhttp.AdminOptions{Token: "secret"})
+	return c.Host(i).Admin(kvhttp.AdminOptions{Token: deskToken})
 }
 
 // withoutIdentity is a handler that lacks the route, as that of 97ee58f1 does.

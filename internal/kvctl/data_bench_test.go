@@ -87,7 +87,7 @@ func withStore(b *testing.B, dir string, f func(*kv.Node)) {
 	server := httptest.NewServer(deskAdmin(n))
 	defer server.Close()
 	b.Setenv("KVCTL_ADDR", server.URL)
-	b.Setenv("KVCTL_TOKEN", "secret")
+	b.Setenv("KVCTL_TOKEN", deskToken)
 	f(n)
 }
 

@@ -18,7 +18,7 @@ func TestTablesAreListed(t *testing.T) {
 		s, _ := d.payroll(n, "staff", true)
 		d.hire(n, s, "red\x1b", 3)
 		d.hire(n, s, "blue", 1)
-		d.serve("n1", kvhttp.Admin(n, kvhttp.AdminOptions{ReadToken: "secret"}))
+		d.serve("n1", kvhttp.Admin(n, kvhttp.AdminOptions{ReadToken: deskToken}))
 		d.kvctl("tables", 0, "staff 4 ", "partitioned", "staff email unique ready",
 			"staff ages sum ready", `staff "red\x1b" 3`, "staff blue 1")
 		d.kvctl("tables -json staff", 0, `"records":4,`, `"prefix":"kvtable/staff/r/{blue#}"`)

@@ -141,9 +141,11 @@ func TestTheReadTokenChangesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
 		d.set(c.Node(0), "a")
-		d.env["KVCTL_TOKEN"] = "look"
+		const readToken = "a-token-that-only-reads"
+		d.env["KVCTL_TOKEN"] = readToken
 		d.kvctl("get a", 1, "access denied")
-		d.serve("n1", kvhttp.Admin(c.Node(0), kvhttp.AdminOptions{Token: "secret", ReadToken: "look"}))
+		d.serve("n1", kvhttp.Admin(c.Node(0),
+			kvhttp.AdminOptions{Token: deskToken, ReadToken: readToken}))
 		for _, line := range []string{"get a", "scan", "count", "jobs", "export -out f", "backup b",
 			"watch -timeout 1s", "reset n1 -dry-run"} {
 			d.kvctl(line, 0)

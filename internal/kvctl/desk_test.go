@@ -22,6 +22,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 	return (&console{in: in, out: out, errs: errs, getenv: os.Getenv}).run(ctx, args)
 }
 
+// deskToken admits to the servers of a desk.
+const deskToken = "secret-of-the-tests"
+
 // desk runs kvctl against HTTP servers on pipes, so that it works in virtual time.
 type desk struct {
 	*testing.T
@@ -30,7 +33,7 @@ type desk struct {
 }
 
 func newDesk(t *testing.T) *desk {
-	return &desk{t, map[string]string{"KVCTL_TOKEN": "secret"}, map[string]*pipeListener{}}
+	return &desk{t, map[string]string{"KVCTL_TOKEN": deskToken}, map[string]*pipeListener{}}
 }
 
 // atDesk runs f with a cluster that open makes.
@@ -47,7 +50,7 @@ func atDesk(t *testing.T, open func(testing.TB, int, ...kvtest.Option) *kvtest.C
 }
 
 func deskAdmin(n *kv.Node) http.Handler {
-	return kvhttp.Admin(n, kvhttp.AdminOptions{Token: "secret"})
+	return kvhttp.Admin(n, kvhttp.AdminOptions{Token: deskToken})
 }
 
 // serve starts or replaces a server. Its time-outs are shorter than many orders.
@@ -85,15 +88,21 @@ func (l *pipeListener) Accept() (net.Conn, error) {
 	}
 }
 
-func (d *desk) dial(_ context.Context, _, addr string) (net.Conn, error) {
+func (d *desk) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	host, _, _ := net.SplitHostPort(addr)
 	l := d.servers[host]
 	if l == nil || l.open.Err() != nil {
 		return nil, errors.New("connection refused")
 	}
 	near, far := net.Pipe()
-	l.conns <- far
-	return near, nil
+	select {
+	case l.conns <- far:
+		return near, nil
+	case <-l.open.Done(): // the server has stopped since the check above
+		return nil, errors.New("connection refused")
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // kvctl runs a command line without input. It checks the exit status, and words of the output.

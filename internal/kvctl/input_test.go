@@ -3,7 +3,6 @@ package kvctl
 import (
 	"encoding/binary"
 	"encoding/json"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,7 +53,7 @@ func savedForms(text string) [][]byte {
 
 func TestTokenInAnyEncoding(t *testing.T) {
 	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
-		for _, content := range savedForms("secret\n") {
+		for _, content := range savedForms(deskToken + "\n") {
 			d.serve("n1", deskAdmin(c.Node(0)))
 			d.kvctl("level -token-file "+d.file(content), 0)
 			// A service may have trimmed the bytes of its file.
@@ -63,12 +62,6 @@ func TestTokenInAnyEncoding(t *testing.T) {
 				d.kvctl("level", 0)
 			}
 		}
-		// An earlier kvctl sends the byte-order mark.
-		d.serve("n1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			r.Header.Set("Authorization", "Bearer \ufeffsecret")
-			kvhttp.Admin(c.Node(0), kvhttp.AdminOptions{Token: "\ufeffsecret"}).ServeHTTP(w, r)
-		}))
-		d.kvctl("level", 0)
 	})
 }
 

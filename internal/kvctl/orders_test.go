@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -202,14 +203,13 @@ func TestUnknownOutcomeIsNotRepeated(t *testing.T) {
 
 func TestLevelIsRaised(t *testing.T) {
 	upgraded := func(t testing.TB, n int, _ ...kvtest.Option) *kvtest.Cluster {
-		old := cluster.WithView(cluster.View{Version: 1, Level: 1})
+		old := cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})
 		return kvtest.NewGroup(t, n, kvtest.WithCoordinator(old))
 	}
 	atDesk(t, upgraded, 2, func(d *desk, _ *kvtest.Cluster) {
-		d.kvctl("level 2", 1, "NEVER GOES DOWN")
-		d.kvctl("level 2 -yes", 0)
-		d.kvctl("level 1 -yes", 1, "never goes down")
-		d.kvctl("level max -yes", 0, "rises from 2")
+		d.kvctl("level 9", 1, "NEVER GOES DOWN")
+		d.kvctl("level max -yes", 0, "rises from 8")
+		d.kvctl("level 8 -yes", 1, "never goes down")
 		d.kvctl("level max", 0, "already")
 	})
 }

@@ -110,7 +110,7 @@ func TestThePageOfQuestions(t *testing.T) {
 	server := httptest.NewServer(deskAdmin(n))
 	t.Cleanup(server.Close)
 	t.Setenv("KVCTL_ADDR", server.URL)
-	t.Setenv("KVCTL_TOKEN", "secret")
+	t.Setenv("KVCTL_TOKEN", deskToken)
 
 	orders := someSales(3000)
 	var users []customer

@@ -38,7 +38,7 @@ func TestStatusExits(t *testing.T) {
 		d.kvctl("status -wait insync -timeout 5s", 1, "Waiting: No answer", "gave up")
 		d.kvctl("status -addr http://nobody", 3, "connection refused")
 		d.kvctl("status -addr http://nobody -wait healthy -timeout 5s", 3, "trying again")
-		d.env["KVCTL_TOKEN"] = "wrong"
+		d.env["KVCTL_TOKEN"] = "wrong-but-long-enough"
 		d.kvctl("status -wait healthy", 3)
 	})
 }
@@ -157,7 +157,7 @@ func TestStatusFitsATerminal(t *testing.T) {
 func TestStatusTellsOfAnOpenPort(t *testing.T) {
 	testsize.RealTime(t)
 	for listen, open := range map[string]bool{"127.0.0.1:0": false, "0.0.0.0:0": true} {
-		d := &desk{T: t, env: map[string]string{"KVCTL_TOKEN": "secret"}}
+		d := &desk{T: t, env: map[string]string{"KVCTL_TOKEN": deskToken}}
 		tcp, err := transport.ListenTCP(listen,
 			transport.TCPOptions{NodeID: "n1", Advertise: "127.0.0.1:1"})
 		d.must(err)
