@@ -67,10 +67,8 @@ func (c *hosts) upgrade(was *compat.State) {
 	}
 	must(c.T, l.Release(ctx))
 	c.hasCached(n, was)
-	was.CheckTable(ctx, c.T, n)
-	was.CheckPartitions(ctx, c.T, n)
-	was.CheckJobs(ctx, c.T, n)
-	was.CheckLanes(ctx, c.T, n)
+	was.CheckTables(ctx, c.T, n)
+	was.CheckServices(ctx, c.T, n)
 }
 
 // finishesTransactions waits until no intent and no decision is left.

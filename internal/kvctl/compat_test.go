@@ -98,9 +98,11 @@ func TestCompatExport(t *testing.T) {
 				if len(was.Orders) > 0 {
 					d.prints("delete -yes kvtable/orders/m/", "1\n")
 				}
+				if len(was.Articles) > 0 {
+					d.prints("delete -yes kvtable/articles/m/", "1\n")
+				}
 				was.CheckScan(d.Context(), d.T, c.Node(0))
-				was.CheckTable(d.Context(), d.T, c.Node(0))
-				was.CheckPartitions(d.Context(), d.T, c.Node(0))
+				was.CheckTables(d.Context(), d.T, c.Node(0))
 			})
 		})
 	}

@@ -3,7 +3,8 @@
 // 97ee58f1 on there is an archive too, and the killed hosts have left transactions open. 557936d6
 // adds a table, jobs, an export, an encrypted archive and backup set, and standalone nodes with
 // journals, with and without encryption. 28c69b64 adds a partitioned table with sums, lanes, a
-// coalesced job and a cron job.
+// coalesced job and a cron job. 5349075d adds a MultiSum, kept jobs, keys and schedules within
+// lanes, sessions, and time marks.
 //
 // Each folder in testdata is one release. The script generate there adds the next one. The tests
 // that open the data are here, in kvhost and in internal/kvctl.

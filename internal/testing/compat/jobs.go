@@ -10,10 +10,10 @@ import (
 	"github.com/hessonite/kv/kvqueue"
 )
 
-// CheckJobs works on the queue "mails". The value of each job names the state in which the release
+// checkMails works on the queue "mails". The value of each job names the state in which the release
 // has left it. "delayed" and "failed" are not due for a century, and the consumer of "running" was
-// killed. The clock must be past Written. CheckJobs changes entries, as CheckTable does.
-func (s *State) CheckJobs(ctx context.Context, t testing.TB, n *kv.Node) {
+// killed.
+func (s *State) checkMails(ctx context.Context, t testing.TB, n *kv.Node) {
 	t.Helper()
 	if !s.Jobs {
 		return

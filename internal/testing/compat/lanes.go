@@ -3,16 +3,15 @@ package compat
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvqueue"
 )
 
-// CheckLanes works on the queue "reports". The release has left it paused, with jobs in lanes, a
-// coalesced job and a cron job. CheckLanes changes entries, as CheckTable does.
-func (s *State) CheckLanes(ctx context.Context, t testing.TB, n *kv.Node) {
+// checkLanes works on the queue "reports". The release has left it paused, with jobs in lanes, a
+// coalesced job and a cron job.
+func (s *State) checkLanes(ctx context.Context, t testing.TB, n *kv.Node) {
 	t.Helper()
 	if !s.Lanes {
 		return
@@ -36,19 +35,7 @@ func (s *State) CheckLanes(ctx context.Context, t testing.TB, n *kv.Node) {
 		return q.RunNow(tx, yearly.JobID)
 	}))
 
-	want, ran := []string{"ann 1", "ann 2", "coalesced", "cron", "seven"}, []string{}
-	working, stop := context.WithCancel(ctx)
-	defer stop()
-	err = q.Work(working, n, 1, func(ctx context.Context, j *kvqueue.Job[string]) error {
-		err := n.Transact(ctx, j.Done)
-		if ran = append(ran, j.Value); len(ran) == len(want) {
-			stop()
-		}
-		return err
-	})
-	if slices.Sort(ran); !errors.Is(err, context.Canceled) || !slices.Equal(ran, want) {
-		t.Errorf("%q have run (%v); want %q", ran, err, want)
-	}
+	runsExactly(ctx, t, n, q, []string{"ann 1", "ann 2", "coalesced", "cron", "seven"})
 	if next := schedule(t, q, n.Reader(ctx)); !next.Period.Equal(yearly.Period) {
 		t.Errorf("after an extra run the period is %v, not %v", next.Period, yearly.Period)
 	}

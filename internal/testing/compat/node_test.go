@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
@@ -40,7 +42,20 @@ func TestCompatNodes(t *testing.T) {
 		was.Note(it)
 		must(t, n.Close())
 		openComplete(t, was, o)
+		hasTimeMarks(t, was, o.Dir)
 	})
+}
+
+// hasTimeMarks checks that the tombstones have kept their age. A node without marks makes new ones.
+func hasTimeMarks(t *testing.T, was *State, dir string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, "META"))
+	must(t, err)
+	var meta struct{ TimeMarks storage.TimeMarks }
+	must(t, json.Unmarshal(text, &meta))
+	if len(was.TimeMarks) > 0 && !slices.Equal(meta.TimeMarks, was.TimeMarks) {
+		t.Errorf("the time marks are %v, not %v", meta.TimeMarks, was.TimeMarks)
+	}
 }
 
 // A new key makes Open write all data anew. Without the logs of Badger's memtables, the last writes

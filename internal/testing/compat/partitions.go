@@ -18,9 +18,9 @@ type Order struct {
 	Cents      int64
 }
 
-// CheckPartitions finds each order by its ID and through each index, and compares the sums, before
-// and after a write. It changes entries, as CheckTable does.
-func (s *State) CheckPartitions(ctx context.Context, t testing.TB, n *kv.Node) {
+// checkOrders finds each order by its ID and through each index, and compares the sums, before
+// and after a write.
+func (s *State) checkOrders(ctx context.Context, t testing.TB, n *kv.Node) {
 	t.Helper()
 	if len(s.Orders) == 0 {
 		return

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // State is what a cluster or node held when it stopped, as the release itself reported it.
@@ -35,10 +36,15 @@ type State struct {
 	// entries include all writes of the former, and none of the latter.
 	Decided, Undecided int
 
-	Users  []User   // see CheckTable
-	Jobs   bool     // see CheckJobs
-	Orders []Order  // see CheckPartitions
-	Lanes  bool     // see CheckLanes
+	// CheckTables and CheckServices say what to expect of these.
+	Users    []User
+	Orders   []Order
+	Articles []Article
+	Jobs     bool
+	Lanes    bool
+	Bills    []Bill
+	Sessions []string // tokens of the kvscs store "shop"; each is also the data of its session
+
 	Export bool     // "export" has all.jsonl, with the state "closed"
 	AgeKey string   // decrypts the archive and the set in "sealed", which have that state too
 	Nodes  []string // standalone nodes: each name is that of a folder, and of a state
@@ -47,6 +53,7 @@ type State struct {
 	EncryptionKey []byte
 	Position      kv.Position
 	Changed       []string
+	TimeMarks     storage.TimeMarks
 
 	// entries maps a key to its version, expiry and hash, or to deleted.
 	entries map[string]string
@@ -165,6 +172,25 @@ func (s *State) CheckCopy(ctx context.Context, t testing.TB, n *kv.Node, slots c
 			t.Errorf("%s has %q as\n%s, not\n%s", n.Status().ID, key, fact(it), want)
 		}
 	}
+}
+
+// CheckTables reads and writes each table. That changes entries, so call it after the checks that
+// compare those.
+func (s *State) CheckTables(ctx context.Context, t testing.TB, n *kv.Node) {
+	t.Helper()
+	s.checkUsers(ctx, t, n)
+	s.checkOrders(ctx, t, n)
+	s.checkArticles(ctx, t, n)
+}
+
+// CheckServices works on each queue, and on the sessions. The clock must be past Written. It
+// changes entries, as CheckTables does.
+func (s *State) CheckServices(ctx context.Context, t testing.TB, n *kv.Node) {
+	t.Helper()
+	s.checkMails(ctx, t, n)
+	s.checkLanes(ctx, t, n)
+	s.checkBills(ctx, t, n)
+	s.checkSessions(ctx, t, n)
 }
 
 // CheckReceipts sends each write with kv.Once again, and checks that it has its first outcome.

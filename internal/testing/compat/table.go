@@ -36,10 +36,9 @@ func (u User) tags() (keys []kvtable.Key) {
 	return keys
 }
 
-// CheckTable finds each record by its ID and through each index. Only one may need a repair: its
-// writer lacked an index, and has left a mark. CheckTable changes entries, so call it after the
-// checks that compare those.
-func (s *State) CheckTable(ctx context.Context, t testing.TB, n *kv.Node) {
+// checkUsers finds each record by its ID and through each index. Only one may need a repair: its
+// writer lacked an index, and has left a mark.
+func (s *State) checkUsers(ctx context.Context, t testing.TB, n *kv.Node) {
 	t.Helper()
 	if len(s.Users) == 0 {
 		return
