@@ -156,7 +156,7 @@ func (p *passing) ascend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, 
 			if goOn, err := f(x); err != nil { // the key itself may be damaged
 				return cmp.Or(p.c.verifyScanned(from, k.to), err)
 			} else if !goOn {
-				return p.c.verifyScanned(from, x.Key())
+				return p.c.verifyScanned(from, it.Reached())
 			}
 			p.begin(x.Key())
 			to = p.jump()
@@ -165,7 +165,7 @@ func (p *passing) ascend(txn *badger.Txn, o badger.IteratorOptions, k keyRange, 
 			it.Next()
 			continue
 		}
-		if err := p.c.verifyScanned(from, x.Key()); err != nil {
+		if err := p.c.verifyScanned(from, it.Reached()); err != nil {
 			return err
 		}
 		from = to
@@ -201,7 +201,7 @@ func (p *passing) descend(txn *badger.Txn, o badger.IteratorOptions, k keyRange,
 			if goOn, err := f(x); err != nil {
 				return cmp.Or(p.c.verifyScanned(k.from, k.to), err)
 			} else if !goOn {
-				return p.c.verifyScanned(x.Key(), k.to)
+				return p.c.verifyScanned(it.Reached(), k.to)
 			}
 			p.beginBelow(x.Key())
 			below = p.jumpBack(x.Key())
@@ -210,7 +210,7 @@ func (p *passing) descend(txn *badger.Txn, o badger.IteratorOptions, k keyRange,
 			it.Next()
 			continue
 		}
-		if err := p.c.verifyScanned(x.Key(), k.to); err != nil {
+		if err := p.c.verifyScanned(it.Reached(), k.to); err != nil {
 			return err
 		}
 		k.to = below

@@ -21,6 +21,9 @@ type Backward struct {
 	ahead, behind *badger.Iterator
 	near          bool // behind stands at the last key that the cursor has shown
 
+	// far is the least key after which it has come to a greater one, which only damage explains.
+	far []byte
+
 	key  []byte
 	item *badger.Item
 	err  error
@@ -46,6 +49,9 @@ func (b *Backward) SeekBelow(end []byte) {
 // Next goes to the next lower key.
 func (b *Backward) Next() {
 	for b.item = nil; b.item == nil && b.err == nil && b.ahead.Valid(); {
+		if bytes.Compare(b.ahead.Item().Key(), b.key) > 0 {
+			b.far = bytes.Clone(b.Reached())
+		}
 		b.key = b.ahead.Item().KeyCopy(b.key)
 		switch newest, deleted := b.leave(); {
 		case deleted:
@@ -66,6 +72,14 @@ func (b *Backward) From(start []byte) bool {
 
 // Item returns the newest version of the present key. It is valid until the cursor moves.
 func (b *Backward) Item() *badger.Item { return b.item }
+
+// Reached returns the least key at which the cursor has stood.
+func (b *Backward) Reached() []byte {
+	if b.far != nil && bytes.Compare(b.far, b.key) < 0 {
+		return b.far
+	}
+	return b.key
+}
 
 // Err returns the error that has stopped the cursor, if any.
 func (b *Backward) Err() error { return b.err }

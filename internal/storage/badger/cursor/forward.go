@@ -13,6 +13,8 @@ const stepsOfSeek = 16
 type Forward struct {
 	it  *badger.Iterator
 	key []byte // the last one that it has left
+	// far is the greatest key after which it has come to a lesser one, which only damage explains.
+	far []byte
 }
 
 // NewForward returns a cursor for the keys that the options select. The caller closes it.
@@ -41,6 +43,14 @@ func (f *Forward) Before(end []byte) bool {
 // Item returns the newest version of the present key. It is valid until the cursor moves.
 func (f *Forward) Item() *badger.Item { return f.it.Item() }
 
+// Reached returns the greatest key at which the cursor has stood. It must stand at one.
+func (f *Forward) Reached() []byte {
+	if key := f.it.Item().Key(); bytes.Compare(key, f.far) > 0 {
+		return key
+	}
+	return f.far
+}
+
 // Close frees the cursor.
 func (f *Forward) Close() { f.it.Close() }
 
@@ -54,7 +64,15 @@ func (f *Forward) passDeleted() {
 func (f *Forward) leave() {
 	f.key = f.it.Item().KeyCopy(f.key)
 	for range stepsOfSeek {
-		if f.it.Next(); !standsAt(f.it, f.key) {
+		f.it.Next()
+		if !f.it.Valid() {
+			return
+		}
+		order := bytes.Compare(f.it.Item().Key(), f.key)
+		if order < 0 && bytes.Compare(f.key, f.far) > 0 {
+			f.far = bytes.Clone(f.key)
+		}
+		if order != 0 {
 			return
 		}
 	}

@@ -92,13 +92,26 @@ func (r *Reads) replace(list []badger.TableInfo) {
 // CheckKey checks what a lookup of a key at a version reads.
 func (r *Reads) CheckKey(key []byte, version uint64) (suspects []uint64) {
 	hash := y.Hash(key)
-	return r.check(key, key, func(x *tableIndex) bool { return x.checkKey(key, hash, version) })
+	sound := func(x *tableIndex) bool { return x.checkKey(key, hash, version) }
+	for _, run := range *r.runs.Load() {
+		suspects = appendSuspects(suspects, overlapping(run, key, key, false), sound)
+	}
+	return suspects
 }
 
-// CheckRange checks what an iterator reads between two keys, both of which are in the range.
+// CheckRange checks what an iterator reads between two keys, both of which are in the range. That
+// includes the nearest key of each run on either side: a flipped bit may move it into the range, or
+// before it, where it ends the iteration.
 func (r *Reads) CheckRange(first, last []byte) (suspects []uint64) {
+	if bytes.Compare(first, last) > 0 { // the iteration has ended at such a key
+		first, last = last, first
+	}
 	from, to := y.KeyWithTs(first, newest), y.KeyWithTs(last, 0)
-	return r.check(first, last, func(x *tableIndex) bool { return x.checkRange(from, to) })
+	sound := func(x *tableIndex) bool { return x.checkRange(from, to) }
+	for _, run := range *r.runs.Load() {
+		suspects = appendSuspects(suspects, overlapping(run, first, last, true), sound)
+	}
+	return suspects
 }
 
 // CheckSeek checks what an iterator reads first if it begins at a key.
@@ -122,13 +135,32 @@ func firstReaching(run []*readTable, key []byte) int {
 	return sort.Search(len(run), func(i int) bool { return bytes.Compare(run[i].last, key) >= 0 })
 }
 
-func (r *Reads) check(first, last []byte, sound func(*tableIndex) bool) (suspects []uint64) {
-	for _, run := range *r.runs.Load() {
-		i := firstReaching(run, first)
-		for ; i < len(run) && bytes.Compare(run[i].first, last) <= 0; i++ {
-			if !run[i].check(sound) {
-				suspects = append(suspects, run[i].id)
-			}
+// overlapping returns the tables of a run that overlap a range. With beside, it adds those that
+// have the nearest key on either side.
+func overlapping(run []*readTable, first, last []byte, beside bool) []*readTable {
+	from := firstReaching(run, first)
+	to := from
+	for to < len(run) && bytes.Compare(run[to].first, last) <= 0 {
+		to++
+	}
+	if !beside {
+		return run[from:to]
+	}
+	lacksBelow := from == to || bytes.Compare(run[from].first, first) >= 0
+	lacksAbove := from == to || bytes.Compare(run[to-1].last, last) <= 0
+	if lacksBelow && from > 0 {
+		from--
+	}
+	if lacksAbove && to < len(run) {
+		to++
+	}
+	return run[from:to]
+}
+
+func appendSuspects(suspects []uint64, tables []*readTable, sound func(*tableIndex) bool) []uint64 {
+	for _, t := range tables {
+		if !t.check(sound) {
+			suspects = append(suspects, t.id)
 		}
 	}
 	return suspects

@@ -167,14 +167,15 @@ func (x *tableIndex) checkKey(key []byte, hash uint32, version uint64) bool {
 		x.soundBlock(i)
 }
 
-// checkRange takes keys with their versions.
+// checkRange takes keys with their versions. The block after the range counts too, because the
+// range may end with the last key of a block.
 func (x *tableIndex) checkRange(from, to []byte) bool {
 	first, sound := x.search(from)
 	end := first
 	if sound && first < len(x.blockSums) && y.CompareKeys(x.block(first).first, to) <= 0 {
 		end, sound = x.search(to)
 	}
-	for i := max(first-1, 0); sound && i < max(end, 1); i++ {
+	for i := max(first-1, 0); sound && i < min(end+1, len(x.blockSums)); i++ {
 		sound = x.soundBlock(i)
 	}
 	return sound
