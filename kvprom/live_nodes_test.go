@@ -62,6 +62,11 @@ func deadTarget(j *job) {
 	j.pages.Delete(j.name)
 }
 
+func noTarget(j *job) {
+	j.group(1, 1)
+	j.pages.Store(discovery(j.name), listing())
+}
+
 func deadPrimary(j *job) { j.group(2, 2).Kill(0) }
 
 func deadReplica(j *job) { j.group(2, 2).Kill(1) }

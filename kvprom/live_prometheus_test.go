@@ -85,12 +85,25 @@ func startPrometheus(t *testing.T, target string, jobs []string) promServer {
 	return promServer("http://" + listens.FindStringSubmatch(said)[1])
 }
 
+// discovery returns the name of the page that lists the targets of a job.
+func discovery(job string) string { return job + "/targets" }
+
+// listing serves a list of targets for the service discovery.
+func listing(targets ...string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode([]map[string][]string{{"targets": targets}})
+	})
+}
+
 func configure(t *testing.T, dir, target string, jobs []string) {
 	type object = map[string]any
 	var scrapes []object
 	for _, job := range jobs {
 		scrapes = append(scrapes, object{"job_name": job, "metrics_path": "/" + job,
-			"static_configs": []object{{"targets": []string{target}}}})
+			"http_sd_configs": []object{{
+				"url": "http://" + target + "/" + discovery(job), "refresh_interval": "2s",
+			}}})
 	}
 	for name, content := range map[string]object{
 		"alerts.yml": {"groups": []object{{"name": "hessonite", "rules": hurried(t)}}},

@@ -25,6 +25,7 @@ var incidents = map[string]struct {
 	alerts  string
 }{
 	"dead-target":  {deadTarget, "TargetDown AllTargetsDown"},
+	"no-target":    {noTarget, "TargetsGone"},
 	"dead-voter":   {deadVoter, "VoterDown OneVoterShort NoReplica"},
 	"dead-voters":  {deadVoters, "NoQuorum FencedPrimary RequestsFail"},
 	"elections":    {elections, "LeaderFlaps"},
@@ -81,6 +82,9 @@ func TestPromtoolLive(t *testing.T) {
 		page.(http.Handler).ServeHTTP(w, r)
 	}))
 	defer target.Close()
+	for name := range incidents {
+		pages.Store(discovery(name), listing(target.Listener.Addr().String()))
+	}
 	prom := startPrometheus(t, target.Listener.Addr().String(), slices.Sorted(maps.Keys(incidents)))
 	var all sync.WaitGroup // they mostly wait, and t.Parallel would run only a few at a time
 	for name, i := range incidents {

@@ -1,4 +1,6 @@
 # Alert rules for nodes that kvprom shows. How long each waits, and why, is in README.md.
+# A window has at least three minutes, so that it holds two samples with a scrape each minute. An
+# alert waits longer than its window, or a single moment would raise it.
 groups:
   - name: hessonite
     rules:
@@ -29,6 +31,20 @@ groups:
           description: >-
             No other alert can see this cluster now. If `kvctl status` answers, repair the scraping.
             Otherwise start the hosts.
+
+      # Without any target, there is no series up that could be 0.
+      - alert: HessoniteTargetsGone
+        expr: >-
+          max by (job) (last_over_time(hessonite_view_version[1d])) unless on (job) up
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus finds no target of {{ $labels.job }} any more.
+          description: >-
+            No other alert can see this cluster now. If `kvctl status` answers, repair the service
+            discovery. Otherwise start the hosts. If the job was renamed or the cluster is gone for
+            good, silence this alert: it ends after a day.
 
       - alert: HessoniteNoQuorum
         expr: max by (job) (hessonite_quorum) == 0
@@ -80,9 +96,9 @@ groups:
       - alert: HessoniteRequestsFail
         expr: >-
           sum by (job, instance, node, op) (rate(hessonite_request_errors_total{
-            kind!~"not_found|conflict|moved|invalid|version_gone|canceled"}[1m]))
-          / sum by (job, instance, node, op) (rate(hessonite_requests_total[1m])) > 0.05
-        for: 2m
+            kind!~"not_found|conflict|moved|invalid|version_gone|canceled"}[3m]))
+          / sum by (job, instance, node, op) (rate(hessonite_requests_total[3m])) > 0.05
+        for: 4m
         labels:
           severity: critical
         annotations:
@@ -97,13 +113,13 @@ groups:
       - alert: HessoniteWritersWait
         expr: >-
           histogram_quantile(0.9, sum without (op) (
-            rate(hessonite_request_duration_seconds_bucket{op="write"}[1m]))) > 0.5
+            rate(hessonite_request_duration_seconds_bucket{op="write"}[3m]))) > 0.5
           or sum without (op) (
-            rate(hessonite_requests_total{op="write"}[1m]) > 0
-            and rate(hessonite_request_duration_seconds_count[1m]) == 0)
-          or hessonite_lsn > hessonite_commit_lsn and changes(hessonite_commit_lsn[1m]) == 0
+            rate(hessonite_requests_total{op="write"}[3m]) > 0
+            and rate(hessonite_request_duration_seconds_count[3m]) == 0)
+          or hessonite_lsn > hessonite_commit_lsn and changes(hessonite_commit_lsn[3m]) == 0
             and on (job, instance, node) hessonite_state{state="primary"} == 1
-        for: 2m
+        for: 4m
         labels:
           severity: critical
         annotations:
@@ -114,8 +130,8 @@ groups:
             a slow replica out with `kvctl detach NODE`, or run `kvctl handover PRIMARY`.
 
       - alert: HessoniteOverloaded
-        expr: rate(hessonite_overload_refusals_total[1m]) > 0
-        for: 3m
+        expr: rate(hessonite_overload_refusals_total[3m]) > 0
+        for: 5m
         labels:
           severity: warning
         annotations:
@@ -127,8 +143,8 @@ groups:
 
       # A sick member comes back for a try now and then.
       - alert: HessoniteMemberSick
-        expr: max by (job, member, cause) (max_over_time(hessonite_member_sick[1m]))
-        for: 5m
+        expr: max by (job, member, cause) (max_over_time(hessonite_member_sick[3m]))
+        for: 7m
         labels:
           severity: warning
         annotations:

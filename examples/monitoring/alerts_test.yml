@@ -35,6 +35,7 @@ tests:
       - {series: 'hessonite_dropped_tail_records_total{job="h", instance="b", node="n2"}', values: '7x300'}
       - {series: 'hessonite_view_version{job="h", instance="a", node="n1"}', values: '9x300'}
       - {series: 'hessonite_view_version{job="h", instance="b", node="n2"}', values: '9x300'}
+      - {series: 'up{job="h"}', values: '1x300'}
     promql_expr_test:
       - {expr: 'count(ALERTS)', eval_time: 1m, exp_samples: []}
       - {expr: 'count(ALERTS)', eval_time: 10m, exp_samples: []}
@@ -214,9 +215,9 @@ tests:
   # Writers wait at n1. At n2, a replica that has heard of no newer commit point, nobody does; nor at n3, where nobody writes.
   - interval: 15s
     input_series:
-      - {series: 'hessonite_lsn{job="h", instance="a", node="n1"}', values: '0+10x20 210x20'}
-      - {series: 'hessonite_commit_lsn{job="h", instance="a", node="n1"}', values: '0+10x20 200x20'}
-      - {series: 'hessonite_state{job="h", instance="a", node="n1", state="primary"}', values: '1x40'}
+      - {series: 'hessonite_lsn{job="h", instance="a", node="n1"}', values: '0+10x20 210x40'}
+      - {series: 'hessonite_commit_lsn{job="h", instance="a", node="n1"}', values: '0+10x20 200x40'}
+      - {series: 'hessonite_state{job="h", instance="a", node="n1", state="primary"}', values: '1x60'}
       - {series: 'hessonite_lsn{job="h", instance="b", node="n2"}', values: '210x40'}
       - {series: 'hessonite_commit_lsn{job="h", instance="b", node="n2"}', values: '200x40'}
       - {series: 'hessonite_state{job="h", instance="b", node="n2", state="primary"}', values: '0x40'}
@@ -227,7 +228,7 @@ tests:
       - {expr: 'ALERTS', eval_time: 5m, exp_samples: []}
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 6m15s, exp_samples: []}
       - expr: 'ALERTS{alertstate="firing"}'
-        eval_time: 9m
+        eval_time: 13m
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteWritersWait", alertstate="firing", severity="critical", job="h", instance="a", node="n1"}', value: 1}
 
@@ -251,7 +252,7 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
       - expr: 'ALERTS{alertstate="firing"}'
-        eval_time: 5m
+        eval_time: 7m
         exp_samples:
           - {labels: 'ALERTS{alertname="HessoniteOverloaded", alertstate="firing", severity="warning", job="h", instance="a", node="n1", cause="disk"}', value: 1}
 
@@ -276,7 +277,9 @@ tests:
       - {series: 'hessonite_can_write{job="h", instance="b", node="n2"}', values: '1x100'}
       - {series: 'hessonite_view_version{job="h", instance="c", node="n3"}', values: '5x20 6x80'}
       - {series: 'hessonite_view_version{job="h", instance="d", node="n4"}', values: '5x100'}
+      - {series: 'up{job="h"}', values: '1x300'}
       - {series: 'hessonite_view_version{job="another", instance="e", node="n1"}', values: '80x100'}
+      - {series: 'up{job="another"}', values: '1x300'}
     promql_expr_test:
       - {expr: 'ALERTS', eval_time: 5m, exp_samples: []}
       - {expr: 'ALERTS{alertstate="firing", alertname="HessoniteViewBehind"}', eval_time: 6m30s, exp_samples: []}
@@ -347,6 +350,77 @@ tests:
           - {labels: '{alertname="HessoniteTargetDown"}', value: 1}
           - {labels: '{alertname="HessoniteAllTargetsDown"}', value: 1}
 
+  # All targets of one job vanish from the service discovery. Another job loses one of two.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="shop", instance="a"}', values: '1x3 stale'}
+      - {series: 'hessonite_view_version{job="shop", instance="a"}', values: '1x3 stale'}
+      - {series: 'up{job="desk", instance="a"}', values: '1x3 stale'}
+      - {series: 'hessonite_view_version{job="desk", instance="a"}', values: '1x3 stale'}
+      - {series: 'up{job="desk", instance="b"}', values: '1x60'}
+      - {series: 'up{job="mail"}', values: '1x3 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="HessoniteTargetsGone", job="shop"}', value: 1}
+
+  # The same alerts fire with a scrape every 15 seconds and each minute. A failover, a burst and a
+  # busy primary raise none.
+  - interval: 15s
+    input_series:
+      - {series: 'hessonite_requests_total{node="fails", op="write"}', values: '0+100x80'}
+      - {series: 'hessonite_request_errors_total{node="fails", op="write", kind="full"}', values: '0+50x80'}
+      - {series: 'hessonite_requests_total{node="failover", op="write"}', values: '0+100x80'}
+      - {series: 'hessonite_request_errors_total{node="failover", op="write", kind="unconfirmed"}', values: '0x20 90x80'}
+      - {series: 'hessonite_overload_refusals_total{node="overloaded"}', values: '0+100x80'}
+      - {series: 'hessonite_overload_refusals_total{node="burst"}', values: '0x20 100x80'}
+      - {series: 'hessonite_request_duration_seconds_bucket{node="slow", op="write", le="0.5"}', values: '0+10x80'}
+      - {series: 'hessonite_request_duration_seconds_bucket{node="slow", op="write", le="1"}', values: '0+100x80'}
+      - {series: 'hessonite_request_duration_seconds_bucket{node="slow", op="write", le="+Inf"}', values: '0+100x80'}
+      - {series: 'hessonite_requests_total{node="hangs", op="write"}', values: '0+100x80'}
+      - {series: 'hessonite_request_duration_seconds_count{node="hangs", op="write"}', values: '7x80'}
+      - {series: 'hessonite_lsn{node="busy"}', values: '100+100x80'}
+      - {series: 'hessonite_commit_lsn{node="busy"}', values: '90+100x80'}
+      - {series: 'hessonite_state{node="busy", state="primary"}', values: '1x80'}
+      - {series: 'hessonite_member_sick{node="busy", member="sick", cause="slow_disk"}', values: '1x80'}
+    promql_expr_test:
+      - expr: 'count by (alertname, node) (count_over_time(ALERTS{alertstate="firing"}[20m]))'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="HessoniteRequestsFail", node="fails"}', value: 1}
+          - {labels: '{alertname="HessoniteOverloaded", node="overloaded"}', value: 1}
+          - {labels: '{alertname="HessoniteWritersWait", node="slow"}', value: 1}
+          - {labels: '{alertname="HessoniteWritersWait", node="hangs"}', value: 1}
+          - {labels: '{alertname="HessoniteMemberSick"}', value: 1}
+  - interval: 1m
+    input_series:
+      - {series: 'hessonite_requests_total{node="fails", op="write"}', values: '0+100x20'}
+      - {series: 'hessonite_request_errors_total{node="fails", op="write", kind="full"}', values: '0+50x20'}
+      - {series: 'hessonite_requests_total{node="failover", op="write"}', values: '0+100x20'}
+      - {series: 'hessonite_request_errors_total{node="failover", op="write", kind="unconfirmed"}', values: '0x5 90x20'}
+      - {series: 'hessonite_overload_refusals_total{node="overloaded"}', values: '0+100x20'}
+      - {series: 'hessonite_overload_refusals_total{node="burst"}', values: '0x5 100x20'}
+      - {series: 'hessonite_request_duration_seconds_bucket{node="slow", op="write", le="0.5"}', values: '0+10x20'}
+      - {series: 'hessonite_request_duration_seconds_bucket{node="slow", op="write", le="1"}', values: '0+100x20'}
+      - {series: 'hessonite_request_duration_seconds_bucket{node="slow", op="write", le="+Inf"}', values: '0+100x20'}
+      - {series: 'hessonite_requests_total{node="hangs", op="write"}', values: '0+100x20'}
+      - {series: 'hessonite_request_duration_seconds_count{node="hangs", op="write"}', values: '7x20'}
+      - {series: 'hessonite_lsn{node="busy"}', values: '100+100x20'}
+      - {series: 'hessonite_commit_lsn{node="busy"}', values: '90+100x20'}
+      - {series: 'hessonite_state{node="busy", state="primary"}', values: '1x20'}
+      - {series: 'hessonite_member_sick{node="busy", member="sick", cause="slow_disk"}', values: '1x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname, node) (count_over_time(ALERTS{alertstate="firing"}[20m]))'
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="HessoniteRequestsFail", node="fails"}', value: 1}
+          - {labels: '{alertname="HessoniteOverloaded", node="overloaded"}', value: 1}
+          - {labels: '{alertname="HessoniteWritersWait", node="slow"}', value: 1}
+          - {labels: '{alertname="HessoniteWritersWait", node="hangs"}', value: 1}
+          - {labels: '{alertname="HessoniteMemberSick"}', value: 1}
+
   # One target has never answered.
   - interval: 15s
     input_series:
@@ -415,7 +489,7 @@ tests:
         eval_time: 3m15s
         exp_samples: []
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 15m
+        eval_time: 17m
         exp_samples:
           - {labels: '{alertname="HessoniteRequestsFail"}', value: 1}
 
