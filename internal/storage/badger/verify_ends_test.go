@@ -9,60 +9,64 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
-// A table has the even keys, a few to a block, and the memtable has the odd ones. A bit flips in one
+// A table has even keys, a few to a block, and the memtable has the others. A bit flips in one
 // key of the table. The scans end near it: at their bound, or at their limit.
 func TestKeyThatEndsAScanIsVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // so that the scrub does not interfere
-		const prefix, damaged = "{x}k", 48
+		const prefix = "{x}k"
 		var all []string
 		var halves [2][]string
-		for i := 40; i < 58; i++ {
-			key := fmt.Sprintf("%s%d", prefix, i)
+		for i := range 100 {
+			key := fmt.Sprintf("%s%02d", prefix, i)
 			all = append(all, key)
 			halves[i%2] = append(halves[i%2], key)
 		}
-		value := strings.Repeat("v", 900)
+		value := strings.Repeat("v", 900) // four entries fill a block
 		e := openTest(t, Options{MinFree: -1})
-		setAll(t, e, halves[0], value)
+		setAll(t, e, halves[0][1:], value) // so that the keys below begin blocks
 		e = restarted(t, e, false)
-		setAll(t, e, halves[1], value)
+		setAll(t, e, append(halves[1], all[0]), value)
+		check(t, e.catchUp())
 		table := slices.Max(files(t, e.o.Dir, "*.sst"))
 		content, err := os.ReadFile(table)
 		check(t, err)
-		at := bytes.Index(content, fmt.Appendf(nil, "%s%d", prefix, damaged))
-		if at < 0 || at > len(content)-900 {
-			t.Fatal("the key does not begin a block")
-		}
 
-		for _, q := range queriesEndingNear(prefix, all, damaged-40) {
-			want := pageOf(all, q)
-			for _, offset := range []int{len(prefix) - 1, len(prefix), len(prefix) + 1} {
-				flipBit(t, table, at+offset)
-				e.clearCaches()
-				got, err := keysOfPage(e, q)
-				if errors.Is(err, storage.ErrDamaged) {
-					got, err = keysOfPage(e, q)
+		for _, damaged := range []int{8, 88} { // a flip turns one into the other
+			at := bytes.Index(content, []byte(all[damaged]))
+			if at < 0 || at > len(content)-900 {
+				t.Fatalf("key %d does not begin a block", damaged)
+			}
+			for _, q := range queriesEndingNear(prefix, all, damaged) {
+				for offset := len(prefix) - 1; offset < len(prefix)+2; offset++ {
+					flipBit(t, table, at+offset)
+					got, err := keysOfPage(e, q)
+					if errors.Is(err, storage.ErrDamaged) {
+						got, err = keysOfPage(e, q)
+					}
+					if err != nil || !slices.Equal(got, pageOf(all, q)) {
+						t.Errorf("byte %d of key %d; from %q to %q, reverse %t, limit %d: got %q, %v",
+							offset, damaged, q.From, q.To, q.Reverse, q.Limit, got, err)
+					}
+					check(t, e.cur.Load().verifyTables(guard.Keys{}, nil))
 				}
-				if err != nil || !slices.Equal(got, want) {
-					t.Errorf("byte %d, from %s to %s, reverse %t, limit %d:\ngot  %q, %v\nwant %q",
-						offset, q.From, q.To, q.Reverse, q.Limit, got, err, want)
-				}
-				check(t, e.cur.Load().verifyTables(guard.Keys{}, nil))
 			}
 		}
 	})
 }
 
-// queriesEndingNear returns queries in both directions that end within two keys of all[at].
+// queriesEndingNear returns queries in both directions that end near all[at].
 func queriesEndingNear(prefix string, all []string, at int) (out []storage.Query) {
-	for end := at - 2; end <= at+2; end++ {
-		whole := storage.Query{Range: storage.PrefixRange([]byte(prefix)), Limit: 100, Bytes: 1 << 20}
+	for end := at - 2; end <= at+7; end++ {
+		whole := storage.Query{Range: storage.PrefixRange([]byte(prefix)), Limit: len(all)}
 		upTo, downTo, first, last := whole, whole, whole, whole
 		upTo.To = []byte(all[end] + "\x00")
 		downTo.From = []byte(all[end])
@@ -85,10 +89,12 @@ func pageOf(all []string, q storage.Query) []string {
 	return page[:min(len(page), q.Limit)]
 }
 
+// keysOfPage decodes no entry. Its checksum would reveal a damaged key, but old entries have none.
 func keysOfPage(e *Engine, q storage.Query) (keys []string, _ error) {
-	page, _, err := e.Select(cluster.KeySlot(q.Prefix), q)
-	for _, en := range page {
-		keys = append(keys, string(en.Key))
+	add := func(x *badger.Item) (bool, error) {
+		keys = append(keys, string(x.Key()[layout.SlotSize:]))
+		return len(keys) < q.Limit, nil
 	}
+	err := e.cur.Load().visit(cluster.KeySlot(q.Prefix), &q.Range, q.Reverse, add)
 	return keys, err
 }
