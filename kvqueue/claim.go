@@ -170,8 +170,9 @@ func (c *consumer) start(r claimResult) {
 	}
 	for _, job := range r.taken {
 		ctx, cancel := context.WithCancelCause(r.session.jobs)
-		c.held[job.QueueKey] = &held{r.session, cancel}
+		h := &held{session: r.session, cancel: cancel, began: c.age()}
+		c.held[job.QueueKey] = h
 		c.tellCancelled(job.QueueKey)
-		c.tasks.Go(func() { c.work(ctx, r.session, job) })
+		c.tasks.Go(func() { c.work(ctx, h, job) })
 	}
 }

@@ -59,13 +59,17 @@ type consumer struct {
 	batchSize int
 	rescuing  bool
 	rescueAt  time.Duration // an age
+	overdueAt time.Duration // an age before which no further try is overdue
 	healer    healer
 }
 
 // held is a job that has a worker.
 type held struct {
-	session *session
-	cancel  context.CancelCauseFunc // of its try
+	session  *session
+	cancel   context.CancelCauseFunc // of its try
+	began    time.Duration           // an age
+	returned atomic.Bool             // the handler has; the outcome may not be stored yet
+	unmark   func()                  // set once the try is overdue; removes its mark
 }
 
 func newConsumer(
@@ -90,8 +94,7 @@ func (c *consumer) run(ctx context.Context) error {
 			err = c.serve(ctx)
 			c.cache.stop()
 		}
-		// ErrInvalid says that the cluster's feature level has no transactions.
-		if errors.Is(err, kv.ErrInvalid) || !c.restAfter(ctx, "read the queue", err) {
+		if !c.restAfter(ctx, "read the queue", err) {
 			if ctx.Err() != nil {
 				err = ctx.Err()
 			}
@@ -135,7 +138,8 @@ func (c *consumer) serve(ctx context.Context) error {
 		if c.session == nil || c.session.isLost() {
 			c.beginSession(ctx)
 		}
-		timer.Reset(min(c.dispatch(), c.enqueueLanes(ctx), c.startRescue(ctx), c.heal(ctx)))
+		timer.Reset(min(c.dispatch(), c.enqueueLanes(ctx), c.startRescue(ctx), c.heal(ctx),
+			c.findOverdue()))
 		select {
 		case e, open := <-m.events:
 			if !open {
@@ -184,8 +188,12 @@ func (c *consumer) tellCancelled(token string) {
 }
 
 func (c *consumer) forget(token string) {
-	c.held[token].cancel(nil)
-	c.held[token].session.release(1)
+	h := c.held[token]
+	h.cancel(nil)
+	h.session.release(1)
+	if h.unmark != nil {
+		h.unmark()
+	}
 	delete(c.held, token)
 }
 
@@ -217,6 +225,7 @@ func (c *consumer) shutDown() {
 		select {
 		case <-poll.C:
 			c.pollCancelled()
+			c.findOverdue()
 		case token := <-c.ended:
 			c.forget(token)
 		case result := <-c.claimed:

@@ -23,6 +23,7 @@ type healer struct {
 	at          time.Duration // no routine pass begins sooner
 	fullAt      time.Duration // when the next full pass is due, or never
 	cursor      string        // see rawqueue.Healing
+	markCursor  string        // likewise
 	sawDeletion bool          // a key was deleted since the last pass began
 	busy        bool
 }
@@ -42,7 +43,8 @@ func (h *healer) begin(now moment, inUse bool) (pass rawqueue.Healing, due bool)
 		// The time has jumped. The other hosts need a moment to learn that.
 		h.steady, h.fullAt = now, now.age+rawqueue.ClockSlack
 	}
-	pass = rawqueue.Healing{Steady: h.steady.wall, Full: now.age >= h.fullAt, Cursor: h.cursor}
+	pass = rawqueue.Healing{Steady: h.steady.wall, Full: now.age >= h.fullAt, Cursor: h.cursor,
+		MarkCursor: h.markCursor}
 	if h.last = now; h.busy || !pass.Full && (now.age < h.at || !h.sawDeletion && !inUse) {
 		return pass, false
 	} else if pass.Full {
@@ -54,7 +56,9 @@ func (h *healer) begin(now moment, inUse bool) (pass rawqueue.Healing, due bool)
 
 // end notes the end of a pass. One that has failed is repeated in full.
 func (h *healer) end(pass healed, now moment) {
-	if h.busy, h.cursor = false, pass.Cursor; pass.err != nil {
+	h.busy = false
+	h.cursor, h.markCursor = pass.Cursor, pass.MarkCursor
+	if pass.err != nil {
 		h.fullAt = min(h.fullAt, now.age+2*clockEvery)
 	} else if !pass.Again.IsZero() {
 		// A full pass reads much, so many different pauses must not cause one pass each.

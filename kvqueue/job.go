@@ -43,7 +43,8 @@ func (j *Job[T]) Done(tx *kv.Tx) error {
 		return nil // a test has made this Job, to call a function of Work by itself
 	}
 	j.done.Store(true)
-	return j.queue.settle(tx, j.token, j.success)
+	_, err := j.queue.settle(tx, j.token, j.success)
+	return err
 }
 
 // Permanent wraps an error that another try would not mend. The job is then dead at once.
@@ -66,12 +67,13 @@ type snooze time.Duration
 
 func (s snooze) Error() string { return "kvqueue: snooze for " + time.Duration(s).String() }
 
-// settle ends a try. It fails with ErrLeaseLost if the token's job no longer runs there.
-func (q *queue) settle(tx *kv.Tx, token string, o rawqueue.Outcome) error {
+// settle ends a try, and reports whether the job is dead now. It fails with ErrLeaseLost if the
+// token's job no longer runs there.
+func (q *queue) settle(tx *kv.Tx, token string, o rawqueue.Outcome) (dead bool, _ error) {
 	o.Lease, o.Remember = q.options.Lease, q.options.Remember
-	found, err := q.store.Settle(tx, token, o)
-	if err == nil && !found {
-		return ErrLeaseLost
+	state, err := q.store.Settle(tx, token, o)
+	if err == nil && state == 0 {
+		return false, ErrLeaseLost
 	}
-	return err
+	return state == rawqueue.IsDead, err
 }

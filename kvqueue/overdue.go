@@ -5,32 +5,41 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/rawqueue"
 )
+
+// overdueWithoutTimeout is when a try counts as hung in a queue that has no Timeout. The try goes
+// on, because it may be a long job that is sound.
+const overdueWithoutTimeout = time.Hour
 
 // overdueAfter returns how long a try may run before it counts as hung. A handler needs a moment to
 // return after its context has ended.
 func (q *queue) overdueAfter() time.Duration {
-	if t := q.options.Timeout; t > 0 && t < never/2 {
+	if t := min(q.options.Timeout, never/4); t > 0 { // so that an age can be added
 		return t + min(t, 10*time.Second)
 	}
-	return never / 2 // so that an age can be added
+	return overdueWithoutTimeout
 }
 
-// watchOverdue makes a try show in Stats while it is overdue. Call stop when it has ended.
-func (c *consumer) watchOverdue(s *session, job rawqueue.Job) (stop func()) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(s.jobs))
-	over := make(chan struct{})
-	timer := time.AfterFunc(c.overdueAfter(), func() {
-		defer close(over)
-		c.options.Logger.Warn("a job still runs after its Timeout", "job", job.ID())
-		c.markOverdue(ctx, c.store.OverdueKey(job.QueueKey))
-	})
-	return func() {
-		if cancel(); !timer.Stop() {
-			<-over
+// findOverdue tells of the tries that have become overdue. It returns how soon to look again.
+func (c *consumer) findOverdue() time.Duration {
+	now := c.age()
+	if now < c.overdueAt {
+		return c.overdueAt - now
+	}
+	c.overdueAt = now + c.overdueAfter()
+	for token, h := range c.held {
+		if at := h.began + c.overdueAfter(); at > now {
+			c.overdueAt = min(c.overdueAt, at)
+		} else if h.unmark == nil && !h.returned.Load() {
+			ctx, cancel := context.WithCancel(context.WithoutCancel(h.session.jobs))
+			h.unmark = cancel
+			c.tasks.Go(func() {
+				c.logOverdue(token)
+				c.markOverdue(ctx, c.store.OverdueKey(token))
+			})
 		}
 	}
+	return c.overdueAt - now
 }
 
 // markOverdue keeps a mark until ctx ends. Errors only hide the mark for a while, or leave it to

@@ -31,7 +31,7 @@ type Options struct {
 	// each time up to an hour, and up to a quarter more at random.
 	Backoff func(try int) time.Duration
 	// Timeout ends the context of a try after that long. A try that goes on all the same counts in
-	// Stats.Overdue. Default: never.
+	// Stats.Overdue. Default: no try is ended, and one counts as overdue after an hour.
 	Timeout time.Duration
 	// Remember is how long after the end of a job its Unique key stays taken. Default one hour. If
 	// it is negative, the key is free at once.
@@ -45,7 +45,8 @@ type Options struct {
 	// Grace is how long running handlers may go on after Work's context has ended. Default: their
 	// contexts end at once.
 	Grace time.Duration
-	// Logger receives failed tries, lost leases and errors of the store. Default: no log.
+	// Logger receives failed tries, lost leases and errors of the store. Default: no such log.
+	// Jobs that die, panic or are overdue are in the node's log in any case, without their errors.
 	Logger *slog.Logger
 	// Tracer carries the trace of a call of Put to the tries of its job. Default: none.
 	Tracer Tracer

@@ -40,19 +40,24 @@ func (c *consumer) startRescue(ctx context.Context) time.Duration {
 
 // rescue takes one job back, unless its session has a lease after all.
 func (c *consumer) rescue(ctx context.Context, token, self string) error {
-	err := c.node.Transact(ctx, func(tx *kv.Tx) error {
-		holder := rawqueue.ClaimOf(token).Consumer
-		if holder == self {
-			return c.settle(tx, token, rawqueue.Outcome{Verdict: rawqueue.Released})
+	var dead bool
+	err := c.node.Transact(ctx, func(tx *kv.Tx) (err error) {
+		dead = false
+		o := rawqueue.Outcome{Verdict: rawqueue.Released}
+		if holder := rawqueue.ClaimOf(token).Consumer; holder != self {
+			o.Verdict = rawqueue.Lost
+			_, err = tx.Get(c.store.Key(rawqueue.Consumers + holder))
+			if !errors.Is(err, kv.ErrNotFound) {
+				return err
+			}
 		}
-		_, err := tx.Get(c.store.Key(rawqueue.Consumers + holder))
-		if errors.Is(err, kv.ErrNotFound) {
-			return c.settle(tx, token, rawqueue.Outcome{Verdict: rawqueue.Lost})
-		}
+		dead, err = c.settle(tx, token, o)
 		return err
 	})
 	if errors.Is(err, ErrLeaseLost) {
 		return nil
+	} else if err == nil && dead {
+		c.logDeath(token)
 	}
 	return err
 }

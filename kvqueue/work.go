@@ -43,9 +43,9 @@ func (q *Queue[T]) Work(
 
 // ending is how a try has ended. It is filled in even if the function ends its goroutine.
 type ending struct {
-	success    rawqueue.Outcome // what to store if the try succeeds; set before it begins
-	err        error
-	calledDone bool
+	success rawqueue.Outcome // what to store if the try succeeds; set before it begins
+	err     error
+	panicAt string // the file and the line, if the function has panicked
 }
 
 var errNotCommitted = errors.New("the transaction with Done has not committed")
@@ -61,9 +61,10 @@ func (q *Queue[T]) try(
 	defer func() {
 		if p := recover(); p != nil {
 			end.err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
+			end.panicAt = placeOfPanic()
 		}
 		endTrace(end.err)
-		if end.calledDone = j.done.Load(); end.calledDone && end.err == nil {
+		if j.done.Load() && end.err == nil {
 			end.err = errNotCommitted // if it has, settling finds no job
 		}
 	}()
@@ -78,7 +79,7 @@ func (q *Queue[T]) try(
 }
 
 // work runs one job, and settles it. It returns the job's token to the consumer's loop.
-func (c *consumer) work(ctx context.Context, s *session, job rawqueue.Job) {
+func (c *consumer) work(ctx context.Context, h *held, job rawqueue.Job) {
 	end := &ending{success: c.success()}
 	if timeout := c.options.Timeout; timeout > 0 {
 		var cancel func()
@@ -86,12 +87,10 @@ func (c *consumer) work(ctx context.Context, s *session, job rawqueue.Job) {
 		defer cancel()
 	}
 	defer func() {
-		c.finish(s, job, end)
+		h.returned.Store(true)
+		c.finish(h.session, job, end)
 		c.ended <- job.QueueKey
 	}()
-	if c.options.Timeout > 0 {
-		defer c.watchOverdue(s, job)()
-	}
 	if end.err = ctx.Err(); end.err == nil {
 		c.try(ctx, job, end)
 	}
@@ -127,14 +126,16 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 	}
 	ctx, cancel := c.toFinish(s)
 	defer cancel()
+	if end.panicAt != "" {
+		c.logPanic(job.QueueKey, end.panicAt)
+		_ = c.store.MarkPanic(ctx, c.node, job.ID()) // without the mark, the log still tells
+	}
 	for {
 		var err error
 		if o.Verdict == rawqueue.Finished && o.Keep == 0 && job.EndsSimply() {
 			err = c.store.EndSimply(ctx, c.node, job)
 		} else {
-			err = c.node.Transact(ctx, func(tx *kv.Tx) error {
-				return c.settle(tx, job.QueueKey, o)
-			})
+			err = c.commit(ctx, job.QueueKey, o)
 		}
 		if errors.Is(err, kv.ErrFull) && o.Grows() {
 			o.Verdict, o.Pause = rawqueue.Deferred, max(o.Pause, fullPause)
@@ -150,6 +151,19 @@ func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 			return
 		}
 	}
+}
+
+// commit stores the outcome of a try in a transaction of its own.
+func (c *consumer) commit(ctx context.Context, token string, o rawqueue.Outcome) error {
+	var dead bool
+	err := c.node.Transact(ctx, func(tx *kv.Tx) (err error) {
+		dead, err = c.settle(tx, token, o)
+		return err
+	})
+	if err == nil && dead {
+		c.logDeath(token)
+	}
+	return err
 }
 
 // judge returns what follows from the error of a try.

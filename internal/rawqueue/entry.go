@@ -13,10 +13,10 @@ type Entry struct {
 	Data []byte // the value, as JSON
 }
 
-// History is what the queue knows of a job. A consumer of 557936d6 drops the fields after Period,
-// so a job must run correctly without them.
+// History is what the queue knows of a job. A consumer of v0.6 drops the fields after Coalesce, so
+// a job must run correctly without them.
 type History struct {
-	Failed   int        `json:"failed,omitempty"` // tries
+	Failed   int        `json:"failed,omitempty"` // tries, since the last Retry
 	Lost     int        `json:"lost,omitempty"`   // leases, since its handler last returned
 	Error    string     `json:"error,omitempty"`  // of the last try
 	Died     time.Time  `json:"died,omitzero"`
@@ -39,8 +39,14 @@ type History struct {
 	Created  time.Time     `json:"created,omitzero"`
 	Started  time.Time     `json:"started,omitzero"` // its last try
 	Finished time.Time     `json:"finished,omitzero"`
-	// Coalesce is only in jobs of the new kind, which that consumer never sees.
-	Coalesce []byte `json:"coalesce,omitempty"`
+	Coalesce []byte        `json:"coalesce,omitempty"`
+
+	// Errors is read through Setbacks. The text of the last is in Error alone.
+	Errors []Setback `json:"errors,omitempty"`
+	// These are set by Retry: the failed tries up to then, and how often and when it was called.
+	FailedBefore int       `json:"failed_before,omitempty"`
+	Retries      int       `json:"retries,omitempty"`
+	Revived      time.Time `json:"revived,omitzero"`
 }
 
 const (

@@ -36,6 +36,8 @@ type Healing struct {
 	Steady time.Time
 	Full   bool   // look at all series, and at the jobs that are not due
 	Cursor string // where the last pass that was not full has stopped; Heal moves it
+	// MarkCursor is the same for the marks of failing jobs, which no pass reads in full.
+	MarkCursor string
 	// Again is set by Heal: the earliest time at which a full pass will find more to do, or zero.
 	Again time.Time
 }
@@ -46,9 +48,9 @@ func (h *Healing) againAt(t time.Time) {
 	}
 }
 
-// Heal looks for leases, series and jobs that a wrong clock or an operator has left stuck.
+// Heal looks for leases, series, marks and jobs that a wrong clock or an operator has left stuck.
 func (q Queue) Heal(ctx context.Context, n *kv.Node, h *Healing) error {
-	err := errors.Join(q.healLeases(ctx, n), q.healAllSeries(ctx, n, h))
+	err := errors.Join(q.healLeases(ctx, n), q.healAllSeries(ctx, n, h), q.healMarks(ctx, n, h))
 	if h.Full {
 		err = errors.Join(err, q.healAllJobs(ctx, n, h))
 	}

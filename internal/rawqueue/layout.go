@@ -41,8 +41,7 @@ func (q Queue) QueueKey(key []byte) string { return string(key[len(q):]) }
 // The beginnings of the queue keys of jobs. Their hash tag is the job's ID or its lane, so a job
 // stays in its slot while it waits and runs.
 //
-// A consumer of 557936d6 would drop the fields that it does not know. Jobs that need such fields
-// have queue keys of a new kind, which that consumer ignores.
+// A job with the mark markNew in its ID has queue keys of the second kind: see kindFor.
 const (
 	waiting, newWaiting = "j/w/", "j/x/" // then the due time and the job's ID
 	running, newRunning = "j/r/", "j/s/" // then the consumer, the number of the claim, and the ID
@@ -68,8 +67,10 @@ const (
 	uniques       = "u/"   // then the key of Unique
 	coalescing    = "k/"   // then the key of Coalesce
 	schedules     = "p/"   // then the name of a periodic job
-	crons         = "c/"   // likewise, with Cron; a consumer of 557936d6 would end such a series
+	crons         = "c/"   // likewise, with Cron
 	failing       = "f/"   // then the job's ID
+	died          = "m/d/" // likewise, of a job that has died lately
+	panicked      = "m/p/" // likewise
 	overdue       = "o/"   // then the queue key where the job runs
 	failures      = "n/failed"
 	losses        = "n/lost"

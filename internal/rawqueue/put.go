@@ -86,6 +86,8 @@ func (q Queue) remove(tx *kv.Tx, j Job) {
 		tx.Delete(q.Key(l.in(dueTimes) + j.ID()))
 	} else if l != "" && j.State() == IsRunning {
 		q.markReady(tx, l, reserve) // the lane has room again
+	} else if j.State() == IsDead {
+		tx.Delete(q.Key(markKey(died, j.ID())))
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -27,13 +27,6 @@ const (
 // MaxLosses is how many lost leases in a row kill a job. The job itself may be what ends its hosts.
 const MaxLosses = 5
 
-const maxErrorSize = 2 << 10
-
-// errorText returns what a job keeps of an error.
-func errorText(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), maxErrorSize)], "?")
-}
-
 // Outcome is how a try has ended, with the options of its consumer that matter then.
 type Outcome struct {
 	Verdict
@@ -52,16 +45,16 @@ func (o Outcome) Grows() bool {
 }
 
 // Settle takes a running job to where its outcome says: away, back to waiting, or to the dead. It
-// reports false if no job is at the queue key.
-func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (found bool, _ error) {
+// returns the job's new state, or 0 if no job is at the queue key.
+func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 	j, err := q.read(tx, qkey)
 	if err != nil || j.State() != IsRunning {
-		return false, err
+		return 0, err
 	} else if o.Verdict == Finished {
 		q.discard(tx, j)
 		j.Started = o.Started.UTC()
 		q.record(tx, done, j, o.Keep)
-		return true, q.end(tx, j, o.Remember)
+		return IsDone, q.end(tx, j, o.Remember)
 	}
 	now := tx.Now()
 	due, s := now, reserve
@@ -72,10 +65,10 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (found bool, _ error) {
 	switch o.Verdict {
 	case Failed, Fatal:
 		j.Lost, j.Snoozed = 0, false // the handler has returned, so it has not ended its process
-		j.Failed, due, s = j.Failed+1, now.Add(o.Pause), ordinary
-		j.Error = errorText(o.Error)
+		due, s = now.Add(o.Pause), ordinary
+		j.noteError(o.Error, 1, o.Verdict == Fatal, now)
 		tx.Add(q.Key(failures), 1)
-		q.markFailing(tx, j, o.Pause)
+		q.markFailing(tx, j)
 	case Snoozed:
 		j.Lost, j.Snoozed = 0, true
 		due, s = now.Add(o.Pause), ordinary
@@ -83,7 +76,8 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (found bool, _ error) {
 		due = now.Add(o.Pause)
 	case Lost:
 		if j.Lost, j.Snoozed = j.Lost+1, false; j.Lost >= MaxLosses {
-			o.Verdict, j.Error = Fatal, fmt.Sprintf("its lease was lost %d times", j.Lost)
+			o.Verdict = Fatal
+			j.noteError(fmt.Sprintf("its lease was lost %d times", j.Lost), 0, true, now)
 		} else if j.Lost > 1 {
 			// The jobs of a dead host come back apart. If one of them has ended that process, it is
 			// unlikely to take the same others along again.
@@ -96,14 +90,15 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (found bool, _ error) {
 		q.discard(tx, j)
 		j.Died, j.Since = now.UTC(), 0
 		tx.Set(q.Key(deadKey(j.ID())), j.encode(), s...)
-		return true, q.end(tx, j, o.Remember)
+		tx.Set(q.Key(markKey(died, j.ID())), nil, append(slices.Clip(s), kv.TTL(DiedFor))...)
+		return IsDead, q.end(tx, j, o.Remember)
 	} else if j.Schedule != "" {
-		return true, q.rerun(tx, j, due, s)
+		return IsWaiting, q.rerun(tx, j, due, s)
 	}
 	if q.move(tx, j, due, s); len(j.Coalesce) > 0 {
-		return true, q.wakeCoalesced(tx, j, false)
+		return IsWaiting, q.wakeCoalesced(tx, j, false)
 	}
-	return true, nil
+	return IsWaiting, nil
 }
 
 // EndsSimply reports whether EndSimply does all that Finished needs for a running job, if it

@@ -36,9 +36,10 @@ func (q Queue) Retry(tx *kv.Tx, id string, keep time.Duration) error {
 	} else if twin, err = q.overtake(tx, j); err != nil {
 		return err
 	}
-	j.Failed, j.Lost, j.Died, j.Blocked = 0, 0, time.Time{}, twin.isAlive()
+	j.revive(tx.Now())
+	j.Blocked = twin.isAlive()
 	j.Since = tx.Now().UnixMilli()
-	q.move(tx, j, tx.Now(), reserve) // it is smaller without Died
+	q.move(tx, j, tx.Now(), reserve) // it takes about the space of the dead job and its mark
 	return nil
 }
 

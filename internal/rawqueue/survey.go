@@ -47,8 +47,11 @@ func UseOf(n *kv.Node) *Use { return hook.Attached[Use](n) }
 type Trouble struct {
 	Queue Queue
 	Stats
-	Tries int   // the most that have failed, among the first failing jobs
-	Stall Stall // it counts only after ConfirmStall
+	Tries int // the most that have failed, among the first failing jobs
+	// Died counts the dead jobs that have died within DiedFor, and Panicked the jobs whose handlers
+	// have panicked within PanickedFor.
+	Died, Panicked int
+	Stall          Stall // it counts only after ConfirmStall
 }
 
 // lanesTimeout keeps a queue with very many lanes from hiding its other trouble, or that of others.
@@ -64,6 +67,13 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 			return true
 		}, kv.Limit(sample))
 	}
+	var deaths, panics int
+	f.count(&panics, panicked)
+	f.count(&deaths, died)
+	if deaths > 0 { // v0.6 leaves the mark of a job that it retries or deletes
+		f.count(&f.Dead, dead)
+		f.count(&f.Dead, newDead)
+	}
 	if f.err != nil {
 		return Trouble{}, f.err
 	}
@@ -73,5 +83,5 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	f.walkLanes(0)
 	f.ctx, f.err = ctx, nil // what it has seen by then is true
 	stall := f.findStall()
-	return Trouble{q, f.Stats, most, stall}, f.err
+	return Trouble{q, f.Stats, most, min(deaths, f.Dead), panics, stall}, f.err
 }

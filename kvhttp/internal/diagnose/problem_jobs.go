@@ -99,11 +99,28 @@ func (c *reportBuilder) checkQueues() {
 				advises("The queue goes on trying. Look at the errors:").
 				run("jobs list -failing", arg)
 		}
+		if t.Died > 0 {
+			c.problem(report.VerdictWatch, "jobs_dead").
+				says("The queue %s has %s from the last 24 hours.", name,
+					words.Count(t.Died, "dead job")).
+				advises("A dead job runs no more until you retry it. Look at the errors, and then "+
+					"retry or delete the jobs:").
+				run("jobs list -state dead", arg)
+		}
+		if t.Panicked > 0 {
+			c.problem(report.VerdictWatch, "jobs_panicked").
+				says("The handler of the queue %s has panicked for %s in the last hour.", name,
+					words.Count(t.Panicked, "job")).
+				advises("The log of its host names the line. A job that has not succeeded since "+
+					"has the stack in its error:").
+				run("jobs list -failing", arg)
+		}
 		if t.Overdue > 0 {
 			c.problem(report.VerdictWatch, "jobs_overdue").
-				says("The queue %s has %s past its Timeout.", name, words.Count(t.Overdue, "job")).
-				advises("A handler ignores its context, and keeps a worker. Restart its host, "+
-					"which names the job in its log. To see the running jobs:").
+				says("The queue %s has %s.", name, words.Count(t.Overdue, "overdue job")).
+				advises("A handler still runs after the queue's Timeout, or after an hour if it has "+
+					"none. If it hangs, restart its host, which names the job in its log. If it "+
+					"needs that long, set a longer Timeout. To see the running jobs:").
 				run("jobs list -state running", arg)
 		}
 		if t.Paused {
