@@ -7,6 +7,8 @@ import (
 	"hash/fnv"
 	"io"
 	"reflect"
+
+	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
 // shapeOf returns a hash of the fields and kinds of a type, which is never zero. Entries store it,
@@ -107,8 +109,8 @@ func lostInFields(v, back reflect.Value) (path string, lost bool) {
 		case isLeftOut(f):
 		case isCarried(f):
 			path, lost = lostIn(v.Field(i), back.Field(i))
-		default: // an UnmarshalJSON may have filled it in
-			path, lost = "", !v.Field(i).IsZero() && back.Field(i).IsZero()
+		default:
+			path, lost = "", jsonvalue.Loses(v.Type(), f, v.Field(i), back.Field(i))
 		}
 		if lost {
 			return "." + f.Name + path, true

@@ -30,6 +30,9 @@ type comparison struct {
 	inField bool
 	// inInterface is set for what an interface holds, which nobody expects back in its own type.
 	inInterface bool
+	// undecoded says that back is the value itself, whose type is plain. Only its unexported fields
+	// can then get lost.
+	undecoded bool
 }
 
 // compare returns an error if back lacks something of v. Both have the same type.
@@ -98,6 +101,11 @@ func (c comparison) compareFields(t *typeInfo, v, back reflect.Value) error {
 		}
 		if err := compare(v.Field(f.Index[0]), back.Field(f.Index[0])); err != nil {
 			return inField(f, err)
+		}
+	}
+	for _, f := range t.unexported {
+		if holdsData(v.Field(f.Index[0])) && (c.undecoded || back.Field(f.Index[0]).IsZero()) {
+			return inField(f, errUnexported)
 		}
 	}
 	return nil

@@ -1,9 +1,10 @@
 // Package jsonvalue encodes the records of tables and the values of jobs. It produces the same
-// bytes as encoding/json, but refuses a value that would come back changed.
+// bytes as encoding/json, but refuses a value that would come back changed. It also tells in which
+// fields two types differ (Compare), or a type and a text (Misfit).
 //
 // These differences do not count as a change, because programs rely on them:
 //
-//   - Fields that are unexported or tagged `json:"-"` are left out.
+//   - Fields that are tagged `json:"-"` are left out, and so are unexported locks.
 //   - An empty slice or map may come back as nil.
 //   - What an interface holds comes back in the types of JSON, for example 7 as a float64.
 //   - A type that decodes itself decides what it keeps, as time.Time drops the name of its zone.

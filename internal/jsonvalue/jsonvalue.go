@@ -17,11 +17,14 @@ func Marshal[T any](types *Types, v T) ([]byte, error) {
 		return nil, err
 	}
 	t := types.of(reflect.TypeFor[T]())
-	if t.plain && !bytes.Contains(data, escapedReplacement) && !bytes.Contains(data, replacement) &&
-		!tooDeep(data) && !mayHaveZone(data) {
-		return data, nil
+	if !t.plain || bytes.Contains(data, escapedReplacement) || bytes.Contains(data, replacement) ||
+		tooDeep(data) || mayHaveZone(data) {
+		err = check(types, v, data)
+	} else if t.hides {
+		value := reflect.ValueOf(v)
+		err = comparison{types: types, undecoded: true}.compare(value, value)
 	}
-	if err := check(types, v, data); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	return data, nil

@@ -61,6 +61,7 @@ type (
 		Sizes map[int]float64
 		Hash  string `json:"-"`
 		cache any
+		mu    sync.RWMutex
 	}
 )
 
@@ -167,7 +168,8 @@ func TestWhatWouldChangeIsRefused(t *testing.T) {
 func TestWhatComesBackIsAccepted(t *testing.T) {
 	now := time.Now()
 	o := &ordinary{base: base{1}, Name: "\ufffd \\ufffd", Tags: []string{}, At: &now}
-	o.Hash, o.cache = "x", 1
+	o.Hash = "x"
+	o.mu.RLock()
 	o.Lock()
 	accepts(t, o)
 	accepts(t, struct{}{})

@@ -14,7 +14,8 @@ import (
 // This file finds out, once for each type, how encoding/json treats it.
 
 type typeInfo struct {
-	// plain means that each value comes back, if its texts are UTF-8 and its times in UTC.
+	// plain means that each value comes back, if its texts are UTF-8, its times in UTC, and its
+	// unexported fields empty.
 	plain bool
 	// quick means that Unmarshal may use json/v2.
 	quick bool
@@ -22,6 +23,11 @@ type typeInfo struct {
 	encodes, decodes bool
 	// fields are the fields of a struct that the program expects to be stored.
 	fields []field
+	// unexported are those of a struct that must not hold data. hides means that a plain type has
+	// some, at any depth.
+	unexported []field
+	hides      bool
+	described  func() *description
 }
 
 type field struct {
@@ -40,7 +46,9 @@ func (all *Types) of(t reflect.Type) *typeInfo {
 		return info.(*typeInfo)
 	}
 	info := &typeInfo{plain: isPlain(t, map[reflect.Type]bool{}), encodes: encodes(t),
-		decodes: decodes(t), fields: fieldsOf(t)}
+		decodes: decodes(t), fields: fieldsOf(t), unexported: unexportedOf(t),
+		described: sync.OnceValue(func() *description { return describe(t) })}
+	info.hides = info.plain && hasUnexported(t, map[reflect.Type]bool{})
 	info.quick = info.plain && readsAlike(t, map[reflect.Type]bool{})
 	all.known.Store(t, info)
 	return info

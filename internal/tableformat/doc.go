@@ -4,6 +4,7 @@
 //	layout.go   the keys of a table
 //	record.go   the value of a record
 //	schema.go   the list of indexes
+//	types.go    the types of the programs, and the secret of cursors
 //	sum.go      the counters of sums
 //	review.go   kvctl's question whether a program can read some records
 //	change.go   the writes that replace or delete a record

@@ -1,0 +1,211 @@
+package jsonvalue
+
+import (
+	"encoding"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file describes the JSON of a type, so that programs can compare their types.
+
+// Fields has the kind of each value in the JSON of a type, by its path: "amount", "payer.iban",
+// "lines[].price" in a list, "sizes{}.width" in a map, and "" for the whole. Paths are in lower
+// case, because decoding ignores the case of names. Tables and queues store Fields as JSON.
+type Fields map[string]Kind
+
+// Kind is a kind of JSON value. Where a type contains itself, it is "@" and the outer path.
+type Kind string
+
+const (
+	kindAny     Kind = "any" // an interface, or a type that decodes itself
+	kindBool    Kind = "bool"
+	kindInteger Kind = "integer"
+	kindFloat   Kind = "float"
+	kindString  Kind = "string"
+	kindList    Kind = "list"
+	kindMap     Kind = "map"
+	kindStruct  Kind = "struct"
+)
+
+const inList, inMap, repeated = "[]", "{}", "@"
+
+// maxFields bounds the description of types that refer to each other in many ways. The structs
+// beyond it count as any.
+const maxFields = 1000
+
+// FieldsOf describes a type.
+func FieldsOf(t reflect.Type) Fields { return describe(t).fields }
+
+// Paths returns the paths of the fields, sorted.
+func (f Fields) Paths() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f)), func(p string) bool { return p == "" })
+}
+
+// Knows reports whether the type decodes the value at a path.
+func (f Fields) Knows(path string) bool {
+	for at := path; ; at = parent(at) {
+		if kind, found := f[at]; found {
+			outer, repeats := strings.CutPrefix(string(kind), repeated)
+			if repeats && at != path {
+				return f.Knows(strings.TrimPrefix(outer+path[len(at):], "."))
+			}
+			return at == path || kind == kindAny ||
+				kind == kindMap && !strings.HasPrefix(path[len(at):], inMap)
+		} else if at == "" {
+			return false
+		}
+	}
+}
+
+// Difference has the sorted paths in which two types differ. It names only the outermost.
+type Difference struct {
+	Dropped, Added []string
+	Changed        []string // the next type cannot decode what the old one has there
+}
+
+// Compare returns how the next type differs from the old one.
+func Compare(old, next Fields) Difference {
+	d := Difference{Dropped: old.without(next), Added: next.without(old)}
+	for path, kind := range old {
+		if now, found := next[path]; found && !now.decodes(kind) {
+			d.Changed = append(d.Changed, path)
+		}
+	}
+	slices.Sort(d.Changed)
+	return d
+}
+
+// without returns the fields that the other type lacks in a struct that both have.
+func (f Fields) without(other Fields) (paths []string) {
+	for _, path := range f.Paths() {
+		around := parent(path)
+		if other[path] == "" && f[around] == kindStruct && other[around] == kindStruct {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+func (k Kind) decodes(old Kind) bool {
+	return k == old || k == kindAny || old == kindAny ||
+		strings.HasPrefix(string(k), repeated) || strings.HasPrefix(string(old), repeated) ||
+		k == kindFloat && old == kindInteger || k == kindMap && old == kindStruct
+}
+
+// escaper keeps a name from looking like a path.
+var escaper = strings.NewReplacer(".", "%2e", "[", "%5b", "{", "%7b")
+
+func child(path, name string) string {
+	name = escaper.Replace(strings.ToLower(name))
+	if path == "" {
+		return name
+	}
+	return path + "." + name
+}
+
+func parent(path string) string { return path[:max(0, strings.LastIndexAny(path, ".[{"))] }
+
+type description struct {
+	fields Fields
+	// always has, for the path of a struct, those of the fields that its JSON always has.
+	always map[string][]string
+	outer  map[reflect.Type]string // the paths of the types around the one that is being added
+}
+
+func describe(t reflect.Type) *description {
+	d := &description{fields: Fields{}, always: map[string][]string{},
+		outer: map[reflect.Type]string{}}
+	d.add("", t)
+	return d
+}
+
+func (d *description) add(path string, t reflect.Type) {
+	if outer, found := d.outer[t]; found {
+		d.fields[path] = Kind(repeated + outer)
+		if outer == path { // a pointer to itself
+			d.fields[path] = kindAny
+		}
+		return
+	}
+	d.outer[t] = path
+	defer delete(d.outer, t)
+	if t.Kind() == reflect.Pointer {
+		d.add(path, t.Elem())
+		return
+	}
+	kind := kindOf(t)
+	if kind == kindStruct && len(d.fields) > maxFields {
+		kind = kindAny
+	}
+	d.fields[path] = kind
+	switch kind {
+	case kindList:
+		d.add(path+inList, t.Elem())
+	case kindMap:
+		d.add(path+inMap, t.Elem())
+	case kindStruct:
+		d.addFields(path, []reflect.Type{t}, true)
+	}
+}
+
+// addFields adds the fields of the last of some structs, each of which embeds the next. A field
+// hides those with its name in the structs that are embedded beside it.
+func (d *description) addFields(path string, structs []reflect.Type, always bool) {
+	var embedded []field
+	for _, f := range fieldsOf(structs[len(structs)-1]) {
+		at := child(path, f.name)
+		if f.name == "" {
+			embedded = append(embedded, f)
+			continue
+		} else if d.fields[at] != "" {
+			continue
+		}
+		d.add(at, f.Type)
+		if f.hasOption("string") && slices.Contains(quotable, d.fields[at]) {
+			d.fields[at] = kindString
+		}
+		if always && !f.hasOption("omitempty") && !f.hasOption("omitzero") {
+			d.always[path] = append(d.always[path], at)
+		}
+	}
+	for _, f := range embedded {
+		if inner := withoutPointer(f.Type); !slices.Contains(structs, inner) {
+			d.addFields(path, append(structs, inner), always && inner == f.Type)
+		}
+	}
+}
+
+var quotable = []Kind{kindBool, kindInteger, kindFloat}
+
+func (f field) hasOption(option string) bool {
+	return slices.Contains(strings.Split(f.Tag.Get("json"), ",")[1:], option)
+}
+
+func kindOf(t reflect.Type) Kind {
+	switch zero := reflect.Zero(t); {
+	case t == reflect.TypeFor[time.Time]():
+		return kindString
+	case has[json.Unmarshaler](t), has[json.Marshaler](t), t == reflect.TypeFor[json.Number]():
+		return kindAny
+	case has[encoding.TextUnmarshaler](t), t.Kind() == reflect.String,
+		t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		return kindString
+	case t.Kind() == reflect.Bool:
+		return kindBool
+	case zero.CanInt(), zero.CanUint():
+		return kindInteger
+	case zero.CanFloat():
+		return kindFloat
+	case t.Kind() == reflect.Slice, t.Kind() == reflect.Array:
+		return kindList
+	case t.Kind() == reflect.Map:
+		return kindMap
+	case t.Kind() == reflect.Struct:
+		return kindStruct
+	}
+	return kindAny
+}

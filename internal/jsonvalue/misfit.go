@@ -1,0 +1,123 @@
+package jsonvalue
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	jsonv2 "github.com/go-json-experiment/json"
+)
+
+// This file finds the fields in which a JSON text differs from the type that decodes it.
+
+var onlyKnown = jsonv2.JoinOptions(likeV1, jsonv2.RejectUnknownMembers(true))
+
+// UnmarshalKnown is Unmarshal, and also returns Misfit.Unknown. If the text has only fields of T,
+// it costs no more.
+func UnmarshalKnown[T any](types *Types, data []byte) (v T, unknown []string, err error) {
+	t := reflect.TypeFor[T]()
+	if types.of(t).quick {
+		err = jsonv2.Unmarshal(data, &v, onlyKnown)
+	} else {
+		err = decodeKnown(data, &v)
+	}
+	if err == nil {
+		return v, nil, nil
+	}
+	v, err = Unmarshal[T](types, data)
+	if err != nil {
+		return v, nil, err
+	}
+	return v, types.Misfit(t, data).Unknown, nil
+}
+
+func decodeKnown(data []byte, v any) error {
+	d := json.NewDecoder(bytes.NewReader(data))
+	d.DisallowUnknownFields()
+	if err := d.Decode(v); err != nil {
+		return err
+	} else if len(bytes.TrimSpace(data[d.InputOffset():])) > 0 {
+		return errChanged
+	}
+	return nil
+}
+
+// Misfit has the sorted paths in which a text differs from a type. See Fields for paths.
+type Misfit struct {
+	Unknown []string // the outermost fields that the type lacks, if they hold more than zero
+	Missing []string // the fields that the text lacks, although the type always writes them
+}
+
+// Misfit compares a JSON text with a type.
+func (all *Types) Misfit(t reflect.Type, data []byte) Misfit {
+	var value any
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	_ = decoder.Decode(&value) // what is no JSON has no fields
+	s := misfitSearch{all.of(t).described(), map[string]bool{}, map[string]bool{}}
+	s.visit("", value)
+	return Misfit{slices.Sorted(maps.Keys(s.unknown)), slices.Sorted(maps.Keys(s.missing))}
+}
+
+type misfitSearch struct {
+	*description
+	unknown, missing map[string]bool
+}
+
+func (s misfitSearch) visit(path string, value any) {
+	if outer, repeats := strings.CutPrefix(string(s.fields[path]), repeated); repeats {
+		path = outer
+	}
+	list, _ := value.([]any)
+	object, isObject := value.(map[string]any)
+	switch kind := s.fields[path]; {
+	case kind == kindList:
+		for _, element := range list {
+			s.visit(path+inList, element)
+		}
+	case kind == kindMap:
+		for _, element := range object {
+			s.visit(path+inMap, element)
+		}
+	case kind == kindStruct && isObject:
+		s.visitStruct(path, object)
+	}
+}
+
+func (s misfitSearch) visitStruct(path string, object map[string]any) {
+	present := make(map[string]bool, len(object))
+	for name, value := range object {
+		at := child(path, name)
+		present[at] = true
+		if name != "" && s.fields[at] != "" {
+			s.visit(at, value)
+		} else if name != "" && !isZero(value) {
+			s.unknown[at] = true
+		}
+	}
+	for _, at := range s.always[path] {
+		if !present[at] {
+			s.missing[at] = true
+		}
+	}
+}
+
+// isZero reports whether a value holds only what the fields of a struct hold before they are set.
+func isZero(value any) bool {
+	switch v := value.(type) {
+	case []any:
+		return len(v) == 0
+	case map[string]any:
+		for _, inner := range v {
+			if !isZero(inner) {
+				return false
+			}
+		}
+		return true
+	}
+	return value == nil || value == false || value == json.Number("0") || value == "" ||
+		value == "0001-01-01T00:00:00Z"
+}

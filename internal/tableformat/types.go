@@ -1,0 +1,29 @@
+package tableformat
+
+import (
+	"encoding/json"
+	"errors"
+
+	"github.com/hessonite/kv/internal/jsonvalue"
+)
+
+// Types has the types and versions of the programs that have prepared a table. It is no part of the
+// schema, because v0.6 drops the fields that it does not know when it writes that.
+type Types = jsonvalue.History
+
+// ErrTypesFormat means that the key Layout.Types holds something else.
+var ErrTypesFormat = errors.New("the table's list of types is in no format that this release knows")
+
+// Types returns the key of the table's Types.
+func (l Layout) Types() []byte { return []byte(l.Prefix + "t") }
+
+// CursorSecret returns the key of the random bytes with which cursors are encrypted.
+func (l Layout) CursorSecret() []byte { return []byte(l.Prefix + "k") }
+
+// DecodeTypes decodes the value of Layout.Types, which is empty in a table that has none.
+func DecodeTypes(value []byte) (types Types, _ error) {
+	if len(value) > 0 && json.Unmarshal(value, &types) != nil {
+		return Types{}, ErrTypesFormat
+	}
+	return types, nil
+}
