@@ -167,7 +167,7 @@ func healthyWork() faultWork {
 func (w *faultWork) work() *work {
 	described := &work{name: w.name, title: w.title, targets: w.targets}
 	for _, store := range w.stores {
-		described.lanes = append(described.lanes, lane{name: store})
+		described.lanes = append(described.lanes, store)
 	}
 	return described
 }

@@ -115,7 +115,7 @@ func (t *turn) take(
 	defer cancel()
 	u := group[0].setup
 	if u.entries > 0 {
-		t.entries = (&env{scale: t.scale}).n(u.entries) / 10 * 10
+		t.entries = max(int(float64(u.entries)*t.scale), 64) / 10 * 10
 	}
 	t.hosts, err = s.start(ctx, member.Config{
 		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size,

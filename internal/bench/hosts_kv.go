@@ -15,13 +15,12 @@ import (
 type kvMember struct {
 	host   *kvhost.Host
 	spread bool
-	hosts  int
 	kvService
 }
 
 func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	o := kvhost.Options{Cluster: "bench", ID: member.Name(c.Host), Dir: c.Dir,
-		Listen: c.Listen, Advertise: c.Advertise, SidelineFar: c.SidelineFar}
+		Listen: c.Listen, SidelineFar: c.SidelineFar}
 	if c.Regions {
 		o.Zone, o.PrimaryZone = member.Name(c.Host), member.Name(0)
 	}
@@ -31,12 +30,8 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	if c.Spread { // by default, so little data would not split
 		o.Spread, o.SplitFloor = true, int64(c.Entries*c.Size/16)
 	}
-	if c.Tenants {
-		if err := crowd(&o, c); err != nil {
-			return nil, err
-		}
-	}
 	o.Node.CacheBytes = int64(c.CacheBytes)
+	o.Node.Sync = kv.SyncNever
 	if c.Flush {
 		o.Node.Sync = kv.SyncAlways
 	}
@@ -50,11 +45,8 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Tenants {
-		return openTenants(ctx, kvMember{h, c.Spread, c.AllHosts(), kvService{}})
-	}
 	s, err := openService(ctx, c, h.Node())
-	m := kvMember{h, c.Spread, c.AllHosts(), s}
+	m := kvMember{h, c.Spread, s}
 	if err == nil && c.Warehouses > 0 {
 		return openOrders(ctx, m)
 	}
@@ -113,10 +105,6 @@ func (m kvMember) Settle(ctx context.Context, loaded bool) error {
 	leaders, calm := 1, time.Duration(0)
 	if m.spread && loaded {
 		leaders, calm = member.Hosts, 2*time.Second // another move may follow
-		if more := m.hosts - member.Hosts; more > 1 {
-			// On a busy machine the planner may leave a host or two without a group to lead.
-			leaders, calm = m.hosts-2, 15*time.Second
-		}
 	}
 	troubled := time.Now()
 	return member.Await(ctx, func() error {
@@ -131,12 +119,8 @@ func (m kvMember) Settle(ctx context.Context, loaded bool) error {
 	})
 }
 
-// complete checks that each group has three copies in sync, that none is about to move, and that so
-// many hosts lead.
+// complete checks that each group has three copies in sync, and that so many hosts lead.
 func (m kvMember) complete(leaders int) error {
-	if s := m.host.Status(); m.hosts > member.Hosts && len(s.Moves)+len(s.Steps) > 0 {
-		return fmt.Errorf("copies are still moving: %v", s.Steps)
-	}
 	leads := map[string]bool{}
 	for _, g := range m.host.Node().View().Groups {
 		if len(g.Members) != member.Hosts || len(g.InSync()) != member.Hosts {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -83,7 +85,7 @@ func (p *process) ask(o member.Order) (r member.Report, err error) {
 	return r, err
 }
 
-// trio is the three members of a cluster, and those of member.Config.More.
+// trio is the three members of a cluster.
 type trio struct {
 	members []*process
 	dir     string
@@ -128,13 +130,10 @@ func (s *scratch) startBehind(ctx context.Context, c member.Config, n *links) (_
 			return nil, err
 		}
 	}
-	for i := range c.AllHosts() {
-		c.Host, c.Dir, c.Listen = i, filepath.Join(t.dir, member.Name(i)), ""
-		if i < member.Hosts {
-			c.Listen = behind[i]
-		} else if c.Advertise, err = t.reserve(); err != nil {
-			return nil, err
-		}
+	for i := range member.Hosts {
+		c.Host = i
+		c.Dir = filepath.Join(t.dir, member.Name(i))
+		c.Listen = behind[i]
 		if c.ClientAddr, err = t.reserve(); err != nil {
 			return nil, err
 		}
@@ -251,4 +250,25 @@ func askEach(members []*process, order func(i int) member.Order) (sum member.Rep
 
 func askAll(members []*process, o member.Order) (member.Report, error) {
 	return askEach(members, func(int) member.Order { return o })
+}
+
+// procStat returns the fields of a process's file stat, from the third on, or none.
+func procStat(pid string) []string {
+	b, _ := os.ReadFile("/proc/" + pid + "/stat")
+	// The second field, the name, may hold spaces; it ends with a parenthesis.
+	return strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
+}
+
+// cpuSecondsOf is the processor time of a process, in steps of 10 ms; 0 where it cannot be read.
+func cpuSecondsOf(pid string) float64 {
+	f := procStat(pid)
+	if len(f) < 13 {
+		return 0
+	}
+	user, err1 := strconv.ParseFloat(f[11], 64)
+	system, err2 := strconv.ParseFloat(f[12], 64)
+	if err1 != nil || err2 != nil {
+		return 0
+	}
+	return (user + system) / 100
 }

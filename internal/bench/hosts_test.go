@@ -43,7 +43,7 @@ func smokeHosts(t *testing.T, store string) {
 	if long {
 		o.what, o.profiles = o.what+",flushed,large,transfer,busy-light", t.TempDir()
 	}
-	_, list, _, err := o.chosen()
+	list, _, err := o.chosen()
 	must(t, err)
 	for i := range list {
 		if !long && list[i].peers == nil {
@@ -93,10 +93,9 @@ func TestChosenWorks(t *testing.T) {
 	for what, want := range map[string]string{
 		"flushed,hosts-load": "hosts-load flushed-overwrite flushed-single",
 		"list":               "list list-sorted",
-		"list.,machine":      "list",
-		"all":                "",
+		"list.":              "list",
 	} {
-		_, list, _, err := (&options{what: what}).chosen()
+		list, _, err := (&options{what: what}).chosen()
 		must(t, err)
 		var names []string
 		for _, h := range list {
@@ -106,7 +105,7 @@ func TestChosenWorks(t *testing.T) {
 			t.Errorf("%s chooses %q, want %q", what, got, want)
 		}
 	}
-	if _, _, _, err := (&options{what: "hosts,none"}).chosen(); err == nil {
+	if _, _, err := (&options{what: "hosts,none"}).chosen(); err == nil {
 		t.Error("an unknown work was accepted")
 	}
 }

@@ -160,12 +160,12 @@ func (h *hostWork) figure() string {
 	return rateFigure
 }
 
-// work describes h for the results. Its lanes cannot run by themselves.
+// work describes h for the results.
 func (h *hostWork) work() *work {
 	w := &work{name: h.name, title: h.title}
 	for _, store := range allStores() {
 		if h.has(store) {
-			w.lanes = append(w.lanes, lane{name: store})
+			w.lanes = append(w.lanes, store)
 		}
 	}
 	w.targets = []target{beside(h.name, laneKV, betterPeer, h.figure(), h.want)}

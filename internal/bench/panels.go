@@ -69,7 +69,7 @@ func (r *results) drawPanels(title, subtitle string, panels []bars) []byte {
 	rows, scale := (len(panels)+panelColumns-1)/panelColumns, 1.0
 	height := panelMargins + len(slices.MaxFunc(panels,
 		func(a, b bars) int { return len(a.stores) - len(b.stores) }).stores)*panelRow
-	s := newSketchOf(title, panelLeft, panelTop+rows*height-28)
+	s := newSketch(title, panelLeft, panelTop+rows*height-28)
 	for i, p := range panels {
 		x, y := panelLeft+i%panelColumns*panelWidth, panelTop+i/panelColumns*height
 		r.drawPanel(s, p, float64(x), float64(y))

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/xml"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"os"
@@ -56,83 +55,10 @@ func wantTexts(t *testing.T, texts []string, want ...string) {
 	}
 }
 
-func TestLineChart(t *testing.T) {
-	c := lineChart{title: "a < b & c", xName: "entries", yName: "time", xTick: shortNumber, yTick: shortSeconds, series: []lineSeries{
-		{"one", []plotPoint{{1e4, 0.02, 0.01, 0.03}, {1e6, 2, 2, 2}}},
-		{"two", []plotPoint{{1e4, 0.5, 0.5, 0.5}}},
-	}}
-	texts, n := drawn(t, c.svg())
-	wantTexts(t, texts, "a < b & c", "entries", "time", "one", "two", "10k", "1M", "10 ms", "100 ms", "1 s", "10 s")
-	if n["circle"] != 3 || n["polyline"] != 2 {
-		t.Errorf("drawn: %v", n)
-	}
-	c.series = c.series[:1]
-	if texts, _ := drawn(t, c.svg()); slices.Contains(texts, "one") {
-		t.Error("a single line has a legend")
-	}
-}
-
-func TestBarChart(t *testing.T) {
-	c := barChart{title: "bars", yName: "bytes", yTick: shortNumber, groups: []string{"g1", "g2"}, series: []barSeries{
-		{"one", []plotPoint{{y: 10, lo: 9, hi: 12}, {y: 35, lo: 35, hi: 35}}},
-		{"two", []plotPoint{{y: 20, lo: 20, hi: 20}, {}}},
-	}}
-	for _, log := range []bool{false, true} {
-		c.log = log
-		texts, n := drawn(t, c.svg())
-		wantTexts(t, texts, "bars", "bytes", "one", "two", "g1", "g2", "10")
-		if n["rect"] != 3+2 { // with the legend's
-			t.Errorf("drawn: %v", n)
-		}
-	}
-}
-
-func TestChartsWithoutAnythingToDraw(t *testing.T) {
-	for _, y := range []float64{0, -1, math.NaN(), math.Inf(1)} {
-		c := lineChart{xTick: shortNumber, yTick: shortNumber, series: []lineSeries{{"one", []plotPoint{{1, y, 1, 1}}}}}
-		if c.svg() != nil {
-			t.Errorf("%g was drawn", y)
-		}
-	}
-	if (&lineChart{}).svg() != nil || (&barChart{}).svg() != nil {
-		t.Error("nothing was drawn")
-	}
-}
-
-func TestAxes(t *testing.T) {
-	a := logAxis(0.02, 3000, 100, 0)
-	if a.least != 0.01 || a.most != 1e4 || len(a.ticks) != 7 || a.at(0.01) != 100 || a.at(1e4) != 0 || math.Abs(a.at(10)-50) > 1e-9 {
-		t.Errorf("%+v", a)
-	}
-	if a = logAxis(10, 10, 0, 1); a.least != 10 || a.most != 100 || len(a.ticks) != 4 {
-		t.Errorf("of one number: %+v", a)
-	}
-	for most, want := range map[float64]string{35: "[0 5 10 15 20 25 30 35]", 100: "[0 20 40 60 80 100]", 0.9: "[0 0.2 0.4 0.6 0.8 1]", 852: "[0 200 400 600 800 1000]"} {
-		a := linearAxis(most, 0, 1)
-		var got []float64
-		for _, v := range a.ticks {
-			got = append(got, math.Round(v*1e9)/1e9)
-		}
-		if fmt.Sprint(got) != want || a.at(0) != 0 || a.at(a.most) != 1 {
-			t.Errorf("to %g: %v, want %s", most, got, want)
-		}
-	}
-}
-
-func TestShortNames(t *testing.T) {
-	for v, want := range map[float64]string{1: "1", 64: "64", 2000: "2k", 150_000: "150k", 1e6: "1M", 1e10: "10G"} {
-		if got := shortNumber(v); got != want {
-			t.Errorf("%g is written %q, not %q", v, got, want)
-		}
-	}
+func TestShortSeconds(t *testing.T) {
 	for v, want := range map[float64]string{1e-9: "1 ns", 1e-6: "1 µs", 0.00012: "120 µs", 1e-3: "1 ms", 0.0123: "12 ms", 1: "1 s", 1234: "1234 s"} {
 		if got := shortSeconds(v); got != want {
 			t.Errorf("%g s is written %q, not %q", v, got, want)
-		}
-	}
-	for n, want := range map[int]string{16: "16 B", 1024: "1 KiB", 1 << 20: "1 MiB", 1500: "1500 B"} {
-		if got := sizeName(n, " "); got != want || sizeOf(got) != float64(n) {
-			t.Errorf("%d is written %q, and read %g", n, got, sizeOf(got))
 		}
 	}
 }
@@ -143,20 +69,12 @@ func everything() *results {
 		return &measured{Title: "t", Runs: 1, Scale: 1, Order: lanes, Samples: map[string][]figures{}}
 	}
 	r := &results{Works: map[string]*measured{
-		"growth-entries": of("1e4", "1e5"), "growth-size": of("16 B", "1 KiB"),
-		"latency": of("kv"), "writes-growth": of("kv TCP"),
-		"memory": of("kv", "redis"), "hosts-overwrite": of(laneKV, laneEtcd),
-		"primary-hung": of(laneKV, laneEtcd),
+		"hosts-overwrite": of(laneKV, laneEtcd),
+		"primary-hung":    of(laneKV, laneEtcd),
 	}}
 	for _, m := range r.Works {
-		for i, l := range m.Order {
-			f := figures{rateFigure: 1e4, "seconds": float64(i + 1), "bytes/entry": 100, "ops/s w=1": 1e4, "ops/s w=64": 1e5}
-			f[longestFigure] = 2
-			for _, phase := range []string{phaseBefore, phaseDuring, phaseAfter} {
-				tell(f, "", phase, &latencies{n: 1, max: 1e6})
-				tell(f, "probe ", phase, &latencies{n: 1, max: 1e6})
-			}
-			m.Samples[l] = []figures{f}
+		for _, l := range m.Order {
+			m.Samples[l] = []figures{{rateFigure: 1e4, longestFigure: 2}}
 		}
 	}
 	return r
@@ -190,17 +108,14 @@ func TestRender(t *testing.T) {
 func TestRenderLeavesOutWhatIsMissing(t *testing.T) {
 	dir := t.TempDir()
 	r := everything()
-	delete(r.Works, "memory")
-	delete(r.Works["latency"].Samples["kv"][0], "p99 µs "+phaseDuring)
+	delete(r.Works, "primary-hung")
 	if err := r.render(dir); err != nil {
 		t.Fatal(err)
 	}
-	for _, gone := range []string{"memory.svg", "latency.svg"} {
-		if _, err := os.Stat(filepath.Join(dir, gone)); err == nil {
-			t.Errorf("%s was drawn", gone)
-		}
+	if _, err := os.Stat(filepath.Join(dir, "faults.svg")); err == nil {
+		t.Error("faults.svg was drawn")
 	}
-	if _, err := os.Stat(filepath.Join(dir, "writers.svg")); err != nil {
+	if _, err := os.Stat(filepath.Join(dir, "hosts.svg")); err != nil {
 		t.Error(err)
 	}
 }

@@ -68,16 +68,12 @@ func (r *results) save(file string) error {
 	return os.WriteFile(file, append(b, '\n'), 0o644)
 }
 
-func (r *results) put(w *work, samples map[string][]figures, o *options, when time.Time) {
-	r.merge(w.name, newMeasured(w, samples, o, when), o.add)
-}
-
 func newMeasured(w *work, samples map[string][]figures, o *options, when time.Time) *measured {
 	m := &measured{Title: w.title, When: when.UTC().Truncate(time.Second), Scale: o.scale,
 		Machine: machine(), Commit: commit(), Samples: samples}
 	for _, l := range w.lanes {
-		if len(samples[l.name]) > 0 {
-			m.Order = append(m.Order, l.name)
+		if len(samples[l]) > 0 {
+			m.Order = append(m.Order, l)
 		}
 	}
 	return m

@@ -94,8 +94,9 @@ func TestResultsAreKept(t *testing.T) {
 	if err != nil || len(r.Works) != 0 {
 		t.Fatalf("without a file: %v, %v", r, err)
 	}
-	w := work{name: "w", title: "title", lanes: []lane{{name: "a"}, {name: "gone"}, {name: "b"}}}
-	r.put(&w, map[string][]figures{"b": {{"x": 1}, {"x": 1}}, "a": {{"x": 0.1}, {"x": 2}}}, &options{runs: 2, scale: 0.5}, time.Now())
+	w := work{name: "w", title: "title", lanes: []string{"a", "gone", "b"}}
+	samples := map[string][]figures{"b": {{"x": 1}, {"x": 1}}, "a": {{"x": 0.1}, {"x": 2}}}
+	r.merge(w.name, newMeasured(&w, samples, &options{runs: 2, scale: 0.5}, time.Now()), false)
 	if got := r.Works["w"].Order; !reflect.DeepEqual(got, []string{"a", "b"}) {
 		t.Errorf("the lanes are %v", got)
 	}
@@ -110,5 +111,22 @@ func TestResultsAreKept(t *testing.T) {
 	again.print(&out, &w)
 	if !strings.Contains(out.String(), "2 runs, scale 0.5") || !strings.Contains(out.String(), "0.1 – 2") {
 		t.Errorf("printed %s", &out)
+	}
+}
+
+func TestOnlyFiguresOfACleanCommitAreMerged(t *testing.T) {
+	for commit, want := range map[string]int{"5349075d": 1, "5349075d-dirty": 0, "": 0} {
+		dir := t.TempDir()
+		o := options{merge: filepath.Join(dir, "new.json"), results: filepath.Join(dir, "kept.json")}
+		from := resultsOf("x", 1)
+		from.Works["w"].Commit = commit
+		if err := from.save(o.merge); err != nil {
+			t.Fatal(err)
+		}
+		refusal := o.mergeFile()
+		kept, err := readResults(o.results)
+		if err != nil || len(kept.Works) != want || (refusal == nil) != (want == 1) {
+			t.Errorf("commit %q: %v; then %v, %v", commit, refusal, kept, err)
+		}
 	}
 }

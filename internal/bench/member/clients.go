@@ -96,7 +96,7 @@ func (s *service) drive(o Order) (Report, error) {
 // need every entry.
 func (c *client) load(next *atomic.Int64) error {
 	for {
-		i := int(next.Add(1)-1)*c.AllHosts() + c.Host
+		i := int(next.Add(1)-1)*Hosts + c.Host
 		if c.Alone {
 			i /= Hosts
 		}
@@ -139,8 +139,6 @@ func (c *client) call(ctx context.Context, o Order, i int) error {
 		return c.listRecords(ctx, i, o.Do)
 	case Trade:
 		return c.trade(ctx)
-	case Insert:
-		return c.insertRecord(ctx, i)
 	case Load, Overwrite, ChangeScore, ChangeText:
 		if c.Records {
 			return c.table.PutRecord(ctx, c.record(i, o.Do))

@@ -8,13 +8,12 @@ import (
 	"io"
 	"os"
 	"runtime/pprof"
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/internal/bench/orders"
 )
 
-// Hosts is the number of processes, unless Config.More adds some.
+// Hosts is the number of processes.
 const Hosts = 3
 
 // Config says which member a process is, and of what cluster.
@@ -34,19 +33,10 @@ type Config struct {
 	Warehouses int  // if not 0, the store has the tables of package orders, with Entries items
 	CacheBytes int  // only for kv; 0: its default
 
-	More      int    // further hosts, which hold data but do not vote; only for kv
-	Advertise string // where the others dial such a host
-	// Tenants gives the store two tables, whose IDs and index keys all begin with the tenant. The
-	// hosts then put up with being short of processor time.
-	Tenants bool
-
 	OwnDisk     bool // Dir is a file system of its own, in memory; the process needs OwnMounts
 	Regions     bool // each host is a zone, and the leader should be in that of host 0
 	SidelineFar bool // writes need not wait for the farthest host
 }
-
-// AllHosts is the number of processes.
-func (c Config) AllHosts() int { return Hosts + c.More }
 
 // Name is the name of the i-th host.
 func Name(i int) string { return fmt.Sprint("h", i) }
@@ -93,7 +83,6 @@ const (
 	Transfer   Kind = "transfer"
 
 	ListRecords Kind = "list records" // needs Config.Records
-	Insert      Kind = "insert"       // the same; it adds a record to one of the tenants
 	PutJobs     Kind = "put jobs"     // needs a Queue; the Report counts the jobs that have started
 )
 
@@ -133,8 +122,6 @@ type Order struct {
 	Probes  bool   // with Paced: other calls are made while the clients stand still
 	Watch   bool   // the Report has a History; needs a Watchable
 	To      int    // the host that shall lead
-
-	Partitioned bool // of the two tables of Config.Tenants, the calls use the partitioned one
 }
 
 // Report answers an Order.
@@ -196,6 +183,7 @@ func obey(
 		return fmt.Errorf("open: %w", err)
 	}
 	s := &service{Config: c, store: store}
+	s.table, _ = store.(Table)
 	for {
 		o := <-orders
 		r, err := s.profiled(o)
@@ -214,8 +202,7 @@ type service struct {
 	store Store
 	jobs  jobs
 
-	table    Table // of the present order
-	inserted atomic.Int64
+	table Table // nil unless the store is one
 }
 
 func (s *service) profiled(o Order) (Report, error) {
@@ -236,13 +223,8 @@ func (s *service) profiled(o Order) (Report, error) {
 func (s *service) do(o Order) (Report, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	if s.table, _ = s.store.(Table); s.Tenants {
-		s.table = s.store.(TenantTables).TenantTable(o.Partitioned)
-	}
 	switch o.Do {
 	case Settle:
-		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(1+s.More)*patience)
-		defer cancel()
 		return Report{}, s.store.Settle(ctx, o.Loaded)
 	case Leads:
 		return Report{Leads: s.store.Leads()}, nil

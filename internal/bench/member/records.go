@@ -22,11 +22,6 @@ type Table interface {
 	ListRecords(ctx context.Context, tenant, from, limit int) ([]Record, error)
 }
 
-// TenantTables is a Store with the two tables of Config.Tenants.
-type TenantTables interface {
-	TenantTable(partitioned bool) Table
-}
-
 const (
 	pageSize = 20
 	maxScore = 1e9
@@ -34,14 +29,8 @@ const (
 	pagesPerWrite = 9
 )
 
-// tenant returns the tenant of the i-th record. With Tenants there are more tenants, so that they
-// fall evenly on the groups.
-func (c Config) tenant(i int) int {
-	if c.Tenants {
-		return i / 25
-	}
-	return i / 100
-}
+// tenant returns the tenant of the i-th record.
+func tenant(i int) int { return i / 100 }
 
 // record returns a new value of the i-th record. The index keys that a kind of write leaves alone
 // are as Load has written them.
@@ -49,22 +38,14 @@ func (c *client) record(i int, do Kind) Record {
 	loaded := rand.New(rand.NewPCG(uint64(i), 0))
 	score, email := loaded.IntN(maxScore), loaded.IntN(1e9)
 	switch do {
-	case Overwrite, Insert:
+	case Overwrite:
 		score, email = c.rnd.IntN(maxScore), c.rnd.IntN(1e9)
 	case ChangeScore:
 		score = c.rnd.IntN(maxScore)
 	}
-	return Record{ID: i, Tenant: c.tenant(i), Score: score,
+	return Record{ID: i, Tenant: tenant(i), Score: score,
 		Email: fmt.Sprintf("%d.%d@example.com", email, i),
 		Text:  base64.StdEncoding.EncodeToString(c.value())}
-}
-
-// insertRecord adds a record with a new ID to the tenant of the i-th record.
-func (c *client) insertRecord(ctx context.Context, i int) error {
-	r := c.record(i, Insert)
-	r.ID = c.Entries + int(c.inserted.Add(1))*c.AllHosts() + c.Host
-	r.Email = fmt.Sprint(r.ID, ".", r.Email) // each order draws the same numbers
-	return c.table.PutRecord(ctx, r)
 }
 
 // listRecords reads a page of the tenant of the i-th record.
@@ -75,7 +56,7 @@ func (c *client) listRecords(ctx context.Context, i int, do Kind) error {
 	} else if do == ListBesideWrites && c.rnd.IntN(pagesPerWrite+1) == 0 {
 		return c.table.PutRecord(ctx, c.record(i, ChangeScore))
 	}
-	page, err := c.table.ListRecords(ctx, c.tenant(i), from, pageSize)
+	page, err := c.table.ListRecords(ctx, tenant(i), from, pageSize)
 	if err == nil && from == 0 && len(page) < min(pageSize, c.Entries) {
 		err = fmt.Errorf("a page has only %d records", len(page))
 	}
