@@ -7,6 +7,5 @@
 // that has read the old source stores nothing. A claim expires, so a loader that dies holds nobody
 // up for long. A value that may be served after its TTL stays inside the claim.
 //
-// Entries are kv.Evictable, and a watch drops near entries that have changed. Both need feature
-// level 3. Below it, entries stay for their TTL, and near ones for MaxStale.
+// Entries are kv.Evictable, and a watch drops near entries that have changed.
 package kvcache

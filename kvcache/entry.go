@@ -10,12 +10,10 @@ import (
 // What a key holds in the store begins with one of these bytes. Anything else counts as a miss.
 // Numbers are uint64, big endian. Times are Unix ms.
 //
-// The last two need feature.CacheShapes. v0.2 would take them for a miss.
-//
-// All that belongs to a key stands in that one entry. So whoever deletes it, a host of any release,
-// takes away the value, the old value and the claim in one step.
+// All that belongs to a key stands in that one entry. So whoever deletes it takes away the value,
+// the old value and the claim in one step.
 const (
-	tagValue   = 1 // what Encode returned follows
+	tagValue   = 1 // what Encode returned follows; only read, from stores below level 5
 	tagMissing = 2 // the load returned kv.ErrNotFound
 	tagClaim   = 3 // somebody loads, until the entry expires; its token follows, or any longer text
 	tagShaped  = 4 // the shape, the end of the TTL, and what Encode returned

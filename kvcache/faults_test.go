@@ -129,28 +129,6 @@ func TestAnswerToAMarkIsLost(t *testing.T) {
 	})
 }
 
-// groupAtLevel returns two nodes that stay at a feature level.
-func groupAtLevel(t *testing.T, level uint32) *kvtest.Cluster {
-	return kvtest.NewGroup(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) {
-		o.Coordinator = struct { // the node cannot tell its level
-			cluster.Coordinator
-			cluster.Keeper
-		}{o.Coordinator, o.Coordinator.(cluster.Keeper)}
-	}), kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: level})))
-}
-
-func TestBelowTheLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g := groupAtLevel(t, 2)
-		a, b := open(t, g.Node(0), options{}), open(t, g.Node(1), options{Near: 9})
-		wantValue(t, a, "k", gives(1), 1)
-		wantValue(t, b, "k", gives(2), 1)
-		must(t, a.Delete(t.Context(), "k"))
-		time.Sleep(5 * time.Second)
-		wantValue(t, b, "k", gives(2), 2)
-	})
-}
-
 func TestMoreThanTheStoreHolds(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		small := kvtest.WithOptions(func(_ int, o *kv.Options) { o.MaxMemory = 16 << 20 })

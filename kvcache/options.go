@@ -32,7 +32,7 @@ type Options[V any] struct {
 	// load. kv.ErrNotFound is an answer and no error: it removes the old value.
 	//
 	// Old values are only in the store, so Delete removes them too, and none is served while the
-	// store does not answer. Below feature level 5 both options have no effect.
+	// store does not answer.
 	StaleWhileRevalidate time.Duration
 	StaleIfError         time.Duration
 
@@ -45,8 +45,7 @@ type Options[V any] struct {
 	//     field that is set, an int in an any, a string that is no UTF-8. Fields with the tag
 	//     `json:"-"` are not checked, nor is the inside of a type with MarshalJSON or MarshalText.
 	//   - An entry that was written for other fields is loaded again, so V may change between
-	//     releases. One from below feature level 5 shows only the fields that are in its JSON, so a
-	//     new field with omitempty goes unnoticed there.
+	//     releases.
 	Encode func(V) ([]byte, error)
 	Decode func([]byte) (V, error)
 }

@@ -49,23 +49,21 @@ func wantReport[V any](t *testing.T, n *kv.Node, v V, text string) {
 }
 
 func TestEntryOfAnotherShape(t *testing.T) {
-	for _, level := range []uint32{4, 5} {
-		bubble(t, func(t *testing.T) {
-			n := groupAtLevel(t, level).Node(0)
-			wantOneLoad(t, n, "k", struct{ Cents int }{4})
-			wantOneLoad(t, n, "k", struct{ Price int }{4})
-			wantOneLoad(t, n, "k", struct{ Price, Tax int }{4, 1})
-			wantOneLoad(t, n, "list", []struct{ Cents int }{{4}})
-			wantOneLoad(t, n, "list", []struct{ Price int }{{4}})
-			type withDiscount struct {
-				Price, Tax int
-				Discount   int `json:",omitempty"`
-			}
-			if level == 5 {
-				wantOneLoad(t, n, "k", withDiscount{4, 1, 2})
-			}
-		})
-	}
+	bubble(t, func(t *testing.T) {
+		n := kvtest.NewGroup(t, 1).Node(0)
+		withoutShape := []byte("\x01" + `{"Euros":4}`)
+		must(t, n.Set(t.Context(), []byte("c:k"), withoutShape, kv.TTL(time.Hour)))
+		wantOneLoad(t, n, "k", struct{ Cents int }{4})
+		wantOneLoad(t, n, "k", struct{ Price int }{4})
+		wantOneLoad(t, n, "k", struct{ Price, Tax int }{4, 1})
+		wantOneLoad(t, n, "list", []struct{ Cents int }{{4}})
+		wantOneLoad(t, n, "list", []struct{ Price int }{{4}})
+		type withDiscount struct {
+			Price, Tax int
+			Discount   int `json:",omitempty"`
+		}
+		wantOneLoad(t, n, "k", withDiscount{4, 1, 2})
+	})
 }
 
 func TestWhatJSONCannotCarry(t *testing.T) {
@@ -104,37 +102,31 @@ func TestWhatJSONCarries(t *testing.T) {
 		Next    *row
 	}
 	bubble(t, func(t *testing.T) {
-		for _, level := range []uint32{4, 5} {
-			wantOneLoad(t, groupAtLevel(t, level).Node(0), "k", &row{base: base{1}, mu: sync.Mutex{},
-				At: time.Now(), Big: big.NewInt(7), Address: net.IP{10, 0, 0, 1},
-				Raw: json.RawMessage("[ 1 ]"), ByDay: map[time.Time]int{time.Now(): 1},
-				Tags: []string{}, Derived: 1, Any: []any{1.5, "a"}, Bytes: []byte{0xff},
-				Next: &row{}})
-		}
+		wantOneLoad(t, kvtest.NewGroup(t, 1).Node(0), "k", &row{base: base{1}, mu: sync.Mutex{},
+			At: time.Now(), Big: big.NewInt(7), Address: net.IP{10, 0, 0, 1},
+			Raw: json.RawMessage("[ 1 ]"), ByDay: map[time.Time]int{time.Now(): 1},
+			Tags: []string{}, Derived: 1, Any: []any{1.5, "a"}, Bytes: []byte{0xff},
+			Next: &row{}})
 	})
 }
 
-// Release 532478a knows values, which begin with 1, and claims, which begin with 3 and expire.
+// Release 532478a has stored values that begin with 1. Claims begin with 3, and expire.
 func TestStoredFormats(t *testing.T) {
-	for level, want := range map[uint32]string{
-		4: "\x017",
-		5: "\x04\xfa\x001\x8fB\xabfq\x00\x00\x00\x00\x00\x00\x00\x007",
-	} {
-		bubble(t, func(t *testing.T) {
-			n := groupAtLevel(t, level).Node(0)
-			c := open(t, n, options{})
-			must(t, n.Set(t.Context(), []byte("c:old"), []byte("\x015"), kv.TTL(time.Hour)))
-			wantValue(t, c, "old", gives(6), 5)
-			wantValue(t, c, "k", func(ctx context.Context) (int, error) {
-				it, err := n.Lookup(ctx, []byte("c:k"))
-				if err == nil && (it.Value[0] != 3 || it.ExpiresAt.IsZero()) {
-					t.Errorf("level %d: the claim is %+v", level, it)
-				}
-				return 7, err
-			}, 7)
-			if got, err := n.Get(t.Context(), []byte("c:k")); string(got) != want {
-				t.Errorf("level %d: the entry is %q, %v; want %q", level, got, err, want)
+	const want = "\x04\xfa\x001\x8fB\xabfq\x00\x00\x00\x00\x00\x00\x00\x007"
+	bubble(t, func(t *testing.T) {
+		n := kvtest.NewGroup(t, 1).Node(0)
+		c := open(t, n, options{})
+		must(t, n.Set(t.Context(), []byte("c:old"), []byte("\x015"), kv.TTL(time.Hour)))
+		wantValue(t, c, "old", gives(6), 5)
+		wantValue(t, c, "k", func(ctx context.Context) (int, error) {
+			it, err := n.Lookup(ctx, []byte("c:k"))
+			if err == nil && (it.Value[0] != 3 || it.ExpiresAt.IsZero()) {
+				t.Errorf("the claim is %+v", it)
 			}
-		})
-	}
+			return 7, err
+		}, 7)
+		if got, err := n.Get(t.Context(), []byte("c:k")); string(got) != want {
+			t.Errorf("the entry is %q, %v; want %q", got, err, want)
+		}
+	})
 }

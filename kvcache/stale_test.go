@@ -113,13 +113,3 @@ func TestDeleteRemovesTheOldValue(t *testing.T) {
 		}, errPlanned)
 	})
 }
-
-// Older hosts would not understand an entry that outlasts its TTL.
-func TestNoOldValuesBelowTheLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := open(t, groupAtLevel(t, 4).Node(0), options{StaleIfError: time.Hour})
-		wantValue(t, c, "k", gives(1), 1)
-		time.Sleep(time.Minute)
-		wantError(t, c, "k", fails(errPlanned), errPlanned)
-	})
-}

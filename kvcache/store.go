@@ -7,8 +7,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
-
-	"github.com/hessonite/kv/internal/feature"
 )
 
 const (
@@ -57,12 +55,9 @@ func (c *Cache[V]) entryOf(l loaded) write {
 	if l.missing {
 		return write{entry{tag: tagMissing}, l.ttl}
 	}
-	w := write{entry{tag: tagValue, value: l.encoded}, l.ttl}
-	if feature.CacheShapes.OpenAt(c.n.View().Level) {
-		w.tag, w.shape = tagShaped, c.codec.shape
-		if grace := c.o.grace(); grace > 0 {
-			w.freshUntil, w.life = c.n.Now().Add(l.ttl).UnixMilli(), l.ttl+grace
-		}
+	w := write{entry{tag: tagShaped, value: l.encoded, shape: c.codec.shape}, l.ttl}
+	if grace := c.o.grace(); grace > 0 {
+		w.freshUntil, w.life = c.n.Now().Add(l.ttl).UnixMilli(), l.ttl+grace
 	}
 	return w
 }
@@ -91,7 +86,7 @@ func (c *Cache[V]) replace(key string, old kv.Version, w write) (v kv.Version, e
 		unchanged = kv.IfVersion(old)
 	}
 	opts := []kv.WriteOption{unchanged, kv.TTL(w.life), kv.AckInSync(), kv.WriteVersion(&v)}
-	if w.tag != tagClaim && feature.Eviction.OpenAt(c.n.View().Level) {
+	if w.tag != tagClaim {
 		opts = append(opts, kv.Evictable())
 	}
 	began := clock.Start()

@@ -75,7 +75,7 @@ func (c *claim) seal(ctx context.Context) (since time.Duration, err error) {
 	b.Set(c.keys.lock, c.value, c.options(kv.IfVersion(c.taken), kv.TTL(c.ttl))...)
 	// A counter rises by one with each write, so it is behind the LSN. If it is ahead all the same,
 	// as after a restore by an earlier release, it has to stay.
-	if othersCount(c.node) || c.token > tokenAt(c.taken) {
+	if c.token > tokenAt(c.taken) {
 		b.Set(c.keys.token, strconv.AppendUint(nil, c.token, 10), c.options()...)
 	} else {
 		b.Delete(c.keys.token)

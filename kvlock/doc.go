@@ -12,8 +12,7 @@
 // Of the waiters on one node, only the first talks to the store. It has one of the lock's 32 seats,
 // which costs a read and a write each half of the seat's TTL. That is the lock's TTL, but at most
 // five seconds. A dead node holds up the others until its seat expires. If more than 32 nodes wait,
-// those with the latest waiters look for a seat at the same interval. Waiters of v0.2
-// know no seats, and jump the queue.
+// those with the latest waiters look for a seat at the same interval.
 //
 // # What holds whatever clocks do
 //
@@ -46,9 +45,7 @@
 //
 //   - the earlier cluster has stopped;
 //   - if that was itself restored, the clock of the restoring host shows a later time than it did
-//     then, by a nanosecond for each write that the restore undoes;
-//   - the restoring program and all hosts are newer than v0.2. An older process still
-//     respects the lock, but draws low tokens until a newer one has held it.
+//     then, by a nanosecond for each write that the restore undoes.
 //
 // A lock that was held at the backup is held again, until it is released or expires.
 //
@@ -58,8 +55,7 @@
 // the name's {tag} decides, or else the whole name. One is there while the lock is held, and one
 // for each seat. A renewal needs no room in a full store.
 //
-// From feature level 5 on, nothing stays: a token is the position of a write in the group's log.
-// Below it, each name also leaves a counter with its last token, because v0.2 counts on
-// from there. The next holder at level 5 deletes it, and [DeleteCounters] deletes all. So from then
-// on a process of v0.2 would draw low tokens, also from the directory of a standalone node.
+// Nothing else stays: a token is the position of a write in the group's log. A store that v0.2 has
+// written may have a counter with the last token of each name. The next holder deletes it, and
+// [DeleteCounters] deletes all.
 package kvlock

@@ -21,8 +21,7 @@ type Info struct {
 	// at that moment. Both are zero for a holder of v0.2.
 	Node  string
 	Since time.Time
-	// Token is the holder's Lock.Token. For a holder of v0.2 it is the lock's counter, which a
-	// failed try of another such process may have raised.
+	// Token is the holder's Lock.Token. For a holder of v0.2 it is the lock's counter.
 	Token uint64
 }
 

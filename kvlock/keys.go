@@ -20,7 +20,7 @@ const maxName = kv.MaxKeySize/2 - 16
 // have to exclude each other.
 type keys struct {
 	lock  []byte // holds the holder's value, and expires
-	token []byte // the counter, which holds the last token for v0.2
+	token []byte // the counter, in which v0.2 has kept the last token
 }
 
 // seat returns the key of a seat. It begins with the lock's key, so one watch covers both.

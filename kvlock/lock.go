@@ -94,7 +94,7 @@ func (l *Lock) Guard(b *kv.Batch) { b.RequireValue(l.claim.keys.lock, l.claim.va
 
 // GuardTx is Guard for a transaction, whose keys may be anywhere: it commits only while the lock is
 // held, and fails with kv.ErrConflict otherwise. The next holder gets the lock only when all its
-// writes show, and Release waits for that too. It needs feature level 6.
+// writes show, and Release waits for that too.
 func (l *Lock) GuardTx(tx *kv.Tx) { tx.Guard(l.claim.keys.lock, l.claim.value) }
 
 // Release ends the lock's context and its renewals, then frees the lock for others. It returns nil

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/groupid"
 )
 
@@ -20,7 +19,7 @@ func tokenAt(v kv.Version) uint64 {
 	return 1e6*uint64(groupid.RestoredAt(v.Group())) + uint64(v.LSN())
 }
 
-// nextCount returns the token that v0.2 would draw from a lock's counter.
+// nextCount returns the lowest token that may follow a lock's counter.
 func nextCount(counter kv.Item) (uint64, error) {
 	if !counter.Exists() {
 		return 1, nil
@@ -37,17 +36,13 @@ func nextCount(counter kv.Item) (uint64, error) {
 	return 0, fmt.Errorf("%w: %q holds %.32q", err, counter.Key, counter.Value)
 }
 
-// othersCount reports whether the cluster may have hosts that take their tokens from counters.
-func othersCount(n *kv.Node) bool { return !feature.LocksWithoutCounters.OpenAt(n.View().Level) }
-
 // DeleteCounters deletes the key that each lock's name has left behind below feature level 5, and
-// returns how many it has deleted. Call it once after an upgrade from v0.2, if that has
-// used many names. Locks may be in use meanwhile, and their tokens go on rising. It scans the keys
-// under "kvlock:". Below level 5 it fails with kv.ErrInvalid.
+// returns how many it has deleted. Call it once on a store that v0.2 has written, if that has used
+// many names. Locks may be in use meanwhile, and their tokens go on rising. It scans the keys under
+// "kvlock:".
 func DeleteCounters(ctx context.Context, n *kv.Node) (deleted int, _ error) {
-	if n == nil || othersCount(n) {
-		return 0, fmt.Errorf("%w: DeleteCounters needs a node at feature level %d",
-			kv.ErrInvalid, feature.LocksWithoutCounters)
+	if n == nil {
+		return 0, fmt.Errorf("%w: DeleteCounters needs a node", kv.ErrInvalid)
 	}
 	for it, err := range n.Scan(ctx, []byte(keyPrefix)) {
 		if err != nil {

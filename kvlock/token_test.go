@@ -77,33 +77,15 @@ func TestTokensRiseAcrossRestores(t *testing.T) {
 	})
 }
 
-// belowLevel returns a node of a cluster that may have hosts of commit 532478a. It has no slots.
-func belowLevel(t *testing.T) *kv.Node {
-	view := cluster.View{Version: 1, Level: cluster.GrowthLevel}
-	return kvtest.NewCluster(t, 1, kvtest.WithCoordinator(cluster.WithView(view))).Node(0)
-}
-
-func TestTokensRiseThroughAnUpgrade(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n, ctx, last := belowLevel(t), within(t, time.Minute), uint64(0)
-		is(t, n.Join(ctx, "main"), nil)
+func TestTokensRiseAboveStoredCounters(t *testing.T) {
+	alone(t, func(t *testing.T, n *kv.Node) {
+		ctx, last := t.Context(), uint64(0)
 		for range 3 {
-			old, err := turnOfEarlierRelease(t, n)
-			if err != nil || old <= last {
-				t.Fatalf("token %d follows token %d: %v", old, last, err)
-			}
-			last = turns(t, n, old)
+			var err error
+			last, err = turnOfEarlierRelease(t, n)
+			is(t, err, nil)
 		}
-		unused, err := TryAcquire(ctx, n, "unused", ttl)
-		is(t, err, nil)
-		is(t, unused.Release(ctx), nil)
-		_, err = DeleteCounters(ctx, n)
-		is(t, err, kv.ErrInvalid)
-
-		is(t, n.Wait(ctx, func(kv.Status) bool {
-			_, _ = n.Coordinator().Propose(ctx, cluster.SetLevel{Level: cluster.ServiceLevel})
-			return !othersCount(n)
-		}), nil)
+		is(t, n.Set(ctx, []byte("kvlock:{unused}unused:token"), []byte("1")), nil)
 		turns(t, n, last) // the first one deletes the counter
 		if deleted, err := DeleteCounters(ctx, n); deleted != 1 || err != nil {
 			t.Errorf("%d counters were deleted: %v", deleted, err)
@@ -142,28 +124,6 @@ func TestTokensRiseWhereverTheSlotGoes(t *testing.T) {
 	})
 }
 
-func TestRestoredLockBesideAnEarlierRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lost, n := kvtest.NewGroup(t, 1).Node(0), belowLevel(t)
-		file := backUp(t, lost)
-		last := turns(t, lost, 0)
-		restore(t, n, file)
-		_, failed := n.AssignSlots(t.Context(), cluster.AllSlots(), kv.Adopt())
-		is(t, failed, nil)
-		_, err := turnOfEarlierRelease(t, n) // it must not hide the restore
-		is(t, err, nil)
-		l := acquire(t, n)
-		_, err = turnOfEarlierRelease(t, n)
-		is(t, err, kv.ErrConflict)
-		is(t, l.Release(t.Context()), nil)
-		next, err := turnOfEarlierRelease(t, n)
-		is(t, err, nil)
-		if l.Token() <= last || next <= l.Token() {
-			t.Errorf("the tokens are %d, %d and %d", last, l.Token(), next)
-		}
-	})
-}
-
 // The lock is first used when its slot has left the group that was restored.
 func TestTokensRiseAfterARestoreAndASplit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -175,7 +135,6 @@ func TestTokensRiseAfterARestoreAndASplit(t *testing.T) {
 		_, err := c.Node(0).AssignSlots(ctx, cluster.AllSlots(), kv.Adopt())
 		is(t, err, nil)
 		is(t, c.Node(1).Replicate(ctx, kvtest.ID(0)), nil)
-		time.Sleep(2 * time.Second) // the feature level rises
 		shard := cluster.KeySlot([]byte(name)).Shard()
 		_, err = c.Node(0).Split(ctx, shard.Slots(), []string{kvtest.ID(1)})
 		is(t, err, nil)

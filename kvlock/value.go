@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The lock's key holds one of these. v0.2 only compares values, so it accepts them all.
+// The lock's key holds one of these.
 //
 //	RANDOM                     a holder of v0.2
 //	?ID                        a claim that has no token yet

@@ -7,7 +7,6 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
@@ -177,9 +176,7 @@ func (c *reportBuilder) addAnswer(out *report.ClusterNode, a survey.Node) {
 	if a.DiskBytes > 0 || a.DiskFree > 0 || a.DiskFull {
 		out.DiskBytes, out.DiskFreeBytes = a.DiskBytes, a.DiskFree
 	}
-	if feature.DelayReports.OpenAt(a.MaxLevel) { // an earlier release does not measure it
-		out.SchedulingDelaySeconds = a.Delay.Seconds()
-	}
+	out.SchedulingDelaySeconds = a.Delay.Seconds()
 	if a.Transactions != nil {
 		out.Transactions = new(transactionReport(kv.TransactionStatus(*a.Transactions)))
 	}

@@ -36,7 +36,7 @@ func TestReportNamesTheSickHost(t *testing.T) {
 		only("sick_link", "its link is slow"):            out(cluster.SlowLink),
 		only("sick_link", "its link to its group"):       out(cluster.Unreachable),
 		only("sick_cpu", "processors are overload"):      out(cluster.Starved),
-		only("sick_disk", "its disk is slow"): func(c c) { // below feature level 6
+		only("sick_disk", "its disk is slow"): func(c c) { // before the view records it
 			m, link := c.addThird(cluster.Well)
 			m.InSync, link.InSync, link.Cause = false, false, cluster.SlowDisk
 		},

@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// health returns what the view, a member and its primary know of its health. The view records
-// nothing below feature level 6, and the member and its primary may not answer.
+// health returns what the view, a member and its primary know of its health. The view may lag
+// behind, and the member and its primary may not answer.
 func (c *reportBuilder) health(id cluster.NodeID) cluster.Health {
 	g := c.groupOf[id]
 	m, member := g.Member(id)

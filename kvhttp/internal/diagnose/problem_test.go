@@ -102,8 +102,8 @@ func TestProblemsOfRareStates(t *testing.T) {
 			c.a.Starved, c.a.Delay = true, 150*time.Millisecond
 			c.b.Starved, c.b.Delay = true, 1900*time.Millisecond
 		},
-		"SchedulingDelaySeconds:0.05 .*SchedulingDelaySeconds:-1 .*Notices:\\[\\]": func(c c) {
-			c.a.MaxLevel, c.a.Delay = cluster.ServiceLevel, 50*time.Millisecond
+		"SchedulingDelaySeconds:0.05 .*Notices:\\[\\]": func(c c) {
+			c.a.Delay = 50 * time.Millisecond
 		},
 		"Verdict:busy.*Healthy:true Settled:false.*Index:building.*" +
 			"Kind:index Text:b builds its key index Group.*Percent:42": func(c c) {
@@ -150,7 +150,7 @@ func TestProblemsOfRareStates(t *testing.T) {
 		},
 		`Problems:\[\].*SchedulingDelaySeconds:1 `: func(c c) {
 			c.a.Transactions = intentOf(11 * time.Second)
-			c.b.MaxLevel, c.b.Delay = cluster.ServiceLevel, time.Second
+			c.b.Delay = time.Second
 		},
 		"kvctl release a 0-8191.*Dead:8192": func(c c) {
 			c.a.Reads, c.a.GivenAway = c.g.Slots.Minus(half), half
