@@ -130,7 +130,7 @@ func (c *client) update(key []byte, change func(e *cell)) (held cell, ok bool) {
 		change(e)
 		return held, true
 	}
-	err := c.s.turns.update(c.ctx, c.s.store(), key, func(old kv.Item, b *kv.Batch) error {
+	err := c.s.turns.update(c.ctx, c.s.node, key, func(old kv.Item, b *kv.Batch) error {
 		e := cellOf(old)
 		held = e
 		change(&e)

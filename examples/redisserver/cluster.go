@@ -191,7 +191,7 @@ func clusterCountKeys(c *client, args [][]byte) {
 		c.Int(0)
 		return
 	}
-	n, err := c.s.store().Count(c.ctx, nil, c.s.ownData(), kv.InSlot(slot))
+	n, err := c.s.node.Count(c.ctx, nil, c.s.ownData(), kv.InSlot(slot))
 	if err != nil {
 		c.failed(err)
 		return

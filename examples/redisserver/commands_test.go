@@ -17,37 +17,20 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// olderRelease is a coordinator to which a node cannot tell its feature level.
-type olderRelease struct {
-	cluster.Coordinator
-	cluster.Keeper
-}
-
-// groupAt returns a server on the primary of a group that stays at a feature level, and a replica.
-func groupAt(t *testing.T, level uint32) (*server, *kv.Node) {
+// inGroup returns a server on the primary of a group, and a replica.
+func inGroup(t *testing.T) (*server, *kv.Node) {
 	g := kvtest.NewGroup(t, 2,
-		kvtest.WithNetwork(transport.NewNetwork(transport.WithLatency(time.Millisecond))),
-		kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: level})),
-		kvtest.WithOptions(func(_ int, o *kv.Options) {
-			o.Coordinator = olderRelease{o.Coordinator, o.Coordinator.(cluster.Keeper)}
-		}))
+		kvtest.WithNetwork(transport.NewNetwork(transport.WithLatency(time.Millisecond))))
 	s := &server{cfg: config{id: kvtest.ID(0), bootstrap: true}, node: g.Node(0), ctx: t.Context()}
 	s.turns.open()
-	if got := s.node.View().Level; got != level {
-		t.Fatalf("the level is %d, want %d", got, level)
-	}
 	return s, g.Node(1)
 }
 
-func atEachLevel(t *testing.T, test func(t *testing.T, s *server)) {
-	for _, level := range []uint32{storeLevel - 1, storeLevel} {
-		t.Run(fmt.Sprint("level", level), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s, _ := groupAt(t, level)
-				test(t, s)
-			})
-		})
-	}
+func onAPrimary(t *testing.T, test func(t *testing.T, s *server)) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := inGroup(t)
+		test(t, s)
+	})
 }
 
 // recorder is a connection that keeps the answers.
@@ -85,21 +68,17 @@ func wantReply(t *testing.T, s *server, want string, words ...string) {
 
 func bulkOf(value string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(value), value) }
 
-// The commands for data answer as Redis does, also in a cluster whose level was not raised.
-func TestRepliesAtEachLevel(t *testing.T) {
+// The commands for data answer as Redis does.
+func TestRepliesInACluster(t *testing.T) {
 	steps := readScript(t, "standalone.txt")
-	atEachLevel(t, func(t *testing.T, s *server) {
+	onAPrimary(t, func(t *testing.T, s *server) {
 		for _, step := range steps {
 			name := strings.ToLower(step.words[0])
 			if !slices.ContainsFunc(slices.Concat(stringCommands, keyCommands),
 				func(c command) bool { return c.name == name }) {
 				continue
 			}
-			began := time.Now()
 			wantReply(t, s, step.reply, step.words...)
-			if time.Since(began) > time.Second {
-				t.Errorf("%s has waited for the level", step.line)
-			}
 		}
 		wantReply(t, s, okReply, "mset", "{n}1", "", "{n}2", "")
 		slot := fmt.Sprint(cluster.KeySlot([]byte("n")))
@@ -108,9 +87,9 @@ func TestRepliesAtEachLevel(t *testing.T) {
 	})
 }
 
-// INCRBY and Add take the same values for integers and leave the same bytes, at every level.
+// INCRBY and Add take the same values for integers and leave the same bytes.
 func TestCountersAgreeWithTheLibrary(t *testing.T) {
-	atEachLevel(t, func(t *testing.T, s *server) {
+	onAPrimary(t, func(t *testing.T, s *server) {
 		ctx, key, library := t.Context(), []byte("n"), kvtest.NewGroup(t, 1).Node(0)
 		for _, value := range []string{"0", "1", "-1", "41", "", "-", "-0", "+1", "007", " 1", "1 ",
 			"1.0", "1e3", "0x1", "1_0", "1\x00", "9223372036854775807", "9223372036854775808",
@@ -137,7 +116,7 @@ func TestCountersAgreeWithTheLibrary(t *testing.T) {
 // A program on another node shares a counter with clients. Its receipts are no keys for them.
 func TestKeysSharedWithAProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, program := groupAt(t, storeLevel)
+		s, program := inGroup(t)
 		ctx, key := t.Context(), []byte("n")
 		wantReply(t, s, ":40\r\n", "incrby", "n", "40")
 		if sum, err := program.Add(ctx, key, 1, kv.Once(kv.NewRequestID())); sum != 41 {
@@ -169,7 +148,7 @@ func TestMGetOfMoreThanGetManyTakes(t *testing.T) {
 
 // A command that reads before it writes gets its turn while others write the key without a pause.
 func TestUpdateOfABusyKey(t *testing.T) {
-	atEachLevel(t, func(t *testing.T, s *server) {
+	onAPrimary(t, func(t *testing.T, s *server) {
 		for _, words := range [][]string{{"incr", "n"}, {"set", "n", "1"}, {"expire", "n", "100"}} {
 			ctx, stop := context.WithTimeout(t.Context(), time.Second)
 			var writers sync.WaitGroup

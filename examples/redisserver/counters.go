@@ -27,9 +27,6 @@ func (c *client) add(key []byte, by int64) {
 }
 
 func (c *client) addInTurn(key []byte, by int64) (sum int64, err error) {
-	if st, updates := c.s.store().(fallback); updates {
-		return st.add(c.ctx, key, by, c.writes)
-	}
 	err = c.s.turns.pass(c.ctx, key, withOthers, func() (err error) {
 		sum, err = c.s.node.Add(c.ctx, key, by, c.writes...)
 		return err

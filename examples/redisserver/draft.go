@@ -92,9 +92,6 @@ func (d *draft) weigh(keys ...[]byte) {
 // readAll reads all keys at one moment, if the node can. Then a transaction that only reads needs
 // no batch, never conflicts, and can run at a replica.
 func (d *draft) readAll(keys [][]byte, opts []kv.ReadOption) {
-	if _, oneByOne := d.s.store().(fallback); oneByOne {
-		return
-	}
 	items, err := d.s.node.GetMany(d.ctx, keys, opts...)
 	if errors.Is(err, kv.ErrTooLarge) {
 		return

@@ -183,9 +183,6 @@ func (s *server) cannotSplit(m *migration) (fault string) {
 			"name an empty node without slots, or a replica of this one"
 	case s.cfg.minInSync > 1:
 		return "ERR the target node would be alone in its group, which -min-in-sync does not allow"
-	case v.Level < cluster.GrowthLevel:
-		return fmt.Sprintf("ERR slots migrate from feature level %d on, and the cluster is at %d",
-			cluster.GrowthLevel, v.Level)
 	}
 	return ""
 }

@@ -74,7 +74,7 @@ func integers(reply string) (all []int64) {
 }
 
 func TestWatchedKeys(t *testing.T) {
-	atEachLevel(t, func(t *testing.T, s *server) {
+	onAPrimary(t, func(t *testing.T, s *server) {
 		d, other := newDialog(t, s), newDialog(t, s)
 		for i, tt := range []struct{ before, meanwhile, want string }{
 			{"ping", "del K", "*1"},
@@ -134,7 +134,7 @@ func TestTransactionsAreIsolated(t *testing.T) {
 
 // A write between the reads of a transaction and its batch makes it run again.
 func TestTransactionRunsAgain(t *testing.T) {
-	atEachLevel(t, func(t *testing.T, s *server) {
+	onAPrimary(t, func(t *testing.T, s *server) {
 		d := newDialog(t, s)
 		d.want("multi; get {t}a; incr {t}n", queuedReply)
 		meddle := sync.OnceFunc(func() { wantReply(t, s, okReply, "set", "{t}a", "new") })
@@ -153,7 +153,7 @@ func TestTransactionRunsAgain(t *testing.T) {
 
 // No client can take back the SET of a watched, absent key while EXEC runs.
 func TestDeleteWaitsForExec(t *testing.T) {
-	atEachLevel(t, func(t *testing.T, s *server) {
+	onAPrimary(t, func(t *testing.T, s *server) {
 		for _, remove := range []string{"del a", "del a a", "getdel a", "rename a {a}b"} {
 			d, other, done := newDialog(t, s), newDialog(t, s), make(chan string, 1)
 			d.want("watch a; multi; get a", queuedReply)
@@ -264,7 +264,7 @@ func (c oneView) Watch(context.Context) iter.Seq[cluster.View] {
 
 func TestTransactionAtAReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, follower := groupAt(t, storeLevel)
+		s, follower := inGroup(t)
 		other := serverOn(t, follower)
 		other.readStale = []kv.ReadOption{kv.LocalOnly(), kv.Stale(time.Minute)}
 		other.peers = knowing(t, "n1", "[::1]:7001")

@@ -6,7 +6,7 @@ import (
 	"github.com/hessonite/kv"
 )
 
-// batchBytes of keys fit into a batch at every feature level.
+// batchBytes bounds the keys of one batch.
 const batchBytes = 1 << 20
 
 // Watched keys may take half of a batch.

@@ -96,9 +96,9 @@ func cmdMGet(c *client, args [][]byte) {
 		}
 		return
 	}
-	items, err := c.s.store().GetMany(c.ctx, args[1:], c.reads()...)
+	items, err := c.s.node.GetMany(c.ctx, args[1:], c.reads()...)
 	if errors.Is(err, kv.ErrTooLarge) { // Redis has no such limit
-		items, err = fallback{c.s}.GetMany(c.ctx, args[1:], c.reads()...)
+		items, err = c.lookupEach(args[1:])
 	}
 	if err != nil {
 		c.failed(err)
@@ -200,4 +200,16 @@ func cmdSetRange(c *client, args [][]byte) {
 			c.Int(int64(len(value)))
 		}
 	}
+}
+
+// lookupEach reads key by key: each value was there at some moment of the call.
+func (c *client) lookupEach(keys [][]byte) (items []kv.Item, err error) {
+	items = make([]kv.Item, len(keys))
+	for i, key := range keys {
+		items[i], err = c.s.node.Lookup(c.ctx, key, c.reads()...)
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			return nil, err
+		}
+	}
+	return items, nil
 }

@@ -87,11 +87,12 @@ func lost(err error) bool {
 
 // update runs Update in its turn. That tries again by itself, and is a loser from then on.
 func (t *turnstile) update(
-	ctx context.Context, st store, key []byte, f updateFunc, opts []kv.WriteOption,
+	ctx context.Context, n *kv.Node, key []byte, f func(kv.Item, *kv.Batch) error,
+	opts []kv.WriteOption,
 ) error {
 	tries := 0
 	err := t.pass(ctx, key, byItself, func() error {
-		_, err := st.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
+		_, err := n.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
 			if tries++; tries == 2 {
 				t.losers.Add(1)
 			}

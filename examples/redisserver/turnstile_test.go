@@ -32,7 +32,7 @@ func TestNobodyStarves(t *testing.T) {
 			d.c.settle()
 		},
 	}
-	atEachLevel(t, func(t *testing.T, s *server) {
+	onAPrimary(t, func(t *testing.T, s *server) {
 		for name, write := range writes {
 			for script, want := range map[string]string{
 				"multi; get a; set {a}c 1; exec": "*2", "copy a {a}c replace": ":1",
