@@ -23,6 +23,7 @@ type testFunc struct {
 	dir     string // absolute
 	name    string
 	differs bool // the function itself is new or has changed
+	slow    bool // it is marked so, or is in a module whose tests start programs
 }
 
 var (
@@ -30,6 +31,8 @@ var (
 	// These comments change what is built or tested.
 	directive     = regexp.MustCompile(`^//go:`)
 	exampleOutput = regexp.MustCompile(`(?i)^// *(unordered )?output:`)
+	// These modules do not mark their tests, most of which run in real time.
+	slowModule = regexp.MustCompile(`^(examples|contrib|kvprom|internal/(bench|testing/chaos))/`)
 	// This line only says when a test runs.
 	sizeMark = regexp.MustCompile(`\ttestsize\.(Slow|RealTime)\(t\)\n`)
 )
@@ -63,8 +66,9 @@ func readChange(base string) (*change, error) {
 		c.files = append(c.files, file)
 		if strings.HasSuffix(file, "_test.go") {
 			before := testsIn(was)
-			for name, body := range testsIn(string(is)) {
-				c.tests = append(c.tests, testFunc{filepath.Dir(path), name, body != before[name]})
+			for name, now := range testsIn(string(is)) {
+				c.tests = append(c.tests, testFunc{dir: filepath.Dir(path), name: name,
+					differs: now.code != before[name].code, slow: now.slow || slowModule.MatchString(file)})
 			}
 		}
 	}
@@ -88,17 +92,24 @@ func code(source string) string {
 	}
 }
 
-// testsIn returns the code of each test in a file. It leaves syntax errors to the compiler.
-func testsIn(source string) map[string]string {
-	source = sizeMark.ReplaceAllString(source, "")
+type testSource struct {
+	code string
+	slow bool
+}
+
+// testsIn returns the tests in a file. It leaves syntax errors to the compiler.
+func testsIn(source string) map[string]testSource {
 	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
 	if err != nil {
 		return nil
 	}
-	tests := map[string]string{}
+	tests := map[string]testSource{}
 	for _, d := range file.Decls {
 		if f, ok := d.(*ast.FuncDecl); ok && f.Recv == nil && testName.MatchString(f.Name.Name) {
-			tests[f.Name.Name] = code(source[f.Pos()-file.FileStart : f.End()-file.FileStart])
+			text := source[f.Pos()-file.FileStart : f.End()-file.FileStart]
+			tests[f.Name.Name] = testSource{
+				code: code(sizeMark.ReplaceAllString(text, "")), slow: sizeMark.MatchString(text),
+			}
 		}
 	}
 	return tests

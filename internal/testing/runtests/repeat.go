@@ -7,52 +7,44 @@ import (
 	"strings"
 )
 
+// The number of runs goes by the source, so that it is the same on every machine.
 const (
-	maxRuns       = 200
-	repeatSeconds = 60 // for all tests together, after their first run
+	maxRuns = 200
+	// budget is for all tests together, in runs of a quick test.
+	budget = 600
+	// slowCost is what one run of a test with testsize.Slow or testsize.RealTime takes of it.
+	slowCost = 100
 )
 
-// repeat runs each new or changed test once to learn its cost, and then as often as its share of
-// the time allows.
+// repeat runs each new or changed test as often as its share of the budget allows, and at least once.
 func (r *runner) repeat(flags []string) error {
-	dirs, err := output("go", "list", "-e", "-f={{.Dir}}", "./...")
+	list, err := output("go", "list", "-e", "-f={{.Dir}}", "./...")
 	if err != nil {
 		return err
 	}
-	var tests []*result
-	for dir := range strings.SplitSeq(dirs, "\n") {
-		var names []string
-		for _, f := range r.change.tests {
-			if f.dir == dir && f.differs {
-				names = append(names, f.name)
-			}
+	dirs := strings.Split(list, "\n")
+	tests := slices.DeleteFunc(slices.Clone(r.change.tests), func(f testFunc) bool {
+		return !f.differs || !slices.Contains(dirs, f.dir)
+	})
+	batches := map[string]map[int][]string{} // by package and number of runs
+	for _, f := range tests {
+		runs := budget / len(tests)
+		if f.slow {
+			runs /= slowCost
 		}
-		if len(names) > 0 {
-			passed, err := r.mustPass(only(flags, dir, 1, names...))
+		runs = min(max(runs, 1), maxRuns)
+		if batches[f.dir] == nil {
+			batches[f.dir] = map[int][]string{}
+		}
+		batches[f.dir][runs] = append(batches[f.dir][runs], f.name)
+	}
+	for _, dir := range slices.Sorted(maps.Keys(batches)) {
+		for _, runs := range slices.Sorted(maps.Keys(batches[dir])) {
+			results, err := goTest(only(flags, dir, runs, batches[dir][runs]...)...)
 			if err != nil {
 				return err
 			}
-			tests = append(tests, passed...)
-		}
-	}
-	batches := map[string]map[int][]string{} // by package and number of runs
-	for _, t := range tests {
-		// Halving leaves few different numbers, and each number costs a run of the linker.
-		runs := maxRuns
-		for float64(runs*len(tests))*max(t.seconds, 0.001) > repeatSeconds {
-			runs /= 2
-		}
-		if runs == 0 {
-			continue
-		}
-		if batches[t.pkg] == nil {
-			batches[t.pkg] = map[int][]string{}
-		}
-		batches[t.pkg][runs] = append(batches[t.pkg][runs], t.name)
-	}
-	for _, pkg := range slices.Sorted(maps.Keys(batches)) {
-		for _, runs := range slices.Sorted(maps.Keys(batches[pkg])) {
-			if _, err := r.mustPass(only(flags, pkg, runs, batches[pkg][runs]...)); err != nil {
+			if err := r.showFailures(results); err != nil {
 				return err
 			}
 		}
@@ -64,13 +56,4 @@ func (r *runner) repeat(flags []string) error {
 func only(flags []string, pkg string, count int, names ...string) []string {
 	return slices.Concat(flags, []string{"-run=^(" + strings.Join(names, "|") + ")$",
 		fmt.Sprint("-count=", count), "-failfast", pkg})
-}
-
-// mustPass runs go test, and returns the results of the tests.
-func (r *runner) mustPass(args []string) ([]*result, error) {
-	results, err := goTest(args...)
-	if err == nil {
-		err = r.showFailures(results)
-	}
-	return slices.DeleteFunc(results, func(t *result) bool { return t.name == "" }), err
 }
