@@ -9,12 +9,17 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvbalance"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/kvhttp"
 )
 
 // Admin returns the handler that kvctl talks to, as kvhttp.Admin does for a node. It takes orders
 // for all nodes of the host, and those about placement, such as plan and drain.
+//
+// If the options have no Token, no ReadToken and no ClientCertificate, the handler admits a kvctl
+// that has one of the host's secrets (Options.Secret), and nobody else.
 func (h *Host) Admin(o kvhttp.AdminOptions) http.Handler {
+	*private.Of(&o) = h.cfg.secretList
 	handler := kvhttp.Admin(h.node, o)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(w, r.WithContext(admin.WithHost(r.Context(), administered{h})))

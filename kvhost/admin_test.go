@@ -25,8 +25,8 @@ func (c *hosts) order(o admin.Order, words ...string) {
 		must(c.T, err)
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(c.within(5*time.Minute),
 			"POST", admin.Prefix+route, bytes.NewReader(body))
-		r.Header.Set("Authorization", "Bearer secret")
-		c.up["a"].Admin(kvhttp.AdminOptions{Token: "secret"}).ServeHTTP(w, r)
+		r.Header.Set("Authorization", "Bearer secret-of-the-tests")
+		c.up["a"].Admin(kvhttp.AdminOptions{Token: "secret-of-the-tests"}).ServeHTTP(w, r)
 		return w.Body.Bytes()
 	}
 	var check admin.Check

@@ -18,12 +18,14 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/transport"
 )
 
 // Options configure a host. A peer needs Cluster, Dir and Peers. A worker, which is a host without
-// Dir, Advertise and Listen, needs only Cluster and Peers. Pass them through [Recommended].
+// Dir, Advertise and Listen, needs only Cluster and Peers. Pass them through [Recommended]. Off
+// loopback, all of them also need the variable HESSONITE_SECRET: see Secret.
 type Options struct {
 	// Cluster is the name of the cluster, the same on every host. Hosts of other clusters are
 	// refused.
@@ -58,12 +60,8 @@ type Options struct {
 	// its directory may be a copy of one that is still in use. So move the peers all at once, or one
 	// in each round of restarts. For copies, see docs/tasks/staging.md.
 	Peers []string
-	// WaitForAllPeers lets the peers found a cluster only when every one of them answers and is
-	// empty. Set it on all hosts. Without it, a majority is enough: two peers that have lost their
-	// disks then found a new, empty cluster while the third is down, and only log a warning.
-	//
-	// A cluster that exists needs only a majority either way. A peer that has started with this
-	// option and an empty Dir keeps a note of it there.
+	// WaitForAllPeers has no effect: the peers always found a cluster only when every one of them
+	// answers and is empty. A cluster that exists needs only a majority.
 	WaitForAllPeers bool
 	// Copies is how many hosts hold each entry. Default: 3, or the number of peers if that is less,
 	// or Node.MinInSync if that is more.
@@ -88,7 +86,7 @@ type Options struct {
 	Zone string
 	// PrimaryZone names the zone in which primaries should be, usually that of most callers. A
 	// primary returns there once that zone has a healthy copy in sync. Give all hosts the same one.
-	// It needs feature level 6. Default: any zone. See docs/tasks/regions.md.
+	// Default: any zone. See docs/tasks/regions.md.
 	PrimaryZone string
 	// SidelineFar lets writers go on without a replica that is much farther from the primary than
 	// the others. A write in three regions then takes one round trip to the nearest. The far
@@ -101,8 +99,8 @@ type Options struct {
 	// Lease is the shortest lease of a primary, and so about how long a failover takes. Heartbeat
 	// is how long a voter hears nothing from its leader before it stands for election. Both grow by
 	// themselves beside slow disks, and a lease also over long distances. Give all hosts the same
-	// values. To change Lease, stop all hosts for longer than the old lease: voters that differ in
-	// it can let two primaries serve. Default: 1 s and 500 ms.
+	// values. They can change in a rolling restart, once no host runs v0.6. Default: 1 s and
+	// 500 ms.
 	Lease, Heartbeat time.Duration
 	// GoneAfter is how long another host may be silent before its copies and its vote are replaced.
 	// It should be longer than a reboot. Default: 10 minutes.
@@ -116,13 +114,20 @@ type Options struct {
 	// If the peers have different values, the shortest applies. Default: only an operator raises
 	// the level, with `kvctl level max`. A new cluster needs neither.
 	RaiseLevelAfter time.Duration
-	// TLSFiles turns on mutual TLS between the hosts. Without it, whoever reaches Listen can pass
-	// for a host. Workers may share a certificate, whatever name of this cluster it has. Set
-	// RequireURI, or every certificate of the authority gives access.
+	// Secret is what all hosts and workers share, for mutual TLS without files. Whoever has it can
+	// read and change all data. It may be a list, by which a running cluster gets a secret or changes
+	// it: see transport.Secret. Default: the environment variable HESSONITE_SECRET.
+	//
+	// Without a secret or TLSFiles, Open fails unless Listen, Advertise and all Peers are on
+	// loopback: at a loopback IP, or at "localhost".
+	Secret transport.Secret
+	// TLSFiles gives each host a certificate of its own, in place of a secret. HESSONITE_SECRET is
+	// then ignored. Workers may share a certificate, whatever node of this cluster it names. See
+	// docs/tasks/certificates.md.
 	TLSFiles transport.TLSFiles
 	// Transport connects the host to the others, in place of TCP. It must answer as ID, belong to
-	// Cluster, and have the address that Peers or Advertise gives. Listen and TLSFiles must be
-	// empty. If it implements transport.Identified, a worker takes its ID from it, so give each
+	// Cluster, and have the address that Peers or Advertise gives. Listen, Secret and TLSFiles must
+	// be empty. If it implements transport.Identified, a worker takes its ID from it, so give each
 	// worker a transport with an ID of its own. The host does not close the transport. Tests get a
 	// whole cluster from kvtest.NewHosts.
 	Transport transport.Transport
@@ -163,8 +168,9 @@ type settings struct {
 	noted    lists // as of Open
 	// followsPeers means that Node.MinInSync is the default.
 	followsPeers bool
-	keys         crypt.Keys // see checkKeys
-	fs           disk.FS    // for adopt; tests make it fail
+	keys         crypt.Keys  // see checkKeys
+	fs           disk.FS     // for adopt; tests make it fail
+	secretList   secret.List // of the host's own transport, once that is open
 }
 
 func invalid(format string, args ...any) error {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -12,9 +13,9 @@ func (c *settings) checkTransport() error {
 	if c.Transport == nil {
 		return nil
 	}
-	if c.Listen != "" || c.TLSFiles != (transport.TLSFiles{}) {
-		return invalid("Options.Listen and Options.TLSFiles are for the host's own TCP " +
-			"transport; leave them empty with Options.Transport")
+	if c.Listen != "" || c.Secret != "" || c.TLSFiles != (transport.TLSFiles{}) {
+		return invalid("Options.Listen, Options.Secret and Options.TLSFiles are for the host's " +
+			"own TCP transport; leave them empty with Options.Transport")
 	}
 	if t, ok := c.Transport.(transport.Identified); ok && string(t.NodeID()) != c.ID {
 		return invalid("Options.ID is %q, and Options.Transport answers as %q", c.ID, t.NodeID())
@@ -60,15 +61,43 @@ func (c *settings) listen() (transport.Transport, error) {
 	}
 	o := transport.TCPOptions{
 		NodeID: cluster.NodeID(c.ID), ClusterID: c.Cluster, Advertise: c.Advertise,
-		TLSFiles: c.TLSFiles, Logger: c.Logger,
+		Secret: c.Secret, TLSFiles: c.TLSFiles, Logger: c.Logger,
 	}
+	c.Secret = "" // package fmt would print it with the host
 	if err := o.Validate(); err != nil {
 		return nil, invalid("%w", err)
 	}
+	t, err := c.startTCP(o)
+	switch {
+	case errors.Is(err, transport.ErrSecret), errors.Is(err, transport.ErrWrongPeer),
+		errors.Is(err, transport.ErrWrongCluster):
+		return nil, invalid("%w", err)
+	case err != nil:
+		return nil, err
+	}
+	// The voter checks the addresses too, but only after the directory may have changed.
+	if err := c.checkPeerAddresses(t); err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	c.secretList = secret.Of(t)
+	return t, nil
+}
+
+func (c *settings) startTCP(o transport.TCPOptions) (transport.Transport, error) {
 	if c.isWorker() {
 		return transport.NewTCPClient(o)
 	}
 	return transport.ListenTCP(c.Listen, o)
+}
+
+func (c *settings) checkPeerAddresses(t transport.Transport) error {
+	checker, _ := t.(transport.AddrChecker)
+	for _, p := range c.peers {
+		if err := checker.CheckAddr(p.Addr); err != nil {
+			return invalid("Options.Peers, the address of %q: %w", p.ID, err)
+		}
+	}
+	return nil
 }
 
 // closeTransport ends the host's use of its transport, and closes that if it is the host's own.

@@ -29,6 +29,7 @@ func TestTransportMustFitTheOptions(t *testing.T) {
 			`belongs to "other"`: func(o *Options) { o.Transport = c.end("a", "other", "a:2") },
 			`is at "a:3"`:        func(o *Options) { o.Transport = c.end("a", "orders", "a:3") },
 			"Options.Listen":     func(o *Options) { o.Listen = ":1" },
+			"Options.Secret":     func(o *Options) { o.Secret = "plaintext" },
 			"Options.TLSFiles":   func(o *Options) { o.TLSFiles.CertFile = "cert.pem" },
 		} {
 			o := c.options("a")

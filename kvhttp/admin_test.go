@@ -18,6 +18,8 @@ import (
 	"github.com/hessonite/kv/kvhttp/internal/orders"
 )
 
+const writeToken, readToken = "secret-of-the-tests", "look-and-do-not-touch"
+
 func adminNode(t *testing.T) *kv.Node {
 	t.Helper()
 	n, err := kv.Open(t.Context(), kv.Options{ID: "n1"})
@@ -36,7 +38,7 @@ func TestAdminAdmitsOnlyOperators(t *testing.T) {
 	verified := func(name string) *tls.ConnectionState {
 		return &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{chain(name)}}
 	}
-	token := AdminOptions{Token: "secret\n"}
+	token := AdminOptions{Token: writeToken + "\n"}
 	cert := AdminOptions{
 		ClientCertificate: func(c *x509.Certificate) bool { return c.Subject.CommonName == "ops" },
 	}
@@ -46,17 +48,17 @@ func TestAdminAdmitsOnlyOperators(t *testing.T) {
 		tls           *tls.ConnectionState
 		admitted      bool
 	}{
-		"the token":        {token, "secret", "Accept", nil, true},
+		"the token":        {token, writeToken, "Accept", nil, true},
 		"the certificate":  {cert, "", admin.Header, verified("ops"), true},
 		"no options":       {AdminOptions{}, "", admin.Header, verified("ops"), false},
 		"a blank token":    {AdminOptions{Token: " "}, "", admin.Header, nil, false},
-		"a shorter token":  {token, "secre", admin.Header, nil, false},
+		"a shorter token":  {token, writeToken[:16], admin.Header, nil, false},
 		"no token at all":  {cert, "", admin.Header, nil, false},
 		"no opt-in":        {token, "", admin.Header, verified("ops"), false},
 		"a node's":         {cert, "", admin.Header, verified("n1"), false},
 		"an old browser":   {cert, "", "Accept", verified("ops"), false},
-		"a page's request": {token, "secret", "Origin", nil, false},
-		"a browser":        {token, "secret", "Sec-Fetch-Site", nil, false},
+		"a page's request": {token, writeToken, "Origin", nil, false},
+		"a browser":        {token, writeToken, "Sec-Fetch-Site", nil, false},
 		"not verified": {cert, "", admin.Header,
 			&tls.ConnectionState{PeerCertificates: chain("ops")}, false},
 	} {
@@ -76,12 +78,12 @@ func TestAdminAdmitsOnlyOperators(t *testing.T) {
 
 func TestTheReadTokenAdmitsOnlyReading(t *testing.T) {
 	n := adminNode(t)
-	for _, token := range []string{"", "secret", "look"} {
-		h := Admin(n, AdminOptions{Token: token, ReadToken: "look\n"})
+	for _, token := range []string{"", writeToken, readToken} {
+		h := Admin(n, AdminOptions{Token: token, ReadToken: readToken + "\n"})
 		var refused []string
 		for route := range h.(*orders.Handler).Routes() {
 			method, path, _ := strings.Cut(route, " ")
-			if code := adminCall(h, method, admin.Prefix+path, "look", "").Code; code == 403 {
+			if code := adminCall(h, method, admin.Prefix+path, readToken, "").Code; code == 403 {
 				refused = append(refused, route)
 			} else if code == 401 || adminCall(h, method, admin.Prefix+path, "", "").Code != 401 {
 				t.Errorf("beside the token %q: %s", token, route)
@@ -100,7 +102,7 @@ func TestOnlyTheAdminHandlerShowsKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	shows := func(h http.Handler, method string) bool {
-		return strings.Contains(adminCall(h, method, "/v1/read", "secret", "{}").Body.String(),
+		return strings.Contains(adminCall(h, method, "/v1/read", writeToken, "{}").Body.String(),
 			"a2V5")
 	}
 	for _, h := range []http.Handler{Status(n), Health(n), Admin(n, AdminOptions{})} {
@@ -108,7 +110,7 @@ func TestOnlyTheAdminHandlerShowsKeys(t *testing.T) {
 			t.Errorf("%T shows keys", h)
 		}
 	}
-	if !shows(Admin(n, AdminOptions{Token: "secret"}), "POST") {
+	if !shows(Admin(n, AdminOptions{Token: writeToken}), "POST") {
 		t.Error("an operator sees no key")
 	}
 }
@@ -121,9 +123,9 @@ func adminCall(h http.Handler, method, path, token, body string) *httptest.Respo
 }
 
 func TestAdminIsMountedAnywhere(t *testing.T) {
-	h := Admin(adminNode(t), AdminOptions{Token: "secret"})
+	h := Admin(adminNode(t), AdminOptions{Token: writeToken})
 	for _, strip := range []string{"", "/v1/ops", "/v1/ops/"} {
-		w := adminCall(http.StripPrefix(strip, h), "GET", "/v1/ops/v1/nodes", "secret", "")
+		w := adminCall(http.StripPrefix(strip, h), "GET", "/v1/ops/v1/nodes", writeToken, "")
 		if !strings.Contains(w.Body.String(), `"n1"`) {
 			t.Errorf("without %q: %s", strip, w.Body)
 		}
@@ -133,10 +135,10 @@ func TestAdminIsMountedAnywhere(t *testing.T) {
 func TestAdminRunsACheckedOrderOnceAndLogsIt(t *testing.T) {
 	var log strings.Builder
 	h := Admin(adminNode(t),
-		AdminOptions{Token: "secret", Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
+		AdminOptions{Token: writeToken, Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
 	const reset = `{"name":"reset","node":"n1"`
 	var check admin.Check
-	w := adminCall(h, "POST", "/v1/check", "secret", reset+"}")
+	w := adminCall(h, "POST", "/v1/check", writeToken, reset+"}")
 	if err := json.Unmarshal(w.Body.Bytes(), &check); err != nil || !check.Dangerous {
 		t.Fatalf("%s: %v", w.Body, err)
 	}
@@ -151,7 +153,7 @@ func TestAdminRunsACheckedOrderOnceAndLogsIt(t *testing.T) {
 		{reset + basis, "has dropped"},
 		{reset + basis, `"changed"`},
 	} {
-		w := adminCall(h, "POST", "/v1/run", "secret", c[0])
+		w := adminCall(h, "POST", "/v1/run", writeToken, c[0])
 		if !strings.Contains(w.Body.String(), c[1]) {
 			t.Errorf("%s: %s", c[0], w.Body)
 		}
@@ -163,5 +165,41 @@ func TestAdminRunsACheckedOrderOnceAndLogsIt(t *testing.T) {
 	if denied := strings.Count(all, "refused an admin request"); denied == 0 || denied > 50 ||
 		strings.Count(all, "order is done: from=") != 1 || strings.Contains(all, "secret") {
 		t.Errorf("the log:\n%s", all)
+	}
+}
+
+func TestUnfitTokenAdmitsNobodyAndSaysWhy(t *testing.T) {
+	n := adminNode(t)
+	for token, why := range map[string]string{
+		"fifteen-letters":                          "fewer than 16 characters",
+		"ÄÖÜÄÖÜÄÖ":                                 "fewer than 16 characters",
+		" \tx \r\n                 ":               "fewer than 16 characters",
+		"two-lines-of\na-long-token":               "one line",
+		"U\x00T\x00F\x00-\x001\x006\x00 \x00t\x00": "UTF-8",
+		"sixteen-letters!":                         "",
+	} {
+		for field, o := range map[string]AdminOptions{
+			"AdminOptions.Token":     {Token: token, ReadToken: readToken},
+			"AdminOptions.ReadToken": {Token: writeToken, ReadToken: token},
+		} {
+			var log strings.Builder
+			o.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
+			h := Admin(n, o)
+			atStart := log.String()
+			w := adminCall(h, "GET", "/v1/nodes", strings.TrimSpace(token), "")
+			if admitted := w.Code == http.StatusOK; admitted != (why == "") {
+				t.Errorf("%s %q: %d", field, token, w.Code)
+			}
+			for _, text := range []string{atStart, w.Body.String()} {
+				named := strings.Contains(text, field) && strings.Contains(text, why)
+				if named != (why != "") || strings.Contains(text, token) {
+					t.Errorf("%s %q: %s", field, token, text)
+				}
+			}
+			other := map[bool]string{true: readToken, false: writeToken}[o.Token == token]
+			if w := adminCall(h, "GET", "/v1/nodes", other, ""); w.Code != http.StatusOK {
+				t.Errorf("beside %s %q, the other token: %s", field, token, w.Body)
+			}
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -181,6 +182,7 @@ func (j *job) issues(files transport.TLSFiles, left time.Duration) {
 	public, private, err := ed25519.GenerateKey(nil)
 	must(j, err)
 	c := &x509.Certificate{DNSNames: []string{"a"}, IsCA: true, BasicConstraintsValid: true,
+		URIs:      []*url.URL{transport.NodeURI(j.name, "a")},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(left)}
 	cert, err := x509.CreateCertificate(rand.Reader, c, c, public, private)
 	must(j, err)

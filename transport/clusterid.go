@@ -1,6 +1,10 @@
 package transport
 
-import "github.com/hessonite/kv/cluster"
+import (
+	"cmp"
+
+	"github.com/hessonite/kv/cluster"
+)
 
 // Clustered is implemented by transports that know to which cluster they belong. A node on disk
 // stores the cluster ID in its directory, and cannot be opened as a member of another cluster. The
@@ -33,13 +37,15 @@ func (nd *memNode) NodeID() cluster.NodeID { return nd.opts.NodeID }
 // AddrChecker is implemented by transports that can recognise unusable addresses by their form.
 // Addresses in options are checked with it. The TCP transport implements it.
 type AddrChecker interface {
-	// CheckAddr returns an error that tells why nobody could dial the address, and how to write it.
-	// It returns nil if the address may be usable. It does not contact the address.
+	// CheckAddr returns an error that tells why the transport could not dial the address, and what
+	// to do. It returns nil if the address may be usable. It does not contact the address.
 	CheckAddr(addr string) error
 }
 
 // CheckAddr implements AddrChecker.
-func (t *tcpTransport) CheckAddr(addr string) error { return checkAddr(addr) }
+func (t *tcpTransport) CheckAddr(addr string) error {
+	return cmp.Or(checkAddr(addr), t.checkProtected(addr))
+}
 
 var (
 	_ Clustered   = (*tcpTransport)(nil)

@@ -1,8 +1,8 @@
 // Package transport connects nodes by streams of frames. All traffic between nodes goes through it:
 // the replication log, checkpoints, forwarded requests and, through an adapter, Raft.
 //
-// Package kvhost sets one up, and needs only TLSFiles from here. The rest is for programs that put
-// hosts together themselves, or bring a transport of their own.
+// Package kvhost sets one up, and needs only Secret and TLSFiles from here. The rest is for
+// programs that put hosts together themselves, or bring a transport of their own.
 //
 // # Streams
 //
@@ -66,8 +66,8 @@
 // direction, hangs, cuts, deaths, delays and damage. A hook ([Network.Intercept]) places a fault at
 // an exact step of a protocol. The network runs in virtual time in testing/synctest bubbles.
 //
-// [ListenTCP] connects processes, with or without TLS. Both implementations fail in the same two
-// ways, by a reset or by silence, and both pass the same test suite.
+// [ListenTCP] connects processes. Both implementations fail in the same two ways, by a reset or by
+// silence, and both pass the same test suite.
 //
 // # Names
 //
@@ -79,23 +79,18 @@
 //
 // # Identity under TLS
 //
-// With TLS, a certificate tells which node a peer is. These rules apply at both ends. Names are
-// compared byte for byte, without wildcards:
+// Off loopback, TCP needs a [Secret] or certificates. Each process derives the same authority from
+// the secret, and signs a certificate for itself with it. So both ways end in mutual TLS.
 //
-//  1. A certificate with URIs (subject alternative names) of the form hessonite://<cluster>/<node>
-//     names these nodes and no others. [NodeURI] returns such URIs, and documents how IDs are
-//     escaped.
-//  2. A certificate without such URIs names the nodes whose IDs are among its DNS names, in any
-//     cluster.
-//  3. A certificate without either names the node whose ID is its common name, in any cluster.
-//
-// By rules 2 and 3, every certificate of the authority names some node. If the authority signs for
-// others too, such as web servers, set [TLSFiles].RequireURI. It leaves only rule 1.
+// A certificate tells which node a peer is, by a URI (a subject alternative name) of the form
+// hessonite://<cluster>/<node>. [NodeURI] returns such URIs, and documents how IDs are escaped. They
+// are compared byte for byte, without wildcards, at both ends. A certificate without one names no
+// node, so the authority may sign for others too, such as web servers.
 //
 // A dial to Peer{ID: "b"} succeeds only if the certificate of the answering peer names b. This is
 // checked before any data is sent. In the same way, a peer that introduces itself as a is accepted
-// only if its certificate names a. So the key of one node cannot be used to impersonate another.
-// Other URIs and host names mean nothing here, because a node may move to another host.
+// only if its certificate names a. So the key of one node cannot be used to impersonate another,
+// though a secret can. Other URIs and host names mean nothing here, because a node may move.
 //
 // [TCPOptions].TLSFiles provides everything that this needs. With TCPOptions.TLS, a program brings
 // a configuration of its own. Certificates are checked when a stream is opened. Open streams are

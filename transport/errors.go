@@ -18,6 +18,9 @@ var (
 	ErrWrongPeer = errors.New("another node answered")
 	// ErrWrongCluster means that the peer, or its certificate, belongs to another cluster.
 	ErrWrongCluster = errors.New("peer of another cluster")
+	// ErrSecret means that a Secret is malformed, that an address off loopback needs one, or that
+	// the two ends have none in common. The error of a dial also matches ErrUnreachable.
+	ErrSecret = errors.New("no shared secret")
 	// ErrVersion means that the two ends have no protocol version in common.
 	ErrVersion = errors.New("no common protocol version")
 	// ErrNoHandler means that the peer does not serve that protocol, at least not now.
@@ -32,3 +35,17 @@ var (
 	// ErrClosed means that the transport or the stream was closed at this end.
 	ErrClosed = errors.New("closed")
 )
+
+// kindError matches one of the errors above, and leaves out its text. That text may blame the peer,
+// while the fault is in this end's certificate or secret.
+type kindError struct {
+	kind error
+	text string
+}
+
+func (e *kindError) Error() string { return e.text }
+func (e *kindError) Unwrap() error { return e.kind }
+
+func withKind(kind error, format string, args ...any) error {
+	return &kindError{kind, fmt.Sprintf(format, args...)}
+}

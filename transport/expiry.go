@@ -9,7 +9,7 @@ import (
 
 // expiry returns Stats.CertificateExpires for a configuration.
 func expiry(c *tls.Config) (first time.Time) {
-	if c.GetCertificate != nil || c.GetClientCertificate != nil || c.GetConfigForClient != nil {
+	if choosesCertificate(c) {
 		return time.Time{}
 	}
 	for _, own := range c.Certificates {

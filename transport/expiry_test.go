@@ -30,11 +30,11 @@ func (a *authority) renewed(t *testing.T, d time.Duration) *authority {
 
 func TestCertificateExpires(t *testing.T) {
 	testsize.RealTime(t)
-	ca := newAuthority(t)
-	short, long := ca.issue(t, lasting(time.Minute)), ca.issue(t, lasting(9*time.Hour))
+	ca, name := newAuthority(t), uri("prod", "a")
+	short, long := ca.issue(t, name, lasting(time.Minute)), ca.issue(t, name, lasting(9*time.Hour))
 	over, both, deputy := ca.renewed(t, -time.Minute), ca.renewed(t, 5*time.Hour), ca.deputy(t)
 	both.pool.AddCert(ca.Cert)
-	byDeputy := deputy.shown(deputy.issue(t, lasting(9*time.Hour)))
+	byDeputy := deputy.shown(deputy.issue(t, name, lasting(9*time.Hour)))
 	chosen := ca.config(t, short)
 	chosen.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return &long, nil
@@ -91,7 +91,7 @@ func TestWrongCertificateBlamesItsOwner(t *testing.T) {
 		return err
 	}
 	wrong := ca.issue(t, uri("prod", "c"))
-	a := listenTLS(t, "a", ca.config(t, wrong))
+	a := listenTLS(t, "a", unchecked(ca.config(t, wrong)))
 	b := listenTLS(t, "b", ca.config(t, ca.issue(t, uri("prod", "b"))))
 	for _, c := range []struct {
 		err, kind  error

@@ -39,7 +39,11 @@ const (
 var errForeign = errors.New("it does not speak this protocol")
 
 // errSpeaksTLS is the error of an end without TLS for a peer that uses TLS.
-var errSpeaksTLS = errors.New("it speaks TLS, this end does not: set TLS at both or at neither")
+var errSpeaksTLS = errors.New("it speaks TLS, this end does not: " + sameSecret +
+	", or certificates")
+
+// errNeedsSecret is the error of an end that has dialled without TLS for a peer that has a secret.
+var errNeedsSecret = fmt.Errorf("%w: %w", ErrUnreachable, ErrSecret)
 
 // errWantsTLS is the error of an end with TLS for a peer that does not use TLS.
 var errWantsTLS = errors.New("it does not speak TLS, this end does: set TLS at both or at neither")
@@ -69,6 +73,7 @@ const (
 	answerNoHandler
 	answerBusy    // too many streams
 	answerInvalid // the hello was malformed
+	answerSecret  // the dialler has no secret, and needs one
 )
 
 // err returns the error that a code means for the dialling end. Codes of later versions mean
@@ -87,6 +92,8 @@ func (c answerCode) err() error {
 		return ErrNoHandler
 	case answerBusy:
 		return ErrTooManyStreams
+	case answerSecret:
+		return errNeedsSecret
 	}
 	return ErrUnreachable
 }
@@ -109,7 +116,7 @@ func (a *answer) refusal(asked cluster.NodeID) error {
 	}
 	says := strings.TrimPrefix(a.text, err.Error()+": ")
 	if a.code == answerWrongPeer && (asked == "" || asked == a.node) {
-		return misnamed(err, "the peer refuses this node's certificate: %#q", says)
+		return withKind(err, "the peer refuses this node's certificate: %#q", says)
 	}
 	return fmt.Errorf("%w: the peer says: %#q", err, says)
 }

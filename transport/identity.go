@@ -79,60 +79,35 @@ func hostLike(s string) bool {
 	return true
 }
 
-// names returns an error unless the certificate names the node. If one of its URIs names a node,
-// the URIs decide. Otherwise its DNS names decide, and if it has none, its common name. DNS names
-// and common names are valid in any cluster.
+// names returns an error unless one of the certificate's URIs names the node. No other name counts:
+// a dialler chooses its own ID, so every certificate of the authority would name some node.
 func names(cert *x509.Certificate, clusterID string, id cluster.NodeID) error {
-	node, elsewhere := false, false
+	anyNode, elsewhere := false, false
 	for _, u := range cert.URIs {
 		c, n, ok := parseNodeURI(u)
 		if ok && n == id && c == clusterID {
 			return nil
 		}
-		node = node || ok
+		anyNode = anyNode || ok
 		elsewhere = elsewhere || ok && n == id
 	}
 	switch {
 	case elsewhere:
-		return misnamed(ErrWrongCluster,
+		return withKind(ErrWrongCluster,
 			"the certificate names %s, which is of another cluster: issue one with the URI %s",
 			certNames(cert), NodeURI(clusterID, id))
-	case node:
-	case slices.Contains(cert.DNSNames, string(id)):
-		return nil
-	case len(cert.DNSNames) == 0 && cert.Subject.CommonName == string(id):
-		return nil
+	case anyNode:
+		return withKind(ErrWrongPeer, "the certificate names %s, not %q: issue one with the URI %s",
+			certNames(cert), id, NodeURI(clusterID, id))
 	}
-	return misnamed(ErrWrongPeer, "the certificate names %s, not %q: issue one with the URI %s",
-		certNames(cert), id, NodeURI(clusterID, id))
-}
-
-// checkName is names for this transport's cluster, and enforces TLSFiles.RequireURI.
-func (o *TCPOptions) checkName(cert *x509.Certificate, id cluster.NodeID) error {
-	if o.TLSFiles.RequireURI && !slices.ContainsFunc(cert.URIs, isNodeURI) {
-		return misnamed(ErrWrongPeer, "the certificate names %s, and lacks the URI %s, "+
-			"which TLSFiles.RequireURI demands", certNames(cert), NodeURI(o.ClusterID, id))
-	}
-	return names(cert, o.ClusterID, id)
+	return withKind(ErrWrongPeer, "the certificate names %s, and lacks the URI %s: issue one with "+
+		"it; a running cluster needs such certificates on all hosts and workers before the "+
+		"upgrade, as docs/tasks/upgrade.md says", certNames(cert), NodeURI(clusterID, id))
 }
 
 func isNodeURI(u *url.URL) bool {
 	_, _, ok := parseNodeURI(u)
 	return ok
-}
-
-// nameError is about the name in a certificate. It matches ErrWrongPeer or ErrWrongCluster, and
-// leaves out their texts. Those blame the peer, but the certificate may be this node's own.
-type nameError struct {
-	kind error
-	text string
-}
-
-func (e *nameError) Error() string { return e.text }
-func (e *nameError) Unwrap() error { return e.kind }
-
-func misnamed(kind error, format string, args ...any) error {
-	return &nameError{kind, fmt.Sprintf(format, args...)}
 }
 
 // maxShownNames limits how many names of a certificate an error shows.

@@ -30,11 +30,11 @@ type Stats struct {
 	// how often they could not be loaded, so that the previous ones stay in use.
 	TLSReloaded, TLSReloadFailed uint64
 	// CertificateExpires is when the certificate in use expires, or one in its chain, if
-	// that is earlier. It is zero without TLS, and if callbacks of TCPOptions.TLS choose the
-	// certificate.
+	// that is earlier. It is zero without TLS, with a Secret, and if callbacks of TCPOptions.TLS
+	// choose the certificate.
 	CertificateExpires time.Time
-	// Unprotected says why an unknown peer could pass for a node, such as "listens on [::]:7000
-	// without TLS". It is empty with mutual TLS, and if the transport listens on loopback.
+	// Unprotected says why an unknown peer could pass for a node, as it can while the Secret
+	// has the entry "plaintext". Otherwise it is empty.
 	Unprotected string
 }
 

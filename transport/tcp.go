@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/secret"
 )
 
 // tcpTransport is the Transport over TCP. Each stream is one connection.
@@ -23,6 +25,7 @@ type tcpTransport struct {
 	pools    pools
 	count    counters
 	refusals refusalLog
+	secrets  secret.List
 	tls      tlsSource // nil without TLS
 	gate     gate
 	delays   delays
@@ -50,8 +53,9 @@ var (
 // and cluster.DelayReporter. Port 0 selects a free port. It needs neither the peers nor their names
 // in advance. Close the transport when nothing uses it any more.
 //
-// ListenTCP fails if the options are not valid, if it cannot listen on addr, or if the TLSFiles
-// cannot be read or do not name this node.
+// ListenTCP fails if the options are not valid, if it cannot listen on addr, or if its certificate
+// cannot be read or does not name this node. Without a Secret or certificates, it fails with
+// ErrSecret unless both addr and Advertise are on loopback.
 func ListenTCP(addr string, o TCPOptions) (Transport, error) {
 	t, err := listenTCP(addr, o, [2]uint16{oldestVersion, newestVersion})
 	if err != nil {
@@ -69,20 +73,18 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 	if err != nil {
 		return nil, err
 	}
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
+	addr = cmp.Or(addr, ":0") // as package net reads it
+	if err := cmp.Or(t.checkProtected(o.Advertise), t.checkProtected(addr)); err != nil {
+		return nil, err
+	}
+	if host, _, err := net.SplitHostPort(addr); err == nil && isWildcard(host) && t.addr == "" {
+		return nil, fmt.Errorf("others cannot dial %q, which stands for all addresses of the host: "+
+			"set Advertise", addr)
+	}
+	if t.listener, err = net.Listen("tcp", addr); err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
-	t.listener = l
-	if t.addr == "" {
-		t.addr = l.Addr().String()
-		if err := checkAddr(t.addr); err != nil {
-			l.Close()
-			return nil,
-				fmt.Errorf("others cannot dial the address on which this transport listens: "+
-					"set Advertise: %w", err)
-		}
-	}
+	t.addr = cmp.Or(t.addr, t.listener.Addr().String())
 	t.count.unprotected = t.warnAboutTLS()
 	t.start(watch)
 	t.running.Go(t.acceptLoop)
@@ -93,7 +95,11 @@ func listenTCP(addr string, o TCPOptions, versions [2]uint16) (*tcpTransport, er
 func (t *tcpTransport) prepare() (watchFiles func(context.Context), err error) {
 	t.delays.meter = sched.NewMeter()
 	t.delays.poller = sched.NewPoller(t.delays.meter)
-	t.tls, watchFiles, err = newTLSSource(&t.o, &t.count)
+	if t.secrets, err = t.o.secrets(); err != nil {
+		return nil, err
+	}
+	t.o.Secret = "" // package fmt would print it with the transport
+	t.tls, watchFiles, err = newTLSSource(&t.o, t.secrets.Keys, &t.count)
 	return watchFiles, err
 }
 
@@ -167,6 +173,9 @@ func (t *tcpTransport) dial(ctx context.Context, to Peer, p Protocol) (*tcpStrea
 	if !p.valid() {
 		return nil, fmt.Errorf("%w: a name is 1 to %d bytes of printable ASCII",
 			ErrNoHandler, maxProtocol)
+	}
+	if err := t.checkProtected(to.Addr); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.stretch(t.o.HandshakeTimeout, to.ID))
 	defer cancel()

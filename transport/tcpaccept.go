@@ -1,9 +1,11 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"time"
 
@@ -101,15 +103,15 @@ func (t *tcpTransport) admit(e *entrant) error {
 
 // greet reads the hello and answers it. An error tells why the dialler was refused.
 func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
-	conn, err := t.secureServer(e.raw)
+	conn, taken, err := t.secureServer(e.raw)
 	if err != nil {
 		return nil, err
 	}
 	s := t.newStream(e.raw, conn, "")
-	payload, err := readHandshake(s.reader.r)
+	payload, err := readHandshake(io.MultiReader(bytes.NewReader(taken), s.reader.r))
 	if err != nil {
 		if errors.Is(err, errSpeaksTLS) {
-			turnAway(conn, err)
+			turnAway(conn, answerInvalid, err)
 		}
 		return nil, t.greetingError(err)
 	}
@@ -142,8 +144,8 @@ func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
 
 // turnAway tells an unidentified dialler that only one of the two ends uses TLS, which is most
 // likely an operator's mistake. The dialler learns nothing else.
-func turnAway(raw net.Conn, why error) {
-	a := answer{code: answerInvalid, text: why.Error()}
+func turnAway(raw net.Conn, code answerCode, why error) {
+	a := answer{code: code, text: why.Error()}
 	raw.Write(a.encode())
 }
 

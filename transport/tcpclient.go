@@ -4,7 +4,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/hessonite/kv/cluster"
 )
@@ -38,18 +37,18 @@ func (o *TCPOptions) nameIn(cert *x509.Certificate) cluster.NodeID {
 	if !o.client || cert == nil {
 		return o.NodeID
 	}
-	all, last := []string{string(o.NodeID)}, o.NodeID
+	all := []cluster.NodeID{o.NodeID}
 	for _, u := range cert.URIs {
 		if _, id, ok := parseNodeURI(u); ok {
-			all, last = append(all, string(id)), id
+			all = append(all, id)
 		}
 	}
-	for _, name := range slices.Concat(all, cert.DNSNames, []string{cert.Subject.CommonName}) {
-		if name != "" && names(cert, o.ClusterID, cluster.NodeID(name)) == nil {
-			return cluster.NodeID(name)
+	for _, id := range all {
+		if names(cert, o.ClusterID, id) == nil {
+			return id
 		}
 	}
-	return last // so that the error says that the certificate is of another cluster
+	return all[len(all)-1] // so that the error says that the certificate is of another cluster
 }
 
 // name returns the name by which this end introduces itself.

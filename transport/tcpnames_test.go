@@ -62,7 +62,7 @@ type namedPair struct {
 func newNamedPair(t *testing.T) *namedPair {
 	n := &namedPair{resolver: &resolver{}, t: t}
 	n.says(nil, here)
-	n.a = listen(t, TCPOptions{NodeID: "a", resolver: n.resolver})
+	n.a = listen(t, TCPOptions{NodeID: "a", Secret: "plaintext", resolver: n.resolver})
 	n.a.Handle("test", func(Stream) {})
 	n.port = "0"
 	n.b = n.start("b", here)

@@ -29,22 +29,25 @@ type TCPOptions struct {
 	// listens, which must then name a host.
 	Advertise string
 
+	// Secret encrypts every connection with mutual TLS 1.3 among those who have it. Set at most one
+	// of Secret, TLS and TLSFiles. With none of them, the secret is in the environment variable
+	// HESSONITE_SECRET. If that is empty too, the transport listens and dials only on loopback: at
+	// a loopback IP, or at "localhost".
+	Secret Secret
 	// TLS encrypts every connection with TLS 1.3 (or what its MinVersion asks for). The
 	// configuration applies to both roles, server and client. It is copied when the transport is
 	// created.
 	//
-	// A peer's certificate must name the peer's cluster and node. NodeURI and the package
-	// documentation have the rules. A host name in the certificate is verified only if ServerName
-	// is set. A dial that asks for no particular ID accepts any node that the authority certifies.
+	// Both ends must show a certificate with their NodeURI. A host name in the certificate is
+	// verified only if ServerName is set. A dial that asks for no particular ID accepts any node of
+	// the cluster that the authority certifies.
 	//
-	// Set ClientAuth to tls.RequireAndVerifyClientCert, and set ClientCAs and RootCAs, so that both
-	// ends authenticate each other. For certificates that change while the node runs, use TLSFiles,
-	// or GetCertificate and GetClientCertificate.
-	//
-	// Default: no encryption. The log warns about that, unless the address is loopback.
+	// Set ClientAuth to tls.RequireAndVerifyClientCert, and set ClientCAs and RootCAs. ListenTCP
+	// refuses a configuration that verifies no dialler. For certificates that change while the node
+	// runs, use TLSFiles, or GetCertificate and GetClientCertificate.
 	TLS *tls.Config
 	// TLSFiles encrypts every connection with mutual TLS 1.3. The certificates come from files,
-	// which are read again when they change. Set either TLSFiles or TLS. Default: none.
+	// which are read again when they change.
 	TLSFiles TLSFiles
 
 	// MaxFrame is the size limit, in bytes, of a frame that is sent or accepted, head and body
@@ -78,8 +81,8 @@ type TCPOptions struct {
 	IdleTimeout time.Duration
 
 	// Logger receives messages about refused connections (one line for each reason in ten seconds,
-	// with the number of suppressed ones), failures to accept, reloaded certificates, and missing
-	// TLS. Default: no log.
+	// with the number of suppressed ones), failures to accept, reloaded certificates, and an
+	// open port. Default: no log.
 	Logger hclog.Logger
 
 	client bool // see NewTCPClient
@@ -106,6 +109,9 @@ func (o *TCPOptions) Validate() error {
 	}
 	if o.TLS != nil && o.TLSFiles != (TLSFiles{}) {
 		bad("TLS and TLSFiles are both set: set one of them")
+	}
+	if o.Secret != "" && o.hasCertificates() {
+		bad("Secret is set beside TLS or TLSFiles: set one of them")
 	}
 	if f := o.TLSFiles; f != (TLSFiles{}) && (f.CertFile == "" || f.KeyFile == "" || f.CAFile == "") {
 		bad("TLSFiles needs CertFile, KeyFile and CAFile: it is %+v", f)
@@ -179,7 +185,7 @@ func checkAddr(addr string) error {
 	default:
 		return fmt.Errorf("%q is an IPv6 address without brackets: write %s", addr, net.JoinHostPort(addr[:i], addr[i+1:]))
 	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+	if isWildcard(host) {
 		return fmt.Errorf("%q stands for all addresses of the host that dials it: name the host", addr)
 	}
 	if n, err := net.LookupPort("tcp", port); err != nil || n == 0 {
@@ -187,3 +193,6 @@ func checkAddr(addr string) error {
 	}
 	return nil
 }
+
+// isWildcard reports whether the host of an address stands for all addresses of a machine.
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }

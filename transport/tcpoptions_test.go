@@ -2,6 +2,7 @@ package transport
 
 import (
 	"crypto/tls"
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -27,7 +28,7 @@ func TestTCPOptionsReportEveryFault(t *testing.T) {
 			t.Errorf("%s is not in %q", field, err)
 		}
 	}
-	ok := TCPOptions{NodeID: "a", IdleTimeout: 300 * time.Millisecond} // the heartbeat follows
+	ok := TCPOptions{NodeID: "a", Secret: "plaintext", IdleTimeout: 300 * time.Millisecond}
 	if err := ok.Validate(); err != nil {
 		t.Error(err)
 	}
@@ -57,45 +58,40 @@ func TestCheckAddr(t *testing.T) {
 	}
 }
 
-// The operator hears what is not protected, unless nobody beyond this machine can connect.
+// The operator hears what is not protected.
 func TestTCPWarnsOfWhatIsNotProtected(t *testing.T) {
 	testsize.RealTime(t)
-	const open, dialler, dialled = "neither encrypted nor authenticated", "nodes that dial are not", "nodes that are dialled are not"
-	mutual := tls.Config{ClientAuth: tls.RequireAndVerifyClientCert}
-	lax, blind := mutual.Clone(), mutual.Clone()
-	lax.ClientAuth = tls.VerifyClientCertIfGiven
+	const open, dialled = "the port is open", "nodes that are dialled are not"
+	mutual := &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, io.EOF }}
+	blind := mutual.Clone()
 	blind.InsecureSkipVerify = true
+	long := Secret(strings.Repeat("5f0c9a17", 4))
 	for name, c := range map[string]struct {
-		addr string
-		tls  *tls.Config
-		want string // "" for silence
+		options TCPOptions
+		want    string // "" for silence
 	}{
-		"loopback":              {"127.0.0.1:0", nil, ""},
-		"loopback, lax":         {"127.0.0.1:0", lax, ""},
-		"everywhere":            {"0.0.0.0:0", nil, open},
-		"everywhere, by name":   {":0", nil, open},
-		"everywhere, mutual":    {"0.0.0.0:0", &mutual, ""},
-		"everywhere, lax":       {"0.0.0.0:0", lax, dialler},
-		"everywhere, unchecked": {"0.0.0.0:0", blind, dialled},
+		"loopback":        {TCPOptions{}, ""},
+		"a secret":        {TCPOptions{Secret: long}, ""},
+		"plaintext":       {TCPOptions{Secret: "plaintext"}, open},
+		"plaintext first": {TCPOptions{Secret: "plaintext," + long}, open},
+		"plaintext last":  {TCPOptions{Secret: long + ",plaintext"}, open},
+		"mutual":          {TCPOptions{TLS: mutual}, ""},
+		"unchecked":       {TCPOptions{TLS: blind}, dialled},
 	} {
 		log := new(syncBuffer)
-		tr, err := ListenTCP(c.addr, TCPOptions{
-			NodeID: "a", Advertise: "localhost:1", TLS: c.tls, Logger: hclog.New(&hclog.LoggerOptions{Output: log}),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		tr.Close()
+		c.options.NodeID = "a"
+		c.options.Logger = hclog.New(&hclog.LoggerOptions{Output: log})
+		tr := listen(t, c.options)
 		text := log.String()
 		if c.want == "" && text != "" || !strings.Contains(text, c.want) || strings.Count(text, "\n") > 1 {
 			t.Errorf("%s: log %q, want %q", name, text, c.want)
 		}
-		if got := tr.(StatsProvider).Stats().Unprotected; (got == "") != (c.want == "") {
+		if got := tr.Stats().Unprotected; (got == "") != (c.want == "") {
 			t.Errorf("%s: Unprotected is %q", name, got)
 		}
-		at := tr.(*tcpTransport).listener.Addr().String()
-		if text != "" && !strings.Contains(text, at) {
-			t.Errorf("%s: log %q, and it listens on %s", name, text, at)
+		if text != "" && !strings.Contains(text, tr.Addr()) {
+			t.Errorf("%s: log %q, and it listens on %s", name, text, tr.Addr())
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestConformanceTLS(t *testing.T) {
 	transporttest.Run(t, func(t testing.TB) transporttest.Open {
 		ca := newAuthority(t)
 		return func(id cluster.NodeID) (transport.Transport, error) {
-			return transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: id, TLS: ca.config(t, ca.issue(t, dns(string(id))))})
+			return transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: id, TLS: ca.config(t, ca.issue(t, uri("", string(id))))})
 		}
 	})
 }
@@ -53,14 +53,14 @@ func TestTLSIdentity(t *testing.T) {
 	}{
 		"good":                   {a(good), "b", nil, none},
 		"any node":               {a(good), "", nil, none},
-		"DNS name":               {a(dns("a")), "b", nil, none},
+		"DNS name":               {a(dns("a")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
 		"one of several":         {a(uri("prod", "x"), good, dns("y")), "b", nil, none},
-		"common name":            {a(commonName("a")), "b", nil, none},
+		"common name":            {a(commonName("a")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
 		"common name beside DNS": {a(commonName("a"), dns("x")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
 		"DNS name beside a URI":  {a(uri("prod", "x"), dns("a")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
-		"foreign URI beside DNS": {a(link("spiffe://prod/x"), dns("a")), "b", nil, none},
-		"wildcard":               {a(dns("*")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
-		"upper case":             {a(dns("A")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
+		"foreign URI beside DNS": {a(link("spiffe://prod/x"), dns("a")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
+		"wildcard":               {a(uri("prod", "*")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
+		"upper case":             {a(uri("prod", "A")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
 		"no name":                {a(), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
 		"another's name":         {a(uri("prod", "c")), "b", transport.ErrWrongPeer, transport.RefusedWrongPeer},
 		"its name elsewhere":     {a(uri("test", "a")), "b", transport.ErrWrongCluster, transport.RefusedWrongCluster},
@@ -78,7 +78,7 @@ func TestTLSIdentity(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := listenTLS(t, "b", ca.config(t, ca.issue(t, uri("prod", "b"))))
 			b.Handle("test", func(s transport.Stream) { s.Recv(t.Context()) })
-			from := listenTLS(t, "a", c.config)
+			from := listenTLS(t, "a", unchecked(c.config))
 			s, err := from.Dial(t.Context(), transport.Peer{ID: c.to, Addr: b.Addr()}, "test")
 			if !errors.Is(err, c.want) {
 				t.Errorf("dial: %v, want %v", err, c.want)
@@ -117,7 +117,7 @@ func TestTLSServersThatAreNotBelieved(t *testing.T) {
 	} {
 		for _, to := range []cluster.NodeID{"b", ""} {
 			t.Run(name+" as "+string(to), func(t *testing.T) {
-				b := listenTLS(t, "b", c.config)
+				b := listenTLS(t, "b", unchecked(c.config))
 				b.Handle("test", func(s transport.Stream) { s.Recv(t.Context()) })
 				a := listenTLS(t, "a", ca.config(t, ca.issue(t, uri("prod", "a"))))
 				if _, err := a.Dial(t.Context(), transport.Peer{ID: to, Addr: b.Addr()}, "test"); !errors.Is(err, c.want) {
@@ -199,6 +199,15 @@ func TestTLSTimeOfTheUser(t *testing.T) {
 	if _, err := listenTLS(t, "a", config).Dial(t.Context(), transport.Peer{ID: "b", Addr: b.Addr()}, "test"); !errors.Is(err, transport.ErrUnreachable) {
 		t.Errorf("a certificate that has expired by the configuration's time: %v", err)
 	}
+}
+
+// unchecked lets a node start whatever its certificate names, so that a test sees what peers do.
+func unchecked(c *tls.Config) *tls.Config {
+	if c != nil {
+		c = c.Clone()
+		c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return nil, nil }
+	}
+	return c
 }
 
 func listenTLS(t *testing.T, id cluster.NodeID, c *tls.Config) transport.Transport {

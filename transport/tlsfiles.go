@@ -33,10 +33,7 @@ type TLSFiles struct {
 	KeyFile string
 	// CAFile holds the certificates of the authorities that sign the peers' certificates.
 	CAFile string
-	// RequireURI accepts only certificates that name a node of this cluster by its NodeURI. Without
-	// it a DNS name or a common name will do. A dialler chooses its own ID, so then every
-	// certificate of the authority, such as a web server's, gives access to all data. This node's
-	// own certificate must have the URI too. Nodes with and without RequireURI work together.
+	// RequireURI has no effect: a certificate always needs the NodeURI of its node.
 	RequireURI bool
 }
 
@@ -46,7 +43,7 @@ func openTLSFiles(o *TCPOptions, count *counters) (*certfile.Source, error) {
 	f, err := certfile.Open(certfile.Options{
 		Cert: o.TLSFiles.CertFile, Key: o.TLSFiles.KeyFile, CA: o.TLSFiles.CAFile,
 		Mutual: true,
-		Fits:   func(c *x509.Certificate) error { return o.checkName(c, o.nameIn(c)) },
+		Fits:   func(c *x509.Certificate) error { return names(c, o.ClusterID, o.nameIn(c)) },
 		Log:    o.Logger,
 		Config: func(own tls.Certificate, authorities *x509.CertPool) *tls.Config {
 			lastRead = mutualTLS(own, authorities)

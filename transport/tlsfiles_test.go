@@ -53,7 +53,7 @@ func TestTLSFilesAskForACertificate(t *testing.T) {
 	for name, config := range map[string]*tls.Config{
 		"without one": anonymous, "another authority's": trusting(ca, other.config(t, other.issue(t, uri("prod", "a")))),
 	} {
-		if err := dialable(t, listenTLS(t, "a", config), b); !errors.Is(err, transport.ErrUnreachable) {
+		if err := dialable(t, listenTLS(t, "a", unchecked(config)), b); !errors.Is(err, transport.ErrUnreachable) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -14,10 +14,10 @@ import (
 	"os"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/certfile"
+	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/timeflag"
 )
 
@@ -74,11 +74,8 @@ func (c *console) connect() (*client, error) {
 		}
 		cl.addrs = append(cl.addrs, base)
 	}
-	if cl.token, err = c.token(); err != nil {
+	if cl.token, err = c.token(hasCert); err != nil {
 		return nil, err
-	}
-	if cl.token == "" && !hasCert {
-		return nil, usagef("no token: set KVCTL_TOKEN, or give -token-file or -cert")
 	}
 	dial := c.dial
 	if dial == nil {
@@ -113,10 +110,14 @@ func adminURL(addr string, useTLS bool) (string, error) {
 	return strings.TrimRight(u.String(), "/"), nil
 }
 
-func (c *console) token() (token string, err error) {
+// token returns what to send. The cluster's secret counts only if nothing else says who calls.
+func (c *console) token(hasCert bool) (token string, err error) {
 	content, name := c.getenv("KVCTL_TOKEN"), c.access.tokenFile
 	if content == "" && name == "" {
 		name = c.getenv("KVCTL_TOKEN_FILE")
+	}
+	if content == "" && name == "" && !hasCert {
+		return c.tokenOfSecret()
 	}
 	if name != "" {
 		if content, err = readTokenFile(name); err != nil {
@@ -127,11 +128,33 @@ func (c *console) token() (token string, err error) {
 				"and this one cannot be read: %w", err)
 		}
 	}
-	token = admin.TokenIn(content)
-	if len(content) > maxToken || strings.ContainsFunc(token, unicode.IsControl) {
+	if len(content) > maxToken {
 		return "", fmt.Errorf("the token must be one line of at most %d bytes", maxToken)
 	}
+	token = admin.TokenIn(content)
+	if err := admin.CheckTokenText(token); err != nil {
+		return "", fmt.Errorf("the token: %w", err)
+	}
+	if token == "" && !hasCert {
+		return "", usagef("no token: KVCTL_TOKEN, or the file with the token, is blank")
+	}
 	return token, nil
+}
+
+// tokenOfSecret derives the token from the first secret in the list.
+func (c *console) tokenOfSecret() (string, error) {
+	list, err := secret.Parse(c.getenv(secret.Variable))
+	switch {
+	case err != nil:
+		return "", usagef("%s: %v", secret.Variable, err)
+	case len(list.Keys) > 0:
+		return list.Keys[0].Token(), nil
+	case list.TakesPlain:
+		return "", usagef("no token: %s is only %s, which is no secret; set KVCTL_TOKEN, or give "+
+			"-token-file or -cert", secret.Variable, secret.Plaintext)
+	}
+	return "", usagef("no token: set %s or KVCTL_TOKEN, or give -token-file or -cert",
+		secret.Variable)
 }
 
 func readTokenFile(name string) (string, error) {

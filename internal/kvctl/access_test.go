@@ -3,6 +3,7 @@ package kvctl
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/testing/testcert"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
@@ -120,4 +123,42 @@ func TestClientCertificate(t *testing.T) {
 	d.kvctl("level -ca "+certFile+" -cert "+d.file(a.Cert.Raw)+" -key "+d.file(key), 0)
 	d.kvctl("level -cert "+certFile+" -key "+keyFile, 1, "failed to verify")
 	d.kvctl("level -ca "+certFile+" -token-file "+d.file([]byte("any")), 1, "access denied")
+}
+
+func TestTokenComesFromTheSecret(t *testing.T) {
+	const first, second = "5f0c9a17e2b84d635f0c9a17e2b84d63", "c81d4e7a09f3b625c81d4e7a09f3b625"
+	list, err := secret.Parse(first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
+		var o kvhttp.AdminOptions
+		*private.Of(&o) = list // as Host.Admin does
+		h := kvhttp.Admin(c.Node(0), o)
+		d.serve("n1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if strings.Contains(fmt.Sprint(r.URL, r.Header), first) {
+				d.Error("the secret was sent")
+			}
+			h.ServeHTTP(w, r)
+		}))
+		for _, c := range []struct {
+			secret, token, says string
+			status              int
+		}{
+			{secret: first},
+			{secret: `"plaintext, ` + first + ", " + second + "\"\r\n"},
+			{second + "," + first, "", "accepts only " + list.Fingerprints(), 1},
+			{first, "secret-of-the-tests", "no KVCTL_TOKEN", 1},
+			{first, "\n", "is blank", 2},
+			{"plaintext", "", "which is no secret", 2},
+			{first[:20], "", "HESSONITE_SECRET: entry 1 of 1 has fewer", 2},
+			{"", "", "set HESSONITE_SECRET", 2},
+		} {
+			d.env = map[string]string{"KVCTL_ADDR": "http://n1", "KVCTL_TOKEN": c.token,
+				secret.Variable: c.secret}
+			if out := d.kvctl("level", c.status, c.says); strings.Contains(out, first[:8]) {
+				d.Errorf("the secret is shown: %s", out)
+			}
+		}
+	})
 }

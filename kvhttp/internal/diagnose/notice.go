@@ -13,7 +13,7 @@ import (
 )
 
 // noteUnprotected tells of ports that unknown peers could use. That is no problem of the report,
-// because it cannot know whether a firewall protects them.
+// because it cannot know whether a service mesh protects them.
 func (c *reportBuilder) noteUnprotected() {
 	ids := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Unprotected != "" })
 	if len(ids) == 0 {
@@ -31,8 +31,8 @@ func (c *reportBuilder) noteUnprotected() {
 	if len(hosts) > 1 {
 		notice.Text += fmt.Sprintf(" Not protected either: %s.", c.list(hosts[1:]))
 	}
-	notice.Text += " Whoever can pass for a node can read and change all data. Let only the " +
-		`cluster's hosts reach each other's ports, or see "Certificates" in docs/running.md.`
+	notice.Text += " Whoever can pass for a node can read and change all data. Unless a " +
+		`service mesh guards the ports, see "Change the secret" in docs/tasks/deploy.md.`
 	c.out.Notices = append(c.out.Notices, notice)
 }
 

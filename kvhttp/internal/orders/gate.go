@@ -4,60 +4,137 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/secret"
 )
+
+// Access says whom a handler admits. Each part may be missing.
+type Access struct {
+	Token, ReadToken string
+	IsOperator       func(*x509.Certificate) bool // sees only verified certificates
+	Secrets          secret.List                  // of the host; they count only if all else is missing
+}
+
+// hasOwn reports whether the program has said whom to admit, however badly.
+func (a Access) hasOwn() bool {
+	return admin.TokenIn(a.Token) != "" || admin.TokenIn(a.ReadToken) != "" || a.IsOperator != nil
+}
+
+// faults says which tokens admit nobody, and why.
+func (a Access) faults() (all []string) {
+	for _, t := range []struct{ field, token string }{{"Token", a.Token}, {"ReadToken", a.ReadToken}} {
+		if err := admin.CheckToken(admin.TokenIn(t.token)); err != nil {
+			all = append(all, fmt.Sprintf("AdminOptions.%s admits nobody: %v", t.field, err))
+		}
+	}
+	return all
+}
+
+// Log tells what an operator may not expect of a new handler.
+func (a Access) Log(to hclog.Logger) {
+	for _, fault := range a.faults() {
+		to.Error("an admin token is unfit", "error", fault)
+	}
+	switch {
+	case a.hasOwn():
+	case len(a.Secrets.Keys) > 0:
+		to.Info("the admin handler admits whoever has the cluster's secret",
+			"fingerprints", a.Secrets.Fingerprints())
+	default:
+		to.Info("the admin handler refuses all, because it has neither a token nor a secret")
+	}
+}
 
 // gate decides who is an operator.
 type gate struct {
-	token    []byte // its hash, so that a comparison does not tell its length; nil: there is none
-	reader   []byte // likewise, of the token that admits only reading
-	operator func(*x509.Certificate) bool
+	writers, readers tokens
+	operator         func(*x509.Certificate) bool
+
+	hasOwn       bool     // see Access
+	faults       []string // likewise
+	fingerprints string   // of the secrets that it admits
 
 	mu      sync.Mutex
 	refused int
 	logged  time.Time
 }
 
-// Access says whom a handler admits. Each part may be missing.
-type Access struct {
-	Token, ReadToken string
-	IsOperator       func(*x509.Certificate) bool // sees only verified certificates
-}
-
 func newGate(a Access) *gate {
-	return &gate{token: hashOf(a.Token), reader: hashOf(a.ReadToken), operator: a.IsOperator}
+	g := &gate{operator: a.IsOperator, hasOwn: a.hasOwn(), faults: a.faults()}
+	g.writers.add(a.Token)
+	g.readers.add(a.ReadToken)
+	if !g.hasOwn {
+		for _, key := range a.Secrets.Keys {
+			g.writers.add(key.Token())
+		}
+		g.fingerprints = a.Secrets.Fingerprints()
+	}
+	return g
 }
 
-func hashOf(token string) []byte {
-	if token = admin.TokenIn(token); token == "" {
-		return nil
+// tokens holds hashes, so that a comparison does not tell a token's length.
+type tokens [][sha256.Size]byte
+
+// add adds the token in the content of a file, unless it is missing or unfit.
+func (t *tokens) add(content string) {
+	if token := admin.TokenIn(content); token != "" && admin.CheckToken(token) == nil {
+		*t = append(*t, sha256.Sum256([]byte(token)))
 	}
+}
+
+func (t tokens) has(token string) bool {
 	sum := sha256.Sum256([]byte(token))
-	return sum[:]
+	return slices.ContainsFunc(t, func(hash [sha256.Size]byte) bool {
+		return subtle.ConstantTimeCompare(sum[:], hash[:]) == 1
+	})
 }
 
 // admit returns an *admin.Error unless the request is an operator's or a reader's. If both tokens
 // are the same by mistake, it is a reader's.
 func (g *gate) admit(r *http.Request) (mayWrite bool, _ error) {
-	why := "neither the token nor a client certificate is an operator's"
+	token := tokenOf(r)
 	switch {
-	case g.token == nil && g.reader == nil && g.operator == nil:
-		why = "the service was started without an admin token, so it refuses all"
 	case r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "":
-		why = "browsers are refused; use kvctl"
+		return false, admin.Errorf(admin.Denied, "access denied: browsers are refused; use kvctl")
 	case g.hasCertificate(r):
 		return true, nil
-	case hasToken(r, g.reader):
+	case g.readers.has(token):
 		return false, nil
-	case hasToken(r, g.token):
+	case g.writers.has(token):
 		return true, nil
 	}
-	return false, admin.Errorf(admin.Denied, "access denied: %s", why)
+	return false, admin.Errorf(admin.Denied, "access denied: %s", g.whyNot(token))
+}
+
+// whyNot says why a token is refused.
+func (g *gate) whyNot(token string) string {
+	theirs := secret.FingerprintIn(token)
+	why := "neither the token nor a client certificate is an operator's"
+	switch {
+	case g.hasOwn && theirs != "":
+		why = "the service has a token or certificates of its own for operators, so " +
+			secret.Variable + " does not admit: set KVCTL_TOKEN, or give -token-file or -cert"
+	case g.hasOwn:
+	case g.fingerprints == "":
+		why = "the service was started without an admin token, and its handler has no secret, " +
+			"so it refuses all"
+	case theirs != "":
+		why = fmt.Sprintf("kvctl has the secret %s, and this host accepts only %s: give kvctl the "+
+			"hosts' %s", theirs, g.fingerprints, secret.Variable)
+	default:
+		why = "the service has no token of its own: give kvctl the hosts' " + secret.Variable +
+			", and no KVCTL_TOKEN, token file or certificate"
+	}
+	return strings.Join(append([]string{why}, g.faults...), "; ")
 }
 
 // onlyReads lists the routes that the reader's token admits. A new route is closed to it.
@@ -71,11 +148,13 @@ func onlyReads(route string) bool {
 	return false
 }
 
-func hasToken(r *http.Request, hash []byte) bool {
+// tokenOf returns the token of a request, or "".
+func tokenOf(r *http.Request) string {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	// An earlier kvctl sends the byte-order mark of its file.
-	sum := sha256.Sum256([]byte(strings.TrimPrefix(token, "\ufeff")))
-	return strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(sum[:], hash) == 1
+	if !strings.EqualFold(scheme, "Bearer") {
+		return ""
+	}
+	return token
 }
 
 // hasCertificate also requires the header, because a browser shows its certificate unasked.
