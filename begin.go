@@ -46,8 +46,9 @@ func (n *Node) Begin(ctx context.Context) (*OpenTx, error) {
 		return nil, err
 	}
 	c.trace.runs()
-	return &OpenTx{Tx: &Tx{ReadTx: ReadTx{t: run.Tx, trace: c.trace}, ctx: callers}, run: run,
-		call: c}, nil
+	tx := &Tx{ctx: callers}
+	tx.bind(n, run.Tx, c.trace)
+	return &OpenTx{Tx: tx, run: run, call: c}, nil
 }
 
 // Commit ends the transaction. If it returns nil, the writes have happened once, in every group.

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
 )
 
@@ -33,6 +34,7 @@ type Reader interface {
 func (n *Node) Reader(ctx context.Context, opts ...ReadScanOption) Reader {
 	r := &nodeReader{n: n, ctx: ctx, scan: []ScanOption{Sorted()},
 		read: make([]ReadOption, 0, len(opts)+1), plain: len(opts) == 0}
+	r.entrance = hook.NewEntrance[door](&n.inside, readerDoor{r})
 	for _, o := range opts {
 		r.read, r.scan = append(r.read, o), append(r.scan, o)
 	}
@@ -50,6 +52,7 @@ func (afterIntents) applyRead(o node.ReadOptions) node.ReadOptions {
 func (a afterIntents) applyScan(o *node.ScanOptions) { readWith(o, a) }
 
 type nodeReader struct {
+	entrance
 	n     *Node
 	ctx   context.Context
 	read  []ReadOption

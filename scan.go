@@ -55,8 +55,6 @@ func scanOptions(opts []ScanOption) request.ScanOptions {
 
 // Count returns how many entries Scan would yield with the same arguments. They are counted where
 // they are stored. It is no snapshot either: what is added or deleted meanwhile may count or not.
-//
-// Count needs feature level 3, and fails with ErrInvalid below it.
 func (n *Node) Count(ctx context.Context, prefix []byte, opts ...ScanOption) (int, error) {
 	ctx, t := n.traced(ctx, "Count", prefix)
 	r := n.meter.Load().begin(aScan)
@@ -105,8 +103,7 @@ func (sorted) applyScan(o *node.ScanOptions) { o.Sorted = true }
 // The cursor of After is then a bound like any other. It need not exist, and stays good through
 // splits, moves and failovers. With Limit, DeletePrefix deletes the first keys in this order.
 //
-// With AtLeast, a group that the version is not of answers from its primary. Sorted needs feature
-// level 5, and fails with ErrInvalid below it.
+// With AtLeast, a group that the version is not of answers from its primary.
 func Sorted() ScanOption { return sorted{} }
 
 type between struct{ from, to []byte }
@@ -118,7 +115,7 @@ func (b between) applyScan(o *node.ScanOptions) {
 }
 
 // Between limits a scan to the keys k with from <= k < to. The bounds are whole keys, with the
-// prefix, and are compared byte by byte. nil is no bound. It needs feature level 3.
+// prefix, and are compared byte by byte. nil is no bound.
 func Between(from, to []byte) ScanOption { return between{from, to} }
 
 type reverse struct{}
@@ -126,7 +123,7 @@ type reverse struct{}
 func (reverse) applyScan(o *node.ScanOptions) { o.Reverse = true }
 
 // Reverse makes a scan go backwards. After goes on in that direction. The keys are in order as a
-// whole only with Sorted, or if they have one {tag}. It needs feature level 3.
+// whole only with Sorted, or if they have one {tag}.
 func Reverse() ScanOption { return reverse{} }
 
 type after struct{ key []byte }
@@ -171,14 +168,6 @@ type keysOnly struct{}
 func (keysOnly) applyScan(o *node.ScanOptions) { o.KeysOnly = true }
 func (keysOnly) applyWatch(c *watchConfig)     { c.keysOnly = true }
 
-// Candidates is for package kvtable, which checks each entry of an index against its record. It
-// returns KeysOnly for a scan that need not look the keys up: see storage.Query.
-func (keysOnly) Candidates() ScanOption { return candidates{} }
-
-type candidates struct{}
-
-func (candidates) applyScan(o *node.ScanOptions) { o.KeysOnly, o.Candidates = true, true }
-
-// KeysOnly leaves the values out of a scan or a watch. Value is nil. From feature level 3 on, it is
-// not sent between nodes either.
+// KeysOnly leaves the values out of a scan or a watch. Value is nil, and is not sent between nodes
+// either.
 func KeysOnly() ScanWatchOption { return keysOnly{} }

@@ -50,7 +50,9 @@ func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOpt
 	var own ownError
 	v, err := n.n.Transactions.Transact(ctx, false, func(t *txn.Tx) error {
 		c.trace.runs()
-		return own.note(f(&Tx{ReadTx{t: t, trace: c.trace}, callers}))
+		tx := &Tx{ctx: callers}
+		tx.bind(n, t, c.trace)
+		return own.note(f(tx))
 	})
 	return own.or(err, func(err error) error {
 		_, err = c.ends(v, err)
@@ -93,7 +95,7 @@ func (n *Node) readWith(
 	if err == nil {
 		err = run(func(t *txn.Tx) error {
 			trace.runs()
-			return own.note(f(&ReadTx{t: t, trace: trace}))
+			return own.note(f(new(ReadTx).bind(n, t, trace)))
 		})
 	}
 	return own.or(err, func(err error) error {

@@ -15,10 +15,12 @@ import (
 // A run of a transaction keeps the values that it has read, up to 8 MiB. Reading such a key again
 // costs no request, and shows the same.
 type ReadTx struct {
+	entrance
+	n     *Node
 	t     *txn.Tx
 	peek  bool
 	trace *tracing
-	notes *map[string]any // see keysOnly.Notes
+	notes *map[string]any // see hook.Door
 }
 
 // Tx is a ReadTx that can write. Its writes wait at the caller until the function returns. Its
@@ -93,7 +95,7 @@ func (tx *ReadTx) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error]
 // what to do, and then read what the writes depend on.
 //
 // In a snapshot, which has no conflicts, they are reads like any other.
-func (tx *ReadTx) Peek() Reader { return &ReadTx{t: tx.t, peek: true, trace: tx.trace} }
+func (tx *ReadTx) Peek() Reader { return (&ReadTx{peek: true}).bind(tx.n, tx.t, tx.trace) }
 
 // Room is how much more a transaction may do before it fails with ErrTooLarge. The limits of a
 // single key, value or GetMany still apply. More may fit than it says, because it must allow

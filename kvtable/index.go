@@ -122,7 +122,7 @@ func (w *walker[T]) run(want int) error {
 	}
 	// If each record is read anyway, the scan may yield entries that are gone. That spares a disk
 	// the lookup of each.
-	option := store().Candidates()
+	option := doorOf(w.r).Candidates()
 	if w.span.skip > 0 {
 		option = kv.KeysOnly()
 	}

@@ -76,7 +76,7 @@ type markList struct {
 // listMarks scans the marks once in each run of a transaction, which has only so many scans. A
 // write that marks a record clears the notes of its run.
 func (x *Index[T]) listMarks(r kv.Reader) (marks markList, _ error) {
-	base, notes := x.table.keys.Marks(x.name), store().Notes(r)
+	base, notes := x.table.keys.Marks(x.name), doorOf(r).Notes()
 	if noted, ok := notes[base].(markList); ok {
 		return noted, nil
 	}

@@ -139,7 +139,7 @@ func (m *merge) refill() error {
 		low, prefixes = append(low, b), append(prefixes, []byte(m.base+b.left.prefix))
 		opts = append(opts, b.left.options(m.base, m.option, kv.Limit(b.size)))
 	}
-	found, err := store().ScanMany(m.r, prefixes, opts, &m.series)
+	found, err := doorOf(m.r).ScanMany(prefixes, opts, &m.series)
 	if m.hasAsked = true; err != nil {
 		return err
 	}

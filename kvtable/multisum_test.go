@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvtest"
 )
 
 func agesOfTags(u user) ([]Key, int64) { return tags(u), int64(u.Age) }
@@ -81,18 +79,5 @@ func TestSumIsReadOftenInOneTransactionBesideMarks(t *testing.T) {
 			}
 			return nil
 		}))
-	})
-}
-
-func TestMultiSumWaitsForItsFeatureLevel(t *testing.T) {
-	kvtest.Bubble(t, func(t *testing.T) {
-		c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(
-			cluster.WithView(cluster.View{Version: 1, Level: 7})))
-		n, users := c.Node(0), tenants(false)
-		users.Sum("ages", agesOfTenant)
-		users.MultiSum("tags", agesOfTags)
-		if is(t, users.Prepare(t.Context(), n), kv.ErrInvalid); countKeys(t, n, "kvtable/") > 0 {
-			t.Error("got keys, want nothing left behind")
-		}
 	})
 }

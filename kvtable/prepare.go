@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 )
 
@@ -92,11 +91,6 @@ func (t *Table[T]) completeAtLength(ctx context.Context, n *kv.Node) (err error)
 
 // registerAll checks the declaration, and makes all writers keep its indexes.
 func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
-	if slices.ContainsFunc(t.indexes, func(x *Index[T]) bool { return x.multi }) {
-		if err := hook.NodeOf(n).Need(ctx, feature.MultiSums, "MultiSum"); err != nil {
-			return err
-		}
-	}
 	if err := t.mendSchema(ctx, n, false); err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (t *Table[T]) parse(it kv.Item) (*record, error) {
 // write replaces a record. old may be nil. If it fails, it has written nothing.
 func (t *Table[T]) write(tx *kv.Tx, s schema, old, next *record) error {
 	if next.indexed.Marked() {
-		clear(store().Notes(tx))
+		clear(doorOf(tx).Notes())
 	}
 	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old.stored(), Next: next.stored()}.
 		Write(tx)

@@ -146,7 +146,7 @@ func (sel Selection[T]) Count(r kv.Reader, q Query) (count int, _ error) {
 	skip, want := s.skip, s.wanted(q.Limit)
 	if t := sel.table; sel.from == source(t) && !sel.merges && !s.isEmpty() {
 		base := t.keys.Records()
-		if count, can, err := store().Count(r, []byte(base+s.prefix),
+		if count, can, err := doorOf(r).Count([]byte(base+s.prefix),
 			s.options(base, kv.Limit(want))); can {
 			return max(count-skip, 0), err
 		}

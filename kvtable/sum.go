@@ -29,7 +29,6 @@ type Total struct {
 // amount of math.MinInt64 is kv.ErrInvalid.
 //
 // Sum panics in a table with Options.Expires, because records expire without a transaction.
-// Programs on v0.4 of this package cannot use a table while it has a sum.
 func (t *Table[T]) Sum(name string, of func(T) (Key, int64)) *Sum[T] {
 	return t.sum(name, false, func(v T) ([]Key, int64) {
 		key, amount := of(v)
@@ -39,9 +38,6 @@ func (t *Table[T]) Sum(name string, of func(T) (Key, int64)) *Sum[T] {
 
 // MultiSum declares a sum that counts a record under any number of keys, such as its tags, once
 // under each. Otherwise it is like Sum. Its keys count towards MaxIndexKeys.
-//
-// It needs feature level 8, and Prepare fails with kv.ErrInvalid below that. Programs on v0.5 of
-// this package cannot use a table while it has such a sum.
 func (t *Table[T]) MultiSum(name string, of func(T) ([]Key, int64)) *Sum[T] {
 	return t.sum(name, true, of)
 }

@@ -14,18 +14,13 @@ import (
 
 // This file reads the counters of a sum, and corrects them for the marked records.
 
-// beginner is a Reader that can begin a transaction. That of Node.Reader is one.
-type beginner interface {
-	ReadTransact(func(*kv.ReadTx) error) error
-}
-
 var errNeedsTx = errors.New("kvtable: the sum has to be read in a transaction")
 
 // inTxIfNeeded calls read, and calls it again in a transaction if it asks for that.
 func inTxIfNeeded(r kv.Reader, read func(kv.Reader) error) error {
 	err := read(r)
 	if errors.Is(err, errNeedsTx) {
-		err = r.(beginner).ReadTransact(func(tx *kv.ReadTx) error { return read(tx) })
+		err = doorOf(r).ReadTransact(read)
 	}
 	return err
 }
@@ -55,7 +50,7 @@ func (s *Sum[T]) totals(r kv.Reader, keys []string, in span, number int) ([]Tota
 // nil, the counters that are read afterwards include all earlier writes. Those that were read
 // before may lack a record that the sweep has counted since.
 func (s *Sum[T]) checkUnmarked(r kv.Reader, in span) error {
-	if _, can := r.(beginner); can {
+	if doorOf(r).Node() != nil {
 		return errNeedsTx
 	}
 	_, marked, err := s.index.readMarks(r, in)

@@ -4,7 +4,10 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 )
+
+type withDoor = hook.Reader[door]
 
 // slowReader calls its functions around each GetMany. It cannot begin a transaction.
 type slowReader struct {
@@ -38,8 +41,8 @@ func TestSumCountsARecordThatIsSweptDuringTheRead(t *testing.T) {
 		must(t, put(t, n, old, user{"a", "white", 12, nil}))
 		hasTotals(t, struct {
 			kv.Reader
-			beginner
-		}{slowReader{n.Reader(ctx), sweep, func() {}}, n.Reader(ctx).(beginner)}, ages, Query{},
+			withDoor
+		}{slowReader{n.Reader(ctx), sweep, func() {}}, n.Reader(ctx).(withDoor)}, ages, Query{},
 			Total{K("red"), 1, 11}, Total{K("white"), 1, 12})
 	})
 }

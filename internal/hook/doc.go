@@ -2,5 +2,6 @@
 //
 // Before a node is opened, they set its Settings: package kvhost says which host runs it, and tests
 // make a step fail, or give it a clock that runs wrong or an engine that breaks. Afterwards they
-// reach the node within a kv.Node (NodeOf), or keep something with it (Attached).
+// reach the node within a kv.Node (NodeOf), or keep something with it (Attached). Package kvtable
+// has only a kv.Reader, and reaches the node through its Door.
 package hook

@@ -1,0 +1,64 @@
+package kvtable
+
+import (
+	"errors"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
+)
+
+// door is what a Reader offers this package beyond its interface.
+type door = hook.Door[*kv.Node, kv.Reader, kv.ScanOption, kv.Item]
+
+// The Readers of package kv share the part that has their door, so this checks them all.
+var _ hook.Reader[door] = (*kv.ReadTx)(nil)
+
+func doorOf(r kv.Reader) door {
+	if own, ok := r.(hook.Reader[door]); ok {
+		return hook.DoorOf(own)
+	}
+	return plainDoor{r}
+}
+
+// plainDoor stands in for the door of a user's own Reader. It has no node.
+type plainDoor struct{ r kv.Reader }
+
+func (plainDoor) Node() *kv.Node                                   { return nil }
+func (plainDoor) Candidates() kv.ScanOption                        { return kv.KeysOnly() }
+func (plainDoor) Count([]byte, []kv.ScanOption) (int, bool, error) { return 0, false, nil }
+func (plainDoor) Notes() map[string]any                            { return nil }
+func (plainDoor) ReadLocally(func(kv.Reader)) (bool, error)        { return false, nil }
+func (plainDoor) ReadTransact(func(kv.Reader) error) error         { return errors.ErrUnsupported }
+
+func (d plainDoor) ScanMany(prefixes [][]byte, opts [][]kv.ScanOption, _ *int) ([][]kv.Item, error) {
+	found := make([][]kv.Item, len(prefixes))
+	for i, prefix := range prefixes {
+		for it, err := range d.r.Scan(prefix, opts[i]...) {
+			if err != nil {
+				return nil, err
+			}
+			found[i] = append(found[i], it)
+		}
+	}
+	return found, nil
+}
+
+// scanPage is how many entries one request of a scan returns.
+const scanPage = 256
+
+// inOneRequest returns the result of read, which takes several requests through r. It tries the
+// host's copy first, so read may be called twice.
+func inOneRequest[V any](r kv.Reader, read func(kv.Reader) (V, error)) (V, error) {
+	if _, inTx := r.(transaction); inTx {
+		return read(r)
+	}
+	var found, none V
+	var failed error
+	switch done, err := doorOf(r).ReadLocally(func(r kv.Reader) { found, failed = read(r) }); {
+	case !done:
+		return read(r)
+	case err != nil:
+		return none, err
+	}
+	return found, failed
+}
