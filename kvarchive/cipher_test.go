@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/packed"
 	"github.com/hessonite/kv/kvage"
+	"github.com/hessonite/kv/kvtest"
 )
 
 func newKeys(t *testing.T) kvage.Keys {
@@ -81,6 +82,63 @@ func TestKeysChange(t *testing.T) {
 		if a := r.Node(0).Status().Archive; !strings.Contains(a.Failure, "no Cipher") ||
 			len(r.store.files()) != files {
 			r.Errorf("without a cipher: %+v", a)
+		}
+	})
+}
+
+// inEncryptedRig runs f with two nodes, of which only the second has a key.
+func inEncryptedRig(t *testing.T, f func(r *rig)) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		f(newRig(t, newStore(t), 2, kvtest.WithOptions(func(i int, o *kv.Options) {
+			if i == 1 {
+				o.Dir = dir
+				o.EncryptionKey = bytes.Repeat([]byte{1}, 32)
+			}
+		})))
+	})
+}
+
+func TestNoReadableArchiveOfEncryptedDataBegins(t *testing.T) {
+	inEncryptedRig(t, func(r *rig) {
+		for node := range 2 {
+			stop := r.run(node)
+			r.work(0, 2)
+			r.awaitTrouble(node, every, "no cut is made", "kvctl keygen", "Options.Unencrypted")
+			stop()
+		}
+		if len(r.store.objects) > 0 {
+			r.Fatalf("the store has %q", r.store.names(""))
+		}
+		r.options.Cipher = cipherOf(r.T, newKeys(r.T))
+		r.run(0)
+		r.work(0, 2)
+		r.checkNow()
+		r.awaitTrouble(0, every)
+	})
+}
+
+func TestAReadableArchiveThatExistsGoesOn(t *testing.T) {
+	inEncryptedRig(t, func(r *rig) {
+		r.options.Unencrypted = true
+		stop := r.run(0)
+		r.work(0, 2)
+		r.checkNow()
+		r.awaitTrouble(0, every)
+		stop()
+
+		r.options.Unencrypted = false
+		stop = r.run(0)
+		r.work(0, 2)
+		r.checkNow()
+		r.awaitTrouble(0, 2*every, "anybody can read it", "kvctl keygen")
+		stop()
+
+		r.store = newStore(r.T) // in another store, it would be a new archive
+		r.run(0)
+		r.awaitTrouble(0, 3*every, "no cut is made")
+		if len(r.store.objects) > 0 {
+			r.Errorf("the other store has %q", r.store.names(""))
 		}
 	})
 }

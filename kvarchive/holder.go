@@ -86,7 +86,7 @@ func (a *archive) hold(ctx context.Context, l *kvlock.Lock) error {
 		}
 		_ = l.Release(ctx) // or it expires
 	})
-	// The cuts of an earlier release are of another timeline. Its news have no WarnAfter.
+	// The cuts of format 1 are of another timeline. Their news have no WarnAfter.
 	if n, _ := a.readNews(ctx); n.WarnAfter > 0 {
 		h.news = n
 	}
@@ -94,6 +94,9 @@ func (a *archive) hold(ctx context.Context, l *kvlock.Lock) error {
 	h.tasks.Go(func() { h.keepGlancing(ctx) })
 	h.tasks.Go(func() { h.keepChecking(ctx) })
 	h.tasks.Go(func() { h.keepReviewing(ctx) })
+	if a.isReadableByDefault() {
+		h.tasks.Go(func() { h.keepAskingForKeys(ctx) })
+	}
 	a.log.Info("this host keeps the archive", "token", l.Token())
 	h.keepCutting(ctx)
 	return context.Cause(ctx)

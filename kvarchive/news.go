@@ -98,6 +98,8 @@ func (h *holder) tell(ctx context.Context, failure error) {
 			n.Oldest, n.Lost, n.Loss = l.oldest, l.lost, l.String()
 		}
 		n.CheckBy, n.Trouble = n.CheckBy.Add(2*h.CheckEvery), h.trouble(ctx)
+	} else if errors.Is(failure, errNotBegun) { // it does not pass, so it shows before WarnAfter
+		n.Trouble = n.Failure
 	}
 	_ = h.note(ctx, node.NewsSuffix, n) // otherwise the age grows, which is the alarm
 }

@@ -56,7 +56,12 @@ type Options struct {
 
 	// Cipher encrypts all files with keys and values. Once an archive is encrypted, a host without
 	// a Cipher makes no cuts for it.
+	//
+	// If any host has a kv.Options.EncryptionKey, no archive begins without a Cipher. One that has
+	// cuts already goes on. In both cases the status reports a problem.
 	Cipher Cipher
+	// Unencrypted chooses an archive that anybody can read, although the hosts encrypt their data.
+	Unencrypted bool
 	// Name tells the archives of one cluster apart, if it has several. It is a part of a name as in
 	// Store. Default "main".
 	Name string
@@ -102,6 +107,8 @@ func (o Options) withDefaults() (Options, error) {
 		fault = fmt.Sprintf("%.40q is no name of an archive", o.Name)
 	case o.Cipher != nil && o.Cipher.ID() == "":
 		fault = "the Cipher has no ID"
+	case o.Cipher != nil && o.Unencrypted:
+		fault = "give either a Cipher or Unencrypted"
 	default:
 		return o, nil
 	}

@@ -67,9 +67,13 @@ func (h *holder) takeOver(ctx context.Context) (err error) {
 	if h.state, h.last, err = h.readState(ctx, stateSuffix); err != nil {
 		return err
 	}
-	switch {
-	case h.state.Encrypted && h.Cipher == nil:
+	if h.state.Encrypted && h.Cipher == nil {
 		return errNoCipher
+	}
+	if err := h.refuseNewReadable(ctx); err != nil {
+		return err
+	}
+	switch {
 	case h.state.Timeline == "":
 		return h.beginFirstTimeline(ctx)
 	case h.state.Restored != h.restoredAt():

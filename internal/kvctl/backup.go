@@ -22,7 +22,9 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvarchive"
+	"github.com/hessonite/kv/kvhttp/report"
 )
 
 const (
@@ -42,7 +44,10 @@ With -since, only changes are fetched where that is possible. The earlier files
 are linked or copied into BACKUP, so any backup can be deleted at any time.
 
 With -encrypt, the files are encrypted for a public key of kvctl keygen. Only
-its private key restores them. -since and kvctl verify work without it.`,
+its private key restores them. -since and kvctl verify work without it.
+
+If a host encrypts its data, a backup needs -encrypt or -unencrypted. Only one
+that builds on a readable backup is made without them, with a warning.`,
 		examples: "kvctl backup monday\nkvctl backup -since monday tuesday\n" +
 			"kvctl backup -encrypt age1ql3z… monday",
 		setup: func(f *flag.FlagSet) action {
@@ -51,14 +56,16 @@ its private key restores them. -since and kvctl verify work without it.`,
 			f.BoolVar(&b.stale, "stale", false, "accept replicas that have lost their primary")
 			f.BoolVar(&b.compress, "compress", false, "compress the files with zstd")
 			f.StringVar(&b.encrypt, "encrypt", "", "compress, and encrypt for these public `KEYS`")
+			f.BoolVar(&b.unencrypted, "unencrypted", false,
+				"make a readable backup although the hosts encrypt their data")
 			return b.run
 		},
 	}
 }
 
 type backupJob struct {
-	since, encrypt  string
-	stale, compress bool
+	since, encrypt               string
+	stale, compress, unencrypted bool
 
 	cipher  kvarchive.Cipher
 	cl      *client
@@ -70,6 +77,9 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 	if pathExists(target) {
 		return fmt.Errorf("%s exists, and a backup overwrites nothing; name a new directory",
 			target)
+	}
+	if b.encrypt != "" && b.unencrypted {
+		return usagef("give either -encrypt or -unencrypted")
 	}
 	if b.cipher, err = publicKeys(b.encrypt); err != nil {
 		return err
@@ -88,11 +98,38 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 	if err := b.cl.oneCluster(ctx); err != nil {
 		return fmt.Errorf("no backup was made: %w", err)
 	}
+	if err := b.checkReadable(ctx, c); err != nil {
+		return fmt.Errorf("no backup was made: %w", err)
+	}
 	s, err := b.write(ctx, c, target)
 	if err != nil {
 		return fmt.Errorf("no backup was made: %w", err)
 	}
 	printParagraphs(c.out, append(describeBackup(s), target+" is complete."))
+	return nil
+}
+
+// checkReadable refuses a backup that would show what the hosts encrypt. A series of readable
+// backups goes on, because it may be the only one.
+func (b *backupJob) checkReadable(ctx context.Context, c *console) error {
+	if b.cipher != nil || b.unencrypted {
+		return nil
+	}
+	status := (&statusRun{client: b.cl}).fetchReport(ctx)
+	if status.err != nil {
+		return status.err
+	}
+	if !slices.ContainsFunc(status.Nodes, func(n report.ClusterNode) bool {
+		return n.KeyID != "" && n.KeyID != survey.NoKey
+	}) {
+		return nil
+	}
+	const advice = "the hosts encrypt their data, and anybody can read a backup without -encrypt; " +
+		"make keys with `kvctl keygen`, or choose a readable backup with -unencrypted"
+	if b.since == "" {
+		return errors.New(advice)
+	}
+	c.complain(advice)
 	return nil
 }
 

@@ -50,7 +50,7 @@ func (d *desk) onBackup(n *kv.Node, f func(http.ResponseWriter) http.ResponseWri
 	}))
 }
 
-// withoutCuts is a handler that lacks the route for cuts, as that of 532478a does.
+// withoutCuts is a handler at which each cut fails.
 func withoutCuts(n *kv.Node) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = strings.Replace(r.URL.Path, "/cut", "/unknown", 1)

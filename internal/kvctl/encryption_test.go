@@ -9,8 +9,32 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtest"
 )
+
+func TestNoReadableBackupOfEncryptedData(t *testing.T) {
+	t.Chdir(t.TempDir())
+	dir := t.TempDir()
+	secondHasAKey := func(t testing.TB, nodes int, _ ...kvtest.Option) *kvtest.Cluster {
+		return kvtest.NewGroup(t, nodes, kvtest.WithOptions(func(i int, o *kv.Options) {
+			if i == 1 {
+				o.Dir = dir
+				o.EncryptionKey = bytes.Repeat([]byte{1}, 32)
+			}
+		}))
+	}
+	atDesk(t, secondHasAKey, 2, func(d *desk, _ *kvtest.Cluster) {
+		d.kvctl("backup -addr http://n1 monday", 1, "kvctl keygen", "-unencrypted")
+		d.glob("*", 0)
+		public := strings.TrimSpace(d.kvctl("keygen key", 0))
+		d.kvctl("backup -encrypt "+public+" -unencrypted monday", 2)
+		d.kvctl("backup -encrypt "+public+" sealed", 0, "It is encrypted")
+		d.kvctl("backup -unencrypted monday", 0)
+		d.kvctl("backup -since monday tuesday", 0, "anybody can read")
+	})
+}
 
 func TestEncryptedDirectories(t *testing.T) {
 	testsize.Slow(t)
