@@ -12,10 +12,11 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/packed"
+	"github.com/hessonite/kv/internal/textfile"
 )
 
 // Keys are the keys of a Cipher, as text. In both fields, each key has a line. Empty lines, and
-// those that begin with "#", do not count.
+// those that begin with "#", do not count. A byte-order mark may select UTF-16.
 type Keys struct {
 	// Public has the keys for which files are encrypted, such as "age1ql3z…". The private key of
 	// any one of them decrypts.
@@ -35,6 +36,10 @@ type Cipher struct {
 // fails with kv.ErrInvalid if a key is malformed, or if there is none. No error quotes a key.
 func New(k Keys) (*Cipher, error) {
 	public, private := lines(k.Public), lines(k.Private)
+	if strings.Contains(strings.Join(slices.Concat(public, private), ""), "\x00") {
+		return nil, fmt.Errorf("kvage: %w: the keys have zero bytes, as UTF-16 without a "+
+			"byte-order mark has; save them as UTF-8", kv.ErrInvalid)
+	}
 	if len(public)+len(private) == 0 {
 		return nil, fmt.Errorf("kvage: %w: there is no key", kv.ErrInvalid)
 	}
@@ -62,8 +67,9 @@ func New(k Keys) (*Cipher, error) {
 	return c, nil
 }
 
-func lines(text string) (keys []string) {
-	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+func lines(content string) (keys []string) {
+	endsLine := func(r rune) bool { return r == '\n' || r == '\r' }
+	for line := range strings.FieldsFuncSeq(textfile.Text([]byte(content)), endsLine) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
 			keys = append(keys, line)
 		}

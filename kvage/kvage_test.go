@@ -36,7 +36,8 @@ func TestEachPrivateKeyDecrypts(t *testing.T) {
 	testcluster.Must(t, err)
 	_, err = io.WriteString(w, "secret")
 	testcluster.Must(t, errors.Join(err, w.Close()))
-	for _, private := range []string{a.Private, "\ufeff# a comment\r\n" + b.Private + "\r\n"} {
+	for _, private := range []string{a.Private, "\ufeff# a comment\r\n" + b.Private + "\r\n",
+		"# a comment\r" + a.Private, "\xff\xfe" + inUTF16(a.Private+"\r\n")} {
 		r, err := cipher(t, kvage.Keys{Private: private}).Decrypt(bytes.NewReader(file.Bytes()))
 		testcluster.Must(t, err)
 		if got, err := io.ReadAll(r); string(got) != "secret" {
@@ -52,5 +53,15 @@ func TestBadKeysAreNotQuoted(t *testing.T) {
 			strings.Contains(err.Error(), good.Private[20:30]) {
 			t.Error(err)
 		}
+	}
+}
+
+// inUTF16 returns ASCII in UTF-16LE, without a byte-order mark.
+func inUTF16(text string) string { return strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+
+func TestUTF16WithoutAMarkIsNamed(t *testing.T) {
+	_, err := kvage.New(kvage.Keys{Private: inUTF16(generate(t).Private)})
+	if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), "byte-order mark") {
+		t.Error(err)
 	}
 }

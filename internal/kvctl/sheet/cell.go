@@ -83,6 +83,16 @@ func (c Cell) exact() string {
 
 func quoted(text string) string { return `"` + strings.ReplaceAll(text, `"`, `""`) + `"` }
 
+// shown returns the cell as a spreadsheet gets it, with CSV's quotes. LibreOffice splits a line at
+// commas, semicolons and tabs alike, and a piece of a text could be a formula.
+func (c Cell) shown() string {
+	text := c.String()
+	if strings.ContainsAny(text, ",;\t\r\n\"") || text != strings.TrimSpace(text) {
+		return quoted(text)
+	}
+	return text
+}
+
 // exactDigits is how many digits a spreadsheet keeps of a number.
 const exactDigits = 15
 

@@ -59,6 +59,14 @@ func TestEveryFieldGetsIntoTheFile(t *testing.T) {
 	}
 }
 
+func TestNoSeparatorSplitsAText(t *testing.T) {
+	got := written(t, heldBytes, `{"a;b":"hi;=1+1;","c":"hi\t=2","d":"hi,=3","e":"hi =4"}`)
+	const want = `"a;b",c,d,e` + "\n" + `"hi;=1+1;","hi` + "\t" + `=2","hi,=3",hi =4` + "\n"
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
 func TestTheExactFormChangesNothing(t *testing.T) {
 	var file strings.Builder
 	w := NewWriter(&file, ';')

@@ -2,7 +2,6 @@ package sheet
 
 import (
 	"bufio"
-	"encoding/csv"
 	"io"
 	"strings"
 )
@@ -23,10 +22,10 @@ type Writer struct {
 	// Exact makes the file one for programs. Set it before the first row.
 	Exact bool
 
-	w       *bufio.Writer
-	out     *csv.Writer
-	columns []string
-	places  map[string]int // in columns
+	w         *bufio.Writer
+	separator string
+	columns   []string
+	places    map[string]int // in columns
 
 	held    [][]Cell
 	room    int  // for further held rows, in bytes
@@ -35,10 +34,8 @@ type Writer struct {
 
 // NewWriter returns a Writer, which the caller must close.
 func NewWriter(w io.Writer, separator rune) *Writer {
-	buffered := bufio.NewWriter(w)
-	out := csv.NewWriter(buffered) // it takes this buffer for its own
-	out.Comma = separator
-	return &Writer{w: buffered, out: out, places: map[string]int{}, room: heldBytes}
+	return &Writer{w: bufio.NewWriter(w), separator: string(separator), places: map[string]int{},
+		room: heldBytes}
 }
 
 // Write adds a row.
@@ -97,17 +94,14 @@ func (s *Writer) write(row []Cell) error {
 }
 
 func (s *Writer) writeLine(cells []Cell) error {
-	texts, text := make([]string, len(cells)), Cell.String
+	texts, text := make([]string, len(cells)), Cell.shown
 	if s.Exact {
 		text = Cell.exact
 	}
 	for i, c := range cells {
 		texts[i] = text(c)
 	}
-	if !s.Exact {
-		return s.out.Write(texts)
-	}
-	_, err := s.w.WriteString(strings.Join(texts, string(s.out.Comma)) + "\n")
+	_, err := s.w.WriteString(strings.Join(texts, s.separator) + "\n")
 	return err
 }
 
@@ -118,6 +112,5 @@ func (s *Writer) Close() error {
 			return err
 		}
 	}
-	s.out.Flush()
 	return s.w.Flush()
 }

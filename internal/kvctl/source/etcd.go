@@ -13,7 +13,7 @@ import (
 // Etcd reads what `etcdctl get -w json` prints, once or several times. That does not tell when a
 // lease ends. So keys with one expire after leaseTTL, or are left out if that is zero.
 func Etcd(file io.Reader, leaseTTL time.Duration, to Sink) error {
-	r, err := text(file)
+	r, _, err := text(file) // keys and values are in base64, which U+FFFD breaks
 	if errors.Is(err, errBoltFile) {
 		return errEtcdSnapshot
 	} else if err != nil {

@@ -13,6 +13,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 )
@@ -36,7 +38,7 @@ type line struct {
 // Lines reads JSON Lines. It stops at the first bad line, and names it. An export that lacks its
 // last line ends with ErrBrokenOff.
 func Lines(file io.Reader, to Sink) error {
-	r, err := text(file)
+	r, wide, err := text(file)
 	if err != nil {
 		return err
 	}
@@ -53,6 +55,9 @@ func Lines(file io.Reader, to Sink) error {
 		})
 		if len(content) == 0 {
 			continue
+		}
+		if wide && bytes.Contains(content, []byte(replacement)) {
+			return fmt.Errorf("line %d: %w", number, errHalfCharacter)
 		}
 		switch e, fault := parseLine(content); {
 		case fault == nil:
@@ -149,14 +154,13 @@ func parseLine(b []byte) (e admin.Entry, err error) {
 }
 
 func oneOf(whole []byte, name string, text *string, binary []byte) ([]byte, error) {
-	const replacement = "\ufffd"
 	switch {
 	case (text == nil) == (binary == nil):
 		return nil, fmt.Errorf(`it needs either "%s" or "%[1]s_base64"`, name)
 	case text == nil:
 		return binary, nil
-	case strings.Contains(*text, replacement) && !bytes.Contains(whole, []byte(replacement)) &&
-		!bytes.Contains(bytes.ToLower(whole), []byte(`\ufffd`)):
+	case strings.Contains(*text, replacement) &&
+		!jsontext.Value(whole).IsValid(jsontext.AllowDuplicateNames(true)):
 		return nil, fmt.Errorf(`"%s" has half of a \u pair; put bytes into "%[1]s_base64"`, name)
 	}
 	return []byte(*text), nil

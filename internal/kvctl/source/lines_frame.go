@@ -6,8 +6,7 @@ import (
 	"fmt"
 )
 
-// FirstLine begins an export, and promises its LastLine. An earlier release refuses both lines,
-// because it does not know their fields.
+// FirstLine begins an export, and promises its LastLine.
 const FirstLine = `{"export":"begin"}` + "\n"
 
 // LastLine ends an export with that many entries.

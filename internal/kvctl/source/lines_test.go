@@ -32,12 +32,3 @@ func TestTheZeroTimeOfGoIsNoExpiry(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
-
-// Earlier releases read every line as parseLine does. They must not take a frame for an entry.
-func TestAFrameIsNoEntry(t *testing.T) {
-	for _, frame := range []string{FirstLine, LastLine(1)} {
-		if e, err := parseLine([]byte(strings.TrimSpace(frame))); err == nil {
-			t.Errorf("%s: got %+v", frame, e)
-		}
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"crypto/rand"
 	"encoding/binary"
+	"fmt"
 	"io"
 	"reflect"
 	"strings"
@@ -50,13 +51,32 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"empty lines": "\n \t\r\n" + one + "  \n\n\n  " + two + "\n\n",
 		"joined":      "\ufeff" + one + "\n\ufeff" + two,
 		"UTF-16":      inUTF16(binary.LittleEndian, "\ufeff"+one+"\r\n"+two+"\r\n"),
-		"UTF-16 BE":   inUTF16(binary.BigEndian, one+"\n"+two),
+		"UTF-16 BE":   inUTF16(binary.BigEndian, "\ufeff"+one+"\n"+two),
 		"gzip":        packed.String(),
 	} {
 		var got collected
 		err := Lines(iotest.OneByteReader(strings.NewReader(file)), &got)
 		if err != nil || !reflect.DeepEqual(got.entries, want) {
 			t.Errorf("%s: %v, %v", name, got.entries, err)
+		}
+	}
+}
+
+func TestNoCharacterIsReplacedInSilence(t *testing.T) {
+	const begin, end = `{"key":"a","value":"`, `"}` + "\n"
+	wide := func(text string) string { return inUTF16(binary.LittleEndian, text) }
+	for name, c := range map[string]struct{ file, says string }{
+		"half a character":  {wide("\ufeff\n"+begin) + "\x3d\xd8" + wide(end), "line 2: it has half"},
+		"no mark":           {wide(begin + end), "without a byte-order mark"},
+		"Latin-1 with mark": {"\ufeff" + begin + "\xe4" + end, "not UTF-8"},
+		"U+FFFD in UTF-8":   {"\ufeff" + begin + "\ufffd" + end, ""},
+		"U+FFFD as escape":  {wide("\ufeff" + begin + `\ufffd` + end), ""},
+	} {
+		var got collected
+		err := Lines(strings.NewReader(c.file), &got)
+		if c.says == "" && (err != nil || string(got.entries[0].Value) != "\ufffd") ||
+			c.says != "" && (len(got.entries) > 0 || !strings.Contains(fmt.Sprint(err), c.says)) {
+			t.Errorf("%s: got %v and %v, want %q", name, got.entries, err, c.says)
 		}
 	}
 }
@@ -70,6 +90,7 @@ func TestBadLinesAreNamed(t *testing.T) {
 		`{"key_base64":"*","value":""}`:              "base64",
 		`{"key":"a","value":"","expires":"2027-01"}`: "not a time",
 		`{"key":"a","deleted":true}`:                 "a deletion",
+		`{"key":"\ufffd","value":"\ud800"}`:          "half of",
 		`{"key":"\ud800","value":""}`:                "half of",
 		"{\"key\":\"gr\xfcn\",\"value\":\"\"}":       "not UTF-8",
 		`{"key":"a","value":""}{"key":"b"}`:          "one whole", `{"key":"a","val`: "one whole",

@@ -4,73 +4,45 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
-	"encoding/binary"
 	"errors"
 	"io"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"github.com/hessonite/kv/internal/textfile"
 )
 
-const byteOrderMark = "\ufeff"
+const (
+	byteOrderMark = "\ufeff"
+	replacement   = "\ufffd"
+)
 
-// text returns a file as UTF-8. The file may be compressed with gzip, have a byte-order mark, or be
-// in UTF-16, which `>` of PowerShell writes.
-func text(file io.Reader) (*bufio.Reader, error) {
-	r := bufio.NewReaderSize(file, 64<<10)
+var (
+	errZeroBytes = errors.New("the file has zero bytes, as UTF-16 without a byte-order mark " +
+		"has; save it as UTF-8, or give -from for another format")
+	errHalfCharacter = errors.New(`it has half a character of UTF-16, or U+FFFD, which stands ` +
+		`for one; if you mean that character, write \ufffd, or save the file as UTF-8`)
+)
+
+// text returns the text of a file, which may be compressed with gzip. wide says that the file is in
+// UTF-16, so that U+FFFD in the text may stand for bytes that could not be read.
+func text(file io.Reader) (_ *bufio.Reader, wide bool, _ error) {
+	r := bufio.NewReader(file)
 	if start, _ := r.Peek(2); string(start) == "\x1f\x8b" {
 		unpacked, err := gzip.NewReader(r)
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
-		r = bufio.NewReaderSize(unpacked, 64<<10)
+		r = bufio.NewReader(unpacked)
 	}
-	if start, err := r.Peek(startBytes); foreign(start) != nil {
-		return nil, foreign(start)
+	start, err := r.Peek(startBytes)
+	if kind := foreign(start); kind != nil {
+		return nil, false, kind
 	} else if err != nil && err != io.EOF {
-		return nil, err
+		return nil, false, err
 	}
-	switch start, err := r.Peek(2); {
-	case err == io.EOF:
-	case err != nil:
-		return nil, err
-	case string(start) == "\xff\xfe" || start[0] != 0 && start[1] == 0:
-		r = bufio.NewReader(&utf16Reader{r: r, order: binary.LittleEndian})
-	case string(start) == "\xfe\xff" || start[0] == 0 && start[1] != 0:
-		r = bufio.NewReader(&utf16Reader{r: r, order: binary.BigEndian})
+	wide = len(start) > 0 && start[0] >= 0xfe
+	r = bufio.NewReaderSize(textfile.NewReader(r), 64<<10)
+	if start, _ := r.Peek(2); bytes.IndexByte(start, 0) >= 0 {
+		return nil, false, errZeroBytes
 	}
-	if start, _ := r.Peek(len(byteOrderMark)); string(start) == byteOrderMark {
-		_, _ = r.Discard(len(start))
-	}
-	return r, nil
-}
-
-type utf16Reader struct {
-	r       io.Reader
-	order   binary.ByteOrder
-	decoded bytes.Buffer
-	err     error
-}
-
-func (u *utf16Reader) Read(p []byte) (int, error) {
-	for u.err == nil && u.decoded.Len() < len(p) {
-		r := u.unit()
-		if utf16.IsSurrogate(r) {
-			if r = utf16.DecodeRune(r, u.unit()); r == utf8.RuneError {
-				u.err = errors.New("the text begins as UTF-16, but has half a character")
-			}
-		}
-		if u.err == nil {
-			u.decoded.WriteRune(r)
-		}
-	}
-	if u.decoded.Len() == 0 {
-		return 0, u.err
-	}
-	return u.decoded.Read(p)
-}
-
-func (u *utf16Reader) unit() rune {
-	var b [2]byte
-	_, u.err = io.ReadFull(u.r, b[:])
-	return rune(u.order.Uint16(b[:]))
+	return r, wide, nil
 }
