@@ -39,7 +39,9 @@ func (s *store) Advise(ctx context.Context) error {
 			return fmt.Errorf("the lifecycle rule %q of the bucket %s %s below %s, which cuts "+
 				"still need; let the rule leave them out", r.ID, s.Bucket, harm, s.Prefix)
 		}
-		freed = freed || r.NoncurrentVersionExpiration.NoncurrentDays > 0 &&
+		// An object has one version, so a rule that keeps the newest noncurrent ones keeps all.
+		noncurrent := r.NoncurrentVersionExpiration
+		freed = freed || noncurrent.NoncurrentDays > 0 && noncurrent.NewerNoncurrentVersions == 0 &&
 			strings.HasPrefix(s.Prefix, prefix)
 	}
 	if freed {
@@ -50,13 +52,15 @@ func (s *store) Advise(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("the bucket %s keeps all versions of deleted objects; give it a lifecycle "+
-		"rule that expires noncurrent versions below %s", s.Bucket, s.Prefix)
+		"rule that expires noncurrent versions below %s, without NewerNoncurrentVersions",
+		s.Bucket, s.Prefix)
 }
 
 // harmOf says what a rule does to current objects that keeps a restore from reading them, or "".
 func harmOf(r lifecycle.Rule) string {
 	switch class := r.Transition.StorageClass; {
-	case !r.Expiration.IsDaysNull() || !r.Expiration.IsDateNull():
+	case !r.Expiration.IsDaysNull() || !r.Expiration.IsDateNull() ||
+		!r.AllVersionsExpiration.IsNull():
 		return "expires current objects"
 	case class == "GLACIER" || class == "DEEP_ARCHIVE":
 		return "moves objects to " + class

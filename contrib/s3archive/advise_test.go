@@ -11,22 +11,33 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// settings answers for a bucket without versions that has one lifecycle rule.
+// settings answers for a bucket with versions that has a lifecycle rule. A second rule expires all
+// noncurrent versions, unless the first is about those.
 type settings string
 
 func (rule settings) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
-	answer := "<VersioningConfiguration></VersioningConfiguration>"
+	answer := "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 	if r.URL.Query().Has("lifecycle") {
-		answer = "<LifecycleConfiguration><Rule><ID>tidy</ID>" + string(rule) +
-			"</Rule></LifecycleConfiguration>"
+		answer = "<Rule><ID>tidy</ID>" + string(rule) + "</Rule>"
+		if !strings.Contains(answer, "Noncurrent") {
+			answer += "<Rule>" + on + noncurrent("") + "</Rule>"
+		}
+		answer = "<LifecycleConfiguration>" + answer + "</LifecycleConfiguration>"
 	}
 	_, _ = io.WriteString(w, answer)
 	return w.Result(), nil
 }
 
-func TestAdviceOnRulesThatRemoveCurrentObjects(t *testing.T) {
-	const on, days = "<Status>Enabled</Status>", "<Expiration><Days>30</Days></Expiration>"
+const on = "<Status>Enabled</Status>"
+
+func noncurrent(more string) string {
+	return "<NoncurrentVersionExpiration><NoncurrentDays>30</NoncurrentDays>" + more +
+		"</NoncurrentVersionExpiration>"
+}
+
+func TestAdviceOnLifecycleRules(t *testing.T) {
+	const days = "<Expiration><Days>30</Days></Expiration>"
 	below := func(p string) string { return "<Filter><Prefix>" + p + "</Prefix></Filter>" }
 	moves := func(class string) string {
 		return "<Transition><Days>1</Days><StorageClass>" + class + "</StorageClass></Transition>"
@@ -36,6 +47,9 @@ func TestAdviceOnRulesThatRemoveCurrentObjects(t *testing.T) {
 		{on + below("sh") + days, "expires current"},
 		{on + below("shop/data/2027") + days, "expires current"},
 		{on + "<Expiration><Date>2030-01-01T00:00:00Z</Date></Expiration>", "expires current"},
+		{on + "<AllVersionsExpiration><Days>3</Days></AllVersionsExpiration>", "expires current"},
+		{on + noncurrent(""), ""},
+		{on + noncurrent("<NewerNoncurrentVersions>1</NewerNoncurrentVersions>"), "keeps all"},
 		{on + moves("GLACIER"), "GLACIER"},
 		{on + moves("GLACIER_IR"), ""},
 		{on + below("shop2/") + days, ""},
