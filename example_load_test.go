@@ -1,6 +1,7 @@
 package kv_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"iter"
 	"log"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvtable"
@@ -16,11 +18,19 @@ import (
 // rowsOf yields the values in a file of JSON Lines. It refuses a field that T would drop.
 func rowsOf[T any](file io.Reader) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		in := json.NewDecoder(file)
-		in.DisallowUnknownFields()
-		for {
+		for in := json.NewDecoder(file); ; {
+			var text json.RawMessage
 			var row T
-			if err := in.Decode(&row); err == io.EOF || !yield(row, err) || err != nil {
+			err := in.Decode(&text)
+			if err == nil && !utf8.Valid(text) { // json would store U+FFFD
+				err = fmt.Errorf("the row before byte %d is not UTF-8", in.InputOffset())
+			} else if err == nil {
+				strict := json.NewDecoder(bytes.NewReader(text))
+				strict.DisallowUnknownFields()
+				strict.UseNumber() // or a large integer in an any is rounded
+				err = strict.Decode(&row)
+			}
+			if err == io.EOF || !yield(row, err) || err != nil {
 				return
 			}
 		}

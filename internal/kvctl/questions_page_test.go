@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math/big"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -26,27 +26,8 @@ import (
 type customer struct{ Tenant, Email, Name, Country string }
 
 func customers(name string) *kvtable.Table[customer] {
-	return kvtable.New(name, func(c customer) kvtable.Key { return kvtable.K(c.Tenant, c.Email) })
-}
-
-// shell runs a script, and returns its output.
-func (d *desk) shell(script string) string {
-	d.Helper()
-	var errs strings.Builder
-	cmd := exec.CommandContext(d.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
-	if err != nil {
-		d.Fatalf("%s\n%v\n%s%s", script, err, out, &errs)
-	}
-	return string(out)
-}
-
-func (d *desk) shellPrints(script, want string) {
-	d.Helper()
-	if got := d.shell(script); got != want {
-		d.Errorf("%s\ngot\n%.1000s\nwant\n%.1000s", script, got, want)
-	}
+	return kvtable.New(name, func(c customer) kvtable.Key { return kvtable.K(c.Tenant, c.Email) },
+		kvtable.Options[customer]{Partitioned: true})
 }
 
 // startPostgres runs Debian's server on a socket in a directory of its own, and points psql there.
@@ -72,9 +53,10 @@ func (d *desk) startPostgres() {
 		}
 	}
 	for name, value := range map[string]string{"PGHOST": dir, "PGPORT": "5432", "PGUSER": "test",
-		"PGDATABASE": "postgres", "PGCLIENTENCODING": "UTF8"} {
+		"PGDATABASE": "postgres", "PGCLIENTENCODING": ""} {
 		d.Setenv(name, value)
 	}
+	d.must(os.Unsetenv("PGCLIENTENCODING"))
 	run("initdb", "-D", "data", "-U", "test", "-A", "trust", "--no-sync", "--no-locale",
 		"-E", "UTF8")
 	run("pg_ctl", "-D", "data", "-l", "log", "-w", "-o", "-F -h '' -k "+dir, "start")
@@ -84,19 +66,14 @@ func (d *desk) startPostgres() {
 // Each command of docs/tasks/questions.md runs as it stands there, with the real programs.
 func TestThePageOfQuestions(t *testing.T) {
 	d := newDesk(t)
-	var scripts []string
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").
-		FindAllStringSubmatch(d.content("../../docs/tasks/questions.md"), -1) {
-		scripts = append(scripts, strings.ReplaceAll(m[1], "/mnt/archive", "archive"))
+	scripts := d.scriptsOf("questions.md", 5)
+	rowsOfPage := regexp.MustCompile("(?s)func rowsOf.*?\n}\n").
+		FindString(d.content("../../docs/tasks/questions.md"))
+	if rowsOfPage == "" || !strings.Contains(d.content("data_records_test.go"), rowsOfPage) {
+		t.Fatal("the page has another rowsOf than the tests")
 	}
-	if len(scripts) != 5 {
-		t.Fatalf("the page has %d scripts, want 5", len(scripts))
-	}
-	home := t.TempDir()
-	d.shell("go build -o " + home + " ../../cmd/kvctl")
-	t.Chdir(home)
-	t.Setenv("HOME", home)
-	t.Setenv("PATH", home+":"+os.Getenv("PATH"))
+	d.installKvctl()
+	t.Setenv("TZ", "UTC")
 	d.write(".duckdbrc", "SET autoinstall_known_extensions = false;\n")
 	d.startPostgres()
 
@@ -104,20 +81,20 @@ func TestThePageOfQuestions(t *testing.T) {
 	private.Of(&o).Node.Wall = func() time.Time {
 		return time.Now().Add(-8*time.Hour - time.Minute)
 	}
-	n, err := kv.Open(t.Context(), o)
-	d.must(err)
-	t.Cleanup(func() { d.must(n.Close()) })
-	server := httptest.NewServer(deskAdmin(n))
-	t.Cleanup(server.Close)
-	t.Setenv("KVCTL_ADDR", server.URL)
-	t.Setenv("KVCTL_TOKEN", deskToken)
+	n := d.serveToShell(o)
 
 	orders := someSales(3000)
+	for i := range orders { // as time.Now gives them in different zones
+		orders[i].Placed = orders[i].Placed.Add(time.Duration(i) * 1001)
+		if i%2 == 1 {
+			orders[i].Placed = orders[i].Placed.In(time.FixedZone("", 90*60))
+		}
+	}
 	var users []customer
 	for _, tenant := range []string{"acme", "acme corp", "zed"} {
 		for _, name := range []string{"ann", "bob"} {
 			users = append(users, customer{tenant, name + "@" + tenant + ".example",
-				oddTexts[len(users)], map[string]string{"ann": "DE", "bob": "NO"}[name]})
+				oddTexts[len(users)] + "ä", map[string]string{"ann": "DE", "bob": "NO"}[name]})
 		}
 	}
 	loadAll(d, n, d.sales(n, "orders", true), orders...)
@@ -139,14 +116,20 @@ func TestThePageOfQuestions(t *testing.T) {
 		t.Errorf("jq: got %d orders, want %d, or others", len(anns), len(want))
 	}
 
+	d.shell("! PGHOST=$PWD bash -e -c " + admin.Quote(scripts[2])) // a night without the server
 	d.shell(scripts[2])
-	d.shell(scripts[2]) // the next night
+	d.write("night.sh", scripts[2])
+	d.shellPrints(`psql -X -Atq -v ON_ERROR_STOP=1 -c 'BEGIN ISOLATION LEVEL REPEATABLE READ' \
+		-c 'SELECT 1' -c '\! bash -e night.sh && echo copied' -c 'SELECT count(*) FROM orders'`,
+		"1\ncopied\n3000\n") // a report during the next night
 	d.shell("psql -X -At -c 'SELECT doc FROM orders' > back.jsonl")
 	loadsAs(d, n, d.sales(n, "back", false), "back.jsonl", orders)
 
-	// The users go to PostgreSQL as CSV, and move in from there.
+	// The users go as CSV to a database in Latin-1, and move in from there.
 	d.shell(scripts[3])
-	d.shell(`psql -X -v ON_ERROR_STOP=1 \
+	d.shell("createdb -E LATIN1 -T template0 latin")
+	t.Setenv("PGDATABASE", "latin")
+	d.shell(`PGCLIENTENCODING=UTF8 psql -X -v ON_ERROR_STOP=1 \
 		-c 'CREATE TABLE users (key text, tenant text, email text,
 			full_name text NOT NULL, country text)' \
 		-c '\copy users FROM users.csv (FORMAT csv, HEADER)'`)
@@ -160,9 +143,11 @@ func (d *desk) askDuckDB(script string, orders []sale) {
 	months, notes, tags, lines := map[string]int{}, map[string]int{}, map[string]int{}, int64(0)
 	for _, s := range orders {
 		country := map[string]string{"ann": "DE", "bob": "NO"}[s.Email[:3]]
-		counts[country]++
-		cents[country].Add(cents[country], big.NewInt(s.Cents))
-		months[s.Placed.Format("2006-01")]++
+		if !s.Placed.Before(time.Date(2027, 2, 1, 0, 30, 0, 0, time.UTC)) {
+			counts[country]++
+			cents[country].Add(cents[country], big.NewInt(s.Cents))
+		}
+		months[s.Placed.UTC().Format("2006-01")]++
 		notes[fmt.Sprintf("x%X", s.Note)]++
 		for _, tag := range s.Tags {
 			tags[fmt.Sprintf("x%X", tag)]++
@@ -183,7 +168,7 @@ func (d *desk) askDuckDB(script string, orders []sale) {
 		return text
 	}
 	const file, grouped = " FROM 'night/orders.jsonl'", " GROUP BY ALL ORDER BY ALL"
-	ask("SELECT strftime(Placed, '%Y-%m'), count(*)"+file+grouped, table(months))
+	ask("SELECT strftime(Placed::TIMESTAMPTZ, '%Y-%m'), count(*)"+file+grouped, table(months))
 	ask("SELECT 'x' || hex(Note), count(*)"+file+grouped, table(notes))
 	ask("SELECT 'x' || hex(tag), count(*) FROM (SELECT unnest(Tags) AS tag"+file+")"+grouped,
 		table(tags))

@@ -1,0 +1,111 @@
+//go:build linux && duckdb
+
+package kvctl
+
+import (
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hessonite/kv"
+)
+
+// scriptsOf returns the shell scripts of a page in docs/tasks.
+func (d *desk) scriptsOf(page string, want int) (scripts []string) {
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").
+		FindAllStringSubmatch(d.content("../../docs/tasks/"+page), -1) {
+		scripts = append(scripts, strings.ReplaceAll(m[1], "/mnt/archive", "archive"))
+	}
+	if len(scripts) != want {
+		d.Fatalf("%s has %d scripts, want %d", page, len(scripts), want)
+	}
+	return scripts
+}
+
+// installKvctl builds kvctl for the shell, and moves to an empty home directory.
+func (d *desk) installKvctl() {
+	home := d.TempDir()
+	d.shell("go build -o " + home + " ../../cmd/kvctl")
+	d.Chdir(home)
+	d.Setenv("HOME", home)
+	d.Setenv("PATH", home+":"+os.Getenv("PATH"))
+}
+
+// serveToShell opens a node, and points the shell's kvctl at it.
+func (d *desk) serveToShell(o kv.Options) *kv.Node {
+	n, err := kv.Open(d.Context(), o)
+	d.must(err)
+	d.Cleanup(func() { d.must(n.Close()) })
+	server := httptest.NewServer(deskAdmin(n))
+	d.Cleanup(server.Close)
+	d.Setenv("KVCTL_ADDR", server.URL)
+	d.Setenv("KVCTL_TOKEN", deskToken)
+	return n
+}
+
+// shell runs a script, and returns its output. It answers yes if kvctl asks.
+func (d *desk) shell(script string) string {
+	d.Helper()
+	var errs strings.Builder
+	cmd := exec.CommandContext(d.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
+	cmd.Stdin = strings.NewReader("yes\n")
+	cmd.Stderr = &errs
+	out, err := cmd.Output()
+	if err != nil {
+		d.Fatalf("%s\n%v\n%s%s", script, err, out, &errs)
+	}
+	return string(out)
+}
+
+func (d *desk) shellPrints(script, want string) {
+	d.Helper()
+	if got := d.shell(script); got != want {
+		d.Errorf("%s\ngot\n%.1000s\nwant\n%.1000s", script, got, want)
+	}
+}
+
+// The commands of docs/tasks/data.md run as they stand there. Those of its last script need other
+// stores, and have their own tests.
+func TestThePageOfData(t *testing.T) {
+	d := newDesk(t)
+	scripts := d.scriptsOf("data.md", 8)
+	d.installKvctl()
+	n := d.serveToShell(kv.Options{})
+	users := d.staff(n, "users", "email")
+	d.put(n, users, person{"red", "ann", "ann@example.com", 0}, person{"red", "bob", "b", 0})
+	for _, key := range []string{"config/mail", "session/1", "user\x00\x01"} {
+		d.set(n, key)
+	}
+	const logo = "\x89PNG\r\n\x00"
+	d.write("logo.png", logo)
+	// withVersion does what the reader does after `get -long`.
+	withVersion := func(script, key string) string {
+		it, err := n.Lookup(d.Context(), []byte(key))
+		d.must(err)
+		return strings.Replace(script, "VERSION", it.Version.String(), 1)
+	}
+
+	found := d.shell(strings.Replace(scripts[0], "watch", "watch -timeout 10ms", 1))
+	if got := strings.Count(found, `"Email":"ann@example.com"`); got != 2 {
+		t.Errorf("the record was found %d times, want 2:\n%s", got, found)
+	}
+	d.shell(scripts[1])
+	d.shellPrints("cat logo.png", logo)
+	d.shell(scripts[2])
+	d.shellPrints("grep -c ,red, users.csv", "2\n")
+	d.shell(withVersion(scripts[3], "config/mail"))
+	d.shell(withVersion(scripts[4], "kvtable/users/r/red#ann#"))
+	d.sound(n, users, 1)
+	d.shell(scripts[5])
+	d.shellPrints("zgrep -c session/1 sessions.jsonl.gz", "1\n")
+
+	n = d.serveToShell(kv.Options{})
+	users = d.staff(n, "users", "email")
+	d.shell(scripts[6])
+	d.sound(n, users, 1)
+	d.shellPrints("kvctl get config/mail; kvctl count -contains ann@example.org kvtable/users/r/",
+		"smtp.example.com\n1\n")
+}
