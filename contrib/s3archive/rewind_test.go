@@ -107,7 +107,8 @@ func (s *server) rewind(t *testing.T) {
 		n.Go(func(ctx context.Context) {
 			_ = kvarchive.Run(ctx, n, st, kvarchive.Options{Every: time.Second / 4, Cipher: cipher})
 		})
-		admin := httptest.NewServer(c.Host(i).Admin(kvhttp.AdminOptions{Token: "a-token-for-this-test"}))
+		admin := httptest.NewServer(
+			c.Host(i).Admin(kvhttp.AdminOptions{Token: "a-token-for-this-test"}))
 		defer admin.Close()
 		addrs = append(addrs, admin.URL)
 	}
@@ -155,8 +156,8 @@ func (s *server) rewind(t *testing.T) {
 		_, err := l.DeleteAll(ctx, n, kvtable.Query{Prefix: kvtable.K("acme")})
 		must(t, err)
 	}
-	kvctl("rewind -yes -tenant acme"+cut, "table orders 300 0 0 0 table users 300 0 0 0",
-		"has checked table orders", "has checked table users")
+	kvctl("rewind -yes -tenant acme -table orders -table users"+cut,
+		"table orders 300 0 0 0 table users 300 0 0 0", "has checked table orders", "has checked table users")
 	users.has(t, n, "acme", each)
 	orders.has(t, n, "acme", each)
 	red := stopOrders()

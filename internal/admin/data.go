@@ -147,6 +147,8 @@ const (
 	// DropIndex takes one entry, with the prefix of a table as its key and the name of an index as
 	// its value. Repeat it until Outcome.Done is 1.
 	DropIndex Action = "drop-index"
+	// Revive takes schedules as a backup has them, and begins those anew that have ended.
+	Revive Action = "revive"
 )
 
 // Write changes keys.

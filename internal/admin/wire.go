@@ -70,8 +70,7 @@ type Result struct {
 	Text string `json:"text"`
 }
 
-// Identity is the answer to "GET identity": the cluster that a process belongs to. v0.3 and earlier
-// releases lack the route.
+// Identity is the answer to "GET identity": the cluster that a process belongs to.
 type Identity struct {
 	Cluster string `json:"cluster"` // the transport's ClusterID
 	// Generation is zero until the process has found a cluster, or if its coordinator has none.

@@ -41,7 +41,7 @@ func (c *console) connectData(ctx context.Context) (*dataClient, error) {
 	return d, d.choose(ctx)
 }
 
-// choose finds a process that serves keys. Those of earlier releases do not.
+// choose finds a process that serves keys.
 func (d *dataClient) choose(ctx context.Context) error {
 	addr, err := d.getAny(ctx, "data", new(admin.Result))
 	d.addr = cmp.Or(addr, d.addr)

@@ -3,6 +3,7 @@ package kvctl
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,62 +16,32 @@ import (
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // recordsJob is an export that writes a file of plain records for each table.
 type recordsJob struct {
-	on              bool
-	tables, tenants []string
+	on bool
+	tenancy
 }
 
 func (j *recordsJob) define(f *flag.FlagSet) {
-	add := func(to *[]string) func(string) error {
-		return func(arg string) error {
-			*to = append(*to, arg)
-			return nonEmpty(new(string))(arg)
-		}
-	}
 	f.BoolVar(&j.on, "records", false, "write the JSON of each table's records to DIR/TABLE.jsonl")
-	f.Func("table", "with -records: only the table `NAME`", add(&j.tables))
-	f.Func("tenant", "with -records: only records whose ID has `PART` as its first part",
-		add(&j.tenants))
+	j.tenancy.define(f, "with -records: only records whose ID has `PART` as its first part",
+		"with -records: only the table `NAME`")
 }
 
-func (j *recordsJob) wanted() bool { return j.on || len(j.tables)+len(j.tenants) > 0 }
+func (j *recordsJob) wanted() bool { return j.on || j.given() }
 
 // query selects the records. It also selects one copy of each table's list of indexes, so that a
 // table without records gets its file.
-func (j *recordsJob) query(n notation) (admin.Query, error) {
-	q, ids, tables := admin.Query{Export: true}, []string{""}, j.tables
-	if j.tenants != nil {
-		ids = nil
+func (j *recordsJob) query() admin.Query {
+	q := admin.Query{Export: true, Prefixes: j.records()}
+	for _, name := range j.searched() {
+		q.Prefixes = append(q.Prefixes, tableNamed(name).AnySchema())
 	}
-	for _, arg := range j.tenants {
-		tenant, err := n.key(arg)
-		if err != nil {
-			return q, err
-		}
-		for _, part := range partsWithText(string(tenant)) {
-			ids = append(ids, part, keypart.Tagged(part))
-		}
-	}
-	if tables == nil {
-		tables = []string{"*"}
-	}
-	for _, name := range tables {
-		if j.tables != nil && !tableformat.IsName(name) {
-			return q, usagef("%.100q is no name of a table", name)
-		}
-		table := tableformat.Layout{Prefix: tableformat.Root + name + "/"}
-		q.Prefixes = append(q.Prefixes, table.AnySchema())
-		for _, id := range ids {
-			q.Prefixes = append(q.Prefixes, []byte(table.Records()+id))
-		}
-	}
-	return q, nil
+	return q
 }
 
 func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []string) error {
@@ -82,16 +53,19 @@ func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []s
 	case len(args) > 0:
 		return usagef("-records takes no PREFIX; give -table or -tenant")
 	}
-	q, err := j.query(e.notation)
-	if err != nil {
+	if err := j.load(e.notation); err != nil {
 		return err
 	}
 	var files recordFiles
-	err = createWholeDir(e.file, func(dir string) error {
+	err := createWholeDir(e.file, func(dir string) error {
 		files.dir = dir
 		due := everyFewSeconds()
-		err := e.read(ctx, c, q, func(p admin.Page) error {
+		err := e.read(ctx, c, j.query(), func(p admin.Page) error {
 			for _, entry := range p.List {
+				j.meet(entry.Key)
+				if j.doubted != nil {
+					continue // only to name all tables
+				}
 				if err := files.add(entry); err != nil {
 					return err
 				}
@@ -101,7 +75,7 @@ func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []s
 			}
 			return nil
 		})
-		return errors.Join(err, files.closeLast())
+		return errors.Join(cmp.Or(err, j.refusal()), files.closeLast())
 	})
 	if errors.As(err, new(usageError)) {
 		return err

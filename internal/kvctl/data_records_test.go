@@ -1,6 +1,7 @@
 package kvctl
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testsize"
@@ -67,11 +69,19 @@ func loadAll[T any](d *desk, n *kv.Node, t *kvtable.Table[T], values ...T) {
 // rowsOf is the function of docs/tasks/questions.md.
 func rowsOf[T any](file io.Reader) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		in := json.NewDecoder(file)
-		in.DisallowUnknownFields()
-		for {
+		for in := json.NewDecoder(file); ; {
+			var text json.RawMessage
 			var row T
-			if err := in.Decode(&row); err == io.EOF || !yield(row, err) || err != nil {
+			err := in.Decode(&text)
+			if err == nil && !utf8.Valid(text) { // json would store U+FFFD
+				err = fmt.Errorf("the row before byte %d is not UTF-8", in.InputOffset())
+			} else if err == nil {
+				strict := json.NewDecoder(bytes.NewReader(text))
+				strict.DisallowUnknownFields()
+				strict.UseNumber() // or a large integer in an any is rounded
+				err = strict.Decode(&row)
+			}
+			if err == io.EOF || !yield(row, err) || err != nil {
 				return
 			}
 		}
@@ -130,8 +140,9 @@ func TestExportedRecordsLoadAsTheyWere(t *testing.T) {
 			"cut": " -backup archive -at latest"} {
 			d.kvctl("export -records -out "+dir+from, 0, "sales.jsonl: 30", "Exported: 45")
 			d.hasLines(dir, "sales.jsonl:30 sales.old.jsonl:15 unused.jsonl:0")
-			d.kvctl("export -records -tenant acme -out acme-"+dir+from, 0)
-			d.hasLines("acme-"+dir, "sales.jsonl:10 sales.old.jsonl:10 unused.jsonl:0")
+			d.kvctl("export -records -tenant zed -out zed-"+dir+from, 0)
+			d.hasLines("zed-"+dir, "sales.jsonl:10 sales.old.jsonl:0 unused.jsonl:0")
+			d.kvctl("export -records -tenant acme -out c"+from, 2, "-table sales.old -table sales")
 		}
 		d.must(os.Mkdir("empty", 0o700))
 		d.kvctl("export -records -table sales -tenant zed -tenant acme -out empty/", 0)
@@ -153,6 +164,23 @@ func TestExportedRecordsLoadAsTheyWere(t *testing.T) {
 		other := d.elsewhere()
 		for _, dir := range []string{"live", "backup", "cut"} {
 			loadsAs(d, other, d.sales(other, dir, false), dir+"/sales.jsonl", want)
+		}
+	})
+}
+
+func TestRowsOfChangesNoValue(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		type row struct {
+			ID    string
+			Extra any
+		}
+		table := kvtable.New("rows", func(r row) kvtable.Key { return kvtable.K(r.ID) })
+		for line, refused := range map[string]bool{`{"ID":"a","Extra":[12,9.90]}`: false,
+			`{"ID":"b","Extra":1234567890123456789}`: true, "{\"ID\":\"b\xe4r\"}": true} {
+			_, err := table.Load(d.Context(), n, rowsOf[row](strings.NewReader(line)))
+			if (err != nil) != refused {
+				d.Errorf("%q: got %v", line, err)
+			}
 		}
 	})
 }

@@ -13,10 +13,11 @@ import (
 const helpFooter = `
 An address is HOST:PORT, or the URL at which the service has its admin handler.
 Give those of all hosts: some orders must run at the node that they name. The
-token may also be in KVCTL_TOKEN.
+token may also be in KVCTL_TOKEN. Without a token, kvctl derives one from the
+cluster's HESSONITE_SECRET.
 
 Examples:
-  export KVCTL_ADDR=127.0.0.1:8001,127.0.0.1:8002 KVCTL_TOKEN_FILE=token
+  export KVCTL_ADDR=127.0.0.1:8001,127.0.0.1:8002 HESSONITE_SECRET=$(cat secret)
   kvctl status
   kvctl help failover
 

@@ -18,12 +18,12 @@ func rewindCommand() command {
 		about: `BACKUP is a directory of kvctl backup, or an archive with -at. The cluster keeps
 running. kvctl first shows what it would add, change and delete, and asks. Later
 writes to what you select are undone, unless -only-add is given. All else stays.
+Each of -tenant, -table and -prefix may be repeated. kvctl deletes nothing that
+one of them selects if the backup has nothing of it.` + aboutTenants + `
 
--tenant selects the records whose ID has that text, integer or UUID as its first
-part, in all tables or in those of -table. A tenant that is a number needs
--table, because kvctl cannot tell tenant 42 from order 42. Each of the three
-flags may be repeated. kvctl deletes no tenant, table or prefix that you name
-and of which the backup has nothing.
+Schedules of the tenant's lane that have ended since begin anew with their next
+period. With -table or a number they need a -prefix, as keys {TENANT}… always
+do. If those differ from the backup, kvctl names it, and the exit status is 4.
 
 Nothing is changed if the running service cannot read one of the records. They
 are written with their indexes and sums. A record is left out if another one has
@@ -89,13 +89,16 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err := r.makePlan(ctx); err != nil {
 		return err
 	}
-	if printParagraphs(c.out, r.describePlan()); r.dryRun {
-		return nil
-	}
-	if err := r.checkNumber(); err != nil {
+	printParagraphs(c.out, r.describePlan())
+	if err := r.refusal(); err != nil {
 		return err
 	}
-	if r.plan.total() != (changes{}) {
+	rest := r.describeRest()
+	printParagraphs(c.out, rest)
+	if r.dryRun {
+		return nil
+	}
+	if r.plan.total() != (changes{}) || r.plan.schedules.toBegin() > 0 {
 		if err := c.confirm(ctx); err != nil {
 			return err
 		}
@@ -103,6 +106,10 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err = r.carryOut(ctx); err != nil && !errors.Is(err, exitLacking) {
 		// Not %w: it may be repeated, so an unknown outcome is a failure like any other.
 		return fmt.Errorf("%v\nto go on, repeat the command%s", err, r.sameTime())
+	}
+	if err == nil && rest != nil {
+		c.complain("not all is as it was: see the end of the plan")
+		return exitLacking
 	}
 	return err
 }
@@ -122,23 +129,6 @@ func (r *rewindJob) checkCluster(ctx context.Context, c *console, backedUp strin
 	}
 	return fmt.Errorf("nothing was changed: the backup is of cluster %.255q, and %s is not; if "+
 		"you mean that, give -other-cluster", backedUp, r.client.addr)
-}
-
-// checkNumber keeps the rewind of tenant 42 from undoing the writes to order 42, which may be
-// another tenant's. Only the operator knows in which tables the first part of an ID is the tenant.
-func (r *rewindJob) checkNumber() error {
-	flags := ""
-	for _, t := range r.plan.tables {
-		if t.changes != (changes{}) {
-			flags += " -table " + plain(t.layout.Name())
-		}
-	}
-	if r.number == "" || r.tables != nil || flags == "" {
-		return nil
-	}
-	return usagef("nothing was changed: %s may also be the ID of other tenants' records; add "+
-		"those of these flags whose tables have the tenant as the first part of the ID:%s",
-		r.number, flags)
 }
 
 // sameTime names the cut, because "latest" and "2h ago" move on.

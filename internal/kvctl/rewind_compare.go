@@ -16,7 +16,7 @@ import (
 type pair struct {
 	key       []byte
 	then, now *admin.Entry
-	expired   bool // the backup has the key, but its time is over
+	expired   bool // the time of then is over
 }
 
 // changes counts what a rewind does to keys.
@@ -28,23 +28,33 @@ func (c changes) plus(o changes) changes {
 
 // effect returns what the rewind does to the key of a pair.
 func (r *rewindJob) effect(p pair) changes {
+	if !r.rewinds(p.key) {
+		return changes{}
+	}
+	return r.difference(p)
+}
+
+// difference returns what it takes to bring a key back. One whose time in the backup is over, and
+// that still exists, has been renewed. To put the backup's expiry back would delete it, although
+// it existed then and exists now.
+func (r *rewindJob) difference(p pair) changes {
 	switch {
-	case !r.rewinds(p.key) || p.then == nil && p.now == nil:
+	case p.expired || p.then == nil && p.now == nil:
 	case p.now == nil:
 		return changes{add: 1}
 	case r.onlyAdd:
 	case p.then == nil:
 		return changes{delete: 1}
-	case !sameContent(*p.then, *p.now):
+	case p.then.Expires != p.now.Expires || !sameValue(*p.then, *p.now):
 		return changes{change: 1}
 	}
 	return changes{}
 }
 
-// sameContent ignores the index keys of records, because the table may have other indexes by now.
-func sameContent(a, b admin.Entry) bool {
-	if a.Expires != b.Expires || bytes.Equal(a.Value, b.Value) {
-		return a.Expires == b.Expires
+// sameValue ignores the index keys of records, because the table may have other indexes by now.
+func sameValue(a, b admin.Entry) bool {
+	if bytes.Equal(a.Value, b.Value) {
+		return true
 	}
 	x, errX := rawtable.Decode(a.Key, a.Value)
 	y, errY := rawtable.Decode(b.Key, b.Value)
@@ -73,9 +83,7 @@ func (r *rewindJob) compare(ctx context.Context, f func(pair) error) error {
 				return err
 			}
 			p := pair{key: then.Key, then: &then}
-			if then.Expires != 0 && then.Expires <= time.Now().UnixMilli() {
-				p.then, p.expired = nil, true
-			}
+			p.expired = then.Expires != 0 && then.Expires <= time.Now().UnixMilli()
 			if more && bytes.Equal(now.Key, then.Key) {
 				p.now = now
 				now, failure, more = next()

@@ -1,6 +1,7 @@
 package kvctl
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -17,8 +19,14 @@ type rewindPlan struct {
 	tables []*tablePlan // in the order of their keys
 	plain  tablePlan    // the keys of no table
 
+	schedules schedulePlan
+	tags      []string // of the keys that differ, and that no flag selects
+
 	found, expired    int // keys of the backup
 	jobsThen, jobsNow int
+	// renewed are the expired keys that the cluster still has, with another value.
+	renewed      int
+	firstRenewed []byte
 }
 
 type tablePlan struct {
@@ -62,27 +70,25 @@ func (r *rewindJob) makePlan(ctx context.Context) error {
 		if compared++; due() {
 			fmt.Fprintf(r.errs, "Keys compared: %d\n", compared)
 		}
-		if r.isJob(p.key) {
-			plan.jobsThen, plan.jobsNow = plan.jobsThen+oneIf(p.then != nil),
-				plan.jobsNow+oneIf(p.now != nil)
-		} else if r.rewinds(p.key) {
-			row, effect := plan.rowOf(p.key), r.effect(p)
-			row.changes = row.plus(effect)
-			row.same += oneIf(p.now != nil && effect == changes{})
-			row.indexed = row.indexed || p.then != nil && showsIndexes(*p.then)
-			plan.found += oneIf(p.then != nil || p.expired)
-			plan.expired += oneIf(p.expired)
-			for _, s := range r.named {
-				if !s.found && s.keys.Covers(p.key) {
-					s.found, s.deletes = p.then != nil || p.expired, effect.delete > 0
-				}
-			}
+		switch {
+		case r.isJob(p.key):
+			plan.jobsThen += oneIf(p.then != nil && !p.expired)
+			plan.jobsNow += oneIf(p.now != nil)
+		case r.selects(p.key):
+			r.planKey(p)
+		case bytes.HasPrefix(p.key, []byte(admin.QueueRoot)):
+			r.planSchedule(p)
+		case r.isKnown(p.key) && r.difference(p) != changes{}:
+			r.planTagged(p.key)
 		}
 		return nil
 	})
 	if err != nil {
 		return err
-	} else if plan.found == 0 { // a slip in a name or a time must not delete what is there
+	}
+	// A slip in a name or a time must not delete what is there.
+	if plan.found+plan.schedules.found == 0 {
+		printParagraphs(r.out, r.describeRest())
 		r.complain("nothing was changed: the backup has no record or key of what you have " +
 			"selected; check the names, or give an earlier time")
 		return exitLacking
@@ -103,6 +109,72 @@ func (r *rewindJob) makePlan(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// planKey counts a key that the flags select.
+func (r *rewindJob) planKey(p pair) {
+	if !r.isAsked(p.key) {
+		r.meet(p.key)
+	}
+	plan, effect := &r.plan, r.difference(p)
+	row := plan.rowOf(p.key)
+	row.changes = row.plus(effect)
+	row.same += oneIf(p.now != nil && effect == changes{})
+	row.indexed = row.indexed || p.then != nil && !p.expired && showsIndexes(*p.then)
+	plan.found += oneIf(p.then != nil)
+	plan.expired += oneIf(p.expired && p.now == nil)
+	if p.expired && p.now != nil && !r.onlyAdd && !sameValue(*p.then, *p.now) {
+		plan.renewed++
+		if plan.firstRenewed == nil {
+			plan.firstRenewed = p.key
+		}
+	}
+	for _, s := range r.named {
+		if !s.found && s.keys.Covers(p.key) {
+			s.found, s.deletes = p.then != nil, effect.delete > 0
+		}
+	}
+}
+
+// planTagged notes a key that differs from the backup, if it has a tenant's tag. A tag need not
+// mean the tenant, so only the operator can select such keys.
+func (r *rewindJob) planTagged(key []byte) {
+	for _, tag := range r.tags {
+		if tag.Covers(key) && !slices.Contains(r.plan.tags, string(tag)) {
+			r.plan.tags = append(r.plan.tags, string(tag))
+		}
+	}
+}
+
+// describeRest says what will still differ from the backup, and may be the operator's to mend.
+func (r *rewindJob) describeRest() (text []string) {
+	if r.plan.renewed > 0 {
+		text = append(text, fmt.Sprintf("Keys that keep their present value, because the one in "+
+			"the backup has expired by now: %d. The first is %s. `kvctl get -backup` shows what "+
+			"it held.", r.plan.renewed, r.brief(r.plan.firstRenewed)))
+	}
+	if r.plan.tags != nil {
+		text = append(text, "Keys with the tenant's tag differ from the backup. If they are the "+
+			"tenant's, add:", "  "+r.prefixFlags(r.plan.tags))
+	}
+	if prefixes := r.plan.schedules.unselected(); prefixes != nil {
+		text = append(text, "Schedules of the tenant's lane have ended since. If they are the "+
+			"tenant's, and shall begin anew, add:", "  "+r.prefixFlags(prefixes))
+	}
+	return text
+}
+
+// prefixFlags returns flags that can be pasted into the same command line.
+func (r *rewindJob) prefixFlags(prefixes []string) string {
+	var flags []string
+	for _, p := range prefixes {
+		shown := r.show([]byte(p))
+		if shown[0] == '"' && !r.quoted {
+			flags = append(flags, "-quoted")
+		}
+		flags = append(flags, "-prefix", admin.Quote(shown))
+	}
+	return strings.Join(flags, " ")
 }
 
 func oneIf(b bool) int {
@@ -137,19 +209,19 @@ func (r *rewindJob) describePlan() []string {
 		}
 	}
 	if r.plan.expired > 0 {
-		text = append(text, fmt.Sprintf("Keys of the backup that have expired by now, and count "+
-			"as absent: %d.", r.plan.expired))
+		text = append(text, fmt.Sprintf("Keys of the backup that have expired by now, and do not "+
+			"return: %d.", r.plan.expired))
 	}
 	if lacks := cluster.AllSlots().Minus(r.slots); !lacks.IsEmpty() {
 		text = append(text, fmt.Sprintf("The backup lacks slots %.200s, whose keys stay.", lacks))
 	}
-	return append(text, r.describeJobs()...)
+	return slices.Concat(text, r.plan.schedules.describe(), r.describeJobs())
 }
 
 // missingTables returns the tables of -table in which nothing was found.
 func (r *rewindJob) missingTables() []string {
 	missing := map[string]bool{}
-	for _, name := range r.scope.tables {
+	for _, name := range r.tables {
 		missing[name] = true
 	}
 	for _, t := range r.plan.tables {

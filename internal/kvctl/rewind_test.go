@@ -15,7 +15,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvqueue"
@@ -71,7 +70,7 @@ func TestRewindOfATenant(t *testing.T) {
 		d.set(n, "files/red/b")
 		d.set(n, "files/redder/a")
 
-		const rewind = "rewind -tenant red -prefix files/red/ monday"
+		const rewind = "rewind -tenant red -table staff -table parted -prefix files/red/ monday"
 		before := d.results("export")
 		d.kvctl(rewind, 1, "add change delete stay table parted 4 0 0 0 table staff 2 1 1 1 "+
 			"other keys 0 0 1 1", "lane in the backup: 1.", "lane in the cluster: 1.",
@@ -141,7 +140,7 @@ func TestADeletedTableGetsTheIndexesOfToday(t *testing.T) {
 		s := d.staff(n, "staff", "age")
 		d.kvctl("delete -yes -prefix kvtable/", 0)
 		d.put(n, s, person{"blue", "1", "1@red", 1}) // without index entries
-		d.kvctl("rewind -yes -tenant red monday", 0, "lacks its indexes", "Written: 2")
+		d.kvctl("rewind -yes -tenant red -table staff monday", 0, "lacks its indexes", "Written: 2")
 		d.sound(n, s, 3)
 	})
 }
@@ -178,7 +177,7 @@ func TestRewindUndoesASwapOfUniqueKeys(t *testing.T) {
 		d.put(n, s, person{"red", "0", "x", 1}, person{"red", "1", "0@red", 1},
 			person{"red", "2", "1@red", 1}, person{"red", "0", "2@red", 1},
 			person{"red", "3", "y", 1}, person{"blue", "0", "3@red", 1})
-		d.kvctl("rewind -yes -tenant red monday", 4, "Written: 3", "Left out: 1",
+		d.kvctl("rewind -yes -tenant red -table staff monday", 4, "Written: 3", "Left out: 1",
 			"delete them with `kvctl delete -record`")
 		d.kvctl("get kvtable/staff/r/red#3#", 0, `"Email":"y"`)
 		d.sound(n, s, 5)
@@ -200,12 +199,13 @@ func TestRewindOfPrefixesAndOtherTenants(t *testing.T) {
 		time.Sleep(time.Minute)
 		d.kvctl("set k/long 1", 0)
 		d.kvctl("delete -yes kvlock:a", 0)
-		d.kvctl("rewind -yes -prefix k monday", 0, "other keys 0 1 0 0", "count as absent: 1")
+		d.kvctl("rewind -yes -prefix k monday", 0, "other keys 0 1 0 0", "do not return: 1")
 		d.kvctl("get -long k/long", 0, "T01:00:")
 		d.prints("count kvlock: k/brief", "0\n")
-		d.kvctl("rewind -tenant 42 monday", 0, "a 0 0 0 2")
-		d.kvctl("rewind -tenant 00000000-0000-0000-0000-0000000000ff monday", 0, "a 0 0 0 1")
-		d.kvctl(`rewind -quoted -tenant "a\x20b" monday`, 0, "b 0 0 0 1")
+		d.kvctl("rewind -tenant 42 -table a monday", 0, "a 0 0 0 2")
+		d.kvctl("rewind -tenant 00000000-0000-0000-0000-0000000000ff -table a monday", 0,
+			"a 0 0 0 1")
+		d.kvctl(`rewind -quoted -tenant "a\x20b" -table b monday`, 0, "b 0 0 0 1")
 		d.kvctl("rewind monday", 2, "give -tenant")
 		d.kvctl("rewind -tenant= monday", 2, "is empty")
 		d.kvctl("rewind -table * monday", 2, "no name of a table")
@@ -300,38 +300,12 @@ func TestRewindRefusesANameThatTheBackupLacks(t *testing.T) {
 		d.set(n, "files/a")
 		before := d.results("export")
 		for _, slip := range [][2]string{{"-table old", "-table new"},
-			{"-tenant red", "-tenant blue"}, {"-tenant red", "-prefix files/"},
+			{"-tenant red -table old", "-tenant blue"}, {"-tenant red -table old", "-prefix files/"},
 			{"-tenant red -table old", "-table new"}} {
 			d.kvctl("rewind -yes monday "+slip[0]+" "+slip[1], 4, "has nothing of "+slip[1])
 			d.kvctl("rewind -yes -only-add monday "+slip[0]+" "+slip[1], 0)
 		}
 		d.prints("export", before)
-	})
-}
-
-// Order 42 may be another tenant's, so its later writes must survive the rewind of tenant 42.
-func TestRewindOfANumberNeedsItsTables(t *testing.T) {
-	alone(t, func(d *desk, n *kv.Node) {
-		write := func(data string) {
-			for _, key := range []string{"kvtable/orders/r/!b42#", "kvtable/users/r/!b42#ann#"} {
-				d.must(n.Set(d.Context(), []byte(key), []byte("1 0 $ "+data)))
-			}
-		}
-		write(`{"A":1}`)
-		d.kvctl("backup monday", 0)
-		write(`{"A":2}`)
-		before := d.results("export")
-		d.kvctl("rewind -dry-run -tenant 42 monday", 0, "orders 0 1 0 0", "users 0 1 0 0")
-		d.kvctl("rewind -yes -tenant 42 monday", 2, "-table orders -table users")
-		d.prints("export", before)
-		d.kvctl("rewind -yes -tenant 42 -table users monday", 0, "Written: 1")
-		d.kvctl("rewind -dry-run -tenant 42 monday", 0, "orders 0 1 0 0", "users 0 0 0 1")
-
-		negative := keypart.Append([]byte("kvtable/orders/r/"), int64(-42))
-		d.must(n.Set(d.Context(), negative, []byte(`1 0 $ {"A":1}`)))
-		d.kvctl("backup tuesday", 0)
-		d.must(n.Set(d.Context(), negative, []byte(`1 0 $ {"A":2}`)))
-		d.kvctl("rewind -yes -tenant=-42 tuesday", 2, "-table orders")
 	})
 }
 
@@ -378,7 +352,7 @@ func TestRecordsOfAForgottenVersionAreRefused(t *testing.T) {
 		write(d.shop(n, kvtable.Options[product]{}), product{"acme", "hat", 5, 0})
 		d.kvctl("backup monday", 0)
 		d.kvctl("export -out monday.jsonl", 0)
-		const rewind = "rewind -yes -tenant acme monday"
+		const rewind = "rewind -yes -tenant acme -table products monday"
 		refused := func(why string) {
 			t.Helper()
 			before := d.results("export")

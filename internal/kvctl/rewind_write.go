@@ -36,6 +36,9 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 		err = w.writeOlder(ctx)
 	}
 	fmt.Fprintf(r.out, "Written: %d\nDeleted: %d\n", w.written, w.deleted)
+	if err == nil && r.plan.schedules.toBegin() > 0 {
+		err = w.beginSchedules(ctx)
+	}
 	lacking := r.loader.reportCauses()
 	if w.taken {
 		printParagraphs(r.out, []string{"If records have swapped their keys in a unique index, " +

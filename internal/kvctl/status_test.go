@@ -156,10 +156,10 @@ func TestStatusFitsATerminal(t *testing.T) {
 // A host has no logger by default, so the log's warning may reach nobody.
 func TestStatusTellsOfAnOpenPort(t *testing.T) {
 	testsize.RealTime(t)
-	for listen, open := range map[string]bool{"127.0.0.1:0": false, "0.0.0.0:0": true} {
+	for list, open := range map[transport.Secret]bool{"": false, "plaintext": true} {
 		d := &desk{T: t, env: map[string]string{"KVCTL_TOKEN": deskToken}}
-		tcp, err := transport.ListenTCP(listen,
-			transport.TCPOptions{NodeID: "n1", Advertise: "127.0.0.1:1"})
+		tcp, err := transport.ListenTCP("127.0.0.1:0",
+			transport.TCPOptions{NodeID: "n1", Secret: list})
 		d.must(err)
 		defer tcp.Close()
 		coordinator := cluster.NewMemory()
@@ -174,7 +174,7 @@ func TestStatusTellsOfAnOpenPort(t *testing.T) {
 		// The exit status is 1, because no slot has an owner.
 		for _, text := range []string{d.kvctl("status -addr "+s.URL, 1), page.Body.String()} {
 			if strings.Contains(strings.Join(strings.Fields(text), " "), "without TLS") != open {
-				t.Errorf("listening on %s: %.3000s", listen, text)
+				t.Errorf("open: %v: %.3000s", open, text)
 			}
 		}
 	}

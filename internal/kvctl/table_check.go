@@ -156,8 +156,7 @@ func (r *checkRequest) trouble() string {
 		return fmt.Sprintf("The service could not repair table %s: %s", r.table.Name(), r.failure)
 	case !r.answered:
 		return fmt.Sprintf("No running program has checked the indexes of table %s. The service "+
-			"does that when it starts. If it is built with v0.4, it must call Prepare and Check.",
-			r.table.Name())
+			"does that when it starts.", r.table.Name())
 	}
 	return ""
 }
