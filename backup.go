@@ -57,8 +57,8 @@ func BuildOn(dir string) BackupOption { return buildOn(dir) }
 
 // BackupCluster writes a file for each group that has slots, all as they were at one moment of the
 // call. So they hold every write that was acknowledged before the call, and each transaction wholly
-// or not at all. It works on any node, and needs feature level 5. Writers wait for about two round
-// trips at the start, as for Snapshot. For files on a disk, BackupDir is simpler.
+// or not at all. It works on any node. Writers wait for about two round trips at the start, as for
+// Snapshot. For files on a disk, BackupDir is simpler.
 //
 // It returns the version of each file. If since has a version of a group, that group's file is
 // incremental. If that version is gone, the file is full. checkpoint.Verify tells which it is, and
@@ -89,8 +89,8 @@ func (n *Node) BackupCluster(
 // this or another member of the group, the backup is incremental: it holds what was set and deleted
 // since then. Backup fails with ErrVersionGone if that is not possible any more: deletions since
 // that version are forgotten (Options.TombstoneBytes), a failover has dropped the version, or it is
-// of another group. Make a full backup then. From feature level 7 on, keys that were born after
-// that version hardly count, if this node has made the backups since a full one without a restart.
+// of another group. Make a full backup then. Keys that were born after that version hardly count,
+// if this node has made the backups since a full one without a restart.
 //
 // After a split, a backup has nothing of the other part. Both parts can continue a backup from
 // before the split, until they drop the other's shards. From then on that is ErrVersionGone.
@@ -108,9 +108,8 @@ func (n *Node) BackupCluster(
 // are overwritten during the backup until their shard is written. With a slow w and many writes,
 // that may take as much memory again as the node holds. Options.SyncBytesPerSecond limits the rate.
 //
-// On the node of a kvhost.Host, from feature level 4 on, Backup writes the whole cluster, even if
-// the node holds no copy. If the cluster has several groups, it fails with ErrCrossGroup: use
-// BackupDir or BackupCluster.
+// On the node of a kvhost.Host, Backup writes the whole cluster, even if the node holds no copy. If
+// the cluster has several groups, it fails with ErrCrossGroup: use BackupDir or BackupCluster.
 //
 // When ctx ends, Backup returns after the call of w.Write that is under way. It neither syncs nor
 // closes w. Several backups may run at a time.
@@ -120,7 +119,7 @@ func (n *Node) Backup(ctx context.Context, w io.Writer, since Version) (Version,
 }
 
 // BackupGroup is Backup for any group of the view, through any node. A node that is not in sync
-// with the group gets the file from the primary, which needs feature level 4.
+// with the group gets the file from the primary.
 //
 // The files of several calls are of different moments, so they may hold half a transaction. To save
 // all groups, use BackupDir or BackupCluster.

@@ -16,12 +16,6 @@ const (
 	// MaxBatchOps is the largest number of operations in a batch. They may have 64 MiB in all, and
 	// their keys 8 MiB.
 	MaxBatchOps = request.MaxBatchOps
-	// MaxBatchSize is how many bytes of keys and values fit into a batch below feature level 6. A
-	// value above 4 KiB then counts as 32 bytes.
-	//
-	// Deprecated: From level 6 on, a batch has the limits that MaxBatchOps describes. In a
-	// transaction, Tx.Room tells what still fits.
-	MaxBatchSize = request.MaxBatchBytes
 )
 
 // Batch collects operations that Write applies as one: all or none, in the order in which they were

@@ -275,8 +275,7 @@ func (reserved) applyWrite(w *writeConfig) {
 // transaction gets that space if all its operations are deletions, conditions or reserved.
 //
 // The reserve is for small writes that are needed to free space, such as the progress of a
-// clean-up. Job queues depend on it, so do not use it for data that grows. Below feature level 7
-// the option has no effect.
+// clean-up. Job queues depend on it, so do not use it for data that grows.
 func Reserved() WriteOption { return reserved{} }
 
 type condition request.Cond

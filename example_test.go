@@ -317,13 +317,11 @@ func ExampleNode_Set_repeated() {
 // The documented loop repeats a write of unknown outcome at a node that forwards it, while the
 // primary dies. What the loop returns in the end is true. WriteVersion sets its variable to the
 // write's own version or to zero, though the variable held another version before.
-// The feature level is one at which the node does not repeat the write by itself.
 func TestRepeatedWriteThroughAFailover(t *testing.T) {
 	unknown := 0
 	for ms := range 12 {
 		bubble(t, func(t *testing.T) {
-			c := newCluster(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(true),
-				cluster.WithView(cluster.View{Version: 1, Level: cluster.GrowthLevel})))
+			c := newCluster(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))
 			primary(t, c, 0)
 			for i := 1; i < 3; i++ {
 				follow(t, c, i, 0)
@@ -339,7 +337,8 @@ func TestRepeatedWriteThroughAFailover(t *testing.T) {
 			go func() { loop <- setOnce(ctx, n, k, []byte("7"), before) }()
 			go func() {
 				version = before
-				first <- n.Set(ctx, []byte("other"), []byte("7"), kv.WriteVersion(&version))
+				// The node does not repeat a write with AckLocal by itself.
+				first <- n.Set(ctx, []byte("other"), []byte("7"), kv.WriteVersion(&version), kv.AckLocal())
 			}()
 			time.Sleep(time.Duration(ms) * time.Millisecond)
 			c.Kill(0)

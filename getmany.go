@@ -14,7 +14,7 @@ import (
 // groups may be of different moments. An error of one group is that of the whole call.
 //
 // The error is ErrTooLarge for more than 8,192 keys, or if the keys or the values of one group have
-// more than 64 MiB. GetMany needs feature level 3, and fails with ErrInvalid below it.
+// more than 64 MiB.
 func (n *Node) GetMany(ctx context.Context, keys [][]byte, opts ...ReadOption) ([]Item, error) {
 	ctx, t := n.traced(ctx, "GetMany", nil)
 	t.usesAll(keys)

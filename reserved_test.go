@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -74,23 +72,6 @@ func TestReservedWritesPassWhileDeletionsDo(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if err := set(kv.Reserved()); !errors.Is(err, kv.ErrFull) {
 			t.Errorf("got %v, want ErrFull", err)
-		}
-	})
-}
-
-func TestReservedHasNoEffectBelowItsLevel(t *testing.T) {
-	testsize.Slow(t)
-	kvtest.Bubble(t, func(t *testing.T) {
-		view := cluster.View{Version: 1, Level: uint32(feature.ReservedWrites) - 1}
-		c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(cluster.WithView(view)),
-			kvtest.WithOptions(func(_ int, o *kv.Options) { o.MaxMemory = 1 << 20 }))
-		n := c.Node(0)
-		if err := n.Set(t.Context(), []byte("first"), nil, kv.Reserved()); err != nil {
-			t.Fatal(err)
-		}
-		fillWith(t, n, "{a}")
-		if got := fillWith(t, n, "{a}r", kv.Reserved()); got != 0 {
-			t.Errorf("got %d writes beyond the limit, want none", got)
 		}
 	})
 }

@@ -102,8 +102,8 @@ type Status struct {
 	Starved         bool
 	// Trouble is what this node finds wrong with itself, such as a disk that hangs.
 	Trouble cluster.Ailment
-	// Sick lists the sick members of all groups, ordered by ID. Below feature level 6, a node knows
-	// that only of itself and of its replicas. See "Sick hosts" in docs/tasks/troubleshooting.md.
+	// Sick lists the sick members of all groups, ordered by ID. See "Sick hosts" in
+	// docs/tasks/troubleshooting.md.
 	Sick []SickMember
 	// Renewal is how long a renewal of this node's lease usually takes: the way to the voters, and
 	// their flushes. 0 means that it is not known.
@@ -178,8 +178,8 @@ type ReplicaStatus struct {
 	LagBytes int64
 	LagTime  time.Duration // since its last acknowledgement, if it is behind
 	// IndexAwaited says that a hand-over to this replica, or a split that it leaves by, would wait
-	// for its key index. That needs feature level 5, and a primary that has its own index and is
-	// not starved. It ends if the build has not advanced for SyncPatience.
+	// for its key index. That needs a primary that has its own index and is not starved. It ends
+	// if the build has not advanced for SyncPatience.
 	IndexAwaited bool
 	// Sidelined says that it follows, but the primary keeps it out of the in-sync set. It is
 	// recalled if another member is lost.

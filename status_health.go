@@ -15,8 +15,8 @@ type SickMember struct {
 	Sidelined bool
 }
 
-// sickMembers returns Status.Sick. The view records nothing below feature level 6, or without a
-// quorum, so what the node has found itself counts too.
+// sickMembers returns Status.Sick. The view records nothing without a quorum, so what the node has
+// found itself counts too.
 func sickMembers(s Status, v cluster.View) (sick []SickMember) {
 	for _, g := range v.Groups {
 		for _, m := range g.Members {

@@ -38,7 +38,7 @@ import (
 // ErrTooLarge. Tx.Room tells what is left.
 //
 // Transact accepts WriteVersion. Writes in several groups get the zero version, for which AtLeast
-// reads at the primary. It needs feature level 5, and fails with ErrInvalid below it.
+// reads at the primary.
 func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOption) error {
 	callers := ctx // other calls with it must not add to this one's waits
 	ctx, c := n.newCall(ctx, "Transact", nil)

@@ -118,8 +118,7 @@ func (tx *Tx) Room() Room { return Room(tx.t.Room()) }
 //
 // Unlike a read, it keeps the key from changing until every group shows the transaction's writes.
 // So whoever replaces the value, and then reads with Get, sees them all. Only renewals pass
-// meanwhile: a CompareAndSet to the same value, of up to 4 KiB, with an expiry. Guard needs feature
-// level 6.
+// meanwhile: a CompareAndSet to the same value, of up to 4 KiB, with an expiry.
 func (tx *Tx) Guard(key, value []byte) {
 	tx.write(request.Op{Kind: request.OpRequire, Cond: request.CondValue, Key: key, Old: value},
 		nil)
@@ -134,9 +133,9 @@ func (tx *Tx) Set(key, value []byte, opts ...WriteOption) {
 // does not read the key, so transactions that only add to a counter do not conflict. If the key
 // holds no integer, Transact fails with ErrNotInteger.
 //
-// From feature level 6 on, they do not wait for each other either. They still take turns on a
-// counter that is beyond ±2⁶² or has expired, and so does one that has read the counter, changes it
-// by more than 2⁴⁵, or makes it with an expiry or as evictable.
+// They do not wait for each other either. They still take turns on a counter that is beyond ±2⁶²
+// or has expired, and so does one that has read the counter, changes it by more than 2⁴⁵,
+// or makes it with an expiry or as evictable.
 func (tx *Tx) Add(key []byte, delta int64, opts ...WriteOption) {
 	tx.write(request.Op{Kind: request.OpAdd, Key: key, Delta: delta}, opts)
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/internal/admit"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/txn"
 )
@@ -27,9 +26,9 @@ import (
 // not met, Update fails with ErrConflict.
 //
 // After two lost runs Update locks the key as Transact does, so every node gets its turn. Writers
-// wait up to a second for that lock. A call whose f is too slow for that twice goes on without it,
-// and so does every call below feature level 5. It then succeeds only if nobody changes the key
-// during a run and a round trip; it tries until ctx ends.
+// wait up to a second for that lock. A call whose f is too slow for that twice goes on without it.
+// It then succeeds only if nobody changes the key during a run and a round trip; it tries until ctx
+// ends.
 //
 // Many Updates of one key hold each other up, and fail with ErrOverloaded if they would spend more
 // than half of their time waiting for each other. For a counter, use Add.
@@ -45,9 +44,6 @@ func (n *Node) Update(
 	}
 	if f == nil {
 		return c.ends(Version{}, fmt.Errorf("%w: Update without a function", ErrInvalid))
-	}
-	if err := n.n.Need(ctx, feature.Receipts, "Update"); err != nil {
-		return c.ends(Version{}, err)
 	}
 	u := update{n: n, key: key, localOnly: c.config.opts.LocalOnly}
 	u.place = turn{of: n.turns, key: key}

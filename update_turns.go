@@ -12,8 +12,8 @@ import (
 // other's way. Otherwise each success would make all others start again. This only saves work: the
 // condition on the key's version keeps Updates correct.
 //
-// The lock at the primary cannot replace it. It needs feature level 5, and each request in its
-// queue looks at all the others. So only the Update that has the turn asks for that lock.
+// The lock at the primary cannot replace it: each request in its queue looks at all the others. So
+// only the Update that has the turn asks for that lock.
 type turns struct {
 	mu     sync.Mutex // no other lock is taken under it
 	queues map[string]*queue

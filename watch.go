@@ -24,12 +24,12 @@ type Event struct {
 	// Expired is set with Deleted if the entry had expired. An eviction is no expiry. An expired
 	// entry that is overwritten before the primary has deleted it yields only the write.
 	//
-	// Where the log cannot tell, an expiry has only Deleted: if it happened below feature level 5,
-	// and maybe if a transaction across groups was the first to delete the expired entry.
+	// An expiry may have only Deleted if a transaction across groups was the first to delete the
+	// expired entry.
 	Expired bool
 	// EndsBatch is set in the last event that this watch yields of a batch, of a single write, or
-	// of one group's part of a transaction. Keys outside the prefix do not count. That holds at
-	// every feature level, and if a watch resumes within a batch. It is never set without a Key.
+	// of one group's part of a transaction. Keys outside the prefix do not count. That also holds
+	// if a watch resumes within a batch. It is never set without a Key.
 	// The entries that Follow has scanned belong to no batch, so each of them has it.
 	EndsBatch bool
 	// Reset and Complete are the markers of Follow: a new copy begins, and that copy is complete.
@@ -128,14 +128,13 @@ func (allGroups) applyWatch(c *watchConfig) { c.allGroups = true }
 //
 // The watch reads the logs of the primaries, and waits for a group that has none. It goes on when
 // groups split or move, with the changes of each key in order. Slots that are released and assigned
-// to another group leave their keys behind without a deletion, so that is a *GapError. Below
-// feature level 3, AllGroups is ErrInvalid.
+// to another group leave their keys behind without a deletion, so that is a *GapError.
 //
 // The watches of a node share a few streams to each group. If a primary refuses such a stream for
 // longer than Options.Patience, they end with an error that matches ErrNoOwner and
 // transport.ErrTooManyStreams. So does Follow.
 //
-// On the node of a kvhost.Host, AllGroups is implied from feature level 4 on.
+// On the node of a kvhost.Host, AllGroups is implied.
 func AllGroups() WatchOption { return allGroups{} }
 
 type progress time.Duration
@@ -198,8 +197,7 @@ func (n *Node) Watch(
 // Follow works on any node, and covers all groups. It never copies only a part: it waits while a
 // slot of the prefix has no owner or no primary. It ends when ctx does, when the node is closed, or
 // when the node's storage has failed and no other can serve. The error is the last thing that it
-// yields. Below feature level 3, it ends with ErrCrossGroup unless this node's own group holds the
-// whole prefix.
+// yields.
 func (n *Node) Follow(
 	ctx context.Context, prefix []byte, opts ...WatchOption,
 ) iter.Seq2[Event, error] {

@@ -82,9 +82,8 @@
 //   - It holds every shard, all of them at one LSN. An incremental one of an archive leaves out
 //     shards without changes, but not all.
 //   - It is full or incremental. In a full backup, the header's "LSN that the receiver has to hold
-//     already" is 0. An incremental one holds a delta above that LSN for each shard. From
-//     feature level 6 on, it may hold a shard in full instead, which replaces what was there.
-//     From level 7 on, it may be exact: see [Header].
+//     already" is 0. An incremental one holds a delta above that LSN for each shard. It may
+//     hold a shard in full instead, which replaces what was there. It may be exact: see [Header].
 //   - It names the slots of the group.
 //   - Nothing follows its end.
 //

@@ -6,5 +6,5 @@
 //	the records (package record), each with the entry's LSN
 //
 // In a tombstone that is Expired, the highest bit of the LSN is flipped. That mark and the IDs are
-// written with feature.ExpiryMarks and feature.WriteIDs. They are in logs only, never in a store.
+// in logs only, never in a store.
 package logentry

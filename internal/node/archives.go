@@ -23,7 +23,7 @@ const (
 )
 
 // Archive is what the holder of a continuous backup tells the other hosts, as JSON in a key of the
-// cluster. Releases before feature level 6 write only the fields up to Failure.
+// cluster. What v0.3 has stored has only the fields up to Failure.
 type Archive struct {
 	Restored int64     `json:"restored"` // RestoredAt, when the timeline began
 	Since    time.Time `json:"since"`    // from when the age counts while there is no cut
@@ -37,7 +37,7 @@ type Archive struct {
 	CheckBy   time.Time     `json:"check_by,omitzero"` // after this, Checked is too old
 	Drilled   time.Time     `json:"drilled,omitzero"`
 
-	// Releases before feature level 7 leave these out. Loss is a part of Trouble too.
+	// What v0.4 has stored lacks these. Loss is a part of Trouble too.
 	Oldest time.Time `json:"oldest,omitzero"`
 	Lost   int64     `json:"lost,omitempty"`
 	Loss   string    `json:"loss,omitempty"`

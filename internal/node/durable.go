@@ -71,7 +71,7 @@ func (n *Node) tellDisk(v cluster.View) {
 	if n.disk == nil || n.cfg.Standalone {
 		return
 	}
-	if feature.EntryChecksums.OpenAt(v.Level) {
+	if v.Level >= feature.Floor { // until then, the host may have to go back to an older release
 		n.disk.AllowChecksums()
 	}
 	// An older view, as a voter has it while it starts, may list other members.

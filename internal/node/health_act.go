@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/transport"
@@ -33,8 +32,7 @@ func (w *healthWatch) start(running *atomic.Bool, f func(context.Context)) {
 func (w *healthWatch) carryOut(v health.Verdict, s *health.Signs, term *insync.Term) {
 	n := w.n
 	w.logTrouble(v, s)
-	if said := s.Self.Health; (v.Trouble != said.Trouble || v.Declines != said.Declines) &&
-		feature.Health.OpenAt(s.View.Level) {
+	if said := s.Self.Health; v.Trouble != said.Trouble || v.Declines != said.Declines {
 		c := cluster.SetTrouble{Member: s.Self.MemberID, Incarnation: n.inc, Trouble: v.Trouble,
 			Declines: v.Declines}
 		w.start(&w.telling, func(ctx context.Context) {

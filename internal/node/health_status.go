@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/replica"
@@ -16,20 +15,13 @@ const (
 	// time between two heartbeats of the primary is added, because it learns its age only with
 	// those.
 	readyAge = 1500 * time.Millisecond
-	// excusedFor is how long after its load a replica may be out of the set because of it.
-	excusedFor = 30 * time.Second
 )
 
 // standsBy reports whether this replica is sidelined, and would serve if it were recalled now.
-func (w *healthWatch) standsBy(v cluster.View, g cluster.Group, m replica.Machine) bool {
+func (w *healthWatch) standsBy(g cluster.Group, m replica.Machine) bool {
 	me, listed := g.Member(w.n.cfg.ID)
-	found := w.found.Load()
 	if !listed || me.InSync || me.Joining || insync.Hosts(g) < health.Least(g, w.n.cfg.Need()) {
 		return false
-	}
-	if !feature.Health.OpenAt(v.Level) { // the view does not say why, so this is an estimate
-		return time.Since(found.starved) < excusedFor &&
-			(m.State == replica.Following || m.State == replica.Resyncing)
 	}
 	// A starved process loses its link now and then.
 	follows := m.State == replica.Following ||

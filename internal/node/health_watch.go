@@ -30,14 +30,11 @@ type healthWatch struct {
 	sessions map[cluster.MemberID]*sender.Session // at the last look
 	base     cluster.LSN                          // committed at the last look
 	pending  time.Time                            // since when more has waited in vain
-	starved  time.Time                            // when this process last was, having been in sync
-	inSync   bool                                 // this process has been
 }
 
 // findings are what Status shows of the last look.
 type findings struct {
 	health.Verdict
-	starved       time.Time     // see healthWatch
 	commit, stall time.Duration // see Node.DiskPace
 	// sickDisk means that this replica's disk hangs, or that its primary has found it slow.
 	sickDisk bool
@@ -132,14 +129,11 @@ func (w *healthWatch) look() (busy bool) {
 	} else {
 		w.sessions = nil
 	}
-	if w.inSync = w.inSync || me.InSync; w.inSync && delays.Own >= StarvedFrom/2 {
-		w.starved = s.Now
-	}
 	var verdict health.Verdict
 	verdict, w.memory = health.Judge(w.memory, s)
 	sickDisk := g.Primary != me.MemberID &&
 		(verdict.Trouble == cluster.HungDisk || me.Health.Sidelined == cluster.SlowDisk)
-	found := &findings{Verdict: verdict, starved: w.starved, sickDisk: sickDisk,
+	found := &findings{Verdict: verdict, sickDisk: sickDisk,
 		commit: s.Self.Lag, stall: s.Self.Stall}
 	if g.Primary == me.MemberID {
 		found.epoch = g.Epoch

@@ -7,7 +7,6 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
@@ -170,24 +169,6 @@ func TestStarvedPrimaryWaitsForNoIndex(t *testing.T) {
 		index[1].Build(1)
 		r := &indexRig{kvtest.NewGroup(t, 2, held), t, index}
 		r.takes(r.start(r.handOver), 0)
-	})
-}
-
-// Hosts of an earlier release would end the link at the flag, and at a report.
-func TestIndexesAreLeftAloneBelowTheirLevel(t *testing.T) {
-	kvtest.Bubble(t, func(t *testing.T) {
-		old := cluster.WithView(cluster.View{Version: 1, Level: cluster.ServiceLevel - 1})
-		r := newIndexRig(t, kvtest.WithCoordinator(old))
-		r.index[1].Build(1)
-		time.Sleep(2 * time.Second)
-		s := r.Node(0).Status()
-		if s.Replicas[0].IndexAwaited || node.HeardOfIndex(hook.NodeOf(r.Node(1))) {
-			t.Errorf("a node has told of its index: %+v", s.Replicas)
-		}
-		_, err := r.Coordinator.Propose(t.Context(), cluster.SetLevel{Level: cluster.ServiceLevel})
-		tc.Must(t, err)
-		r.WaitStatus(2, "building",
-			func(s kv.Status) bool { return s.Index.State == kv.IndexBuilding })
 	})
 }
 

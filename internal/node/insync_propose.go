@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/replica"
@@ -94,7 +93,7 @@ func (p *proposals) update(v cluster.View, m replica.Machine, r *insync.Term) {
 			p.bringBack(v, g, r)
 			p.readmit(r)
 			want = append(want, p.memberChanges(v, g, r, leavers)...)
-			want = append(want, wantAll(records(v, g, r))...)
+			want = append(want, wantAll(records(g, r))...)
 		}
 	}
 	want = append(want, wantAll(n.state.Held.Open(v))...)
@@ -135,7 +134,7 @@ func (p *proposals) memberChanges(
 		delete(p.grow, id)
 		r.Unrequire(id)
 		if r.Requires(id) {
-			want = append(want, wanted{cmd: removal(v, g, r, id)})
+			want = append(want, wanted{cmd: removal(g, r, id)})
 		}
 	}
 	for id, gr := range p.grow {
@@ -161,22 +160,21 @@ func (p *proposals) memberChanges(
 	return want
 }
 
-// removal returns the command that takes a member out of the in-sync set, with the reason if the
-// view can hold it.
-func removal(v cluster.View, g cluster.Group, r *insync.Term, id cluster.MemberID) cluster.Command {
-	if a := r.Absence(id); !a.IsZero() && feature.Health.OpenAt(v.Level) {
+// removal returns the command that takes a member out of the in-sync set, with the reason if
+// there is one.
+func removal(g cluster.Group, r *insync.Term, id cluster.MemberID) cluster.Command {
+	if a := r.Absence(id); !a.IsZero() {
 		return cluster.Sideline{On: g.On(), By: r.Self, Member: id,
-			Cause: insync.CauseAt(a, v.Level), Probation: a.Probation}
+			Cause: a.Cause, Probation: a.Probation}
 	}
 	return cluster.Shrink{On: g.On(), By: r.Self, Member: id}
 }
 
 // records returns the commands that correct what the view says about members outside the set.
-func records(v cluster.View, g cluster.Group, r *insync.Term) (want []cluster.Command) {
+func records(g cluster.Group, r *insync.Term) (want []cluster.Command) {
 	for _, m := range g.Members {
 		a := r.Absence(m.MemberID)
-		a.Cause = insync.CauseAt(a, v.Level)
-		if feature.Health.OpenAt(v.Level) && !m.InSync && !r.Requires(m.MemberID) &&
+		if !m.InSync && !r.Requires(m.MemberID) &&
 			(a.Cause != m.Health.Sidelined || a.Probation != m.Health.Probation) {
 			want = append(want, cluster.Sideline{On: g.On(), By: r.Self, Member: m.MemberID,
 				Cause: a.Cause, Probation: a.Probation})

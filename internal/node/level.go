@@ -7,29 +7,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/internal/record"
 )
 
-// needLevelFor is Need for a block of a backup, if older releases cannot read its records.
-func (n *Node) needLevelFor(ctx context.Context, block []byte) error {
-	if n.state.Has(feature.Receipts) && n.state.Has(feature.Eviction) {
-		return nil
-	}
-	for len(block) > 0 {
-		r, size, err := record.Decode(block)
-		if err != nil {
-			break // the staging store reports it
-		}
-		if r.Evictable || record.Hidden(r.Slot, r.Key) {
-			return n.state.Need(ctx, max(feature.Receipts, feature.Eviction),
-				"a backup with receipts or evictable entries")
-		}
-		block = block[size:]
-	}
-	return nil
-}
-
-// Need is state.Shared.Need for calls that package kv puts together.
+// Need is state.Shared.Need for the packages above the node.
 func (n *Node) Need(ctx context.Context, g feature.Gate, what string) error {
 	return n.state.Need(ctx, g, what)
 }
@@ -52,8 +32,7 @@ func (n *Node) tellLevel(ctx context.Context) error {
 	defer again.Stop()
 	for n.coord.View().Level < cluster.MaxLevel {
 		tctx, cancel := n.cfg.WithTimeout(ctx, every)
-		// An error needs no reaction. A leader of an older release refuses the call, and a new
-		// leader gets the report next time.
+		// An error needs no reaction: a new leader gets the report next time.
 		_ = k.Know(tctx, n.cfg.ID, n.inc, cluster.MaxLevel)
 		cancel()
 		again.Reset(every)

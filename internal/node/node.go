@@ -161,7 +161,7 @@ func Open(ctx context.Context, cfg config.Config) (*Node, error) {
 	})
 	n.surveys = survey.NewRounds(n.surveyRound)
 	if t := cfg.Transport; t != nil {
-		// Surveys begin first and end last, or this node would look like one of an older release.
+		// Surveys begin first and end last, so that a node which serves anything answers them.
 		endSurveys := n.answerSurveys(t)
 		n.remove = append(n.remove,
 			t.Handle(wire.ProtoReplicate, n.sender.ServeReplica),

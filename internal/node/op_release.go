@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/replica"
@@ -70,10 +69,7 @@ func (op *operator) release(ctx context.Context, h *state.Hold) error {
 		case g.Epoch != h.Term.Epoch:
 			return kverr.ErrFenced
 		}
-		c := cluster.ReleaseSlots{On: g.On(), Slots: h.Slots}
-		if feature.SlotReleaseEnd.OpenAt(v.Level) {
-			c.End = end
-		}
+		c := cluster.ReleaseSlots{On: g.On(), Slots: h.Slots, End: end}
 		if _, err := v.Apply(c); err != nil {
 			return err // refused on this version, and the command is for no other
 		}

@@ -170,9 +170,6 @@ func (rs *restoring) read(ctx context.Context, r io.Reader) error {
 			if err := rs.op.syncLimit.Wait(ctx, len(sec.Data)); err != nil {
 				return context.Cause(ctx)
 			}
-			if err := rs.op.needLevelFor(ctx, sec.Data); err != nil {
-				return err
-			}
 		}
 		if err := rs.op.tasks.Do(func() error { return rs.take(&sec, &sum) }); err != nil {
 			return restoreFault(&checkpoint.FileError{Offset: at.Size, Section: at.Sections,

@@ -9,10 +9,8 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/replog"
-	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/memory"
@@ -55,7 +53,6 @@ func FuzzRestoreRecords(f *testing.F) {
 		defer e.Close()
 		n := bareNode()
 		n.engine = e
-		n.state.Routes.Store(&routing.Routes{Level: uint32(feature.Receipts)})
 		rs := &restoring{op: n.Operator}
 		for i, data := range [][]byte{first, second} {
 			err := rs.read(context.Background(), bytes.NewReader(fileOf(t, data,

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/storage"
@@ -42,7 +41,7 @@ func (op *operator) stray(v cluster.View) error {
 	case v.Knows(h.Group):
 		return nil
 	case passedThrough(h, g.ID): // even without entries: the lost group may have deleted them
-	case !keepsStrays(v, h) || op.engine.Stats().Entries == 0:
+	case op.engine.Stats().Entries == 0:
 		return nil
 	}
 	return fmt.Errorf("%w: this node holds data of group %s, of which the view knows nothing; "+
@@ -55,13 +54,7 @@ func (op *operator) stray(v cluster.View) error {
 func predatesRecovery(v cluster.View, h cluster.History) bool {
 	const leap = 1 << 32 // what consensus.Recover adds to each epoch
 	last, _ := h.Last()
-	return keepsStrays(v, h) && last.Epoch/leap < v.Groups[h.Group].Epoch/leap
-}
-
-// keepsStrays reports whether the rule is in force. Earlier releases recorded no orders. A view
-// that was recovered may have lost its level too, but a history that has split shows it.
-func keepsStrays(v cluster.View, h cluster.History) bool {
-	return feature.StrayData.OpenAt(v.Level) || len(h.Reigns) > 0 && !h.Reigns[0].Group.IsZero()
+	return last.Epoch/leap < v.Groups[h.Group].Epoch/leap
 }
 
 // standAside keeps the node Unassigned, and shows why. It reports whether the machine has changed.
@@ -90,7 +83,7 @@ func (op *operator) recordOrder(group cluster.GroupID) error {
 	} else if len(list) == len(old) {
 		return nil
 	}
-	if op.disk != nil && keepsStrays(op.coord.View(), h) {
+	if op.disk != nil {
 		if err := op.disk.SetOpenings(list); err != nil {
 			return kverr.Both(kverr.ErrStorage, err)
 		}

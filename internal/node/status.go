@@ -188,7 +188,7 @@ func (n *Node) Status() Status {
 		}
 	case info.Role == replica.RoleReplica:
 		s.Commit = min(n.link.Commit(), base.LSN)
-		s.Sidelined = n.health.standsBy(v, g, snap.Machine)
+		s.Sidelined = n.health.standsBy(g, snap.Machine)
 	}
 	s.Link = n.link.Status()
 	lastTerm, _ := base.History.Last()
@@ -213,7 +213,7 @@ func (n *Node) replicas(g cluster.Group, term *insync.Term, end cluster.LSN) []R
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
 			InSync: m.InSync && term.Counts(m.MemberID)}
 		if a := term.Absence(m.MemberID); !r.InSync {
-			r.Sidelined, r.Cause = a.StandsIn, insync.CauseAt(a, n.coord.View().Level)
+			r.Sidelined, r.Cause = a.StandsIn, a.Cause
 		}
 		r.Distance = n.linkTo(m.Node).Distance
 		r.Far = r.InSync && slices.Contains(n.health.found.Load().Far, m.MemberID)

@@ -12,9 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -123,34 +121,12 @@ func (r *surveyRound) ask(ctx context.Context, to transport.Peer) (a survey.Answ
 	a.Node, a.Err = survey.Ask(ctx, t, to, protoSurvey, survey.Decode[survey.Node])
 	a.Took = time.Since(began)
 	if errors.Is(a.Err, transport.ErrNoHandler) {
-		return r.askOlder(ctx, to)
+		return survey.Answer{Err: errors.New("its process runs, but the node is not open")}
 	}
 	if ours := r.n.generation(); !ours.IsZero() && !a.Generation.IsZero() && a.Generation != ours {
 		return survey.Answer{Err: survey.ErrForeign}
 	}
 	return a
-}
-
-// askOlder sends a hello, which a node of any release answers, and only a primary welcomes.
-func (r *surveyRound) askOlder(ctx context.Context, to transport.Peer) survey.Answer {
-	g, _ := r.View.GroupOf(to.ID)
-	head, err := r.n.cfg.Greeter().Greet(ctx, to, g.ID)
-	if errors.Is(err, transport.ErrNoHandler) {
-		err = errors.New("its process runs, but the node is not open")
-	}
-	if err != nil {
-		return survey.Answer{Err: err}
-	}
-	d := codec.Decoder{B: head}
-	kind, st := wire.Kind(d.U8()), wire.ReadStamp(&d)
-	if d.Err != nil {
-		return survey.Answer{Err: d.Err}
-	}
-	s := survey.Node{Incarnation: st.From, Group: g.ID, Epoch: st.Epoch}
-	if kind == wire.KindWelcome {
-		s.Reads, s.Writes = g.Slots, g.Slots
-	}
-	return survey.Answer{Node: s, Older: true}
 }
 
 // votersAsNodes returns where the voters' nodes would be. A process that has started without a

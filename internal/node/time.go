@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/clustertime"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/private"
 )
@@ -48,5 +47,5 @@ func (n *Node) Earliest() time.Time { return n.cfg.Time.Earliest() }
 
 // SharesTime reports whether all primaries go by the same time as this node.
 func (n *Node) SharesTime() bool {
-	return n.cfg.Standalone || n.cfg.Time.IsShared() && feature.SharedTime.OpenAt(n.View().Level)
+	return n.cfg.Standalone || n.cfg.Time.IsShared()
 }

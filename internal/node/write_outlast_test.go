@@ -16,11 +16,8 @@ const outlastPatience = 20 * time.Second
 
 // fencedWrite sends a write through a node. The primary n1 loses its lease while the write waits
 // for n3, which is cut off. fencedWrite returns the outcome of the write after then has run.
-func fencedWrite(
-	t *testing.T, level uint32, through, minInSync int, then func(*kvtest.Cluster),
-) error {
-	c := kvtest.NewGroup(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false),
-		cluster.WithView(cluster.View{Version: 1, Level: level})),
+func fencedWrite(t *testing.T, through, minInSync int, then func(*kvtest.Cluster)) error {
+	c := kvtest.NewGroup(t, 3, kvtest.WithCoordinator(cluster.WithAutoFailover(false)),
 		kvtest.WithOptions(func(_ int, o *kv.Options) {
 			tc.Hooks(o).Hosted = true
 			o.Patience, o.MinInSync = outlastPatience, minInSync
@@ -34,7 +31,7 @@ func fencedWrite(
 	then(c)
 	err := <-done
 	limit := outlastPatience
-	if through != 0 && level >= cluster.ServiceLevel {
+	if through != 0 {
 		limit += time.Second // the primary keeps the last try for a lease
 	}
 	if took := time.Since(fenced); took > limit {
@@ -72,14 +69,12 @@ func TestHostedWriteOutlastsAFence(t *testing.T) {
 	} {
 		for through, way := range []string{"local", "forwarded"} {
 			t.Run(test.name+"/"+way, func(t *testing.T) {
-				for _, level := range []uint32{cluster.GrowthLevel, cluster.ServiceLevel} {
-					tc.Bubble(t, func(t *testing.T) {
-						err := fencedWrite(t, level, through, test.minInSync, test.then)
-						if !errors.Is(err, test.want) {
-							t.Errorf("level %d: got %v, want %v", level, err, test.want)
-						}
-					})
-				}
+				tc.Bubble(t, func(t *testing.T) {
+					err := fencedWrite(t, through, test.minInSync, test.then)
+					if !errors.Is(err, test.want) {
+						t.Errorf("got %v, want %v", err, test.want)
+					}
+				})
 			})
 		}
 	}

@@ -50,9 +50,7 @@ func (svc *Service) Backup(
 	ctx context.Context, w io.Writer, since cluster.Version,
 ) (cluster.Version, error) {
 	r := request{Since: since}
-	if spans, err := svc.state.SpansGroups(ctx); err != nil {
-		return cluster.Version{}, kverr.InOp("backup", "", err)
-	} else if spans {
+	if svc.cfg.SpansGroups() {
 		return svc.backupWhole(ctx, w, r)
 	}
 	v, err := svc.backup(ctx, w, r)

@@ -36,7 +36,9 @@ func (svc *Service) BackupCluster(
 	defer done()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	svc.state.WaitFirstView(ctx)
+	if err := svc.state.NeedView(ctx); err != nil {
+		return nil, kverr.InOp("backup", "", err)
+	}
 	// A caller may collect versions for years. Only those of today's groups are sent.
 	since, groups := maps.Clone(since), svc.coord.View().Groups
 	maps.DeleteFunc(since,

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 )
@@ -63,7 +62,7 @@ func (r *remembered) reaches(b *file) bool {
 func (svc *Service) remember(b *file, entries int64) (keys *keyFilter, end func(written bool)) {
 	// The files that come from the log are those of an archive's cuts. Their keys would soon fill
 	// the filter with every job that has waited for some seconds.
-	wanted := !b.rescue && !b.fromLog && feature.ExactBackups.OpenAt(svc.coord.View().Level)
+	wanted := !b.rescue && !b.fromLog
 	all := &svc.earlier
 	all.mu.Lock()
 	defer all.mu.Unlock()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
@@ -37,10 +36,6 @@ func (b *file) useLog(ctx context.Context, since cluster.LSN) {
 	}
 	shards := make([]loggedShard, cluster.NumShards)
 	if !svc.readLog(ctx, since, b.sum.LSN, shards) {
-		return
-	}
-	emptied := slices.ContainsFunc(shards, func(s loggedShard) bool { return s.emptied > 0 })
-	if emptied && !feature.EmptiedShards.OpenAt(svc.coord.View().Level) {
 		return
 	}
 	b.close()

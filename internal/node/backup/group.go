@@ -11,15 +11,14 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
 )
 
-// request asks a member for a backup. From feature.RemoteBackups on it may open a stream of
-// ProtoWatch. It begins with a zero group, which no request of a watch has.
+// request asks a member for a backup. It may open a stream of ProtoWatch. It begins with a zero
+// group, which no request of a watch has.
 type request struct {
 	Group cluster.GroupID // zero: the group of the node
 	Since cluster.Version
@@ -79,7 +78,9 @@ func (r request) fits(v cluster.View, group cluster.GroupID) error {
 func (svc *Service) backupWhole(
 	ctx context.Context, w io.Writer, r request,
 ) (cluster.Version, error) {
-	svc.state.WaitFirstView(ctx)
+	if err := svc.state.NeedView(ctx); err != nil {
+		return cluster.Version{}, kverr.InOp("backup", "", err)
+	}
 	v := svc.coord.View()
 	for id, g := range v.Groups {
 		if g.Slots.IsEmpty() {
@@ -108,7 +109,9 @@ func (svc *Service) backupAtMember(
 ) (at cluster.Version, err error) {
 	ctx, done := svc.tasks.UntilCancel(ctx)
 	defer done()
-	svc.state.WaitFirstView(ctx)
+	if err := svc.state.NeedView(ctx); err != nil {
+		return cluster.Version{}, kverr.InOp("backup", "", err)
+	}
 	v := svc.coord.View()
 	g, known := v.Groups[r.Group]
 	switch m, _ := g.Member(svc.cfg.ID); {
@@ -118,9 +121,8 @@ func (svc *Service) backupAtMember(
 		err = fmt.Errorf("%w: there is no group %s", kverr.ErrInvalid, r.Group)
 	case m.InSync:
 		at, err = svc.backup(ctx, w, r)
-	case !feature.RemoteBackups.OpenAt(v.Level) || svc.cfg.Transport == nil:
-		err = fmt.Errorf("%w: a backup of another node needs a Transport and feature level %d",
-			kverr.ErrInvalid, feature.RemoteBackups)
+	case svc.cfg.Transport == nil:
+		err = fmt.Errorf("%w: a backup of another node needs a Transport", kverr.ErrInvalid)
 	case g.Primary.IsZero():
 		err = fmt.Errorf("%w: group %s has no primary", kverr.ErrRecovering, r.Group)
 	default:

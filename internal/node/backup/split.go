@@ -4,16 +4,12 @@ import (
 	"io"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/storage"
 )
 
 // leaveOutSplits keeps the shards of the other parts of splits out of the file.
 func (b *file) leaveOutSplits(v cluster.View) {
-	if !feature.Splits.OpenAt(v.Level) {
-		return
-	}
 	own := v.Groups[b.sum.History.Group]
 	var others cluster.SlotSet
 	if !own.Birth.IsZero() {

@@ -10,7 +10,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/clustertime"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
@@ -186,7 +185,5 @@ func (c *Config) Lease() time.Duration { return c.Keeper.Lease() }
 
 // SpansGroups reports whether watches and backups of this node cover the whole cluster. The user of
 // a host has no say in which group its node is, so that must make no difference. A worker has
-// no group, and may have no view yet.
-func (c *Config) SpansGroups() bool {
-	return c.Worker || c.Hosted && feature.HostsSpanGroups.OpenAt(c.Coordinator.View().Level)
-}
+// no group.
+func (c *Config) SpansGroups() bool { return c.Worker || c.Hosted }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/transport"
 )
@@ -50,15 +49,11 @@ func (r *Receipts) Note(f transport.Frame) (receipt transport.Frame, due bool) {
 	return transport.Frame{Head: e.B[:8:8], Body: e.B[8:]}, true
 }
 
-func (c *Client) hasFlowControl() bool {
-	return feature.FlowControl.OpenAt(c.state.Routes.Load().Level)
-}
-
 // noteSent counts a request that the stream will deliver.
 func (c *Client) noteSent(bytes int) {
 	total := c.sent.Add(uint64(bytes))
 	blocks := total/blockBytes - (total-uint64(bytes))/blockBytes
-	if blocks > 0 && c.hasFlowControl() {
+	if blocks > 0 {
 		c.unreceived.Add(total/blockBytes, int(blocks*blockBytes))
 	}
 }
@@ -110,9 +105,6 @@ func (c *Client) NoteQuit(w admit.Claim, after time.Duration) {
 
 // cancel tells the peer that nobody waits for a request any more, if that takes no wait.
 func (c *Client) cancel(id uint64) {
-	if !c.hasFlowControl() {
-		return
-	}
 	var e codec.Encoder
 	e.U8(CancelKind)
 	e.U64(0) // no time-out

@@ -7,8 +7,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
-// The highest byte of a request's ID is the feature level that its sender knows. Every release
-// only sends IDs back, so this needs no new format. Those before feature.NamedLevels count from 1.
+// The highest byte of a request's ID is the feature level that its sender knows. It is 0 from
+// releases before v0.4.
 const (
 	levelShift = 56
 	firstID    = uint64(cluster.MaxLevel) << levelShift

@@ -68,8 +68,8 @@ func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
 		in.reject(err)
 		return false
 	}
-	receipt, due := in.receipts.Note(f)
-	if due && feature.FlowControl.OpenAt(conn.SenderLevel(h.id)) {
+	// A program below the floor knows no receipts, and has to be able to read its refusal.
+	if receipt, due := in.receipts.Note(f); due && conn.SenderLevel(h.id) >= feature.Floor {
 		srv.served.Begin()
 		in.send(ctx, receipt)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/routing"
@@ -41,12 +40,12 @@ type Kind uint8
 const (
 	Get Kind = iota + 1
 	Write
-	Scan
-	Select      // a scan with more options, or a count; needs feature.ScanOptions
-	GetMany     // needs feature.GetMany
-	Split       // needs feature.Splits
-	Sorted      // a page in key order; needs feature.SortedScans
-	Message     // of package txn; needs feature.Transactions
+	Scan   // a page of a scan, slot by slot
+	Select // likewise, with options, or a count
+	GetMany
+	Split
+	Sorted      // a page in key order
+	Message     // of package txn
 	MessageOnce // likewise, and not sent again if it may have arrived
 	kinds
 )
@@ -165,9 +164,7 @@ func (srv *Server) CallWrite(
 	var flags Kind
 	if timer := trace.Begin(ctx); timer.On() {
 		defer func() { timer.EndAt(string(t.Node), d.frame.Head[min(8, len(d.frame.Head)):]) }()
-		if feature.Traces.OpenAt(srv.state.Routes.Load().Level) {
-			flags = traced
-		}
+		flags = traced
 	}
 	c, err := srv.conns.Get(ctx, t)
 	if err != nil {

@@ -4,10 +4,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
-	"github.com/hessonite/kv/internal/sched"
 )
 
 // A primary sidelines a sick replica: it proposes it out of the in-sync set, and does not admit it
@@ -28,15 +26,6 @@ type absence struct {
 // MayStandIn reports whether a member that was sidelined for a cause probably still follows.
 func MayStandIn(cause cluster.Ailment) bool {
 	return cause != cluster.Well && cause < cluster.Unreachable || cause == cluster.Unknown
-}
-
-// CauseAt returns the cause of an absence as other hosts can take it at a feature level. An earlier
-// release knows no cluster.Unknown, and takes a slow disk for the cause if it sees no other.
-func CauseAt(a health.Absence, level uint32) cluster.Ailment {
-	if a.Cause == cluster.Unknown && !feature.UnknownCause.OpenAt(level) {
-		return cluster.SlowDisk
-	}
-	return a.Cause
 }
 
 // HostsWith counts the hosts that have a member in sync for which ok holds.
@@ -167,17 +156,11 @@ func (g *Term) Leavers(group cluster.Group, now time.Time) (leavers []cluster.Me
 }
 
 // RecallAtStart takes over the members that the term before has sidelined. Writers wait for those
-// that stand in if the set is too small without them, now or later. Below feature.Health the view
-// does not name them, and the term takes the starved members outside the set.
+// that stand in if the set is too small without them, now or later.
 func (g *Term) RecallAtStart(v cluster.View, group cluster.Group, cfg *config.Config) {
 	least := health.Least(group, cfg.Need())
-	d := HostDelays{cfg.ID.Host(), cfg.Delays()}
 	for _, m := range group.Members {
 		a := health.Absence{Cause: m.Health.Sidelined, Probation: m.Health.Probation}
-		if feature.DelayReports.OpenAt(v.Level) && !feature.Health.OpenAt(v.Level) &&
-			!m.InSync && !m.Joining && d.StandsOut(m.Node, cfg.ID) {
-			a = health.Absence{Cause: cluster.Starved, Probation: health.StarvedProbation}
-		}
 		a.StandsIn = MayStandIn(a.Cause) && len(group.Members) > least && !v.Leaving(m)
 		g.Rule(m.MemberID, a, least)
 	}
@@ -196,9 +179,4 @@ func (d HostDelays) Of(id cluster.NodeID) time.Duration {
 		return d.Own
 	}
 	return d.Hosts[id.Host()]
-}
-
-// StandsOut reports whether the process of slow is delayed much more than that of other.
-func (d HostDelays) StandsOut(slow, other cluster.NodeID) bool {
-	return sched.StandsOut(d.Of(slow), d.Of(other))
 }

@@ -74,34 +74,33 @@ func TestLaggardStaysUntilItsStandInIsBack(t *testing.T) {
 	})
 }
 
-type reportsDelays struct {
-	cluster.Coordinator
-	delays cluster.Delays
+// withStarvedS lets the view say that S is sidelined because it is starved.
+func withStarvedS(group cluster.Group) cluster.Group {
+	for i, m := range group.Members {
+		if m.MemberID == mS {
+			group.Members[i].Health.Sidelined = cluster.Starved
+		}
+	}
+	return group
 }
 
-func (r reportsDelays) Delays() cluster.Delays { return r.delays }
-
-// startsAlone returns a term that has only P in its set, on a host with the delay own. S is
-// starved.
-func startsAlone(t *testing.T, own time.Duration, out ...cluster.MemberID) (*Term, cluster.Group) {
+// startsAlone returns a term that has only P in its set. S is starved.
+func startsAlone(t *testing.T, out ...cluster.MemberID) (*Term, cluster.Group) {
 	group := groupOf(1)
 	for _, m := range out {
 		group.Members = append(group.Members, cluster.Member{MemberID: m})
 	}
-	d := cluster.Delays{Own: own, Hosts: map[string]time.Duration{"S": time.Second}}
+	group = withStarvedS(group)
 	g := testReign(t, group, 5)
-	g.RecallAtStart(cluster.View{Level: cluster.ServiceLevel}, group,
-		&config.Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
+	g.RecallAtStart(cluster.View{}, group, &config.Config{})
 	return g, group
 }
 
 // The primary R has died while S was sidelined. Its successor acknowledges nothing alone.
 func TestNewReignRecallsAStarvedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for own, want := range map[time.Duration]bool{0: true, time.Second: false} {
-			if g, _ := startsAlone(t, own, mR, mS); g.Requires(mS) != want {
-				t.Errorf("with a delay of %v here, S is required: %v", own, !want)
-			}
+		if g, _ := startsAlone(t, mR, mS); !g.Requires(mS) {
+			t.Error("S is not required")
 		}
 	})
 }
@@ -109,7 +108,7 @@ func TestNewReignRecallsAStarvedMember(t *testing.T) {
 // Writers did not wait for S, so it may hold less than was committed. It has lost nothing.
 func TestRecalledMemberMayBeBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, group := startsAlone(t, 0, mR, mS)
+		g, group := startsAlone(t, mR, mS)
 		g.FindLacking(mS, 3, 5)
 		if leave(t, g, group); !g.Recalls(mS) {
 			t.Error("writers do not wait for S")
@@ -134,10 +133,10 @@ func TestLackingMemberDoesNotWaitForItsStandIn(t *testing.T) {
 // A host may die of its load. Writers must not wait for it until LagTimeout.
 func TestNewReignDoesNotWaitForADeadStarvedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if g, _ := startsAlone(t, 0, mS); g.Requires(mS) {
+		if g, _ := startsAlone(t, mS); g.Requires(mS) {
 			t.Error("S is recalled, although a group of two sidelines nobody")
 		}
-		if g, _ := startsAlone(t, 0, mR, mS); !g.Expects() {
+		if g, _ := startsAlone(t, mR, mS); !g.Expects() {
 			t.Error("nobody looks whether S is gone")
 		}
 	})
@@ -146,10 +145,8 @@ func TestNewReignDoesNotWaitForADeadStarvedMember(t *testing.T) {
 // R has handed over while S was sidelined, and closes. Its successor acknowledges nothing alone.
 func TestNewReignRecallsAStarvedMemberLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := cluster.Delays{Hosts: map[string]time.Duration{"S": time.Second}}
 		g := testReign(t, withoutS(1, mR), 5)
-		g.RecallAtStart(cluster.View{Level: cluster.ServiceLevel}, withoutS(1, mR),
-			&config.Config{ID: mP.Node, Coordinator: reportsDelays{delays: d}})
+		g.RecallAtStart(cluster.View{}, withStarvedS(withoutS(1, mR)), &config.Config{})
 		if g.Requires(mS) {
 			t.Error("writers wait for S without need")
 		}
@@ -168,7 +165,7 @@ func TestNewReignKeepsTheSidelinedOut(t *testing.T) {
 			group.Members = append(group.Members, cluster.Member{MemberID: mR},
 				cluster.Member{MemberID: mS, Health: cluster.Health{Sidelined: cause}})
 			g := testReign(t, group, 5)
-			g.RecallAtStart(cluster.View{Level: cluster.MaxLevel}, group, &config.Config{})
+			g.RecallAtStart(cluster.View{}, group, &config.Config{})
 			if g.Requires(mS) != recalled || g.KeepsOut(mS) == recalled {
 				t.Errorf("%v: required %v, kept out %v", cause, g.Requires(mS), g.KeepsOut(mS))
 			}

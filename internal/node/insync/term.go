@@ -10,7 +10,6 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/wait"
-	"github.com/hessonite/kv/replica"
 )
 
 // Term is a leader term: the time during which this node, in this incarnation, leads a group. It
@@ -194,10 +193,4 @@ func (g *Term) members() int { return int(g.inSync.Load()) }
 // Version returns the version of a record that was written in this term.
 func (g *Term) Version(lsn cluster.LSN) cluster.Version {
 	return cluster.NewVersion(g.Group, g.Epoch, lsn)
-}
-
-// MayContinue reports whether a node in that state serves in this term, or would with a lease.
-func (g *Term) MayContinue(m replica.Machine) bool {
-	leads := m.State == replica.Primary || m.State == replica.Draining || m.State == replica.Fenced
-	return leads && m.Group == g.Group && m.Epoch == g.Epoch
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
@@ -16,15 +15,6 @@ import (
 //
 // A transaction shows its first effect only when each of its other writes is an intent. So a read
 // that begins later finds all of them if it waits for the intents that there are at its start.
-
-// forwarded returns the options with which a read goes to another node. An older node does not know
-// AfterIntents, but it waits for intents in a linearizable read.
-func (srv *Server) forwarded(o request.ReadOptions) request.ReadOptions {
-	if o.Hops++; o.AfterIntents && !srv.state.Has(feature.AfterIntents) {
-		o.AfterIntents, o.Linearizable = false, srv.state.Has(feature.Transactions)
-	}
-	return o
-}
 
 // getManyAfterIntents is getManyStored once the present intents of the keys have ended.
 func (srv *Server) getManyAfterIntents(

@@ -20,7 +20,8 @@ func (srv *Server) forwardGet(
 		return request.Item{}, err
 	}
 	e := forward.NewRequest(len(key))
-	request.PutReadOptions(e, srv.forwarded(o))
+	o.Hops++
+	request.PutReadOptions(e, o)
 	e.Bytes(key)
 	d, err := srv.peers.Call(ctx, t, forward.Get, e)
 	defer d.Release()

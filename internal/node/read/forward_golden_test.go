@@ -90,7 +90,7 @@ func goldenWrite(ops ...request.Op) func(context.Context, *testnode.Node) (strin
 		for i := range ops {
 			ops[i].Slot = cluster.KeySlot(ops[i].Key)
 		}
-		v, err := n.Writes.Write(ctx, ops, request.WriteOptions{})
+		v, err := n.Writes.Write(ctx, ops, request.WriteOptions{Local: true}) // it needs no try
 		return fmt.Sprintf("version %d %d", v.Epoch(), v.LSN()), err
 	}
 }
@@ -256,7 +256,7 @@ func TestGoldenRequests(t *testing.T) {
 	})
 }
 
-// From ServiceLevel on, a forwarded write has short operations and a try.
+// A forwarded write has short operations and a try.
 func TestGoldenTry(t *testing.T) {
 	const want = "01" + "400000016b017600" + // one operation
 		"80" + "0700000000000000" + "0201" + "01000000000000000000000000000000" + "0405" + "00"

@@ -19,7 +19,8 @@ func (srv *Server) forwardGetMany(
 		return nil, err
 	}
 	e := forward.NewRequest(keysSize(keys) + 3*len(keys))
-	request.PutReadOptions(e, srv.forwarded(o))
+	o.Hops++
+	request.PutReadOptions(e, o)
 	request.PutKeys(e, keys)
 	// It is not released: the values are parts of its frame.
 	d, err := srv.peers.Call(ctx, t, forward.GetMany, e)

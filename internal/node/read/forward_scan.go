@@ -6,27 +6,25 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/wire"
 )
 
-// forwardScan asks the primary for a page. It sends forward.Scan where that is enough, and for
-// KeysOnly while some node may know nothing else.
+// forwardScan asks the primary for a page.
 func (srv *Server) forwardScan(ctx context.Context, asked *pageQuery) (pageResult, error) {
 	q := *asked
 	t, err := srv.peers.Target(cluster.Slot(q.slot), q.read.Hops, q.read.LocalOnly)
 	if err != nil {
 		return pageResult{}, err
 	}
-	q.read = srv.forwarded(q.read)
+	q.read.Hops++
 	kind := forward.Select
 	if q.sorted {
 		kind = forward.Sorted
-	} else if q.newFeature() == "" && !(q.keysOnly && srv.state.Has(feature.ScanOptions)) {
-		kind, q.limit = forward.Scan, min(q.limit, pageItems)
+	} else if !q.count && !q.reverse && !q.keysOnly && len(q.from) == 0 && q.to == nil {
+		kind = forward.Scan
 	}
 	e := forward.NewRequest(len(q.prefix) + len(q.after) + len(q.from) + len(q.to))
 	putPageQuery(e, kind, &q)
@@ -88,7 +86,6 @@ func readPageQuery(d *codec.Decoder, kind forward.Kind) pageQuery {
 		if d.Bool() {
 			q.to = d.Bytes()
 		}
-		q.between = len(q.from) > 0 || q.to != nil
 	}
 	if kind == forward.Sorted {
 		q.sorted, q.anyGroup, q.slots = true, true, wire.ReadSlots(d)
@@ -128,9 +125,6 @@ func readPage(d *codec.Decoder, q *pageQuery) (p pageResult) {
 		p.Count = int(min(d.Uvarint(), uint64(q.limit)))
 	} else {
 		p.Items = request.ReadItems(d, q.limit)
-	}
-	for i := 0; q.keysOnly && i < len(p.Items); i++ {
-		p.Items[i].Value = nil // forward.Scan brings them all the same
 	}
 	if !q.isAdvancedBy(&p) {
 		d.Fail("a page that makes no progress")

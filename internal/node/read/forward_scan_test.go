@@ -25,7 +25,7 @@ type readMessage struct {
 
 func readMessages() []readMessage {
 	q := pageQuery{prefix: []byte("p"), from: []byte("pa"), to: []byte("pz"), after: []byte("pm"),
-		slot: 9, limit: 200, between: true, reverse: true}
+		slot: 9, limit: 200, reverse: true}
 	page := func(name string, q pageQuery, p pageResult) readMessage {
 		return readMessage{name, p, func(e *codec.Encoder, v any) {
 			putPage(e, &q, new(v.(pageResult)))
@@ -50,7 +50,7 @@ func readMessages() []readMessage {
 func sortedMessages() []readMessage {
 	slots := cluster.Slots(9, 20).Union(cluster.Slots(70, 70))
 	q := pageQuery{prefix: []byte("p"), from: []byte("pa"), to: []byte("pz"), after: []byte{},
-		slot: 9, limit: 200, between: true, reverse: true, sorted: true, anyGroup: true,
+		slot: 9, limit: 200, reverse: true, sorted: true, anyGroup: true,
 		slots: slots}
 	k := []byte("pk")
 	return []readMessage{

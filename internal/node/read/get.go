@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
@@ -239,9 +238,8 @@ func (srv *Server) leavesToPrimary(o request.ReadOptions) bool {
 // replica of the slot's group, or the read asks for earlier data. It is called again after the
 // read, because the slot may have gone to another group meanwhile.
 //
-// From feature level 1 on, the primary reports the version of the view by which it serves. A
-// replica that knows only an older view, or has not heard that version yet, cannot tell whether the
-// slot has gone.
+// The primary reports the version of the view by which it serves. A replica that knows only an
+// older view, or has not heard that version yet, cannot tell whether the slot has gone.
 //
 // A primary that has lost its lease or its role counts as a replica while its data is young enough.
 func (srv *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
@@ -273,8 +271,7 @@ func (srv *Server) replicates(slot cluster.Slot, o request.ReadOptions) bool {
 		// A former primary has served by its own view.
 		heard = srv.link.Parted.Load() == nil && srv.link.Allows(o.Stale)
 	}
-	return !feature.ViewInLog.OpenAt(r.Level) ||
-		heard && max(served, srv.state.Held.SettledBy()) <= r.Version
+	return heard && max(served, srv.state.Held.SettledBy()) <= r.Version
 }
 
 // getReplica reads a key from the base. A replica does not check expiry: it shows an entry until

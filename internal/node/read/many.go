@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/insync"
@@ -49,9 +48,6 @@ func (srv *Server) GetMany(
 			return nil, err
 		}
 		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
-	}
-	if err := srv.state.Need(ctx, feature.GetMany, "GetMany"); err != nil {
-		return nil, err
 	}
 	return srv.getMany(ctx, placed, o)
 }

@@ -6,7 +6,6 @@ import (
 	"iter"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
@@ -62,11 +61,6 @@ func (srv *Server) pages(
 ) iter.Seq2[pageResult, error] {
 	return func(yield func(pageResult, error) bool) {
 		q, err := firstPage(&o, prefix)
-		if what := q.newFeature(); err == nil && o.Sorted {
-			err = srv.state.Need(ctx, feature.SortedScans, "Sorted")
-		} else if err == nil && what != "" {
-			err = srv.state.Need(ctx, feature.ScanOptions, what)
-		}
 		if err != nil {
 			yield(pageResult{}, err)
 		} else if q.sorted {

@@ -20,7 +20,7 @@ import (
 
 // The keys of a page fit into one batch. Otherwise these do not compile.
 const (
-	_ = uint(request.MaxBatchBytes - PageBytes - record.MaxKey)
+	_ = uint(request.MaxKeyBytes - PageBytes - record.MaxKey)
 	_ = uint(request.MaxBatchOps - pageKeys)
 )
 
@@ -29,8 +29,7 @@ const (
 const deleteBatches = 3
 
 // DeletePrefix deletes what Scan would yield, one batch for each page. It returns how many of these
-// entries are known to be gone. Scans and batches are all it needs, so it works at every feature
-// level.
+// entries are known to be gone.
 func (srv *Server) DeletePrefix(
 	ctx context.Context, prefix []byte, o request.ScanOptions,
 ) (int, error) {

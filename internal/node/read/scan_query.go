@@ -20,7 +20,7 @@ type pageQuery struct {
 	after            []byte // cursor in the first slot
 	limit            int
 
-	between, reverse, keysOnly, candidates, count bool
+	reverse, keysOnly, candidates, count bool
 	// sorted: the page is in key order, and of these slots. slot is the first of them. The cursor
 	// is part of the bounds.
 	sorted   bool
@@ -37,7 +37,7 @@ func firstPage(o *request.ScanOptions, prefix []byte) (pageQuery, error) {
 	}
 	q := pageQuery{
 		read: o.ReadOptions, last: cluster.NumSlots - 1, after: o.After,
-		between: o.Between, reverse: o.Reverse, keysOnly: o.KeysOnly, count: o.Count,
+		reverse: o.Reverse, keysOnly: o.KeysOnly, count: o.Count,
 		candidates: o.Candidates,
 		// The caller may use its buffers again while it reads the entries.
 		prefix: bytes.Clone(prefix), from: bytes.Clone(o.From), to: bytes.Clone(o.To),
@@ -66,22 +66,9 @@ func firstPage(o *request.ScanOptions, prefix []byte) (pageQuery, error) {
 func (q *pageQuery) sortByKey(o *request.ScanOptions) {
 	bounds := storage.Range{From: q.from, To: q.to}.After(bytes.Clone(q.after), q.reverse)
 	q.from, q.to, q.after = bounds.From, bounds.To, nil
-	q.between, q.anyGroup = !bounds.IsAll(), true
+	q.anyGroup = true
 	_, tagged := cluster.PrefixSlot(q.prefix)
 	q.sorted = !tagged && o.Slot < 0 && !o.Count && !o.AnyOrder
-}
-
-// newFeature names what the query needs feature.ScanOptions for, if anything.
-func (q *pageQuery) newFeature() string {
-	switch {
-	case q.count:
-		return "Count"
-	case q.between:
-		return "Between"
-	case q.reverse:
-		return "Reverse"
-	}
-	return ""
 }
 
 // step returns what leads from one slot to the next.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 )
@@ -23,11 +22,11 @@ func (srv *Server) Touch(ctx context.Context, key []byte, ttl int64) (request.It
 			return it, nil
 		}
 		if err == nil {
-			err = srv.prolong(ctx, it, now+ttl)
+			prolong := request.Op{Kind: request.OpProlong, Key: it.Key, ExpiresAt: now + ttl}
+			_, err = srv.writes.Write(ctx, []request.Op{prolong}, request.WriteOptions{})
 			done = err == nil
 			unsure = unsure || done || errors.Is(err, kverr.ErrUnconfirmed)
-			if done || errors.Is(err, kverr.ErrConflict) ||
-				errors.Is(err, kverr.ErrUnconfirmed) && ctx.Err() == nil {
+			if done || errors.Is(err, kverr.ErrUnconfirmed) && ctx.Err() == nil {
 				continue
 			}
 		}
@@ -36,15 +35,4 @@ func (srv *Server) Touch(ctx context.Context, key []byte, ttl int64) (request.It
 		}
 		return request.Item{}, err
 	}
-}
-
-// prolong makes an entry live until a time. A primary of an older release needs a condition for
-// that, which fails if the key is busy.
-func (srv *Server) prolong(ctx context.Context, it request.Item, until int64) error {
-	op := request.Op{Kind: request.OpProlong, Key: it.Key, ExpiresAt: until}
-	if !srv.state.Has(feature.Prolong) {
-		op.Kind, op.Cond, op.Version = request.OpExpire, request.CondVersion, it.Version
-	}
-	_, err := srv.writes.Write(ctx, []request.Op{op}, request.WriteOptions{})
-	return err
 }

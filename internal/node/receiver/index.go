@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/transport"
@@ -25,7 +24,7 @@ type indexKeeper struct {
 // state of the index before it knows that the replica has caught up.
 func (k *indexKeeper) step(ctx context.Context, a *Attempt) error {
 	now := time.Now()
-	if now.Before(k.next) || !feature.ReplicaIndexes.OpenAt(a.rcv.state.Routes.Load().Level) {
+	if now.Before(k.next) {
 		return nil
 	}
 	k.next = now.Add(wire.IndexPause)

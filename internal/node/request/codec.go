@@ -78,11 +78,11 @@ const OpSize = 64
 // These flags are added to the kind of an operation.
 const (
 	opEvictable OpKind = 0x80 // it has the option Evictable
-	opShort     OpKind = 0x40 // it has no expiry and no version; from feature.WriteIDs on
-	opReserved  OpKind = 0x20 // it has the option Reserved; from feature.ReservedWrites on
+	opShort     OpKind = 0x40 // it has no expiry and no version
+	opReserved  OpKind = 0x20 // it has the option Reserved
 )
 
-// PutOps encodes operations in the form that every feature level knows.
+// PutOps encodes operations with all their fields.
 func PutOps(e *codec.Encoder, ops []Op) { PutShortOps(e, ops, false) }
 
 // PutShortOps is PutOps. With short, it leaves out the fields that most operations do not use.
@@ -198,7 +198,7 @@ func ReadTry(d *codec.Decoder, t *Try, o *WriteOptions) {
 	*t = Try{ID: record.WriteID{Sender: d.U64(), Number: d.Uvarint()}}
 	t.Number = t.ID.Number + d.Uvarint()
 	t.After = cluster.NewVersion(d.ID(), cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
-	o.Try, o.Repeats = t, true
+	o.Try = t
 	if !t.HasID() || o.Hops == 0 {
 		d.Fail("a try without a sender")
 	}

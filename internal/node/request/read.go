@@ -22,10 +22,10 @@ type ReadOptions struct {
 	Clash        bool  // an option was given twice, with different values
 	Hops         uint8 // how often the read was forwarded
 	// PastIntents lets a linearizable read show what a key with an intent has held so far, without
-	// waiting. From feature.Transactions on.
+	// waiting.
 	PastIntents bool
 	// AfterIntents makes a default read wait for the intents that its keys have when it begins. It
-	// goes with no other kind of read. It is forwarded from feature.AfterIntents on.
+	// goes with no other kind of read.
 	AfterIntents bool
 }
 

@@ -33,7 +33,7 @@ type Run struct {
 	Tokens []uint64
 	Reads  bool // the run has read something, here or elsewhere
 	// Local is what it has read from a replica, and no token stands for yet, or nil. The write is
-	// refused unless the primary reads the same. It needs feature.LocalReads.
+	// refused unless the primary reads the same.
 	Local *ReadSet
 	// Stager is set if the run spans groups. It is not forwarded.
 	Stager Stager

@@ -56,7 +56,6 @@ type WriteOptions struct {
 	Local     bool // AckLocal: do not wait for the in-sync set
 	LocalOnly bool
 	Hops      uint8    // how often the write was forwarded
-	Repeats   bool     // the node that has the call repeats the write if its outcome is unknown
 	Ends      bool     // it commits a transaction that has intents in other groups
 	Request   *Request // nil: the version of the write is all that the caller learns
 	// Try is nil if the write is sent once, or has a receipt, or takes the short path here.

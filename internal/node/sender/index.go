@@ -3,22 +3,14 @@ package sender
 import (
 	"time"
 
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// Scans must be fast right after a failover. So from feature.ReplicaIndexes on, a primary says in
-// each beat whether scans use its key index, and its replicas keep theirs while they hear that.
-// They report the state of their indexes, for which hand-overs and splits wait (index_wait.go of
-// package node).
-
-// asksForIndex reports whether this primary tells its replicas to keep their key indexes.
-func (snd *Sender) asksForIndex() (since time.Time, asks bool) {
-	since, used := snd.env.IndexUsed()
-	return since, used && feature.ReplicaIndexes.OpenAt(snd.state.Routes.Load().Level)
-}
+// Scans must be fast right after a failover. So a primary says in each beat whether scans use its
+// key index, and its replicas keep theirs while they hear that. They report the state of their
+// indexes, for which hand-overs and splits wait (index_wait.go of package node).
 
 // replicaIndex is what a primary has heard of the key index of a replica.
 type replicaIndex struct {
@@ -51,7 +43,7 @@ func (s *Session) IndexAwaited() bool {
 		return false
 	}
 	timeout := snd.cfg.StretchFor(s.Member.Node, snd.cfg.SyncPatience)
-	since, asks := snd.asksForIndex()
+	since, asks := snd.env.IndexUsed()
 	if its.state == storage.IndexNone && !asks {
 		return false // it will build none
 	}

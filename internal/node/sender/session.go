@@ -12,7 +12,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/replog"
@@ -52,7 +51,6 @@ type Session struct {
 	caughtUp atomic.Bool // as the replica has reported; stays true until the link ends
 
 	told   cluster.LSN   // commit point that was last sent; used only by the goroutine that sends
-	level  uint32        // the view's feature level as last seen; likewise
 	sent   atomic.Uint64 // LSN up to which log was sent
 	acked  atomic.Uint64
 	knows  atomic.Uint64 // see wire.Ack.View
@@ -155,9 +153,8 @@ func (s *Session) heardAck(m wire.Ack) {
 	now := time.Now()
 	if m.View != 0 {
 		s.knows.Store(m.View)
-	} else if m.Probe == 0 && s.caughtUp.Load() && uint64(m.LSN) == s.acked.Load() &&
-		s.receives(m.LSN) {
-		s.Term.Lives(s.Member, now)
+	} else if m.Probe == 0 && s.caughtUp.Load() && uint64(m.LSN) == s.acked.Load() {
+		s.Term.Lives(s.Member, now) // it repeats one when a part of the next record has arrived
 	}
 	s.acked.Store(max(s.acked.Load(), uint64(m.LSN)))
 	s.ackAt.Store(now)
@@ -184,14 +181,6 @@ func (s *Session) Kick() {
 	case s.wake <- struct{}{}:
 	default:
 	}
-}
-
-// receives reports whether a repeated acknowledgement of lsn means that part of the next record has
-// arrived at the replica. Below feature level 1 the replica may be of the first release. That
-// release also repeats acknowledgements when readers ask for probes. So below level 1 a repeated
-// one counts only while a large frame is under way.
-func (s *Session) receives(lsn cluster.LSN) bool {
-	return s.large.Load() > uint64(lsn) || feature.ProgressAcks.OpenAt(s.snd.coord.View().Level)
 }
 
 // serve answers offers, and sends the log once nothing is left to be streamed.
@@ -333,27 +322,20 @@ func (s *Session) beat() wire.Beat {
 		p = 0
 	}
 	// Before the view: a hold that ends has raised that.
-	all := feature.LocalReads.OpenAt(s.snd.state.Routes.Load().Level) && !s.snd.state.Held.Any()
+	all := !s.snd.state.Held.Any()
 	s.told = s.Term.Committed()
 	m := wire.Beat{Stamp: s.stamp, End: end, Commit: s.told, Behind: s.paced.Load(),
 		Echo: p, View: s.view(), ServesAll: all}
 	if s.reads.Load() && s.reads.Swap(false) { // the replica must not take the sync for stuck
 		m.Behind = max(m.Behind, 1)
 	}
-	_, m.KeepIndex = s.snd.asksForIndex()
+	_, m.KeepIndex = s.snd.env.IndexUsed()
 	s.snd.link.LastCommit.Note(&m)
 	return m
 }
 
-// view returns the number of the view by which this node serves. It returns 0 while a replica may
-// be of the first release, which would not understand the number.
+// view returns the number of the view by which this node serves.
 func (s *Session) view() uint64 {
-	if !feature.ViewInLog.OpenAt(s.level) { // it never goes down, so there is no need to look again
-		s.level = s.snd.coord.View().Level
-	}
-	if !feature.ViewInLog.OpenAt(s.level) {
-		return 0
-	}
 	return max(s.snd.state.Routes.Load().Version, s.snd.state.Held.SettledBy())
 }
 

@@ -27,30 +27,22 @@ func newTerm() *insync.Term {
 	return insync.NewTerm(g, primaryID, log, false, time.Now())
 }
 
-// A replica of the first release repeats its acknowledgement when readers ask it for probes. Below
-// feature level 1 that must not keep it in the in-sync set. From level 1 on, a replica repeats an
-// acknowledgement only when part of a record has arrived.
+// A replica repeats an acknowledgement when part of a record has arrived. That keeps it in the
+// in-sync set, which a probe for its readers must not.
 func TestRepeatedAcks(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		level uint32
 		probe uint64
-		large bool
 		stays bool
 	}{
-		{"level 0", 0, 0, false, false},
-		{"level 0, a large record is under way", 0, 0, true, true},
-		{"level 1", 1, 0, false, true},
-		{"level 1, a probe", 1, 7, false, false},
+		{"an acknowledgement", 0, true},
+		{"a probe", 7, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				coord := cluster.NewMemory(cluster.WithView(cluster.View{Version: 1,
-					Level: c.level}))
-				defer coord.Close()
 				term := newTerm()
 				s := &Session{Term: term, Member: replicaID, snd: New(Env{
-					Config: &config.Config{Coordinator: coord}, Log: term.Log,
+					Config: &config.Config{}, Log: term.Log,
 					CaughtUp: func(*insync.Term, cluster.MemberID) {},
 					Acked:    func(cluster.MemberID) {},
 				})}
@@ -59,9 +51,6 @@ func TestRepeatedAcks(t *testing.T) {
 						[]record.Record{{Key: []byte("k")}}); err != nil {
 						t.Fatal(err)
 					}
-				}
-				if c.large {
-					s.large.Store(2)
 				}
 				for range 20 {
 					s.heardAck(wire.Ack{LSN: 1, CaughtUp: true, Probe: c.probe})

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
@@ -62,10 +61,8 @@ func (snd *Sender) decide(s *Session, o *wire.Offer) *wire.Answer {
 		stats := snd.engine.Stats()
 		a.Bytes = stats.LiveBytes * full / cluster.NumShards
 		a.Entries = stats.Entries * full / cluster.NumShards
-		a.Cache = snd.cfg.Evicts() && snd.state.Has(feature.Eviction)
-		if snd.state.Has(feature.TimeMarks) {
-			a.Marks = snd.engine.TimeMarks()
-		}
+		a.Cache = snd.cfg.Evicts()
+		a.Marks = snd.engine.TimeMarks()
 		snd.startRound(s, o, a, kind)
 	} else {
 		snd.Counts.answered(kind)

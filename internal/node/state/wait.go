@@ -65,16 +65,6 @@ func (sh *Shared) WaitView(ctx context.Context, ok func(cluster.View) bool) erro
 	return sh.Wait(ctx, func(*Snapshot) bool { return ok(sh.cfg.Coordinator.View()) })
 }
 
-// WaitFirstView lets a worker wait for a view, for as long as a request waits for a primary. Other
-// nodes have data of their own to go by.
-func (sh *Shared) WaitFirstView(ctx context.Context) {
-	if sh.cfg.Worker {
-		ctx, cancel := context.WithTimeout(ctx, sh.RequestTimeout(false))
-		defer cancel()
-		_ = sh.WaitRoutes(ctx, 1) // the caller reports what it lacks
-	}
-}
-
 // WaitRoutes waits until the node routes by that version of the view, or a later one.
 func (sh *Shared) WaitRoutes(ctx context.Context, version uint64) error {
 	return sh.Wait(ctx, func(*Snapshot) bool { return sh.Routes.Load().Version >= version })

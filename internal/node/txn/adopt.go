@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 )
@@ -152,10 +151,8 @@ func (svc *Service) ReadLocally(ctx context.Context, f func(*Tx) error) (done bo
 	return false, nil
 }
 
-// MayReadLocally reports whether this host has a replica, and the cluster can adopt reads.
-func (svc *Service) MayReadLocally() bool {
-	return feature.LocalReads.OpenAt(svc.State.Routes.Load().Level) && svc.Copies.Any()
-}
+// MayReadLocally reports whether this host has a replica.
+func (svc *Service) MayReadLocally() bool { return svc.Copies.Any() }
 
 // answerAdopt is the primary's side of adopt.
 func (svc *Service) answerAdopt(

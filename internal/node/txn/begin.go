@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -33,9 +32,6 @@ type Open struct {
 func (svc *Service) Begin(ctx context.Context) (*Open, error) {
 	if svc.Tasks.Context().Err() != nil {
 		return nil, kverr.ErrClosed
-	}
-	if err := svc.State.Need(ctx, feature.Transactions, "a transaction"); err != nil {
-		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
@@ -47,9 +46,6 @@ type Captured struct {
 // CaptureAll has all groups captured at one moment, and calls f with them in the order of their
 // slots. The primaries keep the captures until f returns or ctx ends.
 func (svc *Service) CaptureAll(ctx context.Context, since Since, f func([]Captured) error) error {
-	if err := svc.State.Need(ctx, feature.Transactions, "a backup of one cut"); err != nil {
-		return err
-	}
 	var all []Captured
 	tx, err := svc.cut(ctx, nil, func(tx *Tx) (err error) {
 		all, err = tx.capture(since)

@@ -43,9 +43,6 @@ func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 	if err := request.CheckOps(ops, request.MaxReceipt); err != nil {
 		return cluster.Version{}, err
 	}
-	if err := tx.svc.Writes.CheckLevel(tx.ctx, ops, nil); err != nil {
-		return cluster.Version{}, err
-	}
 	if err := tx.svc.State.CheckExpiries(ops); err != nil {
 		return cluster.Version{}, err
 	}

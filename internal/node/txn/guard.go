@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 )
 
@@ -29,12 +28,13 @@ var errUnguarded = errors.New("the guard of the transaction is not met")
 // read that is no longer so, and a refusal that comes from a receipt may name any key. So the next
 // run reads the guarded keys, as a run without writes does.
 func (tx *Tx) commitGuarded() (cluster.Version, error) {
-	err := tx.svc.State.Need(tx.ctx, feature.SharedIntents, "Guard")
-	if err == nil && (tx.refused || len(tx.writes.ops) == 0) {
-		err = tx.readGuards()
+	if len(tx.writes.ops) == 0 {
+		return cluster.Version{}, tx.readGuards()
 	}
-	if err != nil || len(tx.writes.ops) == 0 {
-		return cluster.Version{}, err
+	if tx.refused {
+		if err := tx.readGuards(); err != nil {
+			return cluster.Version{}, err
+		}
 	}
 	return tx.commitOps(slices.Concat(tx.guards, tx.writes.ops))
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
@@ -60,10 +59,7 @@ func (l *KeyLock) Take(ctx context.Context, lost int) (it request.Item, taken bo
 	return a.items[0], true, nil
 }
 
-func (l *KeyLock) canAsk() bool {
-	return feature.Transactions.OpenAt(l.svc.State.Routes.Load().Level) &&
-		(!l.localOnly || l.isHere())
-}
+func (l *KeyLock) canAsk() bool { return !l.localOnly || l.isHere() }
 
 func (l *KeyLock) isHere() bool {
 	s := l.svc.State.Serving.Load()

@@ -31,8 +31,8 @@ const (
 	msgAsk                       // to the home: what has become of the transaction?
 	msgForget                    // to homes: these transactions have no intent left
 	msgCapture                   // the second round of a cut for a backup
-	msgAdopt                     // take over what a run has read from a copy; needs feature.LocalReads
-	msgLockAhead                 // lock keys and ranges without reading them; likewise
+	msgAdopt                     // take over what a run has read from a copy
+	msgLockAhead                 // lock keys and ranges without reading them
 )
 
 // pageItems is how many items a page has at most.
@@ -47,7 +47,7 @@ type message struct {
 	keys  []storage.Key
 	query scan.KeyQuery
 	// shared is how many of the last keys need only a shared lock, or 1 for such a page. It is left
-	// out if it is 0, and needs feature.SharedLocks otherwise.
+	// out if it is 0.
 	shared int
 	hold   time.Duration // for how long a cut holds off writes
 	locks  *read.Locks
@@ -62,7 +62,7 @@ type message struct {
 
 	// yes means: pin at once (msgLock), it has committed (msgResolve), abort it even if the caller
 	// is alive (msgAsk), the function has been quick so far (msgRead, msgPage, msgCheck), a request
-	// of the run may be under way (msgEnd). Primaries below feature level 6 ignore the last two.
+	// of the run may be under way (msgEnd).
 	// msgLockAhead uses it as msgRead does, and for msgAdopt it means that the run ends.
 	yes bool
 }

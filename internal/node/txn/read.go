@@ -8,7 +8,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -62,8 +61,7 @@ func (tx *Tx) Room() (r Room) {
 		return r
 	}
 	defer tx.leave()
-	mayBeLarge := tx.svc.State.Has(feature.LargeBatches)
-	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes, mayBeLarge)
+	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes)
 	r.Keys, r.KeyBytes, r.Scans = MaxKeys-len(tx.keys), MaxKeyBytes-tx.keyBytes, MaxScans-tx.scans
 	return r
 }
@@ -182,10 +180,7 @@ func (tx *Tx) getPart(part []wantedKey, items []request.Item) (answer, error) {
 }
 
 // sharesLocks reports whether the run says which of its locks are shared, although it may write.
-func (tx *Tx) sharesLocks() bool {
-	return tx.mode == conflict.Exclusive &&
-		feature.SharedLocks.OpenAt(tx.svc.State.Routes.Load().Level)
-}
+func (tx *Tx) sharesLocks() bool { return tx.mode == conflict.Exclusive }
 
 // cache keeps copies of what a run has read, as far as they fit.
 func (tx *Tx) cache(keys []storage.Key, items []request.Item) {

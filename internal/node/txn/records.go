@@ -19,7 +19,7 @@ import (
 // has format 2 only if it needs that. The decision leaves out the intents of guards.
 const (
 	recordFormat = 1
-	sharedFormat = 2 // needs feature.SharedIntents
+	sharedFormat = 2
 )
 
 // storedUses are the meanings of the byte before a record. With Owns, the record is finished. With

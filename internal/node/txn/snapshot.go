@@ -9,7 +9,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -35,9 +34,6 @@ var errNoCut = fmt.Errorf("%w: the groups did not all hold their writes at one m
 func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) error) error {
 	if len(prefix) > record.MaxKey {
 		return fmt.Errorf("%w: a prefix of %d bytes", kverr.ErrInvalid, len(prefix))
-	}
-	if err := svc.State.Need(ctx, feature.Transactions, "Snapshot"); err != nil {
-		return err
 	}
 	tx, err := svc.cut(ctx, prefix, nil)
 	if err == nil {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -82,9 +81,6 @@ type token struct {
 func (svc *Service) Transact(
 	ctx context.Context, readOnly bool, f func(*Tx) error,
 ) (cluster.Version, error) {
-	if err := svc.State.Need(ctx, feature.Transactions, "a transaction"); err != nil {
-		return cluster.Version{}, err
-	}
 	svc.calls.Add(1)
 	c := call{svc: svc, readOnly: readOnly, id: request.RunID{Age: svc.newAge()}}
 	for pause := time.Duration(0); ctx.Err() == nil; {

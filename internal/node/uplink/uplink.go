@@ -145,7 +145,7 @@ func (l *Tracker) Beat(m wire.Beat) {
 }
 
 // ServedBy returns the version of the view by which the primary serves, as last reported. It is not
-// known before the first heartbeat of the link, nor from a primary below feature level 1.
+// known before the first heartbeat of the link.
 func (l *Tracker) ServedBy() (version uint64, ok bool) {
 	version = l.served.Load()
 	return version, version != 0 && l.Parted.Load() == nil

@@ -38,8 +38,7 @@ const (
 	feedFailed
 )
 
-// The last byte of an event. Older hosts know only the first two. They never meet the third,
-// because no log has an expiry below feature.ExpiryMarks.
+// The last byte of an event.
 const (
 	keySet uint8 = iota
 	keyDeleted

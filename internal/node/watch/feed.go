@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/pull"
 	"github.com/hessonite/kv/transport"
@@ -56,9 +55,6 @@ func (svc *Service) bridge(
 ) error {
 	v := svc.coord.View()
 	g := v.Groups[r.Group]
-	if !feature.WatchesAskReplicas.OpenAt(v.Level) {
-		return nil
-	}
 	goal, err := svc.commitPoints.ask(ctx, svc, r.Group)
 	r.Tell = goal.At.Version.LSN()
 	for _, m := range g.Members {
@@ -99,13 +95,9 @@ func (svc *Service) bridgeAt(
 	return moved
 }
 
-// feeder returns the node to ask for a group's changes. Without feature.RemoteWatches no other
-// node can be asked.
-func (svc *Service) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
+// feeder returns the node to ask for a group's changes.
+func feeder(v cluster.View, g cluster.GroupID) transport.Peer {
 	id := v.Groups[g].Primary.Node
-	if !svc.state.Has(feature.RemoteWatches) {
-		id = svc.cfg.ID
-	}
 	return transport.Peer{ID: id, Addr: v.Nodes[id].Addr}
 }
 
@@ -113,7 +105,7 @@ func (svc *Service) feeder(v cluster.View, g cluster.GroupID) transport.Peer {
 func (svc *Service) feedOnce(
 	ctx context.Context, r feedRequest, deliver func(feedBatch) error,
 ) error {
-	from := svc.feeder(svc.coord.View(), r.Group)
+	from := feeder(svc.coord.View(), r.Group)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -121,7 +113,7 @@ func (svc *Service) feedOnce(
 	wg.Go(func() {
 		defer cancel()
 		_ = svc.state.WaitView(ctx, func(v cluster.View) bool {
-			return svc.feeder(v, r.Group) != from
+			return feeder(v, r.Group) != from
 		})
 	})
 	return svc.feedAt(ctx, from, r, deliver)
@@ -136,8 +128,7 @@ func (svc *Service) feedAt(
 		return fmt.Errorf("%w: group %s has no primary", kverr.ErrNoOwner, r.Group)
 	case from.ID == svc.cfg.ID:
 		err := svc.feedHere(ctx, r, deliver)
-		if errors.Is(err, kverr.ErrStorage) && ctx.Err() == nil &&
-			!(svc.state.Has(feature.RemoteWatches) && svc.state.HasSuccessor()) {
+		if errors.Is(err, kverr.ErrStorage) && ctx.Err() == nil && !svc.state.HasSuccessor() {
 			return permanent{err}
 		}
 		return err

@@ -5,12 +5,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
@@ -58,7 +56,7 @@ func (svc *Service) Follow(ctx context.Context, prefix []byte, o Options) iter.S
 
 // follow makes one copy, and keeps it up to date for as long as it can.
 func (w *groupsWatch) follow(ctx context.Context) error {
-	v, err := w.coveringView(ctx)
+	v, err := w.coveringView()
 	if err != nil {
 		return err
 	}
@@ -89,38 +87,19 @@ func (w *groupsWatch) follow(ctx context.Context) error {
 }
 
 // coveringView returns the present view if, by that view, all keys with the prefix can be followed.
-func (w *groupsWatch) coveringView(ctx context.Context) (cluster.View, error) {
+func (w *groupsWatch) coveringView() (cluster.View, error) {
 	v := w.svc.coord.View()
-	// A node that has just started knows neither groups nor the level.
-	if len(v.Groups) > 0 && !w.svc.holdsAll(v, w.slots) {
-		err := w.svc.state.Need(ctx, feature.RemoteWatches, "Follow at other groups")
-		v = w.svc.coord.View() // the node may have joined its group during that wait
-		if errors.Is(err, kverr.ErrInvalid) && !w.svc.holdsAll(v, w.slots) {
-			err = permanent{fmt.Errorf("%w: this node's group does not hold the whole prefix, "+
-				"and the cluster's feature level is too low to watch at others",
-				kverr.ErrCrossGroup)}
-		}
-		if err != nil {
-			return v, err
-		}
-	}
 	for slot := range v.Unowned().Intersect(w.slots).All() {
 		return v, &kverr.MovedError{Slot: slot}
 	}
 	return v, nil
 }
 
-// holdsAll reports whether this node's group owns all of the slots.
-func (svc *Service) holdsAll(v cluster.View, slots cluster.SlotSet) bool {
-	g, _, listed := routing.Membership(v, svc.state.Member())
-	return listed && slots.Minus(g.Slots).IsEmpty()
-}
-
 // copyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1,
 		KeysOnly: w.o.KeysOnly}
-	o.PastIntents = feature.Transactions.OpenAt(v.Level) // the watch shows their resolves
+	o.PastIntents = true // the watch shows their resolves
 	r := routing.New(v)
 	w.svc.scan(ctx, w.prefix, o, func(it request.Item, failed error) bool {
 		switch owner, _ := r.To(cluster.KeySlot(it.Key)); {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
@@ -77,7 +76,7 @@ func (svc *Service) watchGroups(
 	if err := checkPrefix(prefix); err != nil {
 		return err
 	}
-	if err := svc.state.Need(ctx, feature.RemoteWatches, "AllGroups"); err != nil {
+	if err := svc.state.NeedView(ctx); err != nil {
 		return err
 	}
 	w := svc.newGroupsWatch(prefix, o, yield)
@@ -189,9 +188,6 @@ func (w *groupsWatch) give(e Event) error {
 func (w *groupsWatch) takeView() error {
 	var v cluster.View
 	v, w.changed = w.svc.layout.look(w.svc.coord)
-	if !w.svc.state.Has(feature.RemoteWatches) && !w.svc.holdsAll(v, w.slots) {
-		return &GapError{Why: "this node's group no longer holds the prefix"}
-	}
 	at, err := w.at.under(v, w.slots)
 	if err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/wait"
 )
@@ -33,13 +32,11 @@ func (l *layout) look(c cluster.Coordinator) (cluster.View, <-chan struct{}) {
 	return l.view, l.changed.Wait()
 }
 
-// sameLayout reports whether two views mean the same to a watch. Without feature.RemoteWatches, it
-// also matters which group the node is in.
+// sameLayout reports whether two views mean the same to a watch.
 func sameLayout(a, b cluster.View) bool {
-	return feature.RemoteWatches.OpenAt(min(a.Level, b.Level)) &&
-		maps.EqualFunc(a.Groups, b.Groups, func(a, b cluster.Group) bool {
-			return a.Slots.Equal(b.Slots) && routing.ParentOf(a) == routing.ParentOf(b)
-		}) &&
+	return maps.EqualFunc(a.Groups, b.Groups, func(a, b cluster.Group) bool {
+		return a.Slots.Equal(b.Slots) && routing.ParentOf(a) == routing.ParentOf(b)
+	}) &&
 		slices.EqualFunc(a.Former, b.Former, func(a, b cluster.FormerOwner) bool {
 			return a.Group == b.Group && a.Slots.Equal(b.Slots)
 		})

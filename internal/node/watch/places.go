@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/routing"
 )
@@ -166,7 +165,7 @@ func (l *Places) withFormer(v cluster.View) *Places {
 // former returns the last owners that the list should have.
 func (l *Places) former(v cluster.View) []cluster.FormerOwner {
 	return slices.DeleteFunc(slices.Clone(v.Former), func(f cluster.FormerOwner) bool {
-		return !feature.FormerPlaces.OpenAt(v.Level) || l.awaits(v.Groups[f.Group])
+		return l.awaits(v.Groups[f.Group])
 	})
 }
 
@@ -235,25 +234,22 @@ func prefixSlots(prefix []byte) cluster.SlotSet {
 func (svc *Service) Position(ctx context.Context, o Options) (Position, error) {
 	ctx, end := svc.tasks.UntilCancel(ctx)
 	defer end()
-	if o.AllGroups || svc.cfg.Worker {
-		if err := svc.state.Need(ctx, feature.RemoteWatches, "AllGroups"); err != nil {
+	spans := o.AllGroups || svc.cfg.SpansGroups()
+	if spans {
+		if err := svc.state.NeedView(ctx); err != nil {
 			return Position{}, err
 		}
-	}
-	spans, err := svc.state.SpansGroups(ctx)
-	if err != nil {
-		return Position{}, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, svc.state.RequestTimeout(false),
 		kverr.Both(kverr.ErrNoOwner, kverr.ErrNoPrimary))
 	defer cancel()
-	if o.AllGroups || spans {
+	if spans {
 		l, err := svc.waitPlaces(ctx, cluster.AllSlots())
 		return Position{Places: l}, err
 	}
 	w := svc.newWatch(nil, Position{From: FromNow}, true)
 	defer w.close()
-	_, _, err = w.poll(ctx, nil)
+	_, _, err := w.poll(ctx, nil)
 	return w.position(), err
 }
 

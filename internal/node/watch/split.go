@@ -2,12 +2,10 @@ package watch
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/record"
@@ -24,9 +22,6 @@ func (e *SplitError) Error() string {
 	return fmt.Sprintf("slots %s have gone to group %s by a split; "+
 		"watch both groups from here on, or use AllGroups", e.Slots, e.Group)
 }
-
-// errSpans ends the watch of one group that is to go on over all groups.
-var errSpans = errors.New("the watch covers all groups from here on")
 
 // splitMarker is what one entry of the log says about a split.
 type splitMarker struct {
@@ -87,7 +82,7 @@ func (w *watch) reportSplit(ctx context.Context) error {
 func (w *watch) takeView() bool {
 	r, before := w.svc.state.Routes.Load(), w.view
 	w.view = r.Version
-	return !w.only.IsZero() && feature.Splits.OpenAt(r.Level) && r.Version != before
+	return !w.only.IsZero() && r.Version != before
 }
 
 // inherited returns the LSN up to which a history is that of the group's ancestors.

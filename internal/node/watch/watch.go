@@ -166,17 +166,9 @@ func (svc *Service) Watch(
 		if err := svc.state.Refusal(); err != nil {
 			return err
 		}
-		prefix, from := bytes.Clone(prefix), from
-		spans, err := svc.state.SpansGroups(ctx)
-		if err != nil {
-			return err
-		}
-		if !o.AllGroups && from.Places == nil && !spans {
-			w := svc.newWatch(prefix, from, o.KeysOnly)
-			if err := w.run(ctx, o, yield); err != errSpans {
-				return err
-			}
-			from = w.position()
+		prefix := bytes.Clone(prefix)
+		if !o.AllGroups && from.Places == nil && !svc.cfg.SpansGroups() {
+			return svc.newWatch(prefix, from, o.KeysOnly).run(ctx, o, yield)
 		}
 		return svc.watchGroups(ctx, prefix, from, o, yield)
 	})
@@ -198,9 +190,6 @@ func (w *watch) run(ctx context.Context, o Options, yield func(Event) bool) erro
 			if told = (Event{Version: e.Version, CutOff: e.CutOff}); !yield(e) {
 				return errConsumerLeft
 			}
-		}
-		if ctx.Err() == nil && w.svc.cfg.SpansGroups() { // the level has risen
-			return errSpans
 		}
 		if err := cmp.Or(err, w.reportSplit(ctx)); err != nil {
 			return err

@@ -15,7 +15,7 @@ const (
 	ProtoReplicate  transport.Protocol = "replicate"  // a replica's link: offers, answers, log
 	ProtoCheckpoint transport.Protocol = "checkpoint" // shards of one round of an attempt
 	ProtoRequest    transport.Protocol = "request"    // forwarded reads and writes
-	ProtoWatch      transport.Protocol = "watch"      // a group's changes; feature.RemoteWatches
+	ProtoWatch      transport.Protocol = "watch"      // a group's changes
 )
 
 // Kind is the first byte of a frame's head on a replication link.
@@ -33,7 +33,7 @@ const (
 	KindProbe                   // replica: a KindAck that asks for a beat, for Stale reads
 	KindHello                   // replica: only asks whether an offer would be accepted
 	KindWelcome                 // primary: an offer would be accepted
-	KindIndex                   // replica: the state of its key index; feature.ReplicaIndexes
+	KindIndex                   // replica: the state of its key index
 )
 
 // Stamp binds a message to one attempt between two incarnations in one epoch. A message whose stamp
@@ -148,11 +148,10 @@ type Answer struct {
 	Bytes   int64       // expected in this round; an estimate
 	Entries int64
 	Plans   [cluster.NumShards]Plan
-	// Cache: the primary evicts, so its data fills any limit. It is sent only if it is set, from
-	// feature.Eviction on.
+	// Cache: the primary evicts, so its data fills any limit. It is sent only if it is set.
 	Cache bool
 	// Marks tell the age of the tombstones that are streamed. They are sent only if there are any,
-	// after Cache, from feature.TimeMarks on.
+	// after Cache.
 	Marks storage.TimeMarks
 }
 
@@ -260,14 +259,13 @@ type Beat struct {
 	// Echo is the number of the probe that this answers, or 0. The lease was valid after the probe
 	// had been received.
 	Echo uint64
-	// View is the version of the view by which the primary serves. It is sent only from feature
-	// level 1 on; 0 means that it was not.
+	// View is the version of the view by which the primary serves.
 	View uint64
 	// KeepIndex says that scans use the primary's key index. It is sent only if it is set, after
-	// View, from feature.ReplicaIndexes on.
+	// View.
 	KeepIndex bool
 	// ServesAll says that no other group can have got a slot that View gives to this one. It shares
-	// the byte of KeepIndex, from feature.LocalReads on.
+	// the byte of KeepIndex.
 	ServesAll bool
 }
 
@@ -327,7 +325,7 @@ type Ack struct {
 	CaughtUp bool // the replica is Following, and may be taken into the in-sync set
 	Probe    uint64
 	// View is the version of a view that the replica knows. It is sent only if that view shows a
-	// planned split, and so from feature.Splits on.
+	// planned split.
 	View uint64
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
@@ -112,8 +111,7 @@ func (srv *Server) carryOutLocked(
 		return 0, seen, err
 	}
 	if slices.ContainsFunc(ops, func(op request.Op) bool { return op.Kind == request.OpExpire }) {
-		mayBeLarge := srv.state.Has(feature.LargeBatches)
-		if err := request.CheckRecords(sc.recs, q.ReceiptSize(), mayBeLarge); err != nil {
+		if err := request.CheckRecords(sc.recs, q.ReceiptSize()); err != nil {
 			return 0, 0, err
 		}
 	}

@@ -77,7 +77,7 @@ var errUnreadable = errors.New("cannot be read; set or delete it without a condi
 // the expiry whether the sweep or a write has come first.
 func (srv *Server) markExpiry(op *request.Op, sc *scratch) {
 	if j := sc.find(op.Key); j >= 0 && sc.recs[j].Tombstone {
-		sc.recs[j] = srv.expiryOf(op.Slot, op.Key)
+		sc.recs[j] = expiryOf(op.Slot, op.Key)
 	}
 }
 
@@ -107,7 +107,7 @@ func explainLocked(
 	cur, ok := srv.engine.Current(op.Slot, op.Key)
 	alive := ok && isAlive(&cur, now)
 	if entryExpired(cur, ok, alive) {
-		sc.add(srv.expiryOf(op.Slot, op.Key), 1)
+		sc.add(expiryOf(op.Slot, op.Key), 1)
 	}
 	if refusal != kverr.ErrConflict {
 		return cur.LSN, refusal

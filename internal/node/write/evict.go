@@ -30,9 +30,8 @@ const (
 	maxEvictRun = 1 << 20
 	// maxSpared ends a run that keeps getting victims with intents.
 	maxSpared = 16
-	// evictBatch is how many deletions share an entry of the log. That many of the longest keys
-	// fit.
-	evictBatch = request.MaxBatchBytes / record.MaxKey
+	// evictBatch is how many deletions share an entry of the log. The longest keys take 1 MiB.
+	evictBatch = 1 << 20 / record.MaxKey
 	// A primary cleans instead of evicting while more than primaryDead percent of the live bytes
 	// are dead. A replica cannot evict, so it cleans harder.
 	primaryDead = 12

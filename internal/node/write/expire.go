@@ -7,7 +7,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/insync"
@@ -135,17 +134,16 @@ func (srv *Server) Expire(
 	if err := srv.engine.Reserve(0); err != nil && (srv.disk == nil || !srv.disk.MayExpire()) {
 		return 0, false, kverr.Both(kverr.ErrFull, err)
 	}
-	lsn, err = srv.CommitLocked(r, []record.Record{srv.expiryOf(slot, key)})
+	lsn, err = srv.CommitLocked(r, []record.Record{expiryOf(slot, key)})
 	if err == nil && !record.Hidden(slot, key) {
 		srv.expired.Add(1)
 	}
 	return lsn, err == nil, err
 }
 
-// expiryOf returns the tombstone of an entry that has expired. It says so if all hosts understand.
-func (srv *Server) expiryOf(slot cluster.Slot, key []byte) record.Record {
-	return record.Record{Slot: slot, Key: key, Tombstone: true,
-		Expired: feature.ExpiryMarks.OpenAt(srv.state.Routes.Load().Level)}
+// expiryOf returns the tombstone of an entry that has expired.
+func expiryOf(slot cluster.Slot, key []byte) record.Record {
+	return record.Record{Slot: slot, Key: key, Tombstone: true, Expired: true}
 }
 
 var errHeld = errors.New("a transaction holds the key")

@@ -41,7 +41,7 @@ func encodeWrite(ops []request.Op, o request.WriteOptions) *codec.Encoder {
 	e := forward.NewRequest(opsSize(ops) + request.OpSize*len(ops))
 	e.Bool(o.Local)
 	e.U8(o.Hops + 1)
-	request.PutShortOps(e, ops, o.Try != nil) // a try needs the same level
+	request.PutShortOps(e, ops, o.Try != nil)
 	if o.Try != nil {
 		request.PutTry(e, o.Try)
 	}

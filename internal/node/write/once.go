@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/record"
@@ -25,7 +24,7 @@ func (srv *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bo
 	case !forwarded && !q.Unsure:
 		q.Name = record.ReceiptID{}
 		return
-	case q.Shift != 0 || !feature.ReceiptReuse.OpenAt(srv.state.Routes.Load().Level):
+	case q.Shift != 0:
 		q.Name = request.NewID(srv.cfg.Latest() + q.Shift + request.KeptDrawn.Milliseconds())
 	default:
 		srv.writeIDs.names.give(ops[0].Slot, q)

@@ -1,7 +1,6 @@
 package write
 
 import (
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/record"
 )
 
@@ -9,7 +8,7 @@ import (
 // it, which shows how quick that member is. The record repeats the cutoff of a slot's receipts.
 func (srv *Server) Probe() {
 	s := srv.state.Serving.Load()
-	if s == nil || !srv.state.Has(feature.Receipts) || srv.engine.Reserve(0) != nil {
+	if s == nil || srv.engine.Reserve(0) != nil {
 		return
 	}
 	for slot := range s.Set.All() {

@@ -11,7 +11,7 @@ import (
 // Once the answer to an Add or an Update has arrived, nobody will ask for its receipt. The sender
 // then gives the receipt's name to its next write to that slot, whose receipt replaces it. That
 // needs no message and leaves no tombstone. So the number of receipts does not grow with the rate
-// of writes. Primaries understand this from feature.ReceiptReuse on.
+// of writes.
 
 // nameUse is for how long a name is given to new writes. Each of them can count on KeptDrawn.
 const nameUse = request.KeptDrawn / 2

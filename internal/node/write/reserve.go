@@ -3,7 +3,6 @@ package write
 import (
 	"slices"
 
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/request"
 )
 
@@ -21,14 +20,4 @@ func (srv *Server) reserveFor(ops []request.Op, size int) error {
 		return srv.engine.ReserveUrgent(size)
 	}
 	return srv.engine.Reserve(size)
-}
-
-// fitReserved takes the option Reserved off the operations while an older primary may get them. The
-// write is then an ordinary one, which is better than none.
-func (srv *Server) fitReserved(ops []request.Op) {
-	for i := range ops {
-		if ops[i].Reserved && !srv.state.Has(feature.ReservedWrites) {
-			ops[i].Reserved = false
-		}
-	}
 }

@@ -138,7 +138,7 @@ func (srv *Server) commitRunLocked(
 func (srv *Server) Prepare(
 	ctx context.Context, r *insync.Term, ops []request.Op, run *request.Run,
 ) error {
-	o := request.WriteOptions{Run: run, Repeats: true}
+	o := request.WriteOptions{Run: run}
 	o.Ends = run.Stager != nil && run.Stager.Decides()
 	_, err := srv.writeHere(ctx, r, ops, o)
 	return err

@@ -18,7 +18,7 @@ import (
 // tryAt hands a try of a Set to a primary, as if it had been forwarded.
 func tryAt(t *testing.T, n *testnode.Node, tr request.Try, value string) (cluster.Version, error) {
 	ops := []request.Op{{Key: []byte("k"), Value: []byte(value)}}
-	return n.Writes.Write(t.Context(), ops, request.WriteOptions{Hops: 1, Repeats: true, Try: &tr})
+	return n.Writes.Write(t.Context(), ops, request.WriteOptions{Hops: 1, Try: &tr})
 }
 
 func TestLateTryIsRefused(t *testing.T) {

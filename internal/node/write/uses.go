@@ -3,7 +3,6 @@ package write
 import (
 	"slices"
 
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/request"
 )
 
@@ -23,8 +22,7 @@ func (srv *Server) usesLocked(ops []request.Op, sc *scratch) []request.Use {
 		return nil
 	}
 	mayShare := func(op request.Op) bool { return op.IsGuard() || run != nil && isPlainAdd(&op) }
-	if !renews(ops) && !slices.ContainsFunc(ops, mayShare) ||
-		!feature.SharedIntents.OpenAt(srv.state.Routes.Load().Level) {
+	if !renews(ops) && !slices.ContainsFunc(ops, mayShare) {
 		return nil
 	}
 	sc.now = srv.cfg.Earliest() // the operations must find the same entries expired

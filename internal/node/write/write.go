@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/request"
@@ -33,16 +32,12 @@ func (srv *Server) Write(
 	if len(ops) == 0 {
 		return cluster.Version{}, nil
 	}
-	if o.Hops == 0 { // senders check these
+	if o.Hops == 0 { // senders check this
 		if err := srv.state.CheckCallersTime(ctx, ops); err != nil {
 			return cluster.Version{}, o.Request.Failed(err)
 		}
-		if err := srv.CheckLevel(ctx, ops, o.Request); err != nil {
-			return cluster.Version{}, o.Request.Failed(err)
-		}
 	}
-	how := srv.schemeOf(o)
-	o.Repeats = o.Repeats || how == byPosition
+	how := schemeOf(o)
 	v, tried, err := srv.writeShort(ctx, ops, o)
 	if tried && err == nil {
 		return v, nil
@@ -64,40 +59,6 @@ func (srv *Server) Write(
 	return v, nil
 }
 
-// CheckLevel returns an error if a write needs a higher feature level than the cluster has. It
-// drops an option that a write can do without.
-func (srv *Server) CheckLevel(ctx context.Context, ops []request.Op, q *request.Request) error {
-	srv.fitReserved(ops)
-	if request.IsLarge(ops) {
-		err := srv.state.Need(ctx, feature.LargeBatches, "a write of that size")
-		if errors.Is(err, kverr.ErrInvalid) {
-			return kverr.Both(request.ErrLarge, err)
-		}
-		return err
-	}
-	if gate, what := gateOf(ops, q); what != "" {
-		return srv.state.Need(ctx, gate, what)
-	}
-	return nil
-}
-
-// gateOf names a part of a write that is behind a gate, or returns "" if there is none. The first
-// such part is enough, because these gates open at the same level.
-func gateOf(ops []request.Op, q *request.Request) (_ feature.Gate, what string) {
-	for i := range ops {
-		switch {
-		case ops[i].Kind == request.OpAdd:
-			return feature.Counters, "Add"
-		case ops[i].Evictable:
-			return feature.Eviction, "Evictable"
-		}
-	}
-	if q != nil {
-		return feature.Receipts, "Once"
-	}
-	return 0, ""
-}
-
 // scheme tells how a primary finds out whether an earlier try of a write has happened.
 type scheme uint8
 
@@ -107,12 +68,12 @@ const (
 	byReceipt                // once.go
 )
 
-func (srv *Server) schemeOf(o request.WriteOptions) scheme {
+func schemeOf(o request.WriteOptions) scheme {
 	switch {
 	case o.Hops > 0: // the sender repeats it
 	case o.Request.HasID():
 		return byReceipt
-	case o.Request == nil && !o.Local && feature.WriteIDs.OpenAt(srv.state.Routes.Load().Level):
+	case o.Request == nil && !o.Local:
 		return byPosition
 	}
 	return noScheme
@@ -157,11 +118,6 @@ func (c *call) end() {
 
 // try makes one try, here or at another node.
 func (c *call) try(ctx context.Context) (cluster.Version, error) {
-	// A node that has just started learns the feature level only with its first view. The earlier
-	// tries of a call without a scheme have had no effect, so the call can still take one up.
-	if c.scheme == noScheme && c.srv.schemeOf(c.o) == byPosition {
-		c.scheme, c.o.Try, c.o.Repeats = byPosition, request.NewTry(), true
-	}
 	srv, ops, o := c.srv, c.ops, c.o
 	s := srv.state.Serving.Load()
 	// A hand-over or a split holds writes.

@@ -277,35 +277,31 @@ func TestBatchLimits(t *testing.T) {
 	})
 }
 
-// An older replica could not store a large batch.
-func TestLargeBatchesNeedTheirLevel(t *testing.T) {
+// A batch may be larger than one transaction of Badger, also by the values that it only keeps.
+func TestBatchOfManyShortValues(t *testing.T) {
 	keys, value := numberedKeys(300, 8), make([]byte, 4000)
-	for level, want := range map[uint32]error{5: kv.ErrTooLarge, 6: nil} {
-		bubble(t, func(t *testing.T) {
-			c, ctx := groupAtLevel(t, level), t.Context()
-			var sets, expires kv.Batch
-			for _, k := range keys {
-				sets.Set(k, value)
-				expires.Expire(k, time.Hour)
-				must(t, c.Node(0).Set(ctx, k, value))
-			}
-			for i := range 2 {
-				n := c.Node(i)
-				wantOutcome(t, errorOf(n.Write(ctx, &sets)), want)
-				wantOutcome(t, errorOf(n.Write(ctx, &expires)), want)
-				wantOutcome(t, n.Transact(ctx, func(tx *kv.Tx) error {
-					//lint:ignore SA1019 the test is about the levels at which this limit holds
-					if fits := tx.Room().WriteBytes > kv.MaxBatchSize; fits != (want == nil) {
-						t.Errorf("level %d leaves %+v", level, tx.Room())
-					}
-					for _, k := range keys {
-						tx.Set(k, value)
-					}
-					return nil
-				}), want)
-			}
-		})
-	}
+	bubble(t, func(t *testing.T) {
+		c, ctx := kvtest.NewGroup(t, 2), t.Context()
+		var sets, expires kv.Batch
+		for _, k := range keys {
+			sets.Set(k, value)
+			expires.Expire(k, time.Hour)
+		}
+		for i := range 2 {
+			n := c.Node(i)
+			must(t, errorOf(n.Write(ctx, &sets)))
+			must(t, errorOf(n.Write(ctx, &expires)))
+			must(t, n.Transact(ctx, func(tx *kv.Tx) error {
+				if tx.Room().WriteBytes < len(keys)*len(value) {
+					t.Errorf("there is room for %+v", tx.Room())
+				}
+				for _, k := range keys {
+					tx.Set(k, value)
+				}
+				return nil
+			}))
+		}
+	})
 }
 
 func TestBatchReset(t *testing.T) {

@@ -297,47 +297,6 @@ func TestFollowWhileSlotsMove(t *testing.T) {
 	})
 }
 
-// oldLevel is a coordinator to which a node does not tell its feature level.
-type oldLevel struct {
-	cluster.Coordinator
-	cluster.Keeper
-}
-
-func TestFollowBelowTheLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := watchedHalves(t, 4, kvtest.WithOptions(func(_ int, o *kv.Options) {
-			o.Coordinator = oldLevel{o.Coordinator, o.Coordinator.(cluster.Keeper)}
-		}), kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: 2})))
-		c.Network.Intercept(func(_, _ cluster.NodeID, p transport.Protocol, _ *transport.Frame) (
-			pass transport.Verdict,
-		) {
-			if p == "watch" {
-				t.Error("a protocol that older nodes do not know")
-			}
-			return pass
-		})
-		ctx, r := within(t, time.Hour), follow(t, c, 2, 0)
-		newTap(t, r.Follow(ctx, nil)).ends(kv.ErrCrossGroup)
-		newTap(t, c.Node(3).Follow(ctx, []byte("{b}"))).ends(kv.ErrCrossGroup)
-		newTap(t, r.Watch(ctx, nil, kv.Now, kv.AllGroups())).ends(kv.ErrInvalid)
-		if _, err := r.Position(ctx, kv.AllGroups()); !errors.Is(err, kv.ErrInvalid) {
-			t.Errorf("Position: %v", err)
-		}
-		c.Network.Delay("n1", "n3", time.Millisecond)
-		enact(t, r, "{b}=1")
-		w := newTap(t, r.Follow(ctx, []byte("{b}")))
-		w.want("reset", "{b}=1")
-		enact(t, c.Node(0), "{b}=2")
-		w.want("{b}=2", "complete")
-		c.Kill(0)
-		time.Sleep(10 * time.Second)
-		enact(t, r, "{b}=3")
-		w.want("{b}=3")
-		must(t, r.ReleaseSlots(ctx, cluster.Slots(0, 4095)))
-		w.ends(kv.ErrCrossGroup)
-	})
-}
-
 // Writers count upwards in two groups while links break and both primaries are killed.
 func TestFollowUnderFaults(t *testing.T) {
 	seed := testseed.For(t)

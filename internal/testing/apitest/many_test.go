@@ -224,30 +224,6 @@ func TestDeletePrefixWhileASlotMoves(t *testing.T) {
 	})
 }
 
-func TestManyBelowTheFeatureLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		old := cluster.WithView(cluster.View{Version: 1, Level: 2})
-		c, ctx, k := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(old)), t.Context(), []byte("k")
-		n := c.Node(1)
-		keys := setMany(t, n, "k", 600)
-		onRequestFrames(c, "n2", func(f *transport.Frame) {
-			if kind := f.Head[0]; kind > 3 {
-				t.Errorf("a request of kind %d, which earlier releases do not know", kind)
-			}
-		})
-		invalid := gives(t, 0, kv.ErrInvalid)
-		invalid(existing(n.GetMany(ctx, keys)))
-		invalid(n.Count(ctx, k))
-		invalid(n.DeletePrefix(ctx, k, kv.Reverse()))
-		invalid(n.DeletePrefix(ctx, k, kv.Between(k, nil)))
-		if got := scanItems(t, n, "k", kv.KeysOnly()); len(got) != 600 || got[0].Value != nil {
-			t.Errorf("KeysOnly yields %d items, or values", len(got))
-		}
-		gives(t, 600, nil)(n.DeletePrefix(ctx, k))
-		gives(t, 0, nil)(len(scanItems(t, n, "")), nil)
-	})
-}
-
 func TestKeysOnlySendsNoValues(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 2)

@@ -351,11 +351,3 @@ func TestSortedWithEachKindOfRead(t *testing.T) {
 		}
 	})
 }
-
-func TestSortedBelowItsFeatureLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		old := cluster.WithView(cluster.View{Version: 1, Level: cluster.ServiceLevel - 1})
-		c := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(old))
-		gives(t, 0, kv.ErrInvalid)(c.Node(1).Count(t.Context(), nil, kv.Sorted()))
-	})
-}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvtest"
 )
 
 // readCalls are the three calls that take a function, as one that only reads sees them.
@@ -153,16 +152,6 @@ func TestTransactRefusesBadCalls(t *testing.T) {
 		for _, call := range readCalls(ctx, n) {
 			err := call(func(tx *kv.ReadTx) error { return errorOf(tx.Get([]byte("k"))) })
 			wantOutcome(t, err, kv.ErrClosed)
-		}
-	})
-}
-
-func TestTransactionsBelowTheirFeatureLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		old := cluster.WithView(cluster.View{Version: 1, Level: cluster.ServiceLevel - 1})
-		c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(old))
-		for _, call := range readCalls(t.Context(), c.Node(0)) {
-			wantOutcome(t, call(func(*kv.ReadTx) error { return errPlanned }), kv.ErrInvalid)
 		}
 	})
 }

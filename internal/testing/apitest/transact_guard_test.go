@@ -3,16 +3,12 @@ package apitest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvlock"
-	"github.com/hessonite/kv/kvtest"
-	"github.com/hessonite/kv/transport"
 )
 
 // lockIn acquires a lock whose key is in a group.
@@ -123,40 +119,6 @@ func TestErrorOfAGuardedBatchNamesItsLock(t *testing.T) {
 			!strings.Contains(err.Error(), "GuardTx") {
 			t.Error(err)
 		}
-	})
-}
-
-// Hosts of the last release may be in such a cluster.
-func TestNoSharedIntentsBelowTheirLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		old := cluster.WithView(cluster.View{Version: 1, Level: cluster.ServiceLevel})
-		net := transport.NewNetwork(transport.WithLatency(time.Millisecond))
-		c := kvtest.NewGroup(t, 2, kvtest.Split(2), kvtest.WithCoordinator(old),
-			kvtest.WithNetwork(net))
-		r := &txRig{Cluster: c, t: t, ctx: t.Context(), groups: 2}
-		r.a, r.b = r.key(0, "k/a"), r.key(1, "k/b")
-		var calls []*txCall
-		for range 4 {
-			calls = append(calls, r.transact(r.ctx, caller, r.addToBoth))
-		}
-		for range 50 {
-			if time.Sleep(time.Millisecond); txStats(r.Node(primaryB)).Intents > 1 {
-				t.Error("additions are prepared side by side")
-			}
-		}
-		for _, c := range calls {
-			c.ends(nil)
-		}
-		r.transact(r.ctx, caller, func(tx *kv.Tx, _ int) error {
-			tx.Guard(r.a, []byte("40"))
-			return nil
-		}).ends(kv.ErrInvalid)
-		r.transact(r.ctx, caller, func(tx *kv.Tx, _ int) error {
-			for i := range 300 { // each group's half would fit
-				tx.Set(r.key(i%2, fmt.Sprint(i)), make([]byte, 4000))
-			}
-			return nil
-		}).ends(kv.ErrTooLarge)
 	})
 }
 

@@ -9,8 +9,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/kvtest"
 )
 
 func scanned(r kv.Reader, prefix string, opts ...kv.ScanOption) (items []kv.Item, _ error) {
@@ -81,24 +79,6 @@ func readerWaits(t *testing.T, r *txRig) {
 		c.ends(nil).after(0, 100*time.Millisecond)
 	}
 	r.rests(0)
-}
-
-// Below its level, the read goes to the primary as a linearizable one. Only such a scan waits for
-// an intent beyond its page.
-func TestAReaderBelowItsLevel(t *testing.T) {
-	old := cluster.WithView(cluster.View{Version: 1, Level: uint32(feature.AfterIntents) - 1})
-	setup := txSetup{more: []kvtest.Option{kvtest.WithCoordinator(old)}}
-	setup.run(t, func(t *testing.T, r *txRig) { readerWaits(t, r) })
-	setup.run(t, func(t *testing.T, r *txRig) {
-		r.set("1", r.key(1, "k/0"), r.key(1, "k/1"))
-		p := r.prepare(r.addToBoth)
-		c := r.start(finds("1", func() ([]kv.Item, error) {
-			return scanned(r.Node(replicaB).Reader(r.ctx), "k/", kv.Limit(1))
-		}))
-		c.waits()
-		p.commit()
-		c.ends(nil)
-	})
 }
 
 func TestAReaderWaitsOnlyWithinItsPage(t *testing.T) {

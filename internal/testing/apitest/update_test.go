@@ -9,7 +9,6 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -81,19 +80,6 @@ func TestUpdatesTakeTurns(t *testing.T) {
 			t.Errorf("%d runs for %d callers", runs.Load(), callers)
 		}
 	})
-}
-
-// groupAtLevel returns two nodes that stay at a feature level.
-func groupAtLevel(t testing.TB, level uint32, opts ...kvtest.Option) *kvtest.Cluster {
-	view := cluster.WithView(cluster.View{Version: 1, Level: level})
-	silent := kvtest.WithOptions(func(_ int, o *kv.Options) {
-		o.Coordinator = struct { // the node cannot tell its level
-			cluster.Coordinator
-			cluster.Keeper
-		}{o.Coordinator, o.Coordinator.(cluster.Keeper)}
-	})
-	return kvtest.NewGroup(t, 2,
-		append([]kvtest.Option{silent, kvtest.WithCoordinator(view)}, opts...)...)
 }
 
 func TestUpdateBesideARivalAtThePrimary(t *testing.T) {
@@ -228,11 +214,11 @@ func TestSlowUpdate(t *testing.T) {
 	})
 }
 
-// Without locks too, an Update at the primary gets through while others keep changing the key. What
-// it reports without a write is committed, although it does not wait for that before a write.
+// An Update at the primary gets through while others keep changing the key. What it reports without
+// a write is committed.
 func TestUpdateOfABusyKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, k := groupAtLevel(t, 4), []byte("k")
+		c, k := kvtest.NewGroup(t, 2), []byte("k")
 		c.Network.Delay("n1", "n2", time.Millisecond)
 		n, busy := c.Node(0), within(t, 200*time.Millisecond)
 		var wg sync.WaitGroup

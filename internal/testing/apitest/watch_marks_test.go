@@ -55,25 +55,23 @@ func inEveryWatch(c *kvtest.Cluster, f func(n *kv.Node, opts ...kv.WatchOption))
 }
 
 func TestEventEndsItsBatch(t *testing.T) {
-	for _, level := range []uint32{4, 5} {
-		bubble(t, func(t *testing.T) {
-			c, ctx := groupAtLevel(t, level), within(t, time.Minute)
-			// This watch keeps a relay of all keys, from which the others pick theirs.
-			next, stop := iter.Pull2(c.Node(1).Watch(ctx, nil, kv.Start, kv.AllGroups()))
-			defer stop()
-			writeKeys(t, c.Node(0), "p/a", "other", "p/b", "p/c", "last")
-			next()
-			writeKeys(t, c.Node(0), "p/d", "other")
-			must(t, errorOf(c.Node(1).Add(ctx, []byte("p/z"), 1))) // its receipt comes last
-			inEveryWatch(c, func(n *kv.Node, opts ...kv.WatchOption) {
-				all, at := marksOf(t, n.Watch(ctx, []byte("p/"), kv.Start, opts...))
-				rest, _ := marksOf(t, n.Watch(ctx, []byte("p/"), at, opts...))
-				if all != "abc;d;z;" || rest != all[1:] {
-					t.Errorf("level %d, %d options: %q, and resumed %q", level, len(opts), all, rest)
-				}
-			})
+	bubble(t, func(t *testing.T) {
+		c, ctx := kvtest.NewGroup(t, 2), within(t, time.Minute)
+		// This watch keeps a relay of all keys, from which the others pick theirs.
+		next, stop := iter.Pull2(c.Node(1).Watch(ctx, nil, kv.Start, kv.AllGroups()))
+		defer stop()
+		writeKeys(t, c.Node(0), "p/a", "other", "p/b", "p/c", "last")
+		next()
+		writeKeys(t, c.Node(0), "p/d", "other")
+		must(t, errorOf(c.Node(1).Add(ctx, []byte("p/z"), 1))) // its receipt comes last
+		inEveryWatch(c, func(n *kv.Node, opts ...kv.WatchOption) {
+			all, at := marksOf(t, n.Watch(ctx, []byte("p/"), kv.Start, opts...))
+			rest, _ := marksOf(t, n.Watch(ctx, []byte("p/"), at, opts...))
+			if all != "abc;d;z;" || rest != all[1:] {
+				t.Errorf("%d options: %q, and resumed %q", len(opts), all, rest)
+			}
 		})
-	}
+	})
 }
 
 // Before Complete, the events of Follow have no position.
@@ -99,25 +97,21 @@ func TestFollowEndsBatches(t *testing.T) {
 }
 
 func TestEventTellsAnExpiry(t *testing.T) {
-	for level, want := range map[uint32]string{
-		4: "abcdef;a-;b-;c-;d-e-;f-;g;g-;z;", // older hosts could not read the mark
-		5: "abcdef;a-x;b-x;c-x;d-xe-;f-x;g;g-x;z;",
-	} {
-		for _, engine := range [][]kvtest.Option{nil, {kvtest.OnDisk()}} {
-			bubble(t, func(t *testing.T) {
-				var ahead atomic.Int64
-				wall := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-				c := groupAtLevel(t, level, append(engine, kvtest.WithOptions(
-					func(_ int, o *kv.Options) { testcluster.SetWall(o, wall) }))...)
-				expireInEveryWay(t, c.Node(0), func() { ahead.Store(int64(time.Hour)) })
-				inEveryWatch(c, func(n *kv.Node, opts ...kv.WatchOption) {
-					got, _ := marksOf(t, n.Watch(within(t, time.Minute), nil, kv.Start, opts...))
-					if got != want {
-						t.Errorf("level %d, %d options: %q, want %q", level, len(opts), got, want)
-					}
-				})
+	const want = "abcdef;a-x;b-x;c-x;d-xe-;f-x;g;g-x;z;"
+	for _, engine := range [][]kvtest.Option{nil, {kvtest.OnDisk()}} {
+		bubble(t, func(t *testing.T) {
+			var ahead atomic.Int64
+			wall := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			c := kvtest.NewGroup(t, 2, append(engine, kvtest.WithOptions(
+				func(_ int, o *kv.Options) { testcluster.SetWall(o, wall) }))...)
+			expireInEveryWay(t, c.Node(0), func() { ahead.Store(int64(time.Hour)) })
+			inEveryWatch(c, func(n *kv.Node, opts ...kv.WatchOption) {
+				got, _ := marksOf(t, n.Watch(within(t, time.Minute), nil, kv.Start, opts...))
+				if got != want {
+					t.Errorf("%d options: %q, want %q", len(opts), got, want)
+				}
 			})
-		}
+		})
 	}
 }
 

@@ -95,7 +95,7 @@ func newClientele(t *testing.T, c *kvtest.Cluster, p *kv.Node) *clientele {
 	cr := &clientele{t: t, c: c, ctx: ctx}
 	cr.stop = func() { cancel(); cr.running.Wait() }
 	t.Cleanup(cr.stop)
-	reachGrowth(t, c)
+	settle(t, c)
 	for slot := cluster.Slot(0); slot < cluster.NumSlots; slot += 1024 {
 		k := fmt.Appendf(nil, "n{%s}", keyIn(cluster.Slots(slot, slot+1023)))
 		must(t, p.Set(ctx, k, []byte("0")))

@@ -17,11 +17,6 @@ func TestReplicaWithAnOldViewPassesReadsOn(t *testing.T) {
 		p, r := primary(t, c, 0), follow(t, c, 1, 0)
 		inSync(t, c, 1)
 		ctx, k := within(t, time.Hour), []byte("k")
-		time.Sleep(time.Minute) // every node has reported the feature level that it knows
-		if c.Coordinator.View().Level == 0 {
-			_, err := c.Coordinator.Propose(ctx, cluster.SetLevel{Level: 1})
-			must(t, err)
-		}
 		must(t, p.Set(ctx, k, []byte("old")))
 		time.Sleep(time.Second)
 		if v, err := r.Get(ctx, k, kv.Stale(10*time.Millisecond)); err != nil || string(v) != "old" {

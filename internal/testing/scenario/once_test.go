@@ -1,11 +1,9 @@
 package scenario
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -56,12 +54,11 @@ func shiftedWall(node int, by *atomic.Int64) kvtest.Option {
 // An Add at the primary leaves no receipt. If that primary is replaced before it has an answer, the
 // next one looks for the write in its history.
 func TestAddAtAPrimaryThatIsReplaced(t *testing.T) {
-	for i, arrives := range []bool{true, false, true, false} {
-		level := []kvtest.Option{withReceipts()}[:i/2]
-		t.Run(fmt.Sprint("the replica has it: ", arrives, ", older level: ", i >= 2),
+	for _, arrives := range []bool{true, false} {
+		t.Run(fmt.Sprint("the replica has it: ", arrives),
 			func(t *testing.T) {
 				bubble(t, func(t *testing.T) {
-					c := testcluster.NewGroup(t, 2, level...)
+					c := testcluster.NewGroup(t, 2)
 					addOne(t, c.Node(0), 1)
 					c.CutCoordinator(0, true)
 					c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
@@ -117,7 +114,7 @@ func TestReceiptsAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var engines [2]storage.Engine
 		var ahead atomic.Int64
-		c := testcluster.NewGroup(t, 2, withReceipts(), kvtest.WithOptions(func(i int,
+		c := testcluster.NewGroup(t, 2, kvtest.WithOptions(func(i int,
 			o *kv.Options) {
 			testcluster.Hooks(o).Engine = func(e storage.Engine) storage.Engine {
 				engines[i] = e
@@ -141,9 +138,9 @@ func TestReceiptsAreDropped(t *testing.T) {
 		addOne(t, c.Node(0), 1, used)
 		addOne(t, c.Node(0), 2) // leaves no receipt
 		for i := range int64(3) {
-			addOne(t, c.Node(1), 3+i)
+			addOne(t, c.Node(1), 3+i) // these share one
 		}
-		after(0, 4)
+		after(0, 2)
 		after(6*time.Minute, 2) // the cutoff, and the receipt of Once
 		addOne(t, c.Node(1), 1, used)
 		wantTooOld(t, c.Node(1), unused)
@@ -159,7 +156,7 @@ func TestReceiptsAreDropped(t *testing.T) {
 func TestAddWithClocksThatDiffer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var ahead, answers atomic.Int64
-		c := testcluster.NewGroup(t, 2, withReceipts(), shiftedWall(0, &ahead))
+		c := testcluster.NewGroup(t, 2, shiftedWall(0, &ahead))
 		c.Network.Intercept(func(from, _ cluster.NodeID, p transport.Protocol,
 			_ *transport.Frame) transport.Verdict {
 			if p == "request" && from == "n1" && answers.Add(1) == 2 {
@@ -199,33 +196,6 @@ func TestReceiptsGoWithTheirData(t *testing.T) {
 	})
 }
 
-// An older release would take the new records for damage, so they wait for the feature level.
-func TestEverydayWritesNeedTheLevel(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		old := cluster.WithView(cluster.View{Version: 1, Level: 2})
-		c := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(old))
-		n, k, ctx := c.Node(1), []byte("k"), within(t, time.Minute)
-		_, add := n.Add(ctx, k, 1)
-		_, update := n.Update(ctx, k, func(kv.Item, *kv.Batch) error { return nil })
-		for name, err := range map[string]error{"Add": add, "Update": update,
-			"Once":      n.Delete(ctx, k, kv.Once(kv.NewRequestID())),
-			"Evictable": n.Set(ctx, k, nil, kv.Evictable()),
-		} {
-			if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), name+" needs feature") ||
-				errors.Is(err, kv.ErrUnconfirmed) != (name == "Once") {
-				t.Errorf("%s: %v", name, err)
-			}
-		}
-		must(t, n.Set(ctx, k, []byte("1"), kv.TTL(time.Second)))
-		_, err := n.Touch(ctx, k, time.Hour)
-		must(t, err)
-		time.Sleep(time.Second / 2) // each node says which level it knows
-		_, err = c.Coordinator.Propose(ctx, cluster.SetLevel{Level: cluster.MaxLevel})
-		must(t, err)
-		addOne(t, n, 2)
-	})
-}
-
 // A new cluster on Raft gets to the level at once. A host that died before would hold it back.
 func TestNewClusterCanCountAtOnce(t *testing.T) {
 	testsize.Slow(t)
@@ -246,7 +216,7 @@ func TestNewClusterCanCountAtOnce(t *testing.T) {
 func TestReceiptsAfterAClockWasAhead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var ahead atomic.Int64
-		c := kvtest.NewGroup(t, 2, withReceipts(), shiftedWall(0, &ahead))
+		c := kvtest.NewGroup(t, 2, shiftedWall(0, &ahead))
 		ahead.Store(int64(24 * time.Hour))
 		addOne(t, c.Node(1), 1)
 		time.Sleep(80 * time.Second)
@@ -288,23 +258,4 @@ func TestReceiptsOnAFullDisk(t *testing.T) {
 			t.Errorf("the node is %v, and the refusal was: %v", s, err)
 		}
 	})
-}
-
-func TestRestoreNeedsTheLevel(t *testing.T) {
-	for _, option := range []func() kv.WriteOption{
-		kv.Evictable, func() kv.WriteOption { return kv.Once(kv.NewRequestID()) },
-	} {
-		bubble(t, func(t *testing.T) {
-			from, ctx := kvtest.NewGroup(t, 1).Node(0), within(t, time.Minute)
-			addOne(t, from, 1, option())
-			var file bytes.Buffer
-			_, err := from.Backup(ctx, &file, kv.Version{})
-			must(t, err)
-			old := cluster.WithView(cluster.View{Version: 1, Level: 2})
-			to := kvtest.NewCluster(t, 1, kvtest.WithCoordinator(old)).Node(0)
-			if _, err = kv.Restore(ctx, to, &file); !errors.Is(err, kv.ErrInvalid) {
-				t.Errorf("restore below the level: %v", err)
-			}
-		})
-	}
 }

@@ -222,7 +222,6 @@ func splitBehindAVoter(t *testing.T, c *raftCluster) cluster.GroupID {
 	p, ctx := c.nodes[0], within(t, time.Minute)
 	must(t, p.Join(ctx, "orders"))
 	c.joined()
-	must(t, p.Wait(ctx, func(kv.Status) bool { return p.View().Level >= cluster.GrowthLevel }))
 	fill(t, p, "a", 20, 20)
 	c.shut(2)
 	time.Sleep(5 * time.Second) // its voter may have led

@@ -177,9 +177,6 @@ func TestScenario58LeadingVoterDies(t *testing.T) {
 				c.joined()
 				lead := c.beside()
 				p, heir := c.nodes[lead], c.nodes[(lead+1)%3]
-				must(t, p.Wait(t.Context(), func(kv.Status) bool {
-					return p.View().Level >= cluster.GrowthLevel
-				}))
 				fill(t, p, "a", 20, 20)
 				want := dump(t, p)
 				var call sync.WaitGroup

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -20,7 +19,6 @@ func TestRecoverKeepsTheDataOfAReusedNode(t *testing.T) {
 		time.Sleep(time.Second)
 		must(t, c.nodes[2].Join(ctx, "other"))
 		must(t, c.nodes[1].Join(ctx, "other"))
-		must(t, p.Wait(ctx, func(kv.Status) bool { return p.View().Level >= cluster.GrowthLevel }))
 		time.Sleep(time.Second)
 		c.shut(2)
 		time.Sleep(5 * time.Second) // its voter may have led

@@ -17,13 +17,6 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// withReceipts keeps a cluster at the last feature level at which each Add has a receipt of its
-// own.
-func withReceipts() kvtest.Option {
-	return kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1,
-		Level: cluster.GrowthLevel}))
-}
-
 // doubtedWrite sends a write through a node of a quartet, and replaces the primary n1 while the
 // write waits there. arrives tells whether the replicas have it by then. rival runs at the next
 // primary before the write is repeated.

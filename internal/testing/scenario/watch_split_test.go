@@ -17,14 +17,6 @@ import (
 
 // The keys b, c, d and a lie in the four quarters of the slots, in that order.
 
-func reachGrowth(t *testing.T, c *kvtest.Cluster) {
-	t.Helper()
-	c.WaitStatus(0, "the level for splits", func(kv.Status) bool {
-		return c.Node(0).View().Level >= cluster.GrowthLevel
-	})
-	settle(t, c)
-}
-
 func delayLinks(c *kvtest.Cluster, d time.Duration) {
 	for i := range c.Len() {
 		for j := range i {
@@ -73,7 +65,7 @@ func toHalve(t *testing.T, n, members int, opts ...kvtest.Option) *kvtest.Cluste
 	for i := 1; i < members; i++ {
 		follow(t, c, i, 0)
 	}
-	reachGrowth(t, c)
+	settle(t, c)
 	return c
 }
 

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvhost"
@@ -99,22 +98,6 @@ func countRequests(t *testing.T, spread bool) {
 	if slices.Sort(counts); !slices.Equal(counts, []int{0, 0, 1, 1, 1, 1}) {
 		t.Errorf("a transaction and a page on each of three hosts take %v requests", counts)
 	}
-}
-
-// Older hosts know no adoption.
-func TestNoLocalRunBelowItsLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		old := cluster.WithView(cluster.View{Version: 1, Level: 7})
-		c := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(old))
-		key := []byte("key")
-		testcluster.Must(t, c.Node(0).Set(t.Context(), key, nil))
-		if time.Sleep(time.Second); readsLocally(t, c.Node(1), key) {
-			t.Error("a run has read the copy at level 7")
-		}
-		_, err := c.Coordinator.Propose(t.Context(), cluster.SetLevel{Level: 8})
-		testcluster.Must(t, err)
-		awaitLocal(t, c.Node(1), key)
-	})
 }
 
 // Callers on all hosts raise one counter, and read twenty other keys. The key is locked for one
