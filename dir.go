@@ -20,38 +20,38 @@ import (
 )
 
 // SyncPolicy says when a node flushes its data to the disk, and so what an acknowledged write
-// survives there. It applies to nodes with Options.Dir.
+// survives there. It applies to nodes with Options.Dir. The zero value flushes as SyncAlways does.
 type SyncPolicy time.Duration
 
 const (
-	// SyncNever lets no write wait for a flush. An acknowledged write survives the death of the
-	// process (kill -9). A loss of power takes about the last second. It is the default.
-	SyncNever SyncPolicy = 0
 	// SyncAlways flushes to the disk before a write is acknowledged. Writers that arrive together
-	// share a flush.
+	// share a flush. It is the default. If it is named, Open refuses options without a Dir.
 	SyncAlways SyncPolicy = -1
+	// SyncNever lets no write wait for a flush. An acknowledged write survives the death of the
+	// process (kill -9). A loss of power takes about the last second.
+	SyncNever SyncPolicy = -1 << 62
 )
 
-// SyncEvery flushes to the disk at an interval, which must be above zero. A loss of power takes
-// what was acknowledged since the last flush. An interval above a second counts as a second.
+// SyncEvery flushes to the disk at an interval. A loss of power takes what was acknowledged since
+// the last flush. An interval above a second counts as a second. With 0, every write is flushed.
 func SyncEvery(d time.Duration) SyncPolicy { return SyncPolicy(d) }
 
 // String returns the policy's name.
 func (p SyncPolicy) String() string {
-	switch {
-	case p == SyncNever:
+	switch p {
+	case SyncNever:
 		return "never"
-	case p == SyncAlways:
+	case 0, SyncAlways:
 		return "always"
 	}
 	return "every " + time.Duration(p).String()
 }
 
 func (p SyncPolicy) engine() badger.Sync {
-	switch {
-	case p == SyncNever:
+	switch p {
+	case SyncNever:
 		return badger.Sync{Mode: badger.SyncNever}
-	case p == SyncAlways:
+	case 0, SyncAlways:
 		return badger.Sync{Mode: badger.SyncAlways}
 	}
 	return badger.Sync{Mode: badger.SyncEvery, Every: time.Duration(p)}
@@ -128,7 +128,7 @@ func (o *Options) openStore(
 	if err != nil {
 		return nil, identity{}, fmt.Errorf("%w: open the store in %s: %w", ErrStorage, o.Dir, err)
 	}
-	if o.UpgradeDir && !b.Member {
+	if !b.Member { // a member waits for its first view
 		e.AllowChecksums()
 	}
 	me := identity{MemberID: cluster.MemberID{Node: e.NodeID(), Store: e.StoreID()}, died: e.Died()}

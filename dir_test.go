@@ -7,11 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -83,6 +86,58 @@ func TestOptionsOfTheDirectory(t *testing.T) {
 			t.Errorf("%v: %q, %v", p, v, err)
 		}
 		must(t, n.Close())
+	}
+}
+
+// flushCounter is a disk that counts the flushes of its files.
+type flushCounter struct {
+	disk.OS
+	flushes atomic.Int64
+}
+
+func (d *flushCounter) OpenFile(path string, flag int) (disk.File, error) {
+	f, err := d.OS.OpenFile(path, flag)
+	return countedFile{f, d}, err
+}
+
+type countedFile struct {
+	disk.File
+	disk *flushCounter
+}
+
+func (f countedFile) Sync() error {
+	f.disk.flushes.Add(1)
+	return nil
+}
+
+func TestWriteIsFlushedUnlessToldOtherwise(t *testing.T) {
+	for _, c := range []struct {
+		policy  kv.SyncPolicy
+		name    string
+		flushed bool
+	}{
+		{kv.Options{}.Sync, "always", true},
+		{kv.SyncEvery(0), "always", true},
+		{kv.SyncAlways, "always", true},
+		{kv.SyncEvery(time.Second), "every 1s", false},
+		{kv.SyncNever, "never", false},
+	} {
+		bubble(t, func(t *testing.T) {
+			d, o := new(flushCounter), kv.Options{Dir: t.TempDir(), Sync: c.policy}
+			private.Of(&o).Disk.FS = d
+			n, err := kv.Open(t.Context(), o)
+			must(t, err)
+			defer n.Close()
+			const writes = 10
+			before := d.flushes.Load()
+			for range writes {
+				must(t, n.Set(t.Context(), []byte("k"), []byte("v")))
+			}
+			flushes := d.flushes.Load() - before
+			if flushes >= writes != c.flushed || c.policy.String() != c.name {
+				t.Errorf("policy %d is called %v, and has made %d flushes", c.policy, c.policy, flushes)
+			}
+		})
 	}
 }
 

@@ -22,7 +22,7 @@ func BenchmarkEncryption(b *testing.B) {
 		for _, key := range [][]byte{nil, bytes.Repeat([]byte{1}, 32)} {
 			b.Run(fmt.Sprintf("value=%d/key=%v", c.size, key != nil), func(b *testing.B) {
 				for b.Loop() {
-					measureEncryption(b, kv.Options{Dir: b.TempDir(), EncryptionKey: key},
+					measureEncryption(b, kv.Options{Dir: b.TempDir(), Sync: kv.SyncNever, EncryptionKey: key},
 						c.entries, make([]byte, c.size))
 				}
 			})

@@ -28,7 +28,7 @@ type Options struct {
 	// process.
 	Dir string
 	// Sync says when data is flushed to the disk, and so what an acknowledged write survives there.
-	// Default SyncNever: it survives kill -9, and a loss of power after about a second.
+	// Default SyncAlways: it survives a loss of power.
 	Sync SyncPolicy
 	// EncryptionKey encrypts all keys and values in Dir. It must be 32 random bytes, or nil for no
 	// encryption. Without it the data cannot be read: Open fails with ErrEncryptionKey, and changes
@@ -82,9 +82,7 @@ type Options struct {
 	// All copies on a kvhost share one such limit, and an idle one gives its part back. Default
 	// 64 MiB, or an eighth of GOMEMLIMIT if that is less. If it is negative, there is no cache.
 	CacheBytes int64
-	// UpgradeDir lets a standalone node use the newest format in a Dir that an earlier release has
-	// made. New entries then get checksums, and that release can no longer open the directory. A new
-	// directory has the newest format anyway, and a node of a cluster goes by the feature level.
+	// UpgradeDir has no effect: a Dir that an earlier release has made always gets the newest format.
 	UpgradeDir bool
 	// TombstoneBytes limits the space for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
@@ -170,10 +168,10 @@ func (o Options) Validate() error {
 				o.Coordinator)
 		}
 	}
-	if o.Sync < SyncAlways {
+	if o.Sync < SyncAlways && o.Sync != SyncNever {
 		fault("Options.Sync is a negative interval")
 	}
-	if o.Sync != SyncNever && o.Dir == "" {
+	if o.Sync != 0 && o.Sync != SyncNever && o.Dir == "" {
 		fault("Options.Sync is set, but not Options.Dir; nothing is kept in memory")
 	}
 	if _, err := crypt.New(o.EncryptionKey); err != nil {

@@ -145,7 +145,7 @@ func (c *config) timeFlags(f *flag.FlagSet) {
 	timeflag.Var(f, &c.heartbeat, "voter-heartbeat", consensus.ForLAN().Heartbeat,
 		"`time` of silence of their leader after which the voters elect another")
 	f.Var((*syncFlag)(&c.sync), "sync",
-		"`when` -dir is flushed to the disk: never (the default), always, or a time such as 1s")
+		"`when` -dir is flushed to the disk: always (the default), never, or a time such as 1s")
 }
 
 type syncFlag kv.SyncPolicy
@@ -247,7 +247,7 @@ func (c *config) checkTimes(fault func(string, ...any)) {
 	if c.linkTimeout < 0 || c.lagTimeout < 0 {
 		fault("-link-timeout and -lag-timeout cannot be negative")
 	}
-	if c.sync != kv.SyncNever && c.dir == "" {
+	if c.sync != 0 && c.sync != kv.SyncNever && c.dir == "" {
 		fault("-sync needs -dir")
 	}
 	if c.timeout <= 0 || c.staleReads <= 0 {

@@ -41,7 +41,7 @@ func (e *unindexed) Select(slot cluster.Slot, q storage.Query) ([]storage.Entry,
 func TestScansTakeTurnsWhileTheIndexIsBuilt(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		var disk unindexed
-		o := kv.Options{Dir: t.TempDir()}
+		o := kv.Options{Dir: t.TempDir(), Sync: kv.SyncNever}
 		tc.Hooks(&o).Disk.Small = true
 		tc.Hooks(&o).Engine = func(e storage.Engine) storage.Engine {
 			disk.Durable = e.(storage.Durable)

@@ -181,7 +181,7 @@ func benchDiskSync(b *testing.B, tcp bool, count, size int) {
 				b.Fatal(err)
 			}
 		}
-		n, err := kv.Open(ctx, kv.Options{ID: id, Dir: dir, Transport: t, Coordinator: coordinator})
+		n, err := kv.Open(ctx, kv.Options{ID: id, Dir: dir, Sync: kv.SyncNever, Transport: t, Coordinator: coordinator})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -41,7 +41,7 @@ func newManyBench(b *testing.B, disk bool, prefix string) manyBench {
 		t, err := transport.ListenTCP("127.0.0.1:0",
 			transport.TCPOptions{NodeID: cluster.NodeID(id)})
 		must(b, err)
-		n, err := kv.Open(b.Context(), kv.Options{ID: id, Dir: dir, Transport: t, Coordinator: c})
+		n, err := kv.Open(b.Context(), kv.Options{ID: id, Dir: dir, Sync: kv.SyncNever, Transport: t, Coordinator: c})
 		must(b, err)
 		b.Cleanup(func() { n.Close(); t.Close() })
 		return n

@@ -19,7 +19,7 @@ var prefixEntries = flag.Int("entries", 100_000, "size of the store of Benchmark
 // depends little on what else the machine does. Run it with -benchtime 3000x.
 func BenchmarkPrefix(b *testing.B) {
 	b.Run("memory", func(b *testing.B) { benchPrefix(b, kv.Options{}) })
-	b.Run("disk", func(b *testing.B) { benchPrefix(b, kv.Options{Dir: b.TempDir()}) })
+	b.Run("disk", func(b *testing.B) { benchPrefix(b, kv.Options{Dir: b.TempDir(), Sync: kv.SyncNever}) })
 }
 
 func benchPrefix(b *testing.B, o kv.Options) {

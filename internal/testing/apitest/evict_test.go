@@ -172,7 +172,7 @@ func TestEvictableAfterSyncAndFailover(t *testing.T) {
 func TestEvictableAfterRestoreAndRestart(t *testing.T) {
 	for _, dir := range []string{"", t.TempDir()} {
 		bubble(t, func(t *testing.T) {
-			ctx, o := t.Context(), kv.Options{Dir: dir, MaxMemory: cacheLimit}
+			ctx, o := t.Context(), kv.Options{Dir: dir, Sync: kv.SyncNever, MaxMemory: cacheLimit}
 			n, err := kv.Open(ctx, o)
 			must(t, err)
 			defer func() { n.Close() }()

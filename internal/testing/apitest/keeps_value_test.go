@@ -16,7 +16,7 @@ import (
 // one transaction of Badger takes.
 func TestExpireOfManyValuesOnDisk(t *testing.T) {
 	ctx := within(t, time.Minute)
-	n, err := kv.Open(ctx, kv.Options{Dir: t.TempDir()})
+	n, err := kv.Open(ctx, kv.Options{Dir: t.TempDir(), Sync: kv.SyncNever})
 	must(t, err)
 	defer n.Close()
 	var b kv.Batch

@@ -196,7 +196,7 @@ func testOnceOutlastsARestart(t *testing.T) {
 		b.Add(key("{t}", i), 1)
 	}
 	for range 2 {
-		n, err := kv.Open(t.Context(), kv.Options{Dir: dir})
+		n, err := kv.Open(t.Context(), kv.Options{Dir: dir, Sync: kv.SyncNever})
 		must(t, err)
 		must(t, errorOf(n.Write(t.Context(), &b, once)))
 		wantSum(t, n, string(key("{t}", 0)), 0, 1)

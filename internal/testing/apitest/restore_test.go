@@ -410,7 +410,7 @@ func TestRestoreEndsBeforeItsLastStep(t *testing.T) {
 	next, _ := backup(t, a, v)
 	want := content(t, a)
 	maps.DeleteFunc(want, func(k, _ string) bool { return released.Has(cluster.KeySlot([]byte(k))) })
-	o := kv.Options{Dir: t.TempDir()}
+	o := kv.Options{Dir: t.TempDir(), Sync: kv.SyncNever}
 	testcluster.SetStep(&o, func(step string) error {
 		if step == "installed" {
 			return errPlanned
@@ -424,7 +424,7 @@ func TestRestoreEndsBeforeItsLastStep(t *testing.T) {
 	}
 	_ = b.Close()
 	for range 2 { // and then it is done
-		b, err = kv.Open(ctx, kv.Options{Dir: o.Dir})
+		b, err = kv.Open(ctx, kv.Options{Dir: o.Dir, Sync: kv.SyncNever})
 		must(t, err)
 		wantContent(t, b, want)
 		must(t, b.Close())
@@ -441,7 +441,7 @@ func TestRestoreAndReopen(t *testing.T) {
 	dir := t.TempDir()
 	var g *testcluster.Gate
 	open := func() *kv.Node {
-		o := kv.Options{Dir: dir}
+		o := kv.Options{Dir: dir, Sync: kv.SyncNever}
 		testcluster.SetStep(&o, func(step string) error {
 			if g != nil && step == "restore" {
 				g.Pass()

@@ -38,7 +38,7 @@ func TestOpeningSurvivesARestart(t *testing.T) {
 				co := &leaseless{Coordinator: memory, Keeper: memory.(cluster.Keeper)}
 				network, dir := transport.NewNetwork(), t.TempDir()
 				open := func(id, dir string) *kv.Node {
-					n, err := kv.Open(ctx, kv.Options{ID: id, Dir: dir, Transport: network.Node(cluster.NodeID(id)), Coordinator: co})
+					n, err := kv.Open(ctx, kv.Options{ID: id, Dir: dir, Sync: kv.SyncNever, Transport: network.Node(cluster.NodeID(id)), Coordinator: co})
 					must(t, err)
 					return n
 				}

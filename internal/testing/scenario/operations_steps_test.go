@@ -59,7 +59,7 @@ func (h *opsHost) start(ctx context.Context, o consensus.Options) (err error) {
 		return err
 	}
 	h.c = c
-	n, err := kv.Open(ctx, kv.Options{ID: id, Dir: filepath.Join(dir, "data"), Transport: t, Coordinator: c})
+	n, err := kv.Open(ctx, kv.Options{ID: id, Dir: filepath.Join(dir, "data"), Sync: kv.SyncNever, Transport: t, Coordinator: c})
 	if err != nil {
 		return err
 	}

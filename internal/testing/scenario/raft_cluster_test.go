@@ -64,6 +64,7 @@ func (c *raftCluster) open(i int) {
 	}
 	if c.dir != "" {
 		co.Dir, no.Dir = filepath.Join(c.dir, id, "raft"), filepath.Join(c.dir, id, "data")
+		no.Sync = kv.SyncNever
 	}
 	v, err := consensus.Open(within(c.t, time.Minute), co)
 	must(c.t, err)

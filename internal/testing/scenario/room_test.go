@@ -20,7 +20,7 @@ func TestDeletedKeysMakeRoom(t *testing.T) {
 	for name, dir := range map[string]string{"in memory": "", "on disk": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {
 			ctx := within(t, 5*time.Minute)
-			n, err := kv.Open(ctx, kv.Options{MaxMemory: limit, Dir: dir})
+			n, err := kv.Open(ctx, kv.Options{MaxMemory: limit, Dir: dir, Sync: kv.SyncNever})
 			must(t, err)
 			defer n.Close()
 			key := func(round, i int) []byte { return fmt.Appendf(nil, "%01000d", round*1e6+i) }
@@ -86,7 +86,7 @@ func TestScanCopiesEachValueOnce(t *testing.T) {
 	for name, dir := range map[string]string{"in memory": "", "on disk": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {
 			ctx := within(t, time.Minute)
-			n, err := kv.Open(ctx, kv.Options{Dir: dir})
+			n, err := kv.Open(ctx, kv.Options{Dir: dir, Sync: kv.SyncNever})
 			must(t, err)
 			defer n.Close()
 			for i := range values {
