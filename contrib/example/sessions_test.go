@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -116,46 +119,39 @@ func TestSCSContract(t *testing.T) {
 			wantNone(token)
 			delete(want, token)
 		}
-		equal(t, "sessions", result(b.All()).of(t), want)
+		equal(t, "sessions", slices.SortedFunc(maps.Values(result(b.All()).of(t)), bytes.Compare),
+			slices.SortedFunc(maps.Values(want), bytes.Compare))
 	})
 }
 
-// An operator ends all sessions, with the library's own iteration.
+// An operator changes and ends all sessions, with the library's own iteration.
 func TestSCSIterates(t *testing.T) {
 	manager := scsManagers()
-	onSplit(t, func(t *testing.T, c *split) {
-		service, operator, b := countVisits(manager(c.hosts[0])), manager(c.hosts[2]), newBrowser()
-		b.get(service, "/")
-		is(t, operator.Iterate(t.Context(), operator.Destroy), nil)
-		_, body := b.get(service, "/")
-		equal(t, "answer", body, "visit 1")
-	})
-}
-
-// The README warns of this bug of scs, and gives the way around it. If the first half fails, scs
-// has mended it: drop the warning.
-func TestSCSIteratesOverHashedTokens(t *testing.T) {
-	manager := scsManagers()
-	onSplit(t, func(t *testing.T, c *split) {
-		sessions, b := manager(c.hosts[0]), newBrowser()
-		sessions.HashTokenInStore = true
-		service := countVisits(sessions)
-		b.get(service, "/")
-		is(t, sessions.Iterate(t.Context(), sessions.Destroy), nil)
-		_, body := b.get(service, "/")
-		equal(t, "answer after Destroy", body, "visit 2")
-
-		is(t, endAll(t.Context(), sessions), nil)
-		_, body = b.get(service, "/")
-		equal(t, "answer after Delete", body, "visit 1")
-	})
-}
-
-func endAll(ctx context.Context, sessions *scs.SessionManager) error {
-	err := sessions.Iterate(ctx, func(ctx context.Context) error {
-		return sessions.Store.Delete(sessions.Token(ctx))
-	})
-	return err
+	for _, hashes := range []bool{false, true} {
+		for _, level := range []uint32{8, 9} {
+			atLevel(t, level, func(t *testing.T, n *kv.Node, _ func()) {
+				sessions, operator := manager(nodeHost{n}), manager(nodeHost{n})
+				sessions.HashTokenInStore, operator.HashTokenInStore = hashes, hashes
+				service, b := countVisits(sessions), newBrowser()
+				b.get(service, "/")
+				is(t, operator.Iterate(t.Context(), func(ctx context.Context) error {
+					stolen, err := operator.Load(t.Context(), operator.Token(ctx))
+					if level == 9 && operator.Exists(stolen, "visits") {
+						t.Error("what is stored serves as a cookie")
+					}
+					operator.Put(ctx, "visits", 6)
+					is(t, err, nil)
+					_, _, err = operator.Commit(ctx)
+					return err
+				}), nil)
+				_, body := b.get(service, "/")
+				equal(t, "answer after Commit", body, "visit 7")
+				is(t, operator.Iterate(t.Context(), operator.Destroy), nil)
+				_, body = b.get(service, "/")
+				equal(t, "answer after Destroy", body, "visit 1")
+			})
+		}
+	}
 }
 
 func TestFiberContract(t *testing.T) {
@@ -167,7 +163,9 @@ func TestFiberContract(t *testing.T) {
 		}
 		v, long := []byte("value"), strings.Repeat("x", kv.MaxKeySize)
 		is(t, a.Set("", v, 0), nil)
-		is(t, a.Set(long, v, 0), kv.ErrTooLarge)
+		is(t, a.Set(long, v, 0), nil)
+		want(long, v)
+		is(t, a.Delete(long), nil)
 		for _, key := range []string{"", "unknown", long} {
 			want(key, nil)
 			is(t, a.Delete(key), nil)

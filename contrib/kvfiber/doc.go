@@ -5,5 +5,6 @@
 // Reads are linearizable. A call waits through a failover. If its context has no deadline, it ends
 // after 30 seconds at the latest. Once an outage is known, calls fail at once until it is over.
 //
-// A value is stored under "fiber/NAME/KEY".
+// Fiber's keys are session IDs and CSRF tokens, so they are not stored. A value is stored under
+// "fiber/NAME#/", a hash tag, and the SHA-256 of its key. docs/reference/formats.md has the details.
 package kvfiber

@@ -2,7 +2,6 @@ package kvfiber
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -12,36 +11,19 @@ import (
 // Storage implements fiber.Storage. Its methods are safe for concurrent use. They keep no key or
 // value that they are given, so Fiber may reuse its buffers.
 type Storage struct {
-	node   *kv.Node
-	gate   *adapt.Gate
-	prefix string
+	node    *kv.Node
+	secrets *adapt.Secrets
 }
 
 // New returns a storage. All storages of a cluster that have the same name share their keys. Give
 // each middleware a name of its own.
 func New(n *kv.Node, name string) *Storage {
-	return &Storage{n, adapt.NewGate(n), adapt.Prefix("fiber", name)}
+	return &Storage{n, adapt.NewSecrets(n, "fiber", name)}
 }
-
-func (s *Storage) key(key string) []byte { return []byte(s.prefix + key) }
-
-// fits is false for a key that cannot have been stored. Clients may send any session ID.
-func (s *Storage) fits(key string) bool { return len(s.prefix)+len(key) <= kv.MaxKeySize }
 
 // GetWithContext returns the value of a key, or nil and no error if it has none.
 func (s *Storage) GetWithContext(ctx context.Context, key string) ([]byte, error) {
-	if !s.fits(key) {
-		return nil, nil
-	}
-	var value []byte
-	stored := s.key(key)
-	err := s.gate.Read(ctx, stored, func(ctx context.Context) (err error) {
-		value, err = s.node.Get(ctx, stored, kv.Linearizable())
-		return err
-	})
-	if errors.Is(err, kv.ErrNotFound) {
-		return nil, nil
-	}
+	value, _, err := s.secrets.Get(ctx, key)
 	return value, err
 }
 
@@ -56,24 +38,18 @@ func (s *Storage) SetWithContext(
 	if ttl < 0 {
 		return s.DeleteWithContext(ctx, key)
 	}
-	stored := s.key(key)
-	return s.gate.Write(ctx, stored, func(ctx context.Context) error {
+	return s.secrets.Change(ctx, s.secrets.PlaceOf(key), nil, func(c adapt.Change) {
 		if ttl == 0 {
-			return s.node.Set(ctx, stored, value)
+			c.Set(value)
+		} else {
+			c.Set(value, kv.TTL(ttl))
 		}
-		return s.node.Set(ctx, stored, value, kv.TTL(ttl))
 	})
 }
 
 // DeleteWithContext deletes the value of a key, if it has one.
 func (s *Storage) DeleteWithContext(ctx context.Context, key string) error {
-	if !s.fits(key) {
-		return nil
-	}
-	stored := s.key(key)
-	return s.gate.Write(ctx, stored, func(ctx context.Context) error {
-		return s.node.Delete(ctx, stored)
-	})
+	return s.secrets.Change(ctx, s.secrets.PlaceOf(key), nil, func(c adapt.Change) { c.Delete() })
 }
 
 // ResetWithContext deletes all keys of this name, and no others. What is set meanwhile may stay.
@@ -84,7 +60,10 @@ func (s *Storage) ResetWithContext(ctx context.Context) error {
 	}
 	ctx, cancel := adapt.Bound(ctx)
 	defer cancel()
-	_, err := s.node.DeletePrefix(ctx, []byte(s.prefix))
+	if _, err := s.node.DeletePrefix(ctx, []byte(s.secrets.Plain)); err != nil {
+		return err
+	}
+	_, err := s.node.DeletePrefix(ctx, []byte(s.secrets.Hashed))
 	return err
 }
 

@@ -7,8 +7,6 @@
 // If its context has no deadline, it ends after 30 seconds at the latest.
 // Once an outage is known, calls fail at once until it is over.
 //
-// With HashTokenInStore, scs v2.9.0 hashes a token twice within Iterate, so Destroy there logs
-// nobody out. Call sessions.Store.Delete(sessions.Token(ctx)) in its place.
-//
-// A session is stored under "scs/NAME/TOKEN".
+// Tokens are not stored. A session is stored under "scs/NAME#/", a hash tag, and the SHA-256 of its
+// token. docs/reference/formats.md has the details.
 package kvscs

@@ -2,7 +2,7 @@ package kvscs
 
 import (
 	"context"
-	"errors"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -12,76 +12,53 @@ import (
 // Store implements Store, CtxStore, IterableStore and IterableCtxStore of package scs. Its methods
 // are safe for concurrent use.
 type Store struct {
-	node   *kv.Node
-	gate   *adapt.Gate
-	prefix string
+	node    *kv.Node
+	secrets *adapt.Secrets
+	listed  listing
 }
 
 // New returns a store. All stores of a cluster that have the same name share their sessions.
 func New(n *kv.Node, name string) *Store {
-	return &Store{n, adapt.NewGate(n), adapt.Prefix("scs", name)}
+	return &Store{node: n, secrets: adapt.NewSecrets(n, "scs", name)}
 }
 
-func (s *Store) key(token string) []byte { return []byte(s.prefix + token) }
+// endedFor is how long a logout is remembered. It outlasts the requests that were under way.
+const endedFor = 24 * time.Hour
 
-// fits is false for a token that cannot have been stored. Clients may send any token.
-func (s *Store) fits(token string) bool { return len(s.prefix)+len(token) <= kv.MaxKeySize }
+// endedKey returns the key that says that a session has ended.
+func (s *Store) endedKey(p adapt.Place) []byte {
+	prefix := s.secrets.Hashed
+	return append([]byte(strings.TrimSuffix(prefix, "/")+"ended/"), p.Hashed[len(prefix):]...)
+}
 
 // FindCtx returns the data of a session. A token that is unknown, expired or malformed is no error.
 func (s *Store) FindCtx(ctx context.Context, token string) (data []byte, found bool, err error) {
-	if !s.fits(token) {
-		return nil, false, nil
-	}
-	key := s.key(token)
-	err = s.gate.Read(ctx, key, func(ctx context.Context) (err error) {
-		data, err = s.node.Get(ctx, key, kv.Linearizable())
-		return err
-	})
-	if errors.Is(err, kv.ErrNotFound) {
-		return nil, false, nil
-	}
-	return data, err == nil, err
+	return s.secrets.Get(ctx, token)
 }
 
 // CommitCtx sets the data of a session, and its expiry by the cluster's time. An expiry in the
-// past ends the session. So does the zero time.
+// past ends the session. So does the zero time. For a session that was ended within the last day,
+// it does nothing: the request began before the logout.
 func (s *Store) CommitCtx(ctx context.Context, token string, data []byte, expiry time.Time) error {
 	if !expiry.After(s.node.Now()) {
 		return s.DeleteCtx(ctx, token)
 	}
-	key := s.key(token)
-	return s.gate.Write(ctx, key, func(ctx context.Context) error {
-		return s.node.Set(ctx, key, data, kv.ExpireAt(expiry))
-	})
-}
-
-// DeleteCtx ends a session, if there is one.
-func (s *Store) DeleteCtx(ctx context.Context, token string) error {
-	if !s.fits(token) {
-		return nil
-	}
-	key := s.key(token)
-	return s.gate.Write(ctx, key, func(ctx context.Context) error {
-		return s.node.Delete(ctx, key)
-	})
-}
-
-// AllCtx returns the data of all sessions by their tokens. Without sessions the map is empty, and
-// not nil. It is no snapshot: a session that begins or ends meanwhile may be in it or not.
-func (s *Store) AllCtx(ctx context.Context) (map[string][]byte, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	ctx, cancel := adapt.Bound(ctx)
-	defer cancel()
-	all := map[string][]byte{}
-	for it, err := range s.node.Scan(ctx, []byte(s.prefix), kv.Linearizable()) {
-		if err != nil {
-			return nil, err
+	p := s.placeOf(token)
+	return s.secrets.Change(ctx, p, s.endedKey(p), func(c adapt.Change) {
+		if !c.Marked {
+			c.Set(data, kv.ExpireAt(expiry))
 		}
-		all[string(it.Key[len(s.prefix):])] = it.Value
-	}
-	return all, nil
+	})
+}
+
+// DeleteCtx ends a session for good, if there is one.
+func (s *Store) DeleteCtx(ctx context.Context, token string) error {
+	p := s.placeOf(token)
+	return s.secrets.Change(ctx, p, nil, func(c adapt.Change) {
+		if c.Delete() { // a logout must work in a full store, and frees as much as it takes
+			c.Tx.Set(s.endedKey(p), nil, kv.TTL(endedFor), kv.Reserved())
+		}
+	})
 }
 
 // Find is FindCtx without a context.
