@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
@@ -29,12 +30,14 @@ const (
 // reads; claims, tries and renewals run in goroutines, and report through the channels.
 type consumer struct {
 	*queue
-	node     *kv.Node
-	workers  int
-	try      func(context.Context, rawqueue.Job, *ending)
-	age      func() time.Duration // since Work was called; no wall clock changes it
-	tasks    sync.WaitGroup
-	keepFrom atomic.Int64 // the age from which it keeps done jobs: see success
+	node      *kv.Node
+	workers   int
+	try       func(context.Context, rawqueue.Job, *ending)
+	valueType jsonvalue.Type
+	peers     atomic.Pointer[peers]
+	age       func() time.Duration // since Work was called; no wall clock changes it
+	tasks     sync.WaitGroup
+	keepFrom  atomic.Int64 // the age from which it keeps done jobs: see success
 
 	ended    chan string      // the token of each job that is over
 	claimed  chan claimResult // of the one claim that is under way
@@ -72,10 +75,8 @@ type held struct {
 	unmark   func()                  // set once the try is overdue; removes its mark
 }
 
-func newConsumer(
-	q *queue, n *kv.Node, workers int, try func(context.Context, rawqueue.Job, *ending),
-) *consumer {
-	return &consumer{queue: q, node: n, workers: workers, try: try, held: map[string]*held{},
+func newConsumer(q *queue, n *kv.Node, workers int, t jsonvalue.Type) *consumer {
+	return &consumer{queue: q, node: n, workers: workers, valueType: t, held: map[string]*held{},
 		ended: make(chan string, min(workers, headSize)), claimed: make(chan claimResult, 1),
 		nudge: make(chan struct{}, 1), rescued: make(chan struct{}, 1),
 		healed: make(chan healed, 1), enqueued: make(chan enqueued, maxEnqueues),
@@ -88,12 +89,7 @@ func (c *consumer) run(ctx context.Context) error {
 	defer c.beginGrace(ctx)()
 	defer c.shutDown()
 	for {
-		m, err := c.openCache(ctx)
-		if err == nil {
-			c.cache = m
-			err = c.serve(ctx)
-			c.cache.stop()
-		}
+		err := c.openAndServe(ctx)
 		if !c.restAfter(ctx, "read the queue", err) {
 			if ctx.Err() != nil {
 				err = ctx.Err()
@@ -102,6 +98,22 @@ func (c *consumer) run(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+func (c *consumer) openAndServe(ctx context.Context) error {
+	if c.session == nil {
+		if err := c.noteType(ctx); err != nil {
+			return err
+		}
+	}
+	m, err := c.openCache(ctx)
+	if err != nil {
+		return err
+	}
+	defer m.stop()
+	c.cache = m
+	c.notePeers()
+	return c.serve(ctx)
 }
 
 // beginGrace makes the context of the tries, which ends Options.Grace after ctx, or when the node
@@ -173,7 +185,12 @@ func (c *consumer) serve(ctx context.Context) error {
 func (c *consumer) apply(e kv.Event) {
 	qkey := c.store.QueueKey(e.Key)
 	c.healer.sawDeletion = c.healer.sawDeletion || e.Deleted
-	if c.cache.apply(qkey, e.Deleted); e.Deleted && qkey == rawqueue.Consumers+c.session.id {
+	members := len(c.cache.members)
+	c.cache.apply(qkey, e.Deleted)
+	if len(c.cache.members) != members {
+		c.notePeers()
+	}
+	if e.Deleted && qkey == rawqueue.Consumers+c.session.id {
 		c.session.lose(ErrLeaseLost) // the primary's clock has run ahead of this one
 	} else if token, is := strings.CutPrefix(qkey, rawqueue.Cancelled); is {
 		c.tellCancelled(token)
@@ -206,7 +223,8 @@ func (c *consumer) beginSession(ctx context.Context) {
 	}
 	// After ctx has ended, the lease is still needed until the last job has returned.
 	leasing, end := context.WithCancel(context.WithoutCancel(ctx))
-	s := newSession(c.tries, rawqueue.Capacity{Workers: c.workers, PerLane: c.options.PerLane})
+	s := newSession(c.tries, rawqueue.Capacity{Workers: c.workers, PerLane: c.options.PerLane,
+		Type: rawqueue.TypeID(c.valueType)})
 	c.session, c.endLease = s, end
 	c.tasks.Go(func() {
 		c.keepLease(leasing, s)

@@ -18,7 +18,7 @@ var costJobs = flag.Int("jobs", 100_000, "length of the long queue in BenchmarkJ
 // long one, and after that one has been worked off. Each time includes the start of Work.
 func BenchmarkJob(b *testing.B) {
 	const measured = 10_000
-	n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir()})
+	n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir(), Sync: kv.SyncNever})
 	must(b, err)
 	defer n.Close()
 	q := New[int]("q", Options{})
@@ -59,7 +59,7 @@ func BenchmarkLanes(b *testing.B) {
 	const jobs = 10_000
 	for _, c := range []struct{ lanes, perLane int }{{1, 0}, {100, 0}, {100, 2}, {jobs, 0}} {
 		b.Run(fmt.Sprintf("lanes=%d/PerLane=%d", c.lanes, c.perLane), func(b *testing.B) {
-			n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir()})
+			n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir(), Sync: kv.SyncNever})
 			must(b, err)
 			defer n.Close()
 			q := New[int]("q", Options{PerLane: c.perLane})

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 func TestCronAndEveryShareAName(t *testing.T) {
@@ -31,12 +30,6 @@ func TestCronAndEveryShareAName(t *testing.T) {
 			got[0].JobID != list(t, n, q, Filter{})[0].ID {
 			t.Errorf("got %+v", got)
 		}
-		for _, old := range []string{"j/w/", "p/"} {
-			if count, err := n.Count(ctx, q.store.Key(old)); count != 0 || err != nil {
-				t.Errorf("got %d keys at %s, which older consumers would spoil; %v", count, old,
-					err)
-			}
-		}
 		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })
 		time.Sleep(190 * time.Second)
 		must(t, q.Repeat(ctx, n, "p", Schedule{Every: 100 * time.Second}, "every"))
@@ -50,40 +43,17 @@ func TestCronAndEveryShareAName(t *testing.T) {
 	})
 }
 
-func TestCronRunsOnceAfterARollback(t *testing.T) {
+func TestASeriesThatIsStoredTwiceRunsOnce(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q, d, ctx := New[string]("q", Options{}), newDiary(), t.Context()
 		cron := Schedule{Cron: "1 0 * * *"}
 		must(t, q.Repeat(ctx, n, "p", cron, "cron"))
-		// Repeat of v0.4 does not see that series, and writes its own.
+		// After a rollback, v0.4 has stored a series of its own under that name.
 		must(t, n.Set(ctx, q.store.Key("p/p"), []byte(`{"every":3600000000000,"value":"old"}`)))
 		must(t, q.Repeat(ctx, n, "p", cron, "cron"))
 		work(n, q, 1, func(_ context.Context, j *Job[string]) error { d.note(j.Value); return nil })
 		time.Sleep(70 * time.Second)
 		d.has(t, "60s cron")
-	})
-}
-
-// A consumer of v0.4 finds no series when its run ends, and so only deletes that run.
-func TestAChangeToCronBesideAnOldConsumerSkipsNoPeriod(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		q, d, ctx := New[int]("q", Options{}), newDiary(), t.Context()
-		must(t, q.Repeat(ctx, n, "p", Schedule{Every: time.Second}, 0))
-		time.Sleep(time.Second)
-		run, old := list(t, n, q, Filter{})[0], rawqueue.Claim{Consumer: "old"}
-		transact(t, n, func(tx *kv.Tx) error {
-			_, err := q.store.Take(tx, old, []string{run.Cursor})
-			return err
-		})
-		must(t, q.Repeat(ctx, n, "p", Schedule{Cron: "1 0 * * *"}, 0))
-		must(t, n.Delete(ctx, q.store.Key(old.QueueKey(run.ID))))
-		time.Sleep(70 * time.Second)
-		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
-			d.note(j.Period.Format(time.TimeOnly))
-			return nil
-		})
-		time.Sleep(2 * time.Minute)
-		d.has(t, "71s 00:01:00")
 	})
 }
 
@@ -99,7 +69,7 @@ func TestAPeriodIsInTheZoneOfItsSchedule(t *testing.T) {
 		}
 		stored, err := n.Get(t.Context(), q.store.Key("c/p"))
 		if must(t, err); !strings.Contains(string(stored), `"cron":"1 9 * * sat-7"`) {
-			t.Errorf("got %s, want an expression that consumers of v0.5 read correctly", stored)
+			t.Errorf("got %s, want the expression as v0.6 stores it", stored)
 		}
 		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
 			if d.note(j.Period.Format("15:04"), j.Period.Location()); j.Try == 1 {

@@ -24,7 +24,7 @@ func TestManyFinishedJobs(t *testing.T) { kvtest.Bubble(t, manyFinishedJobs) }
 
 func manyFinishedJobs(t *testing.T) {
 	const measured, keep = 5000, 5 * time.Minute
-	n, err := kv.Open(t.Context(), kv.Options{Dir: t.TempDir()})
+	n, err := kv.Open(t.Context(), kv.Options{Dir: t.TempDir(), Sync: kv.SyncNever})
 	must(t, err)
 	defer n.Close()
 	run := func(count int, keep time.Duration) (perJob time.Duration) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/kvtest"
 )
 
 // These tests are about the keys of Unique and Coalesce.
@@ -72,7 +73,7 @@ func TestKeysThatBelongToALane(t *testing.T) {
 				}
 				put(t, n, q, "duplicate", Lane("acme"), option("sync"))
 				put(t, n, q, "zeta", option("sync"), Lane("zeta"), Delay(time.Second))
-				put(t, n, q, "all", Unique("sync"), Lane("acme"), Delay(2*time.Second))
+				put(t, n, q, "all", Unique("sync"), Delay(2*time.Second))
 				work(n, q, 1, func(_ context.Context, j *Job[string]) error {
 					d.note(j.Value)
 					return nil
@@ -88,4 +89,71 @@ func TestKeysThatBelongToALane(t *testing.T) {
 			})
 		})
 	}
+}
+
+// fromLevel8 runs f for both kinds of keys in a cluster that hosts of v0.6 may be in, until raise.
+func fromLevel8(
+	t *testing.T, f func(t *testing.T, n *kv.Node, key func(string) PutOption, raise func()),
+) {
+	for name, key := range map[string]func(string) PutOption{"Unique": Unique, "Coalesce": Coalesce} {
+		t.Run(name, func(t *testing.T) {
+			kvtest.Bubble(t, func(t *testing.T) {
+				old := cluster.WithView(cluster.View{Version: 1, Level: 8})
+				c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(old))
+				f(t, c.Node(0), key, func() {
+					within(t, time.Minute, "level 9", func() bool {
+						_, _ = c.Coordinator.Propose(t.Context(), cluster.SetLevel{Level: 9})
+						return c.Node(0).View().Level == 9
+					})
+				})
+			})
+		})
+	}
+}
+
+func TestAKeyOfTheWholeQueueHoldsOnlyForItsOwnLane(t *testing.T) {
+	fromLevel8(t, func(t *testing.T, n *kv.Node, key func(string) PutOption, raise func()) {
+		q := New[int]("q", Options{})
+		old := add(t, n, q, 0, key("sync"), Lane("acme"))
+		wide, err := n.GetMany(t.Context(), [][]byte{q.store.Key("u/sync"), q.store.Key("k/sync")})
+		must(t, err)
+		if string(wide[0].Value)+string(wide[1].Value) != old.ID {
+			t.Errorf("got %+v, want the key where v0.6 looks for it", wide)
+		}
+		raise()
+		other := add(t, n, q, 0, key("sync"), Lane("zeta"))
+		for lane, want := range map[string]string{"acme": old.ID, "zeta": other.ID} {
+			if got := add(t, n, q, 0, key("sync"), Lane(lane)); other.Duplicate || got.ID != want {
+				t.Errorf("%s: got %+v after %+v and %+v", lane, got, old, other)
+			}
+		}
+		must(t, steer(t, n, q.Cancel, old.ID))
+		for _, lane := range [][]PutOption{{Lane("acme")}, nil} {
+			if add(t, n, q, 0, append(lane, key("sync"))...).Duplicate {
+				t.Errorf("with %d lanes, a free key is taken", len(lane))
+			}
+		}
+	})
+}
+
+func TestARetriedJobOfV06GivesWayToNoOtherLane(t *testing.T) {
+	fromLevel8(t, func(t *testing.T, n *kv.Node, key func(string) PutOption, raise func()) {
+		q := New[string]("q", Options{Tries: 1, Remember: -1})
+		old := add(t, n, q, "acme", key("sync"), Lane("acme")).ID
+		workFor(t, n, q, time.Second, func(context.Context, *Job[string]) error {
+			return errors.New("no")
+		})
+		put(t, n, q, "zeta", key("sync"), Lane("zeta"), Delay(time.Hour))
+		raise()
+		must(t, steer(t, n, q.Retry, old))
+		if got := add(t, n, q, "again", key("sync"), Lane("acme")); got.ID != old {
+			t.Errorf("got %+v, want a duplicate of the retried job", got)
+		}
+		d := newDiary()
+		workFor(t, n, q, time.Second, func(_ context.Context, j *Job[string]) error {
+			d.note(j.Value)
+			return nil
+		})
+		d.has(t, "0s acme")
+	})
 }

@@ -17,8 +17,6 @@ import (
 // lane share one turn. A lane's jobs start in the order in which they are due, and at most
 // Options.PerLane of them run at once. They are stored with the partition of that part, so a
 // transaction on a tenant's records and jobs commits in one group.
-//
-// Consumers of v0.4 do not see such jobs.
 func Lane(part any) PutOption { return func(c *putConfig) { c.Lane, c.fault = laneOf(part) } }
 
 func laneOf(part any) (rawqueue.Lane, error) {

@@ -116,27 +116,29 @@ func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 // Options.Remember. It is the way to repeat a transaction after kv.ErrUnconfirmed. A job may put
 // itself again with its own key, after Done and in the same transaction.
 //
-// The key belongs to the whole queue. For one that each tenant has, see UniqueInLane.
+// With Lane, the key belongs to that lane, so other lanes may have the same. That needs feature
+// level 9. Below it, and without Lane, the key belongs to the whole queue.
 func Unique(key string) PutOption { return func(c *putConfig) { c.unique, c.InLane = &key, false } }
 
 // Coalesce makes Put add no job if one with the same key waits. That one keeps its value. It is due
 // no later than the new job would have been, unless it is in the pause after a failed try. If a job
 // with the key is running, Put adds one more, which starts after that try. It suits work such as
-// "bring this account up to date". It cannot be combined with Unique.
+// "bring this account up to date", whose handler reads the present state from the store. It cannot
+// be combined with Unique.
 //
-// The key belongs to the whole queue. For one that each tenant has, see CoalesceInLane. Consumers
-// of v0.4 do not see such jobs.
+// With Lane, the key belongs to that lane, as for Unique.
 func Coalesce(key string) PutOption {
 	return func(c *putConfig) { c.coalesce, c.InLane = &key, false }
 }
 
-// UniqueInLane is Unique with a key that belongs to the job's Lane. Other lanes may have the same
-// key, and it is stored with the lane's partition. Without Lane, Put fails with kv.ErrInvalid.
+// UniqueInLane is Unique for a job that must have a Lane, or Put fails with kv.ErrInvalid. It does
+// not look for the same key of the whole queue, which may be in another group. So it holds at any
+// feature level, and the transaction stays in the lane's group.
 func UniqueInLane(key string) PutOption {
 	return func(c *putConfig) { c.unique, c.InLane = &key, true }
 }
 
-// CoalesceInLane is Coalesce with a key that belongs to the job's Lane, as for UniqueInLane.
+// CoalesceInLane is to Coalesce what UniqueInLane is to Unique.
 func CoalesceInLane(key string) PutOption {
 	return func(c *putConfig) { c.coalesce, c.InLane = &key, true }
 }

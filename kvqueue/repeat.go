@@ -22,11 +22,12 @@ type Schedule struct {
 
 	// Cron has five fields, as in "0 9 * * mon-fri": the minute, the hour, the day of the month,
 	// the month and the day of the week. Or it is one of @hourly, @daily, @midnight, @weekly,
-	// @monthly, @yearly and @annually. Consumers of v0.4 do not see such a schedule, nor its runs.
+	// @monthly, @yearly and @annually. If both kinds of days are restricted, a day needs to match
+	// only one, and neither may begin with a star: write 1-31/2 for */2.
 	Cron string `json:"cron,omitempty"`
 	// Zone is the time zone of Cron, such as "Europe/Berlin". Default: UTC. A time that a change of
 	// the clocks skips counts at that change, and a time that it repeats counts only the first
-	// time.
+	// time, unless the job runs in every hour. If only Zone changes, each local time still has one run.
 	Zone string `json:"zone,omitempty"`
 }
 
@@ -51,7 +52,6 @@ func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedu
 //
 // The only option that it takes is Lane. The runs are then jobs of that lane, and the schedule is
 // stored with the lane's partition. Its name belongs to the lane, so all tenants may use the same.
-// A consumer of v0.5 keeps such a schedule going, but puts its next run outside the lane.
 func (q *Queue[T]) RepeatTx(tx *kv.Tx, name any, s Schedule, v T, opts ...PutOption) error {
 	stored, err := seriesName(name, opts)
 	if err != nil {

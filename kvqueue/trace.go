@@ -26,8 +26,7 @@ type Tracer interface {
 type Try struct {
 	Queue, ID string
 	Number    int // as Job.Try
-	// Trace is what Inject has returned. It is empty for the run of a periodic job, and after a
-	// failed try in a consumer of v0.4.
+	// Trace is what Inject has returned. It is empty for the run of a periodic job.
 	Trace string
 }
 

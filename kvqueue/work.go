@@ -3,14 +3,15 @@ package kvqueue
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"runtime/debug"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
@@ -25,6 +26,9 @@ import (
 // with the cause ErrLeaseLost when another host may have the job. It also ends when the job is
 // over. Work waits through every outage of the store.
 //
+// A job with data in a field that T lacks is left to a consumer that knows the field, for as long as
+// there is one. Then f gets it without that field, unless the field seems to have been renamed.
+//
 // When ctx ends, Work waits for the running calls of f. The jobs of those that return an error
 // after their context has ended go back to the queue at once, and that counts as no try. So for a
 // planned stop, end ctx and wait for Work before the node is closed, or start Work with Node.Go.
@@ -36,15 +40,17 @@ func (q *Queue[T]) Work(
 		return fmt.Errorf("%w: Work needs a function, and at least one worker", kv.ErrInvalid)
 	}
 	rawqueue.UseOf(n).Store(true)
-	return newConsumer(q.queue, n, workers, func(ctx context.Context, j rawqueue.Job, end *ending) {
-		q.try(ctx, j, f, end)
-	}).run(ctx)
+	valueType := jsonvalue.NewType(jsonvalue.FieldsOf(reflect.TypeFor[T]()), 0, false)
+	c := newConsumer(q.queue, n, workers, valueType)
+	c.try = func(ctx context.Context, j rawqueue.Job, end *ending) { q.try(ctx, c, j, f, end) }
+	return c.run(ctx)
 }
 
 // ending is how a try has ended. It is filled in even if the function ends its goroutine.
 type ending struct {
 	success rawqueue.Outcome // what to store if the try succeeds; set before it begins
 	err     error
+	left    bool   // to another consumer
 	panicAt string // the file and the line, if the function has panicked
 }
 
@@ -52,12 +58,13 @@ var errNotCommitted = errors.New("the transaction with Done has not committed")
 
 // try decodes a job, and calls f.
 func (q *Queue[T]) try(
-	ctx context.Context, e rawqueue.Job, f func(context.Context, *Job[T]) error, end *ending,
+	ctx context.Context, c *consumer, e rawqueue.Job, f func(context.Context, *Job[T]) error,
+	end *ending,
 ) {
 	j := &Job[T]{ID: e.ID(), Try: e.Failed + 1, Last: e.Failed+1 >= q.options.Tries,
 		Period: e.Period, queue: q.queue, token: e.QueueKey, success: end.success}
 	end.err = errors.New("the job has ended its goroutine")
-	ctx, endTrace := q.beginTrace(ctx, e)
+	endTrace := func(error) {}
 	defer func() {
 		if p := recover(); p != nil {
 			end.err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
@@ -68,14 +75,33 @@ func (q *Queue[T]) try(
 			end.err = errNotCommitted // if it has, settling finds no job
 		}
 	}()
-	if e.Unknown {
-		end.err = Permanent(errors.New("the job is in no format that this release knows"))
-	} else if err := json.Unmarshal(e.Data, &j.Value); err != nil {
-		// During a rolling update, the next try may go to a program that can decode it.
-		end.err = fmt.Errorf("the job cannot be decoded: %w", err)
-	} else {
-		end.err = f(ctx, j)
+	err := q.decode(ctx, c, e, &j.Value)
+	if errors.Is(err, errLeft) {
+		end.left = true
+		return
 	}
+	ctx, endTrace = q.beginTrace(ctx, e)
+	if err == nil {
+		err = f(ctx, j)
+	}
+	end.err = err
+}
+
+// decode fails if the handler must not get the job. During a rolling update, the next try may go to
+// a program that can take it.
+func (q *Queue[T]) decode(ctx context.Context, c *consumer, e rawqueue.Job, v *T) error {
+	if e.Unknown {
+		return Permanent(errors.New("the job is in no format that this release knows"))
+	}
+	value, unknown, err := jsonvalue.UnmarshalKnown[T](&q.jsonTypes, e.Data)
+	if err != nil {
+		return fmt.Errorf("the job cannot be decoded: %w", err)
+	}
+	*v = value
+	if len(unknown) > 0 {
+		return c.checkFields(ctx, e.Data, unknown)
+	}
+	return nil
 }
 
 // work runs one job, and settles it. It returns the job's token to the consumer's loop.
@@ -89,6 +115,9 @@ func (c *consumer) work(ctx context.Context, h *held, job rawqueue.Job) {
 	defer func() {
 		h.returned.Store(true)
 		c.finish(h.session, job, end)
+		if end.left {
+			sleep(h.session.jobs, restAfterLeaving)
+		}
 		c.ended <- job.QueueKey
 	}()
 	if end.err = ctx.Err(); end.err == nil {
@@ -121,7 +150,9 @@ func overloadPause() time.Duration { return time.Second + rand.N(2*time.Second) 
 // consumer's time to stop is. Then others take the job back.
 func (c *consumer) finish(s *session, job rawqueue.Job, end *ending) {
 	o := end.success
-	if end.err != nil {
+	if end.left {
+		o = rawqueue.Outcome{Verdict: rawqueue.Deferred, Pause: leftPause()}
+	} else if end.err != nil {
 		o = c.judge(s, job, end.err)
 	}
 	ctx, cancel := c.toFinish(s)

@@ -61,17 +61,19 @@ func (q Queue) joinCoalesced(
 	jobs, err := q.coalesced(tx, key, "")
 	if err != nil {
 		return "", err
-	} else if firstIn(jobs, IsWaiting).State() == 0 {
+	}
+	twins := standingFor(tx, laneOfID(id), jobs)
+	if firstIn(twins, IsWaiting).State() == 0 {
 		q.listCoalesced(tx, key, jobs, id)
 		return "", nil
 	}
-	for _, j := range jobs {
+	for _, j := range twins {
 		if j.State() == IsWaiting && (j.Failed+j.Lost == 0 || j.Snoozed) {
 			q.hasten(tx, j, later(due, tx.Now()), ordinary)
 			return j.ID(), nil
 		}
 	}
-	return firstIn(jobs, IsWaiting).ID(), nil
+	return firstIn(twins, IsWaiting).ID(), nil
 }
 
 // hasten makes a waiting job due by a time. One that waits for a running twin stays where it is.
@@ -89,7 +91,7 @@ func (q Queue) mergeCoalesced(tx *kv.Tx, j Job) (twin Job, _ error) {
 		return twin, nil
 	}
 	others, err := q.coalesced(tx, j.Coalesce, j.ID())
-	if twin = firstIn(others, IsWaiting); twin.State() != 0 {
+	if twin = firstIn(standingFor(tx, j.Lane(), others), IsWaiting); twin.State() != 0 {
 		q.remove(tx, j)
 		q.hasten(tx, twin, tx.Now(), reserve)
 	}

@@ -47,9 +47,8 @@ const maxCronSize = 1000
 
 var cronSynonyms = map[string]string{"@midnight": "@daily", "@annually": "@yearly"}
 
-// plainCron rewrites what consumers of v0.5 would refuse, or read otherwise than other crons do. A
-// series stores the result, so that all releases agree on its periods. An expression that needs no
-// change, or is wrong, comes back as it is.
+// plainCron rewrites synonyms, stars and Sundays into what parseCron takes. A series stores the
+// result. An expression that needs no change, or is wrong, comes back as it is.
 func plainCron(text string) string {
 	if len(text) > maxCronSize {
 		return text
@@ -121,6 +120,24 @@ func parseCron(text string) (c cron, err error) {
 	return c, nil
 }
 
+// checkDays refuses a step over all days beside a restriction of the other kind of days. Here a day
+// would need to match one of them, and in the cron of Unix both. It takes what parseCron accepts.
+func checkDays(text string) error {
+	words := strings.Fields(text)
+	if len(words) != len(cronFields) || words[2] == "*" || words[4] == "*" {
+		return nil
+	}
+	for _, i := range []int{2, 4} {
+		if step, starred := strings.CutPrefix(words[i], "*"); starred {
+			f := cronFields[i]
+			return fmt.Errorf("crons differ on whether a day must match both %q and %q, or one of "+
+				"them; for one of them, write \"%d-%d%s\" in place of %q",
+				words[2], words[4], f.low, f.high, step, words[i])
+		}
+	}
+	return nil
+}
+
 // parse takes a list such as "1,10-20/5,*/15".
 func (f cronField) parse(list string) (s set, _ error) {
 	for item := range strings.SplitSeq(list, ",") {
@@ -161,6 +178,9 @@ func (f cronField) number(word string) int {
 	return -1
 }
 
+// isHourly reports whether the expression has every hour of the day.
+func (c cron) isHourly() bool { return c.hours == 1<<24-1 }
+
 func (c cron) hasDay(t time.Time) bool {
 	day, weekday := c.days.has(t.Day()), c.weekdays.has(int(t.Weekday()))
 	return c.months.has(int(t.Month())) && (day && weekday || c.eitherDay && (day || weekday))
@@ -187,25 +207,52 @@ func (c cron) next(t time.Time) time.Time {
 
 // nextIn returns the first beginning of a period after t. A period begins when the clocks of the
 // zone first show its wall time, or a later one. So a time that a change of the clocks skips counts
-// at that change, and one that it repeats counts once.
+// at that change, and one that it repeats counts once. But a job of every hour must not rest, so
+// for that it counts both times.
 func (c cron) nextIn(zone *time.Location, t time.Time) time.Time {
 	_, offset := t.In(zone).Zone()
 	for wall := t.UTC().Add(time.Duration(offset) * time.Second); ; {
 		wall = c.next(wall)
-		if at := firstShowing(wall, zone); at.After(t) {
+		at := firstShowing(wall, zone)
+		if at.After(t) && c.isHourly() {
+			return earlier(at, c.nextShowing(zone, t, at)).UTC()
+		} else if at.After(t) {
 			return at.UTC()
 		}
 	}
+}
+
+// nextShowing returns the first instant after t at which the clocks of a zone show a time that
+// matches. If there is none before limit, the result is no earlier than that.
+func (c cron) nextShowing(zone *time.Location, t, limit time.Time) time.Time {
+	for from := t; ; {
+		_, seconds := from.In(zone).Zone()
+		offset := time.Duration(seconds) * time.Second
+		at := c.next(later(t, from.Add(-1)).UTC().Add(offset)).Add(-offset)
+		end := endOfOffset(from.In(zone))
+		if end.IsZero() || at.Before(end) {
+			return at
+		} else if !end.Before(limit) {
+			return limit
+		}
+		from = end
+	}
+}
+
+// endOfOffset returns when the UTC offset of a time may next change, or the zero time.
+func endOfOffset(t time.Time) time.Time {
+	_, end := t.ZoneBounds()
+	if !end.IsZero() && !end.After(t) { // as on the last day of some leap years
+		return t.Add(time.Hour)
+	}
+	return end
 }
 
 // firstShowing returns the first instant at which the clocks of a zone show wall, or a later time.
 func firstShowing(wall time.Time, zone *time.Location) time.Time {
 	for from := wall.Add(-48 * time.Hour).In(zone); ; { // no zone is that far from UTC
 		_, offset := from.Zone()
-		_, end := from.ZoneBounds()
-		if !end.IsZero() && !end.After(from) { // as on the last day of some leap years
-			end = from.Add(time.Hour)
-		}
+		end := endOfOffset(from)
 		if at := wall.Add(-time.Duration(offset) * time.Second); at.Before(from) {
 			return from
 		} else if end.IsZero() || at.Before(end) {

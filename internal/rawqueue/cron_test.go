@@ -15,6 +15,9 @@ func TestCronPeriods(t *testing.T) {
 		{"30 2 * * *", "Europe/Berlin", "2027-10-30T00:30 2027-10-31T00:30 2027-11-01T01:30"},
 		{"30 2 * * *", "Europe/Berlin", "2027-10-31T01:10 2027-11-01T01:30"},
 		{"*/30 * * * *", "Europe/Berlin", "2027-03-28T00:30 2027-03-28T01:00 2027-03-28T01:30"},
+		{"30 * * * *", "Europe/Berlin", "2027-10-30T23:30 2027-10-31T00:30 2027-10-31T01:30 " +
+			"2027-10-31T02:30"},
+		{"@hourly", "Europe/Berlin", "2027-10-31T00:00 2027-10-31T01:00 2027-10-31T02:00"},
 		{"@daily", "America/Santiago", "2024-09-07T04:00 2024-09-08T04:00 2024-09-09T03:00"},
 		{"15 2 * * *", "Australia/Lord_Howe", "2027-10-01T15:45 2027-10-02T15:30 2027-10-03T15:15"},
 		{"0 12 * * *", "Pacific/Apia", "2011-12-29T22:00 2011-12-30T10:00 2011-12-30T22:00"},
@@ -22,6 +25,8 @@ func TestCronPeriods(t *testing.T) {
 			"2041-01-01T23:00"},
 		// 1 January 2027 is a Friday.
 		{"0 9 */1 * 1-5", "", "2027-01-01T09:00 2027-01-04T09:00"},
+		{"0 9 */10 * sat", "", "2027-01-01T09:00 2027-01-02T09:00 2027-01-09T09:00 " +
+			"2027-01-11T09:00"}, // Check refuses it, but it may be stored
 		{"0 9 15 * */1", "", "2027-01-01T09:00 2027-01-15T09:00 2027-02-15T09:00"},
 		{"0 9 * * mon/2", "", "2027-01-01T09:00 2027-01-04T09:00 2027-01-06T09:00"},
 		{"0 9 * * SAT-sun", "", "2027-01-01T09:00 2027-01-02T09:00 2027-01-03T09:00 " +
@@ -64,7 +69,8 @@ func TestWrongSchedulesAreRefused(t *testing.T) {
 func TestARefusalNamesItsCause(t *testing.T) {
 	for cron, want := range map[string]string{"@reboot": "words with @", "@every 1h": "use Every",
 		"0 22-2 * * *": "backwards", "0 0 * * fri-mon": "backwards",
-		"0 0 *,x * *": "does not fit"} {
+		"0 0 *,x * *": "does not fit", "0 9 */2 * 1-5": `write "1-31/2"`,
+		"0 9 1 * */2": `write "0-7/2"`} {
 		err := Schedule{Cron: cron}.Check()
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", cron, err, want)

@@ -9,7 +9,7 @@ import (
 )
 
 // An ID is the time at which its job was first due, a serial number, and random text. Marks may
-// follow, and then a lane. Older consumers take an ID as it is, so they keep the marks.
+// follow, and then a lane.
 const (
 	timeDigits = 11
 	bareID     = timeDigits + 6 + 12

@@ -79,7 +79,7 @@ func partText(part any) string {
 func (l Lane) in(kind string) string { return kind + string(l) + "/" }
 
 // scope returns what the keys of Unique and Coalesce begin with that belong to the lane. It has the
-// lane's hash tag. Older consumers take it for a part of the key, and so handle it correctly.
+// lane's hash tag.
 func (l Lane) scope() string { return string(l) + "\x00" }
 
 // entry returns the queue key of the lane's run-queue entry. A prompt one is due whatever its time,

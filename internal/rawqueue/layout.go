@@ -73,6 +73,7 @@ const (
 	panicked      = "m/p/" // likewise
 	overdue       = "o/"   // then the queue key where the job runs
 	failures      = "n/failed"
+	types         = "n/types" // see Types
 	losses        = "n/lost"
 )
 

@@ -43,7 +43,7 @@ func (p Series) upcoming(now time.Time) time.Time { return p.after(later(now, p.
 
 // isAhead reports whether a clock has planned the run that was well ahead of the present one.
 func (p Series) isAhead(now time.Time) bool {
-	if p.Latest.IsZero() { // an older release has written the series
+	if p.Latest.IsZero() { // a release before v0.6 has stored the series
 		return p.Period.Sub(p.after(now)) > smallStep
 	}
 	return p.Latest.Sub(now) > smallStep
@@ -78,12 +78,21 @@ func (p *Series) noteRun(period time.Time) {
 	p.Ran = slices.Delete(p.Ran, shortest, shortest+1)
 }
 
-// forgetLocalTimes keeps only the instants of the periods, for a series that changes its zone.
-func (p *Series) forgetLocalTimes() {
-	p.Period, p.Ended, p.Owed = p.Period.UTC(), p.Ended.UTC(), p.Owed.UTC()
-	for i, s := range p.Ran {
-		p.Ran[i] = span{s.First.UTC(), s.Last.UTC()}
+// takeNext returns the period of the next run: one that is owed, one that a change of the zone has
+// jumped over, or else the upcoming one.
+func (p *Series) takeNext(now time.Time) time.Time {
+	next := p.upcoming(now)
+	if !p.Jumped.First.IsZero() {
+		if jumped := p.upcoming(p.Jumped.First); jumped.After(p.Jumped.Last) {
+			p.Jumped = span{}
+		} else {
+			next = jumped
+		}
 	}
+	if !p.Owed.IsZero() {
+		next, p.Owed = earlier(p.Owed, next), time.Time{}
+	}
+	return next
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -15,7 +15,7 @@ type Order struct {
 	Serial uint32
 	// At most one of the keys is set.
 	Unique, Coalesce string
-	InLane           bool // that key belongs to the lane, and not to the whole queue
+	InLane           bool // that key belongs to the lane at any level: see lanekey.go
 	Trace            string
 	Keep             time.Duration // see History
 }
@@ -34,6 +34,13 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 		o.Unique = o.Lane.scope() + o.Unique
 	} else if o.InLane {
 		o.Coalesce = o.Lane.scope() + o.Coalesce
+	} else if o.Unique != "" {
+		o.Unique, err = q.keyInLane(tx, uniques, o.Lane, o.Unique)
+	} else {
+		o.Coalesce, err = q.keyInLane(tx, coalescing, o.Lane, o.Coalesce)
+	}
+	if err != nil {
+		return "", false, err
 	}
 	if o.Coalesce != "" && o.Lane == "" && o.At == nil { // so its ID tells where it waits
 		if o.Delay > 0 {

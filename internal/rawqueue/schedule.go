@@ -17,10 +17,14 @@ type Schedule struct {
 
 const maxEvery = 50 * 365 * 24 * time.Hour
 
-// Check returns what is wrong with a schedule.
+// Check returns what is wrong with a new schedule. A stored one only has to compile.
 func (s Schedule) Check() error {
-	_, err := s.compile()
-	return err
+	if _, err := s.compile(); err != nil {
+		return err
+	} else if err := checkDays(plainCron(s.Cron)); err != nil {
+		return fmt.Errorf("the cron expression %.100q: %w", s.Cron, err)
+	}
+	return nil
 }
 
 // calendar is a compiled Schedule. The zero calendar is that of one which cannot be compiled.
@@ -30,8 +34,8 @@ type calendar struct {
 }
 
 // inZone returns a period in the zone of the schedule. If the period was planned with other data
-// of that zone, it keeps the offset of that time, and so its date. Older releases store all periods
-// in UTC, so an offset of zero tells nothing.
+// of that zone, it keeps the offset of that time, and so its date. Releases before v0.6 have stored
+// all periods in UTC, so an offset of zero tells nothing.
 func (c calendar) inZone(period time.Time) time.Time {
 	if c.zone == nil {
 		return period

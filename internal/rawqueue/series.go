@@ -14,7 +14,8 @@ import (
 // Series is a periodic job. It has one job at a time, called its run, whose end puts the next. So
 // no period can complete twice, and no process has to keep a timer.
 //
-// Older consumers drop the fields from Ran on, so a series must work without them.
+// The fields from Ran on are missing in what releases before v0.6 have stored. A consumer of v0.6
+// drops Jumped.
 type Series struct {
 	Name SeriesName `json:"-"`
 	Schedule
@@ -22,8 +23,7 @@ type Series struct {
 	Job    string          `json:"job"`            // the ID of the run
 	Period time.Time       `json:"period"`         // of that run
 	Ended  time.Time       `json:"ended,omitzero"` // the period of the run before
-	// Owed is a period that comes next, however late. Its run has made way for an extra one, or the
-	// end of the present run may not put it.
+	// Owed is a period that comes next, however late. Its run has made way for an extra one.
 	Owed time.Time `json:"owed,omitzero"`
 	// The periods from Skipped to Skip are left out: their runs were cancelled before they were
 	// due.
@@ -39,6 +39,9 @@ type Series struct {
 	// Written is Cron as the user wrote it, if plainCron has changed it.
 	Written string        `json:"written,omitempty"`
 	Keep    time.Duration `json:"keep,omitempty"` // for History
+	// Jumped is the time after First and up to Last, which a change of the zone has jumped over. Its
+	// periods run one after the other.
+	Jumped span `json:"jumped,omitzero"`
 
 	calendar
 	space  space    // for writing it and its run
@@ -64,7 +67,7 @@ func decodeSeries(name SeriesName, raw []byte, known calendars) (p Series) {
 			known[p.Schedule] = p.calendar
 		}
 	}
-	if len(p.Ran) == 0 && !p.Ended.IsZero() { // an older release has written the series
+	if len(p.Ran) == 0 && !p.Ended.IsZero() { // a release before v0.6 has stored the series
 		p.Ran = []span{{Last: p.Ended}}
 		// If it has healed the series after a clock was ahead, the periods up to Ended are open.
 		if !p.Period.IsZero() && later(p.Period, p.Owed).Before(p.Ended) {
@@ -78,7 +81,7 @@ func decodeSeries(name SeriesName, raw []byte, known calendars) (p Series) {
 // isActive reports whether this process can put further runs of the series.
 func (p Series) isActive() bool { return !p.Stopped && p.next != nil }
 
-// hasStrayed reports whether an older consumer has put the run, which knows of no lane for it.
+// hasStrayed reports whether v0.5 has stored the run, which knew of no lane for it.
 func (p Series) hasStrayed() bool { return laneOfID(p.Job) != p.Name.Lane() }
 
 // Given returns the schedule as it was passed to Repeat.
@@ -87,7 +90,7 @@ func (p Series) Given() Schedule {
 	return p.Schedule
 }
 
-// hasValue allows for the escapes that an older release adds whenever it writes a series.
+// hasValue allows for the escapes with which releases before v0.6 have stored a series.
 func (p Series) hasValue(data []byte) bool {
 	var a, b bytes.Buffer
 	json.HTMLEscape(&a, p.Value)
@@ -95,7 +98,7 @@ func (p Series) hasValue(data []byte) bool {
 	return bytes.Equal(a.Bytes(), b.Bytes())
 }
 
-// series reads a series. If both kinds have the name, an older release has written its own since.
+// series reads a series. If both kinds have the name, v0.4 has stored its own since.
 func (q Queue) series(tx *kv.Tx, name SeriesName) (Series, error) {
 	items, err := tx.GetMany(q.keys([]string{schedules + string(name), crons + string(name)}))
 	items = slices.DeleteFunc(items, func(it kv.Item) bool { return !it.Exists() })
@@ -168,7 +171,7 @@ func (q Queue) writeSeries(tx *kv.Tx, p Series) error {
 		q.discard(tx, run)
 	}
 	if p.Latest.IsZero() && p.isActive() && p.isAhead(tx.Now()) {
-		p.Latest = p.Period.UTC() // an older release has not recorded when it planned the run
+		p.Latest = p.Period.UTC() // releases before v0.6 have not recorded when it planned the run
 	}
 	p.Latest = later(p.Latest, tx.Now().UTC())
 	var raw bytes.Buffer
@@ -219,35 +222,42 @@ func (q Queue) Repeat(
 	samePeriods := p.Schedule == s && !p.Stopped
 	if samePeriods && p.hasValue(data) && p.Written == written && p.Keep == keep {
 		return q.mend(tx, p, run)
-	} else if !samePeriods {
-		if p.Skip, p.Skipped = (time.Time{}), (time.Time{}); p.Stopped || p.Owed.After(tx.Now()) {
-			p.Owed = time.Time{}
-		}
 	}
-	if p.Zone != s.Zone {
-		p.forgetLocalTimes()
-	}
-	p.Schedule, p.Written, p.Value, p.Keep = s, written, data, keep
-	p.Stopped, p.space = false, ordinary
-	if p.calendar, err = s.compile(); err != nil {
+	c, err := s.compile()
+	if err != nil {
 		return err
 	}
+	now := tx.Now()
+	byDate := p.Zone != s.Zone && p.goesByDate(s)
+	samePeriods = samePeriods || byDate && !p.Stopped
+	if !samePeriods {
+		p.Skip, p.Skipped = time.Time{}, time.Time{}
+		if p.Stopped || p.Owed.After(now) {
+			p.Owed = time.Time{}
+		}
+		if !byDate {
+			p.Jumped = span{}
+		}
+	}
+	keepsPeriod := samePeriods || !p.Period.After(now) // the run is due, or has failed
+	if byDate {
+		p.changeZone(c.zone, now)
+	} else if p.Zone != s.Zone {
+		p.forgetLocalTimes()
+	}
+	p.Schedule, p.Written = s, written
+	p.Value, p.Keep = data, keep
+	p.calendar, p.space = c, ordinary
+	p.Stopped = false
 	if run.State() == IsRunning {
-		// An older consumer may have the run. It does not see a series with Cron, so its end puts
-		// no next run. mend does that, but perhaps only after the next period has begun.
-		if s.Cron != "" && !hasMark(run.ID(), markNew) && p.Owed.IsZero() {
-			p.noteRun(p.Period)
-			p.Owed = p.upcoming(tx.Now())
-		}
 		return q.writeSeries(tx, p) // its end goes by the new schedule and value
-	}
-	period := p.upcoming(tx.Now())
-	if run.State() == IsWaiting {
-		if q.discard(tx, run); samePeriods || !p.Period.After(tx.Now()) { // due, or has failed
-			period = p.Period
+	} else if run.State() == IsWaiting {
+		q.discard(tx, run)
+		if keepsPeriod {
+			return q.begin(tx, p, p.Period)
 		}
 	}
-	return q.begin(tx, p, period)
+	return q.beginNext(tx, p)
 }
 
 // StopRepeating ends a series, or fails with kv.ErrNotFound. A run that has begun goes on to its
@@ -326,12 +336,9 @@ func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
 	return q.beginNext(tx, p)
 }
 
-// beginNext puts the run of the period that is owed, or else of the upcoming one.
+// beginNext puts the next run.
 func (q Queue) beginNext(tx *kv.Tx, p Series) error {
-	next := p.upcoming(tx.Now())
-	if !p.Owed.IsZero() {
-		next, p.Owed = earlier(p.Owed, next), time.Time{}
-	}
+	next := p.takeNext(tx.Now())
 	return q.begin(tx, p, next)
 }
 
@@ -341,6 +348,9 @@ func (q Queue) localPeriod(tx *kv.Tx, run Job) (time.Time, error) {
 		return run.Period, nil
 	}
 	p, err := q.series(tx, run.Schedule)
+	if p.Job == run.ID() { // the zone may have changed while the run was going
+		return p.Period, err
+	}
 	return p.inZone(run.Period), err
 }
 

@@ -9,7 +9,7 @@ import (
 
 // SeriesName is the name under which a series is stored, and which its runs carry. A text that
 // IsName accepts stands for itself. Any other name is the hash tag of its lane, if it has one, and
-// an encoded part of a key. Older consumers take it as it is, and so keep the series going.
+// an encoded part of a key.
 type SeriesName string
 
 // NameSeries returns the name for an encoded part in a lane, which may be "".

@@ -19,24 +19,23 @@ import (
 // restart.
 const LongWait = time.Minute
 
-// Capacity is how many jobs a consumer runs at once. It is a part of the consumer's ID, so
-// publishing it costs no write.
+// Capacity is how many jobs a consumer runs at once, and which. It is a part of the consumer's ID,
+// so publishing it costs no write.
 type Capacity struct {
 	Workers int
-	PerLane int // 0 means no limit
+	PerLane int    // 0 means no limit
+	Type    string // the TypeID of the values that it knows; "" for a consumer of v0.6
 }
 
 // NewConsumerID returns an ID that no other consumer has.
 func (c Capacity) NewConsumerID() string {
-	return fmt.Sprintf("%.16s-%d-%d", rand.Text(), c.Workers, c.PerLane)
+	return fmt.Sprintf("%.16s-%d-%d-%s", rand.Text(), c.Workers, c.PerLane, c.Type)
 }
 
-// capacityOf returns the least that a consumer can have, if it is too old to tell.
-func capacityOf(consumer string) (c Capacity) {
-	_, numbers, _ := strings.Cut(consumer, "-")
-	if _, err := fmt.Sscanf(numbers, "%d-%d", &c.Workers, &c.PerLane); err != nil {
-		return Capacity{1, 1}
-	}
+// CapacityOf takes the ID of a consumer, or the queue key of its lease.
+func CapacityOf(consumer string) (c Capacity) {
+	_, rest, _ := strings.Cut(consumer, "-")
+	_, _ = fmt.Sscanf(rest, "%d-%d-%s", &c.Workers, &c.PerLane, &c.Type) // the rest stays zero
 	return c
 }
 
@@ -87,7 +86,7 @@ func (f *figures) readUsage(before map[string]bool) usage {
 // counts only if it has renewed its lease since the job became due.
 func (u usage) freeFor(l Lane, waited time.Duration) (free int) {
 	for id, renewed := range u.renewed {
-		c := capacityOf(id)
+		c := CapacityOf(id)
 		hasRoom := l == "" || c.PerLane == 0 || u.ofLane[l] < c.PerLane
 		if hasRoom && (renewed < waited || len(u.running) == 0) {
 			free += min(max(c.Workers-u.ofConsumer[id], 0), MaxCount)

@@ -23,6 +23,9 @@ func (q Queue) dead(tx *kv.Tx, id string) (j Job, err error) {
 // key of Coalesce. It then counts as cancelled, and keep is for its record.
 func (q Queue) Retry(tx *kv.Tx, id string, keep time.Duration) error {
 	j, err := q.dead(tx, id)
+	if err == nil {
+		err = q.rekey(tx, &j)
+	}
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ type uniqueKey struct {
 	key    []byte
 	holder string        // the ID of a job; "" if the key is free
 	ends   time.Time     // zero until that job has ended
-	ttl    time.Duration // which ends was computed from; 0 if an older consumer has done that
+	ttl    time.Duration // which ends was computed from; 0 if a release before v0.5 has stored it
 	ours   bool          // the transaction itself has written it
 }
 
