@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/node/request"
 )
@@ -79,7 +80,7 @@ func (n *Node) DeletePrefix(ctx context.Context, prefix []byte, opts ...ScanOpti
 	count, err := n.deletePrefix(ctx, prefix, opts)
 	r.end(err)
 	t.end(err)
-	return count, n.failed(err)
+	return count, kverr.AfterCount(count, n.failed(err))
 }
 
 func (n *Node) deletePrefix(ctx context.Context, prefix []byte, opts []ScanOption) (int, error) {

@@ -21,12 +21,13 @@ import (
 //	413  kv.ErrTooLarge
 //	503  nothing has happened, and the client may try again: all that kv.Retryable accepts,
 //	     kv.ErrClosed, kvtable.ErrBuilding, kvlock.ErrLost, and the errors of a context
-//	504  kv.ErrUnconfirmed, whatever else the error matches: the write may have happened
+//	504  kv.ErrUnconfirmed, whatever else the error matches: the write may have happened.
+//	     Also in place of 503, if a call that works in steps, such as Load, has done some
 //	507  kv.ErrFull
 //	500  any other error, such as kvtable.ErrSchema, or one of your own
 //
-// The texts of errors may name keys, other records and hosts. Log them, and send them only to
-// clients that may know these.
+// The texts of errors may name keys and hosts. Log them, and send them only to clients that may
+// know these.
 func StatusCode(err error) int {
 	is := func(targets ...error) bool {
 		return slices.ContainsFunc(targets,
@@ -49,6 +50,9 @@ func StatusCode(err error) int {
 		return http.StatusInsufficientStorage
 	case kv.Retryable(err), is(kv.ErrClosed, kverr.ErrBuilding, kverr.ErrLockLost,
 		context.Canceled, context.DeadlineExceeded):
+		if is(kverr.ErrAfterSteps) {
+			return http.StatusGatewayTimeout
+		}
 		return http.StatusServiceUnavailable
 	case is(kv.ErrConflict, kv.ErrNotInteger, kv.ErrOverflow, kv.ErrVersionGone,
 		kverr.ErrRecordExists, kverr.ErrKeyTaken, kverr.ErrLockHeld):

@@ -1,6 +1,7 @@
 package kvhttp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -16,6 +18,7 @@ func TestStatusCodeOfErrors(t *testing.T) {
 	if got := StatusCode(nil); got != 200 {
 		t.Errorf("nil: got %d", got)
 	}
+	afterSteps := map[int]int{503: 504}
 	for want, errs := range map[int][]error{
 		400: {kv.ErrInvalid, kv.ErrEmptyKey},
 		404: {kv.ErrNotFound},
@@ -32,6 +35,9 @@ func TestStatusCodeOfErrors(t *testing.T) {
 			}
 			if got := StatusCode(errors.Join(err, kv.ErrUnconfirmed)); got != 504 {
 				t.Errorf("%v, unconfirmed: got %d, want 504", err, got)
+			}
+			if got := StatusCode(kverr.AfterSteps(err)); got != cmp.Or(afterSteps[want], want) {
+				t.Errorf("%v, after some steps: got %d", err, got)
 			}
 		}
 	}

@@ -124,7 +124,7 @@ func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 
 // findDuplicates returns a *TakenError if records share a key.
 func (x *Index[T]) findDuplicates(r kv.Reader) error {
-	found := &TakenError{Table: x.table.name, Index: x.name}
+	found := &TakenError{Table: x.table.name, Index: x.name, forOperator: true}
 	var run Duplicate
 	endRun := func() {
 		if len(run.IDs) > 1 {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // DeleteAll deletes the records that a query selects, such as those of a tenant, and returns their
@@ -14,9 +14,7 @@ import (
 // an error, call it again to delete the rest. A step that a failover interrupts may not be counted.
 //
 // A query that has no Prefix, bound or StartsWith would delete everything, and fails with
-// kv.ErrInvalid. So does one whose From or To lacks the parts of Prefix, and one with a part of the
-// wrong type (see Query.AnyType). To delete a range of one tenant, give Prefix with Since or Until:
-// To alone also selects all tenants that sort before it.
+// kv.ErrInvalid. To delete a range of one tenant, give Prefix with Since or Until.
 func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
 	return t.deleteAll(ctx, n, t, q, func(schema, span, *record) bool { return true })
 }
@@ -34,7 +32,12 @@ func (x *Index[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, err
 // deleteAll lists records outside a transaction, and then deletes those that still match.
 func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
 	matches func(schema, span, *record) bool,
-) (deleted int, _ error) {
+) (deleted int, err error) {
+	defer func() { err = kverr.AfterCount(deleted, err) }()
+	q.After, err = decryptCursor(n.Reader(ctx), t.keys, q.After)
+	if err != nil {
+		return 0, err
+	}
 	whole, err := q.span(t.keys)
 	if err != nil {
 		return 0, err
@@ -45,12 +48,6 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 		return 0, fmt.Errorf("%w: DeleteAll takes no Skip; give it the Next of a page as After",
 			kv.ErrInvalid)
 	}
-	for _, bound := range []string{q.From.text, q.To.text} {
-		if bound != "" && !strings.HasPrefix(bound, q.Prefix.text) {
-			return 0, fmt.Errorf("%w: From and To are whole keys, so they begin with the parts of "+
-				"Prefix", kv.ErrInvalid)
-		}
-	}
 	if err := t.checkLayout(ctx, n, q.Prefix); err != nil {
 		return 0, err
 	}
@@ -59,7 +56,8 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 		if err := t.checkPrefix(from, r, q); err != nil {
 			return err
 		}
-		return t.checkBounds(from, r, q)
+		_, err := t.spanOf(from, r, q)
+		return err
 	}); err != nil {
 		return 0, err
 	}
@@ -142,7 +140,7 @@ func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err 
 		p.add(passed)
 		return passed, err
 	})
-	return rewritten, err
+	return rewritten, kverr.AfterCount(rewritten, err)
 }
 
 func (t *Table[T]) rewrite(tx *kv.Tx, _ schema, rec *record) (bool, error) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -58,6 +59,7 @@ func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 			}
 		}
 	}
+	err = kverr.AfterCount(report.Repaired+report.Removed+report.Totals, err)
 	return report, cmp.Or(err, unfit)
 }
 

@@ -17,7 +17,7 @@ import (
 var costRecords = flag.Int("records", 100_000, "size of the table in the benchmarks")
 
 func openOnDisk(b *testing.B) *kv.Node {
-	n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir()})
+	n, err := kv.Open(b.Context(), kv.Options{Dir: b.TempDir(), Sync: kv.SyncNever})
 	must(b, err)
 	b.Cleanup(func() { must(b, n.Close()) })
 	return n

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -20,10 +21,10 @@ func (t *Table[T]) DropUnique(ctx context.Context, n *kv.Node, name string) erro
 	if !tableformat.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
-	for {
+	for steps := 0; ; steps++ {
 		x, err := t.lookUp(ctx, n, name)
 		if err != nil || !x.Unique {
-			return err
+			return kverr.AfterCount(steps, err)
 		}
 		plain := x // each record keeps its claims until it is written again
 		plain.Unique, plain.Claimed = false, false
@@ -42,15 +43,15 @@ func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error
 	if !tableformat.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
-	for {
+	for steps := 0; ; steps++ {
 		x, err := t.lookUp(ctx, n, name)
 		if err != nil || x.Number == 0 {
-			return err
+			return kverr.AfterCount(steps, err)
 		} else if x.Dropped {
-			return t.clear(ctx, n, x)
+			return kverr.AfterSteps(t.clear(ctx, n, x))
 		}
 		if err := t.advance(ctx, n, x, x.AsDropped()); err != nil {
-			return err
+			return kverr.AfterCount(steps, err)
 		}
 	}
 }

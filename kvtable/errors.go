@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -14,15 +15,16 @@ import (
 // A record that does not exist is kv.ErrNotFound. A value or a query that can never be right is
 // kv.ErrInvalid, and one above the limits is kv.ErrTooLarge.
 var (
-	// ErrExists means that Insert has found a record with the same ID.
+	// ErrExists means that Insert has found a record with the same ID, or Load one with another
+	// value. For Load, errors.As finds an *ExistsError.
 	ErrExists = kverr.ErrRecordExists
 	// ErrTaken means that another record has the same key in a unique index. errors.As finds a
 	// *TakenError.
 	ErrTaken = kverr.ErrKeyTaken
 	// ErrSchema means that this program does not fit what is stored. It lacks a unique index, would
-	// erase a part of a record that it does not know, cannot decode a record, has changed the
-	// function of an index or Options.Partitioned, or gives a record an expiry in a table with a
-	// sum. Run a program that fits.
+	// erase a part of a record that it does not know, cannot decode a record, has renamed a field or
+	// changed its type, has changed the function of an index or Options.Partitioned, or gives a
+	// record an expiry in a table with a sum. Run a program that fits.
 	ErrSchema = kverr.ErrTableSchema
 	// ErrBuilding means that an index or a sum cannot answer yet. Prepare has not built it, or
 	// programs that lack it have just written many records. Retry after a pause; kv.Retryable does
@@ -40,22 +42,58 @@ type Duplicate struct {
 // TakenError names the keys that keep an index from being unique. From a write it has one
 // duplicate, and the record that has the key comes first. From Prepare it has up to 100. It matches
 // ErrTaken.
+//
+// The text of a write's error names no record, because the other one may be another tenant's.
 type TakenError struct {
 	Table, Index string
 	Duplicates   []Duplicate
+	forOperator  bool // the text names the records
 }
 
 func (e *TakenError) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%v: index %q of table %q", ErrTaken, e.Index, e.Table)
 	for _, d := range e.Duplicates {
-		fmt.Fprintf(&b, "; key %s of the records", d.Key.quoted())
-		for _, id := range d.IDs {
-			b.WriteString(" " + id.quoted())
+		fmt.Fprintf(&b, "; key %s", d.Key.quoted())
+		if e.forOperator {
+			b.WriteString(" of the records " + quoteAll(d.IDs))
 		}
 	}
 	return b.String()
 }
 
+// namingRecords is for an error of the upkeep of a table, which only its operator sees.
+func namingRecords(err error) error {
+	if e, ok := errors.AsType[*TakenError](err); ok {
+		e.forOperator = true
+	}
+	return err
+}
+
+func quoteAll(keys []Key) string {
+	texts := make([]string, len(keys))
+	for i, key := range keys {
+		texts[i] = key.quoted()
+	}
+	return strings.Join(texts, " ")
+}
+
 // Is makes a TakenError match ErrTaken.
 func (e *TakenError) Is(target error) bool { return target == ErrTaken }
+
+// ExistsError tells of the rows that Load has passed over, because a record with their ID and
+// another value was stored. It matches ErrExists.
+type ExistsError struct {
+	Table string
+	Count int   // of the rows
+	IDs   []Key // of the first 100
+}
+
+func (e *ExistsError) Error() string {
+	return fmt.Sprintf("%v: Load of table %q has passed over the rows that differ from the record "+
+		"with their ID (%d, at first %s), and has loaded the rest; to overwrite such records, "+
+		"pass kvtable.Replace()", ErrExists, e.Table, e.Count, quoteAll(e.IDs[:min(len(e.IDs), 5)]))
+}
+
+// Is makes an ExistsError match ErrExists.
+func (e *ExistsError) Is(target error) bool { return target == ErrExists }

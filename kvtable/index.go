@@ -1,6 +1,8 @@
 package kvtable
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -12,7 +14,11 @@ import (
 // Get returns the record with exactly this key, or kv.ErrNotFound. Of several, it returns the one
 // with the lowest ID.
 func (x *Index[T]) Get(r kv.Reader, key Key) (T, error) {
-	return inOneRequest(r, func(r kv.Reader) (T, error) { return x.get(r, key) })
+	v, err := inOneRequest(r, func(r kv.Reader) (T, error) { return x.get(r, key) })
+	if err == nil || errors.Is(err, kv.ErrNotFound) {
+		err = cmp.Or(noteKey(x, key, err == nil), err)
+	}
+	return v, err
 }
 
 func (x *Index[T]) get(r kv.Reader, key Key) (v T, _ error) {

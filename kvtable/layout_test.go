@@ -52,7 +52,9 @@ func TestStoredFormat(t *testing.T) {
 			must(t, users.old.Put(tx, user{ID: "bob", Age: -7}))
 			for it, err := range tx.Scan(users.Prefix()) {
 				must(t, err)
-				fmt.Fprintf(&got, "%q\t%q\n", it.Key, it.Value)
+				if len(it.Key) > len(users.Prefix())+1 { // see TestStoredTypesAndSecret
+					fmt.Fprintf(&got, "%q\t%q\n", it.Key, it.Value)
+				}
 			}
 			return nil
 		}))
@@ -81,6 +83,21 @@ func TestReadsTheGoldenFile(t *testing.T) {
 		}
 		if users.ages != nil {
 			hasTotals(t, n.Reader(t.Context()), users.ages, Query{}, Total{K("}", 1), 2, 35})
+		}
+	})
+}
+
+func TestStoredTypesAndSecret(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		must(t, New("users", userID, Options[user]{Version: 2}).Prepare(t.Context(), n))
+		const want = `{"types":[{"version":2,"hash":"47a018a7b654d102","fields":{"":"struct",` +
+			`"age":"integer","email":"string","id":"string","tags":"list","tags[]":"string"}}],` +
+			`"starts":[0]}`
+		if got, err := n.Get(t.Context(), []byte("kvtable/users/t")); string(got) != want {
+			t.Errorf("the format has changed (%v): %s", err, got)
+		}
+		if got, err := n.Get(t.Context(), []byte("kvtable/users/k")); len(got) < 16 {
+			t.Errorf("got the secret %q, %v", got, err)
 		}
 	})
 }

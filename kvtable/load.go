@@ -3,40 +3,104 @@ package kvtable
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
+	"reflect"
+	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // loadSize is how many records Load writes in one transaction, if they are small.
 const loadSize = 1000
 
-// Load puts the records that rows yields, as Put does, and returns their number. It writes them in
+// LoadOption is an option of Load.
+type LoadOption struct{ replace bool }
+
+// Replace makes Load overwrite the records that differ from their rows, as Put does. Of several rows
+// with one ID, the last one stays.
+func Replace() LoadOption { return LoadOption{replace: true} }
+
+// Load adds the records that rows yields, and returns how many it has written. It writes them in
 // their order and in batches, so others see them arrive. It waits through a failover, and pauses
 // while the store is overloaded.
 //
-// It stops at an error of rows, and at the first record that Put would refuse. The error then names
-// that record by its place in rows and by its ID. All records before it are stored, and the result
-// counts them. If the store fails or ctx ends, one further batch may be stored.
+// It passes over a row that equals the stored record with its ID. Without Replace, it also passes
+// over a row that differs from that record, which may come from an earlier row. It then loads the
+// rest, and fails with an *ExistsError.
 //
-// After an error, call it again, with all rows or with those that the result has not counted. It
-// does not write a record that is stored already.
-func (t *Table[T]) Load(ctx context.Context, n *kv.Node, rows iter.Seq2[T, error]) (int, error) {
-	l := loader[T]{Table: t, n: n, progress: t.progress(n, "Load"), size: loadSize}
-	defer l.progress.end()
-	err := l.run(ctx, rows)
-	return l.progress.count, err
+// It stops at an error of rows, and at the first record that Put would refuse. The error then names
+// that record by its place in rows and by its ID. All rows before it are dealt with. If the store
+// fails or ctx ends, one batch may be stored and not counted. After an error, call it again.
+func (t *Table[T]) Load(
+	ctx context.Context, n *kv.Node, rows iter.Seq2[T, error], opts ...LoadOption,
+) (int, error) {
+	l := loader[T]{Table: t, n: n, size: loadSize, replace: slices.Contains(opts, Replace())}
+	l.done.progress = t.progress(n, "Load")
+	defer l.done.progress.end()
+	if err := l.run(ctx, rows); err != nil {
+		return l.done.written, kverr.AfterCount(l.done.written, err)
+	} else if len(l.done.differing) > 0 {
+		return l.done.written, &ExistsError{Table: t.name, Count: l.done.differ, IDs: l.done.differing}
+	}
+	return l.done.written, nil
 }
 
 type loader[T any] struct {
 	*Table[T]
-	n        *kv.Node
-	progress *progress
-	size     int // of the next transaction
-	batch    []draft
-	bytes    int // of the batch
+	n       *kv.Node
+	replace bool
+	size    int // of the next transaction
+	batch   []row
+	bytes   int // of the batch
+	done    account
+}
+
+// row is a record that waits to be loaded.
+type row struct {
+	draft
+	outcome outcome // in the last run of a transaction
+	// unconfirmed says that a transaction has written the row, and may have committed.
+	unconfirmed bool
+}
+
+type outcome uint8
+
+const (
+	rowEqual outcome = iota
+	rowDiffers
+	rowWritten
+)
+
+// account is what has become of the rows that Load has dealt with.
+type account struct {
+	progress        *progress // counts them all
+	written, differ int
+	differing       []Key // the first IDs
+}
+
+func (a *account) add(rows []row) {
+	for _, r := range rows {
+		switch {
+		case r.outcome == rowWritten || r.outcome == rowEqual && r.unconfirmed:
+			a.written++
+		case r.outcome == rowDiffers:
+			a.differ++
+			if len(a.differing) < maxDuplicates {
+				a.differing = append(a.differing, r.id)
+			}
+		}
+	}
+	a.progress.add(len(rows))
+}
+
+func markUnconfirmed(rows []row) {
+	for i := range rows {
+		rows[i].unconfirmed = rows[i].unconfirmed || rows[i].outcome == rowWritten
+	}
 }
 
 func (l *loader[T]) run(ctx context.Context, rows iter.Seq2[T, error]) error {
@@ -54,7 +118,7 @@ func (l *loader[T]) run(ctx context.Context, rows iter.Seq2[T, error]) error {
 			}
 			return l.stopsAt(d.id, err)
 		}
-		l.batch, l.bytes = append(l.batch, d), l.bytes+len(d.id.text)+len(d.data)
+		l.batch, l.bytes = append(l.batch, row{draft: d}), l.bytes+len(d.id.text)+len(d.data)
 		if len(l.batch) == loadSize || l.bytes >= stepBytes {
 			err = l.flush(ctx)
 		} else {
@@ -80,11 +144,11 @@ func (l *loader[T]) checkPrepared(ctx context.Context) error {
 
 // stopsAt returns the error for the first row that is not stored.
 func (l *loader[T]) stopsAt(id Key, err error) error {
-	row := fmt.Sprint("row ", l.progress.count+1)
+	at := fmt.Sprint("row ", l.done.progress.count+1)
 	if !id.isNone() {
-		row += fmt.Sprintf(", with the ID %.200s", id.quoted())
+		at += fmt.Sprintf(", with the ID %.200s", id.quoted())
 	}
-	return fmt.Errorf("kvtable: Load of table %q has stopped at %s: %w", l.name, row, err)
+	return fmt.Errorf("kvtable: Load of table %q has stopped at %s: %w", l.name, at, err)
 }
 
 // flush writes the batch, up to a record that is refused.
@@ -93,10 +157,16 @@ func (l *loader[T]) flush(ctx context.Context) error {
 		some := left[:min(l.size, len(left))]
 		var passed int
 		var refusal error
-		err := transact(ctx, l.n, func(tx *kv.Tx) error {
-			// An error of the store fails the transaction by itself.
-			passed, refusal = l.putMany(tx, some)
-			return nil
+		err := persist(ctx, func() error {
+			err := l.n.Transact(ctx, func(tx *kv.Tx) error {
+				// An error of the store fails the transaction by itself.
+				passed, refusal = l.putMany(tx, some)
+				return nil
+			})
+			if errors.Is(err, kv.ErrUnconfirmed) {
+				markUnconfirmed(some[:passed])
+			}
+			return err
 		})
 		switch namesNoRecord := errors.Is(err, kv.ErrTooLarge) || errors.Is(err, kv.ErrOverflow); {
 		case namesNoRecord && len(some) > 1:
@@ -107,7 +177,8 @@ func (l *loader[T]) flush(ctx context.Context) error {
 		case err != nil:
 			return err
 		}
-		if l.progress.add(passed); refusal != nil {
+		l.done.add(some[:passed])
+		if refusal != nil {
 			return l.stopsAt(some[passed].id, refusal)
 		}
 		left, l.size = left[passed:], min(loadSize, passed+passed/4+1)
@@ -118,25 +189,25 @@ func (l *loader[T]) flush(ctx context.Context) error {
 
 // putMany puts records until one is refused or tx has written much, and returns how many it has
 // passed. It reads what they need with two requests.
-func (l *loader[T]) putMany(tx *kv.Tx, drafts []draft) (passed int, _ error) {
-	keys := make([][]byte, len(drafts), len(drafts)+1)
-	for i, d := range drafts {
+func (l *loader[T]) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
+	keys := make([][]byte, len(rows), len(rows)+1)
+	for i, d := range rows {
 		keys[i] = l.keys.Record(d.id.text)
 	}
 	items, err := tx.GetMany(append(keys, l.keys.SchemaBeside(keys[0])))
 	if err != nil {
 		return 0, err
 	}
-	s, err := l.parseSchema(items[len(drafts)])
+	s, err := l.parseSchema(items[len(rows)])
 	if err != nil {
 		return 0, err
 	} else if err := l.mayWrite(s); err != nil {
 		return 0, err
-	} else if _, err := tx.GetMany(l.claimsOf(s, drafts)); err != nil { // tx keeps them
+	} else if _, err := tx.GetMany(l.claimsOf(s, rows)); err != nil { // tx keeps them
 		return 0, err
 	}
-	began, written := tx.Room(), make(map[Key]bool, len(drafts))
-	for i, d := range drafts {
+	began, written := tx.Room(), make(map[Key]bool, len(rows))
+	for i, d := range rows {
 		if i > 0 && hasWrittenMuch(tx, began, 6*loadSize) {
 			return i, nil
 		}
@@ -145,21 +216,22 @@ func (l *loader[T]) putMany(tx *kv.Tx, drafts []draft) (passed int, _ error) {
 				return i, err
 			}
 		}
-		if err := l.putOver(tx, s, items[i], d); err != nil {
+		rows[i].outcome, err = l.putOver(tx, s, items[i], d.draft)
+		if err != nil {
 			return i, err
 		}
 		written[d.id] = true
 	}
-	return len(drafts), nil
+	return len(rows), nil
 }
 
 // claimsOf returns the keys of the claims that records need, as many as one request reads.
-func (l *loader[T]) claimsOf(s schema, drafts []draft) (claims [][]byte) {
+func (l *loader[T]) claimsOf(s schema, rows []row) (claims [][]byte) {
 	for _, x := range l.indexes {
 		if !s.Named(x.name).Unique {
 			continue
 		}
-		for _, d := range drafts {
+		for _, d := range rows {
 			for _, key := range d.keys[x.place] {
 				if len(key) <= MaxKeySize && len(claims) < 8*loadSize {
 					claims = append(claims, l.keys.Claim(x.name, key))
@@ -170,15 +242,39 @@ func (l *loader[T]) claimsOf(s schema, drafts []draft) (claims [][]byte) {
 	return claims
 }
 
-func (l *loader[T]) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) error {
+func (l *loader[T]) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) (outcome, error) {
 	old, err := l.parse(it)
-	if err != nil {
-		return err
+	switch {
+	case err != nil:
+		return 0, err
+	case old == nil || l.replace:
+	case l.equals(old, d):
+		return rowEqual, nil
+	default:
+		return rowDiffers, nil
 	}
 	next, err := l.successor(s, old, d)
-	if err != nil || old != nil && old.expires.Equal(next.expires) && !next.indexed.Marked() &&
+	if err != nil {
+		return 0, err
+	} else if old != nil && old.expires.Equal(next.expires) && !next.indexed.Marked() &&
 		bytes.Equal(l.keys.Encode(next.stored()), it.Value) {
-		return err
+		return rowEqual, nil
 	}
-	return l.write(tx, s, old, next)
+	return rowWritten, l.write(tx, s, old, next)
+}
+
+// equals reports whether this program reads the value of a row from a record.
+func (l *loader[T]) equals(old *record, d draft) bool {
+	if old.version == l.options.Version && bytes.Equal(old.data, d.data) {
+		return true
+	}
+	v, err := l.decode(old)
+	if err != nil {
+		return false
+	} else if l.options.Codec == nil {
+		data, _ := json.Marshal(v)
+		return bytes.Equal(data, d.data)
+	}
+	want, err := l.decodeData(d.data) // a codec need not give a value the same bytes each time
+	return err == nil && reflect.DeepEqual(v, want)
 }

@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -55,10 +57,10 @@ func TestLoadOutlastsAFailoverAndCanBeRepeated(t *testing.T) {
 		}
 		first, _ := n.Lookup(ctx, users.keys.Record("u00000#"))
 		all[1].Age = 77
-		count, err = users.Load(ctx, n, rowsOf(all[:10]...))
+		count, err = users.Load(ctx, n, rowsOf(all[:10]...), Replace())
 		again, _ := n.Lookup(ctx, first.Key)
 		changed, _ := users.Get(n.Reader(ctx), K("u00001"))
-		if count != 10 || err != nil || again.Version != first.Version || changed.Age != 77 {
+		if count != 1 || err != nil || again.Version != first.Version || changed.Age != 77 {
 			t.Errorf("got %d, %v, %v; want only the changed record written", count, err, changed)
 		}
 		hasTotals(t, n.Reader(ctx), ages, Query{}, Total{K("all"), 1200, 2400})
@@ -106,13 +108,88 @@ func TestLoadTakesRowsThatShareMemoryOrAnIDOrHaveManyKeys(t *testing.T) {
 				}
 				yield(user{ID: fmt.Sprint(i / 3), Tags: shared}, nil)
 			}
-		})
+		}, Replace())
 		if count != 45 || err != nil {
 			t.Fatalf("got %d, %v; want 45", count, err)
 		}
 		lists(t, n, byTag, Query{Prefix: K("4-0")})
 		lists(t, n, byTag, Query{Prefix: K("5-0")}, "1")
 		isSound(t, n, users, 15)
+	})
+}
+
+func TestLoadReplacesNothingAndCountsWhatItHasWritten(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, users := t.Context(), New("users", userID)
+		must(t, put(t, n, users, user{ID: "changed", Age: 500}, user{ID: "same", Age: 1}))
+		rows := rowsOf(user{ID: "changed"}, user{ID: "same", Age: 1}, user{ID: "new"},
+			user{ID: "new"}, user{ID: "new", Age: 2}, user{ID: "last"})
+		for _, want := range []int{2, 0} {
+			count, err := users.Load(ctx, n, rows)
+			is(t, err, ErrExists)
+			if e, _ := errors.AsType[*ExistsError](err); count != want || e.Count != 2 ||
+				!slices.Equal(e.IDs, []Key{K("changed"), K("new")}) {
+				t.Errorf("got %d, %v; want %d, and two rows that differ", count, err, want)
+			}
+		}
+		selects(t, n.Reader(ctx), users.Where(func(u user) bool { return u.Age%500 == 0 }), Query{},
+			"changed", "last", "new")
+		if u, err := users.Get(n.Reader(ctx), K("changed")); u.Age != 500 {
+			t.Errorf("got %v, %v; want the change kept", u, err)
+		}
+
+		next := New("users", userID, Options[user]{Version: 1,
+			Upgrade: func(int, []byte) (user, error) { return user{ID: "same", Age: 12}, nil }})
+		if count, err := next.Load(ctx, n, rowsOf(user{ID: "same", Age: 12})); count > 0 || err != nil {
+			t.Errorf("a row that equals the upgraded record got %d, %v", count, err)
+		}
+	})
+}
+
+func TestLoadCountsARowWhoseCommitWasUnconfirmed(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		rows := []row{{outcome: rowWritten}, {outcome: rowEqual}}
+		markUnconfirmed(rows)
+		rows[0].outcome = rowEqual // the next run finds it stored
+		done := account{progress: New("users", userID).progress(n, "Load")}
+		done.add(rows)
+		if done.written != 1 {
+			t.Errorf("got %d rows written, want 1", done.written)
+		}
+	})
+}
+
+func TestErrorTellsOfEarlierSteps(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		users := New("users", userID)
+		for _, before := range []int{0, 3} {
+			_, err := users.Load(t.Context(), n, func(yield func(user, error) bool) {
+				rowsOf(manyUsers(before)...)(yield)
+				yield(user{}, kv.ErrNoOwner)
+			})
+			if !kv.Retryable(err) || errors.Is(err, kverr.ErrAfterSteps) != (before > 0) {
+				t.Errorf("after %d rows: got %v", before, err)
+			}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		must(t, put(t, n, users, manyUsers(stepSize+1)...))
+		next := New("users", userID, Options[user]{Version: 1,
+			Upgrade: func(_ int, data []byte) (u user, _ error) {
+				err := json.Unmarshal(data, &u)
+				if u.ID == fmt.Sprintf("u%05d", stepSize) {
+					cancel()
+				}
+				return u, err
+			}})
+		_, err := next.Rewrite(ctx, n)
+		is(t, err, kverr.ErrAfterSteps)
+
+		failures := []error{kv.ErrUnconfirmed, kv.ErrClosed}
+		is(t, persist(t.Context(), func() error {
+			defer func() { failures = failures[1:] }()
+			return failures[0]
+		}), kverr.ErrAfterSteps)
 	})
 }
 

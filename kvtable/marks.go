@@ -15,8 +15,9 @@ import (
 const maxMarks = 500
 
 func (x *Index[T]) notBuilt() error {
-	if why := x.table.unbuilt.Load(); why != nil {
-		return fmt.Errorf("%w: %s, because a build has failed: %v", ErrBuilding, x.title(), *why)
+	if x.table.unbuilt.Load() { // the cause names records, which may be another tenant's
+		return fmt.Errorf("%w: %s, because a build has failed; the node's log says why",
+			ErrBuilding, x.title())
 	}
 	return fmt.Errorf("%w: %s waits for Prepare, or was dropped", ErrBuilding, x.title())
 }

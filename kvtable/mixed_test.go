@@ -52,7 +52,9 @@ func TestOldProgramKeepsTheKeysOfNewerRecords(t *testing.T) {
 				}
 				must(t, old.Prepare(t.Context(), n))
 				next := New("a", func(a accountV1) Key { return K(a.ID) },
-					Options[accountV1]{Version: 1})
+					Options[accountV1]{Version: 1, Upgrade: func(int, []byte) (accountV1, error) {
+						return accountV1{}, nil // the table has no older record
+					}})
 				byMail := next.Unique("email", func(a accountV1) Key { return K(a.Mail) })
 				must(t, next.Prepare(t.Context(), n))
 				must(t, put(t, n, next, accountV1{"ann", "a@x", "Rome"}))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 const (
@@ -28,9 +30,15 @@ const (
 // marks of writers that lack an index, and calls Check when kvctl has brought records back.
 //
 // If records share a key of a unique index, Prepare fails with a *TakenError that names them.
-// Change or delete them, and call it again. It fails with ErrSchema if it finds, in a sample of the
-// records, that the function of the ID or of an index has changed, and if the stored table has
-// another Options.Partitioned.
+// Change or delete them, and call it again. It fails with ErrSchema if this program could not use
+// the table, so that a rolling update stops at its first host:
+//
+//   - Since the last deployment, T has lost a field and gained another, or a field has another type,
+//     and no higher Options.Version with an Upgrade makes up for that. A type that has passed before
+//     always passes this check.
+//   - A sample of the records shows that the program can decode none, or that the function of the
+//     ID or of an index has changed.
+//   - The table has a unique index that the program lacks, or another Options.Partitioned.
 //
 // If a record keeps it from building something, it takes back what would refuse the writes of the
 // program that runs on: the new sums, and the uniqueness that it could not establish.
@@ -38,7 +46,10 @@ func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
 	if err := t.registerAll(ctx, n); err != nil {
 		return err
 	}
-	return t.completeOrTakeBack(ctx, n, t.indexes)
+	if err := t.completeOrTakeBack(ctx, n, t.indexes); err != nil {
+		return err
+	}
+	return noteStart(ctx, n, t.keys, t.ownType())
 }
 
 // PrepareInBackground is Prepare for a service that must start while a new index or sum of a large
@@ -47,7 +58,7 @@ func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
 // indexes. Those of the new one fail with ErrBuilding. To wait for it, call Prepare.
 //
 // It does wait for an index that is to become unique, because writes rely on that. If the build
-// fails later, the node's log and the errors of the queries say why.
+// fails later, the node's log says why.
 func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
 	if err := t.registerAll(ctx, n); err != nil {
 		return err
@@ -57,11 +68,14 @@ func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
 	if err := t.completeOrTakeBack(ctx, n, unique); err != nil {
 		return err
 	}
+	if err := noteStart(ctx, n, t.keys, t.ownType()); err != nil {
+		return err
+	}
 	built := make(chan error, 1)
 	n.Go(func(ctx context.Context) {
 		err := t.completeAtLength(ctx, n)
 		if err != nil && ctx.Err() == nil {
-			t.unbuilt.Store(&err)
+			t.unbuilt.Store(true)
 			hook.NodeOf(n).Logger().Error("the build of an index has failed", "table", t.name,
 				"error", err)
 		}
@@ -94,8 +108,16 @@ func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
 	if err := t.mendSchema(ctx, n, false); err != nil {
 		return err
 	}
-	sample := func() error { return t.checkSample(ctx, n) }
-	err := persist(ctx, sample)
+	var types tableformat.Types
+	err := persist(ctx, func() (err error) {
+		types, err = checkType(n.Reader(ctx), t.keys, t.ownType())
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	sample := func() error { return t.checkSample(ctx, n, upgradedBelow(types, t.options.Version)) }
+	err = persist(ctx, sample)
 	if errors.Is(err, ErrSchema) { // kvctl may have written records that list other keys
 		t.awaitCheck(ctx, n)
 		err = cmp.Or(ctx.Err(), persist(ctx, sample))
@@ -109,7 +131,7 @@ func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
 			return err
 		}
 	}
-	t.unbuilt.Store(nil)
+	t.unbuilt.Store(false)
 	t.startSweeping(n)
 	waiting, cancel := withShare(ctx, checkWait)
 	defer cancel()
@@ -129,10 +151,10 @@ func (t *Table[T]) completeOrTakeBack(
 ) (err error) {
 	panicked := true
 	defer func() {
-		if panicked || isFinal(err) {
-			if failure := t.takeBack(ctx, n); failure != nil {
-				err = fmt.Errorf("%w; what was half built is left, because of: %v", err, failure)
-			}
+		if !panicked && !isFinal(err) {
+			err = kverr.AfterSteps(err)
+		} else if failure := t.takeBack(ctx, n); failure != nil {
+			err = fmt.Errorf("%w; what was half built is left, because of: %v", err, failure)
 		}
 	}()
 	err, panicked = t.completeAll(ctx, n, indexes), false

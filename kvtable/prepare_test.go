@@ -215,10 +215,12 @@ func TestServiceStartsWhileAnIndexIsBuilt(t *testing.T) {
 
 		// Writes rely on a unique index, so its failure is that of the call.
 		unique := New("users", userID)
+		unique.Unique("email", email)
 		unique.Unique("age", age)
 		is(t, unique.PrepareInBackground(ctx, n), ErrTaken)
 
 		failing := New("users", userID)
+		failing.Unique("email", email)
 		byTag := failing.Index("tag", func(u user) Key {
 			if u.ID == "u00300" {
 				time.Sleep(2 * buildWait)
@@ -228,8 +230,10 @@ func TestServiceStartsWhileAnIndexIsBuilt(t *testing.T) {
 		})
 		must(t, failing.PrepareInBackground(ctx, n))
 		time.Sleep(time.Minute)
-		if _, err = byTag.List(n.Reader(ctx), Query{}); !strings.Contains(err.Error(), "no tag") {
-			t.Errorf("got %v, want the cause of the failure", err)
+		_, err = byTag.List(n.Reader(ctx), Query{})
+		if text := err.Error(); !strings.Contains(text, "has failed") ||
+			strings.Contains(text, "no tag") {
+			t.Errorf("got %v, want the failure, and its cause only in the log", err)
 		}
 	})
 }

@@ -11,8 +11,9 @@ import (
 // Query selects records by their IDs, or by their keys in an index. The zero value selects all.
 type Query struct {
 	// Prefix selects the keys that begin with its parts. From and To select those with
-	// From ≤ key < To. They are whole keys, so they repeat the parts of Prefix. The zero Key is no
-	// bound.
+	// From ≤ key < To. They are whole keys, so they must repeat the parts of Prefix. The zero Key is
+	// no bound. In a partitioned table, a bound of several parts needs a Prefix or a bound on the
+	// other side, because the range would run on from one partition through all others.
 	Prefix, From, To Key
 	// Reverse begins with the greatest key. Records with equal index keys sort by their IDs.
 	Reverse bool
@@ -30,7 +31,7 @@ type Query struct {
 	StartsWith string
 	// AnyType says that the keys mix types in one part on purpose. Without it, a bound fails with
 	// kv.ErrInvalid if one of its parts has another type than all keys have there, such as an
-	// integer where they have a time or a float. So does the Prefix of DeleteAll.
+	// integer where they have a time or a float. So does such a Prefix.
 	AnyType bool
 	// Skip leaves out so many records at the beginning of the result. The cursor of After lies
 	// behind those, so Skip then has no effect. Without Where, it reads only the keys of what it
@@ -41,7 +42,7 @@ type Query struct {
 // Page is a part of the result of a query.
 type Page[T any] struct {
 	Items []T    // never nil, so that JSON shows an empty list
-	Next  string // for Query.After; empty on the last page; safe in a URL, and no secret
+	Next  string // for Query.After; empty on the last page; safe in a URL
 }
 
 const defaultLimit = 100
@@ -69,6 +70,14 @@ type source interface {
 
 // transaction is a Reader that is a transaction or a snapshot.
 type transaction interface{ Peek() kv.Reader }
+
+// peek returns a Reader whose reads cause no conflict.
+func peek(r kv.Reader) kv.Reader {
+	if tx, ok := r.(transaction); ok {
+		return tx.Peek()
+	}
+	return r
+}
 
 func (t *Table[T]) types() *seenTypes { return &t.seen }
 func (t *Table[T]) title() string     { return fmt.Sprintf("table %q", t.name) }

@@ -70,7 +70,8 @@ func (t *Table[T]) write(tx *kv.Tx, s schema, old, next *record) error {
 	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old.stored(), Next: next.stored()}.
 		Write(tx)
 	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {
-		err = &TakenError{t.name, e.Index, []Duplicate{{Key{e.Key}, []Key{{e.Holder}, next.id}}}}
+		err = &TakenError{Table: t.name, Index: e.Index,
+			Duplicates: []Duplicate{{Key{e.Key}, []Key{{e.Holder}, next.id}}}}
 		if x := t.index(e.Index); x != nil && !x.unique {
 			return fmt.Errorf("%w; another program has made the index unique, and DropUnique "+
 				"undoes that", err)

@@ -1,8 +1,10 @@
 package kvtable
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -15,30 +17,61 @@ import (
 // sampleSpots places in between.
 const sampleSize, sampleSpots = 30, 8
 
-func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node) error {
+// sample is what Prepare has found in the records so far.
+type sample struct {
+	schema
+	upgradedBelow int // records of lower versions have needed an Upgrade
+	seen          map[Key]bool
+	// own counts the records of the program's version, and all those of lower versions too.
+	own, all decodings
+	failure  error // the first
+}
+
+type decodings struct{ good, bad int }
+
+func (d *decodings) add(err error) {
+	if err == nil {
+		d.good++
+	} else {
+		d.bad++
+	}
+}
+
+// verdict fails if the program can read nothing. It must be able to start beside one bad record.
+func (s *sample) verdict() error {
+	if s.all.good == 0 && s.all.bad > 0 || s.own.good == 0 && s.own.bad > 1 {
+		return fmt.Errorf("%w; so it is with all records of that version in a sample. If a field "+
+			"has another type, raise Options.Version, and convert it with Options.Upgrade", s.failure)
+	}
+	return nil
+}
+
+func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node, upgradedBelow int) error {
 	r, base := n.Reader(ctx), t.keys.Records()
-	s, err := t.readSchema(r, t.keys.AnySchema())
+	stored, err := t.readSchema(r, t.keys.AnySchema())
 	if err != nil {
 		return err
 	}
-	for _, x := range t.indexes {
-		if stored := s.Named(x.name); stored.Kept() && !x.isKindOf(stored) {
-			return x.otherKind()
+	for _, x := range stored.Indexes {
+		if known := t.index(x.Name); x.Kept() && known != nil && !known.isKindOf(x) {
+			return known.otherKind()
+		} else if x.Kept() && x.Unique && known == nil {
+			return lacksUnique(t.name, x.Name)
 		}
 	}
-	seen := map[Key]bool{}
+	s := &sample{schema: stored, upgradedBelow: upgradedBelow, seen: map[Key]bool{}}
 	for _, reverse := range []bool{false, true} {
 		for h, err := range t.walk(r, span{reverse: reverse}, sampleSize) {
 			if err == nil {
-				seen[h.id], err = true, t.checkRecord(s, h.record)
+				err = t.checkRecord(s, h.record)
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	if len(seen) < 2*sampleSize {
-		return nil // the ends have met
+	if len(s.seen) < 2*sampleSize {
+		return s.verdict() // the ends have met
 	}
 	// A scan that is not sorted goes slot by slot, which has nothing to do with the order of IDs.
 	// The copies of the schema lend it a hash tag in each shard to begin at.
@@ -55,7 +88,7 @@ func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node) error {
 			}
 		}
 	}
-	return nil
+	return s.verdict()
 }
 
 func (x *Index[T]) otherKind() error {
@@ -63,16 +96,35 @@ func (x *Index[T]) otherKind() error {
 		"new name", ErrSchema, x.title())
 }
 
-func (t *Table[T]) checkRecord(s schema, rec *record) error {
+func (t *Table[T]) checkRecord(s *sample, rec *record) error {
+	if s.seen[rec.id] {
+		return nil
+	}
+	s.seen[rec.id] = true
+	t.seen.shapes.note(rec.id.text)
 	if !rec.expires.IsZero() && t.hasSum() {
 		return fmt.Errorf("%w: record %q of table %q: %w",
 			ErrSchema, rec.id, t.name, tableformat.ErrExpires)
 	}
-	// A process must be able to start beside a record that it does not understand.
-	if v, err := t.decode(rec); err == nil && rec.version <= t.options.Version {
-		return t.checkKeys(s, rec, v)
+	if rec.version > t.options.Version {
+		return nil
 	}
-	return nil
+	v, err := t.decode(rec)
+	s.all.add(err)
+	if rec.version == t.options.Version {
+		s.own.add(err)
+	}
+	if err != nil {
+		s.failure = cmp.Or(s.failure, err)
+		return nil
+	}
+	if rec.version < s.upgradedBelow && t.options.Upgrade == nil && t.options.Codec == nil {
+		if err := checkRenamed(&t.jsonTypes, reflect.TypeFor[T](), rec.data); err != nil {
+			return fmt.Errorf("%w: record %q of table %q has version %d: %w; keep Options.Upgrade "+
+				"until Rewrite has run", ErrSchema, rec.id, t.name, rec.version, err)
+		}
+	}
+	return t.checkKeys(s.schema, rec, v)
 }
 
 func (t *Table[T]) checkKeys(s schema, rec *record, v T) error {
@@ -83,11 +135,14 @@ func (t *Table[T]) checkKeys(s schema, rec *record, v T) error {
 	for _, x := range t.indexes {
 		stored := s.Named(x.name)
 		in := rec.in(stored.Number)
-		if stored.Kept() && in != nil && !in.Marked && !slices.Equal(in.Keys, x.keysOf(v)) {
+		if !stored.Kept() || in == nil || in.Marked {
+			continue
+		} else if !slices.Equal(in.Keys, x.keysOf(v)) {
 			return fmt.Errorf("%w: record %q has %q in %s, and would get %q; give a changed index "+
 				"or sum a new name, or call Check after a raw write to the record",
 				ErrSchema, rec.id, in.Keys, x.title(), x.keysOf(v))
 		}
+		x.seen.shapes.note(in.Keys...)
 	}
 	return nil
 }

@@ -56,7 +56,8 @@ func (sel Selection[T]) Where(keep func(T) bool) Selection[T] {
 }
 
 // List returns a page of the records. After Where, it looks at up to ten times Limit records, but
-// at least 1,000 and at most 20,000. So a page may be short or empty, and still have a Next.
+// at least 1,000 and at most 20,000. So a page may be short or empty, and still have a Next. That is
+// encrypted if the page ends at a record which a filter has refused.
 func (sel Selection[T]) List(r kv.Reader, q Query) (Page[T], error) {
 	if _, ofTable := sel.from.(*Table[T]); ofTable && !sel.merges && sel.filters == nil &&
 		q.Limit < scanPage && q.Skip == 0 { // it takes one request in any case
@@ -73,6 +74,7 @@ func (sel Selection[T]) list(r kv.Reader, q Query) (Page[T], error) {
 		return Page[T]{}, fmt.Errorf("%w: Query.Limit is above %d", kv.ErrTooLarge, MaxLimit)
 	}
 	limit, last := cmp.Or(q.Limit, defaultLimit), ""
+	refused := false // a filter has refused the record at last
 	page := Page[T]{Items: make([]T, 0, min(limit, defaultLimit))}
 	skip, left := s.skip, s.skip+limit // of the hits that the page may pass
 	if sel.filters != nil {
@@ -85,11 +87,20 @@ func (sel Selection[T]) list(r kv.Reader, q Query) (Page[T], error) {
 			page.Next = s.cursor(last, skip)
 			break
 		}
+		toSkip := skip
 		v, kept, err := sel.take(h, &skip)
 		if err != nil {
 			return Page[T]{}, err
-		} else if last, left = h.place, left-1; kept {
+		} else if kept {
 			page.Items = append(page.Items, v)
+		}
+		last, refused = h.place, !kept && skip == toSkip
+		left--
+	}
+	if page.Next != "" && refused {
+		page.Next, err = encryptCursor(r, sel.table.keys, page.Next)
+		if err != nil {
+			return Page[T]{}, err
 		}
 	}
 	return page, nil
@@ -190,7 +201,10 @@ func (sel Selection[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error
 
 // span returns what a query selects, after it has checked the types of its bounds.
 func (sel Selection[T]) span(r kv.Reader, q Query) (s span, err error) {
-	if sel.merges {
+	q.After, err = decryptCursor(r, sel.table.keys, q.After)
+	if err != nil {
+		return s, err
+	} else if sel.merges {
 		s, err = sel.mergedSpan(r, q)
 	} else {
 		s, err = sel.table.spanOf(sel.from, r, q)
@@ -216,6 +230,10 @@ func (sel Selection[T]) mergedSpan(r kv.Reader, q Query) (span, error) {
 		} else if len(prefix.text) > MaxKeySize {
 			return span{}, fmt.Errorf("%w: a prefix of In has more than %d bytes",
 				kv.ErrTooLarge, MaxKeySize)
+		} else if !q.AnyType {
+			if err := checkPrefixShape(sel.from, r, sel.table.keys, prefix); err != nil {
+				return span{}, err
+			}
 		}
 		stored[i] = sel.table.keys.Stored(prefix.text)
 	}

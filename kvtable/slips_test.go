@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtest"
 )
 
 // These tests have calls that compile and look right.
@@ -27,12 +28,12 @@ func TestPartOfTheWrongTypeIsRefused(t *testing.T) {
 		lists(t, n, byMade, Query{Prefix: red, Until: K(5)}) // no key says otherwise yet
 		must(t, put(t, n, users, user{"a", "red", 1, nil}, user{"b", "red", 50000, nil}))
 		for q, right := range map[Query]string{
-			{Prefix: red, Until: K(noon.Unix())}:    "time.Time",
-			{Prefix: red, Since: K("1970-01-01")}:   "time.Time",
-			{Prefix: red, StartsWith: "1970"}:       "time.Time",
-			{From: red, To: K(red, noon.Unix(), 1)}: "time.Time",
-			{To: K(noon)}:                           "string",
-			{Until: K([16]byte{}, noon)}:            "string",
+			{Prefix: red, Until: K(noon.Unix())}:         "time.Time",
+			{Prefix: red, Since: K("1970-01-01")}:        "time.Time",
+			{Prefix: red, StartsWith: "1970"}:            "time.Time",
+			{From: red, To: K(red, noon.Unix(), 1)}:      "time.Time",
+			{To: K(noon)}:                                "string",
+			{Since: K(true), Until: K([16]byte{}, noon)}: "string",
 		} {
 			_, fresh, _ := declare()
 			for _, x := range []*Index[user]{fresh, byMade} {
@@ -63,7 +64,7 @@ func TestPartOfTheWrongTypeIsRefused(t *testing.T) {
 		lists(t, n, byMade, Query{Prefix: red, Until: K(5), AnyType: true}, "a", "b")
 		lists(t, n, byMade, Query{Prefix: K("blue"), Until: K(5)})
 		lists(t, n, byMade, Query{Prefix: red, Since: K(noon, "a part that no key has")}, "b")
-		deleted, err := users.DeleteAll(ctx, n, Query{Prefix: K("blue", 7)})
+		deleted, err := users.DeleteAll(ctx, n, Query{Prefix: K("blue", "7")})
 		if deleted > 0 || err != nil {
 			t.Errorf("got %d deleted, %v", deleted, err)
 		}
@@ -234,5 +235,21 @@ func TestPrepareSamplesTheMiddleToo(t *testing.T) {
 		must(t, put(t, n, users, manyUsers(300)...))
 		must(t, users.Prepare(t.Context(), n))
 		is(t, declare(1).Prepare(t.Context(), n), ErrSchema)
+	})
+}
+
+func TestIndexCountsByTheClustersTime(t *testing.T) {
+	testsize.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewHosts(t, 3)
+		c.ShiftClock(0, 10*time.Minute) // so the third host, whose clock is time.Now, is slow
+		c.ShiftClock(1, 10*time.Minute)
+		time.Sleep(15 * time.Second)
+		n := c.Node(2)
+		for after, want := range map[time.Duration]bool{time.Second: true, time.Hour: false} {
+			if isExpiring(n.Reader(t.Context()), kv.Item{ExpiresAt: n.Now().Add(after)}) != want {
+				t.Errorf("an entry that expires in %v: want %t", after, want)
+			}
+		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/tableformat"
 )
@@ -34,9 +35,12 @@ var errCursor = fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrIn
 // maxCursor is the length of the longest Next: a key, an ID, a hash tag's escapes, and a number.
 const maxCursor = 5*MaxKeySize + 32
 
-// spanOf returns what a query selects, after it has checked the types of its bounds.
+// spanOf returns what a query selects, after it has checked the types of its keys.
 func (t *Table[T]) spanOf(from keyed, r kv.Reader, q Query) (span, error) {
 	s, err := q.span(t.keys)
+	if err == nil && !q.AnyType {
+		err = checkPrefixShape(from, r, t.keys, q.Prefix)
+	}
 	if err == nil {
 		err = t.checkBounds(from, r, q)
 	}
@@ -51,6 +55,9 @@ func (q Query) span(l tableformat.Layout) (span, error) {
 			return span{}, fmt.Errorf("%w: a key of the query has more than %d bytes",
 				kv.ErrTooLarge, MaxKeySize)
 		}
+	}
+	if err := q.checkRange(l.Partitioned); err != nil {
+		return span{}, err
 	}
 	s := span{prefix: l.Stored(q.Prefix.text + keypart.Beginning(q.StartsWith)),
 		from: l.Stored(q.From.text), to: l.Stored(q.To.text), reverse: q.Reverse}
@@ -75,6 +82,29 @@ func (q Query) span(l tableformat.Layout) (span, error) {
 		return s, errCursor
 	}
 	return s.after(string(after)), nil
+}
+
+// checkRange refuses the bounds that select other keys than they seem to.
+func (q Query) checkRange(partitioned bool) error {
+	for _, bound := range []Key{q.From, q.To} {
+		if !bound.IsZero() && !strings.HasPrefix(bound.text, q.Prefix.text) {
+			return fmt.Errorf("%w: the bound %.200s lacks the Prefix %.200s; From and To are whole "+
+				"keys, so give what follows Prefix as Since or Until",
+				kv.ErrInvalid, bound.quoted(), q.Prefix.quoted())
+		}
+	}
+	closed := q.From.text+q.Since.text != "" && q.To.text+q.Until.text != ""
+	if !partitioned || closed || !q.Prefix.IsZero() {
+		return nil
+	}
+	for _, bound := range []Key{q.From, q.To, q.Since, q.Until} {
+		if len(keypart.Split(bound.text)) > 1 {
+			return fmt.Errorf("%w: the only bound, %.200s, lies within a partition, so the range "+
+				"would run on through other partitions; give its first part as Prefix",
+				kv.ErrInvalid, bound.quoted())
+		}
+	}
+	return nil
 }
 
 // maxSkip is more than any table has, and leaves room for a limit.
@@ -213,6 +243,18 @@ type entry struct {
 	expiring bool
 }
 
+// isExpiring goes by the cluster's time, as the expiry does.
+func isExpiring(r kv.Reader, it kv.Item) bool {
+	if it.ExpiresAt.IsZero() {
+		return false
+	}
+	now := time.Now()
+	if n := doorOf(r).Node(); n != nil {
+		now = hook.NodeOf(n).Time().Latest()
+	}
+	return it.ExpiresAt.Sub(now) < 2*time.Minute
+}
+
 // chunks yields what keys does, as many at a time as one request can read the records of. The next
 // chunk replaces the last.
 func (s span) chunks(
@@ -225,8 +267,7 @@ func (s span) chunks(
 				yield(nil, err)
 				return
 			}
-			chunk = append(chunk, entry{string(it.Key[len(base):]),
-				!it.ExpiresAt.IsZero() && time.Until(it.ExpiresAt) < 2*time.Minute})
+			chunk = append(chunk, entry{string(it.Key[len(base):]), isExpiring(r, it)})
 			if count++; len(chunk) == readAtOnce || count == want {
 				if !yield(chunk, nil) {
 					return

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/kverr"
 )
 
 // This file has what the calls on a whole table share. They work in small transactions, each of
@@ -42,6 +43,7 @@ func passes(err error) bool {
 // too long.
 func persist(ctx context.Context, f func() error) error {
 	began, backoff := time.Now(), pause
+	unconfirmed := false     // an earlier call may have written
 	for served := began; ; { // an overloaded store still serves others
 		err, rest, giveUp := f(), pause, served.Add(stepPatience)
 		if errors.Is(err, kv.ErrOverloaded) {
@@ -49,8 +51,12 @@ func persist(ctx context.Context, f func() error) error {
 			rest, giveUp = backoff/2+rand.N(backoff/2), began.Add(overloadPatience)
 		}
 		if !passes(err) || time.Now().After(giveUp) || !sleep(ctx, rest) {
+			if unconfirmed {
+				return kverr.AfterSteps(err)
+			}
 			return err
 		}
+		unconfirmed = unconfirmed || errors.Is(err, kv.ErrUnconfirmed)
 	}
 }
 
@@ -239,5 +245,5 @@ func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record, about string) error
 	if err != nil {
 		return err
 	}
-	return t.write(tx, s, old, &next)
+	return namingRecords(t.write(tx, s, old, &next))
 }

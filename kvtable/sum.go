@@ -76,6 +76,9 @@ func (s *Sum[T]) Get(r kv.Reader, key Key) (Total, error) {
 		totals, err = s.totals(r, []string{key.text}, span{prefix: s.place(key.text)}, 0)
 		return err
 	})
+	if err == nil {
+		err = noteKey(s, key, len(totals) > 0)
+	}
 	if err != nil || len(totals) == 0 {
 		return Total{}, err
 	}
@@ -108,6 +111,9 @@ func (s *Sum[T]) GetMany(r kv.Reader, keys ...Key) (map[Key]Total, error) {
 		for _, total := range totals {
 			found[total.Key] = total
 		}
+	}
+	if err := noteKeys(s, keys, found); err != nil {
+		return nil, err
 	}
 	return found, nil
 }

@@ -3,6 +3,7 @@ package kvtable
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,13 +20,15 @@ type Options[T any] struct {
 	// program does not know, as protocol buffers do, or Version must rise with each new field.
 	Codec Codec[T]
 	// Version is the version of the records that this program writes. Raise it when a field goes,
-	// or changes its meaning. A program reads records of a higher version as if they were of its
-	// own, and refuses to overwrite them. New fields of a JSON record need no version.
+	// or changes its meaning. New fields of a JSON record need no version. A program refuses to
+	// overwrite records of a higher version. It reads them as if they were of its own, unless one
+	// both lacks a field that T always writes, and has one that T does not know.
 	Version int
 	// Upgrade makes a value of a record with a lower version, each time that one is read. It must
-	// keep the record's ID and index keys. Without it, the record is decoded as it is. Rewrite
-	// stores all records in the present version. Keep it as long as you keep backups of such
-	// records: kvctl brings them back only into a program that has it.
+	// keep the record's ID and index keys. Without it, the record is decoded as it is, which
+	// Prepare allows unless a field is renamed or has another type. Rewrite stores all records in
+	// the present version. Keep Upgrade as long as you keep backups of older records: kvctl brings
+	// them back only into a program that has it.
 	Upgrade func(version int, data []byte) (T, error)
 	// Expires returns when a record is to vanish, or the zero time for never. Without it, Put keeps
 	// the expiry that a record has. If the function changes, raise Version: an old program would
@@ -39,6 +42,11 @@ type Options[T any] struct {
 	// Writes fail with ErrBuilding until Prepare has been called once. A table cannot change this
 	// option later: Prepare and writes then fail with ErrSchema.
 	Partitioned bool
+	// MixedKeys says that the IDs, or the keys of an index, differ on purpose in the number or the
+	// types of their parts. Without it, a key that finds nothing is kv.ErrInvalid if it differs so
+	// from all keys that the process has seen, and from those that the function gives to the zero
+	// value and to two made-up values.
+	MixedKeys bool
 }
 
 // Codec converts values to bytes and back. It must be safe for concurrent use.
@@ -59,8 +67,8 @@ type Table[T any] struct {
 	seen       seenTypes // of the IDs
 	jsonTypes  jsonvalue.Types
 	lastSchema atomic.Pointer[parsedSchema]
-	sweeping   sync.Map              // the nodes on which marks are worked off
-	unbuilt    atomic.Pointer[error] // why PrepareInBackground has given up
+	sweeping   sync.Map    // the nodes on which marks are worked off
+	unbuilt    atomic.Bool // PrepareInBackground has given up
 }
 
 // Index finds the records of a table by another key than their ID.
@@ -96,6 +104,8 @@ func New[T any](name string, id func(T) Key, opts ...Options[T]) *Table[T] {
 	}
 	t.keys = tableformat.Layout{Prefix: tableformat.Root + name + "/",
 		Partitioned: t.options.Partitioned}
+	t.seen.shapes.declare(reflect.TypeFor[T](), func(v any) []Key { return []Key{id(v.(T))} },
+		t.options.MixedKeys)
 	return t
 }
 
@@ -119,6 +129,8 @@ func (t *Table[T]) Multi(name string, keys func(T) []Key) *Index[T] {
 		panic(fmt.Sprintf("kvtable: table %q has two indexes named %q", t.name, name))
 	}
 	x := &Index[T]{table: t, name: name, place: len(t.indexes), keys: keys}
+	x.seen.shapes.declare(reflect.TypeFor[T](), func(v any) []Key { return keys(v.(T)) },
+		t.options.MixedKeys)
 	t.indexes = append(t.indexes, x)
 	return x
 }
@@ -165,9 +177,13 @@ func (x *Index[T]) keysOf(v T) (keys []string) {
 	return slices.Compact(keys)
 }
 
-// Get returns the record with an ID, or kv.ErrNotFound.
+// Get returns the record with an ID, or kv.ErrNotFound. In this and all other calls, a key whose
+// parts differ in number or type from those of all keys is kv.ErrInvalid: see Options.MixedKeys.
 func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
 	rec, err := t.read(r, id)
+	if err == nil {
+		err = noteKey(t, id, rec != nil)
+	}
 	if err != nil {
 		return v, err
 	} else if rec == nil {
@@ -191,6 +207,9 @@ func (t *Table[T]) GetMany(r kv.Reader, ids ...Key) (map[Key]T, error) {
 				return nil, err
 			}
 		}
+	}
+	if err := noteKeys(t, ids, found); err != nil {
+		return nil, err
 	}
 	return found, nil
 }

@@ -18,9 +18,12 @@ import (
 type seenTypes struct {
 	mu sync.Mutex
 	at []uint8 // for each part of a key, a bit for each keypart.Type
+
+	shapes keyShapes
 }
 
 func (s *seenTypes) note(key string) {
+	s.shapes.note(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, part := range keypart.Split(key) {
@@ -53,17 +56,8 @@ func (t *Table[T]) checkBounds(from keyed, r kv.Reader, q Query) error {
 		if bound == "" || q.AnyType {
 			continue
 		}
-		parts, prefix, shared := keypart.Split(bound), keypart.Split(q.Prefix.text), 0
-		for shared < min(len(parts), len(prefix)) && parts[shared] == prefix[shared] {
-			shared++
-		}
-		if shared < min(len(parts), len(prefix)) { // the first part that differs decides alone
-			if keypart.TypeOf(parts[shared]) == keypart.TypeOf(prefix[shared]) {
-				continue
-			}
-			parts = parts[:shared+1]
-		}
-		if err := t.checkParts(from, r, parts, shared); err != nil {
+		known := len(keypart.Split(q.Prefix.text))
+		if err := t.checkParts(from, r, keypart.Split(bound), known); err != nil {
 			return err
 		}
 	}
@@ -77,9 +71,7 @@ func (t *Table[T]) checkParts(from keyed, r kv.Reader, parts []string, first int
 	for first < len(parts) && seen.allow(first, parts[first]) {
 		first++
 	}
-	if tx, ok := r.(transaction); ok {
-		r = tx.Peek()
-	}
+	r = peek(r)
 	for i := len(parts) - 1; i >= first; i-- {
 		before := strings.Join(parts[:i], "")
 		// The parts of one type sort together, so the first key and the last tell all types.
@@ -119,9 +111,8 @@ func (t *Table[T]) checkRests(from keyed, r kv.Reader, q Query, among prefixSet)
 	}
 	if known || q.AnyType {
 		return nil
-	} else if tx, ok := r.(transaction); ok {
-		r = tx.Peek()
 	}
+	r = peek(r)
 	place, err := from.first(r, span{among: among})
 	if err != nil || place == "" {
 		return err

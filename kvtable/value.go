@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -21,8 +22,16 @@ func (t *Table[T]) decode(r *record) (v T, err error) {
 func (t *Table[T]) convert(version int, data []byte) (T, error) {
 	if version < t.options.Version && t.options.Upgrade != nil {
 		return t.options.Upgrade(version, data)
+	} else if version <= t.options.Version || t.options.Codec != nil {
+		return t.decodeData(data)
 	}
-	return t.decodeData(data)
+	v, unknown, err := jsonvalue.UnmarshalKnown[T](&t.jsonTypes, data)
+	if len(unknown) == 0 {
+		return v, err
+	} else if err := checkRenamed(&t.jsonTypes, reflect.TypeFor[T](), data); err != nil {
+		return *new(T), fmt.Errorf("%w; run a program of that version", err)
+	}
+	return v, nil
 }
 
 func (t *Table[T]) decodeData(data []byte) (v T, err error) {
@@ -76,6 +85,7 @@ func (t *Table[T]) encode(v T) (d draft, err error) {
 		return d, fmt.Errorf("%w: the keys of record %q of table %q change when it is encoded; "+
 			"is a field not exported, or a string no UTF-8?", kv.ErrInvalid, d.id, t.name)
 	}
+	t.seen.shapes.note(d.id.text)
 	if t.options.Expires != nil {
 		d.expires = t.options.Expires(v).Truncate(time.Millisecond) // the store would round up
 	}

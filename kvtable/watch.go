@@ -29,7 +29,7 @@ type Change[T any] struct {
 func (t *Table[T]) Follow(
 	ctx context.Context, n *kv.Node, prefix Key, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	return t.changes(n.Follow(ctx, t.keys.Record(prefix.text), opts...))
+	return t.changes(n.Reader(ctx), prefix, n.Follow(ctx, t.keys.Record(prefix.text), opts...))
 }
 
 // Watch yields the changes of the records whose IDs begin with prefix, as Node.Watch with
@@ -39,11 +39,18 @@ func (t *Table[T]) Watch(
 	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
 	opts = append(slices.Clip(opts), kv.AllGroups())
-	return t.changes(n.Watch(ctx, t.keys.Record(prefix.text), from, opts...))
+	events := n.Watch(ctx, t.keys.Record(prefix.text), from, opts...)
+	return t.changes(n.Reader(ctx), prefix, events)
 }
 
-func (t *Table[T]) changes(events iter.Seq2[kv.Event, error]) iter.Seq2[Change[T], error] {
+func (t *Table[T]) changes(
+	r kv.Reader, prefix Key, events iter.Seq2[kv.Event, error],
+) iter.Seq2[Change[T], error] {
 	return func(yield func(Change[T], error) bool) {
+		if err := checkPrefixShape(t, r, t.keys, prefix); err != nil {
+			yield(Change[T]{}, err)
+			return
+		}
 		for e, err := range events {
 			c := Change[T]{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
 				Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}

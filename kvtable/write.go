@@ -81,10 +81,12 @@ func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
 		return nil
 	}
 	old, s, err := t.readToWrite(tx, id)
-	if err == nil && old != nil {
+	if err != nil {
+		return err
+	} else if old != nil {
 		t.keys.Delete(tx, s, old.stored())
 	}
-	return err
+	return noteKey(t, id, old != nil)
 }
 
 func (t *Table[T]) readToWrite(tx *kv.Tx, id Key) (*record, schema, error) {
@@ -117,6 +119,11 @@ func (t *Table[T]) hasUniqueIndexes(s schema) error {
 	return nil
 }
 
+func lacksUnique(table, index string) error {
+	return fmt.Errorf("%w: it lacks the unique index %q of table %q, and so can write no record; "+
+		"declare the index, or call DropIndex first", ErrSchema, index, table)
+}
+
 // change works out what a record lists for each index after it is written.
 type change[T any] struct {
 	table *Table[T]
@@ -147,14 +154,14 @@ func (c change[T]) listings(
 			if err := known.checkLimits(c.id, keys); err != nil {
 				return nil, err
 			}
+			known.seen.shapes.note(keys...)
 			all = append(all, listing{Number: x.Number, Keys: keys, Claimed: x.Unique})
 		case c.upkeep:
 			if had != nil {
 				all = append(all, *had)
 			}
 		case x.Unique:
-			return nil, fmt.Errorf("%w: it lacks the unique index %q of table %q",
-				ErrSchema, x.Name, t.name)
+			return nil, lacksUnique(t.name, x.Name)
 		default:
 			// The old entries stay, so that a query which has just read the marks finds the record.
 			// In a sum, the old amount stays counted.

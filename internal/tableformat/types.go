@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
@@ -19,6 +20,12 @@ func (l Layout) Types() []byte { return []byte(l.Prefix + "t") }
 
 // CursorSecret returns the key of the random bytes with which cursors are encrypted.
 func (l Layout) CursorSecret() []byte { return []byte(l.Prefix + "k") }
+
+// WriteTypes replaces the table's Types.
+func (l Layout) WriteTypes(tx *kv.Tx, types Types) {
+	value, _ := json.Marshal(types) // it has only numbers, bools and texts
+	tx.Set(l.Types(), value)
+}
 
 // DecodeTypes decodes the value of Layout.Types, which is empty in a table that has none.
 func DecodeTypes(value []byte) (types Types, _ error) {
