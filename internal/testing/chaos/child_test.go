@@ -96,7 +96,9 @@ func runChild(text string) {
 	if err != nil {
 		fail(err)
 	}
-	n, err := kv.Open(ctx, kv.Options{ID: a.ID, Dir: a.dataDir(), Transport: t, Coordinator: c, Logger: log})
+	n, err := kv.Open(ctx, kv.Options{
+		ID: a.ID, Dir: a.dataDir(), Transport: t, Coordinator: c, Logger: log, Sync: kv.SyncNever,
+	})
 	if err != nil {
 		fail(err)
 	}

@@ -70,7 +70,7 @@ func fillDuringWrites(t *testing.T, v *volume, name string, after time.Duration)
 // reserve the space of a file that Badger is about to create.
 func writeUntilFull(dir string) error {
 	ctx := context.Background()
-	n, err := kv.Open(ctx, kv.Options{Dir: dir})
+	n, err := kv.Open(ctx, kv.Options{Dir: dir, Sync: kv.SyncNever})
 	for i := 0; err == nil && i < 30; i++ {
 		var b kv.Batch
 		for k := range 400 {

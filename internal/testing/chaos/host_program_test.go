@@ -37,7 +37,7 @@ type hostArg struct {
 func hostProgram(a childArg, log hclog.Logger) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	node := kv.Options{Patience: a.Host.Patience}
+	node := kv.Options{Patience: a.Host.Patience, Sync: kv.SyncNever}
 	if a.Host.SyncAlways {
 		node.Sync = kv.SyncAlways
 	}
@@ -68,7 +68,7 @@ func hostProgram(a childArg, log hclog.Logger) error {
 
 // standaloneProgram is the same service before it has peers.
 func standaloneProgram(ctx context.Context, a childArg, log hclog.Logger) error {
-	n, err := kv.Open(ctx, kv.Options{Dir: a.dataDir(), Logger: log})
+	n, err := kv.Open(ctx, kv.Options{Dir: a.dataDir(), Logger: log, Sync: kv.SyncNever})
 	if err != nil {
 		return err
 	}
