@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -179,31 +178,6 @@ func TestSurveyOfAGroupThatGrowsAndShrinks(t *testing.T) {
 		tc.Must(t, p.ReleaseSlots(t.Context(), cluster.Slots(7, 106)))
 		surveyShows(t, surveyed(t, p, "unowned_slots", "left_group", "no_replica"),
 			"Served:16284 ReadOnly:0 Dead:0 Unowned:100")
-	})
-}
-
-// beforeSurveys is the transport of a release that lacks the protocol.
-type beforeSurveys struct{ transport.Transport }
-
-func (b beforeSurveys) Handle(p transport.Protocol, h func(transport.Stream)) func() {
-	if strings.HasPrefix(string(p), "survey") {
-		return func() {}
-	}
-	return b.Transport.Handle(p, h)
-}
-
-func TestSurveyOfOlderNodes(t *testing.T) {
-	kvtest.Bubble(t, func(t *testing.T) {
-		c := kvtest.NewGroup(t, 3, kvtest.WithOptions(func(i int, o *kv.Options) {
-			if i < 2 {
-				o.Transport = beforeSurveys{o.Transport}
-			}
-		}))
-		surveyShows(t, surveyed(t, c.Node(2), "older_release"), "Settled:true", "n1 and n2")
-		tc.Must(t, c.Node(1).Close())
-		surveyShows(t, surveyed(t, c.Node(2), "no_answer", "older_release"), "is not open")
-		c.SetQuorum(false)
-		surveyed(t, c.Node(2), "dead_slots", "no_answer", "older_release")
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvhttp/report"
 )
 
 // addrGroup is the addresses that belong to one cluster.
@@ -108,8 +109,8 @@ func (found addrGroups) refusal() error {
 		"of the cluster that you mean\n" + strings.Join(found.list(), "\n"))
 }
 
-func (found addrGroups) problem() kvhttp.Problem {
-	return kvhttp.Problem{
+func (found addrGroups) problem() report.Problem {
+	return report.Problem{
 		Kind: "two_clusters", Verdict: kvhttp.VerdictAct, Nodes: []string{},
 		Text: "The addresses belong to different clusters. " + strings.Join(found.list(), " "),
 		Remedy: "If an address is wrong, correct -addr or KVCTL_ADDR. If these hosts should be " +

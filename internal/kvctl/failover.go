@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvhttp/report"
 )
 
 func failoverCommand() command {
@@ -86,7 +86,7 @@ func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
 // checkAll returns the orders for the groups that can be forced, with what the operator is to read.
 // left says why other groups will stay dead.
 func (e *errand) checkAll(
-	ctx context.Context, groups []kvhttp.ClusterGroup,
+	ctx context.Context, groups []report.ClusterGroup,
 ) (orders []admin.Order, text []string, left []error) {
 	for _, g := range groups {
 		var check admin.Check

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -95,7 +96,7 @@ func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
 
 func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {
 	text := statusText(kvhttp.ClusterReport{
-		Archive: &kvhttp.ArchiveReport{AgeSeconds: 61, Holder: "n2", Failure: "no space"}})
+		Archive: &report.ArchiveReport{AgeSeconds: 61, Holder: "n2", Failure: "no space"}})
 	if !strings.Contains(text, "no cut in 1m1s\n  The last attempt, by n2, has failed: no space") {
 		t.Error(text)
 	}

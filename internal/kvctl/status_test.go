@@ -16,6 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -90,7 +91,7 @@ func statusOf(r kvhttp.ClusterReport, failures int64) http.Handler {
 func TestStatusChoosesAmongAddresses(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		d, good := newDesk(t), kvhttp.ClusterReport{Format: 1, By: "good", Serving: true}
-		alone := kvhttp.ClusterReport{Format: 1, By: "alone", Quorum: &kvhttp.ClusterQuorum{}}
+		alone := kvhttp.ClusterReport{Format: 1, By: "alone", Quorum: &report.ClusterQuorum{}}
 		d.serve("alone", statusOf(alone, 0))
 		d.serve("hangs", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 			<-t.Context().Done()
@@ -133,17 +134,17 @@ func TestStatusFitsATerminal(t *testing.T) {
 		words := strings.Repeat(id+" is meant ", 9)
 		text := statusText(kvhttp.ClusterReport{
 			Cluster: id, By: id,
-			Problems: []kvhttp.Problem{{Text: words, Remedy: words, Command: "kvctl forget " + id}},
-			Notices:  []kvhttp.Notice{{Text: words}},
-			Work:     []kvhttp.ClusterWork{{Text: words, Percent: 1e9}, {Percent: -1}},
-			Groups: []kvhttp.ClusterGroup{
+			Problems: []report.Problem{{Text: words, Remedy: words, Command: "kvctl forget " + id}},
+			Notices:  []report.Notice{{Text: words}},
+			Work:     []report.ClusterWork{{Text: words, Percent: 1e9}, {Percent: -1}},
+			Groups: []report.ClusterGroup{
 				{Name: id, Members: []string{id}, SlotRanges: strings.Repeat("1,", 99)},
 			},
 			Nodes: []kvhttp.ClusterNode{{ID: id, Role: "replica", Text: "left its group",
 				LagRecords: 1 << 40, DiskFreeBytes: 1<<63 - 1, CertExpires: new(time.Now())}},
-			Quorum: &kvhttp.ClusterQuorum{Leader: id,
-				Voters: []kvhttp.ClusterVoter{{ID: id, Addr: id}}},
-			Events: []kvhttp.ClusterEvent{{Text: words}},
+			Quorum: &report.ClusterQuorum{Leader: id,
+				Voters: []report.ClusterVoter{{ID: id, Addr: id}}},
+			Events: []report.ClusterEvent{{Text: words}},
 		})
 		for line := range strings.SplitSeq(text, "\n") {
 			if utf8.RuneCountInString(line) > columns || line != plain(line) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/kvhttp"
+	"github.com/hessonite/kv/kvhttp/report"
 )
 
 func TestStatusShowsKeyIndexes(t *testing.T) {
@@ -21,13 +22,13 @@ func TestStatusShowsKeyIndexes(t *testing.T) {
 }
 
 func TestStatusShowsTransactions(t *testing.T) {
-	for _, none := range []*kvhttp.TransactionReport{nil, {OldestIntentHome: -1}} {
+	for _, none := range []*report.TransactionReport{nil, {OldestIntentHome: -1}} {
 		text := statusText(kvhttp.ClusterReport{Transactions: none})
 		if strings.Contains(text, "Transactions") {
 			t.Errorf("a cluster without transactions:\n%s", text)
 		}
 	}
-	for want, r := range map[string]kvhttp.TransactionReport{
+	for want, r := range map[string]report.TransactionReport{
 		"\nTransactions: calls 9, conflicts 2, retries 3, intents 0\n": {
 			Calls: 9, Conflicts: 2, Retries: 3, OldestIntentHome: -1},
 		"intents 4\n  The oldest intent is 1.5s old. Its home is slot 77.\n": {
@@ -48,7 +49,7 @@ func TestStatusShowsKeysAndTheOldestMoment(t *testing.T) {
 	for _, host := range []string{"a", "a", "b"} {
 		r.Nodes = append(r.Nodes, kvhttp.ClusterNode{Host: host, KeyID: "0123"})
 	}
-	r.Archive = &kvhttp.ArchiveReport{Oldest: new(time.UnixMilli(1500))}
+	r.Archive = &report.ArchiveReport{Oldest: new(time.UnixMilli(1500))}
 	for _, want := range []string{"0123: a, b\n", "none: c\n", "is 1970-01-01T00:00:01.5Z"} {
 		if text := statusText(r); !strings.Contains(text, want) {
 			t.Errorf("want %q in:\n%s", want, text)

@@ -29,11 +29,8 @@ var ErrOtherPeers = errors.New("other Peers")
 // Answer is what a node has said, or why it has not.
 type Answer struct {
 	Node
-	// Older means that its release lacks the protocol. Node then says only which process it is, and
-	// what it serves.
-	Older bool
-	Err   error
-	Took  time.Duration // from the dial to the answer; 0 for the node that asks
+	Err  error
+	Took time.Duration // from the dial to the answer; 0 for the node that asks
 }
 
 // Node is what a node says about itself. The names of its fields, and of those within, are the wire

@@ -108,7 +108,6 @@ type ClusterNode struct {
 	// Text is its condition in a few words: "in sync", "syncing 42 %", "no answer", "forwards".
 	Text    string `json:"text"`
 	Answers bool   `json:"answers"`
-	Older   bool   `json:"older"` // it runs a release that does not tell its state
 	Error   string `json:"error"` // why it does not answer, or what has failed there
 
 	State string     `json:"state"` // "Following"

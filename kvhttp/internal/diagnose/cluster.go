@@ -115,7 +115,7 @@ func (c *reportBuilder) listVoters() {
 	for _, v := range q.Voters {
 		row := report.ClusterVoter{ID: v.ID, Addr: v.Addr, Text: c.voterText(v), Answers: v.Answers,
 			Votes: v.Votes, LogEnd: -1, Error: survey.Text(v.Err)}
-		if v.Answers && !v.Older && !v.Foreign {
+		if v.Answers && !v.Foreign {
 			row.LogEnd = int64(v.Last)
 		}
 		out.Voters = append(out.Voters, row)

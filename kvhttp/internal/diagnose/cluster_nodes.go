@@ -49,8 +49,8 @@ func (c *reportBuilder) inStep(g cluster.Group, m cluster.Member) bool {
 	if !m.InSync || !c.runs(m.Node) || a.Group != g.ID || a.Epoch != g.Epoch {
 		return false
 	}
-	follows := a.Older || a.Linked && c.is(m.Node, replica.Following)
-	counted := c.Answers[g.Primary.Node].Older || link.InSync && link.Linked
+	follows := a.Linked && c.is(m.Node, replica.Following)
+	counted := link.InSync && link.Linked
 	return m.MemberID == g.Primary || follows && counted
 }
 
@@ -105,7 +105,7 @@ func (c *reportBuilder) condition(id cluster.NodeID) (report.Verdict, string) {
 		return report.VerdictOK, "follows, far"
 	case c.syncs(id):
 		return report.VerdictBusy, fmt.Sprintf("syncing %d %%", int(a.Sync.Percent))
-	case !a.Linked && !a.Older:
+	case !a.Linked:
 		return report.VerdictWatch, "no link"
 	}
 	return report.VerdictWatch, "not in sync"
@@ -140,7 +140,7 @@ func (c *reportBuilder) leader(g cluster.Group) (report.Verdict, string) {
 func (c *reportBuilder) node(id cluster.NodeID) report.ClusterNode {
 	a, g := c.Answers[id], c.groupOf[id]
 	out := report.ClusterNode{ID: string(id), Host: id.Host(), Role: "none",
-		Answers: a.Err == nil, Older: a.Older, Error: survey.Text(a.Err),
+		Answers: a.Err == nil, Error: survey.Text(a.Err),
 		Epoch: -1, LSN: -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1,
 		Keys: -1, Bytes: -1, DiskBytes: -1, DiskFreeBytes: -1, MaxLevel: -1,
 		SchedulingDelaySeconds: -1, DistanceSeconds: -1}
@@ -162,7 +162,7 @@ func (c *reportBuilder) node(id cluster.NodeID) report.ClusterNode {
 			out.DistanceSeconds = secondsIfKnown(r.Distance)
 		}
 	}
-	if a.Err == nil && !a.Older {
+	if a.Err == nil {
 		c.addAnswer(&out, a.Node)
 	}
 	return out

@@ -145,13 +145,6 @@ func (c *reportBuilder) checkCertificate(id cluster.NodeID) {
 }
 
 func (c *reportBuilder) checkReleases() {
-	older := c.nodes(func(id cluster.NodeID) bool { return c.Answers[id].Older })
-	if len(older) > 0 {
-		c.problem(report.VerdictWatch, "older_release", older...).
-			says("An older release runs on %s. It tells whether it serves, but nothing of its "+
-				"disk or its syncs.", c.list(older)).
-			advises("Finish the upgrade, host by host. After each:").run("status -wait healthy")
-	}
 	level := cluster.MaxLevel
 	for _, a := range c.Answers {
 		level = min(level, a.MaxLevel)

@@ -203,7 +203,7 @@ func TestTransactionsAddUp(t *testing.T) {
 		Decisions: 6, OldestIntent: 7 * time.Second, OldestHome: 8}
 	c.b.Transactions = &survey.Transactions{Calls: 10, Conflicts: 20, Retries: 30, Runs: 40,
 		Intents: 50, Decisions: 60, OldestIntent: time.Second, OldestHome: 80}
-	c.Answers["c"] = survey.Answer{Older: true}
+	c.Answers["c"] = survey.Answer{Err: survey.ErrForeign}
 	want := report.TransactionReport{Calls: 11, Conflicts: 22, Retries: 33, Runs: 44, Intents: 55,
 		Decisions: 66, OldestIntentSeconds: 7, OldestIntentHome: 8}
 	if got := c.report().Transactions; got == nil || *got != want {

@@ -76,7 +76,7 @@ func (c *reportBuilder) checkQuorum() {
 	}
 }
 
-func hasNoLog(v cluster.Voter) bool { return v.Answers && !v.Older && !v.Foreign && v.Last == 0 }
+func hasNoLog(v cluster.Voter) bool { return v.Answers && !v.Foreign && v.Last == 0 }
 
 // allLogsLost reports whether a host that is no voter remembers a cluster that no voter does.
 func (c *reportBuilder) allLogsLost() bool {

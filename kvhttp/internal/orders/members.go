@@ -210,8 +210,7 @@ func (o *order) seen(id cluster.NodeID) report.ClusterNode {
 }
 
 func (o *order) answers(id cluster.NodeID) bool {
-	n := o.seen(id)
-	return n.Answers || n.Older
+	return o.seen(id).Answers
 }
 
 // soundCopies returns the members of a group, but one, that are in sync and at work. A process that

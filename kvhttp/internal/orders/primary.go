@@ -115,7 +115,7 @@ func (o *order) checkLoss(g cluster.Group) error {
 			"the last primary took over, and that primary may have made others since.",
 			o.id, g.Transition.To)
 		for _, m := range g.Members {
-			if n := o.seen(m.Node); n.Answers && !n.Older {
+			if n := o.seen(m.Node); n.Answers {
 				o.say("%s holds %s, up to record %d.", m.Node, words.Count(int(n.Keys), "key"),
 					n.LSN)
 			} else {
@@ -184,7 +184,7 @@ func (o *order) compareMembers(g cluster.Group) {
 		case m.Node == o.id:
 		case m.InSync:
 			o.say("%s was in sync. If it comes back with its data first, nothing is lost.", m.Node)
-		case !n.Answers || n.Older:
+		case !n.Answers:
 			o.say("%s does not tell what it holds. That may be more.", m.Node)
 		case hasCopy(n) && (ahead || !hasCopy(me)):
 			o.say("%s HOLDS MORE, up to record %d of epoch %d. Force that one instead.",

@@ -106,7 +106,7 @@ func (o *order) addVoter(ctx context.Context) error {
 
 func waitForVote(ctx context.Context, c voterSet, id string, decided uint64) error {
 	caughtUp := func(v cluster.Voter) bool {
-		return v.ID == id && v.Votes && (v.Older || v.Last >= decided)
+		return v.ID == id && v.Votes && v.Last >= decided
 	}
 	for {
 		q, err := c.Quorum(ctx)

@@ -137,7 +137,7 @@ func (o *overview) addNodes(groupNames map[string]string) map[string]overviewNod
 		}
 		if n.Answers {
 			o.Answering++
-			o.Unlinked = o.Unlinked || row.Link == "" && !n.Older
+			o.Unlinked = o.Unlinked || row.Link == ""
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b overviewNode) int {
