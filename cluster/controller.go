@@ -183,7 +183,7 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	// it. Such a heartbeat therefore shortens the leases of earlier coordinators too.
 	named := b.Sealed.Transition == g.Transition.ID || b.Transition == g.Transition.ID
 	if g.Transition.Kind != NoTransition && named && b.Unstretched && r.lease.heldBy(g, b) {
-		r.lease.endBy(now + c.opts.wait())
+		r.lease.endBy(c.promisedEnd(now), true)
 	}
 	if !b.asksFor(g) {
 		return Grant{}, nil
@@ -199,11 +199,17 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	}
 	length := min(c.leaseFor(b.Node.Node), max(c.longest, c.opts.Lease))
 	if current := n.postdates(b); b.Unstretched && b.Seq > n.granted && r.lease.grantedTo(b) {
-		r.lease.forget(current)
+		r.lease.endBy(c.promisedEnd(now), current)
 	}
 	r.lease.grant(b, now+c.opts.drifted(length))
 	n.granted = max(n.granted, b.Seq)
 	return Grant{Epoch: g.Epoch, For: length, SendEarly: c.replacesRestarted(v)}, nil
+}
+
+// promisedEnd returns when the lease of a heartbeat with Beat.Unstretched is over. A node of v0.6
+// goes by its own Options.Lease, which is also the controller's.
+func (c *Controller) promisedEnd(now time.Duration) time.Duration {
+	return now + c.opts.drifted(max(c.opts.Lease, MaxUnstretched))
 }
 
 // Release handles the release of a lease, or the message that a node is closing, as Keeper.Release

@@ -10,6 +10,7 @@ const (
 	starvedBy = 100 * time.Millisecond
 	long      = 16 * starvedBy // the lease for that delay
 	longWait  = long * 105 / 100
+	promised  = MaxUnstretched * 105 / 100
 )
 
 // starvedDesk has a group with the primary p and the replica r. All nodes have the same delay.
@@ -90,7 +91,19 @@ func TestShortGrantKeepsALongerLease(t *testing.T) {
 	d.granted(Beat{Seq: 1, Unstretched: true}, lease) // it was overtaken
 	d.leaseLasts(longWait)
 	d.granted(Beat{Seq: 4, Unstretched: true}, lease)
+	d.leaseLasts(promised)
+	d.now += promised
+	d.granted(Beat{Seq: 5, Unstretched: true}, lease)
 	d.leaseLasts(wait)
+}
+
+// The primary may have a longer Options.Lease than the controller, and go by that for its promise.
+func TestAnswerToAFailoverLeavesThePromisedLease(t *testing.T) {
+	d := newStarvedDesk(t)
+	d.c.Inherit(d.now, long)
+	d.failover("")
+	d.granted(Beat{Seq: 1, Unstretched: true, Transition: d.group().Transition.ID}, 0)
+	d.leaseLasts(promised)
 }
 
 // The earlier coordinator has granted a long lease to heartbeat 9. All before it come late.
@@ -111,7 +124,7 @@ func TestInheritedLeaseEndsEarly(t *testing.T) {
 	for name, end := range map[string]func(*starvedDesk){
 		"by a heartbeat": func(d *starvedDesk) {
 			d.granted(Beat{Seq: 11, Answered: 10, Unstretched: true}, lease)
-			d.now += wait
+			d.now += promised
 		},
 		"by a release": func(d *starvedDesk) { d.release(d.from(Beat{Seq: 11, Answered: 10})) },
 		"by a release while an answer is under way": func(d *starvedDesk) {

@@ -30,9 +30,13 @@ func (l *leaseRecord) forget(all bool) {
 	l.held, l.end = l.inherited > 0, l.inherited
 }
 
-// endBy records that all leases are over at a time, if not before.
-func (l *leaseRecord) endBy(end time.Duration) {
-	l.end, l.inherited = min(l.end, end), min(l.inherited, end)
+// endBy records that the leases that this controller has granted are over at a time, if not before.
+// With all, that holds for the inherited ones too.
+func (l *leaseRecord) endBy(end time.Duration, all bool) {
+	if all {
+		l.inherited = min(l.inherited, end)
+	}
+	l.end = max(min(l.end, end), l.inherited)
 }
 
 // grantedTo reports whether this controller made the last grant to the sender, for its epoch.

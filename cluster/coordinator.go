@@ -58,7 +58,7 @@ type Beat struct {
 	Group     GroupID
 	Epoch     Epoch
 	WantLease bool
-	// Unstretched promises that the sender counts on no lease beyond Keeper.Lease from now, and on
+	// Unstretched promises that the sender counts on no lease beyond MaxUnstretched from now, and on
 	// no answer to an earlier heartbeat. It lets the coordinator forget a longer lease.
 	Unstretched bool
 	Sealed      Seal // zero unless the node has sealed itself for an open transition
@@ -78,6 +78,10 @@ type Beat struct {
 	// one that it got. It lets the coordinator spare its disks. No guarantee depends on it.
 	Idle bool
 }
+
+// MaxUnstretched is the most that is left of a lease whose holder sets Beat.Unstretched. It is part
+// of the protocol, because the two ends may have different Options.Lease.
+const MaxUnstretched = time.Second
 
 // Seal is a member's answer to an open transition. The member accepts nothing more of the old
 // epoch, and its store ends at the given position. That position does not change until the

@@ -86,3 +86,8 @@ func HoldsFailover(leader *Coordinator) func() bool {
 
 // InTouch reports whether a voter has heard from a leader lately.
 func InTouch(c *Coordinator) bool { return c.inTouch() }
+
+// WriteLeaseLimit lets a leader commit a limit on leases.
+func WriteLeaseLimit(c *Coordinator, limit time.Duration) error {
+	return c.apply(leaseEntry(c.raft().Term(), limit))
+}

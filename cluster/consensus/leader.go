@@ -361,7 +361,7 @@ func (l *leadership) release(ctx context.Context, b cluster.Beat) error {
 	err := l.ctl.Release(l.c.fsm.latest(), b, l.c.clock.Now())
 	l.mu.Unlock()
 	l.look()
-	if err == nil && b.Group.IsZero() && l.c.fsm.leaseLimit() > 0 {
+	if err == nil && b.Group.IsZero() && l.c.fsm.leaseLimit() > l.c.Lease() {
 		// The whole cluster may be closing. One more tick lowers the limit, so that the next start
 		// does not wait for leases that nobody holds.
 		_, _ = l.awaitTick(ctx, b)

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"sync/atomic"
@@ -17,8 +18,9 @@ import (
 // the request. Every later leader has that entry, and so has received it after the holder began to
 // count. In an idle cluster, a roll call stands in for the entry: see leader_rollcall.go.
 //
-// How long they last: a leader grants more than Options.Cluster.Lease only up to the limit in the
-// last entryLease. It lowers the limit only when the longer leases are as good as over.
+// How long they last: no lease is longer than the limit in the last entryLease. A leader lowers the
+// limit only when the longer leases are as good as over. So voters may differ in their
+// Options.Cluster.Lease.
 
 // inheritance is what this voter has to know of earlier leaders when it takes over.
 type inheritance struct {
@@ -55,7 +57,7 @@ func (c *Coordinator) newController(now time.Duration) *cluster.Controller {
 	ctl.UseDelays(func(id cluster.NodeID) time.Duration {
 		return max(c.majorityDelay(), c.Delays().With(id))
 	})
-	ctl.Inherit(last, c.fsm.leaseLimit())
+	ctl.Inherit(last, c.longestLease())
 	// If the last leader's host has died, the election and the wait for its nodes overlap.
 	if old := c.inherited.leader.Swap(nil); old != nil {
 		ctl.Suspect(v, old.host, max(last, old.at-ctl.Lease()/3), now)
@@ -67,7 +69,7 @@ func (c *Coordinator) newController(now time.Duration) *cluster.Controller {
 // limit on their length has to change. It commits nothing if a roll call will do.
 func (l *leadership) commitForLeases(wants []*want) error {
 	c, old := l.c, l.c.fsm.leaseLimit()
-	limit := l.nextLimit(old)
+	limit := l.nextLimit(c.longestLease())
 	if limit == old && l.tryRollCall(wants) {
 		return nil
 	}
@@ -92,27 +94,32 @@ func (l *leadership) commitForLeases(wants []*want) error {
 	return nil
 }
 
-// nextLimit returns the limit that leases need now. 0 stands for Options.Cluster.Lease.
+// longestLease returns the length of the longest lease that may be held. A leader of v0.6 records
+// no limit for leases of its configured length, which is taken for the default.
+func (c *Coordinator) longestLease() time.Duration {
+	return cmp.Or(c.fsm.leaseLimit(), cluster.DefaultLease)
+}
+
+// nextLimit returns the limit that leases need now.
 func (l *leadership) nextLimit(old time.Duration) time.Duration {
-	v := l.c.fsm.latest()
-	if !feature.StretchedLeases.OpenAt(v.Level) {
-		return 0
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	need := l.ctl.LeaseNeeded(v)
-	lower := need * 3 / 2
+	need := l.ctl.LeaseNeeded(l.c.fsm.latest())
+	next := need
 	switch {
-	case need <= l.ctl.Lease():
-		lower = 0
+	case need == l.ctl.Lease():
 	case need > old:
-		return sched.Headroom(need)
+		next = sched.Headroom(need)
+	case need*3/2 < old*3/4:
+		next = need * 3 / 2
+	default:
+		return old
 	}
-	// Only the caller grants leases, so none is added before the lower limit applies.
-	if lower < old*3/4 && l.ctl.Within(max(lower, l.ctl.Lease()), l.c.clock.Now()) {
-		return lower
+	// Only the caller grants leases, so none is added before a lower limit applies.
+	if next < old && !l.ctl.Within(next, l.c.clock.Now()) {
+		return old
 	}
-	return old
+	return next
 }
 
 // readable drops what an older leader would misread. Such a leader grants no longer leases anyway.

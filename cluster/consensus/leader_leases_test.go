@@ -74,7 +74,7 @@ func (l *lessor) leader() *consensus.Coordinator { return l.members[l.leaderOf(l
 func (l *lessor) ask(want time.Duration) {
 	l.t.Helper()
 	l.beat.Seq++
-	l.beat.Unstretched = time.Until(l.expiry) <= cluster.DefaultLease
+	l.beat.Unstretched = time.Until(l.expiry) <= cluster.MaxUnstretched
 	g, err := l.members[l.follower()].Beat(within(l.t, time.Minute), l.beat)
 	if err != nil || g.For != want {
 		l.t.Fatalf("granted %v, want %v: %v", g.For, want, err)
@@ -191,7 +191,7 @@ func TestInstalledSnapshotTellsOfLeases(t *testing.T) {
 		}
 		must(t, consensus.TakeSnapshot(l.leader()))
 		l.network.Heal()
-		for ctx := within(t, time.Minute); consensus.LeaseLimit(c) == 0; {
+		for ctx := within(t, time.Minute); consensus.LeaseLimit(c) < longLease; {
 			must(t, ctx.Err())
 			time.Sleep(10 * time.Millisecond)
 		}
@@ -226,7 +226,7 @@ func TestLimitFallsAfterTheDelay(t *testing.T) {
 				for range 3 {
 					l.renew(cluster.DefaultLease)
 				}
-				if limit := consensus.LeaseLimit(l.leader()); limit != 0 {
+				if limit := consensus.LeaseLimit(l.leader()); limit != cluster.DefaultLease {
 					t.Errorf("the limit is %v", limit)
 				}
 				if late := l.beyondLease(); late > 100*time.Millisecond {
@@ -245,24 +245,48 @@ func TestLimitFallsWhenThePrimaryCloses(t *testing.T) {
 		l.renew(longLease)
 		goodbye := cluster.Beat{Node: l.beat.Node, Incarnation: l.beat.Incarnation, Seq: 2}
 		must(t, l.leader().Release(within(t, time.Minute), goodbye))
-		if limit := consensus.LeaseLimit(l.leader()); limit != 0 {
+		if limit := consensus.LeaseLimit(l.leader()); limit != cluster.DefaultLease {
 			t.Errorf("the limit is %v", limit)
 		}
 	})
 }
 
-// Older voters cannot read the limit.
-func TestNoLongLeaseBelowItsLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLessor(t, "", func(o *consensus.Options) {
-			consensus.KnowsLevel(o, cluster.GrowthLevel)
+// The voters restart with another Lease while the primary holds one of the old length.
+func TestLeaseOutlastsAChangeOfTheOption(t *testing.T) {
+	const short, long = 200 * time.Millisecond, 20 * time.Second
+	for name, c := range map[string]struct {
+		from, to time.Duration
+		unstated bool // v0.6 records no limit for a lease of the configured length
+	}{
+		"shorter":           {from: long, to: short},
+		"longer":            {from: short, to: long},
+		"shorter than v0.6": {from: cluster.DefaultLease, to: short, unstated: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				lease := c.from
+				l := newLessor(t, t.TempDir(), func(o *consensus.Options) {
+					o.Cluster.Lease, o.Timing = lease, consensus.ForTests()
+				})
+				l.renew(c.from)
+				if c.unstated {
+					must(t, consensus.WriteLeaseLimit(l.leader(), 0))
+				}
+				lease = c.to
+				l.killAll()
+				l.all()
+				l.ask(c.to) // the primary does not get this one, and keeps the old lease
+				l.kill(l.leaderOf(t))
+				l.beyondLease()
+				for range 2 {
+					l.renew(c.to)
+				}
+				if limit := consensus.LeaseLimit(l.leader()); limit != c.to {
+					t.Errorf("the limit stays at %v", limit)
+				}
+			})
 		})
-		l.starve("p", starvedBy)
-		l.renew(cluster.DefaultLease)
-		if limit := consensus.LeaseLimit(l.leader()); limit != 0 {
-			t.Errorf("the limit is %v", limit)
-		}
-	})
+	}
 }
 
 func TestNewLeaderCountsFromItsLastEntry(t *testing.T) {

@@ -85,8 +85,9 @@ type Options struct {
 	// Zero means that it has served no cluster. A voter knows the generation from its log. Recover
 	// begins a new generation.
 	Generation cluster.ID
-	// Cluster holds the settings of leases and failover. They must be the same on all voters. The
-	// coordinator sets Cluster.AutoFailover from ManualFailover.
+	// Cluster holds the settings of leases and failover. Those of the voter that leads apply, so a
+	// rolling restart may change Lease. The coordinator sets Cluster.AutoFailover from
+	// ManualFailover.
 	Cluster cluster.Options
 	// ManualFailover leaves failovers to an operator, who calls Failover. Without it, the
 	// coordinator fails a group over by itself when its primary is gone. It must be the same on all
