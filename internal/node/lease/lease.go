@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,6 +65,9 @@ type Holder struct {
 	SendEarly atomic.Bool // as the last grant has said
 	renewals  renewals
 	logEnd    cluster.LSN // when the last lease that was granted was asked for; only Run uses it
+	// length is that of the last lease that was granted. It is below the node's own Options.Lease
+	// while a rolling restart changes that. Only Run uses it.
+	length time.Duration
 }
 
 // New returns a holder without a lease. It sends no heartbeat before Run.
@@ -104,8 +108,7 @@ func (k *Holder) Holds() bool {
 // Run sends three heartbeats in each lease, until ctx ends.
 func (k *Holder) Run(ctx context.Context) error {
 	defer k.over.Stop()
-	every := k.cfg.Lease() / 3
-	timer := time.NewTimer(every)
+	timer := time.NewTimer(k.cfg.Lease() / 3)
 	defer timer.Stop()
 	k.Kick() // the first heartbeat is sent at once
 	for {
@@ -118,6 +121,7 @@ func (k *Holder) Run(ctx context.Context) error {
 		// The lease counts from the question, so a slow answer must not put off the next one.
 		began := time.Now()
 		k.beat(ctx)
+		every := min(k.cfg.Lease(), cmp.Or(k.length, k.cfg.Lease())) / 3
 		timer.Reset(max(every-time.Since(began), every/8))
 	}
 }
@@ -152,8 +156,9 @@ func (k *Holder) beat(ctx context.Context) {
 		b.Idle = s.Machine.State == replica.Primary && logEnd == k.logEnd
 	}
 	from := k.cfg.Clock.Now()
-	// Only this goroutine extends the lease, so the promise holds until the answer comes.
-	b.Unstretched = time.Duration(k.until.Load()) <= from+k.cfg.Lease()
+	// Only this goroutine extends the lease, so the promise holds until the answer comes. A leader
+	// of v0.6 takes it to mean Options.Lease, which may be the shorter of the two.
+	b.Unstretched = time.Duration(k.until.Load()) <= from+min(k.cfg.Lease(), cluster.MaxUnstretched)
 	g, err := k.ask(ctx, b)
 	if err != nil {
 		return
@@ -161,7 +166,7 @@ func (k *Holder) beat(ctx context.Context) {
 	if !b.WantLease || g.For <= 0 || g.Epoch != b.Epoch {
 		return
 	}
-	k.logEnd = logEnd
+	k.logEnd, k.length = logEnd, g.For
 	until := from + g.For
 	// Read the clock before taking the mutex: simulations stop a node where it reads its clock.
 	left := until - k.cfg.Clock.Now()

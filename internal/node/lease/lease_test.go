@@ -159,7 +159,11 @@ func TestBeatsTellOfTheLease(t *testing.T) {
 		if b := after(0); b.Unstretched || b.Answered != k.granted.Load() {
 			t.Errorf("with a long lease from heartbeat %d: %+v", k.granted.Load(), b)
 		}
-		if b := after(testLease); !b.Unstretched {
+		// The leader may have a shorter Lease than this node, and would forget the lease too soon.
+		if b := after(testLease); b.Unstretched {
+			t.Errorf("with a lease of the node's own length: %+v", b)
+		}
+		if b := after(cluster.MaxUnstretched); !b.Unstretched {
 			t.Errorf("with a short lease: %+v", b)
 		}
 		k.length.Store(0)
@@ -167,6 +171,20 @@ func TestBeatsTellOfTheLease(t *testing.T) {
 		synctest.Wait()
 		if b := k.released.Load(); b == nil || b.Answered != k.granted.Load() {
 			t.Errorf("the release after the grant to heartbeat %d: %+v", k.granted.Load(), b)
+		}
+	})
+}
+
+func TestShorterLeaseThanItsOwnIsRenewedInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := new(keeper)
+		k.length.Store(int64(testLease / 10))
+		h := run(t, k)
+		for range 100 {
+			time.Sleep(testLease / 50)
+			if !h.Valid() {
+				t.Fatal("the lease has run out")
+			}
 		}
 	})
 }
