@@ -16,8 +16,8 @@ import (
 // Each group drops its copy of the other one's shards when that group has enough members in sync:
 // as many as the smaller part had at the split. AssignSlots never keeps that copy, even with Adopt.
 //
-// The members must be replicas in sync. Each part needs a shard, and MinInSync members in sync. The
-// cluster must be at cluster.GrowthLevel. Otherwise the error matches ErrInvalid.
+// The members must be replicas in sync. Each part needs a shard, and MinInSync members in sync.
+// Otherwise the error matches ErrInvalid.
 //
 // Split first waits for the key indexes of the members, as HandOver does.
 //

@@ -21,7 +21,7 @@ const (
 // Apply returns the view that results from applying the command to v. It is pure, so everybody who
 // applies the same commands in the same order has the same view. It is total: for a command that is
 // malformed or that the rules forbid it returns v unchanged and an error, which matches ErrInvalid,
-// ErrStaleCommand, ErrRefused, ErrUnknownNode, ErrUnknownGroup, ErrSlotOwned or ErrFeatureLevel.
+// ErrStaleCommand, ErrRefused, ErrUnknownNode, ErrUnknownGroup or ErrSlotOwned.
 //
 // A command that would change nothing returns the same view, with the same Version, and no error.
 // So a caller that proposes a decided command again learns that it is in effect. There are two
@@ -31,14 +31,6 @@ const (
 // Apply cannot know which nodes are alive. The coordinator enforces the rules about that
 // (ErrAlive).
 func (v View) Apply(c Command) (View, error) {
-	if growthIn(c) && !feature.Splits.OpenAt(v.Level) {
-		return v, fmt.Errorf("%w: this %s needs level %d", ErrFeatureLevel, c.Name(),
-			feature.Splits)
-	}
-	if healthIn(c) && !feature.Health.OpenAt(v.Level) {
-		return v, fmt.Errorf("%w: this %s needs level %d", ErrFeatureLevel, c.Name(),
-			feature.Health)
-	}
 	next, err := v.apply(c)
 	if err != nil {
 		return v, err
@@ -182,10 +174,6 @@ func (v View) openGroup(c OpenGroup) (View, error) {
 
 // releaseSlots frees slots, and records the LSN at which the group left them.
 func (v View) releaseSlots(c ReleaseSlots) (View, error) {
-	if c.End != 0 && !feature.SlotReleaseEnd.OpenAt(v.Level) {
-		return v, fmt.Errorf("%w: a release that says where it ended needs level %d",
-			ErrFeatureLevel, feature.SlotReleaseEnd)
-	}
 	g, changed, err := v.changedGroup(c.On, func(g *Group) error {
 		if g.Slots = g.Slots.Minus(c.Slots); g.Splitting.fits(g) != nil {
 			g.Splitting = SplitPlan{}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"github.com/hessonite/kv/internal/feature"
 )
 
 // story is a view with a short way of telling what happens to it.
@@ -14,7 +16,7 @@ type story struct {
 }
 
 func newStory(t *testing.T, nodes ...NodeID) *story {
-	s := &story{t: t}
+	s := &story{t: t, v: View{Level: feature.Floor}}
 	for _, id := range nodes {
 		s.announce(id, DiskStore)
 	}
@@ -301,7 +303,6 @@ func TestApplyUnsure(t *testing.T) {
 // arrives. The successor is not kept out for it.
 func TestApplyLateLeaveOfTheFormerProcess(t *testing.T) {
 	s := newStory(t, "a", "b")
-	s.do(SetLevel{2})
 	s.open("a", "b")
 	leave := Shrink{On: s.on(), By: s.member("b"), Member: s.member("b")}
 	n := s.v.Nodes["b"]
@@ -352,19 +353,17 @@ func TestApplyLeaveAlone(t *testing.T) {
 
 func TestApplyLevel(t *testing.T) {
 	s := newStory(t)
-	s.do(SetLevel{2})
-	s.nothing(SetLevel{2})
-	s.refused(SetLevel{1}, ErrRefused)
+	s.do(SetLevel{MaxLevel})
+	s.nothing(SetLevel{MaxLevel})
+	s.refused(SetLevel{MaxLevel - 1}, ErrRefused)
 }
 
-// From level 1 on a release notes where the group left the slots. A claim to keep what was there
+// A release notes where the group left the slots. A claim to keep what was there
 // names that point: the group may have owned the slots again since, and left them later in the same
 // term.
 func TestApplyReleaseEnds(t *testing.T) {
 	s := newStory(t, "a", "b")
 	s.open("a")
-	s.refused(ReleaseSlots{On: s.on(), Slots: Slots(0, 4), End: 100}, ErrFeatureLevel)
-	s.do(SetLevel{1})
 	s.do(ReleaseSlots{On: s.on(), Slots: Slots(0, 4), End: 100})
 	s.do(ReleaseSlots{On: s.on(), Slots: Slots(5, 9), End: 120})
 	claim := slices.Clone(s.v.Former)

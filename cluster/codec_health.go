@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// healthIn reports whether a command needs feature.Health, and so formatHealth.
+// healthIn reports whether a command needs formatHealth.
 func healthIn(c Command) bool {
 	switch c := c.(type) {
 	case Sideline, SetTrouble:

@@ -2,7 +2,7 @@ package cluster
 
 import "encoding/binary"
 
-// growthIn reports whether a command needs GrowthLevel, and so formatGrowth.
+// growthIn reports whether a command needs formatGrowth.
 func growthIn(c Command) bool {
 	switch c := c.(type) {
 	case PlanSplit, Split, SetCopies, PlanMove, SetPlacement, SetHost:

@@ -25,8 +25,8 @@ type On struct {
 // of the group had in-memory stores, and all have come back under other stores, the group ends and
 // its slots become free.
 //
-// There is one exception, from ServiceLevel on: a copy of the store that the view names, which was
-// closed by the incarnation that the view names (NewCopyID). It takes the place of that member.
+// There is one exception: a copy of the store that the view names, which was closed by the
+// incarnation that the view names (NewCopyID). It takes the place of that member.
 type Announce struct{ Node NodeInfo }
 
 // OpenGroup opens a new group with unowned slots and makes the node its primary. The node must have
@@ -60,8 +60,7 @@ type ReleaseSlots struct {
 	On
 	Slots SlotSet
 	// End is the last LSN that the primary had assigned when it stopped writing to the slots. Every
-	// member in sync holds the records up to there. Zero means "not known", and is the only value
-	// allowed below feature level 1.
+	// member in sync holds the records up to there. Zero means "not known".
 	End LSN
 }
 
@@ -99,7 +98,7 @@ type Leave struct {
 	On
 	Member MemberID
 	// Copies is how many members must stay in sync. Otherwise two planners could each take one of
-	// three copies away. Zero is the only value allowed below GrowthLevel.
+	// three copies away.
 	Copies int
 }
 

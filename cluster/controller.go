@@ -185,7 +185,7 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	if g.Transition.Kind != NoTransition && named && b.Unstretched && r.lease.heldBy(g, b) {
 		r.lease.endBy(c.promisedEnd(now), true)
 	}
-	if !b.asksFor(g) {
+	if !b.asksFor(g) || v.Level < feature.Floor {
 		return Grant{}, nil
 	}
 	if b.Seq < n.released {
@@ -203,7 +203,7 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 	}
 	r.lease.grant(b, now+c.opts.drifted(length))
 	n.granted = max(n.granted, b.Seq)
-	return Grant{Epoch: g.Epoch, For: length, SendEarly: c.replacesRestarted(v)}, nil
+	return Grant{Epoch: g.Epoch, For: length, SendEarly: c.opts.AutoFailover}, nil
 }
 
 // promisedEnd returns when the lease of a heartbeat with Beat.Unstretched is over. A node of v0.6
@@ -243,9 +243,7 @@ func (c *Controller) Release(v View, b Beat, now time.Duration) error {
 	// cannot tell whether that was granted before this release. And a release that arrives after a
 	// grant for a later epoch does not concern that grant.
 	if r.lease.grantedTo(b) {
-		// Without stretched leases, no node says which answers it has.
-		r.lease.forget(n.postdates(b) || !feature.StretchedLeases.OpenAt(v.Level) ||
-			now >= r.lease.inherited)
+		r.lease.forget(n.postdates(b) || now >= r.lease.inherited)
 	}
 	return nil
 }
@@ -356,8 +354,11 @@ func (c *Controller) Know(v View, node NodeID, inc Incarnation, level uint32, no
 }
 
 // permitLevel refuses a feature level that some node may not know: that node could not read what
-// the others write from then on.
+// the others write from then on. Nodes do not report below the floor, since they do not run there.
 func (c *Controller) permitLevel(v View, level uint32) error {
+	if level <= feature.Floor {
+		return nil
+	}
 	var lacking []NodeID
 	for _, id := range v.NodeIDs() {
 		if c.nodes[id].knows < level {

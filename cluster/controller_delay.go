@@ -121,8 +121,8 @@ func (c *Controller) Within(length, now time.Duration) bool {
 // Inherit tells a new controller about the leases of earlier coordinators. None was asked for after
 // the moment last, and none lasts longer than longest or Options.Lease. Call it before all else.
 //
-// From ServiceLevel on, only messages with Beat.Answered can end those leases early. The
-// coordinator must not pass one heartbeat to Beat of two controllers.
+// Only messages with Beat.Answered can end those leases early. The coordinator must not pass one
+// heartbeat to Beat of two controllers.
 func (c *Controller) Inherit(last, longest time.Duration) {
 	end := last + c.opts.drifted(max(longest, c.opts.Lease))
 	for _, r := range c.groups {

@@ -22,7 +22,6 @@ type starvedDesk struct {
 func newStarvedDesk(t *testing.T) *starvedDesk {
 	s := newStory(t, "p", "r")
 	s.open("p", "r")
-	s.do(SetLevel{Level: ServiceLevel})
 	d := &starvedDesk{desk: &desk{story: s, now: time.Minute}, delay: starvedBy}
 	d.takeOver()
 	d.c.AllowLease(long)
@@ -130,10 +129,6 @@ func TestInheritedLeaseEndsEarly(t *testing.T) {
 		"by a release while an answer is under way": func(d *starvedDesk) {
 			d.granted(Beat{Seq: 11, Answered: 10}, lease)
 			d.release(d.from(Beat{Seq: 12, Answered: 10}))
-		},
-		"by the release of an older node": func(d *starvedDesk) {
-			d.v.Level = GrowthLevel
-			d.release(d.from(Beat{Seq: 11}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

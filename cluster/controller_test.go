@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/testing/property"
 )
 
@@ -328,8 +329,8 @@ func TestAnnounceWhileAlive(t *testing.T) {
 func TestLevelIsKnownToAll(t *testing.T) {
 	s := newStory(t, "a", "b")
 	d := newDesk(t, Options{Lease: lease}, s)
-	permit := func() error { return d.c.Permit(s.v, s.v, SetLevel{1}, d.now) }
-	know := func(id NodeID, inc Incarnation) error { return d.c.Know(s.v, id, inc, 1, d.now) }
+	permit := func() error { return d.c.Permit(s.v, s.v, SetLevel{MaxLevel}, d.now) }
+	know := func(id NodeID, inc Incarnation) error { return d.c.Know(s.v, id, inc, MaxLevel, d.now) }
 	if err := know("a", s.v.Nodes["a"].Incarnation); err != nil {
 		t.Fatal(err)
 	}
@@ -418,4 +419,26 @@ func TestLeasesAreExclusive(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestControllerRaisesAnOldViewToTheFloor(t *testing.T) {
+	s := newStory(t, "p")
+	s.open("p")
+	s.v.Level = feature.Floor - 1
+	d := newDesk(t, Options{Lease: lease}, s)
+	if g, err := d.beat("p", true, Seal{}); err != nil || g.For != 0 {
+		t.Errorf("granted %+v below the floor: %v", g, err)
+	}
+	cmds, _ := d.c.Step(d.v, d.now)
+	if len(cmds) != 1 || cmds[0] != (SetLevel{feature.Floor}) {
+		t.Fatalf("%#v", cmds)
+	}
+	if err := d.c.Permit(d.v, d.v, cmds[0], d.now); err != nil {
+		t.Errorf("the floor waits for a node: %v", err)
+	}
+	m := NewMemory(WithView(s.v))
+	defer m.Close()
+	if v := m.View(); v.Level != feature.Floor {
+		t.Errorf("NewMemory begins at level %d", v.Level)
+	}
 }

@@ -105,7 +105,7 @@ type Grant struct {
 	For   time.Duration // zero: no lease
 	// SendEarly lets the holder send records while its own disk commits them. After a crash it may
 	// then hold less than a replica, which is promoted in its place. So the coordinator allows it
-	// only with AutoFailover, and from ServiceLevel on.
+	// only with AutoFailover.
 	SendEarly bool
 }
 

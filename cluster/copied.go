@@ -6,8 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // A copy of a directory gets a new store ID, because its original may start again. The copy is
@@ -75,8 +73,8 @@ func (g Group) Copied() error {
 		return nil
 	}
 	return fmt.Errorf("the directory of %q is a copy that may lack acknowledged writes (a copy "+
-		"serves by itself only if it was made after the node's last Close, at feature level %d); "+
+		"serves by itself only if it was made after the node's last Close); "+
 		"start all members of group %s, and if none takes over, call Failover with Force on the "+
 		"one with the highest LSN; the command is `kvctl failover -force NODE`",
-		id, feature.CopiedDirectories, g.ID)
+		id, g.ID)
 }

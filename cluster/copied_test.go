@@ -15,19 +15,19 @@ func TestOnlyACompleteCopyKeepsItsPlace(t *testing.T) {
 		before func(s *story, closed NodeInfo)
 		leads  bool
 	}{
-		"complete":        {ServiceLevel, func(*story, NodeInfo) {}, true},
-		"below its level": {GrowthLevel, func(*story, NodeInfo) {}, false},
-		"original ran": {ServiceLevel, func(s *story, n NodeInfo) {
+		"complete":      {MaxLevel, func(*story, NodeInfo) {}, true},
+		"in an old log": {GrowthLevel, func(*story, NodeInfo) {}, false},
+		"original ran": {MaxLevel, func(s *story, n NodeInfo) {
 			announce(s, n.Store)
 		}, false},
-		"another copy ran": {ServiceLevel, func(s *story, n NodeInfo) {
+		"another copy ran": {MaxLevel, func(s *story, n NodeInfo) {
 			announce(s, NewCopyID(n.Store, n.Incarnation))
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t, "a")
 			s.open("a")
-			s.do(SetLevel{test.level})
+			s.v.Level = test.level
 			closed := s.v.Nodes["a"]
 			test.before(s, closed)
 			announce(s, NewCopyID(closed.Store, closed.Incarnation))

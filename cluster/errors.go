@@ -21,8 +21,8 @@ var (
 	// ErrAlive means that the node, or another process under its ID, still sends heartbeats or
 	// holds a lease. Retry when it is gone.
 	ErrAlive = errors.New("node is alive")
-	// ErrFeatureLevel means that the command needs a higher feature level than the view has, or
-	// asks for a level that not every node is known to support.
+	// ErrFeatureLevel means that a program and its cluster do not fit in their feature levels, or that
+	// a command asks for a level that not every node is known to support.
 	ErrFeatureLevel = errors.New("feature level too low")
 	// ErrUnavailable means that the coordinator could not decide in time, because it has no quorum
 	// or no leader. The command may still be decided.

@@ -2,8 +2,6 @@ package cluster
 
 import (
 	"slices"
-
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // A member that has restarted (Seal.Restarted) differs from the others in two ways. Its disk may
@@ -17,7 +15,7 @@ func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedM
 	})
 	sealed = complete(g, sealed)
 	candidates := sealed
-	if c.replacesRestarted(v) {
+	if c.opts.AutoFailover { // otherwise a primary that has restarted must lead again
 		candidates = fittest(v, g, withLog(g, willing(g, sealed)))
 	}
 	best := choose(g, candidates)
@@ -39,12 +37,6 @@ func (c *Controller) successors(v View, g Group, sealed []sealedMember) (sealedM
 		return best, ready
 	}
 	return best, all
-}
-
-// replacesRestarted reports whether a primary that has restarted gives way to a replica. Without
-// automatic failover, it must lead again.
-func (c *Controller) replacesRestarted(v View) bool {
-	return c.opts.AutoFailover && feature.EarlySend.OpenAt(v.Level)
 }
 
 // complete returns the members that provably hold every acknowledged write: those that hold as much

@@ -12,25 +12,23 @@ func TestSuccessors(t *testing.T) {
 	for name, c := range map[string]struct {
 		seals, to string
 		manual    bool
-		level     uint32
 		want      string
 	}{
-		"nobody has restarted":           {"p- r5 s7", "", false, 5, "s: r s"},
-		"a primary that was put back":    {"p4! r5 s7", "p", false, 5, "s: r s"},
-		"a replica that was put back":    {"p- r4! s7", "", false, 4, "s: s"},
-		"a named one that was put back":  {"p7 r4! s-", "r", true, 5, "p: p"},
-		"as much as a sound one":         {"p7 r5! s5", "", false, 5, "p: p r s"},
-		"all have restarted":             {"p7! r4! s5!", "p", false, 5, "p: p s"},
-		"all, with equal stores":         {"p7! r7! s7!", "p", false, 5, "p: p r s"},
-		"both have restarted":            {"p7! r5!", "p", false, 5, "p: p"},
-		"two of five were put back":      {"p9! r1! s2! t7! u8!", "p", false, 5, "p: p t u"},
-		"the only one that answers":      {"p- r4! s-", "", false, 5, "r: r"},
-		"one with a log":                 {"p7! r7! s7", "p", false, 5, "s: p r s"},
-		"one with a log, that has less":  {"p9! r5 s7", "p", false, 5, "s: r s"},
-		"one with a log is not alone":    {"p9! r5", "p", false, 5, "r: p r"},
-		"a named one without a log":      {"p- r7! s7", "r", false, 5, "r: r s"},
-		"no automatic failover":          {"p9! r5 s7", "p", true, 5, "p: p r s"},
-		"no log has IDs below the level": {"p9! r5 s7", "p", false, 4, "p: p r s"},
+		"nobody has restarted":          {"p- r5 s7", "", false, "s: r s"},
+		"a primary that was put back":   {"p4! r5 s7", "p", false, "s: r s"},
+		"a replica that was put back":   {"p- r4! s7", "", false, "s: s"},
+		"a named one that was put back": {"p7 r4! s-", "r", true, "p: p"},
+		"as much as a sound one":        {"p7 r5! s5", "", false, "p: p r s"},
+		"all have restarted":            {"p7! r4! s5!", "p", false, "p: p s"},
+		"all, with equal stores":        {"p7! r7! s7!", "p", false, "p: p r s"},
+		"both have restarted":           {"p7! r5!", "p", false, "p: p"},
+		"two of five were put back":     {"p9! r1! s2! t7! u8!", "p", false, "p: p t u"},
+		"the only one that answers":     {"p- r4! s-", "", false, "r: r"},
+		"one with a log":                {"p7! r7! s7", "p", false, "s: p r s"},
+		"one with a log, that has less": {"p9! r5 s7", "p", false, "s: r s"},
+		"one with a log is not alone":   {"p9! r5", "p", false, "r: p r"},
+		"a named one without a log":     {"p- r7! s7", "r", false, "r: r s"},
+		"no automatic failover":         {"p9! r5 s7", "p", true, "p: p r s"},
 	} {
 		g := Group{Primary: MemberID{Node: "p"}, Transition: Transition{To: NodeID(c.to)}}
 		var sealed []sealedMember
@@ -43,7 +41,7 @@ func TestSuccessors(t *testing.T) {
 			}
 		}
 		ctl := NewController(Options{AutoFailover: !c.manual}, View{}, 0)
-		best, set := ctl.successors(View{Level: c.level}, g, sealed)
+		best, set := ctl.successors(View{}, g, sealed)
 		got := fmt.Sprint(best.Node, ":")
 		for _, m := range set {
 			got += " " + string(m.Node)

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // Ailment says what is wrong with a member. Up to FailedStore, the values rise with the harm that
@@ -24,7 +22,7 @@ const (
 	Unreachable         // nothing arrives from it; for a primary: from its replicas
 	HungDisk            // a commit on its disk has not ended
 	FailedStore         // its node is Failed
-	Unknown             // it has held writers up, and nothing shows why; from feature level 7 on
+	Unknown             // it has held writers up, and nothing shows why
 )
 
 // Worse returns the worse of two ailments. Any sickness that is known counts for more than Unknown.
@@ -45,7 +43,7 @@ func (a Ailment) String() string {
 	return fmt.Sprintf("ailment %d", a)
 }
 
-// Health is what the view records about the health of a member, from feature level 6 on.
+// Health is what the view records about the health of a member.
 type Health struct {
 	// Trouble is what the member says about itself (SetTrouble).
 	Trouble Ailment
@@ -117,7 +115,7 @@ func (v View) sideline(g *Group, c Sideline) error {
 	if err != nil {
 		return err
 	}
-	if err := (Health{Sidelined: c.Cause, Probation: c.Probation}).check(v.Level); err != nil {
+	if err := (Health{Sidelined: c.Cause, Probation: c.Probation}).check(); err != nil {
 		return err
 	}
 	if c.By != g.Primary {
@@ -135,7 +133,7 @@ func (v View) setTrouble(c SetTrouble) (View, error) {
 		return v, err
 	}
 	g, member := v.GroupOf(n.ID)
-	switch err := (Health{Trouble: c.Trouble}).check(v.Level); {
+	switch err := (Health{Trouble: c.Trouble}).check(); {
 	case err != nil:
 		return v, err
 	case n.Incarnation != c.Incarnation:
@@ -172,12 +170,8 @@ func (m *Member) admit() {
 	m.Health.Sidelined, m.Health.Probation = Well, 0
 }
 
-func (h Health) check(level uint32) error {
-	last := FailedStore
-	if feature.UnknownCause.OpenAt(level) {
-		last = Unknown
-	}
-	if h.Trouble > FailedStore || h.Sidelined > last || h.Probation < 0 ||
+func (h Health) check() error {
+	if h.Trouble > FailedStore || h.Sidelined > Unknown || h.Probation < 0 ||
 		h.Sidelined == Well && h.Probation != 0 {
 		return fmt.Errorf("%w: a member cannot have the health %+v", ErrInvalid, h)
 	}
@@ -186,12 +180,9 @@ func (h Health) check(level uint32) error {
 
 // checkHealth is the part of View.Check that concerns the health of members.
 func (v View) checkHealth(bad func(string, ...any)) {
-	if v.hasHealth() && !feature.Health.OpenAt(v.Level) {
-		bad("it records health at level %d", v.Level)
-	}
 	for _, g := range v.Groups {
 		for _, m := range g.Members {
-			if err := m.Health.check(v.Level); err != nil {
+			if err := m.Health.check(); err != nil {
 				bad("%w", err)
 			}
 			if m.InSync && m.Health.Sidelined != Well {

@@ -27,15 +27,11 @@ func healthCommands(tb testing.TB) []Command {
 	}
 }
 
-func TestHealthCommandsNeedTheirLevelAndFormat(t *testing.T) {
+func TestHealthCommandsNeedTheirFormat(t *testing.T) {
 	for _, c := range healthCommands(t) {
 		v := viewWithHealth(t)
 		if err := applied(t, v, c).Check(); err != nil {
 			t.Error(err)
-		}
-		v.Level = ServiceLevel
-		if _, err := v.Apply(c); !errors.Is(err, ErrFeatureLevel) {
-			t.Errorf("%s below its level: %v", c.Name(), err)
 		}
 		b, _ := EncodeCommand(c)
 		if back, err := DecodeCommand(b); err != nil || !reflect.DeepEqual(back, c) {
@@ -202,7 +198,7 @@ func shortensInheritedLease(t *testing.T, kind TransitionKind, name func(*Beat, 
 			Incarnation: d.v.Nodes[c.from].Incarnation, Unstretched: c.unstretched}
 		name(&b, c.names)
 		_, err := d.c.Beat(d.v, b, d.now)
-		want := map[bool]time.Duration{true: wait, false: long}[c.short]
+		want := map[bool]time.Duration{true: promised, false: long}[c.short]
 		if left := d.c.LeaseEnd(groupOne) - d.now; err != nil || left != want {
 			t.Errorf("after %+v, the lease lasts %v: %v", c, left, err)
 		}
@@ -257,21 +253,7 @@ func TestFailoverWaitsForASoundMemberWithTrouble(t *testing.T) {
 	d.promoted("r", 1)
 }
 
-// An earlier release would refuse the command, and so arrive at another view.
-func TestUnknownCauseNeedsLevelSeven(t *testing.T) {
-	for _, c := range healthCommands(t) {
-		if c, is := c.(Sideline); is {
-			v := viewWithHealth(t)
-			c.Cause, c.On = Unknown, v.Groups[c.Group].On()
-			if _, err := v.Apply(c); err != nil {
-				t.Errorf("at level %d: %v", v.Level, err)
-			}
-			v.Level = 6
-			if _, err := v.Apply(c); !errors.Is(err, ErrInvalid) {
-				t.Errorf("at level 6: got %v, want ErrInvalid", err)
-			}
-		}
-	}
+func TestKnownCauseComesBeforeUnknown(t *testing.T) {
 	if got := (Health{Trouble: HungDisk, Sidelined: Unknown}).Ailment(); got != HungDisk {
 		t.Errorf("got %v, want the cause that is known", got)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -30,6 +31,7 @@ func NewMemory(opts ...Option) Coordinator {
 	if o.view.Version == 0 {
 		o.view.Level = MaxLevel // a new cluster, and all of it runs in this process
 	}
+	o.view.Level = max(o.view.Level, feature.Floor)
 	m := &memory{clock: o.clock, invalid: errors.Join(o.Validate(), o.view.Check()), kick: make(chan struct{}, 1), done: make(chan struct{})}
 	m.meter = sched.NewMeter()
 	m.ctl = NewController(o.Options, o.view, m.clock.Now())
@@ -47,7 +49,8 @@ type memoryOptions struct {
 }
 
 // WithView makes NewMemory start with the view of a coordinator that no longer exists. The new
-// coordinator waits until every lease that the old one may have granted is over.
+// coordinator waits until every lease that the old one may have granted is over. A feature level
+// below 8 is raised to that.
 func WithView(v View) Option { return func(o *memoryOptions) { o.view = v } }
 
 // memory is a coordinator that decides under one lock. Nothing blocks while the lock is held.

@@ -27,8 +27,7 @@ type HostInfo struct {
 	Zone     string // hosts of one zone may fail together; "" is a zone of its own
 	Draining bool   // its copies are to go elsewhere
 	Trouble  string // why it takes no new copy for now; the host sets and clears it
-	// Preferred means that the host is in the zone in which primaries should be. The host sets it,
-	// from feature level 6 on.
+	// Preferred means that the host is in the zone in which primaries should be. The host sets it.
 	Preferred bool
 }
 

@@ -27,9 +27,6 @@ func TestPlacementRules(t *testing.T) {
 		if !errors.Is(err, want) || !bytes.Equal(before, EncodeView(v)) {
 			t.Fatalf("%+v: %v, want %v and the old view untouched", c, err, want)
 		}
-		if _, err := (View{Level: GrowthLevel - 1}).Apply(c); !errors.Is(err, ErrFeatureLevel) {
-			t.Errorf("%+v below the level: %v", c, err)
-		}
 		b, _ := EncodeCommand(c)
 		if back, _ := DecodeCommand(b); want == nil && !reflect.DeepEqual(back, c) {
 			t.Errorf("%+v is decoded as %+v", c, back)

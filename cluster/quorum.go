@@ -35,7 +35,6 @@ type Voter struct {
 	// Emptied means that it answers, but has lost the disk with which it has voted.
 	Emptied bool
 	Foreign bool   // it answers for another cluster
-	Older   bool   // its release tells only that it runs
 	Last    uint64 // the index at which its log ends
 	Err     error  // why it does not answer or vote, if that is known
 }

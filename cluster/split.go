@@ -3,12 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
-
-	"github.com/hessonite/kv/internal/feature"
 )
-
-// GrowthLevel is the feature level from which groups can split: level 4.
-const GrowthLevel uint32 = uint32(feature.Splits)
 
 // MaxCopies is the highest number of copies that a command can ask for.
 const MaxCopies = 255

@@ -59,14 +59,10 @@ func splitCommands() []Command {
 	}
 }
 
-func TestSplitCommandsNeedTheirLevel(t *testing.T) {
+func TestSplitCommandsNeedTheirFormat(t *testing.T) {
 	for _, c := range splitCommands() {
 		v := viewWithSplits(t)
 		applied(t, v, c)
-		v.Level = GrowthLevel - 1
-		if _, err := v.Apply(c); !errors.Is(err, ErrFeatureLevel) {
-			t.Errorf("%s below its level: %v", c.Name(), err)
-		}
 		b, _ := EncodeCommand(c)
 		for b[0] = formatVersion; b[0] < formatGrowth; b[0]++ {
 			if _, err := DecodeCommand(b); !errors.Is(err, ErrFormat) {

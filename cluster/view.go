@@ -4,7 +4,7 @@ package cluster
 // shared and must not be changed. The zero View is that of an empty cluster.
 type View struct {
 	Version uint64 // rises by one with each command that changes something
-	Level   uint32 // feature level: commands that need a higher one are refused
+	Level   uint32 // feature level: see MaxLevel
 	Nodes   map[NodeID]NodeInfo
 	Groups  map[GroupID]Group
 	Former  []FormerOwner // last owners of the slots that have no owner now

@@ -197,7 +197,7 @@ func TestLagHost(t *testing.T) {
 		case "status":
 			answer = fmt.Sprintf("%d writes, %d groups, this one %v, held by %s, plan %v",
 				writes.Load(), len(n.View().Groups), n.Status().State, n.Status().Archive.Holder,
-				fmt.Sprint(h.Status().Steps, n.Status().Sick))
+				fmt.Sprint(h.Status().Moves, n.Status().Sick))
 		}
 		fmt.Println(answer)
 	}

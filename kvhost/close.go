@@ -138,7 +138,7 @@ func (h *Host) waitLeaderless(ctx context.Context) {
 }
 
 // signOff removes a host without data from the view. Such hosts often have a new name at each
-// start, and a leader of the previous release does not forget them.
+// start.
 func (h *Host) signOff(s kv.Status) {
 	v := h.coord.View()
 	me := v.Nodes[cluster.NodeID(s.ID)]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/compat"
 	"github.com/hessonite/kv/kvcache"
@@ -111,7 +112,7 @@ func (c *hosts) hasGroups(was *compat.State) {
 	c.Helper()
 	for id, h := range c.up {
 		v := h.Node().View()
-		if v.Level != was.Level || v.Placement != was.Placement ||
+		if v.Level != max(was.Level, feature.Floor) || v.Placement != was.Placement ||
 			len(v.Groups) != len(was.Groups) {
 			c.Fatalf("%s has %v with %+v; want level %d, %+v and %v",
 				id, v, v.Placement, was.Level, was.Placement, was.Groups)

@@ -41,7 +41,7 @@ func TestClosedClusterServesFromCopies(t *testing.T) {
 		var all []*Host
 		for _, id := range ids {
 			h, err := Open(ctx, Options{Cluster: "orders", ID: id, Peers: peers,
-				Dir: filepath.Join(root, dir, id), WaitForAllPeers: true})
+				Dir: filepath.Join(root, dir, id)})
 			must(t, err)
 			defer h.Close()
 			all = append(all, h)

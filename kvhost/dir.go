@@ -14,7 +14,6 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
@@ -69,10 +68,11 @@ func (o owner) summed() owner {
 const (
 	ownerFormat = 1
 	// leveledFormat has the same fields. It marks the directory of a cluster that has reached
-	// feature.NamedLevels, so that earlier releases refuse it.
-	leveledFormat = 2
+	// firstNotedLevel, so that earlier releases refuse it.
+	leveledFormat   = 2
+	firstNotedLevel = 6
 	// lastFormat is that of the highest level: each further level adds one.
-	lastFormat    = leveledFormat + int(cluster.MaxLevel) - int(feature.NamedLevels)
+	lastFormat    = leveledFormat + int(cluster.MaxLevel) - firstNotedLevel
 	maxOwnerBytes = 16 << 10
 )
 
@@ -185,12 +185,6 @@ func holds(dir, name string) bool {
 	return err == nil
 }
 
-// lostVotes reports whether the node's directory has outlived the voter's, which is made first.
-func (c *settings) lostVotes() bool {
-	files, _ := os.ReadDir(filepath.Join(c.Dir, voterDir)) // the voter reports a faulty disk
-	return len(files) == 0 && badger.Exists(filepath.Join(c.Dir, nodeDir))
-}
-
 // claimDir notes the owner of the directory. The node must be open: it has then locked the
 // directory, and has checked the owner of one that was made without this package.
 func (c *settings) claimDir(peers lists) error { return c.claimDirAs(ownerFormat, peers) }
@@ -198,9 +192,12 @@ func (c *settings) claimDir(peers lists) error { return c.claimDirAs(ownerFormat
 // noteLevel keeps releases out of the directory that do not know the cluster's level. A failed
 // write is tried again with the next call.
 func (h *Host) noteLevel(level uint32) (done bool) {
-	format := min(leveledFormat+int(level)-int(feature.NamedLevels), lastFormat)
-	return feature.NamedLevels.OpenAt(level) &&
-		h.cfg.claimDirAs(format, *h.change.lists.Load()) == nil
+	return h.cfg.claimDirAs(formatAt(level), *h.change.lists.Load()) == nil
+}
+
+// formatAt returns the format of ownerFile in a cluster at that level.
+func formatAt(level uint32) int {
+	return min(max(leveledFormat+int(level)-firstNotedLevel, ownerFormat), lastFormat)
 }
 
 // claimDirAs is claimDir with that format, or the higher one that the file has.

@@ -17,8 +17,8 @@
 //
 // Hosts may start in any order, and their addresses may change. If a peer comes back without its
 // disk, the others admit it as a new voter and send it the data. Only if a majority of the disks is
-// lost does an operator have to act: see Recover. Set Options.WaitForAllPeers, so that the emptied
-// peers do not found a new cluster then.
+// lost does an operator have to act: see Recover. The emptied peers found no new cluster then,
+// because that takes all peers.
 //
 // Options.Transport replaces TCP. On a transport.Network a whole cluster runs in virtual time, and
 // kvtest.NewHosts opens one for a test. Programs that bring their own coordinator use kv.Open.

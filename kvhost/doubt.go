@@ -130,8 +130,6 @@ func (h *Host) awaitAdmission(ctx context.Context) error {
 func (t loyal) checkGeneration(ctx context.Context, to transport.Peer) error {
 	theirs, err := survey.Ask(ctx, t.port, to, survey.NodeProtocol, survey.Decode[survey.Node])
 	switch ours := t.host.coord.Generation(); {
-	case errors.Is(err, transport.ErrNoHandler): // the first release cannot tell
-		return nil
 	case err != nil:
 		return err
 	case ours.IsZero() || theirs.Generation.IsZero():

@@ -132,7 +132,6 @@ func TestSpareForwardsToNoOtherCluster(t *testing.T) {
 func TestSpareSaysThatAllVotersAreLost(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
 		c.found("ab")
 		spare := c.open(c.spare("s", "ab"))
 		must(c.T, spare.Ready(c.within(time.Minute)))
@@ -149,7 +148,6 @@ func TestSpareSaysThatAllVotersAreLost(t *testing.T) {
 func TestLonePeerBesideItsClusterServesNothing(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
 		c.found("abc")
 		c.count("a", 1)
 		c.loseDisk("a")
@@ -168,7 +166,6 @@ func TestLonePeerBesideItsClusterServesNothing(t *testing.T) {
 
 func TestLonePeerWaitsToBeCalled(t *testing.T) {
 	withHosts(t, func(c *hosts) {
-		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
 		began := time.Now()
 		c.roll("a", "a")
 		if took := time.Since(began); took < 1500*time.Millisecond || took > 2500*time.Millisecond {

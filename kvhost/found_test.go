@@ -3,12 +3,8 @@ package kvhost
 import (
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
@@ -39,10 +35,9 @@ func TestPeerWithDataFoundsNoSecondCluster(t *testing.T) {
 }
 
 // Two peers lose their disks, and return while the survivor is down.
-func TestWaitForAllPeersFoundsNoSecondCluster(t *testing.T) {
+func TestEmptiedPeersFoundNoSecondCluster(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		c.adjust = func(o *Options) { o.WaitForAllPeers = true }
 		c.start("a", "b", "c")
 		c.count("a", 1)
 		time.Sleep(time.Second) // until each log says that all are in sync
@@ -59,12 +54,9 @@ func TestWaitForAllPeersFoundsNoSecondCluster(t *testing.T) {
 	})
 }
 
-// Only founding needs all peers.
-func TestWaitForAllPeersWaitsOnce(t *testing.T) {
+func TestOnlyFoundingWaitsForAllPeers(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		var log foundingLog
-		c.adjust = func(o *Options) { o.WaitForAllPeers, o.Logger = true, log.logger() }
 		c.open(c.options("b"))
 		fails(c.T, c.open(c.options("a")).Ready(c.within(5*time.Second)), kv.ErrNoQuorum, "c:1")
 		c.start("c")
@@ -75,44 +67,5 @@ func TestWaitForAllPeersWaitsOnce(t *testing.T) {
 		c.kill("a", "b", "c")
 		c.start("a", "b")
 		c.count("a", 2)
-		if text := log.String(); text != "" {
-			c.Errorf("a warning, although all peers were there: %s", text)
-		}
 	})
-}
-
-func TestFoundingWithoutAPeerWarns(t *testing.T) {
-	withHosts(t, func(c *hosts) {
-		var log foundingLog
-		c.adjust = func(o *Options) { o.Logger = log.logger() }
-		c.start("a", "b")
-		c.count("a", 1)
-		if text := log.String(); !strings.Contains(text, "[WARN]") ||
-			!strings.Contains(text, `\"c\"`) {
-			c.Errorf("no warning names the option and the peer: %q", text)
-		}
-	})
-}
-
-// foundingLog keeps the lines of a log that name WaitForAllPeers.
-type foundingLog struct {
-	mu   sync.Mutex
-	text string
-}
-
-func (l *foundingLog) logger() hclog.Logger { return hclog.New(&hclog.LoggerOptions{Output: l}) }
-
-func (l *foundingLog) Write(line []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if strings.Contains(string(line), "WaitForAllPeers") {
-		l.text += string(line)
-	}
-	return len(line), nil
-}
-
-func (l *foundingLog) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text
 }

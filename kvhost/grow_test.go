@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -23,7 +24,7 @@ func (c *hosts) until(what string, so func() bool) {
 	for began := time.Now(); !so(); time.Sleep(100 * time.Millisecond) {
 		if time.Since(began) > 2*time.Minute {
 			for id, h := range c.up {
-				c.Log(id, h.unready(), h.Status().Steps, h.Status().Err, h.Node().View())
+				c.Log(id, h.unready(), kvbalance.LastRound(h), h.Node().View())
 			}
 			c.Fatal("waited in vain until", what)
 		}
@@ -35,7 +36,7 @@ func (c *hosts) settle(id string) {
 	c.Helper()
 	busy := time.Now()
 	c.until("the plan is empty", func() bool {
-		if s := c.up[id].Status(); len(s.Steps) > 0 || s.Placement.Copies == 0 {
+		if h := c.up[id]; len(kvbalance.LastRound(h).Steps) > 0 || h.Status().Placement.Copies == 0 {
 			busy = time.Now()
 		}
 		return time.Since(busy) > 2*time.Second

@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/private"
@@ -25,18 +26,18 @@ import (
 
 // Host is one process of a cluster. All methods are safe for concurrent use.
 type Host struct {
+	rounds // of the planner
+
 	cfg       settings
 	transport transport.Transport // behind fence
 	fence     *fence
 	moved     bool // Peers had the address of no voter in the log, at Open
 	coord     *consensus.Coordinator
-	mux       *mux.Mux  // of transport, for the nodes
-	shared    hook.Host // by the nodes
-	node      *kv.Node  // the first
-	round     atomic.Pointer[round]
-	served    atomic.Pointer[time.Time] // when only the feature level was first seen lacking
-	upgrade   atomic.Pointer[string]    // see Status.Upgrade
-	change    change                    // of the peers
+	mux       *mux.Mux               // of transport, for the nodes
+	shared    hook.Host              // by the nodes
+	node      *kv.Node               // the first
+	upgrade   atomic.Pointer[string] // see Status.Upgrade
+	change    change                 // of the peers
 
 	incarnation atomic.Uint64 // of the first node, once that is open
 
@@ -61,6 +62,10 @@ type Host struct {
 //
 // A peer whose Dir holds a standalone store first asks the other peers, for a second at most. If
 // they have a cluster already, Open fails with consensus.ErrOtherCluster, and changes nothing.
+//
+// A host whose Dir is empty, or below feature level 8, asks them for their releases in the same way.
+// If they run an earlier one in a cluster below that level, Open fails with cluster.ErrFeatureLevel,
+// and the directory stays fit for their release. A host without Dir gets that error from Ready.
 //
 // Wrong options match kv.ErrInvalid. After an error nothing is left open.
 func Open(ctx context.Context, o Options) (*Host, error) {
@@ -119,7 +124,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 }
 
 func (h *Host) startLoops() {
-	h.round.Store(&round{})
+	kvbalance.NoteRound(h, kvbalance.Round{})
 	if h.cfg.Dir != "" {
 		h.stopReports = h.transport.Handle(protoReport, h.serveReports)
 		h.loops.Go(func() { h.fence.keep(h.life) })
@@ -154,7 +159,7 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 	if h.cfg.Dir != "" {
 		o.StandBy, o.Voter = true, !h.cfg.isPeer
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)
-		o.Returning = h.cfg.WaitForAllPeers || h.cfg.lostVotes()
+		o.Returning = true
 	}
 	c, err := consensus.Open(ctx, o)
 	return c, voterError(err)

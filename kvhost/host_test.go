@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -86,15 +85,6 @@ func TestWriteWaitsForASecondCopy(t *testing.T) {
 		c.start(second)
 		must(c.T, <-done)
 		c.count(second, 1)
-	})
-}
-
-func TestUpgradedClusterGetsReadyAtLevelZero(t *testing.T) {
-	withHosts(t, func(c *hosts) {
-		h := new(Host)
-		fails(c.T, h.awaitsLevel(cluster.View{}), kv.ErrRecovering)
-		time.Sleep(levelTimeout)
-		must(c.T, h.awaitsLevel(cluster.View{}))
 	})
 }
 

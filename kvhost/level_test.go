@@ -52,17 +52,12 @@ func (c *hosts) pretend(id cluster.NodeID) *atomic.Bool {
 	return &old
 }
 
-// oldCaller connects to host a as a program whose requests name no level. If it knows a level, it
-// answers surveys as a host does. get reads a key that does not exist.
+// oldCaller connects to host a as a program that knows a level. get reads a key that does not exist.
 func (c *hosts) oldCaller(id cluster.NodeID, knows uint32) (get func() error, leave func()) {
 	c.Helper()
 	end, err := c.net.Listen(transport.MemoryOptions{NodeID: id, ClusterID: c.options("a").Cluster})
 	must(c.T, err)
 	c.Cleanup(func() { _ = end.Close() })
-	if knows != 0 {
-		survey.Serve(end, survey.NodeProtocol,
-			func() []byte { return survey.Encode(survey.Node{MaxLevel: knows}) })
-	}
 	a := transport.Peer{ID: "a", Addr: c.up["a"].cfg.Advertise}
 	s, err := end.Dial(c.Context(), a, wire.ProtoRequest)
 	must(c.T, err)
@@ -71,7 +66,7 @@ func (c *hosts) oldCaller(id cluster.NodeID, knows uint32) (get func() error, le
 		head.U8(1) // a read, with neither a time-out nor a view
 		head.U64(0)
 		head.U64(0)
-		head.U64(1)
+		head.U64(uint64(knows)<<56 | 1)
 		request.PutReadOptions(&body, request.ReadOptions{})
 		body.Bytes([]byte("nothing"))
 		must(c.T, s.Send(c.Context(), transport.Frame{Head: head.B, Body: body.B}))
@@ -94,7 +89,7 @@ func (c *hosts) levelAfter(d time.Duration, level uint32, state string) {
 func TestLevelRisesAfterAnUnbrokenTime(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		const s, was, counts = time.Second, cluster.ServiceLevel, "rises from 5"
+		const s, was, counts = time.Second, feature.Floor, "rises from 8"
 		old := c.pretend("b")
 		c.upgraded("97ee58f1", 10*s)
 		c.levelAfter(12*s, was, `"b" runs an older release`)
@@ -106,13 +101,13 @@ func TestLevelRisesAfterAnUnbrokenTime(t *testing.T) {
 		c.net.Heal()
 		c.levelAfter(9*s, was, counts)
 
-		get, leave := c.oldCaller("worker", 0)
+		get, leave := c.oldCaller("worker", was)
 		fails(c.T, get(), kv.ErrNotFound)
 		c.levelAfter(12*s, was, `"worker" makes requests`)
 		leave()
 		c.levelAfter(7*s, was, counts)
 
-		get, leave = c.oldCaller("job", 0) // it comes and goes between two surveys
+		get, leave = c.oldCaller("job", was) // it comes and goes between two surveys
 		fails(c.T, get(), kv.ErrNotFound)
 		leave()
 		c.levelAfter(9*s, was, counts)
@@ -138,7 +133,7 @@ func TestRestartIsAgainstRaising(t *testing.T) {
 func TestOldProgramsAreRefused(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		tooOld := func(err error, level feature.Gate) {
+		tooOld := func(err error, level uint32) {
 			c.Helper()
 			want := fmt.Sprint("too old: the cluster is at feature level ", level)
 			if !strings.Contains(err.Error(), want) || request.IsRefusal(err) {
@@ -146,15 +141,17 @@ func TestOldProgramsAreRefused(t *testing.T) {
 			}
 		}
 		c.upgraded("97ee58f1", 0)
-		previous, _ := c.oldCaller("previous", cluster.ServiceLevel)
-		earlier, _ := c.oldCaller("earlier", cluster.GrowthLevel)
+		previous, _ := c.oldCaller("previous", feature.Floor)
+		earlier, _ := c.oldCaller("earlier", feature.Floor-1)
+		unnamed, _ := c.oldCaller("unnamed", 0)
 		fails(c.T, previous(), kv.ErrNotFound)
-		tooOld(earlier(), feature.LocksWithoutCounters)
+		tooOld(earlier(), feature.Floor)
+		tooOld(unnamed(), feature.Floor)
 
-		c.levelAfter(5*time.Second, cluster.ServiceLevel, "")
+		c.levelAfter(5*time.Second, feature.Floor, "")
 		must(c.T, c.up["a"].proposeLevel())
 		c.levelAfter(time.Second, cluster.MaxLevel, "")
-		tooOld(previous(), feature.Gate(cluster.MaxLevel))
+		tooOld(previous(), cluster.MaxLevel)
 		w, _ := c.worker()
 		must(c.T, w.Node().Set(c.within(time.Minute), []byte("k"), nil))
 
@@ -166,30 +163,18 @@ func TestOldProgramsAreRefused(t *testing.T) {
 	})
 }
 
-func TestCallFailsAtOnceBelowItsLevel(t *testing.T) {
+// v0.6 refuses a directory whose format is above its own, and would misread one of level 9.
+func TestDirectoryLetsV06InOnlyAtTheFloor(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		transact := func(h *Host) error {
-			return h.Node().Transact(c.within(time.Minute), func(*kv.Tx) error { return nil })
-		}
-		c.upgraded("532478a", 0)
-		w, _ := c.worker()
-		for _, h := range []*Host{w, c.up["a"]} {
-			began := time.Now()
-			fails(c.T, transact(h), kv.ErrInvalid, "level 4", "kvctl level max", "RaiseLevelAfter")
-			if took := time.Since(began); took > 100*time.Millisecond {
-				c.Errorf("%s has failed after %v", h.cfg.ID, took)
+		const lastOfV06 = 4
+		c.upgraded("28c69b64", 0)
+		for _, want := range []int{lastOfV06, lastOfV06 + 1} {
+			time.Sleep(6 * time.Second) // until all have told their levels
+			if o, err := readOwner(c.options("b").Dir); err != nil || o.Format != want {
+				c.Errorf("got the format %d, want %d: %v", o.Format, want, err)
 			}
+			must(c.T, c.up["a"].proposeLevel())
 		}
-
-		// A host that starts with a view from before the level has risen waits for a later one.
-		time.Sleep(3 * time.Second)
-		late := "c"
-		if c.up["a"].coord.Status().Leader == late {
-			late = "b"
-		}
-		c.kill(late)
-		must(c.T, c.up["a"].proposeLevel())
-		must(c.T, transact(c.open(c.options(late))))
 	})
 }

@@ -88,7 +88,7 @@ func (h *Host) minInSync() int {
 	if copies := h.coord.View().Placement.Copies; copies != 0 {
 		return min(settled, copies)
 	}
-	return h.cfg.Node.MinInSync // below feature level 4 nothing follows the peers
+	return h.cfg.Node.MinInSync // the cluster has no placement yet
 }
 
 // awaitsPeers returns an error while the host that has restarted last waits for the change. One
@@ -126,13 +126,12 @@ func (h *Host) otherLists(ids []string) string {
 // accord sorts the voters and the peers by the lists that they have last reported.
 type accord struct {
 	agree, differ []string
-	older         []string // their release tells no list
-	certain       bool     // all were asked, and a majority of the voters agrees
-	setsCopies    bool     // one of them has Options.Copies
-	changed       bool     // one of them had other Peers before
+	certain       bool // all were asked, and a majority of the voters agrees
+	setsCopies    bool // one of them has Options.Copies
+	changed       bool // one of them had other Peers before
 }
 
-func (a accord) whole() bool { return a.certain && len(a.differ)+len(a.older) == 0 }
+func (a accord) whole() bool { return a.certain && len(a.differ) == 0 }
 
 func (h *Host) accord(v cluster.View, voters []consensus.Peer) (a accord) {
 	votes, asked := 0, true
@@ -141,8 +140,6 @@ func (h *Host) accord(v cluster.View, voters []consensus.Peer) (a accord) {
 		asked = asked && !c.asked.IsZero()
 		switch {
 		case !c.answers() || !isVoter && indexOf(h.cfg.peers, id) < 0:
-		case c.Peers == "":
-			a.older = append(a.older, id)
 		case c.Peers != h.cfg.peerIDs():
 			a.differ = append(a.differ, id)
 		default:
@@ -201,7 +198,7 @@ func (h *Host) followOnce(v cluster.View) {
 	if h.outgrown(v) && !a.setsCopies && a.certain {
 		h.change.lists.Store(&lists{Settled: h.cfg.ID, Tried: h.cfg.peerIDs()})
 	}
-	p := progress{agreed: a.whole(), disputed: len(a.differ)+len(a.older) > 0}
+	p := progress{agreed: a.whole(), disputed: len(a.differ) > 0}
 	if h.changing() {
 		if p.open, p.patient = h.advance(ctx, v, voters, a); p.open == "" {
 			absent, _ := h.lackingPeers(v, voters, a)
@@ -224,8 +221,6 @@ func (h *Host) advance(
 	switch {
 	case len(a.differ) > 0:
 		return h.otherLists(a.differ), true
-	case len(a.older) > 0:
-		return fmt.Sprintf("%q run an earlier release; upgrade them", a.older), true
 	case !a.certain:
 		return "the hosts compare their lists", false
 	case len(absent) >= (len(h.cfg.peers)+1)/2:

@@ -1,7 +1,6 @@
 package kvhost
 
 import (
-	"encoding/json"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -9,10 +8,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
-	"github.com/hessonite/kv/kvhttp"
 )
 
 // listing returns the options of a host with these peers. Each letter is a host.
@@ -244,27 +241,16 @@ func TestCopiesThatWereSetStay(t *testing.T) {
 	})
 }
 
-// Without WaitForAllPeers, nothing tells the new peers that the old one has data.
-func TestNewPeersFoundASecondCluster(t *testing.T) {
+// Nothing tells the new peers that the old one has data, so they have to wait for it.
+func TestNewPeersWaitForTheOldOne(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		c.count("a", 1)
 		c.stop("a")
-		c.start("b", "c")
-		fails(c.T, c.open(c.options("a")).Ready(c.within(time.Minute)), consensus.ErrOtherCluster,
-			"move their directories away")
-		for id, h := range c.up {
-			r, err := kvhttp.Survey(c.Context(), h.Node())
-			must(c.T, err)
-			text, _ := json.Marshal(r.Problems)
-			if !strings.Contains(string(text), "two clusters") {
-				c.Errorf("%s reports %s", id, text)
-			}
-		}
-		c.loseDisk("b", "c")
 		c.open(c.options("b"))
-		c.open(c.options("c"))
+		fails(c.T, c.open(c.options("c")).Ready(c.within(15*time.Second)), kv.ErrNoQuorum, "a:1")
+		c.open(c.options("a"))
 		c.follows("abc", 3, 2)
 		c.count("b", 2)
 	})

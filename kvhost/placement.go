@@ -8,16 +8,10 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kvbalance"
-	"github.com/hessonite/kv/internal/node/state"
 )
 
-// round is the outcome of one round of the planner.
-type round struct {
-	steps []kvbalance.Step
-	err   error
-}
+type rounds = kvbalance.Rounds
 
 // balance bootstraps the cluster or joins it, and takes this host's steps until the host closes.
 func (h *Host) balance() {
@@ -25,7 +19,9 @@ func (h *Host) balance() {
 		ID: h.cfg.ID, Zone: h.cfg.Zone, Name: h.cfg.Cluster, Placement: h.cfg.placement(),
 		PrimaryZone: h.cfg.PrimaryZone, GoneAfter: h.cfg.GoneAfter,
 		Coordinator: h.coord, Logger: h.cfg.Logger,
-		Observe: func(steps []kvbalance.Step, err error) { h.round.Store(&round{steps, err}) },
+		Observe: func(steps []kvbalance.Step, err error) {
+			kvbalance.NoteRound(h, kvbalance.Round{Steps: steps, Err: err})
+		},
 	}
 	for _, p := range h.cfg.peers {
 		o.Peers = append(o.Peers, p.ID)
@@ -37,7 +33,7 @@ func (h *Host) balance() {
 // decided, and the hosts then make or drop copies. It refuses fewer than Options.Node.MinInSync.
 //
 // Like the other calls that change the placement, it works through any host. It waits for a
-// decision for Options.Node.Patience. Below feature level 4 it fails with kv.ErrInvalid.
+// decision for Options.Node.Patience.
 func (h *Host) SetCopies(ctx context.Context, copies int) error {
 	if err := h.cfg.checkCopies(copies); err != nil {
 		return err
@@ -79,19 +75,13 @@ func (h *Host) decide(ctx context.Context, build func(cluster.View) (cluster.Com
 	}
 	for h.life.Err() == nil {
 		err := kv.ErrNoQuorum
-		switch v := h.coord.View(); {
-		case v.Placement.Copies != 0:
+		if v := h.coord.View(); v.Placement.Copies != 0 {
 			var c cluster.Command
 			if c, err = build(v); err == nil {
 				_, err = h.coord.Propose(ctx, c)
 			}
 			if !errors.Is(err, cluster.ErrStaleCommand) && !errors.Is(err, cluster.ErrUnavailable) {
 				return voterError(err)
-			}
-		case v.Version > 0 && !feature.Placement.OpenAt(v.Level):
-			err = state.LevelError("placement", feature.Placement, v.Level)
-			if v.Level > 0 && announced(v, h.node.Status()) { // no new cluster, and no old view
-				return err
 			}
 		}
 		if !sleep(ctx, 50*time.Millisecond) {

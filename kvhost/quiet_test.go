@@ -18,7 +18,6 @@ func TestOrderlyStartsAndStopsLogNoWarning(t *testing.T) {
 		var mu sync.Mutex
 		var log strings.Builder
 		c.adjust = func(o *Options) {
-			o.WaitForAllPeers = true
 			o.Logger = hclog.New(&hclog.LoggerOptions{
 				Name: o.ID, Output: &log, Mutex: &mu, Level: hclog.Warn})
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/replica"
@@ -38,6 +38,8 @@ const (
 //   - kv.ErrInvalid: the peers are of another cluster, or the data on this disk is. For a host
 //     without Dir, a cluster that was restored or recovered since is another one. If the error also
 //     matches consensus.ErrOtherCluster, the host serves nothing, and its requests say why.
+//   - cluster.ErrFeatureLevel, with kv.ErrInvalid: the peers run an earlier release, and the cluster
+//     is below feature level 8. The error names the step to take.
 //   - kv.ErrStorage: a write of the voter has failed, or a store is damaged and cannot be replaced.
 //     For other faults of its disk Ready waits, because the host reopens its nodes.
 //   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes.
@@ -128,7 +130,7 @@ func (h *Host) unready() error {
 	case !announced(v, s) && known:
 		return fmt.Errorf("%w: %w", kv.ErrRecovering, errNotAdmitted)
 	case !announced(v, s),
-		h.cfg.Dir != "" && feature.Placement.OpenAt(v.Level) && v.Hosts[s.ID].ID == "":
+		h.cfg.Dir != "" && v.Hosts[s.ID].ID == "":
 		return fmt.Errorf("%w: the cluster does not know this host yet", kv.ErrRecovering)
 	case h.awaitsVote(v, voter):
 		return fmt.Errorf("%w: this host has no vote yet", kv.ErrRecovering)
@@ -147,7 +149,7 @@ func (h *Host) unready() error {
 		}
 	}
 	// Some obstacles show only in a view that knows this process, and v may be the first such view.
-	return cmp.Or(h.obstacle(), h.awaitsLevel(v), h.awaitsPeers(v))
+	return cmp.Or(h.obstacle(), h.awaitsPeers(v))
 }
 
 // awaitsVote reports whether this is a peer that is about to get a vote. A new peer gets none while
@@ -158,24 +160,6 @@ func (h *Host) awaitsVote(v cluster.View, voter consensus.Status) bool {
 		return false
 	}
 	return !voter.StandsBy || info.ID != "" && mayVote(info) && !h.change.state().disputed
-}
-
-// levelTimeout is how long readiness waits for the feature level. An upgraded cluster stays at
-// level 0 until an operator raises it, and must get ready too.
-const levelTimeout = 3 * time.Second
-
-// awaitsLevel returns an error while a new cluster is about to raise its feature level. A host that
-// stopped before that would hold the level back, and with it Add, Once and readmission.
-func (h *Host) awaitsLevel(v cluster.View) error {
-	if v.Level > 0 {
-		return nil
-	}
-	h.served.CompareAndSwap(nil, new(time.Now()))
-	if time.Since(*h.served.Load()) >= h.stretch(levelTimeout) {
-		h.served.Store(new(time.Time)) // a later load must not take readiness back
-		return nil
-	}
-	return fmt.Errorf("%w: the cluster has not raised its feature level yet", kv.ErrRecovering)
 }
 
 // unserved returns why the view lets no host take writes, or nil.
@@ -231,7 +215,7 @@ func (h *Host) lacks(v cluster.View, g cluster.Group) error {
 		v.Hosts[h.cfg.ID].Draining || v.Placement.Paused {
 		return nil
 	}
-	return cmp.Or(h.round.Load().err,
+	return cmp.Or(kvbalance.LastRound(h).Err,
 		fmt.Errorf("%w: it has no copy of group %s yet", kv.ErrRecovering, g.ID))
 }
 
@@ -286,7 +270,7 @@ func (h *Host) obstacle() error {
 	case errors.Is(err, consensus.ErrOtherCluster):
 		return alias{err, kv.ErrInvalid}
 	}
-	if err := h.round.Load().err; errors.Is(err, kv.ErrInvalid) &&
+	if err := kvbalance.LastRound(h).Err; errors.Is(err, kv.ErrInvalid) &&
 		v.Placement.Copies == 0 {
 		return err
 	}

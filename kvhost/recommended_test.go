@@ -21,14 +21,12 @@ func TestRecommendedFillsOnlyWhatIsUnset(t *testing.T) {
 			t.Errorf("host %s: %v", o.ID, err)
 		}
 	}
-	if got := Recommended(peer); !got.WaitForAllPeers || got.RaiseLevelAfter != time.Hour ||
-		got.Node.Sync != kv.SyncAlways {
+	if got := Recommended(peer); got.RaiseLevelAfter != time.Hour {
 		t.Errorf("got %+v", got)
 	}
-	peer.RaiseLevelAfter, peer.Node.Sync = time.Minute, kv.SyncEvery(time.Second)
-	if got := Recommended(peer); got.RaiseLevelAfter != time.Minute ||
-		got.Node.Sync != peer.Node.Sync {
-		t.Errorf("got %+v, want the options that were set", got)
+	peer.RaiseLevelAfter = time.Minute
+	if got := Recommended(peer); got.RaiseLevelAfter != time.Minute {
+		t.Errorf("got %+v, want the option that was set", got)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// protoReport answers each frame with the host's report. It is used from feature.Placement on.
+// protoReport answers each frame with the host's report.
 const protoReport transport.Protocol = "report"
 
 const (
@@ -34,7 +34,7 @@ const (
 type report struct {
 	kvbalance.Report
 	Copying map[cluster.NodeID]float64 // how far its running syncs are, in percent
-	// Peers are the IDs in its Options.Peers. Earlier releases leave out this and what follows.
+	// Peers are the IDs in its Options.Peers.
 	Peers      string `json:",omitempty"`
 	SetsCopies bool   `json:",omitempty"` // Options.Copies is not the default
 	Changing   bool   `json:",omitempty"` // it has not seen the cluster follow its Peers yet
@@ -44,7 +44,7 @@ type report struct {
 	Silent []string               `json:",omitempty"`
 	// Commit is how long the slowest of its nodes has lately taken for a commit.
 	Commit time.Duration `json:",omitempty"`
-	// MaxLevel is the feature level that it knows. Releases before feature.NamedLevels name none.
+	// MaxLevel is the feature level that it knows.
 	MaxLevel uint32 `json:",omitempty"`
 
 	took time.Duration // the exchange, without a dial
@@ -160,8 +160,7 @@ func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, erro
 	r, err := h.fetch(ctx, id, addr)
 	h.notePath(id, began, r, err)
 	// A host that is too old counts as silent, so it gets no copy and no vote, and is replaced.
-	if level := h.coord.View().Level; err == nil && feature.NamedLevels.OpenAt(level) &&
-		r.MaxLevel < level {
+	if level := max(h.coord.View().Level, feature.Floor); err == nil && r.MaxLevel < level {
 		r, err = report{}, fmt.Errorf("%w: host %q runs a release that does not know level %d",
 			cluster.ErrFeatureLevel, id, level)
 	}

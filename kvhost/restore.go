@@ -158,7 +158,7 @@ func (c settings) runAlone(ctx context.Context, fill func(*Host) error) (err err
 		}
 	}
 	if err == nil {
-		err = c.claimDir(c.noted)
+		err = c.claimDirAs(formatAt(h.coord.View().Level), c.noted)
 	}
 	return errors.Join(err, inParallel(h.Nodes(), (*kv.Node).Close), h.coord.Close())
 }

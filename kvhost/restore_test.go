@@ -44,6 +44,17 @@ func standaloneBackup(t *testing.T) GroupBackup {
 	return GroupBackup{Files: []io.Reader{&file}}
 }
 
+// An earlier release must refuse the directory before this one has ever run on it.
+func TestRestoreNotesTheLevel(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		a := c.options("a")
+		must(c.T, Restore(c.Context(), a, standaloneBackup(c.T)))
+		if o, err := readOwner(a.Dir); err != nil || o.Format != lastFormat {
+			c.Errorf("got the format %d, want %d: %v", o.Format, lastFormat, err)
+		}
+	})
+}
+
 // onRead is an empty reader that calls a function when it is read.
 type onRead func()
 

@@ -13,14 +13,11 @@ import (
 // Status tells what the cluster is doing about the places of its copies, as one host sees it. A
 // host without Dir does not plan: it knows only Placement, Nodes, and Moves by whole copies.
 type Status struct {
-	Placement cluster.Placement // zero below feature level 4
-	Nodes     []kv.Status       // of this host
-	Hosts     []HostStatus      // all that take copies, ordered by ID
-	Moves     []Move            // under way in the whole cluster
-	// Steps is the last plan for the whole cluster, with the reason for each step and each wait. It
-	// is empty when nothing is left to do.
-	Steps []kvbalance.Step
-	Err   error // why steps of this host have failed in the last round; they are tried again
+	Placement cluster.Placement
+	Nodes     []kv.Status  // of this host
+	Hosts     []HostStatus // all that take copies, ordered by ID
+	Moves     []Move       // under way in the whole cluster
+	Err       error        // why steps of this host have failed in the last round; they are tried again
 	// Upgrade says what the feature level waits for, or when it will rise. It is empty at the
 	// highest level, and unless the host is a peer with Options.RaiseLevelAfter.
 	Upgrade string
@@ -47,10 +44,10 @@ type Move struct {
 }
 
 // Status returns what is in progress, why, and how far it is. It asks no other host, so stats of
-// those are about a second old. The caller must not change the moves and steps.
+// those are about a second old. The caller must not change the moves.
 func (h *Host) Status() Status {
-	v, last := h.coord.View(), h.round.Load()
-	s := Status{Placement: v.Placement, Moves: h.moves(v), Steps: last.steps, Err: last.err,
+	v := h.coord.View()
+	s := Status{Placement: v.Placement, Moves: h.moves(v), Err: kvbalance.LastRound(h).Err,
 		Upgrade: h.upgradeState()}
 	for _, n := range h.Nodes() {
 		s.Nodes = append(s.Nodes, n.Status())
@@ -130,7 +127,7 @@ func (h *Host) logProgress() {
 					"percent", int(m.Percent), "reason", m.Reason)
 			}
 		}
-		for _, s := range h.round.Load().steps {
+		for _, s := range kvbalance.LastRound(h).Steps {
 			if !s.Stranded || !leads(s.Group) {
 				continue
 			}

@@ -11,7 +11,7 @@ import (
 
 // planSummary tells a survey what the planner has left to do, which the view does not show.
 func (h *Host) planSummary() (p survey.Plan) {
-	last := h.round.Load()
+	last := kvbalance.LastRound(h)
 	if last == nil { // the host is opening
 		return p
 	}
@@ -20,8 +20,8 @@ func (h *Host) planSummary() (p survey.Plan) {
 			p.Gone = append(p.Gone, id)
 		}
 	}
-	p.Err, p.Next, p.Upgrade = survey.Text(last.err), h.openChange(), h.upgradeState()
-	for _, s := range last.steps {
+	p.Err, p.Next, p.Upgrade = survey.Text(last.Err), h.openChange(), h.upgradeState()
+	for _, s := range last.Steps {
 		if s.Stranded {
 			p.Stranded = s.Reason
 		} else if p.Next == "" {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -32,7 +31,7 @@ func (h *Host) moveVotes() error {
 	v := h.coord.View()
 	leads := h.coord.Status().Leader == h.cfg.ID
 	// A host without a log learns only by asking who the voters are by now.
-	if !feature.StandIns.OpenAt(v.Level) || !leads && h.cfg.Dir != "" {
+	if v.Version == 0 || !leads && h.cfg.Dir != "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(h.life, h.stretch(voteTimeout))
@@ -54,7 +53,7 @@ func (h *Host) moveVotes() error {
 	a := h.accord(v, voters)
 	switch {
 	case len(leaving) > 0:
-		if !a.whole() && len(a.older) == 0 && len(voters) > len(h.cfg.peers)+1 {
+		if !a.whole() && len(voters) > len(h.cfg.peers)+1 {
 			return nil
 		}
 	case a.whole():
@@ -64,7 +63,7 @@ func (h *Host) moveVotes() error {
 		if a.changed { // otherwise an operator has added them
 			leaving = h.surplus(v, voters)
 		}
-	case len(a.differ) > 0 || len(a.older) == 0 || h.changing():
+	default:
 		return nil
 	}
 	able := h.ableToVote(v)

@@ -70,7 +70,7 @@ func WithHostOptions(f func(i int, o *kvhost.Options)) Option {
 
 // NewHosts opens a cluster of n hosts, and waits until all of them are ready. The first three are
 // its peers. Each host has a directory below the test's temporary directory, and the default
-// options of package kvhost, with WaitForAllPeers. All hosts are closed when the test ends,
+// options of package kvhost. All hosts are closed when the test ends,
 // whatever faults they have.
 //
 // It takes the options WithHostOptions, WithNetwork, and WithOptions for kvhost.Options.Node.
@@ -179,7 +179,7 @@ func (c *Hosts) open(i int, m *machine) {
 	}
 	o := kvhost.Options{Cluster: clusterName, ID: m.id, Peers: slices.Clone(c.peers), Transport: end}
 	if m.dir != "" {
-		o.Dir, o.Advertise, o.WaitForAllPeers = m.dir, end.Addr(), true
+		o.Dir, o.Advertise = m.dir, end.Addr()
 	}
 	if f := c.setup.configure; f != nil {
 		f(i, &o.Node)

@@ -65,12 +65,12 @@ func (c *Hosts) unrest() (v cluster.View, why error) {
 		if err := h.Ready(ended); err != nil {
 			return v, err
 		}
-		s := h.Status()
+		s, steps := h.Status(), kvbalance.LastRound(h).Steps
 		// The planner may wait for good if a host is down, or if it is paused.
 		mayWait := len(running) < c.Len() || v.Placement.Paused
 		due := func(s kvbalance.Step) bool { return s.Kind != kvbalance.Wait || !mayWait }
-		if len(s.Moves) > 0 || slices.ContainsFunc(s.Steps, due) {
-			return v, fmt.Errorf("%s plans %v, with the moves %v", id, s.Steps, s.Moves)
+		if len(s.Moves) > 0 || slices.ContainsFunc(steps, due) {
+			return v, fmt.Errorf("%s plans %v, with the moves %v", id, steps, s.Moves)
 		}
 		for _, n := range s.Nodes {
 			if nodes[cluster.NodeID(n.ID)] = n; n.View != v.Version {

@@ -43,8 +43,8 @@ func (c *Coordinator) collectReport() peerReport {
 	}
 	for p, s := range c.probeAll(c.known(), false) {
 		switch {
-		case errors.Is(s.err, ErrProtocol):
-			n.belongs = true // an older release bootstraps a cluster as soon as it starts
+		case errors.Is(s.err, errHalted), errors.Is(s.err, cluster.ErrInvalid):
+			n.belongs = true // only a voter of a cluster halts, or refuses this one's level
 		case s.err != nil:
 			n.opening = n.opening || errors.Is(s.err, transport.ErrNoHandler)
 		case !s.generation.IsZero():
@@ -116,7 +116,7 @@ func (c *Coordinator) bootstrap(n peerReport) error {
 	if written && len(absent) > 0 {
 		c.log.Warn("this voter bootstraps a new, empty cluster, although a peer that did not "+
 			"answer may have the data of an earlier one; to rule that out, set "+
-			"kvhost.Options.WaitForAllPeers or consensus.Options.Returning",
+			"consensus.Options.Returning",
 			"voters", peerNames(absent))
 	}
 	c.evidence.noteLoss(nil)

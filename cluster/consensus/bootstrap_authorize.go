@@ -47,7 +47,7 @@ func (c *Coordinator) bootstrapping() bool {
 func (c *Coordinator) authorize(ctx context.Context, p transport.Peer, theirs cluster.ID) error {
 	id := string(p.ID)
 	bootstrapping := c.bootstrapping()
-	if c.store == nil || c.opts.old || !bootstrapping && !theirs.IsZero() {
+	if c.store == nil || !bootstrapping && !theirs.IsZero() {
 		return nil
 	}
 	s, err := fanout.First(ctx, c.addresses(p),
@@ -55,8 +55,6 @@ func (c *Coordinator) authorize(ctx context.Context, p transport.Peer, theirs cl
 			return c.probe(ctx, Peer{id, at.Addr}, false)
 		}, func(probeAnswer) {})
 	switch known := c.firstDisk(id); {
-	case errors.Is(err, ErrProtocol): // the first release does not tell its disk
-		return nil
 	case err != nil:
 		return err
 	case known == s.disk, known.IsZero() && !bootstrapping:

@@ -36,6 +36,12 @@ type Coordinator struct {
 	views cluster.Publisher
 	fsm   *fsm
 
+	// stored is the view that the whole log gave at Open. Its end may not have been decided.
+	stored     cluster.View
+	sawLowView atomic.Bool           // a voter has sent a view below the floor
+	floorErr   atomic.Pointer[error] // see belowFloor
+	older      olderVoters
+
 	running   atomic.Pointer[raftnode.Node] // nil if this is no voter
 	restarted chan struct{}                 // Raft has restarted under another server ID
 	changes   chan struct{}                 // holds a token while the leader changes the voters
@@ -68,8 +74,6 @@ type Coordinator struct {
 	marked     sync.Map // the IDs of the voters that have answered the last mark
 	// unlistedAt is when a leader last said that this voter, which stands by, is not listed.
 	unlistedAt atomic.Pointer[time.Time]
-	// young is the generation in which no older release has ever decided anything, or nil.
-	young atomic.Pointer[cluster.ID]
 	// heard is Options.Generation, or else the generation of the voter that was watched first.
 	heard   atomic.Pointer[cluster.ID]
 	leading atomic.Pointer[leadership]
@@ -116,6 +120,11 @@ var (
 
 // Open opens a coordinator. It returns when the local state is loaded, and waits neither for other
 // voters nor for a leader. ctx limits Open only.
+//
+// A voter whose directory is empty, or below feature level 8, first asks the others for their
+// releases, for a second at most. If they run an earlier one in a cluster below that level, the
+// error matches cluster.ErrFeatureLevel, and the directory stays fit for their release. Explain
+// gives the same error on any coordinator that finds this out later.
 func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -140,17 +149,18 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		fault: func(err error) { c.log.Error("storage fault", "error", err) },
 		later: o.later, stop: c.halt}
 	if o.votes() {
-		if err := c.openVoter(); err != nil {
+		if err := c.openVoter(ctx); err != nil {
 			c.cancel()
 			return nil, fmt.Errorf("open voter %q: %w", o.ID, errors.Join(err, c.closeStore()))
 		}
 	}
 	c.recallTime()
 	c.review()
-	c.answerSurveys() // first, or this voter would look like one of an older release
+	c.answerSurveys() // first: see askRelease
 	c.remove = o.Transport.Handle(wire.Protocol, c.serve)
 	c.wg.Go(c.followLife)
 	c.wg.Go(c.keepTime)
+	c.wg.Go(c.watchFloor)
 	if c.seeksRivals() {
 		c.wg.Go(c.callRivals)
 	}
@@ -164,7 +174,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 			c.wg.Go(func() { c.raft().StretchTimeouts(ok) })
 		}
 	}
-	if c.store != nil && !o.old {
+	if c.store != nil {
 		c.wg.Go(c.exchangeMarks)
 	}
 	if o.Passive {
@@ -219,7 +229,7 @@ func (c *Coordinator) takeOver(ctx context.Context) {
 			return
 		}
 		// To lose the lead is no fault. It happens when all hosts stop together.
-		if c.raft().IsLeader() && c.raft().Term() == term {
+		if c.raft().IsLeader() && c.raft().Term() == term && !errors.Is(err, errReleaseUntold) {
 			c.log.Warn("cannot take over as the leader yet", "error", err)
 		}
 		if wait.Sleep(ctx, c.opts.Timing.Heartbeat) != nil {
@@ -246,7 +256,7 @@ func (c *Coordinator) Propose(ctx context.Context, cmd cluster.Command) (cluster
 		if v, err = cluster.DecodeView(b); err != nil {
 			return cluster.View{}, unavailable(err)
 		}
-		c.views.Publish(v)
+		show(&c.views, v)
 	}
 	return v, nil
 }
@@ -268,7 +278,6 @@ func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, 
 	if err := c.Refusal(); err != nil && b.WantLease {
 		return g, unavailable(err)
 	}
-	b = c.readable(b)
 	body, err := c.ask(ctx, wire.AskBeat, encodeBeat(b), func(l *leadership) (_ []byte, err error) {
 		g, err = l.beat(ctx, b)
 		return nil, err
@@ -287,7 +296,6 @@ func (c *Coordinator) Beat(ctx context.Context, b cluster.Beat) (cluster.Grant, 
 
 // Release implements cluster.Keeper.
 func (c *Coordinator) Release(ctx context.Context, b cluster.Beat) error {
-	b = c.readable(b)
 	_, err := c.ask(ctx, wire.AskRelease, encodeBeat(b),
 		func(l *leadership) ([]byte, error) { return nil, l.release(ctx, b) })
 	return err

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,11 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftnet"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/transport"
 )
 
 // Leads reports whether a coordinator is the leader.
@@ -119,30 +116,6 @@ func Unmet(dir string) error {
 		err = errors.Join(err, s.Set([]byte(peerDiskKey+id), nil))
 	}
 	return errors.Join(err, s.Close())
-}
-
-// FirstRelease makes a voter one that knows neither a feature level above 0 nor requests that came
-// later.
-func FirstRelease(o *Options) {
-	o.old, o.Transport = true, firstTransport{o.Transport}
-}
-
-// firstTransport is that of a program which knows the first protocol of Raft only.
-type firstTransport struct{ transport.Transport }
-
-func (t firstTransport) Handle(p transport.Protocol, h func(transport.Stream)) func() {
-	if p == raftnet.Protocol2 {
-		return func() {}
-	}
-	return t.Transport.Handle(p, h)
-}
-
-func (t firstTransport) Dial(ctx context.Context, to transport.Peer,
-	p transport.Protocol) (transport.Stream, error) {
-	if p == raftnet.Protocol2 {
-		p = raftnet.Protocol1
-	}
-	return t.Transport.Dial(ctx, to, p)
 }
 
 // Bootstrapped leaves a voter's directory as it is when the voter dies as soon as it has

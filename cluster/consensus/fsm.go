@@ -17,7 +17,7 @@ import (
 const (
 	entryCommand = 1 // followed by the leader's term and the output of cluster.EncodeCommand
 	entryGenesis = 2 // followed by the previous generation (zero: none) and the new one
-	entryLease   = 3 // followed by the leader's term and the limit on leases, in ns; from level 5
+	entryLease   = 3 // followed by the leader's term and the limit on leases, in ns
 )
 
 // maxSnapshot limits the size of a snapshot.
@@ -134,7 +134,7 @@ func (f *fsm) latest() cluster.View {
 
 func (f *fsm) set(v cluster.View) {
 	f.view.Store(&v)
-	f.views.Publish(v)
+	show(f.views, v)
 }
 
 func genesisEntry(old, next cluster.ID) []byte {

@@ -95,11 +95,10 @@ func goldenThings(t *testing.T) []goldenThing {
 			return g, err
 		}, next},
 	}
-	for _, name := range []string{string(raftnet.Protocol1), string(wire.Protocol),
+	for _, name := range []string{string(wire.Protocol),
 		string(raftstore.BucketLog), string(raftstore.BucketStable),
 		string(raftstore.GenerationKey), string(recoveredKey), string(diskKey), peerDiskKey,
-		companionKey,
-		string(raftnet.Protocol2), string(youngKey)} {
+		companionKey, string(raftnet.Protocol)} {
 		things = append(things, goldenThing{"name " + name, []byte(name),
 			func(b []byte) (any, error) { return string(b), nil }, name})
 	}
@@ -172,7 +171,7 @@ func TestGolden(t *testing.T) {
 	checkGolden(t, "testdata/format2.txt", goldenLeases())
 }
 
-// goldenLeases returns what longer leases have added at cluster.ServiceLevel.
+// goldenLeases returns what longer leases have added.
 func goldenLeases() []goldenThing {
 	const limit = 12 * time.Second
 	limited := &fsm{}

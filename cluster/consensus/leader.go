@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -37,11 +35,8 @@ type leadership struct {
 	// knows holds the feature levels that the other voters have reported.
 	knows map[string]uint32
 
-	// raise is when to propose the next feature level again, and nextOffer when offersLead may
-	// search again. Only the goroutine of run uses them.
-	raise, nextOffer time.Duration
-	// reported is set if a node or voter has reported its level since the last proposal.
-	reported atomic.Bool
+	// nextOffer is when offersLead may search again. Only the goroutine of run uses it.
+	nextOffer time.Duration
 
 	roll rollCalls
 }
@@ -61,7 +56,14 @@ func (c *Coordinator) lead(ctx context.Context) error {
 	if err := c.raft().Sync(); err != nil {
 		return fmt.Errorf("barrier: %w", err)
 	}
+	level, err := c.levelToSet(ctx)
+	if err != nil {
+		return err
+	}
 	if err := c.beginGeneration(); err != nil {
+		return err
+	}
+	if err := c.setFirstLevel(term, level); err != nil {
 		return err
 	}
 	if c.raft().Term() != term {
@@ -86,13 +88,7 @@ func (c *Coordinator) beginGeneration() error {
 	if !c.fsm.current().IsZero() {
 		return nil
 	}
-	next := cluster.NewID()
-	if !c.opts.old {
-		if err := c.keepYoung(next); err != nil {
-			return err
-		}
-	}
-	if err := c.apply(genesisEntry(cluster.ID{}, next)); err != nil {
+	if err := c.apply(genesisEntry(cluster.ID{}, cluster.NewID())); err != nil {
 		return fmt.Errorf("begin the cluster's generation: %w", err)
 	}
 	return nil
@@ -145,8 +141,7 @@ func (l *leadership) step() (time.Duration, bool) {
 	if l.c.lacks(membership.Serve) != nil { // no new primary would get a lease either
 		cmds, next = nil, now+lease/4
 	}
-	// An older voter would not take the lead over.
-	if len(cmds) > 0 && feature.Health.OpenAt(v.Level) && (l.c.isDeaf() || l.offersLead(v, cmds)) {
+	if len(cmds) > 0 && (l.c.isDeaf() || l.offersLead(v, cmds)) {
 		cmds, next = nil, min(next, now+lease/20)
 	}
 	for _, cmd := range cmds {
@@ -163,7 +158,6 @@ func (l *leadership) step() (time.Duration, bool) {
 		}
 		cancel()
 	}
-	next = min(next, l.raiseLevel(v, now))
 	if next == cluster.Never {
 		return 0, false
 	}

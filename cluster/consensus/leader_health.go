@@ -112,8 +112,7 @@ func (c *Coordinator) takesOver(v cluster.View, cmd cluster.Command) bool {
 	})
 }
 
-// findSuccessor returns the voter that first completes a write on trial. A voter of an older
-// release refuses the request.
+// findSuccessor returns the voter that first completes a write on trial.
 func (c *Coordinator) findSuccessor(v health.LeaderVerdict) (to raftnode.Server, found bool) {
 	search, cancel := context.WithCancel(c.ctx)
 	defer cancel()

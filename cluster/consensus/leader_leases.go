@@ -2,14 +2,15 @@ package consensus
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/transport"
 )
 
 // A new leader has to wait for the leases of its predecessors. Its log tells it for how long.
@@ -122,16 +123,18 @@ func (l *leadership) nextLimit(old time.Duration) time.Duration {
 	return next
 }
 
-// readable drops what an older leader would misread. Such a leader grants no longer leases anyway.
-func (c *Coordinator) readable(b cluster.Beat) cluster.Beat {
-	if !feature.StretchedLeases.OpenAt(c.View().Level) {
-		b.Unstretched, b.Answered = false, 0
+// mayOutwait reports whether a command announces a node to a leader that may have a longer Lease.
+// That leader counts a dead process as alive for longer than its successor waits for ErrAlive to
+// end, so the successor must not take the refusal for the sign of a twin.
+func (c *Coordinator) mayOutwait(ctx context.Context, leader transport.Peer, command []byte) bool {
+	cmd, _ := cluster.DecodeCommand(command) // Propose has just encoded it
+	if _, announces := cmd.(cluster.Announce); !announces {
+		return false
 	}
-	if !feature.FittedLeases.OpenAt(c.View().Level) {
-		b.Renewal, b.Transition = 0, cluster.TransitionID{}
-	}
-	b.Idle = b.Idle && feature.IdleLeases.OpenAt(c.View().Level)
-	return b
+	ctx, cancel := context.WithTimeout(ctx, c.silenceTimeout())
+	defer cancel()
+	s, err := c.askState(ctx, leader)
+	return err != nil || cmp.Or(s.Lease, cluster.DefaultLease) > c.Lease()
 }
 
 func leaseEntry(term uint64, limit time.Duration) []byte {

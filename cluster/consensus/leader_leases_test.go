@@ -1,6 +1,7 @@
 package consensus_test
 
 import (
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -285,6 +286,22 @@ func TestLeaseOutlastsAChangeOfTheOption(t *testing.T) {
 					t.Errorf("the limit stays at %v", limit)
 				}
 			})
+		})
+	}
+}
+
+// kv.Open gives up if ErrAlive lasts for one and a half of its own leases.
+func TestRestartUnderALeaderWithALongerLease(t *testing.T) {
+	for lease, want := range map[time.Duration]error{
+		time.Second: cluster.ErrUnavailable, 5 * time.Second: cluster.ErrAlive,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLessor(t, "", func(o *consensus.Options) { o.Cluster.Lease = 5 * time.Second })
+			l.opts = func(o *consensus.Options) { o.Cluster.Lease = lease }
+			_, err := l.open("f").Propose(within(t, time.Minute), announce("p"))
+			if !errors.Is(err, want) {
+				t.Errorf("with a lease of %v: got %v, want %v", lease, err, want)
+			}
 		})
 	}
 }

@@ -13,8 +13,7 @@ import (
 
 var _ cluster.LivenessReporter = (*Coordinator)(nil)
 
-// Liveness implements cluster.LivenessReporter. A leader that runs an older release refuses the
-// request, which is harmless.
+// Liveness implements cluster.LivenessReporter.
 func (c *Coordinator) Liveness(ctx context.Context,
 	g cluster.GroupID) (map[cluster.MemberID]time.Duration, error) {
 	var out map[cluster.MemberID]time.Duration

@@ -94,13 +94,3 @@ func TestNoRollCallAfterACommand(t *testing.T) {
 		}
 	})
 }
-
-func TestNoRollCallBelowItsLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLessor(t, "", func(o *consensus.Options) { consensus.KnowsLevel(o, 6) })
-		time.Sleep(time.Second)
-		if n := l.renewIdle(); n != 3 {
-			t.Errorf("3 renewals have cost %d entries", n)
-		}
-	})
-}

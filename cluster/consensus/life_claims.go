@@ -128,7 +128,7 @@ func (h *claims) endRound(keep func(heardClaim) bool) {
 }
 
 // seeksRivals reports whether this coordinator exchanges claims.
-func (c *Coordinator) seeksRivals() bool { return c.opts.Readmit && c.store != nil && !c.opts.old }
+func (c *Coordinator) seeksRivals() bool { return c.opts.Readmit && c.store != nil }
 
 // callRivals exchanges claims until the coordinator closes.
 func (c *Coordinator) callRivals() {

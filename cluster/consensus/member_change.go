@@ -8,7 +8,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // AddVoterAt is AddVoter for callers that do not import this package, such as kvhttp.Admin.
@@ -62,12 +61,9 @@ func (c *Coordinator) invite(ctx context.Context, p Peer) (serverid.ID, error) {
 	server := serverid.ID(p.ID)
 	s, err := c.probe(ctx, p, true)
 	if err != nil {
-		// Either it runs an older release, which always listens, or it is not there. The latter
-		// shows when it is dialled.
-		return server, nil
+		return server, nil // checkCandidate reports it
 	}
-	if feature.DiskIDs.OpenAt(c.fsm.latest().Level) && !s.disk.IsZero() &&
-		c.checkCandidate(ctx, p, s.disk) == nil {
+	if !s.disk.IsZero() && c.checkCandidate(ctx, p, s.disk) == nil {
 		return serverid.WithDisk(p.ID, s.disk), nil
 	}
 	if old := c.recordedDisk(p.ID); !old.IsZero() && !s.disk.IsZero() && s.disk != old {

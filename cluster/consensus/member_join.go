@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
@@ -46,7 +44,7 @@ const probeInterval = 5 * time.Second
 // runMembership gets this voter its vote. After that it keeps telling the others about this voter's
 // disk.
 func (c *Coordinator) runMembership() {
-	for damaged := c.hasDamage(); c.ctx.Err() == nil && !c.stopped() && !c.opts.old; {
+	for damaged := c.hasDamage(); c.ctx.Err() == nil && !c.stopped(); {
 		life := c.review()
 		damaged = damaged || c.wasPutBack()
 		if damaged && (life.May().Has(membership.Vote) || c.sitsOut()) {
@@ -119,7 +117,7 @@ func (c *Coordinator) takePart(self raftnode.Server, listed bool,
 	if c.inTouch() {
 		c.notice(membership.Admitted, nil)
 	}
-	if c.introduce(listed) && !c.levelIsDue() {
+	if c.introduce(listed) && c.level() >= feature.Floor {
 		pause = probeInterval
 	}
 	if c.readmits() && c.fsm.current().IsZero() {
@@ -152,8 +150,7 @@ func (c *Coordinator) noticeRemoval() {
 	case err != nil:
 	case !lists(list, c.opts.ID):
 		c.noteUnlisted()
-	case c.store != nil && !c.inTouch() &&
-		(c.opts.Readmit || feature.DiskIDs.OpenAt(c.View().Level)):
+	case c.store != nil && !c.inTouch():
 		// the node may be listed with another disk; the next round asks again
 		_ = c.claim(wishNothing)
 	}
@@ -171,16 +168,6 @@ func (c *Coordinator) requestJoin() error {
 	me := introduction{id: c.opts.ID, disk: c.disk(), votes: c.hasState(), level: c.opts.level}
 	_, err := c.ask(ctx, wire.AskJoin, me.encode(),
 		func(*leadership) ([]byte, error) { return nil, nil })
-	// The leader runs an older release. A voter that is not listed waits to be added, and counts
-	// for nothing until then.
-	if errors.Is(err, ErrProtocol) {
-		var list []Peer
-		if list, err = c.Voters(ctx); err == nil &&
-			slices.ContainsFunc(list, func(p Peer) bool { return p.ID == c.opts.ID }) {
-			err = fmt.Errorf("%w: the leader is of an older release, which cannot let a voter in "+
-				"that has no state", cluster.ErrFeatureLevel)
-		}
-	}
 	if err == nil {
 		c.layer.Admit()
 	}
@@ -195,11 +182,6 @@ func (c *Coordinator) serveJoin(ctx context.Context, body []byte) error {
 	}
 	if err := c.Refusal(); err != nil {
 		return err
-	}
-	if level := c.fsm.latest().Level; i.level < level {
-		return fmt.Errorf("%w: voter %q knows level %d, and the cluster is at %d; "+
-			"start a newer program there",
-			cluster.ErrFeatureLevel, i.id, i.level, level)
 	}
 	return c.changing(ctx, func() error { return c.advanceJoin(ctx, i) })
 }

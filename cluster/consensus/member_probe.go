@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -34,7 +35,8 @@ type probeAnswer struct {
 	// blank means that the node is one of the first voters, and has bootstrapped a cluster but
 	// heard nothing since.
 	blank bool
-	young bool // no older release ever decided anything in its cluster
+	// young is set only by earlier releases, in a cluster that raises its first level by itself.
+	young bool
 	// putBack means that it has given up its server ID, because its directory was put back.
 	putBack bool
 }
@@ -133,6 +135,9 @@ func (c *Coordinator) answerProbe(body []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.noteVoter(i); err != nil {
+		return nil, err
+	}
 	if i.votes {
 		c.recordDisk(i.id, i.disk)
 	} else {
@@ -146,7 +151,7 @@ func (c *Coordinator) answerProbe(body []byte) ([]byte, error) {
 	}
 	now := c.fsm.current()
 	s := probeAnswer{generation: now, disk: c.disk(), recorded: c.recordedDisk(i.id),
-		young: c.isYoung(), putBack: c.wasPutBack()}
+		putBack: c.wasPutBack()}
 	if c.isFirstVoter() && now.IsZero() {
 		// An index of 1 means that the only entry is the list of voters.
 		s.bootstraps, s.blank = c.store == nil || !c.hasState() || c.companion(i),
@@ -178,16 +183,13 @@ func (c *Coordinator) introduce(votes bool) bool {
 		if !answered || votes && s.recorded.IsZero() && !s.disk.IsZero() {
 			all = false
 		}
-		if s.young && s.generation == c.fsm.current() && !c.isYoung() &&
-			c.keepYoung(s.generation) != nil {
-			all = false
-		}
 	}
 	return all
 }
 
-// probe introduces this voter to another coordinator. It returns ErrProtocol if that runs an older
-// release, which does not know the request.
+var errHalted = errors.New("it has stopped, and tells nothing of its cluster")
+
+// probe introduces this voter to another coordinator.
 func (c *Coordinator) probe(ctx context.Context, p Peer, votes bool) (probeAnswer, error) {
 	return c.sendProbe(ctx, p, introduction{id: c.opts.ID, disk: c.disk(), votes: votes,
 		level: c.opts.level})
@@ -205,9 +207,10 @@ func (c *Coordinator) sendProbe(ctx context.Context, p Peer, me introduction) (s
 	switch {
 	case rep.Err != nil:
 		return s, rep.Err
-	// an older release: it does not lead, or does not know the request
+	case rep.Code == wire.CodeNotLeader:
+		return s, fmt.Errorf("voter %q: %w", p.ID, errHalted)
 	case rep.Code != wire.CodeOK:
-		return s, fmt.Errorf("%w: voter %q is of an older release", ErrProtocol, p.ID)
+		return s, wire.ErrorOf(rep.Code, string(rep.Body))
 	}
 	return decodeProbeAnswer(rep.Body)
 }

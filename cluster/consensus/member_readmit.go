@@ -74,10 +74,10 @@ func (c *Coordinator) readmits() bool {
 // that its node is known to have taken part before.
 func (c *Coordinator) requestAdmission(again bool) error {
 	err := c.claim(wishServerID)
-	if !errors.Is(err, cluster.ErrFeatureLevel) && !errors.Is(err, ErrProtocol) {
+	if !errors.Is(err, cluster.ErrFeatureLevel) {
 		return err
 	}
-	if c.opts.StandBy && !c.hasState() && feature.StandIns.OpenAt(c.View().Level) {
+	if c.opts.StandBy && !c.hasState() && c.level() >= feature.Floor {
 		c.notice(membership.Admitted, nil)
 		c.noteUnlisted()
 		return nil
@@ -186,20 +186,14 @@ func (l *leadership) assignServerID(ctx context.Context, body []byte) ([]byte, e
 func (l *leadership) permitServerID(m claim) error {
 	c := l.c
 	_, listed := c.listed(m.ID)
-	switch level := c.fsm.latest().Level; {
+	switch {
 	case m.ID == c.opts.ID:
 		return fmt.Errorf("%w: voter %q runs, and leads", cluster.ErrAlive, m.ID)
 	case !c.opts.Readmit || !listed && !lists(c.opts.Peers, m.ID):
 		return fmt.Errorf("%w: the leader, %q, needs Options.Readmit, and %q in its Peers",
 			cluster.ErrFeatureLevel, c.opts.ID, m.ID)
-	case feature.DiskIDs.OpenAt(level):
-		return nil
-	case c.levelIsDue() && c.clock.Now()-l.from < c.stepTimeout():
-		return unavailable(errors.New("the feature level is about to rise"))
-	default:
-		return fmt.Errorf("%w: the cluster is at level %d; upgrade all hosts, and raise it to %d",
-			cluster.ErrFeatureLevel, level, feature.DiskIDs)
 	}
+	return nil
 }
 
 // checkClaim makes sure that the disk is there, and that the one that it replaces is not. A request

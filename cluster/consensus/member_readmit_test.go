@@ -208,27 +208,6 @@ func TestEachWriteOfANewDiskFails(t *testing.T) {
 	})
 }
 
-// No server ID is given while a voter could not read it. The emptied voter waits for the upgrade.
-func TestReadmissionWaitsForTheLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
-			if readmit(o); o.ID == "v3" {
-				consensus.KnowsLevel(o, 2)
-			}
-		})
-		g.all()
-		g.leaderOf(t)
-		time.Sleep(3 * time.Second)
-		g.empty("v1")
-		g.says("v1", consensus.ErrStateLost)
-		g.opts = readmit
-		g.shut("v3")
-		g.open("v3")
-		g.allVote(20 * time.Second)
-		must(t, g.members["v1"].Status().Err)
-	})
-}
-
 // Two of three raise the level, even if the third host hangs. It comes in only with a program that
 // knows that level.
 func TestTwoFoundersRaiseTheLevel(t *testing.T) {
@@ -241,7 +220,7 @@ func TestTwoFoundersRaiseTheLevel(t *testing.T) {
 		g.network.Heal()
 		g.opts = func(o *consensus.Options) {
 			o.Timing = consensus.ForLAN()
-			consensus.KnowsLevel(o, 2)
+			consensus.KnowsLevel(o, cluster.MaxLevel-1)
 		}
 		v3 := g.open("v3")
 		time.Sleep(3 * time.Second)

@@ -11,7 +11,6 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/membership"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // A stand-in has the vote of a peer that is leaving or gone. A vote moves by three entries of the
@@ -23,15 +22,14 @@ import (
 var errStandsBy = errors.New("it stands by")
 
 // MoveVotes takes the next step to move the votes of leaving nodes to able ones. Call it again and
-// again on all voters. It does nothing except on the leader, and from feature level 4 on.
+// again on all voters. It does nothing except on the leader.
 //
 // able lists nodes with Options.StandBy that run and are to stay, the preferred ones first. A vote
 // is removed only after another was added, and only if a majority of the rest works. A node of
 // Options.Peers gets a vote when it is able, however it lost its own. So at rest there are as many
 // votes as Peers. The leader goes by its own list: do not call MoveVotes while that may be wrong.
 func (c *Coordinator) MoveVotes(ctx context.Context, leaving []string, able []Peer) error {
-	if c.leads() == nil || c.lacks(membership.Serve) != nil ||
-		!feature.StandIns.OpenAt(c.fsm.latest().Level) {
+	if c.leads() == nil || c.lacks(membership.Serve) != nil {
 		return nil
 	}
 	before := c.raft().Servers()
@@ -128,8 +126,8 @@ func (c *Coordinator) isStandbyOrUnlisted() bool {
 
 // lookForServerID takes the server ID that the leader has added for this node, if there is one.
 func (c *Coordinator) lookForServerID() error {
-	if !feature.StandIns.OpenAt(c.View().Level) {
-		return nil
+	if c.View().Version == 0 {
+		return nil // it has found no cluster yet
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())
 	defer cancel()

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -36,7 +37,7 @@ func (c *Coordinator) link(ctx context.Context, to transport.Peer) (*wire.Link, 
 	if err != nil {
 		return nil, err
 	}
-	l := wire.NewLink(s, c.silenceTimeout)
+	l := wire.NewLink(s, c.opts.level, c.silenceTimeout)
 	c.linksMu.Lock()
 	defer c.linksMu.Unlock()
 	if old := c.links[to]; old != nil && !old.Broken() {
@@ -81,6 +82,9 @@ func (c *Coordinator) ask(ctx context.Context, k wire.Kind, body []byte,
 		if err := cmp.Or(c.halted(), c.onlyVoterLost()); err != nil {
 			return nil, unavailable(err)
 		}
+		if err := c.belowFloor(); err != nil {
+			return nil, err
+		}
 		if l := c.leads(); l != nil {
 			b, err := here(l)
 			if !errors.Is(err, errNotLeader) {
@@ -90,6 +94,10 @@ func (c *Coordinator) ask(ctx context.Context, k wire.Kind, body []byte,
 			// The answer is a view. That of a cluster which this host does not end up in would hide
 			// the views of its own for good.
 			if err := c.Refusal(); errors.Is(err, cluster.ErrInvalid) {
+				return nil, err
+			}
+		} else if k == wire.AskPropose && c.level() < feature.Floor {
+			if err := c.Explain(); errors.Is(err, cluster.ErrInvalid) {
 				return nil, err
 			}
 		} else if to, ok := c.target(try); ok {
@@ -142,6 +150,9 @@ func (c *Coordinator) askPeer(ctx context.Context, to transport.Peer, k wire.Kin
 	case rep.Code == wire.CodeOf(ErrOtherCluster) && k != wire.AskAdd:
 		c.forgetLeader(to)
 		return nil, false, wire.ErrorOf(rep.Code, string(rep.Body))
+	case rep.Code == wire.CodeOf(cluster.ErrAlive) && k == wire.AskPropose &&
+		c.mayOutwait(ctx, to, body):
+		return nil, true, unavailable(fmt.Errorf("the leader has a longer Lease: %s", rep.Body))
 	case rep.Code != wire.CodeOK:
 		return nil, true, wire.ErrorOf(rep.Code, string(rep.Body))
 	}

@@ -87,7 +87,7 @@ func decodeBeat(b []byte) (v cluster.Beat, err error) {
 
 func encodeGrant(g cluster.Grant) []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(g.Epoch)), uint64(g.For))
-	if g.SendEarly { // only at a level at which all nodes know it
+	if g.SendEarly {
 		b = append(b, 1)
 	}
 	return b

@@ -157,7 +157,7 @@ func (m *missing) absent(addrs []transport.Peer) (a absence, all bool) {
 // wrong reports whether an error means that one of the two ends is configured wrongly.
 func wrong(err error) bool {
 	return errors.Is(err, transport.ErrWrongCluster) || errors.Is(err, transport.ErrWrongPeer) ||
-		badCertificate(err)
+		errors.Is(err, transport.ErrSecret) || badCertificate(err)
 }
 
 func badCertificate(err error) bool {
@@ -175,6 +175,8 @@ func remedy(err error) string {
 		return ""
 	case errors.Is(err, transport.ErrWrongCluster):
 		return "give both hosts the same ClusterID, and certificates for it"
+	case errors.Is(err, transport.ErrSecret):
+		return "correct the secret of one of the two"
 	case badCertificate(err):
 		return "give both hosts certificates of authorities that the other one trusts: " +
 			"CertFile and CAFile; and check both hosts' clocks"
@@ -194,7 +196,7 @@ func remedy(err error) string {
 // voters have lost their disks, and ErrOtherCluster if they belong to another cluster now.
 func (c *Coordinator) Explain() error {
 	l := c.review()
-	if err := cmp.Or(c.halted(), c.onlyVoterLost()); err != nil {
+	if err := cmp.Or(c.halted(), c.onlyVoterLost(), c.belowFloor()); err != nil {
 		return err
 	}
 	switch {

@@ -107,11 +107,8 @@ func (c *Coordinator) askTime(
 
 // timeIn returns the body of an answer to a request for the time.
 func timeIn(rep wire.Reply) ([]byte, error) {
-	switch {
-	case rep.Err != nil || rep.Code == wire.CodeOK:
+	if rep.Err != nil || rep.Code == wire.CodeOK {
 		return rep.Body, rep.Err
-	case rep.Code == wire.CodeNotLeader || rep.Code == wire.CodeOf(ErrProtocol):
-		return nil, clustertime.ErrOlder
 	}
 	return nil, wire.ErrorOf(rep.Code, string(rep.Body))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -179,7 +180,10 @@ func (c *Coordinator) publishFrame(p transport.Peer, f transport.Frame) error {
 	if !g.IsZero() {
 		c.heard.CompareAndSwap(nil, &g)
 	}
-	c.views.Publish(v)
+	if v.Version > 0 && v.Level < feature.Floor {
+		c.sawLowView.Store(true)
+	}
+	show(&c.views, v)
 	return nil
 }
 

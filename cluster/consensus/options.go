@@ -60,14 +60,13 @@ type Options struct {
 	Passive bool
 	// Readmit lets a voter of Peers that has lost its disk come back under the same ID, without an
 	// operator. The remaining majority removes the old voter and admits the new disk, which gets
-	// its vote when it has the log. The old disk never votes in its place. This needs feature level
-	// 3. Without Readmit, such a voter reports ErrStateLost. Set it on all hosts.
+	// its vote when it has the log. The old disk never votes in its place. Without Readmit, such a
+	// voter reports ErrStateLost. Set it on all hosts.
 	//
 	// A voter whose files are damaged moves them to "damaged" in Dir, and comes back in the same
 	// way. Without Readmit, or without another voter in Peers, Open returns ErrDamaged.
 	//
-	// With it, a new cluster raises its feature level without waiting for first voters that have
-	// never started. And if another node answers at a voter's address, requests keep trying.
+	// With it, if another node answers at a voter's address, requests keep trying.
 	Readmit bool
 	// StandBy lets MoveVotes give this node a vote, and take it away. Without a vote it follows the
 	// voters as any other node does. It needs Readmit and Dir, and Voter unless Peers lists it.
@@ -103,9 +102,6 @@ type Options struct {
 	later byte
 	// level is the feature level that this voter knows. Tests use older ones.
 	level uint32
-	// old is for tests: the voter behaves like the first release, which refuses what it does not
-	// know.
-	old bool
 
 	snapshotEvery time.Duration // for tests; 0: snapshotInterval
 }
@@ -269,7 +265,7 @@ func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	if o.level == 0 && !o.old {
+	if o.level == 0 {
 		o.level = cluster.MaxLevel
 	}
 	hooks := private.Of(&o)

@@ -176,14 +176,14 @@ func (p poll) voter(s serverState) cluster.Voter {
 	id := s.peer().ID
 	a, asked := p[id]
 	v := cluster.Voter{ID: id, Addr: s.Addr, Joining: s.Joining, Answers: asked && a.err == nil,
-		Emptied: a.Emptied, Older: a.older, Foreign: a.foreign, Last: a.Last, Err: a.err}
+		Emptied: a.Emptied, Foreign: a.foreign, Last: a.Last, Err: a.err}
 	if a.foreign {
 		v.Err = ErrOtherCluster
 	} else if a.Err != "" {
 		v.Err = errors.New(a.Err)
 	}
-	// The server ID may be that of another disk. An older leader does not name disks.
-	sameDisk := a.older || a.Seat == s.Seat || s.Seat == id
+	// The server ID may be that of another disk.
+	sameDisk := a.Seat == s.Seat || s.Seat == id
 	v.Votes = a.Votes && sameDisk && !s.Joining && v.Err == nil
 	return v
 }
@@ -191,12 +191,12 @@ func (p poll) voter(s serverState) cluster.Voter {
 // compare corrects a voter by what the others have said.
 func (p poll) compare(v *cluster.Voter, q cluster.Quorum) {
 	switch a := p[v.ID]; {
-	case q.Lost != nil && v.Answers && !v.Older && !v.Foreign && a.Generation.IsZero():
+	case q.Lost != nil && v.Answers && !v.Foreign && a.Generation.IsZero():
 		v.Votes, v.Emptied = false, true
 	case q.Leader == "" || !v.Votes:
 	case a.Leader != q.Leader:
 		v.Votes, v.Err = false, errors.New("it does not hear from the leader")
-	case !v.Older && v.ID != q.Leader && a.Last+pollSlack < p[q.Leader].Committed:
+	case v.ID != q.Leader && a.Last+pollSlack < p[q.Leader].Committed:
 		v.Votes, v.Err = false, errors.New("it has not caught up with the leader")
 	}
 }

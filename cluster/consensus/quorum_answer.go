@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
-	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -24,8 +24,12 @@ type voterState struct {
 	Votes, Emptied        bool
 	Err                   string
 	Lost                  string // the text of ErrMajorityLost
+	// Knows is the highest feature level that it knows, and Level the cluster's. Up to v0.6, both
+	// are left out.
+	Knows, Level uint32
+	Lease        time.Duration // Options.Cluster.Lease; left out up to v0.6
 
-	older, foreign bool
+	foreign bool
 }
 
 // serverState is a server in the log. Seat is the name of a server ID on the wire.
@@ -38,17 +42,16 @@ func (s serverState) peer() Peer { return Peer{ID: serverid.ID(s.Seat).Node(), A
 
 // answerSurveys prepares Quorum, and answers that of others.
 func (c *Coordinator) answerSurveys() {
-	c.polls.rounds, c.polls.remove = survey.NewRounds(c.pollVoters), func() {}
-	if !c.opts.old {
-		c.polls.remove = survey.Serve(c.opts.Transport, protoSurvey,
-			func() []byte { return survey.Encode(c.describe()) })
-	}
+	c.polls.rounds = survey.NewRounds(c.pollVoters)
+	c.polls.remove = survey.Serve(c.opts.Transport, protoSurvey,
+		func() []byte { return survey.Encode(c.describe()) })
 }
 
 func (c *Coordinator) describe() voterState {
 	s, l := c.Status(), c.life()
 	d := voterState{Generation: s.Generation, Term: s.Term, Last: s.Last, Committed: s.Committed,
-		Votes: s.Votes, Emptied: errors.Is(l.SeatErr, ErrStateLost), Err: survey.Text(l.SeatErr)}
+		Votes: s.Votes, Emptied: errors.Is(l.SeatErr, ErrStateLost), Err: survey.Text(l.SeatErr),
+		Knows: c.opts.level, Level: c.level(), Lease: c.Lease()}
 	if c.raft() == nil {
 		d.Err = "it was not started as a voter"
 		return d
@@ -71,37 +74,7 @@ func (c *Coordinator) describe() voterState {
 
 // askState asks the coordinator at one address for its state.
 func (c *Coordinator) askState(ctx context.Context, at transport.Peer) (voterState, error) {
-	s, err := survey.Ask(ctx, c.opts.Transport, at, protoSurvey, survey.Decode[voterState])
-	if errors.Is(err, transport.ErrNoHandler) {
-		return c.askOlder(ctx, at)
-	}
-	return s, err
-}
-
-// askOlder asks for the voters. In any release the leader lists them, and the others name it.
-func (c *Coordinator) askOlder(ctx context.Context, at transport.Peer) (voterState, error) {
-	l, err := c.link(ctx, at)
-	if err != nil {
-		return voterState{}, err
-	}
-	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskVoters, Generation: c.generation()}, nil)
-	s := voterState{older: true, Votes: true}
-	switch {
-	case rep.Err != nil:
-		return voterState{}, rep.Err
-	case rep.Code == wire.CodeOK:
-		list, err := decodePeers(rep.Body)
-		for _, p := range list {
-			s.Seats = append(s.Seats, serverState{Seat: p.ID, Addr: p.Addr})
-		}
-		s.Leader = string(at.ID)
-		return s, err
-	case rep.Code != wire.CodeNotLeader:
-		s.Err = survey.Text(wire.ErrorOf(rep.Code, string(rep.Body)))
-	case len(rep.Body) > 0:
-		s.Leader = string(serverid.Address(rep.Body).Peer().ID)
-	}
-	return s, nil
+	return survey.Ask(ctx, c.opts.Transport, at, protoSurvey, survey.Decode[voterState])
 }
 
 // leaders counts the changes of leader that a coordinator sees.

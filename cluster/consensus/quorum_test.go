@@ -68,18 +68,6 @@ func TestQuorumGoesByTheLogAndNotByPeers(t *testing.T) {
 	})
 }
 
-func TestQuorumWithOlderVoters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 3, "", consensus.FirstRelease)
-		g.all()
-		g.opts = nil
-		g.open("f")
-		if q := g.finds("f", 3, 3); !q.Voters[0].Older {
-			t.Error("v1 is not shown as older")
-		}
-	})
-}
-
 func TestQuorumWithLostDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 3, t.TempDir(), nil)

@@ -67,7 +67,6 @@ func Recover(ctx context.Context, o Options) (err error) {
 		return errors.Join(errNoState(o.Dir, "was never part of a cluster"), err)
 	}
 	next := cluster.NewID()
-	young := c.isYoung()
 	self := raftnode.Server{ID: c.serverID(), Address: c.serverID().At(o.Transport.Addr()),
 		Votes: true}
 	err = raftnode.Recover(o.raftConfig(), storage, recovering{c.fsm, next}, self)
@@ -77,18 +76,12 @@ func Recover(ctx context.Context, o Options) (err error) {
 		}
 		return fmt.Errorf("recover: %w", err)
 	}
-	// From here on the recovery is complete. The first release also reads this note, and would
-	// otherwise return to the generation of an earlier Recover.
+	// From here on the recovery is complete. The note is for checkFindable.
 	if err := c.store.Set(recoveredKey, next[:]); err != nil {
 		return fmt.Errorf("note the new generation: %w", err)
 	}
-	if young {
-		if err := c.keepYoung(next); err != nil {
-			return err
-		}
-	}
 	o.Logger.Warn("this voter is the only one now, under a new generation", "id", o.ID,
-		"generation", next, "view", c.views.View().Version)
+		"generation", next, "view", c.fsm.latest().Version)
 	return nil
 }
 

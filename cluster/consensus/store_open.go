@@ -14,7 +14,6 @@ import (
 // Keys in the stable store that belong to this package.
 var (
 	recoveredKey      = []byte("hessonite/recovered")
-	youngKey          = []byte("hessonite/founded")
 	neverBootstrapKey = []byte("hessonite/never-found")
 )
 
@@ -44,20 +43,13 @@ func (c *Coordinator) openStorage() (raftnode.Storage, error) {
 		return raftnode.Storage{}, err
 	}
 	c.fsm.keep = func(g cluster.ID) error { return s.Set(raftstore.GenerationKey, g[:]) }
-	for _, k := range [][]byte{raftstore.GenerationKey, youngKey} {
-		b, err := s.Get(k)
-		if err != nil {
-			return raftnode.Storage{}, err
-		}
-		var g cluster.ID
-		if copy(g[:], b) == 0 {
-			continue
-		}
-		if &k[0] == &youngKey[0] {
-			c.young.Store(&g)
-		} else {
-			c.fsm.generation.Store(&g)
-		}
+	b, err := s.Get(raftstore.GenerationKey)
+	if err != nil {
+		return raftnode.Storage{}, err
+	}
+	var g cluster.ID
+	if copy(g[:], b) > 0 {
+		c.fsm.generation.Store(&g)
 	}
 	return raftnode.OnDisk(s, snaps), nil
 }

@@ -93,7 +93,7 @@ func decodeLogReport(b []byte) logReport {
 
 // logReportFor returns this voter's log report for another.
 func (c *Coordinator) logReportFor(to cluster.NodeID) []byte {
-	if c.store == nil || c.opts.old {
+	if c.store == nil {
 		return nil
 	}
 	last, _ := c.store.LastIndex()
@@ -104,7 +104,7 @@ func (c *Coordinator) logReportFor(to cluster.NodeID) []byte {
 // checkLogReport takes the log report of a voter of generation g. Raft must not talk to that voter
 // if it returns an error.
 func (c *Coordinator) checkLogReport(from cluster.NodeID, g cluster.ID, body []byte) error {
-	if c.store == nil || c.opts.old {
+	if c.store == nil {
 		return nil
 	}
 	ours := c.fsm.current()

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -20,9 +21,12 @@ func (o Options) raftConfig() raftnode.Config {
 }
 
 // openVoter starts Raft. A voter without state takes no part yet: see runMembership.
-func (c *Coordinator) openVoter() error {
+func (c *Coordinator) openVoter(ctx context.Context) error {
 	storage, err := c.openSoundStorage()
 	if err != nil {
+		return err
+	}
+	if err := c.checkFloorAtOpen(ctx); err != nil {
 		return err
 	}
 	c.inherited.gotEntries(c.clock.Now())
@@ -57,7 +61,7 @@ func (c *Coordinator) startRaft(node *raftnode.Node, storage raftnode.Storage) e
 			return err
 		}
 	}
-	alone := len(c.opts.Peers) == 1 || c.opts.old // nobody else can know of a cluster
+	alone := len(c.opts.Peers) == 1 // nobody else can know of a cluster
 	if !known && c.mayBootstrap() && (c.store == nil || alone) {
 		if err := c.checkName(); err != nil {
 			return err
@@ -83,7 +87,7 @@ func (c *Coordinator) startRaft(node *raftnode.Node, storage raftnode.Storage) e
 func (c *Coordinator) layerEnv(timeout time.Duration) raftnet.Env {
 	return raftnet.Env{
 		Generation:  c.raftGeneration,
-		Level:       func() uint32 { return c.fsm.latest().Level },
+		CheckPeer:   c.checkVoter,
 		ServerID:    c.serverID,
 		Addresses:   c.addresses,
 		Stalled:     func() bool { return c.stalls() || c.life().Seat == membership.PutBack },
@@ -93,11 +97,6 @@ func (c *Coordinator) layerEnv(timeout time.Duration) raftnet.Env {
 		HelloBody:   c.logReportFor,
 		OnHello:     c.checkLogReport,
 		OnRefusal:   raftnode.LogRefusals(c.log),
-		OnFirstRelease: func(id cluster.NodeID) {
-			if l := c.leading.Load(); l != nil {
-				l.voterKnows(string(id), 0) // whatever it reported before it was downgraded
-			}
-		},
 	}
 }
 
@@ -124,7 +123,7 @@ func (c *Coordinator) raftEnv() raftnode.Env {
 			if c.sitsOut() {
 				return errStandsBy
 			}
-			return nil
+			return c.belowFloor()
 		},
 		CheckSend: c.checkDecided,
 		OnAck:     func(id serverid.ID, end raftstore.Position) { c.noteMark(mark{id, end}) },

@@ -11,7 +11,7 @@ type source uint8
 
 const (
 	unknown  source = iota // no voter has helped yet
-	ownClock               // most voters are of an older release, so each host believes its own
+	ownClock               // there are no voters to ask: see Own
 	disputed               // the voters' clocks disagree, and nothing decides between them
 	agreed                 // most voters agree, or did so when that could last be checked
 )
@@ -59,7 +59,6 @@ type poll struct {
 	voters  int           // how many there are; 0 if this host is none, and so does not count votes
 	walls   []span        // the voters' wall clocks, with this host's own
 	beliefs []belief      // of the other voters
-	older   int           // voters of an older release, which cast no vote
 	floor   time.Duration // the latest state.floor of the other voters
 }
 
@@ -68,15 +67,12 @@ const drift = 500 * time.Microsecond
 
 // decide returns the new belief of a host. helped is false if the poll says nothing about the time.
 func decide(old belief, p poll) (_ belief, helped bool) {
-	if p.voters > 0 && p.older > (p.voters-1)/2 {
-		return belief{source: ownClock}, true
-	}
 	bounds, counted, agree := p.median()
 	if agree {
 		return sharper(old, bounds), true
 	}
 	// No majority agrees now, so a time that was agreed earlier goes on, unless the votes refute it.
-	held, doubt, anyOwn := belief{}, belief{}, p.older > 0
+	var held, doubt belief
 	holds := func(b belief) bool { return b.source == agreed && (!counted || b.agrees(bounds)) }
 	for _, b := range p.beliefs {
 		switch {
@@ -84,8 +80,6 @@ func decide(old belief, p poll) (_ belief, helped bool) {
 			held = b
 		case b.source == disputed:
 			doubt = b
-		case b.source == ownClock:
-			anyOwn = true
 		}
 	}
 	switch {
@@ -101,10 +95,8 @@ func decide(old belief, p poll) (_ belief, helped bool) {
 		return belief{disputed, bounds}, true
 	case doubt.source == disputed && (p.voters == 0 || old.source != agreed):
 		return doubt, true
-	case anyOwn && (p.voters == 0 || old.source == unknown):
-		return belief{source: ownClock}, true
 	}
-	return old, anyOwn || doubt.source == disputed
+	return old, doubt.source == disputed
 }
 
 // median returns the range in which the median of all voters' clocks lies, whatever the silent

@@ -63,17 +63,12 @@ func TestDecide(t *testing.T) {
 		"a slow answer does not blur": {old: right, poll: poll{voters: 3,
 			walls: []span{at(hour), {-9000 * ms, 9000 * ms}, {-9000 * ms, 9000 * ms}}},
 			want: belief{agreed, span{-drift, drift}}},
-		"one older voter casts no vote": {old: right, poll: poll{voters: 3, older: 1,
-			walls: walls(hour, 0)}, want: right},
-		"two older voters leave each to itself": {old: right, poll: poll{voters: 3, older: 2,
-			walls: walls(hour)}, want: belief{source: ownClock}},
 		"a worker follows a step back": {old: ahead, poll: poll{walls: walls(hour),
 			beliefs: []belief{right}}, want: right},
 		"a worker takes the latest": {old: right, poll: poll{walls: walls(-hour, 0),
 			beliefs: []belief{behind, right}}, want: right},
 		"a worker shares a dispute": {old: right, poll: poll{walls: walls(0),
 			beliefs: []belief{torn}}, want: torn},
-		"a worker of older hosts": {poll: poll{older: 1}, want: belief{source: ownClock}},
 	} {
 		if got, helped := decide(c.old, c.poll); got != c.want || helped == c.lost {
 			t.Errorf("%s: got %v, %t, want %v, %t", name, got, helped, c.want, !c.lost)

@@ -2,7 +2,6 @@ package clustertime
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -19,9 +18,6 @@ const (
 	// disputedEvery is short, because requests wait until a further voter decides.
 	disputedEvery = 250 * time.Millisecond
 )
-
-// ErrOlder is the error of Env.Ask for a voter whose release does not know the question.
-var ErrOlder = errors.New("the voter is of an older release")
 
 // Env is how a clock reaches the voters.
 type Env struct {
@@ -128,7 +124,7 @@ func (a *asker) askOne(ctx context.Context, began reading, voters []string) bool
 		p.add(a.ask(ctx, voters[a.turn%len(voters)]))
 	}
 	b, helped := decide(s.belief, p)
-	same := b.source == s.source && (b.source == ownClock || b.agrees(s.span))
+	same := b.source == s.source && b.agrees(s.span)
 	if helped && (same || starts && b.source == agreed) {
 		a.believe(b, p, began)
 		return true
@@ -213,11 +209,8 @@ func (a *asker) measure(
 }
 
 func (p *poll) add(a answer) {
-	switch {
-	case a.err == nil:
+	if a.err == nil {
 		p.walls, p.beliefs = append(p.walls, a.wall), append(p.beliefs, a.belief)
 		p.floor = max(p.floor, a.floor)
-	case errors.Is(a.err, ErrOlder):
-		p.older++
 	}
 }

@@ -301,7 +301,6 @@ func TestJudgeDistance(t *testing.T) {
 	playAll(t, []row{
 		{"far is not sick", regions, ""},
 		{"SidelineFar", far(func(scene) {}), "2.5 C out: far, 0s"},
-		{"below its level", far(func(s scene) { s.View.Level = cluster.ServiceLevel }), ""},
 		{"equally far", far(func(s scene) { s.distant(s.b, 140*ms) }), ""},
 		{"the last copy in another zone", far(func(s scene) {
 			s.host(s.p, cluster.HostInfo{Zone: "x"})

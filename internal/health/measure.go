@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -102,14 +101,12 @@ func (l *look) excused(m *member) excuses {
 }
 
 // standsOutAsStarved compares scheduling delays. A primary must stand out from one successor, and a
-// replica from all that would stay. Below feature.DelayReports, a host may report no delay, however
-// busy it is.
+// replica from all that would stay.
 func (l *look) standsOutAsStarved(m *member) bool {
 	better := l.hosts(func(o *member) bool {
 		return l.stays(o) && sched.StandsOut(m.Delay, o.Delay)
 	})
-	return feature.DelayReports.OpenAt(l.View.Level) &&
-		(m == l.self && better > 0 || better >= l.least && sched.StandsOut(m.Delay, l.self.Delay))
+	return m == l.self && better > 0 || better >= l.least && sched.StandsOut(m.Delay, l.self.Delay)
 }
 
 func (l *look) measurePace(m *member) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // The states of a replica, as its primary sees it. The term holds them, as Member.Out.
@@ -276,7 +275,7 @@ func (l *look) isFar(m *member) bool {
 // the primary's zone. The member must not be needed in sync either: to split, to move, or to lead.
 // One that joins must enter the set once, because only then does the view count it as a copy.
 func (l *look) sparesFar(m *member) bool {
-	if !l.SidelineFar || !feature.Health.OpenAt(l.View.Level) || l.View.Leaving(m.Member.Member) ||
+	if !l.SidelineFar || l.View.Leaving(m.Member.Member) ||
 		!l.Group.Splitting.IsZero() || slices.Contains(l.Group.Move.To, m.Node) ||
 		m.host.Preferred && !l.self.host.Preferred || m.Joining || m.Unsure {
 		return false

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 )
 
@@ -102,7 +101,7 @@ func (l *look) holdDown(*member) { l.gaveUp = l.gaveUp.Start(l.Now) }
 func (l *look) needsFailover(self *member) bool {
 	cause, heir := self.ailment, l.heir
 	switch {
-	case heir == nil || cause == cluster.Well || !feature.Health.OpenAt(l.View.Level):
+	case heir == nil || cause == cluster.Well:
 		return false
 	case cause >= cluster.Unreachable, l.isStranded(),
 		l.role&(rebuffed|resigned) != 0 && l.Now.Sub(l.entered) < retryAfter:
@@ -133,8 +132,7 @@ func (l *look) mayGiveWay(cause cluster.Ailment, heir *member) bool {
 		cause == cluster.Well && !(g.Move.IsZero() && g.Splitting.IsZero()):
 		return false
 	}
-	return !l.gaveUp.Runs(l.Now) || feature.Health.OpenAt(l.View.Level) &&
-		(!heir.Health.Declines || cause == cluster.FullDisk) ||
+	return !l.gaveUp.Runs(l.Now) || !heir.Health.Declines || cause == cluster.FullDisk ||
 		(cause >= cluster.Unreachable || l.isStranded()) &&
 			max(l.silence(l.self), l.silence(heir)) >= l.gaveUp.length/8
 }
@@ -145,8 +143,7 @@ func (l *look) awaitsFailover() bool {
 	if l.role == resigned {
 		return l.hasJustResigned()
 	}
-	return feature.Health.OpenAt(l.View.Level) && l.reachesTooFew(Period) &&
-		l.bestHeir(cluster.Unreachable) != nil
+	return l.reachesTooFew(Period) && l.bestHeir(cluster.Unreachable) != nil
 }
 
 func (l *look) hasJustResigned() bool { return l.Now.Sub(l.entered) < l.failoverTime() }

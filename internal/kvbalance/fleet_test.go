@@ -34,7 +34,6 @@ type fleet struct {
 	dir       string // "" in memory
 	machines  [10]atomic.Pointer[machine]
 	copied    atomic.Int64 // bytes that new members have read
-	oldLevel  bool         // the hosts see a view below GrowthLevel
 }
 
 // machine is one process. It implements Local.
@@ -188,11 +187,7 @@ type line struct {
 func (m *machine) line() line { return line{m.f.Coordinator.(coordinator), m} }
 
 func (l line) View() cluster.View {
-	v := l.coordinator.View()
-	if l.m.f.oldLevel {
-		v.Level = 0
-	}
-	return v
+	return l.coordinator.View()
 }
 
 func (l line) Release(ctx context.Context, b cluster.Beat) error {

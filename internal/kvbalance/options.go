@@ -10,7 +10,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // Local is the host that Run works for. Its methods must be safe for concurrent use.
@@ -23,7 +22,7 @@ type Local interface {
 	// Retire closes a node and removes its files. It is never called for the first node.
 	Retire(ctx context.Context, id cluster.NodeID) error
 	// Ask returns a fresh result of Measure from a host, which may be this one. A host that has
-	// begun to close must not answer. Ask is not called below cluster.GrowthLevel.
+	// begun to close must not answer.
 	Ask(ctx context.Context, host string) (Report, error)
 }
 
@@ -32,7 +31,7 @@ type Options struct {
 	ID   string // of this host; required
 	Zone string
 	// PrimaryZone is the zone in which primaries should be, or "". A host of that zone is entered
-	// as cluster.HostInfo.Preferred, from feature level 6 on.
+	// as cluster.HostInfo.Preferred.
 	PrimaryZone string
 	Coordinator cluster.Coordinator // required
 	// Peers are the IDs of the hosts that found the cluster, the same on every host.
@@ -55,7 +54,7 @@ func (o Options) check(l Local) error {
 		return fmt.Errorf("%w: Run needs a host, a coordinator, a name, and no negative GoneAfter",
 			kv.ErrInvalid)
 	}
-	v := cluster.View{Level: uint32(feature.Placement)}
+	var v cluster.View
 	_, host := v.Apply(cluster.SetHost{New: cluster.HostInfo{ID: o.ID, Zone: o.Zone}})
 	_, placement := v.Apply(cluster.SetPlacement{New: o.Placement})
 	if err := errors.Join(host, placement); err != nil {

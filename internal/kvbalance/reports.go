@@ -10,7 +10,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
@@ -164,7 +163,8 @@ func (r *runner) callRoll(ctx context.Context) {
 		v := r.Coordinator.View()
 		ids := slices.AppendSeq(slices.Clone(r.Peers), maps.Keys(v.Hosts))
 		slices.Sort(ids)
-		if ids = slices.Compact(ids); feature.Placement.OpenAt(v.Level) {
+		ids = slices.Compact(ids)
+		if v.Version > 0 {
 			r.callAll(ctx, ids, &calls)
 		}
 		r.roll.mu.Lock()

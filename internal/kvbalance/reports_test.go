@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
@@ -18,7 +17,7 @@ type silentHosts struct {
 	starved, other atomic.Int32 // calls
 }
 
-func (*silentHosts) View() cluster.View { return cluster.View{Level: uint32(feature.Placement)} }
+func (*silentHosts) View() cluster.View { return cluster.View{Version: 1} }
 
 func (*silentHosts) Delays() cluster.Delays {
 	return cluster.Delays{Hosts: map[string]time.Duration{"starved": 2 * time.Second}}

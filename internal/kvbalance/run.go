@@ -29,8 +29,7 @@ const (
 // copies calls it, once. Wrong options match kv.ErrInvalid. A step that fails is planned again.
 //
 // Until the view has a Placement, the peers found the cluster by their Options: one group, or with
-// Spread one for each peer. That works at every feature level. From cluster.GrowthLevel on, Run
-// enters the host in the view and follows Plan.
+// Spread one for each peer. Run enters the host in the view and follows Plan.
 func Run(ctx context.Context, l Local, o Options) error {
 	if err := o.check(l); err != nil {
 		return err

@@ -8,11 +8,9 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 )
 
-// A peer that stops early can keep a new cluster below feature.Placement. It must serve all the
-// same, so it is bootstrapped without a plan, by commands that every level has.
+// A new cluster is bootstrapped without a plan, because it has no placement to plan by yet.
 
 const (
 	lateAfter   = 500 * time.Millisecond // then others open the group of a peer
@@ -52,8 +50,7 @@ func (r *runner) bootstrap(ctx context.Context, v cluster.View) bool {
 			func(ctx context.Context) error { return r.openGroup(ctx, v, slots) })
 	}
 	joined, lacking := r.joinGroups(ctx, v)
-	if joined || pending || placed || !feature.Placement.OpenAt(v.Level) ||
-		lacking && time.Since(r.began) < settleAfter {
+	if joined || pending || placed || lacking && time.Since(r.began) < settleAfter {
 		return joined
 	}
 	return r.decide(ctx, cluster.SetPlacement{New: r.firstPlacement(v)}, "the cluster has none yet")

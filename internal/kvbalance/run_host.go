@@ -11,7 +11,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 )
@@ -31,8 +30,8 @@ func (r *runner) enlist(ctx context.Context, v cluster.View) bool {
 	old := v.Hosts[r.ID]
 	now := cluster.HostInfo{ID: r.ID, Zone: r.Zone, Draining: old.Draining,
 		Trouble:   r.health.trouble(r.fault(v)),
-		Preferred: r.Zone != "" && r.Zone == r.PrimaryZone && feature.Health.OpenAt(v.Level)}
-	return feature.Placement.OpenAt(v.Level) && now != old &&
+		Preferred: r.Zone != "" && r.Zone == r.PrimaryZone}
+	return now != old &&
 		r.decide(ctx, cluster.SetHost{Old: old, New: now},
 			cmp.Or(now.Trouble, "this host takes part"))
 }

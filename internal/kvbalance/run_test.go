@@ -31,11 +31,10 @@ func bubble(t *testing.T, name string, f func(*testing.T)) {
 
 func TestRunFounds(t *testing.T) {
 	testsize.Slow(t)
-	for _, i := range []int{0, 1, 3, 6, 7} {
-		spread, late, old := i&1 != 0, i&2 != 0, i&4 != 0
-		bubble(t, fmt.Sprintf("spread=%t,late=%t,old=%t", spread, late, old), func(t *testing.T) {
+	for _, i := range []int{0, 1, 2, 3} {
+		spread, late := i&1 != 0, i&2 != 0
+		bubble(t, fmt.Sprintf("spread=%t,late=%t", spread, late), func(t *testing.T) {
 			f, began := newFleet(t, cluster.Placement{Copies: 3, Spread: spread}), time.Now()
-			f.oldLevel = old
 			if f.start(0, 2); !late {
 				f.start(1)
 			}
@@ -55,8 +54,7 @@ func TestRunFounds(t *testing.T) {
 			for _, g := range v.Groups {
 				primaries = append(primaries, g.Primary)
 			}
-			if len(v.Groups) != want ||
-				!old && (CountHosts(primaries) != want || v.Placement != f.placement) {
+			if len(v.Groups) != want || CountHosts(primaries) != want || v.Placement != f.placement {
 				t.Fatal(v)
 			}
 		})

@@ -71,17 +71,8 @@ func (cl *client) identities(ctx context.Context) []*admin.Identity {
 	for i, addr := range cl.addrs {
 		asking.Go(func() {
 			var id admin.Identity
-			err := cl.get(ctx, addr, "identity", &id)
-			older := admin.KindOf(err) == admin.Failed // its release lacks the route
-			if err == nil || older {
+			if cl.get(ctx, addr, "identity", &id) == nil {
 				first.Do(func() { late = time.AfterFunc(headStart, cancel) })
-			}
-			if older {
-				var r kvhttp.ClusterReport
-				err = cl.get(ctx, addr, "status", &r)
-				id.Cluster = r.Cluster
-			}
-			if err == nil {
 				ids[i] = &id
 			}
 		})

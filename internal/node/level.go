@@ -5,14 +5,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/state"
 )
-
-// Need is state.Shared.Need for the packages above the node.
-func (n *Node) Need(ctx context.Context, g feature.Gate, what string) error {
-	return n.state.Need(ctx, g, what)
-}
 
 // tellLevel reports which feature level this node knows, until the cluster is at that level. The
 // coordinator raises the level only when every node has reported that it knows it. tellLevel

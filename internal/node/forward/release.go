@@ -11,7 +11,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/conn"
-	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -19,17 +18,13 @@ import (
 // It would go by rules that the others have dropped, such as the counters of kvlock. So each
 // request is held against the level, also on a stream that is older than the level.
 
-// unnamedLevel is the most that a program knows whose requests name no level.
-const unnamedLevel = uint32(feature.NamedLevels) - 1
-
 // caller is the sender of one stream of requests.
 type caller struct {
 	srv  *Server
 	peer transport.Peer
 
-	older   bool   // it is counted in Server.older
-	asked   uint32 // the outcome of askLevel; 0 before that
-	refused bool   // and that was logged
+	older   bool // it is counted in Server.older
+	refused bool // its refusal was logged
 }
 
 // refuse returns the answer to a request if its sender is too old for the cluster's level.
@@ -42,12 +37,7 @@ func (c *caller) refuse(ctx context.Context, h requestHeader) (transport.Frame, 
 		c.older = true
 		c.srv.older.add(c.peer.ID, 1)
 	}
-	level := c.srv.state.Routes.Load().Level
-	if knows == 0 {
-		if knows = unnamedLevel; level == unnamedLevel {
-			knows = c.askLevel(ctx)
-		}
-	}
+	level := max(c.srv.state.Routes.Load().Level, feature.Floor)
 	if knows >= level {
 		return transport.Frame{}, false
 	}
@@ -60,25 +50,6 @@ func (c *caller) refuse(ctx context.Context, h requestHeader) (transport.Frame, 
 		c.srv.log.Warn("a peer's requests are refused", "peer", c.peer.ID, "error", err)
 	}
 	return refusal(h, err), true
-}
-
-// askLevel tells apart the releases whose requests name no level. It asks once, and in doubt the
-// caller is served. Workers cannot be asked, but no release before unnamedLevel has any.
-func (c *caller) askLevel(ctx context.Context) uint32 {
-	if c.asked != 0 {
-		return c.asked
-	}
-	if c.asked = unnamedLevel; c.peer.Addr != "" {
-		cfg := c.srv.cfg
-		ctx, cancel := cfg.WithTimeout(ctx, cfg.Lease())
-		defer cancel()
-		n, err := survey.Ask(ctx, cfg.Transport, c.peer, survey.NodeProtocol,
-			survey.Decode[survey.Node])
-		if err == nil && n.MaxLevel != 0 {
-			c.asked = n.MaxLevel
-		}
-	}
-	return c.asked
 }
 
 // leave notes that the stream has ended.

@@ -107,7 +107,7 @@ func (s *hostService) Sight(_ int, out *Sight) error {
 			out.Busy = append(out.Busy, fmt.Sprintf("%s is %v (%v)", n.ID, n.State, n.Reason))
 		}
 	}
-	for _, step := range st.Steps {
+	for _, step := range kvbalance.LastRound(s.host).Steps {
 		out.Busy = append(out.Busy, step.String())
 	}
 	for _, h := range st.Hosts {

@@ -76,13 +76,11 @@ const talk = 6 * time.Second
 
 func run(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 0))
-	s := &site{t: t, r: r, net: transport.NewNetwork(), root: t.TempDir(), acked: keys{},
-		waitForAll: r.IntN(2) == 0}
+	s := &site{t: t, r: r, net: transport.NewNetwork(), root: t.TempDir(), acked: keys{}}
 	for id := range strings.SplitSeq("abcde", "") {
 		s.hosts = append(s.hosts, &host{id: id})
 	}
 	s.trace.Begin(nil)
-	s.trace.Add("WaitForAllPeers is %v", s.waitForAll)
 	defer func() {
 		if t.Failed() {
 			s.trace.Print(t)

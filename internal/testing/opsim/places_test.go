@@ -144,7 +144,7 @@ func (p *place) open(ids string) error {
 	hosts, errs := make([]*kvhost.Host, len(list)), make([]error, len(list))
 	var opening sync.WaitGroup
 	for i, id := range list {
-		o := kvhost.Options{Cluster: "orders", ID: id, Advertise: p.addrs[id], WaitForAllPeers: true}
+		o := kvhost.Options{Cluster: "orders", ID: id, Advertise: p.addrs[id]}
 		if id != "w" {
 			o.Dir = filepath.Join(p.root, id)
 		}

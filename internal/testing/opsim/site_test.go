@@ -34,9 +34,8 @@ type site struct {
 	root  string
 	hosts []*host
 
-	waitForAll bool
-	acked      keys
-	serial     int // for the names of keys and directories
+	acked  keys
+	serial int // for the names of keys and directories
 }
 
 type keys map[string]bool
@@ -102,7 +101,7 @@ func (h *host) generation() cluster.ID { return h.Coordinator().Generation() }
 // start starts a host, or restarts it. An error of Open is advice too.
 func (s *site) start(h *host) {
 	s.stop(h)
-	o := kvhost.Options{Cluster: "orders", ID: h.id, Dir: s.dir(h), WaitForAllPeers: s.waitForAll}
+	o := kvhost.Options{Cluster: "orders", ID: h.id, Dir: s.dir(h)}
 	for id := range strings.SplitSeq(h.peers, "") {
 		o.Peers = append(o.Peers, id+"="+id+":1")
 	}

@@ -9,6 +9,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kvbalance"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -90,9 +91,10 @@ func (f *Fleet) whole() error {
 		if seen := h.Node().Status().View; seen < v.Version {
 			return fmt.Errorf("%s is at view %d of %d", kvtest.ID(i), seen, v.Version)
 		}
-		if s := h.Status(); len(s.Steps)+len(s.Moves) > 0 {
+		steps := kvbalance.LastRound(h).Steps
+		if s := h.Status(); len(steps)+len(s.Moves) > 0 {
 			return fmt.Errorf("%s plans %v, with moves %v (%v)",
-				kvtest.ID(i), s.Steps, s.Moves, s.Err)
+				kvtest.ID(i), steps, s.Moves, s.Err)
 		}
 	}
 	for _, g := range v.Groups {

@@ -10,6 +10,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -117,8 +118,8 @@ func TestCompatCluster(t *testing.T) {
 			waitView(t, v, func(v cluster.View) bool { _, ok := v.GroupNamed("orders"); return ok })
 		}
 		before := g.voters[0].View()
-		if before.Level != 0 && filepath.Base(r.dir) == "3be276a" {
-			t.Errorf("the feature level is %d, want 0", before.Level)
+		if before.Level != feature.Floor {
+			t.Errorf("the feature level is %d, want %d", before.Level, feature.Floor)
 		}
 		for _, p := range g.peers {
 			n := g.node(t, p.ID)

@@ -12,7 +12,6 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // maxSince has room for a version of each group that there can be.
@@ -24,11 +23,6 @@ func (a *Handler) serveCut(w http.ResponseWriter, r *http.Request) error {
 	var versions []kv.Version
 	if err := json.NewDecoder(io.LimitReader(out, maxSince)).Decode(&versions); err != nil {
 		return fmt.Errorf("this release cannot read the versions: %w", err)
-	}
-	// The call would wait for the level.
-	if level := a.node.View().Level; !feature.Transactions.OpenAt(level) {
-		return admin.Errorf(admin.Failed, "a cut needs feature level %d, and the cluster is at %d",
-			feature.Transactions, level)
 	}
 	since := map[cluster.GroupID]kv.Version{}
 	for _, v := range versions {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 )
 
@@ -22,12 +21,7 @@ func (o *order) checkPlacement() error {
 	if o.view.Placement.Copies != 0 {
 		return nil
 	}
-	if feature.Placement.OpenAt(o.view.Level) {
-		return admin.Errorf(admin.Passing, "the hosts have yet to agree on the placement")
-	}
-	return admin.Errorf(admin.Passing, "the hosts place no copies yet; that needs feature level "+
-		"%d, and the cluster is at %d; after an upgrade, run `kvctl level max`",
-		feature.Placement, o.view.Level)
+	return admin.Errorf(admin.Passing, "the hosts have yet to agree on the placement")
 }
 
 func (o *order) showPlan(ctx context.Context) error {

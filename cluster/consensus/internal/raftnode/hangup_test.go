@@ -25,7 +25,6 @@ func TestHangUpWithARequestThatWaits(t *testing.T) {
 			t.Cleanup(func() { _ = end.Close() })
 			l := raftnet.New(end, serverid.ID(id).At(end.Addr()), raftnet.Env{
 				Generation: func() cluster.ID { return cluster.ID{} },
-				Level:      func() uint32 { return cluster.MaxLevel },
 			})
 			l.Admit()
 			env := Env{OnAppend: func(serverid.ID, raftstore.Position, int) {}}

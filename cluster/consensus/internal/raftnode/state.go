@@ -84,6 +84,11 @@ func (n *Node) Reachable(id serverid.ID) bool {
 	return time.Since(n.sender.lastReached(id)) < n.env.Stretch(n.config.Heartbeat)+n.RoundTrip(id)
 }
 
+// AnsweredSince reports whether a server has answered this leader since a time.
+func (n *Node) AnsweredSince(id serverid.ID, t time.Time) bool {
+	return n.sender.lastReached(id).After(t)
+}
+
 // HasStored reports whether a server has confirmed this leader's log up to an entry.
 func (n *Node) HasStored(id serverid.ID, entry raftstore.Position) bool {
 	t := n.sender

@@ -35,11 +35,12 @@ type Link struct {
 	err     error
 }
 
-// NewLink returns a Link over s. The caller calls Run. timeout is how long the other end may be
-// silent while it is asked.
-func NewLink(s transport.Stream, timeout func() time.Duration) *Link {
+// NewLink returns a Link over s. The caller calls Run. The requests name the feature level that
+// this program knows. timeout is how long the other end may be silent while it is asked.
+func NewLink(s transport.Stream, knows uint32, timeout func() time.Duration) *Link {
 	l := &Link{s: s, arrived: newArrivals(s), out: make(chan transport.Frame),
-		gone: make(chan struct{}), timeout: timeout, pending: map[uint64]chan Reply{}}
+		gone: make(chan struct{}), timeout: timeout, pending: map[uint64]chan Reply{},
+		next: uint64(knows) << levelShift}
 	l.hear()
 	return l
 }

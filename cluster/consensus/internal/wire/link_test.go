@@ -69,7 +69,7 @@ func TestSlowIsNotHung(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := NewLink(s, func() time.Duration { return time.Second })
+		l := NewLink(s, 0, func() time.Duration { return time.Second })
 		ended := make(chan struct{})
 		go func() {
 			l.Run(t.Context())

@@ -28,8 +28,6 @@ const (
 	AskRemove                  // body: ID of a voter
 	AskVoters                  // answer: pairs of ID and address
 	AskWatch                   // answers: views, until the stream ends
-	// Older releases do not know the following kinds.
-	//
 	// AskProbe has an introduction as its body, and a probeAnswer as its answer. Every coordinator
 	// answers it, not only the leader.
 	AskProbe
@@ -100,6 +98,13 @@ type Request struct {
 	Timeout    time.Duration
 	Generation cluster.ID
 }
+
+// The highest byte of the ID of a request on a Link is the feature level that its sender knows.
+// Every release only sends IDs back, so this needs no new format.
+const levelShift = 56
+
+// SenderLevel returns the feature level that the sender knows, or 0 if the request names none.
+func (r Request) SenderLevel() uint32 { return uint32(r.ID >> levelShift) }
 
 // Head encodes the request.
 func (r Request) Head() []byte {

@@ -3,16 +3,13 @@ package raftnet
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
@@ -30,8 +27,6 @@ type conn struct {
 	at   int
 	done chan struct{}
 	once sync.Once
-	// level is nil, except for a connection that must end when the cluster leaves feature level 0.
-	level func() uint32
 
 	readBy, writeBy atomic.Pointer[time.Time]
 }
@@ -76,6 +71,9 @@ func (c *conn) Read(p []byte) (int, error) {
 			return 0, timedOut(err)
 		}
 		c.rest = f
+		if err := c.of.env.CheckPeer(c.s.Peer().ID); err != nil {
+			return 0, err
+		}
 	}
 	n := copy(p, c.rest.Body[c.at:])
 	c.at += n
@@ -83,8 +81,8 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 func (c *conn) Write(p []byte) (int, error) {
-	if c.level != nil && feature.OnlyRaftProtocol2.OpenAt(c.level()) {
-		return 0, fmt.Errorf("%w: this connection is of level 0", cluster.ErrFeatureLevel)
+	if err := c.of.env.CheckPeer(c.s.Peer().ID); err != nil {
+		return 0, err
 	}
 	n := 0
 	for n < len(p) {

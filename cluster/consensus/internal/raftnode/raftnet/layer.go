@@ -3,7 +3,6 @@ package raftnet
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -17,23 +16,16 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/transport"
 )
 
-// The protocols of Raft's connections, which carry the same data. The first release knows only the
-// first protocol. While the feature level is 0, voters of that release are served by it. From level
-// 1 on they are refused, because they would skip entries that they cannot read.
-const (
-	Protocol1 transport.Protocol = "raft"
-	Protocol2 transport.Protocol = "raft2"
-)
+// Protocol is that of Raft's connections.
+const Protocol transport.Protocol = "raft2"
 
-// Env is what a Layer needs of its voter. Generation and Level are required.
+// Env is what a Layer needs of its voter. Generation is required.
 type Env struct {
 	Generation func() cluster.ID
-	Level      func() uint32                         // the cluster's feature level
 	ServerID   func() serverid.ID                    // of this voter
 	Addresses  func(transport.Peer) []transport.Peer // all addresses where a voter may be
 	Stalled    func() bool                           // nothing is sent while it returns true
@@ -49,8 +41,8 @@ type Env struct {
 	OnHello   func(from cluster.NodeID, generation cluster.ID, body []byte) error
 	// OnRefusal is called for a connection that was rejected, or that ended before its hello.
 	OnRefusal func(peer cluster.NodeID, err error)
-	// OnFirstRelease is called when a peer turns out to run the first release.
-	OnFirstRelease func(peer cluster.NodeID)
+	// CheckPeer returns an error while nothing may pass to or from a peer.
+	CheckPeer func(cluster.NodeID) error
 }
 
 func (e Env) withDefaults(self serverid.Address) Env {
@@ -79,8 +71,8 @@ func (e Env) withDefaults(self serverid.Address) Env {
 	if e.OnRefusal == nil {
 		e.OnRefusal = func(cluster.NodeID, error) {}
 	}
-	if e.OnFirstRelease == nil {
-		e.OnFirstRelease = func(cluster.NodeID) {}
+	if e.CheckPeer == nil {
+		e.CheckPeer = func(cluster.NodeID) error { return nil }
 	}
 	return e
 }
@@ -148,48 +140,21 @@ var _ raft.StreamLayer = (*Layer)(nil)
 // helloTimeout limits the exchange of the first frames.
 const helloTimeout = 5 * time.Second
 
-// New registers Raft's protocols with t. Incoming connections reach Raft only after Admit.
+// New registers Raft's protocol with t. Incoming connections reach Raft only after Admit.
 func New(t transport.Transport, self serverid.Address, env Env) *Layer {
 	l := &Layer{t: t, self: self, env: env.withDefaults(self), accepted: make(chan net.Conn),
 		closed: make(chan struct{}), conns: map[*conn]struct{}{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	first := t.Handle(Protocol1, func(s transport.Stream) {
-		if now := l.env.Level(); feature.OnlyRaftProtocol2.OpenAt(now) {
-			l.env.OnRefusal(s.Peer().ID, fmt.Errorf("%w: it is of the first release, "+
-				"and the cluster is at level %d; start a newer program there",
-				cluster.ErrFeatureLevel, now))
-			return
-		}
-		l.handle(s)
-	})
-	second := t.Handle(Protocol2, l.handle)
-	l.remove = func() {
-		first()
-		second()
-	}
+	l.remove = t.Handle(Protocol, l.handle)
 	return l
 }
 
 // Unregister undoes the registration of New. It waits for the connections that Raft has accepted.
 func (l *Layer) Unregister() { l.remove() }
 
-// dial opens a stream to a voter of any release. first reports that the stream uses the first
-// release's protocol.
-func (l *Layer) dial(ctx context.Context, to transport.Peer) (s transport.Stream, first bool,
-	err error) {
-	s, err = l.t.Dial(ctx, to, Protocol2)
-	if errors.Is(err, transport.ErrNoHandler) && !feature.OnlyRaftProtocol2.OpenAt(l.env.Level()) {
-		if s, err = l.t.Dial(ctx, to, Protocol1); err == nil {
-			l.env.OnFirstRelease(to.ID)
-		}
-		return s, true, err
-	}
-	return s, false, err
-}
-
 // handle accepts a connection, and keeps its stream open until Raft closes the connection.
 func (l *Layer) handle(s transport.Stream) {
-	if !l.admitted.Load() || l.mute() {
+	if !l.admitted.Load() || l.mute() || l.env.CheckPeer(s.Peer().ID) != nil {
 		return
 	}
 	ctx, cancel := sched.WithTimeout(l.ctx, helloTimeout, l.env.Delay)
@@ -230,7 +195,10 @@ func (l *Layer) DialAt(ctx context.Context, p transport.Peer, disk cluster.ID) (
 	if l.mute() {
 		return nil, errSilent
 	}
-	s, first, err := l.dial(ctx, p)
+	if err := l.env.CheckPeer(p.ID); err != nil {
+		return nil, err
+	}
+	s, err := l.t.Dial(ctx, p, Protocol)
 	if err != nil {
 		return nil, err
 	}
@@ -240,11 +208,7 @@ func (l *Layer) DialAt(ctx context.Context, p transport.Peer, disk cluster.ID) (
 		}
 		return nil, errors.Join(err, s.Close())
 	}
-	c := newConn(s, l)
-	if first {
-		c.level = l.env.Level
-	}
-	return c, nil
+	return newConn(s, l), nil
 }
 
 // Accept implements net.Listener.

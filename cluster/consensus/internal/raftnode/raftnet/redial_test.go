@@ -23,7 +23,6 @@ func TestKeptConnectionAfterARestart(t *testing.T) {
 			end := network.Node(id)
 			l := New(end, serverid.ID(id).At(end.Addr()), Env{
 				Generation: func() cluster.ID { return cluster.ID{} },
-				Level:      func() uint32 { return cluster.MaxLevel },
 			})
 			l.Admit()
 			return l, func() {

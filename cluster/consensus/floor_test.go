@@ -1,0 +1,189 @@
+package consensus_test
+
+import (
+	"errors"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/internal/testing/synctest"
+)
+
+// oldStore returns three closed voters whose logs an earlier release has left at a level.
+func oldStore(t *testing.T, level uint32) *group {
+	g := newGroup(t, 3, t.TempDir(), nil)
+	for _, p := range g.peers {
+		must(t, consensus.WriteOldLog(g.dir, p.ID, g.peers, level, oldNode))
+	}
+	return g
+}
+
+var oldNode = announce("old")
+
+func isBelowFloor(err error) bool {
+	return errors.Is(err, cluster.ErrFeatureLevel) && errors.Is(err, cluster.ErrInvalid) &&
+		strings.Contains(err.Error(), "kvctl level max")
+}
+
+func TestOldStoreRisesToTheFloorWithoutASilentVoter(t *testing.T) {
+	for _, level := range []uint32{0, 4, 7} {
+		synctest.Test(t, func(t *testing.T) {
+			g := oldStore(t, level)
+			g.network.Isolate("v3")
+			for _, c := range []*consensus.Coordinator{g.open("v1"), g.open("v2"), g.open("f")} {
+				for v := range c.Watch(within(t, time.Minute)) {
+					if v.Version == 0 {
+						continue
+					}
+					if v.Level != feature.Floor || len(v.Nodes) != 1 {
+						t.Fatalf("from level %d, the first view is %v", level, v)
+					}
+					break
+				}
+			}
+			decide(t, g.members["f"], announce("new"))
+			if v := g.members["f"].View(); v.Level != feature.Floor {
+				t.Errorf("from level %d, the cluster has gone to %d", level, v.Level)
+			}
+		})
+	}
+}
+
+func TestOpenBesideEarlierReleases(t *testing.T) {
+	for name, c := range map[string]struct {
+		earlier        consensus.Earlier
+		empty, refuses bool
+	}{
+		"a leader at level 7":  {earlier: consensus.Earlier{Leads: true, Level: 7}, refuses: true},
+		"a follower":           {earlier: consensus.Earlier{}, refuses: true},
+		"the first release":    {earlier: consensus.Earlier{First: true}, refuses: true},
+		"a leader at level 8":  {earlier: consensus.Earlier{Leads: true, Level: 8}},
+		"empty, a follower":    {earlier: consensus.Earlier{}, empty: true},
+		"empty, a new cluster": {earlier: consensus.Earlier{Leads: true, Young: true}, empty: true},
+		"empty, a leader at level 7": {
+			earlier: consensus.Earlier{Leads: true, Level: 7, Young: true},
+			empty:   true, refuses: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGroup(t, 3, t.TempDir(), nil)
+				if !c.empty {
+					g = oldStore(t, 7)
+				}
+				defer c.earlier.Serve(g.ends["v3"])()
+				before, _ := consensus.Inspect(filepath.Join(g.dir, "v1"))
+				_, err := g.tryOpen("v1")
+				if !c.refuses {
+					must(t, err)
+					return
+				}
+				if !isBelowFloor(err) {
+					t.Fatalf("Open returns %v", err)
+				}
+				after, _ := consensus.Inspect(filepath.Join(g.dir, "v1"))
+				if !reflect.DeepEqual(before, after) {
+					t.Errorf("the directory held %+v, and now %+v", before, after)
+				}
+			})
+		})
+	}
+}
+
+// Two new voters are a majority, and the third has appeared only after they were opened.
+func TestLevelStaysWhileAnEarlierVoterAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := oldStore(t, 7)
+		v1, v2 := g.open("v1"), g.open("v2")
+		stop := consensus.Earlier{}.Serve(g.ends["v3"])
+		time.Sleep(10 * time.Second)
+		for id, c := range g.members {
+			_, err := c.Propose(within(t, time.Second), announce("new"))
+			if !isBelowFloor(err) || !isBelowFloor(c.Explain()) || c.View().Version != 0 ||
+				consensus.Decided(c).Level > 7 {
+				t.Errorf("%s has the view %v: %v; %v", id, consensus.Decided(c), err, c.Explain())
+			}
+		}
+		stop()
+		same(t, 1, v1, v2)
+		must(t, v1.Explain())
+	})
+}
+
+func TestNoViewFromEarlierVotersBelowTheFloor(t *testing.T) {
+	for _, passive := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGroup(t, 1, "", func(o *consensus.Options) { o.Passive = passive })
+			defer consensus.Earlier{Leads: true, Level: 7}.Serve(g.ends["v1"])()
+			c := g.open("f")
+			_, err := c.Propose(within(t, time.Minute), announce("f"))
+			if !isBelowFloor(err) || c.View().Version != 0 {
+				t.Errorf("it has the view %v: %v", c.View(), err)
+			}
+		})
+	}
+}
+
+// The voter was down when the level rose.
+func TestReturningVoterOfAnOldReleaseIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := oldStore(t, 7)
+		same(t, 1, g.open("v1"), g.open("v2"))
+		g.opts = func(o *consensus.Options) { consensus.KnowsLevel(o, 7) }
+		v3 := g.open("v3")
+		time.Sleep(time.Second)
+		decide(t, g.members["v1"], announce("new"))
+		time.Sleep(20 * time.Second)
+		if v := consensus.Decided(v3); len(v.Nodes) > 1 {
+			t.Errorf("it gets the log: %v", v)
+		}
+		_, err := v3.Propose(within(t, time.Minute), announce("v3"))
+		if !errors.Is(err, cluster.ErrInvalid) || !strings.Contains(err.Error(), "too old") {
+			t.Errorf("its node is announced: %v", err)
+		}
+		g.shut("v3")
+		g.opts = nil
+		v3 = g.open("v3")
+		g.until(5*time.Second, "the new release gets the log", func() bool {
+			return len(consensus.Decided(v3).Nodes) == 2
+		})
+	})
+}
+
+// Up to v0.6, requests name no level, so the leader asks the caller's node.
+func TestNodeOfAnOldReleaseIsRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		level, knows uint32
+		refused      bool
+	}{
+		"v0.6":            {level: 8, knows: 8},
+		"v0.5":            {level: 8, knows: 7, refused: true},
+		"v0.1":            {level: 8, refused: true},
+		"v0.6 at level 9": {level: 9, knows: 8, refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGroup(t, 1, "", func(o *consensus.Options) {
+					consensus.KnowsLevel(o, c.level)
+				})
+				decide(t, g.open("v1"), announce("a"))
+				g.ends["n"] = g.network.Node("n")
+				if c.knows != 0 {
+					defer survey.Serve(g.ends["n"], survey.NodeProtocol, func() []byte {
+						return survey.Encode(survey.Node{MaxLevel: c.knows})
+					})()
+				}
+				err := consensus.ProposeUnnamed(t.Context(), g.ends["n"], g.peers[0], announce("n"))
+				if (err != nil) != c.refused || c.refused && (!errors.Is(err, cluster.ErrInvalid) ||
+					!strings.Contains(err.Error(), "start the release of the other hosts")) {
+					t.Errorf("got %v", err)
+				}
+			})
+		})
+	}
+}
