@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 
@@ -41,7 +42,7 @@ func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admi
 	}
 	out, found := sheet.NewWriter(c.out, rune(j.separator[0])), 0
 	out.Exact = j.exact
-	err := o.read(ctx, c, q, func(p admin.Page) error {
+	versions, err := o.readRecords(ctx, c, q, func(p admin.Page) error {
 		for _, e := range p.List {
 			if err := out.Write(l.row(e)); err != nil {
 				return err
@@ -55,7 +56,7 @@ func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admi
 	} else if found == 0 {
 		c.complain("no record was found; `kvctl tables` lists the tables")
 	}
-	return out.Close()
+	return cmp.Or(out.Close(), versions.report(c))
 }
 
 // onlyRecords narrows the prefix of a whole table to its records, and reports whether all prefixes

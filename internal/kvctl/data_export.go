@@ -29,7 +29,7 @@ By the first and the last line, import tells a whole export from a part.` +
 -records is for other programs, such as DuckDB, jq and PostgreSQL. It writes
 TABLE.jsonl into the new or empty directory of -out, with the JSON of one record
 on each line. A table whose records are no JSON is named and left out, and the
-exit status is then 4.` + aboutTenants + aboutOrigins,
+exit status is then 4. So it is if records need Upgrade; those are written.` + aboutTenants + aboutOrigins,
 		examples: `kvctl export -out all.jsonl
 kvctl export -backup monday -out red.jsonl 'kvtable/*/r/red#' files/red/
 kvctl export -backup /mnt/archive -at latest config/ | kvctl import -

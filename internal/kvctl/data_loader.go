@@ -33,9 +33,9 @@ type loader struct {
 	read, settled uint          // entries; the settled ones are not waiting in the batch
 	failed        bool          // a batch
 
-	done, same, expired, derived, ofArchive, unindexed int
-	causes                                             []*cause
-	lacks                                              []string
+	done, same, expired, derived, notes, ofArchive, unindexed int
+	causes                                                    []*cause
+	lacks                                                     []string
 }
 
 // cause is why some entries were left out.
@@ -49,6 +49,13 @@ type cause struct {
 func ofArchive(key []byte) bool {
 	return bytes.HasPrefix(key, []byte("kvarchive:")) ||
 		bytes.HasPrefix(key, []byte(admin.LockRoot+"{kvarchive}"))
+}
+
+// isNoteOfPrepare reports whether a key is about the programs that use a table, and not its data.
+func isNoteOfPrepare(key []byte) bool {
+	table, _ := tableformat.Locate(key)
+	return table.Prefix != "" &&
+		(bytes.Equal(key, table.Types()) || bytes.Equal(key, table.CursorSecret()))
 }
 
 const maxExamples, maxCauses = 3, 100
@@ -79,6 +86,10 @@ func (l *loader) Put(e admin.Entry) error {
 		e.Key = append([]byte(l.prefix), e.Key...)
 	}
 	e.Version = ""
+	if isNoteOfPrepare(e.Key) {
+		l.notes++
+		return l.ctx.Err()
+	}
 	copied, err := l.meetTable(e)
 	if l.failed = err != nil; l.failed {
 		return err
@@ -162,6 +173,7 @@ func (l *loader) report() (lacking bool) {
 		{l.same, "Already there"},
 		{l.expired, "Expired by now"},
 		{l.derived, "Keys of indexes, which follow from the records"},
+		{l.notes, "Notes of tables, which Prepare writes anew"},
 		{l.ofArchive, "Notes of the source's archive, which do not apply here"},
 		{l.unindexed, "Records that the service has yet to index"},
 	} {

@@ -39,6 +39,17 @@ func nonEmpty(into *string) func(string) error {
 func (o *origin) read(
 	ctx context.Context, c *console, q admin.Query, f func(admin.Page) error,
 ) error {
+	return o.readAll(ctx, c, reading{q, f})
+}
+
+// reading is a query, and the function that takes the pages of its answer.
+type reading struct {
+	query admin.Query
+	take  func(admin.Page) error
+}
+
+// readAll answers one query after the other. It reads files once for all of them.
+func (o *origin) readAll(ctx context.Context, c *console, readings ...reading) error {
 	switch {
 	case o.dir != "" && o.backup != "" || o.dir+o.backup != "" && c.access.addrs != nil:
 		return usagef("give only one of -addr, -dir and -backup")
@@ -48,31 +59,39 @@ func (o *origin) read(
 		return usagef("-%s needs -dir; for a backup, give -decrypt", dirKeyFlag)
 	case o.dir+o.backup == "":
 		d, err := c.connectData(ctx)
-		if err != nil {
-			return err
+		for i := 0; err == nil && i < len(readings); i++ {
+			err = d.pages(ctx, "read", readings[i].query, readings[i].take)
 		}
-		return d.pages(ctx, "read", q, f)
+		return err
 	}
-	s := offline.Select(q)
+	var queries []admin.Query
+	for _, r := range readings {
+		queries = append(queries, r.query)
+	}
+	s := offline.Select(queries...)
 	defer s.Close()
+	at, err := o.readFiles(ctx, c, s)
+	for i := 0; err == nil && i < len(readings); i++ {
+		err = s.Pages(ctx, readings[i].query, at, readings[i].take)
+	}
+	return err
+}
+
+// readFiles fills a selection, and returns the time at which its entries expire or not.
+func (o *origin) readFiles(ctx context.Context, c *console, s *offline.Selection) (time.Time, error) {
 	if o.dir != "" {
-		if err := o.readDir(ctx, c, s); err != nil {
-			return err
-		}
-		return s.Pages(ctx, time.Now(), f)
+		err := o.readDir(ctx, c, s)
+		return time.Now(), err
 	}
 	set, err := o.readBackup(ctx, c, []string{o.backup})
 	if err != nil {
-		return err
+		return time.Time{}, err
 	}
 	if o.at == "" {
 		printParagraphs(c.errs, describeBackup(set)[:1])
 	}
 	c.warnOfSlots("the backup", set.Slots)
-	if err := s.ReadBackup(ctx, set); err != nil {
-		return err
-	}
-	return s.Pages(ctx, cmp.Or(set.Made, time.Now()), f)
+	return cmp.Or(set.Made, time.Now()), s.ReadBackup(ctx, set)
 }
 
 func (o *origin) readDir(ctx context.Context, c *console, s *offline.Selection) error {

@@ -3,6 +3,7 @@ package kvctl
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -30,7 +31,8 @@ func getCommand() command {
 		name: "get", args: "KEY", min: 1, max: 1, online: true, asks: true,
 		summary: "show the value of a key",
 		about: `A value that a terminal would not show as it is comes in double quotes, with
-escapes. The exit status is 4 if the key holds nothing.` + aboutOrigins,
+escapes. The exit status is 4 if the key holds nothing, or if -record shows a
+record that needs Upgrade.` + aboutOrigins,
 		examples: `kvctl get config/mail
 kvctl get -long -record 'kvtable/users/r/red#ann#'
 kvctl get -raw logo.png > logo.png
@@ -60,10 +62,17 @@ func (g *getJob) run(ctx context.Context, c *console, args []string) error {
 		return usagef("-raw goes with neither -json nor -long, and -record not with -json")
 	}
 	var found []admin.Entry
-	if err := g.read(ctx, c, admin.Query{Key: key}, func(p admin.Page) error {
+	take := func(p admin.Page) error {
 		found = append(found, p.List...)
 		return nil
-	}); err != nil {
+	}
+	var old versions
+	if g.record {
+		old, err = g.readRecords(ctx, c, admin.Query{Key: key}, take)
+	} else {
+		err = g.read(ctx, c, admin.Query{Key: key}, take)
+	}
+	if err != nil {
 		return err
 	} else if len(found) == 0 {
 		c.complain(g.brief(key) + " holds nothing")
@@ -79,10 +88,11 @@ func (g *getJob) run(ctx context.Context, c *console, args []string) error {
 		e.Value = r.Data
 	}
 	if g.raw && !isTerminal(c.out) {
-		_, err := c.out.Write(e.Value)
-		return err
+		_, err = c.out.Write(e.Value)
+	} else {
+		err = g.print(c.out, e)
 	}
-	return g.print(c.out, e)
+	return cmp.Or(err, old.report(c))
 }
 
 // hintAtQuotes explains why arguments may have found nothing.
@@ -131,7 +141,8 @@ cluster, they are not of one moment: export gives that.
 -csv writes records of tables for a spreadsheet, with a column for each field.
 An apostrophe precedes each text that could pass for a formula, a number or a
 date. For programs, add -exact: each text is then unchanged and in quotes, and
-null is an empty cell without quotes.` + aboutPrefixes + aboutOrigins,
+null is an empty cell without quotes. The exit status is 4 if a record needs
+Upgrade.` + aboutPrefixes + aboutOrigins,
 		examples: `kvctl scan -keys -limit 20
 kvctl scan kvtable/users/r/ -contains ann@example.com
 kvctl scan -csv kvtable/users/r/ > users.csv

@@ -57,10 +57,11 @@ func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []s
 		return err
 	}
 	var files recordFiles
-	err := createWholeDir(e.file, func(dir string) error {
+	var found versions
+	err := createWholeDir(e.file, func(dir string) (err error) {
 		files.dir = dir
 		due := everyFewSeconds()
-		err := e.read(ctx, c, j.query(), func(p admin.Page) error {
+		found, err = e.readRecords(ctx, c, j.query(), func(p admin.Page) error {
 			for _, entry := range p.List {
 				j.meet(entry.Key)
 				if j.doubted != nil {
@@ -82,7 +83,7 @@ func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []s
 	} else if err != nil {
 		return fmt.Errorf("the export has failed: %w", err)
 	}
-	return j.report(c, e.notation, &files)
+	return cmp.Or(j.report(c, e.notation, &files), found.report(c))
 }
 
 // report lists the files, and says what they lack.
@@ -94,10 +95,7 @@ func (j *recordsJob) report(c *console, n notation, files *recordFiles) (err err
 			err = exitLacking
 			continue
 		}
-		if fmt.Fprintf(c.errs, "%s.jsonl: %d\n", t.name, t.count); t.oldest != t.newest {
-			c.complain(fmt.Sprintf("table %s has records of the versions %d to %d; they are "+
-				"written as stored, without Upgrade", t.name, t.oldest, t.newest))
-		}
+		fmt.Fprintf(c.errs, "%s.jsonl: %d\n", t.name, t.count)
 	}
 	for _, name := range j.tables {
 		if !slices.ContainsFunc(files.tables, func(t *recordFile) bool { return t.name == name }) {
@@ -126,11 +124,10 @@ type recordFiles struct {
 
 // recordFile is what has become of a table.
 type recordFile struct {
-	name           string
-	count          int
-	oldest, newest int // versions of the records
-	leftOut        string
-	culprit        []byte // the key that leftOut speaks of
+	name    string
+	count   int
+	leftOut string
+	culprit []byte // the key that leftOut speaks of
 }
 
 func (f *recordFiles) total() (n int) {
@@ -162,10 +159,7 @@ func (f *recordFiles) add(e admin.Entry) error {
 	if f.line.Reset(); !utf8.Valid(r.Data) || json.Compact(&f.line, r.Data) != nil {
 		return f.leaveOut(t, e.Key, "is no JSON; does the table have its own codec?")
 	}
-	if t.count++; t.count == 1 {
-		t.oldest, t.newest = r.Version, r.Version
-	}
-	t.oldest, t.newest = min(t.oldest, r.Version), max(t.newest, r.Version)
+	t.count++
 	f.line.WriteByte('\n')
 	_, err = f.out.Write(f.line.Bytes())
 	return err

@@ -206,6 +206,32 @@ func TestATableThatHoldsNoJSONIsLeftOut(t *testing.T) {
 	})
 }
 
+func TestRecordsThatNeedUpgradeAreNamed(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		loadAll(d, n, d.shop(n, kvtable.Options[product]{}), product{"acme", "hat", 5, 0})
+		d.kvctl("backup monday", 0)
+		products := d.shop(n, kvtable.Options[product]{Version: 1,
+			Upgrade: func(int, []byte) (product, error) { return product{"acme", "hat", 0, 500}, nil }})
+		d.kvctl("backup tuesday", 0)
+		check := func(from string, status int, says ...string) {
+			d.Helper()
+			d.kvctl("export -records -out out"+from, status, says...)
+			d.hasLines("out", "products.jsonl:1")
+			d.must(os.RemoveAll("out"))
+			says = append(says, "hat")
+			d.kvctl("scan -csv -limit 1 kvtable/products/"+from, status, says...)
+			d.kvctl("get -record kvtable/products/r/acme#hat#"+from, status, says...)
+		}
+		const old = "table products has version 1, but records of version 0"
+		check("", 4, old, "Rewrite")
+		check(" -backup tuesday", 4, old)
+		check(" -backup monday", 0)
+		_, err := products.Rewrite(d.Context(), n)
+		d.must(err)
+		check("", 0)
+	})
+}
+
 func TestExactCSV(t *testing.T) {
 	alone(t, func(d *desk, n *kv.Node) {
 		d.put(n, d.staff(n, "staff"), person{"", "007", "=1+1", -3})

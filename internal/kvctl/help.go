@@ -22,7 +22,7 @@ Examples:
   kvctl help failover
 
 Exit status: 0 done, 1 failed or refused, 2 wrong arguments, 3 outcome unknown,
-4 a key was not found, or entries were left out.
+4 a key was not found, entries were left out, or records need Upgrade.
 `
 
 func helpCommand() command {

@@ -77,7 +77,7 @@ func (r *rewindJob) compare(ctx context.Context, f func(pair) error) error {
 		}
 		return failure
 	}
-	err := r.source.Pages(ctx, time.UnixMilli(0), func(page admin.Page) error {
+	err := r.source.Pages(ctx, r.query, time.UnixMilli(0), func(page admin.Page) error {
 		for _, then := range page.List {
 			if err := upTo(then.Key); err != nil {
 				return err

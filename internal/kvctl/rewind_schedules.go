@@ -118,7 +118,7 @@ func (w *rewindWriter) beginSchedules(ctx context.Context) error {
 		begun += o.Done
 		return err
 	}
-	err := w.source.Pages(ctx, time.Now(), func(page admin.Page) error {
+	err := w.source.Pages(ctx, w.query, time.Now(), func(page admin.Page) error {
 		for _, e := range page.List {
 			id, _, ok := scheduleIn(&e)
 			if ok && w.plan.schedules.ended[id].selected && w.batch.Add(e) {

@@ -80,7 +80,7 @@ func (s *Selection) ReadNode(
 		}
 		if len(view.Groups) == 0 && signs != (storage.Signs{}) { // it has left by a split
 			found.Slots = found.Slots.Minus(shard.Slots())
-		} else if key := s.query.Key; key == nil || cluster.KeySlot(key).Shard() == shard {
+		} else if s.needs(shard) {
 			slots := shard.Slots().Intersect(found.Slots)
 			s.replace(slots, &history)
 			if err := s.readShard(ctx, e, shard, slots); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/checkpoint"
@@ -16,10 +17,10 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// Selection collects the records that a query covers. Fill it from one source, call Pages, and
+// Selection collects the records that some queries cover. Fill it from one source, call Pages, and
 // close it.
 type Selection struct {
-	query   admin.Query
+	queries []admin.Query
 	sorter  sorter
 	places  uint64 // records so far
 	slots   [cluster.NumSlots]slotState
@@ -38,13 +39,20 @@ type schemaAt struct {
 }
 
 // Select returns an empty selection.
-func Select(q admin.Query) *Selection {
-	return &Selection{query: q, sorter: sorter{runBytes: 24 << 20},
+func Select(queries ...admin.Query) *Selection {
+	return &Selection{queries: queries, sorter: sorter{runBytes: 24 << 20},
 		schemas: map[string]schemaAt{}}
 }
 
 // Close removes the temporary file.
 func (s *Selection) Close() { s.sorter.close() }
+
+// needs reports whether a query may cover a key of a shard.
+func (s *Selection) needs(shard cluster.Shard) bool {
+	return slices.ContainsFunc(s.queries, func(q admin.Query) bool {
+		return q.Key == nil || cluster.KeySlot(q.Key).Shard() == shard
+	})
+}
 
 // replace notes that the whole content of some slots follows.
 func (s *Selection) replace(slots cluster.SlotSet, h *cluster.History) {
@@ -65,7 +73,7 @@ func (s *Selection) add(block []byte, slots cluster.SlotSet) error {
 			if t.Prefix != "" && bytes.Equal(r.Key, t.AnySchema()) {
 				s.schemas[t.Prefix] = schemaAt{s.places, r.Slot, rawtable.IndexNames(r.Value)}
 			}
-			if s.query.Covers(r.Key) {
+			if slices.ContainsFunc(s.queries, func(q admin.Query) bool { return q.Covers(r.Key) }) {
 				err = s.sorter.add(s.places, block[:size])
 			}
 		}
@@ -112,19 +120,22 @@ func (s *Selection) readFile(ctx context.Context, file io.Reader, last checkpoin
 
 var errEnough = errors.New("the limit is reached")
 
-// Pages answers the query as a running cluster would have at that time.
-func (s *Selection) Pages(ctx context.Context, at time.Time, send func(admin.Page) error) error {
+// Pages answers one of the queries as a running cluster would have at that time.
+func (s *Selection) Pages(
+	ctx context.Context, q admin.Query, at time.Time, send func(admin.Page) error,
+) error {
 	var page admin.Page
-	q, found := s.query, 0
+	found := 0
 	err := s.sorter.each(func(it item) error {
 		r, _, err := record.Decode(it.record())
 		if err != nil || it.place() < s.slots[r.Slot].first || r.Tombstone ||
-			r.ExpiresAt != 0 && r.ExpiresAt <= at.UnixMilli() || !q.Accepts(r.Key, r.Value) {
+			r.ExpiresAt != 0 && r.ExpiresAt <= at.UnixMilli() ||
+			!q.Covers(r.Key) || !q.Accepts(r.Key, r.Value) {
 			return err
 		}
 		if q.Count {
 			page.Count++
-		} else if page.Add(s.entry(r)) {
+		} else if page.Add(s.entry(q, r)) {
 			err, page = errors.Join(send(page), ctx.Err()), admin.Page{}
 		}
 		if found++; err == nil && found == q.Limit {
@@ -138,16 +149,16 @@ func (s *Selection) Pages(ctx context.Context, at time.Time, send func(admin.Pag
 	return send(page)
 }
 
-func (s *Selection) entry(r record.Record) admin.Entry {
+func (s *Selection) entry(q admin.Query, r record.Record) admin.Entry {
 	e := admin.Entry{Key: r.Key, Expires: r.ExpiresAt}
-	if !s.query.KeysOnly {
+	if !q.KeysOnly {
 		e.Value = r.Value
 	}
 	// The copy of a directory that was not closed has left its history, and so has no epochs.
-	if h := s.slots[r.Slot].history; h != nil && !s.query.Export && h.VersionAt(r.LSN).Epoch() > 0 {
+	if h := s.slots[r.Slot].history; h != nil && !q.Export && h.VersionAt(r.LSN).Epoch() > 0 {
 		e.Version = h.VersionAt(r.LSN).String()
 	}
-	if t, id := tableformat.Locate(r.Key); id != "" && s.query.Export {
+	if t, id := tableformat.Locate(r.Key); id != "" && q.Export {
 		if schema := s.schemas[t.Prefix]; schema.place >= s.slots[schema.slot].first {
 			e.Indexes = schema.names
 		}

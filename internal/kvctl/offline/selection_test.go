@@ -47,7 +47,7 @@ func TestTheLastRecordCountsAcrossRuns(t *testing.T) {
 	}
 	var keys []string
 	got := map[string]string{}
-	err := s.Pages(t.Context(), time.UnixMilli(1000), func(p admin.Page) error {
+	err := s.Pages(t.Context(), admin.Query{}, time.UnixMilli(1000), func(p admin.Page) error {
 		for _, e := range p.List {
 			keys, got[string(e.Key)] = append(keys, string(e.Key)), string(e.Value)
 		}

@@ -1,0 +1,82 @@
+package kvctl
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// versions finds the records that need Upgrade. Only the service can do that, so a bare record of
+// a lower Version would pass for a current one: a price in euros for one in cents.
+type versions struct {
+	lowest  map[string]int // of the records that were read, by the name of the table
+	highest map[string]int // of those, and of the programs that have prepared the table
+}
+
+// readRecords is read for a command that shows records without their versions. If the command
+// succeeds, it ends with the result of report.
+func (o *origin) readRecords(
+	ctx context.Context, c *console, q admin.Query, f func(admin.Page) error,
+) (versions, error) {
+	v := versions{lowest: map[string]int{}, highest: map[string]int{}}
+	types := admin.Query{Prefixes: []admin.KeyPrefix{tableNamed("*").Types()}}
+	if table, _ := tableformat.Locate(q.Key); table.Prefix != "" {
+		types = admin.Query{Key: table.Types()}
+	}
+	err := o.readAll(ctx, c,
+		reading{q, func(p admin.Page) error {
+			v.noteRecords(p.List)
+			return f(p)
+		}},
+		reading{types, v.noteTypes})
+	return v, err
+}
+
+func (v versions) noteRecords(entries []admin.Entry) {
+	for _, e := range entries {
+		r, err := rawtable.Decode(e.Key, e.Value)
+		if err != nil {
+			continue
+		}
+		table, _ := tableformat.Locate(e.Key)
+		name := table.Name()
+		if lowest, seen := v.lowest[name]; !seen || r.Version < lowest {
+			v.lowest[name] = r.Version
+		}
+		v.highest[name] = max(v.highest[name], r.Version)
+	}
+}
+
+func (v versions) noteTypes(p admin.Page) error {
+	for _, e := range p.List {
+		table, _ := tableformat.Locate(e.Key)
+		if _, seen := v.lowest[table.Name()]; !seen || !bytes.Equal(e.Key, table.Types()) {
+			continue
+		}
+		types, err := tableformat.DecodeTypes(e.Value)
+		if err != nil {
+			return fmt.Errorf("table %s: %w", table.Name(), err)
+		}
+		v.highest[table.Name()] = max(v.highest[table.Name()], types.Version())
+	}
+	return nil
+}
+
+// report names the tables of which old records were read.
+func (v versions) report(c *console) (err error) {
+	for _, name := range slices.Sorted(maps.Keys(v.lowest)) {
+		if v.lowest[name] < v.highest[name] {
+			c.complain(fmt.Sprintf("table %s has version %d, but records of version %d; they are "+
+				"shown as stored, without Upgrade, until the service has called Rewrite", name,
+				v.highest[name], v.lowest[name]))
+			err = exitLacking
+		}
+	}
+	return err
+}
