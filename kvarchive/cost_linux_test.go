@@ -25,7 +25,8 @@ func entryKey(i int) []byte { return fmt.Appendf(nil, "entry/%010d", i) }
 
 // filled returns a standalone node. Without dir it is in memory.
 func filled(b *testing.B, dir string) *kv.Node {
-	n, err := kv.Open(b.Context(), kv.Options{Dir: dir, Patience: time.Minute})
+	n, err := kv.Open(b.Context(),
+		kv.Options{Dir: dir, Sync: kv.SyncNever, Patience: time.Minute})
 	must(b, err)
 	b.Cleanup(func() { n.Close() })
 	load(b, n)

@@ -165,7 +165,7 @@ func removeStore(dir string) error {
 func restoreInto(ctx context.Context, dir string, files []io.Reader) error {
 	key := make([]byte, 32) // nobody keeps it, so a drill leaves nothing readable on the disk
 	_, _ = rand.Read(key)   // cannot fail
-	n, err := kv.Open(ctx, kv.Options{Dir: dir, EncryptionKey: key})
+	n, err := kv.Open(ctx, kv.Options{Dir: dir, EncryptionKey: key, Sync: kv.SyncNever})
 	if err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func BenchmarkRecords(b *testing.B) {
 }
 
 func withStore(b *testing.B, dir string, f func(*kv.Node)) {
-	n, err := kv.Open(b.Context(), kv.Options{Dir: dir})
+	n, err := kv.Open(b.Context(), kv.Options{Dir: dir, Sync: kv.SyncNever})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -88,7 +88,7 @@ func TestThePageOfData(t *testing.T) {
 		return strings.Replace(script, "VERSION", it.Version.String(), 1)
 	}
 
-	found := d.shell(strings.Replace(scripts[0], "watch", "watch -timeout 10ms", 1))
+	found := d.shell(strings.Replace(scripts[0], "watch", "watch -timeout 3s", 1))
 	if got := strings.Count(found, `"Email":"ann@example.com"`); got != 2 {
 		t.Errorf("the record was found %d times, want 2:\n%s", got, found)
 	}

@@ -25,9 +25,11 @@ import (
 
 type customer struct{ Tenant, Email, Name, Country string }
 
-func customers(name string) *kvtable.Table[customer] {
-	return kvtable.New(name, func(c customer) kvtable.Key { return kvtable.K(c.Tenant, c.Email) },
+func (d *desk) customers(n *kv.Node, name string) *kvtable.Table[customer] {
+	t := kvtable.New(name, func(c customer) kvtable.Key { return kvtable.K(c.Tenant, c.Email) },
 		kvtable.Options[customer]{Partitioned: true})
+	d.must(t.Prepare(d.Context(), n))
+	return t
 }
 
 // startPostgres runs Debian's server on a socket in a directory of its own, and points psql there.
@@ -98,7 +100,7 @@ func TestThePageOfQuestions(t *testing.T) {
 		}
 	}
 	loadAll(d, n, d.sales(n, "orders", true), orders...)
-	loadAll(d, n, customers("users"), users...)
+	loadAll(d, n, d.customers(n, "users"), users...)
 	d.archiveOneCut(n)
 
 	d.askDuckDB(scripts[0], orders)
@@ -134,7 +136,7 @@ func TestThePageOfQuestions(t *testing.T) {
 			full_name text NOT NULL, country text)' \
 		-c '\copy users FROM users.csv (FORMAT csv, HEADER)'`)
 	d.shell(scripts[4])
-	loadsAs(d, n, customers("moved"), "users.jsonl", users)
+	loadsAs(d, n, d.customers(n, "moved"), "users.jsonl", users)
 }
 
 // askDuckDB compares the answers to the page's question, and to four more, with the model's.
