@@ -12,6 +12,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
@@ -37,8 +40,9 @@ func configure(f *flag.FlagSet, args []string) (c config, _ error) {
 	f.StringVar(&c.ops, "ops", "", "address for operators: status, jobs, metrics, probes and kvctl")
 	f.Func("password-file", "`file` with the password of the operators' pages",
 		fromFile(func(b []byte) error {
-			c.password = string(bytes.TrimSpace(bytes.TrimPrefix(b, []byte("\ufeff"))))
-			return nil
+			text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b)
+			c.password = string(bytes.TrimSpace(text))
+			return err
 		}))
 	f.Func("key-file", "`file` with 32 random bytes, which encrypt -dir",
 		fromFile(func(b []byte) error { o.Node.EncryptionKey = b; return nil }))

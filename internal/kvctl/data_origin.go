@@ -78,7 +78,9 @@ func (o *origin) readAll(ctx context.Context, c *console, readings ...reading) e
 }
 
 // readFiles fills a selection, and returns the time at which its entries expire or not.
-func (o *origin) readFiles(ctx context.Context, c *console, s *offline.Selection) (time.Time, error) {
+func (o *origin) readFiles(
+	ctx context.Context, c *console, s *offline.Selection,
+) (time.Time, error) {
 	if o.dir != "" {
 		err := o.readDir(ctx, c, s)
 		return time.Now(), err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -153,8 +154,12 @@ func TestTablesMoveToAnotherCluster(t *testing.T) {
 
 		n := d.elsewhere()
 		d.kvctl("import -raw all", 1, "nothing was changed")
-		d.kvctl("import -raw -yes all", 0)
-		d.prints("export", all)
+		d.kvctl("import -raw -yes all", 0, "Notes of tables, which Prepare writes anew: 2")
+		notes := regexp.MustCompile(`(?m)^{"key":"kvtable/staff/[kt]".*\n|^{"export":"end".*\n`)
+		got := notes.ReplaceAllString(d.results("export"), "")
+		if want := notes.ReplaceAllString(all, ""); got != want {
+			d.Errorf("got %.2000q, want %.2000q", got, want)
+		}
 		d.sound(n, d.staff(n, "staff", "email", "age"), 5)
 
 		n = d.elsewhere() // where the service has not run yet
