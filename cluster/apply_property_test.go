@@ -184,7 +184,7 @@ func (w *witness) step(v View, c Command, next View, err error) {
 		if split, _ := c.(Split); had && has && a.ID != b.ID && b.ID != split.New {
 			t.Fatalf("%#v took slot %d from one group for another", c, s)
 		}
-		if f, ok := next.FormerOwnerOf(s); had && !has && (!ok || f.Group != a.ID || f.Reign != a.Reign) {
+		if f, ok := next.formerOwnerOf(s); had && !has && (!ok || f.Group != a.ID || f.Reign != a.Reign) {
 			t.Fatalf("%#v: former owner of slot %d is %+v, not %s", c, s, f, a.ID)
 		}
 	}

@@ -147,11 +147,11 @@ func TestApplyOpenGroup(t *testing.T) {
 	s.refused(AddSlots{On: s.on(), Slots: Slots(29, 40)}, ErrSlotOwned)
 	s.do(ReleaseSlots{On: s.v.Groups[GroupID{2}].On(), Slots: Slots(25, 40)})
 	s.nothing(ReleaseSlots{On: s.v.Groups[GroupID{2}].On(), Slots: Slots(25, 40)})
-	if f, ok := s.v.FormerOwnerOf(29); !ok || f.Group != (GroupID{2}) || f.Epoch != 1 || f.Slots.String() != "25-29" {
+	if f, ok := s.v.formerOwnerOf(29); !ok || f.Group != (GroupID{2}) || f.Epoch != 1 || f.Slots.String() != "25-29" {
 		t.Fatalf("former owner: %+v", f)
 	}
 	s.do(AddSlots{On: s.on(), Slots: Slots(27, 29)})
-	if _, ok := s.v.FormerOwnerOf(29); ok || s.v.Former[0].Slots.String() != "25-26" {
+	if _, ok := s.v.formerOwnerOf(29); ok || s.v.Former[0].Slots.String() != "25-26" {
 		t.Fatalf("former owners: %+v", s.v.Former)
 	}
 	s.do(Forget{s.member("b")})
@@ -270,7 +270,7 @@ func TestApplyEndOfGroup(t *testing.T) {
 	if len(s.v.Groups) != 0 || !s.v.Unowned().Equal(AllSlots()) {
 		t.Fatalf("%s", s.v)
 	}
-	if f, ok := s.v.FormerOwnerOf(5); !ok || f.Group != groupOne {
+	if f, ok := s.v.formerOwnerOf(5); !ok || f.Group != groupOne {
 		t.Fatal("the last owner is not remembered")
 	}
 }
@@ -399,4 +399,15 @@ func TestApplyKept(t *testing.T) {
 	s.refused(AddSlots{On: s.on(), Slots: Slots(0, 5), Kept: claim}, ErrStaleCommand)
 	claim[0].Group, claim[0].Epoch, claim[0].Reign = g.ID, g.Epoch, g.Reign
 	s.do(other("c", 71, claim))
+}
+
+// formerOwnerOf returns the last owner of a slot that has no owner now. It returns false if the
+// slot has an owner, or never had one.
+func (v View) formerOwnerOf(s Slot) (FormerOwner, bool) {
+	for _, f := range v.Former {
+		if f.Slots.Has(s) {
+			return f, true
+		}
+	}
+	return FormerOwner{}, false
 }

@@ -16,8 +16,8 @@ var ErrFormat = fmt.Errorf("%w encoding", ErrInvalid)
 //
 // Version 1 is the format of the first release. Version 2 adds one field to each former owner and
 // to a release of slots: the LSN at which the group left the slots. It is used only where such an
-// LSN is known, which is possible from feature level 1 on. Version 3 adds what GrowthLevel
-// brings, and is likewise used only for values that have some of it. Version 4 has all fields of
+// LSN is known. Version 3 adds splits and placement, and is likewise used only for values that
+// have some of that. Version 4 has all fields of
 // version 3, and adds the health of members and HostInfo.Preferred, again only where there is any.
 
 const (

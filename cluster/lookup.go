@@ -50,17 +50,6 @@ func (v View) Unowned() SlotSet {
 	return free
 }
 
-// FormerOwnerOf returns the last owner of a slot that has no owner now. It returns false if the
-// slot has an owner, or never had one.
-func (v View) FormerOwnerOf(s Slot) (FormerOwner, bool) {
-	for _, f := range v.Former {
-		if f.Slots.Has(s) {
-			return f, true
-		}
-	}
-	return FormerOwner{}, false
-}
-
 // NodeIDs returns the IDs of the known nodes, sorted. The slice is the caller's.
 func (v View) NodeIDs() []NodeID { return slices.Sorted(maps.Keys(v.Nodes)) }
 

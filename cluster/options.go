@@ -14,7 +14,7 @@ type Options struct {
 	Lease time.Duration
 	// Drift is the most by which the coordinator's clock may run faster than a holder's, as a
 	// ratio. After its last grant the coordinator waits Lease × (1 + Drift). If clocks differ by
-	// more, two primaries may serve at the same time. Default: DefaultDrift.
+	// more, two primaries may serve at the same time. Default: 0.05.
 	Drift float64
 	// Grace is how long a failover waits for the remaining members in sync, once the old lease is
 	// over and at least one member has answered. It does not wait for members that have been silent
@@ -30,19 +30,19 @@ type Options struct {
 // ForLAN returns Options for nodes in one network: the defaults, written out, with automatic
 // failover switched on.
 func ForLAN() Options {
-	return Options{Lease: DefaultLease, Drift: DefaultDrift, Grace: DefaultLease / 2, AutoFailover: true}
+	return Options{Lease: DefaultLease, Drift: defaultDrift, Grace: DefaultLease / 2, AutoFailover: true}
 }
 
 // ForTests returns Options with fast automatic failover. On a busy machine, primaries can lose
 // their leases with these settings.
 func ForTests() Options {
-	return Options{Lease: 200 * time.Millisecond, Drift: DefaultDrift, Grace: 50 * time.Millisecond, AutoFailover: true}
+	return Options{Lease: 200 * time.Millisecond, Drift: defaultDrift, Grace: 50 * time.Millisecond, AutoFailover: true}
 }
 
 // Defaults and limits of Options.
 const (
 	DefaultLease = time.Second
-	DefaultDrift = 0.05
+	defaultDrift = 0.05
 	MinLease     = time.Millisecond
 	MaxLease     = time.Hour
 )
@@ -68,7 +68,7 @@ func (o Options) withDefaults() Options {
 		o.Lease = DefaultLease
 	}
 	if o.Drift == 0 {
-		o.Drift = DefaultDrift
+		o.Drift = defaultDrift
 	}
 	if o.Grace == 0 {
 		o.Grace = o.Lease / 2

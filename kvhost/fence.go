@@ -25,7 +25,7 @@ import (
 // A host without Dir also asks each peer when they first meet. It may dial such an address only much
 // later, when its peers are down.
 
-// protoFormer is where a host answers with its addressBook. Earlier releases do not answer.
+// protoFormer is where a host answers with its addressBook.
 const protoFormer transport.Protocol = "former"
 
 const (

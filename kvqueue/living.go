@@ -126,7 +126,7 @@ func (q *Queue[T]) Cancel(tx *kv.Tx, id string) error {
 func (q *Queue[T]) RunNow(tx *kv.Tx, id string) error { return q.store.RunNow(tx, id) }
 
 // Pause makes all consumers take no more jobs, from a moment after tx has committed until Resume.
-// Running jobs go on, and Put still adds jobs. Consumers of v0.4 ignore a pause.
+// Running jobs go on, and Put still adds jobs.
 func (q *Queue[T]) Pause(tx *kv.Tx) { q.store.Pause(tx, true) }
 
 // Resume undoes Pause.

@@ -22,7 +22,7 @@ import (
 // claimMessage is the body of AskClaim and of its answer, as JSON.
 type claimMessage struct {
 	membership.Claim
-	Addr   string // empty for an earlier release
+	Addr   string // empty if it has refused the request
 	HasLog bool   `json:",omitempty"`
 	View   uint64 // the version of its view
 	// List has the IDs of its Options.Peers in order, also if it has no vote.
@@ -70,7 +70,7 @@ const (
 	maxClaims  = 1024
 )
 
-// unknownGeneration stands for that of a host of an earlier release, which only says that it
+// unknownGeneration stands for that of a host that exchanges no claims, and only says that it
 // belongs to another cluster.
 func unknownGeneration() cluster.ID { return cluster.ID{0: 1} }
 
@@ -192,7 +192,7 @@ func (c *Coordinator) exchangeClaims(p Peer) error {
 	own.ListsYou = slices.Contains(own.Known, p)
 	rep, _ := l.Ask(ctx, wire.Request{Kind: wire.AskClaim, Generation: own.Generation},
 		survey.Encode(own))
-	var m claimMessage // an earlier release refuses the request
+	var m claimMessage // a coordinator that seeks no rivals refuses the request
 	switch {
 	case rep.Err != nil:
 		return rep.Err

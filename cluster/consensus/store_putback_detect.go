@@ -81,8 +81,7 @@ func (t logReport) encode() []byte {
 	return slices.Concat(t.mark.encode(), t.decided.encode(), t.last.Encode())
 }
 
-// decodeLogReport returns the zero value for an earlier release, which sends none. A later one may
-// add fields.
+// decodeLogReport returns the zero value if the voter has sent none. A later release may add fields.
 func decodeLogReport(b []byte) logReport {
 	r := &codec.Decoder{B: b}
 	if t := (logReport{readMark(r), readDecision(r), raftstore.ReadFingerprint(r)}); r.Err == nil {

@@ -11,8 +11,8 @@ import (
 
 // A question holds the asking host's Status.Offset, so that the voter can name a worker whose clock
 // is wrong. An answer holds the voter's wall clock, the source of its belief, both ends of that
-// belief, and, except from v0.5, the last agreed time. All times are in nanoseconds. Later releases
-// may append fields to both.
+// belief, and the last agreed time. All times are in nanoseconds. Later releases may append
+// fields to both.
 
 func (c *Clock) question() []byte {
 	var off time.Duration
@@ -44,10 +44,7 @@ func decodeAnswer(body []byte, sent, received time.Duration) answer {
 	d := codec.Decoder{B: body}
 	wall, from := limited(d.Varint()), source(d.U8())
 	lo, hi := limited(d.Varint()), limited(d.Varint())
-	var floor time.Duration
-	if len(d.B) > 0 {
-		floor = limited(d.Varint())
-	}
+	floor := limited(d.Varint())
 	if from > agreed || lo > hi {
 		d.Fail("a belief")
 	}

@@ -43,7 +43,7 @@ type Node struct {
 	View        uint64
 	CertExpires time.Time
 	Unprotected string        // see transport.Stats
-	Delay       time.Duration // the scheduling delay of its process; from feature level 5
+	Delay       time.Duration // the scheduling delay of its process
 	Starved     bool          // see kv.Status
 
 	Trouble cluster.Ailment `json:",omitempty"` // see kv.Status
