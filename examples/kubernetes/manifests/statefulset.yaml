@@ -5,8 +5,8 @@ metadata:
 spec:
   serviceName: store
   replicas: 3 # as many as -peers lists
-  # No pod is ready without a majority, and the program's WaitForAllPeers needs all pods at the
-  # first start. In order, the second would wait for the first for ever.
+  # No pod is ready without a majority, and the first start needs all pods. In order, the second
+  # would wait for the first for ever.
   podManagementPolicy: Parallel
   # update.sh replaces the pods. A RollingUpdate would stop one while another is down.
   updateStrategy:
