@@ -15,8 +15,10 @@ import (
 // made it. Versions are comparable. Their text can be stored, and parsed by cluster.ParseVersion.
 type Version = cluster.Version
 
-// ReadOption changes what one read promises. Without options the slot's primary answers, and the
-// answer is never older than what the primary has acknowledged.
+// ReadOption changes what one read promises. Without options the slot's primary answers. The answer
+// is never older than what the primary has acknowledged, and shows nothing that an automatic
+// failover can lose. For that the read waits until all members in sync have the last writes to its
+// keys. It waits for no write to another key.
 //
 // Linearizable cannot be combined with Stale. EarlierData cannot be combined with Linearizable,
 // Stale or AtLeast. Such a read fails with ErrInvalid.
@@ -158,7 +160,7 @@ func (v atLeast) applyScan(o *node.ScanOptions) { readWith(o, v) }
 
 // AtLeast lets a replica answer once it has applied version v, so that callers read their own
 // writes. The read waits for that until ctx ends. It fails with ErrVersionGone if v is not in the
-// history of the node that answers.
+// history of the node that answers. It may show writes that a failover drops.
 func AtLeast(v Version) ReadScanOption { return atLeast(v) }
 
 type localOnly struct{}
@@ -318,7 +320,7 @@ func (l ackLocal) applyWrite(w *writeConfig) {
 func AckInSync() WriteOption { return ackLocal(false) }
 
 // AckLocal acknowledges a write when the primary alone has it. A failover may lose the write.
-// Status shows how far the replicas lag behind.
+// Status shows how far the replicas lag behind. A default read of the key waits until they have it.
 func AckLocal() WriteOption { return ackLocal(true) }
 
 type writeVersion struct{ v *Version }

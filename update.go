@@ -49,19 +49,14 @@ func (n *Node) Update(
 	u.place = turn{of: n.turns, key: key}
 	defer u.end()
 	var b Batch
-	for needsCommit := true; ; u.lost++ {
-		old, committed, err := u.read(ctx, needsCommit)
+	for ; ; u.lost++ {
+		old, err := u.read(ctx)
 		if err != nil {
 			return c.ends(Version{}, err)
 		}
 		b.Reset()
 		c.trace.runs()
-		err = f(old, &b)
-		if !committed && (err != nil || b.Len() == 0) {
-			needsCommit = true // no write confirms what f has seen, and a failover could undo it
-			continue
-		}
-		if err != nil {
+		if err := f(old, &b); err != nil {
 			v, _ := c.ends(Version{}, nil)
 			return v, err
 		}
@@ -76,9 +71,6 @@ func (n *Node) Update(
 		if !errors.Is(err, ErrConflict) || q.Refused != 0 {
 			return c.ends(v, err)
 		}
-		// A linearizable read waits for the commit, and by then a busy key has changed again. So
-		// the next run reads without waiting. The condition of the write makes that safe.
-		needsCommit = false
 	}
 }
 
@@ -92,32 +84,31 @@ type update struct {
 	lock      *txn.KeyLock // against all other writers; nil in the first run
 }
 
-// read begins a run. It returns what the key holds, or that it holds nothing, and whether that is
-// known to be committed.
-func (u *update) read(ctx context.Context, needsCommit bool) (_ Item, committed bool, err error) {
+// read begins a run. It returns what the key holds, or that it holds nothing.
+func (u *update) read(ctx context.Context) (_ Item, err error) {
 	if !u.place.wait(ctx, u.lost > 0) {
-		return Item{}, false, u.n.n.Overload().Refuse(admit.Key, "")
+		return Item{}, u.n.n.Overload().Refuse(admit.Key, "")
 	}
 	if err := ctx.Err(); err != nil {
-		return Item{}, false, err
+		return Item{}, err
 	}
 	var it request.Item
+	locked := false
 	if u.place.has && u.lost > 0 {
 		if u.lock == nil {
 			u.lock = u.n.n.Transactions.NewKeyLock(u.key, u.localOnly)
 		}
-		it, committed, err = u.lock.Take(ctx, u.lost)
+		it, locked, err = u.lock.Take(ctx, u.lost)
 	}
-	if !committed && err == nil {
-		committed = needsCommit
+	if !locked && err == nil {
 		it, err = u.n.n.Reads.Get(ctx, u.key, nil,
-			request.ReadOptions{Linearizable: committed, LocalOnly: u.localOnly})
+			request.ReadOptions{Linearizable: true, LocalOnly: u.localOnly})
 	}
 	if errors.Is(err, ErrNotFound) || err == nil && it.Version.IsZero() {
-		return Item{Key: u.key}, committed, nil
+		return Item{Key: u.key}, nil
 	}
 	it.Key = u.key
-	return item(it), committed, err
+	return item(it), err
 }
 
 func (u *update) write(

@@ -83,6 +83,19 @@ func Size(b []byte) int { return int(binary.LittleEndian.Uint32(b)) }
 // LSN returns the LSN of the entry at the start of b.
 func LSN(b []byte) cluster.LSN { return cluster.LSN(binary.LittleEndian.Uint64(b[8:])) }
 
+// HasKey reports whether f is true for a record of the entry at the start of b. A record that does
+// not decode counts as such a one.
+func HasKey(b []byte, f func(slot cluster.Slot, key []byte) bool) bool {
+	for rest := b[recordsOffset(b):Size(b)]; len(rest) > 0; {
+		r, n, err := record.Decode(rest)
+		if err != nil || f(r.Slot, r.Key) {
+			return true
+		}
+		rest = rest[n:]
+	}
+	return false
+}
+
 // Decode reads the entry at the start of b, and appends its records to recs. It returns the
 // entry's LSN, the records and the entry's length. Keys and values are parts of b. It checks
 // everything, because the bytes came from the network or from a disk.

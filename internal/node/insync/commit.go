@@ -69,6 +69,11 @@ func (g *Term) Committed() cluster.LSN {
 	return cluster.LSN(g.commit.Load())
 }
 
+// HasCommitted reports whether Wait has nothing to wait for. It takes no lock.
+func (g *Term) HasCommitted(lsn cluster.LSN) bool {
+	return g.Solo.Load() || cluster.LSN(g.commit.Load()) >= max(lsn, g.Inherited)
+}
+
 // DrainedTo returns Drained.
 func (g *Term) DrainedTo() cluster.LSN { return cluster.LSN(g.Drained.Load()) }
 

@@ -79,7 +79,7 @@ func (srv *Server) comparePage(
 		if q.Limit -= len(page.Entries); q.Limit <= 0 {
 			return 0, conflict.ErrBroken
 		}
-		seen = max(seen, srv.seenBy(page, q.Slots))
+		seen = max(seen, srv.seenBy(s.Term, page, q))
 		if d.Add(srv.pageItems(s.Term, page)); page.Cursor == nil {
 			break
 		}

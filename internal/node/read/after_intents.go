@@ -1,32 +1,16 @@
 package read
 
 import (
-	"bytes"
 	"context"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/node/conflict"
-	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/internal/storage"
 )
 
 // This file has what the option AfterIntents needs beyond the steps of a linearizable read.
 //
 // A transaction shows its first effect only when each of its other writes is an intent. So a read
 // that begins later finds all of them if it waits for the intents that there are at its start.
-
-// getManyAfterIntents is getManyStored once the present intents of the keys have ended.
-func (srv *Server) getManyAfterIntents(
-	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
-) (items []request.Item, err error) {
-	err = srv.afterIntents(ctx, func() *conflict.Read { return srv.table.ReadKeys(nil, keys) },
-		func() (err error) {
-			items, err = srv.getManyStored(ctx, s, keys, o)
-			return err
-		})
-	return items, err
-}
 
 // pageAfterIntents reads a page again as long as it covers a key that had an intent at the start.
 // The page may reach further each time, because those intents may have deleted keys.
@@ -48,10 +32,10 @@ func (srv *Server) pageAfterIntents(
 // covers reports whether the answer to a query would show a key of its range, if the key existed.
 func (q *pageQuery) covers(p *pageResult, key []byte) bool {
 	slot := cluster.KeySlot(key)
-	beyond := func(cursor []byte) bool { return bytes.Compare(key, cursor)*q.step() > 0 }
+	beyond := func(cursor []byte) bool { return isBeyond(key, cursor, q.reverse) }
 	switch at := int(slot); {
 	case q.sorted:
-		return p.Slots.Has(slot) && (p.After == nil || !beyond(p.After))
+		return p.Slots.Has(slot) && !beyond(p.After)
 	case (at-q.slot)*q.step() < 0, !q.reaches(at):
 		return false
 	case at == q.slot && len(q.after) > 0 && !beyond(q.after):

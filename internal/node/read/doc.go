@@ -6,6 +6,7 @@
 // entry has package write append its deletion.
 //
 //	get.go, many.go  reads of keys, and the rules for replicas
+//	committed.go     what a read waits for, so that no failover takes its answer back
 //	scan files       pages, counts, and DeletePrefix, which deletes what a scan yields
 //	touch.go         a read that prolongs its entry
 //	forward files    both ends of a forwarded read

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
@@ -82,12 +81,14 @@ func (a *atOnce) get(
 	if waits && some {
 		return nil
 	}
-	it, err := a.srv.getHere(ctx, s, slot, key, a.value, o)
-	if err != nil && err != kverr.ErrNotFound {
-		return nil
-	} else if after, _ := a.srv.table.Intents(); waits && after != before {
+	entry, err := a.srv.getUnexpired(ctx, s.Term, slot, key, a.value, o)
+	if err != nil || o.NeedsCommit() && !s.Term.HasCommitted(entry.LSN) || a.srv.entitled(s, o) != nil {
 		return nil
 	}
+	if after, _ := a.srv.table.Intents(); waits && after != before {
+		return nil
+	}
+	it, err := a.srv.itemOf(s.Term, key, &entry)
 	if err == nil && cap(it.Value) <= forward.QuickBytes {
 		a.value = it.Value[:0]
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// Value is Get without version and expiry. Most reads are default reads of an entry that has not
-// expired, at the primary. They take a short path. Get answers all others.
+// Value is Get without version and expiry. Most reads are default reads of an entry that is
+// committed and has not expired, at the primary. They take a short path. Get answers all others.
 func (srv *Server) Value(
 	ctx context.Context, key, dst []byte, o request.ReadOptions,
 ) ([]byte, error) {
@@ -31,7 +31,7 @@ func (srv *Server) Value(
 		slot := cluster.KeySlot(key)
 		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
 			switch e, ok, err := srv.engine.Get(slot, key, dst); {
-			case err != nil || !srv.stillServes(s):
+			case err != nil || !s.Term.HasCommitted(e.LSN) || !srv.stillServes(s):
 			case !ok || e.Tombstone:
 				return nil, kverr.ErrNotFound
 			case e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Earliest():
@@ -106,45 +106,53 @@ func (srv *Server) getHere(
 	ctx context.Context, s *state.Ownership, slot cluster.Slot, key, dst []byte,
 	o request.ReadOptions,
 ) (request.Item, error) {
-	r := s.Term
 	if !o.AtLeast.IsZero() {
 		if err := srv.servesVersion(ctx, s, o.AtLeast); err != nil {
 			return request.Item{}, err
 		}
 	}
-	e, ok, err := srv.getStored(ctx, slot, key, dst, o)
+	e, err := srv.getUnexpired(ctx, s.Term, slot, key, dst, o)
 	if err != nil {
 		return request.Item{}, err
 	}
-	seen := e.LSN
-	if ok && !e.Tombstone && e.ExpiresAt != 0 && e.ExpiresAt <= srv.cfg.Earliest() {
-		// It is gone for the reader, so its deletion goes into the log first.
-		lsn, gone, err := srv.writes.Expire(r, slot, key)
-		switch {
-		case write.StaysVisible(err):
-		case err != nil:
-			return request.Item{}, err
-		case !gone: // the key was overwritten meanwhile
-			if err := r.WaitHere(ctx, lsn); err != nil {
-				return request.Item{}, err
-			}
-			return srv.getHere(ctx, s, slot, key, dst, o)
-		default:
-			seen, ok = lsn, false
-			// No reader may see the entry as gone while a crash could undo the deletion.
-			if err := r.WaitHere(ctx, lsn); err != nil {
-				return request.Item{}, err
-			}
-		}
-	}
-	if err := srv.answers(ctx, s, seen, o); err != nil {
+	if err := srv.answers(ctx, s, e.LSN, o); err != nil {
 		return request.Item{}, err
 	}
-	if !ok || e.Tombstone {
+	return srv.itemOf(s.Term, key, &e)
+}
+
+// itemOf returns the item of an entry, or ErrNotFound for a tombstone.
+func (srv *Server) itemOf(r *insync.Term, key []byte, e *storage.Entry) (request.Item, error) {
+	if e.Tombstone {
 		return request.Item{}, kverr.ErrNotFound
 	}
 	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(srv.engine, r, e.LSN),
 		ExpiresAt: e.ExpiresAt}, nil
+}
+
+// getUnexpired is getStored, but has an entry deleted that has expired. A key that holds nothing
+// gets a tombstone.
+func (srv *Server) getUnexpired(
+	ctx context.Context, r *insync.Term, slot cluster.Slot, key, dst []byte, o request.ReadOptions,
+) (storage.Entry, error) {
+	for {
+		e, ok, err := srv.getStored(ctx, slot, key, dst, o)
+		e.Tombstone = e.Tombstone || !ok
+		if err != nil || e.Tombstone || e.ExpiresAt == 0 || e.ExpiresAt > srv.cfg.Earliest() {
+			return e, err
+		}
+		// It is gone for the reader, so its deletion goes into the log first.
+		lsn, gone, err := srv.writes.Expire(r, slot, key)
+		if write.StaysVisible(err) {
+			return e, nil
+		}
+		if err == nil { // no reader may see the entry as gone while a crash could undo the deletion
+			err = r.WaitHere(ctx, lsn)
+		}
+		if err != nil || gone { // otherwise the key was overwritten meanwhile
+			return storage.Entry{Tombstone: true, LSN: lsn}, err
+		}
+	}
 }
 
 // getStored returns what the store of a primary holds for a key.
@@ -165,28 +173,6 @@ func (srv *Server) getStored(
 		return srv.table.ReadKeys(nil, []storage.Key{{Slot: slot, Key: bytes.Clone(key)}})
 	}, look)
 	return e, ok, err
-}
-
-// answers decides whether a primary may return what it has read. seen is the highest LSN that the
-// answer depends on. Stale and Linearizable reads check the lease by the exact clock, others by the
-// cheaper one.
-func (srv *Server) answers(
-	ctx context.Context, s *state.Ownership, seen cluster.LSN, o request.ReadOptions,
-) error {
-	if o.Linearizable {
-		if err := srv.lease.Confirm(ctx, s.Term, seen); err != nil {
-			return err
-		}
-	}
-	switch {
-	case o.Foreign: // it does not matter who serves the slot
-		return nil
-	case srv.state.Serving.Load() != s:
-		return kverr.ErrLookAgain
-	case o.Stale > 0 && !srv.lease.HeldBy(s.Term) || !srv.lease.Holds():
-		return kverr.ErrLapsed
-	}
-	return nil
 }
 
 // readsHere decides whether this node answers a read from its own store although it does not serve
@@ -281,11 +267,8 @@ func (srv *Server) getReplica(slot cluster.Slot, key, dst []byte) (request.Item,
 	if err != nil {
 		return request.Item{}, request.ReadFault(err)
 	}
-	if !ok || e.Tombstone {
-		return request.Item{}, kverr.ErrNotFound
-	}
-	return request.Item{Key: key, Value: e.Value, Version: insync.VersionAt(srv.engine, nil, e.LSN),
-		ExpiresAt: e.ExpiresAt}, nil
+	e.Tombstone = e.Tombstone || !ok
+	return srv.itemOf(nil, key, &e)
 }
 
 // servesVersion returns an error unless this primary's history contains v. A primary that was
@@ -294,7 +277,7 @@ func (srv *Server) getReplica(slot cluster.Slot, key, dst []byte) (request.Item,
 // disk has committed it, so servesVersion waits for that.
 func (srv *Server) servesVersion(ctx context.Context, s *state.Ownership, v cluster.Version) error {
 	if err := srv.link.Holds(v); err != nil {
-		return cmp.Or(srv.answers(ctx, s, 0, request.ReadOptions{}), err)
+		return cmp.Or(srv.entitled(s, request.ReadOptions{}), err)
 	}
 	if srv.disk == nil || v.LSN() <= srv.engine.Base().LSN {
 		return nil

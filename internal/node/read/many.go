@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
@@ -163,24 +164,44 @@ func (srv *Server) getManyHere(
 			return nil, err
 		}
 	}
-	if o.AfterIntents {
-		return srv.getManyAfterIntents(ctx, s, keys, o)
-	}
 	before, some := srv.table.Intents()
-	if !o.Linearizable || !some {
-		items, err := srv.getManyStored(ctx, s, keys, o)
-		if after, _ := srv.table.Intents(); !o.Linearizable || after == before {
-			return items, err
-		}
+	if o.Linearizable && some {
+		return srv.getManyAmongIntents(ctx, s, keys)
 	}
-	return srv.getManyAmongIntents(ctx, s, keys)
+	var entries []storage.Entry
+	look := func() (err error) {
+		entries, err = srv.getManyStored(ctx, s, keys)
+		return err
+	}
+	var err error
+	if o.AfterIntents {
+		err = srv.afterIntents(ctx,
+			func() *conflict.Read { return srv.table.ReadKeys(nil, keys) }, look)
+	} else {
+		err = look()
+	}
+	if err == nil {
+		err = srv.answers(ctx, s, lastOf(entries), o)
+	}
+	if after, _ := srv.table.Intents(); o.Linearizable && after != before {
+		return srv.getManyAmongIntents(ctx, s, keys)
+	}
+	return srv.itemsOf(s.Term, entries), err
+}
+
+// lastOf returns the highest LSN of some entries.
+func lastOf(entries []storage.Entry) (last cluster.LSN) {
+	for i := range entries {
+		last = max(last, entries[i].LSN)
+	}
+	return last
 }
 
 // getManyStored returns what the store holds at one moment. If some keys have expired, it appends
 // their deletions and reads all keys again.
 func (srv *Server) getManyStored(
-	ctx context.Context, s *state.Ownership, keys []storage.Key, o request.ReadOptions,
-) ([]request.Item, error) {
+	ctx context.Context, s *state.Ownership, keys []storage.Key,
+) ([]storage.Entry, error) {
 	// now never advances. Otherwise entries that keep expiring would keep the loop going.
 	for now := srv.cfg.Earliest(); ctx.Err() == nil; now = min(now, srv.cfg.Earliest()) {
 		entries, err := srv.readEntries(keys)
@@ -189,14 +210,9 @@ func (srv *Server) getManyStored(
 		}
 		if again, err := srv.expireAmong(ctx, s.Term, keys, entries, now); err != nil {
 			return nil, err
-		} else if again {
-			continue
+		} else if !again {
+			return entries, nil
 		}
-		seen := cluster.LSN(0)
-		for i := range entries {
-			seen = max(seen, entries[i].LSN)
-		}
-		return srv.itemsOf(s.Term, entries), srv.answers(ctx, s, seen, o)
 	}
 	return nil, ctx.Err()
 }

@@ -100,17 +100,14 @@ func (srv *Server) keysInTable(
 	if err != nil {
 		return nil, 0, err
 	}
-	for i := range entries {
-		seen = max(seen, entries[i].LSN)
-	}
-	return srv.itemsOf(s.Term, entries), seen, nil
+	return srv.itemsOf(s.Term, entries), lastOf(entries), nil
 }
 
 // ReadPage is ReadKeys for a page in key order, of slots that the node serves.
 func (srv *Server) ReadPage(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, shared int,
 ) (items []request.Item, cursor []byte, err error) {
-	for {
+	for asked := q; ; {
 		part := q
 		end, err := srv.likelyEnd(ctx, run, q)
 		if err != nil {
@@ -129,27 +126,24 @@ func (srv *Server) ReadPage(
 			q.Range = q.After(page.Cursor, q.Reverse)
 			continue
 		}
-		err = srv.ConfirmRead(ctx, s, srv.seenBy(page, q.Slots))
+		err = srv.ConfirmRead(ctx, s, srv.seenBy(s.Term, page, asked))
 		return srv.pageItems(s.Term, page), bytes.Clone(page.Cursor), err
 	}
 }
 
-// seenBy returns the highest LSN that a page depends on, which has just been read from some slots.
-// If it waited for the end of the log instead, each page of a long run would take one more commit
-// under load, with the run's locks held.
-//
-// What earlier terms have deleted needs no note: every wait covers the log that a term has inherited.
-func (srv *Server) seenBy(p scan.KeyPage, slots cluster.SlotSet) (seen cluster.LSN) {
-	for shard := range slots.Shards() {
-		seen = max(seen, srv.writes.LastDeletion(shard))
-	}
-	// On disk, readers see a record a moment before the log shows it.
-	_, end := srv.ring.Bounds()
-	seen = min(seen, max(end, srv.engine.Base().LSN))
-	for i := range p.Entries {
-		seen = max(seen, p.Entries[i].LSN)
-	}
-	return seen
+// seenBy returns the highest LSN that a page depends on, which has just been read. If it waited for
+// the end of the log instead, each page of a long run would take one more commit under load, with
+// the run's locks held.
+func (srv *Server) seenBy(r *insync.Term, p scan.KeyPage, q scan.KeyQuery) cluster.LSN {
+	return srv.lastChange(r, func(slot cluster.Slot, key []byte) bool {
+		return q.Has(key) && q.Slots.Has(slot) && !isBeyond(key, p.Cursor, q.Reverse)
+	})
+}
+
+// isBeyond reports whether a scan comes to a key only after a cursor. nil is the scan's end.
+func isBeyond(key, cursor []byte, reverse bool) bool {
+	order := bytes.Compare(key, cursor)
+	return cursor != nil && order != 0 && order < 0 == reverse
 }
 
 // likelyEnd returns the key with which a page would end now, if the read may have to wait. It then
@@ -254,9 +248,6 @@ func (srv *Server) awaitDisk(
 func (srv *Server) ConfirmRead(ctx context.Context, s *state.Ownership, seen cluster.LSN) error {
 	return unconfirmedRead(srv.answers(ctx, s, seen, request.ReadOptions{Linearizable: true}))
 }
-
-// unconfirmedRead removes ErrUnconfirmed from the error of a wait: a read has no outcome.
-func unconfirmedRead(err error) error { return kverr.Without(err, kverr.ErrUnconfirmed) }
 
 // SnapshotKeys returns what keys held when a snapshot was pinned.
 func (srv *Server) SnapshotKeys(

@@ -135,8 +135,7 @@ func (srv *Server) scanOnce(
 	}
 }
 
-// scanHere reads a page as primary. It takes the log's end after it has read the page, so that a
-// linearizable scan waits for everything that the page shows.
+// scanHere reads a page as primary.
 func (srv *Server) scanHere(
 	ctx context.Context, s *state.Ownership, q *pageQuery,
 ) (pageResult, error) {
@@ -162,10 +161,16 @@ func (srv *Server) scanHere(
 	if err != nil {
 		return pageResult{}, err
 	}
-	// On disk, readers see a record a moment before the log shows it.
-	_, end := srv.ring.Bounds()
-	end = max(end, srv.engine.Base().LSN)
-	if err := srv.answers(ctx, s, end, q.read); err != nil {
+	var seen cluster.LSN
+	if q.read.Linearizable {
+		seen = srv.shownEnd()
+	} else if q.read.NeedsCommit() {
+		keys := q.keys()
+		seen = srv.lastChange(s.Term, func(_ cluster.Slot, key []byte) bool {
+			return keys.Has(key) && q.covers(&p, key)
+		})
+	}
+	if err := srv.answers(ctx, s, seen, q.read); err != nil {
 		return pageResult{}, err
 	}
 	return p, nil

@@ -36,8 +36,7 @@ func (srv *Server) DeletePrefix(
 	if len(prefix) == 0 {
 		return 0, fmt.Errorf("%w: an empty prefix would delete everything", kverr.ErrInvalid)
 	}
-	// A default scan would miss a key whose deletion is not confirmed, such as that of an earlier
-	// call that has failed. A failover could then bring the key back after this call has succeeded.
+	// A default scan would miss a key of a transaction that has committed, and is not resolved yet.
 	o.Linearizable, o.KeysOnly = true, true
 	o.AnyOrder = o.Limit <= 0
 	var total atomic.Int64

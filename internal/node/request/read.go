@@ -37,6 +37,11 @@ type Item struct {
 	ExpiresAt int64 // Unix ms; 0: never
 }
 
+// NeedsCommit reports whether the read may show only what is committed.
+func (o *ReadOptions) NeedsCommit() bool {
+	return o.Linearizable || o.Stale <= 0 && o.AtLeast.IsZero() && !o.Foreign
+}
+
 // Check refuses options that contradict one another. Default options do not have to be checked.
 func (o *ReadOptions) Check() error {
 	switch {

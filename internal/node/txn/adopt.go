@@ -63,7 +63,7 @@ func (tx *Tx) adopt(last bool) error {
 		l.unadopted = err
 		return err
 	}
-	m := &message{kind: msgAdopt, run: request.Run{ID: tx.id, Local: set}, yes: last, plain: l.only}
+	m := &message{kind: msgAdopt, run: request.Run{ID: tx.id, Local: set}, yes: last}
 	if l.token.value != 0 {
 		m.run.Tokens = []uint64{l.token.value}
 	}
@@ -164,9 +164,6 @@ func (svc *Service) answerAdopt(
 	}
 	if m.yes {
 		svc.Table.End(m.run.ID)
-	}
-	if m.plain {
-		seen = 0 // a default read waits for no replica
 	}
 	if err == nil {
 		err = svc.Reads.ConfirmRead(ctx, s, seen)

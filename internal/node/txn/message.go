@@ -51,7 +51,7 @@ type message struct {
 	shared int
 	hold   time.Duration // for how long a cut holds off writes
 	locks  *read.Locks
-	plain  bool  // the adoption is that of default reads, which wait for no replica
+	plain  bool  // a primary of v0.6 then waits for no replica; this release ignores it
 	since  Since // of a backup; query.Slots are all that it has locked
 
 	txn   record.ReceiptID // names the commit of a run

@@ -95,7 +95,7 @@ func (w *groupsWatch) coveringView() (cluster.View, error) {
 	return v, nil
 }
 
-// copyEntries yields what a linearizable scan shows. Another scan may show what a failover drops.
+// copyEntries yields what a linearizable scan shows.
 func (w *groupsWatch) copyEntries(ctx context.Context, v cluster.View) (err error) {
 	o := request.ScanOptions{ReadOptions: request.ReadOptions{Linearizable: true}, Slot: -1,
 		KeysOnly: w.o.KeysOnly}

@@ -236,7 +236,6 @@ func (srv *Server) logLocked(
 	case t != nil && !t.HasID():
 		t.Own = r.Version(lsn)
 	}
-	srv.deleted.note(lsn, recs)
 	if err := srv.engine.Apply(lsn, recs); err != nil {
 		// Replicas may have the entry. The node fails only after the shards are unlocked, and until
 		// then no write may be decided on a store that lacks it.

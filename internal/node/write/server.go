@@ -60,7 +60,6 @@ type Server struct {
 
 	_        [64]byte // each forwarded write changes what follows, and reads what precedes
 	writeIDs writeIDs
-	deleted  deletions
 }
 
 // New returns a server, and registers it for the writes of other nodes. It starts no goroutine.
