@@ -122,7 +122,8 @@ func (linearizable) applyRead(o node.ReadOptions) node.ReadOptions {
 }
 func (linearizable) applyScan(o *node.ScanOptions) { o.Linearizable = true }
 
-// Linearizable makes a read see every write that was acknowledged before the read began, and
+// Linearizable puts a read into one order with all writes and transactions, also those across
+// groups. Like a default read, it sees every write that was acknowledged before it began, and
 // nothing that an automatic failover can lose. In a scan this holds for each entry by itself, but
 // not for the whole scan, nor for a page.
 //

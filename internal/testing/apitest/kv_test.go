@@ -293,9 +293,13 @@ func TestUnconfirmedWrite(t *testing.T) {
 		if w.n == w.p && v.LSN() <= before.LSN() {
 			t.Fatalf("version %v after %v", v, before)
 		}
-		// The write is applied, but nobody may rely on it. So a linearizable read waits.
-		if got, err := w.n.Get(w.ctx, []byte("a")); err != nil || string(got) != "2" {
-			t.Fatalf("default read: %q, %v", got, err)
+		// The write is applied, but nobody may rely on it. So only a stale read shows it.
+		if got, err := w.p.Get(w.ctx, []byte("a"), kv.Stale(time.Hour)); err != nil || string(got) != "2" {
+			t.Fatalf("stale read: %q, %v", got, err)
+		}
+		_, err = w.n.Get(within(t, time.Second), []byte("a"))
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("default read of what is not confirmed: %v, want DeadlineExceeded", err)
 		}
 		ctx, cancel = context.WithTimeout(w.ctx, time.Second)
 		defer cancel()

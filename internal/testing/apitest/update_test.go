@@ -154,46 +154,59 @@ func TestUpdateGivesItsLockBack(t *testing.T) {
 
 // A caller that leaves while it waits for the lock must not get it afterwards.
 func TestUpdateLeavesTheQueue(t *testing.T) {
-	hereAndThere(t, func(t *testing.T, ctx context.Context, n *kv.Node) {
-		k, began, runs := []byte("k"), time.Now(), 0
-		locked := make(chan struct{})
-		var wg sync.WaitGroup
-		defer wg.Wait()
-		holdLock := func() {
-			tries := 0
-			_ = n.Transact(ctx, func(tx *kv.Tx) error {
-				_, _ = tx.Get(k)
-				if tx.Delete(k); tries < 2 {
-					tries++
-					return n.Set(ctx, k, nil)
-				}
-				close(locked)
-				time.Sleep(200 * time.Millisecond)
-				return nil
-			})
-		}
-		short, leave := context.WithCancel(ctx) // the primary would know a deadline
-		defer time.AfterFunc(100*time.Millisecond, leave).Stop()
-		_, err := n.Update(short, k, func(_ kv.Item, b *kv.Batch) error {
-			if runs++; runs == 1 {
-				b.Delete(k)
-				return n.Set(ctx, k, nil)
+	for i, name := range []string{"at the primary", "forwarded"} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) { leaveTheQueue(t, i) })
+		})
+	}
+}
+
+func leaveTheQueue(t *testing.T, node int) {
+	c := kvtest.NewGroup(t, 2)
+	c.Network.Delay("n1", "n2", time.Millisecond)
+	p, n := c.Node(0), c.Node(node)
+	ctx := within(t, time.Hour)
+	k := []byte("k")
+	began := time.Now()
+	lock := make(chan struct{})
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
+		tries := 0
+		_ = p.Transact(ctx, func(tx *kv.Tx) error {
+			tries++
+			if tries == 3 { // this run locks, between the Update's second write and its third read
+				<-lock
+				time.Sleep(time.Millisecond * 3 / 2)
 			}
-			wg.Go(holdLock)
-			select { // an empty batch makes the next run read, with no write that would wait
-			case <-locked:
-			case <-ctx.Done():
+			_, _ = tx.Get(k)
+			tx.Delete(k)
+			if tries < 3 {
+				return p.Set(ctx, k, nil)
 			}
-			time.Sleep(time.Millisecond)
+			time.Sleep(200 * time.Millisecond)
 			return nil
 		})
-		if !errors.Is(err, context.Canceled) || runs != 2 {
-			t.Errorf("after %d runs: %v", runs, err)
-		}
-		if must(t, n.Set(ctx, k, nil)); time.Since(began) > 300*time.Millisecond {
-			t.Errorf("the next write has come through after %v", time.Since(began))
-		}
 	})
+	time.Sleep(30 * time.Millisecond)
+	short, leave := context.WithCancel(ctx) // the primary would know a deadline
+	defer time.AfterFunc(100*time.Millisecond, leave).Stop()
+	runs := 0
+	_, err := n.Update(short, k, func(_ kv.Item, b *kv.Batch) error {
+		runs++
+		if runs == 2 {
+			close(lock)
+		}
+		b.Delete(k)
+		return p.Set(ctx, k, nil, kv.AckLocal())
+	})
+	if !errors.Is(err, context.Canceled) || errors.Is(err, kv.ErrUnconfirmed) || runs != 2 {
+		t.Errorf("after %d runs: %v", runs, err)
+	}
+	must(t, n.Set(ctx, k, nil))
+	if took := time.Since(began); took > 300*time.Millisecond {
+		t.Errorf("the next write has come through after %v", took)
+	}
 }
 
 // A slow function stalls writers twice. Its Update then goes on without the lock.
@@ -214,8 +227,8 @@ func TestSlowUpdate(t *testing.T) {
 	})
 }
 
-// An Update at the primary gets through while others keep changing the key. What it reports without
-// a write is committed.
+// An Update at the primary gets through while others keep changing the key. Its function sees only
+// what is committed.
 func TestUpdateOfABusyKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, k := kvtest.NewGroup(t, 2), []byte("k")
@@ -236,19 +249,19 @@ func TestUpdateOfABusyKey(t *testing.T) {
 
 		runs := 0
 		_, err = n.Update(within(t, 100*time.Millisecond), k, func(_ kv.Item, b *kv.Batch) error {
-			if runs++; runs > 1 {
-				c.Network.Stall("n1", "n2")
-				return errPlanned
-			}
+			runs++
 			must(t, n.Set(t.Context(), k, []byte("makes the first run lose"), kv.AckLocal()))
 			wg.Go(func() {
 				time.Sleep(time.Millisecond * 3 / 2)
 				_ = n.Set(t.Context(), k, []byte("is never committed"), kv.AckLocal())
+				time.Sleep(time.Millisecond * 3 / 4)
+				c.Network.Stall("n1", "n2")
 			})
 			b.Delete(k)
 			return nil
 		})
-		if wg.Wait(); !errors.Is(err, context.DeadlineExceeded) {
+		wg.Wait()
+		if !errors.Is(err, context.DeadlineExceeded) || runs != 1 {
 			t.Errorf("after %d runs: %v", runs, err)
 		}
 	})
