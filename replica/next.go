@@ -37,7 +37,7 @@ func Next(m Machine, ev Event) (Machine, []Action, error) {
 }
 
 func refusal(m Machine, ev Event, why string) error {
-	return &RefusedError{State: m.State, Phase: m.Phase, Event: ev.Kind, Why: why}
+	return &refusedError{State: m.State, Phase: m.Phase, Event: ev.Kind, Why: why}
 }
 
 // holds reports whether all parts of the condition are true.

@@ -75,7 +75,7 @@ func TestNextOnEveryPair(t *testing.T) {
 func broken(m Machine, ev Event, to Machine, actions []Action, err error) string {
 	refused, isStale, deferred := errors.Is(err, ErrRefused), errors.Is(err, ErrStaleEvent), errors.Is(err, ErrDeferred)
 	counted := len(actions) == 1 && actions[0].Kind == CountStale
-	var typed *RefusedError
+	var typed *refusedError
 	switch {
 	case rowOf(to.Row()) == 0:
 		return "no such row"

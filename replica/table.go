@@ -9,7 +9,7 @@ const (
 	Go Verdict = iota
 	// Ignore: nothing changes, and nothing is wrong.
 	Ignore
-	// Refuse: nothing changes, and the caller gets a *RefusedError.
+	// Refuse: nothing changes, and the caller gets an error that matches ErrRefused.
 	Refuse
 	// Defer: nothing changes, and the event is to be presented again when the phase has ended
 	// (ErrDeferred).
