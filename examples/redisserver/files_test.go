@@ -47,13 +47,13 @@ func TestCertificatesAsPeopleSaveThem(t *testing.T) {
 		says string // "": it works
 	}{
 		"a mark of the byte order":         {"ca.pem", join([]byte("\uFEFF"), ca), ""},
-		"UTF-16 behind UTF-8":              {"ca.pem", join(second, wide(ca)), ""},
+		"UTF-16 behind UTF-8":              {"ca.pem", join(second, wide(ca)), "save all of it as UTF-8"},
 		"a blank before the first line":    {"ca.pem", join([]byte(" "), ca), ""},
 		"DER":                              {"ca.pem", der(ca), ""},
 		"END and BEGIN on one line":        {"ca.pem", join(bytes.TrimSpace(second), ca), ""},
 		"one damaged character":            {"ca.pem", join(second, swap(ca, "-\nM", "-\n?")), "ca.pem: certificate 2 cannot be read"},
 		"half a file":                      {"ca.pem", ca[:len(ca)/2], "ca.pem: certificate 1 cannot be read"},
-		"the certificate in UTF-16":        {"n1.pem", wide(cert), ""},
+		"the certificate in UTF-16":        {"n1.pem", join([]byte("\xff\xfe"), wide(cert)), ""},
 		"the certificate in DER":           {"n1.pem", der(cert), ""},
 		"the authority before the node":    {"n1.pem", join(ca, cert), ""},
 		"another's certificate":            {"n1.pem", second, "n1.key is not the key of a certificate in "},

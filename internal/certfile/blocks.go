@@ -8,6 +8,8 @@ import (
 	"os"
 	"regexp"
 	"strings"
+
+	"github.com/hessonite/kv/internal/textfile"
 )
 
 // maxFile is the size of the largest file that is read, in bytes.
@@ -62,17 +64,18 @@ func isDER(b []byte) bool {
 	return len(b) > 1 && b[0] == 0x30 && (b[1] > 0x80 || int(b[1]) == len(b)-2)
 }
 
-// plain returns the text of a PEM file in any of the encodings. PEM is ASCII, so in UTF-16 each
-// character has a NUL byte beside it. plain drops these bytes and the byte-order marks. If files
-// were joined, such a mark can also be in the middle.
-func plain(b []byte) string {
-	text := make([]byte, 0, len(b))
-	for _, c := range b {
-		if c != 0 && c != 0xfe && c != 0xff { // these two are never part of UTF-8
-			text = append(text, c)
-		}
+// lineEnds makes all line ends alike, and drops the byte-order marks of files that were joined.
+var lineEnds = strings.NewReplacer("\uFEFF", "", "\r\n", "\n", "\r", "\n")
+
+// checkEncoding refuses a PEM file of which some part was not decoded. That part would pass for a
+// comment between the blocks, and its certificates would be dropped silently. UTF-16 that is read as
+// UTF-8 has NUL bytes. The other way round, a BEGIN line's dashes become U+2D2D.
+func checkEncoding(name string, b []byte) error {
+	if !isDER(b) && strings.ContainsAny(textfile.Text(b), "\x00\u2d2d") {
+		return fmt.Errorf("%s has UTF-16 without a byte-order mark, mixes encodings, or is no text: "+
+			"save all of it as UTF-8", name)
 	}
-	return strings.NewReplacer("\uFEFF", "", "\r\n", "\n", "\r", "\n").Replace(string(text))
+	return nil
 }
 
 // blocks returns the blocks of a file, including those that cannot be read.
@@ -80,7 +83,7 @@ func blocks(b []byte) []block {
 	if isDER(b) {
 		return []block{{der: b}}
 	}
-	text := plain(b)
+	text := lineEnds.Replace(textfile.Text(b))
 	var all []block
 	damaged := func(kind, why string) { all = append(all, block{kind: kind, err: errors.New(why)}) }
 	begun, from := "", 0

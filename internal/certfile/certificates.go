@@ -28,6 +28,9 @@ func Pool(certs []*x509.Certificate) *x509.CertPool {
 
 // certificates returns all certificates in b. Errors use name as the name of the file.
 func certificates(name string, b []byte) ([]*x509.Certificate, error) {
+	if err := checkEncoding(name, b); err != nil {
+		return nil, err
+	}
 	var all []*x509.Certificate
 	others := map[string]bool{}
 	n := 0

@@ -65,6 +65,9 @@ func inOrder(all []*x509.Certificate, first int) []*x509.Certificate {
 
 // privateKey reads the first private key of a file.
 func privateKey(name string, b []byte) (crypto.Signer, error) {
+	if err := checkEncoding(name, b); err != nil {
+		return nil, err
+	}
 	others := map[string]bool{}
 	for _, part := range blocks(b) {
 		switch {
