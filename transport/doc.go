@@ -119,7 +119,7 @@
 // Each end offers the oldest and the newest version of the frame format that it supports. The two
 // use the newest version that they have in common. The directory testdata has examples of each
 // version. This package reads and writes it in exactly that form for as long as it supports it.
-// Version 2 adds the frame in which a starved process reports its scheduling delay.
+// Today it speaks only version 2, which added a frame for the scheduling delay to those of 1.
 //
 // # Writing another transport
 //

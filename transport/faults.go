@@ -182,10 +182,10 @@ func (n *Network) judge(l *link, p Protocol, f *Frame) (Verdict, time.Duration) 
 	return verdict, now.delay
 }
 
-// FlipBit returns a copy of b with one bit flipped. bit counts from the lowest bit of the first
+// flipBit returns a copy of b with one bit flipped. bit counts from the lowest bit of the first
 // byte, modulo the number of bits in b. An Interceptor uses it for damage that the transport's
 // checksum does not detect.
-func FlipBit(b []byte, bit uint) []byte {
+func flipBit(b []byte, bit uint) []byte {
 	c := bytes.Clone(b)
 	if len(c) > 0 {
 		c[bit/8%uint(len(c))] ^= 1 << (bit % 8)

@@ -59,8 +59,7 @@ func TestGoldenHandshake(t *testing.T) {
 		if h, err := decodeHello(payload); err != nil || h != want {
 			t.Errorf("%s is %+v, %v; want %+v", name, h, err, want)
 		}
-		// As long as version 1 is spoken, it is spoken like this; what a later release adds comes
-		// behind.
+		// Every version greets like this. What a later release adds comes behind.
 		if b := want.encode()[handshakeHeader:]; !bytes.HasPrefix(payload, b) || name != "hello-newer" && len(b) != len(payload) {
 			t.Errorf("%s is written as %x", name, b)
 		}
@@ -106,47 +105,39 @@ func TestGoldenFrames(t *testing.T) {
 	}
 }
 
-// A node of any release that speaks version 1 understands the stream of one that was recorded, and
-// answers it with the recorded bytes.
+// A node understands a recorded stream, and answers it with the recorded bytes.
 func TestGoldenStream(t *testing.T) {
-	for name, versions := range map[string][2]uint16{"the same release": {1, 1}, "the next release": {1, 2}} {
-		for _, greeting := range []string{"hello", "hello-newer"} {
-			if greeting == "hello-newer" && versions[1] > 1 {
-				continue // these two speak version 2 to each other
-			}
-			t.Run(name+" hears "+greeting, func(t *testing.T) {
-				b := listenAs(t, TCPOptions{NodeID: "b", ClusterID: "prod", MaxFrame: 1 << 16, IdleTimeout: 30 * time.Second, Heartbeat: 15 * time.Second}, versions)
-				b.Handle("test", func(s Stream) {
-					if p := s.Peer(); p.ID != "a" || p.Addr != "10.0.0.1:7000" {
-						t.Errorf("peer %+v", p)
-					}
-					for {
-						f, err := s.Recv(context.Background())
-						if err != nil {
-							s.CloseWrite()
-							return
-						}
-						s.Send(context.Background(), f)
-					}
-				})
-				c := stranger(t, b)
-				c.Write(golden(t, "v1/"+greeting))
-				want := golden(t, "v1/answer")
-				got := make([]byte, len(want))
-				if _, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got, want) {
-					t.Fatalf("answer %x, %v", got, err)
-				}
-				c.Write(golden(t, "v1/frames"))
-				echo, err := io.ReadAll(c)
-				if err != nil {
-					t.Fatal(err)
-				}
-				beat := encodeFrame(kindHeartbeat, nil, nil) // the handler sends none back
-				if want := bytes.Replace(golden(t, "v1/frames"), beat, nil, 1); !bytes.Equal(echo, want) {
-					t.Errorf("the echo is %x, want %x", echo, want)
-				}
-			})
+	b := listen(t, TCPOptions{NodeID: "b", ClusterID: "prod", MaxFrame: 1 << 16,
+		IdleTimeout: 30 * time.Second, Heartbeat: 15 * time.Second})
+	b.Handle("test", func(s Stream) {
+		if p := s.Peer(); p.ID != "a" || p.Addr != "10.0.0.1:7000" {
+			t.Errorf("peer %+v", p)
 		}
+		for {
+			f, err := s.Recv(context.Background())
+			if err != nil {
+				s.CloseWrite()
+				return
+			}
+			s.Send(context.Background(), f)
+		}
+	})
+	c := stranger(t, b)
+	c.Write(golden(t, "v2/hello"))
+	want := golden(t, "v2/answer")
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(c, got); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("answer %x, %v", got, err)
+	}
+	frames := golden(t, "v1/frames") // version 2 has the same ones
+	c.Write(frames)
+	echo, err := io.ReadAll(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	beat := encodeFrame(kindHeartbeat, nil, nil) // the handler sends none back
+	if want := bytes.Replace(frames, beat, nil, 1); !bytes.Equal(echo, want) {
+		t.Errorf("the echo is %x, want %x", echo, want)
 	}
 }
 

@@ -29,10 +29,8 @@ const (
 
 // Versions of the frame format that this package speaks.
 const (
-	oldestVersion = 1
-	newestVersion = delayVersion
-	// delayVersion adds frames of kindDelay.
-	delayVersion = 2
+	oldestVersion = 2
+	newestVersion = 2
 )
 
 // errForeign is the error for a peer that does not speak this protocol at all.

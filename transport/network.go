@@ -15,21 +15,21 @@ import (
 
 // Defaults that the in-process network and TCP share.
 const (
-	// DefaultMaxFrame is the size limit of a frame, head and body together. It leaves space for the
+	// defaultMaxFrame is the size limit of a frame, head and body together. It leaves space for the
 	// largest value (64 MiB) and what is sent with it.
-	DefaultMaxFrame = 65 << 20
-	// DefaultHeartbeat is how long an end sends nothing before it sends a heartbeat.
-	DefaultHeartbeat = time.Second
+	defaultMaxFrame = 65 << 20
+	// defaultHeartbeat is how long an end sends nothing before it sends a heartbeat.
+	defaultHeartbeat = time.Second
 	// DefaultIdleTimeout is how long the peer may be silent before the stream breaks.
 	DefaultIdleTimeout = 5 * time.Second
 	// DefaultHandshakeTimeout limits the opening of a stream, even if the context allows more time.
 	DefaultHandshakeTimeout = 10 * time.Second
-	// DefaultQueueBytes is how many bytes each direction of a stream queues at an end before Send
+	// defaultQueueBytes is how many bytes each direction of a stream queues at an end before Send
 	// blocks.
-	DefaultQueueBytes = 1 << 20
-	// DefaultQueueFrames is how many frames each direction of a stream queues at an end before Send
+	defaultQueueBytes = 1 << 20
+	// defaultQueueFrames is how many frames each direction of a stream queues at an end before Send
 	// blocks.
-	DefaultQueueFrames = 1024
+	defaultQueueFrames = 1024
 )
 
 // Network connects transports within a process, and injects faults on demand. Frames are handed
@@ -90,11 +90,8 @@ func WithDialTimeout(d time.Duration) NetworkOption {
 // a Dial hangs, as it does when packets are lost.
 func WithRefusedDials() NetworkOption { return func(o *networkOptions) { o.refuse = true } }
 
-// WithMaxFrame limits the size of a frame in bytes. The default is DefaultMaxFrame.
-func WithMaxFrame(n int) NetworkOption { return func(o *networkOptions) { o.maxFrame = n } }
-
 // WithQueue limits what each direction of a stream queues before Send blocks. The defaults are
-// DefaultQueueBytes and DefaultQueueFrames. An empty queue accepts a frame of any size.
+// 1 MiB and 1024. An empty queue accepts a frame of any size.
 func WithQueue(bytes, frames int) NetworkOption {
 	return func(o *networkOptions) { o.queueBytes, o.queueFrames = bytes, max(frames, 1) }
 }
@@ -103,7 +100,7 @@ func WithQueue(bytes, frames int) NetworkOption {
 func NewNetwork(opts ...NetworkOption) *Network {
 	o := networkOptions{
 		seed: 1, idle: DefaultIdleTimeout, dialTimeout: DefaultHandshakeTimeout,
-		maxFrame: DefaultMaxFrame, queueBytes: DefaultQueueBytes, queueFrames: DefaultQueueFrames,
+		maxFrame: defaultMaxFrame, queueBytes: defaultQueueBytes, queueFrames: defaultQueueFrames,
 	}
 	for _, opt := range opts {
 		opt(&o)

@@ -320,7 +320,7 @@ func TestNetworkIntercept(t *testing.T) {
 			case 3:
 				return Repeat
 			case 4:
-				f.Head = FlipBit(f.Head, 1)
+				f.Head = flipBit(f.Head, 1)
 			case 5:
 				n.Kill("b")
 			}
@@ -397,7 +397,7 @@ func TestNetworkBodySums(t *testing.T) {
 	damage := false
 	n.Intercept(func(_, _ cluster.NodeID, _ Protocol, f *Frame) Verdict {
 		if damage {
-			f.Body = FlipBit(f.Body, 3)
+			f.Body = flipBit(f.Body, 3)
 		}
 		return Pass
 	})

@@ -11,7 +11,7 @@ import (
 
 func TestNetworkMaxFrame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b := pair(t, NewNetwork(WithMaxFrame(1000)))
+		a, b := pair(t, NewNetwork(func(o *networkOptions) { o.maxFrame = 1000 }))
 		if err := a.Send(t.Context(), Frame{Body: make([]byte, 1001)}); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("a frame of 1001 bytes: %v", err)
 		}

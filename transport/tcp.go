@@ -252,6 +252,6 @@ func (t *tcpTransport) introduce(
 	if err := t.identify(conn, a.node); err != nil {
 		return nil, err
 	}
-	s.settle(Peer{ID: a.node, Addr: to.Addr}, a.version, a.maxFrame, a.idle)
+	s.settle(Peer{ID: a.node, Addr: to.Addr}, a.maxFrame, a.idle)
 	return s, nil
 }

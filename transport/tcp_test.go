@@ -66,7 +66,7 @@ func stranger(t *testing.T, b *tcpTransport) net.Conn {
 }
 
 func validHello(b *tcpTransport) hello {
-	return hello{oldest: 1, newest: 1, maxFrame: 1 << 20, idle: time.Minute, cluster: b.o.ClusterID, node: "s", want: "b", proto: "test"}
+	return hello{oldest: 2, newest: 2, maxFrame: 1 << 20, idle: time.Minute, cluster: b.o.ClusterID, node: "s", want: "b", proto: "test"}
 }
 
 // admitted is a stranger whose hello was accepted, and the stream that b has of it.
@@ -148,7 +148,8 @@ func TestTCPRefusalsAtTheDial(t *testing.T) {
 		versions [2]uint16 // of b
 		want     error
 	}{
-		"cluster": {a: TCPOptions{ClusterID: "x"}, b: TCPOptions{ClusterID: "y"}, versions: [2]uint16{1, 1}, want: ErrWrongCluster},
+		"cluster": {a: TCPOptions{ClusterID: "x"}, b: TCPOptions{ClusterID: "y"}, versions: [2]uint16{2, 2}, want: ErrWrongCluster},
+		"older":   {versions: [2]uint16{1, 1}, want: ErrVersion},
 		"newer":   {versions: [2]uint16{3, 4}, want: ErrVersion},
 		"overlap": {versions: [2]uint16{1, 7}},
 	} {
@@ -185,7 +186,7 @@ func TestTCPHelloForAnotherNode(t *testing.T) {
 // Whoever answers, the dial ends with a typed error.
 func TestTCPDialsToImpostors(t *testing.T) {
 	testsize.RealTime(t)
-	corrupt := (&answer{version: 1, node: "b"}).encode()
+	corrupt := (&answer{version: 2, node: "b"}).encode()
 	corrupt[len(corrupt)-1] ^= 1
 	for name, c := range map[string]struct {
 		reply []byte
@@ -194,7 +195,7 @@ func TestTCPDialsToImpostors(t *testing.T) {
 		"http":            {[]byte("HTTP/1.1 400 Bad Request\r\n\r\n"), ErrUnreachable},
 		"nothing":         {nil, ErrUnreachable},
 		"corrupt":         {corrupt, ErrCorrupt},
-		"another node":    {(&answer{version: 1, node: "c"}).encode(), ErrWrongPeer},
+		"another node":    {(&answer{version: 2, node: "c"}).encode(), ErrWrongPeer},
 		"another version": {(&answer{version: 9, node: "b"}).encode(), ErrVersion},
 		"a later refusal": {(&answer{code: 200, text: "from the future"}).encode(), ErrUnreachable},
 	} {
@@ -304,13 +305,13 @@ func TestTCPDamagedFrames(t *testing.T) {
 		bytes []byte
 		want  error
 	}{
-		"head":            {FlipBit(good, 8*frameHeader+3), ErrCorrupt},
-		"body":            {FlipBit(good, 8*(frameHeader+4)), ErrCorrupt},
-		"large body":      {FlipBit(large, 8*(frameHeader+4)+9999), ErrCorrupt},
-		"sum of a head":   {FlipBit(good, 8*12), ErrCorrupt},
-		"sum of a body":   {FlipBit(good, 8*16), ErrCorrupt},
-		"length":          {FlipBit(good, 8*5), ErrCorrupt},
-		"kind":            {FlipBit(good, 1), ErrCorrupt},
+		"head":            {flipBit(good, 8*frameHeader+3), ErrCorrupt},
+		"body":            {flipBit(good, 8*(frameHeader+4)), ErrCorrupt},
+		"large body":      {flipBit(large, 8*(frameHeader+4)+9999), ErrCorrupt},
+		"sum of a head":   {flipBit(good, 8*12), ErrCorrupt},
+		"sum of a body":   {flipBit(good, 8*16), ErrCorrupt},
+		"length":          {flipBit(good, 8*5), ErrCorrupt},
+		"kind":            {flipBit(good, 1), ErrCorrupt},
 		"too large":       {header(func(b []byte) { binary.BigEndian.PutUint32(b[4:], 2<<20) }), ErrTooLarge},
 		"huge":            {header(func(b []byte) { binary.BigEndian.PutUint32(b[4:], 1<<32-1) }), ErrTooLarge},
 		"head above all":  {header(func(b []byte) { binary.BigEndian.PutUint32(b[8:], 9) }), ErrBroken},

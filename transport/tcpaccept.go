@@ -138,7 +138,7 @@ func (t *tcpTransport) greet(e *entrant) (*tcpStream, error) {
 		return nil, err
 	}
 	s.proto = h.proto
-	s.settle(h.peer(), a.version, h.maxFrame, h.idle)
+	s.settle(h.peer(), h.maxFrame, h.idle)
 	return s, nil
 }
 

@@ -95,9 +95,6 @@ func (r *reporter) report(t *tcpTransport, delay time.Duration) {
 		r.streams = append(r.streams, s)
 	}
 	t.mu.Unlock()
-	r.streams = slices.DeleteFunc(r.streams, func(s *tcpStream) bool {
-		return s.version < delayVersion
-	})
 	for _, s := range r.streams {
 		if !r.told[s.peer.ID] {
 			r.told[s.peer.ID] = s.writeNow(kindDelay, Frame{Head: r.payload[:]})

@@ -77,27 +77,6 @@ func TestStarvedTransport(t *testing.T) {
 	waitFor(t, func() bool { return len(to.t.Delays().Hosts) == 0 })
 }
 
-// Version 1 does not know the frame, and would break the stream.
-func TestOlderPeerGetsNoReport(t *testing.T) {
-	testsize.RealTime(t)
-	b := listen(t, TCPOptions{NodeID: "b"})
-	c, s := admitted(t, b)
-	r := newReporter()
-	r.report(b, time.Second)
-	if err := s.Send(t.Context(), Frame{Head: []byte("x")}); err != nil {
-		t.Fatal(err)
-	}
-	for kind := kindHeartbeat; kind != kindData; {
-		header := make([]byte, frameHeader)
-		if _, err := c.Read(header); err != nil {
-			t.Fatal(err)
-		}
-		if kind = frameKind(header[0]); kind == kindDelay {
-			t.Fatal("it got a report")
-		}
-	}
-}
-
 func TestReportsOfAPeer(t *testing.T) {
 	testsize.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})

@@ -51,11 +51,10 @@ type TCPOptions struct {
 	TLSFiles TLSFiles
 
 	// MaxFrame is the size limit, in bytes, of a frame that is sent or accepted, head and body
-	// together. The smaller limit of the two ends applies. Default: DefaultMaxFrame.
+	// together. The smaller limit of the two ends applies. Default: 65 MiB.
 	MaxFrame int
 	// QueueBytes and QueueFrames limit what each direction of a stream holds in memory at this end,
-	// not counting one frame that is on its way to or from the socket. Defaults: DefaultQueueBytes,
-	// DefaultQueueFrames.
+	// not counting one frame that is on its way to or from the socket. Defaults: 1 MiB and 1024.
 	QueueBytes, QueueFrames int
 	// MaxConns limits the streams that all peers together may have open to this node. MaxPeerConns
 	// limits those of a single peer. Without TLS, a peer's claim about its ID is believed.
@@ -73,8 +72,7 @@ type TCPOptions struct {
 	// answer, however busily the other end sends. Default: DefaultHandshakeTimeout.
 	HandshakeTimeout time.Duration
 	// Heartbeat is how long this end sends nothing before it sends a heartbeat. It sends at least
-	// three within the peer's IdleTimeout. Default: DefaultHeartbeat, but at most a third of
-	// IdleTimeout.
+	// three within the peer's IdleTimeout. Default: 1 s, but at most a third of IdleTimeout.
 	Heartbeat time.Duration
 	// IdleTimeout is how long the peer may be silent before the stream breaks. Default:
 	// DefaultIdleTimeout.
@@ -140,15 +138,15 @@ func (o *TCPOptions) Validate() error {
 // withDefaults returns a copy in which defaults replace the zero fields.
 func (o *TCPOptions) withDefaults() TCPOptions {
 	full := *o
-	full.MaxFrame = orDefault(o.MaxFrame, DefaultMaxFrame)
-	full.QueueBytes = orDefault(o.QueueBytes, DefaultQueueBytes)
-	full.QueueFrames = orDefault(o.QueueFrames, DefaultQueueFrames)
+	full.MaxFrame = orDefault(o.MaxFrame, defaultMaxFrame)
+	full.QueueBytes = orDefault(o.QueueBytes, defaultQueueBytes)
+	full.QueueFrames = orDefault(o.QueueFrames, defaultQueueFrames)
 	full.MaxConns = orDefault(o.MaxConns, 4096)
 	full.MaxPeerConns = orDefault(o.MaxPeerConns, max(full.MaxConns/4, 1))
 	full.MaxHandshakes = orDefault(o.MaxHandshakes, 128)
 	full.HandshakeTimeout = orDefault(o.HandshakeTimeout, DefaultHandshakeTimeout)
 	full.IdleTimeout = orDefault(o.IdleTimeout, DefaultIdleTimeout)
-	full.Heartbeat = orDefault(o.Heartbeat, min(DefaultHeartbeat, full.IdleTimeout/3))
+	full.Heartbeat = orDefault(o.Heartbeat, min(defaultHeartbeat, full.IdleTimeout/3))
 	if full.Logger == nil {
 		full.Logger = hclog.NewNullLogger()
 	}

@@ -27,7 +27,6 @@ type tcpStream struct {
 	raw     net.Conn
 	conn    net.Conn // raw, or TLS on top of it
 	inbound bool
-	version uint16        // of the protocol
 	max     int           // frame size limit for sending: the smaller of the two ends'
 	beat    time.Duration // silence before a heartbeat
 	reader  frameReader
@@ -62,8 +61,8 @@ func (t *tcpTransport) newStream(raw, conn net.Conn, p Protocol) *tcpStream {
 }
 
 // settle applies what the handshake found out about the peer.
-func (s *tcpStream) settle(p Peer, version uint16, maxFrame uint32, idle time.Duration) {
-	s.peer, s.version = p, version
+func (s *tcpStream) settle(p Peer, maxFrame uint32, idle time.Duration) {
+	s.peer = p
 	s.max = min(s.t.o.MaxFrame, int(maxFrame))
 	s.beat = max(min(s.t.o.Heartbeat, idle/3), minBeat)
 }
