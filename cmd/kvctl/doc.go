@@ -2,7 +2,7 @@
 // which the service mounts. Some commands work on files and directories, without a running node.
 //
 //	go install github.com/hessonite/kv/cmd/kvctl@latest
-//	export KVCTL_ADDR=n1.example.com:8443,n2.example.com:8443 KVCTL_TOKEN_FILE=token
+//	export KVCTL_ADDR=n1.example.com:8443,n2.example.com:8443 HESSONITE_SECRET=$(cat secret)
 //	kvctl status
 //	kvctl help
 //

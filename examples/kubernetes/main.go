@@ -32,17 +32,15 @@ func main() {
 	flag.StringVar(&o.Dir, "dir", "", "directory for this host's data")
 	peers := flag.String("peers", "", "all hosts: HOSTNAME=ADDRESS:PORT,…")
 	addr := flag.String("http", "127.0.0.1:8080", "address for clients and probes")
-	admin := flag.String("admin", "127.0.0.1:8081", "address for kvctl, if KVCTL_TOKEN is set")
+	admin := flag.String("admin", "127.0.0.1:8081", "address for kvctl")
 	flag.StringVar(&o.Node.StatusURL, "status-url", "", "where browsers find this host's /status/")
-	ca := flag.String("ca", "", "for TLS between the hosts: file with the authority")
+	ca := flag.String("ca", "", "in place of HESSONITE_SECRET: file with the authority")
 	cert := flag.String("cert", "", "file with this host's certificate")
 	key := flag.String("key", "", "file with its key")
 	flag.Parse()
 	o = kvhost.Recommended(o)
 	o.Peers = strings.Split(*peers, ",")
-	o.TLSFiles = transport.TLSFiles{
-		CAFile: *ca, CertFile: *cert, KeyFile: *key, RequireURI: *ca != "",
-	}
+	o.TLSFiles = transport.TLSFiles{CAFile: *ca, CertFile: *cert, KeyFile: *key}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -68,11 +66,10 @@ func run(ctx context.Context, o kvhost.Options, addr, adminAddr string) error {
 	defer server.Close()
 	failed := make(chan error, 2)
 	go func() { failed <- server.ListenAndServe() }()
-	if token := os.Getenv("KVCTL_TOKEN"); token != "" {
-		admin := newServer(adminAddr, h.Admin(kvhttp.AdminOptions{Token: token}))
-		defer admin.Close()
-		go func() { failed <- admin.ListenAndServe() }()
-	}
+	// Without a token, the handler admits whoever has the cluster's secret.
+	admin := newServer(adminAddr, h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}))
+	defer admin.Close()
+	go func() { failed <- admin.ListenAndServe() }()
 	select {
 	case err := <-failed:
 		return err

@@ -163,7 +163,7 @@ func (s *server) openTransport() (err error) {
 		IdleTimeout: max(transport.DefaultIdleTimeout, s.cfg.linkTimeout+2*time.Second)}
 	if s.cfg.tlsCert != "" {
 		o.TLSFiles = transport.TLSFiles{CertFile: s.cfg.tlsCert, KeyFile: s.cfg.tlsKey,
-			CAFile: s.cfg.tlsCA, RequireURI: true}
+			CAFile: s.cfg.tlsCA}
 	}
 	if s.transport, err = transport.ListenTCP(at, o); err != nil {
 		if op := (*net.OpError)(nil); errors.As(err, &op) {

@@ -4,9 +4,9 @@
 //	threehosts -id n1 -peers n1=10.0.0.1:7001,n2=10.0.0.2:7001,n3=10.0.0.3:7001 -dir data
 //
 // The data is on disk, and the service goes on when one of the three hosts is down. Clients read
-// and write keys over HTTP, at any node; /status/ shows what the node is doing. With a token in
-// the environment variable KVCTL_TOKEN, kvctl can operate the cluster at the same address.
-// docs/running.md starts three of them.
+// and write keys over HTTP, at any node; /status/ shows what the node is doing. All hosts get the
+// same HESSONITE_SECRET, with which kvctl can also operate the cluster at that address. If
+// KVCTL_TOKEN is set, kvctl needs that instead. docs/running.md starts three of them.
 package main
 
 import (
@@ -54,7 +54,7 @@ func main() {
 	flag.StringVar(&c.listen, "listen", "", "where to accept other nodes (default: by -peers)")
 	flag.StringVar(&c.dir, "dir", "", "directory for this node's data")
 	flag.StringVar(&c.http, "http", "127.0.0.1:8001", "address for clients")
-	flag.StringVar(&c.tls, "tls", "", "directory with ca.pem, ID.pem and ID.key: turns TLS on")
+	flag.StringVar(&c.tls, "tls", "", "directory with ca.pem, ID.pem and ID.key, not a secret")
 	flag.StringVar(&c.advertise, "advertise", "", "HOST:PORT of a further host, not in -peers")
 	flag.StringVar(&c.zone, "zone", "", "name of the hosts that may fail together with this one")
 	flag.BoolVar(&c.spread, "spread", false, "in a new cluster, let every host lead its share")
@@ -104,8 +104,6 @@ func (c config) tlsFiles() transport.TLSFiles {
 		CAFile:   filepath.Join(c.tls, "ca.pem"),
 		CertFile: filepath.Join(c.tls, c.id+".pem"),
 		KeyFile:  filepath.Join(c.tls, c.id+".key"),
-		// Otherwise every certificate of the authority gives access, even a web server's.
-		RequireURI: true,
 	}
 }
 

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// The commands of docs/running.md make certificates that the nodes accept.
+// The commands of docs/tasks/certificates.md make certificates that the nodes accept.
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/running.md")
+	page, err := os.ReadFile("../../docs/tasks/certificates.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile("(?s)\n## Certificates\n.*?\n```sh\n(.*?)```").FindSubmatch(page)
+	commands := regexp.MustCompile("(?s)\n## Issue certificates\n.*?\n```sh\n(.*?)```").FindSubmatch(page)
 	if commands == nil {
 		t.Fatal("the page has no commands for certificates")
 	}

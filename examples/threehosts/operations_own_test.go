@@ -85,6 +85,8 @@ func ownService(id string) string {
 }
 
 func ownThreeHosts(d *drill) {
+	d.run("(umask")
+	d.set("export KVCTL_TOKEN")
 	for _, id := range peerIDs {
 		d.services[id] = ownService(id)
 	}

@@ -31,12 +31,12 @@ func TestOperationsOnStaging(t *testing.T) {
 
 func copyFromBackup(d *drill) {
 	d.run("kvctl backup")
-	d.set("staging")
+	original := d.enterCopy()
 	d.do(d.on("n7", d.next("kvctl restore")))
 	d.services["n7"] = d.next("threehosts")
 	d.start("n7")
 	d.run("kvctl status")
-	d.checkCopy("n7")
+	d.checkCopy("n7", original)
 }
 
 func copyFromDirectory(d *drill) {
@@ -45,7 +45,7 @@ func copyFromDirectory(d *drill) {
 	must(d.T, dircopy.Copy(filepath.Join(d.dir, "n3"), filepath.Join(d.dir, "n8")))
 	d.start("n3")
 	d.do(d.on("n8", d.next("kvctl recover")))
-	d.set("staging")
+	original := d.enterCopy()
 	d.services["n8"] = d.next("threehosts")
 	d.start("n8")
 	force := d.next("kvctl failover")
@@ -57,12 +57,22 @@ func copyFromDirectory(d *drill) {
 		return status == 0
 	})
 	d.run("kvctl status")
-	d.checkCopy("n8")
+	d.checkCopy("n8", original)
+}
+
+// enterCopy sets the copy's variables, and returns those of the original.
+func (d *drill) enterCopy() (original []string) {
+	original = d.variables
+	d.run("(umask")
+	d.set("export HESSONITE_SECRET")
+	d.set("staging")
+	return original
 }
 
 // checkCopy fails unless a copy has all data, and takes writes that the original does not see. It
 // stops the copy.
-func (d *drill) checkCopy(id string) {
+func (d *drill) checkCopy(id string, original []string) {
+	d.variables = original
 	d.checkData()
 	d.running[id].ask(d.ctx, d.T, "PUT", d.keys[0], "staging")
 	d.stop("n3")

@@ -23,8 +23,8 @@ func TestOperations(t *testing.T) {
 	own := readRunbook(t, "../../docs/tasks/without-kvhost.md")
 	page.checkCoverage(t, append(headings(hostDrills), peerHeadings...))
 	own.checkCoverage(t, headings(ownDrills, "Three hosts"))
-	page.include(t, "../../docs/running.md", "Certificates")
-	page.include(t, "../../docs/tasks/deploy.md", "Replacing certificates")
+	page.include(t, "../../docs/tasks/certificates.md",
+		"Issue certificates", "Start the hosts", "Replace a certificate")
 	page.include(t, "../../docs/tasks/upgrade.md", "Rolling upgrade")
 	page.include(t, "../../docs/tasks/backup.md", "One-off backups", "Restore a cluster")
 	if t.Failed() {
@@ -79,8 +79,9 @@ var hostDrills = map[string][]procedure{
 	"backup and certificates": {
 		{"One-off backups", backUp},
 		{"Restore a cluster", restore},
-		{"Certificates", certificates},
-		{"Replacing certificates", replaceCertificates},
+		{"Issue certificates", issueCertificates},
+		{"Start the hosts", startWithCertificates},
+		{"Replace a certificate", replaceCertificates},
 	},
 }
 
@@ -97,18 +98,18 @@ var peerIDs = []string{"n1", "n2", "n3"}
 
 const allPeers = "n1 n2 n3"
 
-// prepare makes the token and sets kvctl's variables as running.md does, and starts no host.
+// prepare makes the secret and sets kvctl's variables as running.md does, and starts no host.
 func (d *drill) prepare(first runbook) {
 	d.todo = first.commands["Three hosts"]
 	d.run("(umask")
 	d.todo = first.commands["Connect kvctl"]
 	d.set("export KVCTL_ADDR")
-	d.set("export KVCTL_TOKEN")
+	d.set("export HESSONITE_SECRET")
 }
 
 func threeHosts(d *drill) {
 	d.run("(umask")
-	d.set("export KVCTL_TOKEN")
+	d.set("export HESSONITE_SECRET")
 	d.set("peers")
 	service := d.next("threehosts")
 	for _, id := range peerIDs {
@@ -119,7 +120,7 @@ func threeHosts(d *drill) {
 
 func connectKvctl(d *drill) {
 	d.set("export KVCTL_ADDR")
-	d.set("export KVCTL_TOKEN")
+	d.set("export HESSONITE_SECRET")
 	d.run("kvctl status -wait healthy")
 	d.checkHosts(allPeers, allPeers)
 }
@@ -337,10 +338,15 @@ func (d *drill) checkRestored() {
 }
 
 // The first certificates end within a week, so that there is a reason to replace them.
-func certificates(d *drill) {
+func issueCertificates(d *drill) {
 	d.run("openssl")
 	d.issue = d.next("for")
 	d.do(strings.Replace(d.issue, "-days 365", "-days 7", 1))
+}
+
+func startWithCertificates(d *drill) {
+	d.run("(umask")
+	d.set("export KVCTL_TOKEN")
 	d.stop(peerIDs...)
 	for _, id := range peerIDs {
 		d.services[id] += " -tls ."

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,8 @@ func TestMistakesAreFound(t *testing.T) {
 		{"containerPort: 7000", "containerPort: 7001", "-listen"},
 		{"targetPort: http", "targetPort: peers", "-http"},
 		{"[{port: peers}]", "[{port: peer}]", "network policy"},
+		{"name: HESSONITE_SECRET", "name: SECRET", "HESSONITE_SECRET"},
+		{"key: secret}", "key: secret, optional: true}", "HESSONITE_SECRET"},
 		{"path: /livez", "path: /readyz", "/livez"},
 		{"failureThreshold: 6\n", "failureThreshold: 1\n", "failover"},
 		{"PeriodSeconds: 40", "PeriodSeconds: 20", "grace period"},
@@ -68,6 +71,7 @@ func review(text string) error {
 	r := rules{manifests: m}
 	r.names()
 	r.ports()
+	r.secret()
 	r.disruptions()
 	r.resources()
 	return errors.Join(r.broken...)
@@ -116,6 +120,13 @@ func (r *rules) ports() {
 	} {
 		r.want(p.HTTPGet.Path == path && r.port(p.HTTPGet.Port) == http, "a probe must ask "+path)
 	}
+}
+
+func (r *rules) secret() {
+	r.want(slices.ContainsFunc(r.container().Env, func(e core.EnvVar) bool {
+		return e.Name == "HESSONITE_SECRET" && e.ValueFrom != nil && e.ValueFrom.SecretKeyRef != nil &&
+			e.ValueFrom.SecretKeyRef.Optional == nil
+	}), "HESSONITE_SECRET must come from a Secret that is not optional")
 }
 
 func (r *rules) disruptions() {

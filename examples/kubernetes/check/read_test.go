@@ -124,6 +124,9 @@ func expand(c core.Container) (args, env []string) {
 		if from := e.ValueFrom; from != nil && from.FieldRef != nil {
 			value = map[string]string{"metadata.namespace": namespace}[from.FieldRef.FieldPath]
 		}
+		if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
+			value = "5f0c9a17e2b84d635f0c9a17e2b84d63\n" // with its line end, as the README makes it
+		}
 		known, env = append(known, "$("+e.Name+")", value), append(env, e.Name+"="+value)
 	}
 	for _, arg := range c.Args {

@@ -1,4 +1,4 @@
-# Without TLS, whoever reaches the peers' port can read and change everything.
+# The service asks its clients for no password. And only the pods need to reach the peers' port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

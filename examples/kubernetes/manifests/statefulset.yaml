@@ -58,11 +58,12 @@ spec:
                 fieldRef: {fieldPath: metadata.namespace}
             # Keep the dot at the end. Without it, a name that has no record goes to the public DNS.
             - {name: DOMAIN, value: "store.$(NAMESPACE).svc.cluster.local."}
-            # For update.sh, and any `kubectl exec … /kvctl`. Without the secret, nothing listens.
+            # For update.sh, and any `kubectl exec … /kvctl`.
             - {name: KVCTL_ADDR, value: "127.0.0.1:8081"}
-            - name: KVCTL_TOKEN
+            # It protects the traffic between the pods, and admits kvctl.
+            - name: HESSONITE_SECRET
               valueFrom:
-                secretKeyRef: {name: store-admin, key: token, optional: true}
+                secretKeyRef: {name: store, key: secret}
           ports:
             - {name: peers, containerPort: 7000}
             - {name: http, containerPort: 8080}
