@@ -1,12 +1,9 @@
 package kvhttp_test
 
 import (
-	"context"
-	"errors"
-	"html"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -15,105 +12,208 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
-	"github.com/hessonite/kv/kvtest"
 )
 
-func TestThePageOfJobs(t *testing.T) {
+const mails = "?queue=mails"
+
+func TestThePageCancelsOnlyOneTenantsFailingJobs(t *testing.T) {
+	atPostOffice(t, time.Hour, func(p postOffice, v *visitor) {
+		for lane, count := range map[string]int{"acme": 60, "globex": 5, "acme-eu": 3} {
+			p.put(count, failing("503"), kvqueue.Lane(lane))
+		}
+		p.put(10, mail{}, kvqueue.Lane("acme"), kvqueue.Delay(24*time.Hour))
+		p.transact(func(tx *kv.Tx) error {
+			return p.q.RepeatTx(tx, "bill", kvqueue.Schedule{Cron: "@yearly"}, mail{},
+				kvqueue.Lane("acme"))
+		})
+		p.pause()
+		p.put(4, mail{}, kvqueue.Lane("acme"))
+
+		v.open(mails).sees("68 jobs 503 acme 60 globex 5 acme-eu 3")
+		v.follow(`id="groups"`, "Cancel").sees("Cancel 68 failing jobs of 3 lanes?",
+			"These jobs belong to 3 lanes")
+		v.search("acme").sees("60 failing jobs with an exact match",
+			"63 failing jobs with partial matches")
+		v.click("Cancel").sees("Cancel 60 failing jobs of acme?")
+		v.open(mails+"&lane=acme&tab=waiting").sees("Waiting 75", "Failing 60", "75 waiting jobs")
+		v.follow("75 waiting jobs", "Cancel").sees("Cancel 74 waiting jobs of acme?",
+			"It leaves out 1 job: periodic runs")
+		v.click("Back").click("Failing").sees("60 failing jobs", "!globex")
+		v.click("Run now").sees("Run 60 failing jobs of acme now?")
+		v.click("Back").click("Cancel")
+		p.transact(func(tx *kv.Tx) error { p.q.Resume(tx); return nil })
+		p.put(2, failing("503"), kvqueue.Lane("acme")) // the operator was not told of these
+		v.press("Cancel 60 failing jobs of acme").sees("60 jobs cancelled.", "Failing 2")
+		v.open(v.query).sees("!jobs cancelled.")
+		v.open(mails).sees("Waiting 21", "Failing 10", "Cancelled 60 are kept for 1 h")
+	})
+}
+
+func TestThePageLinksEachLaneAndSchedule(t *testing.T) {
+	atPostOffice(t, 0, func(p postOffice, v *visitor) {
+		p.transact(func(tx *kv.Tx) error {
+			for i := range 70 {
+				lane := kvqueue.Lane(fmt.Sprint("tenant-", i+1))
+				err := p.q.RepeatTx(tx, "bill", kvqueue.Schedule{Cron: "@yearly"}, mail{}, lane)
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		v.open(mails).sees("60 more lanes").click("60 more").click("20 more")
+		v.click("tenant-9").sees("in the lane tenant-9", "1 waiting job", "Periodic jobs bill")
+		v.open(mails+"&lane=tenant-60").sees("1 waiting job", "!tenant-1")
+		v.open(mails + "&lane=nobody").sees("No job is waiting in that lane.")
+
+		for name, lane := range map[string]any{"7": 7, `""`: "", "a}b &c": "a}b &c"} {
+			p.put(1, mail{"to " + name, []string{"503"}}, kvqueue.Lane(lane))
+			v.open(mails).follow(`id="list"`, name).sees("in the lane "+name, "1 failing job")
+			v.follow(`id="list"`, "").follow("<dt>Lane", name).sees("in the lane " + name)
+		}
+	})
+}
+
+func TestThePageCountsTheSameOnEachPage(t *testing.T) {
+	atPostOffice(t, 0, func(p postOffice, v *visitor) {
+		p.put(1, failing("!410"))
+		p.put(120, failing("!550"))
+		v.open(mails).sees("1 to 50 of 121 dead jobs")
+		v.click("More jobs").sees("51 to 100 of 121 dead jobs", "120 jobs 550", "1 job 410")
+		third := v.click("More jobs").query
+		if v.rows() != 21 || strings.Contains(v.text(), "More jobs") {
+			t.Errorf("got %d rows on the last page", v.rows())
+		}
+		v.follow(`id="groups"`, "Delete").press("Delete 120 dead jobs")
+		v.sees("120 jobs deleted.", "No job is dead with that error.").click("All errors")
+		v.sees("1 dead job").open(third).sees("Dead 1", "1 dead job", "!No job is dead")
+	})
+}
+
+func TestThePageSparesJobsThatHaveChanged(t *testing.T) {
+	atPostOffice(t, 0, func(p postOffice, v *visitor) {
+		p.put(5, failing("503", "!550"))
+		p.put(2, failing("503", "429"))
+		p.put(1, failing("503"))
+		one := v.open(mails).follow(`id="list"`, "").request("Cancel the job")
+		all := v.open(mails).follow(`id="groups"`, "Cancel").request("Cancel 8 failing jobs")
+		time.Sleep(time.Minute)
+		v.send(all).sees("1 job cancelled. 7 jobs left alone, because", "Failing 2", "Dead 5")
+		v.send(one).sees("0 jobs cancelled. 1 job left alone")
+		v.open(mails).sees("Failing 2", "Dead 5")
+	})
+}
+
+func TestThePageShowsFailingJobsThroughALongPause(t *testing.T) {
 	testsize.Slow(t)
-	kvtest.Bubble(t, func(t *testing.T) {
-		n := kvtest.NewGroup(t, 1).Node(0)
-		q := kvqueue.New[string]("mails", kvqueue.Options{})
-		err := n.Transact(t.Context(), func(tx *kv.Tx) (err error) {
-			for i := range 60 {
-				err = errors.Join(err, q.Put(tx, "<b>value", kvqueue.Lane(i%2)))
-			}
-			return errors.Join(err, q.Put(tx, "dies"))
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.Go(func(ctx context.Context) {
-			_ = q.Work(ctx, n, 4, func(_ context.Context, j *kvqueue.Job[string]) error {
-				if j.Value == "dies" {
-					return kvqueue.Permanent(errors.New("410"))
-				}
-				return errors.New("<b>503\n" + j.ID)
-			})
-		})
-		time.Sleep(time.Second / 2)
-		h := kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: anybody})
-		ask := func(query, form string, code int, wants ...string) string {
-			t.Helper()
-			w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/jobs"+query, nil)
-			if site, body, posts := strings.Cut(form, " "); posts {
-				r = httptest.NewRequest("POST", "/jobs"+query, strings.NewReader(body))
-				r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-				r.Header.Set("Origin", site)
-			}
-			h.ServeHTTP(w, r)
-			got := w.Header().Get("Location") + w.Body.String()
-			for _, want := range wants {
-				if !strings.Contains(got, want) {
-					t.Errorf("%s: want %q", query, want)
-				}
-			}
-			if w.Code != code || strings.Contains(got, "<b>503") ||
-				strings.Contains(got, "<b>value") {
-				t.Fatalf("%s: got %d, want %d and no markup:\n%s", query, w.Code, code, got)
-			}
-			return got
-		}
-		find := func(page, pattern string) string {
-			return html.UnescapeString(regexp.MustCompile(pattern).FindStringSubmatch(page)[1])
-		}
-		const mails, own = "?queue=mails", "http://example.com "
-		ask("", "", http.StatusOK, "Failing jobs")
-		page := ask(mails, "", http.StatusOK, "60 jobs", "&lt;b&gt;503<")
-		rest := ask(find(page, `rel="next" href="(.*?)"`), "", http.StatusOK)
-		if strings.Count(page, `class="id"`) != 50 || strings.Count(rest, `class="id"`) != 10 {
-			t.Error("want 50 rows, and then 10")
-		}
-		job := find(page, `class="id" href="(.*?)"`)
-		ask(job, "", http.StatusOK, "This job is waiting", "Run now")
-		ask(mails+"&tab=dead", "", http.StatusOK, "410", "Retry", `value="delete"`)
-		ask("?queue=typo", "", http.StatusNotFound, "No queue has that name")
+	atPostOffice(t, 0, func(p postOffice, v *visitor) {
+		p.put(30, failing("503"))
+		p.pause()
+		p.close() // an idle consumer would make the day expensive
+		time.Sleep(25 * time.Hour)
+		v.open(mails).sees("Failing 30", "30 failing jobs", "30 jobs 503")
+		v.open("").sees("mails Paused 30 for 1 d 0 h 0 0 30 0")
+		p.transact(func(tx *kv.Tx) error { p.q.Resume(tx); return nil })
+		v.open(mails).sees("Failing 30", "30 failing jobs")
+	})
+}
 
-		ids := find(page, `"ids" value="(\w.*?)"`)
-		cancel := "action=cancel&ids=" + strings.ReplaceAll(ids, " ", "+")
-		ask(mails, "http://other.example "+cancel, http.StatusForbidden)
-		ask(mails+"&"+cancel, "", http.StatusOK, "60 jobs")
-		ask(mails, own+"action=import&ids=x", http.StatusBadRequest)
-		ask(ask(mails, own+strings.Replace(cancel, "cancel", "delete", 1), http.StatusSeeOther), "",
-			http.StatusOK, "0 jobs deleted.") // they are not dead
-		ask("?queue=a/b", own+cancel, http.StatusNotFound)
-		ask(ask(mails, own+"action=pause", http.StatusSeeOther), "", http.StatusOK,
-			"Resume the queue")
-		ask(ask(job, own+cancel, http.StatusSeeOther), "", http.StatusOK, "60 jobs cancelled.")
-		ask(job, "", http.StatusNotFound, "It may be done")
+func TestThePageTellsErrorGroupsApart(t *testing.T) {
+	atPostOffice(t, 0, func(p postOffice, v *visitor) {
+		long := strings.Repeat("x", 200)
+		for i, text := range []string{"send failed:\r\n550 no such user", "send failed:\n503 later",
+			long + ": timeout", long + ": refused", "\nlate", long + "1" + long, long + "2" + long} {
+			p.put(i+1, failing(text))
+		}
+		v.open(mails).sees("1 job send failed: 550 no such user", "2 jobs send failed: 503 later",
+			"x: timeout", "x: refused", "5 jobs late", "x1x", "x2x", "!\uFFFD")
+		v.follow(`id="groups"`, "send failed: 503").sees("2 failing jobs", "!550")
+		v.search(long[:80] + "…" + long[:71] + ": timeout").sees("3 failing jobs")
 
-		err = n.Transact(t.Context(), func(tx *kv.Tx) error {
-			return errors.Join(q.Put(tx, "\u202eflood", kvqueue.Lane("a}b")), q.Put(tx, "harmless"),
-				q.Put(tx, "harmless", kvqueue.Lane("z")))
-		})
-		if err != nil {
-			t.Fatal(err)
+		for i := range 12 {
+			p.put(1, failing(fmt.Sprintf("!550 <u%d@example.com>: no such user", i)))
 		}
-		lane := ask(find(ask(mails, "", http.StatusOK), `href="(\?lane=.*?)"`), "", http.StatusOK,
-			"flood", "Cancel 1 job")
-		job = ask(find(lane, `class="id" href="(.*?)"`), "", http.StatusOK, "flood")
-		if strings.Contains(lane, `value="run"`) {
-			t.Error("got a button that runs jobs before their time")
-		} else if strings.Contains(lane, "harmless") || strings.Contains(job, "\u202e") {
-			t.Error("got jobs of other lanes, or a character that turns text around")
-		}
-		for _, odd := range []string{"%7B", "%7B%7D", "%7Bx%7D", "%7B%00%FF%7D"} {
-			ask(mails+"&tab=waiting&lane="+odd, "", http.StatusOK)
-		}
+		v.open(mails + "&tab=dead").sees("2 more errors").click("Retry")
+		v.press("Retry 12 dead jobs").sees("12 jobs retried.")
+	})
+}
 
-		h = kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: anybody, ReadOnly: true})
-		ask(mails, own+"action=resume", http.StatusForbidden)
-		if strings.Contains(ask(mails+"&tab=dead", "", http.StatusOK, "Paused"), `method="post"`) {
-			t.Error("got a button on a page that only reads")
+func TestThePageTellsAJobsStory(t *testing.T) {
+	atPostOffice(t, 24*time.Hour, func(p postOffice, v *visitor) {
+		p.put(1, mail{"Ann <ann@example.com> Q&A \u200f \u202e", []string{"421", "421", "451",
+			"!550 mailbox full", ""}})
+		time.Sleep(4 * time.Minute)
+		v.open(mails).sees("Ann <ann@example.com> Q&A").follow(`id="list"`, "")
+		v.sees("Ann <ann@example.com> Q&A \u200f \\u202e", "Try 4 failed", "The job died.")
+		v.press("Retry").sees("1 job retried.", "This job is")
+		time.Sleep(time.Second)
+		v.open(v.query).sees("This job is done", "Failed tries 4", "Dead and retried 1 time",
+			"The last try succeeded.", "The job died, and was retried. 550 mailbox full",
+			"Try 3 failed", "Tries 1 to 2 failed")
+		v.open(mails+"&tab=done").sees("Earlier error: 550 mailbox full", "4 failed tries")
+		v.follow(`id="list"`, "").press("Delete the job").sees("1 job deleted.", "!Done")
+	})
+}
+
+func TestThePageShowsExactMatchesFirst(t *testing.T) {
+	atPostOffice(t, 7*24*time.Hour, func(p postOffice, v *visitor) {
+		const ann = "ann@example.com"
+		p.put(1, mail{To: "later"}, kvqueue.Delay(time.Hour))
+		v.search(ann).sees("No job has that text.", "are kept for 7 d,", "!KeepDone")
+		p.put(1, mail{To: strings.Repeat("text ", 40) + "mary" + ann})
+		time.Sleep(time.Minute)
+		v.search(ann).sees("No job has exactly that text.", "Partial match in its value",
+			"text mary«ann@example.com»", "looked back to a job that ended 1 min 1 s ago")
+
+		p.put(1, mail{To: ann})
+		p.put(60, mail{To: "jo" + ann})
+		v.search(ann).sees("1 to 50 of 62 jobs: 1 exact", "!No job has")
+		id := v.follow(`id="list"`, "").sees(`"To": "ann@example.com"`).query[len("?job="):]
+		id, _, _ = strings.Cut(id, "&")
+		for _, text := range []string{id, strings.ToLower(id[17:25]), `"To": "ann@example.com"`} {
+			v.search(text).sees("1 done job with an exact match", "!partial")
 		}
+		v.search(ann).click("Delete").press("Delete 1 done job")
+		v.search(ann).sees("No job has exactly that text.", "61 done jobs")
+		v.search(strings.Repeat("x", 300)).sees("No job has that text.", "!maxlength")
+		v.search(strings.Repeat("x", 5000)).sees("too long")
+	})
+}
+
+func TestThePageOfJobsRefuses(t *testing.T) {
+	atPostOffice(t, 0, func(p postOffice, v *visitor) {
+		const markup = `"><b id=made>`
+		p.put(1, mail{markup, []string{markup}}, kvqueue.Lane(markup))
+		for _, step := range []func(){func() { v.open(mails) }, func() { v.search(markup) },
+			func() { v.click("Cancel") }, func() { v.follow(`class="jobs"`, "") }} {
+			step()
+			if v.code != http.StatusOK || strings.Contains(v.html, "<b id") {
+				t.Fatalf("%s: got %d, or markup: %s", v.query, v.code, v.html)
+			}
+		}
+		v.open("").sees("Failing jobs")
+		for query, code := range map[string]int{"?queue=typo": 404, "?queue=a/b": 404,
+			mails + "&job=x": 404, mails + "&tab=typo": 400, mails + "&error=x": 400,
+			mails + "&tab=all&ask=cancel": 400, mails + "&tab=waiting&ask=run": 400,
+			mails + "&lane=%7B%00%FF%7D": 200, mails + "&page=-1&from=%7B": 200,
+			mails + "&page=99999999999&from=/": 200, mails + "&periodic=all&page=9": 200,
+		} {
+			if v.open(query).code != code {
+				t.Errorf("%s: got %d, want %d", query, v.code, code)
+			}
+		}
+		foreign := v.open(mails).request("Pause the queue")
+		foreign.Header.Set("Origin", "http://other.example")
+		v.send(foreign).sees("another site")
+		for _, body := range []string{"action=import&order=x&ids=x", "action=pause"} {
+			r := httptest.NewRequest("POST", "/jobs"+mails, strings.NewReader(body))
+			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+			v.send(r).sees("no form of this page")
+		}
+		resume := v.open(mails).press("Pause the queue").request("Resume the queue")
+
+		v.page = kvhttp.Jobs(p.n, kvhttp.JobsOptions{Admit: anybody, ReadOnly: true})
+		v.send(resume).sees("This page only reads.")
+		v.open(mails).sees("Paused", "!Resume", "!Cancel", "!Run now")
 	})
 }

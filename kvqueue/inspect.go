@@ -33,10 +33,9 @@ type Stats struct {
 	// Failures and Losses count the tries that have failed, and those whose lease was lost, since
 	// the queue's first job.
 	Failures, Losses int64
-	// Failing counts the jobs that wait or run, and have had a failed try. One that a backlog holds
-	// up for an hour beyond its backoff drops out until it fails again.
+	// Failing counts the jobs that wait or run, and have had a failed try since their last Retry.
 	Failing int
-	Overdue int  // tries that still run after Options.Timeout, and up to ten more seconds
+	Overdue int  // tries that still run after Options.Timeout, or without one after an hour
 	Capped  bool // a count has stopped at 100,000
 	Paused  bool
 }
@@ -53,7 +52,7 @@ type DeadJob[T any] struct {
 	ID    string
 	Value T      // zero if Data cannot be decoded
 	Data  []byte // the value as it is stored
-	Tries int    // that have failed
+	Tries int    // that have failed, also before a Retry
 	Error string // of the last one, up to 2 KiB
 	Died  time.Time
 }
@@ -67,7 +66,8 @@ func (q *Queue[T]) Dead(r kv.Reader, after string) iter.Seq2[DeadJob[T], error] 
 				yield(DeadJob[T]{}, err)
 				return
 			}
-			j := DeadJob[T]{ID: e.ID(), Data: e.Data, Tries: e.Failed, Error: e.Error, Died: e.Died}
+			j := DeadJob[T]{ID: e.ID(), Data: e.Data, Tries: e.AllFailed(), Error: e.Error,
+				Died: e.Died}
 			if json.Unmarshal(e.Data, &j.Value) != nil {
 				j.Value = *new(T)
 			}

@@ -33,7 +33,7 @@ type Info[T any] struct {
 	State State
 	Due   time.Time // of a waiting job; of a finished one, when it was first due
 	Died  time.Time // of a dead job
-	Tries int       // that have failed
+	Tries int       // that have failed, also before a Retry
 	Error string    // of the last one, up to 2 KiB
 	// Created is when the job was put, if its producer had Options.KeepDone. Started is when the
 	// last try of a done job began, and Finished when the job was done or cancelled.
@@ -52,9 +52,9 @@ type Info[T any] struct {
 
 func infoOf[T any](j rawqueue.Job) Info[T] {
 	info := Info[T]{ID: j.ID(), Data: j.Data, State: State(j.State()), Died: j.Died,
-		Tries: j.Failed, Error: j.Error, Schedule: j.Schedule.Text(), Lane: j.Lane().Part(),
-		Due: j.Due(), Created: j.Created, Started: j.Started, Finished: j.Finished,
-		Trace: j.Trace, Cursor: j.QueueKey}
+		Tries: j.AllFailed(), Error: j.Error, Schedule: j.Schedule.Text(),
+		Lane: j.Lane().Part(), Due: j.Due(), Created: j.Created, Started: j.Started,
+		Finished: j.Finished, Trace: j.Trace, Cursor: j.QueueKey}
 	if json.Unmarshal(j.Data, &info.Value) != nil {
 		info.Value = *new(T)
 	}
@@ -74,7 +74,7 @@ func (q *Queue[T]) Get(r kv.Reader, id string) (Info[T], error) {
 // Filter selects the jobs of List. The zero Filter selects all.
 type Filter struct {
 	State   State  // 0 means any
-	Failing bool   // only jobs with a failed try; List must read the others to know
+	Failing bool   // only jobs with a failed try since their last Retry; List reads the others too
 	Lane    any    // only the jobs of that lane, unless it is nil
 	After   string // the Cursor of a job; List goes on behind it
 }
@@ -82,7 +82,8 @@ type Filter struct {
 // List yields the dead, the running and the waiting jobs. Within a state, plain jobs come first,
 // then those with Coalesce or Cron, and then lane after lane. In each of these, waiting jobs are in
 // the order in which they are due. The cancelled and the done jobs that Options.KeepDone keeps come
-// last, each with the newest first.
+// last, each with the newest first. That goes by when a job has ended, or, if it has succeeded at
+// its first try, by when it was due.
 //
 // Unless r is a transaction or a snapshot, a job that changes meanwhile may come twice, or not at
 // all. An error is the last thing that List yields.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -13,6 +14,12 @@ import (
 
 // Tenant is a customer of the service. The IDs of all its records begin with its own.
 type Tenant struct{ ID, Name string }
+
+// lane lets a tenant's deliveries take turns with those of others, and shows operators whose they
+// are. It has only the beginning of a long name, because the size of a lane is limited.
+func (t Tenant) lane() kvqueue.PutOption {
+	return kvqueue.Lane(strings.ToValidUTF8(t.Name[:min(len(t.Name), 40)], ""))
+}
 
 // Endpoint is where a tenant wants its events. This is version 1 of the record.
 type Endpoint struct {

@@ -77,7 +77,8 @@ func (s Service) Publish(ctx context.Context, tenant string, e Event) error {
 				return err
 			}
 			d := Delivery{Address: Address{t.ID, e.ID, to.ID}, Status: "pending", Made: e.Made}
-			if err := errors.Join(deliveries.Insert(tx, d), outbox.Put(tx, d.Address)); err != nil {
+			err := errors.Join(deliveries.Insert(tx, d), outbox.Put(tx, d.Address, t.lane()))
+			if err != nil {
 				return err
 			}
 		}

@@ -140,6 +140,9 @@ func TestDeadLettersTheFeedAndTheCleanUp(t *testing.T) {
 			c.count(1, "deliveries?status=dead") != 1 {
 			c.Fatalf("the dead letters are %+v", dead)
 		}
+		if j, err := outbox.Get(c.Node(1).Reader(c.Context()), dead[0].ID); j.Lane != "acme" {
+			c.Errorf("got the lane %v and %v, want the tenant's name", j.Lane, err)
+		}
 		c.mended.Store("http://down", nil)
 		c.call(1, "POST /dead/"+dead[0].ID+"/retry", "", 200)
 		time.Sleep(2 * time.Second)

@@ -30,7 +30,6 @@ func TestContainsLooksBehindEscapes(t *testing.T) {
 func FuzzContains(f *testing.F) {
 	f.Add("<a href=\"\\u0041\">\u2028\x00")
 	f.Fuzz(func(t *testing.T, text string) {
-		_ = unescaped([]byte(text))
 		value, _ := json.Marshal(text)
 		if utf8.ValidString(text) && !(Query{Contains: []byte(text)}).Accepts(nil, value) {
 			t.Fatalf("%q is not found in %s", text, value)

@@ -4,13 +4,22 @@ package admin
 //	POST job      a Query whose Key names a job; the answer is a stream of Pages with that job
 //
 // Any key that a job has, or could have, names the job.
+//
+// A Write that changes jobs takes those of one queue. The value of its first entry may be a query
+// as in a URL: that of the rawqueue.Filter which each job must still meet, with a random name in
+// OrderName. A Write with such a name may be repeated, at any host. It then does what is left, and
+// counts all that it has done.
 
-// The actions on jobs, besides Retry and Delete.
+// OrderName is that parameter.
+const OrderName = "order"
+
+// The actions on jobs, besides Retry.
 const (
-	RunNow Action = "run"    // the keys name jobs
-	Cancel Action = "cancel" // likewise
-	Pause  Action = "pause"  // the keys are any of a queue
-	Resume Action = "resume" // likewise
+	RunNow    Action = "run"        // the keys name jobs
+	Cancel    Action = "cancel"     // likewise
+	DeleteJob Action = "delete-job" // likewise; they are dead or have finished
+	Pause     Action = "pause"      // the keys are any of a queue
+	Resume    Action = "resume"     // likewise
 )
 
 // QueueReport has the figures of kvqueue.Stats.
@@ -34,5 +43,4 @@ type QueueReport struct {
 type LaneReport struct {
 	Name string `json:"name"`
 	Due  int    `json:"due"`
-	Tag  string `json:"-"` // as in the lane's keys; lanes of different types may share a Name
 }

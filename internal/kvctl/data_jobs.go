@@ -4,10 +4,10 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
-// This file has the commands that look at queues. data_jobs_write.go has those that change them.
+// This file has the commands that look at jobs. data_jobs_write.go has those that change them.
 
 func jobCommands() []command {
 	return append([]command{queuesCommand(), jobsCommand(), listJobsCommand(), showJobCommand()},
@@ -93,7 +93,7 @@ func (d queueClient) fullIDs(
 	if len(full) == 0 {
 		return ids, nil
 	}
-	query := jobFilter{Filter: f}.query(d.queue)
+	query := jobsQuery(d.queue, f)
 	query.KeysOnly = true
 	err := d.pages(ctx, "read", query, func(p admin.Page) error {
 		for _, e := range p.List {
@@ -114,47 +114,55 @@ func (d queueClient) fullIDs(
 	return ids, err
 }
 
-// jobFilter has the flags that select jobs.
-type jobFilter struct {
-	rawqueue.Filter
-	contains, lane string
-}
-
-func (jf *jobFilter) define(f *flag.FlagSet, states bool) {
+// defineJobFilter defines the flags that select jobs.
+func defineJobFilter(f *flag.FlagSet, jf *rawqueue.Filter, states bool) {
 	// An empty text, from a variable that was not set, must not select all jobs.
-	f.Func("contains", "only jobs with `TEXT` in their value or last error", nonEmpty(&jf.contains))
-	f.Func("lane", "only the jobs of the lane with that `NAME`", nonEmpty(&jf.lane))
+	text := func(mode rawqueue.TextMode) func(string) error {
+		return func(s string) error {
+			if jf.Text != "" && jf.TextMode != mode {
+				return errors.New("give only one of -contains and -exact")
+			}
+			jf.TextMode = mode
+			return nonEmpty(&jf.Text)(s)
+		}
+	}
+	f.Func("contains", "only jobs with `TEXT` in their value or last error",
+		text(rawqueue.Literally))
+	f.Func("exact", "only jobs that the page of jobs finds as exact matches of `TEXT`",
+		text(rawqueue.Exactly))
+	f.Func("lane", "only the jobs of the lane with that `NAME`", nonEmpty(&jf.LaneName))
+	f.Func("error", "only jobs of the error `GROUP` that jobs show prints", func(s string) error {
+		if !rawqueue.IsErrorGroup(s) {
+			return errors.New("it is not the ID of a group; for a text, give -contains")
+		}
+		jf.ErrorGroup = s
+		return nil
+	})
 	if !states {
 		return
 	}
-	f.BoolVar(&jf.Failing, "failing", false, "only living jobs that have had a failed try")
 	f.Func("state", "only jobs in a `STATE`: "+jobStates, func(s string) error {
-		for jf.State = rawqueue.IsWaiting; jf.State <= rawqueue.IsCancelled; jf.State++ {
-			if jf.State.String() == s {
-				return nil
-			}
+		jf.State = rawqueue.StateNamed(s)
+		if jf.State == 0 {
+			return errors.New("it is not " + jobStates)
 		}
-		return errors.New("it is not " + jobStates)
+		return nil
 	})
+	f.BoolVar(&jf.Failing, "failing", false, "only living jobs that have had a failed try")
 }
 
-// query asks for all jobs that the filter may select.
-func (jf jobFilter) query(q rawqueue.Queue) (query admin.Query) {
-	for _, kind := range jf.Kinds() {
-		if jf.lane == "" || rawqueue.MayHaveLanes(kind) {
-			query.Prefixes = append(query.Prefixes, q.Key(kind))
-		}
+// jobsQuery asks for all jobs that a filter may select.
+func jobsQuery(q rawqueue.Queue, f rawqueue.Filter) (query admin.Query) {
+	for _, kind := range f.Kinds() {
+		query.Prefixes = append(query.Prefixes, q.Key(kind))
 	}
 	return query
 }
 
-// selects decodes an entry of that query, and reports whether the filter selects the job.
-func (jf jobFilter) selects(e admin.Entry) (rawqueue.Queue, rawqueue.Job, bool) {
+// jobIn decodes an entry of that query.
+func jobIn(e admin.Entry) (rawqueue.Queue, rawqueue.Job) {
 	q, qkey := rawqueue.Locate(e.Key)
-	j := rawqueue.JobAt(qkey, e.Value)
-	return q, j, j.State() != 0 && jf.Accepts(j) &&
-		!(jf.Failing && jf.State == 0 && j.State() == rawqueue.IsDead) &&
-		(jf.lane == "" || jf.lane == j.Lane().Text()) && j.Contains(jf.contains)
+	return q, rawqueue.JobAt(qkey, e.Value)
 }
 
 func jobsCommand() command {
@@ -171,7 +179,8 @@ func listJobsCommand() command {
 		name: "jobs list", summary: "list the jobs of a queue, or of all",
 		about: `It prints a line for each job: the queue, the ID, its lane, its state, when it
 is due, has died or has finished, its failed tries, the last error, and its
-value. Done and cancelled jobs come last, if the option KeepDone keeps them.` + aboutOrigins,
+value. Cancelled and done jobs come last, each with the newest first, if the
+option KeepDone keeps them.` + aboutOrigins,
 		examples: "kvctl jobs list -failing\nkvctl jobs list -state waiting -limit 10 mails\n" +
 			"kvctl jobs list -contains ann@example.com mails",
 	})
@@ -185,36 +194,80 @@ func listingJobs(only rawqueue.State, cmd command) command {
 	cmd.setup = func(f *flag.FlagSet) action {
 		var o origin
 		o.define(f)
-		jf := jobFilter{Filter: rawqueue.Filter{State: only}}
-		jf.define(f, only == 0)
+		jf := rawqueue.Filter{State: only}
+		defineJobFilter(f, &jf, only == 0)
 		limit := f.Uint("limit", 0, "stop after `N` jobs")
 		return func(ctx context.Context, c *console, args []string) error {
 			queue, err := queueIn(args)
 			if err != nil {
 				return err
 			}
-			jf.Finished = !jf.Failing
-			out, found := bufio.NewWriter(c.out), uint(0)
-			err = o.read(ctx, c, jf.query(queue), func(p admin.Page) error {
+			jf.Finished, jf.Alive = !jf.Failing, jf.Failing
+			selection := queue.Select(jf)
+			lines := jobLines{out: bufio.NewWriter(c.out), limit: int(min(*limit, math.MaxInt))}
+			err = o.read(ctx, c, jobsQuery(queue, jf), func(p admin.Page) error {
 				for _, e := range p.List {
-					if q, j, ok := jf.selects(e); ok {
-						printJob(out, q, j, only == 0)
-						if found++; found == *limit {
-							return cmp.Or(out.Flush(), errEnoughJobs)
-						}
+					q, j := jobIn(e)
+					if selection.Match(j) != rawqueue.NoMatch {
+						lines.add(q, j, jobLine(q, j, only == 0))
+					}
+					if lines.isFull() {
+						return errEnoughJobs
 					}
 				}
-				return out.Flush()
+				return lines.out.Flush()
 			})
-			if errors.Is(err, errEnoughJobs) {
-				return nil
-			} else if err != nil || found > 0 || o.dir+o.backup != "" {
+			if err != nil && !errors.Is(err, errEnoughJobs) {
+				return err
+			} else if err := lines.end(); err != nil || lines.printed > 0 || o.dir+o.backup != "" {
 				return err
 			}
 			return explainNoJobs(ctx, c, args, only == rawqueue.IsDead)
 		}
 	}
 	return cmd
+}
+
+// jobLines prints the lines of jobs, which come in the order of their keys, in the order of
+// rawqueue.Queue.List. For that it holds back those of a kind that is listed backwards.
+type jobLines struct {
+	out            *bufio.Writer
+	limit, printed int // a limit of 0 is none
+	held           []string
+	heldKind       string
+}
+
+func (l *jobLines) add(q rawqueue.Queue, j rawqueue.Job, line string) {
+	kind := ""
+	if rawqueue.IsListedBackwards(j.QueueKey) {
+		kind = q.Name() + " " + j.State().String()
+	}
+	if kind == "" || kind != l.heldKind {
+		l.release()
+	}
+	l.held, l.heldKind = append(l.held, line), kind
+	if kind == "" {
+		l.release()
+	} else if l.limit > 0 && len(l.held) > l.limit {
+		l.held = l.held[1:]
+	}
+}
+
+func (l *jobLines) release() {
+	for _, line := range slices.Backward(l.held) {
+		if !l.isFull() {
+			_, _ = l.out.WriteString(line) // Flush returns the error
+			l.printed++
+		}
+	}
+	l.held = l.held[:0]
+}
+
+func (l *jobLines) isFull() bool { return l.limit > 0 && l.printed == l.limit }
+
+func (l *jobLines) end() error {
+	l.release()
+	return l.out.Flush()
 }
 
 // explainNoJobs keeps an empty list from looking as if all were well.
@@ -241,12 +294,14 @@ func timeOf(j rawqueue.Job) string {
 	return source.FormatTime(j.Time().UnixMilli())
 }
 
-func printJob(out *bufio.Writer, q rawqueue.Queue, j rawqueue.Job, withState bool) {
+func jobLine(q rawqueue.Queue, j rawqueue.Job, withState bool) string {
 	show := notation{}.show
-	if fmt.Fprintf(out, "%s\t%s\t", q.Name(), show([]byte(j.ID()))); withState {
-		fmt.Fprintf(out, "%s\t%v\t", show([]byte(cmp.Or(j.Lane().Text(), "-"))), j.State())
+	line := fmt.Sprintf("%s\t%s\t", q.Name(), show([]byte(j.ID())))
+	if withState {
+		line += fmt.Sprintf("%s\t%v\t", show([]byte(cmp.Or(j.Lane().Name(), "-"))), j.State())
 	}
-	fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", timeOf(j), j.Failed, show([]byte(j.Error)), show(j.Data))
+	return line + fmt.Sprintf("%s\t%d\t%s\t%s\n", timeOf(j), j.AllFailed(), show([]byte(j.Error)),
+		show(j.Data))
 }
 
 func showJobCommand() command {
@@ -269,7 +324,7 @@ func showJobCommand() command {
 			query := admin.Query{Key: d.queue.DeadKey(ids[0])}
 			err = d.pages(ctx, "job", query, func(p admin.Page) error {
 				for _, e := range p.List {
-					_, j, _ = jobFilter{}.selects(e)
+					_, j = jobIn(e)
 				}
 				return nil
 			})
@@ -299,77 +354,26 @@ func jobText(j rawqueue.Job) string {
 				source.FormatTime(t.UnixMilli()))
 		}
 	}
-	line("failed tries", strconv.Itoa(j.Failed))
+	line("failed tries", strconv.Itoa(j.AllFailed()))
+	if j.Revivals() > 0 {
+		line("retries", strconv.Itoa(j.Revivals()))
+	}
 	line("lost leases", strconv.Itoa(j.Lost))
-	line("lane", j.Lane().Text())
+	line("lane", j.Lane().Name())
 	line("unique", j.UniqueKey())
 	line("coalesce", j.CoalesceKey())
-	if line("schedule", j.Schedule.Text()); j.Schedule != "" {
+	if j.Schedule != "" {
+		line("schedule", j.Schedule.Text())
 		line("period", source.FormatTime(j.Period.UnixMilli()))
 	}
 	line("trace", j.Trace)
-	line("error", j.Error)
+	if setbacks := j.Setbacks(); len(setbacks) > 0 {
+		for _, earlier := range setbacks[:len(setbacks)-1] {
+			line("earlier error", earlier.Error)
+		}
+		line("error", j.Error)
+		line("error group", rawqueue.ErrorGroup(j.Error))
+	}
 	line("value", string(j.Data))
 	return text.String()
-}
-
-func queuesCommand() command {
-	return command{
-		name: "queues", online: true, summary: "show the figures of all job queues",
-		about: `A failing job waits or runs, and has had a failed try. An overdue job runs
-past the queue's Timeout. OLDEST is how long the oldest due job has waited.
-Counts stop at 100,000.`,
-		examples: "kvctl queues\nkvctl queues -json",
-		setup: func(f *flag.FlagSet) action {
-			asJSON := f.Bool("json", false, "print JSON")
-			return func(ctx context.Context, c *console, _ []string) error {
-				d, err := c.connectData(ctx)
-				if err != nil {
-					return err
-				}
-				var all []admin.QueueReport
-				if err := d.get(ctx, d.addr, "queues", &all); err != nil {
-					return err
-				} else if *asJSON {
-					return json.NewEncoder(c.out).Encode(all)
-				} else if len(all) == 0 {
-					c.complain("there is no queue")
-					return nil
-				}
-				_, err = fmt.Fprint(c.out, queuesText(all))
-				return err
-			}
-		},
-	}
-}
-
-func queuesText(all []admin.QueueReport) string {
-	rows := [][]string{strings.Fields("QUEUE DUE OLDEST SCHEDULED RUNNING FAILING OVERDUE DEAD " +
-		"CONSUMERS")}
-	count := func(n int) string {
-		if n >= rawqueue.MaxCount {
-			return strconv.Itoa(n) + "+"
-		}
-		return strconv.Itoa(n)
-	}
-	notes := ""
-	for _, q := range all {
-		var lanes []string
-		for _, l := range q.LongestLanes {
-			lanes = append(lanes, fmt.Sprintf("%s (%s)", notation{}.show([]byte(l.Name)),
-				count(l.Due)))
-		}
-		if len(lanes) > 0 {
-			notes += fmt.Sprintf("\nLanes of %s with the most due jobs: %s\n", plain(q.Name),
-				strings.Join(lanes, ", "))
-		}
-		if q.Paused {
-			q.Name += " (paused)"
-		}
-		rows = append(rows, []string{q.Name, count(q.Due),
-			(time.Duration(q.OldestDueSeconds) * time.Second).String(), count(q.Scheduled),
-			count(q.Running), count(q.Failing), count(q.Overdue), count(q.Dead),
-			count(q.Consumers)})
-	}
-	return strings.Join(statusTable(rows), "") + notes
 }

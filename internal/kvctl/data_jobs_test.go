@@ -3,6 +3,9 @@ package kvctl
 import (
 	"context"
 	"errors"
+	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -48,7 +51,7 @@ func TestAnIncidentInAQueue(t *testing.T) {
 		})
 		time.Sleep(5 * time.Second)
 		status := d.kvctl("status", 4, "has 3 failing jobs, with 3 failed tries",
-			"has 1 job past its Timeout", "kvctl jobs list -failing mails")
+			"has 1 overdue job", "kvctl jobs list -failing mails")
 		if strings.Contains(status, "provider") {
 			t.Error("got an error of a job in the status")
 		}
@@ -106,5 +109,84 @@ func TestFinishedJobsAndShortIDs(t *testing.T) {
 		d.kvctl("jobs list -state cancelled mails", 0, bob.ID)
 		d.kvctl("jobs cancel -all -state done mails", 2, "cannot be changed")
 		d.prints("jobs cancel -all -yes -lane acme mails", "0\n") // neither done nor periodic ones
+	})
+}
+
+func TestErasingFinishedJobs(t *testing.T) {
+	testsize.Slow(t)
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{KeepDone: time.Hour})
+		n.Go(func(ctx context.Context) {
+			_ = q.Work(ctx, n, 1, func(context.Context, *kvqueue.Job[string]) error { return nil })
+		})
+		// v0.6 has stored these records.
+		for i, value := range []string{"oldest", "older"} {
+			id := fmt.Sprintf("0000000000%d000000ABCDEFGHIJK%dn", i, i)
+			d.must(n.Set(d.Context(), []byte("kvqueue/mails/z/d/"+id[:11]+"/{"+id+"}"),
+				[]byte(`1 {"finished":"1999-01-01T00:00:00Z"} "`+value+`"`)))
+		}
+		var last kvqueue.Added
+		for _, to := range []string{"ann@example.com", "joann@example.com", "bob@example.com"} {
+			d.must(n.Transact(d.Context(), func(tx *kv.Tx) (err error) {
+				last, err = q.Add(tx, to)
+				return err
+			}))
+			time.Sleep(time.Second)
+		}
+		lists := func(want string, flags ...string) {
+			t.Helper()
+			args := slices.Concat([]string{"jobs", "list"}, flags, []string{"mails"})
+			got := regexp.MustCompile(`"(\w+)`).FindAllStringSubmatch(d.results(args...), -1)
+			var names []string
+			for _, name := range got {
+				names = append(names, name[1])
+			}
+			if strings.Join(names, " ") != want {
+				t.Errorf("%q: got %q, want %s", flags, names, want)
+			}
+		}
+		lists("bob joann ann older oldest")
+		lists("bob", "-state", "done", "-limit", "1")
+		lists("bob joann ann older", "-limit", "4")
+
+		d.kvctl("jobs delete -all -yes -contains ann@example.com mails", 0, "add -state done")
+		d.kvctl("jobs delete -all -state waiting mails", 2, "only a dead or finished job")
+		d.kvctl("jobs delete -all -yes -state done -exact ANN@example.com mails", 0,
+			"Done jobs to delete: 1.")
+		d.prints("jobs delete mails "+rawqueue.ShortID(last.ID), "1\n")
+		d.kvctl("jobs delete mails "+last.ID, 4, "no dead or finished job")
+		lists("joann older oldest")
+		d.prints("jobs delete -all -yes -state done mails", "3\n")
+		lists("")
+	})
+}
+
+func TestKvctlSparesJobsThatHaveChanged(t *testing.T) {
+	testsize.Slow(t)
+	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
+		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{
+			Backoff: func(int) time.Duration { return time.Minute }})
+		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
+			return errors.Join(q.Put(tx, "dies"), q.Put(tx, "503"), q.Put(tx, "429"))
+		}))
+		n.Go(func(ctx context.Context) {
+			_ = q.Work(ctx, n, 3, func(_ context.Context, j *kvqueue.Job[string]) error {
+				if j.Try == 1 {
+					return errors.New("503")
+				} else if j.Value == "dies" {
+					return kvqueue.Permanent(errors.New("503"))
+				}
+				return errors.New(j.Value)
+			})
+		})
+		time.Sleep(time.Second)
+		group := rawqueue.ErrorGroup("503")
+		id := strings.Split(d.results("jobs", "list"), "\t")[1]
+		d.kvctl("jobs show mails "+id, 0, "error group "+group)
+		d.kvctl("jobs list -error 503", 2, "give -contains")
+		d.typing(yesAfter(func() { time.Sleep(time.Minute) }),
+			"jobs cancel -all -failing -error "+group+" mails", 0, "Jobs to cancel: 3.",
+			"were left alone: 2")
+		d.kvctl("jobs list mails", 0, " dead ", " 2 429 ")
 	})
 }

@@ -1,10 +1,13 @@
 package kvctl
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/rawqueue"
@@ -15,22 +18,23 @@ const exampleJobID = "19b7a3c55e1000001QX4ZLH2M7KPAn"
 func steeringCommands() []command {
 	const sparesPeriodic = "\n-all leaves out the runs of periodic jobs, unless they have failed.\n"
 	return []command{
-		changingJobs(admin.RunNow, rawqueue.IsWaiting, command{
-			summary: "make waiting jobs due",
-			about:   "A periodic job that is not due gets an extra run." + sparesPeriodic,
+		changingJobs(jobChange{admin.RunNow, "waiting job", rawqueue.IsWaiting}, command{
+			name: "jobs run", summary: "make waiting jobs due",
+			about: "A periodic job that is not due gets an extra run." + sparesPeriodic,
 		}),
-		changingJobs(admin.Cancel, 0, command{
-			summary: "remove jobs in any state",
+		changingJobs(jobChange{admin.Cancel, "job", 0}, command{
+			name: "jobs cancel", summary: "remove jobs in any state",
 			about: "The handler of a running job is told to stop.\n" +
 				"A periodic job only leaves out one period." + sparesPeriodic,
 		}),
-		changingJobs(admin.Retry, rawqueue.IsDead, command{
-			summary: "make dead jobs due again",
-			about:   "Each gets all its tries back. ",
+		changingJobs(jobChange{admin.Retry, "dead job", rawqueue.IsDead}, command{
+			name: "jobs retry", summary: "make dead jobs due again",
+			about: "Each gets all its tries back. ",
 		}),
-		changingJobs(admin.Delete, rawqueue.IsDead, command{
-			summary: "delete dead jobs",
-			about:   "Jobs that wait or run stay as they are. ",
+		changingJobs(jobChange{admin.DeleteJob, "dead or finished job", rawqueue.IsDead}, command{
+			name: "jobs delete", summary: "delete dead or finished jobs",
+			about: "Jobs that wait or run stay as they are. -all takes only dead jobs, unless\n" +
+				"you give -state done or -state cancelled. ",
 		}),
 		changingQueue(admin.Pause, command{
 			summary: "make the consumers of a queue take no more jobs",
@@ -61,47 +65,64 @@ func changingQueue(what admin.Action, cmd command) command {
 	return cmd
 }
 
-// changingJobs completes a command that does something to the jobs in one state, or in any.
-func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
-	jobs := map[rawqueue.State]string{0: "job", rawqueue.IsWaiting: "waiting job",
-		rawqueue.IsDead: "dead job"}[only]
-	cmd.name, cmd.args = "jobs "+string(what), "QUEUE [ID...]"
+// jobChange is what a command does to jobs.
+type jobChange struct {
+	action admin.Action
+	takes  string         // which jobs, in words
+	state  rawqueue.State // of the jobs that -all takes without -state; 0: any that has not finished
+}
+
+// allows reports whether the change fits the jobs in a state.
+func (ch jobChange) allows(s rawqueue.State) bool {
+	if s.IsFinished() {
+		return ch.action == admin.DeleteJob
+	}
+	return ch.state == 0 || s == ch.state
+}
+
+// changingJobs completes a command that does something to jobs.
+func changingJobs(ch jobChange, cmd command) command {
+	cmd.args = "QUEUE [ID...]"
 	cmd.min, cmd.max = 1, admin.MaxEntries
 	cmd.online, cmd.asks, cmd.onKeys = true, true, true
 	cmd.about += "It prints their number.\n" + aboutShortIDs +
-		"The exit status is 4 if an ID is not that of a " + jobs + "."
+		"The exit status is 4 if an ID is not that of a " + ch.takes + "."
 	cmd.examples = "kvctl " + cmd.name + " mails " + exampleJobID + "\n" +
 		"kvctl " + cmd.name + " -all -contains timeout mails"
 	cmd.setup = func(f *flag.FlagSet) action {
-		all := f.Bool("all", false, "take each "+jobs+" of the queue that the other flags select")
-		var jf jobFilter
-		jf.define(f, only != rawqueue.IsDead)
+		all := f.Bool("all", false, "take each job of the queue that the other flags select")
+		var jf rawqueue.Filter
+		defineJobFilter(f, &jf, ch.action != admin.Retry)
 		return func(ctx context.Context, c *console, args []string) error {
 			switch {
 			case *all == (len(args) > 1):
 				return usagef("give either IDs or -all")
-			case !*all && jf != jobFilter{}:
+			case !*all && jf != rawqueue.Filter{}:
 				return usagef("the flags that select jobs need -all")
-			case only != 0 && jf.State != 0 && jf.State != only:
-				return usagef("%s takes only a %s", cmd.name, jobs)
-			case jf.State.IsFinished():
-				return usagef("a job that is %v cannot be changed", jf.State)
+			case jf.State.IsFinished() && !ch.allows(jf.State):
+				return usagef("a job that is %v cannot be changed, only deleted", jf.State)
+			case jf.State != 0 && !ch.allows(jf.State):
+				return usagef("%s takes only a %s", cmd.name, ch.takes)
 			}
 			d, err := c.connectQueue(ctx, args)
 			if err != nil {
 				return err
-			} else if jf.State = max(jf.State, only); *all {
-				return d.changeAllJobs(ctx, c, what, jf)
 			}
-			ids, err := d.fullIDs(ctx, args[1:], jf.Filter)
+			jf.State, jf.Alive = cmp.Or(jf.State, ch.state), jf.Failing
+			if *all {
+				return d.changeAllJobs(ctx, c, ch, strings.TrimPrefix(cmd.name, "jobs "), jf)
+			} else if ch.action == admin.DeleteJob {
+				jf = rawqueue.Filter{Finished: true}
+			}
+			ids, err := d.fullIDs(ctx, args[1:], jf)
 			if err != nil {
 				return err
 			}
 			ids = distinct(ids)
-			done, err := d.changeJobs(ctx, c, what, ids)
+			done, err := d.changeJobs(ctx, c, ch.action, jf, ids)
 			if err == nil && done < len(ids) {
 				return d.lacksJobs(ctx, c,
-					fmt.Sprintf("IDs that no %s of %s has: %d", jobs, args[0], len(ids)-done))
+					fmt.Sprintf("IDs that no %s of %s has: %d", ch.takes, args[0], len(ids)-done))
 			}
 			return err
 		}
@@ -109,18 +130,21 @@ func changingJobs(what admin.Action, only rawqueue.State, cmd command) command {
 	return cmd
 }
 
-// changeAllJobs changes exactly the jobs whose number the operator has agreed to. A second scan
-// would also find those that were put meanwhile, or that have failed again.
+// changeAllJobs changes no other jobs than those whose number the operator has agreed to. A second
+// scan would also find those that were put meanwhile, or that have failed again.
 func (d queueClient) changeAllJobs(
-	ctx context.Context, c *console, what admin.Action, jf jobFilter,
+	ctx context.Context, c *console, ch jobChange, verb string, jf rawqueue.Filter,
 ) error {
+	if _, err := rawqueue.ParseFilter(jf.Query()); err != nil {
+		return usagef("%v", err)
+	}
 	var ids []string
-	query := jf.query(d.queue)
+	selection, query := d.queue.Select(jf), jobsQuery(d.queue, jf)
 	// Only its value tells whether a living job is a periodic run.
-	query.KeysOnly = jf.contains == "" && !jf.Failing && jf.State == rawqueue.IsDead
+	query.KeysOnly = jf.Text+jf.ErrorGroup == "" && !jf.Failing && jf.State >= rawqueue.IsDead
 	err := d.pages(ctx, "read", query, func(p admin.Page) error {
 		for _, e := range p.List {
-			if _, j, ok := jf.selects(e); ok && !j.IsRoutine() {
+			if _, j := jobIn(e); selection.Match(j) != rawqueue.NoMatch && !j.IsRoutine() {
 				ids = append(ids, j.ID())
 			}
 		}
@@ -129,34 +153,49 @@ func (d queueClient) changeAllJobs(
 	if err != nil {
 		return err
 	}
+	ids = distinct(ids)
 	jobs := "Jobs"
-	if ids = distinct(ids); jf.State == rawqueue.IsDead {
-		jobs = "Dead jobs"
+	if state := jf.State.String(); jf.State >= rawqueue.IsDead {
+		jobs = strings.ToUpper(state[:1]) + state[1:] + " jobs"
 	}
 	if len(ids) == 0 {
 		err = d.needQueue(ctx, c)
 	} else {
-		err = c.confirm(ctx, fmt.Sprintf("%s to %s: %d.", jobs, what, len(ids)))
+		err = c.confirm(ctx, fmt.Sprintf("%s to %s: %d.", jobs, verb, len(ids)))
 	}
-	if err == nil {
-		_, err = d.changeJobs(ctx, c, what, ids)
+	if err != nil {
+		return err
+	}
+	done, err := d.changeJobs(ctx, c, ch.action, jf, ids)
+	if err == nil && done < len(ids) {
+		c.complain(fmt.Sprintf("jobs that have changed meanwhile, and were left alone: %d",
+			len(ids)-done))
+	} else if err == nil && ch.action == admin.DeleteJob && jf.State == rawqueue.IsDead &&
+		jf.Text != "" {
+		c.complain("finished jobs stay; to delete those, add -state done or -state cancelled")
 	}
 	return err
 }
 
 func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }
 
-// changeJobs changes the jobs with some IDs, and prints how many it has found.
+// changeJobs changes the jobs with some IDs that still meet a filter, and prints their number.
 func (d queueClient) changeJobs(
-	ctx context.Context, c *console, what admin.Action, ids []string,
+	ctx context.Context, c *console, what admin.Action, jf rawqueue.Filter, ids []string,
 ) (done int, err error) {
 	for len(ids) > 0 && err == nil {
 		w := admin.Write{Action: what}
 		for full := false; len(ids) > 0 && !full; ids = ids[1:] {
 			full = w.Add(admin.Entry{Key: d.queue.DeadKey(ids[0])})
 		}
+		order := jf.Query()
+		order.Set(admin.OrderName, rand.Text())
+		w.List[0].Value = []byte(order.Encode())
 		var o admin.Outcome
-		o, err = d.write(ctx, w)
+		err = d.persist(ctx, c, func(func()) (err error) {
+			o, err = d.write(ctx, w)
+			return err
+		})
 		done += o.Done
 	}
 	if err != nil && done > 0 {

@@ -3,14 +3,18 @@
 package kvctl
 
 import (
+	"context"
+	"errors"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvqueue"
 )
 
 // scriptsOf returns the shell scripts of a page in docs/tasks.
@@ -71,7 +75,7 @@ func (d *desk) shellPrints(script, want string) {
 // stores, and have their own tests.
 func TestThePageOfData(t *testing.T) {
 	d := newDesk(t)
-	scripts := d.scriptsOf("data.md", 8)
+	scripts := d.scriptsOf("data.md", 9)
 	d.installKvctl()
 	n := d.serveToShell(kv.Options{})
 	users := d.staff(n, "users", "email")
@@ -99,13 +103,47 @@ func TestThePageOfData(t *testing.T) {
 	d.shell(withVersion(scripts[3], "config/mail"))
 	d.shell(withVersion(scripts[4], "kvtable/users/r/red#ann#"))
 	d.sound(n, users, 1)
-	d.shell(scripts[5])
+	d.shell(scripts[6])
 	d.shellPrints("zgrep -c session/1 sessions.jsonl.gz", "1\n")
 
 	n = d.serveToShell(kv.Options{})
 	users = d.staff(n, "users", "email")
-	d.shell(scripts[6])
+	d.shell(scripts[7])
 	d.sound(n, users, 1)
 	d.shellPrints("kvctl get config/mail; kvctl count -contains ann@example.org kvtable/users/r/",
 		"smtp.example.com\n1\n")
+	d.eraseJobs(n, scripts[5])
+}
+
+// eraseJobs runs the script on a done, a dead and a waiting job of Ann, and on those of Joann.
+func (d *desk) eraseJobs(n *kv.Node, script string) {
+	q := kvqueue.New[string]("mails", kvqueue.Options{KeepDone: time.Hour})
+	for _, to := range []string{"ann@example.com", "joann@example.com"} {
+		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
+			return errors.Join(q.Put(tx, to), q.Put(tx, "dead "+to),
+				q.Put(tx, to, kvqueue.Delay(time.Hour)))
+		}))
+	}
+	n.Go(func(ctx context.Context) {
+		_ = q.Work(ctx, n, 1, func(_ context.Context, j *kvqueue.Job[string]) error {
+			if strings.HasPrefix(j.Value, "dead") {
+				return kvqueue.Permanent(errors.New("550"))
+			}
+			return nil
+		})
+	})
+	ctx, cancel := context.WithTimeout(d.Context(), time.Minute)
+	defer cancel()
+	for poll := time.Tick(10 * time.Millisecond); ; <-poll {
+		s, err := q.Stats(ctx, n)
+		d.must(err)
+		if s.Dead == 2 && s.Due+s.Running == 0 {
+			break
+		}
+	}
+	for line := range strings.Lines(script) {
+		d.shell(line)
+	}
+	d.shellPrints("kvctl count -contains ann@ kvqueue/; kvctl count -contains joann@ kvqueue/",
+		"3\n3\n")
 }

@@ -2,10 +2,39 @@ package rawqueue
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 )
+
+// Get returns the job with an ID, or its record, or kv.ErrNotFound.
+func (q Queue) Get(r kv.Reader, id string) (j Job, err error) {
+	tries := 3 // reads that are not of one moment may miss a job that is just being moved
+	switch r := r.(type) {
+	case *kv.Tx:
+		if j, err = q.finished(r, id); err == nil && j.State() == 0 {
+			j, err = q.find(r, id)
+		}
+		tries = 0
+	case *kv.ReadTx:
+		tries = 1
+	}
+	for ; tries > 0 && isID(id) && err == nil && j.State() == 0; tries-- {
+		if j, err = q.lookIn(r, r, id); err == nil && j.State() == 0 {
+			j, err = q.finished(r, id)
+		}
+	}
+	return existing(j, err)
+}
+
+// existing turns the zero Job into kv.ErrNotFound.
+func existing(j Job, err error) (Job, error) {
+	if err == nil && j.State() == 0 {
+		err = kv.ErrNotFound
+	}
+	return j, err
+}
 
 // read returns the job at a queue key, or the zero Job.
 func (q Queue) read(r kv.Reader, qkey string) (Job, error) {
@@ -19,8 +48,8 @@ func (q Queue) read(r kv.Reader, qkey string) (Job, error) {
 }
 
 // locate returns the queue key of a job that waits or runs, or "". It scans the slot of the ID,
-// which has one in 16,384 of the jobs. An index would be faster, but older consumers would not keep
-// it. A lane has one, because all its jobs share a slot.
+// which has one in 16,384 of the jobs. An index would be faster, but consumers of v0.6 would not
+// keep it. A lane has one, because all its jobs share a slot.
 func (q Queue) locate(r kv.Reader, id string) (string, error) {
 	prefix, tag := Watched, "{"+id+"}"
 	if l := laneOfID(id); l != "" {
@@ -102,4 +131,28 @@ func (q Queue) lookIn(scans, reads kv.Reader, id string) (Job, error) {
 		qkey = deadKey(id)
 	}
 	return q.read(reads, qkey)
+}
+
+// ReadAhead reads the keys at which some jobs most likely wait or are dead, with two requests. The
+// run keeps their values, which saves round trips for each job.
+func (q Queue) ReadAhead(tx *kv.Tx, ids []string) error {
+	var first, second []string
+	for _, id := range ids {
+		if l := laneOfID(id); l != "" && isID(id) {
+			first = append(first, deadKey(id), l.in(dueTimes)+id)
+		} else if isID(id) {
+			first = append(first, deadKey(id), waitingKey(id, firstDue(id)))
+		}
+	}
+	items, err := tx.GetMany(q.keys(first))
+	if err != nil {
+		return err
+	}
+	for i, it := range items {
+		if id := IDOf(first[i]); it.Exists() && strings.HasPrefix(first[i], dueTimes) {
+			second = append(second, laneOfID(id).in(laneWaiting)+string(it.Value)+"/"+id)
+		}
+	}
+	_, err = tx.GetMany(q.keys(second))
+	return err
 }

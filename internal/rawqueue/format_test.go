@@ -54,6 +54,21 @@ func TestKeysOfTheNewKinds(t *testing.T) {
 	}
 }
 
+func TestKeysOfRecordsByTheirEnd(t *testing.T) {
+	id := strings.Repeat("0", bareID-13) + "1ABCDEFGHIJKLx"
+	var got []string
+	for _, id := range []string{id, id + Lane("{a#}").inID()} {
+		got = append(got, tagged(placeOf(done, id, time.UnixMilli(16)), id),
+			markKey(recordPointers, id))
+	}
+	got = append(got, placeOf(cancelled, id, time.UnixMilli(0)))
+	want := strings.Fields(strings.ReplaceAll(`z/d-/fffffffffeffffffe/{ID} z/i/{ID}
+		z/d-/fffffffffeffffffe{a#}/ID-YSM z/i/{a#}/ID-YSM z/c-/ffffffffffffffffe`, "ID", id))
+	if !slices.Equal(got, want) {
+		t.Errorf("the format has changed: %q", got)
+	}
+}
+
 func FuzzEntry(f *testing.F) {
 	f.Add([]byte(`1 {"failed":1,"unique":"aw=="} {"A":1}`))
 	f.Add([]byte(`{"every":1000000,"offset":-5}`))

@@ -47,8 +47,9 @@ const (
 	running, newRunning = "j/r/", "j/s/" // then the consumer, the number of the claim, and the ID
 	dead, newDead       = "d/", "e/"     // then the job's ID
 
-	// The records of finished jobs: see finishedKey.
-	cancelled, done = "z/c/", "z/d/"
+	// The records of finished jobs: see finished.go.
+	cancelled, done           = "z/c/", "z/d/"
+	cancelledByEnd, doneByEnd = "z/c-/", "z/d-/"
 
 	// In these, the lane comes first. PerLane counts the running ones.
 	laneWaiting, laneRunning = "l/w/", "j/t/"
@@ -110,7 +111,7 @@ var kinds = [...]struct {
 	{dead, IsDead}, {newDead, IsDead},
 	{running, IsRunning}, {newRunning, IsRunning}, {laneRunning, IsRunning},
 	{waiting, IsWaiting}, {newWaiting, IsWaiting}, {laneWaiting, IsWaiting},
-	{cancelled, IsCancelled}, {done, IsDone},
+	{cancelledByEnd, IsCancelled}, {cancelled, IsCancelled}, {doneByEnd, IsDone}, {done, IsDone},
 }
 
 // StateOf returns the state of the job at a queue key.

@@ -2,7 +2,6 @@ package rawqueue
 
 import (
 	"context"
-	"iter"
 	"strconv"
 	"time"
 
@@ -35,26 +34,6 @@ func (q Queue) FailingPrefix() []byte { return q.Key(failing) }
 
 func (q Queue) markFailing(tx *kv.Tx, j Job) {
 	tx.Set(q.Key(failingKey(j.ID())), strconv.AppendInt(nil, int64(j.Failed), 10))
-}
-
-// FailingJobs yields the jobs that have the mark, from behind the job with the ID after on. Unlike
-// List, it does not read a backlog to find them. An error is the last thing that it yields.
-func (q Queue) FailingJobs(r kv.Reader, after string) iter.Seq2[Job, error] {
-	from := failing
-	if isID(after) {
-		from = failingKey(after)
-	}
-	return func(yield func(Job, error) bool) {
-		for it, err := range r.Scan(q.Key(failing), kv.After(q.Key(from)), kv.KeysOnly()) {
-			var j Job
-			if err == nil {
-				j, err = q.lookIn(r, r, IDOf(q.QueueKey(it.Key)))
-			}
-			if (err != nil || j.isAlive()) && !yield(j, err) || err != nil {
-				return
-			}
-		}
-	}
 }
 
 // marksPerPass is how many marks one pass of healing looks at, unless it finds stale ones.

@@ -46,16 +46,26 @@ func (q Queue) Retry(tx *kv.Tx, id string, keep time.Duration) error {
 	return nil
 }
 
-// Delete deletes a dead job, or the record of a finished one.
-func (q Queue) Delete(tx *kv.Tx, id string) error {
+// ended returns a dead job, or the record of a finished one.
+func (q Queue) ended(tx *kv.Tx, id string) (Job, error) {
 	j, err := q.dead(tx, id)
 	if errors.Is(err, kv.ErrNotFound) {
-		j, err = existing(q.finished(tx, id))
+		return existing(q.finished(tx, id))
 	}
-	if err == nil {
-		q.remove(tx, j)
+	return j, err
+}
+
+// Delete deletes a dead job, or the record of a finished one.
+func (q Queue) Delete(tx *kv.Tx, id string) error {
+	j, err := q.ended(tx, id)
+	if err != nil {
+		return err
 	}
-	return err
+	q.remove(tx, j)
+	if j.State().IsFinished() {
+		tx.Delete(q.Key(markKey(recordPointers, id)))
+	}
+	return nil
 }
 
 // cancelledFor is how long the notice of a cancelled try stays, for a consumer that is
@@ -68,7 +78,12 @@ func (q Queue) Cancel(tx *kv.Tx, id string, keep time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if q.withdraw(tx, j); j.State() == IsRunning {
+	return q.cancel(tx, j, keep)
+}
+
+func (q Queue) cancel(tx *kv.Tx, j Job, keep time.Duration) error {
+	q.withdraw(tx, j)
+	if j.State() == IsRunning {
 		tx.Set(q.Key(Cancelled+j.QueueKey), nil, kv.TTL(cancelledFor), kv.Reserved())
 	}
 	q.record(tx, cancelled, j, keep)
@@ -78,9 +93,14 @@ func (q Queue) Cancel(tx *kv.Tx, id string, keep time.Duration) error {
 // RunNow makes a waiting job due.
 func (q Queue) RunNow(tx *kv.Tx, id string) error {
 	j, err := q.find(tx, id)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	return q.runNow(tx, j)
+}
+
+func (q Queue) runNow(tx *kv.Tx, j Job) error {
+	switch {
 	case j.State() != IsWaiting:
 		return kv.ErrNotFound
 	case !DueOf(j.QueueKey).After(tx.Now()):

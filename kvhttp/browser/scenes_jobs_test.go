@@ -24,6 +24,9 @@ type mail struct {
 func send(ctx context.Context, j *kvqueue.Job[mail]) error {
 	switch j.Value.Template {
 	case "invoice":
+		if j.Try == 1 {
+			return errors.New("dial tcp: connection refused")
+		}
 		return errors.New("mail provider: 503 Service Unavailable")
 	case "receipt":
 		return errors.New("render the attachment: context deadline exceeded")
@@ -102,10 +105,14 @@ func jobs(t *testing.T, a album) {
 	keep("jobs-queues", "", "No consumer")
 	keep("jobs", "?queue=mails", "4 jobs mail provider: 503")
 	keep("jobs-one", link("jobs", `class="id" href="(.*?)"`), "This job is waiting")
-	keep("jobs-lane", link("jobs", `href="(\?lane=.*?)"`), "1,000 jobs acme")
-	keep("jobs-paused", "?queue=webhooks&did=run&done=1", "Resume the queue")
-	keep("jobs-found", "?queue=mails&find=elm", "found jobs")
+	keep("jobs-question", link("jobs", `href="(\?ask=cancel&amp;error.*?)"`), "belong to 2 lanes")
+	keep("jobs-group", link("jobs", `class="err" href="(.*?)"`), "All errors")
+	keep("jobs-lane", link("jobs", `(?s)id="longest".*?href="(.*?)"`), "in the lane acme")
+	keep("jobs-paused", "?queue=webhooks&did=run&done=1&of=3&order=x", "2 jobs left alone")
+	keep("jobs-found", "?queue=mails&find=elm", "Found jobs")
+	keep("jobs-found-partly", "?queue=mails&find=body@cedar.example", "Partial match")
 	keep("jobs-found-none", "?queue=mails&find=zoe", "No job has that text")
+	keep("jobs-periodic", "?queue=mails&periodic=all", "hourly-digest")
 	for _, tab := range []string{"running", "dead", "done"} {
 		keep("jobs-"+tab, "?queue=mails&tab="+tab, fmt.Sprint(tab, " jobs"))
 	}

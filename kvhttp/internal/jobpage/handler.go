@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	_ "embed"
+	"embed"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"html/template"
 	"net/http"
 	"net/url"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,15 +26,14 @@ import (
 )
 
 var (
-	//go:embed jobs.html
-	pageText string
+	//go:embed *.html
+	templateFiles embed.FS
 	//go:embed jobs.css
 	pageStyle string
 )
 
 const (
-	timeout = 30 * time.Second
-	maxForm = 1 << 20 // the IDs of maxJobs fit
+	timeout = 50 * time.Second // proxies often give up after a minute
 	noQueue = "No queue has that name, or it is empty and has no consumer."
 	noAdmit = "The page of jobs admits nobody. Set kvhttp.JobsOptions.Admit to a function that " +
 		"reports whether a request comes from an operator."
@@ -61,16 +59,17 @@ func New(n *kv.Node, admit func(*http.Request) bool, readOnly bool) *Handler {
 	sum := sha256.Sum256([]byte(style))
 	t := template.New("").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(style) },
-		"count": count, "counted": words.Count, "span": words.Duration, "visible": words.Visible,
-		"link": link, "condition": conditionOf, "button": newButton, "short": rawqueue.ShortID,
-		"joined":   joined,
-		"sum":      func(a, b int) int { return a + b },
+		"count": capped, "counted": words.Count, "span": words.Duration, "period": period,
+		"visible": visible, "shortened": shortened, "short": rawqueue.ShortID,
+		"condition": conditionOf, "tone": toneOf, "form": newForm,
+		"home":     func(queue string) address { return address{Queue: queue}.Home("") },
 		"writable": func() bool { return !readOnly },
 		"stamp":    func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
 		"relative": func(t time.Time) string { return relative(t, n.Now()) },
 	})
 	return &Handler{node: n, admit: admit, readOnly: readOnly,
-		templates: template.Must(t.Parse(pageText)), origins: http.NewCrossOriginProtection(),
+		templates: template.Must(t.ParseFS(templateFiles, "*.html")),
+		origins:   http.NewCrossOriginProtection(),
 		// No script runs, so a value or an error can do nothing, whatever it contains.
 		policy: "default-src 'none'; style-src 'sha256-" +
 			base64.StdEncoding.EncodeToString(sum[:]) +
@@ -86,8 +85,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	head.Set("Content-Security-Policy", h.policy)
 	ctx, cancel := diagnose.WithTimeout(r.Context(), h.node, timeout)
 	defer cancel()
-	query := r.URL.Query()
-	name := query.Get("queue")
+	a, err := addressIn(r.URL.Query())
 	switch reads := r.Method == http.MethodGet || r.Method == http.MethodHead; {
 	case h.admit == nil:
 		http.Error(w, noAdmit, http.StatusForbidden)
@@ -96,92 +94,97 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !reads && r.Method != http.MethodPost:
 		head.Set("Allow", "GET, HEAD, POST")
 		h.fail(w, r, http.StatusMethodNotAllowed, "The page takes only GET, HEAD and POST.")
-	case !reads && h.readOnly:
+	case h.readOnly && (!reads || r.URL.Query().Has("ask")):
 		h.fail(w, r, http.StatusForbidden, "This page only reads.")
 	case h.origins.Check(r) != nil:
 		h.fail(w, r, http.StatusForbidden,
 			"The request comes from another site. Nothing was changed.")
-	case (name != "" || !reads) && !rawqueue.IsName(name):
+	case (a.Queue != "" || !reads) && !rawqueue.IsName(a.Queue):
 		h.fail(w, r, http.StatusNotFound, noQueue)
-	case len(query.Get("find")) > maxSearchText:
-		h.fail(w, r, http.StatusBadRequest, "The text to search for is too long.")
+	case err != nil:
+		h.fail(w, r, http.StatusBadRequest, "The page cannot show that: "+err.Error()+".")
 	case !reads:
-		h.act(ctx, w, r, rawqueue.Named(name))
+		h.act(ctx, w, r, a)
 	default:
-		v, err := h.read(ctx, query)
-		if errors.Is(err, errNoQueue) {
-			h.fail(w, r, http.StatusNotFound, noQueue)
-		} else if errors.Is(err, kv.ErrNotFound) {
-			h.fail(w, r, http.StatusNotFound, "No job has that ID. It may be done, or cancelled.")
-		} else if err != nil {
-			h.fail(w, r, http.StatusServiceUnavailable, "The store cannot be read: "+err.Error())
-		} else {
-			h.send(w, r, http.StatusOK, v)
-		}
+		h.show(ctx, w, r, a)
 	}
 }
 
-// outcomes says what each action that a form may ask for has done.
-var outcomes = map[admin.Action]string{
-	admin.RunNow: "made due", admin.Cancel: "cancelled", admin.Retry: "retried",
-	admin.Delete: "deleted", admin.Pause: "", admin.Resume: "",
+// view is the data of the templates. At most one of the fields after Notice is set. If none is, it
+// shows that there is no queue.
+type view struct {
+	At     time.Time
+	Name   string // of the queue
+	Notice *notice
+
+	Failure   string
+	Queues    []admin.QueueReport
+	Queue     *queueView
+	Question  *question
+	Schedules *scheduleList
+	Job       *jobView
 }
 
-// act does what a button asks for. A form names its jobs by their IDs, so it changes only those
-// that the operator has seen.
-func (h *Handler) act(
-	ctx context.Context, w http.ResponseWriter, r *http.Request, q rawqueue.Queue,
-) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
-	write := admin.Write{Action: admin.Action(r.PostFormValue("action"))}
-	outcome, known := outcomes[write.Action]
-	ids := strings.Fields(r.PostFormValue("ids"))
-	if !known || len(ids) > maxJobs {
-		h.fail(w, r, http.StatusBadRequest, "That is no form of this page. Nothing was changed.")
-		return
-	} else if outcome == "" {
-		write.Add(admin.Entry{Key: q.Key(rawqueue.Paused)})
+var (
+	errNoQueue  = errors.New("the queue has no keys")
+	errNoAction = errors.New("the action does not fit the jobs")
+)
+
+func (h *Handler) show(ctx context.Context, w http.ResponseWriter, r *http.Request, a address) {
+	v, err := h.read(ctx, a, r.URL.Query())
+	switch {
+	case errors.Is(err, errNoQueue):
+		h.fail(w, r, http.StatusNotFound, noQueue)
+	case errors.Is(err, errNoAction):
+		h.fail(w, r, http.StatusBadRequest, "That cannot be done to these jobs.")
+	case errors.Is(err, kv.ErrNotFound):
+		h.fail(w, r, http.StatusNotFound, "No job has that ID. It may be done, or cancelled.")
+	case err != nil:
+		h.fail(w, r, http.StatusServiceUnavailable, "The store cannot be read: "+err.Error())
+	default:
+		h.send(w, r, http.StatusOK, v)
 	}
-	for _, id := range ids {
-		write.Add(admin.Entry{Key: q.DeadKey(id)})
-	}
-	o, err := data.Write(ctx, h.node, write)
-	hook.NodeOf(h.node).Logger().Info("an operator has steered jobs", "queue", q.Name(),
-		"action", string(write.Action), "keys", o.Done, "failed", err != nil)
-	if err != nil {
-		h.fail(w, r, http.StatusServiceUnavailable,
-			"That has failed, and may have happened in part: "+err.Error())
-		return
-	}
-	back := r.URL.Query()
-	back.Del("job") // it may be gone
-	back.Set("did", string(write.Action))
-	back.Set("done", strconv.Itoa(o.Done))
-	w.Header().Set("Location", "?"+back.Encode()) // relative, because a prefix may be stripped
-	w.WriteHeader(http.StatusSeeOther)
 }
 
-// noticeOf words what act has put into a query. No other text of a query gets into it.
-func noticeOf(query url.Values) string {
-	done, err := strconv.ParseUint(query.Get("done"), 10, 16)
-	if outcome := outcomes[admin.Action(query.Get("did"))]; outcome != "" && err == nil {
-		return fmt.Sprintf("%s %s.", words.Count(int(done), "job"), outcome)
+func (h *Handler) read(ctx context.Context, a address, query url.Values) (v view, err error) {
+	if a.Queue == "" {
+		v.Queues, err = data.Queues(ctx, h.node)
+		return v, err
 	}
-	return ""
+	// A slip in the name must not look like a queue that is all right.
+	if keys, err := h.node.Count(ctx, a.queue().Key(""), kv.Limit(1)); err != nil {
+		return v, err
+	} else if keys == 0 && !query.Has("job") {
+		return v, errNoQueue
+	}
+	switch r := h.node.Reader(ctx); {
+	case query.Has("job"):
+		v.Job = &jobView{job{Address: a.Home("")}}
+		v.Job.Job, err = a.queue().Get(r, query.Get("job"))
+	case query.Has("periodic"):
+		v.Schedules = new(scheduleList)
+		*v.Schedules, err = readSchedules(r, a, a.Page*rowsPerPage, rowsPerPage)
+	case !query.Has("ask"):
+		v.Queue, err = readQueue(ctx, h.node, a)
+	case slices.Contains(a.Actions(), actions[query.Get("ask")]):
+		v.Question, err = readQuestion(ctx, h.node, a, actions[query.Get("ask")])
+	default:
+		err = errNoAction
+	}
+	return v, err
 }
 
 func (h *Handler) fail(w http.ResponseWriter, r *http.Request, code int, text string) {
-	v := view{Failure: text}
-	if name := r.URL.Query().Get("queue"); rawqueue.IsName(name) {
-		v.Name = name
-	}
-	h.send(w, r, code, v)
+	h.send(w, r, code, view{Failure: text})
 }
 
 func (h *Handler) send(w http.ResponseWriter, r *http.Request, code int, v view) {
+	if name := r.URL.Query().Get("queue"); rawqueue.IsName(name) {
+		v.Name = name
+	}
+	v.At, v.Notice = h.node.Now(), takeNotice(w, r)
 	var b bytes.Buffer // the page is sent as a whole or not at all
-	v.At = h.node.Now()
-	if err := h.templates.Execute(&b, v); err != nil {
+	if err := h.templates.ExecuteTemplate(&b, "page", v); err != nil {
 		http.Error(w, "the page could not be made: "+err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -1,0 +1,204 @@
+package jobpage
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/kvhttp/internal/data"
+	"github.com/hessonite/kv/kvhttp/internal/words"
+)
+
+// action is what a form may ask for.
+type action struct {
+	Name        string // in forms and links
+	Verb, After string // the words around the jobs on a button
+	Effect      string
+	IsFinal     bool // it cannot be undone
+	does        admin.Action
+	outcome     string // "" if it is for the whole queue
+}
+
+var actions = map[string]action{
+	"run": {Name: "run", Verb: "Run", After: " now", does: admin.RunNow, outcome: "made due",
+		Effect: "They become due, and do not wait for the end of their backoff."},
+	"retry": {Name: "retry", Verb: "Retry", does: admin.Retry, outcome: "retried",
+		Effect: "They become due, and each gets all its tries back."},
+	"cancel": {Name: "cancel", Verb: "Cancel", IsFinal: true, does: admin.Cancel,
+		outcome: "cancelled", Effect: "They will never run. This cannot be undone."},
+	"delete": {Name: "delete", Verb: "Delete", IsFinal: true, does: admin.DeleteJob,
+		outcome: "deleted", Effect: "They are removed with their values. This cannot be undone."},
+	"pause":  {Name: "pause", does: admin.Pause},
+	"resume": {Name: "resume", does: admin.Resume},
+}
+
+// Actions returns those that fit all jobs of an address. Only failing jobs can be run in bulk,
+// because the others wait for a time that their producer has chosen.
+func (a address) Actions() []action {
+	switch {
+	case a.State == rawqueue.IsDead:
+		return []action{actions["retry"], actions["delete"]}
+	case a.State.IsFinished():
+		return []action{actions["delete"]}
+	case a.HasState(rawqueue.IsDead):
+		return nil
+	case a.Failing && a.HasState(rawqueue.IsWaiting):
+		return []action{actions["run"], actions["cancel"]}
+	}
+	return []action{actions["cancel"]}
+}
+
+// form is the data of a button. It names its jobs by their IDs, so it changes none that the
+// operator was not told of.
+type form struct {
+	Target, Order, Action, Label, IDs string
+}
+
+func newForm(target, action, label, ids string) form {
+	return form{target, rand.Text(), action, label, ids}
+}
+
+// One form takes at most maxBulk jobs, and maxIDBytes of their IDs. Proxies often refuse a request
+// of more than maxForm.
+const (
+	maxBulk, maxIDBytes = 10_000, 900 << 10
+	maxForm             = 1 << 20
+	// questionTime is how long a question looks for its jobs.
+	questionTime = 10 * time.Second
+)
+
+// question asks whether to do an action to the jobs of an address.
+type question struct {
+	Address address
+	Action  action
+	IDs     []string
+	extent
+	Partial int // jobs that have the text only as a part of something else
+	Spared  int // jobs of the address that the action leaves alone
+	Cause   string
+	Lanes   laneList
+	Rows    []row // the first few
+}
+
+const rowsOfQuestion = 5
+
+func readQuestion(ctx context.Context, n *kv.Node, a address, what action) (*question, error) {
+	q := &question{Address: a, Action: what}
+	lanes, selection := laneCounts{}, a.selection()
+	size := 0
+	take := func(j rawqueue.Job, m rawqueue.Match) bool {
+		// Whoever cancels a flood does not mean the lane's periodic jobs.
+		if j.IsRoutine() || what.does == admin.RunNow && j.State() != rawqueue.IsWaiting {
+			q.Spared++
+			return true
+		}
+		if len(q.Rows) < rowsOfQuestion {
+			q.Rows = append(q.Rows, rowOf(a, j, selection.Hit(j)))
+		}
+		if m == rawqueue.PartialMatch {
+			q.Partial++
+		}
+		q.IDs = append(q.IDs, j.ID())
+		lanes[j.Lane()]++
+		size += len(j.ID()) + len(" ")
+		return len(q.IDs) < maxBulk && size < maxIDBytes
+	}
+	var err error
+	q.extent, err = walk(ctx, n, a, time.Now().Add(questionTime), take)
+	q.Lanes = lanes.list(a, maxLanes)
+	if len(q.Rows) > 0 && a.ErrorGroup != "" {
+		q.Cause = rawqueue.Cause(q.Rows[0].Error)
+	}
+	return q, err
+}
+
+// Label says what the button does, and to whose jobs.
+func (q *question) Label() string {
+	whose := ""
+	if q.Lanes.Count == 1 {
+		whose = " of " + q.Lanes.Largest[0].Address.LaneName
+	} else if q.Lanes.Count > 1 {
+		whose = " of " + words.Count(q.Lanes.Count, "lane")
+	}
+	if whose != "" && q.Lanes.Without > 0 {
+		whose += " or of no lane"
+	}
+	return q.Action.Verb + " " + q.Address.Jobs(number{N: len(q.IDs)}) + whose + q.Action.After
+}
+
+// Form returns the button.
+func (q *question) Form() form {
+	return newForm(q.Address.Link(), q.Action.Name, q.Label(), strings.Join(q.IDs, " "))
+}
+
+// act does what a form asks for, to those of its jobs that the address still has.
+func (h *Handler) act(ctx context.Context, w http.ResponseWriter, r *http.Request, a address) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
+	what, known := actions[r.PostFormValue("action")]
+	order := data.Order{Name: r.PostFormValue("order"), Queue: a.queue(), Action: what.does,
+		IDs: strings.Fields(r.PostFormValue("ids")), Filter: a.Filter}
+	if what.outcome == "" {
+		order.IDs = []string{""}
+	}
+	if !known || len(order.IDs) > maxBulk || !rawqueue.IsName(order.Name) {
+		h.fail(w, r, http.StatusBadRequest, "That is no form of this page. Nothing was changed.")
+		return
+	}
+	changed, err := data.Steer(ctx, h.node, order)
+	hook.NodeOf(h.node).Logger().Info("an operator has steered jobs", "queue", a.Queue,
+		"action", what.Name, "keys", changed, "failed", err != nil)
+	if err != nil {
+		h.fail(w, r, http.StatusServiceUnavailable, fmt.Sprintf("That has stopped after at least "+
+			"%s. Reload this page to do the rest. The cause: %v", words.Count(changed, "job"), err))
+		return
+	}
+	back := a.After("").Link()
+	if job := r.URL.Query().Get("job"); job != "" && what.IsFinal && changed > 0 {
+		back = a.Home("").Link()
+	} else if job != "" {
+		back = a.Job(job)
+	}
+	if what.outcome != "" {
+		back += "&" + url.Values{"did": {what.Name}, "done": {strconv.Itoa(changed)},
+			"of": {strconv.Itoa(len(order.IDs))}, "order": {order.Name}}.Encode()
+	}
+	w.Header().Set("Location", back)
+	w.WriteHeader(http.StatusSeeOther)
+}
+
+// notice says what an action has done. Tone is a class of the style.
+type notice struct{ Tone, Text string }
+
+// toldCookie names the last order whose notice a browser has got, so that a reload does not look as
+// if the action had happened again.
+const toldCookie = "hessonite-jobs-told"
+
+// takeNotice words what act has put into a query, once. No other text of a query gets into it.
+func takeNotice(w http.ResponseWriter, r *http.Request) *notice {
+	query := r.URL.Query()
+	outcome, order := actions[query.Get("did")].outcome, query.Get("order")
+	done, err := strconv.ParseUint(query.Get("done"), 10, 16)
+	if outcome == "" || err != nil || !rawqueue.IsName(order) {
+		return nil
+	} else if told, err := r.Cookie(toldCookie); err == nil && told.Value == order {
+		return nil
+	}
+	http.SetCookie(w, &http.Cookie{Name: toldCookie, Value: order, HttpOnly: true,
+		SameSite: http.SameSiteLaxMode})
+	n := &notice{"ok", words.Count(int(done), "job") + " " + outcome + "."}
+	if of, _ := strconv.ParseUint(query.Get("of"), 10, 16); of > done {
+		n.Tone = "watch"
+		n.Text += " " + words.Count(int(of-done), "job") + " left alone, because of a change " +
+			"since the page was shown: another state, or another error."
+	}
+	return n
+}

@@ -1,0 +1,117 @@
+package jobpage
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv/internal/jsonescape"
+	"github.com/hessonite/kv/internal/rawqueue"
+)
+
+// job has what both a row and the page of a job show.
+type job struct {
+	rawqueue.Job
+	Address address
+}
+
+// Event returns the word for Time.
+func (j job) Event() string {
+	state := j.State().String()
+	return cmp.Or(map[string]string{"waiting": "due", "dead": "died"}[state], state)
+}
+
+// Tone returns a class of the style.
+func (j job) Tone() string {
+	if j.Failed > 0 && j.State() < rawqueue.IsDead {
+		return toneOf(rawqueue.TabFailing)
+	}
+	return toneOf(j.State().String())
+}
+
+func toneOf(tab string) string {
+	tones := map[string]string{"dead": "act", "done": "ok", "failing": "watch", "running": "busy"}
+	return cmp.Or(tones[tab], "calm")
+}
+
+// IsOver reports whether the job's last error no longer says what is wrong with it.
+func (j job) IsOver() bool {
+	return j.State().IsFinished() || j.Failed == 0 && j.State() != rawqueue.IsDead
+}
+
+// row is a job in a list.
+type row struct {
+	job
+	Value, Cause string // shortened
+	// These are for a search. Hit is nil if the row shows the text anyway.
+	Partial bool
+	Hit     *excerpt
+}
+
+func rowOf(a address, j rawqueue.Job, hit rawqueue.Hit) row {
+	r := row{job: job{j, a}, Value: beginning(string(jsonescape.Readable(j.Data))),
+		Cause: shortened(rawqueue.Cause(j.Error)), Partial: hit.Match == rawqueue.PartialMatch}
+	isShown := hit.Field == "ID" || hit.Field == "lane" || hit.Text == r.Value || hit.Text == r.Cause
+	if r.Partial || hit.Match == rawqueue.ExactMatch && !isShown {
+		r.Hit = excerptOf(hit)
+	}
+	return r
+}
+
+// jobView is the page of one job.
+type jobView struct{ job }
+
+// Value leaves a long value in one line, because deep nesting would make it far longer.
+func (v jobView) Value() string {
+	value := jsonescape.Readable(v.Data)
+	var b bytes.Buffer
+	if len(value) > 4<<10 || json.Indent(&b, value, "", "  ") != nil {
+		return string(value)
+	}
+	return b.String()
+}
+
+// Selection is what the job must still be in for the page's buttons. One that waits may run by then.
+func (v jobView) Selection() address {
+	if v.State() < rawqueue.IsDead {
+		return v.Address.Card(rawqueue.TabAlive)
+	}
+	return v.Address.Card(v.State().String())
+}
+
+// setback is a part of a job's story.
+type setback struct {
+	rawqueue.Setback
+	Retried bool // after it has died
+}
+
+// Tries names the tries that have had the error.
+func (s setback) Tries() string {
+	switch s.Times {
+	case 0:
+		return "It failed"
+	case 1:
+		return fmt.Sprintf("Try %d failed", s.Try)
+	}
+	return fmt.Sprintf("Tries %d to %d failed", s.Try-s.Times+1, s.Try)
+}
+
+// Story returns the job's setbacks, the latest first.
+func (v jobView) Story() (story []setback) {
+	for i, s := range slices.Backward(v.Setbacks()) {
+		isLast := i == len(v.Setbacks())-1
+		story = append(story, setback{s, s.Died && (!isLast || v.Died.IsZero())})
+	}
+	return story
+}
+
+// Forgotten counts the failed tries before those of Story.
+func (v jobView) Forgotten() int {
+	setbacks := v.Setbacks()
+	if len(setbacks) == 0 {
+		return v.AllFailed()
+	}
+	return setbacks[0].Try - setbacks[0].Times
+}

@@ -1,0 +1,96 @@
+package jobpage
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
+)
+
+// Jobs have no index of their values or errors, so a view reads them. It reads only so much, however
+// long its queue is. It reads minRead jobs even if its time is up.
+const (
+	minRead, maxRead = 1000, rawqueue.MaxCount
+	maxBytes         = 64 << 20
+)
+
+// extent is how far a walk has come.
+type extent struct {
+	Read   int       // jobs, also those outside the selection
+	Next   string    // the cursor at which it has stopped, or "" if it has read all
+	Oldest time.Time // the earliest end among the finished jobs that it has read
+}
+
+// walk calls visit once for each job of an address, until that returns false or the time is up.
+func walk(
+	ctx context.Context, n *kv.Node, a address, until time.Time,
+	visit func(rawqueue.Job, rawqueue.Match) bool,
+) (e extent, _ error) {
+	jobs, cursor, err := candidates(ctx, n, a)
+	if err != nil {
+		return e, err
+	}
+	s := a.selection()
+	seen := map[string]bool{} // a job that moves meanwhile may come twice
+	size, more := 0, true
+	var last rawqueue.Job
+	for j, err := range jobs {
+		if err != nil {
+			return e, err
+		}
+		late := e.Read >= minRead && e.Read%64 == 0 && time.Now().After(until)
+		if !more || late || e.Read == maxRead || size > maxBytes {
+			e.Next = cursor(last)
+			break
+		}
+		if m := s.Match(j); m != rawqueue.NoMatch && !seen[j.ID()] {
+			seen[j.ID()] = true
+			more = visit(j, m)
+		}
+		if j.State().IsFinished() && (e.Oldest.IsZero() || j.Finished.Before(e.Oldest)) {
+			e.Oldest = j.Finished
+		}
+		e.Read++
+		size += len(j.Data) + len(j.Error)
+		last = j
+	}
+	return e, nil
+}
+
+// Failing jobs are found by their marks if they are few in a backlog of at least this length. To
+// follow a mark costs as much as to read markCost jobs.
+const backlog, markCost = maxRead / 5, 20
+
+// candidates returns the jobs that a walk has to read, and what gives the cursor behind one.
+func candidates(
+	ctx context.Context, n *kv.Node, a address,
+) (jobs iter.Seq2[rawqueue.Job, error], cursor func(rawqueue.Job) string, _ error) {
+	r, s := n.Reader(ctx), a.selection()
+	if id := strings.TrimSpace(a.Text); id != "" {
+		j, err := a.queue().Get(r, id)
+		if !errors.Is(err, kv.ErrNotFound) {
+			return func(yield func(rawqueue.Job, error) bool) { yield(j, err) }, nil, nil
+		}
+	}
+	// Each way has its own cursor: a queue key has a slash, and an ID has none.
+	byMarks := a.From != "" && !strings.Contains(a.From, "/")
+	if a.From == "" && a.Failing && !a.HasState(rawqueue.IsDead) {
+		alive, _, err := a.Card(rawqueue.TabAlive).selection().Count(ctx, n)
+		if err != nil {
+			return nil, nil, err
+		}
+		failing, _, err := a.Card(rawqueue.TabFailing).selection().Count(ctx, n)
+		if err != nil {
+			return nil, nil, err
+		}
+		byMarks = alive >= backlog && alive >= failing*markCost
+	}
+	if byMarks {
+		return s.FailingCandidates(r, a.From), rawqueue.Job.ID, nil
+	}
+	return s.Candidates(r, a.From), func(j rawqueue.Job) string { return j.QueueKey }, nil
+}
