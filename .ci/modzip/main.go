@@ -5,7 +5,7 @@
 //
 // writes PROXY/<module>/@v/VERSION.{info,mod,zip} of the module in DIR. A module in a directory
 // below is left out, as it is in every module zip. Nothing is rewritten: who gets the module sees
-// what its go.mod requires, and none of its replaces.
+// what its go.mod requires, and nothing of its go.work.
 package main
 
 import (

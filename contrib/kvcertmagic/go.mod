@@ -2,8 +2,6 @@ module github.com/hessonite/kv/contrib/kvcertmagic
 
 go 1.26.0
 
-replace github.com/hessonite/kv => ../../
-
 require (
 	github.com/caddyserver/certmagic v0.25.6
 	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc

@@ -2,8 +2,6 @@ module github.com/hessonite/kv/contrib/kvgocron
 
 go 1.26.0
 
-replace github.com/hessonite/kv => ../../
-
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc
@@ -32,5 +30,6 @@ require (
 	go.opentelemetry.io/otel/trace v1.41.0 // indirect
 	golang.org/x/sync v0.24.0 // indirect
 	golang.org/x/sys v0.49.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )

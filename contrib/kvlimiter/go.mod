@@ -2,8 +2,6 @@ module github.com/hessonite/kv/contrib/kvlimiter
 
 go 1.26.0
 
-replace github.com/hessonite/kv => ../../
-
 require (
 	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc
 	github.com/ulule/limiter/v3 v3.11.2
@@ -30,5 +28,6 @@ require (
 	go.opentelemetry.io/otel/trace v1.41.0 // indirect
 	golang.org/x/sync v0.24.0 // indirect
 	golang.org/x/sys v0.49.0 // indirect
+	golang.org/x/text v0.42.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )

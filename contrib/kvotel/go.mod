@@ -2,8 +2,6 @@ module github.com/hessonite/kv/contrib/kvotel
 
 go 1.26.0
 
-replace github.com/hessonite/kv => ../../
-
 require (
 	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc
 	go.opentelemetry.io/otel v1.41.0

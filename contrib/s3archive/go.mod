@@ -2,8 +2,6 @@ module github.com/hessonite/kv/contrib/s3archive
 
 go 1.26.0
 
-replace github.com/hessonite/kv => ../../
-
 require (
 	github.com/hessonite/kv v0.0.0-20270104223502-5349075da3bc
 	github.com/minio/minio-go/v7 v7.4.1

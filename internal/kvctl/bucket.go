@@ -14,9 +14,8 @@ import (
 // client, so only the kvctl of the module contrib/s3archive has this function.
 type Buckets func(address string) (kvarchive.Store, error)
 
-var errNoBuckets = errors.New(`this kvctl has no S3 client; in your module, install one that has:
-go get -tool github.com/hessonite/kv/contrib/s3archive/cmd/kvctl
-go install github.com/hessonite/kv/contrib/s3archive/cmd/kvctl`)
+var errNoBuckets = errors.New(`this kvctl has no S3 client; install one that has:
+go install github.com/hessonite/kv/contrib/s3archive/cmd/kvctl@latest`)
 
 func isBucket(path string) bool { return strings.HasPrefix(path, "s3://") }
 
