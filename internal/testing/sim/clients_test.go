@@ -32,6 +32,7 @@ func (w *trial) startClients() {
 		w.startContenders()
 		return
 	}
+	w.client(9, 40*time.Millisecond, w.writeAndLook)
 	if w.plan.split {
 		w.startGrowthClients()
 		return

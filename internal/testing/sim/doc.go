@@ -16,13 +16,15 @@
 // jump, their wall clocks are set; their stores fail, or are full. Steps of a sync fail or take
 // long. And operators give commands at bad moments: attach, detach, fail over, hand over, reset,
 // forget, assign and release slots, back up and restore, add and remove voters. A voter comes back
-// without its directory, or after it was removed (outcast_test.go).
+// without its directory, or after it was removed (outcast_test.go). In a third of the plans on Raft,
+// each start of a host or a voter has another Lease.
 //
 // All the while clients write and read: registers, with conditions and with an expiry; batches that
 // move money; keys written once, and the watch that follows them from node to node; pairs of keys,
 // one after the other; what they wrote themselves, through another node; what is at most so old;
 // and keys that are set and deleted once. Others count with Add, Update and Once
-// (counters_test.go), or contend for a lock and write guarded batches (locks_test.go).
+// (counters_test.go), contend for a lock and write guarded batches (locks_test.go), or read at once
+// what they have written without waiting for a replica (shown_test.go).
 //
 // A share of the plans has further clients (extras_test.go). They keep copies with Follow and with
 // a watch of all groups (trail_test.go), or keep the nodes full of evictable entries
@@ -69,9 +71,10 @@
 // refused did not happen, batches are whole, no two writes have one version and a later write has a
 // later one, replicas show prefixes and nothing older than was asked for, a backup is one prefix, a
 // watch shows each change once and in order. No call counts twice, a call with Once always gets its
-// first answer, no guarded batch is applied after its lock was lost, and tokens only increase. When
-// the faults have ended: within a minute all nodes are at rest with the help of a patient operator,
-// replicas equal their primary byte for byte, and when everything is closed no goroutine is left.
+// first answer, no guarded batch is applied after its lock was lost, and tokens only increase. No
+// default read shows a write that is dropped later. When the faults have ended: within a minute all
+// nodes are at rest with the help of a patient operator, replicas equal their primary byte for byte,
+// and when everything is closed no goroutine is left.
 //
 // # Using it
 //

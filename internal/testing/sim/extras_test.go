@@ -1,12 +1,16 @@
 package sim
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"time"
+)
 
-// extras are the clients that only a share of the plans has, because they cost time.
+// extras are the clients and faults that only a share of the plans has, because they cost time.
 type extras struct {
 	follow  bool // Follow and AllGroups (trail_test.go)
 	cache   bool // eviction (cache_test.go)
 	restore bool // restore_test.go
+	leases  bool // each start of a host or a voter has another Lease
 }
 
 // extrasStream gives each of them to a few of the first twenty seeds.
@@ -23,7 +27,25 @@ func drawExtras(seed uint64, p plan) (e extras) {
 	// The operator of a restore relies on automatic failover, and its checks on a group that loses
 	// and evicts nothing.
 	e.restore = restore && ordinary && p.auto && !p.lossy && !e.cache
+	// Liveness runs measure against fixed times.
+	e.leases = r.IntN(3) == 0 && p.raft && seed < firstLivenessSeed
 	return e
+}
+
+// nextLease returns the Lease with which a host or a voter starts. The first ones are long, so that
+// a new leader may have to outwait a lease that is longer than its own.
+func (w *trial) nextLease() time.Duration {
+	if !w.plan.leases {
+		return w.plan.lease
+	}
+	w.leasesDrawn++
+	if w.leasesDrawn <= simNodes {
+		return 3 * w.plan.lease
+	}
+	r := w.rng(2_000_000 + w.leasesDrawn)
+	lease := pick(r, w.plan.lease/2, w.plan.lease, w.plan.lease, 3*w.plan.lease)
+	w.trace.add("the next start has a lease of %v", lease)
+	return lease
 }
 
 func (w *trial) seedExtras() {

@@ -23,6 +23,7 @@ type history struct {
 	versions versions
 	ticks    ticks
 	pairs    pairs
+	shown    shown
 }
 
 // fresh is a value that was never written.
@@ -43,6 +44,7 @@ func (w *trial) finalReads() {
 			w.audit(ctx, w.rng(uint64(100+i)), n)
 		}
 	}
+	w.checkShown(ctx)
 	lost := 0
 	there := map[string]bool{}
 	for i, out := range w.history.ledger.lines {

@@ -67,6 +67,9 @@ func (w *trial) openFleet() {
 		Count: w.tally, Clocks: clocks,
 		Configure: func(i int, o *kvhost.Options) {
 			h := w.hosts[i]
+			if w.plan.leases {
+				o.Lease = w.nextLease()
+			}
 			if !w.plan.defaults {
 				w.hurry(&o.Node)
 			}

@@ -67,18 +67,19 @@ type trial struct {
 	// heir is a member that held everything acknowledged when another was killed.
 	heir cluster.MemberID
 
-	wander   *wander // in plans that do
-	growth   growth
-	consumer *consumer
-	deleted  int // keys of setAndDelete
-	backups  backups
-	counters counters
-	locks    locks
-	trail    trail
-	mirrors  mirrors
-	cache    cache
-	burstLog burstLog
-	voters   *voters // nil without Raft
+	wander      *wander // in plans that do
+	growth      growth
+	consumer    *consumer
+	deleted     int // keys of setAndDelete
+	leasesDrawn uint64
+	backups     backups
+	counters    counters
+	locks       locks
+	trail       trail
+	mirrors     mirrors
+	cache       cache
+	burstLog    burstLog
+	voters      *voters // nil without Raft
 
 	clients   sync.WaitGroup
 	operators sync.WaitGroup

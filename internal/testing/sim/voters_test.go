@@ -62,6 +62,7 @@ func (v *voters) Of(i int) cluster.Coordinator {
 	}
 	o := consensus.Options{Peers: v.peers, Cluster: v.options, ManualFailover: !v.options.AutoFailover,
 		Timing: consensus.Timing{Heartbeat: v.w.plan.lease / 2, Snapshot: 64}}
+	o.Cluster.Lease = v.w.nextLease()
 	switch i {
 	case observer:
 		o.ID, o.Transport = "observer", v.end
