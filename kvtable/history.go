@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
@@ -21,8 +22,7 @@ func (t *Table[T]) ownType() jsonvalue.Type {
 	return jsonvalue.NewType(fields, t.options.Version, t.options.Upgrade != nil)
 }
 
-// checkType returns the table's history, unless a program's type clashes with it.
-func checkType(r kv.Reader, l tableformat.Layout, own jsonvalue.Type) (tableformat.Types, error) {
+func readTypes(r kv.Reader, l tableformat.Layout) (tableformat.Types, error) {
 	it, err := lookUp(r, l.Types())
 	if err != nil {
 		return tableformat.Types{}, err
@@ -31,7 +31,18 @@ func checkType(r kv.Reader, l tableformat.Layout, own jsonvalue.Type) (tableform
 	if err != nil {
 		return types, fmt.Errorf("%w: %w; delete the key %q", ErrSchema, err, l.Types())
 	}
-	switch d, clashes := types.Clash(own); {
+	return types, nil
+}
+
+// checkType returns the table's history, unless a program's type clashes with it.
+func checkType(
+	r kv.Reader, l tableformat.Layout, host string, own jsonvalue.Type,
+) (tableformat.Types, error) {
+	types, err := readTypes(r, l)
+	if err != nil {
+		return types, err
+	}
+	switch d, clashes := types.Clash(host, own); {
 	case !clashes:
 		return types, nil
 	case len(d.Changed) > 0:
@@ -49,11 +60,12 @@ func checkType(r kv.Reader, l tableformat.Layout, own jsonvalue.Type) (tableform
 // noteStart adds a program's type to the table's history. It is the last step of Prepare, so that a
 // program which has failed to start counts for nothing.
 func noteStart(ctx context.Context, n *kv.Node, l tableformat.Layout, own jsonvalue.Type) error {
+	host := n.Status().ID
 	err := transact(ctx, n, func(tx *kv.Tx) error {
-		types, err := checkType(tx, l, own)
+		types, err := checkType(tx, l, host, own)
 		if err != nil {
 			return err
-		} else if types.Start(own) {
+		} else if types.Start(host, own) {
 			l.WriteTypes(tx, types)
 		}
 		_, err = makeSecret(tx, l)
@@ -76,12 +88,48 @@ func upgradedBelow(types tableformat.Types, own int) (version int) {
 	return version
 }
 
-// checkRenamed fails if a record of another version both lacks a field and has an unknown one, so
-// that a type would read zero for what now has another name. Either alone is an ordinary change.
-func checkRenamed(types *jsonvalue.Types, of reflect.Type, data []byte) error {
-	if m := types.Misfit(of, data); len(m.Missing) > 0 && len(m.Unknown) > 0 {
-		return fmt.Errorf("it lacks the fields %q, and has %q, which this program does not know",
-			m.Missing, m.Unknown)
+// mayBeRenamed reports whether one of the newer fields may hold what one of the older ones held in
+// some version.
+func mayBeRenamed(types tableformat.Types, version int, older, newer []string) bool {
+	return slices.ContainsFunc(newer, func(to string) bool {
+		return slices.ContainsFunc(older,
+			func(from string) bool { return types.MayReplace(to, from, version) })
+	})
+}
+
+func misfitError(m jsonvalue.Misfit) error {
+	return fmt.Errorf("it lacks the fields %q, and has %q, which this program does not know",
+		m.Missing, m.Unknown)
+}
+
+// checkNewer fails if this program would read zero from a record of a higher version, for what has
+// another name there. To lack a field or to have an unknown one is an ordinary change, and so are
+// both if the history shows that they have nothing to do with each other.
+func (t *Table[T]) checkNewer(data []byte) error {
+	m := t.jsonTypes.Misfit(reflect.TypeFor[T](), data)
+	if len(m.Missing) > 0 &&
+		mayBeRenamed(t.historyOf(m.Unknown), t.options.Version, m.Missing, m.Unknown) {
+		return fmt.Errorf("%w; run a program of that version", misfitError(m))
 	}
 	return nil
+}
+
+// historyOf returns the history as far as this process can learn it. It reads that anew only for a
+// field which has come since it last did.
+func (t *Table[T]) historyOf(fields []string) (types tableformat.Types) {
+	if last := t.lastTypes.Load(); last != nil {
+		types = *last
+	}
+	if !slices.ContainsFunc(fields, func(path string) bool { return !types.Knows(path) }) {
+		return types
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), checkWait)
+	defer cancel()
+	for n := range t.sweeping.Range {
+		if read, err := readTypes(n.(*kv.Node).Reader(ctx, kv.Linearizable()), t.keys); err == nil {
+			t.lastTypes.Store(&read)
+			return read
+		}
+	}
+	return types
 }

@@ -61,7 +61,7 @@ func TestPrepareRefusesARenamedFieldAndAChangedType(t *testing.T) {
 		_, err := shop[cents](1, true).Rewrite(ctx, n)
 		must(t, err)
 		must(t, shop[cents](1, false).Prepare(ctx, n))
-		if types, err := checkType(n.Reader(ctx), first.keys, first.ownType()); types.Version() != 1 {
+		if types, err := readTypes(n.Reader(ctx), first.keys); types.Version() != 1 {
 			t.Errorf("got the highest version %d, %v; want 1", types.Version(), err)
 		}
 	})

@@ -109,14 +109,17 @@ func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
 		return err
 	}
 	var types tableformat.Types
+	host, own := n.Status().ID, t.ownType()
 	err := persist(ctx, func() (err error) {
-		types, err = checkType(n.Reader(ctx), t.keys, t.ownType())
+		types, err = checkType(n.Reader(ctx), t.keys, host, own)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	sample := func() error { return t.checkSample(ctx, n, upgradedBelow(types, t.options.Version)) }
+	types.Start(host, own) // only in memory: see noteStart
+	t.lastTypes.Store(&types)
+	sample := func() error { return t.checkSample(ctx, n, types) }
 	err = persist(ctx, sample)
 	if errors.Is(err, ErrSchema) { // kvctl may have written records that list other keys
 		t.awaitCheck(ctx, n)

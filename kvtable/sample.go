@@ -20,6 +20,7 @@ const sampleSize, sampleSpots = 30, 8
 // sample is what Prepare has found in the records so far.
 type sample struct {
 	schema
+	types         tableformat.Types
 	upgradedBelow int // records of lower versions have needed an Upgrade
 	seen          map[Key]bool
 	// own counts the records of the program's version, and all those of lower versions too.
@@ -46,7 +47,7 @@ func (s *sample) verdict() error {
 	return nil
 }
 
-func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node, upgradedBelow int) error {
+func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node, types tableformat.Types) error {
 	r, base := n.Reader(ctx), t.keys.Records()
 	stored, err := t.readSchema(r, t.keys.AnySchema())
 	if err != nil {
@@ -59,7 +60,8 @@ func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node, upgradedBelow in
 			return lacksUnique(t.name, x.Name)
 		}
 	}
-	s := &sample{schema: stored, upgradedBelow: upgradedBelow, seen: map[Key]bool{}}
+	s := &sample{schema: stored, types: types, seen: map[Key]bool{},
+		upgradedBelow: upgradedBelow(types, t.options.Version)}
 	for _, reverse := range []bool{false, true} {
 		for h, err := range t.walk(r, span{reverse: reverse}, sampleSize) {
 			if err == nil {
@@ -119,9 +121,10 @@ func (t *Table[T]) checkRecord(s *sample, rec *record) error {
 		return nil
 	}
 	if rec.version < s.upgradedBelow && t.options.Upgrade == nil && t.options.Codec == nil {
-		if err := checkRenamed(&t.jsonTypes, reflect.TypeFor[T](), rec.data); err != nil {
+		m := t.jsonTypes.Misfit(reflect.TypeFor[T](), rec.data)
+		if mayBeRenamed(s.types, rec.version, m.Unknown, m.Missing) {
 			return fmt.Errorf("%w: record %q of table %q has version %d: %w; keep Options.Upgrade "+
-				"until Rewrite has run", ErrSchema, rec.id, t.name, rec.version, err)
+				"until Rewrite has run", ErrSchema, rec.id, t.name, rec.version, misfitError(m))
 		}
 	}
 	return t.checkKeys(s.schema, rec, v)

@@ -94,7 +94,7 @@ func shapeFor(of reflect.Type, size int, keys func(any) []Key) (s shape) {
 	return s
 }
 
-// madeUp returns a value whose numbers and lengths are size, down to some depth. For the size 0,
+// madeUp returns a value whose numbers and lists have a size, down to some depth. For the size 0,
 // that is the zero value.
 func madeUp(of reflect.Type, size, depth int) reflect.Value {
 	v := reflect.New(of).Elem()
@@ -106,8 +106,10 @@ func madeUp(of reflect.Type, size, depth int) reflect.Value {
 		v.Set(reflect.ValueOf(size).Convert(of))
 	case kind == reflect.Bool:
 		v.SetBool(size == 1)
+	case kind == reflect.String && size == 1:
+		v.SetString("1")
 	case kind == reflect.String:
-		v.SetString(strings.Repeat("1", size))
+		v.SetString("1/1.1:1,1-1_1@1|1 1") // for a function that splits a path or an address
 	case kind == reflect.Pointer:
 		v.Set(madeUp(of.Elem(), size, depth-1).Addr())
 	case kind == reflect.Array && v.Len() > 0:

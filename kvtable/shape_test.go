@@ -85,7 +85,13 @@ func TestKeysOfSeveralShapesAreSpared(t *testing.T) {
 			}
 			return k
 		})
-		for _, table := range []*Table[user]{both, path,
+		split := New("split", func(u user) (k Key) {
+			for part := range strings.SplitSeq(u.ID, "/") {
+				k = K(k, part)
+			}
+			return k
+		})
+		for _, table := range []*Table[user]{both, path, split,
 			New("told", rare, Options[user]{MixedKeys: true})} {
 			must(t, put(t, n, table, user{ID: "a", Tags: []string{"a"}}))
 			for _, k := range []Key{K("a", "b"), K((*int)(nil))} {

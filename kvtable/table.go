@@ -22,7 +22,7 @@ type Options[T any] struct {
 	// Version is the version of the records that this program writes. Raise it when a field goes,
 	// or changes its meaning. New fields of a JSON record need no version. A program refuses to
 	// overwrite records of a higher version. It reads them as if they were of its own, unless one
-	// both lacks a field that T always writes, and has one that T does not know.
+	// lacks a field that T always writes, and has one into which an Upgrade may have converted it.
 	Version int
 	// Upgrade makes a value of a record with a lower version, each time that one is read. It must
 	// keep the record's ID and index keys. Without it, the record is decoded as it is, which
@@ -67,6 +67,7 @@ type Table[T any] struct {
 	seen       seenTypes // of the IDs
 	jsonTypes  jsonvalue.Types
 	lastSchema atomic.Pointer[parsedSchema]
+	lastTypes  atomic.Pointer[tableformat.Types]
 	sweeping   sync.Map    // the nodes on which marks are worked off
 	unbuilt    atomic.Bool // PrepareInBackground has given up
 }

@@ -2,7 +2,6 @@ package kvtable
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
@@ -28,8 +27,8 @@ func (t *Table[T]) convert(version int, data []byte) (T, error) {
 	v, unknown, err := jsonvalue.UnmarshalKnown[T](&t.jsonTypes, data)
 	if len(unknown) == 0 {
 		return v, err
-	} else if err := checkRenamed(&t.jsonTypes, reflect.TypeFor[T](), data); err != nil {
-		return *new(T), fmt.Errorf("%w; run a program of that version", err)
+	} else if err := t.checkNewer(data); err != nil {
+		return *new(T), err
 	}
 	return v, nil
 }

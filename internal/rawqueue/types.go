@@ -26,8 +26,7 @@ func (q Queue) Types(r kv.Reader) (all Types, _ error) {
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return all, err
 	}
-	isBad := func(place int) bool { return place < 0 || place >= len(all.Types) }
-	if json.Unmarshal(stored, &all) != nil || slices.ContainsFunc(all.Starts, isBad) {
+	if json.Unmarshal(stored, &all) != nil {
 		return Types{}, nil
 	}
 	return all, nil
@@ -35,9 +34,9 @@ func (q Queue) Types(r kv.Reader) (all Types, _ error) {
 
 // NoteType records that a consumer starts with a type. It refuses none: a field may well be renamed
 // while no job has it.
-func (q Queue) NoteType(tx *kv.Tx, t jsonvalue.Type) error {
+func (q Queue) NoteType(tx *kv.Tx, host string, t jsonvalue.Type) error {
 	all, err := q.Types(tx)
-	if err != nil || !all.start(t) {
+	if err != nil || !all.start(host, t) {
 		return err
 	}
 	stored, err := json.Marshal(all)
@@ -45,14 +44,14 @@ func (q Queue) NoteType(tx *kv.Tx, t jsonvalue.Type) error {
 	return err
 }
 
-func (all *Types) start(t jsonvalue.Type) (changed bool) {
+func (all *Types) start(host string, t jsonvalue.Type) (changed bool) {
 	// A type with both fields or neither shows that the change is made in two steps after all.
 	all.Renamed = slices.DeleteFunc(all.Renamed, func(pair [2]string) bool {
 		bridges := t.Fields.Knows(pair[0]) == t.Fields.Knows(pair[1])
 		changed = changed || bridges
 		return bridges
 	})
-	d, clashes := all.Clash(t)
+	d, clashes := all.Clash(host, t)
 	for _, dropped := range d.Dropped {
 		for _, added := range d.Added {
 			all.Renamed = append(all.Renamed, [2]string{dropped, added})
@@ -60,7 +59,7 @@ func (all *Types) start(t jsonvalue.Type) (changed bool) {
 	}
 	all.Renamed = all.Renamed[max(0, len(all.Renamed)-maxRenamed):]
 	before := slices.Clone(all.Starts)
-	changed = all.Start(t) || changed
+	changed = all.Start(host, t) || changed
 	if clashes { // the next deployment may build on the type before this one
 		all.Starts = append(before, all.Starts...)
 	}

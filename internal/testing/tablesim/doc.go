@@ -18,6 +18,9 @@
 // TestRollingRestarts kills and restarts each host in turn, under long jobs. No due job may wait
 // for longer than a lease and a few seconds while a worker is free and its lane has room.
 //
+// TestDeployments and TestTenantsStayApart have no faults. They make random deployments of changed
+// types, and random calls that name one tenant.
+//
 // The faults are kills, cut links, splits and cancelled callers. Seeds from 2,000,000 on run on
 // package kvhost, with the faults of rig.Fleet. In a third of those, one wall clock jumps. In this
 // directory:
