@@ -115,7 +115,7 @@ func QueueDefinitions() []Definition {
 		{topic, "hessonite_queue_failing_jobs", Gauge, []string{"queue"},
 			"Jobs that wait or run, and have had a failed try.", known},
 		{topic, "hessonite_queue_overdue_jobs", Gauge, []string{"queue"},
-			"Jobs whose handler still runs after the queue's Timeout.", known},
+			"Jobs whose handler still runs after the queue's Timeout, or else an hour.", known},
 		{topic, "hessonite_queue_paused", Gauge, []string{"queue"},
 			"1 if the queue is paused, so that its consumers take no jobs.", known},
 	}

@@ -513,9 +513,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The queue {{ $labels.queue }} has jobs that run past its Timeout: {{ $value }}.'
+          summary: 'The queue {{ $labels.queue }} has overdue jobs: {{ $value }}.'
           description: >-
-            A handler ignores its context, and keeps a worker.
+            A handler still runs after the queue's Timeout, or after an hour if it has none.
             `kvctl jobs list -state running QUEUE` shows the jobs. Restart the host that names such
             a job in its log.
 
