@@ -105,7 +105,7 @@ func jobs(t *testing.T, a album) {
 	keep("jobs-queues", "", "No consumer")
 	keep("jobs", "?queue=mails", "4 jobs mail provider: 503")
 	keep("jobs-one", link("jobs", `class="id" href="(.*?)"`), "This job is waiting")
-	keep("jobs-question", link("jobs", `href="(\?ask=cancel&amp;error.*?)"`), "belong to 2 lanes")
+	keep("jobs-question", link("jobs", `href="(\?ask=cancel&amp;error.*?)"`), "belong to 3 lanes")
 	keep("jobs-group", link("jobs", `class="err" href="(.*?)"`), "All errors")
 	keep("jobs-lane", link("jobs", `(?s)id="longest".*?href="(.*?)"`), "in the lane acme")
 	keep("jobs-paused", "?queue=webhooks&did=run&done=1&of=3&order=x", "2 jobs left alone")
