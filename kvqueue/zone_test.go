@@ -3,10 +3,13 @@ package kvqueue
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // The time of a bubble begins on 1 January 2000 at 00:00 UTC.
@@ -82,4 +85,41 @@ func TestADueRunOutlastsARemakeInAnotherZone(t *testing.T) {
 			t.Errorf("the next period is %s", got)
 		}
 	})
+}
+
+func TestEachDayRunsOnceWhileATenantTravels(t *testing.T) {
+	testsize.Slow(t)
+	zones := []string{"Pacific/Kiritimati", "Asia/Kolkata", "UTC", "America/Denver", "Pacific/Niue"}
+	for seed := range testsize.Pick(1, 2, 40) {
+		bubble(t, func(t *testing.T, n *kv.Node) {
+			r := rand.New(rand.NewPCG(uint64(seed), 0))
+			q, lane := New[int]("q", Options{}), Lane("acme")
+			s := Schedule{Cron: fmt.Sprintf("30 %d * * *", r.IntN(24))}
+			var days []int
+			for range 12 {
+				s.Zone = zones[r.IntN(len(zones))]
+				remade := r.IntN(2) == 0
+				transact(t, n, func(tx *kv.Tx) error {
+					if remade {
+						_ = q.StopRepeatingTx(tx, "bill", lane) // at first there is none
+					}
+					return q.RepeatTx(tx, "bill", s, 0, lane)
+				})
+				time.Sleep(time.Duration(r.IntN(10*60)) * time.Minute)
+				workFor(t, n, q, time.Second, func(_ context.Context, j *Job[int]) error {
+					date, _ := time.Parse(time.DateOnly, j.Period.Format(time.DateOnly))
+					days = append(days, int(date.Unix()/(24*3600)))
+					return nil
+				})
+			}
+			for i, day := range days {
+				if day != days[0]+i {
+					t.Fatalf("seed %d: the days %v have run", seed, days)
+				}
+			}
+			if len(days) == 0 {
+				t.Errorf("seed %d: no day has run", seed)
+			}
+		})
+	}
 }
