@@ -3,10 +3,10 @@ package kvctl
 import (
 	"encoding/json"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -14,14 +14,6 @@ import (
 
 func hostAdmin(c *kvtest.Hosts, i int) http.Handler {
 	return c.Host(i).Admin(kvhttp.AdminOptions{Token: deskToken})
-}
-
-// withoutIdentity is a handler that lacks the route, as that of 97ee58f1 does.
-func withoutIdentity(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = strings.Replace(r.URL.Path, "/identity", "/unknown", 1)
-		h.ServeHTTP(w, r)
-	})
 }
 
 func TestAddressesOfTwoClusters(t *testing.T) {
@@ -58,7 +50,6 @@ func TestAddressesThatDoNotTellTheirCluster(t *testing.T) {
 		d.serve("hangs", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 			<-t.Context().Done()
 		}))
-		d.serve("old", withoutIdentity(hostAdmin(c, 0)))
 		d.serve("new", hostAdmin(c, 0))
 		d.serve("node", deskAdmin(c.Node(0)))
 		d.env["KVCTL_ADDR"] += ",http://dead"
@@ -69,8 +60,11 @@ func TestAddressesThatDoNotTellTheirCluster(t *testing.T) {
 			}
 		}
 		other := http.NewServeMux()
-		other.Handle("/", withoutIdentity(hostAdmin(c, 0)))
-		other.Handle("/admin/v1/status", statusOf(kvhttp.ClusterReport{Cluster: "billing"}, 0))
+		other.Handle("/", hostAdmin(c, 0))
+		other.HandleFunc("/admin/v1/identity", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set(admin.Header, "1")
+			_ = json.NewEncoder(w).Encode(admin.Identity{Cluster: "billing"})
+		})
 		d.serve("other", other)
 		d.kvctl("status", 1, `Cluster "billing" is at http://other/admin.`,
 			"is at http://new/admin, http://node/admin.")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/testing/synctest"
@@ -51,9 +52,9 @@ func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 		n.Peers.Drain(t.Context()) // so that an answer needs no more than this
 		var e codec.Encoder
 		e.U8(uint8(forward.Get))
-		e.U64(0) // no time-out
-		e.U64(0) // view
-		e.U64(1) // request
+		e.U64(0)                             // no time-out
+		e.U64(0)                             // view
+		e.U64(uint64(feature.Floor)<<56 | 1) // the sender's level, and the request
 		s := &slowStream{frame: transport.Frame{Head: e.B}, gone: make(chan struct{})}
 		done := make(chan struct{})
 		go func() {
