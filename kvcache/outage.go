@@ -33,6 +33,8 @@ const (
 	// count as an outage.
 	minPatience = 100 * time.Millisecond
 	probePause  = 100 * time.Millisecond
+	// unusedPrefix is what a probe scans. A scan waits for the pending writes of its range.
+	unusedPrefix = "\xffkvcache probe"
 )
 
 var errSilent = errors.New("kvcache: the store does not answer")
@@ -101,8 +103,8 @@ func (c *Cache[V]) answers(key []byte, of access) bool {
 	if of == writes { // an empty value counts as a miss
 		err = c.n.Set(ctx, key, nil, kv.IfAbsent(), kv.TTL(time.Millisecond), kv.AckInSync())
 	} else {
-		for _, err = range c.n.Scan(ctx, key, kv.InSlot(cluster.KeySlot(key)), kv.Limit(1),
-			kv.KeysOnly()) {
+		slot := kv.InSlot(cluster.KeySlot(key))
+		for _, err = range c.n.Scan(ctx, []byte(unusedPrefix), slot, kv.Limit(1), kv.KeysOnly()) {
 		}
 	}
 	return !waitedInVain(began, err)

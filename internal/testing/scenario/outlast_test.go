@@ -200,9 +200,10 @@ func TestRequestsToAPrimaryFarAway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := quartet(t, kvtest.WithNetwork(transport.NewNetwork(transport.WithLatency(80*time.Millisecond))))
 		ctx := within(t, time.Minute)
+		must(t, c.Node(3).Set(ctx, []byte("k"), []byte("v")))
 		c.Network.Hang("n1", "n3") // the replica lives, so writers wait for it for LagTimeout
 		written := make(chan error, 1)
-		go func() { written <- c.Node(3).Set(ctx, []byte("k"), []byte("w")) }()
+		go func() { written <- c.Node(3).Set(ctx, []byte("other"), []byte("w")) }()
 		time.Sleep(time.Second)
 		began := time.Now()
 		if _, err := c.Node(3).Get(ctx, []byte("k")); err != nil || time.Since(began) > 200*time.Millisecond {

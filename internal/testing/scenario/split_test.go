@@ -37,6 +37,8 @@ func TestScenario53SplitUnderLoad(t *testing.T) {
 	})
 	splitCase(t, "the budget is over", func(t *testing.T, r *splitRig) {
 		k := keyIn(lowHalf)
+		committed := []byte("{" + string(k) + "}committed")
+		must(t, r.Node(0).Set(t.Context(), committed, k))
 		r.at(0, "split planned", func() error {
 			r.Network.Stall("n1", "n2")
 			return r.Node(0).Set(t.Context(), k, k, kv.AckLocal())
@@ -45,7 +47,7 @@ func TestScenario53SplitUnderLoad(t *testing.T) {
 		go func() { done <- r.trySplit() }()
 		r.WaitStatus(0, "holding", func(s kv.Status) bool { return s.Held.Equal(lowHalf) })
 		began := time.Now()
-		if _, err := r.Node(0).Get(t.Context(), k); err != nil || time.Since(began) > 0 {
+		if _, err := r.Node(0).Get(t.Context(), committed); err != nil || time.Since(began) > 0 {
 			t.Errorf("a read during the hold took %v: %v", time.Since(began), err)
 		}
 		must(t, r.Node(0).Set(t.Context(), k, k, kv.AckLocal()))

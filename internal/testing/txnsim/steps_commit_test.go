@@ -3,6 +3,7 @@ package txnsim
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,7 +66,12 @@ func TestStepsWaitForTheCommitPoint(t *testing.T) {
 			inBothCommits(t, func(s *stage) {
 				result := s.stopAt(c.at, c.primary, c.primary, c.primary+1, s.countUp(new(int)))
 				time.Sleep(2500 * time.Millisecond) // timers must not take it either
-				s.want(c.shown...)
+				// A default read would wait for the commit point too.
+				a, _ := s.Node(home).Get(s.ctx, s.a, kv.Stale(time.Minute))
+				b, _ := s.Node(away).Get(s.ctx, s.b, kv.Stale(time.Minute))
+				if got := []string{string(a), string(b)}; !slices.Equal(got, c.shown) {
+					s.t.Errorf("the primaries hold %q, want %q", got, c.shown)
+				}
 				s.wantWaiting(result)
 				s.release(result)
 				s.want("1", "1", "1")
