@@ -55,8 +55,8 @@ func TestFinishedJobsStayForKeepDone(t *testing.T) {
 				}
 			}
 		}
-		if want := []string{"cancelled cancelled 0 0 1 -1 0", "commits done 0 0 1 1 2",
-			"returns done 1503 0 1 4 5"}; !slices.Equal(seen, want) {
+		if want := []string{"cancelled cancelled 0 0 1 -1 0", "returns done 1503 0 1 4 5",
+			"commits done 0 0 1 1 2"}; !slices.Equal(seen, want) {
 			t.Errorf("got %q, want %q", seen, want)
 		}
 		lane := list(t, n, q, Filter{})[0].Lane
