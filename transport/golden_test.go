@@ -202,7 +202,9 @@ func TestVersionsMeet(t *testing.T) {
 					t.Errorf("%s dials %s: %v", from.o.NodeID, to.o.NodeID, err)
 				case c.chosen != 0:
 					s.Close()
-				case !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "speaks 1 to 1") || !strings.Contains(err.Error(), "speaks 2 to 3"):
+				case !errors.Is(err, ErrVersion) || !strings.Contains(err.Error(), "speaks 1 to 1") ||
+					!strings.Contains(err.Error(), "speaks 2 to 3") ||
+					!strings.Contains(err.Error(), "upgrade the older one"):
 					t.Errorf("%s dials %s: %v", from.o.NodeID, to.o.NodeID, err)
 				}
 			}

@@ -156,7 +156,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	}
 	c.recallTime()
 	c.review()
-	c.answerSurveys() // first: see askRelease
+	c.answerSurveys() // first, or askRelease would take this voter for a silent one
 	c.remove = o.Transport.Handle(wire.Protocol, c.serve)
 	c.wg.Go(c.followLife)
 	c.wg.Go(c.keepTime)

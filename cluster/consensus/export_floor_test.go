@@ -42,18 +42,15 @@ func WriteOldLog(dir, id string, peers []Peer, level uint32, cmd cluster.Command
 
 // Earlier answers as a voter of an earlier release does, but takes no part in Raft.
 type Earlier struct {
-	First, Leads, Young bool
-	Level               uint32
+	Leads, Young bool
+	Level        uint32
 }
 
 // Serve answers on a transport until stop is called.
 func (e Earlier) Serve(t transport.Transport) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	endSurveys := func() {}
-	if !e.First {
-		endSurveys = survey.Serve(t, protoSurvey,
-			func() []byte { return survey.Encode(voterState{Generation: oldGeneration}) })
-	}
+	endSurveys := survey.Serve(t, protoSurvey,
+		func() []byte { return survey.Encode(voterState{Generation: oldGeneration}) })
 	endRequests := t.Handle(wire.Protocol, func(s transport.Stream) {
 		for {
 			f, err := s.Recv(ctx)
@@ -74,7 +71,7 @@ func (e Earlier) Serve(t transport.Transport) (stop func()) {
 
 func (e Earlier) answer(k wire.Kind) (wire.Code, []byte) {
 	switch {
-	case k == wire.AskProbe && !e.First:
+	case k == wire.AskProbe:
 		return wire.CodeOK, probeAnswer{generation: oldGeneration, young: e.Young}.encode()
 	case k == wire.AskVoters && e.Leads:
 		return wire.CodeOK, encodePeers(nil)

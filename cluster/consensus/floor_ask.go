@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// This file finds out which releases the voters run, by requests that all releases answer.
+// This file finds out which releases the voters run, by requests that all answer from v0.3 on.
 
 // release is what a voter has told about its program and its cluster.
 type release struct {
@@ -59,23 +59,23 @@ func (c *Coordinator) askReleases(ctx context.Context, voters []Peer) map[string
 
 // askRelease returns nil for a voter that is silent, or of another cluster.
 func (c *Coordinator) askRelease(ctx context.Context, p Peer) *release {
-	// This comes first: a voter that is just opening would look as if it had no surveys.
 	s, err := c.opts.Transport.Dial(ctx, p.transportPeer(), wire.Protocol)
+	if errors.Is(err, transport.ErrVersion) { // v0.1 or v0.2, which can tell no more
+		return &release{earlier: true, told: true}
+	}
 	if err != nil {
 		return nil
 	}
 	defer s.Close()
 	state, err := c.askState(ctx, p.transportPeer())
-	isFirstRelease := errors.Is(err, transport.ErrNoHandler)
 	ours := c.generation()
 	switch {
-	case err != nil && !isFirstRelease,
-		!ours.IsZero() && !state.Generation.IsZero() && state.Generation != ours:
+	case err != nil, !ours.IsZero() && !state.Generation.IsZero() && state.Generation != ours:
 		return nil
 	case state.Knows != 0:
 		return &release{knows: state.Knows, told: true, level: state.Level}
 	}
-	r := &release{earlier: true, told: isFirstRelease}
+	r := &release{earlier: true}
 	if knows, told := c.older.levelOf(p.ID); told {
 		r.knows, r.told = knows, true
 	}

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -133,12 +132,6 @@ func (c *Coordinator) surveyCaller(ctx context.Context, p transport.Peer) *surve
 	n, err := survey.Ask(ctx, c.opts.Transport, p, survey.NodeProtocol, survey.Decode[survey.Node])
 	if err == nil {
 		return &surveyed{toldLevel{n.MaxLevel, time.Now()}, true}
-	}
-	if errors.Is(err, transport.ErrNoHandler) {
-		// Either it has no node open, or it is of the first release, which has no surveys at all.
-		if _, err := c.askState(ctx, p); errors.Is(err, transport.ErrNoHandler) {
-			return &surveyed{toldLevel{0, time.Now()}, true}
-		}
 	}
 	return &surveyed{toldLevel{feature.Floor, time.Now()}, false}
 }

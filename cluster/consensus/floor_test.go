@@ -1,6 +1,7 @@
 package consensus_test
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"reflect"
@@ -13,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/testing/synctest"
+	"github.com/hessonite/kv/transport"
 )
 
 // oldStore returns three closed voters whose logs an earlier release has left at a level.
@@ -62,7 +64,6 @@ func TestOpenBesideEarlierReleases(t *testing.T) {
 	}{
 		"a leader at level 7":  {earlier: consensus.Earlier{Leads: true, Level: 7}, refuses: true},
 		"a follower":           {earlier: consensus.Earlier{}, refuses: true},
-		"the first release":    {earlier: consensus.Earlier{First: true}, refuses: true},
 		"a leader at level 8":  {earlier: consensus.Earlier{Leads: true, Level: 8}},
 		"empty, a follower":    {earlier: consensus.Earlier{}, empty: true},
 		"empty, a new cluster": {earlier: consensus.Earlier{Leads: true, Young: true}, empty: true},
@@ -93,6 +94,34 @@ func TestOpenBesideEarlierReleases(t *testing.T) {
 			})
 		})
 	}
+}
+
+// besideFirstFrames is a transport whose dials to v3 end as those of TCP to v0.1 and v0.2 do.
+type besideFirstFrames struct{ transport.Transport }
+
+func (b besideFirstFrames) Dial(
+	ctx context.Context, to transport.Peer, p transport.Protocol,
+) (transport.Stream, error) {
+	if to.ID == "v3" {
+		return nil, transport.ErrVersion
+	}
+	return b.Transport.Dial(ctx, to, p)
+}
+
+// Such a voter answers, although it can tell nothing.
+func TestOpenBesideAVoterWithoutACommonVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, g := range []*group{oldStore(t, 4), newGroup(t, 3, t.TempDir(), nil)} {
+			g.opts = func(o *consensus.Options) { o.Transport = besideFirstFrames{o.Transport} }
+			if _, err := g.tryOpen("v1"); !isBelowFloor(err) {
+				t.Errorf("Open returns %v", err)
+			}
+			_, err := g.open("f").Propose(within(t, time.Minute), announce("f"))
+			if err == nil || !strings.Contains(err.Error(), "upgrade the older") {
+				t.Errorf("a coordinator that does not vote gets %v", err)
+			}
+		}
+	})
 }
 
 // Two new voters are a majority, and the third has appeared only after they were opened.
@@ -163,7 +192,6 @@ func TestNodeOfAnOldReleaseIsRefused(t *testing.T) {
 	}{
 		"v0.6":            {level: 8, knows: 8},
 		"v0.5":            {level: 8, knows: 7, refused: true},
-		"v0.1":            {level: 8, refused: true},
 		"v0.6 at level 9": {level: 9, knows: 8, refused: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,11 +201,9 @@ func TestNodeOfAnOldReleaseIsRefused(t *testing.T) {
 				})
 				decide(t, g.open("v1"), announce("a"))
 				g.ends["n"] = g.network.Node("n")
-				if c.knows != 0 {
-					defer survey.Serve(g.ends["n"], survey.NodeProtocol, func() []byte {
-						return survey.Encode(survey.Node{MaxLevel: c.knows})
-					})()
-				}
+				defer survey.Serve(g.ends["n"], survey.NodeProtocol, func() []byte {
+					return survey.Encode(survey.Node{MaxLevel: c.knows})
+				})()
 				err := consensus.ProposeUnnamed(t.Context(), g.ends["n"], g.peers[0], announce("n"))
 				if (err != nil) != c.refused || c.refused && (!errors.Is(err, cluster.ErrInvalid) ||
 					!strings.Contains(err.Error(), "start the release of the other hosts")) {

@@ -157,7 +157,8 @@ func (m *missing) absent(addrs []transport.Peer) (a absence, all bool) {
 // wrong reports whether an error means that one of the two ends is configured wrongly.
 func wrong(err error) bool {
 	return errors.Is(err, transport.ErrWrongCluster) || errors.Is(err, transport.ErrWrongPeer) ||
-		errors.Is(err, transport.ErrSecret) || badCertificate(err)
+		errors.Is(err, transport.ErrSecret) || errors.Is(err, transport.ErrVersion) ||
+		badCertificate(err)
 }
 
 func badCertificate(err error) bool {
@@ -177,6 +178,8 @@ func remedy(err error) string {
 		return "give both hosts the same ClusterID, and certificates for it"
 	case errors.Is(err, transport.ErrSecret):
 		return "correct the secret of one of the two"
+	case errors.Is(err, transport.ErrVersion):
+		return "upgrade the older of the two, as docs/tasks/upgrade.md says"
 	case badCertificate(err):
 		return "give both hosts certificates of authorities that the other one trusts: " +
 			"CertFile and CAFile; and check both hosts' clocks"
