@@ -170,7 +170,7 @@ type settings struct {
 	followsPeers bool
 	keys         crypt.Keys  // see checkKeys
 	fs           disk.FS     // for adopt; tests make it fail
-	secretList   secret.List // of the host's own transport, once that is open
+	secretList   secret.List // of the host's transport, once that is open
 }
 
 func invalid(format string, args ...any) error {

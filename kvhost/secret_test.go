@@ -103,6 +103,25 @@ func TestAdminAdmitsByTheSecret(t *testing.T) {
 	}
 }
 
+// A TCP transport that the program brings has taken the same variable.
+func TestAdminAdmitsByTheSecretOfAGivenTransport(t *testing.T) {
+	testsize.Slow(t)
+	t.Setenv(secret.Variable, oldSecret)
+	tcp, err := transport.ListenTCP(testport.Addr(t),
+		transport.TCPOptions{NodeID: "a", ClusterID: "orders"})
+	must(t, err)
+	defer tcp.Close()
+	h, err := Open(t.Context(), Options{Cluster: "orders", ID: "a", Dir: t.TempDir(),
+		Peers: []string{"a=" + tcp.Addr()}, Transport: tcp})
+	must(t, err)
+	defer h.Close()
+	token := keyOfSecret(t, oldSecret).Token()
+	w := askWithToken(h.Admin(kvhttp.AdminOptions{}), admin.Prefix+"nodes", token)
+	if w.Code != http.StatusOK {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}
+
 // transcript collects all that the hosts of a test show to people.
 type transcript struct {
 	mu   sync.Mutex

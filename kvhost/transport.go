@@ -44,6 +44,7 @@ func (h *Host) openTransport() error {
 	if err != nil {
 		return err
 	}
+	h.cfg.secretList = secret.Of(t)
 	if h.moved = moved; moved {
 		h.cfg.Logger.Warn("Peers has the address of no earlier voter, so this host has moved with "+
 			"its cluster, or is a copy; it does not dial the former addresses", "former", former)
@@ -79,7 +80,6 @@ func (c *settings) listen() (transport.Transport, error) {
 	if err := c.checkPeerAddresses(t); err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
-	c.secretList = secret.Of(t)
 	return t, nil
 }
 
