@@ -17,7 +17,10 @@ import (
 func BenchmarkMostlyReads(b *testing.B) {
 	const users = 1000
 	key := func(user, item int) []byte { return fmt.Appendf(nil, "{%04d}%d", user, item) }
-	c := kvtest.NewHosts(b, 3)
+	// The policy is named, so that this file measures the same with v0.6, whose default differs.
+	c := kvtest.NewHosts(b, 3, kvtest.WithOptions(func(_ int, o *kv.Options) {
+		o.Sync = kv.SyncAlways
+	}))
 	ctx := b.Context()
 	value := make([]byte, 100)
 	for user := range users {
