@@ -40,8 +40,8 @@ type Host struct {
 	// Hung means that its disk has hung for so long that its copies are made anew.
 	Hung bool
 	// Starved means that it has lately been starved while the planning host was not. It is given no
-	// group to lead, because it would hand that over again. From feature level 6 on, the view also
-	// tells which hosts are sick.
+	// group to lead, because it would hand that over again. The view also tells which hosts are
+	// sick.
 	Starved bool
 	// Unsteady means that it has lately come back after it was gone, and not for the first time. It
 	// counts as sick.
