@@ -16,7 +16,7 @@ import (
 var lintLayers = [][]string{
 	{"cmd/...", "internal/kvctl/...", "contrib/..."},
 	{"kv...", "internal/kvbalance"}, // what is built on the public API
-	{""},      // the public API
+	{""},                            // the public API
 	{"internal/node/..."},
 	{"cluster/consensus/...", "internal/storage/badger/...", "internal/storage/memory/..."},
 	{"internal/storage/...", "checkpoint/...", "replica/...", "transport/..."},
