@@ -3,9 +3,12 @@
 package kvhttp_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -27,7 +30,16 @@ func BenchmarkThePageOfJobs(b *testing.B) {
 		m := mail{fmt.Sprintf("Ann Lee <ann%d@example.com>", lane), []string{"503 try later"}}
 		p.add(1000, m, kvqueue.Lane(fmt.Sprint("tenant-", lane)))
 	}
-	p.failAll(100_000)
+	working, stop := context.WithCancel(b.Context())
+	defer stop()
+	var failed atomic.Int64
+	_ = p.q.Work(working, n, 32, func(_ context.Context, j *kvqueue.Job[mail]) error {
+		if j.Try == 1 && failed.Add(1) == 100_000 {
+			stop()
+		}
+		return errors.New(j.Value.Errors[0])
+	})
+	p.pause()
 	v := visit(b, n)
 	for _, view := range []string{"tab=failing", "tab=waiting&page=1000", "tab=dead", "lane=tenant-7",
 		"find=ann7@example.com", "find=nobody", "tab=failing&ask=cancel"} {

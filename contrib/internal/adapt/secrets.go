@@ -4,7 +4,6 @@ import (
 	"context"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -20,6 +19,7 @@ import (
 type Secrets struct {
 	node *kv.Node
 	gate *Gate
+	tags *[cluster.NumSlots]int32
 	// Plain and Hashed are what the two kinds of keys begin with.
 	Plain, Hashed string
 }
@@ -27,7 +27,7 @@ type Secrets struct {
 // NewSecrets returns the values of one user of a library.
 func NewSecrets(n *kv.Node, library, name string) *Secrets {
 	plain := Prefix(library, name)
-	return &Secrets{n, NewGate(n), plain, strings.TrimSuffix(plain, "/") + "#/"}
+	return &Secrets{n, NewGate(n), slotTags(), plain, strings.TrimSuffix(plain, "/") + "#/"}
 }
 
 // Place is where the value of a secret may be.
@@ -36,8 +36,8 @@ type Place struct {
 	Hashed []byte
 }
 
-// slotTags has for each slot the lowest number whose digits hash to it. These are stored.
-var slotTags = sync.OnceValue(func() *[cluster.NumSlots]int32 {
+// slotTags returns for each slot the lowest number whose digits hash to it. These are stored.
+func slotTags() *[cluster.NumSlots]int32 {
 	var tags [cluster.NumSlots]int32
 	var digits []byte
 	for i := int64(1<<17) - 1; i >= 0; i-- { // these numbers reach every slot
@@ -45,13 +45,13 @@ var slotTags = sync.OnceValue(func() *[cluster.NumSlots]int32 {
 		tags[cluster.KeySlot(digits)] = int32(i)
 	}
 	return &tags
-})
+}
 
 // PlaceOf returns the keys of a secret. A hash tag gives the hashed key the slot of the plain one,
 // so each call needs only one group.
 func (s *Secrets) PlaceOf(secret string) Place {
 	plain := []byte(s.Plain + secret)
-	tag := strconv.Itoa(int(slotTags()[cluster.KeySlot(plain)]))
+	tag := strconv.Itoa(int(s.tags[cluster.KeySlot(plain)]))
 	if len(plain) > kv.MaxKeySize {
 		plain = nil
 	}
