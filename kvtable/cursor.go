@@ -90,13 +90,14 @@ func readSecret(r kv.Reader, l tableformat.Layout) (secret []byte, _ error) {
 	return secret, err
 }
 
-// makeSecret returns the secret, which it stores if there is none.
+// makeSecret returns the secret, which it stores if there is none. Queries need that in a full
+// store too.
 func makeSecret(tx *kv.Tx, l tableformat.Layout) ([]byte, error) {
 	it, err := lookUp(tx, l.CursorSecret())
 	if err != nil || it.Exists() {
 		return it.Value, err
 	}
 	secret := []byte(rand.Text())
-	tx.Set(l.CursorSecret(), secret)
+	tx.Set(l.CursorSecret(), secret, kv.Reserved())
 	return secret, nil
 }

@@ -311,6 +311,14 @@ func TestWritersOfOneSumDoNotConflict(t *testing.T) {
 	}
 }
 
+func fillUp(t *testing.T, n *kv.Node) {
+	for i, size := 0, 1<<16; size > 0; i++ {
+		if n.Set(t.Context(), fmt.Append(nil, i), make([]byte, size)) != nil {
+			size /= 2
+		}
+	}
+}
+
 // A full store refuses new records, but deletes those that count in a sum.
 func TestFullStoreDeletesRecordsOfASum(t *testing.T) {
 	ctx, users := t.Context(), tenants(true)
@@ -320,11 +328,7 @@ func TestFullStoreDeletesRecordsOfASum(t *testing.T) {
 	defer n.Close()
 	must(t, users.Prepare(ctx, n))
 	must(t, put(t, n, users, user{"a", "red", 5, nil}, user{"b", "red", 2, nil}))
-	for i, size := 0, 1<<16; size > 0; i++ {
-		if n.Set(ctx, fmt.Append(nil, i), make([]byte, size)) != nil {
-			size /= 2
-		}
-	}
+	fillUp(t, n)
 	is(t, put(t, n, users, user{"c", "red", 1, nil}), kv.ErrFull)
 	must(t, n.Transact(ctx, func(tx *kv.Tx) error { return users.Delete(tx, K("red", "a")) }))
 	hasTotals(t, n.Reader(ctx), ages, Query{}, Total{K("red"), 1, 2})

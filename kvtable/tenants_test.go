@@ -101,6 +101,19 @@ func TestCursorHidesARecordThatTheFilterHasRefused(t *testing.T) {
 	})
 }
 
+func TestFullStoreStillGivesACursor(t *testing.T) {
+	n, err := kv.Open(t.Context(), kv.Options{MaxMemory: 1 << 20})
+	must(t, err)
+	defer n.Close()
+	visible := hiddenUsers(t, n)
+	fillUp(t, n)
+	must(t, visible.table.Prepare(t.Context(), n))
+	page, err := visible.List(n.Reader(t.Context()), Query{})
+	if !strings.HasPrefix(page.Next, encrypted) {
+		t.Errorf("got the cursor %q, %v", page.Next, err)
+	}
+}
+
 func TestCursorStaysPlainBesideOlderHosts(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		n := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(
