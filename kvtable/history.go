@@ -35,40 +35,63 @@ func readTypes(r kv.Reader, l tableformat.Layout) (tableformat.Types, error) {
 }
 
 // checkType returns the table's history, unless a program's type clashes with it.
-func checkType(
-	r kv.Reader, l tableformat.Layout, host string, own jsonvalue.Type,
-) (tableformat.Types, error) {
-	types, err := readTypes(r, l)
+func (t *Table[T]) checkType(r kv.Reader, host string) (tableformat.Types, error) {
+	types, err := readTypes(r, t.keys)
 	if err != nil {
 		return types, err
 	}
-	switch d, clashes := types.Clash(host, own); {
-	case !clashes:
+	d, clashes := types.Clash(host, t.ownType())
+	if !clashes {
 		return types, nil
-	case len(d.Changed) > 0:
+	} else if len(d.Changed) > 0 {
 		return types, fmt.Errorf("%w: it changes the type of the fields %q of table %q, and so "+
 			"cannot read the stored records; raise Options.Version, and convert them with "+
-			"Options.Upgrade", ErrSchema, d.Changed, l.Name())
-	default:
-		return types, fmt.Errorf("%w: it drops the fields %q of table %q and adds %q, which "+
-			"stored records would have as zero; if that is a renaming, keep the stored name in a "+
-			"json tag, or give a higher Options.Version an Upgrade; if the two changes are "+
-			"unrelated, deploy one of them first", ErrSchema, d.Dropped, l.Name(), d.Added)
+			"Options.Upgrade", ErrSchema, d.Changed, t.name)
 	}
+	// A field that records have and the history lacks is not new. The program is then older than
+	// the history, whose first type may be the slip, or that of another service.
+	stored, err := t.hasRecordWith(peek(r), slices.DeleteFunc(slices.Clone(d.Added), types.Knows))
+	if stored || err != nil {
+		return types, err
+	}
+	return types, fmt.Errorf("%w: it drops the fields %q of table %q and adds %q, which "+
+		"stored records would have as zero; if that is a renaming, keep the stored name in a "+
+		"json tag, or give a higher Options.Version an Upgrade; if the two changes are "+
+		"unrelated, deploy one of them first", ErrSchema, d.Dropped, t.name, d.Added)
+}
+
+// hasRecordWith reports whether a record of the program's version, at either end of the table, has
+// one of some fields.
+func (t *Table[T]) hasRecordWith(r kv.Reader, paths []string) (bool, error) {
+	fields := t.ownType().Fields
+	for _, reverse := range []bool{false, true} {
+		for h, err := range t.walk(r, span{reverse: reverse}, sampleSize) {
+			if err != nil {
+				return false, err
+			}
+			held := fields.Held(h.data)
+			for _, path := range paths {
+				if _, found := held[path]; found && h.version == t.options.Version {
+					return true, nil
+				}
+			}
+		}
+	}
+	return false, nil
 }
 
 // noteStart adds a program's type to the table's history. It is the last step of Prepare, so that a
 // program which has failed to start counts for nothing.
-func noteStart(ctx context.Context, n *kv.Node, l tableformat.Layout, own jsonvalue.Type) error {
+func (t *Table[T]) noteStart(ctx context.Context, n *kv.Node) error {
 	host := n.Status().ID
 	err := transact(ctx, n, func(tx *kv.Tx) error {
-		types, err := checkType(tx, l, host, own)
+		types, err := t.checkType(tx, host)
 		if err != nil {
 			return err
-		} else if types.Start(host, own) {
-			l.WriteTypes(tx, types)
+		} else if types.Start(host, t.ownType()) {
+			t.keys.WriteTypes(tx, types)
 		}
-		_, err = makeSecret(tx, l)
+		_, err = makeSecret(tx, t.keys)
 		return err
 	})
 	if errors.Is(err, kv.ErrFull) { // the program must start, to delete something

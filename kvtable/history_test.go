@@ -67,6 +67,18 @@ func TestPrepareRefusesARenamedFieldAndAChangedType(t *testing.T) {
 	})
 }
 
+// The first type in the history may itself be a slip, or that of one of two services.
+func TestPrepareTakesTheTypeOfRecordsFromBeforeTheHistory(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, first := t.Context(), shop[priced](0, false)
+		stock(t, n, first) // without a note, as by v0.6
+		must(t, shop[cents](1, true).Prepare(ctx, n))
+		doesNotFit(t, shop[priced](1, true).Prepare(ctx, n), "drops the fields")
+		must(t, shop[cents](0, false).Prepare(ctx, n))
+		must(t, first.Prepare(ctx, n))
+	})
+}
+
 func TestOldProgramReadsNoZeroForARenamedField(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		r, first, second := n.Reader(t.Context()), shop[priced](0, false), shop[both](1, true)

@@ -49,7 +49,7 @@ func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
 	if err := t.completeOrTakeBack(ctx, n, t.indexes); err != nil {
 		return err
 	}
-	return noteStart(ctx, n, t.keys, t.ownType())
+	return t.noteStart(ctx, n)
 }
 
 // PrepareInBackground is Prepare for a service that must start while a new index or sum of a large
@@ -68,7 +68,7 @@ func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
 	if err := t.completeOrTakeBack(ctx, n, unique); err != nil {
 		return err
 	}
-	if err := noteStart(ctx, n, t.keys, t.ownType()); err != nil {
+	if err := t.noteStart(ctx, n); err != nil {
 		return err
 	}
 	built := make(chan error, 1)
@@ -109,15 +109,15 @@ func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
 		return err
 	}
 	var types tableformat.Types
-	host, own := n.Status().ID, t.ownType()
+	host := n.Status().ID
 	err := persist(ctx, func() (err error) {
-		types, err = checkType(n.Reader(ctx), t.keys, host, own)
+		types, err = t.checkType(n.Reader(ctx), host)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	types.Start(host, own) // only in memory: see noteStart
+	types.Start(host, t.ownType()) // only in memory: see noteStart
 	t.lastTypes.Store(&types)
 	sample := func() error { return t.checkSample(ctx, n, types) }
 	err = persist(ctx, sample)
