@@ -16,9 +16,12 @@ import (
 type Tenant struct{ ID, Name string }
 
 // lane lets a tenant's deliveries take turns with those of others, and shows operators whose they
-// are. It has only the beginning of a long name, because the size of a lane is limited.
+// are. The size of a lane is limited, so the ID takes the place of the end of a long name.
 func (t Tenant) lane() kvqueue.PutOption {
-	return kvqueue.Lane(strings.ToValidUTF8(t.Name[:min(len(t.Name), 40)], ""))
+	if len(t.Name) > 40 {
+		return kvqueue.Lane(strings.ToValidUTF8(t.Name[:30], "") + " " + t.ID)
+	}
+	return kvqueue.Lane(t.Name)
 }
 
 // Endpoint is where a tenant wants its events. This is version 1 of the record.

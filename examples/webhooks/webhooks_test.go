@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -117,6 +118,23 @@ func TestEveryEventArrivesThoughAHostDies(t *testing.T) {
 					c.Errorf("%d keys are left in %s%s (%v)", left, table, kind, err)
 				}
 			}
+		}
+	})
+}
+
+func TestTenantsWithLongNamesShareNoLane(t *testing.T) {
+	run3(t, func(c *trial) {
+		long, jobs := strings.Repeat("ä", 50), kvqueue.New[int]("unserved", kvqueue.Options{})
+		err := c.Node(0).Transact(c.Context(), func(tx *kv.Tx) error {
+			return errors.Join(jobs.Put(tx, 1, Tenant{rand.Text(), long + "1"}.lane()),
+				jobs.Put(tx, 2, Tenant{rand.Text(), long + "2"}.lane()))
+		})
+		lanes := map[any]bool{}
+		for j := range jobs.List(c.Node(0).Reader(c.Context()), kvqueue.Filter{}) {
+			lanes[j.Lane] = true
+		}
+		if len(lanes) != 2 || err != nil {
+			c.Errorf("got the lanes %v and %v, want two", lanes, err)
 		}
 	})
 }
