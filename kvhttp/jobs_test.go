@@ -108,11 +108,18 @@ func TestThePageShowsFailingJobsThroughALongPause(t *testing.T) {
 	testsize.Slow(t)
 	atPostOffice(t, 0, func(p postOffice, v *visitor) {
 		p.put(30, failing("503"))
+		time.Sleep(2 * time.Minute) // the status warns from the third failed try on
 		p.pause()
 		p.close() // an idle consumer would make the day expensive
 		time.Sleep(25 * time.Hour)
 		v.open(mails).sees("Failing 30", "30 failing jobs", "30 jobs 503")
 		v.open("").sees("mails Paused 30 for 1 d 0 h 0 0 30 0")
+		status := httptest.NewRecorder()
+		kvhttp.Status(p.n).ServeHTTP(status, httptest.NewRequest("GET", "/cluster.json", nil))
+		if !strings.Contains(status.Body.String(), "has 30 failing jobs") {
+			t.Errorf("the status is %s", status.Body)
+		}
+		p.await(func(s kvqueue.Stats) bool { return s.Failing == 30 }) // the alert goes by this
 		p.transact(func(tx *kv.Tx) error { p.q.Resume(tx); return nil })
 		v.open(mails).sees("Failing 30", "30 failing jobs")
 	})
