@@ -198,7 +198,7 @@ var indexFamilies = []family{
 
 var tlsFamilies = []family{
 	{Definition{Topic: "TLS", Name: "hessonite_certificate_expiry_timestamp_seconds", Type: Gauge,
-		Only: "if the nodes use TLS, and the certificate is not chosen by a callback",
+		Only: "if the nodes use certificates in place of a secret, and no callback chooses them",
 		Help: "When the certificate in use expires, in seconds since 1970. If a certificate " +
 			"authority in its chain expires earlier, the value is that earlier time."},
 		when(func(s *kv.Status) bool { return !s.CertExpires.IsZero() },
