@@ -117,7 +117,9 @@ func (b *Batch) RequireValue(key, value []byte) {
 // Reset empties the batch for reuse. It keeps up to 64 KiB of the memory for keys and values.
 func (b *Batch) Reset() {
 	clear(b.ops)
-	b.ops, b.bytes, b.fault = b.ops[:0], b.bytes[:0], nil
+	b.ops = b.ops[:0]
+	b.bytes = b.bytes[:0]
+	b.fault = nil
 }
 
 // Len returns the number of operations.

@@ -230,7 +230,8 @@ func (o Options) withDefaults() Options {
 	if s := private.Of(&o); s.Clock == nil {
 		s.Clock = clock.New()
 	}
-	if o.id = cluster.NodeID(o.ID); o.ID == "" {
+	o.id = cluster.NodeID(o.ID)
+	if o.ID == "" {
 		o.id = cluster.NodeID("node-" + cluster.NewID().String()[:12])
 	}
 	return o

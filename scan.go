@@ -32,7 +32,8 @@ func (n *Node) Scan(ctx context.Context, prefix []byte, opts ...ScanOption) iter
 		r := n.meter.Load().begin(aScan)
 		var failure error
 		n.n.Reads.Scan(ctx, prefix, o, func(it request.Item, err error) bool {
-			if failure = err; err != nil {
+			failure = err
+			if err != nil {
 				r.end(err)
 				return yield(Item{}, n.failed(err))
 			}
@@ -112,7 +113,9 @@ type between struct{ from, to []byte }
 func (b between) applyScan(o *node.ScanOptions) {
 	same := bytes.Equal(o.From, b.from) && bytes.Equal(o.To, b.to) && (o.To == nil) == (b.to == nil)
 	o.Clash = o.Clash || o.Between && !same
-	o.Between, o.From, o.To = true, b.from, b.to
+	o.Between = true
+	o.From = b.from
+	o.To = b.to
 }
 
 // Between limits a scan to the keys k with from <= k < to. The bounds are whole keys, with the

@@ -142,7 +142,8 @@ func (t *tracing) end(err error) {
 
 func (t *tracing) report(err error) {
 	c := t.call
-	if c.Took = time.Since(c.Began); err != nil {
+	c.Took = time.Since(c.Began)
+	if err != nil {
 		c.Err, c.Failure = t.node.failed(err), errorKinds[kindOf(err)].name
 	}
 	if key := t.key.Load(); key != nil {

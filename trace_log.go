@@ -71,7 +71,8 @@ func (l *lineLimit) admit() (leftOut int, ok bool) {
 	if time.Since(l.since) >= time.Second {
 		l.since, l.lines = time.Now(), 0
 	}
-	if l.lines++; l.lines > slowLines {
+	l.lines++
+	if l.lines > slowLines {
 		l.leftOut++
 		return 0, false
 	}

@@ -118,7 +118,8 @@ type ownError struct{ err error }
 var errOfFunction = errors.New("the function has failed")
 
 func (o *ownError) note(err error) error {
-	if o.err = err; err != nil {
+	o.err = err
+	if err != nil {
 		return errOfFunction
 	}
 	return nil
@@ -130,7 +131,8 @@ func (o *ownError) or(err error, end func(error) error) error {
 		_ = end(nil)
 		return o.err
 	}
-	if failed := end(err); err == nil || !errors.Is(o.err, err) {
+	failed := end(err)
+	if err == nil || !errors.Is(o.err, err) {
 		return failed
 	}
 	return o.err // it passes on a failed read, and may say more

@@ -81,7 +81,9 @@ func (t *turn) wait(ctx context.Context, lost bool) bool {
 
 // watch returns a channel that is closed when the turn has not passed on for turnTimeout.
 func (t *turn) watch() (over <-chan struct{}, stop func()) {
-	stuck, q, mu := make(chan struct{}), t.queue, &t.of.mu
+	stuck := make(chan struct{})
+	q := t.queue
+	mu := &t.of.mu
 	var timer *time.Timer // nil after stop
 	mu.Lock()
 	defer mu.Unlock()
@@ -136,7 +138,8 @@ func (t *turn) leave() {
 		<-t.queue.token
 		t.queue.moved = time.Now()
 	}
-	if t.queue.members--; t.queue.members == 0 {
+	t.queue.members--
+	if t.queue.members == 0 {
 		delete(t.of.queues, t.queue.key)
 	}
 }

@@ -40,7 +40,8 @@ func (n *Node) Position(ctx context.Context, opts ...WatchOption) (Position, err
 	}
 	ctx, t := n.traced(ctx, "Position", nil)
 	p, err := n.n.Watches.Position(ctx, watch.Options{AllGroups: len(opts) > 0})
-	if t.end(err); err != nil {
+	t.end(err)
+	if err != nil {
 		return "", n.failed(err)
 	}
 	return position(p), nil

@@ -151,7 +151,11 @@ func (b *BackupReader) check(s *Section) error {
 	switch s.Kind {
 	case HeaderSection:
 		h := &s.Header
-		b.sum.Cluster, b.sum.History, b.sum.Since, b.sum.Bytes, b.sum.Entries = h.Cluster, h.History, h.Since, h.Bytes, h.Entries
+		b.sum.Cluster = h.Cluster
+		b.sum.History = h.History
+		b.sum.Since = h.Since
+		b.sum.Bytes = h.Bytes
+		b.sum.Entries = h.Entries
 		b.sum.Exact = h.Exact
 		if len(h.Shards) == 0 || h.Since == 0 && len(h.Shards) != cluster.NumShards ||
 			len(h.History.Reigns) == 0 {
@@ -169,7 +173,8 @@ func (b *BackupReader) check(s *Section) error {
 }
 
 func (b *BackupReader) checkShard(h *ShardHeader) error {
-	if b.shards++; b.shards == 1 {
+	b.shards++
+	if b.shards == 1 {
 		b.sum.LSN = h.LSN
 	}
 	kind, above := Full, cluster.LSN(0)
@@ -196,7 +201,8 @@ func (b *BackupReader) checkShard(h *ShardHeader) error {
 func Verify(r io.Reader, l Limits) (Summary, error) {
 	b := NewBackupReader(r, l)
 	for {
-		if _, err := b.Next(); b.sum.Complete {
+		_, err := b.Next()
+		if b.sum.Complete {
 			return b.Summary(), nil
 		} else if err != nil {
 			return b.Summary(), err

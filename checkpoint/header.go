@@ -98,7 +98,9 @@ func decodeHeader(b []byte) (Header, error) {
 		return Header{}, fmt.Errorf("%w %d; this release reads up to %d", ErrVersion, h.Format, FormatVersion)
 	}
 	h.Cluster = string(d.take(int(d.u16())))
-	h.Since, h.Bytes, h.Entries = cluster.LSN(d.u64()), int64(d.u64()), int64(d.u64())
+	h.Since = cluster.LSN(d.u64())
+	h.Bytes = int64(d.u64())
+	h.Entries = int64(d.u64())
 	for _, s := range d.take(int(d.u16())) {
 		h.Shards = append(h.Shards, cluster.Shard(s))
 	}
@@ -159,7 +161,9 @@ func decodeShardHeader(b []byte) (ShardHeader, error) {
 	h := ShardHeader{Shard: cluster.Shard(d.u8()), Kind: Kind(d.u8())}
 	resume := d.u8()
 	h.Resume = resume == 1
-	h.LSN, h.Horizon, h.Above = cluster.LSN(d.u64()), cluster.LSN(d.u64()), cluster.LSN(d.u64())
+	h.LSN = cluster.LSN(d.u64())
+	h.Horizon = cluster.LSN(d.u64())
+	h.Above = cluster.LSN(d.u64())
 	h.Bytes, h.Entries = int64(d.u64()), int64(d.u64())
 	if err := d.end(); err != nil {
 		return ShardHeader{}, err

@@ -53,7 +53,9 @@ func (p *Progress) Begin(attempt uint64, fresh bool, now time.Time) {
 		p.s = Stats{Started: now, TotalBytes: -1, TotalEntries: -1, Err: last}
 		p.top, p.rate = 0, meter{}
 	}
-	p.s.Attempt, p.s.Running, p.s.LastIO = attempt, true, now
+	p.s.Attempt = attempt
+	p.s.Running = true
+	p.s.LastIO = now
 }
 
 // Phase sets what the sync is doing now.
@@ -125,7 +127,9 @@ func (p *Progress) Done(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.touch(now)
-	p.s.Running, p.s.Done, p.s.Err = false, true, nil
+	p.s.Running = false
+	p.s.Done = true
+	p.s.Err = nil
 	p.s.TotalBytes, p.s.TotalEntries = p.s.ReadBytes, p.s.ReadEntries
 }
 
@@ -144,7 +148,9 @@ func (p *Progress) Snapshot(now time.Time) Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.s
-	s.LeftBytes, s.LeftEntries, s.ETA = -1, -1, -1
+	s.LeftBytes = -1
+	s.LeftEntries = -1
+	s.ETA = -1
 	if s.Started.IsZero() {
 		s.TotalBytes, s.TotalEntries = -1, -1
 		return s

@@ -199,7 +199,10 @@ func (r *Reader) takeShard(body []byte) (Section, error) {
 		return Section{}, fmt.Errorf("%w: shard %d was not announced, or comes again", ErrOrder, h.Shard)
 	}
 	delete(r.left, h.Shard)
-	r.open, r.started, r.shard, r.count = true, true, h, trailer{shards: 1}
+	r.open = true
+	r.started = true
+	r.shard = h
+	r.count = trailer{shards: 1}
 	return Section{Kind: ShardSection, Shard: h}, nil
 }
 

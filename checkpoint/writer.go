@@ -94,7 +94,9 @@ func (w *Writer) BeginShard(h ShardHeader) error {
 		return fmt.Errorf("%w: %w", ErrMisuse, err)
 	}
 	delete(w.left, h.Shard)
-	w.open, w.started, w.shard = true, true, trailer{shards: 1}
+	w.open = true
+	w.started = true
+	w.shard = trailer{shards: 1}
 	return w.write(ShardSection, 0, nil, h.encode())
 }
 

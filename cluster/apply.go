@@ -175,7 +175,8 @@ func (v View) openGroup(c OpenGroup) (View, error) {
 // releaseSlots frees slots, and records the LSN at which the group left them.
 func (v View) releaseSlots(c ReleaseSlots) (View, error) {
 	g, changed, err := v.changedGroup(c.On, func(g *Group) error {
-		if g.Slots = g.Slots.Minus(c.Slots); g.Splitting.fits(g) != nil {
+		g.Slots = g.Slots.Minus(c.Slots)
+		if g.Splitting.fits(g) != nil {
 			g.Splitting = SplitPlan{}
 		}
 		return nil

@@ -217,7 +217,10 @@ func (v View) promote(g *Group, c Promote) error {
 		}
 	}
 	g.Epoch++
-	g.Reign, g.First, g.Primary, g.Transition = c.Reign, c.First, c.Primary, Transition{}
+	g.Reign = c.Reign
+	g.First = c.First
+	g.Primary = c.Primary
+	g.Transition = Transition{}
 	g.Opener = v.Nodes[c.Primary.Node].Incarnation
 	return nil
 }

@@ -179,7 +179,9 @@ func (r *reader) slots() SlotSet {
 // version reads the format version.
 func (r *reader) version() {
 	v := r.byte()
-	r.ends, r.growth, r.health = v >= formatEnds, v >= formatGrowth, v == formatHealth
+	r.ends = v >= formatEnds
+	r.growth = v >= formatGrowth
+	r.health = v == formatHealth
 	if v < formatVersion || v > formatHealth {
 		r.fail("version %d of the format, this program knows 1 to %d", v, formatHealth)
 	}

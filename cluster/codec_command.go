@@ -75,7 +75,8 @@ func encodeCommand(c Command) ([]byte, error) {
 	case Shrink:
 		return appendMember(appendMember(appendOn(b, codeShrink, c.On), c.By), c.Member), nil
 	case Leave:
-		if b = appendMember(appendOn(b, codeLeave, c.On), c.Member); c.Copies != 0 {
+		b = appendMember(appendOn(b, codeLeave, c.On), c.Member)
+		if c.Copies != 0 {
 			b = binary.AppendUvarint(b, uint64(c.Copies))
 		}
 		return b, nil

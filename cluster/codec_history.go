@@ -16,7 +16,8 @@ func (h History) AppendBinary(b []byte) ([]byte, error) {
 		b = binary.AppendUvarint(b, uint64(r.First-last.First))
 		b = binary.AppendUvarint(b, uint64(r.Gap))
 		if forked { // runs of terms have the same group
-			if b = appendBool(b, r.Group != last.Group); r.Group != last.Group {
+			b = appendBool(b, r.Group != last.Group)
+			if r.Group != last.Group {
 				b = append(b, r.Group[:]...)
 			}
 		}
@@ -30,7 +31,8 @@ func (h History) AppendBinary(b []byte) ([]byte, error) {
 // allocations are bounded by the length of b.
 func DecodeHistory(b []byte) (h History, rest []byte, err error) {
 	r := reader{b: b}
-	if r.version(); r.ends && !r.growth {
+	r.version()
+	if r.ends && !r.growth {
 		r.fail("version %d of the format, which no history has", formatEnds)
 	}
 	h.Group = GroupID(r.id())
@@ -52,7 +54,8 @@ func DecodeHistory(b []byte) (h History, rest []byte, err error) {
 		}
 		h.Reigns[i] = last
 	}
-	if r.needs(h.forked(), false); r.err == nil {
+	r.needs(h.forked(), false)
+	if r.err == nil {
 		if err := h.Validate(); err != nil {
 			r.fail("%w", err)
 		}

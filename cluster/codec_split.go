@@ -41,7 +41,9 @@ func (r *reader) growthOf(g *Group) {
 	for range r.count(len(GroupID{})) {
 		g.Birth.From = append(g.Birth.From, GroupID(r.id()))
 	}
-	g.Birth.Slots, g.Birth.Epoch, g.Birth.End = r.slots(), Epoch(r.number()), LSN(r.number())
+	g.Birth.Slots = r.slots()
+	g.Birth.Epoch = Epoch(r.number())
+	g.Birth.End = LSN(r.number())
 	g.Move, g.Home = r.move(), NodeID(r.text(MaxNodeID))
 }
 

@@ -20,14 +20,16 @@ func EncodeView(v View) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(len(v.Groups)))
 	for _, id := range v.GroupIDs() {
-		if b = appendGroup(b, v.Groups[id]); growth {
+		b = appendGroup(b, v.Groups[id])
+		if growth {
 			b = appendGrowth(b, v.Groups[id])
 		}
 		if health {
 			b = appendHealth(b, v.Groups[id])
 		}
 	}
-	if b = appendFormer(b, v.Former, ends); growth {
+	b = appendFormer(b, v.Former, ends)
+	if growth {
 		b = appendHosts(b, v, health)
 	}
 	return b
@@ -98,7 +100,8 @@ func DecodeView(b []byte) (View, error) {
 		}
 		v.Groups[g.ID], lastGroup = g, g.ID
 	}
-	if v.Former = r.former(); r.growth {
+	v.Former = r.former()
+	if r.growth {
 		r.hostsOf(&v)
 	}
 	r.needs(v.grown(), v.hasHealth())

@@ -114,10 +114,14 @@ func (c *Controller) observe(v View, now time.Duration) {
 			c.groups[id] = r
 		}
 		if r.epoch != g.Epoch {
-			r.epoch, r.asked, r.gaveBack = g.Epoch, now, false
+			r.epoch = g.Epoch
+			r.asked = now
+			r.gaveBack = false
 		}
 		if r.transition != g.Transition.ID {
-			r.transition, r.begun, r.seals = g.Transition.ID, now, nil
+			r.transition = g.Transition.ID
+			r.begun = now
+			r.seals = nil
 		}
 	}
 }
@@ -198,7 +202,8 @@ func (c *Controller) Beat(v View, b Beat, now time.Duration) (Grant, error) {
 		return Grant{}, nil
 	}
 	length := min(c.leaseFor(b.Node.Node), max(c.longest, c.opts.Lease))
-	if current := n.postdates(b); b.Unstretched && b.Seq > n.granted && r.lease.grantedTo(b) {
+	current := n.postdates(b)
+	if b.Unstretched && b.Seq > n.granted && r.lease.grantedTo(b) {
 		r.lease.endBy(c.promisedEnd(now), current)
 	}
 	r.lease.grant(b, now+c.opts.drifted(length))

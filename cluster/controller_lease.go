@@ -18,7 +18,9 @@ type leaseRecord struct {
 // with its earlier lease. So the later end counts.
 func (l *leaseRecord) grant(b Beat, end time.Duration) {
 	l.held, l.end = true, max(l.end, end)
-	l.holder, l.incarnation, l.epoch = b.Node, b.Incarnation, b.Epoch
+	l.holder = b.Node
+	l.incarnation = b.Incarnation
+	l.epoch = b.Epoch
 }
 
 // forget drops the leases that this controller has granted. With all, it drops the inherited ones

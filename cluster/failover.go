@@ -63,9 +63,9 @@ func (c *Controller) begins(v View, g Group, now time.Duration) (NodeID, time.Du
 	if !c.opts.AutoFailover || !c.heir(g, now) {
 		return "", Never
 	}
-	if n := c.nodes[g.Primary.Node]; g.Transition.Kind == HandOver && c.alive(g.Primary.Node, now) {
+	if g.Transition.Kind == HandOver && c.alive(g.Primary.Node, now) {
 		// It has released its lease, and will promote or cancel.
-		return "", n.last + c.patience(g.Primary.Node)
+		return "", c.nodes[g.Primary.Node].last + c.patience(g.Primary.Node)
 	}
 	if g.Primary.IsZero() || c.resigns(g, now) {
 		return "", now

@@ -121,7 +121,8 @@ func (v View) sideline(g *Group, c Sideline) error {
 	if c.By != g.Primary {
 		return fmt.Errorf("%w: %s is not the primary of group %s", ErrRefused, c.By, g.ID)
 	}
-	if m.Health.Sidelined, m.Health.Probation = c.Cause, c.Probation; c.Cause == Well {
+	m.Health.Sidelined, m.Health.Probation = c.Cause, c.Probation
+	if c.Cause == Well {
 		return nil
 	}
 	return v.shrink(g, Shrink{On: c.On, By: c.By, Member: c.Member})
@@ -166,7 +167,9 @@ func (g Group) healthOf(id MemberID) Health {
 
 // admit clears what has kept a member out of the in-sync set. The caller puts it there.
 func (m *Member) admit() {
-	m.Joining, m.Restarted, m.Unsure = false, false, false
+	m.Joining = false
+	m.Restarted = false
+	m.Unsure = false
 	m.Health.Sidelined, m.Health.Probation = Well, 0
 }
 

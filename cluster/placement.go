@@ -119,10 +119,12 @@ func (v View) setHost(c SetHost) (View, error) {
 	}
 	hosts := make(map[string]HostInfo, len(v.Hosts)+1)
 	maps.Copy(hosts, v.Hosts)
-	if hosts[id] = c.New; remove {
+	hosts[id] = c.New
+	if remove {
 		delete(hosts, id)
 	}
-	if v.Hosts = hosts; len(hosts) == 0 {
+	v.Hosts = hosts
+	if len(hosts) == 0 {
 		v.Hosts = nil
 	}
 	v.Version++
@@ -147,7 +149,8 @@ func (v View) planMove(g *Group, c PlanMove) error {
 		return fmt.Errorf("%w: another move or split of group %s is planned", ErrRefused, g.ID)
 	}
 	m.To = slices.Clone(m.To)
-	if g.Move = m; !m.Slots.IsEmpty() {
+	g.Move = m
+	if !m.Slots.IsEmpty() {
 		return g.planSplit(m.split())
 	}
 	if m.Lead {

@@ -190,7 +190,9 @@ func (g *Group) split(c Split) (Group, error) {
 			stay = append(stay, m)
 		}
 	}
-	g.Members, g.Slots, g.Splitting = stay, g.Slots.Minus(born.Slots), SplitPlan{}
+	g.Members = stay
+	g.Slots = g.Slots.Minus(born.Slots)
+	g.Splitting = SplitPlan{}
 	return born, g.setCopies(c.Copies)
 }
 

@@ -97,7 +97,9 @@ func (s *sweep) faultsOf(ctx context.Context, m manifest) (found []damage) {
 }
 
 func (s *sweep) faultOf(ctx context.Context, r run) damage {
-	listed, total, allListed := s.files[r.series()], int64(0), true
+	listed := s.files[r.series()]
+	total := int64(0)
+	allListed := true
 	i, _ := slices.BinarySearchFunc(listed, r.Attempt.count,
 		func(f listedFile, count uint64) int { return cmp.Compare(f.count, count) })
 	for f := range r.all() {
@@ -110,7 +112,8 @@ func (s *sweep) faultOf(ctx context.Context, r run) damage {
 			_, err = readSize(ctx, s.store, f.object(s.timeline), 0)
 			s.unlisted[f] = err
 		}
-		if allListed = false; isLost(err) {
+		allListed = false
+		if isLost(err) {
 			return damage{files: run{file: f, Files: 1}, err: err}
 		}
 	}

@@ -191,7 +191,8 @@ func (h *holder) keepChecking(ctx context.Context) {
 	unreadable := map[file]int{}
 	for pause := h.Every / 2; wait.Sleep(ctx, pause) == nil; {
 		p := h.plan.Load()
-		if pause = h.Every; p == nil || !p.whole {
+		pause = h.Every
+		if p == nil || !p.whole {
 			continue
 		}
 		if p.checked.After(checked) {
@@ -205,7 +206,8 @@ func (h *holder) keepChecking(ctx context.Context) {
 		}
 		intact, err := h.check(ctx, p, limit, unreadable)
 		h.findings.report("its files cannot be read back", err)
-		if pause = retry; intact && err == nil {
+		pause = retry
+		if intact && err == nil {
 			checked = p.made
 			h.findings.mu.Lock()
 			h.findings.checked = checked
@@ -223,7 +225,8 @@ func (h *holder) check(
 	ctx context.Context, p *plan, limit *wait.Limiter, unreadable map[file]int,
 ) (intact bool, _ error) {
 	_, err := readManifest(ctx, h.store, p.last.object())
-	if intact = err == nil; isLost(err) {
+	intact = err == nil
+	if isLost(err) {
 		h.reportDamage(ctx, p, damage{cut: p.last.Number, err: err})
 	} else if err != nil {
 		return false, err
@@ -231,7 +234,8 @@ func (h *holder) check(
 	for _, c := range p.last.Chains {
 		for _, r := range c.Runs {
 			bad, err := checkRun(ctx, h.store, p.timeline, r, limit)
-			if unreadable[r.file]++; err == nil {
+			unreadable[r.file]++
+			if err == nil {
 				delete(unreadable, r.file)
 			} else if errors.Is(err, kv.ErrBadBackup) || unreadable[r.file] >= maxUnreadable {
 				delete(unreadable, r.file)
@@ -299,7 +303,8 @@ func measureFile(
 		}
 		var meter packed.Meter
 		_, err = io.Copy(&meter, pacedReader{ctx, io.LimitReader(r, most), limit})
-		if r.Close(); err == nil {
+		r.Close()
+		if err == nil {
 			return packed.Measure{Stored: meter.Bytes, Sum: meter.Sum()}, nil
 		}
 	}

@@ -71,7 +71,9 @@ func describe(ctx context.Context, s Store, at Moment) (out Content, _ error) {
 	for _, c := range m.Chains {
 		g := Group{Name: c.Name, Version: c.Version}
 		if m.Format == 1 {
-			out.Bytes, out.Entries, out.Changes = out.Bytes+c.Bytes, -1, -1
+			out.Bytes += c.Bytes
+			out.Entries = -1
+			out.Changes = -1
 			if g.Objects, err = c.resolve(ctx, s, m.Timeline, c.Group); err != nil {
 				return out, err
 			}
@@ -111,7 +113,8 @@ func (r run) find(ctx context.Context, s Store, timeline string) (names []string
 		if prefix != listed {
 			listed, sizes = prefix, map[string]int64{}
 			for o, err := range s.List(ctx, prefix) {
-				if sizes[o.Name] = o.Size; err != nil {
+				sizes[o.Name] = o.Size
+				if err != nil {
 					return nil, err
 				}
 			}

@@ -179,21 +179,25 @@ func (c *cut) chainAfter(u *upload) chain {
 	if u.needed {
 		added, c.changed = []run{u.run()}, true
 		next.Excess = next.Excess || !u.head.Slots.Equal(next.Slots)
-		if next = next.with(added...); u.isFull() {
+		next = next.with(added...)
+		if u.isFull() {
 			next.Saved = c.captured.UTC().Truncate(time.Second)
 		}
 	}
 	if c.merged {
 		if runs, ok := c.merge.replacement(u, added); ok {
 			old := next
-			if next, c.changed = (chain{}).with(runs...), true; runs[0] == old.Runs[0] {
+			next, c.changed = (chain{}).with(runs...), true
+			if runs[0] == old.Runs[0] {
 				next.Excess, next.Saved = old.Excess, old.Saved
 			} else {
 				next.Saved = c.merge.began.UTC().Truncate(time.Second)
 			}
 		}
 	}
-	next.Group, next.Name, next.Slots = u.group, u.groupName, u.head.Slots
+	next.Group = u.group
+	next.Name = u.groupName
+	next.Slots = u.head.Slots
 	return next
 }
 

@@ -73,7 +73,8 @@ func (a *archive) keepDrilling(ctx context.Context) {
 	failures := 0
 	for pause := a.Every; wait.Sleep(ctx, pause) == nil; {
 		var d drillResult
-		if pause = a.Every; a.load(ctx, drillSuffix, &d) != nil {
+		pause = a.Every
+		if a.load(ctx, drillSuffix, &d) != nil {
 			continue
 		}
 		if d.Restored != a.restoredAt() {
@@ -84,7 +85,8 @@ func (a *archive) keepDrilling(ctx context.Context) {
 			d.Succeeded, d.Since = time.Time{}, time.Time{}
 		}
 		if d.Since.IsZero() || d.Host != host || d.Every != a.DrillEvery {
-			if d.Host, d.Every = host, a.DrillEvery; d.Since.IsZero() {
+			d.Host, d.Every = host, a.DrillEvery
+			if d.Since.IsZero() {
 				d.Since = now
 			}
 			if !a.saveDrill(ctx, d) {
@@ -96,15 +98,19 @@ func (a *archive) keepDrilling(ctx context.Context) {
 			continue
 		}
 		err := a.drill(ctx)
-		switch pause = a.Every; {
+		pause = a.Every
+		switch {
 		case errors.Is(err, errNoCut), ctx.Err() != nil:
 			continue
 		case err == nil:
-			failures, d.Succeeded, d.Failure = 0, a.node.Now(), ""
+			failures = 0
+			d.Succeeded = a.node.Now()
+			d.Failure = ""
 			pause = a.DrillEvery
 		default:
 			a.log.Warn("a drill of the archive has failed", "error", err)
-			if failures++; failures == 1 {
+			failures++
+			if failures == 1 {
 				continue
 			}
 			d.Failure, d.FailureUntil = survey.Text(err), a.node.Now().Add(a.DrillEvery)

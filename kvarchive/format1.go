@@ -66,7 +66,9 @@ func (l links) resolve(
 		if !ok {
 			return nil, fmt.Errorf("%w: the file %s_%s is missing", kv.ErrBadBackup, group, at)
 		}
-		names, size, at = append(names, f.Name), size+f.Size, f.previous
+		names = append(names, f.Name)
+		size += f.Size
+		at = f.previous
 	}
 	if len(names) != l.Files || size != l.Bytes {
 		return nil, fmt.Errorf("%w: group %s has %d files of %d bytes, not %d of %d",

@@ -17,7 +17,9 @@ import (
 // forgetFuture drops those dates from the holder's state, because they would put off checks and
 // hide how old the last cut is. It reports a cut from the future as trouble.
 func (h *holder) forgetFuture(ctx context.Context) error {
-	now, s, changed := h.node.Now(), &h.state, false
+	now := h.node.Now()
+	s := &h.state
+	changed := false
 	set := func(t *time.Time, limit, to time.Time) {
 		if node.InFuture(*t, limit) {
 			*t, changed = to, true

@@ -111,7 +111,8 @@ func (h *holder) keepCutting(ctx context.Context) {
 			return
 		}
 		pause := h.Every - began.Elapsed()
-		if failures++; err == nil {
+		failures++
+		if err == nil {
 			failures, lastGood = 0, clock.Start()
 			h.beginMerge(ctx)
 		} else {
@@ -164,7 +165,8 @@ func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 	if err := h.forgetFuture(ctx); err != nil {
 		return 0, err
 	}
-	if h.plan.Store(h.newPlan()); len(h.state.Broken) > 0 {
+	h.plan.Store(h.newPlan())
+	if len(h.state.Broken) > 0 {
 		h.tell(ctx, nil) // the full file may take long
 	} else if err := h.sendManifest(ctx); err != nil {
 		return 0, err

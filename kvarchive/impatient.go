@@ -62,7 +62,8 @@ func watchStall(ctx context.Context) stallWatch {
 	ctx, cancel := context.WithCancelCause(ctx)
 	returned := make(chan struct{})
 	timer := time.AfterFunc(stallLimit, func() {
-		if cancel(errStalled); hangs == nil {
+		cancel(errStalled)
+		if hangs == nil {
 			return
 		}
 		select {
@@ -117,7 +118,8 @@ func (p *putReader) Read(b []byte) (int, error) {
 	p.timer.Stop()
 	n, err := p.r.Read(b)
 	p.size.Add(int64(n))
-	if p.ended.Store(err == io.EOF); err == io.EOF {
+	p.ended.Store(err == io.EOF)
+	if err == io.EOF {
 		p.timer.Reset(p.completion)
 	} else {
 		p.timer.Reset(stallLimit)

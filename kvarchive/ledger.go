@@ -53,7 +53,9 @@ func (s *sweep) expected(listed []cutName) (spans []span) {
 	like := span{By: s.last.Time.Truncate(s.Keep / 100).Add(s.Keep / 100)}
 	spans, like.From = s.ledger.Kept, s.ledger.Next
 	if s.ledger.Timeline != s.timeline {
-		s.ledger, spans, like.From = ledger{}, nil, max(s.thinned[0], listed[0].Number)
+		s.ledger = ledger{}
+		spans = nil
+		like.From = max(s.thinned[0], listed[0].Number)
 		for _, c := range listed {
 			if c.Number < like.From {
 				spans = withCut(spans, c.Number, like)
@@ -140,7 +142,9 @@ func (l *losses) noteIntact(at time.Time) {
 	if l.oldest.IsZero() {
 		l.oldest = at
 	}
-	l.all, l.latest, l.inGap = l.all+1, at, false
+	l.all++
+	l.latest = at
+	l.inGap = false
 }
 
 func (l *losses) noteLost(cause string) {
@@ -154,7 +158,9 @@ func (l *losses) noteLost(cause string) {
 	if l.lost == 0 {
 		l.cause = cause
 	}
-	l.all, l.lost, l.inGap = l.all+1, l.lost+1, true
+	l.all++
+	l.lost++
+	l.inGap = true
 }
 
 // exactTime is a form of times that selects one cut in a restore.

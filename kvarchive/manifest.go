@@ -138,7 +138,9 @@ func (l *chainList) UnmarshalJSON(text []byte) error {
 			!begins {
 			return fmt.Errorf("group %d is malformed", len(*l)+1)
 		}
-		*l, held, seen[c.Group] = append(*l, c), held.Union(c.Slots), true
+		*l = append(*l, c)
+		held = held.Union(c.Slots)
+		seen[c.Group] = true
 	}
 	return nil
 }

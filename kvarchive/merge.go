@@ -73,7 +73,8 @@ func (h *holder) beginMerge(ctx context.Context) {
 		// Chains that will soon be due come along, because a sweep reads a manifest for each merge.
 		if due((h.maxSteps + 1) / 2)(c) {
 			p := &mergePart{file: h.nextFile(c.Group, merged), upTo: c.Version}
-			if m.parts[c.Group] = p; !h.isTooOld(c, now) {
+			m.parts[c.Group] = p
+			if !h.isTooOld(c, now) {
 				p.kept = c.keptByMerge()
 			}
 		}
@@ -84,7 +85,8 @@ func (h *holder) beginMerge(ctx context.Context) {
 		defer close(m.ended)
 		packer := &packed.Packer{Cipher: h.Cipher}
 		for _, p := range m.parts {
-			if err := h.save(ctx, timeline, packer, p); m.err == nil {
+			err := h.save(ctx, timeline, packer, p)
+			if m.err == nil {
 				m.err = err
 			}
 		}
@@ -134,7 +136,8 @@ func (h *holder) save(
 			u.file = u.name(u.isFull())
 			err = u.putBuffer(ctx)
 		}
-		if u.buffer = nil; err == nil {
+		u.buffer = nil
+		if err == nil {
 			p.saved = u
 		}
 		return err
@@ -197,7 +200,8 @@ func (h *holder) endMerge() {
 	m := h.merge
 	h.merge = nil
 	for id, p := range m.parts {
-		if h.voided[id]++; !p.void {
+		h.voided[id]++
+		if !p.void {
 			delete(h.voided, id)
 		}
 	}

@@ -97,7 +97,8 @@ func (t *timeline) unchangedUntil(ctx context.Context, s Store, c cutName) (time
 	i := slices.IndexFunc(t.cuts, func(next cutName) bool { return next.Number == c.Number+1 })
 	if i >= 0 {
 		next, err := readManifest(ctx, s, t.cuts[i].object())
-		if until = next.Before; err != nil && !isLost(err) {
+		until = next.Before
+		if err != nil && !isLost(err) {
 			return until, err
 		}
 	} else if t.marker.Number == c.Number {

@@ -81,21 +81,31 @@ func (h *holder) tellHang(ctx context.Context, cause error) {
 	if !ok {
 		n = news{Restored: h.restoredAt()}
 	}
-	n.Holder, n.Failure, n.WarnAfter = h.node.Status().ID, survey.Text(cause), h.WarnAfter
+	n.Holder = h.node.Status().ID
+	n.Failure = survey.Text(cause)
+	n.WarnAfter = h.WarnAfter
 	_ = h.note(ctx, node.NewsSuffix, n)
 }
 
 // tell lets all hosts know how an attempt has ended, and what else is wrong.
 func (h *holder) tell(ctx context.Context, failure error) {
 	n := &h.news
-	n.Holder, n.Failure, n.WarnAfter = h.node.Status().ID, survey.Text(failure), h.WarnAfter
-	if n.Restored = h.restoredAt(); h.plan.Load() != nil {
-		n.Restored, n.Since, n.Checked = h.state.Restored, h.state.Since, h.state.Checked
-		if n.CheckBy = n.Checked; n.Checked.IsZero() {
+	n.Holder = h.node.Status().ID
+	n.Failure = survey.Text(failure)
+	n.WarnAfter = h.WarnAfter
+	n.Restored = h.restoredAt()
+	if h.plan.Load() != nil {
+		n.Restored = h.state.Restored
+		n.Since = h.state.Since
+		n.Checked = h.state.Checked
+		n.CheckBy = n.Checked
+		if n.Checked.IsZero() {
 			n.CheckBy = n.Since
 		}
 		if l := h.losses.Load(); l != nil { // until then, those of the last holder stay
-			n.Oldest, n.Lost, n.Loss = l.oldest, l.lost, l.String()
+			n.Oldest = l.oldest
+			n.Lost = l.lost
+			n.Loss = l.String()
 		}
 		n.CheckBy, n.Trouble = n.CheckBy.Add(2*h.CheckEvery), h.trouble(ctx)
 	} else if errors.Is(failure, errNotBegun) { // it does not pass, so it shows before WarnAfter

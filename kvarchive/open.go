@@ -78,7 +78,8 @@ func (r *fileReader) Read(b []byte) (n int, err error) {
 	}
 	before := r.meter.Bytes
 	n, err = r.plain.Read(b)
-	if r.read += r.meter.Bytes - before; r.progress != nil {
+	r.read += r.meter.Bytes - before
+	if r.progress != nil {
 		r.progress(r.read)
 	}
 	if err == io.EOF {
@@ -118,7 +119,8 @@ func (r *fileReader) finish() error {
 	run := r.run
 	own := packed.Measure{Stored: r.meter.Bytes, Sum: r.meter.Sum()}
 	run.found = addMeasures(run.found, measureOf(r.file, own))
-	if run.ended++; run.ended == run.Files {
+	run.ended++
+	if run.ended == run.Files {
 		if err := run.compare(r.content.manifest.Timeline, run.found); err != nil {
 			return err
 		}

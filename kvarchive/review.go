@@ -63,13 +63,15 @@ func (h *holder) keepReviewing(ctx context.Context) {
 	r := &reviewer{holder: h, limit: wait.NewLimiter(h.CheckBytesPerSecond)}
 	for pause := h.Every; wait.Sleep(ctx, pause) == nil; {
 		p := h.plan.Load()
-		if pause = h.Every; p == nil || p.last.Number == 0 {
+		pause = h.Every
+		if p == nil || p.last.Number == 0 {
 			continue
 		}
 		err := r.advance(ctx, p)
 		h.findings.report("its earlier cuts cannot be read back", err)
 		soon := min(h.CheckEvery, h.CheckAllEvery) / 8
-		if pause = max(h.Every, min(soon, time.Minute)); err != nil {
+		pause = max(h.Every, min(soon, time.Minute))
+		if err != nil {
 			pause = max(pause, min(soon, 10*time.Minute))
 		}
 	}
@@ -83,7 +85,8 @@ func (r *reviewer) advance(ctx context.Context, p *plan) error {
 		if err := r.load(ctx, reviewSuffix, &saved); err != nil {
 			return err
 		}
-		if r.review = saved; saved.Timeline != p.timeline {
+		r.review = saved
+		if saved.Timeline != p.timeline {
 			r.review = review{Timeline: p.timeline, Covers: now}
 		}
 	}
@@ -95,12 +98,18 @@ func (r *reviewer) advance(ctx context.Context, p *plan) error {
 		if !r.suspect.Swap(false) && now.Sub(r.Began) < r.CheckAllEvery {
 			return nil
 		}
-		r.Began, r.Next, r.Found, r.Before = now, 1, nil, r.Found
+		r.Began = now
+		r.Next = 1
+		r.Before = r.Found
+		r.Found = nil
 	}
 	err := r.readCuts(ctx, p)
 	news := len(r.Found)+len(r.Before) > 0
 	if err == nil {
-		if r.Next, r.Before, r.runs = 0, nil, nil; r.Began.After(r.Covers) {
+		r.Next = 0
+		r.Before = nil
+		r.runs = nil
+		if r.Began.After(r.Covers) {
 			r.Covers = r.Began
 		}
 		r.reviewed.Store(new(r.Covers))
@@ -125,7 +134,8 @@ func (r *reviewer) readCuts(ctx context.Context, p *plan) error {
 			r.Next, r.stuck = c.Number, r.stuck+1
 			return err
 		}
-		if r.Next, r.stuck = c.Number+1, 0; harm != nil {
+		r.Next, r.stuck = c.Number+1, 0
+		if harm != nil {
 			r.Found = withCut(r.Found, c.Number, span{Cause: survey.Text(harm)})
 		}
 		if len(r.Found) > maxFound {
@@ -196,8 +206,11 @@ func (r *reviewer) readOn(ctx context.Context, read *readRun, whole run) error {
 			return nil
 		} else if err != nil && !r.isDamage(ctx, err) {
 			return err
-		} else if read.damage = err; err != nil {
-			return nil
+		} else {
+			read.damage = err
+			if err != nil {
+				return nil
+			}
 		}
 		read.files, read.total = read.files+1, addMeasures(read.total, measureOf(f, m))
 	}

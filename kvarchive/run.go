@@ -66,7 +66,8 @@ func Run(ctx context.Context, n *kv.Node, s Store, o Options) error {
 	for {
 		// Acquire would keep it to itself that the cluster has no room for the lock.
 		l, err := kvlock.TryAcquire(ctx, n, node.ArchiveTag+o.Name, lockTTL)
-		if a.noteFull(err); err != nil {
+		a.noteFull(err)
+		if err != nil {
 			l, err = kvlock.Acquire(ctx, n, node.ArchiveTag+o.Name, lockTTL)
 		}
 		if err != nil {

@@ -124,7 +124,9 @@ func (h *holder) beginTimeline(ctx context.Context, from origin, why string) err
 	}
 	h.state = state{Timeline: newTimeline(now), Since: now, origin: from,
 		Encrypted: h.Cipher != nil}
-	h.last, h.unsent, h.news = manifest{}, false, news{}
+	h.last = manifest{}
+	h.unsent = false
+	h.news = news{}
 	if err := h.node.Set(ctx, []byte(node.ArchivePrefix), nil, kv.Reserved()); err != nil {
 		return err
 	}
@@ -140,7 +142,9 @@ func (h *holder) commit(ctx context.Context, m manifest) (err error) {
 	if h.state.Manifest, err = seal(m); err != nil {
 		return err
 	}
-	h.last, h.unsent, h.mended = m, true, len(h.state.Broken) > 0
+	h.last = m
+	h.unsent = true
+	h.mended = len(h.state.Broken) > 0
 	h.state.Broken, h.state.Encrypted = nil, packed.KeyOf(h.Cipher) != ""
 	return h.saveState(ctx)
 }

@@ -32,13 +32,15 @@ func (h *holder) keepSweeping(ctx context.Context) {
 			h.foreign.Store(new(foreignTimeline(p.timeline)))
 			h.end(err) // the next holder begins anew
 		}
-		if h.findings.report("old cuts are not removed", err); err != nil && ctx.Err() == nil {
+		h.findings.report("old cuts are not removed", err)
+		if err != nil && ctx.Err() == nil {
 			h.log.Warn("old cuts of the archive were not removed", "error", err)
 			signal(h.untidy)
 		} else {
 			pause = least
 		}
-		if _ = wait.Sleep(ctx, pause); err != nil {
+		_ = wait.Sleep(ctx, pause)
+		if err != nil {
 			pause = min(2*pause, 10*least, every)
 		}
 	}

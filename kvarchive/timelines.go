@@ -67,7 +67,9 @@ func (t *timeline) describe(ctx context.Context, s Store) (err error) {
 		if isLost(err) {
 			continue
 		}
-		t.cluster, t.origin, t.known = m.Cluster, m.origin, err == nil
+		t.cluster = m.Cluster
+		t.origin = m.origin
+		t.known = err == nil
 		for _, c := range m.Chains { // format 1 names no origin
 			t.origin.Restored = max(t.origin.Restored, groupid.RestoredAt(c.Group))
 		}

@@ -81,7 +81,8 @@ func (u *upload) begin(ctx context.Context, puts *sync.WaitGroup) backupWriter {
 	go func() {
 		err := u.take(r, spill{u, ctx, puts})
 		if u.isStreamed() {
-			if u.stream.CloseWithError(err); err == nil {
+			u.stream.CloseWithError(err)
+			if err == nil {
 				err = u.awaitPut(ctx)
 			}
 		}
@@ -199,7 +200,8 @@ func (u *upload) look(data []byte) {
 		}
 		hidden := record.Hidden(r.Slot, r.Key)
 		own := r.Slot == ownSlot && (hidden || isOwnKey(r.Key))
-		if u.changes = u.changes || !own; !own && !hidden && !(r.Tombstone && u.isFull()) {
+		u.changes = u.changes || !own
+		if !own && !hidden && !(r.Tombstone && u.isFull()) {
 			u.records++
 		}
 		data = data[size:]
@@ -234,7 +236,10 @@ func (s spill) beginStream() {
 	r, w := io.Pipe()
 	content := io.MultiReader(bytes.NewReader(slices.Clip(s.buffer)), r)
 	*s.space += len(s.buffer)
-	s.file, s.buffer, s.stream, s.stored = s.name(s.isFull()), nil, w, make(chan error, 1)
+	s.file = s.name(s.isFull())
+	s.buffer = nil
+	s.stream = w
+	s.stored = make(chan error, 1)
 	name := s.file.object(s.timeline)
 	s.puts.Go(func() {
 		// Both ends return when the cut ends, even if the store is stuck.

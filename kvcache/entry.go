@@ -42,7 +42,9 @@ func parseEntry(it kv.Item) entry {
 	if len(it.Value) == 0 {
 		return miss
 	}
-	e, rest, whole := miss, it.Value[1:], true
+	e := miss
+	rest := it.Value[1:]
+	whole := true
 	number := func() (n uint64) {
 		if whole = whole && len(rest) >= 8; whole {
 			n, rest = binary.BigEndian.Uint64(rest), rest[8:]

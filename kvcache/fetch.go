@@ -16,7 +16,9 @@ const minLook, maxLook = time.Millisecond, 100 * time.Millisecond
 
 // fetch reads the key until it holds a result, or until this flight has to load.
 func (c *Cache[V]) fetch(f *flight[V]) result[V] {
-	token, claims, pause := rand.Uint64()|1, 0, time.Duration(0)
+	token := rand.Uint64() | 1
+	claims := 0
+	pause := time.Duration(0)
 	var other awaited
 	for {
 		e, err := c.lookup(f.key, f.patience)
@@ -78,7 +80,8 @@ func (c *Cache[V]) decode(e entry, grace time.Duration) (r result[V], ok bool) {
 	now := c.n.Now()
 	fresh := e.expires.Sub(now)
 	if e.freshUntil != 0 {
-		if fresh = e.left(0, now); e.left(grace, now) == 0 {
+		fresh = e.left(0, now)
+		if e.left(grace, now) == 0 {
 			return r, false
 		}
 	}
@@ -114,7 +117,9 @@ func (c *Cache[V]) fill(f *flight[V], claim entry) result[V] {
 	asked := c.now()
 	switch v, err := c.replace(f.key, claim.version, c.entryOf(l)); {
 	case err == nil:
-		r.version, r.good, r.keep = v, asked+c.o.MaxStale, asked+min(c.o.MaxStale, l.ttl)
+		r.version = v
+		r.good = asked + c.o.MaxStale
+		r.keep = asked + min(c.o.MaxStale, l.ttl)
 	case errors.Is(err, kv.ErrConflict):
 		r.good = began
 	default:

@@ -55,7 +55,8 @@ func (n *near[V]) freeSpace() {
 			n.hand = n.order.Front()
 		}
 		e := n.hand.Value.(*nearEntry[V])
-		if n.hand = n.hand.Next(); !e.read.Swap(false) {
+		n.hand = n.hand.Next()
+		if !e.read.Swap(false) {
 			n.drop(e.key)
 		}
 	}

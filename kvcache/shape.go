@@ -37,7 +37,8 @@ func describe(w io.Writer, t reflect.Type, seen map[reflect.Type]int) {
 			if isLeftOut(f) {
 				continue
 			}
-			if fmt.Fprintf(w, "%s %q ", f.Name, f.Tag.Get("json")); isCarried(f) {
+			fmt.Fprintf(w, "%s %q ", f.Name, f.Tag.Get("json"))
+			if isCarried(f) {
 				describe(w, f.Type, seen)
 			}
 		}

@@ -27,7 +27,8 @@ func (c *Cache[V]) lookup(key string, patience time.Duration) (entry, error) {
 	defer cancel()
 	asked, began := c.now(), clock.Start()
 	it, err := c.n.Lookup(ctx, c.storeKey(key), kv.Linearizable())
-	if c.noteAnswer(key, reads, began, err); err != nil && !errors.Is(err, kv.ErrNotFound) {
+	c.noteAnswer(key, reads, began, err)
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return entry{}, err
 	}
 	if !it.ExpiresAt.IsZero() && !c.n.Now().Before(it.ExpiresAt) && !c.isSilent(key, writes) {
@@ -35,7 +36,8 @@ func (c *Cache[V]) lookup(key string, patience time.Duration) (entry, error) {
 		var b kv.Batch
 		b.Require(c.storeKey(key), it.Version)
 		_, err := c.n.Write(ctx, &b)
-		if c.noteAnswer(key, writes, began, err); errors.Is(err, kv.ErrFull) {
+		c.noteAnswer(key, writes, began, err)
+		if errors.Is(err, kv.ErrFull) {
 			return entry{}, err
 		}
 	}
@@ -91,7 +93,8 @@ func (c *Cache[V]) replace(key string, old kv.Version, w write) (v kv.Version, e
 	}
 	began := clock.Start()
 	err = c.n.Set(ctx, c.storeKey(key), w.bytes(), opts...)
-	if c.noteAnswer(key, writes, began, err); err != nil {
+	c.noteAnswer(key, writes, began, err)
+	if err != nil {
 		return kv.Version{}, err
 	}
 	return v, nil

@@ -216,7 +216,8 @@ func (c *settings) claimDirAs(format int, peers lists) error {
 	if err == nil {
 		err = disk.Replace(disk.OS{}, filepath.Join(c.Dir, ownerFile), append(text, '\n'))
 	}
-	if old.lists = peers; old.summed() == me {
+	old.lists = peers
+	if old.summed() == me {
 		return nil // the owner is right, and the next start tries again
 	}
 	return diskError(err)

@@ -171,7 +171,8 @@ func (f *fence) askEarly(ctx context.Context) {
 			}
 			asking, cancel := context.WithTimeout(ctx, f.timeout())
 			book, err := survey.Ask(asking, f.Transport, p, protoFormer, survey.Decode[addressBook])
-			if cancel(); err == nil || errors.Is(err, transport.ErrNoHandler) {
+			cancel()
+			if err == nil || errors.Is(err, transport.ErrNoHandler) {
 				f.learn(book.Former)
 				answered[p.Addr] = true
 			}
@@ -243,7 +244,8 @@ func (f *fence) askPeers(ctx context.Context, peers []transport.Peer, addr strin
 	defer cancel()
 	_ = inParallel(peers, func(p transport.Peer) error {
 		book, err := survey.Ask(ctx, f.Transport, p, protoFormer, survey.Decode[addressBook])
-		if f.learn(book.Former); slices.Contains(book.Callers, addr) {
+		f.learn(book.Former)
+		if slices.Contains(book.Callers, addr) {
 			f.clear(addr)
 			cancel()
 		}

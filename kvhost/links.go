@@ -40,7 +40,9 @@ func (h *Host) notePath(id string, began time.Time, r report, err error) {
 		p = path{zone: zone}
 	}
 	p.Path, p.asked = p.Note(began, r.took, err != nil, delay), began
-	p.theirs, p.silent, p.commit = r.Links, r.Silent, r.Commit
+	p.theirs = r.Links
+	p.silent = r.Silent
+	p.commit = r.Commit
 	h.paths[id] = p
 	maps.DeleteFunc(h.paths, func(_ string, p path) bool { return began.Sub(p.asked) > reportIdle })
 }
@@ -72,7 +74,8 @@ func (h *Host) link(to string) health.Link {
 		_, good := h.paths[id].Good(now)
 		return good
 	})
-	if l.ShutOut = slices.Contains(direct.silent, h.cfg.ID); l.BadFor == 0 && !l.Flaps {
+	l.ShutOut = slices.Contains(direct.silent, h.cfg.ID)
+	if l.BadFor == 0 && !l.Flaps {
 		return l
 	}
 	for id, other := range h.paths {

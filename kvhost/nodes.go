@@ -54,8 +54,11 @@ func (h *Host) openNode(ctx context.Context, number int) (*kv.Node, error) {
 	o := h.cfg.Node
 	o.ID, o.Logger = string(mux.Name(cluster.NodeID(h.cfg.ID), number)), h.cfg.Logger
 	set := private.Of(&o)
-	set.Hosted, set.Host, set.SetAside = true, h.shared, h.copies(h.coord.View()) > 1
-	if most := h.cfg.defaultMinInSync(countIDs(h.cfg.noted.Settled)); h.cfg.followsPeers {
+	set.Hosted = true
+	set.Host = h.shared
+	set.SetAside = h.copies(h.coord.View()) > 1
+	most := h.cfg.defaultMinInSync(countIDs(h.cfg.noted.Settled))
+	if h.cfg.followsPeers {
 		o.MinInSync, set.Host.MinInSync = max(o.MinInSync, most), h.minInSync
 	}
 	set.Host.Refusal = h.refusal

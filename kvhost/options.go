@@ -223,7 +223,8 @@ func newConfig(o Options) (c settings, err error) {
 
 // recall adds what the directory says about the host's last run. checkDir reports its faults.
 func (c *settings) recall() {
-	if c.noted.Settled = c.peerIDs(); c.Dir == "" {
+	c.noted.Settled = c.peerIDs()
+	if c.Dir == "" {
 		return
 	}
 	if o, err := readOwner(c.Dir); err == nil && o.ID == c.ID {

@@ -144,7 +144,8 @@ func (h *Host) accord(v cluster.View, voters []consensus.Peer) (a accord) {
 			a.differ = append(a.differ, id)
 		default:
 			a.agree, a.setsCopies = append(a.agree, id), a.setsCopies || c.SetsCopies
-			if a.changed = a.changed || c.Changing || c.Unlisted; isVoter {
+			a.changed = a.changed || c.Changing || c.Unlisted
+			if isVoter {
 				votes++
 			}
 		}
@@ -156,7 +157,8 @@ func (h *Host) accord(v cluster.View, voters []consensus.Peer) (a accord) {
 // followPeers runs until the host closes.
 func (h *Host) followPeers() {
 	for pause, noted := readyPoll, uint32(0); sleep(h.life, pause); {
-		if pause = time.Second; h.changing() {
+		pause = time.Second
+		if h.changing() {
 			pause /= 4
 		}
 		v := h.coord.View()
@@ -208,7 +210,8 @@ func (h *Host) followOnce(v cluster.View) {
 			p.open = "the peers change: " + p.open
 		}
 	}
-	if h.change.last.Store(&p); p.open == "" || p.patient {
+	h.change.last.Store(&p)
+	if p.open == "" || p.patient {
 		h.change.passed.Store(true)
 	}
 }

@@ -96,7 +96,8 @@ func (h *Host) warnOfOptions() {
 	var last cluster.Placement
 	for v := range h.coord.Watch(h.life) {
 		p, o := v.Placement, h.cfg
-		if p.Paused = false; p == last || !announced(v, h.node.Status()) {
+		p.Paused = false
+		if p == last || !announced(v, h.node.Status()) {
 			continue
 		}
 		last = p

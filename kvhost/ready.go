@@ -95,7 +95,8 @@ func (h *Host) callRoll(ctx context.Context) (missing error) {
 	}
 	for first := ctx.Err() == nil; first || sleep(ctx, rollCall); first = false {
 		call, cancel := context.WithTimeout(ctx, h.stretch(rollCall))
-		if err := h.coord.Missing(call); first || ctx.Err() == nil {
+		err := h.coord.Missing(call)
+		if first || ctx.Err() == nil {
 			missing = err
 		}
 		cancel()
@@ -112,7 +113,9 @@ func (h *Host) unready() error {
 		return fmt.Errorf("%w: node %q has failed, and the host mends it when it can: %w",
 			kv.ErrRecovering, s.ID, s.Reason)
 	}
-	v, s, voter := h.coord.View(), h.node.Status(), h.coord.Status()
+	v := h.coord.View()
+	s := h.node.Status()
+	voter := h.coord.Status()
 	switch _, known := v.Nodes[cluster.NodeID(s.ID)]; {
 	case voter.Err != nil:
 		return voter.Err

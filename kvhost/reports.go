@@ -168,7 +168,8 @@ func (h *Host) ask(ctx context.Context, id, addr string) (kvbalance.Report, erro
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := h.contacts[id]
-	if c.asked = time.Now(); err == nil {
+	c.asked = time.Now()
+	if err == nil {
 		c.report, c.silent = r, time.Time{}
 	} else if c.silent.IsZero() {
 		c.silent = c.asked

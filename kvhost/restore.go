@@ -134,7 +134,9 @@ func (o owner) unreachable() (transport.Transport, error) {
 // runAlone runs the host as a cluster of its own, without a planner, and lets fill give it groups.
 // Without fill, it only prepares a peer that waits for that cluster.
 func (c settings) runAlone(ctx context.Context, fill func(*Host) error) (err error) {
-	c.Node.MinInSync, c.Node.SyncBytesPerSecond, c.followsPeers = 0, 0, false
+	c.Node.MinInSync = 0
+	c.Node.SyncBytesPerSecond = 0
+	c.followsPeers = false
 	c.Copies = 1 // no other copy could replace a damaged store
 	h := &Host{cfg: c, nodes: map[int]*kv.Node{}}
 	h.shared.Budget = config.NewBudget(0)

@@ -73,7 +73,8 @@ func (h *Host) hostStatus(v cluster.View, id string) HostStatus {
 		s.Declines = s.Declines || slices.ContainsFunc(g.Members,
 			func(m cluster.Member) bool { return here(m) && m.Health.Declines })
 		for shard := range g.Slots.Shards() {
-			if s.Holds += c.Sizes[shard]; g.Primary.Node.Host() == id {
+			s.Holds += c.Sizes[shard]
+			if g.Primary.Node.Host() == id {
 				s.Leads += c.Sizes[shard]
 			}
 		}
@@ -131,7 +132,8 @@ func (h *Host) logProgress() {
 			if !s.Stranded || !leads(s.Group) {
 				continue
 			}
-			if stranded[s.Group] = true; !told[s.Group] {
+			stranded[s.Group] = true
+			if !told[s.Group] {
 				h.cfg.Logger.Warn("a copy has no place",
 					"group", s.Group.String(), "reason", s.Reason)
 			}

@@ -20,7 +20,9 @@ func (h *Host) planSummary() (p survey.Plan) {
 			p.Gone = append(p.Gone, id)
 		}
 	}
-	p.Err, p.Next, p.Upgrade = survey.Text(last.Err), h.openChange(), h.upgradeState()
+	p.Err = survey.Text(last.Err)
+	p.Next = h.openChange()
+	p.Upgrade = h.upgradeState()
 	for _, s := range last.Steps {
 		if s.Stranded {
 			p.Stranded = s.Reason

@@ -45,11 +45,13 @@ func (h *Host) openTransport() error {
 		return err
 	}
 	h.cfg.secretList = secret.Of(t)
-	if h.moved = moved; moved {
+	h.moved = moved
+	if moved {
 		h.cfg.Logger.Warn("Peers has the address of no earlier voter, so this host has moved with "+
 			"its cluster, or is a copy; it does not dial the former addresses", "former", former)
 	}
-	if h.fence, h.transport = newFence(t, &h.cfg, former); !h.cfg.isWorker() {
+	h.fence, h.transport = newFence(t, &h.cfg, former)
+	if !h.cfg.isWorker() {
 		h.stopFence = h.fence.serve()
 	}
 	return nil

@@ -80,7 +80,8 @@ func Follow(ctx context.Context, n *kv.Node, name string) iter.Seq2[Info, error]
 			case err != nil:
 				pause = retryPause
 			case last == nil || *last != now:
-				if last = &now; !yield(now, nil) {
+				last = &now
+				if !yield(now, nil) {
 					return
 				}
 			}

@@ -128,11 +128,19 @@ func (c *Collector) collectQueues(
 	for _, d := range QueueDefinitions() {
 		to = append(to, c.to(ch, d))
 	}
-	up, jobs, oldest, consumers, failed, lost := to[0], to[1], to[2], to[3], to[4], to[5]
-	failing, overdue, paused := to[6], to[7], to[8]
+	up := to[0]
+	jobs := to[1]
+	oldest := to[2]
+	consumers := to[3]
+	failed := to[4]
+	lost := to[5]
+	failing := to[6]
+	overdue := to[7]
+	paused := to[8]
 	for _, q := range queues {
 		s, err := q.Stats(ctx, n)
-		if up(bit(err == nil), q.Name()); err != nil {
+		up(bit(err == nil), q.Name())
+		if err != nil {
 			continue
 		}
 		for state, count := range map[string]int{"due": s.Due, "scheduled": s.Scheduled,

@@ -71,7 +71,8 @@ func (c *consumer) choose(free int) (o claimPlan, next time.Duration) {
 	o.entries, next = m.entries.choose(s, lanes, now)
 	if len(o.entries) < lanes || c.plainClaimed.Before(o.entries[0].due) {
 		jobs, soon := m.choose(s, max(1, free/(len(o.entries)+1)), now)
-		if o.jobs, next = jobs, min(next, soon); len(jobs) > 0 {
+		o.jobs, next = jobs, min(next, soon)
+		if len(jobs) > 0 {
 			c.plainClaimed, free = now.wall, free-len(jobs)
 		}
 	}

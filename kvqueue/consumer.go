@@ -119,7 +119,8 @@ func (c *consumer) openAndServe(ctx context.Context) error {
 // beginGrace makes the context of the tries, which ends Options.Grace after ctx, or when the node
 // closes meanwhile. Call end when no try is left.
 func (c *consumer) beginGrace(ctx context.Context) (end func()) {
-	if c.tries = ctx; c.options.Grace == 0 {
+	c.tries = ctx
+	if c.options.Grace == 0 {
 		return func() {}
 	}
 	tries, cancel := context.WithCancelCause(context.WithoutCancel(ctx))

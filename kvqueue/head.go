@@ -73,7 +73,9 @@ func (h *head) remove(qkey string) {
 	if i, found := h.find(qkey); found {
 		h.uncount(h.jobs[i])
 		copy(h.jobs[1:i+1], h.jobs[:i]) // most jobs leave near the front
-		h.jobs[0], h.jobs, h.gone = nil, h.jobs[1:], h.gone+1
+		h.jobs[0] = nil
+		h.jobs = h.jobs[1:]
+		h.gone++
 	}
 }
 
@@ -92,7 +94,8 @@ func (h *head) needsMore() bool { return !h.whole && len(h.jobs) < headSize/2 }
 func (h *head) load(qkeys []string) {
 	slices.SortFunc(qkeys, compareDue)
 	qkeys = qkeys[:min(len(qkeys), headSize)]
-	if h.whole = len(qkeys) < headSize; len(qkeys) > 0 {
+	h.whole = len(qkeys) < headSize
+	if len(qkeys) > 0 {
 		h.horizon = rawqueue.SortKey(qkeys[len(qkeys)-1])
 	}
 	for _, qkey := range qkeys {
@@ -140,8 +143,11 @@ func (h *head) choose(s share, count int, now moment) (chosen []*waiter, next ti
 			}
 			continue
 		}
-		if size--; !w.wasSeen {
-			w.wasSeen, w.seen, w.seenGone = true, now.age, h.gone
+		size--
+		if !w.wasSeen {
+			w.wasSeen = true
+			w.seen = now.age
+			w.seenGone = h.gone
 		}
 		rank := s.rank(w.hash)
 		switch free := w.seen + time.Duration(rank)*stealAfter; {

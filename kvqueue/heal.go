@@ -45,12 +45,15 @@ func (h *healer) begin(now moment, inUse bool) (pass rawqueue.Healing, due bool)
 	}
 	pass = rawqueue.Healing{Steady: h.steady.wall, Full: now.age >= h.fullAt, Cursor: h.cursor,
 		MarkCursor: h.markCursor}
-	if h.last = now; h.busy || !pass.Full && (now.age < h.at || !h.sawDeletion && !inUse) {
+	h.last = now
+	if h.busy || !pass.Full && (now.age < h.at || !h.sawDeletion && !inUse) {
 		return pass, false
 	} else if pass.Full {
 		h.fullAt = never
 	}
-	h.busy, h.sawDeletion, h.at = true, false, now.age+healEvery
+	h.busy = true
+	h.sawDeletion = false
+	h.at = now.age + healEvery
 	return pass, true
 }
 

@@ -42,7 +42,8 @@ func (s *session) isLost() bool { return errors.Is(context.Cause(s.jobs), ErrLea
 func (s *session) hold(count int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.used = time.Now(); s.short {
+	s.used = time.Now()
+	if s.short {
 		s.holding += count
 	} else {
 		signal(s.wake)
@@ -96,7 +97,8 @@ func (c *consumer) keepLease(ctx context.Context, s *session) {
 			}
 		}
 		again := err != nil && !errors.Is(err, kv.ErrNotFound) && c.restAfter(write, "renew", err)
-		if cancel(); again {
+		cancel()
+		if again {
 			continue
 		} else if err != nil {
 			return

@@ -78,7 +78,8 @@ func New[T any](name string, o Options) *Queue[T] {
 			"KeepDone not negative")
 	}
 	o.Lease, o.Tries = cmp.Or(o.Lease, 30*time.Second), cmp.Or(o.Tries, 20)
-	if o.Remember = cmp.Or(o.Remember, time.Hour); o.Backoff == nil {
+	o.Remember = cmp.Or(o.Remember, time.Hour)
+	if o.Backoff == nil {
 		o.Backoff = doubling
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("queue", name)

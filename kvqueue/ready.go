@@ -52,13 +52,16 @@ func (fs *readyFlags) add(qkey string) {
 
 func (fs *readyFlags) unpark(qkey string) {
 	if f := fs.byKey[qkey]; f != nil && f.parked {
-		f.parked, f.wasSeen, fs.pending = false, false, append(fs.pending, f)
+		f.parked = false
+		f.wasSeen = false
+		fs.pending = append(fs.pending, f)
 	}
 }
 
 // noteEntry learns that a run-queue entry was set or deleted.
 func (fs *readyFlags) noteEntry(entry string, deleted bool) {
-	if qkey := rawqueue.ReadyFlags + string(rawqueue.LaneAt(entry)); !deleted {
+	qkey := rawqueue.ReadyFlags + string(rawqueue.LaneAt(entry))
+	if !deleted {
 		fs.entries[qkey] = entry
 	} else if fs.entries[qkey] == entry {
 		delete(fs.entries, qkey)
@@ -123,7 +126,8 @@ type enqueued struct {
 }
 
 func (c *consumer) endEnqueue(a enqueued) {
-	if c.enqueuing--; c.urgent == a.flag {
+	c.enqueuing--
+	if c.urgent == a.flag {
 		c.urgent = nil
 	}
 	c.cache.readyFlags.putBack(a.flag, c.age()+a.pause)

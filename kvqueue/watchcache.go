@@ -56,7 +56,8 @@ func (c *consumer) openCache(ctx context.Context) (*watchCache, error) {
 		defer close(m.events)
 		for e, err := range c.node.Watch(ctx, c.store.Key(rawqueue.Watched), from, kv.AllGroups(),
 			kv.KeysOnly()) {
-			if m.err = err; err != nil {
+			m.err = err
+			if err != nil {
 				return
 			}
 			select {

@@ -114,7 +114,8 @@ func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 			return err
 		}
 		// Another process builds too. Doing the same work beside it would only slow both down.
-		if after = reached; overtaken {
+		after = reached
+		if overtaken {
 			sleep(ctx, 2*pause)
 		} else {
 			p.add(passed)
@@ -136,7 +137,8 @@ func (x *Index[T]) findDuplicates(r kv.Reader) error {
 			return err
 		}
 		if key, _ := tableformat.ParsePlace(h.place); key != run.Key.text {
-			if endRun(); len(found.Duplicates) == maxDuplicates {
+			endRun()
+			if len(found.Duplicates) == maxDuplicates {
 				return found
 			}
 			run = Duplicate{Key: Key{key}}
@@ -145,7 +147,8 @@ func (x *Index[T]) findDuplicates(r kv.Reader) error {
 			run.IDs = append(run.IDs, h.id)
 		}
 	}
-	if endRun(); len(found.Duplicates) > 0 {
+	endRun()
+	if len(found.Duplicates) > 0 {
 		return found
 	}
 	return nil

@@ -83,7 +83,8 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 		}
 		passed, count, err := t.step(ctx, n, ids, remove)
 		p.add(count)
-		if deleted += count; err == nil {
+		deleted += count
+		if err == nil {
 			err = t.removeEmpty(ctx, n, lowered)
 		}
 		if err != nil {

@@ -93,7 +93,8 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			continue
 		}
 		for _, key := range in.Keys {
-			if keys = append(keys, t.keys.Entry(x.name, key, rec.id.text)); in.Claimed {
+			keys = append(keys, t.keys.Entry(x.name, key, rec.id.text))
+			if in.Claimed {
 				keys = append(keys, t.keys.Claim(x.name, key))
 			}
 		}

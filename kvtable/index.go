@@ -153,7 +153,8 @@ func (w *walker[T]) give(h hit) { w.done, w.span.skip = !w.yield(h, nil), w.span
 
 func (w *walker[T]) findMarked() error {
 	number, records, err := w.readMarks(w.r, w.span)
-	if w.number = number; err != nil {
+	w.number = number
+	if err != nil {
 		return err
 	}
 	if w.span.skip > 0 {

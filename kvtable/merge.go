@@ -140,7 +140,8 @@ func (m *merge) refill() error {
 		opts = append(opts, b.left.options(m.base, m.option, kv.Limit(b.size)))
 	}
 	found, err := doorOf(m.r).ScanMany(prefixes, opts, &m.series)
-	if m.hasAsked = true; err != nil {
+	m.hasAsked = true
+	if err != nil {
 		return err
 	}
 	for i, b := range low {

@@ -101,14 +101,19 @@ func (m *movingSnapshot) keepUp(ctx context.Context) error {
 	if err := m.noteChanges(ctx); err != nil || m.writes < m.every {
 		return err
 	}
-	old, endOld, changed := m.tx, m.end, m.changed
+	old := m.tx
+	endOld := m.end
+	changed := m.changed
 	tx, end, err := m.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer endOld()
 	// Each of the changes that come now may lie before the new snapshot or behind it.
-	m.tx, m.end, m.changed, m.writes = tx, end, map[string]bool{}, 0
+	m.tx = tx
+	m.end = end
+	m.changed = map[string]bool{}
+	m.writes = 0
 	if err := m.noteChanges(ctx); err != nil {
 		return err
 	}
@@ -129,7 +134,8 @@ func (m *movingSnapshot) keepUp(ctx context.Context) error {
 func (m *movingSnapshot) noteChanges(ctx context.Context) (err error) {
 	m.position, err = hook.NodeOf(m.n).Watches.Changes(ctx, m.table, m.position, func(k []byte) {
 		key := string(k)
-		if m.writes++; slices.ContainsFunc(m.bases, func(base string) bool {
+		m.writes++
+		if slices.ContainsFunc(m.bases, func(base string) bool {
 			return key > base && strings.HasPrefix(key, base)
 		}) {
 			m.changed[key] = true

@@ -170,7 +170,8 @@ func (t *Table[T]) takeBack(ctx context.Context, n *kv.Node) error {
 	var sums []storedIndex
 	for _, x := range t.indexes {
 		stored, err := t.lookUp(ctx, n, x.name)
-		switch next := stored; {
+		next := stored
+		switch {
 		case err != nil || !stored.Kept() || !x.isKindOf(stored):
 		case x.sum && !stored.Built:
 			sums = append(sums, stored.AsDropped())

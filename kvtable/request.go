@@ -41,7 +41,8 @@ func (t *Table[T]) serveRequest(ctx context.Context, n *kv.Node, seen *bool) err
 		return errRequested
 	}
 	succeeded := *seen && !request.Exists()
-	if *seen = false; succeeded { // the checker may lack an index of this program
+	*seen = false
+	if succeeded { // the checker may lack an index of this program
 		return t.restoreIndexes(ctx, n, false)
 	}
 	return nil
@@ -74,7 +75,8 @@ func (t *Table[T]) answer(ctx context.Context, n *kv.Node, request kv.Version) {
 	})
 	err := t.restoreIndexes(ctx, n, true)
 	stop()
-	if renewing.Wait(); ctx.Err() != nil {
+	renewing.Wait()
+	if ctx.Err() != nil {
 		return
 	} else if err == nil {
 		_ = n.Delete(ctx, t.keys.Request(), kv.IfVersion(request))

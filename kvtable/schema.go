@@ -96,7 +96,8 @@ func (t *Table[T]) mendSchema(ctx context.Context, n *kv.Node, always bool) erro
 		var best kv.Item
 		for _, it := range copies {
 			if it.Exists() {
-				if votes[string(it.Value)]++; votes[string(it.Value)] > votes[string(best.Value)] {
+				votes[string(it.Value)]++
+				if votes[string(it.Value)] > votes[string(best.Value)] {
 					best = it
 				}
 			}

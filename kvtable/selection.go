@@ -118,23 +118,30 @@ func (sel Selection[T]) all(r kv.Reader, q Query, ends bool) iter.Seq2[T, error]
 	return func(yield func(T, error) bool) {
 		var v T
 		s, err := sel.span(r, q)
-		if s.ends = ends; err != nil {
+		s.ends = ends
+		if err != nil {
 			yield(v, err)
 			return
 		}
-		skip, want, count := s.skip, s.wanted(q.Limit), 0
+		skip := s.skip
+		want := s.wanted(q.Limit)
+		count := 0
 		if sel.filters != nil {
 			s.skip, want = 0, 0
 		}
 		for h, err := range sel.walk(r, s, want) {
 			var kept bool
-			if v = *new(T); err == nil {
+			v = *new(T)
+			if err == nil {
 				v, kept, err = sel.take(h, &skip)
 			}
 			if !kept && err == nil {
 				continue
-			} else if count++; !yield(v, err) || err != nil || count == q.Limit {
-				return
+			} else {
+				count++
+				if !yield(v, err) || err != nil || count == q.Limit {
+					return
+				}
 			}
 		}
 	}
@@ -144,7 +151,8 @@ func (sel Selection[T]) all(r kv.Reader, q Query, ends bool) iter.Seq2[T, error]
 func (sel Selection[T]) Count(r kv.Reader, q Query) (count int, _ error) {
 	if sel.filters != nil {
 		for _, err := range sel.all(r, q, false) {
-			if count++; err != nil {
+			count++
+			if err != nil {
 				return 0, err
 			}
 		}
@@ -164,7 +172,8 @@ func (sel Selection[T]) Count(r kv.Reader, q Query) (count int, _ error) {
 	}
 	s.skip = math.MaxInt
 	for _, err := range sel.walk(r, s, want) {
-		if count++; err != nil {
+		count++
+		if err != nil {
 			return 0, err
 		} else if count == want {
 			break

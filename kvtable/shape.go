@@ -158,7 +158,8 @@ func wrongShape(from keyed, key Key) error {
 
 // noteKey is for a key that a call has looked for. It fails if that could not have been found.
 func noteKey(from keyed, key Key, found bool) error {
-	if shapes := &from.types().shapes; found {
+	shapes := &from.types().shapes
+	if found {
 		shapes.note(key.text)
 	} else if shapes.rulesOut(key, false) {
 		return wrongShape(from, key)

@@ -164,7 +164,8 @@ func (s span) backwards() span {
 
 // after returns what is left of the span behind a place.
 func (s span) after(place string) span {
-	if place = s.rank(place); s.reverse {
+	place = s.rank(place)
+	if s.reverse {
 		return s.below(place)
 	}
 	return s.notBelow(place + "\x00")
@@ -208,7 +209,8 @@ func (s span) options(base string, opts ...kv.ScanOption) []kv.ScanOption {
 	if s.to != "" {
 		to = []byte(base + s.to)
 	}
-	if opts = append(opts, kv.Between([]byte(base+s.from), to)); s.reverse {
+	opts = append(opts, kv.Between([]byte(base+s.from), to))
+	if s.reverse {
 		opts = append(opts, kv.Reverse())
 	}
 	return opts
@@ -226,7 +228,8 @@ func (s span) keys(
 	return func(yield func(kv.Item, error) bool) {
 		count, last := 0, []byte(nil)
 		for it, err := range s.scan(r, base, option, kv.Limit(want)) {
-			if count, last = count+1, it.Key; !yield(it, err) || err != nil {
+			count, last = count+1, it.Key
+			if !yield(it, err) || err != nil {
 				return
 			}
 		}
@@ -268,7 +271,8 @@ func (s span) chunks(
 				return
 			}
 			chunk = append(chunk, entry{string(it.Key[len(base):]), isExpiring(r, it)})
-			if count++; len(chunk) == readAtOnce || count == want {
+			count++
+			if len(chunk) == readAtOnce || count == want {
 				if !yield(chunk, nil) {
 					return
 				}

@@ -45,7 +45,9 @@ func persist(ctx context.Context, f func() error) error {
 	began, backoff := time.Now(), pause
 	unconfirmed := false     // an earlier call may have written
 	for served := began; ; { // an overloaded store still serves others
-		err, rest, giveUp := f(), pause, served.Add(stepPatience)
+		err := f()
+		rest := pause
+		giveUp := served.Add(stepPatience)
 		if errors.Is(err, kv.ErrOverloaded) {
 			backoff, served = min(2*backoff, overloadPause), time.Now()
 			rest, giveUp = backoff/2+rand.N(backoff/2), began.Add(overloadPatience)
@@ -75,7 +77,8 @@ func (t *Table[T]) progress(n *kv.Node, work string, args ...any) *progress {
 }
 
 func (p *progress) add(records int) {
-	if p.count += records; time.Since(p.last) >= progressEvery {
+	p.count += records
+	if time.Since(p.last) >= progressEvery {
 		p.last = time.Now()
 		p.say("work on a table goes on")
 	}

@@ -144,7 +144,8 @@ func (s *Sum[T]) All(r kv.Reader, q Query) iter.Seq2[Total, error] {
 			var totals []Total
 			totals, in, more, err = s.next(r, in, size)
 			for _, total := range totals {
-				if count++; count > 0 && (!yield(total, nil) || count == q.Limit) {
+				count++
+				if count > 0 && (!yield(total, nil) || count == q.Limit) {
 					return
 				}
 			}

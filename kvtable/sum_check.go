@@ -182,10 +182,13 @@ func (all *comparisons[T]) add(it kv.Item, sign int64) error {
 	for _, c := range all.sums {
 		if !bytes.HasPrefix(it.Key, []byte(c.base)) {
 			continue
-		} else if value, ok := parseCounter(it); sign > 0 {
-			c.has[string(it.Key)] = counter{value, !ok}
 		} else {
-			delete(c.has, string(it.Key))
+			value, ok := parseCounter(it)
+			if sign > 0 {
+				c.has[string(it.Key)] = counter{value, !ok}
+			} else {
+				delete(c.has, string(it.Key))
+			}
 		}
 		return nil
 	}
@@ -257,7 +260,8 @@ func (c comparison[T]) correct(
 				// The difference may wrap around, which cancels out in the result. Writers cannot
 				// have added to a counter that is no number.
 				value, _ := parseCounter(it)
-				if value += m.want - m.value; m.garbled {
+				value += m.want - m.value
+				if m.garbled {
 					value = m.want
 				}
 				tx.Set(m.key, strconv.AppendInt(nil, value, 10))

@@ -125,7 +125,9 @@ func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 		passed, _, err := t.step(ctx, n, ids, reindex)
 		if errors.Is(err, kv.ErrOverflow) { // only the commit shows it, and names no record
 			if passed, _, err = t.step(ctx, n, ids[:1], reindex); errors.Is(err, kv.ErrOverflow) {
-				passed, unfit, err = 1, err, nil
+				passed = 1
+				unfit = err
+				err = nil
 			}
 		}
 		if err != nil {
@@ -160,7 +162,8 @@ func (x *Index[T]) unmark(tx *kv.Tx, ids []Key) (passed int, _ error) {
 		if in != nil && in.Marked {
 			continue
 		}
-		if tx.Delete(t.keys.Mark(x.name, id.text)); in != nil && !x.sum {
+		tx.Delete(t.keys.Mark(x.name, id.text))
+		if in != nil && !x.sum {
 			for _, key := range in.Keys {
 				entry := t.keys.Entry(x.name, key, id.text)
 				entries, size = append(entries, entry), size+len(entry)

@@ -96,7 +96,8 @@ func mustBeName(name string) {
 // A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics for any other name, and
 // for more than one Options.
 func New[T any](name string, id func(T) Key, opts ...Options[T]) *Table[T] {
-	if mustBeName(name); id == nil || len(opts) > 1 {
+	mustBeName(name)
+	if id == nil || len(opts) > 1 {
 		panic("kvtable: New takes a function for the ID, and at most one Options")
 	}
 	t := &Table[T]{name: name, id: id}
@@ -126,7 +127,8 @@ func (t *Table[T]) Unique(name string, key func(T) Key) *Index[T] {
 // Multi declares an index in which a record has any number of keys, such as its tags. A query
 // yields the record once for each of its keys that matches.
 func (t *Table[T]) Multi(name string, keys func(T) []Key) *Index[T] {
-	if mustBeName(name); t.index(name) != nil {
+	mustBeName(name)
+	if t.index(name) != nil {
 		panic(fmt.Sprintf("kvtable: table %q has two indexes named %q", t.name, name))
 	}
 	x := &Index[T]{table: t, name: name, place: len(t.indexes), keys: keys}

@@ -83,8 +83,11 @@ func (t *Table[T]) checkParts(from keyed, r kv.Reader, parts []string, first int
 				return err
 			} else if found = keypart.Split(key); len(found) <= i {
 				break
-			} else if seen.note(key); seen.allow(i, parts[i]) {
-				return nil
+			} else {
+				seen.note(key)
+				if seen.allow(i, parts[i]) {
+					return nil
+				}
 			}
 		}
 		if len(found) > i {
@@ -127,7 +130,8 @@ func (t *Table[T]) checkPrefix(from keyed, r kv.Reader, q Query) error {
 		return nil
 	}
 	key, err := firstKey(from, r, span{prefix: t.keys.Stored(q.Prefix.text)})
-	if from.types().note(key); err != nil || key != "" {
+	from.types().note(key)
+	if err != nil || key != "" {
 		return err
 	}
 	return t.checkParts(from, r, keypart.Split(q.Prefix.text), 0)

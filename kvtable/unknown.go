@@ -81,7 +81,9 @@ func (m *merger) merge(old, known, next jsonNode) []byte {
 }
 
 func (m *merger) mergeObject(old, known, next jsonNode) []byte {
-	inOld, inKnown, inNext := old.byName(), known.byName(), next.byName()
+	inOld := old.byName()
+	inKnown := known.byName()
+	inNext := next.byName()
 	parts := slices.Clone(next.parts)
 	for _, part := range old.parts {
 		name := part.name

@@ -55,7 +55,9 @@ func (p *coordinatorProxy) closed() bool { return p.dead || p.away }
 // cut off it fails when ctx ends or the proxy changes.
 func (p *coordinatorProxy) through(ctx context.Context) error {
 	p.mu.Lock()
-	dead, away, change := p.dead, p.away, p.change
+	dead := p.dead
+	away := p.away
+	change := p.change
 	p.mu.Unlock()
 	switch {
 	case dead:

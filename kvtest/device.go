@@ -33,7 +33,8 @@ var errDead = errors.New("the host was killed")
 func (d *device) change(alter func(*diskState)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if alter(&d.state); d.changed != nil {
+	alter(&d.state)
+	if d.changed != nil {
 		close(d.changed)
 		d.changed = nil
 	}
@@ -79,7 +80,9 @@ func (d *device) mount(o *kvhost.Options) {
 		return datadir.FreeBytes(dir)
 	}
 	// A flush proves nothing where a crash is a copy of the directory, and it takes real time.
-	set.Disk.FS, set.Voter.FS, set.Voter.NoFlush = unflushed{}, unflushed{}, true
+	set.Disk.FS = unflushed{}
+	set.Voter.FS = unflushed{}
+	set.Voter.NoFlush = true
 }
 
 // after returns a hook that calls first, if there is one, and then waits for the disk.

@@ -198,7 +198,8 @@ func (c *Hosts) open(i int, m *machine) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if m.host, m.end = h, end; i == len(c.machines) {
+	m.host, m.end = h, end
+	if i == len(c.machines) {
 		c.machines = append(c.machines, m)
 	}
 }
@@ -291,7 +292,8 @@ func (c *Hosts) kill(m *machine, end transport.Transport) {
 	// Closing would tidy the directory up, so a copy takes its place.
 	left := m.dir + "-left"
 	err := dircopy.Copy(m.dir, left)
-	if m.bury(end); err == nil {
+	m.bury(end)
+	if err == nil {
 		err = os.RemoveAll(m.dir)
 	}
 	if err == nil {

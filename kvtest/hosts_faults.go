@@ -50,7 +50,11 @@ func (c *Hosts) FillDisk(i int, free int64) {
 // HealDisk ends the faults of a host's disk. Writes that hang go on. The host reopens a node that
 // has failed within about 30 s, as it does in production.
 func (c *Hosts) HealDisk(i int) {
-	c.machine(i).disk.change(func(s *diskState) { s.delay, s.hung, s.full = 0, false, false })
+	c.machine(i).disk.change(func(s *diskState) {
+		s.delay = 0
+		s.hung = false
+		s.full = false
+	})
 }
 
 // ShiftClock sets the wall clock of a host to the true time plus d, so 0 puts it right. That lasts

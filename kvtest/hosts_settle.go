@@ -73,7 +73,8 @@ func (c *Hosts) unrest() (v cluster.View, why error) {
 			return v, fmt.Errorf("%s plans %v, with the moves %v", id, steps, s.Moves)
 		}
 		for _, n := range s.Nodes {
-			if nodes[cluster.NodeID(n.ID)] = n; n.View != v.Version {
+			nodes[cluster.NodeID(n.ID)] = n
+			if n.View != v.Version {
 				return v, fmt.Errorf("%s has view %d instead of %d", n.ID, n.View, v.Version)
 			}
 			for _, m := range n.Sick {

@@ -96,7 +96,9 @@ func (s State) Info() Info {
 		return Info{}
 	}
 	info := first.Info
-	info.Deadline, info.Owner, info.Doc = NoDeadline, "the attempt", stateDoc[s]
+	info.Deadline = NoDeadline
+	info.Owner = "the attempt"
+	info.Doc = stateDoc[s]
 	return info
 }
 

@@ -42,7 +42,9 @@ func newMemConn(from, to *memNode, p Protocol, there, back *link) *memConn {
 	}{{from, to, there, back}, {to, from, back, there}} {
 		s := &c.ends[i]
 		s.streamEnd = newStreamEnd(p, Peer{ID: e.peer.opts.NodeID, Addr: e.peer.opts.Addr})
-		s.conn, s.node, s.out = c, e.node, e.out
+		s.conn = c
+		s.node = e.node
+		s.out = e.out
 		s.in.fifo = fifo{maxBytes: from.net.o.queueBytes, maxFrames: from.net.o.queueFrames}
 		s.in.change(e.in.now.Load())
 	}

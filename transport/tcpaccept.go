@@ -61,7 +61,8 @@ func (t *tcpTransport) receive(e *entrant) {
 	refused := err != nil && t.ctx.Err() == nil
 	var reason Refusal
 	if err != nil {
-		if reason = refusalReason(err); !t.gate.pass(e) {
+		reason = refusalReason(err)
+		if !t.gate.pass(e) {
 			reason = RefusedCrowded
 		}
 		if refused {

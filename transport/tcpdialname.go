@@ -124,12 +124,15 @@ func connectAny(ctx context.Context, addrs []string) (conn net.Conn, err error) 
 				c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 				results <- result{c, err}
 			}(addrs[0])
-			running, addrs, next = running+1, addrs[1:], time.After(nextAddrDelay)
+			running++
+			addrs = addrs[1:]
+			next = time.After(nextAddrDelay)
 		}
 		select {
 		case <-next:
 		case r := <-results:
-			switch running--; {
+			running--
+			switch {
 			case r.err != nil:
 				err = cmp.Or(err, r.err)
 			case conn != nil:

@@ -257,7 +257,9 @@ func (s *tcpStream) take(batch []item) []item {
 // it was.
 func (s *tcpStream) finished() bool {
 	s.mu.Lock()
-	err, linger, left := s.err, s.linger, s.sendErr != nil
+	err := s.err
+	linger := s.linger
+	left := s.sendErr != nil
 	s.mu.Unlock()
 	switch {
 	case left:

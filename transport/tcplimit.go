@@ -55,7 +55,8 @@ func (t *tcpTransport) leave(from Peer, p Protocol) {
 	id := from.ID
 	c, _ := t.tallyOf(from, p)
 	c.all--
-	if c.peers[id]--; c.peers[id] <= 0 {
+	c.peers[id]--
+	if c.peers[id] <= 0 {
 		delete(c.peers, id)
 	}
 }

@@ -53,7 +53,9 @@ var (
 func (t *tcpTransport) newStream(raw, conn net.Conn, p Protocol) *tcpStream {
 	s := &tcpStream{streamEnd: newStreamEnd(p, Peer{}), t: t, raw: raw, conn: conn}
 	s.reader = frameReader{r: bufio.NewReaderSize(countingReader{s}, readBuffer), max: t.o.MaxFrame, pools: &t.pools}
-	s.drained, s.work, s.gone = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
+	s.drained = make(chan struct{}, 1)
+	s.work = make(chan struct{}, 1)
+	s.gone = make(chan struct{})
 	s.turn = make(chan struct{}, 1)
 	s.in = fifo{maxBytes: t.o.QueueBytes, maxFrames: t.o.QueueFrames}
 	s.out = s.in

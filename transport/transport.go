@@ -116,7 +116,9 @@ func (f *Frame) Release() {
 // considers the frame corrupt. The sum belongs to the present Body: if the frame gets another one,
 // it has no sum.
 func (f *Frame) SetBodySum(sum uint32) {
-	f.sum, f.length, f.summed = sum, uint32(len(f.Body)), unsafe.SliceData(f.Body)
+	f.sum = sum
+	f.length = uint32(len(f.Body))
+	f.summed = unsafe.SliceData(f.Body)
 }
 
 // BodySum returns the CRC-32C of Body, if it is known. For a received frame, the transport has

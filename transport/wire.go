@@ -293,6 +293,9 @@ func (w *frameWriter) flush(to io.Writer) (int64, error) {
 	w.rest = w.pending
 	n, err := w.rest.WriteTo(to)
 	clear(w.pending)
-	w.pending, w.scratch, w.from, w.bytes = w.pending[:0], w.scratch[:0], 0, 0
+	w.pending = w.pending[:0]
+	w.scratch = w.scratch[:0]
+	w.from = 0
+	w.bytes = 0
 	return n, err
 }

@@ -137,8 +137,9 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		links: map[transport.Peer]*wire.Link{}, handingOver: make(chan struct{}, 1)}
 	*private.Of(&c.timeSource) = clustertime.New(private.Of(&o).Wall)
 	c.claims.opened, c.claims.last = time.Now(), map[Peer]heardClaim{}
-	c.restarted, c.changes, c.wake = make(chan struct{}, 1), make(chan struct{}, 1),
-		make(chan struct{}, 1)
+	c.restarted = make(chan struct{}, 1)
+	c.changes = make(chan struct{}, 1)
+	c.wake = make(chan struct{}, 1)
 	c.logReports.heard, c.logReports.decided = map[reportKey]bool{}, map[string]decision{}
 	c.voters.Store(&o.Peers)
 	if !o.Generation.IsZero() {

@@ -72,7 +72,9 @@ func (l *leadership) isSettled() bool {
 // renew the leases in time, and does not wait for a voter that is known to be missing or far.
 func (l *leadership) callRoll() bool {
 	c, patience := l.c, l.c.Lease()/5
-	self, servers, generation := c.serverID(), c.raft().Servers(), c.fsm.current()
+	self := c.serverID()
+	servers := c.raft().Servers()
+	generation := c.fsm.current()
 	if !c.confirmTerm(generation, rollCallFor(self, l.term)) {
 		return false
 	}

@@ -22,7 +22,8 @@ func (c *Coordinator) life() membership.Life {
 func (c *Coordinator) notice(e membership.Event, finding error) (before, after membership.Life) {
 	for {
 		old := c.condition.Load()
-		if before = (membership.Life{}); old != nil {
+		before = (membership.Life{})
+		if old != nil {
 			before = *old
 		}
 		after = before.After(e, finding)

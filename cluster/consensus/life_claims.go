@@ -219,7 +219,8 @@ func (c *Coordinator) answerClaim(from cluster.NodeID, body []byte) ([]byte, err
 
 func (c *Coordinator) hearClaim(from Peer, m claimMessage, answered bool) {
 	ours := c.generation()
-	if c.claims.note(from, m, answered, ours); m.isForeign(ours) {
+	c.claims.note(from, m, answered, ours)
+	if m.isForeign(ours) {
 		c.review()
 	}
 }

@@ -64,7 +64,9 @@ func decodeProbeAnswer(b []byte) (s probeAnswer, err error) {
 	s.generation = r.ID()
 	s.disk = r.ID()
 	s.recorded = r.ID()
-	s.bootstraps, s.blank, s.young = says&1 != 0, says&2 != 0, says&4 != 0
+	s.bootstraps = says&1 != 0
+	s.blank = says&2 != 0
+	s.young = says&4 != 0
 	s.putBack = says&8 != 0
 	return s, wire.End(r)
 }
@@ -96,8 +98,9 @@ func decodeIntroduction(b []byte) (i introduction, err error) {
 	i.id = r.TextUpTo(cluster.MaxNodeID)
 	i.disk = r.ID()
 	votes := r.U8()
-	i.votes, i.adds, i.level = votes&1 != 0, votes&2 != 0,
-		uint32(min(r.Uvarint(), math.MaxUint32))
+	i.votes = votes&1 != 0
+	i.adds = votes&2 != 0
+	i.level = uint32(min(r.Uvarint(), math.MaxUint32))
 	return i, wire.End(r)
 }
 

@@ -68,8 +68,9 @@ func (c *Coordinator) noteDial(to transport.Peer, err error) {
 	m := &c.missing
 	m.mu.Lock()
 	if m.why == nil {
-		m.why, m.since, m.told = map[transport.Peer]error{}, map[cluster.NodeID]time.Time{},
-			map[cluster.NodeID]string{}
+		m.why = map[transport.Peer]error{}
+		m.since = map[cluster.NodeID]time.Time{}
+		m.told = map[cluster.NodeID]string{}
 		m.failed = map[transport.Peer]time.Time{}
 	}
 	if err == nil {
@@ -91,7 +92,8 @@ func (c *Coordinator) noteDial(to transport.Peer, err error) {
 	if m.why[to] == nil || !errors.Is(err, context.DeadlineExceeded) {
 		m.why[to] = err
 	}
-	if m.failed[to] = time.Now(); m.since[to.ID].IsZero() {
+	m.failed[to] = time.Now()
+	if m.since[to.ID].IsZero() {
 		m.since[to.ID] = time.Now()
 	}
 	a, all := m.absent(addrs)

@@ -78,7 +78,8 @@ func (w *passiveWatch) watchAt(p transport.Peer) error {
 	watcher, ours := wire.NewWatcher(s, c.silenceTimeout), false
 	var leader *transport.Peer
 	watcher.OnPing = func(code wire.Code, body []byte) {
-		if leader = w.leaderIn(p, code, body); ours {
+		leader = w.leaderIn(p, code, body)
+		if ours {
 			c.leader.Store(leader)
 		}
 	}

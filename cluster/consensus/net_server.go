@@ -134,7 +134,8 @@ func (c *Coordinator) leaderHint() []byte {
 	if id.Node() == c.opts.ID {
 		return nil // it does not lead yet, or no longer
 	}
-	if p := a.Peer(); a != "" {
+	if a != "" {
+		p := a.Peer()
 		return []byte(serverid.ID(p.ID).At(p.Addr))
 	}
 	if p := c.leader.Load(); p != nil && c.standsBy() { // the caller may know no other voter

@@ -146,7 +146,8 @@ func (p poll) quorum(servers []serverState) (q cluster.Quorum) {
 	followers := map[string]int{}
 	for _, s := range servers {
 		v := p.voter(s)
-		if q.Voters = append(q.Voters, v); v.Votes {
+		q.Voters = append(q.Voters, v)
+		if v.Votes {
 			followers[p[v.ID].Leader]++
 		}
 	}

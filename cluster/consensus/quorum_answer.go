@@ -56,7 +56,8 @@ func (c *Coordinator) describe() voterState {
 		d.Err = "it was not started as a voter"
 		return d
 	}
-	if d.Seat = string(c.serverID()); c.inTouch() {
+	d.Seat = string(c.serverID())
+	if c.inTouch() {
 		d.Leader = s.Leader
 	}
 	if c.stalls() {

@@ -41,7 +41,8 @@ func (c *Coordinator) Status() Status {
 		Votes: l.May().Has(membership.Vote), StandsBy: standsBy(l.Seat)}
 	// The doubt says more than any fault of a voter that still runs.
 	doubts := errors.Is(l.StandingErr, ErrOtherCluster) || l.Standing == membership.Orphaned
-	if s.Err = l.SeatErr; doubts && !l.Seat.Stopped() {
+	s.Err = l.SeatErr
+	if doubts && !l.Seat.Stopped() {
 		s.Err = l.StandingErr
 	}
 	if c.raft() == nil {
@@ -51,12 +52,15 @@ func (c *Coordinator) Status() Status {
 		return s
 	}
 	_, id := c.raft().Leader()
-	s.State, s.Leader, s.Term = c.raft().State(), id.Node(), c.raft().Term()
+	s.State = c.raft().State()
+	s.Leader = id.Node()
+	s.Term = c.raft().Term()
 	if p := c.leader.Load(); p != nil && s.Leader == "" && c.isStandbyOrUnlisted() {
 		s.Leader = string(p.ID)
 	}
-	s.Last, s.Committed, s.Applied = c.raft().LastIndex(), c.raft().CommitIndex(),
-		c.raft().AppliedIndex()
+	s.Last = c.raft().LastIndex()
+	s.Committed = c.raft().CommitIndex()
+	s.Applied = c.raft().AppliedIndex()
 	return s
 }
 

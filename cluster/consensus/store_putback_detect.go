@@ -84,7 +84,8 @@ func (t logReport) encode() []byte {
 // decodeLogReport returns the zero value if the voter has sent none. A later release may add fields.
 func decodeLogReport(b []byte) logReport {
 	r := &codec.Decoder{B: b}
-	if t := (logReport{readMark(r), readDecision(r), raftstore.ReadFingerprint(r)}); r.Err == nil {
+	t := (logReport{readMark(r), readDecision(r), raftstore.ReadFingerprint(r)})
+	if r.Err == nil {
 		return t
 	}
 	return logReport{}
@@ -122,7 +123,8 @@ func (c *Coordinator) checkLogReport(from cluster.NodeID, g cluster.ID, body []b
 	c.logReports.mu.Unlock()
 	err := cmp.Or(c.checkEntry(voter, t.decided.Fingerprint), c.checkEntry(voter, t.last))
 	if r := c.raft(); err == nil && r != nil {
-		if term := r.Term(); r.IsLeader() {
+		term := r.Term()
+		if r.IsLeader() {
 			return c.checkDecided(voter, term)
 		}
 	}

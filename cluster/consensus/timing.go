@@ -37,7 +37,8 @@ func (c *Coordinator) majorityDelay() time.Duration {
 		if !s.Votes {
 			continue
 		}
-		if voters++; c.isUp(s.ID) {
+		voters++
+		if c.isUp(s.ID) {
 			answering = append(answering, d.With(cluster.NodeID(s.ID.Node())))
 		}
 	}

@@ -136,7 +136,8 @@ func (c *Coordinator) raftEnv() raftnode.Env {
 			if node != "" && node != c.opts.ID {
 				c.followed.Store(new(time.Now()))
 			}
-			if c.polls.leaders.note(node, term); node != "" {
+			c.polls.leaders.note(node, term)
+			if node != "" {
 				c.elected.Notify()
 			}
 		},

@@ -111,7 +111,8 @@ func (s *Storage) beginTurn(name string) (t *turn, mine bool) {
 func (s *Storage) settle(name string, t *turn, l *kvlock.Lock) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.lock = l; l == nil {
+	t.lock = l
+	if l == nil {
 		delete(s.turns, name)
 		close(t.over)
 	}

@@ -43,7 +43,8 @@ func NewElector(n *kv.Node, name string) *Elector {
 	}
 	go func() {
 		defer close(e.done)
-		if err := e.campaign(ctx); ctx.Err() == nil {
+		err := e.campaign(ctx)
+		if ctx.Err() == nil {
 			e.err = err
 		}
 	}()

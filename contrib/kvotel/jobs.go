@@ -72,7 +72,8 @@ func (j jobTracer) Start(ctx context.Context, t kvqueue.Try) (context.Context, f
 			return
 		}
 		span.SetAttributes(attribute.String("error.type", "_OTHER"))
-		if span.SetStatus(codes.Error, ""); j.Errors {
+		span.SetStatus(codes.Error, "")
+		if j.Errors {
 			span.SetStatus(codes.Error, strings.ToValidUTF8(err.Error(), "?"))
 		}
 	}

@@ -47,7 +47,8 @@ func (p *parts) next() error {
 			p.data = append(make([]byte, 0, min(max(8*len(p.data), 16<<10), p.size)), p.data...)
 		}
 		n, err := p.from.Read(p.data[len(p.data):cap(p.data)])
-		if p.data = p.data[:len(p.data)+n]; err == io.EOF {
+		p.data = p.data[:len(p.data)+n]
+		if err == io.EOF {
 			p.from = bytes.NewReader(nil)
 			break
 		} else if err != nil {

@@ -50,7 +50,8 @@ type store struct {
 // s3:GetObject, PutObject, DeleteObject, AbortMultipartUpload, ListBucket and
 // ListBucketMultipartUploads.
 func New(client *minio.Client, o Options) (kvarchive.Store, error) {
-	if o.Prefix = strings.Trim(o.Prefix, "/"); o.PartSize == 0 {
+	o.Prefix = strings.Trim(o.Prefix, "/")
+	if o.PartSize == 0 {
 		o.PartSize = defaultPartSize
 	}
 	var fault string
@@ -106,7 +107,8 @@ type download struct {
 
 func (d *download) Read(b []byte) (int, error) {
 	n, err := d.ReadCloser.Read(b)
-	if d.at += int64(n); err == nil || err == io.EOF {
+	d.at += int64(n)
+	if err == nil || err == io.EOF {
 		return n, err
 	}
 	if d.at > d.opened && d.at < d.info.Size && d.ctx.Err() == nil {

@@ -24,7 +24,9 @@ var (
 )
 
 func main() {
-	ctx, id, peers := context.Background(), os.Args[1], os.Args[2:]
+	ctx := context.Background()
+	id := os.Args[1]
+	peers := os.Args[2:]
 	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
 		Cluster: "shop", ID: id, Dir: "data/" + id, Peers: peers,
 	}))

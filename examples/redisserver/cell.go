@@ -28,13 +28,17 @@ func cellOf(it kv.Item) cell {
 
 // set replaces the value, and keeps the expiry.
 func (e *cell) set(value []byte) {
-	e.value, e.exists, e.rewrite = value, true, true
+	e.value = value
+	e.exists = true
+	e.rewrite = true
 	e.changes++
 }
 
 func (e *cell) remove() {
 	if e.exists {
-		e.value, e.expires, e.exists = nil, 0, false
+		e.value = nil
+		e.expires = 0
+		e.exists = false
 		e.changes++
 	}
 }
@@ -160,7 +164,8 @@ func (c *client) compute(key []byte, f func(old cell) ([]byte, string)) (value [
 
 // item answers what a key holds, or that it holds nothing.
 func (c *client) item(e cell) {
-	if c.counts.read(e.exists); e.exists {
+	c.counts.read(e.exists)
+	if e.exists {
 		c.Value(e.value)
 	} else {
 		c.Null()

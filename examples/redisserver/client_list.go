@@ -41,7 +41,9 @@ func (c *client) describeTo(asker *client) string {
 	c.showing.Unlock()
 	flags := strings.Repeat("x", btoi(p.queued >= 0)) + strings.Repeat("b", btoi(p.blocked)) +
 		strings.Repeat("r", btoi(p.readonly))
-	idle, fd, cmd := 0.0, -1, "NULL"
+	idle := 0.0
+	fd := -1
+	cmd := "NULL"
 	if c != asker {
 		idle = sinceSeconds(time.Unix(0, max(c.since.UnixNano(), c.activity.last.Load())))
 	}

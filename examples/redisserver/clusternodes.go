@@ -32,7 +32,9 @@ func (s *server) nodes() []peer {
 	for _, id := range v.NodeIDs() {
 		p := peer{info: v.Nodes[id], self: id == cluster.NodeID(s.cfg.id)}
 		if p.self {
-			p.clients, p.up, p.offset = s.address, true, st.LSN
+			p.clients = s.address
+			p.up = true
+			p.offset = st.LSN
 		} else {
 			p.clients, p.up = s.peers.Lookup(id)
 		}
@@ -82,7 +84,8 @@ func (p *peer) line() string {
 		p.group.Epoch, link)
 	if p.primary {
 		for first, last := range p.group.Slots.Ranges() {
-			if b.WriteString(" " + strconv.Itoa(int(first))); last > first {
+			b.WriteString(" " + strconv.Itoa(int(first)))
+			if last > first {
 				b.WriteString("-" + strconv.Itoa(int(last)))
 			}
 		}
@@ -247,7 +250,9 @@ func (c *client) shardNode(p *peer) {
 // CLUSTER INFO: the cluster is ok if each slot has a primary that answers.
 func clusterInfo(c *client, _ [][]byte) {
 	nodes := c.s.nodes()
-	assigned, served, size := 0, 0, 0
+	assigned := 0
+	served := 0
+	size := 0
 	var newest, mine cluster.Epoch
 	for _, p := range nodes {
 		newest = max(newest, p.group.Epoch)

@@ -168,7 +168,8 @@ func (p *syncFlag) Set(text string) error {
 
 // readToken finds the token for kvctl. No flag takes the token itself, because ps would show it.
 func (c *config) readToken() error {
-	if c.token = strings.TrimSpace(os.Getenv("REDISSERVER_ADMIN_TOKEN")); c.tokenFile == "" {
+	c.token = strings.TrimSpace(os.Getenv("REDISSERVER_ADMIN_TOKEN"))
+	if c.tokenFile == "" {
 		return nil
 	}
 	b, err := os.ReadFile(c.tokenFile)

@@ -62,7 +62,8 @@ func (d *draft) key(key []byte) *draftKey {
 	if k != nil {
 		return k
 	}
-	if k = new(draftKey); len(d.keys) < kv.MaxBatchOps {
+	k = new(draftKey)
+	if len(d.keys) < kv.MaxBatchOps {
 		d.keys[string(key)] = k
 	} else {
 		d.err = cmp.Or(d.err, kv.ErrTooLarge)
@@ -72,7 +73,9 @@ func (d *draft) key(key []byte) *draftKey {
 
 func (d *draft) keep(key []byte, it kv.Item) {
 	k := d.key(key)
-	k.cell, k.wasRead, k.version = cellOf(it), true, it.Version
+	k.cell = cellOf(it)
+	k.wasRead = true
+	k.version = it.Version
 	d.weigh(key)
 }
 
@@ -159,8 +162,16 @@ func (c *client) transact(calls []call, w *watchedKeys) (replies [][]byte, err e
 // rehearse runs the calls on a draft, and keeps their replies from the client.
 func (c *client) rehearse(d *draft, calls []call) [][]byte {
 	pending := c.Writer
-	c.draft, c.Out, c.Err, c.Held = d, nil, nil, true
-	defer func() { c.draft, c.Out, c.Err, c.Held = nil, pending.Out, pending.Err, false }()
+	c.draft = d
+	c.Out = nil
+	c.Err = nil
+	c.Held = true
+	defer func() {
+		c.draft = nil
+		c.Out = pending.Out
+		c.Err = pending.Err
+		c.Held = false
+	}()
 	ends := make([]int, len(calls)+1)
 	for i, q := range calls {
 		if q.cmd.first > 0 {

@@ -52,7 +52,8 @@ func (s *server) sampleExpiries(st kv.Status) *expiryStats {
 		if err != nil { // INFO has to answer in every state; the sample is smaller then
 			break
 		}
-		if seen++; !it.ExpiresAt.IsZero() {
+		seen++
+		if !it.ExpiresAt.IsZero() {
 			expiring++
 			sum += float64(it.ExpiresAt.UnixMilli())
 		}

@@ -168,7 +168,8 @@ func (c *client) deleteAll(keys [][]byte) (n int64, err error) {
 func cmdExists(c *client, args [][]byte) {
 	if len(args) > 2 && c.draft == nil {
 		d := c.newDraft()
-		if d.readAll(args[1:], c.reads()); d.err != nil {
+		d.readAll(args[1:], c.reads())
+		if d.err != nil {
 			c.failed(d.err)
 			return
 		}
@@ -236,7 +237,8 @@ func cmdFlushAll(c *client, args [][]byte) {
 		}
 		b.Delete(it.Key)
 		if size += len(it.Key); b.Len() == kv.MaxBatchOps || size > batchBytes/2 {
-			if size = 0; !write() {
+			size = 0
+			if !write() {
 				return
 			}
 		}

@@ -81,7 +81,9 @@ func clash(own cluster.SlotSet, jobs []*migration) (fault string) {
 func (ms *migrations) set(m *migration, state, message string) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	m.state, m.message, m.updated = state, message, time.Now()
+	m.state = state
+	m.message = message
+	m.updated = time.Now()
 }
 
 func (ms *migrations) list() (all []migration) {
@@ -154,7 +156,9 @@ func (s *server) parseMigrations(args [][]byte) (jobs []*migration, fault string
 		if fault := s.cannotSplit(m); fault != "" {
 			return nil, fault
 		}
-		jobs, all, args = append(jobs, m), all.Union(slots), args[end+2:]
+		jobs = append(jobs, m)
+		all = all.Union(slots)
+		args = args[end+2:]
 	}
 	return jobs, ""
 }

@@ -146,7 +146,8 @@ func cmdExec(c *client, _ [][]byte) {
 		c.Fail("ERR EXEC without MULTI")
 		return
 	}
-	switch c.discard(); {
+	c.discard()
+	switch {
 	case t.spoiled:
 		c.Fail(discarded + " previous errors.")
 	case watching.incomplete && len(watching.marks) == 0:

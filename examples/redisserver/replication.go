@@ -100,7 +100,8 @@ func cmdRole(c *client, _ [][]byte) {
 	case replica.Following:
 		state = "connected"
 	case replica.Joining, replica.Resyncing:
-		if state = "connecting"; st.Link.Up {
+		state = "connecting"
+		if st.Link.Up {
 			state = "sync"
 		}
 	}
@@ -196,7 +197,8 @@ func parseFailover(args [][]byte) (o handing, fault string) {
 			o.to = net.JoinHostPort(string(args[i+1]), string(args[i+2]))
 			i += 2
 		case "timeout":
-			if i++; i == len(args) {
+			i++
+			if i == len(args) {
 				return o, syntaxError
 			}
 			ms, err := resp.ParseInt(args[i])

@@ -160,7 +160,8 @@ func parseScan(args [][]byte) (o scanning, fault string) {
 		if i+1 == len(args) {
 			return o, syntaxError
 		}
-		switch v := args[i+1]; strings.ToLower(string(args[i][:min(len(args[i]), 8)])) {
+		v := args[i+1]
+		switch strings.ToLower(string(args[i][:min(len(args[i]), 8)])) {
 		case "match":
 			o.pattern = v
 		case "count":

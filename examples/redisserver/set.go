@@ -71,7 +71,8 @@ func (o *setting) apply(e *cell, value []byte, now int64) bool {
 	if e.exists && o.nx || !e.exists && o.xx {
 		return false
 	}
-	if e.set(value); o.expiry.ms > 0 {
+	e.set(value)
+	if o.expiry.ms > 0 {
 		e.expire(o.expiry, now)
 	} else if !o.keep {
 		e.persist()

@@ -93,7 +93,8 @@ func (t *turnstile) update(
 	tries := 0
 	err := t.pass(ctx, key, byItself, func() error {
 		_, err := n.Update(ctx, key, func(old kv.Item, b *kv.Batch) error {
-			if tries++; tries == 2 {
+			tries++
+			if tries == 2 {
 				t.losers.Add(1)
 			}
 			return f(old, b)

@@ -202,7 +202,8 @@ func (s *server) followVoters(self consensus.Peer, settled chan<- struct{}) {
 		if err != nil {
 			s.log.Debug("voters", "error", err)
 		} else if voters != nil {
-			if pause = votersEvery; first {
+			pause = votersEvery
+			if first {
 				first = false
 				close(settled)
 			}

@@ -87,8 +87,12 @@ func run(ctx context.Context, c config) error {
 
 // tuned adds the options that a first cluster can do without.
 func (c config) tuned(o kvhost.Options) kvhost.Options {
-	o.Advertise, o.Zone, o.GoneAfter = c.advertise, c.zone, c.goneAfter
-	o.Spread, o.Copies, o.SplitFloor = c.spread, c.copies, c.splitFloor
+	o.Advertise = c.advertise
+	o.Zone = c.zone
+	o.GoneAfter = c.goneAfter
+	o.Spread = c.spread
+	o.Copies = c.copies
+	o.SplitFloor = c.splitFloor
 	o.Node.MinInSync = c.minInSync
 	if host, _, _ := net.SplitHostPort(c.http); host != "" && !net.ParseIP(host).IsUnspecified() {
 		o.Node.StatusURL = "http://" + c.http + "/status/"

@@ -112,9 +112,12 @@ func (s Service) feed(w http.ResponseWriter, r *http.Request) {
 	for c, err := range deliveries.Watch(r.Context(), s.n, k(t.ID), from) {
 		if err != nil {
 			fmt.Fprintf(w, "event: error\ndata: %q\n\n", err)
-		} else if data, _ := json.Marshal(c.Value); !c.Deleted {
-			fmt.Fprintf(w, "id: %s\ndata: %s\n\n", c.Position, data)
-			_ = out.Flush() // if the client is gone, the context ends
+		} else {
+			data, _ := json.Marshal(c.Value)
+			if !c.Deleted {
+				fmt.Fprintf(w, "id: %s\ndata: %s\n\n", c.Position, data)
+				_ = out.Flush() // if the client is gone, the context ends
+			}
 		}
 	}
 }

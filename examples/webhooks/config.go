@@ -50,7 +50,8 @@ func configure(f *flag.FlagSet, args []string) (c config, _ error) {
 		fromFile(func(b []byte) error { o.Node.OldEncryptionKeys = [][]byte{b}; return nil }))
 	f.Func("archive", "`directory` for a continuous backup, shared by all hosts",
 		func(path string) error {
-			if c.archive = kvarchive.Dir(path); path == "" {
+			c.archive = kvarchive.Dir(path)
+			if path == "" {
 				return errors.New("it is empty") // a variable of a script was not set
 			}
 			return nil

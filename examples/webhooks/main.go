@@ -65,13 +65,15 @@ func run(ctx context.Context, c config) error {
 		}
 		if c.archive != nil {
 			s.n.Go(func(ctx context.Context) {
-				if err := kvarchive.Run(ctx, s.n, c.archive, c.cuts); ctx.Err() == nil {
+				err := kvarchive.Run(ctx, s.n, c.archive, c.cuts)
+				if ctx.Err() == nil {
 					slog.Error("the archive has stopped", "error", err)
 				}
 			})
 		}
 		mux := s.api()
-		if mux.Handle("/readyz", h.Health()); c.ops == "" {
+		mux.Handle("/readyz", h.Health())
+		if c.ops == "" {
 			mux.Handle("/admin/", admin(h))
 		}
 		return serve(ctx, c.http, mux)
@@ -110,7 +112,8 @@ func post(ctx context.Context, url, id string, body []byte) error {
 	if err != nil {
 		return err
 	}
-	if _ = answer.Body.Close(); answer.StatusCode/100 != 2 {
+	_ = answer.Body.Close()
+	if answer.StatusCode/100 != 2 {
 		return fmt.Errorf("the endpoint has answered %d", answer.StatusCode)
 	}
 	return nil

@@ -115,7 +115,8 @@ func upgradeEndpoint(_ int, data []byte) (Endpoint, error) {
 		Paused bool
 	}
 	err := json.Unmarshal(data, &old)
-	if old.Status = "active"; old.Paused {
+	old.Status = "active"
+	if old.Paused {
 		old.Status = "paused"
 	}
 	return old.Endpoint, err

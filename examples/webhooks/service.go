@@ -106,7 +106,8 @@ func (s Service) deliver(ctx context.Context, j *kvqueue.Job[Address]) error {
 		} else if err != nil {
 			return err
 		}
-		if d.Tries++; posted {
+		d.Tries++
+		if posted {
 			if err := attempts.Put(tx, d.attempt(event, failure)); err != nil {
 				return err
 			}
@@ -115,7 +116,8 @@ func (s Service) deliver(ctx context.Context, j *kvqueue.Job[Address]) error {
 			d.Status, d.Error = status, ""
 			return errors.Join(deliveries.Put(tx, d), j.Done(tx))
 		}
-		if d.Error = failure.Error(); j.Last {
+		d.Error = failure.Error()
+		if j.Last {
 			d.Status = "dead"
 		}
 		return deliveries.Put(tx, d)

@@ -100,7 +100,8 @@ func (g *Gate) queue(
 	end, hasDeadline := ctx.Deadline()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if longest = patience; hasDeadline {
+	longest = patience
+	if hasDeadline {
 		left := end.Sub(w.since)
 		w.ample, longest = left/2, left-min(left/2, max(left/8, 2*g.window.target))
 		if c.Early {
@@ -126,7 +127,8 @@ func (g *Gate) giveUp(w *waiter, cancelled bool) bool {
 		return false
 	}
 	l := &g.lanes.all[w.lane()]
-	if l.remove(w); cancelled {
+	l.remove(w)
+	if cancelled {
 		l.noteQuit(time.Since(w.since))
 	}
 	g.waiting.Add(-1)
@@ -171,7 +173,8 @@ func (g *Gate) Add(position uint64, bytes int) {
 // Advance tells that all bytes up to a position are done.
 func (g *Gate) Advance(position uint64) {
 	g.change(func(w *window) {
-		if w.reached = max(w.reached, position); w.isDue() {
+		w.reached = max(w.reached, position)
+		if w.isDue() {
 			w.advance(time.Now())
 		}
 	})

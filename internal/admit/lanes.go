@@ -160,7 +160,8 @@ func (ls *lanes) take(now time.Time) *waiter {
 	first.remove(w)
 	first.quitShare -= first.quitShare / averaged
 	cost := int64(w.Bytes)
-	if first.served += cost; w.Class == Finishing {
+	first.served += cost
+	if w.Class == Finishing {
 		cost /= finishingShares
 	}
 	ls.turn, first.turn = first.turn, first.turn+cost+1

@@ -65,7 +65,9 @@ func (r *Record) Refuse(c Cause, peer string) error {
 		r.counts = map[Cause]uint64{}
 	}
 	r.counts[c]++
-	r.cause, r.peer, r.at = c, peer, time.Now()
+	r.cause = c
+	r.peer = peer
+	r.at = time.Now()
 	r.mu.Unlock()
 	return fmt.Errorf("%w: %s", kverr.ErrOverloaded, c.Describe(peer))
 }

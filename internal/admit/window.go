@@ -103,7 +103,8 @@ func targetFor(rounds float64, latency time.Duration) time.Duration {
 // aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
 // the cause, and only the second time in a row, because one stall says nothing.
 func (w *window) aim(m mark, took time.Duration, now time.Time) {
-	if enough := targetFor(w.rounds, took); w.target == 0 {
+	enough := targetFor(w.rounds, took)
+	if w.target == 0 {
 		w.target = enough
 	} else if enough < w.target {
 		w.size = int64(float64(w.size) * float64(enough) / float64(w.target))

@@ -45,20 +45,24 @@ func readDir(ctx context.Context, c packed.Cipher, dir string) (Set, error) {
 	if err != nil {
 		return s, fmt.Errorf("%s: %w", in.Name(), err)
 	}
-	if s.Sealed = s.Key != "" && c == nil; s.Key == "" {
+	s.Sealed = s.Key != "" && c == nil
+	if s.Key == "" {
 		c = nil
 	}
 	for _, g := range s.Groups {
 		for i, listed := range g.Files {
 			f := listed
-			f.Path, f.listed, f.cipher = filepath.Join(dir, f.Name), true, c
+			f.Path = filepath.Join(dir, f.Name)
+			f.listed = true
+			f.cipher = c
 			if f.Packed != nil {
 				f.Summary, err = f.summary(), f.compare(ctx)
 			}
 			if err == nil && !s.Sealed {
 				f, err = f.read(ctx)
 			}
-			if g.Files[i] = f; err != nil {
+			g.Files[i] = f
+			if err != nil {
 				return s, err
 			}
 			if f.Version != listed.Version {
@@ -106,7 +110,9 @@ func (f File) read(ctx context.Context) (File, error) {
 	if err != nil {
 		return f, fmt.Errorf("%s: %w", f.Path, cmp.Or(ctx.Err(), err))
 	}
-	found.listed, found.Packed, found.cipher = f.listed, f.Packed, f.cipher
+	found.listed = f.listed
+	found.Packed = f.Packed
+	found.cipher = f.cipher
 	return found, nil
 }
 

@@ -37,7 +37,8 @@ func (o *options) measureFaults(ctx context.Context, list []faultWork, kept *res
 			if w.direct { // it needs the whole machine, and is the last in the list
 				all.Wait()
 			}
-			if places <- struct{}{}; ctx.Err() != nil {
+			places <- struct{}{}
+			if ctx.Err() != nil {
 				<-places
 				break
 			}

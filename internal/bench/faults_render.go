@@ -27,7 +27,8 @@ func (r *results) faultsTable() string {
 				return g.of.figure == figure && !g.onlyTells
 			}); i >= 0 {
 				g := w.targets[i]
-				if _, row[4], row[5] = r.judged(g); g.per.lane == laneEtcd {
+				_, row[4], row[5] = r.judged(g)
+				if g.per.lane == laneEtcd {
 					row[4] += " × etcd"
 				} else if g.per.lane == laneKV {
 					row[4] += " × healthy"

@@ -57,11 +57,14 @@ func (l timeline) pauseFigures() figures {
 	pauses, going := 0, false
 	for _, end := range ends {
 		gap := end - last
-		if longest = max(longest, gap); gap > member.Stall {
+		longest = max(longest, gap)
+		if gap > member.Stall {
 			still += gap
 		}
-		if going = going || last-resumed >= steady; gap > pause {
-			if pauses++; !going {
+		going = going || last-resumed >= steady
+		if gap > pause {
+			pauses++
+			if !going {
 				resumed = end
 			}
 		}

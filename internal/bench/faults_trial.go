@@ -40,7 +40,8 @@ func (t *trial) run(ctx context.Context, s *scratch) (_ figures, err error) {
 	c := t.faultWork.config(t.store)
 	c.Store, c.Size = t.store, 100
 	c.Entries = max(int(float64(c.Entries)*t.scale)/10*10, faultEntries)
-	if t.config = c; c.OwnDisk {
+	t.config = c
+	if c.OwnDisk {
 		if err := mayMount(ctx); err != nil {
 			return nil, err
 		}
@@ -132,7 +133,8 @@ func (t *trial) cast(ctx context.Context, who role) (sick, writer int, err error
 	if err != nil {
 		return 0, 0, err
 	}
-	if _, err = askAll(t.hosts.members, member.Order{Do: member.Settle}); who == aReplica {
+	_, err = askAll(t.hosts.members, member.Order{Do: member.Settle})
+	if who == aReplica {
 		return next(roles.Leader), roles.Leader, err
 	}
 	return roles.Voter, next(roles.Voter), err
@@ -223,7 +225,8 @@ func (t *trial) healthy(context.Context) (figures, error) {
 	f["changes of the voters' leader"] = float64(h.VoterChanges)
 	f["sidelinings"] = float64(h.Sidelinings)
 	f[wholeFigure] = 100 * h.Whole.Seconds() / h.Took.Seconds()
-	if t.notes = append(t.notes, h.Events...); r.Error != "" {
+	t.notes = append(t.notes, h.Events...)
+	if r.Error != "" {
 		t.notes = append(t.notes, "one of the errors: "+r.Error)
 	}
 	return f, nil

@@ -115,7 +115,9 @@ func faultWorks() []faultWork {
 		regionsWork("regions-in-sync", "without SidelineFar", false))
 	for i := range all {
 		w := &all[i]
-		w.family, w.lasting, w.stores = "faults", time.Minute, []string{laneKV, laneEtcd}
+		w.family = "faults"
+		w.lasting = time.Minute
+		w.stores = []string{laneKV, laneEtcd}
 	}
 	return append(all, healthyWork())
 }

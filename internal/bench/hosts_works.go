@@ -137,7 +137,9 @@ func troubleWorks() []hostWork {
 	}
 	for i := range all {
 		w := &all[i]
-		w.setup, w.clients, w.longer = setup{entries: 3000, size: 100, only: w.name}, 1, 5
+		w.setup = setup{entries: 3000, size: 100, only: w.name}
+		w.clients = 1
+		w.longer = 5
 	}
 	return all
 }

@@ -146,7 +146,9 @@ func (s *kvOrders) pay(tx *kv.Tx, r *orders.Request) error {
 	if err != nil {
 		return err
 	}
-	c.Balance, c.Paid, c.Payments = c.Balance-r.Amount, c.Paid+r.Amount, c.Payments+1
+	c.Balance -= r.Amount
+	c.Paid += r.Amount
+	c.Payments++
 	if c.Credit == orders.BadCredit {
 		c.Data = fmt.Sprintf("%.500s", fmt.Sprint(r.W, r.D, r.Amount, c.Data))
 	}
@@ -241,10 +243,14 @@ func (s *kvOrders) Audit(ctx context.Context, w int) (all []orders.Books, _ erro
 			LineRows: rows, MinNew: district.NextO}
 		err = errors.Join(errD, errL)
 		for o, e := range s.orders.All(from, q) {
-			b.MaxO, b.Lines, err = max(b.MaxO, o.O), b.Lines+o.Lines, errors.Join(err, e)
+			b.MaxO = max(b.MaxO, o.O)
+			b.Lines += o.Lines
+			err = errors.Join(err, e)
 		}
 		for o, e := range s.newOrders.All(from, q) {
-			b.MinNew, b.MaxNew, b.News = min(b.MinNew, o.O), max(b.MaxNew, o.O), b.News+1
+			b.MinNew = min(b.MinNew, o.O)
+			b.MaxNew = max(b.MaxNew, o.O)
+			b.News++
 			err = errors.Join(err, e)
 		}
 		all = append(all, b)

@@ -14,7 +14,10 @@ func orderWorks() []hostWork {
 	for i := range all {
 		w := &all[i]
 		w.setup.entries, w.setup.flush = 5000, true
-		w.do, w.clients, w.longer, w.warms = member.Trade, 11, 2, true
+		w.do = member.Trade
+		w.clients = 11
+		w.longer = 2
+		w.warms = true
 		w.peers, w.want = []string{lanePostgres}, 1
 	}
 	return all

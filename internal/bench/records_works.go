@@ -33,7 +33,9 @@ func recordWorks() []hostWork {
 			setup: flushed, do: member.Overwrite},
 	}
 	for i := range all {
-		all[i].at, all[i].peers, all[i].warms = atLeader, []string{lanePostgres}, true
+		all[i].at = atLeader
+		all[i].peers = []string{lanePostgres}
+		all[i].warms = true
 	}
 	return all
 }

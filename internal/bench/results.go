@@ -125,7 +125,8 @@ func commit() string {
 		}
 	}
 	if rev := of["vcs.revision"]; rev != "" {
-		if rev = rev[:min(len(rev), 7)]; of["vcs.modified"] == "true" {
+		rev = rev[:min(len(rev), 7)]
+		if of["vcs.modified"] == "true" {
 			rev += "-dirty"
 		}
 		return rev

@@ -14,9 +14,13 @@ const lanePostgres = "postgres"
 // serviceWorks measure kvqueue and kvtable, with and without flushes.
 func serviceWorks() (all []hostWork) {
 	for _, flush := range []bool{false, true} {
-		name, note, chart := "", "", panel{"Put and run a job", 4}
+		name := ""
+		note := ""
+		chart := panel{"Put and run a job", 4}
 		if flush {
-			name, note, chart = "-flushed", ", flushed", panel{}
+			name = "-flushed"
+			note = ", flushed"
+			chart = panel{}
 		}
 		jobs := setup{size: 100, flush: flush}
 		queues := []string{lanePostgres, laneNATS}

@@ -98,7 +98,8 @@ func (w *pageWalk) walk(p []byte) {
 			panic(fmt.Sprintf("%q comes behind %q", key, last))
 		}
 		last = key
-		switch value := e[at+size:]; {
+		value := e[at+size:]
+		switch {
 		case branch:
 			w.walk(w.take(binary.NativeEndian.Uint64(e[8:]), branchPage|leafPage))
 		case number(0)&isBucket != 0:

@@ -194,7 +194,8 @@ func (s *Source) report(err error) {
 	if text := err.Error(); text != s.failed.text {
 		s.failed = failure{text: text}
 	}
-	if s.failed.seen++; s.failed.seen == 2 {
+	s.failed.seen++
+	if s.failed.seen == 2 {
 		s.o.Log.Error("cannot use changed TLS files: the previous ones stay in force", "error", err)
 	}
 }

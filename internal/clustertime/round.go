@@ -48,8 +48,11 @@ func (c *Clock) Run(ctx context.Context, env Env) {
 			retry = wait.Double(retry, minRetry, askEvery)
 			_ = wait.Sleep(ctx, minRetry) // however many callers wait
 			pause = retry - minRetry
-		} else if retry = 0; s.source == disputed {
-			pause = disputedEvery
+		} else {
+			retry = 0
+			if s.source == disputed {
+				pause = disputedEvery
+			}
 		}
 		if s := c.state.Load(); c.read().continues(s.tried) { // or else the wall clock has jumped
 			_ = wait.SleepOrWake(ctx, pause, c.wake)
@@ -79,7 +82,9 @@ func (c *Clock) believe(b belief, p poll, began reading) {
 		} else {
 			s.floor = max(s.floor, p.floor)
 		}
-		s.belief, s.heard, s.tried = b, began, began
+		s.belief = b
+		s.heard = began
+		s.tried = began
 	})
 }
 

@@ -85,10 +85,12 @@ type caller struct {
 func (all *callers) note(id string, offset time.Duration) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if delete(all.wrong, id); offset == 0 {
+	delete(all.wrong, id)
+	if offset == 0 {
 		return
 	}
-	if all.dropOld(); all.wrong == nil {
+	all.dropOld()
+	if all.wrong == nil {
 		all.wrong = map[string]caller{}
 	}
 	if len(all.wrong) < maxCallers {

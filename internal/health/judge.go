@@ -21,7 +21,8 @@ func Judge(past Memory, s Signs) (Verdict, Memory) { return judge(past, s, roleT
 
 func judge(past Memory, s Signs, roles, members table) (Verdict, Memory) {
 	l := &look{Signs: s, Memory: past, least: Least(s.Group, s.MinInSync)}
-	if l.tick(); !l.blind {
+	l.tick()
+	if !l.blind {
 		l.recall()
 		l.measure()
 		l.judgeRole(roles)
@@ -99,7 +100,9 @@ func (l *look) tick() {
 		l.passed = max(0, l.Clock-l.clock)
 	}
 	late := l.passed >= lateLook
-	l.clock, l.blind, l.pauses = l.Clock, late && !l.blind, l.fade(l.pauses, recent)
+	l.clock = l.Clock
+	l.blind = late && !l.blind
+	l.pauses = l.fade(l.pauses, recent)
 	if late {
 		l.pauses += min(l.passed-IdlePeriod, pauseLimit*3/4) // one pause proves nothing
 	}
@@ -112,16 +115,25 @@ func (l *look) recall() {
 	for _, signs := range append([]Member{l.Self}, l.Others...) {
 		m := &member{Member: signs, history: l.members[signs.MemberID]}
 		m.host = l.View.Hosts[m.Node.Host()]
-		if l.all = append(l.all, m); !l.isNewTerm() {
+		l.all = append(l.all, m)
+		if !l.isNewTerm() {
 			continue
 		}
-		m.cost, m.run, m.kept, m.checked = 0, 0, 0, l.View.Nodes[m.Node].Incarnation
-		m.apart, m.behind, m.shutOut, m.missed = time.Time{}, time.Time{}, time.Time{}, time.Time{}
+		m.cost = 0
+		m.run = 0
+		m.kept = 0
+		m.checked = l.View.Nodes[m.Node].Incarnation
+		m.apart = time.Time{}
+		m.behind = time.Time{}
+		m.shutOut = time.Time{}
+		m.missed = time.Time{}
 		// A primary whose links flap may be back just in time to win each failover. Every such
 		// failover counts as a break, or that primary would never see more than one.
 		m.breaks, m.ends = m.breaks+time.Second, m.ends+time.Second
 		if l.primary != primary || l.role&leading == 0 {
-			m.breaks, m.ends, l.pauses = 0, 0, 0
+			m.breaks = 0
+			m.ends = 0
+			l.pauses = 0
 		}
 		if m.Node == l.primary && m.Node != primary && (m.Delay >= sched.CalmBelow ||
 			m.host.Preferred && !l.View.Hosts[primary.Host()].Preferred) {

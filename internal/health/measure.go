@@ -52,7 +52,8 @@ func (l *look) measure() {
 		m.busy = l.fade(m.busy, busyWindow) + m.Busy
 	}
 	for _, m := range l.all {
-		if m.starved += max(l.passed, 1); !l.standsOutAsStarved(m) {
+		m.starved += max(l.passed, 1)
+		if !l.standsOutAsStarved(m) {
 			m.starved = 0
 		}
 		if m.Delay >= sched.StarvedFrom {
@@ -67,7 +68,8 @@ func (l *look) measure() {
 	}
 	l.self.apart = since(l.self.apart, l.leads() && !l.Serves, l.Now)
 	for _, m := range l.others {
-		if m.ailment = m.Health.Trouble; !l.Serves {
+		m.ailment = m.Health.Trouble
+		if !l.Serves {
 			continue
 		}
 		if m.ailment == cluster.HungDisk && l.stays(m) && m.Stall < l.excused(m).stall {
@@ -80,7 +82,8 @@ func (l *look) measure() {
 // learn updates what a member excuses. One that is kept out is no measure for the others.
 func (l *look) learn(m *member) {
 	note := func(excuse *time.Duration, shown, most time.Duration, counts bool) {
-		if *excuse = l.fade(*excuse, lately); counts && l.stays(m) {
+		*excuse = l.fade(*excuse, lately)
+		if counts && l.stays(m) {
 			*excuse = max(*excuse, min(excuseFactor*shown, most))
 		}
 	}
@@ -93,7 +96,8 @@ func (l *look) learn(m *member) {
 func (l *look) excused(m *member) excuses {
 	e := excuses{starved: starvedMax}
 	for _, o := range l.all {
-		if x := o.excuses; o != m {
+		x := o.excuses
+		if o != m {
 			e = excuses{max(e.stall, x.stall), max(e.cost, x.cost), min(e.starved, x.starved)}
 		}
 	}

@@ -132,12 +132,15 @@ func (l *look) judgeReplicas(t table) {
 		l.count(m)
 		switch to := t.next(from, l, m); {
 		case to&(in|recalled) == 0:
-			if m.Out.StandsIn = to&(sidelined|far) != 0; m.Out.Cause == old.Cause {
+			m.Out.StandsIn = to&(sidelined|far) != 0
+			if m.Out.Cause == old.Cause {
 				l.review(m)
 			}
 			l.probe(m)
 		case from != to: // only new signs count against it
-			m.Out, m.kept, m.cost = Absence{}, 0, min(m.cost, l.othersCost(m))
+			m.Out = Absence{}
+			m.kept = 0
+			m.cost = min(m.cost, l.othersCost(m))
 			m.breaks, m.ends = 0, 0
 		}
 		if m.Out.Cause != old.Cause {
@@ -160,7 +163,8 @@ func (l *look) judgeReplicas(t table) {
 
 // count updates history.kept. A delay that the others have too does not count against a member.
 func (l *look) count(m *member) {
-	switch m.kept += l.passed; {
+	m.kept += l.passed
+	switch {
 	case m.Out.IsZero():
 		if !l.sparesFar(m) || !l.isFar(m) || l.slowerThan(m) {
 			m.kept = 0

@@ -42,8 +42,11 @@ type record struct {
 func (m *Meter) Sent(lsn cluster.LSN, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.newest = (record{lsn, now}); m.followed.lsn == 0 {
-		m.followed, m.counted, m.advanced.at = m.newest, now, now
+	m.newest = (record{lsn, now})
+	if m.followed.lsn == 0 {
+		m.followed = m.newest
+		m.counted = now
+		m.advanced.at = now
 	}
 }
 
@@ -62,7 +65,8 @@ func (m *Meter) Arrived(lsn cluster.LSN, now time.Time) {
 	}
 	m.count(now)
 	m.sum, m.arrived = m.sum+now.Sub(m.followed.at), m.arrived+1
-	if m.followed = m.newest; m.newest.lsn <= lsn {
+	m.followed = m.newest
+	if m.newest.lsn <= lsn {
 		m.followed = record{}
 	}
 }
@@ -89,6 +93,9 @@ func (m *Meter) Read(now time.Time) Pace {
 		m.pause = max(m.pause, now.Sub(m.advanced.at))
 	}
 	p := Pace{Lag: m.lag, Busy: m.busy, Queued: max(0, m.lag-m.pause)}
-	m.busy, m.sum, m.arrived, m.longest = 0, 0, 0, 0
+	m.busy = 0
+	m.sum = 0
+	m.arrived = 0
+	m.longest = 0
 	return p
 }

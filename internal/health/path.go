@@ -42,8 +42,10 @@ type Path struct {
 
 // Note returns the path after an exchange. delay is the scheduling delay of the two processes.
 func (p Path) Note(began time.Time, took time.Duration, failed bool, delay time.Duration) Path {
-	if p.failed = failed; !failed {
-		if p.last = took; !p.known || took < p.distance {
+	p.failed = failed
+	if !failed {
+		p.last = took
+		if !p.known || took < p.distance {
 			p.distance, p.known = took, true
 		}
 	}
@@ -51,7 +53,8 @@ func (p Path) Note(began time.Time, took time.Duration, failed bool, delay time.
 	if bad != p.bad || p.first.IsZero() {
 		p.bad, p.first = bad, began
 	}
-	if p.latest = began; failed || took > 2*p.distance+spikeFloor+4*delay {
+	p.latest = began
+	if failed || took > 2*p.distance+spikeFloor+4*delay {
 		p.spikes = [2]time.Time{p.spikes[1], began}
 	}
 	return p

@@ -140,7 +140,8 @@ func (l *look) bestHeir(cause cluster.Ailment) (best *member) {
 		// A host's trouble outlasts its fault by up to an hour, so it rules no heir out.
 		for _, flaw := range [...]bool{m.ailment != cluster.Well, m.Health.Declines,
 			m.host.Trouble != "", m.host.Draining, !m.host.Preferred} {
-			if rank *= 2; flaw {
+			rank *= 2
+			if flaw {
 				rank++
 			}
 		}

@@ -77,7 +77,8 @@ func (l *look) judgeRole(t table) {
 	if l.hangs() {
 		l.hung = l.Now
 	}
-	if l.self.ailment = l.storeTrouble(); l.leads() {
+	l.self.ailment = l.storeTrouble()
+	if l.leads() {
 		l.self.ailment = max(l.self.ailment, l.diagnosePrimary())
 		if heir := l.bestHeir(l.self.ailment); heir != nil && l.mayGiveWay(l.self.ailment, heir) {
 			l.heir = heir
@@ -86,7 +87,9 @@ func (l *look) judgeRole(t table) {
 	// A state that waits for others ends the look. Any other may lead on at once.
 	l.role = max(l.role, following)
 	for next := t.next(l.role, l, l.self); next != l.role; next = t.next(next, l, l.self) {
-		l.role, l.entered, l.cause = next, l.Now, l.self.ailment
+		l.role = next
+		l.entered = l.Now
+		l.cause = l.self.ailment
 		if next&(handingOver|resigned|reinstated) != 0 {
 			return
 		}

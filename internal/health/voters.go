@@ -114,7 +114,9 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 	m.far = since(m.far, nearest > 0, s.Now)
 	v.Cause, v.Within = m.diagnose(s), sched.Stretch(trialLimit, s.Delay)
 	if v.Cause == cluster.Well && !m.gaveUp.Runs(s.Now) && lasted(m.far, reliefAfter/2, s.Now) {
-		v.Cause, v.Within, v.Reach = cluster.SlowLink, v.Within+2*nearest, nearest/leaderNearer
+		v.Cause = cluster.SlowLink
+		v.Within += 2 * nearest
+		v.Reach = nearest / leaderNearer
 	}
 	missing := s.Missing > 0
 	misses := missing || slices.ContainsFunc(s.Followers, isMute)
@@ -140,7 +142,8 @@ func JudgeLeader(m LeaderMemory, s LeaderSigns) (LeaderVerdict, LeaderMemory) {
 		v.Within = max(s.Write, s.Stall) / 2
 	}
 	m.last, m.next = s.Now, s.Now.Add(min(max(searchPauseMin, s.Now.Sub(m.sick)), searchPauseMax))
-	if m.searched = (time.Time{}); v.Cause < cluster.SlowDisk {
+	m.searched = (time.Time{})
+	if v.Cause < cluster.SlowDisk {
 		m.searched = s.Now
 	}
 	return v, m

@@ -37,7 +37,8 @@ type comparison struct {
 
 // compare returns an error if back lacks something of v. Both have the same type.
 func (c comparison) compare(v, back reflect.Value) error {
-	if c.depth++; c.depth > 2*maxDepth { // a pointer and its target are one level of JSON
+	c.depth++
+	if c.depth > 2*maxDepth { // a pointer and its target are one level of JSON
 		return errChanged
 	}
 	t := c.types.of(v.Type())
@@ -122,7 +123,8 @@ func (c comparison) compareEmbedded(v, back reflect.Value) error {
 		v, back = v.Elem(), back.Elem()
 	}
 	t := c.types.of(v.Type())
-	if c.depth++; t.encodes || c.depth > 2*maxDepth {
+	c.depth++
+	if t.encodes || c.depth > 2*maxDepth {
 		return c.compare(v, back)
 	}
 	return c.compareFields(t, v, back)
@@ -233,8 +235,11 @@ func (c comparison) compareElements(v, back reflect.Value) error {
 func (c comparison) checkHeld(v reflect.Value) error {
 	if !v.IsValid() || v.Kind() != reflect.Struct && c.types.of(v.Type()).encodes {
 		return nil
-	} else if c.depth++; c.depth > 2*maxDepth {
-		return errChanged
+	} else {
+		c.depth++
+		if c.depth > 2*maxDepth {
+			return errChanged
+		}
 	}
 	c.inInterface = true
 	switch v.Kind() {

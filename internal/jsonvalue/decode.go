@@ -36,8 +36,11 @@ func Unmarshal[T any](types *Types, data []byte) (T, error) {
 func readsAlike(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return true
-	} else if seen[t] = true; has[jsonv2.UnmarshalerFrom](t) {
-		return false
+	} else {
+		seen[t] = true
+		if has[jsonv2.UnmarshalerFrom](t) {
+			return false
+		}
 	}
 	switch t.Kind() {
 	case reflect.Map:

@@ -95,8 +95,11 @@ func fieldsOf(t reflect.Type) (fields []field) {
 func isPlain(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] || t == reflect.TypeFor[time.Time]() {
 		return true
-	} else if seen[t] = true; encodes(t) || decodes(t) {
-		return false
+	} else {
+		seen[t] = true
+		if encodes(t) || decodes(t) {
+			return false
+		}
 	}
 	switch t.Kind() {
 	case reflect.Interface:

@@ -108,7 +108,8 @@ func appendInteger(b []byte, negative bool, amount uint64) []byte {
 	at := len(b)
 	b = strconv.AppendUint(append(b, 0), amount, 10)
 	digits := b[at+1:]
-	if b[at] = 'a' + byte(len(digits)-1); negative {
+	b[at] = 'a' + byte(len(digits)-1)
+	if negative {
 		b[at] = 'Z' - byte(len(digits)-1)
 		complement(digits)
 	}

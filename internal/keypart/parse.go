@@ -28,7 +28,8 @@ func parsePart(part string) any {
 		text, _ := url.PathUnescape(part)
 		return strings.ReplaceAll(strings.ReplaceAll(text, "|0", "{"), "|1", "|")
 	}
-	switch body := part[2:]; part[1] {
+	body := part[2:]
+	switch part[1] {
 	case tagFalse, tagTrue:
 		return part[1] == tagTrue
 	case tagUUID:

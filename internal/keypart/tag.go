@@ -20,7 +20,8 @@ func Tagged(key string) string {
 		return ""
 	}
 	first, rest, whole := strings.Cut(key, string(endOfPart))
-	if first = strings.ReplaceAll(first, "}", closingBrace); !whole {
+	first = strings.ReplaceAll(first, "}", closingBrace)
+	if !whole {
 		return "{" + first
 	}
 	return "{" + first + string(endOfPart) + "}" + rest

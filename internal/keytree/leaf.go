@@ -36,7 +36,9 @@ func (l *leaf) sparse() bool {
 
 // item decodes the item at an offset. next is the offset of the one behind it.
 func (l *leaf) item(off int) (shared int, suffix []byte, next int) {
-	a, b, start := uint64(l.data[off]), uint64(l.data[off+1]), off+2
+	a := uint64(l.data[off])
+	b := uint64(l.data[off+1])
+	start := off + 2
 	if a|b >= 0x80 {
 		var n, m int
 		a, n = binary.Uvarint(l.data[off:])
@@ -76,7 +78,10 @@ type spot struct {
 // seek finds the spot of a key. It passes most items by their header: one that shares more with
 // its predecessor than the key does is less than the key too.
 func (l *leaf) seek(key []byte) spot {
-	data, off, rank, matched := l.data, 0, 0, 0
+	data := l.data
+	off := 0
+	rank := 0
+	matched := 0
 	for ; off < len(data); rank++ {
 		if a, b := data[off], data[off+1]; a|b < 0x80 && int(a) > matched {
 			off += 2 + int(b)

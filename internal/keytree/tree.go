@@ -91,7 +91,8 @@ func (t *Tree) lockLeaf(key []byte) *leaf {
 	for {
 		n, i, _ := t.bottom(key, false)
 		l := n.children[i].leaf
-		if l.mu.Lock(); !l.gone {
+		l.mu.Lock()
+		if !l.gone {
 			return l
 		}
 		l.mu.Unlock()
@@ -103,7 +104,8 @@ func (t *Tree) readLeaf(key []byte, below bool) (l *leaf, low, high []byte) {
 	for {
 		n, i, high := t.bottom(key, below)
 		l := n.children[i].leaf
-		if l.mu.RLock(); !l.gone {
+		l.mu.RLock()
+		if !l.gone {
 			return l, n.children[i].low, high
 		}
 		l.mu.RUnlock()

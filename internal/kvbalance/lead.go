@@ -95,7 +95,8 @@ func (b *balancer) intoZone() bool {
 		}
 		for _, h := range b.leaders {
 			for i, old := range slices.Backward(g.keep) {
-				if m.From = old.Node; b.replaces(g, i, h) {
+				m.From = old.Node
+				if b.replaces(g, i, h) {
 					b.copyTo(g, m, h)
 					return true
 				}

@@ -169,7 +169,9 @@ func (p *planner) weigh(s cluster.Shard) int64 {
 
 // book adds a group to the loads of its hosts. Its move counts as done.
 func (p *planner) book(g *group) {
-	m, stays, moves := g.Move, g.weight, g.weight
+	m := g.Move
+	stays := g.weight
+	moves := g.weight
 	if !m.Slots.IsEmpty() {
 		_, moves = p.measure(m.Slots.Intersect(g.Slots))
 		stays -= moves
@@ -186,7 +188,8 @@ func (p *planner) book(g *group) {
 		if h == nil {
 			continue
 		}
-		if h.holds += moves; i == 0 && m.Lead {
+		h.holds += moves
+		if i == 0 && m.Lead {
 			h.leads, led = h.leads+moves, led-moves
 		}
 		if g.leader != nil {

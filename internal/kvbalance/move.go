@@ -101,7 +101,9 @@ func (p *planner) copyNext(g *group) bool {
 func (p *planner) stuck(g *group) string {
 	for _, id := range g.Move.To {
 		m, member := g.Member(id)
-		m.Node, m.Joining, m.Restarted = id, true, false // nobody waits for a target to come back
+		m.Node = id
+		m.Joining = true
+		m.Restarted = false // nobody waits for a target to come back
 		if why := p.unwanted(m); why != "" {
 			return why
 		}

@@ -34,7 +34,8 @@ func Run(ctx context.Context, l Local, o Options) error {
 	if err := o.check(l); err != nil {
 		return err
 	}
-	if o.GoneAfter = cmp.Or(o.GoneAfter, defaultGoneAfter); o.Logger == nil {
+	o.GoneAfter = cmp.Or(o.GoneAfter, defaultGoneAfter)
+	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
 	r := &runner{
@@ -98,7 +99,9 @@ func (r *runner) watch(ctx context.Context) {
 // round plans on the present view, and takes steps until one of them has changed something.
 func (r *runner) round(ctx context.Context) {
 	v := r.Coordinator.View()
-	r.nodes, r.errs, r.rest = map[cluster.NodeID]*kv.Node{}, nil, retryMax
+	r.nodes = map[cluster.NodeID]*kv.Node{}
+	r.errs = nil
+	r.rest = retryMax
 	r.status = map[cluster.NodeID]kv.Status{}
 	for _, n := range r.local.Nodes() {
 		s := n.Status()

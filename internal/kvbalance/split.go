@@ -56,7 +56,9 @@ func (b *balancer) cut(g *group, amount int64) (part cluster.SlotSet) {
 		w := b.weigh(s)
 		wanted := weight+w/2 <= amount || bytes < b.floor && w <= amount
 		if wanted && s.Slots().Minus(g.Slots).IsEmpty() {
-			part, bytes, weight = part.Union(s.Slots()), bytes+b.sizes[s], weight+w
+			part = part.Union(s.Slots())
+			bytes += b.sizes[s]
+			weight += w
 		}
 	}
 	return part

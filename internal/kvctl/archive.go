@@ -50,7 +50,8 @@ func (ch *choice) find(
 	if errors.Is(err, kvarchive.ErrAmbiguous) {
 		err = fmt.Errorf("%w; give -timeline, as `kvctl moments` shows it", err)
 	}
-	if m = m.WithCipher(ch.cipher); err == nil {
+	m = m.WithCipher(ch.cipher)
+	if err == nil {
 		content, err = kvarchive.Describe(ctx, store, m)
 	}
 	return m, content, err

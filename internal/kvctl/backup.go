@@ -164,7 +164,9 @@ type cutError struct{ error }
 func (e cutError) Unwrap() error { return e.error }
 
 func (b *backupJob) fetch(ctx context.Context, d *backupset.Draft, whyNoCut string) error {
-	d.Stale, d.Cut, d.WhyNoCut = b.stale, whyNoCut == "", whyNoCut
+	d.Stale = b.stale
+	d.Cut = whyNoCut == ""
+	d.WhyNoCut = whyNoCut
 	if b.compress || b.cipher != nil {
 		d.Pack(b.cipher)
 	}

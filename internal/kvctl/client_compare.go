@@ -77,7 +77,8 @@ func (cl *client) identities(ctx context.Context) []*admin.Identity {
 			}
 		})
 	}
-	if asking.Wait(); late != nil {
+	asking.Wait()
+	if late != nil {
 		late.Stop()
 	}
 	return ids

@@ -29,10 +29,13 @@ func firstAnswer[T any](
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	n, start := len(cl.addrs), int(cl.lastGood.Load())
-	answers, errs, ended := make([]T, n), make([]error, n), make(chan int, n)
+	answers := make([]T, n)
+	errs := make([]error, n)
+	ended := make(chan int, n)
 	var enough <-chan time.Time
 	for asked, failed := 0, 0; failed < n; {
-		if i := (start + asked) % n; asked < n {
+		if asked < n {
+			i := (start + asked) % n
 			asked++
 			calls.Go(func() {
 				answers[i], errs[i] = ask(ctx, cl.addrs[i])
@@ -48,7 +51,8 @@ func firstAnswer[T any](
 				cl.lastGood.Store(int64(i))
 				return cl.addrs[i], answers[i], nil
 			}
-			if failed++; admin.KindOf(errs[i]) == admin.Passing && enough == nil {
+			failed++
+			if admin.KindOf(errs[i]) == admin.Passing && enough == nil {
 				// This process may be the only one that is cut off.
 				err, enough = errs[i], time.After(secondOpinion)
 			}
@@ -70,7 +74,8 @@ func (cl *client) first(ctx context.Context, try func(addr string) error) (strin
 		if err == nil {
 			return addr, nil
 		}
-		if errs = append(errs, fmt.Errorf("%s: %w", addr, err)); ctx.Err() != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", addr, err))
+		if ctx.Err() != nil {
 			break
 		}
 	}

@@ -92,7 +92,8 @@ func wrap(s, indent string) string {
 	for words := strings.Fields(s); len(words) > 0; {
 		n := unbroken(words)
 		word := plain(strings.Join(words[:n], " "))
-		switch words = words[n:]; {
+		words = words[n:]
+		switch {
 		case line == indent:
 			line += word
 		case utf8.RuneCountInString(line+word) < columns:

@@ -70,7 +70,8 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 			for _, entry := range p.List {
 				_ = source.WriteLine(out, entry, true) // Flush has the error
 			}
-			if e.count += len(p.List); due() {
+			e.count += len(p.List)
+			if due() {
 				fmt.Fprintf(c.errs, "Entries so far: %d\n", e.count)
 			}
 			return out.Flush()
@@ -89,7 +90,8 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 	if err != nil {
 		return fmt.Errorf("the export has failed: %w", err)
 	}
-	if fmt.Fprintf(c.errs, "Exported: %d\n", e.count); e.count == 0 && len(args) > 0 {
+	fmt.Fprintf(c.errs, "Exported: %d\n", e.count)
+	if e.count == 0 && len(args) > 0 {
 		e.hintAtQuotes(c, args)
 		return exitLacking
 	}

@@ -73,7 +73,10 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 		return err
 	}
 	defer closeSource()
-	if j.ctx, j.console, j.due = ctx, c, everyFewSeconds(); !j.dryRun {
+	j.ctx = ctx
+	j.console = c
+	j.due = everyFewSeconds()
+	if !j.dryRun {
 		if j.client, err = c.connectData(ctx); err == nil && j.raw {
 			err = c.confirm(ctx, rawWarning)
 		}
@@ -82,7 +85,8 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 		}
 	}
 	// What stands before a bad line is imported, so that the line's number tells what is done.
-	if err = read(); !j.failed && ctx.Err() == nil {
+	err = read()
+	if !j.failed && ctx.Err() == nil {
 		err = errors.Join(err, j.flush())
 	}
 	if !j.failed && ctx.Err() == nil {
@@ -112,7 +116,8 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 func (j *importJob) open(
 	ctx context.Context, c *console, name string,
 ) (read func() error, closeSource func(), _ error) {
-	switch closeSource = func() {}; {
+	closeSource = func() {}
+	switch {
 	case j.leaseTTL < 0 || j.leaseTTL > 0 && j.from != "etcd":
 		return nil, nil, usagef("-lease-ttl is a time above zero, for -from etcd")
 	case j.separator != "/" && j.from != "bbolt":

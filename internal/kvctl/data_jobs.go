@@ -190,7 +190,10 @@ var errEnoughJobs = errors.New("the limit is reached")
 
 // listingJobs completes a command that lists the jobs in one state, or in any.
 func listingJobs(only rawqueue.State, cmd command) command {
-	cmd.args, cmd.max, cmd.online, cmd.asks = "[QUEUE]", 1, true, true
+	cmd.args = "[QUEUE]"
+	cmd.max = 1
+	cmd.online = true
+	cmd.asks = true
 	cmd.setup = func(f *flag.FlagSet) action {
 		var o origin
 		o.define(f)

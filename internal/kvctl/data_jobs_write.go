@@ -48,8 +48,13 @@ func steeringCommands() []command {
 }
 
 func changingQueue(what admin.Action, cmd command) command {
-	cmd.name, cmd.args, cmd.min, cmd.max = "jobs "+string(what), "QUEUE", 1, 1
-	cmd.online, cmd.onKeys, cmd.examples = true, true, "kvctl "+cmd.name+" mails"
+	cmd.name = "jobs " + string(what)
+	cmd.args = "QUEUE"
+	cmd.min = 1
+	cmd.max = 1
+	cmd.online = true
+	cmd.onKeys = true
+	cmd.examples = "kvctl " + cmd.name + " mails"
 	cmd.setup = only(func(ctx context.Context, c *console, args []string) error {
 		d, err := c.connectQueue(ctx, args)
 		if err != nil {
@@ -84,7 +89,9 @@ func (ch jobChange) allows(s rawqueue.State) bool {
 func changingJobs(ch jobChange, cmd command) command {
 	cmd.args = "QUEUE [ID...]"
 	cmd.min, cmd.max = 1, admin.MaxEntries
-	cmd.online, cmd.asks, cmd.onKeys = true, true, true
+	cmd.online = true
+	cmd.asks = true
+	cmd.onKeys = true
 	cmd.about += "It prints their number.\n" + aboutShortIDs +
 		"The exit status is 4 if an ID is not that of a " + ch.takes + "."
 	cmd.examples = "kvctl " + cmd.name + " mails " + exampleJobID + "\n" +
@@ -155,7 +162,8 @@ func (d queueClient) changeAllJobs(
 	}
 	ids = distinct(ids)
 	jobs := "Jobs"
-	if state := jf.State.String(); jf.State >= rawqueue.IsDead {
+	state := jf.State.String()
+	if jf.State >= rawqueue.IsDead {
 		jobs = strings.ToUpper(state[:1]) + state[1:] + " jobs"
 	}
 	if len(ids) == 0 {

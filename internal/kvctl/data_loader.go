@@ -73,13 +73,15 @@ func (l *loader) LeaveOut(key []byte, why string) {
 	} else if i < 0 {
 		i, l.causes = len(l.causes), append(l.causes, &cause{why: why})
 	}
-	if l.causes[i].count++; l.causes[i].count <= maxExamples {
+	l.causes[i].count++
+	if l.causes[i].count <= maxExamples {
 		l.causes[i].examples = append(l.causes[i].examples, notation{}.brief(key))
 	}
 }
 
 func (l *loader) Put(e admin.Entry) error {
-	if l.read++; l.read <= l.skip {
+	l.read++
+	if l.read <= l.skip {
 		return l.ctx.Err()
 	}
 	if l.prefix != "" {
@@ -131,7 +133,9 @@ func (l *loader) write(entries admin.Entries, records bool) (err error) {
 			return err
 		}
 	}
-	l.done, l.same, l.unindexed = l.done+o.Done, l.same+o.Same, l.unindexed+o.Unindexed
+	l.done += o.Done
+	l.same += o.Same
+	l.unindexed += o.Unindexed
 	for _, left := range o.LeftOut {
 		l.LeaveOut(left.Key, left.Why)
 	}
@@ -149,7 +153,8 @@ func (l *loader) flush() error {
 		return err
 	}
 	l.batch, l.copies = admin.Entries{}, admin.Entries{}
-	if l.settled = l.read; !l.due() {
+	l.settled = l.read
+	if !l.due() {
 		return l.ctx.Err()
 	} else if l.percent != nil {
 		fmt.Fprintf(l.errs, "Entries so far: %d (%d %%)\n", l.settled, l.percent())

@@ -28,7 +28,8 @@ func (o *origin) define(f *flag.FlagSet) {
 
 func nonEmpty(into *string) func(string) error {
 	return func(s string) error {
-		if *into = s; s == "" {
+		*into = s
+		if s == "" {
 			return errors.New("it is empty")
 		}
 		return nil
@@ -120,7 +121,8 @@ func (o *origin) readDir(ctx context.Context, c *console, s *offline.Selection) 
 		if found.Behind {
 			c.complain(dir + " was not in sync, so it may lack many keys; read another host")
 		}
-		if slots = slots.Union(found.Slots); found.Undecided {
+		slots = slots.Union(found.Slots)
+		if found.Undecided {
 			c.complain(dir + " has stopped during a transaction across groups, whose writes " +
 				"may show only in part")
 		}

@@ -196,7 +196,8 @@ func countCommand() command {
 			return func(ctx context.Context, c *console, args []string) error {
 				q, err := s.query(n, args)
 				count := 0
-				if q.Count = true; err == nil {
+				q.Count = true
+				if err == nil {
 					err = s.read(ctx, c, q, func(p admin.Page) error {
 						count += p.Count
 						return nil

@@ -156,7 +156,8 @@ func (f *recordFiles) add(e admin.Entry) error {
 		return f.leaveOut(t, e.Key, "is in no format that this release knows")
 	}
 	// This checks the text, and drops only the white space that a codec may have put in.
-	if f.line.Reset(); !utf8.Valid(r.Data) || json.Compact(&f.line, r.Data) != nil {
+	f.line.Reset()
+	if !utf8.Valid(r.Data) || json.Compact(&f.line, r.Data) != nil {
 		return f.leaveOut(t, e.Key, "is no JSON; does the table have its own codec?")
 	}
 	t.count++
@@ -182,13 +183,17 @@ func (f *recordFiles) begin(name string) (err error) {
 // leaveOut removes the file of the last table. With a part of its records, it would pass for whole.
 func (f *recordFiles) leaveOut(t *recordFile, key []byte, why string) error {
 	file := f.file
-	f.file, t.count, t.leftOut, t.culprit = nil, 0, why, bytes.Clone(key)
+	f.file = nil
+	t.count = 0
+	t.leftOut = why
+	t.culprit = bytes.Clone(key)
 	return errors.Join(file.Close(), os.Remove(file.Name()))
 }
 
 func (f *recordFiles) closeLast() error {
 	file := f.file
-	if f.file = nil; file == nil {
+	f.file = nil
+	if file == nil {
 		return nil
 	}
 	return errors.Join(f.out.Flush(), file.Sync(), file.Close())
@@ -199,7 +204,9 @@ func (f *recordFiles) closeLast() error {
 func createWholeDir(name string, write func(dir string) error) error {
 	name = filepath.Clean(name)
 	// A directory that exists may be a mount point, which no other can replace.
-	exists, parent, prefix := pathExists(name), filepath.Dir(name), filepath.Base(name)
+	exists := pathExists(name)
+	parent := filepath.Dir(name)
+	prefix := filepath.Base(name)
 	if exists {
 		if list, err := os.ReadDir(name); err != nil || len(list) > 0 {
 			return fmt.Errorf("%s is no empty directory, and an export overwrites nothing", name)

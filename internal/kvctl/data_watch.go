@@ -93,7 +93,8 @@ func (w *watchJob) take(c *console, p admin.Page) error {
 		}
 		w.seen++
 	}
-	if w.from, w.begun = string(p.Position), true; w.limit > 0 && w.seen >= w.limit {
+	w.from, w.begun = string(p.Position), true
+	if w.limit > 0 && w.seen >= w.limit {
 		return errWatched
 	}
 	return nil

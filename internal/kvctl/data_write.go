@@ -29,7 +29,8 @@ func (ch *change) define(f *flag.FlagSet, recordUsage string) {
 	f.BoolVar(&ch.Records, "record", false, recordUsage)
 	f.Func("if-version", "only if the key is at this `VERSION`", func(s string) error {
 		v, err := cluster.ParseVersion(s)
-		if ch.IfVersion = &v; err != nil || v.IsZero() {
+		ch.IfVersion = &v
+		if err != nil || v.IsZero() {
 			return errors.New("give a version as `kvctl get -long` shows it")
 		}
 		return nil
@@ -152,7 +153,9 @@ func (s *setJob) run(ctx context.Context, c *console, args []string) (err error)
 			return err
 		}
 	}
-	s.Action, s.List, s.TTL = admin.Set, []admin.Entry{e}, s.ttl.Milliseconds()
+	s.Action = admin.Set
+	s.List = []admin.Entry{e}
+	s.TTL = s.ttl.Milliseconds()
 	o, err := s.send(ctx, c)
 	if err == nil {
 		_, err = fmt.Fprintln(c.out, o.Version)
@@ -217,7 +220,8 @@ type deleteJob struct {
 
 func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
 	keys, err := d.prefixes(args)
-	switch d.Action = admin.Delete; {
+	d.Action = admin.Delete
+	switch {
 	case err != nil:
 		return err
 	case d.IfVersion != nil && (d.prefix || len(keys) > 1):
@@ -247,7 +251,10 @@ func (ch *change) writeAll(
 	if err != nil {
 		return err
 	}
-	q, count, done, text := admin.Query{Prefixes: prefixes, KeysOnly: true}, 0, 0, []string{}
+	q := admin.Query{Prefixes: prefixes, KeysOnly: true}
+	count := 0
+	done := 0
+	text := []string{}
 	err = d.pages(ctx, "read", q, func(p admin.Page) error {
 		for _, e := range p.List {
 			warnings, err := warn(e.Key)
@@ -265,7 +272,8 @@ func (ch *change) writeAll(
 			return err
 		}
 		err = d.pages(ctx, "read", q, func(p admin.Page) error {
-			if ch.Entries = p.Entries; len(p.List) == 0 {
+			ch.Entries = p.Entries
+			if len(p.List) == 0 {
 				return nil
 			}
 			o, err := d.write(ctx, ch.Write)

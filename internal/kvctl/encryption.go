@@ -109,7 +109,8 @@ func parseBadgerKey(content string) (keys dirKeys, _ error) {
 		add(hex.DecodeString(word))
 		add(base64.StdEncoding.DecodeString(word))
 	}
-	if add([]byte(text), nil); keys == nil {
+	add([]byte(text), nil)
+	if keys == nil {
 		return nil, errors.New("the file must have the 16, 24 or 32 bytes of the key, or the key " +
 			"in hexadecimal or base64")
 	}

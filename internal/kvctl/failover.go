@@ -91,7 +91,8 @@ func (e *errand) checkAll(
 	for _, g := range groups {
 		var check admin.Check
 		err := errors.New("it has no copy to force now; see `kvctl status`")
-		if e.order.Node = g.BestCopy; g.BestCopy != "" {
+		e.order.Node = g.BestCopy
+		if g.BestCopy != "" {
 			_, check, err = e.check(ctx)
 		} else if g.State != "dead" {
 			continue

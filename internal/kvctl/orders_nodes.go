@@ -10,7 +10,8 @@ import (
 
 // atNode takes the node that acts, and the target if there is one.
 func atNode(o *admin.Order, args []string) error {
-	if o.Node = args[0]; len(args) > 1 {
+	o.Node = args[0]
+	if len(args) > 1 {
 		o.Target = args[1]
 	}
 	return nil

@@ -136,7 +136,8 @@ func (r *recovery) effects() []string {
 		var inSync []cluster.NodeID
 		where := "elsewhere only"
 		for _, m := range v.Groups[id].InSync() {
-			if inSync = append(inSync, m.Node); slices.Contains(r.nodes, m.Node) {
+			inSync = append(inSync, m.Node)
+			if slices.Contains(r.nodes, m.Node) {
 				where = "here"
 			}
 		}

@@ -126,7 +126,9 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 	o := kvhost.Options{Cluster: r.cluster, ID: r.id, Dir: r.dir,
 		Peers: strings.Split(r.peers, ","), Node: kv.Options{EncryptionKey: r.dirKeys.first()}}
 	p := r.set.Placement
-	o.Copies, o.Spread, o.SplitFloor = min(p.Copies, len(o.Peers)), p.Spread, p.Floor
+	o.Copies = min(p.Copies, len(o.Peers))
+	o.Spread = p.Spread
+	o.SplitFloor = p.Floor
 	if err := kvhost.Restore(ctx, o, groups...); err != nil {
 		return err
 	}

@@ -81,7 +81,9 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err := r.checkCluster(ctx, c, set.Cluster()); err != nil {
 		return err
 	}
-	r.console, r.slots, r.source = c, set.Slots, offline.Select(r.query)
+	r.console = c
+	r.slots = set.Slots
+	r.source = offline.Select(r.query)
 	defer r.source.Close()
 	if err := r.source.ReadBackup(ctx, set); err != nil {
 		return err

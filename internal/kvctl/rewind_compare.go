@@ -110,7 +110,8 @@ func (r *rewindJob) liveEntries(ctx context.Context) iter.Seq2[*admin.Entry, err
 		err := r.client.persist(ctx, r.console, func(progress func()) error {
 			return r.client.pages(ctx, "read", q, func(p admin.Page) error {
 				for _, e := range p.List {
-					if progress(); !yield(&e, nil) {
+					progress()
+					if !yield(&e, nil) {
 						return errStopped
 					}
 					q.After = e.Key

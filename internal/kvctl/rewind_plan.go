@@ -65,9 +65,12 @@ func (p *rewindPlan) rowOf(key []byte) *tablePlan {
 }
 
 func (r *rewindJob) makePlan(ctx context.Context) error {
-	plan, compared, due := &r.plan, 0, everyFewSeconds()
+	plan := &r.plan
+	compared := 0
+	due := everyFewSeconds()
 	err := r.compare(ctx, func(p pair) error {
-		if compared++; due() {
+		compared++
+		if due() {
 			fmt.Fprintf(r.errs, "Keys compared: %d\n", compared)
 		}
 		switch {

@@ -84,7 +84,8 @@ func (r *rewindJob) review(ctx context.Context) error {
 				r.loader.LeaveOut(e.Key, found[i])
 			}
 		}
-		if reviewed, batch = reviewed+len(batch.List), (admin.Entries{}); due() {
+		reviewed, batch = reviewed+len(batch.List), (admin.Entries{})
+		if due() {
 			fmt.Fprintf(r.errs, "Records reviewed: %d\n", reviewed)
 		}
 		return err
@@ -152,7 +153,8 @@ func (w *rewindWriter) deleteNewer(ctx context.Context) error {
 		return err
 	}
 	err := w.compare(ctx, func(p pair) error {
-		if w.progress(); w.effect(p).delete == 0 {
+		w.progress()
+		if w.effect(p).delete == 0 {
 			return nil
 		}
 		_, id := tableformat.Locate(p.key)
@@ -180,7 +182,8 @@ func (w *rewindWriter) deleteNewer(ctx context.Context) error {
 func (w *rewindWriter) writeOlder(ctx context.Context) error {
 	err := w.compare(ctx, func(p pair) error {
 		effect := w.effect(p)
-		if w.progress(); effect.add+effect.change > 0 && w.batch.Add(*p.then) {
+		w.progress()
+		if effect.add+effect.change > 0 && w.batch.Add(*p.then) {
 			return w.flush(ctx)
 		}
 		return nil
@@ -190,7 +193,9 @@ func (w *rewindWriter) writeOlder(ctx context.Context) error {
 	}
 	for before := -1; err == nil && len(w.refused) > 0 && len(w.refused) != before; {
 		again := w.refused
-		before, w.refused, w.refusedBytes = len(again), nil, 0
+		before = len(again)
+		w.refused = nil
+		w.refusedBytes = 0
 		for i, record := range again {
 			if full := w.batch.Add(record.Entry); err == nil && (full || i == len(again)-1) {
 				err = w.flush(ctx)
@@ -226,7 +231,8 @@ func (w *rewindWriter) flush(ctx context.Context) error {
 
 // send sends the batch with a write, and empties it.
 func (w *rewindWriter) send(ctx context.Context, write admin.Write) (admin.Outcome, error) {
-	if write.Entries, w.batch = w.batch, (admin.Entries{}); len(write.List) == 0 {
+	write.Entries, w.batch = w.batch, (admin.Entries{})
+	if len(write.List) == 0 {
 		return admin.Outcome{}, nil
 	}
 	return w.client.writeAgain(ctx, w.console, write)

@@ -134,7 +134,9 @@ func (s *statusRun) fetch(ctx context.Context) statusAnswer {
 		a.err = errors.Join(a.err, found.refusal())
 	default:
 		a.Problems = slices.Insert(a.Problems, 0, found.problem())
-		a.Verdict, a.Healthy, a.Settled = kvhttp.VerdictAct, false, false
+		a.Verdict = kvhttp.VerdictAct
+		a.Healthy = false
+		a.Settled = false
 		a.Text = fmt.Sprintf("The addresses belong to %d clusters. This report is only of that "+
 			"at %s.", len(found), s.client.addrs[a.from])
 	}
@@ -152,7 +154,8 @@ func (s *statusRun) fetchReport(ctx context.Context) statusAnswer {
 	answers := make(chan statusAnswer, all)
 	var got []statusAnswer
 	for asked := 0; len(got) < all; {
-		if i := (first + asked) % all; asked < all {
+		i := (first + asked) % all
+		if asked < all {
 			asked++
 			asking.Go(func() { answers <- s.ask(ctx, i) })
 		}
@@ -175,7 +178,8 @@ func (s *statusRun) fetchReport(ctx context.Context) statusAnswer {
 func (s *statusRun) ask(ctx context.Context, i int) statusAnswer {
 	a, addr := statusAnswer{from: i}, s.client.addrs[i]
 	err := s.client.getReport(ctx, addr, &a.ClusterReport)
-	if a.denied = admin.KindOf(err) == admin.Denied; err == nil && a.Format != kvhttp.Format {
+	a.denied = admin.KindOf(err) == admin.Denied
+	if err == nil && a.Format != kvhttp.Format {
 		a.denied = true
 		err = fmt.Errorf("its report has format %d; install the kvctl of its release", a.Format)
 	}

@@ -89,7 +89,8 @@ func (p *statusPage) work() {
 	}
 	for _, w := range p.Work {
 		bar := fmt.Sprintf("  [%s]        ", strings.Repeat(".", statusBarWidth))
-		if percent := int(min(w.Percent, 100)); w.Percent >= 0 {
+		percent := int(min(w.Percent, 100))
+		if w.Percent >= 0 {
 			done := percent * statusBarWidth / 100
 			bar = fmt.Sprintf("  [%s%s] %3d %%  ",
 				strings.Repeat("#", done), strings.Repeat("-", statusBarWidth-done), percent)
@@ -107,9 +108,12 @@ func (p *statusPage) groups() {
 	for _, n := range p.Nodes {
 		rows = append(rows, statusRow(n))
 	}
-	lines, lineOf, outside := statusTable(rows), map[string]string{}, ""
+	lines := statusTable(rows)
+	lineOf := map[string]string{}
+	outside := ""
 	for i, n := range p.Nodes {
-		if lineOf[n.ID] = lines[i+1]; n.Group == "" {
+		lineOf[n.ID] = lines[i+1]
+		if n.Group == "" {
 			outside += lines[i+1]
 		}
 	}

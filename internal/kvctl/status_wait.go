@@ -25,7 +25,8 @@ type statusGoal struct {
 }
 
 func (g *statusGoal) set(name string) error {
-	switch g.name, g.hold = name, time.Second; name {
+	g.name, g.hold = name, time.Second
+	switch name {
 	case "serving":
 		g.met, g.hold = func(a statusAnswer) bool { return a.Serving }, 0
 	case "insync":
@@ -96,7 +97,8 @@ func (s *statusRun) update(a statusAnswer) error {
 	if text == s.shown {
 		return nil
 	}
-	switch s.shown = text; {
+	s.shown = text
+	switch {
 	case !s.watch || s.json:
 	case s.onTerminal():
 		to, text = s.out, statusRedraw(text)

@@ -73,7 +73,8 @@ func (d *dataClient) tableState(
 		return s, err
 	}
 	copies, err := d.readAll(ctx, c, admin.Query{Prefixes: []admin.KeyPrefix{t.AllSchemas()}})
-	if s.asked = len(request) > 0; err != nil || len(copies) == 0 {
+	s.asked = len(request) > 0
+	if err != nil || len(copies) == 0 {
 		return s, err
 	}
 	s.schema, _ = tableformat.DecodeSchema(copies[0].Value) // a write reports one that is unknown
@@ -135,7 +136,8 @@ func (d *dataClient) awaitCheck(ctx context.Context, c *console, r *checkRequest
 			r.answered, r.failure = true, string(request[0].Value)
 			return nil
 		case len(checker) > 0:
-			if r.giveUp = time.Now().Add(checkPatience); due() {
+			r.giveUp = time.Now().Add(checkPatience)
+			if due() {
 				fmt.Fprintf(c.errs, "The service is checking table %s.\n", plain(r.table.Name()))
 			}
 		case time.Now().After(r.giveUp):

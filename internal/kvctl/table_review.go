@@ -162,7 +162,8 @@ func (q *question) await(
 		err = q.fallSilent(ctx, c, d)
 		return q.compareVersions(), err
 	}
-	if q.heard = true; json.Unmarshal(answer[0].Value, &findings) != nil {
+	q.heard = true
+	if json.Unmarshal(answer[0].Value, &findings) != nil {
 		return nil, fmt.Errorf("this release cannot read the service's answer about table %s",
 			plain(q.layout.Name()))
 	}

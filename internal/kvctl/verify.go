@@ -110,7 +110,8 @@ func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (
 			printParagraphs(c.out, describeCut(m, content))
 			err = kvarchive.Verify(ctx, store, m)
 		}
-		if all = errors.Join(all, err); err == nil {
+		all = errors.Join(all, err)
+		if err == nil {
 			sayIntact(c, content.Encrypted && v.cipher == nil)
 		}
 	}

@@ -51,7 +51,8 @@ func PutRecords(b []byte, recs []record.Record, lsn cluster.LSN) {
 	b = b[:recordsOffset(b)]
 	for i := range recs {
 		r := &recs[i]
-		if r.LSN = lsn; r.Expired {
+		r.LSN = lsn
+		if r.Expired {
 			r.LSN ^= lsnExpired
 		}
 		b, r.LSN = record.Append(b, r), lsn

@@ -162,7 +162,9 @@ func (w *healthWatch) lookAtDisk(s *health.Signs) {
 	if began := n.drv.stepBegan.Load(); began != nil {
 		s.Self.Stall = max(s.Self.Stall, s.Now.Sub(*began))
 	}
-	w.base, s.Self.Pace, s.Full = base, w.disk.Read(s.Now), n.disk.DiskFull()
+	w.base = base
+	s.Self.Pace = w.disk.Read(s.Now)
+	s.Full = n.disk.DiskFull()
 }
 
 // lookAtReplicas adds what a primary knows of its replicas. It reports whether any has records
@@ -190,7 +192,9 @@ func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy b
 		term.Describe(m, s.Now)
 		session := w.sessions[m.MemberID]
 		if session != nil {
-			m.Connected, m.CaughtUp, m.Pace = true, session.CaughtUp(), session.Pace.Read(s.Now)
+			m.Connected = true
+			m.CaughtUp = session.CaughtUp()
+			m.Pace = session.Pace.Read(s.Now)
 			m.Large = session.SendsLarge()
 			session.MeasureBacklog(!m.Out.IsZero(), s.Now)
 		}

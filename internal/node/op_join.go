@@ -71,7 +71,8 @@ func (op *operator) joinError(ctx context.Context, err error) error {
 	if step, ok := kverr.InOp("join", "", err).(*kverr.OpError); ok {
 		e = *step
 	}
-	if e.Op = "join"; ctx.Err() != nil {
+	e.Op = "join"
+	if ctx.Err() != nil {
 		e.Err = op.state.Explained(e.Err)
 	}
 	return &e

@@ -84,7 +84,8 @@ func (op *operator) openGroup(
 		if err != nil {
 			return nil, err
 		}
-		if kept = slots.Minus(marked); !adopt {
+		kept = slots.Minus(marked)
+		if !adopt {
 			if open.Kept, err = op.adoptable(v, kept); err != nil {
 				return nil, err
 			}

@@ -231,7 +231,8 @@ func (rs *restoring) take(sec *checkpoint.Section, sum *checkpoint.Summary) erro
 // catchUpShards brings the shards to the last file's LSN that it has left out, as unchanged.
 func (rs *restoring) catchUpShards() error {
 	for i, lsn := range rs.at {
-		if shard := cluster.Shard(i); lsn < rs.last.LSN {
+		shard := cluster.Shard(i)
+		if lsn < rs.last.LSN {
 			if err := rs.staging.Begin(shard, storage.StageDelta, rs.last.LSN, 0,
 				false); err != nil {
 				return err

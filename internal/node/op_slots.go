@@ -182,11 +182,13 @@ func (op *operator) clearSlots(ctx context.Context, r *insync.Term, slots cluste
 			op.engine.Lock(slot.Shard())
 			// If somebody has written to the slot since the scan, that writer knew that the slot
 			// was assigned. Then the view shows it here too.
-			if err = errOwned; !op.coord.View().Groups[r.Group].Slots.Has(slot) {
+			err = errOwned
+			if !op.coord.View().Groups[r.Group].Slots.Has(slot) {
 				last, err = op.Writes.CommitLocked(r, recs)
 			}
 			op.engine.Unlock(slot.Shard())
-			if op.Writes.FaultOfStore(err); err == nil {
+			op.Writes.FaultOfStore(err)
+			if err == nil {
 				err = r.WaitHere(ctx, last)
 			}
 			if err != nil {

@@ -65,11 +65,13 @@ func (d *dropper) turn(ctx context.Context, v cluster.View) (more bool) {
 	var recs []record.Record
 	for i, since := range d.since {
 		shard := cluster.Shard(i)
-		if d.since[i] = (time.Time{}); owned[i] != 0 {
+		d.since[i] = (time.Time{})
+		if owned[i] != 0 {
 			continue
 		}
 		markers, err := op.engine.Signs(shard)
-		if op.tidied(err); err != nil || markers.Mark.LSN != 0 {
+		op.tidied(err)
+		if err != nil || markers.Mark.LSN != 0 {
 			continue
 		}
 		by, taken := takenOver(v, g.ID, shard)
@@ -198,7 +200,8 @@ func (d *dropper) writeLocked(
 		if claimed.Overlaps(slots) {
 			continue
 		}
-		if recs = append(recs, r); r.Empties() {
+		recs = append(recs, r)
+		if r.Empties() {
 			dropped = dropped.Union(slots)
 		}
 	}

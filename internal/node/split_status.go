@@ -64,7 +64,9 @@ func (op *operator) leftoverShards(g cluster.Group) (out leftoverShards) {
 	owned, changed := routing.NewSlotMap(g.Slots), op.engine.Changed()
 	for i, bytes := range op.engine.ShardBytes() {
 		if bytes > 0 && owned[i] != 1<<cluster.SlotsPerShard-1 {
-			out[i].owned, out[i].bytes, out[i].changed = owned[i], bytes, changed[i]
+			out[i].owned = owned[i]
+			out[i].bytes = bytes
+			out[i].changed = changed[i]
 		}
 	}
 	return out

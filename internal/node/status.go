@@ -154,16 +154,22 @@ func (n *Node) Status() Status {
 		s.Damage = n.disk.Damage()
 	}
 	floor, end := n.ring.Bounds()
-	s.LogFloor, s.LogBytes, s.LogShipped = floor, n.ring.Size(), n.ring.ShippedSize()
+	s.LogFloor = floor
+	s.LogBytes = n.ring.Size()
+	s.LogShipped = n.ring.ShippedSize()
 	serving := n.state.Serving.Load()
 	s.CanRead = serving != nil
 	// A node that was stopped or suspended may not have noticed yet that its lease is over.
 	s.CanWrite = serving != nil && serving.Write && n.lease.HeldBy(serving.Term)
-	c, sent, received := &n.counters, &n.sender.Counts, &n.receiver.Counts
+	c := &n.counters
+	sent := &n.sender.Counts
+	received := &n.receiver.Counts
 	s.StaleEvents = c.staleEvents.Load()
 	s.StaleMessages = sent.StaleMessages.Load() + received.StaleMessages.Load()
 	s.Transitions, s.Flaps = c.transitions.Load(), c.flaps.count.Load()
-	s.SyncsLog, s.SyncsDelta, s.SyncsFull = sent.Log.Load(), sent.Delta.Load(), sent.Full.Load()
+	s.SyncsLog = sent.Log.Load()
+	s.SyncsDelta = sent.Delta.Load()
+	s.SyncsFull = sent.Full.Load()
 	s.SyncsDone, s.SyncsFailed = received.Done.Load(), received.Failed.Load()
 	s.DroppedTail, s.Entered = received.DroppedTail.Load(), c.statesEntered()
 	s.Evicted, s.Expired = n.Writes.Evicted(), n.Writes.Expired()
@@ -212,7 +218,8 @@ func (n *Node) replicas(g cluster.Group, term *insync.Term, end cluster.LSN) []R
 		}
 		r := ReplicaStatus{Node: m.Node, Store: m.Store,
 			InSync: m.InSync && term.Counts(m.MemberID)}
-		if a := term.Absence(m.MemberID); !r.InSync {
+		a := term.Absence(m.MemberID)
+		if !r.InSync {
 			r.Sidelined, r.Cause = a.StandsIn, a.Cause
 		}
 		r.Distance = n.linkTo(m.Node).Distance

@@ -137,7 +137,8 @@ func (r *surveyRound) votersAsNodes() map[cluster.NodeID]cluster.NodeInfo {
 		return nodes
 	}
 	for _, v := range r.Quorum.Voters {
-		if id := cluster.NodeID(v.ID); v.Answers {
+		id := cluster.NodeID(v.ID)
+		if v.Answers {
 			nodes[id] = cluster.NodeInfo{ID: id, Addr: v.Addr}
 		}
 	}

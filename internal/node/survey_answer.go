@@ -64,7 +64,8 @@ func (n *Node) describe() survey.Node {
 	}
 	if c, ok := n.cfg.Cache(); ok {
 		u := c.Usage()
-		if d.Kept, d.Limit = u.Kept, c.Budget().Limit(); u.Evictable == 0 {
+		d.Kept, d.Limit = u.Kept, c.Budget().Limit()
+		if u.Evictable == 0 {
 			d.Kept = c.Held() - u.Tombstones - u.ScanIndexes // with the hash table
 		}
 	}

@@ -50,7 +50,9 @@ func (c *changes) observe(g cluster.Group) {
 
 // noteChange finds the beginning and the end of a change among the steps of the machine.
 func (n *Node) noteChange(t replica.Transition) {
-	c, from, to := &n.changes, t.From.State, t.To.State
+	c := &n.changes
+	from := t.From.State
+	to := t.To.State
 	if from == replica.Following && to != from {
 		for _, e := range []*tenure{&c.this, &c.last} {
 			if e.group == t.From.Group && e.epoch == t.From.Epoch {

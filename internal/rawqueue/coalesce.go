@@ -35,7 +35,8 @@ func (q Queue) listCoalesced(tx *kv.Tx, key []byte, jobs []Job, more ...string) 
 	for _, j := range jobs {
 		more = append(more, j.ID())
 	}
-	if k := q.Key(coalescing + string(key)); len(more) == 0 {
+	k := q.Key(coalescing + string(key))
+	if len(more) == 0 {
 		tx.Delete(k)
 	} else {
 		tx.Set(k, []byte(strings.Join(more, " ")), reserve...)

@@ -71,7 +71,8 @@ func plainCron(text string) string {
 	for i, item := range items {
 		items[i] = plainWeekdays(item)
 	}
-	if words[4] = strings.Join(items, ","); slices.Equal(words, before) {
+	words[4] = strings.Join(items, ",")
+	if slices.Equal(words, before) {
 		return text
 	}
 	return strings.Join(words, " ")
@@ -143,7 +144,9 @@ func (f cronField) parse(list string) (s set, _ error) {
 	for item := range strings.SplitSeq(list, ",") {
 		span, stride, strides := strings.Cut(item, "/")
 		first, last, isRange := strings.Cut(span, "-")
-		from, to, step := f.number(first), f.number(last), 1
+		from := f.number(first)
+		to := f.number(last)
+		step := 1
 		switch {
 		case span == "*":
 			from, to = f.low, f.high

@@ -149,7 +149,8 @@ func (q Queue) ReadAhead(tx *kv.Tx, ids []string) error {
 		return err
 	}
 	for i, it := range items {
-		if id := IDOf(first[i]); it.Exists() && strings.HasPrefix(first[i], dueTimes) {
+		id := IDOf(first[i])
+		if it.Exists() && strings.HasPrefix(first[i], dueTimes) {
 			second = append(second, laneOfID(id).in(laneWaiting)+string(it.Value)+"/"+id)
 		}
 	}

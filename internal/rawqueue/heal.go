@@ -65,7 +65,8 @@ func LeaseValue(ttl time.Duration) []byte {
 // healLeases shortens the leases that last longer than their consumers have asked for.
 func (q Queue) healLeases(ctx context.Context, n *kv.Node) error {
 	for it, err := range n.Reader(ctx).Scan(q.Key(Consumers)) {
-		if millis, _ := strconv.ParseInt(string(it.Value), 10, 64); err == nil {
+		millis, _ := strconv.ParseInt(string(it.Value), 10, 64)
+		if err == nil {
 			err = expiry.Shorten(ctx, n, it, time.Duration(millis)*time.Millisecond)
 		}
 		if err != nil {
@@ -80,7 +81,9 @@ func (q Queue) healLeases(ctx context.Context, n *kv.Node) error {
 func (q Queue) healAllSeries(ctx context.Context, n *kv.Node, h *Healing) error {
 	after, opts := "", []kv.ScanOption(nil)
 	if !h.Full {
-		after, h.Cursor, opts = h.Cursor, "", []kv.ScanOption{kv.Limit(seriesPerPass)}
+		after = h.Cursor
+		h.Cursor = ""
+		opts = []kv.ScanOption{kv.Limit(seriesPerPass)}
 	}
 	var batch []Series
 	count, size := 0, 0
@@ -90,7 +93,8 @@ func (q Queue) healAllSeries(ctx context.Context, n *kv.Node, h *Healing) error 
 		} else if p.isActive() {
 			batch, size = append(batch, p), size+len(p.Value)
 		}
-		if count++; !h.Full && count == seriesPerPass {
+		count++
+		if !h.Full && count == seriesPerPass {
 			h.Cursor = p.qkeys[0]
 			break
 		} else if len(batch) == sample || size > claimBytes {
@@ -169,7 +173,8 @@ func (q Queue) healAllJobs(ctx context.Context, n *kv.Node, h *Healing) error {
 			if err != nil {
 				return err
 			}
-			if after = ""; len(page) == sample {
+			after = ""
+			if len(page) == sample {
 				after = pastDue(page[sample-1], soon)
 			}
 			page = slices.DeleteFunc(page, func(qkey string) bool {

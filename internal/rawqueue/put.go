@@ -50,7 +50,8 @@ func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, 
 	}
 	e := Entry{History{Unique: []byte(o.Unique), Coalesce: []byte(o.Coalesce),
 		Trace: o.Trace}, data}
-	if e.keepFor(o.Keep, now); o.Coalesce != "" || o.Lane != "" {
+	e.keepFor(o.Keep, now)
+	if o.Coalesce != "" || o.Lane != "" {
 		marks += markNew + o.Lane.inID()
 	}
 	id, holder := newID(due, now, o.Serial, marks), ""
@@ -100,21 +101,24 @@ func (q Queue) remove(tx *kv.Tx, j Job) {
 
 // discard deletes the key of a job that will not wait or run again, and its mark.
 func (q Queue) discard(tx *kv.Tx, j Job) {
-	if q.remove(tx, j); j.Failed > 0 {
+	q.remove(tx, j)
+	if j.Failed > 0 {
 		tx.Delete(q.Key(failingKey(j.ID())))
 	}
 }
 
 // withdraw discards a job that no other replaces.
 func (q Queue) withdraw(tx *kv.Tx, j Job) {
-	if q.discard(tx, j); j.State() == IsWaiting && j.Lane() != "" {
+	q.discard(tx, j)
+	if j.State() == IsWaiting && j.Lane() != "" {
 		q.markReady(tx, j.Lane(), reserve) // the lane may not need its entry any more
 	}
 }
 
 // move makes a job wait until due, wherever it is.
 func (q Queue) move(tx *kv.Tx, j Job, due time.Time, s space) {
-	if q.remove(tx, j); len(s) == 0 || j.Since != 0 { // in the reserve, the job must not grow
+	q.remove(tx, j)
+	if len(s) == 0 || j.Since != 0 { // in the reserve, the job must not grow
 		j.Since = tx.Now().UnixMilli()
 	}
 	q.wait(tx, j.ID(), j.Entry, due, s)

@@ -85,7 +85,8 @@ func (q Queue) setEntry(tx *kv.Tx, l Lane, old, entry string, s space) {
 	if old != "" {
 		tx.Delete(q.Key(old))
 	}
-	if pointer := q.Key(entryPointers + string(l)); entry == "" {
+	pointer := q.Key(entryPointers + string(l))
+	if entry == "" {
 		tx.Delete(pointer)
 	} else {
 		tx.Set(pointer, []byte(entry), s...)

@@ -62,9 +62,13 @@ type calendars map[Schedule]calendar
 func decodeSeries(name SeriesName, raw []byte, known calendars) (p Series) {
 	if json.Unmarshal(raw, &p) != nil || len(p.Ran) > maxSpans {
 		p = Series{Stopped: true}
-	} else if p.calendar = known[p.Schedule]; p.next == nil {
-		if p.calendar, _ = p.compile(); known != nil && len(known) < sample {
-			known[p.Schedule] = p.calendar
+	} else {
+		p.calendar = known[p.Schedule]
+		if p.next == nil {
+			p.calendar, _ = p.compile()
+			if known != nil && len(known) < sample {
+				known[p.Schedule] = p.calendar
+			}
 		}
 	}
 	if len(p.Ran) == 0 && !p.Ended.IsZero() { // a release before v0.6 has stored the series
@@ -74,7 +78,9 @@ func decodeSeries(name SeriesName, raw []byte, known calendars) (p Series) {
 			p.Ran[0].First, p.Ended = p.Ended, time.Time{}
 		}
 	}
-	p.Name, p.space, p.Period = name, reserve, p.inZone(p.Period)
+	p.Name = name
+	p.space = reserve
+	p.Period = p.inZone(p.Period)
 	return p
 }
 
@@ -144,7 +150,8 @@ func (q Queue) seriesAfter(
 				}
 				qkey := q.QueueKey(it.Key)
 				p := decodeSeries(SeriesName(qkey[len(kind):]), it.Value, known)
-				if p.qkeys = []string{qkey}; !yield(p, nil) {
+				p.qkeys = []string{qkey}
+				if !yield(p, nil) {
 					return
 				}
 			}
@@ -320,7 +327,8 @@ func (q Queue) repeatAfter(tx *kv.Tx, run Job) error {
 	if err != nil || p.Job != run.ID() {
 		return err
 	}
-	switch p.Job = ""; {
+	p.Job = ""
+	switch {
 	case !p.Owed.IsZero():
 	case run.State() != IsWaiting || !p.Period.After(tx.Now()):
 		p.noteRun(p.Period)

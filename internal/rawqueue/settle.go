@@ -95,7 +95,8 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 	} else if j.Schedule != "" {
 		return IsWaiting, q.rerun(tx, j, due, s)
 	}
-	if q.move(tx, j, due, s); len(j.Coalesce) > 0 {
+	q.move(tx, j, due, s)
+	if len(j.Coalesce) > 0 {
 		return IsWaiting, q.wakeCoalesced(tx, j, false)
 	}
 	return IsWaiting, nil

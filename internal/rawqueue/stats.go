@@ -57,7 +57,8 @@ func (f *figures) each(kind string, visit func(kv.Item) bool, opts ...kv.ScanOpt
 		return
 	}
 	for it, err := range f.n.Reader(f.ctx).Scan(f.q.Key(kind), opts...) {
-		if f.err = err; err != nil || !visit(it) {
+		f.err = err
+		if err != nil || !visit(it) {
 			return
 		}
 	}
@@ -76,7 +77,8 @@ func (f *figures) waited(qkey string) time.Duration {
 // noteWaiting raises OldestDue for a job, and keeps the job of its lane that has waited longest.
 func (f *figures) noteWaiting(qkey string) {
 	waited := f.waited(qkey)
-	if f.OldestDue = max(f.OldestDue, waited); waited > LongWait {
+	f.OldestDue = max(f.OldestDue, waited)
+	if waited > LongWait {
 		if l := LaneAt(qkey); f.late[l] == "" || waited > f.waited(f.late[l]) {
 			f.late[l] = qkey
 		}
@@ -90,7 +92,9 @@ const minPage, maxPage, maxSkips = 8, 1024, 1000
 // holds just the due ones. It reads the first exact keys without a gap. Then it skips the rest of a
 // lane at the end of each scan, so that the many jobs of one lane hide no other's.
 func (f *figures) walkLanes(exact int) {
-	after, size, skips := laneWaiting, maxPage, 0
+	after := laneWaiting
+	size := maxPage
+	skips := 0
 	for read := 0; f.err == nil && skips < maxSkips && read < exact+MaxCount; {
 		var page []string
 		page, f.err = f.q.queueKeys(f.n.Reader(f.ctx), laneWaiting, kv.After(f.q.Key(after)),
@@ -109,10 +113,16 @@ func (f *figures) walkLanes(exact int) {
 			}
 		}
 		read += len(page)
-		if f.Capped = f.Capped || max(read, f.Due, f.Scheduled) >= MaxCount; len(page) < size {
+		f.Capped = f.Capped || max(read, f.Due, f.Scheduled) >= MaxCount
+		if len(page) < size {
 			return
-		} else if after = page[size-1]; read >= exact {
-			after, size, skips = max(after, lane+"\xff"), min(minPage*lanes, maxPage), skips+1
+		} else {
+			after = page[size-1]
+			if read >= exact {
+				after = max(after, lane+"\xff")
+				size = min(minPage*lanes, maxPage)
+				skips++
+			}
 		}
 	}
 }
@@ -136,7 +146,8 @@ func (f *figures) readTrouble() {
 		return
 	}
 	items, err := f.n.GetMany(f.ctx, f.q.keys([]string{failures, losses, Paused}))
-	if f.err = err; err == nil {
+	f.err = err
+	if err == nil {
 		f.Failures, _ = strconv.ParseInt(string(items[0].Value), 10, 64)
 		f.Losses, _ = strconv.ParseInt(string(items[1].Value), 10, 64)
 		f.Paused = items[2].Exists()
@@ -162,7 +173,8 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, erro
 			f.count(&f.Dead, k.prefix)
 		}
 	}
-	if f.readTrouble(); f.err != nil {
+	f.readTrouble()
+	if f.err != nil {
 		return Stats{}, nil, f.err
 	}
 	return f.Stats, f.lanes, nil

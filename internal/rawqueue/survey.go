@@ -27,8 +27,11 @@ func All(r kv.Reader) iter.Seq2[Queue, error] {
 				q, _ := Locate(it.Key)
 				if (err != nil || q != "") && !yield(q, err) || err != nil {
 					return
-				} else if next = slices.Concat(it.Key, []byte{0}); q != "" {
-					next = []byte(Root + q.Name() + string('/'+1))
+				} else {
+					next = slices.Concat(it.Key, []byte{0})
+					if q != "" {
+						next = []byte(Root + q.Name() + string('/'+1))
+					}
 				}
 			}
 		}
@@ -60,7 +63,8 @@ const lanesTimeout = 250 * time.Millisecond
 // Trouble reads what costs little however long the queue is.
 func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	f, most := q.newFigures(ctx, n), 0
-	if f.readTrouble(); f.Failing > 0 {
+	f.readTrouble()
+	if f.Failing > 0 {
 		f.each(failing, func(it kv.Item) bool {
 			tries, _ := strconv.Atoi(string(it.Value))
 			most = max(most, tries)

@@ -61,7 +61,8 @@ func (q Queue) mayStart(tx *kv.Tx, j *Job) (bool, error) {
 		return err == nil, err
 	}
 	pause := time.Second + rand.N(4*time.Second)
-	if j.Blocked = true; len(j.Coalesce) > 0 {
+	j.Blocked = true
+	if len(j.Coalesce) > 0 {
 		pause += time.Minute // in case somebody deletes the twin by its key; else that wakes it
 	} else if twin.State() == IsWaiting {
 		pause += min(max(DueOf(twin.QueueKey).Sub(tx.Now()), 0), time.Minute)

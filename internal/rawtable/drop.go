@@ -21,7 +21,8 @@ func DropIndex(ctx context.Context, n *kv.Node, table tableformat.Layout, name s
 				return err
 			}
 			s, err := tableformat.DecodeSchema(copies[0].Value)
-			if table.Partitioned = s.Partitioned; err == nil {
+			table.Partitioned = s.Partitioned
+			if err == nil {
 				f(tx, s)
 			}
 			return err

@@ -40,7 +40,8 @@ func ByKey(ctx context.Context, s Store, q KeyQuery) (KeyPage, error) {
 		if err != nil {
 			return KeyPage{}, err
 		}
-		if p.skipped += skipped; n < len(keys) {
+		p.skipped += skipped
+		if n < len(keys) {
 			cursor = keys[n-1].Key
 		}
 		if cursor == nil || p.full() {

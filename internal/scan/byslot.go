@@ -116,7 +116,8 @@ func (w *walk) slots(n int) error {
 			if err != nil {
 				return err
 			}
-			if w.add(entries); more {
+			w.add(entries)
+			if more {
 				w.cursor, w.ended = entries[len(entries)-1].Key, true
 				break
 			}
@@ -151,7 +152,9 @@ func (w *walk) take(keys []storage.Key) error {
 		if err != nil {
 			return err
 		}
-		w.next, w.cursor, keys = int(keys[n-1].Slot), keys[n-1].Key, keys[n:]
+		w.next = int(keys[n-1].Slot)
+		w.cursor = keys[n-1].Key
+		keys = keys[n:]
 	}
 	w.next, w.cursor = w.q.Last+w.step(), nil
 	return nil

@@ -33,14 +33,18 @@ func (c *candidates) read(ctx context.Context, w *walk, n int) error {
 		c.complete = true
 		err := w.store.Keys(ctx, c.rest, false, func(key []byte) bool {
 			if c.passed == end || c.bytes > maxCandidateBytes {
-				next, c.complete, c.failed = bytes.Clone(key), false, c.passed < end
+				next = bytes.Clone(key)
+				c.complete = false
+				c.failed = c.passed < end
 				return false
 			}
 			slot := cluster.KeySlot(key)
-			if c.passed++; slot != last {
+			c.passed++
+			if slot != last {
 				last, same = slot, 0
 			}
-			if same++; same >= tagKeys {
+			same++
+			if same >= tagKeys {
 				if tagged := throughTag(key); tagged != nil {
 					c.keys = append(c.keys, storage.Key{Slot: slot})
 					next, c.complete = storage.PrefixRange(tagged).To, false

@@ -104,7 +104,9 @@ func (m *merger[T]) fill(ctx context.Context) error {
 			if !a.Slots.Equal(p.slots) {
 				missing = append(missing, m.add(p.slots.Minus(a.Slots), p.rest)...)
 			}
-			p.slots, p.cursor, p.done = a.Slots, a.Cursor, a.Cursor == nil
+			p.slots = a.Slots
+			p.cursor = a.Cursor
+			p.done = a.Cursor == nil
 			p.rest, p.low = p.rest.After(a.Cursor, m.q.Reverse), len(a.Items)/2
 			if len(p.items) == 0 {
 				p.items = a.Items
@@ -123,7 +125,8 @@ func (m *merger[T]) ask(ctx context.Context, parts []*part[T]) (_ []Answer[T], e
 	for _, p := range parts {
 		p.limit = m.nextLimit(p)
 	}
-	if p := parts[0]; len(parts) == 1 {
+	if len(parts) == 1 {
+		p := parts[0]
 		answers[0], err = m.groups.Ask(ctx, p.slots, p.rest, p.limit)
 		return answers, err
 	}
@@ -163,7 +166,8 @@ func (m *merger[T]) take() (out []T) {
 		if n == 0 {
 			continue
 		}
-		if runs++; runs == 1 {
+		runs++
+		if runs == 1 {
 			out = p.items[:n:n]
 		} else {
 			out = append(out, p.items[:n]...)

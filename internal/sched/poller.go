@@ -147,7 +147,8 @@ func (p *Poller) poll() {
 			w.wake <- struct{}{}
 			return
 		}
-		if p.add(w); others == 0 {
+		p.add(w)
+		if others == 0 {
 			break
 		}
 		w, _ = p.next()

@@ -77,7 +77,8 @@ func (l Layout) Encode(r *Record) []byte {
 	b := append(make([]byte, 0, 128+len(r.Data)), l.recordFormat()...)
 	b = strconv.AppendInt(b, int64(r.Version), 10)
 	for _, x := range r.Indexed {
-		if b = strconv.AppendInt(append(b, " $"...), int64(x.Number), 10); x.Claimed {
+		b = strconv.AppendInt(append(b, " $"...), int64(x.Number), 10)
+		if x.Claimed {
 			b = append(b, 'u')
 		}
 		if x.Marked {
@@ -120,7 +121,8 @@ func (r *Record) decode(b []byte) bool {
 	version, err := strconv.Atoi(word)
 	r.Version, r.Data = version, data
 	var keys []string // of all listings, which share two allocations
-	if listings := strings.Count(rest, "$"); more {
+	listings := strings.Count(rest, "$")
+	if more {
 		r.Indexed = make(Listings, 0, min(listings, MaxIndexKeys))
 		keys = make([]string, 0, min(max(0, strings.Count(rest, " ")+1-listings), MaxIndexKeys))
 	}

@@ -93,9 +93,13 @@ func testConcurrentDials(s *suite) {
 	b.Handle(proto, s.echo)
 	var all sync.WaitGroup
 	for i := range uint64(64) {
-		from, to, id := a, b, cluster.NodeID("b")
+		from := a
+		to := b
+		id := cluster.NodeID("b")
 		if i%2 == 1 {
-			from, to, id = b, a, "a"
+			from = b
+			to = a
+			id = "a"
 		}
 		all.Go(func() {
 			st, err := from.Dial(s.ctx, transport.Peer{ID: id, Addr: to.Addr()}, proto)

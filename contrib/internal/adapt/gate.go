@@ -149,7 +149,8 @@ func (g *Gate) probe(w way, why error) {
 			if !inVain {
 				break
 			}
-			if g.note(w, away(err)); wait.Sleep(ctx, retryPause) != nil {
+			g.note(w, away(err))
+			if wait.Sleep(ctx, retryPause) != nil {
 				break
 			}
 		}

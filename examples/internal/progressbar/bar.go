@@ -50,7 +50,9 @@ func (b *Bar) Show(s kv.SyncStatus, now time.Time) error {
 	}
 	if !s.Started.Equal(b.started) {
 		b.finishLine()
-		b.started, b.ended, b.last = s.Started, false, time.Time{}
+		b.started = s.Started
+		b.ended = false
+		b.last = time.Time{}
 	}
 	every := printEvery
 	if b.terminal {

@@ -30,7 +30,9 @@ func Plus(value string, delta int) string {
 
 // Add counts the calls of another client or member, which ran at the same time.
 func (r *Report) Add(o Report) {
-	r.Calls, r.Errors, r.Late = r.Calls+o.Calls, r.Errors+o.Errors, r.Late+o.Late
+	r.Calls += o.Calls
+	r.Errors += o.Errors
+	r.Late += o.Late
 	r.Error, r.Took = cmp.Or(r.Error, o.Error), max(r.Took, o.Took)
 	r.History = cmp.Or(r.History, o.History)
 	if r.Latencies == nil {

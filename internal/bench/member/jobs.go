@@ -39,7 +39,8 @@ type jobs struct {
 func (j *jobs) start(job Job) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.last = time.Now(); j.report != nil {
+	j.last = time.Now()
+	if j.report != nil {
 		j.report.Calls++
 		j.report.note(j.last.Sub(job.Put))
 	} else {
@@ -93,7 +94,9 @@ func (s *service) runJobs(o Order) (Report, error) {
 	for last := time.Now(); time.Since(last) < time.Second; time.Sleep(100 * time.Millisecond) {
 		last = s.jobs.measure(nil)
 	}
-	started.Took, started.Errors, started.Error = put.Took, put.Errors, put.Error
+	started.Took = put.Took
+	started.Errors = put.Errors
+	started.Error = put.Error
 	started.Late = s.jobs.takeLate()
 	return started, err
 }

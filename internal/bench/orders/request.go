@@ -42,7 +42,9 @@ func (s Size) Draw() *Request {
 		C: s.skewed(1023, s.customers()), Amount: between(100, 500_000), Carrier: between(1, 10),
 		Threshold: between(10, 20)}
 	kind, _ := slices.BinarySearch([]int{45, 88, 92, 96, 100}, between(1, 100))
-	r.Kind, r.CW, r.CD = Kind(kind), r.W, r.D
+	r.Kind = Kind(kind)
+	r.CW = r.W
+	r.CD = r.D
 	switch r.Kind {
 	case PlaceOrder:
 		s.drawLines(r)
@@ -85,8 +87,12 @@ func (l *Line) Sell(o, n, price int, s *Stock) {
 	if s.Quantity -= l.Quantity; s.Quantity < 10 {
 		s.Quantity += 91
 	}
-	if s.YTD, s.Orders = s.YTD+l.Quantity, s.Orders+1; l.SupplyW != l.W {
+	s.YTD, s.Orders = s.YTD+l.Quantity, s.Orders+1
+	if l.SupplyW != l.W {
 		s.Remote++
 	}
-	l.O, l.N, l.Amount, l.Info = o, n, l.Quantity*price, s.Infos[infoSize*(l.D-1):infoSize*l.D]
+	l.O = o
+	l.N = n
+	l.Amount = l.Quantity * price
+	l.Info = s.Infos[infoSize*(l.D-1) : infoSize*l.D]
 }

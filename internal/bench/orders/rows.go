@@ -138,7 +138,9 @@ func (s Size) names() int { return s.customers() / 3 }
 func (s Size) orderRows(w, d, number, buyer int) (rows []any) {
 	o, delivered := Orders{w, d, number, buyer, between(1, 10), between(5, 15), Now()}, Now()
 	if number > s.customers()*7/10 {
-		o.Carrier, delivered, rows = 0, time.Time{}, append(rows, NewOrder{w, d, number})
+		o.Carrier = 0
+		delivered = time.Time{}
+		rows = append(rows, NewOrder{w, d, number})
 	}
 	for n := 1; n <= o.Lines; n++ {
 		rows = append(rows, Line{w, d, number, n, between(1, s.Items), w, 5, between(1, 9999),

@@ -45,7 +45,8 @@ func (s Size) Check(ctx context.Context, store Store) error {
 		paid := 0
 		for _, b := range all {
 			gapless := b.News == 0 || b.MaxNew == b.MaxO && b.MaxNew-b.MinNew+1 == b.News
-			if paid += b.YTD; b.NextO-1 != b.MaxO || b.Lines != b.LineRows || !gapless {
+			paid += b.YTD
+			if b.NextO-1 != b.MaxO || b.Lines != b.LineRows || !gapless {
 				return fmt.Errorf("warehouse %d breaks condition 2, 3 or 4: %+v", w, b)
 			}
 		}

@@ -25,7 +25,9 @@ type etcdStore struct {
 func openEtcd(ctx context.Context, c member.Config) (member.Store, error) {
 	at := func(addr string) []url.URL { return []url.URL{{Scheme: "http", Host: addr}} }
 	o := embed.NewConfig()
-	o.Name, o.Dir, o.LogLevel = member.Name(c.Host), c.Dir, "fatal"
+	o.Name = member.Name(c.Host)
+	o.Dir = c.Dir
+	o.LogLevel = "fatal"
 	o.ListenPeerUrls = at(cmp.Or(c.Listen, c.Addrs[c.Host]))
 	o.AdvertisePeerUrls = at(c.Addrs[c.Host])
 	o.ListenClientUrls, o.AdvertiseClientUrls = at(c.ClientAddr), at(c.ClientAddr)

@@ -26,7 +26,8 @@ func startPostgres(ctx context.Context, c member.Config) error {
 	}
 	bin, attr := filepath.Dir(found[len(found)-1]), &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
 	err := os.Mkdir(c.Dir, 0o700)
-	if above := filepath.Dir(c.Dir); os.Getuid() == 0 {
+	above := filepath.Dir(c.Dir)
+	if os.Getuid() == 0 {
 		attr.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
 		err = errors.Join(err, os.Chown(c.Dir, nobody, nobody), os.Chmod(above, 0o711),
 			os.Chmod(filepath.Dir(above), 0o711))
@@ -41,7 +42,10 @@ func startPostgres(ctx context.Context, c member.Config) error {
 	server := exec.Command(bin+"/postgres", "-D", c.Dir, "-h", host, "-p", port, "-k", "",
 		"-c", fmt.Sprint("fsync=", c.Flush), "-c", fmt.Sprint("full_page_writes=", c.Flush),
 		"-c", "shared_buffers=256MB", "-c", "max_wal_size=4GB")
-	create.SysProcAttr, server.SysProcAttr, create.Dir, server.Dir = attr, attr, "/", "/"
+	create.SysProcAttr = attr
+	server.SysProcAttr = attr
+	create.Dir = "/"
+	server.Dir = "/"
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread() // the signal is sent when the thread ends that has started the child

@@ -48,7 +48,8 @@ func (s *Selection) ReadNode(
 	}
 	// The copy gets only the key that it has. Open would encrypt it anew with another one.
 	key, err := keys.Find(dir, datadir.KeyID(dir))
-	if keys = nil; err != nil {
+	keys = nil
+	if err != nil {
 		return found, err
 	} else if key != nil {
 		keys = crypt.Keys{key}

@@ -138,7 +138,8 @@ func (s *Selection) Pages(
 		} else if page.Add(s.entry(q, r)) {
 			err, page = errors.Join(send(page), ctx.Err()), admin.Page{}
 		}
-		if found++; err == nil && found == q.Limit {
+		found++
+		if err == nil && found == q.Limit {
 			return errEnough
 		}
 		return err

@@ -70,7 +70,9 @@ func (s *sorter) spill() (err error) {
 		return err
 	}
 	end, err := s.file.Seek(0, io.SeekCurrent)
-	s.ends, s.held, s.bytes = append(s.ends, end), nil, 0
+	s.ends = append(s.ends, end)
+	s.held = nil
+	s.bytes = 0
 	return err
 }
 

@@ -64,7 +64,8 @@ func copyFile(ctx context.Context, from, to string) (err error) {
 		} else if err == nil && !bytes.Equal(part[:n], zeros[:n]) {
 			_, err = out.WriteAt(part[:n], at)
 		}
-		if at += int64(n); err != nil {
+		at += int64(n)
+		if err != nil {
 			return err
 		}
 	}

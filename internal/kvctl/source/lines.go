@@ -95,7 +95,8 @@ func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
 			start[0] != byteOrderMark[0] {
 			return b, errNoObject
 		}
-		if _, _ = r.Discard(len(part)); end < 0 {
+		_, _ = r.Discard(len(part))
+		if end < 0 {
 			continue
 		}
 		if c, _ := r.ReadByte(); c == '\r' {

@@ -64,7 +64,8 @@ func (c redisKeys) scan(cursor string) (next string, keys []string, err error) {
 	if _, err = c.number("*"); err == nil {
 		b, err = c.bytes()
 	}
-	if next = string(b); err == nil {
+	next = string(b)
+	if err == nil {
 		count, err = c.number("*")
 	}
 	if count > 1<<16 {
@@ -200,7 +201,8 @@ func (c redisKeys) pieces(key string) (value []byte, _ error) {
 	for len(value) <= kv.MaxValueSize {
 		piece, err := c.call("GETRANGE", key, strconv.Itoa(len(value)),
 			strconv.Itoa(len(value)+c.ask-1))
-		if value = append(value, piece...); err != nil || len(piece) < c.ask {
+		value = append(value, piece...)
+		if err != nil || len(piece) < c.ask {
 			return value, err
 		}
 	}

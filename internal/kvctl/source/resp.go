@@ -70,7 +70,8 @@ func (c resp) head(kinds string) (kind byte, rest string, err error) {
 	if err != nil {
 		return 0, "", fmt.Errorf("%w (%w)", errNoRedis, err)
 	}
-	if rest = strings.TrimRight(string(line[1:]), "\r\n"); line[0] == '-' {
+	rest = strings.TrimRight(string(line[1:]), "\r\n")
+	if line[0] == '-' {
 		return 0, "", redisError(rest)
 	} else if strings.IndexByte(kinds, line[0]) < 0 {
 		return 0, "", errNoRedis

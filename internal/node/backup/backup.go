@@ -100,7 +100,8 @@ func (svc *Service) captureGroup(
 		if err != nil {
 			return nil, err
 		}
-		if b.rescue = rescue; !rescue && svc.state.Load().Term == nil {
+		b.rescue = rescue
+		if !rescue && svc.state.Load().Term == nil {
 			err = svc.coversSlots(ctx, b.sum.Version())
 		}
 		now := cluster.SlotSet{}

@@ -29,7 +29,9 @@ func (svc *Service) exactSnapshot(since cluster.Version) *file {
 		b.close()
 		return nil
 	}
-	b.since, b.sum.Since, b.sum.Exact = since, since.LSN(), true
+	b.since = since
+	b.sum.Since = since.LSN()
+	b.sum.Exact = true
 	for i, c := range b.captures {
 		b.captures[i] = &exactCapture{Capture: c, shard: i, since: since.LSN(), earlier: &r}
 	}

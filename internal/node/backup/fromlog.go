@@ -39,7 +39,9 @@ func (b *file) useLog(ctx context.Context, since cluster.LSN) {
 		return
 	}
 	b.close()
-	b.sum.Since, b.sum.Exact, b.fromLog = since, false, true
+	b.sum.Since = since
+	b.sum.Exact = false
+	b.fromLog = true
 	for i := range shards {
 		shards[i].seal(b.sum.LSN)
 		b.captures = append(b.captures, filteredCapture{&shards[i]})
@@ -108,7 +110,9 @@ func (s *loggedShard) add(r record.Record) {
 }
 
 func (s *loggedShard) seal(lsn cluster.LSN) {
-	s.lsn, s.rest, s.latest = lsn, slices.Collect(maps.Values(s.latest)), nil
+	s.lsn = lsn
+	s.rest = slices.Collect(maps.Values(s.latest))
+	s.latest = nil
 	for i := range s.rest {
 		s.bytes += int64(s.rest[i].Size())
 	}
@@ -127,7 +131,8 @@ func (s *loggedShard) Next() (b storage.Block, _ error) {
 		}
 		b.Data, b.Entries = record.Append(b.Data, r), b.Entries+1
 	}
-	if s.bytes -= int64(len(b.Data)); b.Entries == 0 {
+	s.bytes -= int64(len(b.Data))
+	if b.Entries == 0 {
 		return b, io.EOF
 	}
 	return b, nil

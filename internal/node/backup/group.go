@@ -156,7 +156,8 @@ func (svc *Service) fetch(
 			return lost(err)
 		}
 		v, err := in.take(f.Body)
-		if f.Release(); err != nil || !v.IsZero() {
+		f.Release()
+		if err != nil || !v.IsZero() {
 			return v, err
 		}
 	}

@@ -34,7 +34,8 @@ func (t *Table) EndIntent(in *Intent) {
 		return
 	}
 	t.breakAll([]*holder{&in.holder})
-	if t.intents.Add(-1); in.adds {
+	t.intents.Add(-1)
+	if in.adds {
 		t.adding.Add(-1)
 	}
 }

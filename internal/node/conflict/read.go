@@ -60,7 +60,8 @@ func (rd *Read) In(slots cluster.SlotSet) *Read {
 
 func (t *Table) newRead(run *Run, s scope, reverse bool) *Read {
 	rd := &Read{t: t, run: run, scope: s, reverse: reverse}
-	if rd.plain = run == nil; run != nil {
+	rd.plain = run == nil
+	if run != nil {
 		rd.id = run.id
 	}
 	return rd
@@ -195,7 +196,9 @@ func (rd *Read) nextIntent(upTo uint64) (w *Wait, err error) {
 // ones until Fail. Additions are resolved in any order, so in between a key may show one without
 // another that has come before it. The read queues as a lock does, or additions would starve it.
 func (rd *Read) Steady(ctx context.Context) error {
-	rd.mode, rd.scope.use, rd.id.Age.Random = steady, request.Steadies, rand.Uint64()
+	rd.mode = steady
+	rd.scope.use = request.Steadies
+	rd.id.Age.Random = rand.Uint64()
 	for {
 		w := rd.trySteady()
 		if w == nil {
@@ -253,7 +256,8 @@ func (rd *Read) Close(cursor []byte) (bool, error) {
 		return false, nil
 	}
 	for _, e := range rd.own() {
-		if e.read = nil; span != nil {
+		e.read = nil
+		if span != nil {
 			e.span = span
 			rd.run.wake()
 			t.join(e)

@@ -51,7 +51,8 @@ func (t *Table) Begin(id request.RunID, mode Mode, limit time.Duration, owner an
 		t.end(r)
 		r = &Run{holder: holder{id: id, mode: mode, limit: limit}, Token: rand.Uint64() | 1,
 			owner: owner}
-		if t.runs[id] = r; len(t.runs) == 1 {
+		t.runs[id] = r
+		if len(t.runs) == 1 {
 			ring(t.busy)
 		}
 	}
@@ -147,7 +148,9 @@ func (g *goneRuns) has(id request.RunID) bool { return g.recent[id] || g.older[i
 // sweep reports whether any is left.
 func (g *goneRuns) sweep() bool {
 	if time.Since(g.since) >= Silence/2 {
-		g.recent, g.older, g.since = nil, g.recent, time.Now()
+		g.older = g.recent
+		g.recent = nil
+		g.since = time.Now()
 	}
 	return g.recent != nil || g.older != nil
 }

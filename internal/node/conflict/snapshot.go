@@ -96,7 +96,8 @@ func (t *Table) unpin(r *Run) {
 	p, v := &t.pinned, r.view
 	r.view = nil
 	t.snapshots.Add(-1)
-	if delete(v.runs, r); len(v.runs) > 0 {
+	delete(v.runs, r)
+	if len(v.runs) > 0 {
 		return
 	}
 	is := func(other *view) bool { return other == v }
@@ -113,7 +114,8 @@ func (t *Table) unpin(r *Run) {
 		return
 	}
 	v.saved.Scan(func(e *savedEntry) bool {
-		if e.views--; e.views == 0 {
+		e.views--
+		if e.views == 0 {
 			p.bytes -= e.size()
 		} else {
 			p.bytes -= viewOverhead
@@ -186,7 +188,8 @@ func (t *Table) save(e *savedEntry) {
 	}
 	for v := range p.lacking(e.Key) {
 		v.saved.Set(e)
-		if e.views++; e.views == 1 {
+		e.views++
+		if e.views == 1 {
 			p.bytes += e.size()
 		} else {
 			p.bytes += viewOverhead

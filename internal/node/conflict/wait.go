@@ -135,7 +135,10 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	var obstacle *entry
 	var losers []*holder
 	var now, until time.Time
-	onlyCuts, moved, ahead, crowd := true, true, 0, 0
+	onlyCuts := true
+	moved := true
+	ahead := 0
+	crowd := 0
 	for e, use := range t.overlapping(s) {
 		h := e.of
 		if h == a.place || !a.meets(e, use) {
@@ -201,7 +204,8 @@ func (h *holder) noteStall(onlyCuts bool, now time.Time) {
 	if onlyCuts != h.stalled.IsZero() {
 		return
 	}
-	if h.stalled = (time.Time{}); onlyCuts {
+	h.stalled = (time.Time{})
+	if onlyCuts {
 		h.stalled = now
 	}
 	h.wake()
@@ -228,7 +232,8 @@ func (t *Table) arrive(a *asker, now time.Time) {
 	if !a.since.IsZero() {
 		return
 	}
-	if a.since = now; a.plain {
+	a.since = now
+	if a.plain {
 		a.id.Age.Time = t.ageAt(now)
 	}
 }
@@ -263,7 +268,8 @@ func (a *asker) waitFor(e *entry, until time.Time, run *Run) *Wait {
 
 func (t *Table) leave(a *asker) {
 	if a.place != nil {
-		if t.release(a.place); t.queued[a.id] == a.place {
+		t.release(a.place)
+		if t.queued[a.id] == a.place {
 			delete(t.queued, a.id)
 		}
 		a.place = nil

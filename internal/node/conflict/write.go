@@ -59,7 +59,9 @@ func (w *Writer) introduce() {
 	switch {
 	case w.mode != Optimistic:
 	case w.Run == nil:
-		w.mode, w.plain, w.id.Age.Random = write, true, rand.Uint64()
+		w.mode = write
+		w.plain = true
+		w.id.Age.Random = rand.Uint64()
 	case w.Run.Stager != nil:
 		w.mode, w.id = prepare, w.Run.ID
 	default:

@@ -242,7 +242,8 @@ func (c *Client) Await(ctx context.Context, w *Reply) (transport.Frame, error) {
 		c.spare.Put(w)
 		return f, nil
 	case <-ctx.Done():
-		if c.forget(w); ctx.Err() == context.Canceled { // the peer knows the deadline
+		c.forget(w)
+		if ctx.Err() == context.Canceled { // the peer knows the deadline
 			c.cancel(w.id)
 		}
 		return transport.Frame{}, ctx.Err()

@@ -95,7 +95,8 @@ func (c *Pool) dial(ctx context.Context, t routing.Target, d *pendingDial) {
 		s.Close()
 		err = kverr.ErrClosed
 	}
-	if d.err = err; err != nil {
+	d.err = err
+	if err != nil {
 		return
 	}
 	d.client = &Client{cfg: c.cfg, state: c.state, to: t, took: took,

@@ -135,7 +135,9 @@ func (in *inbound) timeLeft(j job) (time.Duration, error) {
 	if j.since.IsZero() {
 		return j.head.timeout, nil
 	}
-	waited, left, ample := time.Since(j.since), time.Duration(0), in.srv.state.RequestTimeout(false)
+	waited := time.Since(j.since)
+	left := time.Duration(0)
+	ample := in.srv.state.RequestTimeout(false)
 	if j.head.timeout > 0 {
 		left, ample = max(j.head.timeout-waited, 1), j.head.timeout/2
 	}
@@ -229,7 +231,8 @@ func (srv *Server) answerRequest(
 // refusal returns the answer to a request that no handler has seen.
 func refusal(h requestHeader, err error) transport.Frame {
 	e := newAnswer(h.id, 0)
-	if PutOutcome(&e, err); h.kind == Write { // its answer always has a version
+	PutOutcome(&e, err)
+	if h.kind == Write { // its answer always has a version
 		wire.PutVersion(&e, cluster.Version{})
 	}
 	return answerFrame(&e)

@@ -176,7 +176,8 @@ func (srv *Server) CallWrite(
 			return d, err
 		}
 		defer func() {
-			if c.Answered(claim); err != nil && ctx.Err() == context.Canceled {
+			c.Answered(claim)
+			if err != nil && ctx.Err() == context.Canceled {
 				c.NoteQuit(claim, time.Since(began))
 			}
 		}()

@@ -117,11 +117,13 @@ func (w *workers) work(j job) {
 		j = job{} // an idle worker must not keep a large request alive
 		w.mu.Lock()
 		stays := w.idle+len(w.jobs) < idleWorkers
-		if w.busy, w.bytes = w.busy-1, w.bytes-size; stays {
+		w.busy, w.bytes = w.busy-1, w.bytes-size
+		if stays {
 			w.idle++
 		}
 		w.startNext()
-		if w.mu.Unlock(); !stays {
+		w.mu.Unlock()
+		if !stays {
 			return
 		}
 	}
@@ -187,7 +189,8 @@ func (s *seat) Leave() {
 	w := s.of
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if s.takes--; s.takes == 0 {
+	s.takes--
+	if s.takes == 0 {
 		w.waiting, w.busy = w.waiting-1, w.busy+1
 		delete(w.cancels, s.id)
 	}

@@ -30,7 +30,8 @@ func (g *Term) Appended(local bool, lsn cluster.LSN, bytes int) {
 		return
 	}
 	gate := g.Admission(local)
-	if gate.Add(uint64(lsn), bytes); isDone() { // the last replica has just left
+	gate.Add(uint64(lsn), bytes)
+	if isDone() { // the last replica has just left
 		gate.Advance(uint64(lsn))
 	}
 }

@@ -138,7 +138,8 @@ func (g *Term) Ack(id cluster.MemberID, lsn cluster.LSN, now time.Time) {
 	if r == nil {
 		return
 	}
-	if r.heard, r.lacks = true, false; lsn > r.acked {
+	r.heard, r.lacks = true, false
+	if lsn > r.acked {
 		r.acked, r.since = lsn, now
 		g.advance()
 	}
@@ -199,7 +200,8 @@ func (g *Term) Describe(m *health.Member, now time.Time) {
 	m.Required, m.Recalled = r != nil, g.sidelined[m.MemberID].recalled
 	m.Out, m.Gone = g.absenceLocked(m.MemberID), g.gone[m.MemberID]
 	if r != nil {
-		if r.link = m.Link.RoundTrip; m.Link.Silent || m.Gone {
+		r.link = m.Link.RoundTrip
+		if m.Link.Silent || m.Gone {
 			r.link = math.MaxInt64
 		}
 		if g.last.Node == m.Node {

@@ -106,7 +106,9 @@ func (g *Term) Observe(group cluster.Group, now time.Time) {
 			r = &required{since: now}
 			g.required[m.MemberID] = r
 		}
-		r.inView, r.proposed, r.growing = true, false, false
+		r.inView = true
+		r.proposed = false
+		r.growing = false
 	}
 	for id := range g.gone {
 		if m, ok := group.Member(id.Node); !ok || m.MemberID != id {

@@ -44,7 +44,8 @@ func (k *Holder) ask(ctx context.Context, b cluster.Beat) (cluster.Grant, error)
 		func() time.Duration { return k.cfg.Delays().Max() })
 	defer cancel()
 	g, err := k.cfg.Keeper.Beat(ctx, b)
-	switch took := time.Since(began); {
+	took := time.Since(began)
+	switch {
 	case !b.WantLease:
 	case err == nil && g.For > 0:
 		r.last, r.wait = r.last.With(took), 2*took

@@ -57,7 +57,9 @@ func (c *changes) settle(lsn cluster.LSN) {
 	if c.first > len(c.list)/2 {
 		n := copy(c.list, c.list[c.first:])
 		clear(c.list[n:])
-		c.list, c.indexed, c.first = c.list[:n], max(0, c.indexed-c.first), 0
+		c.list = c.list[:n]
+		c.indexed = max(0, c.indexed-c.first)
+		c.first = 0
 	}
 }
 
@@ -98,7 +100,8 @@ type intentRecord struct {
 }
 
 func (in *intents) add(at intentRecord, writes []record.Record) {
-	if in.end(at); in.byRecord == nil {
+	in.end(at)
+	if in.byRecord == nil {
 		in.byRecord, in.keys = map[intentRecord][]string{}, map[string]int{}
 	}
 	for i := range writes {
@@ -110,7 +113,8 @@ func (in *intents) add(at intentRecord, writes []record.Record) {
 
 func (in *intents) end(at intentRecord) {
 	for _, key := range in.byRecord[at] {
-		if in.keys[key]--; in.keys[key] == 0 {
+		in.keys[key]--
+		if in.keys[key] == 0 {
 			delete(in.keys, key)
 		}
 	}

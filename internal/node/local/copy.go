@@ -131,7 +131,9 @@ func (c *Copy) End() {
 func (c *Copy) Heard(m *wire.Beat) {
 	shown := c.shown()
 	c.mu.Lock()
-	c.committed, c.servesAll, c.servedBy = max(c.committed, m.Commit), m.ServesAll, m.View
+	c.committed = max(c.committed, m.Commit)
+	c.servesAll = m.ServesAll
+	c.servedBy = m.View
 	c.settle(shown)
 	c.mu.Unlock()
 	c.moved.Notify()

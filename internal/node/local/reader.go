@@ -95,7 +95,8 @@ func (r *Reader) inspect(f func()) (cluster.LSN, error) {
 // awaited returns the LSN that has to be settled before some keys can be read, or 0.
 func (r *Reader) awaited(keys []storage.Key) (lsn cluster.LSN, err error) {
 	_, err = r.inspect(func() {
-		if lsn = r.c.changes.lastOf(keys); r.c.intents.hasAny(keys) {
+		lsn = r.c.changes.lastOf(keys)
+		if r.c.intents.hasAny(keys) {
 			lsn = never
 		}
 	})
@@ -268,7 +269,8 @@ func (r *Reader) fetch(
 	done := make(chan struct{})
 	r.c.env.Tasks.Go(func(ctx context.Context) {
 		defer close(done)
-		if p, err = f(ctx); decided.Swap(true) {
+		p, err = f(ctx)
+		if decided.Swap(true) {
 			r.c.overdue.Add(-1)
 		}
 	})

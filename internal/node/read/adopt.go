@@ -58,7 +58,8 @@ func (srv *Server) compareKeys(
 		return 0, err
 	}
 	var d request.Digester
-	if d.Add(items); err != nil || d.Take() != set.Digest {
+	d.Add(items)
+	if err != nil || d.Take() != set.Digest {
 		return 0, conflict.ErrBroken
 	}
 	return seen, nil
@@ -80,7 +81,8 @@ func (srv *Server) comparePage(
 			return 0, conflict.ErrBroken
 		}
 		seen = max(seen, srv.seenBy(s.Term, page, q))
-		if d.Add(srv.pageItems(s.Term, page)); page.Cursor == nil {
+		d.Add(srv.pageItems(s.Term, page))
+		if page.Cursor == nil {
 			break
 		}
 		q.Range = q.After(page.Cursor, q.Reverse)

@@ -67,7 +67,8 @@ func putPageQuery(e *codec.Encoder, kind forward.Kind, q *pageQuery) {
 	e.Bool(q.keysOnly)
 	e.Bool(q.count)
 	e.Bytes(q.from)
-	if e.Bool(q.to != nil); q.to != nil {
+	e.Bool(q.to != nil)
+	if q.to != nil {
 		e.Bytes(q.to)
 	}
 	if kind == forward.Sorted {
@@ -82,13 +83,18 @@ func readPageQuery(d *codec.Decoder, kind forward.Kind) pageQuery {
 		q.limit = int(d.U16())
 	} else {
 		q.limit = int(min(d.Uvarint(), math.MaxInt))
-		q.reverse, q.keysOnly, q.count, q.from = d.Bool(), d.Bool(), d.Bool(), d.Bytes()
+		q.reverse = d.Bool()
+		q.keysOnly = d.Bool()
+		q.count = d.Bool()
+		q.from = d.Bytes()
 		if d.Bool() {
 			q.to = d.Bytes()
 		}
 	}
 	if kind == forward.Sorted {
-		q.sorted, q.anyGroup, q.slots = true, true, wire.ReadSlots(d)
+		q.sorted = true
+		q.anyGroup = true
+		q.slots = wire.ReadSlots(d)
 		if q.count || q.slot != routing.FirstSlot(q.slots) {
 			d.Fail("a query that does not fit its slots")
 		}

@@ -95,7 +95,8 @@ func (srv *Server) getOnce(
 			p.Away()
 			return srv.forwardGet(ctx, slot, key, o)
 		}
-		if it, err := srv.getReplica(slot, key, dst); srv.replicates(slot, o) {
+		it, err := srv.getReplica(slot, key, dst)
+		if srv.replicates(slot, o) {
 			return it, err
 		}
 	}

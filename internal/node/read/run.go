@@ -61,7 +61,8 @@ func (srv *Server) getManyAmongIntents(
 	id := request.RunID{Age: request.Age{Time: now, Random: rand.Uint64()}}
 	for mode := conflict.Optimistic; ctx.Err() == nil; mode, id.N = conflict.Shared, id.N+1 {
 		items, err := srv.ReadKeys(ctx, s, srv.table.Begin(id, mode, 0, s), keys, 0)
-		if srv.table.End(id); !errors.Is(err, conflict.ErrBroken) {
+		srv.table.End(id)
+		if !errors.Is(err, conflict.ErrBroken) {
 			return items, err
 		}
 		if srv.state.Serving.Load() != s {
@@ -214,7 +215,8 @@ func (srv *Server) readInTable(
 		if closed, err = rd.Close(cursor); closed {
 			return nil
 		}
-		if looks++; looks == maxLooks {
+		looks++
+		if looks == maxLooks {
 			err = conflict.ErrBroken
 		}
 	}

@@ -220,7 +220,8 @@ func (p *pager) collect(ctx context.Context) error {
 	}
 	page, err := scan.BySlot(ctx, p.srv.scanned,
 		scan.SlotQuery{Query: p.q.query(), First: p.q.slot, Last: p.last, Cursor: p.q.after})
-	if done(); err != nil {
+	done()
+	if err != nil {
 		return p.fault(ctx, err)
 	}
 	p.Next, p.After = page.Next, page.Cursor
@@ -256,7 +257,8 @@ func (p *pager) shows(ctx context.Context, e *storage.Entry) (bool, error) {
 		return true, nil
 	}
 	shown, lsn, err := p.srv.expireShown(ctx, p.r, cluster.KeySlot(e.Key), e)
-	if p.gone = max(p.gone, lsn); p.q.keysOnly {
+	p.gone = max(p.gone, lsn)
+	if p.q.keysOnly {
 		e.Value = nil
 	}
 	return shown, err

@@ -69,7 +69,9 @@ func (p *pager) goesOn() bool { return (p.last-p.Next)*p.q.step() >= 0 }
 
 // countSlots counts with the engine's Tally, round by round.
 func (p *pager) countSlots(ctx context.Context) error {
-	q, keys, shards := p.q, p.q.keys(), 1
+	q := p.q
+	keys := p.q.keys()
+	shards := 1
 	if p.srv.disk != nil && q.limit > pageCount {
 		shards = roundShards
 	}
@@ -96,7 +98,8 @@ func (p *pager) nextShard(keys storage.Range, after []byte) storage.TallyQuery {
 		Shard: cluster.Slot(p.Next).Shard(), Limit: p.q.limit - p.Count}
 	for p.goesOn() && cluster.Slot(p.Next).Shard() == t.Shard {
 		t.Mask |= 1 << (p.Next % cluster.SlotsPerShard)
-		if p.Next += p.q.step(); len(after) > 0 {
+		p.Next += p.q.step()
+		if len(after) > 0 {
 			break // the cursor is of the first slot only
 		}
 	}

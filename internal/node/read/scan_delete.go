@@ -46,7 +46,8 @@ func (srv *Server) DeletePrefix(
 	g, scanning := errgroup.WithContext(ctx)
 	g.SetLimit(deleteBatches)
 	for p, err := range srv.pages(scanning, prefix, o) {
-		if scanErr = err; err != nil {
+		scanErr = err
+		if err != nil {
 			break
 		}
 		ops := deletionsOf(p.Items, o.Sorted)

@@ -65,7 +65,9 @@ func firstPage(o *request.ScanOptions, prefix []byte) (pageQuery, error) {
 // or makes no difference to a count.
 func (q *pageQuery) sortByKey(o *request.ScanOptions) {
 	bounds := storage.Range{From: q.from, To: q.to}.After(bytes.Clone(q.after), q.reverse)
-	q.from, q.to, q.after = bounds.From, bounds.To, nil
+	q.from = bounds.From
+	q.to = bounds.To
+	q.after = nil
 	q.anyGroup = true
 	_, tagged := cluster.PrefixSlot(q.prefix)
 	q.sorted = !tagged && o.Slot < 0 && !o.Count && !o.AnyOrder

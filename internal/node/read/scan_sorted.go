@@ -41,7 +41,11 @@ func (s *sortedScan) Ask(
 	ctx context.Context, slots cluster.SlotSet, r storage.Range, limit int,
 ) (scan.Answer[request.Item], error) {
 	q := s.q
-	q.slots, q.slot, q.from, q.to, q.limit = slots, routing.FirstSlot(slots), r.From, r.To, limit
+	q.slots = slots
+	q.slot = routing.FirstSlot(slots)
+	q.from = r.From
+	q.to = r.To
+	q.limit = limit
 	p, err := s.srv.scanPage(ctx, &q)
 	return scan.Answer[request.Item]{Slots: p.Slots, Items: p.Items, Cursor: p.After}, err
 }

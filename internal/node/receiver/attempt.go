@@ -159,7 +159,8 @@ func (a *Attempt) run(ctx context.Context) error {
 	err := a.follow(gctx)
 	cancel() // read may be waiting to pass on a frame
 	a.Stream.Close()
-	if broken := g.Wait(); err == nil || errors.Is(err, context.Canceled) {
+	broken := g.Wait()
+	if err == nil || errors.Is(err, context.Canceled) {
 		// follow ended because the link did, so the error of the link counts. In all other cases
 		// follow's own error counts: that the link ended then is only a consequence.
 		err = broken
@@ -381,7 +382,9 @@ func (a *Attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 	}
 	o := &wire.Offer{Stamp: a.stamp(), Member: rcv.state.Member()}
 	if g, ok := rcv.coord.View().Groups[a.Group]; ok && rcv.env.HasBase(g) {
-		o.HasBase, o.Base, o.Changed = true, rcv.engine.Base(), rcv.engine.Changed()
+		o.HasBase = true
+		o.Base = rcv.engine.Base()
+		o.Changed = rcv.engine.Changed()
 	}
 	if s := a.parked.staging; s != nil {
 		o.Staging, o.History = true, s.History()
@@ -413,7 +416,9 @@ func (a *Attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 				rcv.Counts.StaleMessages.Add(1)
 				continue
 			}
-			a.primary, a.history, a.end = ans.Stamp.From, ans.History, ans.End
+			a.primary = ans.Stamp.From
+			a.history = ans.History
+			a.end = ans.End
 			return ans, rcv.cfg.Hooks.At("answered")
 		case wire.KindRefuse:
 			r, err := wire.DecodeRefusal(&d)

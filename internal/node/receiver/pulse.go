@@ -73,7 +73,8 @@ func (p *pulse) fire() {
 		return
 	}
 	busy, bytes := p.busy.Load(), max(seen-p.seen, 0)
-	if p.seen += bytes; busy {
+	p.seen += bytes
+	if busy {
 		bytes = 0
 	}
 	if bytes > 0 || busy {
@@ -84,7 +85,8 @@ func (p *pulse) fire() {
 		left = limit - time.Since(p.since)
 		silent = left <= 0
 	}
-	if left = min(left, p.every); !silent {
+	left = min(left, p.every)
+	if !silent {
 		p.timer.Reset(left)
 	}
 	p.looks.Add(1)

@@ -66,7 +66,8 @@ func (a *Attempt) receive(ctx context.Context, ans *wire.Answer) error {
 	go func() { listening <- a.listen(ctx) }()
 	err := g.Wait()
 	cancel()
-	if lerr := <-listening; err == nil || errors.Is(err, context.Canceled) {
+	lerr := <-listening
+	if err == nil || errors.Is(err, context.Canceled) {
 		if lerr != nil && !errors.Is(lerr, context.Canceled) {
 			err = lerr
 		}

@@ -185,7 +185,9 @@ func (a *Attempt) applyToBase(
 	}
 	// first and end are the first and the last LSN of the batches that were applied as a whole.
 	// rest is the part of body behind them.
-	first, end, rest := cluster.LSN(0), at, body
+	first := cluster.LSN(0)
+	end := at
+	rest := body
 	var err error
 	for err == nil && len(rest) > 0 {
 		var size int
@@ -242,7 +244,8 @@ func (a *Attempt) nextLog(ctx context.Context) ([]byte, error) {
 		if kind == wire.KindBeat {
 			// If Behind is set, the primary has more, and only its rate limit holds that back. The
 			// sync is not stuck.
-			if a.rcv.link.Touch(); m.Behind > 0 {
+			a.rcv.link.Touch()
+			if m.Behind > 0 {
 				a.rcv.link.Gained()
 			}
 			a.WakeAck() // a probe may be due, or answered

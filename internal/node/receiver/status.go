@@ -38,7 +38,8 @@ func (s *syncStatus) begin(attempt replica.Attempt, fresh bool) {
 	s.p.Begin(uint64(attempt), fresh, time.Now())
 	s.p.Phase("connecting")
 	s.mu.Lock()
-	if s.came = 0; fresh {
+	s.came = 0
+	if fresh {
 		s.ahead = 0
 	}
 	s.linked = false
@@ -53,14 +54,18 @@ func (s *syncStatus) connected(attempt replica.Attempt, primary cluster.NodeID) 
 	if s.unlinked || s.from != primary {
 		s.p.Fail(nil)
 	}
-	s.from, s.linked, s.unlinked = primary, true, false
+	s.from = primary
+	s.linked = true
+	s.unlinked = false
 	s.mu.Unlock()
 	s.p.Begin(uint64(attempt), false, time.Now())
 }
 
 // expect sets what a round will bring, according to the primary's answer.
 func (s *syncStatus) expect(a *wire.Answer) {
-	kind, full, deltas := "delta", int64(0), 0
+	kind := "delta"
+	full := int64(0)
+	deltas := 0
 	for _, p := range a.Plans {
 		switch {
 		case p.Stream && p.Kind == storage.StageFull:
@@ -72,7 +77,9 @@ func (s *syncStatus) expect(a *wire.Answer) {
 	}
 	s.mu.Lock()
 	s.guess = extent{a.Bytes / max(full, 1), a.Entries / max(full, 1)}
-	s.deltas, s.headers, s.told = deltas, 0, extent{}
+	s.deltas = deltas
+	s.headers = 0
+	s.told = extent{}
 	s.mu.Unlock()
 	s.p.Kind(kind)
 	s.p.Phase("receiving")

@@ -116,7 +116,9 @@ func (r *Log) grown(end cluster.LSN) {
 func (r *Log) OpenGate(epoch cluster.Epoch, first cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.epoch, r.open, r.next = epoch, !r.locked, first
+	r.epoch = epoch
+	r.open = !r.locked
+	r.next = first
 }
 
 // CloseGate refuses appends from here on. After it has returned, the end of the log does not move
@@ -141,9 +143,15 @@ func (r *Log) LockGate() {
 func (r *Log) Restart(end cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.chunks, r.bytes, r.spare, r.locked = nil, 0, nil, false
+	r.chunks = nil
+	r.bytes = 0
+	r.spare = nil
+	r.locked = false
 	r.tail.forget()
-	r.end, r.floor, r.shipped, r.early = end, end, end, 0
+	r.end = end
+	r.floor = end
+	r.shipped = end
+	r.early = 0
 	r.wake(true, true)
 }
 
@@ -168,7 +176,9 @@ func (r *Log) trim() {
 		r.floor = old.last
 		if !old.lent && cap(old.buf) == chunkSize && old.fills.done() {
 			// Without a replica no chunk is ever read. A reused one need not be cleared.
-			old.buf, old.marks, old.fills = old.buf[:0], old.marks[:0], old.fills[:0]
+			old.buf = old.buf[:0]
+			old.marks = old.marks[:0]
+			old.fills = old.fills[:0]
 			r.spare = old
 		}
 	}

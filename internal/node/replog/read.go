@@ -25,7 +25,8 @@ func (r *Log) await(reader *Reader) {
 	if reader == nil {
 		return
 	}
-	if reader.early = reader.Early; reader.place == 0 {
+	reader.early = reader.Early
+	if reader.place == 0 {
 		r.waiting = append(r.waiting, reader)
 		reader.place = len(r.waiting)
 	}

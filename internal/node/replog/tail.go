@@ -103,7 +103,8 @@ func (r *Log) findInTail(id record.WriteID, after, floor cluster.LSN) (cluster.L
 	}
 	b, _ := r.tail.ReadTail(after, floor, maxSearch)
 	for ; len(b) > 0; b = b[logentry.Size(b):] {
-		if after = logentry.LSN(b); logentry.ID(b) == id {
+		after = logentry.LSN(b)
+		if logentry.ID(b) == id {
 			return after, true
 		}
 	}

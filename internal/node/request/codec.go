@@ -134,7 +134,9 @@ func ReadOpsInto(d *codec.Decoder, buf []Op) []Op {
 			Value: d.Bytes(), Old: d.Bytes()}
 		op := &ops[i]
 		if op.Kind&opShort == 0 {
-			op.ExpiresAt, op.TTL, op.Version = int64(d.U64()), int64(d.U64()), wire.ReadVersion(d)
+			op.ExpiresAt = int64(d.U64())
+			op.TTL = int64(d.U64())
+			op.Version = wire.ReadVersion(d)
 		}
 		op.Evictable, op.Reserved = op.Kind&opEvictable != 0, op.Kind&opReserved != 0
 		op.Kind &^= opEvictable | opShort | opReserved
@@ -179,7 +181,8 @@ func PutTry(e *codec.Encoder, t *Try) {
 	e.ID(t.After.Group())
 	e.Uvarint(uint64(t.After.Epoch()))
 	e.Uvarint(uint64(t.After.LSN()))
-	if e.Bool(t.Repeated()); t.Repeated() {
+	e.Bool(t.Repeated())
+	if t.Repeated() {
 		wire.PutVersion(e, t.Own)
 		e.U64(t.LastLost)
 		e.Uvarint(uint64(len(t.Lost)))

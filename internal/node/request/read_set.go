@@ -105,7 +105,8 @@ func readReadSet(d *codec.Decoder) *ReadSet {
 
 // PutAnyKeys is PutKeys for a list that may be empty.
 func PutAnyKeys(e *codec.Encoder, keys []storage.Key) {
-	if e.Bool(len(keys) > 0); len(keys) > 0 {
+	e.Bool(len(keys) > 0)
+	if len(keys) > 0 {
 		PutKeys(e, keys)
 	}
 }
@@ -133,7 +134,8 @@ func PutSpan(e *codec.Encoder, s *Span) {
 	e.Text(s.Slots.String())
 	e.Bytes(s.Prefix)
 	e.Bytes(s.From)
-	if e.Bool(s.To != nil); s.To != nil {
+	e.Bool(s.To != nil)
+	if s.To != nil {
 		e.Bytes(s.To)
 	}
 }

@@ -32,7 +32,8 @@ func (d *Dialer) Open(to transport.Peer) {
 	}
 	d.Tasks.Go(func(ctx context.Context) {
 		s := d.openUntilTaken(ctx, to)
-		if d.waiting.Delete(to); s == nil {
+		d.waiting.Delete(to)
+		if s == nil {
 			return
 		}
 		defer s.Close()
@@ -52,7 +53,8 @@ func (d *Dialer) openUntilTaken(ctx context.Context, to transport.Peer) transpor
 		return nil
 	}
 	f, err := s.Recv(ctx)
-	if f.Release(); err != nil {
+	f.Release()
+	if err != nil {
 		s.Close()
 		return nil
 	}

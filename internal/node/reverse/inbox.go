@@ -44,7 +44,8 @@ func (in *Inbox) Listen(ctx context.Context, t transport.Transport) (remove func
 		defer done()
 		first := in.expected(s.Peer().ID) <= 0
 		a := &arrival{s, time.Now(), done}
-		if in.last.Store(a); first {
+		in.last.Store(a)
+		if first {
 			select {
 			case in.Began <- struct{}{}:
 			default:
@@ -82,7 +83,8 @@ func (in *Inbox) Open(
 		_ = wait.Sleep(ctx, in.expected(primary.ID))
 	}
 	cancel()
-	if taker.Wait(); taken == nil {
+	taker.Wait()
+	if taken == nil {
 		return dialled, err
 	}
 	if err == nil {

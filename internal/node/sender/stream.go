@@ -189,7 +189,9 @@ func (snd *Sender) capture(
 		if !errors.Is(err, storage.ErrToken) && !errors.Is(err, storage.ErrHorizon) {
 			return nil, p, err
 		}
-		p.Resume, req.Token, req.Position = false, nil, 0
+		p.Resume = false
+		req.Token = nil
+		req.Position = 0
 		if p.Above == 0 {
 			// Everything is sent, but not the deletions, which may be forgotten by now. So nothing
 			// may stay that was staged before.

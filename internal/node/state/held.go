@@ -79,7 +79,9 @@ func (s *Holds) EndReads(h *Hold) {
 func (s *Holds) Try(h *Hold, c cluster.Command, on cluster.On, repeat bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h.cmd, h.on, h.repeat = c, on, repeat
+	h.cmd = c
+	h.on = on
+	h.repeat = repeat
 }
 
 // Leave records that the caller of h no longer waits.

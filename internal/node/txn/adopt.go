@@ -124,7 +124,8 @@ func (tx *Tx) callChecked(f func(*Tx) error) (err error) {
 			return
 		}
 		tx.endFunction()
-		if tx.finished = tx.spoiled() == nil; tx.checkOutcome() == nil && !isLoss(tx.spoiled()) {
+		tx.finished = tx.spoiled() == nil
+		if tx.checkOutcome() == nil && !isLoss(tx.spoiled()) {
 			return
 		}
 		p := recover()

@@ -88,7 +88,8 @@ func (svc *Service) answerRead(
 	if m.yes {
 		svc.Table.KeepLocks(run)
 	}
-	if a.token = run.Token; m.kind == msgRead {
+	a.token = run.Token
+	if m.kind == msgRead {
 		a.items, err = svc.Reads.ReadKeys(ctx, s, run, m.keys, m.shared)
 	} else {
 		a.items, a.cursor, err = svc.Reads.ReadPage(ctx, s, run, m.query, m.shared)

@@ -56,7 +56,8 @@ func (c *call) next(ctx context.Context) *Tx {
 	case c.ahead < aheadRuns:
 		tx.local.on, tx.local.ahead = true, new(c.reads)
 	}
-	if c.id.N++; tx.id.N > 0 {
+	c.id.N++
+	if tx.id.N > 0 {
 		c.svc.retries.Add(1)
 	}
 	return tx
@@ -73,12 +74,14 @@ func (c *call) lose(tx *Tx) error {
 	// At a primary, a run that writes nothing is done with its last read. A local one has to stay
 	// intact until its function returns, and must not come to lock its keys for that reason.
 	if l.lostAtCopy && len(tx.writes.ops) == 0 && (tx.finished || c.readOnly && !tx.locks()) {
-		if c.remote = true; tx.locks() {
+		c.remote = true
+		if tx.locks() {
 			c.ahead = aheadRuns
 		}
 		return nil
 	}
-	if c.lost++; errors.Is(tx.spoiled(), kverr.ErrConflict) {
+	c.lost++
+	if errors.Is(tx.spoiled(), kverr.ErrConflict) {
 		c.svc.conflicts.Add(1)
 	}
 	if l.ahead != nil {
@@ -90,7 +93,8 @@ func (c *call) lose(tx *Tx) error {
 	case l.stray: // it may have lost over a key that it had not locked
 		c.ahead = aheadRuns
 	default:
-		if c.slow++; c.slow == maxSlowRuns {
+		c.slow++
+		if c.slow == maxSlowRuns {
 			return why
 		}
 	}

@@ -355,7 +355,9 @@ func (svc *Service) resolve(
 	return spread(svc, slots, func(s cluster.Slot) cluster.Slot { return s },
 		func(part []cluster.Slot) (answer, error) {
 			m := *m
-			m.kind, m.slots, m.yes = msgResolve, part, o == committed
+			m.kind = msgResolve
+			m.slots = part
+			m.yes = o == committed
 			return svc.send(ctx, part[0], &m)
 		})
 }

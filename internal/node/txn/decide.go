@@ -46,7 +46,8 @@ func (svc *Service) write(
 ) (lsn cluster.LSN, err error) {
 	var shards routing.ShardMask
 	for _, slot := range slots {
-		if shards.Add(slot.Shard()); !s.Write || !s.Writable.Has(slot) {
+		shards.Add(slot.Shard())
+		if !s.Write || !s.Writable.Has(slot) {
 			return 0, write.ErrHeld
 		}
 	}
@@ -100,7 +101,8 @@ func (svc *Service) answerCommit(
 	if err != nil {
 		return a, err
 	}
-	if svc.Table.End(m.run.ID); len(a.left) == 0 {
+	svc.Table.End(m.run.ID)
+	if len(a.left) == 0 {
 		a.version = s.Term.Version(lsn)
 	}
 	return a, svc.confirm(ctx, s, lsn)
@@ -206,7 +208,8 @@ func (svc *Service) answerResolve(
 		c.recs = append(c.recs, p.tombstone())
 		return err
 	})
-	if svc.Table.End(m.run.ID); err != nil || lsn == 0 {
+	svc.Table.End(m.run.ID)
+	if err != nil || lsn == 0 {
 		return answer{}, err
 	}
 	return answer{}, svc.confirm(ctx, s, lsn)

@@ -39,7 +39,8 @@ func (l *KeyLock) Take(ctx context.Context, lost int) (it request.Item, taken bo
 	if lost < optimisticRuns || l.slowRuns >= maxSlowRuns || !l.canAsk() {
 		return it, false, nil
 	}
-	if l.id.N++; l.id.N == 1 {
+	l.id.N++
+	if l.id.N == 1 {
 		l.id.Age = l.svc.newAge()
 	}
 	l.open = true

@@ -140,7 +140,9 @@ func (l *ledger) note(c *change, term *insync.Term, lsn cluster.LSN) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if d := c.decided; d != nil {
-		d.chore, l.decisions[d.txn], l.taken[d.place] = newChore(), d, true
+		d.chore = newChore()
+		l.decisions[d.txn] = d
+		l.taken[d.place] = true
 		l.table.Wake()
 	}
 	for _, d := range c.forgets {
@@ -216,7 +218,8 @@ func (l *ledger) count(s *Stats) {
 	defer l.mu.Unlock()
 	s.Decisions = len(l.decisions)
 	for _, t := range l.prepared {
-		if s.Intents += len(t.intents); time.Since(t.since) >= s.Oldest {
+		s.Intents += len(t.intents)
+		if time.Since(t.since) >= s.Oldest {
 			s.Oldest, s.OldestHome = time.Since(t.since), t.home
 		}
 	}

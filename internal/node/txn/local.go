@@ -182,7 +182,9 @@ func (tx *Tx) pageLocal(q scan.KeyQuery) (a answer, done bool, err error) {
 	if err := tx.makeRoom(0, 1, len(p.From)+len(p.To)+len(p.Prefix)+sizeOf(a.items)); err != nil {
 		return answer{}, false, err
 	}
-	l.pending.Pages, l.token.ranges, a.served = append(l.pending.Pages, p), true, q.Slots
+	l.pending.Pages = append(l.pending.Pages, p)
+	l.token.ranges = true
+	a.served = q.Slots
 	l.stray = l.stray || l.ahead != nil && !l.ahead.hasSpan(p.Span)
 	return a, true, nil
 }

@@ -141,7 +141,8 @@ func (svc *Service) answerLockAhead(
 		return a, codec.ErrMalformed
 	}
 	run := svc.Table.Begin(m.run.ID, m.mode, 0, s)
-	if a.token = run.Token; m.yes {
+	a.token = run.Token
+	if m.yes {
 		svc.Table.KeepLocks(run)
 	}
 	if a.version, err = svc.Reads.Lock(ctx, s, run, m.locks); err == nil {

@@ -153,7 +153,10 @@ func decodeMessage(b []byte) (*message, error) {
 	case msgForget:
 		m.done = readFinished(&d)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:
-		m.txn, m.home, m.slots, m.ops = d.ID(), readSlot(&d), readSlots(&d), request.ReadOps(&d)
+		m.txn = d.ID()
+		m.home = readSlot(&d)
+		m.slots = readSlots(&d)
+		m.ops = request.ReadOps(&d)
 	case msgCheck, msgEnd, msgPin, msgRenew:
 	default:
 		d.Fail("unknown kind of message")
@@ -179,7 +182,8 @@ func putQuery(e *codec.Encoder, q *scan.KeyQuery) {
 	e.Text(q.Slots.String())
 	e.Bytes(q.Prefix)
 	e.Bytes(q.From)
-	if e.Bool(q.To != nil); q.To != nil {
+	e.Bool(q.To != nil)
+	if q.To != nil {
 		e.Bytes(q.To)
 	}
 	e.Bool(q.Reverse)
@@ -228,14 +232,16 @@ func readSlots(d *codec.Decoder) (slots []cluster.Slot) {
 
 func (a *answer) put(e *codec.Encoder) {
 	e.Bool(a.moved)
-	if e.Bool(!a.served.IsEmpty()); !a.served.IsEmpty() {
+	e.Bool(!a.served.IsEmpty())
+	if !a.served.IsEmpty() {
 		e.Text(a.served.String())
 	}
 	e.U64(a.token)
 	e.Bytes(a.cursor)
 	e.Uvarint(uint64(a.wanted))
 	e.U8(uint8(a.outcome))
-	if e.Bool(!a.version.IsZero()); !a.version.IsZero() {
+	e.Bool(!a.version.IsZero())
+	if !a.version.IsZero() {
 		wire.PutVersion(e, a.version)
 	}
 	putSlots(e, a.left)
@@ -245,7 +251,8 @@ func (a *answer) put(e *codec.Encoder) {
 // decodeAnswer decodes an answer. Its items are parts of b.
 func decodeAnswer(b []byte) (a answer, err error) {
 	d := codec.Decoder{B: b}
-	if a.moved = d.Bool(); d.Bool() {
+	a.moved = d.Bool()
+	if d.Bool() {
 		a.served = wire.ReadSlots(&d)
 	}
 	a.token, a.cursor = d.U64(), append([]byte(nil), d.Bytes()...)

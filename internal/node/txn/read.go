@@ -62,7 +62,9 @@ func (tx *Tx) Room() (r Room) {
 	}
 	defer tx.leave()
 	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes)
-	r.Keys, r.KeyBytes, r.Scans = MaxKeys-len(tx.keys), MaxKeyBytes-tx.keyBytes, MaxScans-tx.scans
+	r.Keys = MaxKeys - len(tx.keys)
+	r.KeyBytes = MaxKeyBytes - tx.keyBytes
+	r.Scans = MaxScans - tx.scans
 	return r
 }
 
@@ -230,7 +232,8 @@ func (tx *Tx) tokenFor(value uint64, slot cluster.Slot) *token {
 // left to check, and after reads in parallel all of them.
 func (tx *Tx) verify() error {
 	fresh := tx.unchecked
-	if tx.unchecked = fresh[:0]; len(fresh) == 0 || len(tx.tokens) == 1 {
+	tx.unchecked = fresh[:0]
+	if len(fresh) == 0 || len(tx.tokens) == 1 {
 		return nil
 	}
 	return tx.checkAll(func(t *token) bool { return len(fresh) > 1 || t != fresh[0] })

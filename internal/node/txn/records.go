@@ -69,7 +69,8 @@ func readHead(d *codec.Decoder, newest uint8) (_ intentHead, format uint8) {
 func encodeIntent(h intentHead, recs []held) []byte {
 	size, format := 48, uint8(recordFormat)
 	for i := range recs {
-		if size += 1 + recs[i].Size(); recs[i].use != request.Owns {
+		size += 1 + recs[i].Size()
+		if recs[i].use != request.Owns {
 			format = sharedFormat
 		}
 	}

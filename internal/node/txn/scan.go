@@ -27,7 +27,9 @@ func (tx *Tx) Scan(
 	peek = peek && !tx.isSnapshot()
 	s, err := tx.newScan(prefix, &o, peek)
 	if err == nil {
-		s.yield, s.peeks, tx.turns.peeks = yield, peek, peek
+		s.yield = yield
+		s.peeks = peek
+		tx.turns.peeks = peek
 		if peek {
 			err = s.run(s.peekPages(bytes.Clone(prefix), o))
 		} else {
@@ -80,7 +82,9 @@ func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions, peek bool) (*scanni
 	// The caller may use its buffers again while it reads the entries.
 	s.q.Range = storage.PrefixRange(bytes.Clone(prefix)).
 		Between(bytes.Clone(o.From), bytes.Clone(o.To)).After(bytes.Clone(o.After), o.Reverse)
-	s.q.Reverse, s.q.KeysOnly, s.q.Limit = o.Reverse, o.KeysOnly, o.Most()
+	s.q.Reverse = o.Reverse
+	s.q.KeysOnly = o.KeysOnly
+	s.q.Limit = o.Most()
 	s.own = tx.writes.keysIn(&s.q)
 	if tx.sharesLocks() {
 		for key := range tx.wrote {
@@ -169,7 +173,8 @@ func (s *scanning) show(key []byte, stored request.Item) bool {
 		stored.Value = []byte("0") // the value was not sent, and an Add must not fail for that
 	}
 	it, err := s.tx.writes.upTo(s.ops, key, stored, s.tx.svc.Config.Latest)
-	if s.err = err; err != nil || it.Version.IsZero() {
+	s.err = err
+	if err != nil || it.Version.IsZero() {
 		return err == nil
 	}
 	it.Key = key
@@ -177,7 +182,8 @@ func (s *scanning) show(key []byte, stored request.Item) bool {
 	s.tx.leave()
 	more := s.yield(it)
 	if s.err = s.tx.enter(); s.err != nil {
-		if s.away = true; !more {
+		s.away = true
+		if !more {
 			s.err = nil // the function wants nothing more, not even an error
 		}
 		return false

@@ -63,7 +63,8 @@ func (tx *Tx) scanMany(
 		}
 		s.ops = *series - 1
 		scans[i] = &prefetched{scanning: s, read: s.readPages}
-		if s.peeks = peek; peek {
+		s.peeks = peek
+		if peek {
 			scans[i].read = s.peekPages(bytes.Clone(prefix), opts[i])
 		}
 	}

@@ -50,7 +50,8 @@ func (svc *Service) cut(ctx context.Context, prefix []byte, pin func(*Tx) error)
 		if err == nil {
 			return tx, nil
 		}
-		if tx.end(); !isLoss(err) {
+		tx.end()
+		if !isLoss(err) {
 			return nil, err
 		}
 		// Also after the last try, which is the longest: the caller may call again at once.

@@ -77,7 +77,8 @@ func (svc *Service) startChores(wounded []request.RunID) bool {
 		} else if t.wounded {
 			pause = sweepEvery
 		}
-		if force := t.wounded; t.begin(pause) {
+		force := t.wounded
+		if t.begin(pause) {
 			due = append(due, func(ctx context.Context) { svc.settle(ctx, t, force) })
 		}
 	}

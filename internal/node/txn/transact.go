@@ -102,7 +102,8 @@ func (svc *Service) Transact(
 			pause = wait.Double(pause, time.Millisecond, maxPause)
 			pausing := trace.Begin(ctx)
 			err := svc.Tasks.Sleep(ctx, pause/2+rand.N(pause/2))
-			if pausing.End(trace.Lock); err != nil {
+			pausing.End(trace.Lock)
+			if err != nil {
 				return cluster.Version{}, err
 			}
 		}
@@ -133,8 +134,10 @@ func (tx *Tx) run(f func(*Tx) error) (v cluster.Version, err error) {
 	}
 	tx.beginFunction()
 	err = tx.callChecked(f)
-	if tx.endFunction(); tx.spoiled() == nil {
-		if tx.finished = true; err == nil {
+	tx.endFunction()
+	if tx.spoiled() == nil {
+		tx.finished = true
+		if err == nil {
 			if v, err = tx.commit(); err != nil {
 				_ = tx.Spoil(err)
 			}

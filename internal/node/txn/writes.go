@@ -136,7 +136,8 @@ func (w *writes) keysIn(q *scan.KeyQuery) (keys [][]byte) {
 			keys = append(keys, op.Key)
 		}
 	}
-	if slices.SortFunc(keys, bytes.Compare); q.Reverse {
+	slices.SortFunc(keys, bytes.Compare)
+	if q.Reverse {
 		slices.Reverse(keys)
 	}
 	return keys

@@ -137,7 +137,8 @@ func (p *AgeProbes) Step(l *Tracker, a *Link, now time.Duration) {
 		return
 	}
 	p.next = now + min(ageProbeEvery, l.cfg.LinkTimeout/8)
-	if a.Probes.want(); p.asked == nil {
+	a.Probes.want()
+	if p.asked == nil {
 		p.asked = l.newMoment(term{a.Group, a.Epoch}, now)
 	}
 }

@@ -18,7 +18,8 @@ type lastCommit struct {
 }
 
 func (c *lastCommit) load(disk storage.Durable) {
-	if c.disk = disk; disk != nil {
+	c.disk = disk
+	if disk != nil {
 		c.point = disk.CommitPoint()
 	}
 }
@@ -32,7 +33,8 @@ func (c *lastCommit) Note(m *wire.Beat) {
 	if p.LSN == 0 || p.Group == c.point.Group && p.Epoch == c.point.Epoch && p.LSN <= c.point.LSN {
 		return
 	}
-	if c.point = p; c.disk != nil {
+	c.point = p
+	if c.disk != nil {
 		c.disk.SetCommitPoint(p)
 	}
 }

@@ -110,8 +110,11 @@ func (l *Tracker) Up(a *Link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// Positions in the log of another group mean nothing in this one.
-	if l.a, l.downSince = a, (time.Time{}); l.group != a.Group {
-		l.group, l.end, l.committed = a.Group, 0, 0
+	l.a, l.downSince = a, (time.Time{})
+	if l.group != a.Group {
+		l.group = a.Group
+		l.end = 0
+		l.committed = 0
 		l.served.Store(0)
 	}
 }

@@ -79,7 +79,8 @@ func readPosition(d *codec.Decoder, g cluster.GroupID) Position {
 	}
 	p.Version = cluster.NewVersion(g, cluster.Epoch(d.Uvarint()), cluster.LSN(d.Uvarint()))
 	skip := d.Uvarint()
-	if p.Skip = int(skip); p.From > FromVersion || skip > math.MaxInt32 {
+	p.Skip = int(skip)
+	if p.From > FromVersion || skip > math.MaxInt32 {
 		d.Fail("bad position")
 	}
 	return p

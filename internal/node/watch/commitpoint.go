@@ -64,7 +64,8 @@ func (c *commitPoints) take(g cluster.GroupID) *query {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q := c.next[g]
-	if c.next[g] = nil; q == nil {
+	c.next[g] = nil
+	if q == nil {
 		delete(c.next, g)
 	}
 	return q

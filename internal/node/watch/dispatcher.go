@@ -110,7 +110,10 @@ func (w *watch) goIdle() bool {
 
 func (w *watch) newDispatcher() *dispatcher {
 	r := w.svc.newWatch(nil, Position{}, true)
-	r.group, r.at, r.last, r.begun = w.group, w.at, w.last, true
+	r.group = w.group
+	r.at = w.at
+	r.last = w.last
+	r.begun = true
 	return &dispatcher{readState: w.readState, reader: r, at: w.at}
 }
 
@@ -121,7 +124,8 @@ func (d *dispatcher) add(w *watch) {
 
 func (d *dispatcher) remove(w *watch) {
 	w.span = idleSpan{at: d.at, passed: d.passed - w.span.passed}
-	if d.idle.remove(w.prefix, w); d.idle.isEmpty() {
+	d.idle.remove(w.prefix, w)
+	if d.idle.isEmpty() {
 		d.reader.again() // so that it ends
 	}
 }
@@ -176,7 +180,8 @@ func (d *dispatcher) stop() {
 	all := &d.reader.svc.idle
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if d.wakeAll(); all.dispatcher == d {
+	d.wakeAll()
+	if all.dispatcher == d {
 		all.dispatcher = nil
 	}
 }
@@ -186,7 +191,8 @@ func (d *dispatcher) dispatch(b []byte, limit cluster.LSN) error {
 	r := d.reader
 	for len(b) > 0 && logentry.LSN(b) <= limit {
 		lsn, recs, size, err := logentry.Decode(b, r.recs[:0])
-		if r.recs = recs; err != nil {
+		r.recs = recs
+		if err != nil {
 			return err
 		}
 		r.svc.idle.mu.Lock()
@@ -199,7 +205,9 @@ func (d *dispatcher) dispatch(b []byte, limit cluster.LSN) error {
 			d.wakeFeeds()
 		}
 		r.svc.idle.mu.Unlock()
-		b, r.at, r.last = b[size:], lsn, replog.VersionAt(d.readState.history, lsn)
+		b = b[size:]
+		r.at = lsn
+		r.last = replog.VersionAt(d.readState.history, lsn)
 	}
 	return nil
 }

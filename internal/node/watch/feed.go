@@ -34,7 +34,8 @@ func (svc *Service) feed(ctx context.Context, r feedRequest, deliver func(feedBa
 		err := svc.feedOnce(ctx, r, pass)
 		if gap, ok := errors.AsType[*GapError](err); ok {
 			before := r.From
-			if err = svc.bridge(ctx, r, pass); r.From != before {
+			err = svc.bridge(ctx, r, pass)
+			if r.From != before {
 				continue
 			} else if err == nil {
 				return gap
@@ -87,7 +88,8 @@ func (svc *Service) bridgeAt(
 		if b.Epoch != epoch && b.At.Version.LSN() > r.Tell {
 			return kverr.ErrLookAgain
 		}
-		if moved = true; b.At.Version.LSN() >= r.Tell {
+		moved = true
+		if b.At.Version.LSN() >= r.Tell {
 			cancel()
 		}
 		return deliver(b)
@@ -193,7 +195,9 @@ func (svc *Service) feedHere(
 ) error {
 	w := svc.newWatch(r.Prefix, r.From, r.KeysOnly)
 	defer w.close()
-	w.only, w.view, w.tell = r.Group, svc.state.Routes.Load().Version, r.Tell
+	w.only = r.Group
+	w.view = svc.state.Routes.Load().Version
+	w.tell = r.Tell
 	if r.From.From == FromNow {
 		b, err := w.commitPoint(ctx)
 		if err != nil {

@@ -175,10 +175,12 @@ func (w *groupsWatch) tell(e Event) error {
 
 // give completes the position of an event, and yields it.
 func (w *groupsWatch) give(e Event) error {
-	if e.Next.Places = w.at; w.goals != nil {
+	e.Next.Places = w.at
+	if w.goals != nil {
 		e.Next = Position{From: FromNowhere, Skip: e.Next.Skip} // for EndsBatch
 	}
-	if w.last, w.alarm = e.Next, (time.Time{}); !w.yield(e) {
+	w.last, w.alarm = e.Next, (time.Time{})
+	if !w.yield(e) {
 		return errConsumerLeft
 	}
 	return nil
@@ -227,7 +229,8 @@ func (w *groupsWatch) start(p Place) *groupFeed {
 
 func (w *groupsWatch) stop(g cluster.GroupID) {
 	f := w.running[g]
-	if delete(w.running, g); f.fetching != nil {
+	delete(w.running, g)
+	if f.fetching != nil {
 		f.fetching()
 	}
 	f.close()

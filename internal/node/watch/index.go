@@ -27,11 +27,13 @@ func (x *prefixIndex[W]) add(prefix []byte, w W) {
 // remove takes out a watch that was added.
 func (x *prefixIndex[W]) remove(prefix []byte, w W) {
 	set := x.byPrefix[string(prefix)]
-	if delete(set, w); len(set) > 0 {
+	delete(set, w)
+	if len(set) > 0 {
 		return
 	}
 	delete(x.byPrefix, string(prefix))
-	if x.lengths[len(prefix)]--; x.lengths[len(prefix)] == 0 {
+	x.lengths[len(prefix)]--
+	if x.lengths[len(prefix)] == 0 {
 		delete(x.lengths, len(prefix))
 	}
 }

@@ -141,7 +141,8 @@ func (w *watch) decode(b []byte, h cluster.History, limit cluster.LSN) (out []Ev
 			return nil, w.gap("slots have come back to the group without their keys", h, limit)
 		}
 		out = w.takeEntry(out, v, recs)
-		if b, w.passed = b[size:], w.passed+int64(size); len(out) >= readEvents {
+		b, w.passed = b[size:], w.passed+int64(size)
+		if len(out) >= readEvents {
 			break
 		}
 	}
@@ -156,7 +157,9 @@ func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) 
 		switch r := &recs[i]; {
 		case record.Hidden(r.Slot, r.Key):
 			if own && !w.split.add(r) && w.only.IsZero() { // one split is told at a time
-				w.from, w.skip, w.part = Position{From: FromVersion, Version: v, Skip: i}, i, v
+				w.from = Position{From: FromVersion, Version: v, Skip: i}
+				w.skip = i
+				w.part = v
 				return out
 			}
 		case bytes.HasPrefix(r.Key, w.prefix) && (own || w.born.Has(r.Slot)):
@@ -171,6 +174,9 @@ func (w *watch) takeEntry(out []Event, v cluster.Version, recs []record.Record) 
 	if len(out) > before {
 		out[len(out)-1].Next.Skip = 0 // the rest of the entry has nothing to deliver
 	}
-	w.at, w.last, w.skip, w.part = v.LSN(), v, 0, cluster.Version{}
+	w.at = v.LSN()
+	w.last = v
+	w.skip = 0
+	w.part = cluster.Version{}
 	return out
 }

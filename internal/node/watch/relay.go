@@ -80,7 +80,10 @@ func (r *relay) begin(at Position, epoch cluster.Epoch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.wakeAll()
-	r.floor, r.end, r.backlog, r.size = at, at, nil, 0
+	r.floor = at
+	r.end = at
+	r.backlog = nil
+	r.size = 0
 	r.epoch, r.heard = epoch, time.Now()
 }
 
@@ -107,7 +110,9 @@ func (r *relay) add(b feedBatch) error {
 		}
 	}
 	if b.At != r.end {
-		r.backlog, r.size, r.end = append(r.backlog, kept), r.size+kept.size, b.At
+		r.backlog = append(r.backlog, kept)
+		r.size += kept.size
+		r.end = b.At
 	}
 	r.epoch, r.heard = b.Epoch, kept.came
 	r.trim(linger)
@@ -123,7 +128,9 @@ func (r *relay) trim(linger time.Duration) {
 			return
 		}
 		r.backlog[0] = nil
-		r.backlog, r.size, r.floor = r.backlog[1:], r.size-old.size, old.At
+		r.backlog = r.backlog[1:]
+		r.size -= old.size
+		r.floor = old.At
 	}
 }
 
@@ -154,7 +161,9 @@ func (b *feedBatch) own() int64 {
 	for i := range b.Events {
 		e := &b.Events[i]
 		if e.lent {
-			e.Key, e.Value, e.lent = bytes.Clone(e.Key), bytes.Clone(e.Value), false
+			e.Key = bytes.Clone(e.Key)
+			e.Value = bytes.Clone(e.Value)
+			e.lent = false
 		}
 		size += eventBytes + len(e.Key) + len(e.Value)
 	}

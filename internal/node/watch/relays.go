@@ -50,7 +50,8 @@ func (all *relays) subscribe(svc *Service, r feedRequest, wake chan<- struct{}) 
 
 // widen returns the request of a new relay that covers r.
 func widen(r feedRequest, others []*relay) feedRequest {
-	if r.Tell = 0; len(others) < exactRelays {
+	r.Tell = 0
+	if len(others) < exactRelays {
 		return r
 	}
 	common := 0
@@ -106,7 +107,8 @@ func (all *relays) start(svc *Service, request feedRequest, others []*relay) *re
 func (all *relays) leave(r *relay) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if r.users--; r.users == 0 {
+	r.users--
+	if r.users == 0 {
 		r.stop()
 		all.remove(r)
 	}

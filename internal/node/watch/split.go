@@ -52,7 +52,8 @@ func (w *watch) clears(r record.Record) bool {
 // marker, not by the end in the view: a position may pass that before the split is decided.
 func (w *watch) reportSplit(ctx context.Context) error {
 	marker := w.split
-	if w.split = (splitMarker{}); marker.to.IsZero() {
+	w.split = (splitMarker{})
+	if marker.to.IsZero() {
 		return nil
 	}
 	ctx, cancel := w.svc.cfg.WithTimeout(ctx, w.svc.cfg.ProposeTimeout)

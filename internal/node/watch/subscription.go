@@ -51,7 +51,8 @@ func (s *subscription) position() Position {
 // leaveWait takes the watch out of the relay's idle and waiting sets. The caller holds relay.mu.
 func (s *subscription) leaveWait() {
 	r := s.relay
-	if delete(r.waiting, s); s.idle {
+	delete(r.waiting, s)
+	if s.idle {
 		r.idle.remove(s.request.Prefix, s)
 		s.idle, s.request.From = false, r.end
 	}
@@ -82,7 +83,9 @@ func (s *subscription) read(everyBatch bool) (feedBatch, error) {
 		return out, err
 	}
 	for _, b := range batches {
-		out.Events, out.At, out.Epoch = s.pick(out.Events, b.Events), b.At, b.Epoch
+		out.Events = s.pick(out.Events, b.Events)
+		out.At = b.At
+		out.Epoch = b.Epoch
 		if len(out.Events) >= readEvents {
 			break
 		}
@@ -144,7 +147,8 @@ func (s *subscription) pick(out, events []Event) []Event {
 	}
 	for i := before; i < len(out); i++ {
 		e := &out[i]
-		if e.lent = true; s.request.KeysOnly {
+		e.lent = true
+		if s.request.KeysOnly {
 			e.Value = nil
 		}
 		if i == len(out)-1 || out[i+1].Version != e.Version {

@@ -146,7 +146,9 @@ func (svc *Service) events(
 		defer end()
 		err := run(ctx, func(e Event) bool {
 			if e.lent {
-				e.Key, e.Value, e.lent = bytes.Clone(e.Key), bytes.Clone(e.Value), false
+				e.Key = bytes.Clone(e.Key)
+				e.Value = bytes.Clone(e.Value)
+				e.lent = false
 			}
 			return yield(e, nil)
 		})
@@ -187,7 +189,8 @@ func (w *watch) run(ctx context.Context, o Options, yield func(Event) bool) erro
 			}
 		}
 		for _, e := range events {
-			if told = (Event{Version: e.Version, CutOff: e.CutOff}); !yield(e) {
+			told = (Event{Version: e.Version, CutOff: e.CutOff})
+			if !yield(e) {
 				return errConsumerLeft
 			}
 		}
@@ -211,7 +214,8 @@ func (w *watch) poll(
 				return nil, false, err
 			}
 		}
-		if at := w.at; w.begun {
+		at := w.at
+		if w.begun {
 			if events, err = w.next(); err != nil || w.at != at || !w.split.to.IsZero() {
 				w.busy = len(events) > 0
 				select {
@@ -302,7 +306,8 @@ func (w *watch) begin(from Position) (bool, error) {
 		}
 		return true, nil
 	case FromNow:
-		if w.at = limit; limit > 0 {
+		w.at = limit
+		if limit > 0 {
 			w.last = replog.VersionAt(h, limit)
 		}
 		return true, nil
@@ -321,7 +326,10 @@ func (w *watch) begin(from Position) (bool, error) {
 	}
 	w.at, w.last = v.LSN(), v
 	if from.Skip > 0 {
-		w.at, w.last, w.skip, w.part = v.LSN()-1, cluster.Version{}, from.Skip, v
+		w.at = v.LSN() - 1
+		w.last = cluster.Version{}
+		w.skip = from.Skip
+		w.part = v
 	}
 	return true, nil
 }

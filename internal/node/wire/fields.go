@@ -16,7 +16,9 @@ func PutVersion(e *codec.Encoder, v cluster.Version) {
 
 // ReadVersion decodes a version.
 func ReadVersion(d *codec.Decoder) cluster.Version {
-	g, ep, l := d.ID(), d.U64(), d.U64()
+	g := d.ID()
+	ep := d.U64()
+	l := d.U64()
 	return cluster.NewVersion(g, cluster.Epoch(ep), cluster.LSN(l))
 }
 

@@ -195,7 +195,9 @@ func DecodeAnswer(d *codec.Decoder) (*Answer, error) {
 		if p.Kind = storage.StageKind(d.U8()); p.Kind > storage.StageFull {
 			d.Fail("unknown kind of staging")
 		}
-		p.Stream, p.Resume, p.Above = d.Bool(), d.Bool(), cluster.LSN(d.Uvarint())
+		p.Stream = d.Bool()
+		p.Resume = d.Bool()
+		p.Above = cluster.LSN(d.Uvarint())
 	}
 	if len(d.B) > 0 {
 		if a.Cache = d.Bool(); !a.Cache && len(d.B) == 0 {

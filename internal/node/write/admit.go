@@ -47,7 +47,8 @@ func (srv *Server) appendAdmitted(
 	ctx context.Context, r *insync.Term, ops []request.Op, local bool, c admit.Claim, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	// A large write that a sync slows down keeps the gate shut for seconds. No lease waits for that.
-	if gate := r.Admission(local); c.Class != admit.Lease || r.WriteLimit.Load() == nil {
+	gate := r.Admission(local)
+	if c.Class != admit.Lease || r.WriteLimit.Load() == nil {
 		if !gate.TryEnter(c) {
 			if err := srv.awaitAdmission(ctx, r, local, c); err != nil {
 				return 0, 0, err
@@ -58,7 +59,8 @@ func (srv *Server) appendAdmitted(
 	if l := r.WriteLimit.Load(); l != nil && c.Class != admit.Lease {
 		throttled := trace.Begin(ctx)
 		err := l.Wait(ctx, c.Bytes)
-		if throttled.End(trace.Replica); err != nil {
+		throttled.End(trace.Replica)
+		if err != nil {
 			return 0, 0, err
 		}
 	}

@@ -98,7 +98,9 @@ func (srv *Server) appendLocked(
 func (srv *Server) carryOutLocked(
 	s *state.Ownership, ops []request.Op, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
-	r, q, run := s.Term, sc.request, sc.writer.Run
+	r := s.Term
+	q := sc.request
+	run := sc.writer.Run
 	seen, refusal := srv.decideLocked(r, ops, sc)
 	if err := srv.misread(); err != nil {
 		return 0, 0, err

@@ -92,7 +92,8 @@ func explainLocked(
 ) (cluster.LSN, error) {
 	last := len(ops) - 1
 	op := &ops[last]
-	if sc.reset(); sc.request != nil {
+	sc.reset()
+	if sc.request != nil {
 		sc.request.Refused = last
 	}
 	writesKey := func(o request.Op) bool {

@@ -60,7 +60,9 @@ func readWritten(a *codec.Decoder, err error, q *request.Request) (cluster.Versi
 	v := wire.ReadVersion(a)
 	// A node that is closing answers without the results.
 	if q != nil && (err == nil || len(a.B) > 0) {
-		q.Sum, q.Refused, q.Wanted = int64(a.U64()), int(a.U16()), int64(a.U64())
+		q.Sum = int64(a.U64())
+		q.Refused = int(a.U16())
+		q.Wanted = int64(a.U64())
 	}
 	if derr := a.End(); derr != nil {
 		return cluster.Version{}, kverr.Both(kverr.ErrUnconfirmed, derr)
@@ -75,7 +77,8 @@ func (srv *Server) answerWrite(
 	ops := request.ReadOps(d)
 	t := request.NewTry()
 	defer t.Release()
-	if request.ReadTry(d, t, &o); len(d.B) > 0 {
+	request.ReadTry(d, t, &o)
+	if len(d.B) > 0 {
 		o.Request = request.Read(d)
 	}
 	if len(d.B) > 0 && o.Request.HasID() {

@@ -30,12 +30,14 @@ func (a *atOnce) set(
 	}
 	ops := request.ReadOpsInto(d, a.op[:])
 	defer clear(a.op[:]) // it points into the frame
-	if request.ReadTry(d, &a.try, &o); d.End() != nil || !isPlain(ops, o) || o.Hops == 0 ||
+	request.ReadTry(d, &a.try, &o)
+	if d.End() != nil || !isPlain(ops, o) || o.Hops == 0 ||
 		request.CheckOps(ops, 0) != nil {
 		return nil
 	}
 	lsn, err := srv.appendPlain(s, &ops[0], o.Try)
-	if o.Try = nil; lsn == 0 { // the next request reuses its memory
+	o.Try = nil // the next request reuses its memory
+	if lsn == 0 {
 		return nil
 	}
 	if err != nil || !needsNoWait(r, o) || srv.stillEntitled(r, lsn, o) != nil {

@@ -36,10 +36,16 @@ func (srv *Server) writeHere(
 		return cluster.Version{}, errUnheard
 	}
 	sc := scratchPool.Get().(*scratch)
-	sc.request, sc.try, sc.writer.Run = o.Request, o.Try, o.Run
+	sc.request = o.Request
+	sc.try = o.Try
+	sc.writer.Run = o.Run
 	lsn, seen, err := srv.appendAdopted(ctx, r, ops, o, sc)
 	sc.reset()
-	sc.request, sc.try, sc.writer, sc.wait, sc.now = nil, nil, conflict.Writer{}, nil, 0
+	sc.request = nil
+	sc.try = nil
+	sc.writer = conflict.Writer{}
+	sc.wait = nil
+	sc.now = 0
 	scratchPool.Put(sc)
 	switch {
 	case lsn > 0:

@@ -52,7 +52,9 @@ func (srv *Server) appendPlain(
 	}
 	sc := scratchPool.Get().(*scratch)
 	rec := &sc.one[0]
-	rec.Slot, rec.Key, rec.Value = op.Slot, op.Key, op.Value
+	rec.Slot = op.Slot
+	rec.Key = op.Key
+	rec.Value = op.Value
 	rec.ExpiresAt, rec.Evictable = op.ExpiresAt, op.Evictable
 	shard := op.Slot.Shard()
 	srv.engine.Lock(shard)

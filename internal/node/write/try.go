@@ -54,7 +54,9 @@ func (c *call) repeatsByPosition(v cluster.Version, err error) bool {
 	case !errors.Is(err, kverr.ErrUnconfirmed):
 		return false // the try has waited for as long as that was of use
 	case c.unsure == nil:
-		c.unsure, c.version, c.began = err, v, time.Now()
+		c.unsure = err
+		c.version = v
+		c.began = time.Now()
 	case v != c.version && !errors.Is(err, kverr.ErrVersionGone):
 		c.version = cluster.Version{} // either try may be the one that has happened
 	}

@@ -54,7 +54,8 @@ func (srv *Server) tryThere(
 	for range 3 {
 		var v cluster.Version
 		var err error
-		if o.Try.Begin(srv.writeIDs.sender, srv.writeIDs.last.Add(1), at); at.IsZero() {
+		o.Try.Begin(srv.writeIDs.sender, srv.writeIDs.last.Add(1), at)
+		if at.IsZero() {
 			v, err = askPosition(ctx, srv, ops, o)
 		} else {
 			v, err = srv.forwardWrite(ctx, ops, o)

@@ -64,7 +64,8 @@ func recallTryLocked(
 	}
 	from := t.Lost[0].LSN()
 	for _, v := range t.Lost {
-		if from = min(from, v.LSN()); routing.SameTerm(v, t.After) {
+		from = min(from, v.LSN())
+		if routing.SameTerm(v, t.After) {
 			r.Late.Refuse(t.ID.Sender, t.LastLost)
 		}
 	}

@@ -69,7 +69,8 @@ func (k *keyUse) add(op *request.Op, inRun bool) {
 			use = request.Adds
 		}
 	}
-	if k.ops++; k.ops > 1 && use != k.use {
+	k.ops++
+	if k.ops > 1 && use != k.use {
 		use = request.Owns
 	}
 	k.use = use

@@ -118,7 +118,9 @@ func (c *call) end() {
 
 // try makes one try, here or at another node.
 func (c *call) try(ctx context.Context) (cluster.Version, error) {
-	srv, ops, o := c.srv, c.ops, c.o
+	srv := c.srv
+	ops := c.ops
+	o := c.o
 	s := srv.state.Serving.Load()
 	// A hand-over or a split holds writes.
 	for s != nil && (!s.Write || !ownsAll(s.Writable, ops)) && ownsAll(s.Slots, ops) {
@@ -171,7 +173,8 @@ func (c *call) again(ctx context.Context, v cluster.Version, err error) (bool, e
 		return false, also(err, why)
 	}
 	c.pause = wait.Double(c.pause, time.Millisecond, maxRepeatPause)
-	if c.retry = c.srv.peers.NewRetry(0); c.scheme == byPosition {
+	c.retry = c.srv.peers.NewRetry(0)
+	if c.scheme == byPosition {
 		c.retry.AwaySince(c.began) // all its repeats share one Patience
 	}
 	return true, nil

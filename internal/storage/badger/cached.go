@@ -58,7 +58,8 @@ func (c *content) getStored(
 
 // foundOf describes what the database has for a key that holds no tombstone.
 func foundOf(k storage.Key, en storage.Entry, kind layout.Kind, d cache.Detail) cache.Found {
-	if en.Key = k.Key; kind == layout.KindNone {
+	en.Key = k.Key
+	if kind == layout.KindNone {
 		d = cache.Absent
 	}
 	return cache.Found{Slot: k.Slot, Entry: en, Detail: d}

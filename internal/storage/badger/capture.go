@@ -213,7 +213,8 @@ func (p *capture) Next() (b storage.Block, err error) {
 			end = false
 			break
 		}
-		if p.passed++; p.passed%progressKeys == 0 {
+		p.passed++
+		if p.passed%progressKeys == 0 {
 			p.progress()
 		}
 		if err := p.take(&b, p.it.Item(), key); err != nil {

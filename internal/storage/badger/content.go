@@ -171,7 +171,11 @@ func (c *content) beginWith(d *stats.Delta) *batch {
 
 func (b *batch) renew() {
 	b.txn = b.c.db.NewTransactionAt(b.c.seq, true)
-	b.count, b.size, b.long, b.logged, b.ending = 1, 32, 0, 0, false
+	b.count = 1
+	b.size = 32
+	b.long = 0
+	b.logged = 0
+	b.ending = false
 }
 
 func (b *batch) discard() { b.txn.Discard() }
@@ -333,7 +337,8 @@ func (c *content) stateOf(it *badger.Item, wantLSN bool) (s layout.State, err er
 	if err == nil || !c.tolerates(err) {
 		return s, err
 	}
-	if s.Damaged, s.LSN = true, cluster.LSN(c.storedLSN.Load()); meta&layout.FlagExpires != 0 {
+	s.Damaged, s.LSN = true, cluster.LSN(c.storedLSN.Load())
+	if meta&layout.FlagExpires != 0 {
 		s.ExpiresAt = math.MaxInt64
 	}
 	return s, nil
@@ -461,7 +466,8 @@ func (b *batch) commitBase(lsn cluster.LSN) error {
 		return err
 	}
 	marks := c.watermarks
-	if c.unset++; c.unset >= watermarkEvery || b.history != nil {
+	c.unset++
+	if c.unset >= watermarkEvery || b.history != nil {
 		c.unset = 0
 		if !c.staged {
 			marks = layout.AddWatermark(slices.Clone(marks),
@@ -488,7 +494,8 @@ func (c *content) publish(b *batch, lsn cluster.LSN) {
 	defer c.mu.Unlock()
 	c.stats.Apply(b.d)
 	c.live(b.d)
-	if c.freed = max(0, c.freed+b.freed); b.freed > 0 {
+	c.freed = max(0, c.freed+b.freed)
+	if b.freed > 0 {
 		c.freedAt = c.seq
 	}
 	c.base.LSN = lsn

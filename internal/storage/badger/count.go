@@ -104,7 +104,8 @@ func (n *counting) slot(slot cluster.Slot) error {
 			n.advance(layout.PrefixEnd(layout.HiddenPrefix(slot)))
 			continue
 		case isTombstone(x):
-			if dead++; dead == gapKeys {
+			dead++
+			if dead == gapKeys {
 				n.c.watchSlot(slot)
 			}
 		default:

@@ -67,7 +67,8 @@ func (f *findings) removeKey(key []byte) {
 	if !f.keys[string(key)] {
 		return
 	}
-	if delete(f.keys, string(key)); f.count.Add(-1) == 0 {
+	delete(f.keys, string(key))
+	if f.count.Add(-1) == 0 {
 		f.more = false
 		signal(f.look)
 	}

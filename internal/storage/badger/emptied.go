@@ -68,7 +68,9 @@ func (b *batch) empty(ch *layout.Change) error {
 	c, s := b.c, layout.SlotOf(ch.Key).Shard()
 	sh, sd := &c.stats.Shards[s], b.d.Shard(s)
 	generation := sh.Generation + 1
-	sd.Emptied, sd.Horizon, sd.Generation = true, &ch.LSN, &generation
+	sd.Emptied = true
+	sd.Horizon = &ch.LSN
+	sd.Generation = &generation
 	b.horizons = true
 	if sh.Entries+sh.Tombstones > 0 {
 		b.changeLeftovers()[s] = c.seq

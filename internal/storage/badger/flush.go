@@ -22,7 +22,8 @@ func (c *content) syncFiles() error {
 	flushedBelow, newest := c.flushedBelow.Load(), uint64(0)
 	for _, f := range list {
 		id, isLog := vlog.ParseName(f.Name())
-		if newest = max(newest, id); !isWriteAheadLog(f.Name()) && (!isLog || id < flushedBelow) {
+		newest = max(newest, id)
+		if !isWriteAheadLog(f.Name()) && (!isLog || id < flushedBelow) {
 			continue // Badger flushes tables when it makes them
 		}
 		err := c.fs.Sync(filepath.Join(c.dir, f.Name()))

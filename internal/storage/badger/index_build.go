@@ -114,7 +114,8 @@ func (ix *indexer) advance() (took time.Duration, err error) {
 	x.done.Store(done)
 	x.total.Store(ix.c.visible())
 	// With several passes the cursor lags, and a new merge would repeat too much.
-	if ix.cursor = s.Cursor; touched > maxTouched && !ix.merge.Postponed() {
+	ix.cursor = s.Cursor
+	if touched > maxTouched && !ix.merge.Postponed() {
 		ix.merge = nil
 	}
 	return time.Since(began), nil
@@ -141,7 +142,8 @@ func (ix *indexer) finish() error {
 		if err != nil {
 			return err
 		}
-		if ix.resumed = false; !sound {
+		ix.resumed = false
+		if !sound {
 			ix.begin(nil)
 			return nil
 		}

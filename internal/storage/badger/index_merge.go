@@ -67,7 +67,8 @@ func (r *slotReader) read(slot cluster.Slot, from []byte, f func(key []byte) boo
 			!f(x.Key()[layout.SlotSize:]) {
 			return r.c.verifyScanned(first, x.Key())
 		}
-		if r.passed++; r.passed%(8*politeKeys) == 0 {
+		r.passed++
+		if r.passed%(8*politeKeys) == 0 {
 			r.others.Give()
 		}
 		r.it.Next()

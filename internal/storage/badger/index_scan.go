@@ -35,7 +35,8 @@ func (e *Engine) Keys(
 	}
 	v := e.view(c)
 	r, ended := v.Walk(r, reverse, cache.Name, func(en storage.Entry) bool { return f(en.Key) })
-	if v.Close(); ended || r.IsEmpty() {
+	v.Close()
+	if ended || r.IsEmpty() {
 		return nil
 	}
 	fill, complete := v.Fill(r, reverse, cache.Name), true
@@ -79,9 +80,13 @@ func (c *content) storedKeys(r storage.Range, reverse bool, f func(key []byte) b
 func (p *passing) liveKeys(
 	w *indexmerge.Walk, k keyRange, reverse bool, f func(key []byte) bool,
 ) error {
-	start, end, jump := k.from, k.to, p.gaps.End
+	start := k.from
+	end := k.to
+	jump := p.gaps.End
 	if reverse {
-		start, end, jump = k.to, k.from, p.gaps.Start
+		start = k.to
+		end = k.from
+		jump = p.gaps.Start
 	}
 	verify := func(upTo []byte) error {
 		if reverse {
@@ -103,7 +108,8 @@ func (p *passing) liveKeys(
 		}
 		if w.Live {
 			note()
-			if p.dead = 0; !f(w.Key[1:]) {
+			p.dead = 0
+			if !f(w.Key[1:]) {
 				return verify(w.Key)
 			}
 			continue

@@ -70,7 +70,8 @@ func (e *Engine) eachKnown(f func(key []byte, st layout.State)) error {
 		if !isSwept(key) {
 			f(key, st)
 		}
-		if n++; n%politeKeys == 0 {
+		n++
+		if n%politeKeys == 0 {
 			others.Give()
 		}
 		return !e.closed.Load()

@@ -95,7 +95,8 @@ func (e *Engine) removeSome(c *content) error {
 	if err != nil {
 		return fmt.Errorf("shard %d: %w", r.shard, diskerr.Explain(e.o.Dir, err))
 	}
-	if c.removal = r; r.from == nil {
+	c.removal = r
+	if r.from == nil {
 		e.entries.Clear() // it may have the names of leftovers from the key index
 	}
 	c.letGo()
@@ -118,7 +119,8 @@ func (b *batch) removeLeftovers(r removal) (next []byte, err error) {
 	it.Seek(r.from)
 	for n := 0; it.Valid() && layout.InShard(it.Item().Key(), r.shard); it.Next() {
 		x := it.Item()
-		if n++; bytes.Equal(x.Key(), key) {
+		n++
+		if bytes.Equal(x.Key(), key) {
 			continue // an older version
 		}
 		key = x.KeyCopy(nil)

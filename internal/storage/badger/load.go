@@ -141,7 +141,9 @@ func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, e
 		}
 		for _, s := range r.Shards {
 			sh := &c.stats.Shards[s.Shard]
-			sh.Changed, sh.Entries, sh.Tombstones = s.Changed, s.Entries, s.Tombstones
+			sh.Changed = s.Changed
+			sh.Entries = s.Entries
+			sh.Tombstones = s.Tombstones
 		}
 	}
 	c.run = last.Run
@@ -155,7 +157,8 @@ func (c *content) count() (err error) {
 	if !c.doubted && !c.mayRecount() {
 		f = c.savedCounts()
 	}
-	if c.uncounted = f != nil; f == nil {
+	c.uncounted = f != nil
+	if f == nil {
 		if f, err = c.recount(c.readSeq.Load()); errors.Is(err, errMended) {
 			f, err = c.recount(c.readSeq.Load())
 		}

@@ -117,7 +117,9 @@ func (e *Engine) admit(c *content, l *loss) error {
 		return fmt.Errorf("%w; restore a backup, or remove %s to go on with what is left",
 			what, filepath.Join(c.dir, progress.FileName))
 	}
-	e.damage, d.Left.Whole, d.Left.Torn = what, false, true
+	e.damage = what
+	d.Left.Whole = false
+	d.Left.Torn = true
 	// The next commit overwrites FileName, and with it the evidence.
 	return d.SetStoreID(d.NewStoreID())
 }

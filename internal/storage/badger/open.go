@@ -346,7 +346,9 @@ func (e *Engine) newContent(dir string) (*content, error) {
 // this one.
 func (e *Engine) openBuilt(dir string, d *stats.Delta) (*content, error) {
 	return e.makeContent(dir, func(c *content) error {
-		c.seq, c.staged, c.index.off = stagefile.BuiltSeq, true, true
+		c.seq = stagefile.BuiltSeq
+		c.staged = true
+		c.index.off = true
 		return c.format(d)
 	})
 }

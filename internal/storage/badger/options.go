@@ -170,7 +170,9 @@ func (o Options) withDefaults() Options {
 		o.budget, o.reserved = storage.NewBudget(o.MaxBytes), new(atomic.Int64)
 	}
 	if o.InMemory {
-		o.Dir, o.MinFree, o.Keys = "", -1, nil
+		o.Dir = ""
+		o.MinFree = -1
+		o.Keys = nil
 	}
 	return o
 }

@@ -51,7 +51,8 @@ func ownValue(txn *badger.Txn, it *badger.Item) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if v = append(v, b...); len(b) < partSize {
+		v = append(v, b...)
+		if len(b) < partSize {
 			return v, nil
 		}
 	}

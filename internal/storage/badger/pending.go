@@ -172,7 +172,8 @@ func (sh *shardLock) settle(ch *layout.Change, known *cache.States) {
 	if sh.pends.m[string(ch.Key)] == ch {
 		delete(sh.pends.m, string(ch.Key))
 	}
-	if ch.Stored, ch.Older = true, nil; !ch.Replaced && !isSwept(ch.Key) {
+	ch.Stored, ch.Older = true, nil
+	if !ch.Replaced && !isSwept(ch.Key) {
 		known.Put(ch.Key, ch.State())
 	}
 }

@@ -51,7 +51,8 @@ func (e *Engine) Get(slot cluster.Slot, key []byte, dst []byte) (storage.Entry, 
 
 // copyOfEntry returns the entry of a change as entryOf does, or without its value.
 func copyOfEntry(out storage.Entry, want cache.Detail, dst []byte) storage.Entry {
-	if out.Key = nil; want < cache.Value {
+	out.Key = nil
+	if want < cache.Value {
 		out.Value = nil
 	} else if !out.Tombstone {
 		out.Value = copyInto(dst, out.Value)

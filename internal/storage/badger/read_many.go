@@ -81,13 +81,16 @@ func (e *Engine) readKeys(
 	}
 	defer c.release()
 	r := reading{e: e, c: c, keys: keys, want: want, out: make([]storage.Entry, len(keys))}
-	if head := r.fromCache(); len(r.missing) > 0 {
+	head := r.fromCache()
+	if len(r.missing) > 0 {
 		defer c.pins.End(c.pins.Begin())
 		if !r.fromMemory(head) {
 			if err := e.catchUp(); err != nil {
 				return nil, err
 			}
-			r.seq, r.missing, r.pending = c.readSeq.Load(), r.missing[:0], nil
+			r.seq = c.readSeq.Load()
+			r.missing = r.missing[:0]
+			r.pending = nil
 			for i := range keys {
 				r.missing = append(r.missing, i)
 			}
@@ -106,7 +109,8 @@ func (r *reading) fromCache() (head cluster.LSN) {
 		if len(r.keys) <= cache.MaxRead { // commits wait meanwhile
 			r.out[i], known = v.Get(k.Slot, k.Key, r.want)
 		}
-		if r.out[i].Key, r.out[i].Tombstone = nil, known == cache.Absent; known == cache.Nothing {
+		r.out[i].Key, r.out[i].Tombstone = nil, known == cache.Absent
+		if known == cache.Nothing {
 			r.missing = append(r.missing, i)
 		}
 	}
@@ -118,7 +122,9 @@ func (r *reading) fromCache() (head cluster.LSN) {
 // have nothing. It returns false if the database cannot show the others as they were at head.
 func (r *reading) fromMemory(head cluster.LSN) bool {
 	var buf [128]byte
-	e, missing, lags := r.e, r.missing[:0], r.e.backlog.Lags()
+	e := r.e
+	missing := r.missing[:0]
+	lags := r.e.backlog.Lags()
 	for _, i := range r.missing {
 		k := r.keys[i]
 		full := layout.Key(buf[:0], k.Slot, k.Key)
@@ -167,7 +173,8 @@ func (r *reading) fromDatabase(goOn func(int, *storage.Entry) bool) (_ []storage
 			if err != nil {
 				return nil, fmt.Errorf("read a key of slot %d: %w", k.Slot, err)
 			}
-			if r.out[i] = en; fills && kind != layout.KindTombstone {
+			r.out[i] = en
+			if fills && kind != layout.KindTombstone {
 				found = append(found, foundOf(k, en, kind, r.want))
 			}
 		}

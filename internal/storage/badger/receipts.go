@@ -67,7 +67,8 @@ func (c *content) receipts(
 	c.mu.RLock()
 	p, ok := c.stats.Shards[slot.Shard()].Hidden.Periods[slot]
 	c.mu.RUnlock()
-	if next = noReceipt; !ok {
+	next = noReceipt
+	if !ok {
 		return nil, next, nil
 	}
 	from, prefix := receiptKeys(slot, p)

@@ -35,7 +35,9 @@ func (e *Engine) needsRekey() bool { return e.dir.Key != e.o.Keys.Wanted() }
 
 // rekey returns the content that has replaced old. It closes old in any case.
 func (e *Engine) rekey(ctx context.Context, old *content) (*content, error) {
-	d, key, began := e.dir, e.o.Keys.Wanted(), time.Now()
+	d := e.dir
+	key := e.o.Keys.Wanted()
+	began := time.Now()
 	e.log.Info("encrypting the store with a new key", "dir", e.o.Dir, "key_id", key.ID(),
 		"bytes", old.stats.Live())
 	name := d.NewName(datadir.StorePrefix)
@@ -193,7 +195,8 @@ func (c *content) takeJournal(tail *journal.Journal, mustStop func() bool) error
 	if err != nil {
 		return err
 	}
-	if c.at = end; end.LSN != c.base.LSN {
+	c.at = end
+	if end.LSN != c.base.LSN {
 		return c.beginJournal()
 	}
 	if err := c.progress.Restart(c.seq, c.at); err != nil {

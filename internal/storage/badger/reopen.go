@@ -94,7 +94,8 @@ func (e *Engine) lacksPartOf(old *Engine) bool {
 func (r *Reopener) Lock(s cluster.Shard) {
 	for {
 		e := r.cur.Load()
-		if e.Lock(s); r.cur.Load() == e {
+		e.Lock(s)
+		if r.cur.Load() == e {
 			return
 		}
 		e.Unlock(s)

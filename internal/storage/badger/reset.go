@@ -122,7 +122,9 @@ func (c *content) dropSlots(slots cluster.SlotSet) error {
 	for s := range slots.Shards() {
 		generation := c.stats.Shards[s].Generation + 1
 		sd := b.d.Shard(s)
-		sd.Changed, sd.Horizon, sd.Generation = &lsn, &lsn, &generation
+		sd.Changed = &lsn
+		sd.Horizon = &lsn
+		sd.Generation = &generation
 	}
 	if err := b.commitBase(lsn); err != nil {
 		return err

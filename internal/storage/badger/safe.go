@@ -78,7 +78,9 @@ func (c *content) offer() bool {
 func (c *content) secure() error {
 	defer c.securing.begin()()
 	c.mu.RLock()
-	offered, safe, counts := c.offered, c.safe, c.countsLocked(c.offered)
+	offered := c.offered
+	safe := c.safe
+	counts := c.countsLocked(c.offered)
 	c.mu.RUnlock()
 	if c.journal.Load() == nil {
 		return nil
@@ -204,7 +206,9 @@ func (c *content) openJournal(safe progress.Safe, reached journal.Position) erro
 		return err
 	}
 	c.mu.Lock()
-	c.at, c.offered, c.safe = safe.At, safe, safe
+	c.at = safe.At
+	c.offered = safe
+	c.safe = safe
 	c.mu.Unlock()
 	c.tail.Store(j)
 	defer c.flushing.begin()()

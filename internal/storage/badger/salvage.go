@@ -43,13 +43,17 @@ func (c *content) salvage(l *loss) error {
 	lsn := l.base.LSN
 	for i := range f.Shards {
 		sh := &f.Shards[i]
-		sh.Changed, sh.Horizon, sh.Generation = lsn, lsn, c.stats.Shards[i].Generation+1
+		sh.Changed = lsn
+		sh.Horizon = lsn
+		sh.Generation = c.stats.Shards[i].Generation + 1
 	}
 	c.stats = *f
 	b.d = stats.NewDelta()
 	for i := range f.Shards { // write all stats, as if all shards had changed
 		sd := b.d.Shard(cluster.Shard(i))
-		sd.Changed, sd.Horizon, sd.Generation = &lsn, &lsn, &f.Shards[i].Generation
+		sd.Changed = &lsn
+		sd.Horizon = &lsn
+		sd.Generation = &f.Shards[i].Generation
 	}
 	// The history keeps its group, so that the group's operator can promote what is left by force.
 	b.history, b.horizons = &cluster.History{Group: c.base.History.Group}, true

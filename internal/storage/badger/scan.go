@@ -123,10 +123,14 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 	defer c.pins.End(c.pins.Begin())
 	var k keyRange
 	k.set(slot, r)
-	start, prefix, run := k.from, r.Prefix, (*passing).ascend
+	start := k.from
+	prefix := r.Prefix
+	run := (*passing).ascend
 	if reverse {
 		// It may begin at the key k.to. If that lacked the prefix, the iterator would end there.
-		start, prefix, run = k.to, nil, (*passing).descend
+		start = k.to
+		prefix = nil
+		run = (*passing).descend
 	}
 	p := c.pass(slot, start)
 	defer p.end()

@@ -279,7 +279,8 @@ func (c *content) scrubSome(keys guard.Keys) (next []byte, read int64, err error
 		if read >= scrubStep {
 			return x.KeyCopy(nil), read, nil
 		}
-		if read += x.EstimatedSize(); c.leftOver(txn, x) { // its value log may have been removed
+		read += x.EstimatedSize()
+		if c.leftOver(txn, x) { // its value log may have been removed
 			continue
 		}
 		if err := c.verify(x); err != nil && !c.tolerates(err) {

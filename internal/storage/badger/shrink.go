@@ -88,7 +88,9 @@ func (e *Engine) beginShrink(s *shrinking, c *content) bool {
 	if !merged || freed < least && !blind {
 		return false
 	}
-	s.past, s.takes, s.padded = max(at, s.first), freed, false
+	s.past = max(at, s.first)
+	s.takes = freed
+	s.padded = false
 	return true
 }
 

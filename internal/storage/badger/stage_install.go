@@ -134,7 +134,9 @@ func (s *staging) installFresh(lsn cluster.LSN) error {
 	for i := range s.shards {
 		sd := s.b.d.Shard(cluster.Shard(i))
 		changed, horizon := s.shards[i].lsns(nil)
-		sd.Changed, sd.Horizon, sd.Generation = &changed, &horizon, &generation
+		sd.Changed = &changed
+		sd.Horizon = &horizon
+		sd.Generation = &generation
 	}
 	h := s.at.History
 	s.b.history, s.b.horizons = &h, true
@@ -234,7 +236,9 @@ func (s *staging) writePlan(lsn cluster.LSN) (*stagefile.Install, *stagefile.Pla
 	for i := range s.shards {
 		sh := &s.shards[i]
 		ps := &p.Shards[i]
-		ps.Full, ps.LogFrom, ps.Segs = sh.Full, sh.logFrom, sh.segs
+		ps.Full = sh.Full
+		ps.LogFrom = sh.logFrom
+		ps.Segs = sh.segs
 		ps.Changed, ps.Horizon = sh.lsns(&s.on.stats.Shards[i])
 	}
 	b, err := p.Encode()
@@ -339,7 +343,9 @@ func (b *batch) conclude(p *stagefile.Plan) error {
 		sd := b.d.Shard(cluster.Shard(i))
 		sh := p.Shards[i]
 		generation := c.stats.Shards[i].Generation + 1
-		sd.Changed, sd.Horizon, sd.Generation = &sh.Changed, &sh.Horizon, &generation
+		sd.Changed = &sh.Changed
+		sd.Horizon = &sh.Horizon
+		sd.Generation = &generation
 	}
 	b.history, b.horizons = &p.History, true
 	b.count++
@@ -398,7 +404,9 @@ func (c *content) rollForward(from *stagefile.Spool, m stagefile.Install) error 
 		}
 		for i := range f.Shards {
 			got, was := &f.Shards[i], &c.stats.Shards[i]
-			got.Changed, got.Horizon, got.Generation = was.Changed, was.Horizon, was.Generation
+			got.Changed = was.Changed
+			got.Horizon = was.Horizon
+			got.Generation = was.Generation
 		}
 		c.stats = *f
 		b.d = stats.NewDelta()

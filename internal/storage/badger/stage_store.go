@@ -79,7 +79,9 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 	full := true
 	for i := range s.shards {
 		sh := &s.shards[i]
-		sh.s, sh.Number, sh.Kind = s, cluster.Shard(i), p.Kinds[i]
+		sh.s = s
+		sh.Number = cluster.Shard(i)
+		sh.Kind = p.Kinds[i]
 		sh.Complete = sh.Kind == storage.StageLog
 		full = full && sh.Kind == storage.StageFull
 		s.at.Shards[i] = &sh.Shard

@@ -23,7 +23,8 @@ func (c *content) undo(ctx context.Context, l *loss) (err error) {
 	safe := c.read(c.seq)
 	defer safe.Discard()
 	c.seq = c.db.MaxVersion()
-	if c.since = c.seq; c.seq == safe.ReadTs() {
+	c.since = c.seq
+	if c.seq == safe.ReadTs() {
 		return nil
 	}
 	goes, err := c.doomed(l)
@@ -88,7 +89,8 @@ func (c *content) doomed(l *loss) (func(key []byte) bool, error) {
 		for _, entry := range entries {
 			for i := range entry.Changes {
 				ch := &entry.Changes[i]
-				if keys[string(ch.Key)] = true; ch.Empties {
+				keys[string(ch.Key)] = true
+				if ch.Empties {
 					emptied[layout.SlotOf(ch.Key).Shard()] = true
 				}
 			}

@@ -140,13 +140,18 @@ func (e *Engine) cleaningIsDue(w *cleaning, total int64) bool {
 	} else if time.Now().Before(w.calm) && e.spaceToRenew(c) > 2*e.o.MinFree {
 		urgency = vlog.Busy
 	}
-	dead, clean, step := c.dead.Load(), c.scrubs.clean.Load(), c.logSize()/8
+	dead := c.dead.Load()
+	clean := c.scrubs.clean.Load()
+	step := c.logSize() / 8
 	switch {
 	case urgency > w.urgency:
 	case time.Now().Before(w.again), !w.due && dead-w.dead < step && clean == w.clean:
 		return false
 	}
-	w.dead, w.urgency, w.clean, w.due = dead, urgency, clean, false
+	w.dead = dead
+	w.urgency = urgency
+	w.clean = clean
+	w.due = false
 	if urgency == vlog.Full || dead >= step || w.crowded() {
 		return true
 	}
@@ -186,7 +191,8 @@ func (e *Engine) renewDeadest(w *cleaning) error {
 		return err
 	}
 	ids, more := vlog.Choose(usage, w.urgency, e.spaceToRenew(c))
-	if w.due = w.due || more; len(ids) > 0 { // a bad block could make a live value seem dead
+	w.due = w.due || more
+	if len(ids) > 0 { // a bad block could make a live value seem dead
 		err = c.verifyTables(guard.Keys{From: layout.DataStart}, e.quit)
 	}
 	pause := time.Since(began)
@@ -252,14 +258,17 @@ func (w *cleaning) takeSamples(quit <-chan struct{}) error {
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(w.logs))) {
 		if log := w.logs[id]; log.sampled {
 			continue
-		} else if taken++; taken > logsPerTurn || isClosed(quit) {
-			w.due = true
-		} else if err := mapped.Read(vlog.Path(w.of.dir, id), func(data []byte) error {
-			return log.sample(data, w.of.dataKey)
-		}); errors.Is(err, mapped.ErrFault) {
-			log.sampled = true // it must not hold up the others, and spend will keep it
-		} else if err != nil {
-			return err
+		} else {
+			taken++
+			if taken > logsPerTurn || isClosed(quit) {
+				w.due = true
+			} else if err := mapped.Read(vlog.Path(w.of.dir, id), func(data []byte) error {
+				return log.sample(data, w.of.dataKey)
+			}); errors.Is(err, mapped.ErrFault) {
+				log.sampled = true // it must not hold up the others, and spend will keep it
+			} else if err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -48,7 +48,8 @@ func (c *content) newLiveFilter(lookups int64, quit <-chan struct{}) (_ *liveFil
 	var others yield.Turn
 	n := 0
 	for it.Seek(layout.DataStart); it.Valid(); it.Next() {
-		if n++; n%politeKeys == 0 {
+		n++
+		if n%politeKeys == 0 {
 			others.Give()
 		}
 		if isClosed(quit) {

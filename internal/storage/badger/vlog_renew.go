@@ -95,7 +95,8 @@ func (r *renewal) visit(en vlog.Entry) error {
 	if !r.live.mayBeLive(key, version) {
 		return nil
 	}
-	if r.seen++; r.seen%politeKeys == 0 {
+	r.seen++
+	if r.seen%politeKeys == 0 {
 		r.others.Give()
 	}
 	err = r.c.ifLive(key, version, func(it *badger.Item) error {
@@ -112,7 +113,8 @@ func (r *renewal) visit(en vlog.Entry) error {
 func (r *renewal) write() error {
 	// If the disk stalls, the writer may still be at these when this returns.
 	found, size := r.found, r.size
-	if r.found, r.size = nil, 0; len(found) == 0 {
+	r.found, r.size = nil, 0
+	if len(found) == 0 {
 		return nil
 	}
 	return r.e.doOn(r.c, func() error {

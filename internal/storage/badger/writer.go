@@ -91,13 +91,17 @@ func (e *Engine) giveWriter(f func() error) (late <-chan struct{}, err error) {
 		e.offer(e.cur.Load())
 		close(done)
 	}
-	work, quit, stalled := e.work, e.quit, e.stalls.Seen()
+	work := e.work
+	quit := e.quit
+	stalled := e.stalls.Seen()
 	var give <-chan time.Time
 	for {
 		select {
 		case work <- job:
 			// The writer has the job, and finishes it before it ends.
-			work, quit, late = nil, nil, done
+			work = nil
+			quit = nil
+			late = done
 		case <-done:
 			return nil, ferr
 		case <-quit:

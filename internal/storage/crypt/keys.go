@@ -40,7 +40,8 @@ func (keys Keys) Find(dir, id string) (*Key, error) {
 	}
 	var given []string
 	for _, k := range keys {
-		if given = append(given, k.ID()); k.ID() == id {
+		given = append(given, k.ID())
+		if k.ID() == id {
 			return k, nil
 		}
 	}

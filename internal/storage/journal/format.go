@@ -149,7 +149,8 @@ func (f *segmentFile) readAt(b []byte, offset int64) error {
 	if offset < f.windowAt || offset+int64(len(b)) > f.windowAt+int64(len(f.window)) {
 		f.window = slices.Grow(f.window[:0], windowSize)[:windowSize]
 		n, err := f.ReadAt(f.window, offset)
-		if f.window, f.windowAt = f.window[:n], offset; n < len(b) {
+		f.window, f.windowAt = f.window[:n], offset
+		if n < len(b) {
 			return breakAtEnd(err)
 		}
 	}
@@ -233,7 +234,9 @@ func (f *segmentFile) decodeFrame(at Position) (Run, Position, error) {
 				storage.ErrDamaged, at.Offset, f.Name(), err)
 		}
 	}
-	at.Offset, at.Sum, at.LSN = end, sum, last
+	at.Offset = end
+	at.Sum = sum
+	at.LSN = last
 	return Run{entries, last, storage.CommitPoint{
 		Group: cluster.GroupID(b[16:32]),
 		Epoch: cluster.Epoch(le.Uint64(b[32:])),

@@ -143,7 +143,8 @@ func (j *Journal) beginSegment(end Position) (Position, error) {
 // advance moves the end, and marks it if that is due. The caller holds mu, or is Open.
 func (j *Journal) advance(end Position) {
 	last := j.marks[len(j.marks)-1]
-	if j.end = end; last.Segment != end.Segment || end.Offset-last.Offset >= markBytes {
+	j.end = end
+	if last.Segment != end.Segment || end.Offset-last.Offset >= markBytes {
 		j.marks = append(j.marks, end)
 	}
 }
@@ -152,7 +153,11 @@ func (j *Journal) advance(end Position) {
 // become the safe position. It does not hold up Append.
 func (j *Journal) Flush() (Position, error) {
 	j.mu.Lock()
-	end, files, named, flushed, err := j.end, slices.Clone(j.open), j.named, j.flushed, j.err
+	end := j.end
+	files := slices.Clone(j.open)
+	named := j.named
+	flushed := j.flushed
+	err := j.err
 	j.mu.Unlock()
 	if err != nil || end == flushed {
 		return flushed, err
@@ -171,7 +176,9 @@ func (j *Journal) Flush() (Position, error) {
 	}
 	full := files[:len(files)-1]
 	j.mu.Lock()
-	j.open, j.named, j.flushed = j.open[len(full):], end.Segment, end
+	j.open = j.open[len(full):]
+	j.named = end.Segment
+	j.flushed = end
 	j.mu.Unlock()
 	if err := closeAll(full); err != nil {
 		return flushed, j.fail(err)

@@ -121,7 +121,8 @@ func (j *Journal) tidy(safe Position) error {
 	kept := map[string]bool{}
 	for _, s := range j.segments {
 		path := j.path(s.number)
-		if kept[path] = true; s.number < safe.Segment {
+		kept[path] = true
+		if s.number < safe.Segment {
 			continue
 		}
 		from := int64(0)

@@ -59,7 +59,9 @@ func (t *table) newBlock(data []byte) (*block, error) {
 			return nil, fmt.Errorf("%w: shard has %d blocks", storage.ErrFull, maxNumber)
 		}
 		if number == 0 {
-			t.blocks, t.datas, number = append(t.blocks, nil), append(t.datas, nil), 1
+			t.blocks = append(t.blocks, nil)
+			t.datas = append(t.datas, nil)
+			number = 1
 		}
 		t.blocks, t.datas = append(t.blocks, nil), append(t.datas, nil)
 	}
@@ -79,7 +81,11 @@ func (t *table) release(b *block) {
 	t.free = append(t.free, b.number)
 	t.dead -= int64(b.deadBytes)
 	t.grow(-b.held())
-	b.data, b.dead, b.stretches, b.cache = nil, nil, nil, nil // t.order still lists the block
+	// t.order still lists the block.
+	b.data = nil
+	b.dead = nil
+	b.stretches = nil
+	b.cache = nil
 	t.cached.close(b)
 	if t.active == b {
 		t.active = nil

@@ -75,7 +75,8 @@ func (t *table) pick(among, share int) bool {
 			best = b
 		}
 	}
-	if t.victim = nil; best != nil {
+	t.victim = nil
+	if best != nil {
 		t.choose(best)
 	}
 	return best != nil
@@ -84,7 +85,9 @@ func (t *table) pick(among, share int) bool {
 // choose makes a block the victim. It must not be the active one.
 func (t *table) choose(b *block) {
 	t.cached.close(b)
-	t.victim, t.off, t.known = b, 0, newDeadSet(b.dead, len(b.data))
+	t.victim = b
+	t.off = 0
+	t.known = newDeadSet(b.dead, len(b.data))
 }
 
 // survivor is a record that was live when its block was chosen as the victim.

@@ -96,7 +96,8 @@ func (t *table) tallyRefs(q *storage.TallyQuery, refs []ref, out *storage.Tally)
 		var used [step]ref
 		n := 0
 		for _, at := range refs[:min(step, len(refs))] {
-			if used[n] = at; at != 0 {
+			used[n] = at
+			if at != 0 {
 				n++
 			}
 		}

@@ -205,7 +205,8 @@ func (e *Engine) Apply(lsn cluster.LSN, recs []record.Record) error {
 		r.LSN = lsn
 		sh := e.shard(r.Slot)
 		if empties && r.Empties() {
-			if e.emptyAt(sh, lsn); r.Tombstone {
+			e.emptyAt(sh, lsn)
+			if r.Tombstone {
 				continue
 			}
 		}

@@ -134,7 +134,8 @@ func (e *Engine) blocksAhead(slots *storage.SlotMask) (route []stop, ahead, tota
 				continue
 			}
 			bytes := int64(c.bytes)
-			if total += bytes; c.pass != e.hand.pass {
+			total += bytes
+			if c.pass != e.hand.pass {
 				route = append(route, stop{b.seq, c.newest, bytes, b.number, cluster.Shard(i)})
 				ahead += bytes
 			}
@@ -230,7 +231,8 @@ func (e *Engine) Compact(target, percent int64) error {
 		if err != nil {
 			return fmt.Errorf("compact shard %d: %w", e.hand.next, err)
 		}
-		if idle++; more {
+		idle++
+		if more {
 			idle = 0
 		}
 	}

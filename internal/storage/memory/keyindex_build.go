@@ -91,9 +91,12 @@ func (x *keyIndex) sweep(shards *shardSet) {
 			return
 		}
 		read, start := 0, from
-		more, arena, suspects = false, arena[:0], suspects[:0]
+		more = false
+		arena = arena[:0]
+		suspects = suspects[:0]
 		x.tree.Ascend(start, nil, func(key []byte) bool {
-			if read++; read > sweepStep {
+			read++
+			if read > sweepStep {
 				more, from = true, append([]byte(nil), key...)
 			} else if shards[cluster.KeySlot(key).Shard()] {
 				arena = append(arena, key...)

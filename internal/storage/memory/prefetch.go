@@ -45,7 +45,9 @@ func (e *Engine) prefetch(recs []record.Record) {
 			touched |= int(refs[tag&uint32(len(refs)-1)])
 		}
 		w := &ways[i]
-		w.sh, w.tag, w.refs = sh, tag, refs
+		w.sh = sh
+		w.tag = tag
+		w.refs = refs
 	}
 	for i := range recs {
 		if w := &ways[i]; len(w.refs) > 0 {

@@ -54,7 +54,8 @@ func (t *table) countHidden(slot cluster.Slot, key []byte, size int, n int64) {
 	r := receipt{slot: slot}
 	copy(r.id[:], key[len(key)-len(r.id):])
 	if n < 0 {
-		if h.receipts.Delete(r); h.receipts.Len() == 0 {
+		h.receipts.Delete(r)
+		if h.receipts.Len() == 0 {
 			h.receipts = nil
 		}
 		return

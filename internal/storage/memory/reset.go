@@ -24,7 +24,9 @@ func (e *Engine) unlockAll() {
 
 // replace gives a shard another table. The caller holds its lock.
 func (sh *shard) replace(t table) {
-	t.written, t.moved, t.byKey = sh.written, sh.moved+t.moved, sh.byKey
+	t.written = sh.written
+	t.moved = sh.moved + t.moved
+	t.byKey = sh.byKey
 	if t.byKey != nil {
 		t.byKey.replaced(sh.number, sh.entries > 0, t.entries > 0)
 	}

@@ -68,7 +68,8 @@ func (e *Engine) Settle() error {
 		if err != nil {
 			return fmt.Errorf("settle shard %d: %w", s.next, err)
 		}
-		if budget -= spent; !rests {
+		budget -= spent
+		if !rests {
 			s.calm = 0
 		} else {
 			s.calm++
@@ -99,7 +100,8 @@ func (sh *shard) settle(budget int) (spent int, rests bool, err error) {
 	for more := true; more && spent < budget; {
 		var n int
 		n, more, err = sh.settleSome(sh.restingSlack, worthCleaning)
-		if spent += n; err != nil {
+		spent += n
+		if err != nil {
 			return spent, false, err
 		}
 		rests = !more && spent == 0

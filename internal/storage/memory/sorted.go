@@ -187,7 +187,8 @@ func copyEntries(raws [][]byte, keysOnly bool) []storage.Entry {
 	}
 	out := make([]storage.Entry, len(raws))
 	for i, raw := range raws {
-		if out[i] = entry(raw); keysOnly {
+		out[i] = entry(raw)
+		if keysOnly {
 			out[i].Value = nil
 		}
 	}

@@ -141,7 +141,8 @@ func (sh *stagedShard) finish() error {
 // apply applies a record of the log. The shard is complete, and below the record's LSN.
 func (sh *stagedShard) apply(r *record.Record) error {
 	store, err := sh.Log(sh, r)
-	if sh.needTable(); !store {
+	sh.needTable()
+	if !store {
 		return err
 	}
 	size := r.Size()

@@ -42,7 +42,9 @@ func (e *Engine) Stage(p storage.StagePlan) (storage.Staging, error) {
 	s := &staging{e: e, at: stage.Store{History: p.History}}
 	for i := range s.shards {
 		sh := &s.shards[i]
-		sh.s, sh.Number, sh.Kind = s, cluster.Shard(i), p.Kinds[i]
+		sh.s = s
+		sh.Number = cluster.Shard(i)
+		sh.Kind = p.Kinds[i]
 		sh.Complete = sh.Kind == storage.StageLog
 		s.at.Shards[i] = &sh.Shard
 	}

@@ -251,7 +251,8 @@ func (t *table) kill(old ref) (entry bool, expiry int64) {
 // stands in its segment.
 func (t *table) remove(place uint32, old ref) {
 	t.index.segment(old.tag()).remove(place)
-	if r, _ := record.Trusted(t.at(old)); visible(t.at(old)) {
+	r, _ := record.Trusted(t.at(old))
+	if visible(t.at(old)) {
 		t.died(r.Slot, r.Key)
 	}
 	t.kill(old)

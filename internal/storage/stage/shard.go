@@ -45,7 +45,10 @@ func (sh *Shard) onBase() bool { return !sh.Full && sh.Kind != storage.StageFull
 
 // Drop drops everything that the shard holds.
 func (sh *Shard) Drop(c Content) error {
-	sh.Complete, sh.Streaming, sh.Token = false, false, nil // even if Clear fails
+	// These hold even if Clear fails.
+	sh.Complete = false
+	sh.Streaming = false
+	sh.Token = nil
 	if err := c.Clear(); err != nil {
 		return err
 	}
@@ -53,7 +56,10 @@ func (sh *Shard) Drop(c Content) error {
 		sh.Kind = storage.StageFull
 	}
 	sh.Full, sh.Whole = false, false
-	sh.End, sh.LSN, sh.Horizon, sh.High = sh.Base, 0, 0, 0
+	sh.End = sh.Base
+	sh.LSN = 0
+	sh.Horizon = 0
+	sh.High = 0
 	return nil
 }
 
@@ -74,7 +80,10 @@ func (sh *Shard) Begin(
 		if err := sh.Drop(c); err != nil {
 			return err
 		}
-		sh.Full, sh.Kind, sh.End, sh.LSN = true, storage.StageFull, 0, lsn
+		sh.Full = true
+		sh.Kind = storage.StageFull
+		sh.End = 0
+		sh.LSN = lsn
 	case sh.Full && !sh.Whole, !sh.Full && sh.Kind == storage.StageFull:
 		return fmt.Errorf("%w: a delta on top of a shard that is not complete", storage.ErrIncomplete)
 	default:
@@ -84,7 +93,9 @@ func (sh *Shard) Begin(
 		}
 		sh.Token, sh.LSN = nil, lsn
 	}
-	sh.Complete, sh.Streaming, sh.Stream = false, true, lsn
+	sh.Complete = false
+	sh.Streaming = true
+	sh.Stream = lsn
 	if sh.Full && kind == storage.StageFull {
 		sh.Horizon = horizon
 	} else {
@@ -101,7 +112,9 @@ func (sh *Shard) backToLog(c Content, from cluster.LSN) error {
 	}
 	c.Cut()
 	sh.LSN = sh.End
-	sh.Complete, sh.Streaming, sh.Token = true, false, nil
+	sh.Complete = true
+	sh.Streaming = false
+	sh.Token = nil
 	return nil
 }
 
@@ -165,7 +178,10 @@ func (sh *Shard) Log(c Content, r *record.Record) (store bool, err error) {
 	if err := c.Clear(); err != nil {
 		return false, err
 	}
-	sh.Full, sh.Whole, sh.Kind, sh.Horizon = true, true, storage.StageFull, r.LSN
+	sh.Full = true
+	sh.Whole = true
+	sh.Kind = storage.StageFull
+	sh.Horizon = r.LSN
 	return !r.Tombstone, nil
 }
 
@@ -180,5 +196,7 @@ func (sh *Shard) Took(high cluster.LSN, token []byte) {
 func (sh *Shard) Finish() {
 	sh.Whole = sh.Full
 	sh.LSN, sh.End = sh.Stream, sh.Stream
-	sh.Complete, sh.Streaming, sh.Token = true, false, nil
+	sh.Complete = true
+	sh.Streaming = false
+	sh.Token = nil
 }

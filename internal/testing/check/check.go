@@ -130,7 +130,8 @@ func (c *Checker) start() (state, error) {
 		if !ok {
 			return s, fmt.Errorf("open group refused")
 		}
-		if s.view = next; c.cfg.Split {
+		s.view = next
+		if c.cfg.Split {
 			c.allowSplit(&s)
 		}
 		c.decide(&s, command{s.view, cmdAdd, 1})

@@ -85,7 +85,10 @@ func (c *Checker) event(s *state, i uint8, ev replica.Event) bool {
 		return false
 	}
 	was := n.info()
-	n.row, n.group, n.epoch, n.gaveUp = r.fact.row, r.fact.group, r.fact.epoch, r.fact.gaveUp
+	n.row = r.fact.row
+	n.group = r.fact.group
+	n.epoch = r.fact.epoch
+	n.gaveUp = r.fact.gaveUp
 	if n.group == born && c.inherits(n, i) && !c.cfg.Defects.NoName {
 		n.history = born
 	}

@@ -97,7 +97,9 @@ func (c *Checker) Run() (Result, error) {
 }
 
 func (x *search) result(r Result) Result {
-	r.States, r.Views, r.Steps = len(x.parent), len(x.c.views.list), len(x.c.steps)
+	r.States = len(x.parent)
+	r.Views = len(x.c.views.list)
+	r.Steps = len(x.c.steps)
 	return r
 }
 

@@ -9,7 +9,9 @@ import (
 
 // breakNode emits the faults of a live node.
 func (x *expansion) breakNode(i uint8) {
-	c, s, n := x.c, x.from, &x.from.nodes[i]
+	c := x.c
+	s := x.from
+	n := &x.from.nodes[i]
 	x.fault(stDie, i, 0, func(s *state) { c.die(s, i) })
 	if n.state() != replica.Failed && n.phase() != replica.Installing && n.state() != replica.Opening {
 		x.fault(stStorage, i, 0, func(s *state) {

@@ -166,7 +166,9 @@ func (s *state) quiet(i uint8) bool {
 
 // send emits the step in which the primary sends what is next for the node.
 func (x *expansion) send(j, i uint8) {
-	s, n, p := x.from, &x.from.nodes[i], &x.from.nodes[j]
+	s := x.from
+	n := &x.from.nodes[i]
+	p := &x.from.nodes[j]
 	if !x.room(i) {
 		return
 	}
@@ -247,7 +249,8 @@ func (c *Checker) receive(s *state, i uint8, m message) {
 			n.staging, n.got = 0, 0
 		}
 		if n.phase() == replica.Connecting {
-			if n.clear(staged); n.state() == replica.Joining {
+			n.clear(staged)
+			if n.state() == replica.Joining {
 				n.set(staged)
 			}
 			c.event(s, i, replica.Event{Kind: replica.AnsweredLog})

@@ -94,7 +94,8 @@ func (vs *views) intern(v cluster.View) uint16 {
 		y := &x.groups[id[0]]
 		*y = group{there: true, epoch: uint8(g.Epoch), version: uint8(g.Version),
 			transition: g.Transition.Kind, slot: g.Slots.Has(0)}
-		if y.planned = !g.Splitting.IsZero(); g.Copies != 0 { // only a split sets that
+		y.planned = !g.Splitting.IsZero()
+		if g.Copies != 0 { // only a split sets that
 			x.main = born
 		}
 		if !g.Primary.IsZero() {
@@ -184,7 +185,8 @@ func rename(v cluster.View) cluster.View {
 		g.Members = nil
 		for i := range uint8(numNodes) {
 			for _, m := range members {
-				if m.MemberID = renameMember(m.MemberID); m.Node == nodeIDs[i] {
+				m.MemberID = renameMember(m.MemberID)
+				if m.Node == nodeIDs[i] {
 					g.Members = append(g.Members, m)
 				}
 			}

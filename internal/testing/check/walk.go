@@ -69,7 +69,8 @@ func (c *Checker) wander(s *state, rng *rand.Rand) (next state, by step, ok bool
 		if st.kind >= numFree {
 			p = &picked[1]
 		}
-		if p.n++; rng.IntN(p.n) == 0 { // every step of its class has the same chance
+		p.n++
+		if rng.IntN(p.n) == 0 { // every step of its class has the same chance
 			p.next, p.by = *t, st
 		}
 	})

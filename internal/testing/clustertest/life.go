@@ -216,7 +216,9 @@ func liveness(b *bench) {
 // everything that it held, and that a member that did not answer is not in the new in-sync set.
 func failoverBest(b *bench) {
 	b.start(false)
-	p, r, s := b.node("p"), b.node("r"), b.node("s")
+	p := b.node("p")
+	r := b.node("r")
+	s := b.node("s")
 	id := p.lead(r, s)
 	r.lsn, s.lsn = 41, 40
 	b.begin(id, "")
@@ -257,7 +259,9 @@ func failoverStaysOpen(b *bench) {
 
 func autoFailover(b *bench) {
 	b.start(true)
-	p, r, s := b.node("p"), b.node("r"), b.node("s")
+	p := b.node("p")
+	r := b.node("r")
+	s := b.node("s")
 	id := p.lead(r, s)
 	stalled := false // the machine was too slow to send heartbeats in time
 	for range 30 {

@@ -71,7 +71,8 @@ func concurrent(b *bench) {
 				if err := v.Check(); err != nil {
 					b.t.Error(err)
 				}
-				if last = v.Version; v.Groups[id].Slots.Len() == proposers*each {
+				last = v.Version
+				if v.Groups[id].Slots.Len() == proposers*each {
 					return
 				}
 			}

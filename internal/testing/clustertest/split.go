@@ -14,7 +14,9 @@ func split(b *bench) {
 	if !ok {
 		return // the interface is optional, and without it the level stays too low
 	}
-	p, r, s := b.node("p"), b.node("r"), b.node("s")
+	p := b.node("p")
+	r := b.node("r")
+	s := b.node("s")
 	b.raise(k, p, r, s)
 	id := p.lead(r, s)
 	plan := cluster.SplitPlan{Slots: cluster.Shard(7).Slots(), To: []cluster.NodeID{"s", "r"}}

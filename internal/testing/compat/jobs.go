@@ -26,7 +26,10 @@ func (s *State) checkMails(ctx context.Context, t testing.TB, n *kv.Node) {
 	}
 	got, err := mails.Stats(ctx, n)
 	must(t, err)
-	got.OldestDue, got.Failing, got.Overdue = 0, 0, 0 // v0.4 has no keys for the last two
+	got.OldestDue = 0
+	// v0.4 has no keys for these two.
+	got.Failing = 0
+	got.Overdue = 0
 	left := kvqueue.Stats{Due: 3, Scheduled: 2, Running: 1, Dead: 1, Failures: 2}
 	if got != left {
 		t.Errorf("the queue has %+v, not %+v", got, left)
@@ -40,7 +43,9 @@ func (s *State) checkMails(ctx context.Context, t testing.TB, n *kv.Node) {
 	}
 
 	// Only the second period shows that the schedule was read.
-	want, ran, periods := []string{"dead", "due", "running", "unique"}, []string{}, 0
+	want := []string{"dead", "due", "running", "unique"}
+	ran := []string{}
+	periods := 0
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	err = mails.Work(working, n, 1, func(_ context.Context, j *kvqueue.Job[string]) error {
@@ -54,7 +59,8 @@ func (s *State) checkMails(ctx context.Context, t testing.TB, n *kv.Node) {
 		}
 		return nil
 	})
-	if slices.Sort(ran); !errors.Is(err, context.Canceled) || !slices.Equal(ran, want) {
+	slices.Sort(ran)
+	if !errors.Is(err, context.Canceled) || !slices.Equal(ran, want) {
 		t.Errorf("%q and %d periods have run (%v); want %q and 2", ran, periods, err, want)
 	}
 }

@@ -25,7 +25,9 @@ func (s *State) checkOrders(ctx context.Context, t testing.TB, n *kv.Node) {
 	if len(s.Orders) == 0 {
 		return
 	}
-	k, r, all := kvtable.K, n.Reader(ctx, kv.Linearizable()), slices.Clone(s.Orders)
+	k := kvtable.K
+	r := n.Reader(ctx, kv.Linearizable())
+	all := slices.Clone(s.Orders)
 	orders := kvtable.New("orders", func(o Order) kvtable.Key { return k(o.Tenant, o.ID) },
 		kvtable.Options[Order]{Partitioned: true})
 	byCode := orders.Unique("code", func(o Order) kvtable.Key { return k(o.Code) })

@@ -81,7 +81,8 @@ func File(r *rand.Rand, path string, way Way) (done Done, err error) {
 	if r.IntN(8) == 0 {
 		size = min(size, 32) // a header is small, and much depends on it
 	}
-	if done.At = r.Int64N(max(size, 1)); way == Cut {
+	done.At = r.Int64N(max(size, 1))
+	if way == Cut {
 		return done, f.Truncate(done.At)
 	}
 	var b [1]byte

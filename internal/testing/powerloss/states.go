@@ -125,7 +125,8 @@ func (c *choices) choose(n int) int {
 func (c *choices) next() bool {
 	c.at = 0
 	for i := len(c.made) - 1; i >= 0; i-- {
-		if c.made[i]++; c.made[i] < c.of[i] {
+		c.made[i]++
+		if c.made[i] < c.of[i] {
 			return true
 		}
 		c.made, c.of = c.made[:i], c.of[:i]

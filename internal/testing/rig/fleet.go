@@ -122,8 +122,12 @@ func (f *Fleet) Open() {
 }
 
 func (f *Fleet) configure(i int, o *kvhost.Options) {
-	if p := f.plan; o.Dir != "" {
-		o.Spread, o.Copies, o.GoneAfter, o.Node.Sync = p.Spread, p.Copies, p.GoneAfter, p.Sync
+	p := f.plan
+	if o.Dir != "" {
+		o.Spread = p.Spread
+		o.Copies = p.Copies
+		o.GoneAfter = p.GoneAfter
+		o.Node.Sync = p.Sync
 		o.SplitFloor = 1
 	}
 	private.Of(&o.Node).Disk.Small = true

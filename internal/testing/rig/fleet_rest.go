@@ -42,7 +42,8 @@ func (f *Fleet) Rest() {
 // EndArchive checks that the archive gets a new cut, if the plan has one, and then ends it. After a
 // cut that the faults have held up, the archive rests 20 times as long as that cut took.
 func (f *Fleet) EndArchive() {
-	if since := time.Now(); f.archive != nil {
+	since := time.Now()
+	if f.archive != nil {
 		f.await(restLimit+20*since.Sub(f.opened),
 			func(ctx context.Context) error { return f.fetchCut(ctx, since) })
 		f.endCuts()
@@ -61,7 +62,8 @@ func (f *Fleet) await(limit time.Duration, check func(context.Context) error) {
 	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*lease)
 		err := check(ctx)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return
 		}
 		if err.Error() != last {

@@ -14,7 +14,8 @@ import (
 // HarmDisk notes that the disk of a host is sick, and whether it is full. The caller gives it the
 // fault, with the methods of kvtest.Hosts or with MakeReadOnly.
 func (f *Fleet) HarmDisk(i int, full bool) {
-	if f.harm.sickDisk[i].Store(true); full {
+	f.harm.sickDisk[i].Store(true)
+	if full {
 		f.harm.filled.Store(true)
 	}
 }

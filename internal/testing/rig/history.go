@@ -121,7 +121,9 @@ func (h *History) Outcomes() map[Outcome]int {
 var Register = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, in, out any) (bool, any) {
-		s, i, o := state.(string), in.(Input), out.(Output)
+		s := state.(string)
+		i := in.(Input)
+		o := out.(Output)
 		switch i.Op {
 		case Get:
 			return o.Value == s, s

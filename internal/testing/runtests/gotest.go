@@ -79,7 +79,8 @@ func readResults(events io.Reader) (results []*result, err error) {
 		r.seconds = max(r.seconds, e.Elapsed)
 		if e.Test == r.name && slices.Contains([]string{"pass", "fail", "skip"}, e.Action) {
 			delete(running, key)
-			if r.action = e.Action; !r.failed() {
+			r.action = e.Action
+			if !r.failed() {
 				r.output = nil
 			}
 		}

@@ -69,7 +69,8 @@ func testRoomIsReserved(t *testing.T, open Factory) {
 	e := open(t, limit)
 	taken := 0
 	for e.Reserve(each) == nil {
-		if taken++; taken*each > limit {
+		taken++
+		if taken*each > limit {
 			t.Fatalf("%d bytes are reserved of %d", taken*each, limit)
 		}
 	}

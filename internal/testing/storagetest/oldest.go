@@ -31,7 +31,8 @@ func testOldestTombstones(t *testing.T, open Factory) {
 	got, above := map[string]cluster.LSN{}, cluster.LSN(0)
 	for turns := 0; e.Stats().Tombstones > 0; turns++ {
 		records, upTo, err := e.OldestTombstones(above, src.lsn, e.Stats().MarkBytes-1)
-		if src.must(err); turns > 20 {
+		src.must(err)
+		if turns > 20 {
 			t.Fatalf("stuck at LSN %d", above)
 		}
 		for len(records) > 0 {

@@ -38,7 +38,8 @@ func inKeyOrder(t tb, e storage.Engine, q storage.Query) (all []storage.Entry) {
 		if err != nil {
 			t.Fatalf("in key order: %v", err)
 		}
-		if all = append(all, p.Entries...); p.Cursor == nil {
+		all = append(all, p.Entries...)
+		if p.Cursor == nil {
 			return all
 		}
 		q.Range = q.After(p.Cursor, q.Reverse)
@@ -57,7 +58,9 @@ func inSlotOrder(t tb, e storage.Engine, query storage.Query) (all []storage.Ent
 		if err != nil {
 			t.Fatalf("in the default order: %v", err)
 		}
-		all, q.First, q.Cursor = append(all, p.Entries...), p.Next, p.Cursor
+		all = append(all, p.Entries...)
+		q.First = p.Next
+		q.Cursor = p.Cursor
 	}
 	return all
 }
@@ -87,7 +90,8 @@ func (a *asker) askOrders(keys storage.Range, want []record.Record) {
 	bySlot := slices.Clone(want)
 	slices.SortStableFunc(bySlot,
 		func(x, y record.Record) int { return cmp.Compare(x.Slot, y.Slot) })
-	if want = slices.Clone(want); q.Reverse {
+	want = slices.Clone(want)
+	if q.Reverse {
 		slices.Reverse(want)
 		slices.Reverse(bySlot)
 	}
@@ -135,7 +139,8 @@ func testKeyOrder(t *testing.T, open Factory) {
 		for range 20 {
 			var recs []record.Record
 			for _, i := range a.Perm(len(a.keys))[:20] {
-				if recs = append(recs, set(a.keys[i], "value"[:a.IntN(5)])); a.IntN(4) < round {
+				recs = append(recs, set(a.keys[i], "value"[:a.IntN(5)]))
+				if a.IntN(4) < round {
 					recs[len(recs)-1] = deletion(a.keys[i])
 				}
 			}

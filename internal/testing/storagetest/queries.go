@@ -52,7 +52,9 @@ func (a *asker) hide(key []byte) {
 func (a *asker) ask(times int) {
 	live := a.at(a.lsn).visible()
 	for i := range times {
-		prefix, from, to := a.bound(), a.bound(), a.bound()
+		prefix := a.bound()
+		from := a.bound()
+		to := a.bound()
 		want := slices.DeleteFunc(slices.Clone(live), func(r record.Record) bool {
 			return !bytes.HasPrefix(r.Key, prefix) || string(r.Key) < string(from) ||
 				to != nil && string(r.Key) >= string(to)
@@ -101,7 +103,8 @@ func (a *asker) askSelect(slot cluster.Slot, keys storage.Range, want []record.R
 	for len(got) <= len(want) {
 		page, more, err := a.e.Select(slot, q)
 		a.must(err)
-		if got = append(got, page...); !more {
+		got = append(got, page...)
+		if !more {
 			break
 		}
 		q.Range = keys.After(page[len(page)-1].Key, q.Reverse)
@@ -123,7 +126,8 @@ func testQueries(t *testing.T, open Factory) {
 	for range 4 {
 		for range 100 {
 			r := set(a.key(), "value"[:a.IntN(5)])
-			if r.ExpiresAt = a.Int64N(2) * (2 + a.Int64N(2)); a.IntN(4) == 0 {
+			r.ExpiresAt = a.Int64N(2) * (2 + a.Int64N(2))
+			if a.IntN(4) == 0 {
 				r = deletion(r.Key)
 			}
 			a.write(r)
@@ -140,7 +144,8 @@ func testLargeSlot(t *testing.T, open Factory) {
 	for i := range 1000 {
 		r := set(fmt.Appendf(nil, "{q}%03d", i), "v")
 		a.keys, all = append(a.keys, r.Key), append(all, r)
-		if r.ExpiresAt = 2; i >= 100 && i < 450 {
+		r.ExpiresAt = 2
+		if i >= 100 && i < 450 {
 			expired, deleted = append(expired, r), append(deleted, deletion(r.Key))
 		}
 	}

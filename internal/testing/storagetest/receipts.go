@@ -44,7 +44,8 @@ func testCurrentCutoff(t *testing.T, open Factory) {
 		src.write(record.NewCutoff(slot, 5), record.NewCutoff(slot+1, 6))
 		want("set", src.e, 5)
 		src.write(record.NewCutoff(slot, 7))
-		if want("raised", src.e, 7); i == 0 {
+		want("raised", src.e, 7)
+		if i == 0 {
 			copyAll(t, src, dst)
 			want("copied", dst, 7)
 		}

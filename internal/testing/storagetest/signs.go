@@ -136,7 +136,8 @@ func testStagedMark(t *testing.T, open Factory) {
 			copyAll(t, src, s.dst)
 			old := src.at(src.lsn)
 			src.write(set(keyspace[0], "streamed"))
-			if s.stage(allKinds(kind)); kind != storage.StageLog {
+			s.stage(allKinds(kind))
+			if kind != storage.StageLog {
 				s.all(kind)
 			}
 			src.write(set(keyspace[1], "logged"), noteOf(shard))

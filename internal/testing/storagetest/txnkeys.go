@@ -81,7 +81,8 @@ func checkTxnKeys(t tb, e storage.Engine, want state) (tombstones int64) {
 		if keys[key] == r.Tombstone {
 			t.Fatalf("%q: listed is %v, deleted is %v", key, keys[key], r.Tombstone)
 		}
-		if delete(keys, key); ok && got.Tombstone {
+		delete(keys, key)
+		if ok && got.Tombstone {
 			tombstones++
 		}
 	}
@@ -117,7 +118,8 @@ func testTxnKeysOfSyncs(t *testing.T, open Factory) {
 		src.write(tombstoneOf(intent(slot, 0)), intent(slot, 1))
 		kinds := allKinds(storage.StageLog)
 		kinds[slot.Shard()] = kind
-		if s.stage(kinds); kind != storage.StageLog {
+		s.stage(kinds)
+		if kind != storage.StageLog {
 			s.stream(slot.Shard(), kind)
 		}
 		s.replay(src.write(tombstoneOf(decision(slot, 0)), intent(slot, 2)))
@@ -177,7 +179,8 @@ func testTxnKeysAreReused(t *testing.T, open Factory) {
 	r := txnRecord(slot, record.Intent, 0, string(bytes.Repeat([]byte{'v'}, 1500)))
 	for i := range testsize.Pick(3000, 10_000, 100_000) {
 		n.write(r)
-		if n.write(tombstoneOf(r)); i == 100 {
+		n.write(tombstoneOf(r))
+		if i == 100 {
 			n.purge(n.lsn-1, 0)
 		}
 	}

@@ -27,7 +27,9 @@ func NewAuthority(t testing.TB, name string, by *Authority, changes ...Change) *
 		by = &Authority{}
 	}
 	cert, key := by.Issue(t, append([]Change{func(c *x509.Certificate) {
-		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid = name, true, true
+		c.Subject.CommonName = name
+		c.IsCA = true
+		c.BasicConstraintsValid = true
 		c.KeyUsage, c.ExtKeyUsage = x509.KeyUsageCertSign, nil
 	}}, changes...)...)
 	return &Authority{cert, key}

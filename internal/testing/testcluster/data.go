@@ -67,7 +67,8 @@ func Same(t testing.TB, a, b *kv.Node) {
 	for _, k := range slices.Sorted(maps.Keys(x)) {
 		if x[k] != y[k] {
 			t.Errorf("%q: %.80q on one, %.80q on the other", k, x[k], y[k])
-			if n++; n > 5 {
+			n++
+			if n > 5 {
 				break
 			}
 		}

@@ -67,7 +67,8 @@ func allNames(ctx context.Context, n *kv.Node) (names []string, _ error) {
 			return names, err
 		}
 		name, _, named := strings.Cut(key[len(root):], "/")
-		if from = key + "\x00"; named {
+		from = key + "\x00"
+		if named {
 			from = root + name + string('/'+1)
 		}
 		if named && tableformat.IsName(name) {
@@ -210,7 +211,8 @@ func (t *table) sizeOf(it kv.Item) int {
 	for _, x := range t.schema.Indexes {
 		if in := r.In(x.Number); in != nil && !x.Sum {
 			for _, key := range in.Keys {
-				if size += len(t.keys.Entry(x.Name, key, r.ID)); in.Claimed {
+				size += len(t.keys.Entry(x.Name, key, r.ID))
+				if in.Claimed {
 					size += len(t.keys.Claim(x.Name, key)) + len(r.ID)
 				}
 			}

@@ -100,7 +100,8 @@ func (w *walker) add(key []byte) {
 		return // its ID sorts behind the cursor
 	}
 	if slot := cluster.KeySlot(key); slot != w.slot {
-		if w.slot, w.before = slot, w.seen; len(w.largest) > 0 {
+		w.slot, w.before = slot, w.seen
+		if len(w.largest) > 0 {
 			w.biggest = w.largest[0].Records
 		}
 	}

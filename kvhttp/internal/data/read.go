@@ -77,7 +77,8 @@ func (r *reading) scan(from kv.Reader) error {
 		opts = append(opts, kv.Between(append(slices.Clone(r.After), 0), nil))
 	}
 	if r.Contains == nil {
-		if opts = append(opts, kv.Limit(r.Limit)); r.KeysOnly || r.Count {
+		opts = append(opts, kv.Limit(r.Limit))
+		if r.KeysOnly || r.Count {
 			opts = append(opts, kv.KeysOnly())
 		}
 	}
@@ -100,7 +101,8 @@ func (r *reading) add(from kv.Reader, it kv.Item) (err error) {
 		bytes.Equal(it.Key, table.Request()) { // each import makes its own
 		return nil
 	}
-	if r.found++; r.Count {
+	r.found++
+	if r.Count {
 		r.page.Count++
 		return nil
 	}

@@ -35,12 +35,14 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 	case w.Overwrite || !p.Item.Exists():
 		r.Expires = expiry(e)
 		if r, err = p.Put(*r, e.Indexes); err == nil {
-			if s.Done++; r.Indexed.Marked() {
+			s.Done++
+			if r.Indexed.Marked() {
 				s.marked = append(s.marked, tentative{p, r})
 			}
 		}
 	case p.Old.Version == r.Version && bytes.Equal(p.Old.Data, r.Data):
-		if s.Same++; p.Old.Indexed.Marked() {
+		s.Same++
+		if p.Old.Indexed.Marked() {
 			s.Unindexed++
 		}
 	default:

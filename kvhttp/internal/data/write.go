@@ -186,7 +186,8 @@ const otherValue = "the key holds something else, which -overwrite would replace
 func (w *writing) loadBatch(ctx context.Context, entries []admin.Entry) error {
 	var b kv.Batch
 	for _, e := range entries {
-		if expires := kv.ExpireAt(expiry(e)); w.Overwrite {
+		expires := kv.ExpireAt(expiry(e))
+		if w.Overwrite {
 			b.Set(e.Key, e.Value, expires)
 		} else {
 			b.Set(e.Key, e.Value, expires, kv.IfAbsent())

@@ -77,7 +77,8 @@ func (s summary) addReplica(p Snapshot) summary {
 // withDisk puts a lack of space before what is less urgent.
 func withDisk(s kv.Status, out summary) summary {
 	const full = "%s has hardly any space on its disk, %s: "
-	switch free := words.Bytes(s.DiskFree); {
+	free := words.Bytes(s.DiskFree)
+	switch {
 	case s.DiskFull && s.Role == replica.RolePrimary:
 		return says(report.VerdictAct, full+"writes are refused.", s.ID, free).
 			advise(report.HealsNo,

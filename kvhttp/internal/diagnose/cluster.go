@@ -218,7 +218,8 @@ func (c *reportBuilder) inSync() bool {
 
 func (c *reportBuilder) conclude() {
 	r := &c.out
-	if r.Verdict = report.VerdictOK; len(r.Problems) > 0 {
+	r.Verdict = report.VerdictOK
+	if len(r.Problems) > 0 {
 		r.Verdict = r.Problems[0].Verdict
 	} else if len(r.Work) > 0 {
 		r.Verdict = report.VerdictBusy

@@ -154,11 +154,15 @@ func (c *reportBuilder) node(id cluster.NodeID) report.ClusterNode {
 		out.Addr, out.Kind = info.Addr, info.Kind.String()
 	}
 	if m, member := g.Member(id); member {
-		out.Group, out.Role, out.InSync = g.ID.String(), "replica", m.InSync
+		out.Group = g.ID.String()
+		out.Role = "replica"
+		out.InSync = m.InSync
 		if m.MemberID == g.Primary {
 			out.Role = "primary"
 		} else if r := c.link(g, m); r.Linked {
-			out.LagRecords, out.LagBytes, out.LagSeconds = r.Lag, r.LagBytes, r.LagTime.Seconds()
+			out.LagRecords = r.Lag
+			out.LagBytes = r.LagBytes
+			out.LagSeconds = r.LagTime.Seconds()
 			out.DistanceSeconds = secondsIfKnown(r.Distance)
 		}
 	}
@@ -169,9 +173,16 @@ func (c *reportBuilder) node(id cluster.NodeID) report.ClusterNode {
 }
 
 func (c *reportBuilder) addAnswer(out *report.ClusterNode, a survey.Node) {
-	out.State, out.Since, out.Index = a.State, known(c.At.Add(-a.Age)), a.Index
-	out.Epoch, out.LSN, out.Keys, out.Bytes = int64(a.HoldsEpoch), int64(a.LSN), a.Keys, a.Bytes
-	out.CertExpires, out.MaxLevel, out.DiskFull = known(a.CertExpires), int(a.MaxLevel), a.DiskFull
+	out.State = a.State
+	out.Since = known(c.At.Add(-a.Age))
+	out.Index = a.Index
+	out.Epoch = int64(a.HoldsEpoch)
+	out.LSN = int64(a.LSN)
+	out.Keys = a.Keys
+	out.Bytes = a.Bytes
+	out.CertExpires = known(a.CertExpires)
+	out.MaxLevel = int(a.MaxLevel)
+	out.DiskFull = a.DiskFull
 	out.KeyID = a.KeyID
 	if a.DiskBytes > 0 || a.DiskFree > 0 || a.DiskFull {
 		out.DiskBytes, out.DiskFreeBytes = a.DiskBytes, a.DiskFree
@@ -187,7 +198,8 @@ func (c *reportBuilder) addAnswer(out *report.ClusterNode, a survey.Node) {
 		out.Holds = a.Holds.String()
 	}
 	if Severity(out.Verdict) >= Severity(report.VerdictWatch) {
-		if out.Error = a.Reason; out.Role == "replica" && a.State != replica.Following.String() {
+		out.Error = a.Reason
+		if out.Role == "replica" && a.State != replica.Following.String() {
 			out.Error = cmp.Or(a.Reason, a.SyncErr)
 		}
 	}

@@ -52,7 +52,8 @@ func (c *reportBuilder) work(kind string, g cluster.Group, id cluster.NodeID, pe
 
 func (c *reportBuilder) listSyncs(g cluster.Group) {
 	for _, m := range g.Members {
-		if s := c.Answers[m.Node].Sync; c.syncs(m.Node) {
+		s := c.Answers[m.Node].Sync
+		if c.syncs(m.Node) {
 			w := c.work("sync", g, m.Node, s.Percent, "%s syncs from %s", m.Node, g.Primary.Node)
 			if s.Left >= 0 {
 				w.LeftSeconds = s.Left.Seconds()
@@ -74,7 +75,8 @@ func (c *reportBuilder) listIndexes(g cluster.Group) {
 }
 
 func (c *reportBuilder) listChange(g cluster.Group) {
-	switch to := g.Transition.To; {
+	to := g.Transition.To
+	switch {
 	case g.Transition.Disputed(): // only an operator ends it
 	case g.Transition.Kind == cluster.HandOver:
 		c.work("handover", g, to, -1, "%s hands group %s over to %s", g.Primary.Node, c.name(g), to)
@@ -109,10 +111,13 @@ func (c *reportBuilder) copied(g cluster.Group, to []cluster.NodeID) (sum float6
 // listDrain lists what a host has yet to give away. The percentage is of that, because nobody
 // remembers what it had.
 func (c *reportBuilder) listDrain(host string) {
-	groups, sum, id := 0, 0.0, cluster.NodeID(host)
+	groups := 0
+	sum := 0.0
+	id := cluster.NodeID(host)
 	for member, g := range c.groupOf {
 		if member.Host() == host {
-			if groups++; g.Move.From == member {
+			groups++
+			if g.Move.From == member {
 				sum += c.copied(g, g.Move.To)
 			}
 		}

@@ -153,7 +153,9 @@ func replicaReport(m kv.ReplicaStatus) report.ReplicaReport {
 		LSN:    -1, LagRecords: -1, LagBytes: -1, LagSeconds: -1, IndexAwaited: m.IndexAwaited,
 		Sidelined: ailmentName(m.Cause), DistanceSeconds: secondsIfKnown(m.Distance), Far: m.Far}
 	if m.Linked {
-		r.LSN, r.LagRecords, r.LagBytes = int64(m.LSN), int64(m.Lag), m.LagBytes
+		r.LSN = int64(m.LSN)
+		r.LagRecords = int64(m.Lag)
+		r.LagBytes = m.LagBytes
 		r.LagSeconds = m.LagTime.Seconds()
 	}
 	return r

@@ -107,9 +107,12 @@ func (c *reportBuilder) has(kind string) bool {
 // foldProblems keeps the list short in a large cluster. The last that it keeps of a kind counts the
 // rest, and gets their nodes.
 func (c *reportBuilder) foldProblems() {
-	kept, seen, last := []report.Problem{}, map[string]int{}, map[string]int{}
+	kept := []report.Problem{}
+	seen := map[string]int{}
+	last := map[string]int{}
 	for _, p := range c.out.Problems {
-		if seen[p.Kind]++; seen[p.Kind] <= problemsOfAKind {
+		seen[p.Kind]++
+		if seen[p.Kind] <= problemsOfAKind {
 			last[p.Kind], kept = len(kept), append(kept, p)
 		} else {
 			kept[last[p.Kind]].Nodes = append(kept[last[p.Kind]].Nodes, p.Nodes...)

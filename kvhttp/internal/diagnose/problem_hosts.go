@@ -17,10 +17,12 @@ func (c *reportBuilder) health(id cluster.NodeID) cluster.Health {
 	g := c.groupOf[id]
 	m, member := g.Member(id)
 	h, link := m.Health, c.link(g, m)
-	if h.Trouble = max(h.Trouble, c.Answers[id].Trouble); !member || m.MemberID == g.Primary {
+	h.Trouble = max(h.Trouble, c.Answers[id].Trouble)
+	if !member || m.MemberID == g.Primary {
 		return h
 	}
-	if h.Sidelined = cmp.Or(link.Cause, h.Sidelined); link.Sidelined {
+	h.Sidelined = cmp.Or(link.Cause, h.Sidelined)
+	if link.Sidelined {
 		h.Sidelined = cmp.Or(h.Sidelined, cluster.Starved) // earlier releases know no other cause
 	}
 	return h

@@ -70,6 +70,8 @@ func (c *reportBuilder) checkIntent(id cluster.NodeID) {
 	if in := (oldestIntent{id, t.OldestIntent, t.OldestHome}); in.isStuck(delay) {
 		s := in.explain(c.View)
 		p := c.problem(report.VerdictAct, "stuck_intent", id)
-		p.Text, p.Remedy, p.Command = s.Text, s.Advice, s.Command
+		p.Text = s.Text
+		p.Remedy = s.Advice
+		p.Command = s.Command
 	}
 }

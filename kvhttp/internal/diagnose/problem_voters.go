@@ -170,7 +170,8 @@ func (c *reportBuilder) voterShort(v cluster.Voter, margin string) {
 			return
 		}
 		p.Remedy += " If it is gone for good, replace it:"
-		if p.run("voters remove", id); c.hosted() {
+		p.run("voters remove", id)
+		if c.hosted() {
 			p.run("drain", id)
 		}
 	}

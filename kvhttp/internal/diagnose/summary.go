@@ -148,7 +148,9 @@ func Forwards(v cluster.View) bool {
 }
 
 func joining(p Snapshot) summary {
-	id, from, done := p.Status.ID, primaryOf(p), percent(p.Status.Sync)
+	id := p.Status.ID
+	from := primaryOf(p)
+	done := percent(p.Status.Sync)
 	out := says(report.VerdictBusy, "%s is copying its data from %s%s.", id, from, done).
 		advise(report.HealsYes,
 			"Wait. Nothing is replaced before the copy is complete; requests go to the primary "+
@@ -173,7 +175,9 @@ func joining(p Snapshot) summary {
 }
 
 func following(p Snapshot) summary {
-	id, from, g := p.Status.ID, primaryOf(p), p.View.Groups[p.Status.Group]
+	id := p.Status.ID
+	from := primaryOf(p)
+	g := p.View.Groups[p.Status.Group]
 	me, _ := g.Member(cluster.NodeID(id))
 	switch {
 	case g.Transition.Kind != cluster.NoTransition:

@@ -157,7 +157,8 @@ func (h *Handler) read(ctx context.Context, a address, query url.Values) (v view
 	} else if keys == 0 && !query.Has("job") {
 		return v, errNoQueue
 	}
-	switch r := h.node.Reader(ctx); {
+	r := h.node.Reader(ctx)
+	switch {
 	case query.Has("job"):
 		v.Job = &jobView{job{Address: a.Home("")}}
 		v.Job.Job, err = a.queue().Get(r, query.Get("job"))

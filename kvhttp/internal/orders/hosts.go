@@ -90,7 +90,9 @@ func (o *order) drain(context.Context) error {
 	if err := o.checkHost(); err != nil {
 		return err
 	}
-	host, others, p := words.PlainName(o.Target), o.takers(o.Target), o.view.Placement
+	host := words.PlainName(o.Target)
+	others := o.takers(o.Target)
+	p := o.view.Placement
 	if p.Paused {
 		return errors.New("moves are paused; first run `kvctl resume`")
 	}

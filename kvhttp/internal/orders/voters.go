@@ -145,7 +145,8 @@ func (o *order) checkMajority(after cluster.Quorum) error {
 		if v.Joining {
 			continue
 		}
-		if ids = append(ids, v.ID); !v.Votes {
+		ids = append(ids, v.ID)
+		if !v.Votes {
 			silent = append(silent, v.ID)
 		}
 	}

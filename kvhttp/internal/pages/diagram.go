@@ -270,7 +270,10 @@ func straight(from, to rect) string {
 	x2, y2 := to.center()
 	length := math.Hypot(x2-x1, y2-y1)
 	dx, dy := (x2-x1)/length, (y2-y1)/length
-	x1, y1, x2, y2 = x1-dy*aside, y1+dx*aside, x2-dy*aside, y2+dx*aside
+	x1 -= dy * aside
+	y1 += dx * aside
+	x2 -= dy * aside
+	y2 += dx * aside
 	out, in := leave(from, x1, y1, dx, dy), leave(to, x2, y2, -dx, -dy)+gap
 	return fmt.Sprintf("M%.1f %.1fL%.1f %.1f", x1+dx*out, y1+dy*out, x2-dx*in, y2-dy*in)
 }

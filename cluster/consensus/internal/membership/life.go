@@ -17,7 +17,8 @@ type Life struct {
 // event that leads to a fault.
 func (l Life) After(e Event, finding error) Life {
 	next, taken := Next(l.State, e)
-	switch l.State = next; {
+	l.State = next
+	switch {
 	case !taken:
 	case e.OfSeat():
 		l.SeatErr = next.Seat.Row().explain(finding)

@@ -62,7 +62,8 @@ func partiesOf(claims []Claim) map[cluster.ID]*party {
 		}
 		p.living, p.hosts[c.ID] = p.living || c.Living, true
 		for _, l := range c.Voters {
-			if p.voters[l.ID] = true; l.isOutside(c.Generation) {
+			p.voters[l.ID] = true
+			if l.isOutside(c.Generation) {
 				p.inLog[l] = true
 			}
 		}

@@ -128,7 +128,9 @@ func (s *limiter) allow(msg string, now time.Time) (more int, ok bool) {
 		l.more++
 		return 0, false
 	}
-	more, l.at, l.more = l.more, now, 0
+	more = l.more
+	l.at = now
+	l.more = 0
 	return more, true
 }
 

@@ -61,7 +61,8 @@ func replayLog(store *raftstore.Store, f fsm, end *raft.SnapshotMeta) error {
 			return fmt.Errorf("%w: entry %d of the log is missing", raftstore.ErrDamaged,
 				end.Index+1)
 		}
-		switch end.Term = l.Term; l.Type {
+		end.Term = l.Term
+		switch l.Type {
 		case raft.LogCommand:
 			f.Apply(&l)
 		case raft.LogConfiguration:

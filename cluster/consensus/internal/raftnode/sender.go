@@ -99,7 +99,8 @@ func (t *sender) AppendEntries(to raft.ServerID, at raft.ServerAddress,
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.reached[id.Node()] = time.Now()
-	if l := t.links[id]; heartbeat {
+	l := t.links[id]
+	if heartbeat {
 		l.beats = l.beats.With(time.Since(began))
 		t.links[id] = l
 	}

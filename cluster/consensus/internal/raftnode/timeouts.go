@@ -23,7 +23,9 @@ func (n *Node) StretchTimeouts(delays bool) {
 		period /= 13
 	}
 	sched.Every(n.env.Context, period, func(time.Time) {
-		r, needed, voting := n.raft(), n.env.Election(), n.votingTime()
+		r := n.raft()
+		needed := n.env.Election()
+		voting := n.votingTime()
 		want, is := max(needed, voting), r.ReloadableConfig().HeartbeatTimeout
 		if want > is || want < is*3/4 || want < is && want == n.config.Heartbeat {
 			n.timingMu.Lock()

@@ -22,7 +22,8 @@ func (n *Node) requestVote(id raft.ServerID, at raft.ServerAddress,
 	if err != nil && time.Since(began) >= n.requestTimeout && n.seeksLeader() {
 		err = n.network.RequestVote(id, at, req, resp)
 	}
-	if took := int64(time.Since(began)); err == nil && n.seeksLeader() {
+	took := int64(time.Since(began))
+	if err == nil && n.seeksLeader() {
 		n.slowestVote.Store(max(n.slowestVote.Load(), took))
 	}
 	return err

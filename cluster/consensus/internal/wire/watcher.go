@@ -68,7 +68,8 @@ func (w *Watcher) Next(ctx context.Context) (transport.Frame, error) {
 				w.deliver(id, Reply{Code: c, Body: f.Body})
 				continue
 			}
-			if quiet = w.heard; w.OnPing != nil {
+			quiet = w.heard
+			if w.OnPing != nil {
 				w.OnPing(c, f.Body)
 			}
 			if c != CodeNotLeader || len(f.Body) > 0 {
@@ -129,7 +130,8 @@ func (w *Watcher) Greet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.OnPing(c, f.Body); c == CodeNotLeader && len(f.Body) == 0 {
+	w.OnPing(c, f.Body)
+	if c == CodeNotLeader && len(f.Body) == 0 {
 		return errNoLeader
 	}
 	return nil

@@ -70,7 +70,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := j.run(ctx, flag.Arg(0), flag.Arg(1))
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "s3fetch:", err)
 		os.Exit(1)
 	}

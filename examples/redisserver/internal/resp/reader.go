@@ -91,7 +91,8 @@ func (r *Reader) ReadMore() error {
 		r.buf = slices.Grow(r.buf, min(max(firstRead, len(r.buf)), growth))
 	}
 	n, err := r.in.Read(r.buf[len(r.buf):cap(r.buf)])
-	if r.buf = r.buf[:len(r.buf)+n]; n > 0 {
+	r.buf = r.buf[:len(r.buf)+n]
+	if n > 0 {
 		r.Received += int64(n)
 		return nil // the next read repeats the error
 	}
@@ -116,7 +117,9 @@ func (r *Reader) Command(unauth bool) ([][]byte, error) {
 			r.words = append(r.words, b[s.begin:s.end:s.end])
 		}
 		r.pos += r.at
-		r.at, r.size, r.spans = 0, 0, r.spans[:0]
+		r.at = 0
+		r.size = 0
+		r.spans = r.spans[:0]
 		if len(r.words) > 0 {
 			return r.words, nil
 		}
@@ -126,7 +129,8 @@ func (r *Reader) Command(unauth bool) ([][]byte, error) {
 // request continues to parse a request, and reports whether it is complete.
 func (r *Reader) request(b []byte, unauth bool) (whole bool, err error) {
 	if r.left == 0 {
-		if whole, err := r.first(b, unauth); r.left == 0 {
+		whole, err := r.first(b, unauth)
+		if r.left == 0 {
 			return whole, err
 		}
 	}

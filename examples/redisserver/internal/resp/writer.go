@@ -59,7 +59,8 @@ func (w *Writer) Flush() error {
 
 // wrote keeps the new buffer, and spills it if it is large.
 func (w *Writer) wrote(out []byte) {
-	if w.Out = out; len(out) >= MaxPending {
+	w.Out = out
+	if len(out) >= MaxPending {
 		w.spill()
 	}
 }

@@ -166,7 +166,8 @@ func (c *Entries) evict(all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := 0; i < sweptAtOnce && c.tree != nil; i++ {
-		if c.tree.sweep(all); c.tree.isEmpty() {
+		c.tree.sweep(all)
+		if c.tree.isEmpty() {
 			c.tree = nil
 		}
 	}

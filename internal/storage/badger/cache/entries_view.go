@@ -30,7 +30,8 @@ func (c *Entries) View() View {
 	if !c.viewed.Load() {
 		c.viewed.Store(true)
 	}
-	if c.mu.RLock(); !c.on {
+	c.mu.RLock()
+	if !c.on {
 		c.mu.RUnlock()
 		return View{}
 	}
@@ -50,7 +51,8 @@ func (v *View) Get(slot cluster.Slot, key []byte, want Detail) (storage.Entry, D
 		return storage.Entry{}, Nothing
 	}
 	p, found := v.tree.find(key, v.near)
-	if v.near = p.leaf; !found || p.mark().detail() < want {
+	v.near = p.leaf
+	if !found || p.mark().detail() < want {
 		return storage.Entry{}, Nothing
 	}
 	p.touch()
@@ -119,7 +121,8 @@ func (w *walk) ascend(t *tree, r *storage.Range) (ended bool) {
 			return true
 		}
 		p = next
-		if p.touch(); r.To != nil && bytes.Compare(p.mark().key(), r.To) >= 0 {
+		p.touch()
+		if r.To != nil && bytes.Compare(p.mark().key(), r.To) >= 0 {
 			return true
 		}
 		if !w.visit(p.mark()) {
@@ -133,7 +136,8 @@ func (w *walk) descend(t *tree, r *storage.Range) (ended bool) {
 	p := t.last()
 	if r.To != nil {
 		above, found := t.find(r.To, nil)
-		if p = above.before(); found {
+		p = above.before()
+		if found {
 			above.touch()
 		}
 	}

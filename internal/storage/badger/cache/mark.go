@@ -72,7 +72,8 @@ func (m mark) detail() Detail { return Detail(m[0] & detailBits) }
 func (m mark) whole() bool    { return m[0]&flagWhole != 0 }
 
 func (m mark) setWhole(whole bool) {
-	if m[0] &^= flagWhole; whole {
+	m[0] &^= flagWhole
+	if whole {
 		m[0] |= flagWhole
 	}
 }
@@ -87,7 +88,8 @@ func (m mark) entry(want Detail) storage.Entry {
 	}
 	rest := m[keyAt+len(e.Key):]
 	e.LSN, rest = cluster.LSN(binary.LittleEndian.Uint64(rest)), rest[8:]
-	if e.Evictable = m[0]&flagEvictable != 0; m[0]&flagExpires != 0 {
+	e.Evictable = m[0]&flagEvictable != 0
+	if m[0]&flagExpires != 0 {
 		e.ExpiresAt, rest = int64(binary.LittleEndian.Uint64(rest)), rest[8:]
 	}
 	if want == Value {

@@ -130,7 +130,10 @@ func (k *States) Emptied() { k.clear(true) }
 
 func (k *States) clear(complete bool) {
 	k.each(func(p *statePart) {
-		p.stateTable, p.complete, p.filling, p.misses = stateTable{}, complete, false, 0
+		p.stateTable = stateTable{}
+		p.complete = complete
+		p.filling = false
+		p.misses = 0
 	})
 }
 

@@ -48,7 +48,8 @@ func (t *stateTable) home(hash uint64) int {
 }
 
 func (t *stateTable) next(i int) int {
-	if i++; i == len(t.slots) {
+	i++
+	if i == len(t.slots) {
 		return 0
 	}
 	return i

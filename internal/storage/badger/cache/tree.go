@@ -174,7 +174,9 @@ func (t *tree) split(l *leaf) {
 	if l.next != nil {
 		l.next.prev = next
 	}
-	l.data, l.ends, l.next = bytes.Clone(l.data[:cut]), slices.Clone(l.ends[:half]), next
+	l.data = bytes.Clone(l.data[:cut])
+	l.ends = slices.Clone(l.ends[:half])
+	l.next = next
 	t.leaves.Set(bound{next.from, next})
 	t.bytes += l.size() + next.size()
 	t.split(l)
@@ -197,7 +199,8 @@ func (t *tree) remove(p place) {
 func (t *tree) unlink(l *leaf) {
 	t.leaves.Delete(bound{from: l.from})
 	t.bytes -= l.size()
-	if l.prev.next = l.next; l.next != nil {
+	l.prev.next = l.next
+	if l.next != nil {
 		l.next.prev = l.prev
 	}
 	if t.hand == l {
@@ -205,7 +208,10 @@ func (t *tree) unlink(l *leaf) {
 	}
 	// The B-tree keeps stale copies of bounds in the unused capacity of its nodes. Through its
 	// links, one such leaf would keep alive all that were removed after it.
-	l.data, l.ends, l.prev, l.next = nil, nil, nil, nil
+	l.data = nil
+	l.ends = nil
+	l.prev = nil
+	l.next = nil
 }
 
 // sweep takes the next leaf, and evicts the marks that nobody has read since its last turn. With
@@ -218,7 +224,8 @@ func (t *tree) sweep(all bool) {
 	t.hand = l.next
 	read := l.read.Swap(0)
 	for i := len(l.ends) - 1; i >= 0 && (i > 0 || l != t.first); i-- {
-		if p := (place{l, i}); all || read&(1<<i) == 0 {
+		p := (place{l, i})
+		if all || read&(1<<i) == 0 {
 			p.before().mark().setWhole(false)
 			if last := len(l.ends) == 1; last {
 				t.unlink(l)

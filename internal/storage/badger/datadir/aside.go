@@ -94,7 +94,10 @@ func (d *Dir) KeepAside(name string) error {
 	d.mu.Lock()
 	m := d.Meta
 	d.mu.Unlock()
-	m.File, m.Files, m.Ends, m.Openings = isCopy, nil, nil, nil
+	m.File = isCopy
+	m.Files = nil
+	m.Ends = nil
+	m.Openings = nil
 	aside := &Dir{Path: to, FS: d.FS}
 	if err := errors.Join(aside.WriteMeta(m), aside.SetCurrent(name),
 		d.FS.Sync(d.Path)); err != nil {

@@ -99,8 +99,13 @@ type Meta struct {
 // cost the data its identity. A later release must leave out the fields that it adds to a
 // format.
 func (m Meta) Checksum() string {
-	m.Boot, m.File, m.Incarnation, m.Sum = "", "", 0, ""
-	m.Volume, m.Alone, m.TimeMarks = "", false, nil
+	m.Boot = ""
+	m.File = ""
+	m.Incarnation = 0
+	m.Sum = ""
+	m.Volume = ""
+	m.Alone = false
+	m.TimeMarks = nil
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
 	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
 }
@@ -307,7 +312,11 @@ func (d *Dir) NoteClosed() error {
 	if err != nil {
 		return err
 	}
-	return d.ChangeMeta(func(m *Meta) { m.Format, m.Clean, m.Files = Format, true, files })
+	return d.ChangeMeta(func(m *Meta) {
+		m.Format = Format
+		m.Clean = true
+		m.Files = files
+	})
 }
 
 // flush flushes the closed base, because META is about to say that all of it is there.
@@ -369,7 +378,9 @@ func (d *Dir) sizesOf(name string, all bool) (map[string]int64, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", d.File(name), diskerr.Explain(d.Path, err))
 	}
-	files, newest, last := map[string]int64{}, "", uint64(0)
+	files := map[string]int64{}
+	newest := ""
+	last := uint64(0)
 	for _, f := range list {
 		ext := filepath.Ext(f.Name())
 		fixed := ext == ".vlog"

@@ -46,7 +46,9 @@ func (d *Dir) SwitchKey(name string, key *crypt.Key) error {
 	files, err := d.sizesOf(name, false)
 	if err == nil {
 		err = d.ChangeMeta(func(m *Meta) {
-			m.Key, m.Base, m.Files = key.ID(), name, files
+			m.Key = key.ID()
+			m.Base = name
+			m.Files = files
 		})
 	}
 	if err == nil {

@@ -88,6 +88,8 @@ func Disown(fsys disk.FS, dir string, node cluster.NodeID) error {
 		return err
 	}
 	return d.ChangeMeta(func(m *Meta) {
-		m.Node, m.Cluster, m.Incarnation = cmp.Or(node, cluster.NodeID(m.Node.Host())), "", 0
+		m.Node = cmp.Or(node, cluster.NodeID(m.Node.Host()))
+		m.Cluster = ""
+		m.Incarnation = 0
 	})
 }

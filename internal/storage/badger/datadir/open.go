@@ -70,7 +70,8 @@ func Open(o *Options) (d *Dir, err error) {
 		return nil, fmt.Errorf("make %s: %w", path, diskerr.Explain(path, err))
 	}
 	d = &Dir{Path: path, FS: fsys, boot: bootID(o), inc: o.Incarnation, fileID: o.FileID}
-	if d.volume = volumeID(path); o.VolumeID != nil {
+	d.volume = volumeID(path)
+	if o.VolumeID != nil {
 		d.volume = o.VolumeID(path)
 	}
 	if d.fileID == nil {
@@ -260,7 +261,11 @@ func (d *Dir) Starting(name string) error {
 		if d.Left.Claims {
 			m.Store, m.File = cluster.NewCopyID(m.Store, m.Incarnation), ""
 		}
-		m.Clean, m.Files, m.Boot, m.Volume, m.Incarnation = false, nil, d.boot, d.volume, d.inc
+		m.Clean = false
+		m.Files = nil
+		m.Boot = d.boot
+		m.Volume = d.volume
+		m.Incarnation = d.inc
 	})
 }
 
@@ -291,8 +296,15 @@ func (d *Dir) Started(syncMode string) (kept bool, err error) {
 		if !d.Left.Whole {
 			m.Store = d.NewStoreID()
 		}
-		m.Format, m.File, m.Tabled, m.Incarnation = JournalFormat, "", nil, d.inc
+		m.Format = JournalFormat
+		m.File = ""
+		m.Tabled = nil
+		m.Incarnation = d.inc
 		m.Volume, m.Ends = d.volume, nil
-		m.Boot, m.Sync, m.Clean, m.Files, m.Ready = d.boot, syncMode, false, files, true
+		m.Boot = d.boot
+		m.Sync = syncMode
+		m.Clean = false
+		m.Files = files
+		m.Ready = true
 	})
 }

@@ -44,7 +44,8 @@ func VerifyLogs(dir string, dk *pb.DataKey) (blank []string, err error) {
 		switch {
 		case dk == nil || len(head) < LogHeader:
 		case bytes.Equal(head, make([]byte, LogHeader)):
-			if sound = true; ext == ".vlog" {
+			sound = true
+			if ext == ".vlog" {
 				blank = append(blank, f.Name())
 			}
 		case sound && ext == ".vlog":

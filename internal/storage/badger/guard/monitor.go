@@ -69,7 +69,8 @@ func (c *compaction) lost() (n uint64) {
 		made[uint64(keys)]++
 	}
 	for _, keys := range c.keys {
-		if made[keys]--; made[keys] < 0 {
+		made[keys]--
+		if made[keys] < 0 {
 			n += keys
 		}
 	}

@@ -75,7 +75,8 @@ func (r *Reads) replace(list []badger.TableInfo) {
 			t = &readTable{id: info.ID, path: table.NewFilename(info.ID, r.dir), key: r.key,
 				first: y.ParseKey(info.Left), last: y.ParseKey(info.Right)}
 		}
-		if tables[t.id] = t; i == 0 || info.Level == 0 || info.Level != list[i-1].Level {
+		tables[t.id] = t
+		if i == 0 || info.Level == 0 || info.Level != list[i-1].Level {
 			runs = append(runs, nil)
 		}
 		runs[len(runs)-1] = append(runs[len(runs)-1], t)

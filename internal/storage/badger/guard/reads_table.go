@@ -48,7 +48,8 @@ func (t *readTable) check(sound func(*tableIndex) bool) (ok bool) {
 	}()
 	t.mu.RLock()
 	if t.index == nil && !t.closed {
-		if t.mu.RUnlock(); !t.open() {
+		t.mu.RUnlock()
+		if !t.open() {
 			return false
 		}
 		t.mu.RLock()

@@ -71,7 +71,10 @@ func (l *mappedLog) path(number int) string {
 func (l *mappedLog) extend(bytes int64) error {
 	// Badger begins a write-ahead log before a transaction, and a value log after one.
 	if _, err := os.Lstat(l.path(l.number + 1)); err == nil {
-		if l.number, l.written, l.allocated = l.number+1, 0, 0; l.ext == ".mem" {
+		l.number++
+		l.written = 0
+		l.allocated = 0
+		if l.ext == ".mem" {
 			l.written = l.last
 		}
 	}

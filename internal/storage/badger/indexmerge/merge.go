@@ -86,7 +86,8 @@ func (m *Merge) fill(b *buffer, from []byte, read Source) (ok bool, err error) {
 		}
 		return !b.more
 	})
-	if m.scratch = keys; err != nil || len(keys) == 0 {
+	m.scratch = keys
+	if err != nil || len(keys) == 0 {
 		return false, err
 	}
 	if cap(b.all) < len(keys) || cap(b.all) > m.share {
@@ -181,7 +182,8 @@ func (m *Merge) Next(txn *badger.Txn, read Source) (s Step, err error) {
 
 // moveTo ends a step, and returns its cursor. At the end of a pass it begins the next one.
 func (m *Merge) moveTo(next []byte) (cursor []byte) {
-	if m.from = next; m.again == nil {
+	m.from = next
+	if m.again == nil {
 		return next
 	}
 	cursor = m.again

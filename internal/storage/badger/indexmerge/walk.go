@@ -51,9 +51,12 @@ func (w *Walk) Next() bool {
 		return false
 	}
 	w.Disordered = w.Key != nil && bytes.Compare(x.Key(), w.Key) < 0 != w.reverse
-	w.Key, w.Live, w.Versions = append(w.Key[:0], x.Key()...), !x.IsDeletedOrExpired(), 1
+	w.Key = append(w.Key[:0], x.Key()...)
+	w.Live = !x.IsDeletedOrExpired()
+	w.Versions = 1
 	for w.it.Next(); w.it.Valid() && bytes.Equal(w.it.Item().Key(), w.Key); w.it.Next() {
-		if w.Versions++; w.reverse { // backwards, the newest version comes last
+		w.Versions++
+		if w.reverse { // backwards, the newest version comes last
 			w.Live = !w.it.Item().IsDeletedOrExpired()
 		}
 	}

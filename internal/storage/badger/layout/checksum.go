@@ -42,7 +42,8 @@ func (c *Change) Encode(withSum bool) (meta byte, value []byte) {
 	if !withSum {
 		return c.Meta, c.Value
 	}
-	if meta = c.Meta | FlagSum; len(c.Value)+SumSize >= ValueThreshold {
+	meta = c.Meta | FlagSum
+	if len(c.Value)+SumSize >= ValueThreshold {
 		meta |= FlagLong
 	}
 	// NewChange has left space, so this does not copy the value.

@@ -156,7 +156,8 @@ func (p *CommitPoint) Get() storage.CommitPoint {
 func (p *CommitPoint) Set(to storage.CommitPoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.point = to; !p.armed {
+	p.point = to
+	if !p.armed {
 		p.armed = true
 		p.Due.Reset(PointDelay)
 	}

@@ -68,7 +68,10 @@ func (b *Backlog) Add(
 		b.Due.Reset(storeAfter)
 	}
 	l := b.waiting
-	l.Entries, l.LSN, l.At, l.Bytes = append(l.Entries, run...), lsn, at, l.Bytes+bytes
+	l.Entries = append(l.Entries, run...)
+	l.LSN = lsn
+	l.At = at
+	l.Bytes += bytes
 	head.Store(uint64(lsn))
 	if l.Bytes >= storeBytes {
 		b.urge()
@@ -139,7 +142,8 @@ func (b *Backlog) Store(store func(*Load) error) {
 	if l.Err = b.Err(); l.Err == nil {
 		l.Err = store(l)
 	}
-	if l.Entries = nil; l.Err == nil {
+	l.Entries = nil
+	if l.Err == nil {
 		b.Forget()
 	} else {
 		b.err.Store(&l.Err)

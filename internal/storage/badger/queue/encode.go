@@ -36,7 +36,8 @@ func (c *Encoder) Encode(run []*Entry) []byte {
 		b = slices.Grow(b, size)[:from+size]
 		logentry.PutHeader(b[from:], recs, e.LSN)
 		logentry.PutRecords(b[from:], recs, e.LSN)
-		if clear(recs); cap(recs) <= keptRecords {
+		clear(recs)
+		if cap(recs) <= keptRecords {
 			c.recs = recs
 		}
 	}
@@ -58,7 +59,9 @@ func Decode(list []*Entry, b []byte) ([]*Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		list, recs, b = append(list, e), decoded, b[size:]
+		list = append(list, e)
+		recs = decoded
+		b = b[size:]
 	}
 	return list, nil
 }

@@ -93,7 +93,9 @@ func (q *Queue) Restart(base cluster.LSN, h cluster.History) {
 	defer q.mu.Unlock()
 	q.reigns = h.Reigns
 	q.waiting, q.bytes = nil, 0
-	q.next, q.skipped, q.highest = base+1, base, base
+	q.next = base + 1
+	q.skipped = base
+	q.highest = base
 	q.committed(base)
 }
 
@@ -243,7 +245,9 @@ func (q *Queue) ReportFault() {
 		return
 	}
 	q.reported, q.reporting = true, true
-	report, lsn, fault := q.report, q.done, q.fault
+	report := q.report
+	lsn := q.done
+	fault := q.fault
 	q.mu.Unlock()
 	report(lsn, fault)
 	q.endReport()

@@ -103,7 +103,8 @@ func OpenSpool(d *datadir.Dir, name string) (*Spool, error) {
 func (s *Spool) Append(data []byte, above uint64) (Segment, error) {
 	seg := Segment{Size: int64(len(data)), Above: above}
 	stored := seg.Size + int64(s.key.Overhead())
-	if seg.Offset = s.End.Add(stored) - stored; s.key == nil {
+	seg.Offset = s.End.Add(stored) - stored
+	if s.key == nil {
 		seg.Sum = crc32.Checksum(data, castagnoli)
 	} else {
 		data = s.key.Seal(nil, data, seg.place())

@@ -38,7 +38,9 @@ func (c *Evictable) add(d *Evictable) {
 	for i, n := range d.Slots {
 		c.Slots[i] += n
 	}
-	c.Count, c.Bytes, c.Expiring = c.Count+d.Count, c.Bytes+d.Bytes, c.Expiring+d.Expiring
+	c.Count += d.Count
+	c.Bytes += d.Bytes
+	c.Expiring += d.Expiring
 }
 
 // DueItem returns the item of an entry in the index of expiries. The key of an evictable entry

@@ -40,7 +40,8 @@ func (h *hidden) Note(key []byte, st layout.State, n int64) {
 	h.Count += n
 	h.Bytes += n * int64(st.Size)
 	if isReceipt {
-		if h.Receipts += n; n > 0 {
+		h.Receipts += n
+		if n > 0 {
 			h.widen(layout.SlotOf(key), Period{at, at})
 		}
 	}
@@ -58,7 +59,8 @@ func (h *hidden) add(change *hidden) {
 	h.Receipts += change.Receipts
 	h.Bytes += change.Bytes
 	h.Deleted += change.Deleted
-	if h.SawTxn = h.SawTxn || change.SawTxn; change.Txns != nil {
+	h.SawTxn = h.SawTxn || change.SawTxn
+	if change.Txns != nil {
 		h.Txns.Add(change.Txns)
 	}
 	for slot, p := range change.Periods {

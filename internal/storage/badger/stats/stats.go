@@ -165,7 +165,11 @@ func (d *Delta) Replace(key []byte, from, to layout.State) {
 }
 
 // giveUp stops gathering index operations: the indexes will be filled again.
-func (sd *shardDelta) giveUp() { sd.lazy, sd.DueOps, sd.TombstoneOps = true, nil, nil }
+func (sd *shardDelta) giveUp() {
+	sd.lazy = true
+	sd.DueOps = nil
+	sd.TombstoneOps = nil
+}
 
 func (sd *shardDelta) count(key []byte, s layout.State, n int64) {
 	if s.Kind != layout.KindEntry && s.Kind != layout.KindTombstone {

@@ -44,7 +44,8 @@ type Entry struct {
 
 // Key returns the entry's key and version. dk is the database's data key, or nil.
 func (e Entry) Key(dk *pb.DataKey) (key []byte, version uint64, err error) {
-	if key = e.key; dk != nil {
+	key = e.key
+	if dk != nil {
 		iv := binary.BigEndian.AppendUint32(bytes.Clone(e.nonce), uint32(e.Offset))
 		if key, err = y.XORBlockAllocate(key, dk.Data, iv); err != nil {
 			return nil, 0, err
@@ -69,7 +70,9 @@ func Walk(log []byte, f func(Entry) error) (whole, complete bool, err error) {
 		}
 		e, ok := EntryAt(log, at)
 		if !ok {
-			whole, at, budget = false, at+1, budget-int64(e.Size)
+			whole = false
+			at++
+			budget -= int64(e.Size)
 			for at+8 < len(log) && binary.LittleEndian.Uint64(log[at:]) == 0 {
 				at += 6 // the third byte of an entry is not zero
 			}
@@ -97,7 +100,10 @@ func EntryAt(log []byte, at int) (e Entry, ok bool) {
 		}
 		rest = rest[n:]
 	}
-	key, value, expiry, left := fields[0], fields[1], fields[2], uint64(len(rest))
+	key := fields[0]
+	value := fields[1]
+	expiry := fields[2]
+	left := uint64(len(rest))
 	if key <= VersionSize || key > maxKey || !layout.MayBeLabel(expiry) || value > left ||
 		key+value+crc32.Size > left {
 		return e, false

@@ -46,7 +46,9 @@ func Choose(logs []Usage, urgency Urgency, space int64) (ids []uint64, more bool
 		case u.Live > space:
 			more = true
 		default:
-			ids, space, excess = append(ids, u.ID), space-u.Live, excess-(u.Size-u.Live)
+			ids = append(ids, u.ID)
+			space -= u.Live
+			excess -= u.Size - u.Live
 		}
 	}
 	return ids, more

@@ -44,7 +44,9 @@ func (m *model) commutes(c call) bool {
 
 // admit prepares or commits a call, unless it has to wait.
 func (m *model) admit(i int) {
-	s, c, who := m.from, m.from.calls[i], callNames[i]
+	s := m.from
+	c := m.from.calls[i]
+	who := callNames[i]
 	shares := m.commutes(c)
 	some, alone := s.intents()
 	switch {
@@ -63,7 +65,10 @@ func (m *model) admit(i int) {
 			t.expire()
 		}
 		c := &t.calls[i]
-		c.phase, c.alone, c.entry, c.expiry = prepared, !shares, t.entry, min(t.expiry, later)
+		c.phase = prepared
+		c.alone = !shares
+		c.entry = t.entry
+		c.expiry = min(t.expiry, later)
 		if t.value == absent && c.expires {
 			c.expiry = later
 		}
@@ -82,7 +87,8 @@ func (m *model) admit(i int) {
 func (s *state) resolve(i int) {
 	c := s.calls[i]
 	if s.value == absent {
-		if s.value = 0; c.expires {
+		s.value = 0
+		if c.expires {
 			s.expiry = later
 		}
 	}

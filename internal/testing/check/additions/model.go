@@ -129,7 +129,9 @@ func (m *model) storeSteps() {
 		for _, value := range []int8{text, small - 1, largest - 1} {
 			for _, e := range []expiry{never, later} {
 				m.step("writer", "sets the key", func(t *state) {
-					t.value, t.expiry, t.written = value, e, true
+					t.value = value
+					t.expiry = e
+					t.written = true
 					t.entry++
 				})
 			}

@@ -37,5 +37,7 @@ func (s *state) answer() {
 			s.broken = outOfOrder
 		}
 	}
-	s.read, s.seen, s.came = answered, 0, false
+	s.read = answered
+	s.seen = 0
+	s.came = false
 }

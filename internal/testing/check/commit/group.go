@@ -67,7 +67,8 @@ func (m *model) giveAway(i int) {
 	for n, stored := range old.log {
 		old.log[n], heir.log[n] = stored.only(old.slots), stored.only(heir.slots)
 	}
-	switch taken := &heir.log[0]; {
+	taken := &heir.log[0]
+	switch {
 	case m.planted("intents stay behind in a split"):
 		taken.intents = 0
 	case m.planted("the decision stays behind in a split"):

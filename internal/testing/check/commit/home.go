@@ -114,7 +114,8 @@ func (m *model) finish(i int) {
 	if !done || !m.mayAppend(i, home) {
 		return
 	}
-	if h.decision = false; m.from.caller == saidNil {
+	h.decision = false
+	if m.from.caller == saidNil {
 		m.fork().groups[i].append(h)
 		m.step("home", "deletes the decision for the caller")
 	}

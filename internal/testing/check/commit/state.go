@@ -38,7 +38,9 @@ func (s *store) apply(in slots) {
 // only returns the part that belongs to some slots.
 func (s store) only(in slots) store {
 	if in&home == 0 {
-		s.receipt, s.decision, s.cutoff = noReceipt, false, false
+		s.receipt = noReceipt
+		s.decision = false
+		s.cutoff = false
 	}
 	s.intents &= in
 	s.applied &= in

@@ -39,7 +39,8 @@ func (s *set[S]) add(state *S) (id int32, fresh bool) {
 		s.pages = append(s.pages, new([pageSize]S))
 	}
 	*s.at(id), s.cells[i] = *state, cell{hash, id + 1}
-	if s.count++; 2*int(s.count) > len(s.cells) {
+	s.count++
+	if 2*int(s.count) > len(s.cells) {
 		s.grow()
 	}
 	return id, true

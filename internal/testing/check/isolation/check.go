@@ -53,7 +53,8 @@ func (m *model) afterCheck(t *state, r *run) {
 // checkedByWrite returns the tokens that a prepare of k carries: those under which one of these
 // keys was read as a single key. A commit within one group carries all.
 func (m *model) checkedByWrite(g uint8, k keys, alone bool) tokens {
-	switch r := m.run; {
+	r := m.run
+	switch {
 	case m.planted("tokens go by group"), m.planted("one writing group does not prepare"),
 		m.planted("a group with a prepare is not checked again"):
 		return r.tokensFrom(g)

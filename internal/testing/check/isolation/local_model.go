@@ -113,7 +113,9 @@ func (m *localModel) broken(s *localState) string {
 func (m *localModel) next(s *localState, yield func(*localState, explore.Step)) {
 	m.from, m.yield = s, yield
 	for i := range m.calls {
-		m.index, m.call, m.run = i, &m.calls[i], &s.runs[i]
+		m.index = i
+		m.call = &m.calls[i]
+		m.run = &s.runs[i]
 		m.callSteps()
 	}
 	if s.commit < s.end {

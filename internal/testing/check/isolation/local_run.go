@@ -58,7 +58,8 @@ func (m *localModel) step(what string, change func(t *localState, r *localRun)) 
 
 // end ends a run. One that fails before its adoption may have seen a state from before its call.
 func (r *localRun) end(succeeded bool) {
-	if r.succeeded = succeeded; !succeeded && !r.checked {
+	r.succeeded = succeeded
+	if !succeeded && !r.checked {
 		r.after = 0
 	}
 	r.got.set(^r.saw, absent)
@@ -96,7 +97,9 @@ func (m *localModel) callSteps() {
 		m.afterDrop()
 	case r.phase == adopting:
 		m.step("is adopted", func(_ *localState, r *localRun) {
-			r.phase, r.awaits, r.checked = running, 0, true
+			r.phase = running
+			r.awaits = 0
+			r.checked = true
 		})
 	case r.phase == prepared:
 		m.decide()
@@ -158,7 +161,9 @@ func (m *localModel) readCopy(k keys) {
 
 func (m *localModel) deliver(_ *localState, r *localRun) {
 	k := m.call.reads[r.at].keys
-	r.phase, r.at, r.checked = running, r.at+1, false
+	r.phase = running
+	r.at++
+	r.checked = false
 	r.registered, r.saw = r.registered|k, r.saw|k
 }
 
@@ -171,9 +176,13 @@ func (m *localModel) readPrimary(k keys) {
 	case (s.intents|s.uncommitted())&k == 0:
 		m.step("reads at a primary", func(t *localState, r *localRun) {
 			r.got.copyFrom(&t.values, k)
-			r.at, r.left, r.checked = r.at+1, true, r.pending() == 0
+			r.at++
+			r.left = true
+			r.checked = r.pending() == 0
 			r.adopted, r.saw = r.adopted|k, r.saw|k
-			r.registered, r.brokenHere, r.outdated = 0, false, false
+			r.registered = 0
+			r.brokenHere = false
+			r.outdated = false
 		})
 	}
 }

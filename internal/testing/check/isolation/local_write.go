@@ -35,7 +35,9 @@ func (m *localModel) write() {
 	case c.writes()&s.logged() == 0 || c.writes()&^s.logged() == 0:
 		m.step("writes", func(t *localState, r *localRun) {
 			r.got.copyFrom(&t.values, c.conditions)
-			r.phase, r.saw, r.checked = answering, c.conditions, true
+			r.phase = answering
+			r.saw = c.conditions
+			r.checked = true
 			if m.store(t, c.writes()) != nil {
 				r.awaits = t.end
 			}
@@ -58,7 +60,9 @@ func (m *localModel) afterDrop() {
 	switch r := m.run; {
 	case r.phase == answering && len(m.call.reads) > 0:
 		m.step("resends its commit to the new primary", func(_ *localState, r *localRun) {
-			r.phase, r.dropped, r.resent = sending, false, true
+			r.phase = sending
+			r.dropped = false
+			r.resent = true
 		})
 	case r.phase == answering && m.call.writes()&y != 0:
 		m.step("finds its intent again", func(_ *localState, r *localRun) {
@@ -73,7 +77,10 @@ func (m *localModel) afterDrop() {
 func (m *localModel) resend(what string, stray bool) {
 	if m.faults&resending != 0 && !m.run.resent && len(m.call.reads) > 0 {
 		m.step(what, func(_ *localState, r *localRun) {
-			r.phase, r.awaits, r.resent, r.stray = sending, 0, true, stray
+			r.phase = sending
+			r.awaits = 0
+			r.resent = true
+			r.stray = stray
 		})
 	}
 }
@@ -103,7 +110,9 @@ func (m *localModel) commit(stray bool) {
 		if stray {
 			r.stray = false
 		} else {
-			r.phase, r.awaits, r.refused = answering, t.end, refused
+			r.phase = answering
+			r.awaits = t.end
+			r.refused = refused
 		}
 		if !stray && w&t.logged() == 0 {
 			r.awaits = 0 // the other groups have no log, and lose nothing

@@ -77,7 +77,9 @@ func (m *model) fail(what string) {
 func (m *model) next(s *state, yield func(*state, explore.Step)) {
 	m.from, m.yield = s, yield
 	for i := range m.calls {
-		m.index, m.call, m.run = i, &m.calls[i], &s.runs[i]
+		m.index = i
+		m.call = &m.calls[i]
+		m.run = &s.runs[i]
 		m.callSteps()
 	}
 	m.faultSteps()

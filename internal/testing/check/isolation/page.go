@@ -108,7 +108,9 @@ func (m *model) trim(t *state, r *run) {
 func (m *model) readAgain(r *run) {
 	q := &r.request
 	r.got.set(q.covered, absent)
-	q.hit, q.covered, q.stage = 0, 0, uint8(slices.Index(m.pageStages, enterRange)+1)
+	q.hit = 0
+	q.covered = 0
+	q.stage = uint8(slices.Index(m.pageStages, enterRange) + 1)
 	switch {
 	case m.planted("a page is read again without the locks"):
 		q.stage = uint8(slices.Index(m.pageStages, awaitIntents))

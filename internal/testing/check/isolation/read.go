@@ -105,7 +105,8 @@ func (m *model) answered(t *state, r *run, covered keys) {
 	r.left &^= covered
 	r.fresh |= covered
 	r.answers++
-	if r.phase = reading; r.todo != 0 {
+	r.phase = reading
+	if r.todo != 0 {
 		return
 	}
 	r.phase, r.toCheck = checkingReads, r.allTokens()

@@ -42,7 +42,9 @@ func (o *outcome) serial(placed uint8, v values) bool {
 		return v == o.final
 	}
 	for i := range o.calls {
-		h, seen, next := &o.histories[i], values{}, v
+		h := &o.histories[i]
+		seen := values{}
+		next := v
 		seen.copyFrom(&v, h.saw)
 		if placed&(1<<i) != 0 || h.after&^placed != 0 || seen != h.got {
 			continue

@@ -97,7 +97,8 @@ func (m *model) apply(t *state, r *run) {
 	if r.phase == committing {
 		m.call.write(&t.values, k, m.index)
 		r.saw |= m.call.conditions
-		if r.succeeded = true; r.prepared == 0 {
+		r.succeeded = true
+		if r.prepared == 0 {
 			t.end(r)
 		} else { // it is the last agent
 			*r = run{history: r.history, phase: resolving, todo: r.prepared, prepared: r.prepared}

@@ -130,7 +130,8 @@ func writeEvent(b *strings.Builder, e membership.Event) {
 		if !taken {
 			continue
 		}
-		if in, to = append(in, s.Row().Name), next.Standing.Row().Name; e.OfSeat() {
+		in, to = append(in, s.Row().Name), next.Standing.Row().Name
+		if e.OfSeat() {
 			to = next.Seat.Row().Name
 		}
 	}

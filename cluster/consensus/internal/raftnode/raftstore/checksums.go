@@ -90,7 +90,9 @@ func (s *Store) load(*os.File) error {
 
 // read reads all data into memory. summed reports that checksums are there and all of them match.
 func (s *Store) read(tx *bbolt.Tx) (summed bool, err error) {
-	logs, values, sums := tx.Bucket(BucketLog), tx.Bucket(BucketStable), tx.Bucket(bucketSums)
+	logs := tx.Bucket(BucketLog)
+	values := tx.Bucket(BucketStable)
+	sums := tx.Bucket(bucketSums)
 	if logs == nil || values == nil {
 		return false, fmt.Errorf("%w: the log or the votes are missing", ErrDamaged)
 	}

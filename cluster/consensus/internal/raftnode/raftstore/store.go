@@ -223,7 +223,9 @@ func (s *Store) DeleteRange(first, last uint64) error {
 			delete(s.log, i)
 		}
 		left := s.log
-		s.log, s.first, s.last = make(map[uint64]*raft.Log, len(left)), 0, 0 // a map never shrinks
+		s.log = make(map[uint64]*raft.Log, len(left)) // a map never shrinks
+		s.first = 0
+		s.last = 0
 		for l := range maps.Values(left) {
 			s.keep(l)
 		}
@@ -242,7 +244,9 @@ func (s *Store) Reset(key, val []byte) error {
 		}
 		return w.put(BucketStable, key, val)
 	}, func() {
-		s.log, s.first, s.last = map[uint64]*raft.Log{}, 0, 0
+		s.log = map[uint64]*raft.Log{}
+		s.first = 0
+		s.last = 0
 		s.values[string(key)] = append([]byte{}, val...)
 	})
 }
