@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -336,3 +337,81 @@ func (n *Node) View() cluster.View { return n.n.View() }
 // Coordinator returns Options.Coordinator, or the one that a standalone node has made for itself.
 // It may be wrapped, so ask it for interfaces such as cluster.QuorumReporter, and not for its type.
 func (n *Node) Coordinator() cluster.Coordinator { return n.n.Coordinator() }
+
+// call is the memory of one write. It is pooled.
+type call struct {
+	node   *Node
+	ops    [1]request.Op
+	config writeConfig
+	meter  metered
+	trace  *tracing
+}
+
+var callPool = sync.Pool{New: func() any { return new(call) }}
+
+// newCall begins a write. The caller calls ends once, and then recycle.
+func (n *Node) newCall(ctx context.Context, op string, key []byte) (context.Context, *call) {
+	c := callPool.Get().(*call)
+	c.node, c.meter = n, n.meter.Load().begin(aWrite)
+	ctx, c.trace = n.traced(ctx, op, key)
+	return ctx, c
+}
+
+// ends returns the result of a write. It also stores the version where WriteVersion asked for it,
+// whatever the outcome: otherwise the caller could take the version of an earlier call for this
+// one's. A write that is known not to have happened has no version.
+func (c *call) ends(v Version, err error) (Version, error) {
+	c.meter.end(err)
+	c.trace.end(err)
+	if err != nil && !errors.Is(err, ErrUnconfirmed) {
+		v = Version{}
+	}
+	if c.config.version != nil {
+		*c.config.version = v
+	}
+	return v, c.node.failed(err)
+}
+
+// recycle clears the call and returns its memory to the pool.
+func (c *call) recycle() {
+	*c = call{}
+	callPool.Put(c)
+}
+
+// Now returns the cluster's time, which is the time of day on which most voters agree. Entries,
+// locks and jobs go by it. So derive the times for ExpireAt and the like from it, and not from
+// time.Now. On a host whose clock is right, the two are the same.
+//
+// Now steps back if most clocks were ahead and are put right. It has no monotonic reading, so
+// measure durations with package time. When the host has just started, or its clock has just
+// jumped, Now first asks the voters, which takes about a second if they are silent.
+//
+// The time is unknown until a voter has answered after such a start or jump, and while the voters'
+// clocks are more than three seconds apart and no majority decides. Status.Clock says so. Now
+// cannot fail, so it then returns the earliest clock, but not less than the last agreed time. A
+// write with ExpireAt waits, and fails with ErrRecovering if that guess turns out to be wrong. To
+// store the time, or to delete by it, use Tx.Now, which never lets a guess take effect.
+//
+// A node has only its own clock if it is standalone, or if its coordinator is not that of package
+// consensus.
+func (n *Node) Now() time.Time { return n.n.Now() }
+
+// Now returns the cluster's time. Each call reads the clock anew.
+//
+// While the time is unknown, Now spoils the run, and the function runs again once the time is
+// known. In a snapshot Now waits instead. After Options.Patience, the call of the transaction or
+// the snapshot fails with ErrTimeUnknown.
+func (tx *ReadTx) Now() time.Time { return tx.t.Now() }
+
+// ClockStatus compares the wall clock of a node's host with the cluster's time.
+type ClockStatus struct {
+	// Offset is by how much the host's clock is ahead. It is negative if that is behind.
+	Offset time.Duration
+	// Dispute is zero, unless the voters' clocks disagree and no majority decides between them. It
+	// then says how far they are apart, and Offset counts from the earliest. Up to three seconds,
+	// entries are stamped by the latest clock, and expire by the earliest.
+	Dispute time.Duration
+	// Unknown says why the node does not know the cluster's time, and is empty if it does. Expiry,
+	// locks, jobs, Tx.Now and writes with an expiry wait meanwhile. All other requests go on.
+	Unknown string
+}

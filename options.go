@@ -1,18 +1,27 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/names"
+	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger"
+	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/crypt"
+	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/transport"
 )
@@ -242,4 +251,479 @@ func orDefault[T int64 | time.Duration](v, d T) T {
 		return d
 	}
 	return v
+}
+
+// SyncPolicy says when a node flushes its data to the disk, and so what an acknowledged write
+// survives there. It applies to nodes with Options.Dir. The zero value flushes as SyncAlways does.
+type SyncPolicy time.Duration
+
+const (
+	// SyncAlways flushes to the disk before a write is acknowledged. Writers that arrive together
+	// share a flush. It is the default. If it is named, Open refuses options without a Dir.
+	SyncAlways SyncPolicy = -1
+	// SyncNever lets no write wait for a flush. An acknowledged write survives the death of the
+	// process (kill -9). A loss of power takes about the last second.
+	SyncNever SyncPolicy = -1 << 62
+)
+
+// SyncEvery flushes to the disk at an interval. A loss of power takes what was acknowledged since
+// the last flush. An interval above a second counts as a second. With 0, every write is flushed.
+func SyncEvery(d time.Duration) SyncPolicy { return SyncPolicy(d) }
+
+// String returns the policy's name.
+func (p SyncPolicy) String() string {
+	switch p {
+	case SyncNever:
+		return "never"
+	case 0, SyncAlways:
+		return "always"
+	}
+	return "every " + time.Duration(p).String()
+}
+
+func (p SyncPolicy) engine() badger.Sync {
+	switch p {
+	case SyncNever:
+		return badger.Sync{Mode: badger.SyncNever}
+	case 0, SyncAlways:
+		return badger.Sync{Mode: badger.SyncAlways}
+	}
+	return badger.Sync{Mode: badger.SyncEvery, Every: time.Duration(p)}
+}
+
+// checkID refuses an ID that people could not tell from another one. It checks only an ID that is
+// new, so that IDs which earlier releases accepted still open. For nodes in memory the coordinator
+// knows which IDs are new, and checks them.
+func (o *Options) checkID() error {
+	if o.Dir == "" && o.Coordinator != nil || o.Dir != "" && badger.Exists(o.Dir) {
+		return nil
+	}
+	if err := names.Check(o.ID); err != nil {
+		return fmt.Errorf("%w: Options.ID, %w", ErrInvalid, err)
+	}
+	return nil
+}
+
+// keyID returns Status.KeyID. An open store has the key that the options ask for.
+func (o *Options) keyID() string {
+	if o.Dir == "" {
+		return ""
+	}
+	key, _ := crypt.New(o.EncryptionKey) // the options were checked
+	return cmp.Or(key.ID(), survey.NoKey)
+}
+
+// identity is what a store knows of its node.
+type identity struct {
+	cluster.MemberID
+	died   cluster.Incarnation         // see config.Config.Died
+	reopen func(context.Context) error // see config.Config.Reopen
+}
+
+// openStore opens the engine that the options ask for, for one incarnation of the node.
+func (o *Options) openStore(
+	ctx context.Context, inc cluster.Incarnation,
+) (storage.Engine, identity, error) {
+	set := private.Of(o)
+	wrap := set.Engine
+	if wrap == nil {
+		wrap = func(e storage.Engine) storage.Engine { return e }
+	}
+	if o.Dir == "" {
+		me := identity{MemberID: cluster.MemberID{Node: o.id, Store: cluster.NewStoreID()}}
+		return wrap(memory.New(memory.Options{MaxMemory: o.MaxMemory})), me, nil
+	}
+	keys, err := crypt.NewKeys(append([][]byte{o.EncryptionKey}, o.OldEncryptionKeys...)...)
+	if err != nil {
+		return nil, identity{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
+		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: set.SetAside,
+		JournalBytes: o.JournalBytes, Keys: keys, Hooks: set.Disk, Cache: set.Host.Cache}
+	if b.Cache == nil {
+		b.Cache = cache.NewBudget(o.CacheBytes)
+	}
+	if b.Member {
+		b.Incarnation = inc
+	}
+	if r, ok := o.Coordinator.(cluster.DelayReporter); ok {
+		b.Delay = func() time.Duration { return r.Delays().Own }
+	}
+	if o.ID != "" {
+		b.Node = o.id
+	}
+	if c, ok := o.Transport.(transport.Clustered); ok {
+		b.Cluster = c.ClusterID()
+	}
+	e, err := badger.Open(ctx, b)
+	if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		return nil, identity{}, fmt.Errorf("open the store in %s: %w", o.Dir, err)
+	}
+	if err != nil {
+		return nil, identity{}, fmt.Errorf("%w: open the store in %s: %w", ErrStorage, o.Dir, err)
+	}
+	if !b.Member { // a member waits for its first view
+		e.AllowChecksums()
+	}
+	me := identity{MemberID: cluster.MemberID{Node: e.NodeID(), Store: e.StoreID()}, died: e.Died()}
+	if !set.Hosted {
+		return wrap(e), me, nil
+	}
+	r := badger.NewReopener(e)
+	me.reopen = r.Reopen
+	return wrap(r), me, nil
+}
+
+// standaloneView returns the view with which the coordinator of a standalone node begins: the group
+// of the node's store, in a new term. So versions stay comparable across a restart, and no two
+// records ever have the same version. The view is empty for a store without a history.
+func standaloneView(n cluster.NodeInfo, b storage.Base) (cluster.View, error) {
+	last, ok := b.History.Last()
+	if !ok {
+		return cluster.View{}, nil
+	}
+	me := n.MemberID()
+	restart := cluster.Transition{Kind: cluster.Failover, ID: cluster.NewTransitionID()}
+	g := cluster.Group{ID: b.History.Group, Version: 1, Epoch: last.Epoch, Reign: last.ID, First: last.First, Slots: cluster.AllSlots(),
+		Members: []cluster.Member{{MemberID: me, InSync: true, Kind: n.Kind, Since: 1}}, Transition: restart}
+	v := cluster.View{Version: 1, Level: cluster.MaxLevel,
+		Nodes:  map[cluster.NodeID]cluster.NodeInfo{n.ID: n},
+		Groups: map[cluster.GroupID]cluster.Group{g.ID: g}}
+	return v.Apply(cluster.Promote{On: g.On(), ID: restart.ID, Primary: me, Reign: cluster.NewReignID(), First: max(b.LSN, last.First) + 1,
+		InSync: []cluster.MemberID{me}})
+}
+
+// Version is an opaque point in the history of a group. The version of a value names the write that
+// made it. Versions are comparable. Their text can be stored, and parsed by cluster.ParseVersion.
+type Version = cluster.Version
+
+// ReadOption changes what one read promises. Without options the slot's primary answers. The answer
+// is never older than what the primary has acknowledged, and shows nothing that an automatic
+// failover can lose. For that the read waits until all members in sync have the last writes to its
+// keys. It waits for no write to another key.
+//
+// Linearizable cannot be combined with Stale. EarlierData cannot be combined with Linearizable,
+// Stale or AtLeast. Such a read fails with ErrInvalid.
+type ReadOption interface {
+	applyRead(node.ReadOptions) node.ReadOptions // by value: a pointer would allocate
+}
+
+// WriteOption changes one write. Without options a write has no condition, and is acknowledged when
+// every member of the in-sync set has applied it.
+//
+// Conditions (IfAbsent, IfExists, IfVersion), expiries (TTL, ExpireAt, KeepTTL), Evictable and
+// Reserved concern one key. Set and Add accept them all, also in a Batch. Delete, Expire and Persist
+// accept only a condition. CompareAndSet has a condition of its own, and accepts the rest. Write and
+// Update accept none of them.
+//
+// All other options concern a whole call, and the operations of a Batch do not accept them. Update
+// does not accept Once.
+//
+// A write fails with ErrInvalid, and has not happened, if an option does not fit, if there is a
+// second condition, or if options contradict each other.
+type WriteOption interface{ applyWrite(*writeConfig) }
+
+// ScanOption changes one scan. Every option of a read is also one of a scan.
+type ScanOption interface{ applyScan(*node.ScanOptions) }
+
+// ReadScanOption is an option of both reads and scans.
+type ReadScanOption interface {
+	ReadOption
+	ScanOption
+}
+
+type writeConfig struct {
+	op      request.Op
+	opts    request.WriteOptions
+	request request.Request
+	version *Version // where WriteVersion wants the version
+	given   choices
+	clash   choices // given more than once, with different values
+}
+
+// choices is a set of things that options decide. Each can be decided once.
+type choices uint8
+
+const (
+	aCondition choices = 1 << iota
+	anExpiry
+	anAcknowledgement
+	aPlace // LocalOnly
+	aVersion
+	anID
+	anEviction
+	aReserve
+
+	ofCalls  = anAcknowledgement | aPlace | aVersion | anID
+	ofValues = anExpiry | anEviction | aReserve
+)
+
+var choiceNames = [...]string{
+	"condition", "expiry", "kind of acknowledgement", "LocalOnly", "WriteVersion", "Once",
+	"Evictable", "Reserved",
+}
+
+func (c choices) String() string {
+	var names []string
+	for i, name := range choiceNames {
+		if c&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// choose records that an option decides c. same reports whether it decides what was decided before.
+func (w *writeConfig) choose(c choices, same bool) {
+	if w.given&c != 0 && !same {
+		w.clash |= c
+	}
+	w.given |= c
+}
+
+// apply applies the options of a call. fits is what they may decide.
+func (w *writeConfig) apply(opts []WriteOption, fits choices) error {
+	for _, o := range opts {
+		o.applyWrite(w)
+	}
+	if odd := w.given &^ fits; odd != 0 {
+		return fmt.Errorf("%w: options that do not fit this call: %v", ErrInvalid, odd)
+	}
+	if w.clash != 0 {
+		return fmt.Errorf("%w: options that contradict one another: more than one %v",
+			ErrInvalid, w.clash)
+	}
+	return nil
+}
+
+type linearizable struct{}
+
+func (linearizable) applyRead(o node.ReadOptions) node.ReadOptions {
+	o.Linearizable = true
+	return o
+}
+func (linearizable) applyScan(o *node.ScanOptions) { o.Linearizable = true }
+
+// Linearizable puts a read into one order with all writes and transactions, also those across
+// groups. Like a default read, it sees every write that was acknowledged before it began, and
+// nothing that an automatic failover can lose. In a scan this holds for each entry by itself, but
+// not for the whole scan, nor for a page.
+//
+// While a transaction across groups commits, the read waits for its keys, and a scan for all keys
+// in its range. After Options.Patience the wait ends with ErrNoOwner. Node.Reader waits
+// likewise. Other reads show the old value at once.
+func Linearizable() ReadScanOption { return linearizable{} }
+
+type stale time.Duration
+
+func (s stale) applyRead(o node.ReadOptions) node.ReadOptions {
+	o.Clash = o.Clash || o.Stale != 0 && o.Stale != time.Duration(s)
+	o.Stale = time.Duration(s)
+	return o
+}
+func (s stale) applyScan(o *node.ScanOptions) { readWith(o, s) }
+
+// Stale lets a replica answer. The answer is a consistent prefix of the group's history, and was
+// the primary's state at most max before the read began. It may show writes that a failover drops.
+//
+// A member answers during an outage too, while it knows that its data is young enough. That
+// includes a primary without a lease, but no member that has restarted since. Otherwise a replica
+// without a link to its primary fails with ErrRecovering. If it has just lost the link, it first
+// waits for a new one, for up to Options.Patience.
+func Stale(max time.Duration) ReadScanOption { return stale(max) }
+
+type atLeast Version
+
+func (v atLeast) applyRead(o node.ReadOptions) node.ReadOptions {
+	o.Clash = o.Clash || !o.AtLeast.IsZero() && o.AtLeast != Version(v)
+	o.AtLeast = Version(v)
+	return o
+}
+func (v atLeast) applyScan(o *node.ScanOptions) { readWith(o, v) }
+
+// AtLeast lets a replica answer once it has applied version v, so that callers read their own
+// writes. The read waits for that until ctx ends. It fails with ErrVersionGone if v is not in the
+// history of the node that answers. It may show writes that a failover drops.
+func AtLeast(v Version) ReadScanOption { return atLeast(v) }
+
+type localOnly struct{}
+
+func (localOnly) applyRead(o node.ReadOptions) node.ReadOptions {
+	o.LocalOnly = true
+	return o
+}
+func (localOnly) applyScan(o *node.ScanOptions) { o.LocalOnly = true }
+func (localOnly) applyWrite(w *writeConfig) {
+	w.choose(aPlace, true)
+	w.opts.LocalOnly = true
+}
+
+// LocalOnly turns forwarding off. A request for a slot that this node does not serve fails with a
+// *MovedError.
+func LocalOnly() interface {
+	ReadOption
+	ScanOption
+	WriteOption
+} {
+	return localOnly{}
+}
+
+type foreign struct{}
+
+func (foreign) applyRead(o node.ReadOptions) node.ReadOptions {
+	o.Foreign, o.LocalOnly = true, true
+	return o
+}
+func (foreign) applyScan(o *node.ScanOptions) { o.Foreign, o.LocalOnly = true, true }
+
+// EarlierData reads what this node itself holds, whichever node serves the slot. It promises
+// nothing about the age of the data. It can read, for instance, the data that an Unassigned or
+// Joining node still has. It implies LocalOnly.
+func EarlierData() ReadScanOption { return foreign{} }
+
+type ttl time.Duration
+
+func (d ttl) applyWrite(w *writeConfig) {
+	ms := max(millis(time.Duration(d)), 1)
+	w.choose(anExpiry, w.op.TTL == ms)
+	w.op.TTL = ms
+}
+
+// TTL makes the value expire d after the write, by the cluster's time. d is rounded up to
+// milliseconds. Zero or less counts as one millisecond.
+func TTL(d time.Duration) WriteOption { return ttl(d) }
+
+type expireAt time.Time
+
+func (t expireAt) applyWrite(w *writeConfig) {
+	at := unixMillis(time.Time(t))
+	w.choose(anExpiry, w.op.ExpiresAt == at && w.op.TTL == 0 && !w.op.KeepTTL)
+	w.op.ExpiresAt = at
+}
+
+// ExpireAt makes the value expire at t; derive it from Node.Now. t is rounded up to milliseconds, so
+// the value never expires early. The zero time means never, as in Item.ExpiresAt. So does a time
+// after the year 292 million, whose milliseconds do not fit into an int64.
+func ExpireAt(t time.Time) WriteOption { return expireAt(t) }
+
+// unixMillis returns an expiry as the log stores it: the first millisecond that is not before t, or
+// 0 for never.
+func unixMillis(t time.Time) int64 {
+	switch s := t.Unix(); {
+	case t.IsZero(), s >= math.MaxInt64/1000:
+		return 0
+	case s < 0:
+		return 1
+	}
+	ms := t.UnixMilli()
+	if t.Nanosecond()%int(time.Millisecond) > 0 {
+		ms++
+	}
+	return max(ms, 1)
+}
+
+type keepTTL struct{}
+
+func (keepTTL) applyWrite(w *writeConfig) {
+	w.choose(anExpiry, w.op.KeepTTL)
+	w.op.KeepTTL = true
+}
+
+// KeepTTL makes the new value expire when the old one would have. Without it, Set removes the
+// expiry.
+func KeepTTL() WriteOption { return keepTTL{} }
+
+type evictable struct{}
+
+func (evictable) applyWrite(w *writeConfig) {
+	w.choose(anEviction, true)
+	w.op.Evictable = true
+}
+
+// Evictable lets the primary delete the entry when Options.MaxMemory is nearly used up. Entries that
+// were not read for a long time go first. Entries without this mark are never evicted.
+//
+// A Set without the option removes the mark. Add, Expire, Persist and Touch keep it.
+//
+// A full cache keeps few tombstones, so an incremental Backup soon fails with ErrVersionGone.
+func Evictable() WriteOption { return evictable{} }
+
+type reserved struct{}
+
+func (reserved) applyWrite(w *writeConfig) {
+	w.choose(aReserve, true)
+	w.op.Reserved = true
+}
+
+// Reserved lets a write use the space that a full store keeps in reserve: it may exceed
+// Options.MaxMemory by 1/32, and it passes until the disk has only 256 MiB free. A batch or a
+// transaction gets that space if all its operations are deletions, conditions or reserved.
+//
+// The reserve is for small writes that are needed to free space, such as the progress of a
+// clean-up. Job queues depend on it, so do not use it for data that grows.
+func Reserved() WriteOption { return reserved{} }
+
+type condition request.Cond
+
+func (c condition) applyWrite(w *writeConfig) {
+	w.choose(aCondition, false)
+	w.op.Cond = request.Cond(c)
+}
+
+// IfAbsent makes the write fail with ErrConflict if the key holds something.
+func IfAbsent() WriteOption { return condition(request.CondAbsent) }
+
+// IfExists makes the write fail with ErrConflict if the key holds nothing.
+func IfExists() WriteOption { return condition(request.CondExists) }
+
+type ifVersion Version
+
+func (v ifVersion) applyWrite(w *writeConfig) {
+	w.choose(aCondition, false)
+	w.op.Cond, w.op.Version = request.CondVersion, Version(v)
+}
+
+// IfVersion makes the write fail with ErrConflict unless the key is at version v. The zero version
+// means that the key holds nothing.
+//
+// With this condition a write whose outcome is unknown can be repeated: it is applied once, or
+// conflicts. The exception is the zero version. That condition is met again if the key was deleted
+// or has expired in between, and the write may then be applied a second time.
+func IfVersion(v Version) WriteOption { return ifVersion(v) }
+
+type ackLocal bool
+
+func (l ackLocal) applyWrite(w *writeConfig) {
+	w.choose(anAcknowledgement, w.opts.Local == bool(l))
+	w.opts.Local = bool(l)
+}
+
+// AckInSync acknowledges a write when every member of the in-sync set has applied it. It is the
+// default. Such a write survives every automatic or unforced failover.
+func AckInSync() WriteOption { return ackLocal(false) }
+
+// AckLocal acknowledges a write when the primary alone has it. A failover may lose the write.
+// Status shows how far the replicas lag behind. A default read of the key waits until they have it.
+func AckLocal() WriteOption { return ackLocal(true) }
+
+type writeVersion struct{ v *Version }
+
+func (o writeVersion) applyWrite(w *writeConfig) {
+	w.choose(aVersion, w.version == o.v)
+	w.version = o.v
+}
+
+// WriteVersion stores the version of the write in *v, and replaces whatever was there.
+//
+// After ErrUnconfirmed, *v is the version that the write has if it happened. It is the zero version
+// if that is not known, because the write was forwarded and no answer came, or because it may
+// have been tried several times. After any other error it is the zero version.
+//
+// A write that changes nothing gets the version of what it has seen of its keys. That is the zero
+// version if they have left no trace. With Once it gets a new version.
+func WriteVersion(v *Version) WriteOption { return writeVersion{v} }
+
+// readWith applies an option of reads to a scan.
+func readWith(o *node.ScanOptions, opt ReadOption) {
+	o.ReadOptions = request.ReadOptions(opt.applyRead(node.ReadOptions(o.ReadOptions)))
 }

@@ -1,10 +1,25 @@
 package kv
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node"
+	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -302,4 +317,445 @@ func status(s node.Status) Status {
 		})
 	}
 	return out
+}
+
+// SickMember is a member of a group that is sick, or does not answer. Distance is no sickness.
+type SickMember struct {
+	ID      string // of the node; cluster.NodeID.Host tells its host
+	Ailment cluster.Ailment
+	// Sidelined says that its primary keeps it out of the in-sync set.
+	Sidelined bool
+}
+
+// sickMembers returns Status.Sick. The view records nothing without a quorum, so what the node has
+// found itself counts too.
+func sickMembers(s Status, v cluster.View) (sick []SickMember) {
+	for _, g := range v.Groups {
+		for _, m := range g.Members {
+			id, h := string(m.Node), m.Health
+			if id == s.ID {
+				h.Trouble = max(h.Trouble, s.Trouble)
+			}
+			for _, r := range s.Replicas {
+				if r.ID == id {
+					h.Sidelined = cmp.Or(r.Cause, h.Sidelined)
+				}
+			}
+			if h.Ailment() > cluster.Far {
+				sick = append(sick, SickMember{id, h.Ailment(), h.Sidelined != cluster.Well})
+			}
+		}
+	}
+	slices.SortFunc(sick, func(a, b SickMember) int { return cmp.Compare(a.ID, b.ID) })
+	return sick
+}
+
+// IndexState tells whether a node has its key index, which makes scans over many slots fast.
+type IndexState uint8
+
+// The states of the key index.
+const (
+	// IndexNone is the state of a node in memory while no scan needs the index.
+	IndexNone IndexState = iota
+	// IndexBuilding means that the node builds its index. It serves meanwhile, but scans are slow.
+	IndexBuilding
+	// IndexReady means that scans use the index.
+	IndexReady
+)
+
+// String returns "none", "building" or "ready".
+func (s IndexState) String() string { return storage.IndexState(s).String() }
+
+// IndexStatus is the state of the key index, and the progress of its build.
+type IndexStatus struct {
+	State IndexState
+	// Done is how many keys a build has passed, of about Total. Both are 0 outside a build.
+	Done, Total int64
+	// Percent goes from 0 to 100. It is 100 if the index is ready, and only then.
+	Percent float64
+}
+
+func indexStatus(s storage.IndexStatus) IndexStatus {
+	return IndexStatus{State: IndexState(s.State), Done: s.Done, Total: s.Total,
+		Percent: s.Percent()}
+}
+
+// OverloadStatus tells whether a node turns requests away with ErrOverloaded, and why.
+type OverloadStatus struct {
+	// Cause is what cannot keep up. It is empty if the node has turned nothing away for ten
+	// seconds. Later releases may add causes.
+	//
+	//	disk      the disk of this primary
+	//	replica   the replica Peer, or the link to it
+	//	sync      writers are slowed down to Status.WriteRate
+	//	link      the link over which this node forwards writes to Peer, or that primary
+	//	key       transactions or Updates of one key wait for each other
+	//	scans     scans wait for each other while the key index is built
+	//	requests  this node cannot carry out the requests of Peer as fast as they arrive
+	Cause string
+	Peer  string // the ID of a node, if the cause has one
+	// Refused counts the requests that this node has turned away since Open. It has every cause.
+	Refused map[string]uint64
+}
+
+func overloadStatus(s admit.Status) OverloadStatus {
+	out := OverloadStatus{Cause: string(s.Cause), Peer: s.Peer, Refused: map[string]uint64{}}
+	for cause, n := range s.Refused {
+		out.Refused[string(cause)] = n
+	}
+	return out
+}
+
+// Info returns the replication section of Redis' INFO, with Redis' names. Each line is
+// "name:value", and ends with CRLF.
+//
+// While a replica syncs, these lines report its progress, in every phase and kind of sync:
+// master_sync_total_bytes, master_sync_read_bytes, master_sync_left_bytes, master_sync_perc and
+// master_sync_last_io_seconds_ago. A total that is not known yet is -1.
+//
+// In IDs of nodes, a comma, a % and characters that cannot be printed are escaped: each byte is
+// written as % and two hexadecimal digits.
+func (s Status) Info() string {
+	var b strings.Builder
+	line := func(name string, value any) { fmt.Fprintf(&b, "%s:%v\r\n", name, value) }
+	b.WriteString("# Replication\r\n")
+	if s.Role == replica.RoleReplica {
+		s.infoReplica(line)
+	} else {
+		line("role", "master")
+	}
+	linked := 0
+	for _, r := range s.Replicas {
+		if r.Linked {
+			linked++
+		}
+	}
+	line("connected_slaves", linked)
+	i := 0
+	for _, r := range s.Replicas {
+		if !r.Linked {
+			continue
+		}
+		state := "online"
+		if !r.InSync {
+			state = "wait_bgsave"
+		}
+		line(fmt.Sprintf("slave%d", i), fmt.Sprintf("id=%s,state=%s,offset=%d,lag=%d", infoID(r.ID), state, r.LSN, int64(r.LagTime/time.Second)))
+		i++
+	}
+	failover := "no-failover"
+	if s.State == replica.Draining {
+		failover = "waiting-for-sync"
+	}
+	line("master_failover_state", failover)
+	line("master_replid", s.Group)
+	line("master_replid2", strings.Repeat("0", 32))
+	line("master_repl_offset", s.LSN)
+	line("second_repl_offset", -1)
+	line("repl_backlog_active", 1)
+	line("repl_backlog_histlen", s.LogBytes)
+	line("node_state", strings.ToLower(s.State.String()))
+	line("node_epoch", s.Epoch)
+	line("committed_offset", s.Commit)
+	return b.String()
+}
+
+func (s Status) infoReplica(line func(string, any)) {
+	line("role", "slave")
+	line("master_id", infoID(s.Primary))
+	link := "down"
+	if s.Link.Up && (s.State == replica.Following || s.State == replica.Resyncing) {
+		link = "up"
+	}
+	line("master_link_status", link)
+	ago := int64(-1)
+	if !s.Link.LastIO.IsZero() {
+		ago = max(int64(time.Since(s.Link.LastIO)/time.Second), 0)
+	}
+	line("master_last_io_seconds_ago", ago)
+	syncing := s.State == replica.Joining || s.State == replica.Resyncing
+	line("master_sync_in_progress", btoi(syncing))
+	line("slave_read_repl_offset", s.LSN)
+	line("slave_repl_offset", s.LSN)
+	if syncing {
+		line("master_sync_total_bytes", s.Sync.TotalBytes)
+		line("master_sync_read_bytes", s.Sync.ReadBytes)
+		line("master_sync_left_bytes", s.Sync.LeftBytes)
+		line("master_sync_perc", fmt.Sprintf("%.2f", s.Sync.Percent))
+		ago := int64(0)
+		if !s.Sync.LastIO.IsZero() {
+			ago = max(int64(time.Since(s.Sync.LastIO)/time.Second), 0)
+		}
+		line("master_sync_last_io_seconds_ago", ago)
+	}
+	if !s.Link.Up && !s.Link.DownSince.IsZero() {
+		line("master_link_down_since_seconds", max(int64(time.Since(s.Link.DownSince)/time.Second), 0))
+	}
+	line("slave_priority", 100)
+	line("slave_read_only", 1)
+	line("replica_announced", 1)
+}
+
+// infoID escapes an ID so that it ends neither its line nor its field. url.PathUnescape decodes it.
+func infoID(id string) string {
+	var b strings.Builder
+	for _, r := range id {
+		if r == ',' || r == '%' || !unicode.IsPrint(r) {
+			for _, c := range []byte(string(r)) {
+				fmt.Fprintf(&b, "%%%02X", c)
+			}
+			continue
+		}
+		b.WriteRune(r)
+	}
+	return b.String()
+}
+
+func btoi(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// RequestStats counts the requests of one sort. docs/reference/metrics.md lists the calls of each sort
+// and the kinds of errors. Later releases may add to both.
+type RequestStats struct {
+	Op     string            // "read", "write" or "scan"
+	Count  uint64            // requests that have begun
+	Errors map[string]uint64 // requests that ended with an error, by kind; has every kind
+
+	// Ended is the number of requests that have ended, and Seconds their total duration. Within
+	// tells for some durations how many requests took no longer. While requests are both fast and
+	// frequent, all three are unbiased estimates from a random sample.
+	//
+	// Scans are not timed, because the caller sets their pace. Their Within is nil.
+	Ended   uint64
+	Seconds float64
+	Within  map[time.Duration]uint64
+}
+
+// Requests returns stats of the reads, writes and scans that were called on this node. Each call
+// counts once, here, even if the node repeats or forwards it. The result belongs to the caller.
+//
+// The node begins to count at the first call of Requests. Package kvprom makes that call.
+func (n *Node) Requests() []RequestStats {
+	if n.meter.Load() == nil {
+		n.meter.CompareAndSwap(nil, newMeter())
+	}
+	m := n.meter.Load()
+	return []RequestStats{m.sum(aRead, "read"), m.sum(aWrite, "write"), m.sum(aScan, "scan")}
+}
+
+// errorKinds are the keys of RequestStats.Errors. The first kind that matches counts.
+var errorKinds = [...]struct {
+	name    string
+	matches func(error) bool
+}{
+	{"not_found", anyOf(ErrNotFound)},
+	{"unconfirmed", anyOf(ErrUnconfirmed)}, // before its causes
+	{"conflict", anyOf(ErrConflict)},
+	{"overloaded", anyOf(ErrOverloaded)},
+	{"no_owner", anyOf(ErrNoOwner)},
+	{"moved", isMoved},
+	{"fenced", anyOf(ErrFenced)},
+	{"recovering", anyOf(ErrRecovering)},
+	{"not_enough_replicas", anyOf(ErrNotEnoughReplicas)},
+	{"full", anyOf(ErrFull)},
+	{"storage", anyOf(ErrStorage)},
+	{"version_gone", anyOf(ErrVersionGone)},
+	{"closed", anyOf(ErrClosed)},
+	{"invalid",
+		anyOf(ErrInvalid, ErrEmptyKey, ErrTooLarge, ErrCrossGroup, ErrNotInteger, ErrOverflow)},
+	{"deadline", anyOf(context.DeadlineExceeded)},
+	{"canceled", anyOf(context.Canceled)},
+	{"other", func(error) bool { return true }},
+}
+
+func anyOf(targets ...error) func(error) bool {
+	return func(err error) bool {
+		for _, target := range targets {
+			if errors.Is(err, target) {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+func isMoved(err error) bool {
+	_, ok := errors.AsType[*kverr.MovedError](err)
+	return ok
+}
+
+// kindOf returns the index in errorKinds for an error of package node.
+func kindOf(err error) (i int) {
+	//nolint:errorlint // the most common error costs nothing
+	for err != ErrNotFound && !errorKinds[i].matches(err) {
+		i++
+	}
+	return i
+}
+
+// requestSort is RequestStats.Op as an index.
+type requestSort uint8
+
+const (
+	aRead requestSort = iota
+	aWrite
+	aScan
+)
+
+// Two readings of the clock can cost as much as a Get. So a processor times fewer and fewer
+// requests while they are both fast and frequent, and each of those stands for the ones left out.
+const (
+	fastRequest   = 10 * time.Microsecond
+	frequentTimes = time.Millisecond // between two timed requests
+	maxThinning   = 6                // one request in 1<<6
+)
+
+// latencyBounds are the keys of RequestStats.Within: from 250 ns to 10 s.
+var latencyBounds = [...]time.Duration{
+	250, 500, 1e3, 2.5e3, 5e3, 1e4, 2.5e4, 5e4, 1e5, 2.5e5, 5e5, 1e6,
+	2.5e6, 5e6, 1e7, 2.5e7, 5e7, 1e8, 2.5e8, 5e8, 1e9, 2.5e9, 5e9, 1e10,
+}
+
+// meter counts the requests of a node. Each processor writes to a stripe of its own, so that
+// processors do not compete for a cache line. The counts stay exact if two share one for a while.
+type meter struct {
+	stripes []stripe
+	// local remembers the stripe of each processor. It owns nothing, and may forget at any time.
+	local sync.Pool
+}
+
+type stripe struct {
+	of [aScan + 1]tally
+	_  [128]byte // the longest cache line
+}
+
+// tally is one stripe's share of a RequestStats.
+type tally struct {
+	count    atomic.Uint64
+	thinning atomic.Uint32 // one request in 1<<thinning is timed
+	errors   [len(errorKinds)]atomic.Uint64
+
+	origin    time.Time    // time.Since costs half of time.Now
+	lastTimed atomic.Int64 // since origin
+	buckets   [len(latencyBounds) + 1]atomic.Uint64
+	seconds   atomic.Uint64 // a float64: many writers would overflow a Duration within months
+}
+
+func newMeter() *meter {
+	// With twice as many stripes as processors, a random one is free more often than not.
+	m := &meter{stripes: make([]stripe, 2*max(runtime.NumCPU(), runtime.GOMAXPROCS(0)))}
+	m.local.New = func() any { return &m.stripes[rand.N(len(m.stripes))] }
+	now := time.Now()
+	for i := range m.stripes {
+		for sort := range m.stripes[i].of {
+			m.stripes[i].of[sort].origin = now
+		}
+	}
+	return m
+}
+
+// metered is a request that has begun. It is zero if the node does not count.
+type metered struct {
+	tally  *tally
+	weight uint64        // how many requests its duration stands for; 0: it is not timed
+	began  time.Duration // since the tally's origin
+}
+
+// begin counts a request, unless m is nil. It and end are small enough to be inlined.
+func (m *meter) begin(sort requestSort) metered {
+	if m == nil {
+		return metered{}
+	}
+	return m.count(sort)
+}
+
+func (m *meter) count(sort requestSort) metered {
+	s := m.local.Get().(*stripe)
+	t := &s.of[sort]
+	if old := t.count.Load(); t.count.CompareAndSwap(old, old+1) {
+		m.local.Put(s)
+	} else {
+		t.count.Add(1) // another processor uses this stripe, so this one draws a new one next time
+	}
+	// The sample has no bias: chance alone decides, before the duration is known, and the weight is
+	// the inverse of that chance.
+	weight := uint64(1) << t.thinning.Load()
+	if sort == aScan || rand.Uint64()&(weight-1) != 0 {
+		return metered{tally: t}
+	}
+	return metered{t, weight, time.Since(t.origin)}
+}
+
+// end notes the outcome of the request.
+func (r metered) end(err error) {
+	if r.weight != 0 || err != nil {
+		r.note(err)
+	}
+}
+
+func (r metered) note(err error) {
+	if r.weight != 0 {
+		r.tally.timed(r.began, r.weight)
+	}
+	if err != nil && r.tally != nil {
+		r.tally.errors[kindOf(err)].Add(1)
+	}
+}
+
+// timed records a duration, and decides how many of the next requests are timed.
+func (t *tally) timed(began time.Duration, weight uint64) {
+	now := time.Since(t.origin)
+	took := now - began
+	bucket, _ := slices.BinarySearch(latencyBounds[:], took)
+	t.buckets[bucket].Add(weight)
+	addFloat(&t.seconds, took.Seconds()*float64(weight))
+
+	pause := now - time.Duration(t.lastTimed.Swap(int64(now)))
+	if took < fastRequest && pause < frequentTimes {
+		t.thinning.Store(min(t.thinning.Load()+1, maxThinning))
+	} else {
+		t.thinning.Store(0)
+	}
+}
+
+func addFloat(bits *atomic.Uint64, x float64) {
+	for {
+		old := bits.Load()
+		if bits.CompareAndSwap(old, math.Float64bits(math.Float64frombits(old)+x)) {
+			return
+		}
+	}
+}
+
+// sum adds up the stripes. It also ends their thinning, which would otherwise outlast a burst for
+// long if few requests follow.
+func (m *meter) sum(sort requestSort, name string) RequestStats {
+	s := RequestStats{Op: name, Errors: map[string]uint64{}}
+	var buckets [len(latencyBounds) + 1]uint64
+	for i := range m.stripes {
+		t := &m.stripes[i].of[sort]
+		t.thinning.Store(0)
+		for k, kind := range errorKinds {
+			s.Errors[kind.name] += t.errors[k].Load()
+		}
+		for b := range buckets {
+			buckets[b] += t.buckets[b].Load()
+		}
+		s.Seconds += math.Float64frombits(t.seconds.Load())
+		s.Count += t.count.Load() // last, so that there are never more errors than requests
+	}
+	if sort == aScan {
+		return s
+	}
+	s.Within = map[time.Duration]uint64{}
+	for b, bound := range latencyBounds {
+		s.Ended += buckets[b]
+		s.Within[bound] = s.Ended
+	}
+	s.Ended += buckets[len(latencyBounds)]
+	return s
 }
