@@ -14,6 +14,9 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
+// atFloor is the part of a request's ID that names the feature level of its sender.
+const atFloor = uint64(feature.Floor) << 56
+
 // slowStream is of a peer that asks without end and does not take the answers.
 type slowStream struct {
 	frame transport.Frame
@@ -52,9 +55,9 @@ func TestRequestsOfAPeerThatIsGone(t *testing.T) {
 		n.Peers.Drain(t.Context()) // so that an answer needs no more than this
 		var e codec.Encoder
 		e.U8(uint8(forward.Get))
-		e.U64(0)                             // no time-out
-		e.U64(0)                             // view
-		e.U64(uint64(feature.Floor)<<56 | 1) // the sender's level, and the request
+		e.U64(0)           // no time-out
+		e.U64(0)           // view
+		e.U64(atFloor | 1) // request
 		s := &slowStream{frame: transport.Frame{Head: e.B}, gone: make(chan struct{})}
 		done := make(chan struct{})
 		go func() {

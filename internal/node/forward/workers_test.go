@@ -30,7 +30,7 @@ func (s *scriptedStream) ask(kind forward.Kind, id int, timeout time.Duration) {
 	e.U8(uint8(kind))
 	e.U64(uint64(timeout))
 	e.U64(0) // view
-	e.U64(uint64(id))
+	e.U64(atFloor | uint64(id))
 	s.requests <- transport.Frame{Head: e.B}
 }
 
@@ -49,7 +49,7 @@ func (s *scriptedStream) Send(_ context.Context, f transport.Frame) error {
 	if !body.Bool() {
 		err = wire.ReadError(&body)
 	}
-	s.outcomes.Store(int(head.U64()), err)
+	s.outcomes.Store(int(head.U64()&^atFloor), err)
 	return nil
 }
 
