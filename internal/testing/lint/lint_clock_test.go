@@ -16,11 +16,12 @@ import (
 var lintByClusterTime = []string{"kvarchive", "kvcache", "kvlock", "kvqueue", "kvtable",
 	"internal/rawqueue", "internal/rawtable", "internal/tableformat"}
 
-// lintOwnClock lists the files and packages that may use this machine's wall clock, with the reason.
+// lintOwnClock lists the packages, files and functions that may use this machine's wall clock, with
+// the reason.
 var lintOwnClock = map[string]string{
 	"internal/clock":                           "notices a suspend",
 	"internal/clustertime":                     "turns it into the cluster's time",
-	"once.go":                                  "NewRequestID has no node",
+	"write.go NewRequestID":                    "has no node",
 	"kvarchive/dir.go":                         "compares the dates of files",
 	"kvarchive/moments.go":                     "runs without a cluster",
 	"kvarchive/parsetime.go":                   "runs without a cluster",
@@ -47,14 +48,27 @@ func TestLintNoWallClock(t *testing.T) {
 			return
 		}
 		for i, f := range s.files {
-			if lintOwnClock[s.name()]+lintOwnClock[path.Join(s.name(), s.GoFiles[i])] == "" {
-				s.eachWallClock(f, func(n *ast.SelectorExpr) {
+			file := path.Join(s.name(), s.GoFiles[i])
+			s.eachWallClock(f, func(n *ast.SelectorExpr) {
+				function := file + " " + functionAround(f, n)
+				if lintOwnClock[s.name()]+lintOwnClock[file]+lintOwnClock[function] == "" {
 					t.Errorf("%s: %s goes by this machine's wall clock; take the time from Node.Now "+
 						"or Config.Time, and measure durations with package clock", s.at(n), n.Sel)
-				})
-			}
+				}
+			})
 		}
 	})
+}
+
+// functionAround returns the name of the function that holds n. A method has none.
+func functionAround(f *ast.File, n ast.Node) string {
+	for _, d := range f.Decls {
+		fn, ok := d.(*ast.FuncDecl)
+		if ok && fn.Recv == nil && fn.Pos() <= n.Pos() && n.End() <= fn.End() {
+			return fn.Name.Name
+		}
+	}
+	return ""
 }
 
 func (s *lintSource) eachWallClock(f *ast.File, found func(*ast.SelectorExpr)) {
