@@ -302,6 +302,10 @@ func TestClustersMeetAtASpare(t *testing.T) {
 		c.stop("x")
 		c.open(c.listing("d", "dex"))
 		c.open(c.listing("e", "dex"))
+		founder := c.listing("x", "dex")
+		founder.Dir += "-founder"
+		must(c.T, c.open(founder).Ready(c.within(time.Minute)))
+		c.kill("x")
 		time.Sleep(10 * time.Second)
 		c.open(c.spare("x", "a"))
 		time.Sleep(5 * time.Second)

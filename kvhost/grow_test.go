@@ -194,15 +194,20 @@ func TestClusterKeepsItsPlacement(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Copies, o.Zone = 2, "zone-"+o.ID }
-		c.start("a", "b")
+		c.start("a", "b", "c")
 		a := c.up["a"]
 		c.settle("a")
+		c.stop("c")
 		var log bytes.Buffer
 		o := c.options("c")
 		o.Copies, o.Logger = 3, hclog.New(&hclog.LoggerOptions{Output: &log})
 		must(c.T, c.open(o).Ready(c.within(time.Minute)))
 		c.settle("a")
-		c.heldBy("ab")
+		for _, g := range a.Node().View().Groups {
+			if len(g.Members) != 2 {
+				c.Errorf("want two copies: %v", g)
+			}
+		}
 
 		fails(c.T, a.SetCopies(c.Context(), 1), kv.ErrInvalid, "MinInSync")
 		must(c.T, a.SetCopies(c.Context(), 3))

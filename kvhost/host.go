@@ -26,6 +26,7 @@ import (
 
 // Host is one process of a cluster. All methods are safe for concurrent use.
 type Host struct {
+	//lint:ignore U1000 package kvbalance reaches it through its methods
 	rounds // of the planner
 
 	cfg       settings

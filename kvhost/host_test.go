@@ -19,7 +19,7 @@ func probe(h *Host, path string) int {
 	return w.Code
 }
 
-func TestFirstHostWaitsForNobody(t *testing.T) {
+func TestOpenWaitsForNobody(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
 		began := time.Now()
@@ -33,9 +33,8 @@ func TestFirstHostWaitsForNobody(t *testing.T) {
 		if probe(a, "/livez") != http.StatusOK || probe(a, "/readyz") == http.StatusOK {
 			c.Error("a host that waits is alive, and not ready")
 		}
-		c.start("c")
+		c.start("b", "c")
 		must(c.T, a.Node().Set(c.Context(), []byte("n"), []byte("1")))
-		c.start("b")
 		c.count("b", 2)
 		if code := probe(a, "/readyz"); code != http.StatusOK {
 			c.Errorf("readyz answers %d", code)

@@ -113,8 +113,9 @@ func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
 		c.count("a", 1)
 		backup := c.backUp("a")
 		c.loseDisk("a", "b", "c")
+		c.start("a", "b", "c") // too early, so they found an empty cluster
+		c.loseDisk("a")
 		must(c.T, Restore(c.Context(), c.options("a"), backup()...))
-		c.start("b", "c") // Restore was not called for them
 		a := c.open(c.options("a"))
 		// It gives way as soon as one of the two has answered.
 		c.until("the error names both hosts", func() bool {

@@ -31,6 +31,7 @@ type AdminOptions struct {
 	// Logger receives each order with its caller and its outcome. Default: the node's logger.
 	Logger hclog.Logger
 
+	//lint:ignore U1000 package private reaches it through its methods
 	hostSecrets
 }
 

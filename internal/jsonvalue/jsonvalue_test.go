@@ -60,6 +60,7 @@ type (
 		At    *time.Time
 		Sizes map[int]float64
 		Hash  string `json:"-"`
+		//lint:ignore U1000 the check looks at it by reflection
 		cache any
 		mu    sync.RWMutex
 	}

@@ -393,10 +393,12 @@ func TestImportOfAnEditedExport(t *testing.T) {
 	alone(t, func(d *desk, n *kv.Node) {
 		s, ages := d.payroll(n, "staff", true)
 		d.hire(n, s, "red", 5)
-		for range 8 { // programs that only read the table, and know none of its indexes
-			d.must(kvtable.New("staff",
+		for range 8 { // programs that only read the table, and know only its unique index
+			reader := kvtable.New("staff",
 				func(p person) kvtable.Key { return kvtable.K(p.Team, p.ID) },
-				kvtable.Options[person]{Partitioned: true}).Prepare(d.Context(), n))
+				kvtable.Options[person]{Partitioned: true})
+			reader.Unique("email", func(p person) kvtable.Key { return kvtable.K(p.Email) })
+			d.must(reader.Prepare(d.Context(), n))
 		}
 		all := d.results("export")
 		edit := func(pairs ...string) {

@@ -123,7 +123,7 @@ func TestWritesOutlastAQuickRestart(t *testing.T) {
 				done := make(chan error, 1)
 				go func() { done <- n.CompareAndSet(ctx, k, []byte("1"), []byte("2")) }()
 				time.Sleep(100 * time.Millisecond)
-				if got, _ := c.Node(0).Get(ctx, k); string(got) != "2" {
+				if got, _ := c.Node(0).Get(ctx, k, kv.Stale(time.Minute)); string(got) != "2" {
 					t.Fatalf("the primary holds %q", got)
 				}
 				g := coord.afterRestart(func() { c.Kill(0); c.Restart(0) })
