@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -37,18 +39,40 @@ func newHosts(t *testing.T, spread bool, roundTrip time.Duration) *kvtest.Hosts 
 	c := kvtest.NewHosts(t, 3,
 		kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.Spread = spread }))
 	c.Settle()
-	for i := range 3 {
-		c.SlowLink(i, (i+1)%3, roundTrip/2)
-		c.SlowLink((i+1)%3, i, roundTrip/2)
-	}
+	distantLinks(c, roundTrip)
 	return c
+}
+
+// caller returns the node of the "primary" host, of an "other" one, or of a new "worker".
+func caller(c *kvtest.Hosts, from string) *kv.Node {
+	switch from {
+	case "primary":
+		return c.Node(c.Primary(hot))
+	case "other":
+		return c.Node((c.Primary(hot) + 1) % 3)
+	}
+	worker := c.AddWorker()
+	c.Ready(worker)
+	distantLinks(c, 2*time.Millisecond)
+	return c.Node(worker)
+}
+
+func distantLinks(c *kvtest.Hosts, roundTrip time.Duration) {
+	for i := range c.Len() {
+		for j := range i {
+			c.SlowLink(i, j, roundTrip/2)
+			c.SlowLink(j, i, roundTrip/2)
+		}
+	}
 }
 
 // narrowLinks limits each stream between the hosts.
 func narrowLinks(c *kvtest.Hosts, bytesPerSecond int64) {
-	for i := range 3 {
-		c.Network.Rate(cluster.NodeID(kvtest.ID(i)), cluster.NodeID(kvtest.ID((i+1)%3)),
-			bytesPerSecond)
+	for i := range c.Len() {
+		for j := range i {
+			c.Network.Rate(cluster.NodeID(kvtest.ID(i)), cluster.NodeID(kvtest.ID(j)),
+				bytesPerSecond)
+		}
 	}
 }
 
@@ -66,6 +90,39 @@ func primaries(c *kvtest.Hosts) string {
 		epochs[g.Name] = g.Epoch
 	}
 	return fmt.Sprint(epochs)
+}
+
+var listPrefix, largeKey = []byte("{list}/"), []byte("{list}large")
+
+// storeList stores the 30 KB that a list reads, and the 20 KB of getLarge.
+func storeList(t *testing.T, n *kv.Node) {
+	var b kv.Batch
+	for i, part := range slices.Collect(slices.Chunk(noise(30_000), 3000)) {
+		b.Set(fmt.Appendf(nil, "%s%d", listPrefix, i), part)
+	}
+	b.Set(largeKey, noise(20_000))
+	_, err := n.Write(t.Context(), &b)
+	must(t, err)
+}
+
+func drain(items iter.Seq2[kv.Item, error]) error {
+	for _, err := range items {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func list(ctx context.Context, n *kv.Node) error { return drain(n.Scan(ctx, listPrefix)) }
+
+func listInTransaction(ctx context.Context, n *kv.Node) error {
+	return n.Transact(ctx, func(tx *kv.Tx) error { return drain(tx.Scan(listPrefix)) })
+}
+
+func getLarge(ctx context.Context, n *kv.Node) error {
+	_, err := n.Get(ctx, largeKey)
+	return err
 }
 
 type call func(context.Context) error
@@ -91,6 +148,38 @@ func closedLoop(t *testing.T, clients int, d time.Duration, f call) float64 {
 	}
 	wg.Wait()
 	return float64(done.Load()) / d.Seconds()
+}
+
+// outcome tells what has become of some calls.
+type outcome struct {
+	calls, failed int
+	err           error // one of the errors
+}
+
+// offerEvenly begins calls at a rate, in bursts of a size, and waits for them. Each has one try.
+func offerEvenly(
+	t *testing.T, perSecond float64, burst int, d, deadline time.Duration, f call,
+) (o outcome) {
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	try := func() {
+		ctx, cancel := context.WithTimeout(t.Context(), deadline)
+		defer cancel()
+		if err := f(ctx); err != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			o.failed++
+			o.err = err
+		}
+	}
+	for end := time.Now().Add(d); time.Now().Before(end); o.calls += burst {
+		for range burst {
+			wg.Go(try)
+		}
+		time.Sleep(time.Duration(float64(burst) / perSecond * 1e9))
+	}
+	wg.Wait()
+	return o
 }
 
 // clients make calls in an open loop.
