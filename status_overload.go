@@ -11,6 +11,7 @@ type OverloadStatus struct {
 	//	replica   the replica Peer, or the link to it
 	//	sync      writers are slowed down to Status.WriteRate
 	//	link      the link over which this node forwards writes to Peer, or that primary
+	//	answers   the link over which this node answers the reads of Peer
 	//	key       transactions or Updates of one key wait for each other
 	//	scans     scans wait for each other while the key index is built
 	//	requests  this node cannot carry out the requests of Peer as fast as they arrive

@@ -65,7 +65,7 @@ func (g *Gate) Enter(ctx context.Context, c Claim, patience time.Duration) error
 		return nil
 	}
 	seat, ok := Sit(ctx)
-	if !ok && c.Class == Ordinary { // the others are worth a worker
+	if !ok && c.Class == Ordinary && !g.isModest(c) { // the others are worth a worker
 		return kverr.ErrOverloaded
 	}
 	defer seat.Leave()
@@ -89,6 +89,12 @@ func (g *Gate) Enter(ctx context.Context, c Claim, patience time.Duration) error
 		g.Leave(c) // it has got its turn at the same moment
 	}
 	return err
+}
+
+func (g *Gate) isModest(c Claim) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.lanes.all[c.lane()].isModest(c.Source)
 }
 
 // queue puts a write into its lane, and returns how long it may stay there.
@@ -172,7 +178,7 @@ func (g *Gate) Add(position uint64, bytes int) {
 func (g *Gate) Advance(position uint64) {
 	g.change(func(w *window) {
 		if w.reached = max(w.reached, position); w.isDue() {
-			w.advance(time.Now())
+			w.advance(time.Now(), g.waiting.Load() > 0)
 		}
 	})
 }

@@ -109,7 +109,7 @@ func TestWindowGrowsBehindADiskThatHasBecomeSlow(t *testing.T) {
 					}
 				}
 				now, w.reached, running = now.Add(d), running, position
-				w.advance(now)
+				w.advance(now, true)
 				return w.done - before
 			}
 			for range 100 {
@@ -119,8 +119,12 @@ func TestWindowGrowsBehindADiskThatHasBecomeSlow(t *testing.T) {
 			for range 3 * time.Second / slow {
 				commit(slow)
 			}
-			if bytes := commit(slow) + commit(slow); bytes < 1e6 {
-				t.Errorf("writes of %d bytes, commits of %v: after 3s, two commits did %d bytes",
+			var bytes int64
+			for range 20 {
+				bytes += commit(slow)
+			}
+			if bytes < 10e6 {
+				t.Errorf("writes of %d bytes, commits of %v: after 3s, 20 commits did %d bytes",
 					size, slow, bytes)
 			}
 		}
@@ -199,7 +203,7 @@ func TestOrderOfALane(t *testing.T) {
 				join := func(name string, rank uint64) {
 					ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
 					t.Cleanup(cancel)
-					l.join(ctx, name, Claim{Bytes: 1, Rank: rank}, 0)
+					l.join(ctx, name, Claim{Bytes: 1, Rank: rank << 8, Source: uint16(rank)}, 0)
 				}
 				join("old", 9)
 				time.Sleep(600 * time.Millisecond)

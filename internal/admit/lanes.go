@@ -26,6 +26,9 @@ type Claim struct {
 	// Rank decides who passes if not all can. The parts of a transaction have the same, so that
 	// the gates of all its groups decide alike. For 0, the gate draws one.
 	Rank uint64
+	// Source is the slot, which all keys of a partition or a {tag} share. If not all can pass, the
+	// source with the most waiters is turned away first.
+	Source uint16
 	// Early says that further commits have to follow within the caller's time, as after a prepare.
 	Early bool
 }
@@ -71,9 +74,10 @@ type waiter struct {
 type lane struct {
 	inOrder list.List // of their arrival
 	byRank  rankHeap
-	bytes   int64 // of the waiters
-	served  int64 // all bytes that have passed after a wait
-	turn    int64 // the lane with the lowest is served next
+	sources map[uint16]int // how many of each wait
+	bytes   int64          // of the waiters
+	served  int64          // all bytes that have passed after a wait
+	turn    int64          // the lane with the lowest is served next
 
 	// A caller without a deadline may cancel instead. These are moving averages: the share of the
 	// waiters that have left in that way, and how long they had waited.
@@ -83,6 +87,12 @@ type lane struct {
 
 func (l *lane) add(w *waiter) {
 	w.served, w.inOrder = l.served, l.inOrder.PushBack(w)
+	if l.sources == nil {
+		l.sources = map[uint16]int{}
+	}
+	l.sources[w.Source]++
+	// The only waiter of a source outranks all that have come to others of theirs.
+	w.Rank = (w.Rank>>1 | 1<<63) / uint64(l.sources[w.Source])
 	heap.Push(&l.byRank, w)
 	l.bytes += int64(w.Bytes)
 }
@@ -92,6 +102,16 @@ func (l *lane) remove(w *waiter) {
 	heap.Remove(&l.byRank, w.index)
 	l.bytes -= int64(w.Bytes)
 	w.inOrder = nil
+	l.sources[w.Source]--
+	if l.sources[w.Source] == 0 {
+		delete(l.sources, w.Source)
+	}
+}
+
+// isModest reports whether a source would have far fewer waiters than the average one. Its write
+// may wait where there is no more place for others.
+func (l *lane) isModest(source uint16) bool {
+	return 4*(l.sources[source]+1)*len(l.sources) < len(l.byRank)
 }
 
 // next returns who passes next. That is the oldest waiter, as long as all get their turn in time.
@@ -137,10 +157,10 @@ type lanes struct {
 	turn int64 // of the lane that was served last
 }
 
-// add queues a waiter, unless its lane is full.
+// add queues a waiter, unless its lane is too full.
 func (ls *lanes) add(w *waiter) bool {
 	l := &ls.all[w.lane()]
-	if len(l.byRank) >= maxWaiters {
+	if len(l.byRank) >= maxWaiters && !l.isModest(w.Source) {
 		return false
 	}
 	l.turn = max(l.turn, ls.turn) // a lane saves nothing up while it is empty

@@ -17,13 +17,14 @@ const (
 	Replica  Cause = "replica"
 	Sync     Cause = "sync"
 	Link     Cause = "link"
+	Answers  Cause = "answers"
 	Key      Cause = "key"
 	Scans    Cause = "scans"
 	Requests Cause = "requests"
 )
 
 // Causes lists all causes.
-var Causes = [...]Cause{Disk, Replica, Sync, Link, Key, Scans, Requests}
+var Causes = [...]Cause{Disk, Replica, Sync, Link, Answers, Key, Scans, Requests}
 
 // Describe says in words what cannot keep up. peer is the other node, if the cause has one.
 func (c Cause) Describe(peer string) string {
@@ -36,6 +37,8 @@ func (c Cause) Describe(peer string) string {
 		return "writes are slowed down so that a replica can catch up, and more arrive than that"
 	case Link:
 		return fmt.Sprintf("writes arrive faster than they can be forwarded to %q", peer)
+	case Answers:
+		return fmt.Sprintf("%q reads more than the link to it carries", peer)
 	case Key:
 		return "too many transactions or updates wait for one key"
 	case Scans:

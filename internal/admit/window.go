@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -19,30 +20,33 @@ const (
 	slack = 25 * time.Millisecond
 	// maxTarget keeps a large write on a narrow link from passing for a long distance.
 	maxTarget = 2 * time.Second
-	// lateTargets is for how many target times all bytes may be late, before the window has to
-	// shrink whatever the rate.
-	lateTargets = 16
+	// recent is over about how long the rate is averaged.
+	recent = 500 * time.Millisecond
+	// Behind a crowded gate, a queue hides the latency. So the window runs empty to measure it:
+	// after firstProbe target times if the target has risen, and then after each nextProbe.
+	firstProbe, nextProbe = 3, 24
 )
 
 // window follows the rate and the latency of what is behind a gate, as the congestion window of
 // TCP Vegas does. It is as large as what gets done within target.
 type window struct {
-	size   int64
-	limit  int64         // of size
-	rounds float64       // see NewGate
-	target time.Duration // the longest that bytes should be under way; 0 until one was measured
+	size     int64
+	limit    int64         // of size
+	rounds   float64       // see NewGate
+	target   time.Duration // the longest that bytes should be under way; 0 until one was measured
+	raisedAt time.Time     // when the target last rose
 
 	marks    []mark // what is under way, oldest first
 	underWay int64
 	done     int64  // all bytes that have ever been done
 	reached  uint64 // position
 
-	// light is the latency of the last mark that had hardly any bytes before it, and lightAt when
-	// it was done.
-	light   time.Duration
-	lightAt time.Time
+	lately float64 // the bytes that were done within the recent time before doneAt
+	doneAt time.Time
 
-	lateSince time.Time // zero if the last mark was in time
+	crowdedSince time.Time // or since the last probe; zero if nobody waited at the last advance
+	probing      bool
+	probed       bool // the target has not risen since the last probe
 }
 
 // mark stands for some bytes that are done when a position is reached.
@@ -50,71 +54,115 @@ type mark struct {
 	position uint64
 	bytes    int64
 	at       time.Time
-	ahead    int64 // window.underWay at that time
-	done     int64 // window.done at that time
+	// These are of the window at that time.
+	ahead   int64
+	done    int64
+	rate    float64 // bytes a second
+	crowded bool
 }
 
 // room returns how many more bytes may be under way.
-func (w *window) room() int64 { return min(w.size, w.limit) - w.underWay }
+func (w *window) room() int64 {
+	switch {
+	case !w.probing:
+		return min(w.size, w.limit) - w.underWay
+	case w.underWay == 0:
+		return minWindow
+	}
+	return 0
+}
+
+// doneLately returns how many bytes were done within the recent time.
+func (w *window) doneLately(now time.Time) float64 {
+	return w.lately * math.Exp(-float64(now.Sub(w.doneAt))/float64(recent))
+}
 
 func (w *window) add(position uint64, bytes int64, now time.Time) {
 	if position <= w.reached {
 		return
 	}
+	lately := w.doneLately(now)
 	if len(w.marks) > 0 && w.target > 0 && now.Sub(w.marks[0].at) > w.target {
-		w.size = minWindow // until the overdue bytes are done, and tell the rate
+		// Until the overdue bytes tell more, only the load that was being served goes on.
+		w.size = max(min(w.size, int64(lately)), minWindow)
 	}
-	w.marks = append(w.marks, mark{position, bytes, now, w.underWay, w.done})
+	w.marks = append(w.marks, mark{position: position, bytes: bytes, at: now, ahead: w.underWay,
+		done: w.done, rate: lately / recent.Seconds(), crowded: !w.crowdedSince.IsZero()})
 	w.underWay += bytes
 }
 
 // isDue reports whether advance has anything to do.
 func (w *window) isDue() bool { return len(w.marks) > 0 && w.marks[0].position <= w.reached }
 
-// advance drops the marks that were reached, and adapts the window to the oldest of them.
-func (w *window) advance(now time.Time) {
+// advance drops the marks that were reached, and adapts the window to the oldest of them. crowded
+// says that somebody waits before the gate.
+func (w *window) advance(now time.Time, crowded bool) {
 	first, n := w.marks[0], 0
+	w.lately = w.doneLately(now)
+	w.doneAt = now
 	for ; n < len(w.marks) && w.marks[n].position <= w.reached; n++ {
 		w.underWay -= w.marks[n].bytes
 		w.done += w.marks[n].bytes
+		w.lately += float64(w.marks[n].bytes)
 	}
 	w.marks = slices.Delete(w.marks, 0, n)
 	took := max(now.Sub(first.at), time.Microsecond)
-	w.aim(first, took, now)
+	w.aim(first, took)
 	fits := float64(w.done-first.done) * float64(w.target) / float64(took)
-	switch {
-	case took <= w.target:
+	if took <= w.target {
 		// Few writes do not show how many would fit. So the window shrinks only if they were late.
-		fits, w.lateSince = max(fits, float64(w.size)), time.Time{}
-	case w.lateSince.IsZero():
-		w.lateSince = now
-	case now.Sub(w.lateSince) > lateTargets*w.target:
-		// The last write that passes reaches beyond the window. So the rate alone can keep a few
-		// large writes under way for good, and none is ever alone to show that the disk is slower.
-		fits = min(fits, float64(w.size)*float64(w.target)/float64(took))
+		fits = max(fits, float64(w.size))
 	}
 	w.size = int64(min(max(fits, minWindow), MaxWindow))
+	w.probe(first, now, crowded)
 }
 
-func targetFor(rounds float64, latency time.Duration) time.Duration {
-	return min(time.Duration(rounds*float64(latency))+slack, maxTarget)
+func (w *window) targetFor(latency time.Duration) time.Duration {
+	return min(time.Duration(w.rounds*float64(latency))+slack, maxTarget)
 }
 
-// aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
-// the cause, and only the second time in a row, because one stall says nothing.
-func (w *window) aim(m mark, took time.Duration, now time.Time) {
-	if enough := targetFor(w.rounds, took); w.target == 0 {
-		w.target = enough
-	} else if enough < w.target {
-		w.size = int64(float64(w.size) * float64(enough) / float64(w.target))
-		w.target = enough
-	}
-	if m.ahead <= minWindow && !m.at.Before(w.lightAt) {
-		rounds := w.rounds // with less, the window could stay too small for good
-		if m.ahead > 0 {
-			rounds = 1.5 // the latency includes a wait for the bytes ahead
+// aim adapts the target to the time that a mark took. That is the most that the latency can be. The
+// least is what the other bytes that were done meanwhile do not explain, at the rate before.
+func (w *window) aim(m mark, took time.Duration) {
+	most := w.targetFor(took)
+	switch {
+	case w.target == 0:
+		w.target = most
+	case most < w.target:
+		w.size = int64(float64(w.size) * float64(most) / float64(w.target))
+		w.target = most
+	case m.at.Before(w.raisedAt), m.crowded && m.ahead > minWindow:
+		// The rate may have fallen instead.
+	default:
+		others := w.done - m.done - m.bytes
+		queued := min(float64(others)/max(m.rate, 1), took.Seconds())
+		least := w.targetFor(took - time.Duration(queued*float64(time.Second)))
+		if least > w.target {
+			w.target = least
+			w.size = max(w.size, int64(m.rate*least.Seconds()))
+			w.raisedAt = m.at.Add(took)
+			w.probed = false
 		}
-		w.target = max(w.target, targetFor(rounds, min(took, w.light)))
-		w.light, w.lightAt = took, now
+	}
+}
+
+// probe begins or ends a probe, after a mark was done.
+func (w *window) probe(m mark, now time.Time, crowded bool) {
+	after := firstProbe * w.target
+	if w.probed {
+		after = nextProbe * w.target
+	}
+	switch {
+	case !crowded:
+		w.crowdedSince = time.Time{}
+		w.probing = false
+	case w.crowdedSince.IsZero():
+		w.crowdedSince = now
+	case m.ahead == 0:
+		w.crowdedSince = now
+		w.probing = false
+		w.probed = true
+	case now.Sub(w.crowdedSince) > after:
+		w.probing = true
 	}
 }

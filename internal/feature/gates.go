@@ -33,4 +33,7 @@ const (
 	// FinishedByEnd lets a queue keep its finished jobs in the order in which they have ended.
 	// A host of v0.6 would not find them.
 	FinishedByEnd Gate = 9
+	// AnswerReceipts lets a node tell a primary which large answers have arrived, so that further
+	// ones can wait. An older primary would end the stream at such a receipt.
+	AnswerReceipts Gate = 9
 )

@@ -38,7 +38,8 @@ type findings struct {
 	commit, stall time.Duration // see Node.DiskPace
 	// sickDisk means that this replica's disk hangs, or that its primary has found it slow.
 	sickDisk bool
-	epoch    cluster.Epoch // in which the node was primary at that look, or zero
+	backlogs map[cluster.NodeID]sender.Backlog // of the replicas that this primary keeps out
+	epoch    cluster.Epoch                     // in which the node was primary at that look, or zero
 }
 
 // resignsUnheard reports whether this primary asks to be replaced, and the view does not say so.
@@ -137,6 +138,7 @@ func (w *healthWatch) look() (busy bool) {
 		commit: s.Self.Lag, stall: s.Self.Stall}
 	if g.Primary == me.MemberID {
 		found.epoch = g.Epoch
+		found.backlogs = w.measureBacklogs(&s)
 	}
 	w.found.Store(found)
 	w.carryOut(verdict, &s, term)
@@ -192,12 +194,24 @@ func (w *healthWatch) lookAtReplicas(s *health.Signs, term *insync.Term) (busy b
 		if session != nil {
 			m.Connected, m.CaughtUp, m.Pace = true, session.CaughtUp(), session.Pace.Read(s.Now)
 			m.Large = session.SendsLarge()
-			session.MeasureBacklog(!m.Out.IsZero(), s.Now)
 		}
 		m.Broke = slices.Contains(ended, m.Node)
 		busy = busy || m.Required && (m.Busy > 0 || !term.Reached(m.MemberID, w.n.ring.Last()))
 	}
 	return busy
+}
+
+// measureBacklogs goes on from the last look. A replica is measured from when it is kept out until
+// it is in sync again.
+func (w *healthWatch) measureBacklogs(s *health.Signs) map[cluster.NodeID]sender.Backlog {
+	before, now := w.found.Load().backlogs, map[cluster.NodeID]sender.Backlog{}
+	for _, m := range s.Others {
+		if b, known := before[m.Node]; !m.Out.IsZero() || known && !m.InSync {
+			b.Measure(w.sessions[m.MemberID], s.Now)
+			now[m.Node] = b
+		}
+	}
+	return now
 }
 
 // linkTo returns what this node's host knows about its link to the host of another.

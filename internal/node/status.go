@@ -214,12 +214,13 @@ func (n *Node) replicas(g cluster.Group, term *insync.Term, end cluster.LSN) []R
 			InSync: m.InSync && term.Counts(m.MemberID)}
 		if a := term.Absence(m.MemberID); !r.InSync {
 			r.Sidelined, r.Cause = a.StandsIn, a.Cause
+			backlog := n.health.found.Load().backlogs[m.Node]
+			r.Recall = backlog.RecallTime()
 		}
 		r.Distance = n.linkTo(m.Node).Distance
 		r.Far = r.InSync && slices.Contains(n.health.found.Load().Far, m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
 			r.Linked, r.IndexAwaited = true, s.IndexAwaited()
-			r.Recall = s.RecallTime()
 			r.LSN, r.LagBytes, r.LastAck = s.Position()
 			r.Lag = uint64(max(end, r.LSN) - r.LSN)
 		} else {

@@ -37,6 +37,10 @@ type Client struct {
 	unreceived, unanswered *admit.Gate
 	unadmitted             atomic.Int32 // writes that wait at these
 
+	// See answers.go.
+	received    atomic.Uint64 // bytes of large answers
+	unconfirmed chan struct{} // has an item if the peer has no receipt for some of them
+
 	mu      sync.Mutex
 	pending pending
 	// spare holds used *reply values. It belongs to the client, because a channel must not leave
@@ -76,20 +80,13 @@ func (c *Client) run(ctx context.Context) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { c.stream.Close() })
 	defer stop()
-	sending := make(chan struct{})
-	go func() {
-		defer close(sending)
-		c.out.Run(ctx)
-	}()
-	watching := make(chan struct{})
-	go func() {
-		defer close(watching)
-		c.watch(ctx)
-	}()
+	var wg sync.WaitGroup
+	wg.Go(func() { c.out.Run(ctx) })
+	wg.Go(func() { c.watch(ctx) })
+	wg.Go(func() { c.confirm(ctx) })
 	err := c.receive(ctx)
 	cancel()
-	<-sending
-	<-watching
+	wg.Wait()
 	c.stream.Close()
 	c.mu.Lock()
 	c.err = err
@@ -197,6 +194,7 @@ func (c *Client) receive(ctx context.Context) error {
 			f.Release()
 			continue
 		}
+		c.noteAnswer(f)
 		c.mu.Lock()
 		w := c.pending.take(id)
 		c.mu.Unlock()

@@ -25,13 +25,15 @@ const (
 	linkRounds = 2
 
 	// A primary keeps a write in memory until it answers. So a connection has at most maxUnanswered
-	// bytes of writes above smallWrite under way. The primary bounds the number of small ones.
+	// bytes of writes above smallBytes under way. The primary bounds the number of small ones.
 	maxUnanswered = 16 << 20
-	smallWrite    = 4 << 10
+	smallBytes    = 4 << 10
 
-	// CancelKind is the first byte of a request that cancels the one with its ID. It has no
-	// answer. Package forward has the other kinds.
-	CancelKind = 0x7f
+	// These are the first bytes of requests that have no answer. Package forward has the other
+	// kinds. CancelKind cancels the request with its ID. ReceiptKind has, in the place of an ID,
+	// how many bytes of large answers have arrived.
+	CancelKind  = 0x7f
+	ReceiptKind = 0x7e
 )
 
 // Receipts counts what a stream has received.
@@ -61,7 +63,7 @@ func (c *Client) noteSent(bytes int) {
 // Admit waits until a write may be sent. After nil, the caller calls Sent when it has sent the
 // write or failed to, and Answered when it no longer waits for the answer.
 func (c *Client) Admit(ctx context.Context, w admit.Claim) error {
-	if w.Bytes > smallWrite {
+	if w.Bytes > smallBytes {
 		if err := c.enter(ctx, c.unanswered, w); err != nil {
 			return err
 		}
@@ -92,7 +94,7 @@ func (c *Client) Sent(w admit.Claim) { c.unreceived.Leave(w) }
 
 // Answered follows Admit.
 func (c *Client) Answered(w admit.Claim) {
-	if w.Bytes > smallWrite {
+	if w.Bytes > smallBytes {
 		c.unanswered.Leave(w)
 	}
 }
@@ -105,12 +107,7 @@ func (c *Client) NoteQuit(w admit.Claim, after time.Duration) {
 
 // cancel tells the peer that nobody waits for a request any more, if that takes no wait.
 func (c *Client) cancel(id uint64) {
-	var e codec.Encoder
-	e.U8(CancelKind)
-	e.U64(0) // no time-out
-	e.U64(0) // no view
-	e.U64(id)
-	if c.out.offer(transport.Frame{Head: e.B}) {
-		c.noteSent(len(e.B))
+	if f := notice(CancelKind, id); c.out.offer(f) {
+		c.noteSent(f.Len())
 	}
 }

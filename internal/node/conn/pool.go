@@ -101,7 +101,8 @@ func (c *Pool) dial(ctx context.Context, t routing.Target, d *pendingDial) {
 	d.client = &Client{cfg: c.cfg, state: c.state, to: t, took: took,
 		stream: s, out: NewSender(s, func() {}), pending: pending{last: firstID},
 		gone: make(chan struct{}), asked: make(chan struct{}, 1),
-		unreceived: admit.NewGate(linkRounds), unanswered: admit.NewFixedGate(maxUnanswered)}
+		unconfirmed: make(chan struct{}, 1),
+		unreceived:  admit.NewGate(linkRounds), unanswered: admit.NewFixedGate(maxUnanswered)}
 	c.m[t] = d.client
 	c.tasks.Go(d.client.run)
 }

@@ -22,7 +22,7 @@ import (
 func (srv *Server) Handle(stream transport.Stream) {
 	ctx, cancel := context.WithCancel(srv.tasks.Context())
 	in := &inbound{srv: srv, stream: stream, out: conn.NewSender(stream, srv.served.End),
-		timeouts: wait.NewTimeouts(ctx), quick: srv.newQuick(),
+		timeouts: wait.NewTimeouts(ctx), quick: srv.newQuick(), answers: conn.NewAnswers(),
 		from: caller{srv: srv, peer: stream.Peer()}}
 	defer in.from.leave()
 	var wg sync.WaitGroup
@@ -50,6 +50,7 @@ type inbound struct {
 	srv      *Server
 	stream   transport.Stream
 	out      *conn.Sender
+	answers  *conn.Answers
 	timeouts *wait.Timeouts
 	// Reads have workers of their own, so that slow scans hold up no lease and no commit.
 	reads, others *workers
@@ -69,11 +70,17 @@ func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
 		return false
 	}
 	// A program below the floor knows no receipts, and has to be able to read its refusal.
-	if receipt, due := in.receipts.Note(f); due && conn.SenderLevel(h.id) >= feature.Floor {
+	knowsReceipts := h.kind == conn.ReceiptKind || conn.SenderLevel(h.id) >= feature.Floor
+	if receipt, due := in.receipts.Note(f); due && knowsReceipts {
 		srv.served.Begin()
 		in.send(ctx, receipt)
 	}
-	if h.kind == conn.CancelKind {
+	switch h.kind {
+	case conn.ReceiptKind:
+		in.answers.Received(h.id)
+		f.Release()
+		return true
+	case conn.CancelKind:
 		in.reads.cancel(h.id)
 		in.others.cancel(h.id)
 		f.Release()
@@ -86,9 +93,8 @@ func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
 		answer, j, ok = in.quick.try(ctx, f, h)
 	}
 	switch {
-	case ok:
+	case ok && in.sendAtOnce(ctx, answer):
 		f.Release()
-		in.send(ctx, answer)
 	case h.kind < kinds && srv.handlers[h.kind].reads(f.Body):
 		in.reads.give(ctx, j)
 	default:
@@ -99,7 +105,16 @@ func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
 
 // send sends a frame that served has counted, unless ctx ends first.
 func (in *inbound) send(ctx context.Context, f transport.Frame) {
-	if !in.out.SendInTime(ctx, f) {
+	var sent bool
+	if size := f.Len(); conn.IsLarge(f) { // the queue must not drop it: its receipt is awaited
+		sent = in.out.Send(ctx, nil, f)
+		if sent {
+			in.answers.Sent(size)
+		}
+	} else {
+		sent = in.out.SendInTime(ctx, f)
+	}
+	if !sent {
 		in.srv.served.End()
 	}
 }
@@ -119,13 +134,16 @@ func (in *inbound) run(w *workers, j job, x *exchange) {
 		in.send(ctx, refusal(j.head, useless))
 		return
 	}
-	answer, err := in.srv.answerRequest(&seat{Context: ctx, of: w, id: j.head.id}, j, x)
-	if err != nil {
+	s := &seat{Context: ctx, of: w, id: j.head.id}
+	switch answer, err := in.srv.answerRequest(s, j, x); {
+	case err != nil:
 		in.reject(err)
 		in.srv.served.End()
-		return
+	case w == in.reads && conn.IsLarge(answer):
+		in.sendInTurn(s, j.head, answer)
+	default:
+		in.send(ctx, answer)
 	}
-	in.send(ctx, answer)
 }
 
 // timeLeft returns the time-out of a job, which counts from its arrival. It returns an error if the

@@ -7,5 +7,6 @@
 //	retry.go    waits while no node serves a slot
 //	answer.go   takes the requests of a stream, and calls their handlers
 //	workers.go  bounds how many requests of a stream run, and how many wait
+//	large.go    makes large answers wait while the link to their caller is behind
 //	release.go  refuses programs that are too old for the cluster
 package forward

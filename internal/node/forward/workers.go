@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/transport"
 )
@@ -48,7 +49,7 @@ type workers struct {
 	busy         int        // workers that have a request, and do not wait
 	waiting      int
 	idle         int
-	bytes        int // of the requests that workers have
+	bytes        int // of the requests that workers have, and of answers that wait
 	backlog      []job
 	backlogBytes int
 	// cancels has a channel for each request that is in the backlog or on a seat, by its ID.
@@ -127,6 +128,17 @@ func (w *workers) work(j job) {
 	}
 }
 
+// hold counts the memory of an answer that waits, until release is called.
+func (w *workers) hold(bytes int) (release func()) {
+	add := func(bytes int) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.bytes += bytes
+	}
+	add(bytes)
+	return func() { add(-bytes) }
+}
+
 // stop drops the backlog, and returns its length. The workers end when they are idle.
 func (w *workers) stop() (dropped int) {
 	w.mu.Lock()
@@ -158,7 +170,8 @@ type seat struct {
 	context.Context
 	of    *workers
 	id    uint64
-	takes int // parts of the request may wait in parallel; guarded by workers.mu
+	slot  cluster.Slot // see NoteSlot
+	takes int          // parts of the request may wait in parallel; guarded by workers.mu
 }
 
 func (s *seat) Value(key any) any {

@@ -14,35 +14,32 @@ const commitRounds = 2.5
 // ErrHeld means that this node cannot append to a slot at the moment.
 var ErrHeld = kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 
-// Admission returns the gate that a write passes before it is appended. One with AckLocal has
-// another gate, because it waits only for this node's disk.
-func (g *Term) Admission(local bool) *admit.Gate {
-	if local {
-		return g.toDisk
-	}
-	return g.toCommit
-}
+// Admission returns the gate that a write passes before it is appended. One with AckLocal passes it
+// too: all later writes wait until the replicas have it.
+func (g *Term) Admission() *admit.Gate { return g.toCommit }
 
-// Appended tells the gate of a write that this is in the log.
-func (g *Term) Appended(local bool, lsn cluster.LSN, bytes int) {
-	isDone := func() bool { return !g.durable && (local || g.Solo.Load()) }
-	if isDone() {
+// HasRoom reports whether a write may be appended without a wait.
+func (g *Term) HasRoom() bool { return g.Solo.Load() || g.toCommit.IsOpen() }
+
+// Appended tells the gate that a write is in the log.
+func (g *Term) Appended(lsn cluster.LSN, bytes int) {
+	if g.Solo.Load() {
 		return
 	}
-	gate := g.Admission(local)
-	if gate.Add(uint64(lsn), bytes); isDone() { // the last replica has just left
-		gate.Advance(uint64(lsn))
+	g.toCommit.Add(uint64(lsn), bytes)
+	if g.Solo.Load() { // the last replica has just left
+		g.toCommit.Advance(uint64(lsn))
 	}
 }
 
 // Bottleneck returns what writes wait for: a sync, this node's disk, or a replica and its ID.
-func (g *Term) Bottleneck(local bool) (admit.Cause, string) {
+func (g *Term) Bottleneck() (admit.Cause, string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
 	case len(g.slowFor) > 0:
 		return admit.Sync, ""
-	case local, len(g.required) == 0,
+	case len(g.required) == 0,
 		g.durable && uint64(g.own) <= g.commit.Load() && g.own < g.Log.Last():
 		return admit.Disk, ""
 	}

@@ -55,7 +55,6 @@ func (g *Term) CommittedHere(lsn cluster.LSN) {
 	if lsn > g.own {
 		g.own = lsn
 		g.locals.Wake(lsn)
-		g.toDisk.Advance(uint64(lsn))
 		g.advance()
 	}
 }

@@ -47,7 +47,7 @@ type Term struct {
 	// hosts run its members. They are set under mu. Each write may read them, without it.
 	inSync, hosts atomic.Int32
 
-	toCommit, toDisk *admit.Gate // see Admission
+	toCommit *admit.Gate // see Admission
 
 	durable bool // records count as held by this node only once its store has committed them
 
@@ -75,7 +75,7 @@ func NewTerm(
 		ID: group.Reign, first: group.First, Self: self, Log: r,
 		required: map[cluster.MemberID]*required{}, gone: map[cluster.MemberID]bool{},
 		sidelined: map[cluster.MemberID]absence{}, slowFor: map[any]int64{},
-		toCommit: admit.NewGate(commitRounds), toDisk: admit.NewGate(commitRounds),
+		toCommit: admit.NewGate(commitRounds),
 	}
 	g.Observe(group, now)
 	return g
@@ -140,7 +140,6 @@ func (g *Term) Fence() {
 	g.waiters.End(ErrFencedWait)
 	g.locals.End(ErrFencedWait)
 	g.toCommit.Close(ErrHeld)
-	g.toDisk.Close(ErrHeld)
 }
 
 // Unfence lets the term continue after its lease was lost and granted again in the same epoch.
@@ -155,7 +154,6 @@ func (g *Term) Unfence() {
 	}
 	g.Fenced.Store(false)
 	g.toCommit.Reopen()
-	g.toDisk.Reopen()
 	g.Log.OpenGate(g.Epoch, g.first)
 }
 

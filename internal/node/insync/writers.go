@@ -51,17 +51,12 @@ func (g *Term) Unthrottle(s any) {
 func (g *Term) limitLocked() {
 	if len(g.slowFor) == 0 {
 		g.WriteLimit.Swap(nil).Lift()
-		g.limitWindows(admit.MaxWindow)
+		g.toCommit.Limit(admit.MaxWindow)
 		return
 	}
 	rate := slices.Min(slices.Collect(maps.Values(g.slowFor)))
 	g.WriteLimit.Store(g.WriteLimit.Load().Replace(rate))
-	g.limitWindows(rate / 4) // so no write that was admitted waits for more than a quarter second
-}
-
-func (g *Term) limitWindows(bytes int64) {
-	g.toCommit.Limit(bytes)
-	g.toDisk.Limit(bytes)
+	g.toCommit.Limit(rate / 4) // so no write that was admitted waits for more than a quarter second
 }
 
 // MinWriteRate is the rate, in bytes a second, that writers always keep, however slow a replica is.

@@ -44,6 +44,7 @@ func (srv *Server) answerGet(
 	if err := d.End(); err != nil {
 		return err
 	}
+	forward.NoteSlot(ctx, cluster.KeySlot(key))
 	it, err := srv.Get(ctx, key, nil, o)
 	if forward.PutOutcome(e, err) {
 		it.Key = nil

@@ -41,6 +41,9 @@ func (srv *Server) answerGetMany(
 	if err := d.End(); err != nil {
 		return err
 	}
+	if len(keys) > 0 {
+		forward.NoteSlot(ctx, keys[0].Slot)
+	}
 	items, err := srv.getMany(ctx, keys, o)
 	// By this node's view the keys may be of several groups. The answer is one frame all the same.
 	for i, size := 0, 0; err == nil && i < len(items); i++ {

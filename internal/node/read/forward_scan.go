@@ -46,6 +46,7 @@ func (srv *Server) answerScan(
 	if err := d.End(); err != nil {
 		return err
 	}
+	forward.NoteSlot(ctx, cluster.Slot(q.slot))
 	if p, err := srv.scanPage(ctx, &q); forward.PutOutcome(e, err) {
 		putPage(e, &q, &p)
 	}

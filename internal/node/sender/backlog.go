@@ -1,7 +1,6 @@
 package sender
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -21,34 +20,38 @@ type progress struct {
 	end, acked cluster.LSN
 }
 
-// backlog measures a sidelined replica in laps.
-type backlog struct {
-	from   progress     // where the lap began, or zero
-	recall atomic.Int64 // see Session.RecallTime
+// Backlog measures a sidelined replica in laps. It outlasts the replica's links: one that has fallen
+// out of the log, has restarted or syncs is no closer than it was.
+type Backlog struct {
+	from   progress // where the lap began, or zero
+	recall time.Duration
 }
 
-// MeasureBacklog updates RecallTime. One goroutine calls it several times a second.
-func (s *Session) MeasureBacklog(sidelined bool, now time.Time) {
-	var p progress
-	if sidelined && s.CaughtUp() {
-		p = progress{at: now, acked: s.Acked()}
-		_, p.end = s.snd.ring.Bounds()
+// Measure updates RecallTime. s is the replica's link, or nil. Call it several times a second.
+func (b *Backlog) Measure(s *Session, now time.Time) {
+	if s == nil || !s.CaughtUp() {
+		b.from = progress{}
+		return
 	}
-	s.backlog.advance(p)
+	p := progress{at: now, acked: s.Acked()}
+	_, p.end = s.snd.ring.Bounds()
+	b.advance(p)
 }
 
-// RecallTime returns how long a sidelined replica would need for its backlog, or 0.
-func (s *Session) RecallTime() time.Duration { return time.Duration(s.backlog.recall.Load()) }
+// RecallTime returns how long the replica would need for its backlog, as last measured, or 0.
+func (b *Backlog) RecallTime() time.Duration { return b.recall }
 
-// advance ends a lap once the replica has made progress in it. p is zero unless it is sidelined.
-func (b *backlog) advance(p progress) {
+// advance ends a lap once the replica has made progress in it.
+func (b *Backlog) advance(p progress) {
 	switch took := p.at.Sub(b.from.at); {
-	case p.acked >= p.end || b.from.at.IsZero(): // no lap includes a time in which it is idle
+	case p.acked >= p.end: // no lap includes a time in which it is idle
 		b.from = p
-		b.recall.Store(0)
+		b.recall = 0
+	case b.from.at.IsZero():
+		b.from = p
 	case took >= backlogLap && p.acked > b.from.acked:
 		laps := float64(p.end-p.acked) / float64(p.acked-b.from.acked)
 		b.from = p
-		b.recall.Store(int64(laps * float64(took)))
+		b.recall = time.Duration(laps * float64(took))
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRecallTime(t *testing.T) {
-	var b backlog
+	var b Backlog
 	for second, c := range []struct {
 		name       string
 		end, acked cluster.LSN
@@ -20,10 +20,17 @@ func TestRecallTime(t *testing.T) {
 		{"it falls farther behind", 160, 120, 4 * time.Second},
 		{"a large frame is on its way", 190, 120, 4 * time.Second},
 		{"that has arrived", 220, 140, 8 * time.Second},
+		{"it has lost its link", 0, 0, 8 * time.Second},
+		{"it has a new one", 220, 200, 8 * time.Second},
+		{"it is closer", 220, 210, time.Second},
 		{"it has caught up", 220, 220, 0},
 	} {
-		b.advance(progress{at: time.Unix(int64(second), 0), end: c.end, acked: c.acked})
-		if got := time.Duration(b.recall.Load()); got != c.want {
+		if now := time.Unix(int64(second), 0); c.end == 0 {
+			b.Measure(nil, now)
+		} else {
+			b.advance(progress{at: now, end: c.end, acked: c.acked})
+		}
+		if got := b.RecallTime(); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}

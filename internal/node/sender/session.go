@@ -43,8 +43,6 @@ type Session struct {
 
 	Pace health.Meter // of the records that are sent after the replica has caught up
 
-	backlog backlog
-
 	offers   chan *wire.Offer
 	probe    atomic.Uint64 // last probe that was received and not answered; 0: none
 	wake     chan struct{}

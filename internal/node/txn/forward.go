@@ -119,6 +119,7 @@ func (svc *Service) answerForwarded(
 	if err := d.End(); err != nil {
 		return err
 	}
+	forward.NoteSlot(ctx, slot)
 	var a answer
 	m, err := decodeMessage(body)
 	if err == nil {

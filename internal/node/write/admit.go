@@ -21,6 +21,9 @@ const maxReserved = 32 << 10
 // ClaimOf describes a write to the gates on its way.
 func ClaimOf(ops []request.Op, o request.WriteOptions) admit.Claim {
 	c := admit.Claim{Bytes: opsSize(ops)}
+	if len(ops) > 0 {
+		c.Source = uint16(ops[0].Slot)
+	}
 	if o.Run != nil {
 		c.Rank, c.Early = o.Run.ID.Age.Random, o.Run.Stager != nil && !o.Ends
 	}
@@ -44,12 +47,12 @@ func isLease(ops []request.Op) bool {
 
 // appendAdmitted waits until the term admits a write, and calls appendOps.
 func (srv *Server) appendAdmitted(
-	ctx context.Context, r *insync.Term, ops []request.Op, local bool, c admit.Claim, sc *scratch,
+	ctx context.Context, r *insync.Term, ops []request.Op, c admit.Claim, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	// A large write that a sync slows down keeps the gate shut for seconds. No lease waits for that.
-	if gate := r.Admission(local); c.Class != admit.Lease || r.WriteLimit.Load() == nil {
+	if gate := r.Admission(); c.Class != admit.Lease || r.WriteLimit.Load() == nil {
 		if !gate.TryEnter(c) {
-			if err := srv.awaitAdmission(ctx, r, local, c); err != nil {
+			if err := srv.awaitAdmission(ctx, r, c); err != nil {
 				return 0, 0, err
 			}
 		}
@@ -67,7 +70,7 @@ func (srv *Server) appendAdmitted(
 	}
 	if lsn, seen, err = srv.appendOps(ctx, r, ops, sc); lsn > 0 {
 		// A new expiry writes the whole value, which the claim does not know.
-		r.Appended(local, lsn, max(sizeOfRecords(sc.recs), c.Bytes))
+		r.Appended(lsn, max(sizeOfRecords(sc.recs), c.Bytes))
 	}
 	return lsn, seen, err
 }
@@ -79,15 +82,13 @@ func sizeOfRecords(recs []record.Record) (bytes int) {
 	return bytes
 }
 
-func (srv *Server) awaitAdmission(
-	ctx context.Context, r *insync.Term, local bool, c admit.Claim,
-) error {
+func (srv *Server) awaitAdmission(ctx context.Context, r *insync.Term, c admit.Claim) error {
 	timer := trace.Begin(ctx)
-	err := r.Admission(local).Enter(ctx, c, srv.state.RequestTimeout(false))
+	err := r.Admission().Enter(ctx, c, srv.state.RequestTimeout(false))
 	if err != kverr.ErrOverloaded && !timer.On() {
 		return err
 	}
-	cause, peer := r.Bottleneck(local)
+	cause, peer := r.Bottleneck()
 	if cause == admit.Disk {
 		timer.End(trace.Disk)
 	} else if timer.On() {

@@ -52,8 +52,8 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 			}
 			size := len(k.Key) + record.HeaderSize
 			last, bytes = max(last, lsn), bytes+size
-			r.Appended(false, last, size)
-			if len(keys) == want && bytes >= stepBytes && !r.Admission(false).IsOpen() {
+			r.Appended(last, size)
+			if len(keys) == want && bytes >= stepBytes && !r.Admission().IsOpen() {
 				break
 			}
 		}
@@ -88,7 +88,7 @@ func (srv *Server) due(ctx context.Context, now int64, want int) []storage.DueKe
 // awaitRoom lets a mass expiry take turns with the writes, or it would hold up all their commits.
 // It is never turned away: a snapshot relies on ExpireDue to go on until ctx or the term ends.
 func awaitRoom(ctx context.Context, r *insync.Term, bytes int) bool {
-	gate, claim := r.Admission(false), admit.Claim{Bytes: bytes, Class: admit.Finishing}
+	gate, claim := r.Admission(), admit.Claim{Bytes: bytes, Class: admit.Finishing}
 	for {
 		switch err := gate.Enter(ctx, claim, time.Minute); {
 		case err == nil:

@@ -25,7 +25,8 @@ func (a *atOnce) set(
 ) forward.Rest {
 	srv, r := a.srv, s.Term
 	o := request.WriteOptions{Local: d.Bool(), Hops: d.U8()}
-	if !needsNoWait(r, o) || len(d.B) > forward.QuickBytes || !srv.takesPlainWrites(s) {
+	if !needsNoWait(r, o) || !r.HasRoom() || len(d.B) > forward.QuickBytes ||
+		!srv.takesPlainWrites(s) {
 		return nil
 	}
 	ops := request.ReadOpsInto(d, a.op[:])
@@ -38,6 +39,7 @@ func (a *atOnce) set(
 	if o.Try = nil; lsn == 0 { // the next request reuses its memory
 		return nil
 	}
+	r.Appended(lsn, opsSize(ops))
 	if err != nil || !needsNoWait(r, o) || srv.stillEntitled(r, lsn, o) != nil {
 		return srv.answerLater(r, lsn, o, err)
 	}

@@ -40,7 +40,7 @@ func (srv *Server) appendInTurn(
 	ctx context.Context, r *insync.Term, ops []request.Op, o request.WriteOptions, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	for claim := ClaimOf(ops, o); ; claim.Class = max(claim.Class, admit.Finishing) {
-		if lsn, seen, err = srv.appendAdmitted(ctx, r, ops, o.Local, claim, sc); err != errWaits {
+		if lsn, seen, err = srv.appendAdmitted(ctx, r, ops, claim, sc); err != errWaits {
 			break
 		}
 		if err = srv.table.Await(ctx, sc.wait); err != nil {
@@ -159,7 +159,7 @@ func (srv *Server) ResolveLocked(r *insync.Term, recs []record.Record) (cluster.
 	srv.table.Save(recs, srv.engine)
 	lsn, err := srv.logLocked(r, recs, nil)
 	if lsn > 0 { // it passes no gate, but the gate must not take its queue for distance
-		r.Appended(false, lsn, sizeOfRecords(recs))
+		r.Appended(lsn, sizeOfRecords(recs))
 	}
 	return lsn, err
 }

@@ -23,11 +23,9 @@ func (srv *Server) writeShort(
 	ctx context.Context, ops []request.Op, o request.WriteOptions,
 ) (v cluster.Version, appended bool, err error) {
 	if s := srv.state.Serving.Load(); isPlain(ops, o) && srv.takesPlainWrites(s) &&
-		ctx.Err() == nil && (needsNoWait(s.Term, o) || s.Term.Admission(false).IsOpen()) {
+		ctx.Err() == nil && s.Term.HasRoom() {
 		if lsn, failed := srv.appendPlain(s, &ops[0], o.Try); lsn > 0 {
-			if !needsNoWait(s.Term, o) {
-				s.Term.Appended(false, lsn, opsSize(ops))
-			}
+			s.Term.Appended(lsn, opsSize(ops))
 			v, err = srv.answerAppended(ctx, s.Term, lsn, o, failed)
 			return v, true, err
 		}

@@ -31,6 +31,8 @@ func (c *reportBuilder) sick(id cluster.NodeID) bool {
 	switch a := c.health(id).Ailment(); {
 	case c.is(id, replica.Failed):
 		return false
+	case a > cluster.Far && c.recall(id) >= graveRecall: // a restart or a sync does not end that
+		return true
 	case a == cluster.Unreachable, a == cluster.FailedStore:
 		// The record outlasts a restart until the member is back, and only a primary clears it.
 		return c.runs(id) && !c.syncs(id) && c.runs(c.groupOf[id].Primary.Node)
@@ -58,6 +60,12 @@ func (c *reportBuilder) sickHosts() []cluster.NodeID {
 // operator must act: writes would fail after the default Patience, and nothing bounds the backlog.
 const longRecall, graveRecall = 3 * time.Second, 10 * time.Second
 
+// recall returns how long a member that is kept out would need for its backlog.
+func (c *reportBuilder) recall(id cluster.NodeID) time.Duration {
+	m, _ := c.groupOf[id].Member(id)
+	return c.link(c.groupOf[id], m).Recall
+}
+
 // checkSick makes one problem of each sick host, by the worst ailment of its nodes.
 func (c *reportBuilder) checkSick() {
 	sick := c.nodes(c.sick)
@@ -72,8 +80,7 @@ func (c *reportBuilder) checkSick() {
 			worst.Sidelined = worst.Sidelined.Worse(h.Sidelined)
 			worst.Probation = max(worst.Probation, h.Probation)
 			leads = leads || c.groupOf[id].Primary.Node == id
-			m, _ := c.groupOf[id].Member(id)
-			recall = max(recall, c.link(c.groupOf[id], m).Recall)
+			recall = max(recall, c.recall(id))
 		}
 		d := diagnosisOf(worst.Ailment())
 		p := c.problem(report.VerdictWatch, d.kind, ids...).says("%s is sick: %s.", host, d.says)

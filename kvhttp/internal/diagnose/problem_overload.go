@@ -13,6 +13,8 @@ func explainOverload(id string, cause admit.Cause, peer string) summary {
 	switch cause {
 	case admit.Disk, admit.Replica, admit.Link:
 		advice = "Write less, use faster disks and links, or spread the keys over more groups."
+	case admit.Answers:
+		advice = "Read less at a time, read the host's own copy with Stale, or use a faster link."
 	case admit.Sync, admit.Scans:
 		advice = "Wait until that is done, and put off bulk work meanwhile."
 	case admit.Key:
