@@ -31,6 +31,7 @@ type readerDoor struct{ r *nodeReader }
 func (d readerDoor) Node() *Node          { return d.r.n }
 func (readerDoor) Candidates() ScanOption { return candidates{} }
 func (readerDoor) Notes() map[string]any  { return nil }
+func (readerDoor) Glance(func(Reader))    {}
 
 // scansAtOnce is how many scans of ScanMany are under way at a time.
 const scansAtOnce = 256
@@ -100,6 +101,10 @@ func (txDoor) Candidates() ScanOption                        { return candidates
 func (txDoor) Count([]byte, []ScanOption) (int, bool, error) { return 0, false, nil }
 func (txDoor) ReadLocally(func(Reader)) (bool, error)        { return false, nil }
 func (d txDoor) ReadTransact(f func(Reader) error) error     { return f(d.tx) }
+
+func (d txDoor) Glance(f func(Reader)) {
+	d.tx.t.Glance(func(run *txn.Tx) { f(new(ReadTx).bind(d.tx.n, run, d.tx.trace)) })
+}
 
 func (d txDoor) ScanMany(prefixes [][]byte, opts [][]ScanOption, series *int) ([][]Item, error) {
 	d.tx.trace.usesAll(prefixes)

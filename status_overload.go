@@ -13,6 +13,7 @@ type OverloadStatus struct {
 	//	link      the link over which this node forwards writes to Peer, or that primary
 	//	answers   the link over which this node answers the reads of Peer
 	//	key       transactions or Updates of one key wait for each other
+	//	ranges    open transactions have scanned too many ranges, so some have to run again
 	//	scans     scans wait for each other while the key index is built
 	//	requests  this node cannot carry out the requests of Peer as fast as they arrive
 	Cause string

@@ -30,8 +30,8 @@ import (
 // It then succeeds only if nobody changes the key during a run and a round trip; it tries until ctx
 // ends.
 //
-// Many Updates of one key hold each other up, and fail with ErrOverloaded if they would spend more
-// than half of their time waiting for each other. For a counter, use Add.
+// Many Updates of one key hold each other up. If they keep coming faster than they end, those that
+// have waited for long fail with ErrOverloaded. For a counter, use Add.
 //
 // Update accepts AckInSync, AckLocal, LocalOnly and WriteVersion.
 func (n *Node) Update(

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/trace"
 )
 
@@ -31,9 +32,8 @@ const (
 	// turnTimeout is how long the turn may stay with one Update before the others try out of turn.
 	// So a function that hangs does not stop them.
 	turnTimeout = time.Second
-	// In a queue of minCrowd or more that moves, an Update waits for only half of its time, so that
-	// those who get the turn can still use it. None waits in a queue above maxCrowd.
-	minCrowd, maxCrowd = 8, 1 << 15
+	// No Update begins to wait in a queue above maxCrowd.
+	maxCrowd = 1 << 15
 )
 
 // turn is the place of one Update.
@@ -50,14 +50,15 @@ func (t *turn) wait(ctx context.Context, lost bool) bool {
 	if t.has || t.queue == nil && !t.join(lost) {
 		return true
 	}
-	if members, _ := t.look(); members > maxCrowd && !lost {
+	found, _ := t.look()
+	if found > maxCrowd && !lost {
 		return false
 	}
 	defer trace.Begin(ctx).End(trace.Lock)
 	began := time.Now()
-	var halfTime <-chan time.Time
+	var early <-chan time.Time
 	if end, ok := ctx.Deadline(); ok {
-		halfTime = time.After(end.Sub(began) / 2)
+		early = time.After(admit.LeavesAt(began, end).Sub(began))
 	}
 	// A goroutine that leaves the select loses its place in the line. So a timer's function finds
 	// out whether the turn is stuck.
@@ -67,8 +68,8 @@ func (t *turn) wait(ctx context.Context, lost bool) bool {
 		select {
 		case t.queue.token <- struct{}{}:
 			t.has = true
-		case <-halfTime:
-			if members, moved := t.look(); members >= minCrowd && moved.After(began) {
+		case <-early:
+			if members, moved := t.look(); moved.After(began) && !admit.Drains(members, found) {
 				return false
 			}
 			continue

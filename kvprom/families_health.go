@@ -9,7 +9,9 @@ import (
 
 func causeLabel(a cluster.Ailment) string { return strings.ReplaceAll(a.String(), " ", "_") }
 
-var overloadCauses = []string{"disk", "replica", "sync", "link", "key", "scans", "requests"}
+var overloadCauses = []string{
+	"disk", "replica", "sync", "link", "key", "ranges", "scans", "requests",
+}
 
 var healthFamilies = []family{
 	{Definition{Topic: "Health", Name: "hessonite_member_sick", Type: Gauge,
@@ -56,7 +58,7 @@ var healthFamilies = []family{
 		Labels: []string{"cause"},
 		Help: "Requests that the node has turned away with ErrOverloaded, whichever node had the " +
 			"call. The label cause names what could not keep up: disk, replica, sync, link, key, " +
-			"scans or requests."},
+			"ranges, scans or requests."},
 		func(s *kv.Status, put put) {
 			for _, cause := range overloadCauses {
 				put(float64(s.Overload.Refused[cause]), cause)

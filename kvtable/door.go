@@ -28,6 +28,7 @@ func (plainDoor) Candidates() kv.ScanOption                        { return kv.K
 func (plainDoor) Count([]byte, []kv.ScanOption) (int, bool, error) { return 0, false, nil }
 func (plainDoor) Notes() map[string]any                            { return nil }
 func (plainDoor) ReadLocally(func(kv.Reader)) (bool, error)        { return false, nil }
+func (plainDoor) Glance(func(kv.Reader))                           {}
 func (plainDoor) ReadTransact(func(kv.Reader) error) error         { return errors.ErrUnsupported }
 
 func (d plainDoor) ScanMany(prefixes [][]byte, opts [][]kv.ScanOption, _ *int) ([][]kv.Item, error) {

@@ -6,6 +6,7 @@
 //	gate.go    lets a write pass, makes it wait, or turns it away
 //	window.go  how many bytes may be under way, from the measured rate and latency
 //	lanes.go   who passes next
+//	giveup.go  when a waiter gives up early
 //	seats.go   frees the worker of a forwarded request while that waits
 //	record.go  counts the requests that were turned away, for the status
 //

@@ -19,12 +19,13 @@ const (
 	Link     Cause = "link"
 	Answers  Cause = "answers"
 	Key      Cause = "key"
+	Ranges   Cause = "ranges"
 	Scans    Cause = "scans"
 	Requests Cause = "requests"
 )
 
 // Causes lists all causes.
-var Causes = [...]Cause{Disk, Replica, Sync, Link, Answers, Key, Scans, Requests}
+var Causes = [...]Cause{Disk, Replica, Sync, Link, Answers, Key, Ranges, Scans, Requests}
 
 // Describe says in words what cannot keep up. peer is the other node, if the cause has one.
 func (c Cause) Describe(peer string) string {
@@ -41,6 +42,8 @@ func (c Cause) Describe(peer string) string {
 		return fmt.Sprintf("%q reads more than the link to it carries", peer)
 	case Key:
 		return "too many transactions or updates wait for one key"
+	case Ranges:
+		return "open transactions have scanned more ranges than the primary keeps track of"
 	case Scans:
 		return "too many scans wait for each other while the key index is built"
 	case Requests:

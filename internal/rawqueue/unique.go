@@ -9,7 +9,11 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
 )
+
+// door is what a transaction offers beyond its methods.
+type door = hook.Door[*kv.Node, kv.Reader, kv.ScanOption, kv.Item]
 
 // uniqueKey is what the key of Unique holds.
 type uniqueKey struct {
@@ -62,10 +66,15 @@ func (q Queue) takeUnique(tx *kv.Tx, name, id string) (holder string, _ error) {
 
 // holderLives reports whether the job of a key waits or runs. A peek is enough to say so, because
 // the job's end writes the key, which the transaction has read. So it conflicts with no claim or
-// retry of that job.
+// retry of that job. For the same reason an outdated copy may say so, which saves a round trip.
 func (q Queue) holderLives(tx *kv.Tx, id string) (bool, error) {
 	if !isID(id) {
 		return false, nil
+	}
+	seen := ""
+	hook.DoorOf[door](tx).Glance(func(r kv.Reader) { seen, _ = q.locate(r, id) })
+	if seen != "" {
+		return true, nil
 	}
 	if qkey, err := q.locate(tx.Peek(), id); qkey != "" || err != nil {
 		return err == nil, err

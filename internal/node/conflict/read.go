@@ -12,9 +12,6 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 )
 
-// MaxRanges is how many ranges the table keeps. Each write has to look at all of them.
-const MaxRanges = 1024
-
 // Read is a read of a run on its way through the table. It takes these steps:
 //
 //  1. Enter.
@@ -113,8 +110,11 @@ func (rd *Read) tryEnter() (*Wait, error) {
 	if rd.mode = rd.run.mode; rd.mode == snapshot { // a late copy of its lock
 		return nil, ErrBroken
 	}
-	if rd.scope.span != nil && len(t.ranges) >= MaxRanges && rd.place == nil || rd.isCopy() {
+	if rd.isCopy() {
 		t.breakAll([]*holder{&rd.run.holder})
+	}
+	if rd.scope.span != nil && rd.place == nil && !rd.run.broken {
+		t.makeRoom(&rd.run.holder)
 	}
 	if rd.run.broken {
 		return nil, rd.run.loss()

@@ -1,6 +1,7 @@
 package conflict
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -15,15 +16,11 @@ const Silence = 10 * time.Second
 // ErrBroken means that what a run has read may have changed, or that the run has lost its locks.
 var ErrBroken = fmt.Errorf("%w: the transaction has lost to another writer", kverr.ErrConflict)
 
+// errOverdue means that a plain write has broken a run, although that kept reading.
 var errOverdue = fmt.Errorf("%w: %w", ErrBroken, kverr.ErrOverdue)
 
 // loss returns the error of a run that is broken. It matches ErrBroken.
-func (h *holder) loss() error {
-	if h.overdue {
-		return errOverdue
-	}
-	return ErrBroken
-}
+func (h *holder) loss() error { return cmp.Or(h.why, ErrBroken) }
 
 // Run is what a primary knows of a run of a transaction, or of a snapshot.
 type Run struct {

@@ -81,13 +81,14 @@ type holder struct {
 	id      request.RunID
 	mode    Mode
 	waits   bool          // it has not got what it wants yet
+	found   int           // of a waiter: how many waited when it came
 	limit   time.Duration // of a cut: for how long it holds off writes
 	stalled time.Time     // of a waiter: since when only cuts hold it up; otherwise zero
 	number  uint64        // of an intent: its place in Table.prepared
 	wounded bool          // of an intent: an older request waits for it
 	adds    bool          // of an intent: it has additions
 	broken  bool          // of a run
-	overdue bool          // of a run: a plain write has broken it, although it kept reading
+	why     error         // of a broken run: nil, or an error that says more than ErrBroken
 	wanted  time.Time     // of a run: when a request first waited for one of its locks
 	active  time.Time     // of a run: when its caller last said that the function is quick
 	entries []*entry

@@ -45,9 +45,8 @@ type Wait struct {
 	until    time.Time       // it may break the obstacle from then on; zero: never
 	since    time.Time       // Options.Patience counts from here; zero: it does not count
 	first    time.Time       // when the request began to wait
-	// ahead is how many requests wait before it, and crowd how many in all. Both are 0 unless the
-	// queue has moved since the request began to wait.
-	ahead, crowd int
+	// jammed means that the request is not the first in a queue that moves, and does not drain.
+	jammed bool
 }
 
 // A request leaves its queue when one part in spareShare of its time is left, or maxSpare. So its
@@ -58,10 +57,8 @@ const (
 	maxSpare   = 100 * time.Millisecond
 )
 
-// In a queue of minCrowd or more that moves, a request waits for only half of its time. If it is
-// not at the head by then, the key is overloaded. Otherwise every run would get its lock with
-// hardly any time left. No request joins a queue of maxCrowd, because each looks at all the others.
-const minCrowd, maxCrowd = 8, 8192
+// No request joins a queue of maxCrowd, because each looks at all the others.
+const maxCrowd = 8192
 
 func (m Mode) writes() bool { return m == write || m == prepare }
 
@@ -135,7 +132,8 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	var obstacle *entry
 	var losers []*holder
 	var now, until time.Time
-	onlyCuts, moved, ahead, crowd := true, true, 0, 0
+	var ahead, crowd, found int
+	onlyCuts, moved := true, true
 	for e, use := range t.overlapping(s) {
 		h := e.of
 		if h == a.place || !a.meets(e, use) {
@@ -147,6 +145,7 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		}
 		if h.waits {
 			crowd++
+			found = max(found, h.found)
 		}
 		var at time.Time
 		if h.mode == intent {
@@ -170,7 +169,9 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	}
 	if obstacle == nil {
 		for _, h := range losers {
-			h.overdue = a.plain && t.isOverdue(h, now)
+			if a.plain && t.isOverdue(h, now) {
+				h.why = errOverdue
+			}
 		}
 		t.breakAll(losers)
 		return nil
@@ -180,16 +181,14 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		return &Wait{}
 	}
 	if a.place == nil {
-		a.place = &holder{id: a.id, mode: a.mode, waits: true}
+		a.place = &holder{id: a.id, mode: a.mode, waits: true, found: crowd}
 		t.enter(a.place, s, nil)
 	} else if s.span == nil {
 		t.enter(a.place, s, nil) // its uses depend on what the keys hold, so they may have changed
 	}
 	a.place.noteStall(onlyCuts, now)
 	w := a.waitFor(obstacle, until, run)
-	if moved {
-		w.ahead, w.crowd = ahead, crowd
-	}
+	w.jammed = moved && ahead > 0 && !admit.Drains(crowd, found)
 	if run == nil && !a.plain { // so that Abandon finds it
 		t.queued[a.id], w.own = a.place, a.place.signal()
 	}
@@ -273,7 +272,7 @@ func (t *Table) leave(a *asker) {
 // Await waits until the request should ask again. The caller holds no lock.
 func (t *Table) Await(ctx context.Context, w *Wait) error {
 	if w.obstacle == nil { // it has got no place in the queue
-		return t.overloaded()
+		return t.refuse(admit.Key)
 	}
 	seat, ok := admit.Sit(ctx)
 	if !ok {
@@ -292,10 +291,10 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 			return cmp.Or(ctx.Err(), errLate)
 		}
 		pause = min(pause, left)
-		if half := time.Until(end) - end.Sub(w.first)/2; half > 0 {
-			pause = min(pause, half)
-		} else if w.ahead > 0 && w.crowd >= minCrowd {
-			return t.overloaded()
+		if stays := time.Until(admit.LeavesAt(w.first, end)); stays > 0 {
+			pause = min(pause, stays)
+		} else if w.jammed {
+			return t.refuse(admit.Key)
 		}
 	}
 	if !w.until.IsZero() {
@@ -316,9 +315,9 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 	return nil
 }
 
-func (t *Table) overloaded() error {
+func (t *Table) refuse(why admit.Cause) error {
 	if t.o.Overload == nil {
 		return kverr.ErrOverloaded
 	}
-	return t.o.Overload.Refuse(admit.Key, "")
+	return t.o.Overload.Refuse(why, "")
 }

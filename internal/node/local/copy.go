@@ -92,6 +92,7 @@ type Copy struct {
 	mu        sync.Mutex
 	ended     bool
 	emptied   int    // how many shards the log has emptied
+	heard     bool   // it has had a heartbeat
 	servesAll bool   // by the primary's last heartbeat
 	servedBy  uint64 // likewise the version of its view
 	applied   cluster.LSN
@@ -132,6 +133,7 @@ func (c *Copy) Heard(m *wire.Beat) {
 	shown := c.shown()
 	c.mu.Lock()
 	c.committed, c.servesAll, c.servedBy = max(c.committed, m.Commit), m.ServesAll, m.View
+	c.heard = true
 	c.settle(shown)
 	c.mu.Unlock()
 	c.moved.Notify()

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -18,11 +19,14 @@ import (
 // ErrElsewhere means that the primary has to answer a read. The Reader is of no further use.
 var ErrElsewhere = errors.New("the copy on this host cannot answer the read")
 
+// errUnsettled means that the copy does not know yet which of its keys are settled.
+var errUnsettled = fmt.Errorf("%w yet", ErrElsewhere)
+
 const (
-	// maxWait is how long a read waits for changes to settle. That takes a round trip and a flush.
-	maxWait = 8 * time.Millisecond
-	// promptEvery is how often it asks the primary for the commit point meanwhile.
-	promptEvery = time.Millisecond
+	// A read that waits asks the primary for the commit point. In between it pauses for one part in
+	// promptShare of the time so far, and at least for minPause.
+	promptShare = 8
+	minPause    = time.Millisecond
 	// maxLooks is how often a read begins anew, because further changes have arrived.
 	maxLooks = 3
 	// maxFetch is how long a read waits for the store. It allows for a busy processor.
@@ -75,6 +79,8 @@ func (r *Reader) Check() error {
 // A slot that has left the group stays in the store as it was, while the others go on. This node's
 // view may show that late. But the primary has stopped serving the slot before anybody else could
 // write to it, and says so with each record that it has sent since.
+//
+// The error is errUnsettled if the copy only has to hear more from its primary.
 func (r *Reader) inspect(f func()) (cluster.LSN, error) {
 	c, sh := r.c, r.c.env.State
 	shown := c.shown()
@@ -82,10 +88,12 @@ func (r *Reader) inspect(f func()) (cluster.LSN, error) {
 	defer c.mu.Unlock()
 	settled := c.settle(shown)
 	switch {
-	case c.ended, c.emptied != r.emptied, settled < c.changes.unknown,
-		!c.servesAll, c.servedBy > r.place.routes.Version,
+	case c.ended, c.emptied != r.emptied,
+		c.heard && !c.servesAll, c.servedBy > r.place.routes.Version,
 		sh.Routes.Load() != r.place.routes, len(sh.BarredSlots()) > 0:
 		return 0, ErrElsewhere
+	case !c.heard, settled < c.changes.unknown:
+		return 0, errUnsettled
 	case f != nil:
 		f()
 	}
@@ -108,16 +116,34 @@ func (r *Reader) IsBusy(keys []storage.Key) bool {
 	return lsn > 0
 }
 
+// Changed guesses which of the keys no longer have their versions, or are being written. That is
+// no read of the run. If the store does not answer, it returns none.
+func (r *Reader) Changed(
+	ctx context.Context, keys []storage.Key, versions []cluster.Version,
+) (changed []storage.Key) {
+	stored, _ := r.fetchKeys(ctx, keys)
+	for i, it := range stored.items {
+		if it.Version != versions[i] || r.IsBusy(keys[i:i+1]) {
+			changed = append(changed, keys[i])
+		}
+	}
+	return changed
+}
+
+func (r *Reader) fetchKeys(ctx context.Context, keys []storage.Key) (page, error) {
+	return r.fetch(ctx, r.c.onDisk, func(context.Context) (p page, err error) {
+		p.items, err = r.c.env.Reads.StoredKeys(keys)
+		return p, err
+	})
+}
+
 // Keys reads keys, as read.Server.ReadKeys does. It may keep them after it has returned.
 func (r *Reader) Keys(ctx context.Context, keys []storage.Key) ([]request.Item, error) {
 	p, err := r.read(ctx, r.c.table.ReadKeys(r.run, keys), func() (p page, _ cluster.LSN, _ error) {
 		if lsn, err := r.awaited(keys); lsn > 0 || err != nil {
 			return p, lsn, err
 		}
-		p, err := r.fetch(ctx, r.c.onDisk, func(context.Context) (p page, err error) {
-			p.items, err = r.c.env.Reads.StoredKeys(keys)
-			return p, err
-		})
+		p, err := r.fetchKeys(ctx, keys)
 		return p, 0, err
 	})
 	return p.items, err
@@ -174,9 +200,10 @@ func (r *Reader) read(
 	var deadline time.Time
 	for range maxLooks {
 		p, awaited, err := look()
-		if err == nil && awaited > 0 {
+		waits := err == nil && awaited > 0 || errors.Is(err, errUnsettled)
+		if waits {
 			if deadline.IsZero() {
-				deadline = time.Now().Add(maxWait)
+				deadline = r.patience(ctx)
 			}
 			err = r.await(ctx, awaited, deadline)
 		} else if err == nil {
@@ -185,7 +212,7 @@ func (r *Reader) read(
 		if err != nil {
 			return page{}, err
 		}
-		if awaited == 0 {
+		if !waits {
 			if closed, err := rd.Close(p.cursor); closed || err != nil {
 				return p, err
 			}
@@ -216,7 +243,18 @@ func (r *Reader) Await(ctx context.Context, v cluster.Version) error {
 		return ErrElsewhere
 	}
 	r.c.Committed(v)
-	return r.await(ctx, v.LSN(), time.Now().Add(maxWait))
+	return r.await(ctx, v.LSN(), r.patience(ctx))
+}
+
+// patience returns until when a read waits for changes to settle. The primary would wait for the
+// same commit, and a run that turns to it pays a round trip for each further read. So the limit is
+// only for a link that has failed.
+func (r *Reader) patience(ctx context.Context) time.Time {
+	longest := r.c.env.Config.Lease()
+	if end, ok := ctx.Deadline(); ok {
+		longest = min(longest, time.Until(end)/2)
+	}
+	return time.Now().Add(longest)
 }
 
 // await waits until the log is settled up to an LSN.
@@ -225,15 +263,18 @@ func (r *Reader) await(ctx context.Context, lsn cluster.LSN, deadline time.Time)
 		return ErrElsewhere
 	}
 	c := r.c
-	var tick *time.Ticker
+	var began time.Time
+	var tick *time.Timer
 	for {
 		moved, shown := c.moved.Wait(), c.env.Link.Applied.Wait()
-		if settled, err := r.inspect(nil); err != nil || settled >= lsn {
+		settled, err := r.inspect(nil)
+		if !errors.Is(err, errUnsettled) && (err != nil || settled >= lsn) {
 			return err
 		}
 		if tick == nil {
 			defer trace.Begin(ctx).End(trace.Replica)
-			tick = time.NewTicker(promptEvery)
+			began = time.Now()
+			tick = time.NewTimer(minPause)
 			defer tick.Stop()
 			c.link.Prompt()
 		}
@@ -241,10 +282,11 @@ func (r *Reader) await(ctx context.Context, lsn cluster.LSN, deadline time.Time)
 		case <-moved:
 		case <-shown:
 		case <-tick.C:
-			if !time.Now().Before(deadline) {
+			if !time.Now().Before(deadline) || !c.isFit() {
 				return ErrElsewhere
 			}
 			c.link.Prompt()
+			tick.Reset(max(minPause, time.Since(began)/promptShare))
 		case <-ctx.Done():
 			return ctx.Err()
 		}

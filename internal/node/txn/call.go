@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
@@ -18,6 +19,9 @@ const (
 	// maxSlowRuns is how often a call may lose its locks by holding them for too long. A slow
 	// function would stall writers again in every run.
 	maxSlowRuns = 2
+	// aheadWork is how much time of its own a function may take, and still have all its keys locked
+	// before it begins.
+	aheadWork = 2 * time.Millisecond
 )
 
 // call is what one call of Transact has learned from its lost runs. It decides how the next one
@@ -30,12 +34,15 @@ type call struct {
 	lost, slow int  // runs that count as lost; those of them that held locks for too long
 	ahead      int  // how many of them count against aheadRuns
 	remote     bool // its optimistic runs read at the primaries
+	works      bool // its function has taken more than aheadWork
+	noRoom     bool // its last run was broken because a primary had too many ranges
 
 	// The next run gets these.
 	shift   int64
 	wrote   map[string]bool
 	refused bool
 	reads   earlierReads
+	changed earlierReads // see localRun.contested
 }
 
 // next returns the next run.
@@ -55,6 +62,9 @@ func (c *call) next(ctx context.Context) *Tx {
 		tx.local.on = !c.remote
 	case c.ahead < aheadRuns:
 		tx.local.on, tx.local.ahead = true, new(c.reads)
+		if c.works {
+			tx.local.contested = &c.changed
+		}
 	}
 	if c.id.N++; tx.id.N > 0 {
 		c.svc.retries.Add(1)
@@ -67,6 +77,8 @@ func (c *call) lose(tx *Tx) error {
 	l := &tx.local
 	c.shift, c.wrote = tx.shift, tx.writes.addKeysTo(c.wrote)
 	c.refused = c.refused || namesAKey(tx.spoiled())
+	c.works = c.works || tx.turns.own > aheadWork
+	c.noRoom = conflict.FoundNoRoom(tx.spoiled())
 	if l.mayLockAhead {
 		c.reads.add(tx)
 	}

@@ -37,6 +37,13 @@ type localRun struct {
 	mayLockAhead bool          // a later run of the call may
 	ahead        *earlierReads // what the run locks before its function begins, or nil
 	stray        bool          // it has read more than that
+	// contested is set if the function works for long. The run then locks only these keys, which
+	// others have changed under its earlier runs, and each only when it reads it.
+	contested *earlierReads
+}
+
+func (l *localRun) isContested(k storage.Key) bool {
+	return l.contested != nil && l.contested.hasKey(k.Key)
 }
 
 // writesOf returns what an intent will write, for package local.
@@ -129,7 +136,7 @@ func (tx *Tx) getLocal(wanted []wantedKey, items []request.Item) (done bool, err
 	for i, k := range wanted { // the function may use its buffers again
 		keys[i], size = storage.Key{Slot: k.Slot, Key: bytes.Clone(k.Key.Key)}, size+len(k.Key.Key)
 	}
-	if tx.locks() && r.IsBusy(keys) {
+	if tx.locks() && (slices.ContainsFunc(keys, l.isContested) || r.IsBusy(keys)) {
 		if err := tx.lockAtOnce(keys, nil); err != nil || !l.on {
 			return false, err
 		}
@@ -185,6 +192,22 @@ func (tx *Tx) pageLocal(q scan.KeyQuery) (a answer, done bool, err error) {
 	l.pending.Pages, l.token.ranges, a.served = append(l.pending.Pages, p), true, q.Slots
 	l.stray = l.stray || l.ahead != nil && !l.ahead.hasSpan(p.Span)
 	return a, true, nil
+}
+
+// Glance calls f with a run of its own, which reads only a copy on this host, and shows the writes
+// of tx. No primary hears of it. So what it reads was committed, but may be outdated.
+func (tx *Tx) Glance(f func(*Tx)) {
+	if tx.isSnapshot() || !tx.svc.MayReadLocally() || tx.enter() != nil {
+		return
+	}
+	defer tx.leave()
+	tx.turns.peeks = true
+	tx.writes.index() // so that the two can share it
+	g := &Tx{svc: tx.svc, ctx: tx.ctx, id: request.RunID{Age: tx.svc.newAge()}, writes: tx.writes}
+	g.local.on, g.local.only = true, true
+	g.local.used.Store(true) // it does not count as a run
+	defer g.end()
+	f(g)
 }
 
 // coveredBy returns what a page with a cursor has passed.

@@ -20,6 +20,10 @@ import (
 // A run that locks each key as it reads it holds a busy key for all its round trips. So a local run
 // locks what the earlier runs of its call have read, with one request, and then reads its copy.
 // These locks only make the run likely to win. It is adopted as any other local run is.
+//
+// But a function that works for long may need its busy key only at its end, and would then hold it
+// during all that work. So its run finds out which keys others have changed, and locks these when
+// it reads them.
 
 // earlierReads is what the lost runs of a call have read.
 type earlierReads struct {
@@ -92,12 +96,36 @@ func (tx *Tx) lockAhead() error {
 		slices.ContainsFunc(e.spans, func(s request.Span) bool { return !r.HasAll(s.Slots) }) {
 		return tx.leaveCopy()
 	}
+	if tx.local.contested != nil {
+		return tx.findContested(keys)
+	}
 	for ; len(keys) > request.MaxManyKeys; keys = keys[request.MaxManyKeys:] {
 		if err := tx.lockAtOnce(keys[:request.MaxManyKeys], nil); err != nil || !tx.local.on {
 			return err
 		}
 	}
 	return tx.lockAtOnce(keys, e.spans)
+}
+
+// findContested notes which of the keys are no longer as the earlier runs have read them. If it
+// knows of none, the run reads at the primaries, and locks as it goes.
+func (tx *Tx) findContested(keys []storage.Key) error {
+	l := &tx.local
+	versions := make([]cluster.Version, len(keys))
+	for i, k := range keys {
+		versions[i] = l.ahead.keys[string(k.Key)].item.Version
+	}
+	if l.contested.keys == nil {
+		l.contested.keys = map[string]readKey{}
+	}
+	for _, k := range l.reader.Changed(tx.ctx, keys, versions) {
+		l.contested.keys[string(k.Key)] = readKey{}
+	}
+	if len(l.contested.keys) == 0 {
+		return tx.leaveCopy()
+	}
+	l.ahead = l.contested
+	return nil
 }
 
 // lockAtOnce locks keys and ranges, and waits until the copy has all writes to them. If that takes

@@ -44,6 +44,7 @@ func (svc *Service) Snapshot(ctx context.Context, prefix []byte, f func(*Tx) err
 
 // cut returns a run that has pinned a prefix. If pin is not nil, it is the second round.
 func (svc *Service) cut(ctx context.Context, prefix []byte, pin func(*Tx) error) (*Tx, error) {
+	failure := errNoCut
 	for id := (request.RunID{Age: svc.newAge()}); id.N < cutTries; id.N++ {
 		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: conflict.Cut, prefix: bytes.Clone(prefix)}
 		held, err := tx.tryCut(svc.Config.Stretch(firstHold<<id.N), pin)
@@ -53,13 +54,16 @@ func (svc *Service) cut(ctx context.Context, prefix []byte, pin func(*Tx) error)
 		if tx.end(); !isLoss(err) {
 			return nil, err
 		}
+		if conflict.FoundNoRoom(err) {
+			failure = errRanges
+		}
 		// Also after the last try, which is the longest: the caller may call again at once.
 		if err := svc.Tasks.Sleep(ctx, restShare*held); err != nil {
 			return nil, err
 		}
 		id.Age.Time = 0 // from now on no prepare is older, and breaks the cut early
 	}
-	return nil, errNoCut
+	return nil, failure
 }
 
 // tryCut pins all groups at one moment. It returns for how long it may have held writes.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
@@ -33,6 +34,8 @@ var (
 	errLong = fmt.Errorf("%w: the transaction has lost its locks twice, because its reads kept a "+
 		"write waiting for %v; read many keys at a time with GetMany, or with Snapshot",
 		kverr.ErrConflict, conflict.LockLimit)
+	errRanges = fmt.Errorf("%w: %s; end those that scan sooner", kverr.ErrOverloaded,
+		admit.Ranges.Describe(""))
 )
 
 // Tx is one run of a transaction, or a snapshot. It is for one goroutine.
@@ -83,6 +86,16 @@ func (svc *Service) Transact(
 ) (cluster.Version, error) {
 	svc.calls.Add(1)
 	c := call{svc: svc, readOnly: readOnly, id: request.RunID{Age: svc.newAge()}}
+	v, err := c.repeat(ctx, f)
+	if c.noRoom && errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, kverr.ErrUnconfirmed) {
+		err = kverr.Both(errRanges, err)
+	}
+	return v, err
+}
+
+// repeat makes the runs of a call.
+func (c *call) repeat(ctx context.Context, f func(*Tx) error) (cluster.Version, error) {
+	svc := c.svc
 	for pause := time.Duration(0); ctx.Err() == nil; {
 		tx := c.next(ctx)
 		v, err := tx.run(f)

@@ -28,14 +28,14 @@ type turns struct {
 	state atomic.Uint32
 	err   atomic.Pointer[error] // the first failure of a read or a write
 
-	// Only runs with locks read the clock.
+	// The first run of a call does not read the clock.
 	own   time.Duration // that the function has taken before its present turn
 	since time.Time     // when that turn began
 	peeks bool          // the method peeks; no primary hears of that, so it is own time
 }
 
 func (tx *Tx) beginFunction() {
-	if tx.locks() {
+	if tx.id.N > 0 {
 		tx.turns.since = time.Now()
 	}
 }
@@ -63,7 +63,7 @@ func (tx *Tx) takeTurn(next uint32) error {
 		t.err.Store(new(errShared)) // also in the place of a conflict: the call must not go on
 		return errShared
 	}
-	if tx.locks() {
+	if tx.id.N > 0 {
 		now := time.Now()
 		t.own, t.since = t.own+now.Sub(t.since), now
 	}

@@ -19,6 +19,8 @@ func explainOverload(id string, cause admit.Cause, peer string) summary {
 		advice = "Wait until that is done, and put off bulk work meanwhile."
 	case admit.Key:
 		advice = "Shorten these transactions, spread them over more keys, or count with Add."
+	case admit.Ranges:
+		advice = "End transactions that scan sooner, or read through a Reader or a Snapshot."
 	}
 	return says(report.VerdictWatch, "%s is overloaded, and turns requests away: %s.", id,
 		cause.Describe(peer)).advise(report.HealsMaybe, "It ends when the load falls. "+advice)
