@@ -6,12 +6,18 @@ import "time"
 // hardly any time left, and none could use it. So a waiter leaves early, but only while its queue
 // does not drain. Otherwise it stays until just before its deadline.
 
-// minCrowd is the length below which a queue counts as drained.
-const minCrowd = 8
+const (
+	// minCrowd is the length below which a queue counts as drained.
+	minCrowd = 8
+	// ampleTime is enough for a waiter to use its turn.
+	ampleTime = time.Second
+)
 
-// LeavesAt returns from when on a waiter leaves a queue that does not drain.
+// LeavesAt returns from when on a waiter leaves a queue that does not drain. That is after three
+// quarters of its time. If the rest would not be ample it is earlier, but not before half.
 func LeavesAt(began, deadline time.Time) time.Time {
-	return began.Add(deadline.Sub(began) / 2)
+	total := deadline.Sub(began)
+	return deadline.Add(-min(max(total/4, ampleTime), total/2))
 }
 
 // Drains reports whether a queue is short, or much shorter than its waiters found it.

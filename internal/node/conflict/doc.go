@@ -11,6 +11,7 @@
 //
 // Each entry has a request.Use. Requests whose use goes with it pass the entry: additions pass
 // additions, for instance. The table also keeps what snapshots need of overwritten entries.
+// If it has too many ranges, it breaks a run that has many (ranges.go).
 //
 // Lock order: the locks of shards, then Table.mu, then the log's. A write calls Admit, Break and
 // Save while it holds the locks of its shards. A read enters the table first, and then takes each

@@ -11,7 +11,8 @@
 //   - A read counts only if the link and the view are still those of the run's first read, and the
 //     primary serves all slots that this view gives to the group.
 //
-// Whatever a replica cannot answer so, or not quickly, fails with ErrElsewhere.
+// A read waits for changes to settle, as it would at the primary. Whatever a replica cannot answer
+// so, or not in time, fails with ErrElsewhere.
 //
 //	copy.go      follows the log, for one link to the primary
 //	changes.go   the changes that are not settled, and the intents

@@ -330,12 +330,13 @@ func TestEvictionBreaksALock(t *testing.T) {
 	})
 }
 
+// No run has so many ranges that it would have to make room.
 func TestScanWaitsForRoomAmongRanges(t *testing.T) {
 	txSetup{groups: 1}.run(t, func(t *testing.T, r *txRig) {
 		open, calls := make(chan struct{}), []*txCall{}
-		for range conflict.MaxRanges / 64 {
+		for range conflict.MaxRanges / 2 {
 			calls = append(calls, r.transact(r.ctx, primaryA, func(tx *kv.Tx, _ int) error {
-				for i := range 64 {
+				for i := range 2 {
 					scanning(fmt.Sprintf("{t}%02d/", i))(&tx.ReadTx)
 				}
 				<-open

@@ -24,27 +24,26 @@ func raiseHot(tx *kv.Tx) error {
 // A function that needs a busy key only as its last step does not hold it while it works. Its other
 // reads stay at the copy.
 func TestBusyKeyIsNotLockedWhileAFunctionWorks(t *testing.T) {
+	const work = 30 * time.Millisecond
 	for _, others := range []int{0, 20} {
-		onHosts(t, 2*time.Millisecond, func(t *testing.T, _ *kvtest.Hosts, primary, other *kv.Node) {
-			rateOn := func(n *kv.Node) float64 {
-				return closedLoop(t, 16, time.Second, func(ctx context.Context) error {
-					return n.Transact(ctx, func(tx *kv.Tx) error {
-						for i := range others {
-							_, _ = tx.Get(fmt.Append(nil, "before", i))
-						}
-						time.Sleep(30 * time.Millisecond)
-						err := raiseHot(tx)
-						for i := range others {
-							_, _ = tx.Get(fmt.Append(nil, "after", i))
-						}
-						return err
-					})
+		onHosts(t, 2*time.Millisecond, func(t *testing.T, _ *kvtest.Hosts, _, other *kv.Node) {
+			got := closedLoop(t, 16, time.Second, func(ctx context.Context) error {
+				return other.Transact(ctx, func(tx *kv.Tx) error {
+					for i := range others {
+						_, _ = tx.Get(fmt.Append(nil, "before", i))
+					}
+					time.Sleep(work)
+					err := raiseHot(tx)
+					for i := range others {
+						_, _ = tx.Get(fmt.Append(nil, "after", i))
+					}
+					return err
 				})
-			}
-			near, far := rateOn(primary), rateOn(other)
-			t.Logf("with %d other reads: %.0f and %.0f a second", 2*others, near, far)
-			if far < near/2 {
-				t.Error("another host gets less than half the rate of the primary's")
+			})
+			inTurn := 1 / work.Seconds()
+			t.Logf("with %d other reads: %.0f a second", 2*others, got)
+			if got < 1.5*inTurn {
+				t.Errorf("that is hardly more than the %.0f of functions that run in turn", inTurn)
 			}
 		})
 	}
@@ -81,6 +80,26 @@ func TestQueueOfAKeyRefusesNobodyWhileItDrains(t *testing.T) {
 			if _, err := atOnce(100, took*4/3, write); err != nil {
 				t.Errorf("%s: a burst of %v with a third more time: %.200v", name, took, err)
 			}
+		}
+	})
+}
+
+// The queue grows for more than half of its waiters' time, and then drains at once.
+func TestQueueOfAKeyOutlastsASlowSpell(t *testing.T) {
+	onHosts(t, 0, func(t *testing.T, _ *kvtest.Hosts, primary, _ *kv.Node) {
+		const spell, deadline = 5 * time.Second, 8 * time.Second
+		over := time.Now().Add(spell)
+		load := &clients{t: t, deadline: deadline, call: func(ctx context.Context) error {
+			_, err := primary.Update(ctx, hot, func(_ kv.Item, b *kv.Batch) error {
+				time.Sleep(min(500*time.Millisecond, time.Until(over)))
+				b.Set(hot, nil)
+				return nil
+			})
+			return err
+		}}
+		load.offer(40, spell)
+		if load.wg.Wait(); load.turnedAway.Load() > 0 {
+			t.Errorf("%d calls were turned away", load.turnedAway.Load())
 		}
 	})
 }

@@ -33,7 +33,8 @@
 // committed state, also one from before its call.
 //
 // Ranges are left out, because a replica registers them as a primary does. So are the rules that
-// only save runs or time: which replicas are used, and what follows a lost run.
+// only save runs or time: which replicas are used, how long a read waits for its copy, and what
+// follows a lost run. A peek, also one at the copy, is no read of the run.
 //
 // # Planted defects
 //
