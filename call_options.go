@@ -322,6 +322,8 @@ func AckInSync() WriteOption { return ackLocal(false) }
 
 // AckLocal acknowledges a write when the primary alone has it. A failover may lose the write.
 // Status shows how far the replicas lag behind. A default read of the key waits until they have it.
+// While replicas in sync are behind, it waits for its turn as other writes do, and may fail with
+// ErrOverloaded.
 func AckLocal() WriteOption { return ackLocal(true) }
 
 type writeVersion struct{ v *Version }

@@ -10,7 +10,7 @@ import (
 func causeLabel(a cluster.Ailment) string { return strings.ReplaceAll(a.String(), " ", "_") }
 
 var overloadCauses = []string{
-	"disk", "replica", "sync", "link", "key", "ranges", "scans", "requests",
+	"disk", "replica", "sync", "link", "answers", "key", "ranges", "scans", "requests",
 }
 
 var healthFamilies = []family{
@@ -57,8 +57,8 @@ var healthFamilies = []family{
 	{Definition{Topic: "Health", Name: "hessonite_overload_refusals_total", Type: Counter,
 		Labels: []string{"cause"},
 		Help: "Requests that the node has turned away with ErrOverloaded, whichever node had the " +
-			"call. The label cause names what could not keep up: disk, replica, sync, link, key, " +
-			"ranges, scans or requests."},
+			"call. The label cause names what could not keep up: disk, replica, sync, link, " +
+			"answers, key, ranges, scans or requests."},
 		func(s *kv.Status, put put) {
 			for _, cause := range overloadCauses {
 				put(float64(s.Overload.Refused[cause]), cause)
