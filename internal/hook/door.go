@@ -24,8 +24,8 @@ type Door[Node, Reader, Option, Item any] interface {
 	// drops all that f has found, and reads in the usual way.
 	ReadLocally(f func(Reader)) (done bool, _ error)
 	// Glance calls f with a Reader of this host's copy, which shows the writes of a transaction too.
-	// Nobody confirms its reads, so they may be outdated. They fail if the copy cannot answer. Outside
-	// a transaction, and on a host without a copy, f is not called.
+	// Nobody confirms its reads, so they may be outdated. They fail if the copy cannot answer.
+	// Outside a transaction, and on a host without a copy, f is not called.
 	Glance(f func(Reader))
 	// ReadTransact calls f with a transaction, which is the Reader itself if that is one.
 	ReadTransact(f func(Reader) error) error

@@ -20,8 +20,10 @@ type progress struct {
 	end, acked cluster.LSN
 }
 
-// Backlog measures a sidelined replica in laps. It outlasts the replica's links: one that has fallen
-// out of the log, has restarted or syncs is no closer than it was.
+func (p progress) behind() cluster.LSN { return p.end - min(p.acked, p.end) }
+
+// Backlog measures a sidelined replica in laps. It outlasts the replica's links: one that has
+// fallen out of the log, has restarted or syncs is no closer than it was.
 type Backlog struct {
 	from   progress // where the lap began, or zero
 	recall time.Duration
@@ -50,8 +52,12 @@ func (b *Backlog) advance(p progress) {
 	case b.from.at.IsZero():
 		b.from = p
 	case took >= backlogLap && p.acked > b.from.acked:
-		laps := float64(p.end-p.acked) / float64(p.acked-b.from.acked)
+		laps := float64(p.behind()) / float64(p.acked-b.from.acked)
+		recall := time.Duration(laps * float64(took))
+		if p.behind() >= b.from.behind() { // the rate varies from lap to lap, but it is no closer
+			recall = max(recall, b.recall)
+		}
 		b.from = p
-		b.recall = time.Duration(laps * float64(took))
+		b.recall = recall
 	}
 }

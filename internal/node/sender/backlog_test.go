@@ -20,10 +20,11 @@ func TestRecallTime(t *testing.T) {
 		{"it falls farther behind", 160, 120, 4 * time.Second},
 		{"a large frame is on its way", 190, 120, 4 * time.Second},
 		{"that has arrived", 220, 140, 8 * time.Second},
+		{"a quick lap brings it no closer", 260, 180, 8 * time.Second},
 		{"it has lost its link", 0, 0, 8 * time.Second},
-		{"it has a new one", 220, 200, 8 * time.Second},
-		{"it is closer", 220, 210, time.Second},
-		{"it has caught up", 220, 220, 0},
+		{"it has a new one", 260, 240, 8 * time.Second},
+		{"it is closer", 260, 250, time.Second},
+		{"it has caught up", 260, 260, 0},
 	} {
 		if now := time.Unix(int64(second), 0); c.end == 0 {
 			b.Measure(nil, now)

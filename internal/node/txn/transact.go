@@ -87,7 +87,8 @@ func (svc *Service) Transact(
 	svc.calls.Add(1)
 	c := call{svc: svc, readOnly: readOnly, id: request.RunID{Age: svc.newAge()}}
 	v, err := c.repeat(ctx, f)
-	if c.noRoom && errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, kverr.ErrUnconfirmed) {
+	late := errors.Is(err, context.DeadlineExceeded)
+	if c.noRoom && late && !errors.Is(err, kverr.ErrUnconfirmed) {
 		err = kverr.Both(errRanges, err)
 	}
 	return v, err

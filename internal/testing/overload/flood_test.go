@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -108,11 +110,19 @@ func besideAFlood(
 }
 
 // checkOverloadIsNamed wants one of the causes in the status of the caller or the primary, and the
-// problem in the caller's report.
+// problem in the cluster's report. That asks no worker, so a worker's own page has to tell.
 func checkOverloadIsNamed(t *testing.T, c *kvtest.Hosts, caller *kv.Node, causes []string) {
 	here, there := caller.Status().Overload, c.Node(c.Primary(hot)).Status().Overload
 	if !slices.Contains(causes, here.Cause) && !slices.Contains(causes, there.Cause) {
 		t.Errorf("the caller has %+v, and the primary %+v; want one of %v", here, there, causes)
+	}
+	if s := caller.Status(); s.Worker && here.Cause != "" {
+		page := httptest.NewRecorder()
+		kvhttp.Status(caller).ServeHTTP(page, httptest.NewRequest("GET", "/status.json", nil))
+		if !strings.Contains(page.Body.String(), s.ID+" is overloaded") {
+			t.Errorf("the worker's page tells of no overload: %s", page.Body)
+		}
+		return
 	}
 	r, err := kvhttp.Survey(t.Context(), caller)
 	must(t, err)

@@ -16,8 +16,8 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
-// The link to one replica carries a fifth of what is written. The replica is sidelined, falls out of
-// the log, restarts and syncs. The report asks to act until the link is repaired.
+// The link to one replica carries a fifth of what is written. The replica is sidelined, falls out
+// of the log, restarts and syncs. The report asks to act until the link is repaired.
 func TestAlarmOfALaggingReplicaLastsUntilItIsCloser(t *testing.T) {
 	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {

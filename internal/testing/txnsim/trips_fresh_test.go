@@ -53,7 +53,8 @@ func TestOneRequestAfterAFreshKey(t *testing.T) {
 			wantOneRequest(t, c, other, read)
 
 			c.SlowDisk(3-primary-other, 300*time.Millisecond)
-			testcluster.Must(t, c.Node(primary).Set(t.Context(), shop, []byte("not yet"), kv.AckLocal()))
+			err := c.Node(primary).Set(t.Context(), shop, []byte("not yet"), kv.AckLocal())
+			testcluster.Must(t, err)
 			time.Sleep(20 * time.Millisecond)
 			wantOneRequest(t, c, other, read)
 		})

@@ -23,6 +23,9 @@ func (c *reportBuilder) health(id cluster.NodeID) cluster.Health {
 	if h.Sidelined = cmp.Or(link.Cause, h.Sidelined); link.Sidelined {
 		h.Sidelined = cmp.Or(h.Sidelined, cluster.Starved) // earlier releases know no other cause
 	}
+	if link.Recall >= graveRecall { // a restart ends its probation, but brings it no closer
+		h.Sidelined = cmp.Or(h.Sidelined, cluster.Unknown)
+	}
 	return h
 }
 
