@@ -108,9 +108,9 @@ func (g *Gate) queue(
 	defer g.mu.Unlock()
 	if longest = patience; hasDeadline {
 		left := end.Sub(w.since)
-		w.ample, longest = left/2, left-min(left/2, max(left/8, 2*g.window.target))
+		w.ample, longest = left/2, left-min(left/4, max(left/8, 2*g.window.target))
 		if c.Early {
-			w.ample, longest = w.ample/3, longest/3
+			w.ample /= 3
 		}
 	}
 	switch {

@@ -129,8 +129,7 @@ func (w *window) aim(m mark, took time.Duration) {
 	case w.target == 0:
 		w.target = most
 	case most < w.target:
-		w.size = int64(float64(w.size) * float64(most) / float64(w.target))
-		w.target = most
+		w.retarget(most)
 	case m.at.Before(w.raisedAt), m.crowded && m.ahead > minWindow:
 		// The rate may have fallen instead.
 	default:
@@ -138,12 +137,21 @@ func (w *window) aim(m mark, took time.Duration) {
 		queued := min(float64(others)/max(m.rate, 1), took.Seconds())
 		least := w.targetFor(took - time.Duration(queued*float64(time.Second)))
 		if least > w.target {
+			if !m.crowded { // the window has not been in the way, and must not come to be
+				w.retarget(least)
+			}
 			w.target = least
 			w.size = max(w.size, int64(m.rate*least.Seconds()))
 			w.raisedAt = m.at.Add(took)
 			w.probed = false
 		}
 	}
+}
+
+// retarget changes the target, and keeps the rate that the window allows.
+func (w *window) retarget(target time.Duration) {
+	w.size = int64(float64(w.size) * float64(target) / float64(w.target))
+	w.target = target
 }
 
 // probe begins or ends a probe, after a mark was done.

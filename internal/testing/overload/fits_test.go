@@ -161,9 +161,10 @@ func offerWhatFits(t *testing.T, r request, from, slow string) {
 			})
 			o := offerEvenly(t, capacity/2, burst, 4500*time.Millisecond, deadline, call)
 			weather.Wait()
+			t.Logf("%d spells, bursts of %d, %.0f/s: the slowest call took %v of %v",
+				spells, burst, capacity/2, o.slowest, deadline)
 			if o.failed > 0 {
-				t.Errorf("%d spells, bursts of %d, %.0f/s, deadline %v: %d of %d calls failed: %v",
-					spells, burst, capacity/2, deadline, o.failed, o.calls, o.err)
+				t.Errorf("%d of %d calls failed: %v", o.failed, o.calls, o.err)
 			}
 		}
 	}

@@ -153,7 +153,8 @@ func closedLoop(t *testing.T, clients int, d time.Duration, f call) float64 {
 // outcome tells what has become of some calls.
 type outcome struct {
 	calls, failed int
-	err           error // one of the errors
+	err           error         // one of the errors
+	slowest       time.Duration // of those that succeeded
 }
 
 // offerEvenly begins calls at a rate, in bursts of a size, and waits for them. Each has one try.
@@ -165,12 +166,16 @@ func offerEvenly(
 	try := func() {
 		ctx, cancel := context.WithTimeout(t.Context(), deadline)
 		defer cancel()
-		if err := f(ctx); err != nil {
-			mu.Lock()
-			defer mu.Unlock()
+		began := time.Now()
+		err := f(ctx)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
 			o.failed++
 			o.err = err
+			return
 		}
+		o.slowest = max(o.slowest, time.Since(began))
 	}
 	for end := time.Now().Add(d); time.Now().Before(end); o.calls += burst {
 		for range burst {
