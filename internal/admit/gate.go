@@ -108,10 +108,13 @@ func (g *Gate) queue(
 	defer g.mu.Unlock()
 	if longest = patience; hasDeadline {
 		left := end.Sub(w.since)
-		w.ample, longest = left/2, left-min(left/4, max(left/8, 2*g.window.target))
+		w.ample, longest = left/2, left-min(left/2, max(left/8, 2*g.window.target))
 		if c.Early {
-			w.ample /= 3
+			w.ample, longest = w.ample/3, longest/3
 		}
+		// A burst that fits has passed after three quarters of its time. Only a queue that stands
+		// for longer is an overload.
+		longest = max(longest, left*3/4-g.lanes.all[c.lane()].hasStood(w.since))
 	}
 	switch {
 	case g.closed != nil:

@@ -75,6 +75,7 @@ type lane struct {
 	inOrder list.List // of their arrival
 	byRank  rankHeap
 	sources map[uint16]int // how many of each wait
+	since   time.Time      // when it was last empty
 	bytes   int64          // of the waiters
 	served  int64          // all bytes that have passed after a wait
 	turn    int64          // the lane with the lowest is served next
@@ -85,7 +86,18 @@ type lane struct {
 	quitAfter time.Duration
 }
 
+// hasStood returns for how long the lane has not been empty.
+func (l *lane) hasStood(now time.Time) time.Duration {
+	if len(l.byRank) == 0 {
+		return 0
+	}
+	return now.Sub(l.since)
+}
+
 func (l *lane) add(w *waiter) {
+	if len(l.byRank) == 0 {
+		l.since = w.since
+	}
 	w.served, w.inOrder = l.served, l.inOrder.PushBack(w)
 	if l.sources == nil {
 		l.sources = map[uint16]int{}

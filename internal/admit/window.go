@@ -20,6 +20,10 @@ const (
 	slack = 25 * time.Millisecond
 	// maxTarget keeps a large write on a narrow link from passing for a long distance.
 	maxTarget = 2 * time.Second
+	// A rise of the target by up to one part in noiseShare is an error of the measurement.
+	noiseShare = 8
+	// fewBytes are unlikely to be what makes a mark late.
+	fewBytes = 128 << 10
 	// recent is over about how long the rate is averaged.
 	recent = 500 * time.Millisecond
 	// Behind a crowded gate, a queue hides the latency. So the window runs empty to measure it:
@@ -121,38 +125,58 @@ func (w *window) targetFor(latency time.Duration) time.Duration {
 	return min(time.Duration(w.rounds*float64(latency))+slack, maxTarget)
 }
 
-// aim adapts the target to the time that a mark took. That is the most that the latency can be. The
-// least is what the other bytes that were done meanwhile do not explain, at the rate before.
+// aim adapts the target to the time that a mark took. That is the most that the latency can be.
 func (w *window) aim(m mark, took time.Duration) {
 	most := w.targetFor(took)
 	switch {
 	case w.target == 0:
 		w.target = most
 	case most < w.target:
-		w.retarget(most)
-	case m.at.Before(w.raisedAt), m.crowded && m.ahead > minWindow:
-		// The rate may have fallen instead.
-	default:
-		others := w.done - m.done - m.bytes
-		queued := min(float64(others)/max(m.rate, 1), took.Seconds())
-		least := w.targetFor(took - time.Duration(queued*float64(time.Second)))
-		if least > w.target {
-			if !m.crowded { // the window has not been in the way, and must not come to be
-				w.retarget(least)
-			}
-			w.target = least
-			w.size = max(w.size, int64(m.rate*least.Seconds()))
+		w.size = int64(w.rate() * most.Seconds())
+		w.target = most
+	case !m.at.Before(w.raisedAt):
+		if least := w.needed(m, took); least > w.target+w.target/noiseShare {
+			w.raise(m, least)
 			w.raisedAt = m.at.Add(took)
-			w.probed = false
 		}
 	}
 }
 
-// retarget changes the target, and keeps the rate that the window allows.
-func (w *window) retarget(target time.Duration) {
-	w.size = int64(float64(w.size) * float64(target) / float64(w.target))
-	w.target = target
+// needed returns the target that a mark shows to be needed at least.
+func (w *window) needed(m mark, took time.Duration) time.Duration {
+	latency := took - min(w.queued(m), took)
+	switch queues := m.crowded && m.ahead > minWindow; {
+	case queues && (m.ahead > fewBytes || latency <= w.target):
+		return 0 // the rate may have fallen instead
+	case latency > w.target, w.size <= max(4*minWindow, 16*m.bytes): // late, or few are under way
+		return w.targetFor(latency)
+	}
+	// A busy disk first ends the commit that it has begun, so the latency may be half of that.
+	return min(latency+slack, maxTarget)
 }
+
+// raise lets the load go on that was served before a mark. That a burst would find the window's old
+// rate is only a guess.
+func (w *window) raise(m mark, target time.Duration) {
+	guess := min(w.rate()*target.Seconds(), firstWindow)
+	w.size = max(w.size, int64(m.rate*target.Seconds()), int64(guess))
+	w.target = target
+	w.probed = false
+}
+
+// queued returns how much of a mark's time the other bytes explain that were done meanwhile. It
+// goes by the rate before the mark. After a pause that says nothing, so for a few bytes the
+// window's rate counts too.
+func (w *window) queued(m mark) time.Duration {
+	others, rate := w.done-m.done-m.bytes, max(m.rate, 1)
+	if others <= fewBytes {
+		rate = max(rate, w.rate())
+	}
+	return time.Duration(float64(others) / rate * float64(time.Second))
+}
+
+// rate returns how many bytes a second the window allows.
+func (w *window) rate() float64 { return float64(w.size) / w.target.Seconds() }
 
 // probe begins or ends a probe, after a mark was done.
 func (w *window) probe(m mark, now time.Time, crowded bool) {

@@ -139,13 +139,18 @@ func offerWhatFits(t *testing.T, r request, from, slow string) {
 		defer func(end time.Time) { time.Sleep(time.Until(end)) }(time.Now().Add(pace(r)))
 		return call(ctx)
 	}
-	setSlow(true)
+	// One slow disk is soon sidelined. Until then it is as bad as three.
+	worst := slowness[either(slow == "disk", "disks", slow)]
+	worst(c, true)
 	capacity := closedLoop(t, r.clients, 2*time.Second, paced)
-	began := time.Now()
-	must(t, call(t.Context()))
+	alone := offerEvenly(t, 1, 1, 2*time.Second, time.Minute, call)
+	must(t, alone.err)
 	// A call may have to wait for a commit that is under way, so it takes up to twice as long.
-	deadline := max(time.Second, (burstWork+2*time.Since(began))*4/3)
-	setSlow(false)
+	deadline := max(time.Second, (burstWork+2*alone.slowest)*4/3)
+	if r.name == "groups" && slow == "disks" {
+		deadline = 3 * time.Second // it takes up to 1.8 s when a spell begins, even without gates
+	}
+	worst(c, false)
 	c.Settle()
 
 	for _, spells := range either(slow == "none", []int{0}, []int{1, 3}) {
