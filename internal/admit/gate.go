@@ -113,8 +113,10 @@ func (g *Gate) queue(
 			w.ample, longest = w.ample/3, longest/3
 		}
 		// A burst that fits has passed after three quarters of its time. Only a queue that stands
-		// for longer is an overload.
-		longest = max(longest, left*3/4-g.lanes.all[c.lane()].hasStood(w.since))
+		// for longer is an overload, or one that has just turned others away.
+		if l := &g.lanes.all[c.lane()]; w.since.Sub(l.refusedAt) > left {
+			longest = max(longest, left*3/4-l.hasStood(w.since))
+		}
 	}
 	switch {
 	case g.closed != nil:
@@ -137,6 +139,8 @@ func (g *Gate) giveUp(w *waiter, cancelled bool) bool {
 	l := &g.lanes.all[w.lane()]
 	if l.remove(w); cancelled {
 		l.noteQuit(time.Since(w.since))
+	} else {
+		l.refusedAt = time.Now()
 	}
 	g.waiting.Add(-1)
 	return true

@@ -80,6 +80,8 @@ type lane struct {
 	served  int64          // all bytes that have passed after a wait
 	turn    int64          // the lane with the lowest is served next
 
+	refusedAt time.Time // when a waiter last ran out of time
+
 	// A caller without a deadline may cancel instead. These are moving averages: the share of the
 	// waiters that have left in that way, and how long they had waited.
 	quitShare float64

@@ -132,7 +132,7 @@ func (w *window) aim(m mark, took time.Duration) {
 	case w.target == 0:
 		w.target = most
 	case most < w.target:
-		w.size = int64(w.rate() * most.Seconds())
+		w.size = int64(float64(w.size) * float64(most) / float64(w.target))
 		w.target = most
 	case !m.at.Before(w.raisedAt):
 		if least := w.needed(m, took); least > w.target+w.target/noiseShare {
@@ -175,8 +175,14 @@ func (w *window) queued(m mark) time.Duration {
 	return time.Duration(float64(others) / rate * float64(time.Second))
 }
 
-// rate returns how many bytes a second the window allows.
-func (w *window) rate() float64 { return float64(w.size) / w.target.Seconds() }
+// rate returns how many bytes a second the window has found to fit. The smallest one may be too
+// large, so it tells nothing.
+func (w *window) rate() float64 {
+	if w.size <= minWindow {
+		return 0
+	}
+	return float64(w.size) / w.target.Seconds()
+}
 
 // probe begins or ends a probe, after a mark was done.
 func (w *window) probe(m mark, now time.Time, crowded bool) {
