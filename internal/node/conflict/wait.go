@@ -133,7 +133,8 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	var losers []*holder
 	var now, until time.Time
 	var ahead, crowd, found int
-	onlyCuts, moved := true, true
+	onlyCuts := true
+	moved := true
 	for e, use := range t.overlapping(s) {
 		h := e.of
 		if h == a.place || !a.meets(e, use) {
@@ -200,7 +201,8 @@ func (h *holder) noteStall(onlyCuts bool, now time.Time) {
 	if onlyCuts != h.stalled.IsZero() {
 		return
 	}
-	if h.stalled = (time.Time{}); onlyCuts {
+	h.stalled = (time.Time{})
+	if onlyCuts {
 		h.stalled = now
 	}
 	h.wake()
@@ -227,7 +229,8 @@ func (t *Table) arrive(a *asker, now time.Time) {
 	if !a.since.IsZero() {
 		return
 	}
-	if a.since = now; a.plain {
+	a.since = now
+	if a.plain {
 		a.id.Age.Time = t.ageAt(now)
 	}
 }
@@ -262,7 +265,8 @@ func (a *asker) waitFor(e *entry, until time.Time, run *Run) *Wait {
 
 func (t *Table) leave(a *asker) {
 	if a.place != nil {
-		if t.release(a.place); t.queued[a.id] == a.place {
+		t.release(a.place)
+		if t.queued[a.id] == a.place {
 			delete(t.queued, a.id)
 		}
 		a.place = nil

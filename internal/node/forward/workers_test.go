@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/codec"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/forward"
@@ -29,8 +30,8 @@ func (s *scriptedStream) ask(kind forward.Kind, id int, timeout time.Duration) {
 	var e codec.Encoder
 	e.U8(uint8(kind))
 	e.U64(uint64(timeout))
-	e.U64(0) // view
-	e.U64(uint64(id))
+	e.U64(0)                                      // view
+	e.U64(uint64(feature.Floor)<<56 | uint64(id)) // with the sender's level
 	s.requests <- transport.Frame{Head: e.B}
 }
 
@@ -49,7 +50,7 @@ func (s *scriptedStream) Send(_ context.Context, f transport.Frame) error {
 	if !body.Bool() {
 		err = wire.ReadError(&body)
 	}
-	s.outcomes.Store(int(head.U64()), err)
+	s.outcomes.Store(int(uint32(head.U64())), err)
 	return nil
 }
 

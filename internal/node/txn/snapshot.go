@@ -51,7 +51,8 @@ func (svc *Service) cut(ctx context.Context, prefix []byte, pin func(*Tx) error)
 		if err == nil {
 			return tx, nil
 		}
-		if tx.end(); !isLoss(err) {
+		tx.end()
+		if !isLoss(err) {
 			return nil, err
 		}
 		if conflict.FoundNoRoom(err) {

@@ -116,7 +116,8 @@ func (c *call) repeat(ctx context.Context, f func(*Tx) error) (cluster.Version, 
 			pause = wait.Double(pause, time.Millisecond, maxPause)
 			pausing := trace.Begin(ctx)
 			err := svc.Tasks.Sleep(ctx, pause/2+rand.N(pause/2))
-			if pausing.End(trace.Lock); err != nil {
+			pausing.End(trace.Lock)
+			if err != nil {
 				return cluster.Version{}, err
 			}
 		}
@@ -147,8 +148,10 @@ func (tx *Tx) run(f func(*Tx) error) (v cluster.Version, err error) {
 	}
 	tx.beginFunction()
 	err = tx.callChecked(f)
-	if tx.endFunction(); tx.spoiled() == nil {
-		if tx.finished = true; err == nil {
+	tx.endFunction()
+	if tx.spoiled() == nil {
+		tx.finished = true
+		if err == nil {
 			if v, err = tx.commit(); err != nil {
 				_ = tx.Spoil(err)
 			}

@@ -50,7 +50,8 @@ func (srv *Server) appendAdmitted(
 	ctx context.Context, r *insync.Term, ops []request.Op, c admit.Claim, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
 	// A large write that a sync slows down keeps the gate shut for seconds. No lease waits for that.
-	if gate := r.Admission(); c.Class != admit.Lease || r.WriteLimit.Load() == nil {
+	gate := r.Admission()
+	if c.Class != admit.Lease || r.WriteLimit.Load() == nil {
 		if !gate.TryEnter(c) {
 			if err := srv.awaitAdmission(ctx, r, c); err != nil {
 				return 0, 0, err
@@ -61,7 +62,8 @@ func (srv *Server) appendAdmitted(
 	if l := r.WriteLimit.Load(); l != nil && c.Class != admit.Lease {
 		throttled := trace.Begin(ctx)
 		err := l.Wait(ctx, c.Bytes)
-		if throttled.End(trace.Replica); err != nil {
+		throttled.End(trace.Replica)
+		if err != nil {
 			return 0, 0, err
 		}
 	}
