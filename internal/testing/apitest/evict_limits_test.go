@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,16 +92,24 @@ func TestDeleteDoesNotWaitForRoom(t *testing.T) {
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, long, ctx := c.Node(0), strings.Repeat("x", 8000), within(t, time.Second)
 		must(t, p.Set(ctx, []byte("k"), nil))
+		for i := range 1000 { // the cache is full, and the window of the log is wide
+			must(t, p.Set(ctx, key(long, 1000+i), nil, kv.Evictable(), kv.AckLocal()))
+		}
 		c.Network.Hang("n1", "n2")
 		var wg sync.WaitGroup
+		var written atomic.Int32
 		wg.Go(func() {
 			for i := range 1000 { // it comes to wait for the commit of evictions
 				_ = p.Set(ctx, key(long, i), nil, kv.Evictable(), kv.AckLocal())
+				written.Add(1)
 			}
 		})
 		time.Sleep(200 * time.Millisecond)
 		if err := p.Delete(within(t, 500*time.Millisecond), []byte("k"), kv.AckLocal()); err != nil {
 			t.Error(err)
+		}
+		if written.Load() == 1000 {
+			t.Error("the writer has not had to wait")
 		}
 		wg.Wait()
 		c.Network.Heal()
