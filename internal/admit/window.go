@@ -26,6 +26,8 @@ const (
 	fewBytes = 128 << 10
 	// recent is over about how long the rate is averaged.
 	recent = 500 * time.Millisecond
+	// headroom is by what factor a steady window may exceed the rate that it has measured.
+	headroom = 1.25
 	// Behind a crowded gate, a queue hides the latency. So the window runs empty to measure it:
 	// after firstProbe target times if the target has risen, and then after each nextProbe.
 	firstProbe, nextProbe = 3, 24
@@ -48,7 +50,8 @@ type window struct {
 	lately float64 // the bytes that were done within the recent time before doneAt
 	doneAt time.Time
 
-	crowdedSince time.Time // or since the last probe; zero if nobody waited at the last advance
+	crowdedSince time.Time // zero if nobody waited at the last advance
+	unprobed     time.Time // since when it is crowded without a probe
 	probing      bool
 	probed       bool // the target has not risen since the last probe
 }
@@ -63,6 +66,7 @@ type mark struct {
 	done    int64
 	rate    float64 // bytes a second
 	crowded bool
+	steady  bool // it was crowded for all the recent time, so rate is what fits
 }
 
 // room returns how many more bytes may be under way.
@@ -90,8 +94,10 @@ func (w *window) add(position uint64, bytes int64, now time.Time) {
 		// Until the overdue bytes tell more, only the load that was being served goes on.
 		w.size = max(min(w.size, int64(lately)), minWindow)
 	}
+	crowded := !w.crowdedSince.IsZero()
 	w.marks = append(w.marks, mark{position: position, bytes: bytes, at: now, ahead: w.underWay,
-		done: w.done, rate: lately / recent.Seconds(), crowded: !w.crowdedSince.IsZero()})
+		done: w.done, rate: lately / recent.Seconds(), crowded: crowded,
+		steady: crowded && now.Sub(w.crowdedSince) > recent})
 	w.underWay += bytes
 }
 
@@ -113,6 +119,10 @@ func (w *window) advance(now time.Time, crowded bool) {
 	took := max(now.Sub(first.at), time.Microsecond)
 	w.aim(first, took)
 	fits := float64(w.done-first.done) * float64(w.target) / float64(took)
+	if first.steady {
+		// Many bytes may be confirmed at once, so one mark can show a rate that is far too high.
+		fits = min(fits, headroom*w.lately*float64(w.target)/float64(recent))
+	}
 	if took <= w.target {
 		// Few writes do not show how many would fit. So the window shrinks only if they were late.
 		fits = max(fits, float64(w.size))
@@ -146,7 +156,7 @@ func (w *window) aim(m mark, took time.Duration) {
 func (w *window) needed(m mark, took time.Duration) time.Duration {
 	latency := took - min(w.queued(m), took)
 	switch queues := m.crowded && m.ahead > minWindow; {
-	case queues && (m.ahead > fewBytes || latency <= w.target):
+	case queues && (m.steady || m.ahead > fewBytes || latency <= w.target):
 		return 0 // the rate may have fallen instead
 	case latency > w.target, w.size <= max(4*minWindow, 16*m.bytes): // late, or few are under way
 		return w.targetFor(latency)
@@ -158,8 +168,10 @@ func (w *window) needed(m mark, took time.Duration) time.Duration {
 // raise lets the load go on that was served before a mark. That a burst would find the window's old
 // rate is only a guess.
 func (w *window) raise(m mark, target time.Duration) {
-	guess := min(w.rate()*target.Seconds(), firstWindow)
-	w.size = max(w.size, int64(m.rate*target.Seconds()), int64(guess))
+	w.size = max(w.size, int64(m.rate*target.Seconds()))
+	if !m.steady {
+		w.size = max(w.size, int64(min(w.rate()*target.Seconds(), firstWindow)))
+	}
 	w.target = target
 	w.probed = false
 }
@@ -169,7 +181,7 @@ func (w *window) raise(m mark, target time.Duration) {
 // window's rate counts too.
 func (w *window) queued(m mark) time.Duration {
 	others, rate := w.done-m.done-m.bytes, max(m.rate, 1)
-	if others <= fewBytes {
+	if others <= fewBytes && !m.steady {
 		rate = max(rate, w.rate())
 	}
 	return time.Duration(float64(others) / rate * float64(time.Second))
@@ -196,11 +208,12 @@ func (w *window) probe(m mark, now time.Time, crowded bool) {
 		w.probing = false
 	case w.crowdedSince.IsZero():
 		w.crowdedSince = now
+		w.unprobed = now
 	case m.ahead == 0:
-		w.crowdedSince = now
+		w.unprobed = now
 		w.probing = false
 		w.probed = true
-	case now.Sub(w.crowdedSince) > after:
+	case now.Sub(w.unprobed) > after:
 		w.probing = true
 	}
 }
