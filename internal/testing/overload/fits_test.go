@@ -110,7 +110,8 @@ func TestLoadThatFitsIsServed(t *testing.T) {
 	for _, r := range requests() {
 		for _, from := range []string{"other", "primary", "worker"} {
 			for _, slow := range []string{"disks", "disk", "distance", "rate", "none"} {
-				if row++; (row-1)%every != 0 {
+				row++
+				if (row-1)%every != 0 {
 					continue
 				}
 				t.Run(r.name+"/"+from+"/"+slow, func(t *testing.T) {

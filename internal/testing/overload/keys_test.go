@@ -100,7 +100,8 @@ func TestQueueOfAKeyOutlastsASlowSpell(t *testing.T) {
 			return err
 		}}
 		load.offer(40, spell)
-		if load.wg.Wait(); load.turnedAway.Load() > 0 {
+		load.wg.Wait()
+		if load.turnedAway.Load() > 0 {
 			t.Errorf("%d calls were turned away", load.turnedAway.Load())
 		}
 	})

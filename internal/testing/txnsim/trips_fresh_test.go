@@ -95,7 +95,8 @@ func TestPutsWhoseUniqueKeysAreTakenStayAtTheCopy(t *testing.T) {
 					requests := requestsOf(c, other, func() {
 						testcluster.Must(t, c.Node(other).Transact(t.Context(), putAll))
 					})
-					if t.Logf("%s: %d requests", keys, requests); requests > 10 {
+					t.Logf("%s: %d requests", keys, requests)
+					if requests > 10 {
 						t.Fail()
 					}
 				}
