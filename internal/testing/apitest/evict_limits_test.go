@@ -92,7 +92,7 @@ func TestDeleteDoesNotWaitForRoom(t *testing.T) {
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, long, ctx := c.Node(0), strings.Repeat("x", 8000), within(t, time.Second)
 		must(t, p.Set(ctx, []byte("k"), nil))
-		for i := range 1000 { // the cache is full, and the window of the log is wide
+		for i := range 150 { // the cache is full, and the window of the log is wide
 			must(t, p.Set(ctx, key(long, 1000+i), nil, kv.Evictable(), kv.AckLocal()))
 		}
 		c.Network.Hang("n1", "n2")

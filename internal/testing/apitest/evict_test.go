@@ -201,6 +201,8 @@ func TestEvictionWithASilentReplica(t *testing.T) {
 	testsize.Slow(t)
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, long := c.Node(0), string(bytes.Repeat([]byte("x"), 8000))
+		// This widens the window of the log. Otherwise its gate would stop the writer first.
+		pour(t, p, long+"old", 100, 0, kv.Evictable(), kv.AckLocal())
 		c.Network.Hang("n1", "n2")
 		var err error
 		for i, ctx := 0, within(t, time.Second); err == nil && i < 1000; i++ {
