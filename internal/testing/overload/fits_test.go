@@ -20,7 +20,8 @@ type request struct {
 	call    func(context.Context, *kv.Node) error
 }
 
-func requests() []request {
+// requests returns all kinds of calls. The slow ones call slowWork in their functions.
+func requests(slowWork func()) []request {
 	small, value := noise(1000), noise(10_000)
 	write := func(kind string) func(context.Context, *kv.Node) error {
 		return func(ctx context.Context, n *kv.Node) error { return writes[kind](ctx, n, value) }
@@ -41,7 +42,7 @@ func requests() []request {
 		{"get-one", 16, getLarge},
 	}
 	for _, speed := range []string{"quick", "slow"} {
-		work := map[string]time.Duration{"slow": 30 * time.Millisecond}[speed]
+		work := either(speed == "slow", slowWork, func() {})
 		newKey := func() []byte { return fmt.Append(nil, "k", rand.Int()) }
 		oneKey := func() []byte { return hot }
 		all = append(all,
@@ -53,11 +54,11 @@ func requests() []request {
 	return all
 }
 
-func update(key func() []byte, work time.Duration, v []byte) func(context.Context, *kv.Node) error {
+func update(key func() []byte, work func(), v []byte) func(context.Context, *kv.Node) error {
 	return func(ctx context.Context, n *kv.Node) error {
 		k := key()
 		_, err := n.Update(ctx, k, func(_ kv.Item, b *kv.Batch) error {
-			time.Sleep(work)
+			work()
 			b.Set(k, v)
 			return nil
 		})
@@ -66,13 +67,13 @@ func update(key func() []byte, work time.Duration, v []byte) func(context.Contex
 }
 
 func transact(
-	key func() []byte, work time.Duration, v []byte,
+	key func() []byte, work func(), v []byte,
 ) func(context.Context, *kv.Node) error {
 	return func(ctx context.Context, n *kv.Node) error {
 		k := key()
 		return n.Transact(ctx, func(tx *kv.Tx) error {
 			_, _ = tx.Get(k)
-			time.Sleep(work)
+			work()
 			tx.Set(k, v)
 			return nil
 		})
@@ -107,7 +108,7 @@ func either[T any](first bool, a, b T) T {
 // may fail. The medium size takes every eleventh row, which includes each request.
 func TestLoadThatFitsIsServed(t *testing.T) {
 	row, every := 0, testsize.Pick(1000, 11, 1)
-	for _, r := range requests() {
+	for i, r := range requests(nil) {
 		for _, from := range []string{"other", "primary", "worker"} {
 			for _, slow := range []string{"disks", "disk", "distance", "rate", "none"} {
 				row++
@@ -115,7 +116,10 @@ func TestLoadThatFitsIsServed(t *testing.T) {
 					continue
 				}
 				t.Run(r.name+"/"+from+"/"+slow, func(t *testing.T) {
-					kvtest.Bubble(t, func(t *testing.T) { offerWhatFits(t, r, from, slow) })
+					kvtest.Bubble(t, func(t *testing.T) {
+						work := func() { time.Sleep(30 * time.Millisecond) }
+						offerWhatFits(t, requests(work)[i], from, slow)
+					})
 				})
 			}
 		}
