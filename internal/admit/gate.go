@@ -65,7 +65,7 @@ func (g *Gate) Enter(ctx context.Context, c Claim, patience time.Duration) error
 		return nil
 	}
 	seat, ok := Sit(ctx)
-	if !ok && c.Class == Ordinary { // the others are worth a worker
+	if !ok && c.Class == Ordinary && !g.isModest(c) { // the others are worth a worker
 		return kverr.ErrOverloaded
 	}
 	defer seat.Leave()
@@ -91,6 +91,12 @@ func (g *Gate) Enter(ctx context.Context, c Claim, patience time.Duration) error
 	return err
 }
 
+func (g *Gate) isModest(c Claim) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.lanes.all[c.lane()].isModest(c.Source)
+}
+
 // queue puts a write into its lane, and returns how long it may stay there.
 func (g *Gate) queue(
 	ctx context.Context, c Claim, patience time.Duration,
@@ -106,6 +112,11 @@ func (g *Gate) queue(
 		w.ample, longest = left/2, left-min(left/2, max(left/8, 2*g.window.target))
 		if c.Early {
 			w.ample, longest = w.ample/3, longest/3
+		}
+		// A burst that fits has passed after three quarters of its time. Only a queue that stands
+		// for longer is an overload, or one that has just turned others away.
+		if l := &g.lanes.all[c.lane()]; w.since.Sub(l.refusedAt) > left {
+			longest = max(longest, left*3/4-l.hasStood(w.since))
 		}
 	}
 	switch {
@@ -130,6 +141,8 @@ func (g *Gate) giveUp(w *waiter, cancelled bool) bool {
 	l.remove(w)
 	if cancelled {
 		l.noteQuit(time.Since(w.since))
+	} else {
+		l.refusedAt = time.Now()
 	}
 	g.waiting.Add(-1)
 	return true
@@ -175,7 +188,7 @@ func (g *Gate) Advance(position uint64) {
 	g.change(func(w *window) {
 		w.reached = max(w.reached, position)
 		if w.isDue() {
-			w.advance(time.Now())
+			w.advance(time.Now(), g.waiting.Load() > 0)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -19,30 +20,40 @@ const (
 	slack = 25 * time.Millisecond
 	// maxTarget keeps a large write on a narrow link from passing for a long distance.
 	maxTarget = 2 * time.Second
-	// lateTargets is for how many target times all bytes may be late, before the window has to
-	// shrink whatever the rate.
-	lateTargets = 16
+	// A rise of the target by up to one part in noiseShare is an error of the measurement.
+	noiseShare = 8
+	// fewBytes are unlikely to be what makes a mark late.
+	fewBytes = 128 << 10
+	// recent is over about how long the rate is averaged.
+	recent = 500 * time.Millisecond
+	// headroom is by what factor a steady window may exceed the rate that it has measured.
+	headroom = 1.25
+	// Behind a crowded gate, a queue hides the latency. So the window runs empty to measure it:
+	// after firstProbe target times if the target has risen, and then after each nextProbe.
+	firstProbe, nextProbe = 3, 24
 )
 
 // window follows the rate and the latency of what is behind a gate, as the congestion window of
 // TCP Vegas does. It is as large as what gets done within target.
 type window struct {
-	size   int64
-	limit  int64         // of size
-	rounds float64       // see NewGate
-	target time.Duration // the longest that bytes should be under way; 0 until one was measured
+	size     int64
+	limit    int64         // of size
+	rounds   float64       // see NewGate
+	target   time.Duration // the longest that bytes should be under way; 0 until one was measured
+	raisedAt time.Time     // when the target last rose
 
 	marks    []mark // what is under way, oldest first
 	underWay int64
 	done     int64  // all bytes that have ever been done
 	reached  uint64 // position
 
-	// light is the latency of the last mark that had hardly any bytes before it, and lightAt when
-	// it was done.
-	light   time.Duration
-	lightAt time.Time
+	lately float64 // the bytes that were done within the recent time before doneAt
+	doneAt time.Time
 
-	lateSince time.Time // zero if the last mark was in time
+	crowdedSince time.Time // zero if nobody waited at the last advance
+	unprobed     time.Time // since when it is crowded without a probe
+	probing      bool
+	probed       bool // the target has not risen since the last probe
 }
 
 // mark stands for some bytes that are done when a position is reached.
@@ -50,72 +61,159 @@ type mark struct {
 	position uint64
 	bytes    int64
 	at       time.Time
-	ahead    int64 // window.underWay at that time
-	done     int64 // window.done at that time
+	// These are of the window at that time.
+	ahead   int64
+	done    int64
+	rate    float64 // bytes a second
+	crowded bool
+	steady  bool // it was crowded for all the recent time, so rate is what fits
 }
 
 // room returns how many more bytes may be under way.
-func (w *window) room() int64 { return min(w.size, w.limit) - w.underWay }
+func (w *window) room() int64 {
+	switch {
+	case !w.probing:
+		return min(w.size, w.limit) - w.underWay
+	case w.underWay == 0:
+		return minWindow
+	}
+	return 0
+}
+
+// doneLately returns how many bytes were done within the recent time.
+func (w *window) doneLately(now time.Time) float64 {
+	return w.lately * math.Exp(-float64(now.Sub(w.doneAt))/float64(recent))
+}
 
 func (w *window) add(position uint64, bytes int64, now time.Time) {
 	if position <= w.reached {
 		return
 	}
+	lately := w.doneLately(now)
 	if len(w.marks) > 0 && w.target > 0 && now.Sub(w.marks[0].at) > w.target {
-		w.size = minWindow // until the overdue bytes are done, and tell the rate
+		// Until the overdue bytes tell more, only the load that was being served goes on.
+		w.size = max(min(w.size, int64(lately)), minWindow)
 	}
-	w.marks = append(w.marks, mark{position, bytes, now, w.underWay, w.done})
+	crowded := !w.crowdedSince.IsZero()
+	w.marks = append(w.marks, mark{position: position, bytes: bytes, at: now, ahead: w.underWay,
+		done: w.done, rate: lately / recent.Seconds(), crowded: crowded,
+		steady: crowded && now.Sub(w.crowdedSince) > recent})
 	w.underWay += bytes
 }
 
 // isDue reports whether advance has anything to do.
 func (w *window) isDue() bool { return len(w.marks) > 0 && w.marks[0].position <= w.reached }
 
-// advance drops the marks that were reached, and adapts the window to the oldest of them.
-func (w *window) advance(now time.Time) {
+// advance drops the marks that were reached, and adapts the window to the oldest of them. crowded
+// says that somebody waits before the gate.
+func (w *window) advance(now time.Time, crowded bool) {
 	first, n := w.marks[0], 0
+	w.lately = w.doneLately(now)
+	w.doneAt = now
 	for ; n < len(w.marks) && w.marks[n].position <= w.reached; n++ {
 		w.underWay -= w.marks[n].bytes
 		w.done += w.marks[n].bytes
+		w.lately += float64(w.marks[n].bytes)
 	}
 	w.marks = slices.Delete(w.marks, 0, n)
 	took := max(now.Sub(first.at), time.Microsecond)
-	w.aim(first, took, now)
+	w.aim(first, took)
 	fits := float64(w.done-first.done) * float64(w.target) / float64(took)
-	switch {
-	case took <= w.target:
+	if first.steady {
+		// Many bytes may be confirmed at once, so one mark can show a rate that is far too high.
+		fits = min(fits, headroom*w.lately*float64(w.target)/float64(recent))
+	}
+	if took <= w.target {
 		// Few writes do not show how many would fit. So the window shrinks only if they were late.
-		fits, w.lateSince = max(fits, float64(w.size)), time.Time{}
-	case w.lateSince.IsZero():
-		w.lateSince = now
-	case now.Sub(w.lateSince) > lateTargets*w.target:
-		// The last write that passes reaches beyond the window. So the rate alone can keep a few
-		// large writes under way for good, and none is ever alone to show that the disk is slower.
-		fits = min(fits, float64(w.size)*float64(w.target)/float64(took))
+		fits = max(fits, float64(w.size))
 	}
 	w.size = int64(min(max(fits, minWindow), MaxWindow))
+	w.probe(first, now, crowded)
 }
 
-func targetFor(rounds float64, latency time.Duration) time.Duration {
-	return min(time.Duration(rounds*float64(latency))+slack, maxTarget)
+func (w *window) targetFor(latency time.Duration) time.Duration {
+	return min(time.Duration(w.rounds*float64(latency))+slack, maxTarget)
 }
 
-// aim adapts the target to the latency of a mark. A long latency raises it only if no queue can be
-// the cause, and only the second time in a row, because one stall says nothing.
-func (w *window) aim(m mark, took time.Duration, now time.Time) {
-	enough := targetFor(w.rounds, took)
-	if w.target == 0 {
-		w.target = enough
-	} else if enough < w.target {
-		w.size = int64(float64(w.size) * float64(enough) / float64(w.target))
-		w.target = enough
-	}
-	if m.ahead <= minWindow && !m.at.Before(w.lightAt) {
-		rounds := w.rounds // with less, the window could stay too small for good
-		if m.ahead > 0 {
-			rounds = 1.5 // the latency includes a wait for the bytes ahead
+// aim adapts the target to the time that a mark took. That is the most that the latency can be.
+func (w *window) aim(m mark, took time.Duration) {
+	most := w.targetFor(took)
+	switch {
+	case w.target == 0:
+		w.target = most
+	case most < w.target:
+		w.size = int64(float64(w.size) * float64(most) / float64(w.target))
+		w.target = most
+	case !m.at.Before(w.raisedAt):
+		if least := w.needed(m, took); least > w.target+w.target/noiseShare {
+			w.raise(m, least)
+			w.raisedAt = m.at.Add(took)
 		}
-		w.target = max(w.target, targetFor(rounds, min(took, w.light)))
-		w.light, w.lightAt = took, now
+	}
+}
+
+// needed returns the target that a mark shows to be needed at least.
+func (w *window) needed(m mark, took time.Duration) time.Duration {
+	latency := took - min(w.queued(m), took)
+	switch queues := m.crowded && m.ahead > minWindow; {
+	case queues && (m.steady || m.ahead > fewBytes || latency <= w.target):
+		return 0 // the rate may have fallen instead
+	case latency > w.target, w.size <= max(4*minWindow, 16*m.bytes): // late, or few are under way
+		return w.targetFor(latency)
+	}
+	// A busy disk first ends the commit that it has begun, so the latency may be half of that.
+	return min(latency+slack, maxTarget)
+}
+
+// raise lets the load go on that was served before a mark. That a burst would find the window's old
+// rate is only a guess.
+func (w *window) raise(m mark, target time.Duration) {
+	w.size = max(w.size, int64(m.rate*target.Seconds()))
+	if !m.steady {
+		w.size = max(w.size, int64(min(w.rate()*target.Seconds(), firstWindow)))
+	}
+	w.target = target
+	w.probed = false
+}
+
+// queued returns how much of a mark's time the other bytes explain that were done meanwhile. It
+// goes by the rate before the mark. After a pause that says nothing, so for a few bytes the
+// window's rate counts too.
+func (w *window) queued(m mark) time.Duration {
+	others, rate := w.done-m.done-m.bytes, max(m.rate, 1)
+	if others <= fewBytes && !m.steady {
+		rate = max(rate, w.rate())
+	}
+	return time.Duration(float64(others) / rate * float64(time.Second))
+}
+
+// rate returns how many bytes a second the window has found to fit. The smallest one may be too
+// large, so it tells nothing.
+func (w *window) rate() float64 {
+	if w.size <= minWindow {
+		return 0
+	}
+	return float64(w.size) / w.target.Seconds()
+}
+
+// probe begins or ends a probe, after a mark was done.
+func (w *window) probe(m mark, now time.Time, crowded bool) {
+	after := firstProbe * w.target
+	if w.probed {
+		after = nextProbe * w.target
+	}
+	switch {
+	case !crowded:
+		w.crowdedSince = time.Time{}
+		w.probing = false
+	case w.crowdedSince.IsZero():
+		w.crowdedSince = now
+		w.unprobed = now
+	case m.ahead == 0:
+		w.unprobed = now
+		w.probing = false
+		w.probed = true
+	case now.Sub(w.unprobed) > after:
+		w.probing = true
 	}
 }

@@ -221,12 +221,13 @@ func (n *Node) replicas(g cluster.Group, term *insync.Term, end cluster.LSN) []R
 		a := term.Absence(m.MemberID)
 		if !r.InSync {
 			r.Sidelined, r.Cause = a.StandsIn, a.Cause
+			backlog := n.health.found.Load().backlogs[m.Node]
+			r.Recall = backlog.RecallTime()
 		}
 		r.Distance = n.linkTo(m.Node).Distance
 		r.Far = r.InSync && slices.Contains(n.health.found.Load().Far, m.MemberID)
 		if s := linked[m.MemberID]; s != nil {
 			r.Linked, r.IndexAwaited = true, s.IndexAwaited()
-			r.Recall = s.RecallTime()
 			r.LSN, r.LagBytes, r.LastAck = s.Position()
 			r.Lag = uint64(max(end, r.LSN) - r.LSN)
 		} else {

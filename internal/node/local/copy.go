@@ -92,6 +92,7 @@ type Copy struct {
 	mu        sync.Mutex
 	ended     bool
 	emptied   int    // how many shards the log has emptied
+	heard     bool   // it has had a heartbeat
 	servesAll bool   // by the primary's last heartbeat
 	servedBy  uint64 // likewise the version of its view
 	applied   cluster.LSN
@@ -134,6 +135,7 @@ func (c *Copy) Heard(m *wire.Beat) {
 	c.committed = max(c.committed, m.Commit)
 	c.servesAll = m.ServesAll
 	c.servedBy = m.View
+	c.heard = true
 	c.settle(shown)
 	c.mu.Unlock()
 	c.moved.Notify()

@@ -25,7 +25,8 @@ func (a *atOnce) set(
 ) forward.Rest {
 	srv, r := a.srv, s.Term
 	o := request.WriteOptions{Local: d.Bool(), Hops: d.U8()}
-	if !needsNoWait(r, o) || len(d.B) > forward.QuickBytes || !srv.takesPlainWrites(s) {
+	if !needsNoWait(r, o) || !r.HasRoom() || len(d.B) > forward.QuickBytes ||
+		!srv.takesPlainWrites(s) {
 		return nil
 	}
 	ops := request.ReadOpsInto(d, a.op[:])
@@ -40,6 +41,7 @@ func (a *atOnce) set(
 	if lsn == 0 {
 		return nil
 	}
+	r.Appended(lsn, opsSize(ops))
 	if err != nil || !needsNoWait(r, o) || srv.stillEntitled(r, lsn, o) != nil {
 		return srv.answerLater(r, lsn, o, err)
 	}
