@@ -106,7 +106,8 @@ func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
 // send sends a frame that served has counted, unless ctx ends first.
 func (in *inbound) send(ctx context.Context, f transport.Frame) {
 	var sent bool
-	if size := f.Len(); conn.IsLarge(f) { // the queue must not drop it: its receipt is awaited
+	size := f.Len()
+	if conn.IsLarge(f) { // the queue must not drop it: its receipt is awaited
 		sent = in.out.Send(ctx, nil, f)
 		if sent {
 			in.answers.Sent(size)
