@@ -167,9 +167,5 @@ func healthyWork() faultWork {
 
 // work describes w for the results. Its lanes cannot run by themselves.
 func (w *faultWork) work() *work {
-	described := &work{name: w.name, title: w.title, targets: w.targets}
-	for _, store := range w.stores {
-		described.lanes = append(described.lanes, store)
-	}
-	return described
+	return &work{name: w.name, title: w.title, targets: w.targets, lanes: w.stores}
 }

@@ -46,15 +46,6 @@ func drawn(t *testing.T, svg []byte) (texts []string, elements map[string]int) {
 	}
 }
 
-func wantTexts(t *testing.T, texts []string, want ...string) {
-	t.Helper()
-	for _, w := range want {
-		if !slices.Contains(texts, w) {
-			t.Errorf("%q is missing in %q", w, texts)
-		}
-	}
-}
-
 func TestShortSeconds(t *testing.T) {
 	for v, want := range map[float64]string{1e-9: "1 ns", 1e-6: "1 µs", 0.00012: "120 µs", 1e-3: "1 ms", 0.0123: "12 ms", 1: "1 s", 1234: "1234 s"} {
 		if got := shortSeconds(v); got != want {
