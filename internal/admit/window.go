@@ -67,6 +67,7 @@ type mark struct {
 	rate    float64 // bytes a second
 	crowded bool
 	steady  bool // it was crowded for all the recent time, so rate is what fits
+	rested  bool // nothing was under way for all the recent time, so no commit of its own ran
 }
 
 // room returns how many more bytes may be under way.
@@ -97,7 +98,8 @@ func (w *window) add(position uint64, bytes int64, now time.Time) {
 	crowded := !w.crowdedSince.IsZero()
 	w.marks = append(w.marks, mark{position: position, bytes: bytes, at: now, ahead: w.underWay,
 		done: w.done, rate: lately / recent.Seconds(), crowded: crowded,
-		steady: crowded && now.Sub(w.crowdedSince) > recent})
+		steady: crowded && now.Sub(w.crowdedSince) > recent,
+		rested: w.underWay == 0 && now.Sub(w.doneAt) > recent})
 	w.underWay += bytes
 }
 
@@ -158,7 +160,8 @@ func (w *window) needed(m mark, took time.Duration) time.Duration {
 	switch queues := m.crowded && m.ahead > minWindow; {
 	case queues && (m.steady || m.ahead > fewBytes || latency <= w.target):
 		return 0 // the rate may have fallen instead
-	case latency > w.target, w.size <= max(4*minWindow, 16*m.bytes): // late, or few are under way
+	case latency > w.target, m.rested, w.size <= max(4*minWindow, 16*m.bytes):
+		// It was late, or little else can have held it up.
 		return w.targetFor(latency)
 	}
 	// A busy disk first ends the commit that it has begun, so the latency may be half of that.

@@ -1,0 +1,20 @@
+package admit
+
+import (
+	"testing"
+	"time"
+)
+
+// A burst meets an idle disk that has become slow. Its first write has waited for no other commit,
+// so the window must not go on with one commit at a time.
+func TestFirstWriteOfABurstShowsTheLatency(t *testing.T) {
+	const latency = 160 * time.Millisecond
+	w := window{size: 171 << 10, limit: MaxWindow, rounds: 2.5, target: 171 * time.Millisecond}
+	began := time.Now()
+	w.add(1, 10<<10, began)
+	w.reached = 1
+	w.advance(began.Add(latency), true)
+	if w.target < 2*latency {
+		t.Errorf("the target is %v after a commit of %v", w.target, latency)
+	}
+}
