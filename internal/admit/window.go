@@ -29,8 +29,9 @@ const (
 	// headroom is by what factor a steady window may exceed the rate that it has measured.
 	headroom = 1.25
 	// Behind a crowded gate, a queue hides the latency. So the window runs empty to measure it:
-	// after firstProbe target times if the target has risen, and then after each nextProbe.
-	firstProbe, nextProbe = 3, 24
+	// after firstProbe target times if the target has risen, and then after each nextProbe. A probe
+	// can cost three target times of the rate.
+	firstProbe, nextProbe = 3, 64
 )
 
 // window follows the rate and the latency of what is behind a gate, as the congestion window of
