@@ -161,12 +161,11 @@ func (w *window) needed(m mark, took time.Duration) time.Duration {
 	switch queues := m.crowded && m.ahead > minWindow; {
 	case queues && (m.steady || m.ahead > fewBytes || latency <= w.target):
 		return 0 // the rate may have fallen instead
-	case latency > w.target, m.rested, w.size <= max(4*minWindow, 16*m.bytes):
-		// It was late, or little else can have held it up.
+	case latency > w.target, m.rested:
 		return w.targetFor(latency)
 	}
 	// A busy disk first ends the commit that it has begun, so the latency may be half of that.
-	return min(latency+slack, maxTarget)
+	return w.targetFor(latency / 2)
 }
 
 // raise lets the load go on that was served before a mark. That a burst would find the window's old
