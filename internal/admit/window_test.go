@@ -18,3 +18,18 @@ func TestFirstWriteOfABurstShowsTheLatency(t *testing.T) {
 		t.Errorf("the target is %v after a commit of %v", w.target, latency)
 	}
 }
+
+// Groups share a disk, so a write may wait for a whole commit of another before its own.
+func TestWaitForRunningCommitIsNoLatency(t *testing.T) {
+	const latency = 85 * time.Millisecond
+	began := time.Now()
+	w := window{size: 166 << 10, limit: MaxWindow, rounds: 2.5, doneAt: began}
+	target := w.targetFor(latency)
+	w.target = target
+	w.add(1, 48<<10, began)
+	w.reached = 1
+	w.advance(began.Add(2*latency), false)
+	if w.target != target {
+		t.Errorf("the target has gone from %v to %v", target, w.target)
+	}
+}
