@@ -87,7 +87,7 @@ func muteReplica(j *job) {
 
 func thinLink(j *job) {
 	c := j.group(2, 2, kvtest.WithOptions(func(_ int, o *kv.Options) { o.LinkTimeout = patience }))
-	c.Network.Rate("n1", "n2", 20<<10)
+	c.Network.Delay("n1", "n2", patience/2) // so writes soon cease to wait for n2
 	j.fills(c.Node(0), 1200)
 }
 
