@@ -36,6 +36,7 @@ func TestOpenWaitsForNobody(t *testing.T) {
 		c.start("b", "c")
 		must(c.T, a.Node().Set(c.Context(), []byte("n"), []byte("1")))
 		c.count("b", 2)
+		must(c.T, a.Ready(c.within(time.Minute)))
 		if code := probe(a, "/readyz"); code != http.StatusOK {
 			c.Errorf("readyz answers %d", code)
 		}
