@@ -26,6 +26,9 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 	// A step of a mass expiry ends early at a closed gate, once it has stepBytes. Longer steps would
 	// keep the writes waiting on a narrow link.
 	const run, stepBytes = 256, 8 << 10
+	// The gate may take a narrow link for a wide one, so each aheadBytes wait for their commit.
+	const aheadBytes = 64 << 10
+	ahead := 0
 	begun := srv.cfg.Earliest() // what expires later is for the next turn
 	for ctx.Err() == nil && !r.Fenced.Load() {
 		want := run + passed
@@ -61,6 +64,13 @@ func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) in
 		// may return fewer than asked for although there are more, so go on until none is deleted.
 		if len(keys) < want && last == 0 || r.WaitHere(ctx, last) != nil {
 			return passed
+		}
+		ahead += bytes
+		if ahead >= aheadBytes {
+			if r.Wait(ctx, last) != nil {
+				return passed
+			}
+			ahead = 0
 		}
 		if len(keys) == want && !awaitRoom(ctx, r, bytes) {
 			return passed
