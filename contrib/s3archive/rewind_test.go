@@ -164,11 +164,10 @@ func (s *server) rewind(t *testing.T) {
 	orders.has(t, n, "red", red)
 
 	// The table is deleted key by key under a writer, which leaves records and counters behind.
-	// Its schema may be back before the rewind: each host restores that once after a check.
 	cut = nextCut()
 	stopOrders = orders.traffic(t, c.Node(2), "blue")
 	kvctl("delete -yes -prefix kvtable/orders/")
-	kvctl("rewind -yes -table orders"+cut, "has checked table orders")
+	kvctl("rewind -yes -table orders"+cut, "lacks its indexes", "has checked table orders")
 	stopOrders()
 	orders.has(t, n, "acme", each)
 	orders.has(t, n, "red", red)

@@ -65,8 +65,6 @@ func atOnce(calls int, deadline time.Duration, f call) (time.Duration, error) {
 	return time.Since(began), errors.Join(errs...)
 }
 
-// A burst with only a third more time than it needs still loses a few calls in about one of 20 runs.
-// So the quick size gives it twice its time.
 func TestQueueOfAKeyRefusesNobodyWhileItDrains(t *testing.T) {
 	onHosts(t, 2*time.Millisecond, func(t *testing.T, _ *kvtest.Hosts, _, other *kv.Node) {
 		for name, write := range map[string]call{
@@ -81,9 +79,8 @@ func TestQueueOfAKeyRefusesNobodyWhileItDrains(t *testing.T) {
 		} {
 			took, err := atOnce(100, time.Minute, write)
 			must(t, err)
-			deadline := testsize.Pick(took*2, took*4/3, took*4/3)
-			if _, err := atOnce(100, deadline, write); err != nil {
-				t.Errorf("%s: a burst of %v with a deadline of %v: %.200v", name, took, deadline, err)
+			if _, err := atOnce(100, took*4/3, write); err != nil {
+				t.Errorf("%s: a burst of %v with a third more time: %.200v", name, took, err)
 			}
 		}
 	})
