@@ -56,7 +56,8 @@ type Options struct {
 // belongs to no node, so it suits a package-level variable. It is safe for concurrent use.
 type Queue[T any] struct{ *queue }
 
-// queue is the part of a Queue that does not depend on the type of its values.
+// queue is a Queue without its type. The compiler builds each method of a generic type anew for each
+// T, so the work is done here. A value of type any is a *T.
 type queue struct {
 	name      string
 	store     rawqueue.Queue
@@ -69,7 +70,9 @@ type queue struct {
 // New declares a queue. A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics
 // for any other name, for a Lease below 100 ms, and for negative Tries, PerLane, Timeout, Grace or
 // KeepDone.
-func New[T any](name string, o Options) *Queue[T] {
+func New[T any](name string, o Options) *Queue[T] { return &Queue[T]{newQueue(name, o)} }
+
+func newQueue(name string, o Options) *queue {
 	if !rawqueue.IsName(name) {
 		panic(fmt.Sprintf(`kvqueue: the name %q is not 1 to 100 letters, digits, or "_.-"`, name))
 	} else if o.Lease != 0 && o.Lease < 100*time.Millisecond || min(o.Tries, o.PerLane) < 0 ||
@@ -84,7 +87,7 @@ func New[T any](name string, o Options) *Queue[T] {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("queue", name)
 	o.Logger = slog.New(guardedLog{o.Logger.Handler()})
-	return &Queue[T]{&queue{name: name, store: rawqueue.Named(name), options: o}}
+	return &queue{name: name, store: rawqueue.Named(name), options: o}
 }
 
 func doubling(try int) time.Duration {
@@ -148,7 +151,7 @@ func CoalesceInLane(key string) PutOption {
 // so it never conflicts with another producer, and never waits for a consumer. If it fails, it has
 // written nothing.
 func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
-	_, err := q.Add(tx, v, opts...)
+	_, err := q.add(tx, &v, opts)
 	return err
 }
 
@@ -162,6 +165,10 @@ type Added struct {
 
 // Add is Put with an answer.
 func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
+	return q.add(tx, &v, opts)
+}
+
+func (q *queue) add(tx *kv.Tx, v any, opts []PutOption) (a Added, _ error) {
 	c := putConfig{Order: rawqueue.Order{Serial: q.puts.Add(1), Keep: q.options.KeepDone}}
 	for _, o := range opts {
 		o(&c)
@@ -199,8 +206,8 @@ func checkKey(option, key string) error {
 	return nil
 }
 
-func (q *Queue[T]) encode(v T) ([]byte, error) {
-	data, err := jsonvalue.Marshal(&q.jsonTypes, v)
+func (q *queue) encode(v any) ([]byte, error) {
+	data, _, err := q.jsonTypes.Marshal(v)
 	if err != nil {
 		return nil, fmt.Errorf("%w: a job of queue %q: %w", kv.ErrInvalid, q.name, err)
 	}

@@ -89,15 +89,14 @@ func (q *Queue[T]) try(
 
 // decode fails if the handler must not get the job. During a rolling update, the next try may go to
 // a program that can take it.
-func (q *Queue[T]) decode(ctx context.Context, c *consumer, e rawqueue.Job, v *T) error {
+func (q *queue) decode(ctx context.Context, c *consumer, e rawqueue.Job, v any) error {
 	if e.Unknown {
 		return Permanent(errors.New("the job is in no format that this release knows"))
 	}
-	value, unknown, err := jsonvalue.UnmarshalKnown[T](&q.jsonTypes, e.Data)
+	unknown, err := q.jsonTypes.UnmarshalKnown(e.Data, v)
 	if err != nil {
 		return fmt.Errorf("the job cannot be decoded: %w", err)
 	}
-	*v = value
 	if len(unknown) > 0 {
 		return c.checkFields(ctx, e.Data, unknown)
 	}

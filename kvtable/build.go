@@ -13,8 +13,8 @@ const maxDuplicates = 100 // keys in an error, and IDs for each of them
 
 // completeAll builds some indexes. No sum counts as built before all are, so that a failure can
 // take back all new sums, none of which has answered a query.
-func (t *Table[T]) completeAll(ctx context.Context, n *kv.Node, indexes []*Index[T]) error {
-	var sums []*Index[T]
+func (t *table) completeAll(ctx context.Context, n *kv.Node, indexes []*index) error {
+	var sums []*index
 	for _, x := range indexes {
 		if x.sum {
 			sums = append(sums, x)
@@ -49,7 +49,7 @@ func (t *Table[T]) completeAll(ctx context.Context, n *kv.Node, indexes []*Index
 
 // complete takes the steps that the index still lacks. A unique index is first built as a plain
 // one. So duplicates are found while no writer is refused yet.
-func (x *Index[T]) complete(ctx context.Context, n *kv.Node) error {
+func (x *index) complete(ctx context.Context, n *kv.Node) error {
 	for t := x.table; ; {
 		stored, err := t.lookUp(ctx, n, x.name)
 		next := stored
@@ -81,7 +81,7 @@ func (x *Index[T]) complete(ctx context.Context, n *kv.Node) error {
 
 // build gives every record its entries, and its claims if the index is unique. It returns early if
 // the index has changed in the schema.
-func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
+func (t *table) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 	p := t.progress(n, "build", "index", x.Name)
 	defer p.end()
 	for after := ""; ; {
@@ -100,7 +100,7 @@ func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 				return err
 			}
 			passed, err = t.visit(tx, idsOf(keys), func(s schema, rec *record) error {
-				if in := rec.in(x.Number); in != nil && !in.Marked && in.Claimed == x.Unique {
+				if in := rec.In(x.Number); in != nil && !in.Marked && in.Claimed == x.Unique {
 					return nil
 				}
 				return t.reindex(tx, s, rec, x.Name)
@@ -124,7 +124,7 @@ func (t *Table[T]) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 }
 
 // findDuplicates returns a *TakenError if records share a key.
-func (x *Index[T]) findDuplicates(r kv.Reader) error {
+func (x *index) findDuplicates(r kv.Reader) error {
 	found := &TakenError{Table: x.table.name, Index: x.name, forOperator: true}
 	var run Duplicate
 	endRun := func() {
@@ -144,7 +144,7 @@ func (x *Index[T]) findDuplicates(r kv.Reader) error {
 			run = Duplicate{Key: Key{key}}
 		}
 		if len(run.IDs) < maxDuplicates {
-			run.IDs = append(run.IDs, h.id)
+			run.IDs = append(run.IDs, Key{h.ID})
 		}
 	}
 	endRun()

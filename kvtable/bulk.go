@@ -16,21 +16,29 @@ import (
 // A query that has no Prefix, bound or StartsWith would delete everything, and fails with
 // kv.ErrInvalid. To delete a range of one tenant, give Prefix with Since or Until.
 func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
+	return t.core.deleteByIDs(ctx, n, q)
+}
+
+func (t *table) deleteByIDs(ctx context.Context, n *kv.Node, q Query) (int, error) {
 	return t.deleteAll(ctx, n, t, q, func(schema, span, *record) bool { return true })
 }
 
 // DeleteAll is Table.DeleteAll for the records whose keys a query selects.
 func (x *Index[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
+	return x.core.deleteByKeys(ctx, n, q)
+}
+
+func (x *index) deleteByKeys(ctx context.Context, n *kv.Node, q Query) (int, error) {
 	return x.table.deleteAll(ctx, n, x, q, func(s schema, in span, rec *record) bool {
 		keys := x.presentKeys(rec, s.Named(x.name).Number)
 		return slices.ContainsFunc(keys, func(key string) bool {
-			return in.has(x.table.keys.Place(key, rec.id.text))
+			return in.has(x.table.keys.Place(key, rec.ID))
 		})
 	})
 }
 
 // deleteAll lists records outside a transaction, and then deletes those that still match.
-func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
+func (t *table) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
 	matches func(schema, span, *record) bool,
 ) (deleted int, err error) {
 	defer func() { err = kverr.AfterCount(deleted, err) }()
@@ -65,7 +73,7 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 	remove := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
 		match := matches(s, whole, rec)
 		if match {
-			t.keys.Delete(tx, s, rec.stored())
+			t.keys.Delete(tx, s, rec)
 			lowered = append(lowered, sumKeysOf(s, rec)...)
 		}
 		return match, nil
@@ -97,7 +105,7 @@ func (t *Table[T]) deleteAll(ctx context.Context, n *kv.Node, from source, q Que
 
 // checkLayout fails as a write would if the table has another layout. A call on many records would
 // otherwise find none, and return nil. It asks only the partition of a prefix.
-func (t *Table[T]) checkLayout(ctx context.Context, n *kv.Node, prefix Key) error {
+func (t *table) checkLayout(ctx context.Context, n *kv.Node, prefix Key) error {
 	s, err := t.currentSchema(ctx, n, prefix)
 	if err != nil {
 		return err
@@ -114,8 +122,8 @@ func nextHits(
 		for h, err := range from.walk(n.Reader(ctx, kv.Linearizable()), s, size) {
 			if err != nil {
 				return err
-			} else if !slices.Contains(ids, h.id) {
-				ids, places = append(ids, h.id), append(places, h.place)
+			} else if !slices.Contains(ids, Key{h.ID}) {
+				ids, places = append(ids, Key{h.ID}), append(places, h.place)
 			}
 			if len(ids) == size {
 				break
@@ -130,6 +138,10 @@ func nextHits(
 // that, only records from a backup need Options.Upgrade. So call it when no older program runs any
 // more. It works in small transactions. After an error, call it again.
 func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err error) {
+	return t.core.rewriteAll(ctx, n)
+}
+
+func (t *table) rewriteAll(ctx context.Context, n *kv.Node) (rewritten int, err error) {
 	if err := t.checkLayout(ctx, n, Key{}); err != nil {
 		return 0, err
 	}
@@ -144,8 +156,8 @@ func (t *Table[T]) Rewrite(ctx context.Context, n *kv.Node) (rewritten int, err 
 	return rewritten, kverr.AfterCount(rewritten, err)
 }
 
-func (t *Table[T]) rewrite(tx *kv.Tx, _ schema, rec *record) (bool, error) {
-	if rec.version >= t.options.Version {
+func (t *table) rewrite(tx *kv.Tx, _ schema, rec *record) (bool, error) {
+	if rec.Version >= t.options.Version {
 		return false, nil
 	}
 	v, err := t.decode(rec)
@@ -155,5 +167,5 @@ func (t *Table[T]) rewrite(tx *kv.Tx, _ schema, rec *record) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return true, t.Put(tx, v)
+	return true, t.put(tx, v, true)
 }

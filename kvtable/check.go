@@ -28,6 +28,10 @@ type Report struct {
 // have the same key in a unique index. It still repairs the others. Delete or change such a record,
 // and call it again.
 func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
+	return t.core.check(ctx, n)
+}
+
+func (t *table) check(ctx context.Context, n *kv.Node) (Report, error) {
 	var report Report
 	err := t.mendSchema(ctx, n, true)
 	if err == nil { // first, because a counter that is no number would fail the repair of records
@@ -64,8 +68,8 @@ func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 }
 
 // repair reindexes a record, unless it has the right keys, and each has its entry and claim.
-func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
-	if rec.version > t.options.Version {
+func (t *table) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
+	if rec.Version > t.options.Version {
 		return false, nil
 	}
 	v, err := t.decode(rec)
@@ -76,11 +80,11 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 		return false, err
 	}
 	sound, old := true, *rec
-	old.indexed = slices.Clone(rec.indexed)
+	old.Indexed = slices.Clone(rec.Indexed)
 	var keys [][]byte
 	for _, x := range t.indexes {
 		stored := s.Named(x.name)
-		in := old.in(stored.Number)
+		in := old.In(stored.Number)
 		if !stored.Kept() || !x.isKindOf(stored) {
 			continue
 		} else if in == nil {
@@ -93,7 +97,7 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			continue
 		}
 		for _, key := range in.Keys {
-			keys = append(keys, t.keys.Entry(x.name, key, rec.id.text))
+			keys = append(keys, t.keys.Entry(x.name, key, rec.ID))
 			if in.Claimed {
 				keys = append(keys, t.keys.Claim(x.name, key))
 			}
@@ -103,7 +107,7 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 	}
 	items, err := tx.GetMany(keys)
 	if err != nil || sound && !slices.ContainsFunc(items, func(it kv.Item) bool {
-		return !it.Exists() || len(it.Value) > 0 && string(it.Value) != rec.id.text
+		return !it.Exists() || len(it.Value) > 0 && string(it.Value) != rec.ID
 	}) {
 		return false, err
 	}
@@ -111,7 +115,7 @@ func (t *Table[T]) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 }
 
 // removeStrays deletes the entries, or the claims, whose records do not have their keys.
-func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, removed *int) error {
+func (x *index) removeStrays(ctx context.Context, n *kv.Node, claims bool, removed *int) error {
 	t := x.table
 	base := t.keys.Entries(x.name)
 	if claims {
@@ -142,7 +146,7 @@ func (x *Index[T]) removeStrays(ctx context.Context, n *kv.Node, claims bool, re
 			}
 			var suspects [][]byte // they may be gone since the scan
 			for i, rec := range records {
-				if !rec.in(stored.Number).Has(keys[i]) {
+				if !rec.In(stored.Number).Has(keys[i]) {
 					suspects = append(suspects, full[i])
 				}
 			}

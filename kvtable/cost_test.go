@@ -37,17 +37,17 @@ func grow(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
 
 // pour stores what grow would, but in batches and without a read. That is several times as fast.
 func pour(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
-	s, err := users.readSchema(n.Reader(b.Context()), users.keys.AnySchema())
+	s, err := users.core.readSchema(n.Reader(b.Context()), users.core.keys.AnySchema())
 	must(b, err)
 	var batch kv.Batch
 	for i := from; i < to; i++ {
-		d, err := users.encode(numbered(i))
+		d, err := users.core.encode(new(numbered(i)))
 		must(b, err)
-		rec, err := users.successor(s, nil, d)
+		rec, err := users.core.successor(s, nil, d)
 		must(b, err)
-		batch.Set(users.keys.Record(rec.id.text), users.keys.Encode(rec.stored()))
+		batch.Set(users.core.keys.Record(rec.ID), users.core.keys.Encode(&rec))
 		for _, x := range s.Indexes {
-			batch.Set(users.keys.Entry(x.Name, rec.in(x.Number).Keys[0], rec.id.text), nil)
+			batch.Set(users.core.keys.Entry(x.Name, rec.In(x.Number).Keys[0], rec.ID), nil)
 		}
 		if batch.Len() >= 4000 || i == to-1 {
 			_, err = n.Write(b.Context(), &batch)

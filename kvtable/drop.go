@@ -18,6 +18,10 @@ import (
 //
 // It is no error if the index is not unique, or does not exist.
 func (t *Table[T]) DropUnique(ctx context.Context, n *kv.Node, name string) error {
+	return t.core.dropUnique(ctx, n, name)
+}
+
+func (t *table) dropUnique(ctx context.Context, n *kv.Node, name string) error {
 	if !tableformat.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
@@ -40,6 +44,10 @@ func (t *Table[T]) DropUnique(ctx context.Context, n *kv.Node, name string) erro
 //
 // It is no error if there is no such index. After an error, call it again to delete what is left.
 func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error {
+	return t.core.dropIndex(ctx, n, name)
+}
+
+func (t *table) dropIndex(ctx context.Context, n *kv.Node, name string) error {
 	if !tableformat.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
@@ -58,7 +66,7 @@ func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error
 
 // clear deletes the keys of a dropped index. Each step reads the schema, because another process
 // may register a new index with the same name.
-func (t *Table[T]) clear(ctx context.Context, n *kv.Node, x storedIndex) error {
+func (t *table) clear(ctx context.Context, n *kv.Node, x storedIndex) error {
 	replaced := errors.New("the index was registered again")
 	for _, base := range t.keys.PrefixesOf(x.Name) {
 		if err := eachStep(ctx, n, base, func(keys []string) (int, error) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -14,10 +13,10 @@ import (
 
 // This file compares the type of the records with those that earlier programs had.
 
-func (t *Table[T]) ownType() jsonvalue.Type {
+func (t *table) ownType() jsonvalue.Type {
 	var fields jsonvalue.Fields
 	if t.options.Codec == nil {
-		fields = jsonvalue.FieldsOf(reflect.TypeFor[T]())
+		fields = jsonvalue.FieldsOf(t.valueType)
 	}
 	return jsonvalue.NewType(fields, t.options.Version, t.options.Upgrade != nil)
 }
@@ -35,7 +34,7 @@ func readTypes(r kv.Reader, l tableformat.Layout) (tableformat.Types, error) {
 }
 
 // checkType returns the table's history, unless a program's type clashes with it.
-func (t *Table[T]) checkType(r kv.Reader, host string) (tableformat.Types, error) {
+func (t *table) checkType(r kv.Reader, host string) (tableformat.Types, error) {
 	types, err := readTypes(r, t.keys)
 	if err != nil {
 		return types, err
@@ -62,16 +61,16 @@ func (t *Table[T]) checkType(r kv.Reader, host string) (tableformat.Types, error
 
 // hasRecordWith reports whether a record of the program's version, at either end of the table, has
 // one of some fields.
-func (t *Table[T]) hasRecordWith(r kv.Reader, paths []string) (bool, error) {
+func (t *table) hasRecordWith(r kv.Reader, paths []string) (bool, error) {
 	fields := t.ownType().Fields
 	for _, reverse := range []bool{false, true} {
 		for h, err := range t.walk(r, span{reverse: reverse}, sampleSize) {
 			if err != nil {
 				return false, err
 			}
-			held := fields.Held(h.data)
+			held := fields.Held(h.Data)
 			for _, path := range paths {
-				if _, found := held[path]; found && h.version == t.options.Version {
+				if _, found := held[path]; found && h.Version == t.options.Version {
 					return true, nil
 				}
 			}
@@ -82,7 +81,7 @@ func (t *Table[T]) hasRecordWith(r kv.Reader, paths []string) (bool, error) {
 
 // noteStart adds a program's type to the table's history. It is the last step of Prepare, so that a
 // program which has failed to start counts for nothing.
-func (t *Table[T]) noteStart(ctx context.Context, n *kv.Node) error {
+func (t *table) noteStart(ctx context.Context, n *kv.Node) error {
 	host := n.Status().ID
 	err := transact(ctx, n, func(tx *kv.Tx) error {
 		types, err := t.checkType(tx, host)
@@ -128,8 +127,8 @@ func misfitError(m jsonvalue.Misfit) error {
 // checkNewer fails if this program would read zero from a record of a higher version, for what has
 // another name there. To lack a field or to have an unknown one is an ordinary change, and so are
 // both if the history shows that they have nothing to do with each other.
-func (t *Table[T]) checkNewer(data []byte) error {
-	m := t.jsonTypes.Misfit(reflect.TypeFor[T](), data)
+func (t *table) checkNewer(data []byte) error {
+	m := t.jsonTypes.Misfit(t.valueType, data)
 	if len(m.Missing) > 0 &&
 		mayBeRenamed(t.historyOf(m.Unknown), t.options.Version, m.Missing, m.Unknown) {
 		return fmt.Errorf("%w; run a program of that version", misfitError(m))
@@ -139,7 +138,7 @@ func (t *Table[T]) checkNewer(data []byte) error {
 
 // historyOf returns the history as far as this process can learn it. It reads that anew only for a
 // field which has come since it last did.
-func (t *Table[T]) historyOf(fields []string) (types tableformat.Types) {
+func (t *table) historyOf(fields []string) (types tableformat.Types) {
 	if last := t.lastTypes.Load(); last != nil {
 		types = *last
 	}

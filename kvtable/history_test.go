@@ -61,7 +61,7 @@ func TestPrepareRefusesARenamedFieldAndAChangedType(t *testing.T) {
 		_, err := shop[cents](1, true).Rewrite(ctx, n)
 		must(t, err)
 		must(t, shop[cents](1, false).Prepare(ctx, n))
-		if types, err := readTypes(n.Reader(ctx), first.keys); types.Version() != 1 {
+		if types, err := readTypes(n.Reader(ctx), first.core.keys); types.Version() != 1 {
 			t.Errorf("got the highest version %d, %v; want 1", types.Version(), err)
 		}
 	})
@@ -104,7 +104,7 @@ func TestPrepareRefusesAProgramThatCanReadOrWriteNothing(t *testing.T) {
 		users.Unique("email", email)
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, user{ID: "good"}))
-		must(t, n.Set(ctx, users.keys.Record("bad#"), []byte(`1 0 $ {"Age":"x"}`)))
+		must(t, n.Set(ctx, users.core.keys.Record("bad#"), []byte(`1 0 $ {"Age":"x"}`)))
 		must(t, users.Prepare(ctx, n))
 		without := New("users", userID)
 		doesNotFit(t, without.Prepare(ctx, n), `lacks the unique index "email"`)

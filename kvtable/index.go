@@ -14,71 +14,83 @@ import (
 // Get returns the record with exactly this key, or kv.ErrNotFound. Of several, it returns the one
 // with the lowest ID.
 func (x *Index[T]) Get(r kv.Reader, key Key) (T, error) {
-	v, err := inOneRequest(r, func(r kv.Reader) (T, error) { return x.get(r, key) })
-	if err == nil || errors.Is(err, kv.ErrNotFound) {
-		err = cmp.Or(noteKey(x, key, err == nil), err)
-	}
+	var v T
+	err := x.core.get(r, key, &v)
 	return v, err
 }
 
-func (x *Index[T]) get(r kv.Reader, key Key) (v T, _ error) {
+func (x *index) get(r kv.Reader, key Key, v any) error {
+	rec, err := inOneRequest(r, func(r kv.Reader) (*record, error) { return x.find(r, key) })
+	if err == nil {
+		err = x.table.decodeInto(v, rec)
+	}
+	if err == nil || errors.Is(err, kv.ErrNotFound) {
+		err = cmp.Or(noteKey(x, key, err == nil), err)
+	}
+	return err
+}
+
+// find returns the first record with exactly this key, or kv.ErrNotFound.
+func (x *index) find(r kv.Reader, key Key) (*record, error) {
 	t := x.table
-	if key.isNone() || len(key.text) > MaxKeySize {
-		return v, kv.ErrNotFound
+	if key.isNone() || key.isTooLong() {
+		return nil, kv.ErrNotFound
 	}
 	if x.unique {
 		claim, s, err := t.withSchema(r, t.keys.Claim(x.name, key.text))
 		if err != nil {
-			return v, err
+			return nil, err
 		} else if stored := s.Named(x.name); stored.Claimed && stored.Kept() {
 			return x.holder(r, claim, stored.Number, key)
 		}
 	}
 	for h, err := range x.walk(r, span{prefix: t.keys.Place(key.text, "")}, 1) {
-		if err != nil {
-			return v, err
-		}
-		return t.decode(h.record)
+		return h.record, err
 	}
-	return v, kv.ErrNotFound
+	return nil, kv.ErrNotFound
 }
 
-func (x *Index[T]) holder(r kv.Reader, claim kv.Item, number int, key Key) (v T, _ error) {
+func (x *index) holder(r kv.Reader, claim kv.Item, number int, key Key) (*record, error) {
 	if claim.Exists() {
-		if rec, err := x.table.read(r, Key{string(claim.Value)}); err != nil {
-			return v, err
-		} else if rec.in(number).Has(key.text) {
-			return x.table.decode(rec)
+		rec, err := x.table.read(r, Key{string(claim.Value)}, new(record))
+		if err != nil || rec.In(number).Has(key.text) {
+			return rec, err
 		}
 	}
-	return v, kv.ErrNotFound
+	return nil, kv.ErrNotFound
 }
 
 // List returns a page of the records, in the order of their keys. It reads only that page, however
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
 // In a transaction it takes up to three of the 64 scans.
-func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) { return x.whole().List(r, q) }
+func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) {
+	return listOf[T](&x.core.whole, r, &q)
+}
 
 // All yields the records in the order of their keys. An error is the last thing that it yields.
 //
 // Outside a transaction or snapshot, it stops at the last key that there was at its start. A record
 // whose key moves ahead of the loop, but not beyond that one, comes again.
-func (x *Index[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return x.whole().All(r, q) }
+func (x *Index[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] {
+	return allOf[T](&x.core.whole, r, &q)
+}
 
 // Count returns how many records All would yield. It reads their index keys, and not the records.
-func (x *Index[T]) Count(r kv.Reader, q Query) (count int, _ error) { return x.whole().Count(r, q) }
+func (x *Index[T]) Count(r kv.Reader, q Query) (count int, _ error) {
+	return x.core.whole.count(r, &q)
+}
 
-func (x *Index[T]) types() *seenTypes { return &x.seen }
+func (x *index) types() *seenTypes { return &x.seen }
 
-func (x *Index[T]) title() string {
+func (x *index) title() string {
 	if x.sum {
 		return fmt.Sprintf("sum %q of %s", x.name, x.table.title())
 	}
 	return fmt.Sprintf("index %q of %s", x.name, x.table.title())
 }
 
-func (x *Index[T]) first(r kv.Reader, s span) (place string, _ error) {
-	w := walker[T]{Index: x, r: r, span: s, yield: func(h hit, _ error) bool {
+func (x *index) first(r kv.Reader, s span) (place string, _ error) {
+	w := walker{index: x, r: r, span: s, yield: func(h hit, _ error) bool {
 		place = h.place
 		return false
 	}}
@@ -86,12 +98,12 @@ func (x *Index[T]) first(r kv.Reader, s span) (place string, _ error) {
 	return place, err
 }
 
-func (x *Index[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
+func (x *index) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
-		w := walker[T]{Index: x, r: r, span: s, yield: func(h hit, _ error) bool {
+		w := walker{index: x, r: r, span: s, yield: func(h hit, _ error) bool {
 			if key, _ := tableformat.ParsePlace(h.place); len(key) > MaxKeySize &&
 				h.record != nil { // a marked record
-				yield(hit{}, x.table.tooLarge(h.id, "bytes in an index key", MaxKeySize))
+				yield(hit{}, x.table.tooLarge(Key{h.ID}, "bytes in an index key", MaxKeySize))
 				return false
 			}
 			return yield(h, nil)
@@ -106,8 +118,8 @@ func (x *Index[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 //
 // Outside a transaction, records are marked and unmarked during a walk. None is missed by that: the
 // marks are read first, a mark goes only after its record has entries, and marking deletes none.
-type walker[T any] struct {
-	*Index[T]
+type walker struct {
+	*index
 	r        kv.Reader
 	span     span // its skip is what is left of that
 	yield    func(hit, error) bool
@@ -117,7 +129,7 @@ type walker[T any] struct {
 	done     bool            // the caller has stopped
 }
 
-func (w *walker[T]) run(want int) error {
+func (w *walker) run(want int) error {
 	base := w.table.keys.Entries(w.name)
 	err := w.findMarked()
 	if err == nil {
@@ -149,9 +161,9 @@ func (w *walker[T]) run(want int) error {
 	return w.stillBuilt(w.r, w.span, w.number)
 }
 
-func (w *walker[T]) give(h hit) { w.done, w.span.skip = !w.yield(h, nil), w.span.skip-1 }
+func (w *walker) give(h hit) { w.done, w.span.skip = !w.yield(h, nil), w.span.skip-1 }
 
-func (w *walker[T]) findMarked() error {
+func (w *walker) findMarked() error {
 	number, records, err := w.readMarks(w.r, w.span)
 	w.number = number
 	if err != nil {
@@ -162,10 +174,10 @@ func (w *walker[T]) findMarked() error {
 	}
 	for _, rec := range records {
 		if rec != nil && w.isMarked != nil {
-			w.isMarked[rec.id.text] = true
+			w.isMarked[rec.ID] = true
 		}
 		for _, key := range w.presentKeys(rec, w.number) {
-			if at := w.table.keys.Place(key, rec.id.text); w.span.has(at) {
+			if at := w.table.keys.Place(key, rec.ID); w.span.has(at) {
 				w.marked = append(w.marked, hit{at, rec})
 			}
 		}
@@ -176,8 +188,8 @@ func (w *walker[T]) findMarked() error {
 
 // presentKeys returns the keys that a record has in the index. The record may be nil. One that this
 // program cannot decode keeps its earlier keys, so it fails only the queries that reach those.
-func (x *Index[T]) presentKeys(rec *record, number int) []string {
-	in := rec.in(number)
+func (x *index) presentKeys(rec *record, number int) []string {
+	in := rec.In(number)
 	if in == nil {
 		return nil
 	} else if in.Marked {
@@ -190,7 +202,7 @@ func (x *Index[T]) presentKeys(rec *record, number int) []string {
 
 // pass yields the records of some entries that still have the entry's key. It reads none while it
 // skips, because only the entries of marked and expired records can be out of date.
-func (w *walker[T]) pass(entries []entry) (err error) {
+func (w *walker) pass(entries []entry) (err error) {
 	var records []*record // of the entries that are left, once one is needed
 	for ; len(entries) > 0; entries = entries[1:] {
 		at, shown := entries[0].place, false
@@ -221,7 +233,7 @@ func (w *walker[T]) pass(entries []entry) (err error) {
 	return nil
 }
 
-func (w *walker[T]) recordsOf(entries []entry) ([]*record, error) {
+func (w *walker) recordsOf(entries []entry) ([]*record, error) {
 	ids := make([]Key, len(entries))
 	for i, e := range entries {
 		_, ids[i].text = tableformat.ParsePlace(e.place)

@@ -48,6 +48,9 @@ func (k Key) IsZero() bool { return k.text == "" }
 // isNone reports whether a key leaves a record out of an index.
 func (k Key) isNone() bool { return k.IsZero() || k == absent }
 
+// isTooLong reports whether a key is longer than any that a record can have.
+func (k Key) isTooLong() bool { return len(k.text) > MaxKeySize }
+
 // String returns the key as it stands in the store, such as "ann#!b42#" for K("ann", 42). These
 // strings sort as the keys do. ParseKey is the way back. In the keys of a partitioned table, braces
 // stand around the first part.

@@ -3,7 +3,6 @@ package kvtable
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -11,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/kverr"
 )
 
@@ -38,7 +38,19 @@ func Replace() LoadOption { return LoadOption{replace: true} }
 func (t *Table[T]) Load(
 	ctx context.Context, n *kv.Node, rows iter.Seq2[T, error], opts ...LoadOption,
 ) (int, error) {
-	l := loader[T]{Table: t, n: n, size: loadSize, replace: slices.Contains(opts, Replace())}
+	return t.core.load(ctx, n, opts, func(yield func(any, error) bool) {
+		var row T
+		rows(func(v T, err error) bool {
+			row = v
+			return yield(&row, err)
+		})
+	})
+}
+
+func (t *table) load(
+	ctx context.Context, n *kv.Node, opts []LoadOption, rows iter.Seq2[any, error],
+) (int, error) {
+	l := loader{table: t, n: n, size: loadSize, replace: slices.Contains(opts, Replace())}
 	l.done.progress = t.progress(n, "Load")
 	defer l.done.progress.end()
 	if err := l.run(ctx, rows); err != nil {
@@ -49,8 +61,8 @@ func (t *Table[T]) Load(
 	return l.done.written, nil
 }
 
-type loader[T any] struct {
-	*Table[T]
+type loader struct {
+	*table
 	n       *kv.Node
 	replace bool
 	size    int // of the next transaction
@@ -103,7 +115,7 @@ func markUnconfirmed(rows []row) {
 	}
 }
 
-func (l *loader[T]) run(ctx context.Context, rows iter.Seq2[T, error]) error {
+func (l *loader) run(ctx context.Context, rows iter.Seq2[any, error]) error {
 	if err := l.checkPrepared(ctx); err != nil {
 		return err
 	}
@@ -132,7 +144,7 @@ func (l *loader[T]) run(ctx context.Context, rows iter.Seq2[T, error]) error {
 }
 
 // checkPrepared fails at once where each batch would wait in vain for Prepare.
-func (l *loader[T]) checkPrepared(ctx context.Context) error {
+func (l *loader) checkPrepared(ctx context.Context) error {
 	s, err := l.currentSchema(ctx, l.n, Key{})
 	if err != nil {
 		return err
@@ -143,7 +155,7 @@ func (l *loader[T]) checkPrepared(ctx context.Context) error {
 }
 
 // stopsAt returns the error for the first row that is not stored.
-func (l *loader[T]) stopsAt(id Key, err error) error {
+func (l *loader) stopsAt(id Key, err error) error {
 	at := fmt.Sprint("row ", l.done.progress.count+1)
 	if !id.isNone() {
 		at += fmt.Sprintf(", with the ID %.200s", id.quoted())
@@ -152,7 +164,7 @@ func (l *loader[T]) stopsAt(id Key, err error) error {
 }
 
 // flush writes the batch, up to a record that is refused.
-func (l *loader[T]) flush(ctx context.Context) error {
+func (l *loader) flush(ctx context.Context) error {
 	for left := l.batch; len(left) > 0; {
 		some := left[:min(l.size, len(left))]
 		var passed int
@@ -189,11 +201,8 @@ func (l *loader[T]) flush(ctx context.Context) error {
 
 // putMany puts records until one is refused or tx has written much, and returns how many it has
 // passed. It reads what they need with two requests.
-func (l *loader[T]) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
-	keys := make([][]byte, len(rows), len(rows)+1)
-	for i, d := range rows {
-		keys[i] = l.keys.Record(d.id.text)
-	}
+func (l *loader) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
+	keys := l.keys.RecordKeys(len(rows), func(i int) string { return rows[i].id.text })
 	items, err := tx.GetMany(append(keys, l.keys.SchemaBeside(keys[0])))
 	if err != nil {
 		return 0, err
@@ -226,7 +235,7 @@ func (l *loader[T]) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
 }
 
 // claimsOf returns the keys of the claims that records need, as many as one request reads.
-func (l *loader[T]) claimsOf(s schema, rows []row) (claims [][]byte) {
+func (l *loader) claimsOf(s schema, rows []row) (claims [][]byte) {
 	for _, x := range l.indexes {
 		if !s.Named(x.name).Unique {
 			continue
@@ -242,8 +251,9 @@ func (l *loader[T]) claimsOf(s schema, rows []row) (claims [][]byte) {
 	return claims
 }
 
-func (l *loader[T]) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) (outcome, error) {
-	old, err := l.parse(it)
+func (l *loader) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) (outcome, error) {
+	var space record
+	old, err := l.parseAs(d.id, it, &space)
 	switch {
 	case err != nil:
 		return 0, err
@@ -256,23 +266,23 @@ func (l *loader[T]) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) (outcome, 
 	next, err := l.successor(s, old, d)
 	if err != nil {
 		return 0, err
-	} else if old != nil && old.expires.Equal(next.expires) && !next.indexed.Marked() &&
-		bytes.Equal(l.keys.Encode(next.stored()), it.Value) {
+	} else if old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked() &&
+		bytes.Equal(l.keys.Encode(&next), it.Value) {
 		return rowEqual, nil
 	}
-	return rowWritten, l.write(tx, s, old, next)
+	return rowWritten, l.write(tx, s, old, &next)
 }
 
 // equals reports whether this program reads the value of a row from a record.
-func (l *loader[T]) equals(old *record, d draft) bool {
-	if old.version == l.options.Version && bytes.Equal(old.data, d.data) {
+func (l *loader) equals(old *record, d draft) bool {
+	if old.Version == l.options.Version && bytes.Equal(old.Data, d.data) {
 		return true
 	}
 	v, err := l.decode(old)
 	if err != nil {
 		return false
 	} else if l.options.Codec == nil {
-		data, _ := json.Marshal(v)
+		data, _ := jsonvalue.Text(v)
 		return bytes.Equal(data, d.data)
 	}
 	want, err := l.decodeData(d.data) // a codec need not give a value the same bytes each time

@@ -55,7 +55,7 @@ func TestLoadOutlastsAFailoverAndCanBeRepeated(t *testing.T) {
 		if count != len(all) || err != nil {
 			t.Fatalf("got %d, %v; want %d", count, err, len(all))
 		}
-		first, _ := n.Lookup(ctx, users.keys.Record("u00000#"))
+		first, _ := n.Lookup(ctx, users.core.keys.Record("u00000#"))
 		all[1].Age = 77
 		count, err = users.Load(ctx, n, rowsOf(all[:10]...), Replace())
 		again, _ := n.Lookup(ctx, first.Key)
@@ -151,7 +151,7 @@ func TestLoadCountsARowWhoseCommitWasUnconfirmed(t *testing.T) {
 		rows := []row{{outcome: rowWritten}, {outcome: rowEqual}}
 		markUnconfirmed(rows)
 		rows[0].outcome = rowEqual // the next run finds it stored
-		done := account{progress: New("users", userID).progress(n, "Load")}
+		done := account{progress: New("users", userID).core.progress(n, "Load")}
 		done.add(rows)
 		if done.written != 1 {
 			t.Errorf("got %d rows written, want 1", done.written)

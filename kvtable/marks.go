@@ -14,7 +14,7 @@ import (
 // maxMarks is how many marked records a query reads before it gives up with ErrBuilding.
 const maxMarks = 500
 
-func (x *Index[T]) notBuilt() error {
+func (x *index) notBuilt() error {
 	if x.table.unbuilt.Load() { // the cause names records, which may be another tenant's
 		return fmt.Errorf("%w: %s, because a build has failed; the node's log says why",
 			ErrBuilding, x.title())
@@ -23,7 +23,7 @@ func (x *Index[T]) notBuilt() error {
 }
 
 // builtIn returns the index as the schema has it, if it may answer queries.
-func (x *Index[T]) builtIn(s schema) (storedIndex, error) {
+func (x *index) builtIn(s schema) (storedIndex, error) {
 	stored := s.Named(x.name)
 	if !stored.Kept() || !stored.Built || !x.isKindOf(stored) {
 		return stored, x.notBuilt()
@@ -33,7 +33,7 @@ func (x *Index[T]) builtIn(s schema) (storedIndex, error) {
 
 // state reads the copy of the schema in the partition of a span. It returns the number of the
 // index, and whether that may have marks.
-func (x *Index[T]) state(r kv.Reader, in span) (number int, flagged bool, _ error) {
+func (x *index) state(r kv.Reader, in span) (number int, flagged bool, _ error) {
 	t := x.table
 	s, err := t.readSchema(r, []byte(t.keys.Entries(x.name)+in.home()))
 	if err != nil {
@@ -44,7 +44,7 @@ func (x *Index[T]) state(r kv.Reader, in span) (number int, flagged bool, _ erro
 }
 
 // readMarks returns the number of the index, and the records that have a mark. Some may be nil.
-func (x *Index[T]) readMarks(r kv.Reader, in span) (number int, _ []*record, err error) {
+func (x *index) readMarks(r kv.Reader, in span) (number int, _ []*record, err error) {
 	t := x.table
 	if t.keys.Partitioned || x.sum {
 		var flagged bool
@@ -76,7 +76,7 @@ type markList struct {
 
 // listMarks scans the marks once in each run of a transaction, which has only so many scans. A
 // write that marks a record clears the notes of its run.
-func (x *Index[T]) listMarks(r kv.Reader) (marks markList, _ error) {
+func (x *index) listMarks(r kv.Reader) (marks markList, _ error) {
 	base, notes := x.table.keys.Marks(x.name), doorOf(r).Notes()
 	if noted, ok := notes[base].(markList); ok {
 		return noted, nil
@@ -98,7 +98,7 @@ func (x *Index[T]) listMarks(r kv.Reader) (marks markList, _ error) {
 
 // stillBuilt fails if the index with this number was dropped, and so may have lost entries while a
 // query read them.
-func (x *Index[T]) stillBuilt(r kv.Reader, in span, number int) (err error) {
+func (x *index) stillBuilt(r kv.Reader, in span, number int) (err error) {
 	var now int
 	if t := x.table; t.keys.Partitioned || x.sum {
 		now, _, err = x.state(r, in)

@@ -85,8 +85,8 @@ func TestSweepPassesRecordsWithManyLongKeys(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		old, next := New("u", userID), New("u", userID)
 		byTag := next.Multi("tags", tags)
-		must(t, byTag.register(t.Context(), n)) // Prepare of a process that has ended since
-		must(t, byTag.complete(t.Context(), n))
+		must(t, byTag.core.register(t.Context(), n)) // Prepare of a process that has ended since
+		must(t, byTag.core.complete(t.Context(), n))
 		for i := range 240 {
 			u := user{ID: fmt.Sprintf("a%03d", i)}
 			must(t, put(t, n, old, u))
@@ -99,7 +99,7 @@ func TestSweepPassesRecordsWithManyLongKeys(t *testing.T) {
 		must(t, next.Prepare(t.Context(), n))
 		time.Sleep(5 * time.Second)
 		if _, err := byTag.List(n.Reader(t.Context()), Query{Limit: 1}); err != nil {
-			t.Errorf("query: %v\nsweep: %v", err, byTag.sweep(t.Context(), n))
+			t.Errorf("query: %v\nsweep: %v", err, byTag.core.sweep(t.Context(), n))
 		}
 	})
 }
@@ -156,8 +156,8 @@ func TestEntriesExpireWithAMarkedRecord(t *testing.T) {
 		}}
 		old, next := New("u", userID, o), New("u", userID, o)
 		byAge := next.Index("age", age)
-		must(t, byAge.register(t.Context(), n)) // Prepare of a process that is then rolled back
-		must(t, byAge.complete(t.Context(), n))
+		must(t, byAge.core.register(t.Context(), n)) // Prepare of a process that is then rolled back
+		must(t, byAge.core.complete(t.Context(), n))
 		must(t, put(t, n, next, user{ID: "a", Email: "e"}))
 		must(t, put(t, n, old, user{ID: "a"}))
 		time.Sleep(5 * time.Minute)
@@ -195,10 +195,10 @@ func TestDuplicatesHoldUpNoOtherIndex(t *testing.T) {
 		users.Index("email", email)
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, user{ID: "a", Email: "e"}, user{ID: "b", Email: "e"}))
-		plain, err := users.lookUp(ctx, n, "email")
+		plain, err := users.core.lookUp(ctx, n, "email")
 		unique := plain
 		unique.Unique = true
-		must(t, cmp.Or(err, users.advance(ctx, n, plain, unique)))
+		must(t, cmp.Or(err, users.core.advance(ctx, n, plain, unique)))
 
 		next := New("u", userID)
 		next.Index("email", email)

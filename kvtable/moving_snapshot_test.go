@@ -23,7 +23,7 @@ func TestSumsAreComparedBesideWritersThatOutrunASnapshot(t *testing.T) {
 		users.Sum("ages", func(u user) (Key, int64) { return K(u.Age), 1 })
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, manyUsers(300)...))
-		_, amount := users.keys.CounterPair("all", "all#")
+		_, amount := users.core.keys.CounterPair("all", "all#")
 		_, err := n.Add(ctx, amount, 7)
 		must(t, err)
 		write := func(int) {
@@ -36,8 +36,8 @@ func TestSumsAreComparedBesideWritersThatOutrunASnapshot(t *testing.T) {
 				return err
 			}))
 		}
-		compare := func(every int) (all comparisons[user], err error) {
-			all.table = users
+		compare := func(every int) (all comparisons, err error) {
+			all.table = users.core
 			m := &movingSnapshot{n: n, table: users.Prefix(), fold: &all, every: every,
 				size: 16, passed: write}
 			err = m.run(ctx, func(tx *kv.ReadTx) (err error) {

@@ -96,7 +96,7 @@ func TestATenantNeedsOnlyItsGroup(t *testing.T) {
 		c, users, old := kvtest.NewGroup(t, 1, kvtest.Split(2)), tenants(true), tenants(true)
 		byAge, ages := users.Index("age", tenantAndAge), users.Sum("ages", agesOfTenant)
 		red := "red"
-		for cluster.KeySlot(users.keys.Record(K(red).text)) >= cluster.NumSlots/2 {
+		for cluster.KeySlot(users.core.keys.Record(K(red).text)) >= cluster.NumSlots/2 {
 			red += "!"
 		}
 		n := c.Node(0)

@@ -43,6 +43,10 @@ const (
 // If a record keeps it from building something, it takes back what would refuse the writes of the
 // program that runs on: the new sums, and the uniqueness that it could not establish.
 func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
+	return t.core.prepare(ctx, n)
+}
+
+func (t *table) prepare(ctx context.Context, n *kv.Node) error {
 	if err := t.registerAll(ctx, n); err != nil {
 		return err
 	}
@@ -60,11 +64,15 @@ func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
 // It does wait for an index that is to become unique, because writes rely on that. If the build
 // fails later, the node's log says why.
 func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
+	return t.core.prepareInBackground(ctx, n)
+}
+
+func (t *table) prepareInBackground(ctx context.Context, n *kv.Node) error {
 	if err := t.registerAll(ctx, n); err != nil {
 		return err
 	}
 	unique := slices.DeleteFunc(slices.Clone(t.indexes),
-		func(x *Index[T]) bool { return !x.unique })
+		func(x *index) bool { return !x.unique })
 	if err := t.completeOrTakeBack(ctx, n, unique); err != nil {
 		return err
 	}
@@ -92,7 +100,7 @@ func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
 }
 
 // completeAtLength builds all indexes, however long the store is away in between.
-func (t *Table[T]) completeAtLength(ctx context.Context, n *kv.Node) (err error) {
+func (t *table) completeAtLength(ctx context.Context, n *kv.Node) (err error) {
 	defer asError(&err)
 	for {
 		err := t.completeOrTakeBack(ctx, n, t.indexes)
@@ -104,7 +112,7 @@ func (t *Table[T]) completeAtLength(ctx context.Context, n *kv.Node) (err error)
 }
 
 // registerAll checks the declaration, and makes all writers keep its indexes.
-func (t *Table[T]) registerAll(ctx context.Context, n *kv.Node) error {
+func (t *table) registerAll(ctx context.Context, n *kv.Node) error {
 	if err := t.mendSchema(ctx, n, false); err != nil {
 		return err
 	}
@@ -149,8 +157,8 @@ func isFinal(err error) bool {
 		func(target error) bool { return errors.Is(err, target) })
 }
 
-func (t *Table[T]) completeOrTakeBack(
-	ctx context.Context, n *kv.Node, indexes []*Index[T],
+func (t *table) completeOrTakeBack(
+	ctx context.Context, n *kv.Node, indexes []*index,
 ) (err error) {
 	panicked := true
 	defer func() {
@@ -166,7 +174,7 @@ func (t *Table[T]) completeOrTakeBack(
 
 // takeBack ends what is half built and refuses other programs' writes. A plain index refuses none,
 // so it keeps its progress for the next try.
-func (t *Table[T]) takeBack(ctx context.Context, n *kv.Node) error {
+func (t *table) takeBack(ctx context.Context, n *kv.Node) error {
 	var sums []storedIndex
 	for _, x := range t.indexes {
 		stored, err := t.lookUp(ctx, n, x.name)
@@ -192,7 +200,7 @@ func (t *Table[T]) takeBack(ctx context.Context, n *kv.Node) error {
 	return nil
 }
 
-func (t *Table[T]) lookUp(ctx context.Context, n *kv.Node, name string) (x storedIndex, err error) {
+func (t *table) lookUp(ctx context.Context, n *kv.Node, name string) (x storedIndex, err error) {
 	err = persist(ctx, func() error {
 		x, err = t.storedIndex(n.Reader(ctx, kv.Linearizable()), name)
 		return err
@@ -201,7 +209,7 @@ func (t *Table[T]) lookUp(ctx context.Context, n *kv.Node, name string) (x store
 }
 
 // register makes all writers keep the index.
-func (x *Index[T]) register(ctx context.Context, n *kv.Node) error {
+func (x *index) register(ctx context.Context, n *kv.Node) error {
 	t := x.table
 	stored, err := t.lookUp(ctx, n, x.name)
 	if err == nil && stored.Dropped {

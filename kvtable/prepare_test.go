@@ -52,10 +52,10 @@ func TestBuildContinuesAndIsShared(t *testing.T) {
 
 // withoutSweeper prepares a table, and leaves its marks alone.
 func withoutSweeper(t *testing.T, n *kv.Node, users *Table[user]) {
-	users.sweeping.Store(n, nil)
+	users.core.sweeping.Store(n, nil)
 	must(t, users.Prepare(t.Context(), n))
 	time.Sleep(time.Second)
-	users.sweeping.Delete(n)
+	users.core.sweeping.Delete(n)
 }
 
 func TestWritersThatLackAnIndex(t *testing.T) {
@@ -128,7 +128,7 @@ func TestChangedFunctionsAndRawWrites(t *testing.T) {
 		is(t, changed.Prepare(ctx, n), ErrSchema)
 		is(t, New("users", email).Prepare(ctx, n), ErrSchema)
 
-		l := users.keys
+		l := users.core.keys
 		must(t, errors.Join(n.Delete(ctx, l.Entry("age", "!a0#", "u00000#")),
 			n.Delete(ctx, l.Claim("email", "1@x#")), n.Delete(ctx, l.Schemas()[0]),
 			n.Delete(ctx, l.Built("age")), n.Delete(ctx, l.Record("u00002#")),
@@ -169,14 +169,14 @@ func TestFailedPrepareLeavesTheOldProgramWriting(t *testing.T) {
 			if name == "expiry" {
 				must(t, put(t, n, old, user{ID: "trial", Age: -1}))
 			}
-			for _, x := range next.indexes {
+			for _, x := range next.core.indexes {
 				must(t, x.register(ctx, n))
 			}
 			for i := range 3 { // without marks, as if they were older than the indexes
-				must(t, n.Set(ctx, old.keys.Record(fmt.Sprint(i, "#")),
+				must(t, n.Set(ctx, old.core.keys.Record(fmt.Sprint(i, "#")),
 					fmt.Appendf(nil, `1 0 $ {"ID":"%d"}`, i)))
 			}
-			if err := next.completeAtLength(ctx, n); !isFinal(err) {
+			if err := next.core.completeAtLength(ctx, n); !isFinal(err) {
 				t.Fatalf("%s: got %v, want a failure", name, err)
 			}
 			must(t, put(t, n, old, user{ID: "later", Age: -1}))

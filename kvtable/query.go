@@ -45,7 +45,10 @@ type Page[T any] struct {
 	Next  string // for Query.After; empty on the last page; safe in a URL
 }
 
-const defaultLimit = 100
+const (
+	defaultLimit = 100
+	firstItems   = 25 // how many a page has room for at first
+)
 
 // hit is a record at one place of a result.
 type hit struct {
@@ -79,25 +82,31 @@ func peek(r kv.Reader) kv.Reader {
 	return r
 }
 
-func (t *Table[T]) types() *seenTypes { return &t.seen }
-func (t *Table[T]) title() string     { return fmt.Sprintf("table %q", t.name) }
+func (t *table) types() *seenTypes { return &t.seen }
+func (t *table) title() string     { return fmt.Sprintf("table %q", t.name) }
 
-func (t *Table[T]) first(r kv.Reader, s span) (string, error) {
+func (t *table) first(r kv.Reader, s span) (string, error) {
 	return s.first(r, t.keys.Records())
 }
 
 // List returns a page of the records, in the order of their IDs. It reads only that page, however
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
-func (t *Table[T]) List(r kv.Reader, q Query) (Page[T], error) { return t.whole().List(r, q) }
+func (t *Table[T]) List(r kv.Reader, q Query) (Page[T], error) {
+	return listOf[T](&t.core.whole, r, &q)
+}
 
 // All yields the records in the order of their IDs. An error is the last thing that it yields.
 // Outside a transaction or snapshot, it stops at the last ID that there was at its start.
-func (t *Table[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] { return t.whole().All(r, q) }
+func (t *Table[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] {
+	return allOf[T](&t.core.whole, r, &q)
+}
 
 // Count returns how many records All would yield. It reads all their keys.
-func (t *Table[T]) Count(r kv.Reader, q Query) (count int, _ error) { return t.whole().Count(r, q) }
+func (t *Table[T]) Count(r kv.Reader, q Query) (count int, _ error) {
+	return t.core.whole.count(r, &q)
+}
 
-func (t *Table[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
+func (t *table) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
 		base := t.keys.Records()
 		s, err := s.ending(r, base)
@@ -112,7 +121,7 @@ func (t *Table[T]) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	}
 }
 
-func (t *Table[T]) walkByScan(r kv.Reader, s span, want int, yield func(hit, error) bool) error {
+func (t *table) walkByScan(r kv.Reader, s span, want int, yield func(hit, error) bool) error {
 	base := t.keys.Records()
 	for it, err := range s.scan(r, base, kv.Limit(want)) {
 		var rec *record
@@ -127,7 +136,7 @@ func (t *Table[T]) walkByScan(r kv.Reader, s span, want int, yield func(hit, err
 }
 
 // walkByKeys is for a walk that passes far more keys than it needs records.
-func (t *Table[T]) walkByKeys(r kv.Reader, s span, want int, yield func(hit, error) bool) error {
+func (t *table) walkByKeys(r kv.Reader, s span, want int, yield func(hit, error) bool) error {
 	skip := s.skip
 	for chunk, err := range s.chunks(r, t.keys.Records(), kv.KeysOnly(), want) {
 		if err != nil {

@@ -3,7 +3,6 @@ package kvtable
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -20,64 +19,53 @@ const (
 )
 
 type (
+	record      = tableformat.Record
 	schema      = tableformat.Schema
 	storedIndex = tableformat.Index
 	listing     = tableformat.Listing
 )
 
-// record is a tableformat.Record whose ID is a Key.
-type record struct {
-	id      Key
-	version int
-	indexed tableformat.Listings
-	data    []byte
-	expires time.Time
-}
-
-// in returns what the record has in an index, or nil. The record may be nil.
-func (r *record) in(number int) *listing {
-	if r == nil {
-		return nil
-	}
-	return r.indexed.In(number)
-}
-
-func (r *record) stored() *tableformat.Record {
-	if r == nil {
-		return nil
-	}
-	return &tableformat.Record{ID: r.id.text, Version: r.version, Indexed: r.indexed, Data: r.data,
-		Expires: r.expires}
-}
-
 // parse returns the record in an entry of the store, or nil if that holds nothing.
-func (t *Table[T]) parse(it kv.Item) (*record, error) {
+func (t *table) parse(it kv.Item) (*record, error) {
 	r, err := t.keys.Decode(it)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %q holds no record in a format that this release knows, or "+
-			"Options.Partitioned is wrong", ErrSchema, it.Key)
-	} else if r == nil {
+		return nil, noRecord(it.Key)
+	}
+	return r, nil
+}
+
+// parseAs is parse for an entry that was read by its ID. It puts the record into space.
+func (t *table) parseAs(id Key, it kv.Item, space *record) (*record, error) {
+	if !it.Exists() {
 		return nil, nil
 	}
-	return &record{Key{r.ID}, r.Version, r.Indexed, r.Data, r.Expires}, nil
+	*space = record{ID: id.text, Expires: it.ExpiresAt}
+	if t.keys.DecodeInto(space, it.Value) != nil {
+		return nil, noRecord(it.Key)
+	}
+	return space, nil
+}
+
+func noRecord(key []byte) error {
+	return fmt.Errorf("%w: %q holds no record in a format that this release knows, or "+
+		"Options.Partitioned is wrong", ErrSchema, key)
 }
 
 // write replaces a record. old may be nil. If it fails, it has written nothing.
-func (t *Table[T]) write(tx *kv.Tx, s schema, old, next *record) error {
-	if next.indexed.Marked() {
+func (t *table) write(tx *kv.Tx, s schema, old, next *record) error {
+	if next.Indexed.Marked() {
 		clear(doorOf(tx).Notes())
 	}
-	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old.stored(), Next: next.stored()}.
-		Write(tx)
+	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old, Next: next}.Write(tx)
 	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {
 		err = &TakenError{Table: t.name, Index: e.Index,
-			Duplicates: []Duplicate{{Key{e.Key}, []Key{{e.Holder}, next.id}}}}
+			Duplicates: []Duplicate{{Key{e.Key}, []Key{{e.Holder}, {next.ID}}}}}
 		if x := t.index(e.Index); x != nil && !x.unique {
 			return fmt.Errorf("%w; another program has made the index unique, and DropUnique "+
 				"undoes that", err)
 		}
 	} else if errors.Is(err, tableformat.ErrExpires) || errors.Is(err, tableformat.ErrFormat) {
-		return fmt.Errorf("%w: record %q of table %q: %w", ErrSchema, next.id, t.name, err)
+		return fmt.Errorf("%w: record %q of table %q: %w", ErrSchema, next.ID, t.name, err)
 	}
 	return err
 }

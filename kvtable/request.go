@@ -24,7 +24,7 @@ var errRequested = errors.New("kvtable: a check of the table is requested")
 
 // serveRequest starts a check that is requested, unless another process is the checker. seen
 // belongs to the sweeper, and says that there has been a request since the last answer.
-func (t *Table[T]) serveRequest(ctx context.Context, n *kv.Node, seen *bool) error {
+func (t *table) serveRequest(ctx context.Context, n *kv.Node, seen *bool) error {
 	request, err := lookUp(n.Reader(ctx), t.keys.Request())
 	if request.Exists() && len(request.Value) == 0 && t.letOthersAnswer(ctx, n) {
 		*seen = true
@@ -50,7 +50,7 @@ func (t *Table[T]) serveRequest(ctx context.Context, n *kv.Node, seen *bool) err
 
 // letOthersAnswer pauses if this program lacks an index of the table, and reports whether it has.
 // A program that declares them all gives kvctl the better answer.
-func (t *Table[T]) letOthersAnswer(ctx context.Context, n *kv.Node) bool {
+func (t *table) letOthersAnswer(ctx context.Context, n *kv.Node) bool {
 	s, _ := t.readSchema(n.Reader(ctx), t.keys.AnySchema()) // an error shows in the next step
 	return slices.ContainsFunc(s.Indexes, func(x storedIndex) bool {
 		return x.Kept() && t.declared(x) == nil
@@ -58,14 +58,14 @@ func (t *Table[T]) letOthersAnswer(ctx context.Context, n *kv.Node) bool {
 }
 
 // awaitCheck waits until no check is requested any more.
-func (t *Table[T]) awaitCheck(ctx context.Context, n *kv.Node) {
+func (t *table) awaitCheck(ctx context.Context, n *kv.Node) {
 	for errors.Is(t.serveRequest(ctx, n, new(bool)), errRequested) && sleep(ctx, pause) {
 	}
 }
 
 // answer checks the table, and then deletes the request or stores the error in it. If a write
 // fails here, or kvctl has asked again meanwhile, the request stays and is served again.
-func (t *Table[T]) answer(ctx context.Context, n *kv.Node, request kv.Version) {
+func (t *table) answer(ctx context.Context, n *kv.Node, request kv.Version) {
 	checking, stop := context.WithCancel(ctx)
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
@@ -89,12 +89,12 @@ func (t *Table[T]) answer(ctx context.Context, n *kv.Node, request kv.Version) {
 
 // restoreIndexes takes the steps of Prepare. The check comes before the build, because a table that
 // was deleted under writers may have records that list entries which are gone.
-func (t *Table[T]) restoreIndexes(ctx context.Context, n *kv.Node, check bool) (err error) {
+func (t *table) restoreIndexes(ctx context.Context, n *kv.Node, check bool) (err error) {
 	defer asError(&err)
 	if err := t.mendSchema(ctx, n, false); err != nil {
 		return err
 	}
-	var kept []*Index[T]
+	var kept []*index
 	for _, x := range t.indexes {
 		stored, err := t.lookUp(ctx, n, x.name)
 		if err == nil && !stored.Dropped {
@@ -105,7 +105,7 @@ func (t *Table[T]) restoreIndexes(ctx context.Context, n *kv.Node, check bool) (
 		}
 	}
 	if check {
-		_, err = t.Check(ctx, n)
+		_, err = t.check(ctx, n)
 	}
 	if err != nil {
 		return err

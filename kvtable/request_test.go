@@ -11,10 +11,10 @@ import (
 // answerTo requests a check as kvctl does, and returns the error in the answer.
 func answerTo(t *testing.T, n *kv.Node, table *Table[user]) string {
 	t.Helper()
-	must(t, n.Set(t.Context(), table.keys.Request(), nil))
+	must(t, n.Set(t.Context(), table.core.keys.Request(), nil))
 	for range 300 {
 		time.Sleep(pause)
-		it, err := lookUp(n.Reader(t.Context()), table.keys.Request())
+		it, err := lookUp(n.Reader(t.Context()), table.core.keys.Request())
 		if must(t, err); !it.Exists() || len(it.Value) > 0 {
 			return string(it.Value)
 		}
@@ -33,11 +33,11 @@ func TestProgramsGiveATableItsIndexesBack(t *testing.T) {
 		must(t, put(t, n, one, user{ID: "ann", Age: 1, Tags: []string{"a"}}))
 		time.Sleep(time.Second)
 		for it, err := range n.Scan(ctx, one.Prefix()) {
-			if must(t, err); !strings.HasPrefix(string(it.Key), one.keys.Records()) {
+			if must(t, err); !strings.HasPrefix(string(it.Key), one.core.keys.Records()) {
 				must(t, n.Delete(ctx, it.Key))
 			}
 		}
-		must(t, n.Set(ctx, one.keys.Checker(), nil, kv.TTL(checkerLease))) // one that has died
+		must(t, n.Set(ctx, one.core.keys.Checker(), nil, kv.TTL(checkerLease))) // one that has died
 		if failure := answerTo(t, n, one); failure != "" {
 			t.Fatal(failure)
 		}
@@ -53,7 +53,7 @@ func TestTheAnswerHasTheErrorOfTheCheck(t *testing.T) {
 		users.Index("tag", func(u user) Key { return K(u.Tags[0]) })
 		must(t, users.Prepare(t.Context(), n))
 		for value, want := range map[string]string{"{": "ann", `{"ID":"ann"}`: "panic"} {
-			must(t, n.Set(t.Context(), users.keys.Record("ann#"), []byte("1 0 $ "+value)))
+			must(t, n.Set(t.Context(), users.core.keys.Record("ann#"), []byte("1 0 $ "+value)))
 			if got := answerTo(t, n, users); !strings.Contains(got, want) {
 				t.Errorf("got the answer %q, want %q in it", got, want)
 			}

@@ -14,7 +14,7 @@ import (
 // This file tells kvctl whether this program can read the records that kvctl is about to write.
 
 // serveReviews answers the questions that are waiting. Of several programs, the first one counts.
-func (t *Table[T]) serveReviews(ctx context.Context, n *kv.Node) error {
+func (t *table) serveReviews(ctx context.Context, n *kv.Node) error {
 	base := t.keys.Reviews()
 	for question, err := range n.Scan(ctx, []byte(base), kv.Linearizable()) {
 		if err != nil {
@@ -46,7 +46,7 @@ func (t *Table[T]) serveReviews(ctx context.Context, n *kv.Node) error {
 
 // review reports whether a record lists other keys than its value has, or why this program cannot
 // take it. A refusal names no record, because kvctl groups records by it.
-func (t *Table[T]) review(c tableformat.Candidate) (stale bool, refusal string) {
+func (t *table) review(c tableformat.Candidate) (stale bool, refusal string) {
 	defer func() { // it would end the process
 		if p := recover(); p != nil {
 			refusal = fmt.Sprintf("it makes a function of the table panic: %.200v", p)
@@ -66,8 +66,8 @@ func (t *Table[T]) review(c tableformat.Candidate) (stale bool, refusal string) 
 		return false, fmt.Sprintf("it has version %d, and the service has version %d and no "+
 			"Options.Upgrade", rec.Version, own)
 	}
-	v, err := t.convert(rec.Version, rec.Data)
-	if err != nil {
+	v := t.newValue()
+	if err := t.convert(v, rec.Version, rec.Data); err != nil {
 		return false, fmt.Sprintf("the service cannot decode it: %.200v", err)
 	} else if t.id(v).text != rec.ID {
 		return false, "its value has another ID than its key"

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -22,7 +21,7 @@ type sample struct {
 	schema
 	types         tableformat.Types
 	upgradedBelow int // records of lower versions have needed an Upgrade
-	seen          map[Key]bool
+	seen          map[string]bool
 	// own counts the records of the program's version, and all those of lower versions too.
 	own, all decodings
 	failure  error // the first
@@ -47,7 +46,7 @@ func (s *sample) verdict() error {
 	return nil
 }
 
-func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node, types tableformat.Types) error {
+func (t *table) checkSample(ctx context.Context, n *kv.Node, types tableformat.Types) error {
 	r, base := n.Reader(ctx), t.keys.Records()
 	stored, err := t.readSchema(r, t.keys.AnySchema())
 	if err != nil {
@@ -60,7 +59,7 @@ func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node, types tableforma
 			return lacksUnique(t.name, x.Name)
 		}
 	}
-	s := &sample{schema: stored, types: types, seen: map[Key]bool{},
+	s := &sample{schema: stored, types: types, seen: map[string]bool{},
 		upgradedBelow: upgradedBelow(types, t.options.Version)}
 	for _, reverse := range []bool{false, true} {
 		for h, err := range t.walk(r, span{reverse: reverse}, sampleSize) {
@@ -93,57 +92,57 @@ func (t *Table[T]) checkSample(ctx context.Context, n *kv.Node, types tableforma
 	return s.verdict()
 }
 
-func (x *Index[T]) otherKind() error {
+func (x *index) otherKind() error {
 	return fmt.Errorf("%w: %s has the name of a stored index or sum of another kind; give it a "+
 		"new name", ErrSchema, x.title())
 }
 
-func (t *Table[T]) checkRecord(s *sample, rec *record) error {
-	if s.seen[rec.id] {
+func (t *table) checkRecord(s *sample, rec *record) error {
+	if s.seen[rec.ID] {
 		return nil
 	}
-	s.seen[rec.id] = true
-	t.seen.shapes.note(rec.id.text)
-	if !rec.expires.IsZero() && t.hasSum() {
+	s.seen[rec.ID] = true
+	t.seen.shapes.note(rec.ID)
+	if !rec.Expires.IsZero() && t.hasSum() {
 		return fmt.Errorf("%w: record %q of table %q: %w",
-			ErrSchema, rec.id, t.name, tableformat.ErrExpires)
+			ErrSchema, rec.ID, t.name, tableformat.ErrExpires)
 	}
-	if rec.version > t.options.Version {
+	if rec.Version > t.options.Version {
 		return nil
 	}
 	v, err := t.decode(rec)
 	s.all.add(err)
-	if rec.version == t.options.Version {
+	if rec.Version == t.options.Version {
 		s.own.add(err)
 	}
 	if err != nil {
 		s.failure = cmp.Or(s.failure, err)
 		return nil
 	}
-	if rec.version < s.upgradedBelow && t.options.Upgrade == nil && t.options.Codec == nil {
-		m := t.jsonTypes.Misfit(reflect.TypeFor[T](), rec.data)
-		if mayBeRenamed(s.types, rec.version, m.Unknown, m.Missing) {
+	if rec.Version < s.upgradedBelow && t.options.Upgrade == nil && t.options.Codec == nil {
+		m := t.jsonTypes.Misfit(t.valueType, rec.Data)
+		if mayBeRenamed(s.types, rec.Version, m.Unknown, m.Missing) {
 			return fmt.Errorf("%w: record %q of table %q has version %d: %w; keep Options.Upgrade "+
-				"until Rewrite has run", ErrSchema, rec.id, t.name, rec.version, misfitError(m))
+				"until Rewrite has run", ErrSchema, rec.ID, t.name, rec.Version, misfitError(m))
 		}
 	}
 	return t.checkKeys(s.schema, rec, v)
 }
 
-func (t *Table[T]) checkKeys(s schema, rec *record, v T) error {
-	if id := t.id(v); id != rec.id {
+func (t *table) checkKeys(s schema, rec *record, v any) error {
+	if id := t.id(v); id.text != rec.ID {
 		return fmt.Errorf("%w: record %q of table %q would have the ID %q; IDs cannot change",
-			ErrSchema, rec.id, t.name, id)
+			ErrSchema, rec.ID, t.name, id)
 	}
 	for _, x := range t.indexes {
 		stored := s.Named(x.name)
-		in := rec.in(stored.Number)
+		in := rec.In(stored.Number)
 		if !stored.Kept() || in == nil || in.Marked {
 			continue
 		} else if !slices.Equal(in.Keys, x.keysOf(v)) {
 			return fmt.Errorf("%w: record %q has %q in %s, and would get %q; give a changed index "+
 				"or sum a new name, or call Check after a raw write to the record",
-				ErrSchema, rec.id, in.Keys, x.title(), x.keysOf(v))
+				ErrSchema, rec.ID, in.Keys, x.title(), x.keysOf(v))
 		}
 		x.seen.shapes.note(in.Keys...)
 	}

@@ -17,7 +17,7 @@ type parsedSchema struct {
 }
 
 // parseSchema returns a schema that the caller must not change.
-func (t *Table[T]) parseSchema(it kv.Item) (schema, error) {
+func (t *table) parseSchema(it kv.Item) (schema, error) {
 	if !it.Exists() {
 		return schema{}, nil
 	}
@@ -35,13 +35,13 @@ func (t *Table[T]) parseSchema(it kv.Item) (schema, error) {
 	return s, nil
 }
 
-func (t *Table[T]) otherLayout() error {
+func (t *table) otherLayout() error {
 	return fmt.Errorf("%w: table %q was stored with Options.Partitioned %t, which cannot change; "+
 		"move the records to a table with another name", ErrSchema, t.name, !t.keys.Partitioned)
 }
 
 // readSchema reads the copy of the schema beside a key.
-func (t *Table[T]) readSchema(r kv.Reader, beside []byte) (schema, error) {
+func (t *table) readSchema(r kv.Reader, beside []byte) (schema, error) {
 	it, err := lookUp(r, t.keys.SchemaBeside(beside))
 	if err != nil {
 		return schema{}, err
@@ -50,7 +50,7 @@ func (t *Table[T]) readSchema(r kv.Reader, beside []byte) (schema, error) {
 }
 
 // currentSchema reads the copy of the schema in the partition of a prefix.
-func (t *Table[T]) currentSchema(ctx context.Context, n *kv.Node, in Key) (s schema, err error) {
+func (t *table) currentSchema(ctx context.Context, n *kv.Node, in Key) (s schema, err error) {
 	err = persist(ctx, func() error {
 		s, err = t.readSchema(n.Reader(ctx, kv.Linearizable()), t.keys.Record(in.text))
 		return err
@@ -59,7 +59,7 @@ func (t *Table[T]) currentSchema(ctx context.Context, n *kv.Node, in Key) (s sch
 }
 
 // withSchema reads a key, and the copy of the schema beside it, in one request.
-func (t *Table[T]) withSchema(r kv.Reader, key []byte) (kv.Item, schema, error) {
+func (t *table) withSchema(r kv.Reader, key []byte) (kv.Item, schema, error) {
 	items, err := r.GetMany([][]byte{key, t.keys.SchemaBeside(key)})
 	if err != nil {
 		return kv.Item{}, schema{}, err
@@ -69,14 +69,14 @@ func (t *Table[T]) withSchema(r kv.Reader, key []byte) (kv.Item, schema, error) 
 }
 
 // storedIndex returns the present state of an index.
-func (t *Table[T]) storedIndex(r kv.Reader, name string) (storedIndex, error) {
+func (t *table) storedIndex(r kv.Reader, name string) (storedIndex, error) {
 	s, err := t.readSchema(r, t.keys.Built(name))
 	return s.Named(name), err
 }
 
 // advance replaces an index in the schema, unless another process has changed it since it was read.
 // If to has the number 0, it gets a new one.
-func (t *Table[T]) advance(ctx context.Context, n *kv.Node, from, to storedIndex) error {
+func (t *table) advance(ctx context.Context, n *kv.Node, from, to storedIndex) error {
 	return transact(ctx, n, func(tx *kv.Tx) error {
 		s, err := t.readSchema(tx, t.keys.Built(from.Name))
 		if err != nil || s.Named(from.Name) != from {
@@ -89,7 +89,7 @@ func (t *Table[T]) advance(ctx context.Context, n *kv.Node, from, to storedIndex
 
 // mendSchema replaces copies of the schema that a raw write has removed or changed. The copy that
 // most shards have counts. A partitioned table without any gets its first schema.
-func (t *Table[T]) mendSchema(ctx context.Context, n *kv.Node, always bool) error {
+func (t *table) mendSchema(ctx context.Context, n *kv.Node, always bool) error {
 	return transact(ctx, n, func(tx *kv.Tx) error {
 		copies, err := tx.GetMany(t.keys.Schemas())
 		votes := map[string]int{}

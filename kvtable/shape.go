@@ -72,7 +72,7 @@ type keyShapes struct {
 }
 
 // declare takes the function that returns the keys of a value of some type.
-func (k *keyShapes) declare(of reflect.Type, keys func(any) []Key, isMixed bool) {
+func (k *keyShapes) declare(of reflect.Type, keys keysFunc, isMixed bool) {
 	if isMixed {
 		k.seen.Store(uint64(mixed))
 	}
@@ -84,12 +84,13 @@ func (k *keyShapes) declare(of reflect.Type, keys func(any) []Key, isMixed bool)
 	})
 }
 
-func shapeFor(of reflect.Type, size int, keys func(any) []Key) (s shape) {
+func shapeFor(of reflect.Type, size int, keys keysFunc) (s shape) {
+	if of.Kind() == reflect.Interface { // no value of it can be made up
+		return noShape
+	}
 	defer func() { _ = recover() }() // the function need not take such a value
-	for _, key := range keys(madeUp(of, size, 5).Interface()) {
-		if !key.isNone() {
-			s = s.and(shapeOf(key.text))
-		}
+	for _, key := range keys(nil, madeUp(of, size, 5).Addr().Interface()) {
+		s = s.and(shapeOf(key))
 	}
 	return s
 }
@@ -168,7 +169,7 @@ func noteKey(from keyed, key Key, found bool) error {
 }
 
 // noteKeys is noteKey for several keys, of which those in a map were found.
-func noteKeys[V any](from keyed, keys []Key, found map[Key]V) error {
+func noteKeys(from keyed, keys []Key, found map[Key]Total) error {
 	for key := range found {
 		from.types().shapes.note(key.text)
 	}

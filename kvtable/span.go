@@ -36,7 +36,7 @@ var errCursor = fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrIn
 const maxCursor = 5*MaxKeySize + 32
 
 // spanOf returns what a query selects, after it has checked the types of its keys.
-func (t *Table[T]) spanOf(from keyed, r kv.Reader, q Query) (span, error) {
+func (t *table) spanOf(from keyed, r kv.Reader, q Query) (span, error) {
 	s, err := q.span(t.keys)
 	if err == nil && !q.AnyType {
 		err = checkPrefixShape(from, r, t.keys, q.Prefix)

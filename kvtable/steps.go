@@ -70,7 +70,7 @@ type progress struct {
 }
 
 // progress begins the account of some work, such as "Load". args add to its lines.
-func (t *Table[T]) progress(n *kv.Node, work string, args ...any) *progress {
+func (t *table) progress(n *kv.Node, work string, args ...any) *progress {
 	now := time.Now()
 	return &progress{began: now, last: now,
 		log: hook.NodeOf(n).Logger().With(append([]any{"table", t.name, "work", work}, args...)...)}
@@ -176,7 +176,7 @@ func idsOf(stored []string) []Key {
 
 // visit calls f with the records of some IDs, as far as they exist. It stops early if tx has
 // written much, and returns how many IDs it has passed.
-func (t *Table[T]) visit(tx *kv.Tx, ids []Key, f func(schema, *record) error) (int, error) {
+func (t *table) visit(tx *kv.Tx, ids []Key, f func(schema, *record) error) (int, error) {
 	_, s, err := t.withSchema(tx, t.keys.Record(ids[0].text))
 	if err != nil {
 		return 0, err
@@ -212,7 +212,7 @@ func hasWrittenMuch(tx *kv.Tx, had kv.Room, keys int) bool {
 
 // step is visit in a transaction of its own. It also returns for how many records f has said that
 // it has changed them.
-func (t *Table[T]) step(
+func (t *table) step(
 	ctx context.Context, n *kv.Node, ids []Key, f func(*kv.Tx, schema, *record) (bool, error),
 ) (passed, changed int, err error) {
 	err = transact(ctx, n, func(tx *kv.Tx) (err error) {
@@ -234,17 +234,17 @@ func (t *Table[T]) step(
 
 // reindex brings the entries of a record up to date, in all indexes that this program knows. The
 // value stays as it is. about names the index that needs it, or is empty for all.
-func (t *Table[T]) reindex(tx *kv.Tx, s schema, old *record, about string) error {
+func (t *table) reindex(tx *kv.Tx, s schema, old *record, about string) error {
 	v, err := t.decode(old)
-	if err == nil && old.version <= t.options.Version {
+	if err == nil && old.Version <= t.options.Version {
 		err = t.checkKeys(schema{}, old, v) // kvctl takes back a change that stays marked
 	}
 	if err != nil {
 		return err
 	}
 	next := *old
-	c := change[T]{table: t, id: old.id, old: old, upkeep: true, about: about}
-	next.indexed, err = c.listings(s, func(x *Index[T]) []string { return x.keysOf(v) })
+	c := change{table: t, id: Key{old.ID}, old: old, upkeep: true, about: about}
+	next.Indexed, err = c.listings(s, func(x *index) []string { return x.keysOf(v) })
 	if err != nil {
 		return err
 	}

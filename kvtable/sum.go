@@ -12,7 +12,10 @@ import (
 
 // Sum keeps, for each key, how many records have it and what their amounts add up to. Reading a key
 // costs the same however many records it counts.
-type Sum[T any] struct{ index *Index[T] }
+type Sum[T any] struct{ core *sum }
+
+// sum is a Sum without its type.
+type sum struct{ index *index }
 
 // Total is what a sum has for one key.
 type Total struct {
@@ -30,37 +33,49 @@ type Total struct {
 //
 // Sum panics in a table with Options.Expires, because records expire without a transaction.
 func (t *Table[T]) Sum(name string, of func(T) (Key, int64)) *Sum[T] {
-	return t.sum(name, false, func(v T) ([]Key, int64) {
-		key, amount := of(v)
-		return []Key{key}, amount
-	})
+	return &Sum[T]{t.core.addSumOfOne(name, func(v any) (Key, int64) { return of(*v.(*T)) })}
 }
 
 // MultiSum declares a sum that counts a record under any number of keys, such as its tags, once
 // under each. Otherwise it is like Sum. Its keys count towards MaxIndexKeys.
 func (t *Table[T]) MultiSum(name string, of func(T) ([]Key, int64)) *Sum[T] {
-	return t.sum(name, true, of)
+	return &Sum[T]{t.core.addSumOfMany(name, func(v any) ([]Key, int64) { return of(*v.(*T)) })}
 }
 
-func (t *Table[T]) sum(name string, multi bool, of func(T) ([]Key, int64)) *Sum[T] {
+func (t *table) addSumOfOne(name string, of func(any) (Key, int64)) *sum {
+	return t.addSum(name, false, func(list []string, v any) []string {
+		key, amount := of(v)
+		return appendCounted(list, amount, key)
+	})
+}
+
+func (t *table) addSumOfMany(name string, of func(any) ([]Key, int64)) *sum {
+	return t.addSum(name, true, func(list []string, v any) []string {
+		keys, amount := of(v)
+		return appendCounted(list, amount, keys...)
+	})
+}
+
+func (t *table) addSum(name string, multi bool, keys keysFunc) *sum {
 	if t.options.Expires != nil {
 		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so can have no sum", t.name))
 	}
-	x := t.Multi(name, func(v T) (counted []Key) {
-		keys, amount := of(v)
-		for _, key := range keys {
-			if !key.isNone() {
-				counted = append(counted, Key{tableformat.Counted(key.text, amount)})
-			}
-		}
-		return counted
-	})
+	x := t.addIndex(name, keys)
 	x.sum, x.multi = true, multi
-	return &Sum[T]{x}
+	return &sum{x}
 }
 
-func (t *Table[T]) hasSum() bool {
-	return slices.ContainsFunc(t.indexes, func(x *Index[T]) bool { return x.sum })
+func appendCounted(list []string, amount int64, keys ...Key) []string {
+	for _, key := range keys {
+		if !key.isNone() {
+			list = append(list, tableformat.Counted(key.text, amount))
+		}
+	}
+	return list
+}
+
+func (t *table) hasSum() bool {
+	return slices.ContainsFunc(t.indexes, func(x *index) bool { return x.sum })
 }
 
 // Get returns the total of exactly this key, or the zero Total if no record has it. For the total
@@ -68,7 +83,11 @@ func (t *Table[T]) hasSum() bool {
 //
 // Through tx.Peek it causes no conflict, but may be off while programs without the sum write.
 func (s *Sum[T]) Get(r kv.Reader, key Key) (Total, error) {
-	if key.isNone() || len(key.text) > MaxKeySize {
+	return s.core.get(r, key)
+}
+
+func (s *sum) get(r kv.Reader, key Key) (Total, error) {
+	if key.isNone() || key.isTooLong() {
 		return Total{}, nil
 	}
 	var totals []Total
@@ -88,6 +107,10 @@ func (s *Sum[T]) Get(r kv.Reader, key Key) (Total, error) {
 // GetMany returns the totals of several keys, with one request for up to 2,000 of them. A key that
 // no record has is not in the map.
 func (s *Sum[T]) GetMany(r kv.Reader, keys ...Key) (map[Key]Total, error) {
+	return s.core.getMany(r, keys)
+}
+
+func (s *sum) getMany(r kv.Reader, keys []Key) (map[Key]Total, error) {
 	var texts []string
 	for _, key := range keys {
 		if !key.isNone() && len(key.text) <= MaxKeySize {
@@ -125,39 +148,41 @@ const totalsAtOnce = 500
 // last thing that it yields. Outside a transaction or snapshot, two totals may be of different
 // moments, and it stops at the last key that there was at its start.
 func (s *Sum[T]) All(r kv.Reader, q Query) iter.Seq2[Total, error] {
-	return func(yield func(Total, error) bool) {
-		if q.After != "" {
-			yield(Total{}, fmt.Errorf("%w: a sum has no pages, so it takes no Query.After",
-				kv.ErrInvalid))
+	return func(yield func(Total, error) bool) { s.core.all(r, q, yield) }
+}
+
+func (s *sum) all(r kv.Reader, q Query, yield func(Total, error) bool) {
+	if q.After != "" {
+		yield(Total{}, fmt.Errorf("%w: a sum has no pages, so it takes no Query.After",
+			kv.ErrInvalid))
+		return
+	}
+	in, err := s.index.table.spanOf(s, r, q)
+	if _, inTx := r.(transaction); err == nil && !inTx {
+		var last string
+		if last, err = s.first(r, in.backwards()); err == nil && last == "" {
 			return
 		}
-		in, err := s.index.table.spanOf(s, r, q)
-		if _, inTx := r.(transaction); err == nil && !inTx {
-			var last string
-			if last, err = s.first(r, in.backwards()); err == nil && last == "" {
+		in, _ = in.cutBehind(last)
+	}
+	size := min(cmp.Or(in.wanted(q.Limit), totalsAtOnce), totalsAtOnce)
+	for count, more := -in.skip, true; err == nil && more; size = totalsAtOnce {
+		var totals []Total
+		totals, in, more, err = s.next(r, in, size)
+		for _, total := range totals {
+			count++
+			if count > 0 && (!yield(total, nil) || count == q.Limit) {
 				return
 			}
-			in, _ = in.cutBehind(last)
 		}
-		size := min(cmp.Or(in.wanted(q.Limit), totalsAtOnce), totalsAtOnce)
-		for count, more := -in.skip, true; err == nil && more; size = totalsAtOnce {
-			var totals []Total
-			totals, in, more, err = s.next(r, in, size)
-			for _, total := range totals {
-				count++
-				if count > 0 && (!yield(total, nil) || count == q.Limit) {
-					return
-				}
-			}
-		}
-		if err != nil {
-			yield(Total{}, err)
-		}
+	}
+	if err != nil {
+		yield(Total{}, err)
 	}
 }
 
 // first returns the place of the first total in a span, or "".
-func (s *Sum[T]) first(r kv.Reader, in span) (place string, err error) {
+func (s *sum) first(r kv.Reader, in span) (place string, err error) {
 	var totals []Total
 	for size, more := 1, true; err == nil && more && len(totals) == 0; size = totalsAtOnce {
 		totals, in, more, err = s.next(r, in, size)
@@ -168,15 +193,15 @@ func (s *Sum[T]) first(r kv.Reader, in span) (place string, err error) {
 	return place, err
 }
 
-func (s *Sum[T]) types() *seenTypes { return s.index.types() }
-func (s *Sum[T]) title() string     { return s.index.title() }
+func (s *sum) types() *seenTypes { return s.index.types() }
+func (s *sum) title() string     { return s.index.title() }
 
 // place is what both counters of a key begin with.
-func (s *Sum[T]) place(key string) string { return s.index.table.keys.Place(key, "") }
+func (s *sum) place(key string) string { return s.index.table.keys.Place(key, "") }
 
 // next returns the totals at the beginning of a span, the rest of the span, and whether that may
 // have more.
-func (s *Sum[T]) next(
+func (s *sum) next(
 	r kv.Reader, in span, size int,
 ) (totals []Total, rest span, more bool, err error) {
 	x := s.index

@@ -22,7 +22,7 @@ type sumKey struct{ sum, key string }
 func sumKeysOf(s schema, rec *record) (keys []sumKey) {
 	for _, x := range s.Indexes {
 		if x.Sum && x.Kept() {
-			for key := range rec.in(x.Number).Amounts {
+			for key := range rec.In(x.Number).Amounts {
 				keys = append(keys, sumKey{x.Name, key})
 			}
 		}
@@ -32,7 +32,7 @@ func sumKeysOf(s schema, rec *record) (keys []sumKey) {
 
 // removeEmpty deletes the counters of those keys for which both are 0. It looks outside a
 // transaction first, so that it does not conflict with the writers of a key that is in use.
-func (t *Table[T]) removeEmpty(ctx context.Context, n *kv.Node, keys []sumKey) error {
+func (t *table) removeEmpty(ctx context.Context, n *kv.Node, keys []sumKey) error {
 	distinct := map[sumKey]bool{}
 	for _, k := range keys {
 		distinct[k] = true
@@ -80,7 +80,7 @@ var errOvertaken = errors.New("kvtable: the sum has changed since it was compare
 
 // checkSums makes the counters agree with the amounts that the records list. Every writer changes
 // both alike, so what they differ by at one moment can be added later, while the sum is in use.
-func (t *Table[T]) checkSums(ctx context.Context, n *kv.Node, wrong *int) error {
+func (t *table) checkSums(ctx context.Context, n *kv.Node, wrong *int) error {
 	for again := t.hasSum(); again; {
 		sums, err := t.compareSums(ctx, n)
 		if err != nil {
@@ -104,14 +104,14 @@ func (t *Table[T]) checkSums(ctx context.Context, n *kv.Node, wrong *int) error 
 const firstMove, compareTries = 4096, 50
 
 // compareSums reads the records and the counters of all sums, as they were at one moment.
-func (t *Table[T]) compareSums(ctx context.Context, n *kv.Node) ([]*comparison[T], error) {
+func (t *table) compareSums(ctx context.Context, n *kv.Node) ([]*comparison, error) {
 	for try, every := 1, firstMove; ; try, every = try+1, max(every/4, 1) {
-		var all comparisons[T]
+		var all comparisons
 		err := persist(ctx, func() error {
-			all = comparisons[T]{table: t}
+			all = comparisons{table: t}
 			p := t.progress(n, "compare sums")
 			defer p.end()
-			m := &movingSnapshot{n: n, table: t.Prefix(), fold: &all, every: every,
+			m := &movingSnapshot{n: n, table: []byte(t.keys.Prefix), fold: &all, every: every,
 				size: min(max(8*every, 256), 4096), passed: p.add}
 			return m.run(ctx, func(tx *kv.ReadTx) (err error) {
 				m.bases, err = all.begin(tx)
@@ -127,14 +127,14 @@ func (t *Table[T]) compareSums(ctx context.Context, n *kv.Node) ([]*comparison[T
 }
 
 // comparisons is the fold of a table's records and counters.
-type comparisons[T any] struct {
-	table *Table[T]
-	sums  []*comparison[T]
+type comparisons struct {
+	table *table
+	sums  []*comparison
 }
 
 // comparison is what the records list for a sum, and what its counters hold.
-type comparison[T any] struct {
-	*Index[T]
+type comparison struct {
+	*index
 	number  int
 	repairs int64 // what Layout.Repairs has held at the beginning
 	base    string
@@ -155,7 +155,7 @@ type miscount struct {
 }
 
 // begin finds the sums, and returns the prefixes of the keys that it needs.
-func (all *comparisons[T]) begin(tx *kv.ReadTx) (bases []string, _ error) {
+func (all *comparisons) begin(tx *kv.ReadTx) (bases []string, _ error) {
 	t := all.table
 	for _, x := range t.indexes {
 		if !x.sum {
@@ -165,7 +165,7 @@ func (all *comparisons[T]) begin(tx *kv.ReadTx) (bases []string, _ error) {
 		if err != nil {
 			return nil, err
 		} else if stored := s.Named(x.name); stored.Kept() && x.isKindOf(stored) {
-			c := &comparison[T]{Index: x, number: stored.Number, base: t.keys.Counters(x.name),
+			c := &comparison{index: x, number: stored.Number, base: t.keys.Counters(x.name),
 				want: tally{}, has: map[string]counter{}}
 			c.repairs, _ = parseCounter(it)
 			all.sums, bases = append(all.sums, c), append(bases, c.base)
@@ -178,7 +178,7 @@ func (all *comparisons[T]) begin(tx *kv.ReadTx) (bases []string, _ error) {
 	return bases, nil
 }
 
-func (all *comparisons[T]) add(it kv.Item, sign int64) error {
+func (all *comparisons) add(it kv.Item, sign int64) error {
 	for _, c := range all.sums {
 		if !bytes.HasPrefix(it.Key, []byte(c.base)) {
 			continue
@@ -194,7 +194,7 @@ func (all *comparisons[T]) add(it kv.Item, sign int64) error {
 	}
 	rec, err := all.table.parse(it)
 	for _, c := range all.sums {
-		for key, amount := range rec.in(c.number).Amounts {
+		for key, amount := range rec.In(c.number).Amounts {
 			c.want.add(key, sign, sign*amount)
 		}
 	}
@@ -202,7 +202,7 @@ func (all *comparisons[T]) add(it kv.Item, sign int64) error {
 }
 
 // mend corrects the counters, and removes those that count nothing.
-func (c *comparison[T]) mend(ctx context.Context, n *kv.Node, mended *int) error {
+func (c *comparison) mend(ctx context.Context, n *kv.Node, mended *int) error {
 	var unused []sumKey
 	for stored := range c.has {
 		if key, _ := tableformat.ParsePlace(stored[len(c.base):]); c.want[key] == nil ||
@@ -236,10 +236,10 @@ func (c *comparison[T]) mend(ctx context.Context, n *kv.Node, mended *int) error
 
 // correct adds what counters lack. Each step raises the number of repairs, so that neither another
 // Check nor a step that is repeated adds the same difference again.
-func (c comparison[T]) correct(
+func (c comparison) correct(
 	ctx context.Context, n *kv.Node, wrong [][]miscount, mended *int,
 ) error {
-	x, t := c.Index, c.table
+	x, t := c.index, c.table
 	for some := range slices.Chunk(wrong, stepSize) {
 		if err := transact(ctx, n, func(tx *kv.Tx) error {
 			it, s, err := t.withSchema(tx, t.keys.Repairs(x.name))

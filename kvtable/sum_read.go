@@ -30,7 +30,7 @@ func inTxIfNeeded(r kv.Reader, read func(kv.Reader) error) error {
 //
 // The marks and the counters must be of one moment. Otherwise a record that the sweep counts in
 // between would count twice, or not at all.
-func (s *Sum[T]) totals(r kv.Reader, keys []string, in span, number int) ([]Total, error) {
+func (s *sum) totals(r kv.Reader, keys []string, in span, number int) ([]Total, error) {
 	counters, number, flagged, err := s.readCounters(r, keys, in, number)
 	var marked []*record
 	if _, inTx := r.(transaction); err == nil && flagged && inTx {
@@ -49,7 +49,7 @@ func (s *Sum[T]) totals(r kv.Reader, keys []string, in span, number int) ([]Tota
 // checkUnmarked is for a Reader that is no transaction, while the sum may have marks. If it returns
 // nil, the counters that are read afterwards include all earlier writes. Those that were read
 // before may lack a record that the sweep has counted since.
-func (s *Sum[T]) checkUnmarked(r kv.Reader, in span) error {
+func (s *sum) checkUnmarked(r kv.Reader, in span) error {
 	if doorOf(r).Node() != nil {
 		return errNeedsTx
 	}
@@ -63,7 +63,7 @@ func (s *Sum[T]) checkUnmarked(r kv.Reader, in span) error {
 
 // readCounters returns what the counters of some keys hold. With them it reads the copies of the
 // schema in their shards. Those show the number of the sum, and whether it may have marks.
-func (s *Sum[T]) readCounters(
+func (s *sum) readCounters(
 	r kv.Reader, keys []string, in span, want int,
 ) (_ tally, number int, flagged bool, _ error) {
 	x, t := s.index, s.index.table
@@ -114,12 +114,12 @@ func parseCounter(it kv.Item) (value int64, ok bool) {
 
 // corrected returns the totals in a span. The counters have the marked records with their earlier
 // keys and amounts, which it replaces by the present ones.
-func (s *Sum[T]) corrected(
+func (s *sum) corrected(
 	counters tally, in span, number int, marked []*record,
 ) ([]Total, error) {
 	x := s.index
 	for _, rec := range marked {
-		had := rec.in(number)
+		had := rec.In(number)
 		if had == nil || !had.Marked {
 			continue
 		}

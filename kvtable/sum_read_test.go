@@ -28,8 +28,8 @@ func TestSumCountsARecordThatIsSweptDuringTheRead(t *testing.T) {
 		ages := users.Sum("ages", agesOfTenant)
 		withoutSweeper(t, n, users)
 		sweep := func() {
-			must(t, ages.index.sweep(ctx, n))
-			must(t, users.clearFlags(ctx, n))
+			must(t, ages.core.index.sweep(ctx, n))
+			must(t, users.core.clearFlags(ctx, n))
 		}
 
 		must(t, put(t, n, old, user{"a", "red", 11, nil}))

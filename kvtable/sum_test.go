@@ -162,7 +162,7 @@ func TestSumRaisesTheFormatAndRefusesExpiry(t *testing.T) {
 			Options[user]{Expires: func(user) time.Time { return time.Now().Add(time.Hour) }})
 		hasFormat := func(want string) {
 			t.Helper()
-			if got, _ := n.Get(ctx, users.keys.AnySchema()); !strings.Contains(string(got), want) {
+			if got, _ := n.Get(ctx, users.core.keys.AnySchema()); !strings.Contains(string(got), want) {
 				t.Fatalf("got the schema %s, want %s", got, want)
 			}
 		}
@@ -195,14 +195,14 @@ func TestCheckRepairsASumWhileItIsInUse(t *testing.T) {
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, user{"a", "red", 5, nil}, user{"b", "red", 6, nil},
 			user{"c", "blue", 7, nil}, user{"d", "green", 8, nil}))
-		count, _ := users.keys.CounterPair("ages", "blue#")
-		must(t, errors.Join(n.Delete(ctx, users.keys.Record("red#a#")),
-			n.Delete(ctx, users.keys.Record("green#d#")), n.Set(ctx, count, []byte("many"))))
+		count, _ := users.core.keys.CounterPair("ages", "blue#")
+		must(t, errors.Join(n.Delete(ctx, users.core.keys.Record("red#a#")),
+			n.Delete(ctx, users.core.keys.Record("green#d#")), n.Set(ctx, count, []byte("many"))))
 		_, err := ages.Get(n.Reader(ctx), K("blue"))
 		is(t, err, ErrSchema)
 
 		// Another Check has compared too, and comes second. A writer gets in before either mends.
-		late, err := users.compareSums(ctx, n)
+		late, err := users.core.compareSums(ctx, n)
 		must(t, err)
 		must(t, put(t, n, users, user{"e", "red", 100, nil}))
 		var mended int

@@ -23,7 +23,7 @@ const (
 )
 
 // startSweeping starts the table's one sweeper on a node, which also answers kvctl.
-func (t *Table[T]) startSweeping(n *kv.Node) {
+func (t *table) startSweeping(n *kv.Node) {
 	n.Go(func(ctx context.Context) {
 		if _, running := t.sweeping.LoadOrStore(n, nil); running {
 			return
@@ -38,7 +38,7 @@ func (t *Table[T]) startSweeping(n *kv.Node) {
 }
 
 // sweepAndWait works off the marks that there are, and waits for a new one or for a request.
-func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool) error {
+func (t *table) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool) error {
 	from, err := n.Position(ctx, kv.AllGroups())
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (t *Table[T]) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool
 
 // clearFlags spares queries the scan for marks again, in the indexes that have none. A writer that
 // marks a record meanwhile has read the flag, and so conflicts with this.
-func (t *Table[T]) clearFlags(ctx context.Context, n *kv.Node) error {
+func (t *table) clearFlags(ctx context.Context, n *kv.Node) error {
 	return transact(ctx, n, func(tx *kv.Tx) error {
 		s, err := t.readSchema(tx, t.keys.AnySchema())
 		if err != nil {
@@ -105,17 +105,17 @@ func (t *Table[T]) clearFlags(ctx context.Context, n *kv.Node) error {
 
 // sweep works off the marks of the index. A record that this program cannot index keeps its mark,
 // and does not hold up the others.
-func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
+func (x *index) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 	t := x.table
 	err := eachID(ctx, n, t.keys.Marks(x.name), func(ids []Key) (int, error) {
 		reindex := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			defer func() { // it would end the process, and again at each start
 				if p := recover(); p != nil {
-					unfit = fmt.Errorf("%w: record %q: panic: %v", ErrSchema, rec.id, p)
+					unfit = fmt.Errorf("%w: record %q: panic: %v", ErrSchema, rec.ID, p)
 				}
 			}()
 			stored := s.Named(x.name)
-			if in := rec.in(stored.Number); in != nil && in.Marked && x.isKindOf(stored) {
+			if in := rec.In(stored.Number); in != nil && in.Marked && x.isKindOf(stored) {
 				if err := t.reindex(tx, s, rec, x.name); err != nil {
 					unfit = err // an error of the store fails the transaction by itself
 				}
@@ -146,7 +146,7 @@ func (x *Index[T]) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 // unmark deletes the marks of records that have their entries. It is a transaction of its own, and
 // reads those entries. So they are visible in their groups before the marks go in theirs. It
 // returns how many of the IDs it has had room for.
-func (x *Index[T]) unmark(tx *kv.Tx, ids []Key) (passed int, _ error) {
+func (x *index) unmark(tx *kv.Tx, ids []Key) (passed int, _ error) {
 	t := x.table
 	stored, err := t.storedIndex(tx, x.name)
 	if err != nil {
@@ -158,7 +158,7 @@ func (x *Index[T]) unmark(tx *kv.Tx, ids []Key) (passed int, _ error) {
 	}
 	var entries [][]byte
 	for size := 0; passed < len(ids) && size < stepBytes && len(entries) < 4096; passed++ {
-		id, in := ids[passed], records[passed].in(stored.Number)
+		id, in := ids[passed], records[passed].In(stored.Number)
 		if in != nil && in.Marked {
 			continue
 		}

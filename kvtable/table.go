@@ -1,7 +1,6 @@
 package kvtable
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/tableformat"
 )
@@ -57,11 +55,18 @@ type Codec[T any] interface {
 
 // Table describes records of type T. It holds no data and belongs to no node, so it suits a
 // package-level variable. Once its indexes are declared, it is safe for concurrent use.
-type Table[T any] struct {
-	name    string
-	id      func(T) Key
-	options Options[T]
-	indexes []*Index[T]
+type Table[T any] struct{ core *table }
+
+// table is a Table without its type. The compiler builds each method of a generic type anew for each
+// T, called or not. So those only convert, and all the work is done here. A value of type any is a
+// *T throughout the package.
+type table struct {
+	name      string
+	valueType reflect.Type // T
+	id        func(any) Key
+	options   Options[any]
+	indexes   []*index
+	whole     selection
 
 	keys       tableformat.Layout
 	seen       seenTypes // of the IDs
@@ -73,15 +78,32 @@ type Table[T any] struct {
 }
 
 // Index finds the records of a table by another key than their ID.
-type Index[T any] struct {
-	table  *Table[T]
+type Index[T any] struct{ core *index }
+
+// index is an Index without its type.
+type index struct {
+	table  *table
 	name   string
 	place  int // among the indexes of the table
-	keys   func(T) []Key
+	keys   keysFunc
 	unique bool
 	sum    bool // it belongs to a Sum, and its keys are followed by amounts
 	multi  bool // that Sum is a MultiSum
 	seen   seenTypes
+	whole  selection
+}
+
+// keysFunc appends the keys of a value to a list, in any order.
+type keysFunc func(list []string, v any) []string
+
+// appendKeys leaves out the keys that stand for none.
+func appendKeys(list []string, keys ...Key) []string {
+	for _, key := range keys {
+		if !key.isNone() {
+			list = append(list, key.text)
+		}
+	}
+	return list
 }
 
 func mustBeName(name string) {
@@ -96,53 +118,103 @@ func mustBeName(name string) {
 // A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics for any other name, and
 // for more than one Options.
 func New[T any](name string, id func(T) Key, opts ...Options[T]) *Table[T] {
-	mustBeName(name)
 	if id == nil || len(opts) > 1 {
 		panic("kvtable: New takes a function for the ID, and at most one Options")
 	}
-	t := &Table[T]{name: name, id: id}
+	var o Options[any]
 	if len(opts) == 1 {
-		t.options = opts[0]
+		o = untyped(opts[0])
 	}
-	t.keys = tableformat.Layout{Prefix: tableformat.Root + name + "/",
-		Partitioned: t.options.Partitioned}
-	t.seen.shapes.declare(reflect.TypeFor[T](), func(v any) []Key { return []Key{id(v.(T))} },
-		t.options.MixedKeys)
+	return &Table[T]{newTable(name, (*T)(nil), func(v any) Key { return id(*v.(*T)) }, o)}
+}
+
+func untyped[T any](o Options[T]) Options[any] {
+	plain := Options[any]{Version: o.Version, Partitioned: o.Partitioned, MixedKeys: o.MixedKeys}
+	if codec := o.Codec; codec != nil {
+		plain.Codec = funcCodec{
+			encode: func(v any) ([]byte, error) { return codec.Encode(*v.(*T)) },
+			decode: func(data []byte) (any, error) {
+				v, err := codec.Decode(data)
+				return &v, err
+			},
+		}
+	}
+	if upgrade := o.Upgrade; upgrade != nil {
+		plain.Upgrade = func(version int, data []byte) (any, error) {
+			v, err := upgrade(version, data)
+			return &v, err
+		}
+	}
+	if expires := o.Expires; expires != nil {
+		plain.Expires = func(v any) time.Time { return expires(*v.(*T)) }
+	}
+	return plain
+}
+
+type funcCodec struct {
+	encode func(any) ([]byte, error)
+	decode func([]byte) (any, error)
+}
+
+func (c funcCodec) Encode(v any) ([]byte, error)    { return c.encode(v) }
+func (c funcCodec) Decode(data []byte) (any, error) { return c.decode(data) }
+
+// newTable takes the type of the records from a pointer, which may be nil.
+func newTable(name string, like any, id func(any) Key, o Options[any]) *table {
+	mustBeName(name)
+	t := &table{name: name, valueType: reflect.TypeOf(like).Elem(), id: id, options: o,
+		keys: tableformat.Layout{Prefix: tableformat.Root + name + "/", Partitioned: o.Partitioned}}
+	t.whole = selection{table: t, from: t}
+	t.seen.shapes.declare(t.valueType,
+		func(list []string, v any) []string { return appendKeys(list, id(v)) }, o.MixedKeys)
 	return t
 }
 
 // Index declares an index. A record for which key returns the zero Key is not in it. Declare all
 // indexes before the table is used. Index panics if the name is invalid, or in use in this table.
 func (t *Table[T]) Index(name string, key func(T) Key) *Index[T] {
-	return t.Multi(name, func(v T) []Key { return []Key{key(v)} })
+	return &Index[T]{t.core.addIndexOfOne(name, func(v any) Key { return key(*v.(*T)) })}
 }
 
 // Unique declares an index in which no two records have the same key.
 func (t *Table[T]) Unique(name string, key func(T) Key) *Index[T] {
 	x := t.Index(name, key)
-	x.unique = true
+	x.core.unique = true
 	return x
 }
 
 // Multi declares an index in which a record has any number of keys, such as its tags. A query
 // yields the record once for each of its keys that matches.
 func (t *Table[T]) Multi(name string, keys func(T) []Key) *Index[T] {
+	return &Index[T]{t.core.addIndexOfMany(name, func(v any) []Key { return keys(*v.(*T)) })}
+}
+
+func (t *table) addIndexOfOne(name string, key func(any) Key) *index {
+	return t.addIndex(name, func(list []string, v any) []string { return appendKeys(list, key(v)) })
+}
+
+func (t *table) addIndexOfMany(name string, keys func(any) []Key) *index {
+	return t.addIndex(name,
+		func(list []string, v any) []string { return appendKeys(list, keys(v)...) })
+}
+
+func (t *table) addIndex(name string, keys keysFunc) *index {
 	mustBeName(name)
 	if t.index(name) != nil {
 		panic(fmt.Sprintf("kvtable: table %q has two indexes named %q", t.name, name))
 	}
-	x := &Index[T]{table: t, name: name, place: len(t.indexes), keys: keys}
-	x.seen.shapes.declare(reflect.TypeFor[T](), func(v any) []Key { return keys(v.(T)) },
-		t.options.MixedKeys)
+	x := &index{table: t, name: name, place: len(t.indexes), keys: keys}
+	x.whole = selection{table: t, from: x}
+	x.seen.shapes.declare(t.valueType, keys, t.options.MixedKeys)
 	t.indexes = append(t.indexes, x)
 	return x
 }
 
 // Prefix returns the prefix of all keys that the table has in the store, for Node.Snapshot.
-func (t *Table[T]) Prefix() []byte { return []byte(t.keys.Prefix) }
+func (t *Table[T]) Prefix() []byte { return []byte(t.core.keys.Prefix) }
 
 // index returns the declared index with a name, or nil.
-func (t *Table[T]) index(name string) *Index[T] {
+func (t *table) index(name string) *index {
 	for _, x := range t.indexes {
 		if x.name == name {
 			return x
@@ -152,7 +224,7 @@ func (t *Table[T]) index(name string) *Index[T] {
 }
 
 // declared returns this program's declaration of a stored index or sum, or nil.
-func (t *Table[T]) declared(stored storedIndex) *Index[T] {
+func (t *table) declared(stored storedIndex) *index {
 	if x := t.index(stored.Name); x != nil && x.isKindOf(stored) {
 		return x
 	}
@@ -160,106 +232,24 @@ func (t *Table[T]) declared(stored storedIndex) *Index[T] {
 }
 
 // declaration returns the index as it enters the schema.
-func (x *Index[T]) declaration() storedIndex {
+func (x *index) declaration() storedIndex {
 	return storedIndex{Name: x.name, Sum: x.sum, Multi: x.multi}
 }
 
 // isKindOf reports whether a stored index of this name is of the same kind.
-func (x *Index[T]) isKindOf(stored storedIndex) bool {
+func (x *index) isKindOf(stored storedIndex) bool {
 	return stored.Sum == x.sum && stored.Multi == x.multi
 }
 
 // keysOf returns the keys that a value has in the index, sorted, as a record lists them.
-func (x *Index[T]) keysOf(v T) (keys []string) {
-	for _, key := range x.keys(v) {
-		if !key.isNone() {
-			keys = append(keys, key.text)
-		}
+func (x *index) keysOf(v any) []string { return x.keysIn(nil, v) }
+
+// keysIn is keysOf with a buffer, which it overwrites.
+func (x *index) keysIn(buffer []string, v any) []string {
+	keys := x.keys(buffer[:0], v)
+	if len(keys) < 2 {
+		return keys
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
-}
-
-// Get returns the record with an ID, or kv.ErrNotFound. In this and all other calls, a key whose
-// parts differ in number or type from those of all keys is kv.ErrInvalid: see Options.MixedKeys.
-func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
-	rec, err := t.read(r, id)
-	if err == nil {
-		err = noteKey(t, id, rec != nil)
-	}
-	if err != nil {
-		return v, err
-	} else if rec == nil {
-		return v, kv.ErrNotFound
-	}
-	return t.decode(rec)
-}
-
-// GetMany returns the records with some IDs. An ID that no record has is not in the map.
-func (t *Table[T]) GetMany(r kv.Reader, ids ...Key) (map[Key]T, error) {
-	ids = slices.DeleteFunc(slices.Clone(ids),
-		func(id Key) bool { return len(id.text) > MaxKeySize })
-	records, err := t.readMany(r, ids)
-	if err != nil {
-		return nil, err
-	}
-	found := make(map[Key]T, len(ids))
-	for _, rec := range records {
-		if rec != nil {
-			if found[rec.id], err = t.decode(rec); err != nil {
-				return nil, err
-			}
-		}
-	}
-	if err := noteKeys(t, ids, found); err != nil {
-		return nil, err
-	}
-	return found, nil
-}
-
-// read returns the record with an ID, or nil.
-func (t *Table[T]) read(r kv.Reader, id Key) (*record, error) {
-	if len(id.text) > MaxKeySize {
-		return nil, nil
-	}
-	it, err := lookUp(r, t.keys.Record(id.text))
-	if err != nil {
-		return nil, err
-	}
-	return t.parse(it)
-}
-
-// lookUp returns the zero Item for a key that holds nothing.
-func lookUp(r kv.Reader, key []byte) (kv.Item, error) {
-	it, err := r.Lookup(key)
-	if errors.Is(err, kv.ErrNotFound) {
-		return kv.Item{}, nil
-	}
-	return it, err
-}
-
-// readAtOnce is how many of the largest records fit into the answer to one GetMany.
-const readAtOnce = kv.MaxValueSize/MaxRecordSize - 4
-
-// readMany returns the record for each ID, or nil.
-func (t *Table[T]) readMany(r kv.Reader, ids []Key) ([]*record, error) {
-	records := make([]*record, 0, len(ids))
-	for some := range slices.Chunk(ids, readAtOnce) {
-		keys := make([][]byte, len(some))
-		for i, id := range some {
-			keys[i] = t.keys.Record(id.text)
-		}
-		items, err := r.GetMany(keys)
-		if err != nil {
-			return nil, err
-		}
-		for _, it := range items {
-			rec, err := t.parse(it)
-			if err != nil {
-				return nil, err
-			}
-			records = append(records, rec)
-		}
-	}
-	return records, nil
 }

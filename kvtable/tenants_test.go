@@ -74,7 +74,7 @@ func TestCursorHidesARecordThatTheFilterHasRefused(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		visible, r := hiddenUsers(t, n), n.Reader(t.Context())
 		var page Page[user]
-		must(t, n.Snapshot(t.Context(), visible.table.Prefix(), func(tx *kv.ReadTx) (err error) {
+		must(t, n.Snapshot(t.Context(), []byte(visible.core.table.keys.Prefix), func(tx *kv.ReadTx) (err error) {
 			page, err = visible.List(tx, Query{}) // no Prepare has made the secret
 			return err
 		}))
@@ -107,7 +107,7 @@ func TestFullStoreStillGivesACursor(t *testing.T) {
 	defer n.Close()
 	visible := hiddenUsers(t, n)
 	fillUp(t, n)
-	must(t, visible.table.Prepare(t.Context(), n))
+	must(t, visible.core.table.prepare(t.Context(), n))
 	page, err := visible.List(n.Reader(t.Context()), Query{})
 	if !strings.HasPrefix(page.Next, encrypted) {
 		t.Errorf("got the cursor %q, %v", page.Next, err)

@@ -42,7 +42,7 @@ func (s *seenTypes) allow(i int, part string) bool {
 }
 
 // checkBounds checks the parts that the bounds of a query add to its Prefix.
-func (t *Table[T]) checkBounds(from keyed, r kv.Reader, q Query) error {
+func (t *table) checkBounds(from keyed, r kv.Reader, q Query) error {
 	bounds := []string{q.From.text, q.To.text}
 	for _, rest := range []Key{q.Since, q.Until} {
 		if !rest.IsZero() {
@@ -66,7 +66,7 @@ func (t *Table[T]) checkBounds(from keyed, r kv.Reader, q Query) error {
 
 // checkParts checks the parts of a key from number first on. It begins with the last: if keys begin
 // with the parts before it, those are right too. So it mostly asks only the key's own partition.
-func (t *Table[T]) checkParts(from keyed, r kv.Reader, parts []string, first int) error {
+func (t *table) checkParts(from keyed, r kv.Reader, parts []string, first int) error {
 	seen := from.types()
 	for first < len(parts) && seen.allow(first, parts[first]) {
 		first++
@@ -101,7 +101,7 @@ func (t *Table[T]) checkParts(from keyed, r kv.Reader, parts []string, first int
 }
 
 // checkRests is checkBounds for a query of several prefixes. One that has keys stands for all.
-func (t *Table[T]) checkRests(from keyed, r kv.Reader, q Query, among prefixSet) error {
+func (t *table) checkRests(from keyed, r kv.Reader, q Query, among prefixSet) error {
 	rests, prefix := []Key{q.Since, q.Until}, keypart.Split(keypart.Untagged(among[0]))
 	if q.StartsWith != "" {
 		rests = append(rests, K(q.StartsWith))
@@ -125,7 +125,7 @@ func (t *Table[T]) checkRests(from keyed, r kv.Reader, q Query, among prefixSet)
 }
 
 // checkPrefix checks the Prefix of DeleteAll, which would otherwise delete nothing in silence.
-func (t *Table[T]) checkPrefix(from keyed, r kv.Reader, q Query) error {
+func (t *table) checkPrefix(from keyed, r kv.Reader, q Query) error {
 	if q.Prefix.IsZero() || q.AnyType {
 		return nil
 	}

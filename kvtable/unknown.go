@@ -17,35 +17,35 @@ import (
 
 // keepUnknown adds to data the fields of the old record that T does not have, at any depth. It
 // fails if such a field holds something, and has no certain place in data.
-func (t *Table[T]) keepUnknown(old *record, data []byte) ([]byte, error) {
+func (t *table) keepUnknown(old *record, data []byte) ([]byte, error) {
 	switch {
-	case old == nil || old.version < t.options.Version:
+	case old == nil || old.Version < t.options.Version:
 		return data, nil
-	case old.version > t.options.Version:
+	case old.Version > t.options.Version:
 		return nil, fmt.Errorf("%w: record %q of table %q has version %d, and this program %d",
-			ErrSchema, old.id, t.name, old.version, t.options.Version)
-	case t.options.Codec != nil:
+			ErrSchema, old.ID, t.name, old.Version, t.options.Version)
+	case t.options.Codec != nil || t.jsonTypes.KnowsAll(t.valueType, old.Data):
 		return data, nil
 	}
-	if v, err := t.decodeData(old.data); err == nil {
-		known, _ := json.Marshal(v)
-		if bytes.Equal(known, old.data) {
+	if v, err := t.decodeData(old.Data); err == nil {
+		known, _ := jsonvalue.Text(v)
+		if bytes.Equal(known, old.Data) {
 			return data, nil
 		}
 		m := merger{next: data}
-		merged := m.merge(parseJSON(old.data), parseJSON(known), parseJSON(data))
+		merged := m.merge(parseJSON(old.Data), parseJSON(known), parseJSON(data))
 		if !m.lost && t.decodeAlike(merged, data) {
 			return merged, nil
 		}
 	}
 	return nil, fmt.Errorf("%w: this program would erase a part of record %q of table %q "+
 		"that it does not know; if that is meant, raise Options.Version",
-		ErrSchema, old.id, t.name)
+		ErrSchema, old.ID, t.name)
 }
 
 // decodeAlike reports whether this program reads the same value from both texts. It does not if the
 // unknown fields have brought back something that it has removed, such as an entry of a map.
-func (t *Table[T]) decodeAlike(a, b []byte) bool {
+func (t *table) decodeAlike(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true
 	}

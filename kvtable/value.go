@@ -2,43 +2,58 @@ package kvtable
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
+func (t *table) newValue() any { return reflect.New(t.valueType).Interface() }
+
 // decode returns the value of a record, upgraded if it is older.
-func (t *Table[T]) decode(r *record) (v T, err error) {
-	if v, err = t.convert(r.version, r.data); err != nil {
-		err = fmt.Errorf("%w: record %q of table %q, version %d, cannot be decoded: %w",
-			ErrSchema, r.id, t.name, r.version, err)
-	}
-	return v, err
+func (t *table) decode(r *record) (any, error) {
+	v := t.newValue()
+	return v, t.decodeInto(v, r)
 }
 
-func (t *Table[T]) convert(version int, data []byte) (T, error) {
+// decodeInto is decode for a value that exists. Nothing is left of what that has held.
+func (t *table) decodeInto(v any, r *record) error {
+	if err := t.convert(v, r.Version, r.Data); err != nil {
+		setZero(v)
+		return fmt.Errorf("%w: record %q of table %q, version %d, cannot be decoded: %w",
+			ErrSchema, r.ID, t.name, r.Version, err)
+	}
+	return nil
+}
+
+func (t *table) convert(v any, version int, data []byte) error {
 	if version < t.options.Version && t.options.Upgrade != nil {
-		return t.options.Upgrade(version, data)
-	} else if version <= t.options.Version || t.options.Codec != nil {
-		return t.decodeData(data)
+		upgraded, err := t.options.Upgrade(version, data)
+		assign(v, upgraded)
+		return err
+	} else if t.options.Codec != nil {
+		decoded, err := t.options.Codec.Decode(data)
+		assign(v, decoded)
+		return err
+	} else if version <= t.options.Version {
+		return t.jsonTypes.Unmarshal(data, v)
 	}
-	v, unknown, err := jsonvalue.UnmarshalKnown[T](&t.jsonTypes, data)
+	unknown, err := t.jsonTypes.UnmarshalKnown(data, v)
 	if len(unknown) == 0 {
-		return v, err
-	} else if err := t.checkNewer(data); err != nil {
-		return *new(T), err
+		return err
 	}
-	return v, nil
+	return t.checkNewer(data)
 }
 
-func (t *Table[T]) decodeData(data []byte) (v T, err error) {
-	if t.options.Codec != nil {
-		return t.options.Codec.Decode(data)
-	}
-	return jsonvalue.Unmarshal[T](&t.jsonTypes, data)
+// decodeData decodes a value of the program's own version.
+func (t *table) decodeData(data []byte) (any, error) {
+	v := t.newValue()
+	return v, t.convert(v, t.options.Version, data)
 }
+
+func assign(to, from any) { reflect.ValueOf(to).Elem().Set(reflect.ValueOf(from).Elem()) }
+func setZero(v any)       { reflect.ValueOf(v).Elem().SetZero() }
 
 // draft is a value that is ready to be written. It shares no memory with the value.
 type draft struct {
@@ -51,24 +66,25 @@ type draft struct {
 // encode returns the draft of a value. It refuses one that would come back changed from JSON. With
 // any codec it refuses one that would come back with other keys, because nobody could find that
 // record, or mend its indexes.
-func (t *Table[T]) encode(v T) (d draft, err error) {
+func (t *table) encode(v any) (d draft, err error) {
 	if d.id = t.id(v); d.id.isNone() {
 		return d, fmt.Errorf("%w: a record of table %q has the zero Key or a nil pointer as its ID",
 			kv.ErrInvalid, t.name)
-	} else if len(d.id.text) > MaxKeySize {
+	} else if d.id.isTooLong() {
 		return d, t.tooLarge(d.id, "bytes in its ID", MaxKeySize)
 	}
+	var exact bool
 	if t.options.Codec != nil {
 		d.data, err = t.options.Codec.Encode(v)
 		d.data = slices.Clone(d.data) // it may be a field of the value
 	} else {
-		d.data, err = jsonvalue.Marshal(&t.jsonTypes, v)
+		d.data, exact, err = t.jsonTypes.Marshal(v)
 	}
 	if len(d.data) > MaxRecordSize {
 		return d, t.tooLarge(d.id, "bytes", MaxRecordSize)
 	}
-	var back T
-	if err == nil {
+	back := v // the functions still run twice, which shows one that reads a clock or a counter
+	if err == nil && !exact {
 		back, err = t.decodeData(d.data)
 	}
 	if err != nil {
@@ -76,9 +92,10 @@ func (t *Table[T]) encode(v T) (d draft, err error) {
 	}
 	same := d.id == t.id(back)
 	d.keys = make([][]string, len(t.indexes))
+	space := make([]string, 2*len(t.indexes)) // most indexes have one key
 	for i, x := range t.indexes {
-		d.keys[i] = x.keysOf(v)
-		same = same && slices.Equal(d.keys[i], x.keysOf(back))
+		d.keys[i] = x.keysIn(space[2*i:2*i:2*i+1], v)
+		same = same && slices.Equal(d.keys[i], x.keysIn(space[2*i+1:2*i+1:2*i+2], back))
 	}
 	if !same {
 		return d, fmt.Errorf("%w: the keys of record %q of table %q change when it is encoded; "+
@@ -91,7 +108,7 @@ func (t *Table[T]) encode(v T) (d draft, err error) {
 	return d, nil
 }
 
-func (t *Table[T]) tooLarge(id Key, what string, limit int) error {
+func (t *table) tooLarge(id Key, what string, limit int) error {
 	return fmt.Errorf("%w: record %.100q of table %q has more than %d %s",
 		kv.ErrTooLarge, id, t.name, limit, what)
 }

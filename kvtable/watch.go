@@ -29,7 +29,7 @@ type Change[T any] struct {
 func (t *Table[T]) Follow(
 	ctx context.Context, n *kv.Node, prefix Key, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	return t.changes(n.Reader(ctx), prefix, n.Follow(ctx, t.keys.Record(prefix.text), opts...))
+	return changesOf[T](t.core.follow(ctx, n, prefix, opts))
 }
 
 // Watch yields the changes of the records whose IDs begin with prefix, as Node.Watch with
@@ -38,35 +38,62 @@ func (t *Table[T]) Follow(
 func (t *Table[T]) Watch(
 	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	opts = append(slices.Clip(opts), kv.AllGroups())
-	events := n.Watch(ctx, t.keys.Record(prefix.text), from, opts...)
-	return t.changes(n.Reader(ctx), prefix, events)
+	return changesOf[T](t.core.watch(ctx, n, prefix, from, opts))
 }
 
-func (t *Table[T]) changes(
-	r kv.Reader, prefix Key, events iter.Seq2[kv.Event, error],
-) iter.Seq2[Change[T], error] {
+func changesOf[T any](f *feed) iter.Seq2[Change[T], error] {
 	return func(yield func(Change[T], error) bool) {
-		if err := checkPrefixShape(t, r, t.keys, prefix); err != nil {
-			yield(Change[T]{}, err)
-			return
+		var v T
+		f.run(&v, func(c *Change[struct{}], err error) bool {
+			return yield(Change[T]{c.ID, v, c.Deleted, c.Expired, c.Reset, c.Complete, c.CutOff,
+				c.Position}, err)
+		})
+	}
+}
+
+// feed has the events of the records with a prefix.
+type feed struct {
+	table  *table
+	r      kv.Reader
+	prefix Key
+	events iter.Seq2[kv.Event, error]
+}
+
+func (t *table) follow(ctx context.Context, n *kv.Node, prefix Key, opts []kv.WatchOption) *feed {
+	return &feed{t, n.Reader(ctx), prefix, n.Follow(ctx, t.keys.Record(prefix.text), opts...)}
+}
+
+func (t *table) watch(
+	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts []kv.WatchOption,
+) *feed {
+	opts = append(slices.Clip(opts), kv.AllGroups())
+	return &feed{t, n.Reader(ctx), prefix, n.Watch(ctx, t.keys.Record(prefix.text), from, opts...)}
+}
+
+// run yields each change, after it has stored the value in v.
+func (f *feed) run(v any, yield func(*Change[struct{}], error) bool) {
+	t := f.table
+	var c Change[struct{}]
+	if err := checkPrefixShape(t, f.r, t.keys, f.prefix); err != nil {
+		yield(&c, err)
+		return
+	}
+	for e, err := range f.events {
+		c = Change[struct{}]{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
+			Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}
+		setZero(v)
+		if e.Key != nil {
+			c.ID = Key{keypart.Untagged(string(e.Key[len(t.keys.Records()):]))}
 		}
-		for e, err := range events {
-			c := Change[T]{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
-				Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}
-			if e.Key != nil {
-				c.ID = Key{keypart.Untagged(string(e.Key[len(t.keys.Records()):]))}
+		if e.Value != nil && !e.Deleted {
+			var rec *record
+			rec, err = t.parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
+			if err == nil {
+				err = t.decodeInto(v, rec)
 			}
-			if e.Value != nil && !e.Deleted {
-				var rec *record
-				rec, err = t.parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
-				if err == nil {
-					c.Value, err = t.decode(rec)
-				}
-			}
-			if !yield(c, err) || err != nil {
-				return
-			}
+		}
+		if !yield(&c, err) || err != nil {
+			return
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // Insert adds a record. It fails with ErrExists if there is one with the same ID, and with ErrTaken
 // if another one has its key in a unique index.
-func (t *Table[T]) Insert(tx *kv.Tx, v T) error { return t.put(tx, v, false) }
+func (t *Table[T]) Insert(tx *kv.Tx, v T) error { return t.core.put(tx, &v, false) }
 
 // Put adds a record, or replaces the one with the same ID. It fails with ErrTaken if another one
 // has its key in a unique index.
@@ -17,34 +17,40 @@ func (t *Table[T]) Insert(tx *kv.Tx, v T) error { return t.put(tx, v, false) }
 // Fields of the old record that T does not have are kept, also in nested structs. If such a field
 // has no certain place in the new value, or the record has a higher version, Put fails with
 // ErrSchema. A value that would come back changed is kv.ErrInvalid.
-func (t *Table[T]) Put(tx *kv.Tx, v T) error { return t.put(tx, v, true) }
+func (t *Table[T]) Put(tx *kv.Tx, v T) error { return t.core.put(tx, &v, true) }
 
 // Update reads the record with an ID, lets change edit it, and stores and returns the result. It
 // fails with kv.ErrNotFound if there is no such record, with kv.ErrInvalid if change has changed
 // the ID, and otherwise as Put does. An error of change is returned as it is, and nothing is
 // written.
 func (t *Table[T]) Update(tx *kv.Tx, id Key, change func(*T) error) (T, error) {
-	var none T
-	v, err := t.Get(tx, id)
-	if err != nil {
-		return none, err
-	} else if err := change(&v); err != nil {
-		return none, err
-	} else if now := t.id(v); now != id {
-		return none, fmt.Errorf("%w: Update would change the ID %s in table %q to %s",
-			kv.ErrInvalid, id.quoted(), t.name, now.quoted())
-	} else if err := t.Put(tx, v); err != nil {
+	var v, none T
+	if err := t.core.update(tx, id, &v, func() error { return change(&v) }); err != nil {
 		return none, err
 	}
 	return v, nil
 }
 
-func (t *Table[T]) put(tx *kv.Tx, v T, replace bool) error {
+// update reads a record into v, which change then edits.
+func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
+	if err := t.get(tx, id, v); err != nil {
+		return err
+	} else if err := change(); err != nil {
+		return err
+	} else if now := t.id(v); now != id {
+		return fmt.Errorf("%w: Update would change the ID %s in table %q to %s",
+			kv.ErrInvalid, id.quoted(), t.name, now.quoted())
+	}
+	return t.put(tx, v, true)
+}
+
+func (t *table) put(tx *kv.Tx, v any, replace bool) error {
 	d, err := t.encode(v)
 	if err != nil {
 		return err
 	}
-	old, s, err := t.readToWrite(tx, d.id)
+	var space record
+	old, s, err := t.readToWrite(tx, d.id, &space)
 	if err != nil {
 		return err
 	} else if old != nil && !replace {
@@ -54,55 +60,60 @@ func (t *Table[T]) put(tx *kv.Tx, v T, replace bool) error {
 	if err != nil {
 		return err
 	}
-	return t.write(tx, s, old, next)
+	return t.write(tx, s, old, &next)
 }
 
 // successor returns the record that replaces old, which may be nil.
-func (t *Table[T]) successor(s schema, old *record, d draft) (_ *record, err error) {
+func (t *table) successor(s schema, old *record, d draft) (next record, err error) {
 	if err := t.hasUniqueIndexes(s); err != nil {
-		return nil, err
+		return next, err
 	}
-	next := &record{id: d.id, version: t.options.Version, expires: d.expires}
-	if next.data, err = t.keepUnknown(old, d.data); err != nil {
-		return nil, err
+	next = record{ID: d.id.text, Version: t.options.Version, Expires: d.expires}
+	if next.Data, err = t.keepUnknown(old, d.data); err != nil {
+		return next, err
 	}
 	if t.options.Expires == nil && old != nil {
-		next.expires = old.expires
+		next.Expires = old.Expires
 	}
-	next.indexed, err = change[T]{table: t, old: old, id: d.id}.listings(s,
-		func(x *Index[T]) []string { return d.keys[x.place] })
+	next.Indexed, err = change{table: t, old: old, id: d.id}.listings(s,
+		func(x *index) []string { return d.keys[x.place] })
 	return next, err
 }
 
 // Delete deletes the record with an ID. It is no error if there is none. A program may delete what
 // it could not write: the record names its index keys itself.
 func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
-	if len(id.text) > MaxKeySize {
+	return t.core.delete(tx, id)
+}
+
+func (t *table) delete(tx *kv.Tx, id Key) error {
+	if id.isTooLong() {
 		return nil
 	}
-	old, s, err := t.readToWrite(tx, id)
+	var space record
+	old, s, err := t.readToWrite(tx, id, &space)
 	if err != nil {
 		return err
 	} else if old != nil {
-		t.keys.Delete(tx, s, old.stored())
+		t.keys.Delete(tx, s, old)
 	}
 	return noteKey(t, id, old != nil)
 }
 
-func (t *Table[T]) readToWrite(tx *kv.Tx, id Key) (*record, schema, error) {
+func (t *table) readToWrite(tx *kv.Tx, id Key, space *record) (*record, schema, error) {
 	it, s, err := t.withSchema(tx, t.keys.Record(id.text))
 	if err != nil {
 		return nil, s, err
 	} else if err := t.mayWrite(s); err != nil {
 		return nil, s, err
 	}
-	old, err := t.parse(it)
+	old, err := t.parseAs(id, it, space)
 	return old, s, err
 }
 
 // mayWrite refuses a partitioned table without a schema, because only that keeps writers of the
 // other layout out.
-func (t *Table[T]) mayWrite(s schema) error {
+func (t *table) mayWrite(s schema) error {
 	if t.keys.Partitioned && s.Format == 0 {
 		return fmt.Errorf("%w: the partitioned table %q waits for Prepare", ErrBuilding, t.name)
 	}
@@ -110,7 +121,7 @@ func (t *Table[T]) mayWrite(s schema) error {
 }
 
 // hasUniqueIndexes refuses a program that relies on a unique index which Prepare has never made.
-func (t *Table[T]) hasUniqueIndexes(s schema) error {
+func (t *table) hasUniqueIndexes(s schema) error {
 	for _, x := range t.indexes {
 		if x.unique && s.Named(x.name).Number == 0 {
 			return x.notBuilt()
@@ -125,8 +136,8 @@ func lacksUnique(table, index string) error {
 }
 
 // change works out what a record lists for each index after it is written.
-type change[T any] struct {
-	table *Table[T]
+type change struct {
+	table *table
 	id    Key
 	old   *record // may be nil
 	// upkeep says that the value stays, and so an index that this program lacks needs no mark.
@@ -135,12 +146,13 @@ type change[T any] struct {
 }
 
 // listings returns the index keys of the next record. keysIn returns those of its value.
-func (c change[T]) listings(
-	s schema, keysIn func(*Index[T]) []string,
+func (c change) listings(
+	s schema, keysIn func(*index) []string,
 ) (all tableformat.Listings, _ error) {
 	t := c.table
+	all = make(tableformat.Listings, 0, len(s.Indexes))
 	for _, x := range s.Indexes {
-		had := c.old.in(x.Number)
+		had := c.old.In(x.Number)
 		switch known := t.declared(x); {
 		case !x.Kept():
 		case c.about != "" && c.about != x.Name && x.Unique && !x.Claimed && had != nil:
@@ -148,7 +160,7 @@ func (c change[T]) listings(
 			all = append(all, *had)
 		case known != nil:
 			keys := keysIn(known)
-			if had != nil && !had.Marked && c.old.version > t.options.Version {
+			if had != nil && !had.Marked && c.old.Version > t.options.Version {
 				keys = had.Keys // this program may misread the value
 			}
 			if err := known.checkLimits(c.id, keys); err != nil {
@@ -175,7 +187,7 @@ func (c change[T]) listings(
 	return all, nil
 }
 
-func (x *Index[T]) checkLimits(id Key, keys []string) error {
+func (x *index) checkLimits(id Key, keys []string) error {
 	for _, key := range keys {
 		if x.sum {
 			var valid bool

@@ -18,17 +18,21 @@ import (
 var likeV1 = jsonv2.JoinOptions(jsonv1.DefaultOptionsV1(),
 	jsonv1.ReportErrorsWithLegacySemantics(false))
 
-// Unmarshal returns what encoding/json decodes from data, or its error.
-func Unmarshal[T any](types *Types, data []byte) (T, error) {
-	var v T
-	if types.of(reflect.TypeFor[T]()).quick {
-		if jsonv2.Unmarshal(data, &v, likeV1) == nil {
-			return v, nil
-		}
-		v = *new(T)
+// Unmarshal replaces what p points to by what encoding/json decodes from data, or returns its error.
+func (all *Types) Unmarshal(data []byte, p any) error {
+	v := reflect.ValueOf(p).Elem()
+	t := all.of(v.Type())
+	if t.form.decodes(data, v) {
+		return nil
 	}
-	err := json.Unmarshal(data, &v)
-	return v, err
+	v.SetZero()
+	if t.quick {
+		if jsonv2.Unmarshal(data, p, likeV1) == nil {
+			return nil
+		}
+		v.SetZero()
+	}
+	return json.Unmarshal(data, p)
 }
 
 // readsAlike reports whether json/v2 treats a plain type as encoding/json does. It knows more

@@ -36,7 +36,8 @@ func decodesAlike[T any](t *testing.T, types *Types, data []byte) {
 	t.Helper()
 	var want T
 	wantErr := json.Unmarshal(data, &want)
-	got, err := Unmarshal[T](types, data)
+	var got T
+	err := types.Unmarshal(data, &got)
 	if !reflect.DeepEqual(got, want) || (err == nil) != (wantErr == nil) {
 		t.Errorf("%s: got %#v, %v; want %#v, %v", data, got, err, want, wantErr)
 	}

@@ -90,16 +90,17 @@ func TestMisfit(t *testing.T) {
 		if fmt.Sprint(got) != want {
 			t.Errorf("%s: got %v, want %s", text, got, want)
 		}
-		_, unknown, err := UnmarshalKnown[invoice](&types, []byte(text))
+		unknown, err := types.UnmarshalKnown([]byte(text), new(invoice))
 		if err != nil || !slices.Equal(unknown, got.Unknown) {
 			t.Errorf("%s: UnmarshalKnown got %q, %v", text, unknown, err)
 		}
 	}
-	v, unknown, err := UnmarshalKnown[line](&types, []byte(`{"Tax":2,"price":1}`))
+	var v line
+	unknown, err := types.UnmarshalKnown([]byte(`{"Tax":2,"price":1}`), &v)
 	if v.Price != 1 || !slices.Equal(unknown, []string{"tax"}) || err != nil {
 		t.Errorf("a plain type got %v, %q, %v", v, unknown, err)
 	}
-	if _, _, err := UnmarshalKnown[invoice](&types, []byte(`{} x`)); err == nil {
+	if _, err := types.UnmarshalKnown([]byte(`{} x`), new(invoice)); err == nil {
 		t.Error("a text with a tail got no error")
 	}
 }

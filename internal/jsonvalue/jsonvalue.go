@@ -9,26 +9,35 @@ import (
 	"strconv"
 )
 
-// Marshal returns the JSON of v, or an error that says what would not come back from it. For most
-// types it knows the answer from the type alone, and does not decode.
-func Marshal[T any](types *Types, v T) ([]byte, error) {
-	data, err := json.Marshal(v)
-	if err != nil {
-		return nil, err
+// Marshal returns the JSON of what p points to, or an error that says what would not come back from
+// it. For most types it knows the answer without decoding. If exact is set, Unmarshal would return
+// the very same value, also in what JSON need not keep, such as the name of a time's zone.
+func (all *Types) Marshal(p any) (data []byte, exact bool, err error) {
+	v := reflect.ValueOf(p).Elem()
+	t := all.of(v.Type())
+	if t.form != nil && t.form.keeps(v) {
+		data, err = json.Marshal(p) // the type has no method that a pointer would bring into play
+		return data, err == nil, err
 	}
-	t := types.of(reflect.TypeFor[T]())
+	data, err = Text(p)
+	if err != nil {
+		return nil, false, err
+	}
 	if !t.plain || bytes.Contains(data, escapedReplacement) || bytes.Contains(data, replacement) ||
 		tooDeep(data) || mayHaveZone(data) {
-		err = check(types, v, data)
+		err = check(all, v, data)
 	} else if t.hides {
-		value := reflect.ValueOf(v)
-		err = comparison{types: types, undecoded: true}.compare(value, value)
+		err = comparison{types: all, undecoded: true}.compare(v, v)
 	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return data, nil
+	return data, false, nil
 }
+
+// Text returns the JSON of what p points to, without a check. It encodes the value and not the
+// pointer, which has more methods.
+func Text(p any) ([]byte, error) { return json.Marshal(reflect.ValueOf(p).Elem().Interface()) }
 
 // mayHaveZone reports whether a string in a JSON text ends like a time with an offset, as in +01:00.
 func mayHaveZone(data []byte) bool {
@@ -50,13 +59,13 @@ func tooDeep(data []byte) bool {
 		bytes.Count(data, []byte("["))+bytes.Count(data, []byte("{")) > maxDepth && !json.Valid(data)
 }
 
-func check[T any](types *Types, v T, data []byte) error {
-	var back T
-	if err := json.Unmarshal(data, &back); err != nil {
+func check(types *Types, before reflect.Value, data []byte) error {
+	back := reflect.New(before.Type())
+	if err := json.Unmarshal(data, back.Interface()); err != nil {
 		return fmt.Errorf("it could not be decoded again: %w", err)
 	}
 	c := comparison{types: types}
-	before, after := reflect.ValueOf(&v).Elem(), reflect.ValueOf(&back).Elem()
+	after := back.Elem()
 	if err := c.compare(before, after); err != nil {
 		return err
 	} else if replacesText(types, before, after, data) {
@@ -67,7 +76,7 @@ func check[T any](types *Types, v T, data []byte) error {
 	if len(numbers) == 0 && replaced == 0 {
 		return nil
 	}
-	again, err := json.Marshal(back)
+	again, err := Text(back.Interface())
 	if err != nil {
 		return fmt.Errorf("it could not be encoded again: %w", err)
 	} else if bytes.Count(again, escapedReplacement) < replaced {

@@ -101,16 +101,16 @@ func (s *salted) UnmarshalJSON([]byte) error  { s.salt = new(int); return nil }
 func accepts[T any](t *testing.T, v T) {
 	t.Helper()
 	want, _ := json.Marshal(v)
-	if got, err := Marshal(new(Types), v); err != nil || !bytes.Equal(got, want) {
+	if got, _, err := new(Types).Marshal(&v); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%T: got %s, %v, want %s", v, got, err, want)
-	} else if err := check(new(Types), v, got); err != nil {
+	} else if err := check(new(Types), reflect.ValueOf(&v).Elem(), got); err != nil {
 		t.Errorf("%T: the type passes as plain, but the comparison got %v", v, err)
 	}
 }
 
 func refuses[T any](t *testing.T, v T, want string) {
 	t.Helper()
-	if got, err := Marshal(new(Types), v); err == nil || !strings.Contains(err.Error(), want) {
+	if got, _, err := new(Types).Marshal(&v); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%T: got %s, %v, want an error with %q", v, got, err, want)
 	}
 }
@@ -196,7 +196,7 @@ func TestWhatComesBackIsAccepted(t *testing.T) {
 		"struct": tree{Name: "a"}, "colour": one[colour]{1},
 		"small": float32(0.1), "zeros": json.Number("1.50000000000000000"),
 	})
-	if _, err := Marshal(new(Types), one[salted]{salted{new(int)}}); err != nil {
+	if _, _, err := new(Types).Marshal(&one[salted]{salted{new(int)}}); err != nil {
 		t.Errorf("a type with a random encoding got %v", err)
 	}
 }
@@ -221,7 +221,7 @@ func FuzzMarshal(f *testing.F) {
 		if again, _ := json.Marshal(back); !bytes.Equal(data, again) {
 			want = false
 		}
-		if _, err := Marshal(new(Types), v); (err == nil) != want {
+		if _, _, err := new(Types).Marshal(&v); (err == nil) != want {
 			t.Fatalf("%#v: got %v, want it accepted: %v", v, err, want)
 		}
 	})
@@ -232,7 +232,7 @@ func BenchmarkMarshal(b *testing.B) {
 	v := &ordinary{Name: "Ann Example", Tags: []string{"a", "b"}, At: new(time.Now())}
 	b.Run("checked", func(b *testing.B) {
 		for b.Loop() {
-			_, _ = Marshal(&types, v)
+			_, _, _ = types.Marshal(&v)
 		}
 	})
 	b.Run("unchecked", func(b *testing.B) {
@@ -249,10 +249,10 @@ func TestMarshalRefusesWhatIsTooDeepToDecode(t *testing.T) {
 	for range maxDepth - 1 {
 		v = nested{v}
 	}
-	if _, err := Marshal(new(Types), v); err != nil {
+	if _, _, err := new(Types).Marshal(&v); err != nil {
 		t.Errorf("at the limit: %v", err)
 	}
-	if _, err := Marshal(new(Types), nested{v}); err == nil {
+	if _, _, err := new(Types).Marshal(&nested{v}); err == nil {
 		t.Error("beyond the limit: got no error")
 	}
 }

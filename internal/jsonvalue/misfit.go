@@ -15,23 +15,32 @@ import (
 
 var onlyKnown = jsonv2.JoinOptions(likeV1, jsonv2.RejectUnknownMembers(true))
 
-// UnmarshalKnown is Unmarshal, and also returns Misfit.Unknown. If the text has only fields of T,
-// it costs no more.
-func UnmarshalKnown[T any](types *Types, data []byte) (v T, unknown []string, err error) {
-	t := reflect.TypeFor[T]()
-	if types.of(t).quick {
-		err = jsonv2.Unmarshal(data, &v, onlyKnown)
+// UnmarshalKnown is Unmarshal, and also returns Misfit.Unknown. If the text has only fields of the
+// type, it costs no more.
+func (all *Types) UnmarshalKnown(data []byte, p any) (unknown []string, err error) {
+	v := reflect.ValueOf(p).Elem()
+	t := all.of(v.Type())
+	if t.form.decodes(data, v) {
+		return nil, nil
+	}
+	v.SetZero()
+	if t.quick {
+		err = jsonv2.Unmarshal(data, p, onlyKnown)
 	} else {
-		err = decodeKnown(data, &v)
+		err = decodeKnown(data, p)
 	}
 	if err == nil {
-		return v, nil, nil
+		return nil, nil
+	} else if err := all.Unmarshal(data, p); err != nil {
+		return nil, err
 	}
-	v, err = Unmarshal[T](types, data)
-	if err != nil {
-		return v, nil, err
-	}
-	return v, types.Misfit(t, data).Unknown, nil
+	return all.Misfit(v.Type(), data).Unknown, nil
+}
+
+// KnowsAll reports whether a type decodes a text, and would write each of its fields again. It
+// builds no value. It says no whenever it cannot tell at a glance.
+func (all *Types) KnowsAll(t reflect.Type, data []byte) bool {
+	return all.of(t).form.matches(data, reflect.Value{})
 }
 
 func decodeKnown(data []byte, v any) error {

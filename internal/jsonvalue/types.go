@@ -19,6 +19,8 @@ type typeInfo struct {
 	plain bool
 	// quick means that Unmarshal may use json/v2.
 	quick bool
+	// form is nil for a type that has none.
+	form *form
 	// encodes and decodes mean that the type has a method for that, perhaps from an embedded field.
 	encodes, decodes bool
 	// fields are the fields of a struct that the program expects to be stored.
@@ -50,6 +52,9 @@ func (all *Types) of(t reflect.Type) *typeInfo {
 		described: sync.OnceValue(func() *description { return describe(t) })}
 	info.hides = info.plain && hasUnexported(t, map[reflect.Type]bool{})
 	info.quick = info.plain && readsAlike(t, map[reflect.Type]bool{})
+	if info.quick {
+		info.form = forms{}.of(t)
+	}
 	all.known.Store(t, info)
 	return info
 }

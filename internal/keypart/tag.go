@@ -15,16 +15,25 @@ func Tag(key string) string {
 
 // Tagged returns a key whose first part is its hash tag, such as "{red#}ann#". Such keys sort as
 // the plain ones do. The beginning of a key gives the beginning of the tagged key.
-func Tagged(key string) string {
+func Tagged(key string) string { return string(AppendTagged(make([]byte, 0, 64), key)) }
+
+// AppendTagged appends what Tagged returns.
+func AppendTagged(b []byte, key string) []byte {
 	if key == "" {
-		return ""
+		return b
 	}
-	first, rest, whole := strings.Cut(key, string(endOfPart))
-	first = strings.ReplaceAll(first, "}", closingBrace)
-	if !whole {
-		return "{" + first
+	b = append(b, '{')
+	for i := range len(key) {
+		switch c := key[i]; c {
+		case endOfPart:
+			return append(append(b, endOfPart, '}'), key[i+1:]...)
+		case '}':
+			b = append(b, closingBrace...)
+		default:
+			b = append(b, c)
+		}
 	}
-	return "{" + first + string(endOfPart) + "}" + rest
+	return b
 }
 
 // IsTagged reports whether a key is one that Tagged returns.

@@ -145,6 +145,10 @@ func (c Change) keysToSet(x Index) []string {
 	case c.Anew || had == nil || !c.Old.Expires.Equal(c.Next.Expires),
 		!now.Marked && (had.Marked || had.Claimed != now.Claimed):
 		return now.Keys
+	case slices.Equal(had.Keys, now.Keys):
+		return nil
+	case !slices.ContainsFunc(now.Keys, had.Has):
+		return now.Keys
 	}
 	return slices.DeleteFunc(slices.Clone(now.Keys), had.Has)
 }

@@ -3,6 +3,7 @@ package tableformat
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,7 +14,13 @@ import (
 // Root is what the keys of all tables begin with.
 const Root = "kvtable/"
 
-const recordsPart = "r/"
+// What follows the prefix of a table.
+const (
+	recordsPart = "r/"
+	entriesPart = "i/"
+	claimsPart  = "u/"
+	marksPart   = "m/"
+)
 
 // Layout makes the keys of one table.
 type Layout struct {
@@ -42,13 +49,13 @@ func (l Layout) Name() string { return l.Prefix[len(Root) : len(l.Prefix)-1] }
 func (l Layout) Records() string { return l.Prefix + recordsPart }
 
 // Entries returns the prefix of an index's entries.
-func (l Layout) Entries(index string) string { return l.Prefix + "i/" + index + "/" }
+func (l Layout) Entries(index string) string { return l.Prefix + entriesPart + index + "/" }
 
 // Claims returns the prefix of a unique index's claims.
-func (l Layout) Claims(index string) string { return l.Prefix + "u/" + index + "/" }
+func (l Layout) Claims(index string) string { return l.Prefix + claimsPart + index + "/" }
 
 // AllMarks returns the prefix of the marks of all indexes.
-func (l Layout) AllMarks() string { return l.Prefix + "m/" }
+func (l Layout) AllMarks() string { return l.Prefix + marksPart }
 
 // Marks returns the prefix of an index's marks.
 func (l Layout) Marks(index string) string { return l.AllMarks() + index + "/" }
@@ -78,18 +85,59 @@ func ParsePlace(place string) (key, id string) {
 }
 
 // Record returns the key of a record.
-func (l Layout) Record(id string) []byte { return []byte(l.Prefix + recordsPart + l.Stored(id)) }
+func (l Layout) Record(id string) []byte {
+	return l.appendRecord(make([]byte, 0, l.recordSize(id)), id)
+}
+
+// RecordKeys returns the keys of several records, which share one buffer.
+func (l Layout) RecordKeys(count int, id func(int) string) [][]byte {
+	size := 0
+	for i := range count {
+		size += l.recordSize(id(i))
+	}
+	keys, b := make([][]byte, count), make([]byte, 0, size)
+	for i := range keys {
+		b = l.appendRecord(b[len(b):], id(i))
+		keys[i] = slices.Clip(b)
+	}
+	return keys
+}
+
+// braces is by how much a hash tag makes most keys longer.
+const braces = len("{}")
+
+func (l Layout) recordSize(id string) int {
+	return len(l.Prefix) + len(recordsPart) + braces + len(id)
+}
+
+func (l Layout) appendRecord(b []byte, id string) []byte {
+	return l.appendStored(append(append(b, l.Prefix...), recordsPart...), id)
+}
+
+func (l Layout) appendStored(b []byte, key string) []byte {
+	if l.Partitioned {
+		return keypart.AppendTagged(b, key)
+	}
+	return append(b, key...)
+}
+
+// inIndex returns a key under one of the prefixes of an index, with room for more bytes.
+func (l Layout) inIndex(part, index, key string, more int) []byte {
+	b := make([]byte, 0, len(l.Prefix)+len(part)+len(index)+len("/")+braces+len(key)+more)
+	b = append(append(append(b, l.Prefix...), part...), index...)
+	return l.appendStored(append(b, '/'), key)
+}
 
 // Entry exists for each key that a record has in an index.
 func (l Layout) Entry(index, key, id string) []byte {
-	return []byte(l.Entries(index) + l.Place(key, id))
+	return append(append(l.inIndex(entriesPart, index, key, len(" ")+len(id)), ' '), id...)
 }
 
 // Claim holds the ID of the record that has a key of a unique index.
-func (l Layout) Claim(index, key string) []byte { return []byte(l.Claims(index) + l.Stored(key)) }
+func (l Layout) Claim(index, key string) []byte { return l.inIndex(claimsPart, index, key, 0) }
 
 // Mark says that a program without the index has written the record.
-func (l Layout) Mark(index, id string) []byte { return []byte(l.Marks(index) + l.Stored(id)) }
+func (l Layout) Mark(index, id string) []byte { return l.inIndex(marksPart, index, id, 0) }
 
 // Built holds the number of an index that may answer queries. It sorts before the marks, so that
 // one scan reads both. An index for which Schema.Flags holds has no such key.

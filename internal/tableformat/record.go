@@ -74,7 +74,14 @@ func (l Layout) recordFormat() string {
 
 // Encode returns text such as: 1 0 $1u ann@example.com# $2 !b42# $ {"ID":"ann",…}
 func (l Layout) Encode(r *Record) []byte {
-	b := append(make([]byte, 0, 128+len(r.Data)), l.recordFormat()...)
+	size := len("1 99") + len(endOfHead) + len(r.Data)
+	for _, x := range r.Indexed {
+		size += len(" $99u")
+		for _, key := range x.Keys {
+			size += len(" ") + len(key)
+		}
+	}
+	b := append(make([]byte, 0, size), l.recordFormat()...)
 	b = strconv.AppendInt(b, int64(r.Version), 10)
 	for _, x := range r.Indexed {
 		b = strconv.AppendInt(append(b, " $"...), int64(x.Number), 10)
@@ -106,13 +113,23 @@ func (l Layout) Decode(it kv.Item) (*Record, error) {
 
 // DecodeValue is Decode for a key and a value that do not come from the store.
 func (l Layout) DecodeValue(key, value []byte) (*Record, error) {
-	stored := string(key[len(l.Prefix)+len(recordsPart):])
-	r := &Record{ID: keypart.Untagged(stored)}
-	value, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
-	if !known || l.Stored(r.ID) != stored || !r.decode(value) {
+	stored := key[len(l.Prefix)+len(recordsPart):]
+	r := &Record{ID: keypart.Untagged(string(stored))}
+	if !bytes.Equal(l.appendStored(make([]byte, 0, 64), r.ID), stored) {
 		return nil, ErrFormat
+	} else if err := l.DecodeInto(r, value); err != nil {
+		return nil, err
 	}
 	return r, nil
+}
+
+// DecodeInto is for a caller that knows the ID. It sets the other fields that a value has.
+func (l Layout) DecodeInto(r *Record, value []byte) error {
+	value, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
+	if !known || !r.decode(value) {
+		return ErrFormat
+	}
+	return nil
 }
 
 func (r *Record) decode(b []byte) bool {

@@ -1,0 +1,112 @@
+package kvtable
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/hessonite/kv"
+)
+
+// This file reads records by their IDs.
+
+// Get returns the record with an ID, or kv.ErrNotFound. In this and all other calls, a key whose
+// parts differ in number or type from those of all keys is kv.ErrInvalid: see Options.MixedKeys.
+func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
+	err := t.core.get(r, id, &v)
+	return v, err
+}
+
+func (t *table) get(r kv.Reader, id Key, v any) error {
+	var space record
+	rec, err := t.read(r, id, &space)
+	if err == nil {
+		err = noteKey(t, id, rec != nil)
+	}
+	if err != nil {
+		return err
+	} else if rec == nil {
+		return kv.ErrNotFound
+	}
+	return t.decodeInto(v, rec)
+}
+
+// GetMany returns the records with some IDs. An ID that no record has is not in the map.
+func (t *Table[T]) GetMany(r kv.Reader, ids ...Key) (map[Key]T, error) {
+	var v T
+	found := make(map[Key]T, len(ids))
+	if err := t.core.getMany(r, ids, &v, func(id Key) { found[id] = v }); err != nil {
+		return nil, err
+	}
+	return found, nil
+}
+
+// getMany decodes each record that it finds into v, and then calls found.
+func (t *table) getMany(r kv.Reader, ids []Key, v any, found func(Key)) error {
+	if slices.ContainsFunc(ids, Key.isTooLong) {
+		ids = slices.DeleteFunc(slices.Clone(ids), Key.isTooLong)
+	}
+	records, err := t.readMany(r, ids)
+	if err != nil {
+		return err
+	}
+	for i, rec := range records {
+		if rec == nil {
+			continue
+		} else if err := t.decodeInto(v, rec); err != nil {
+			return err
+		}
+		t.seen.shapes.note(rec.ID)
+		found(ids[i])
+	}
+	for i, rec := range records {
+		if rec == nil && t.seen.shapes.rulesOut(ids[i], false) {
+			return wrongShape(t, ids[i])
+		}
+	}
+	return nil
+}
+
+// read returns the record with an ID, which it puts into space, or nil.
+func (t *table) read(r kv.Reader, id Key, space *record) (*record, error) {
+	if id.isTooLong() {
+		return nil, nil
+	}
+	it, err := lookUp(r, t.keys.Record(id.text))
+	if err != nil {
+		return nil, err
+	}
+	return t.parseAs(id, it, space)
+}
+
+// lookUp returns the zero Item for a key that holds nothing.
+func lookUp(r kv.Reader, key []byte) (kv.Item, error) {
+	it, err := r.Lookup(key)
+	if errors.Is(err, kv.ErrNotFound) {
+		return kv.Item{}, nil
+	}
+	return it, err
+}
+
+// readAtOnce is how many of the largest records fit into the answer to one GetMany.
+const readAtOnce = kv.MaxValueSize/MaxRecordSize - 4
+
+// readMany returns the record for each ID, or nil.
+func (t *table) readMany(r kv.Reader, ids []Key) ([]*record, error) {
+	records := make([]*record, 0, len(ids))
+	for some := range slices.Chunk(ids, readAtOnce) {
+		keys := t.keys.RecordKeys(len(some), func(i int) string { return some[i].text })
+		items, err := r.GetMany(keys)
+		if err != nil {
+			return nil, err
+		}
+		space := make([]record, len(items))
+		for i, it := range items {
+			rec, err := t.parseAs(some[i], it, &space[i])
+			if err != nil {
+				return nil, err
+			}
+			records = append(records, rec)
+		}
+	}
+	return records, nil
+}
