@@ -296,7 +296,7 @@ type readerDoor struct{ r *nodeReader }
 
 func (d readerDoor) Node() *Node          { return d.r.n }
 func (readerDoor) Candidates() ScanOption { return candidates{} }
-func (readerDoor) Notes() map[string]any  { return nil }
+func (readerDoor) Notes() *hook.Notes     { return nil }
 func (readerDoor) Glance(func(Reader))    {}
 
 // scansAtOnce is how many scans of ScanMany are under way at a time.
@@ -392,11 +392,11 @@ func (d txDoor) ScanMany(prefixes [][]byte, opts [][]ScanOption, series *int) ([
 	return found, nil
 }
 
-func (d txDoor) Notes() map[string]any {
+func (d txDoor) Notes() *hook.Notes {
 	if d.tx.peek {
 		return nil
 	} else if d.tx.notes == nil {
-		d.tx.notes = &map[string]any{}
+		d.tx.notes = new(hook.Notes)
 	}
-	return *d.tx.notes
+	return d.tx.notes
 }

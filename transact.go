@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/txn"
 )
@@ -152,7 +153,7 @@ type ReadTx struct {
 	t     *txn.Tx
 	peek  bool
 	trace *tracing
-	notes *map[string]any // see hook.Door
+	notes *hook.Notes
 }
 
 // Tx is a ReadTx that can write. Its writes wait at the caller until the function returns. Its

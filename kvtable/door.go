@@ -26,7 +26,7 @@ type plainDoor struct{ r kv.Reader }
 func (plainDoor) Node() *kv.Node                                   { return nil }
 func (plainDoor) Candidates() kv.ScanOption                        { return kv.KeysOnly() }
 func (plainDoor) Count([]byte, []kv.ScanOption) (int, bool, error) { return 0, false, nil }
-func (plainDoor) Notes() map[string]any                            { return nil }
+func (plainDoor) Notes() *hook.Notes                               { return nil }
 func (plainDoor) ReadLocally(func(kv.Reader)) (bool, error)        { return false, nil }
 func (plainDoor) Glance(func(kv.Reader))                           {}
 func (plainDoor) ReadTransact(func(kv.Reader) error) error         { return errors.ErrUnsupported }

@@ -101,8 +101,7 @@ func (x *index) first(r kv.Reader, s span) (place string, _ error) {
 func (x *index) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
 		w := walker{index: x, r: r, span: s, yield: func(h hit, _ error) bool {
-			if key, _ := tableformat.ParsePlace(h.place); len(key) > MaxKeySize &&
-				h.record != nil { // a marked record
+			if h.record != nil && hasLongKey(h.place) { // a marked record
 				yield(hit{}, x.table.tooLarge(Key{h.ID}, "bytes in an index key", MaxKeySize))
 				return false
 			}
@@ -112,6 +111,14 @@ func (x *index) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 			yield(hit{}, err)
 		}
 	}
+}
+
+func hasLongKey(place string) bool {
+	if len(place) <= MaxKeySize {
+		return false
+	}
+	key, _ := tableformat.ParsePlace(place)
+	return len(key) > MaxKeySize
 }
 
 // walker merges the records that an index has entries for with those that are marked.
@@ -236,7 +243,7 @@ func (w *walker) pass(entries []entry) (err error) {
 func (w *walker) recordsOf(entries []entry) ([]*record, error) {
 	ids := make([]Key, len(entries))
 	for i, e := range entries {
-		_, ids[i].text = tableformat.ParsePlace(e.place)
+		ids[i].text = tableformat.IDAt(e.place)
 	}
 	return w.table.readMany(w.r, ids)
 }

@@ -78,7 +78,7 @@ type markList struct {
 // write that marks a record clears the notes of its run.
 func (x *index) listMarks(r kv.Reader) (marks markList, _ error) {
 	base, notes := x.table.keys.Marks(x.name), doorOf(r).Notes()
-	if noted, ok := notes[base].(markList); ok {
+	if noted, ok := notes.Get(base).(markList); ok {
 		return noted, nil
 	}
 	for it, err := range r.Scan([]byte(base), kv.Limit(maxMarks+2)) {
@@ -91,7 +91,7 @@ func (x *index) listMarks(r kv.Reader) (marks markList, _ error) {
 		}
 	}
 	if notes != nil && len(marks.ids) <= maxMarks { // a deletion may make room for those beyond
-		notes[base] = marks
+		notes.Set(base, marks)
 	}
 	return marks, nil
 }

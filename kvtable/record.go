@@ -53,8 +53,8 @@ func noRecord(key []byte) error {
 
 // write replaces a record. old may be nil. If it fails, it has written nothing.
 func (t *table) write(tx *kv.Tx, s schema, old, next *record) error {
-	if next.Indexed.Marked() {
-		clear(doorOf(tx).Notes())
+	if next.Indexed.Marked() { // that adds a mark, and may set a flag in the schema
+		doorOf(tx).Notes().Clear()
 	}
 	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old, Next: next}.Write(tx)
 	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -40,13 +42,48 @@ func (t *table) otherLayout() error {
 		"move the records to a table with another name", ErrSchema, t.name, !t.keys.Partitioned)
 }
 
-// readSchema reads the copy of the schema beside a key.
+// readSchema reads the copy of the schema beside a key, once in each run of a transaction. A run
+// that changes the schema must end then, or clear its notes.
 func (t *table) readSchema(r kv.Reader, beside []byte) (schema, error) {
-	it, err := lookUp(r, t.keys.SchemaBeside(beside))
+	notes, shard := doorOf(r).Notes(), cluster.KeySlot(beside).Shard()
+	if s, noted := t.notedSchema(notes, shard); noted {
+		return s, nil
+	}
+	it, err := lookUp(r, t.keys.SchemaIn(shard))
 	if err != nil {
 		return schema{}, err
 	}
-	return t.parseSchema(it)
+	return t.noteSchema(notes, shard, it)
+}
+
+// schemaNote is a schema that a run has read, and in which shards. In any other shard it must read
+// the copy all the same, so that it conflicts there with a change.
+type schemaNote struct {
+	parsedSchema
+	shards [(cluster.NumShards + 63) / 64]uint64 // a bit for each
+}
+
+func (t *table) notedSchema(notes *hook.Notes, shard cluster.Shard) (_ schema, noted bool) {
+	note, _ := notes.Get(t).(*schemaNote)
+	if note != nil && note.shards[shard/64]>>(shard%64)&1 != 0 {
+		return note.schema, true
+	}
+	return schema{}, false
+}
+
+// noteSchema is parseSchema for a copy that the run need not read again.
+func (t *table) noteSchema(notes *hook.Notes, shard cluster.Shard, it kv.Item) (schema, error) {
+	s, err := t.parseSchema(it)
+	if err != nil || notes == nil {
+		return s, err
+	}
+	note, _ := notes.Get(t).(*schemaNote)
+	if note == nil || !bytes.Equal(note.raw, it.Value) { // a raw write may have changed one copy
+		note = &schemaNote{parsedSchema: parsedSchema{it.Value, s}}
+		notes.Set(t, note)
+	}
+	note.shards[shard/64] |= 1 << (shard % 64)
+	return s, nil
 }
 
 // currentSchema reads the copy of the schema in the partition of a prefix.
@@ -60,11 +97,16 @@ func (t *table) currentSchema(ctx context.Context, n *kv.Node, in Key) (s schema
 
 // withSchema reads a key, and the copy of the schema beside it, in one request.
 func (t *table) withSchema(r kv.Reader, key []byte) (kv.Item, schema, error) {
-	items, err := r.GetMany([][]byte{key, t.keys.SchemaBeside(key)})
+	notes, shard := doorOf(r).Notes(), cluster.KeySlot(key).Shard()
+	if s, noted := t.notedSchema(notes, shard); noted {
+		it, err := lookUp(r, key)
+		return it, s, err
+	}
+	items, err := r.GetMany([][]byte{key, t.keys.SchemaIn(shard)})
 	if err != nil {
 		return kv.Item{}, schema{}, err
 	}
-	s, err := t.parseSchema(items[1])
+	s, err := t.noteSchema(notes, shard, items[1])
 	return items[0], s, err
 }
 

@@ -16,9 +16,9 @@ type Door[Node, Reader, Option, Item any] interface {
 	ScanMany(prefixes [][]byte, opts [][]Option, series *int) ([][]Item, error)
 	// Count counts the entries of a scan where they are stored. A transaction cannot.
 	Count(prefix []byte, opts []Option) (_ int, can bool, _ error)
-	// Notes returns a map that lives as long as one run of a transaction, or a snapshot. For a
+	// Notes returns notes that live as long as one run of a transaction, or a snapshot. For a
 	// Reader whose reads are not of one moment, it returns nil.
-	Notes() map[string]any
+	Notes() *Notes
 	// ReadLocally reads a page with one request. It calls f at most once, with a Reader of this
 	// host's copy, and then has the primary confirm what f has read. If it returns false, the caller
 	// drops all that f has found, and reads in the usual way.

@@ -16,10 +16,11 @@ const Root = "kvtable/"
 
 // What follows the prefix of a table.
 const (
-	recordsPart = "r/"
-	entriesPart = "i/"
-	claimsPart  = "u/"
-	marksPart   = "m/"
+	recordsPart  = "r/"
+	entriesPart  = "i/"
+	claimsPart   = "u/"
+	marksPart    = "m/"
+	countersPart = "c/"
 )
 
 // Layout makes the keys of one table.
@@ -82,6 +83,12 @@ func (l Layout) Place(key, id string) string { return l.Stored(key) + " " + id }
 func ParsePlace(place string) (key, id string) {
 	key, id, _ = strings.Cut(place, " ")
 	return keypart.Untagged(key), id
+}
+
+// IDAt is ParsePlace for a caller that needs only the ID.
+func IDAt(place string) string {
+	_, id, _ := strings.Cut(place, " ")
+	return id
 }
 
 // Record returns the key of a record.
@@ -172,15 +179,18 @@ var shardTags = func() (tags [cluster.NumShards]string) {
 // Schemas returns, for each shard, the key of its copy of the schema.
 func (l Layout) Schemas() [][]byte {
 	keys := make([][]byte, len(shardTags))
-	for shard, tag := range shardTags {
-		keys[shard] = []byte(l.Prefix + "s/" + tag)
+	for shard := range keys {
+		keys[shard] = l.SchemaIn(cluster.Shard(shard))
 	}
 	return keys
 }
 
 // SchemaBeside returns the key of the schema's copy in the shard of a key.
-func (l Layout) SchemaBeside(key []byte) []byte {
-	return []byte(l.Prefix + "s/" + shardTags[cluster.KeySlot(key).Shard()])
+func (l Layout) SchemaBeside(key []byte) []byte { return l.SchemaIn(cluster.KeySlot(key).Shard()) }
+
+// SchemaIn returns the key of the schema's copy in a shard.
+func (l Layout) SchemaIn(shard cluster.Shard) []byte {
+	return []byte(l.Prefix + "s/" + shardTags[shard])
 }
 
 // AnySchema returns the key of one copy of the schema, always the same.

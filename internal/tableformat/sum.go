@@ -41,7 +41,7 @@ func (x *Listing) Fits(index Index) bool {
 }
 
 // Counters returns the prefix of a sum's counters.
-func (l Layout) Counters(sum string) string { return l.Prefix + "c/" + sum + "/" }
+func (l Layout) Counters(sum string) string { return l.Prefix + countersPart + sum + "/" }
 
 // Repairs counts the transactions that have repaired the counters of a sum.
 func (l Layout) Repairs(sum string) []byte { return []byte(l.Prefix + "b/" + sum + "/repairs") }
@@ -54,8 +54,11 @@ func (l Layout) CounterPair(sum, key string) (count, amount []byte) {
 	if !l.Partitioned {
 		tag = "{" + strconv.Itoa(int(cluster.KeySlot([]byte(key)))) + "}"
 	}
-	base := l.Counters(sum) + l.Place(key, tag)
-	return []byte(base + "n"), []byte(base + "s")
+	count = l.inIndex(countersPart, sum, key, len(" n")+len(tag))
+	count = append(append(append(count, ' '), tag...), 'n')
+	amount = slices.Clone(count)
+	amount[len(amount)-1] = 's'
+	return count, amount
 }
 
 // recount moves a record in the counters of a sum. Either listing may be nil. Its writes are
