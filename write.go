@@ -389,6 +389,7 @@ type turns struct {
 type queue struct {
 	token   chan struct{} // full while one of them has its turn
 	key     string
+	formed  time.Time
 	members int       // guarded by turns.mu
 	moved   time.Time // when the turn last passed on; likewise
 }
@@ -423,7 +424,7 @@ func (t *turn) wait(ctx context.Context, lost bool) bool {
 	began := time.Now()
 	var early <-chan time.Time
 	if end, ok := ctx.Deadline(); ok {
-		early = time.After(admit.LeavesAt(began, end).Sub(began))
+		early = time.After(admit.LeavesAt(t.queue.formed, began, end).Sub(began))
 	}
 	// A goroutine that leaves the select loses its place in the line. So a timer's function finds
 	// out whether the turn is stuck.
@@ -486,7 +487,7 @@ func (t *turn) join(begin bool) bool {
 		if t.of.queues == nil {
 			t.of.queues = map[string]*queue{}
 		}
-		t.queue = &queue{key: string(t.key), token: make(chan struct{}, 1)}
+		t.queue = &queue{key: string(t.key), formed: time.Now(), token: make(chan struct{}, 1)}
 		t.of.queues[t.queue.key] = t.queue
 	}
 	t.queue.members++

@@ -15,9 +15,12 @@ const (
 
 // LeavesAt returns from when on a waiter leaves a queue that does not drain. That is after three
 // quarters of its time. If the rest would not be ample it is earlier, but not before half.
-func LeavesAt(began, deadline time.Time) time.Time {
+//
+// A burst is no overload. So it is never within the first three quarters of the time from when the
+// queue formed.
+func LeavesAt(formed, began, deadline time.Time) time.Time {
 	total := deadline.Sub(began)
-	return deadline.Add(-min(max(total/4, ampleTime), total/2))
+	return deadline.Add(-min(max(total/4, ampleTime), total/2, deadline.Sub(formed)/4))
 }
 
 // Drains reports whether a queue is short, or much shorter than its waiters found it.

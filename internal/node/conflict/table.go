@@ -82,6 +82,7 @@ type holder struct {
 	mode    Mode
 	waits   bool          // it has not got what it wants yet
 	found   int           // of a waiter: how many waited when it came
+	formed  time.Time     // of a waiter: since when its queue has not been empty
 	limit   time.Duration // of a cut: for how long it holds off writes
 	stalled time.Time     // of a waiter: since when only cuts hold it up; otherwise zero
 	number  uint64        // of an intent: its place in Table.prepared

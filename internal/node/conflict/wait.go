@@ -45,6 +45,7 @@ type Wait struct {
 	until    time.Time       // it may break the obstacle from then on; zero: never
 	since    time.Time       // Options.Patience counts from here; zero: it does not count
 	first    time.Time       // when the request began to wait
+	formed   time.Time       // since when its queue has not been empty
 	// jammed means that the request is not the first in a queue that moves, and does not drain.
 	jammed bool
 }
@@ -131,7 +132,7 @@ func later(a, b time.Time) time.Time {
 func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 	var obstacle *entry
 	var losers []*holder
-	var now, until time.Time
+	var now, until, formed time.Time
 	var ahead, crowd, found int
 	onlyCuts := true
 	moved := true
@@ -143,10 +144,12 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		if now.IsZero() {
 			now = time.Now()
 			t.arrive(a, now)
+			formed = a.since
 		}
 		if h.waits {
 			crowd++
 			found = max(found, h.found)
+			formed = earlier(formed, h.formed)
 		}
 		var at time.Time
 		if h.mode == intent {
@@ -182,13 +185,14 @@ func (t *Table) admit(a *asker, s scope, run *Run) *Wait {
 		return &Wait{}
 	}
 	if a.place == nil {
-		a.place = &holder{id: a.id, mode: a.mode, waits: true, found: crowd}
+		a.place = &holder{id: a.id, mode: a.mode, waits: true, found: crowd, formed: formed}
 		t.enter(a.place, s, nil)
 	} else if s.span == nil {
 		t.enter(a.place, s, nil) // its uses depend on what the keys hold, so they may have changed
 	}
 	a.place.noteStall(onlyCuts, now)
 	w := a.waitFor(obstacle, until, run)
+	w.formed = a.place.formed
 	w.jammed = moved && ahead > 0 && !admit.Drains(crowd, found)
 	if run == nil && !a.plain { // so that Abandon finds it
 		t.queued[a.id], w.own = a.place, a.place.signal()
@@ -250,7 +254,7 @@ func (t *Table) woundIfOlder(a *asker, in *holder) {
 }
 
 func (a *asker) waitFor(e *entry, until time.Time, run *Run) *Wait {
-	w := &Wait{obstacle: e.of.signal(), until: until, first: a.since}
+	w := &Wait{obstacle: e.of.signal(), until: until, first: a.since, formed: a.since}
 	if run != nil {
 		w.own = run.signal()
 	}
@@ -295,7 +299,7 @@ func (t *Table) Await(ctx context.Context, w *Wait) error {
 			return cmp.Or(ctx.Err(), errLate)
 		}
 		pause = min(pause, left)
-		if stays := time.Until(admit.LeavesAt(w.first, end)); stays > 0 {
+		if stays := time.Until(admit.LeavesAt(w.formed, w.first, end)); stays > 0 {
 			pause = min(pause, stays)
 		} else if w.jammed {
 			return t.refuse(admit.Key)
