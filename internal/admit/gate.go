@@ -165,10 +165,15 @@ func (g *Gate) Leave(c Claim) {
 	}
 }
 
-// serve lets waiters pass while there is room. The caller holds mu.
+// serve lets waiters pass while there is room, and the end of a burst without. The caller holds mu.
 func (g *Gate) serve() {
-	for g.waiting.Load() > 0 && g.room.Load() > 0 {
-		w := g.lanes.take(time.Now())
+	for g.waiting.Load() > 0 {
+		now := time.Now()
+		l := g.lanes.due()
+		if g.room.Load() <= 0 && !l.holdsEndOfBurst(now, g.window.doneLately(now)) {
+			return
+		}
+		w := g.lanes.take(l, now)
 		g.room.Add(-int64(w.Bytes))
 		g.waiting.Add(-1)
 		w.outcome <- nil
@@ -213,7 +218,7 @@ func (g *Gate) Close(err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.closed = err; g.waiting.Load() > 0; g.waiting.Add(-1) {
-		g.lanes.take(time.Now()).outcome <- err
+		g.lanes.take(g.lanes.due(), time.Now()).outcome <- err
 	}
 }
 

@@ -143,6 +143,31 @@ func TestOneStallDoesNotLengthenTheQueue(t *testing.T) {
 	})
 }
 
+// The window is full, and a commit has just shown that more gets done than it lets pass.
+func TestEndOfABurstPassesAFullWindow(t *testing.T) {
+	for waiters, want := range map[int]error{5: nil, 50: kverr.ErrOverloaded} {
+		synctest.Test(t, func(t *testing.T) {
+			g := NewGate(2.5)
+			g.Limit(minWindow)
+			g.Add(1, 200_000)
+			g.Add(2, 200_000)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			var wg sync.WaitGroup
+			for range waiters {
+				wg.Go(func() {
+					if err := g.Enter(ctx, Claim{Bytes: 10_000}, time.Minute); err != want {
+						t.Errorf("one of %d waiters got %v, want %v", waiters, err, want)
+					}
+				})
+			}
+			time.Sleep(300 * time.Millisecond)
+			g.Advance(1)
+			wg.Wait()
+		})
+	}
+}
+
 // line is a gate that lets one write pass at a time, and is taken.
 type line struct {
 	*Gate

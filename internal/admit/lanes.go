@@ -128,6 +128,18 @@ func (l *lane) isModest(source uint16) bool {
 	return 4*(l.sources[source]+1)*len(l.sources) < len(l.byRank)
 }
 
+// holdsEndOfBurst reports whether the oldest waiter has used a quarter of its time in a queue that
+// is new, and has fewer bytes than were done lately. Then the window may only be too small, because
+// it takes some commits to learn that they have become slow.
+func (l *lane) holdsEndOfBurst(now time.Time, doneLately float64) bool {
+	w := l.inOrder.Front().Value.(*waiter)
+	if w.Early || now.Sub(w.since) < w.ample/2 {
+		return false
+	}
+	isNew := l.hasStood(now) < w.ample*3/2 && now.Sub(l.refusedAt) > 2*w.ample
+	return isNew && float64(l.bytes) < doneLately
+}
+
 // next returns who passes next. That is the oldest waiter, as long as all get their turn in time.
 // Otherwise the oldest would always be one that has hardly any time left. Then the highest rank
 // passes, of those that have not waited for long.
@@ -182,14 +194,19 @@ func (ls *lanes) add(w *waiter) bool {
 	return true
 }
 
-// take removes who passes next. Somebody must be waiting.
-func (ls *lanes) take(now time.Time) *waiter {
+// due returns the lane that is served next. Somebody must be waiting.
+func (ls *lanes) due() *lane {
 	var first *lane
 	for i := range ls.all {
 		if l := &ls.all[i]; len(l.byRank) > 0 && (first == nil || l.turn < first.turn) {
 			first = l
 		}
 	}
+	return first
+}
+
+// take removes who passes next from the lane that is due.
+func (ls *lanes) take(first *lane, now time.Time) *waiter {
 	w := first.next(now)
 	first.remove(w)
 	first.quitShare -= first.quitShare / averaged

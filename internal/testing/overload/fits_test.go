@@ -152,12 +152,8 @@ func offerWhatFits(t *testing.T, r request, from, slow string) {
 	must(t, alone.err)
 	// A call may have to wait for a commit that is under way, so it takes up to twice as long.
 	deadline := max(time.Second, (burstWork+2*alone.slowest)*4/3)
-	switch {
-	case slow == "disks" && r.name == "groups":
+	if slow == "disks" && r.name == "groups" {
 		deadline = 3 * time.Second // it takes up to 1.8 s when a spell begins, even without gates
-	case slow == "disks" && from == "primary":
-		// The whole burst meets the log's gate at once, which needs two commits to learn of a spell.
-		deadline = max(deadline, (burstWork+4*alone.slowest)*4/3)
 	}
 	worst(c, false)
 	c.Settle()
