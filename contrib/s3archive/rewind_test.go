@@ -151,26 +151,29 @@ func (s *server) rewind(t *testing.T) {
 		return " -decrypt key -at " + m.Time.Format(time.RFC3339Nano) + " " + archive
 	}
 
-	cut := nextCut()
-	for _, l := range []ledger{users, orders} {
-		_, err := l.DeleteAll(ctx, n, kvtable.Query{Prefix: kvtable.K("acme")})
-		must(t, err)
-	}
-	kvctl("rewind -yes -tenant acme -table orders -table users"+cut,
-		"table orders 300 0 0 0 table users 300 0 0 0", "has checked table orders", "has checked table users")
-	users.has(t, n, "acme", each)
-	orders.has(t, n, "acme", each)
-	red := stopOrders()
-	orders.has(t, n, "red", red)
-
 	// The table is deleted key by key under a writer, which leaves records and counters behind.
-	cut = nextCut()
+	// This comes first: some time after a check, each host restores a schema that is missing.
+	red := stopOrders()
+	cut := nextCut()
 	stopOrders = orders.traffic(t, c.Node(2), "blue")
 	kvctl("delete -yes -prefix kvtable/orders/")
 	kvctl("rewind -yes -table orders"+cut, "lacks its indexes", "has checked table orders")
 	stopOrders()
 	orders.has(t, n, "acme", each)
 	orders.has(t, n, "red", red)
+
+	stopOrders = orders.traffic(t, c.Node(2), "green")
+	cut = nextCut()
+	for _, l := range []ledger{users, orders} {
+		_, err := l.DeleteAll(ctx, n, kvtable.Query{Prefix: kvtable.K("acme")})
+		must(t, err)
+	}
+	kvctl("rewind -yes -tenant acme -table orders -table users"+cut,
+		"table orders 300 0 0 0 table users 300 0 0 0", "has checked table orders",
+		"has checked table users")
+	users.has(t, n, "acme", each)
+	orders.has(t, n, "acme", each)
+	orders.has(t, n, "green", stopOrders())
 	users.has(t, n, "red", stopUsers())
 	for _, l := range []ledger{users, orders} {
 		report, err := l.Check(ctx, n)
