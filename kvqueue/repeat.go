@@ -53,6 +53,10 @@ func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedu
 // The only option that it takes is Lane. The runs are then jobs of that lane, and the schedule is
 // stored with the lane's partition. Its name belongs to the lane, so all tenants may use the same.
 func (q *Queue[T]) RepeatTx(tx *kv.Tx, name any, s Schedule, v T, opts ...PutOption) error {
+	return q.repeat(tx, name, s, &v, opts)
+}
+
+func (q *queue) repeat(tx *kv.Tx, name any, s Schedule, v any, opts []PutOption) error {
 	stored, err := seriesName(name, opts)
 	if err != nil {
 		return err
