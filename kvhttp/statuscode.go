@@ -17,7 +17,7 @@ import (
 //	400  kv.ErrInvalid, kv.ErrEmptyKey
 //	404  kv.ErrNotFound
 //	409  kv.ErrConflict, kv.ErrNotInteger, kv.ErrOverflow, kv.ErrVersionGone, kvtable.ErrExists,
-//	     kvtable.ErrTaken, kvlock.ErrHeld
+//	     kvtable.ErrTaken, kvtable.ErrDangling, kvtable.ErrReferenced, kvlock.ErrHeld
 //	413  kv.ErrTooLarge
 //	503  nothing has happened, and the client may try again: all that kv.Retryable accepts,
 //	     kv.ErrClosed, kvtable.ErrBuilding, kvlock.ErrLost, and the errors of a context
@@ -55,7 +55,8 @@ func StatusCode(err error) int {
 		}
 		return http.StatusServiceUnavailable
 	case is(kv.ErrConflict, kv.ErrNotInteger, kv.ErrOverflow, kv.ErrVersionGone,
-		kverr.ErrRecordExists, kverr.ErrKeyTaken, kverr.ErrLockHeld):
+		kverr.ErrRecordExists, kverr.ErrKeyTaken, kverr.ErrDangling, kverr.ErrReferenced,
+		kverr.ErrLockHeld):
 		return http.StatusConflict
 	}
 	return http.StatusInternalServerError

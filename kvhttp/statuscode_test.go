@@ -22,7 +22,8 @@ func TestStatusCodeOfErrors(t *testing.T) {
 	for want, errs := range map[int][]error{
 		400: {kv.ErrInvalid, kv.ErrEmptyKey},
 		404: {kv.ErrNotFound},
-		409: {&kv.ConflictError{}, kvtable.ErrExists, &kvtable.TakenError{}, kvlock.ErrHeld},
+		409: {&kv.ConflictError{}, kvtable.ErrExists, &kvtable.TakenError{}, kvlock.ErrHeld,
+			kvtable.ErrDangling, kvtable.ErrReferenced},
 		413: {kv.ErrTooLarge},
 		500: {io.EOF, kv.ErrStorage, errors.Join(kvtable.ErrSchema, kv.ErrInvalid)},
 		503: {kv.ErrOverloaded, kv.ErrNoOwner, kv.ErrTimeUnknown, kv.ErrNotEnoughReplicas,

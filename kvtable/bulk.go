@@ -1,8 +1,10 @@
 package kvtable
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -13,6 +15,10 @@ import (
 // number. It works in small transactions, so records that are written meanwhile may be left. After
 // an error, call it again to delete the rest. A step that a failover interrupts may not be counted.
 //
+// It obeys references, however large their cascade is, and counts only the records of this table.
+// Records go before those that they refer to, so nothing dangles if it stops half-way. It stops with
+// ErrReferenced at a record that Restrict protects, before it has deleted any of its cascade.
+//
 // A query that has no Prefix, bound or StartsWith would delete everything, and fails with
 // kv.ErrInvalid. To delete a range of one tenant, give Prefix with Since or Until.
 func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, error) {
@@ -20,7 +26,9 @@ func (t *Table[T]) DeleteAll(ctx context.Context, n *kv.Node, q Query) (int, err
 }
 
 func (t *table) deleteByIDs(ctx context.Context, n *kv.Node, q Query) (int, error) {
-	return t.deleteAll(ctx, n, t, q, func(schema, span, *record) bool { return true })
+	return t.deleteAll(ctx, n, t, q, func(_ schema, in span, rec *record) bool {
+		return in.has(t.keys.Stored(rec.ID))
+	})
 }
 
 // DeleteAll is Table.DeleteAll for the records whose keys a query selects.
@@ -37,11 +45,9 @@ func (x *index) deleteByKeys(ctx context.Context, n *kv.Node, q Query) (int, err
 	})
 }
 
-// deleteAll lists records outside a transaction, and then deletes those that still match.
-func (t *table) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
-	matches func(schema, span, *record) bool,
+func (t *table) deleteAll(
+	ctx context.Context, n *kv.Node, from source, q Query, matches matchFunc,
 ) (deleted int, err error) {
-	defer func() { err = kverr.AfterCount(deleted, err) }()
 	q.After, err = decryptCursor(n.Reader(ctx), t.keys, q.After)
 	if err != nil {
 		return 0, err
@@ -69,38 +75,9 @@ func (t *table) deleteAll(ctx context.Context, n *kv.Node, from source, q Query,
 	}); err != nil {
 		return 0, err
 	}
-	var lowered []sumKey
-	remove := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
-		match := matches(s, whole, rec)
-		if match {
-			t.keys.Delete(tx, s, rec)
-			lowered = append(lowered, sumKeysOf(s, rec)...)
-		}
-		return match, nil
-	}
-	p := t.progress(n, "DeleteAll")
-	defer p.end()
-	for left := whole; q.Limit == 0 || deleted < q.Limit; {
-		size := readAtOnce * 2
-		if q.Limit > 0 {
-			size = min(size, q.Limit-deleted)
-		}
-		ids, places, err := nextHits(ctx, n, from, left, size)
-		if err != nil || len(ids) == 0 {
-			return deleted, err
-		}
-		passed, count, err := t.step(ctx, n, ids, remove)
-		p.add(count)
-		deleted += count
-		if err == nil {
-			err = t.removeEmpty(ctx, n, lowered)
-		}
-		if err != nil {
-			return deleted, err
-		}
-		left, lowered = left.after(places[passed-1]), nil
-	}
-	return deleted, nil
+	d := &deletion{n: n, progress: t.progress(n, "DeleteAll"), lowered: map[*table]map[sumKey]bool{}}
+	deleted, err = d.run(ctx, t, from, whole, matches, cmp.Or(q.Limit, math.MaxInt))
+	return deleted, kverr.AfterCount(d.progress.count, d.end(ctx, err))
 }
 
 // checkLayout fails as a write would if the table has another layout. A call on many records would
@@ -111,27 +88,6 @@ func (t *table) checkLayout(ctx context.Context, n *kv.Node, prefix Key) error {
 		return err
 	}
 	return t.mayWrite(s)
-}
-
-// nextHits returns the IDs of the first records in a span, each once, and their places.
-func nextHits(
-	ctx context.Context, n *kv.Node, from source, s span, size int,
-) (ids []Key, places []string, err error) {
-	err = persist(ctx, func() error {
-		ids, places = nil, nil
-		for h, err := range from.walk(n.Reader(ctx, kv.Linearizable()), s, size) {
-			if err != nil {
-				return err
-			} else if !slices.Contains(ids, Key{h.ID}) {
-				ids, places = append(ids, Key{h.ID}), append(places, h.place)
-			}
-			if len(ids) == size {
-				break
-			}
-		}
-		return nil
-	})
-	return ids, places, err
 }
 
 // Rewrite stores all records of lower versions in the present one, and returns their number. After

@@ -17,6 +17,7 @@ type Report struct {
 	Repaired int // records whose index keys were wrong or missing
 	Removed  int // index entries that belonged to no record, which may have expired just now
 	Totals   int // keys of sums whose count or sum was wrong
+	Dangling int // records that refer to one which does not exist; the node's log names some
 }
 
 // Check compares every record with the indexes and sums that this program declares, and repairs
@@ -63,6 +64,9 @@ func (t *table) check(ctx context.Context, n *kv.Node) (Report, error) {
 			}
 		}
 	}
+	if err == nil {
+		err = t.countDangling(ctx, n, &report.Dangling)
+	}
 	err = kverr.AfterCount(report.Repaired+report.Removed+report.Totals, err)
 	return report, cmp.Or(err, unfit)
 }
@@ -92,7 +96,7 @@ func (t *table) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			continue
 		}
 		sound = sound && !in.Marked && in.Claimed == stored.Unique &&
-			slices.Equal(in.Keys, x.keysOf(v))
+			x.wouldList(tx, rec, in, x.keysOf(v))
 		if x.sum {
 			continue
 		}

@@ -21,6 +21,11 @@ var (
 	// ErrTaken means that another record has the same key in a unique index. errors.As finds a
 	// *TakenError.
 	ErrTaken = kverr.ErrKeyTaken
+	// ErrDangling means that a write would make a record refer to one that does not exist.
+	ErrDangling = kverr.ErrDangling
+	// ErrReferenced means that a record cannot be deleted, because another one refers to it with
+	// Restrict, or to a record in its cascade.
+	ErrReferenced = kverr.ErrReferenced
 	// ErrSchema means that this program does not fit what is stored. It lacks a unique index, would
 	// erase a part of a record that it does not know, cannot decode a record, has renamed a field or
 	// changed its type, has changed the function of an index or Options.Partitioned, or gives a
@@ -29,7 +34,7 @@ var (
 	// ErrBuilding means that an index or a sum cannot answer yet. Prepare has not built it, or
 	// programs that lack it have just written many records. Retry after a pause; kv.Retryable does
 	// not know this error. A write gets it if Prepare was never called, and the table is
-	// partitioned or has a unique index.
+	// partitioned or has a unique index. A deletion gets it while a reference to its table is built.
 	ErrBuilding = kverr.ErrBuilding
 )
 

@@ -212,7 +212,7 @@ func (l *loader) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
 		return 0, err
 	} else if err := l.mayWrite(s); err != nil {
 		return 0, err
-	} else if _, err := tx.GetMany(l.claimsOf(s, rows)); err != nil { // tx keeps them
+	} else if _, err := tx.GetMany(l.neededBy(s, rows)); err != nil { // tx keeps them
 		return 0, err
 	}
 	began, written := tx.Room(), make(map[Key]bool, len(rows))
@@ -234,21 +234,29 @@ func (l *loader) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
 	return len(rows), nil
 }
 
-// claimsOf returns the keys of the claims that records need, as many as one request reads.
-func (l *loader) claimsOf(s schema, rows []row) (claims [][]byte) {
-	for _, x := range l.indexes {
-		if !s.Named(x.name).Unique {
-			continue
-		}
+// neededBy returns the keys of the claims and the parents that records need, as many as one request
+// reads.
+func (l *loader) neededBy(s schema, rows []row) (needed [][]byte) {
+	add := func(x *index, stored func(key string) []byte) {
+		last := ""
 		for _, d := range rows {
 			for _, key := range d.keys[x.place] {
-				if len(key) <= MaxKeySize && len(claims) < 8*loadSize {
-					claims = append(claims, l.keys.Claim(x.name, key))
+				if key != last && len(key) <= MaxKeySize && len(needed) < 8*loadSize {
+					needed = append(needed, stored(key))
 				}
+				last = key
 			}
 		}
 	}
-	return claims
+	for _, x := range l.indexes {
+		if s.Named(x.name).Unique {
+			add(x, func(key string) []byte { return l.keys.Claim(x.name, key) })
+		}
+	}
+	for _, ref := range l.refers {
+		add(ref.index, ref.to.keys.Record)
+	}
+	return needed
 }
 
 func (l *loader) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) (outcome, error) {
@@ -266,9 +274,13 @@ func (l *loader) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) (outcome, err
 	next, err := l.successor(s, old, d)
 	if err != nil {
 		return 0, err
-	} else if old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked() &&
+	}
+	l.search.makeRoom(tx, s, &next)
+	if old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked() &&
 		bytes.Equal(l.keys.Encode(&next), it.Value) {
 		return rowEqual, nil
+	} else if err := l.checkParents(tx, s, old, d); err != nil {
+		return 0, err
 	}
 	return rowWritten, l.write(tx, s, old, &next)
 }

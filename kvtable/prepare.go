@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -22,8 +23,8 @@ const (
 	buildWait = time.Second
 )
 
-// Prepare makes the table, its indexes and its sums ready. Each process calls it when it starts,
-// and any number may do so at once. It returns soon if there is nothing to do.
+// Prepare makes the table, its indexes, sums and sequences ready. Each process calls it when it
+// starts, and any number may do so at once. It returns soon if there is nothing to do.
 //
 // A new index is built in small transactions, beside other writers. If ctx ends or the process
 // dies, the next call continues the build. Until the node closes, the process also works off the
@@ -142,12 +143,28 @@ func (t *table) registerAll(ctx context.Context, n *kv.Node) error {
 			return err
 		}
 	}
+	if err := t.prepareAdditions(ctx, n); err != nil {
+		return err
+	}
 	t.unbuilt.Store(false)
 	t.startSweeping(n)
 	waiting, cancel := withShare(ctx, checkWait)
 	defer cancel()
 	t.awaitCheck(waiting, n)
 	return nil
+}
+
+// prepareAdditions does what the table's sequences, search and references need beyond an index.
+func (t *table) prepareAdditions(ctx context.Context, n *kv.Node) error {
+	for _, last := range t.sequences {
+		if err := last.prepare(ctx, n); err != nil {
+			return err
+		}
+	}
+	if t.search != nil {
+		rawtable.Search{Table: t.keys, Name: t.search.name}.Announce(n)
+	}
+	return t.noteReferences(ctx, n)
 }
 
 // isFinal reports whether a build has failed because of a record, and so would fail again.

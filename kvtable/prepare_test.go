@@ -133,7 +133,7 @@ func TestChangedFunctionsAndRawWrites(t *testing.T) {
 			n.Delete(ctx, l.Claim("email", "1@x#")), n.Delete(ctx, l.Schemas()[0]),
 			n.Delete(ctx, l.Built("age")), n.Delete(ctx, l.Record("u00002#")),
 			n.Set(ctx, l.Record("raw#"), []byte(`1 0 $ {"ID":"raw","Age":5}`))))
-		for _, want := range []Report{{3, 3, 3, 0}, {3, 0, 0, 0}} {
+		for _, want := range []Report{{Records: 3, Repaired: 3, Removed: 3}, {Records: 3}} {
 			if report, err := users.Check(ctx, n); report != want || err != nil {
 				t.Fatal(report, err)
 			}

@@ -14,7 +14,7 @@ import (
 const (
 	MaxRecordSize = tableformat.MaxRecordSize // 1 MiB: an encoded value with its index keys
 	MaxKeySize    = 4 << 10                   // bytes of Key.String, for an ID or an index key
-	MaxIndexKeys  = tableformat.MaxIndexKeys  // 256: of one record, in all indexes together
+	MaxIndexKeys  = tableformat.MaxIndexKeys  // 256: of one record, in all indexes but a search
 	MaxLimit      = 10_000                    // records in a page
 )
 
@@ -53,6 +53,7 @@ func noRecord(key []byte) error {
 
 // write replaces a record. old may be nil. If it fails, it has written nothing.
 func (t *table) write(tx *kv.Tx, s schema, old, next *record) error {
+	t.search.makeRoom(tx, s, next)
 	if next.Indexed.Marked() { // that adds a mark, and may set a flag in the schema
 		doorOf(tx).Notes().Clear()
 	}

@@ -75,12 +75,12 @@ func (t *table) review(c tableformat.Candidate) (stale bool, refusal string) {
 	total := 0
 	for _, x := range t.indexes {
 		keys := x.keysOf(v)
-		if total += len(keys); total > MaxIndexKeys || x.checkLimits(Key{}, keys) != nil {
+		if total += x.limited(keys); total > MaxIndexKeys || x.checkLimits(Key{}, keys) != nil {
 			return false, "it is beyond the limits of " + x.title()
 		}
 		stale = stale || slices.ContainsFunc(rec.Indexed, func(in listing) bool {
 			return c.Indexes[in.Number] == x.declaration().Label() && !in.Marked &&
-				!slices.Equal(in.Keys, keys)
+				!x.mayList(in.Keys, keys)
 		})
 	}
 	if stale && rec.Version < t.options.Version {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -139,7 +138,7 @@ func (t *table) checkKeys(s schema, rec *record, v any) error {
 		in := rec.In(stored.Number)
 		if !stored.Kept() || in == nil || in.Marked {
 			continue
-		} else if !slices.Equal(in.Keys, x.keysOf(v)) {
+		} else if !x.mayList(in.Keys, x.keysOf(v)) {
 			return fmt.Errorf("%w: record %q has %q in %s, and would get %q; give a changed index "+
 				"or sum a new name, or call Check after a raw write to the record",
 				ErrSchema, rec.ID, in.Keys, x.title(), x.keysOf(v))

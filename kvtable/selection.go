@@ -23,6 +23,7 @@ type selection struct {
 	merges   bool // it comes from In
 	prefixes []Key
 	filters  []func(any) bool
+	sifted   bool // the source is a filter too, and yields what it refuses without a record
 }
 
 // In selects the records whose IDs begin with one of the prefixes, as Index.In does for keys.
@@ -112,7 +113,7 @@ func (sel *selection) readPage(r kv.Reader, q Query, items reflect.Value) (next 
 	items.SetZero()
 	items.Grow(min(limit, firstItems))
 	skip, left := s.skip, s.skip+limit // of the hits that the page may pass
-	if sel.filters != nil {
+	if sel.filters != nil || sel.sifted {
 		s.skip, left = 0, min(max(10*limit, 1000), 2*MaxLimit)
 	}
 	for h, err := range sel.walk(r, s, left+1) {
@@ -238,7 +239,9 @@ func (sel *selection) count(r kv.Reader, q *Query) (count int, _ error) {
 
 // take decodes a hit into v. It is kept unless a filter refuses it, or it is one of those to skip.
 func (sel *selection) take(h hit, skip *int, v any) (kept bool, _ error) {
-	if sel.filters != nil || *skip == 0 {
+	if sel.sifted && h.record == nil {
+		return false, nil
+	} else if sel.filters != nil || *skip == 0 {
 		if err := sel.table.decodeInto(v, h.record); err != nil {
 			return false, err
 		}

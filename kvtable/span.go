@@ -171,6 +171,15 @@ func (s span) after(place string) span {
 	return s.notBelow(place + "\x00")
 }
 
+// upTo returns the span up to a place, which it includes.
+func (s span) upTo(place string) span {
+	place = s.rank(place)
+	if s.reverse {
+		return s.notBelow(place)
+	}
+	return s.below(place + "\x00")
+}
+
 // cutBehind divides the span behind all places of one key in a sum. They begin with place, and go
 // on in ASCII.
 func (s span) cutBehind(place string) (before, behind span) {
@@ -302,13 +311,9 @@ func (s span) ending(r kv.Reader, base string) (span, error) {
 		return s, nil
 	}
 	last, err := s.backwards().first(r, base)
-	switch {
-	case last == "":
+	if last == "" {
 		s.from, s.to = "\x00", "\x00" // nothing
-	case s.reverse:
-		s = s.notBelow(s.rank(last))
-	default:
-		s = s.below(s.rank(last) + "\x00")
+		return s, err
 	}
-	return s, err
+	return s.upTo(last), err
 }

@@ -68,6 +68,11 @@ type table struct {
 	indexes   []*index
 	whole     selection
 
+	refers    []*reference // to other tables
+	referrers []*reference // from other tables
+	sequences []*table     // that keep the last numbers
+	search    *search      // may be nil
+
 	keys       tableformat.Layout
 	seen       seenTypes // of the IDs
 	jsonTypes  jsonvalue.Types

@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/hessonite/kv"
@@ -59,6 +60,8 @@ func (t *table) put(tx *kv.Tx, v any, replace bool) error {
 	next, err := t.successor(s, old, d)
 	if err != nil {
 		return err
+	} else if err := t.checkParents(tx, s, old, d); err != nil {
+		return err
 	}
 	return t.write(tx, s, old, &next)
 }
@@ -66,6 +69,8 @@ func (t *table) put(tx *kv.Tx, v any, replace bool) error {
 // successor returns the record that replaces old, which may be nil.
 func (t *table) successor(s schema, old *record, d draft) (next record, err error) {
 	if err := t.hasUniqueIndexes(s); err != nil {
+		return next, err
+	} else if err := t.search.checkLength(old, d); err != nil {
 		return next, err
 	}
 	next = record{ID: d.id.text, Version: t.options.Version, Expires: d.expires}
@@ -82,6 +87,10 @@ func (t *table) successor(s schema, old *record, d draft) (next record, err erro
 
 // Delete deletes the record with an ID. It is no error if there is none. A program may delete what
 // it could not write: the record names its index keys itself.
+//
+// It also deletes the records that refer to it with Cascade, and theirs. It fails with ErrReferenced
+// if any other record refers to one of all these, and with kv.ErrTooLarge if they are too many for
+// the transaction. Each reference to the table takes a scan or two. DeleteAll has no such limits.
 func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
 	return t.core.delete(tx, id)
 }
@@ -94,10 +103,12 @@ func (t *table) delete(tx *kv.Tx, id Key) error {
 	old, s, err := t.readToWrite(tx, id, &space)
 	if err != nil {
 		return err
+	} else if old != nil && t.referrers != nil {
+		err = t.deleteWithCascade(tx, s, *old)
 	} else if old != nil {
 		t.keys.Delete(tx, s, old)
 	}
-	return noteKey(t, id, old != nil)
+	return cmp.Or(err, noteKey(t, id, old != nil))
 }
 
 func (t *table) readToWrite(tx *kv.Tx, id Key, space *record) (*record, schema, error) {
@@ -151,6 +162,7 @@ func (c change) listings(
 ) (all tableformat.Listings, _ error) {
 	t := c.table
 	all = make(tableformat.Listings, 0, len(s.Indexes))
+	count := 0 // of the keys for which MaxIndexKeys holds
 	for _, x := range s.Indexes {
 		had := c.old.In(x.Number)
 		switch known := t.declared(x); {
@@ -165,6 +177,9 @@ func (c change) listings(
 			}
 			if err := known.checkLimits(c.id, keys); err != nil {
 				return nil, err
+			}
+			if count += known.limited(keys); count > MaxIndexKeys {
+				return nil, t.tooLarge(c.id, "index keys", MaxIndexKeys)
 			}
 			known.seen.shapes.note(keys...)
 			all = append(all, listing{Number: x.Number, Keys: keys, Claimed: x.Unique})
@@ -185,6 +200,14 @@ func (c change) listings(
 		}
 	}
 	return all, nil
+}
+
+// limited returns how many of a record's keys in the index count towards MaxIndexKeys.
+func (x *index) limited(keys []string) int {
+	if x.isSearch() {
+		return 0
+	}
+	return len(keys)
 }
 
 func (x *index) checkLimits(id Key, keys []string) error {

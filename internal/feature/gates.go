@@ -30,6 +30,9 @@ const (
 	// EncryptedCursors lets a page of a table hide the key at which it has ended.
 	// A host of v0.6 could not go on from such a cursor.
 	EncryptedCursors Gate = 9
+	// ManyWords lets a record of a table list more than 256 keys, for the words of a search.
+	// A host of v0.6 could not write such a record again.
+	ManyWords Gate = 9
 	// FinishedByEnd lets a queue keep its finished jobs in the order in which they have ended.
 	// A host of v0.6 would not find them.
 	FinishedByEnd Gate = 9

@@ -28,6 +28,7 @@ type loader struct {
 
 	tables   map[string]*importedTable // by their prefixes
 	reviewer reviewer
+	orphans  []string // what the service says of the references of the tables
 
 	batch, copies admin.Entries // copies are the keys of tables that -raw copies as they are
 	read, settled uint          // entries; the settled ones are not waiting in the batch
@@ -55,7 +56,8 @@ func ofArchive(key []byte) bool {
 func isNoteOfPrepare(key []byte) bool {
 	table, _ := tableformat.Locate(key)
 	return table.Prefix != "" &&
-		(bytes.Equal(key, table.Types()) || bytes.Equal(key, table.CursorSecret()))
+		(bytes.Equal(key, table.Types()) || bytes.Equal(key, table.CursorSecret()) ||
+			bytes.Equal(key, table.Orphans()) || bytes.HasPrefix(key, []byte(table.References())))
 }
 
 const maxExamples, maxCauses = 3, 100

@@ -124,10 +124,15 @@ func (l *loader) checkTables() (err error) {
 			t.request.giveUp = time.Now().Add(shortPatience)
 		}
 	}
+	changed := map[string]*checkRequest{}
 	for _, t := range l.tables {
 		if t.indexed && err == nil {
 			err = l.client.awaitCheck(l.ctx, l.console, t.request)
 		}
+		changed[t.layout.Name()] = t.request
+	}
+	if err == nil {
+		l.orphans, err = l.client.checkReferences(l.ctx, l.console, changed)
 	}
 	return err
 }
@@ -141,5 +146,6 @@ func (l *loader) reportTables() (failed bool) {
 			failed = failed || r.answered
 		}
 	}
+	printParagraphs(l.out, l.orphans)
 	return failed
 }

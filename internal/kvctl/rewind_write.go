@@ -62,10 +62,22 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 			lacking = lacking || t.check.answered || t.lacksIndexes() || w.unindexed > 0
 		}
 	}
-	if lacking {
+	if err := r.reportReferences(ctx); err != nil {
+		return err
+	} else if lacking {
 		return exitLacking
 	}
 	return nil
+}
+
+func (r *rewindJob) reportReferences(ctx context.Context) error {
+	changed := map[string]*checkRequest{}
+	for _, t := range r.plan.tables {
+		changed[t.layout.Name()] = t.check
+	}
+	text, err := r.client.checkReferences(ctx, r.console, changed)
+	printParagraphs(r.out, text)
+	return err
 }
 
 // review refuses the whole rewind if the service cannot read one of its records. Leaving those out

@@ -7,6 +7,8 @@ import "errors"
 var (
 	ErrRecordExists = errors.New("kvtable: the record exists")
 	ErrKeyTaken     = errors.New("kvtable: the key is taken")
+	ErrDangling     = errors.New("kvtable: the reference leads to no record")
+	ErrReferenced   = errors.New("kvtable: the record is referred to")
 	ErrTableSchema  = errors.New("kvtable: the program does not fit the table")
 	ErrBuilding     = errors.New("kvtable: the index is not ready")
 	ErrLockHeld     = errors.New("kvlock: the lock is held")

@@ -7,13 +7,30 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/hook"
 )
 
 // Limits of a record.
 const (
 	MaxRecordSize = 1 << 20 // bytes of what Encode returns
-	MaxIndexKeys  = 256     // in all indexes together
+	MaxIndexKeys  = 256     // in all indexes together, except those of searches
+	MaxWords      = 2000    // keys in the index of a search
 )
+
+// LongText is a key that a record lists in a search if it does not list its words. No value has
+// this text as its key.
+const LongText = "!+#"
+
+// KeyLimit returns how many keys a record may list in all. The schema does not say which index is a
+// search, because v0.6 would drop that. There is room for three, as a search gets a new name with
+// a new function, and one transaction can still delete the record.
+func KeyLimit(tx *kv.Tx) int {
+	if hook.Has(tx, feature.ManyWords) {
+		return MaxIndexKeys + 3*MaxWords
+	}
+	return MaxIndexKeys
+}
 
 // What belongs to a record expires after it, because it may be in a group with another clock.
 const (
@@ -87,13 +104,9 @@ func (c Change) expiry(later time.Duration) []kv.WriteOption {
 }
 
 func (c Change) check(tx *kv.Tx, value []byte) error {
-	keys := 0
-	for _, x := range c.Next.Indexed {
-		keys += len(x.Keys)
-	}
-	switch {
-	case keys > MaxIndexKeys:
-		return c.tooLarge("index keys", MaxIndexKeys)
+	switch keys := c.Next.Indexed.Count(); {
+	case keys > MaxIndexKeys && keys > KeyLimit(tx):
+		return c.tooLarge("index keys", KeyLimit(tx))
 	case len(value) > MaxRecordSize:
 		return c.tooLarge("bytes", MaxRecordSize)
 	case !c.Next.Expires.IsZero() && c.Schema.HasSum():
@@ -147,10 +160,12 @@ func (c Change) keysToSet(x Index) []string {
 		return now.Keys
 	case slices.Equal(had.Keys, now.Keys):
 		return nil
-	case !slices.ContainsFunc(now.Keys, had.Has):
+	}
+	before := had.set()
+	if !slices.ContainsFunc(now.Keys, before.has) {
 		return now.Keys
 	}
-	return slices.DeleteFunc(slices.Clone(now.Keys), had.Has)
+	return slices.DeleteFunc(slices.Clone(now.Keys), before.has)
 }
 
 func (c Change) setKeys(tx *kv.Tx, x Index) {
@@ -168,8 +183,9 @@ func (l Layout) dropKeys(tx *kv.Tx, x Index, id string, had, now *Listing) {
 	if had == nil {
 		return
 	}
+	after := now.set()
 	for _, key := range had.Keys {
-		kept := now.Has(key)
+		kept := after.has(key)
 		if !kept {
 			tx.Delete(l.Entry(x.Name, key, id))
 		}
@@ -177,23 +193,4 @@ func (l Layout) dropKeys(tx *kv.Tx, x Index, id string, had, now *Listing) {
 			tx.Delete(l.Claim(x.Name, key))
 		}
 	}
-}
-
-// Delete deletes a record with its entries, claims and marks, and takes it out of the sums.
-func (l Layout) Delete(tx *kv.Tx, s Schema, old *Record) {
-	for _, x := range s.Indexes {
-		had := old.In(x.Number)
-		if had == nil || !x.Kept() {
-			continue
-		}
-		if x.Sum {
-			l.recount(tx, x.Name, had, nil)
-		} else {
-			l.dropKeys(tx, x, old.ID, had, nil)
-		}
-		if had.Marked {
-			tx.Delete(l.Mark(x.Name, old.ID))
-		}
-	}
-	tx.Delete(l.Record(old.ID))
 }

@@ -50,6 +50,14 @@ func (all Listings) Marked() bool {
 	return slices.ContainsFunc(all, func(x Listing) bool { return x.Marked })
 }
 
+// Count returns the number of all keys.
+func (all Listings) Count() (keys int) {
+	for _, x := range all {
+		keys += len(x.Keys)
+	}
+	return keys
+}
+
 // In returns what the record has in an index, or nil. The record may be nil.
 func (r *Record) In(number int) *Listing {
 	if r == nil {
@@ -60,6 +68,28 @@ func (r *Record) In(number int) *Listing {
 
 // Has reports whether the record has a key in the index. The listing may be nil.
 func (x *Listing) Has(key string) bool { return x != nil && slices.Contains(x.Keys, key) }
+
+// keySet is for asking a listing for many keys.
+type keySet struct {
+	keys   []string
+	sorted bool // a raw write may have left them in any order
+}
+
+// set takes a listing that may be nil.
+func (x *Listing) set() keySet {
+	if x == nil {
+		return keySet{}
+	}
+	return keySet{x.Keys, len(x.Keys) > 8 && slices.IsSorted(x.Keys)}
+}
+
+func (s keySet) has(key string) bool {
+	if !s.sorted {
+		return slices.Contains(s.keys, key)
+	}
+	_, found := slices.BinarySearch(s.keys, key)
+	return found
+}
 
 const endOfHead = " $ "
 
@@ -141,7 +171,7 @@ func (r *Record) decode(b []byte) bool {
 	listings := strings.Count(rest, "$")
 	if more {
 		r.Indexed = make(Listings, 0, min(listings, MaxIndexKeys))
-		keys = make([]string, 0, min(max(0, strings.Count(rest, " ")+1-listings), MaxIndexKeys))
+		keys = make([]string, 0, min(max(0, strings.Count(rest, " ")+1-listings), MaxWords))
 	}
 	for more && err == nil {
 		word, rest, more = strings.Cut(rest, " ")

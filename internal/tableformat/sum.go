@@ -61,18 +61,21 @@ func (l Layout) CounterPair(sum, key string) (count, amount []byte) {
 	return count, amount
 }
 
-// recount moves a record in the counters of a sum. Either listing may be nil. Its writes are
-// reserved, so that a full store can still delete the record.
-func (l Layout) recount(tx *kv.Tx, sum string, had, now *Listing) {
-	add := func(key string, count, amount int64) {
-		countKey, amountKey := l.CounterPair(sum, key)
-		if count != 0 {
-			tx.Add(countKey, count, kv.Reserved())
-		}
-		if amount != 0 {
-			tx.Add(amountKey, amount, kv.Reserved())
-		}
+// addTo changes the counters of a key. Its writes are reserved, so that a full store can still
+// delete a record.
+func (l Layout) addTo(tx *kv.Tx, sum, key string, count, amount int64) {
+	countKey, amountKey := l.CounterPair(sum, key)
+	if count != 0 {
+		tx.Add(countKey, count, kv.Reserved())
 	}
+	if amount != 0 {
+		tx.Add(amountKey, amount, kv.Reserved())
+	}
+}
+
+// recount moves a record in the counters of a sum. Either listing may be nil.
+func (l Layout) recount(tx *kv.Tx, sum string, had, now *Listing) {
+	add := func(key string, count, amount int64) { l.addTo(tx, sum, key, count, amount) }
 	type counted struct {
 		key    string
 		amount int64

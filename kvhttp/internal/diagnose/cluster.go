@@ -36,6 +36,8 @@ type reportBuilder struct {
 	groupOf map[cluster.NodeID]cluster.Group
 	queues  []rawqueue.Trouble
 	out     report.ClusterReport
+
+	longTexts []longTexts
 }
 
 // ClusterReport judges the answers of a survey.

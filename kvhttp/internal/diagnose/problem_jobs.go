@@ -32,6 +32,7 @@ func SurveyWithQueues(ctx context.Context, n *kv.Node) (report.ClusterReport, er
 		return report.ClusterReport{}, err
 	}
 	c := newReportBuilder(found)
+	c.longTexts = readLongTexts(ctx, n, found)
 	if mayScan(found, rawqueue.UseOf(n).Load()) {
 		c.queues = readQueues(ctx, n)
 		confirmStalls(ctx, n, c.queues)

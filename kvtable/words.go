@@ -1,0 +1,39 @@
+package kvtable
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
+)
+
+// wordLength is how many characters of a word count.
+const wordLength = 40
+
+// wordsOf returns the words of a text in their order, without capitals and accents. They are keys
+// of stored records, so this must not change.
+func wordsOf(text string) []string {
+	words := strings.FieldsFunc(folded(text), func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && (r < utf8.RuneSelf || !unicode.IsMark(r))
+	})
+	for i, word := range words {
+		if len(word) > wordLength && utf8.RuneCountInString(word) > wordLength {
+			words[i] = string([]rune(word)[:wordLength])
+		}
+	}
+	return words
+}
+
+func folded(text string) string {
+	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return strings.ToLower(text)
+	}
+	return strings.Map(func(r rune) rune {
+		if r >= utf8.RuneSelf && unicode.Is(unicode.Mn, r) {
+			return -1
+		}
+		return r
+	}, cases.Fold().String(norm.NFKD.String(text)))
+}
