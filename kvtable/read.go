@@ -27,6 +27,16 @@ func (t *table) get(r kv.Reader, id Key, v any) error {
 	} else if rec == nil {
 		return kv.ErrNotFound
 	}
+	return t.decodeFor(r, v, rec)
+}
+
+// decodeFor is decodeInto for a reader. A transaction may go on to replace the record.
+func (t *table) decodeFor(r kv.Reader, v any, rec *record) error {
+	_, mayWrite := r.(*kv.Tx)
+	if mayWrite && t.options.Codec == nil && rec.Version == t.options.Version &&
+		t.jsonTypes.UnmarshalToEdit(rec.Data, v) == nil {
+		return nil
+	}
 	return t.decodeInto(v, rec)
 }
 
@@ -52,7 +62,7 @@ func (t *table) getMany(r kv.Reader, ids []Key, v any, found func(Key)) error {
 	for i, rec := range records {
 		if rec == nil {
 			continue
-		} else if err := t.decodeInto(v, rec); err != nil {
+		} else if err := t.decodeFor(r, v, rec); err != nil {
 			return err
 		}
 		t.seen.shapes.note(rec.ID)

@@ -22,9 +22,6 @@ var likeV1 = jsonv2.JoinOptions(jsonv1.DefaultOptionsV1(),
 func (all *Types) Unmarshal(data []byte, p any) error {
 	v := reflect.ValueOf(p).Elem()
 	t := all.of(v.Type())
-	if t.form.decodes(data, v) {
-		return nil
-	}
 	v.SetZero()
 	if t.quick {
 		if jsonv2.Unmarshal(data, p, likeV1) == nil {

@@ -1,7 +1,6 @@
 // Package jsonvalue encodes the records of tables and the values of jobs. It produces the same
 // bytes as encoding/json, but refuses a value that would come back changed. It also tells in which
-// fields two types differ (Compare), or a type and a text (Misfit). For most types it
-// reads its own texts without the libraries, and so without a search for names (form).
+// fields two types differ (Compare), or a type and a text (Misfit).
 //
 // These differences do not count as a change, because programs rely on them:
 //

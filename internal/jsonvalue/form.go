@@ -12,37 +12,49 @@ import (
 
 // form says how encoding/json writes a type that is made of bools, numbers, strings, times, structs,
 // pointers, lists, and maps with string keys. Only a quick type has one, and none that contains
-// itself. Whatever goes by a form may give up, and leaves the case to the libraries.
+// itself.
 type form struct {
-	kind   formKind
-	size   int         // the bits of a number, or the length of an array
-	elem   *form       // of a pointer, a list or a map
-	fields []formField // of a struct and those that it embeds, in their order in JSON
-	hidden [][]int     // the index of each field that is not stored
+	kind    formKind
+	elem    *form       // of a pointer, a list or a map
+	fields  []formField // of a struct and those that it embeds
+	hidden  [][]int     // the index of each field that is not stored
+	mayDrop bool        // it has a float or a field that may be omitted, at any depth
 }
 
 type formKind uint8
 
 const (
-	formBool formKind = iota
-	formInt
-	formUint
+	formExact formKind = iota // a bool, an integer, or bytes
 	formFloat
 	formString
-	formBytes
 	formTime
 	formStruct
 	formPointer
-	formSlice
-	formArray
+	formList
 	formMap
 )
 
 type formField struct {
 	*form
 	index   []int
-	label   string // such as `"Name":`
+	label   []byte // its name in quotes
 	omitted bool   // if it is empty or zero
+}
+
+// omits reports whether a value of the field may be left out. A float may be -0, and a time zero in
+// a zone.
+func (f *formField) omits(v reflect.Value) bool {
+	if !f.omitted {
+		return false
+	}
+	switch f.kind {
+	case formFloat:
+		return v.Float() == 0
+	case formTime:
+		t, _ := reflect.TypeAssert[time.Time](v)
+		return t.IsZero()
+	}
+	return v.IsZero() || isEmptyButNotNil(v)
 }
 
 // forms has the forms of the types that were met. It has nil for one that is still being described.
@@ -61,22 +73,15 @@ func (all forms) describe(t reflect.Type) *form {
 	switch kind, zero := t.Kind(), reflect.Zero(t); {
 	case t == reflect.TypeFor[time.Time]():
 		return &form{kind: formTime}
-	case kind == reflect.Bool:
-		return &form{kind: formBool}
-	case zero.CanInt():
-		return &form{kind: formInt, size: t.Bits()}
-	case zero.CanUint():
-		return &form{kind: formUint, size: t.Bits()}
+	case kind == reflect.Bool, zero.CanInt(), zero.CanUint(),
+		kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
+		return &form{kind: formExact}
 	case zero.CanFloat():
-		return &form{kind: formFloat, size: t.Bits()}
+		return &form{kind: formFloat, mayDrop: true}
 	case kind == reflect.String:
 		return &form{kind: formString}
-	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
-		return &form{kind: formBytes}
-	case kind == reflect.Slice:
-		return all.around(t, form{kind: formSlice})
-	case kind == reflect.Array && t.Len() > 0:
-		return all.around(t, form{kind: formArray, size: t.Len()})
+	case kind == reflect.Slice, kind == reflect.Array && t.Len() > 0:
+		return all.around(t, form{kind: formList})
 	case kind == reflect.Pointer && t.Name() == "":
 		return all.around(t, form{kind: formPointer})
 	case kind == reflect.Map && t.Key().Kind() == reflect.String:
@@ -94,6 +99,7 @@ func (all forms) around(t reflect.Type, f form) *form {
 	if f.elem == nil {
 		return nil
 	}
+	f.mayDrop = f.elem.mayDrop
 	return &f
 }
 
@@ -119,8 +125,9 @@ func (all forms) addFields(to *form, t reflect.Type, at []int) bool {
 			return false
 		}
 		canBeEmpty := f.Type.Kind() != reflect.Struct && f.Type.Kind() != reflect.Array
-		to.fields = append(to.fields, formField{inner, index, `"` + f.name + `":`,
-			f.hasOption("omitzero") || f.hasOption("omitempty") && canBeEmpty})
+		omitted := f.hasOption("omitzero") || f.hasOption("omitempty") && canBeEmpty
+		to.fields = append(to.fields, formField{inner, index, []byte(`"` + f.name + `"`), omitted})
+		to.mayDrop = to.mayDrop || omitted || inner.mayDrop
 	}
 	return true
 }
@@ -144,7 +151,7 @@ func (f *form) keeps(v reflect.Value) bool {
 		return v.IsNil() // two may be equal, and one to nil comes back as nil
 	case formStruct:
 		return f.keepsFields(v)
-	case formSlice, formArray:
+	case formList:
 		for i := range v.Len() {
 			if !f.elem.keeps(v.Index(i)) {
 				return false
@@ -168,7 +175,7 @@ func (f *form) keepsFields(v reflect.Value) bool {
 	}
 	for i := range f.fields {
 		field := &f.fields[i]
-		if field.kind <= formUint {
+		if field.kind == formExact && !field.omitted {
 			continue
 		}
 		value := v.FieldByIndex(field.index)

@@ -1,7 +1,6 @@
 package jsonvalue
 
 import (
-	"bytes"
 	"encoding/json"
 	"math"
 	"reflect"
@@ -43,11 +42,11 @@ type (
 
 func (n nearlyZero) IsZero() bool { return n < 10 }
 
-// formTexts tells for each text whether formed knows all of it at a glance.
+// formTexts tells for each text whether formed knows all of it without encoding.
 var formTexts = map[string]bool{
 	`{}`: true,
 	`{"B":true,"I":-9223372036854775808,"Base":-32768,"U":18446744073709551615}`: true,
-	`{"F":-1.5e-7,"G":0.1,"S":"\"é\\\u003c\n","Raw":"AQ=="}`:                     true,
+	`{"F":-1.5e-7,"G":0.1,"S":"\"é\\\n","Raw":"AQ=="}`:                           true,
 	`{"At":"2020-01-01T00:00:00.5+01:00","In":{"a":"x","N":0},"Ptr":0}`:          true,
 	`{"Ptr":null,"List":[{},{"N":255}],"Pair":[1,-1],"Map":{"":[],"k":null}}`:    true,
 
@@ -64,37 +63,61 @@ var formTexts = map[string]bool{
 	`{"At":"noon"}`: false, "{\"S\":\"\n\"}": false, "{\"S\":\"1234567\x1f\"}": false,
 	`{"S":"\"}`: false, `{"U":1}}`: false, `{"U":1,}`: false, `{"List":[{},]}`: false,
 	`{"Map":{"k":[],}}`: false, ``: false,
-	"{\"S\":\"\xff\"}": false, `{"S":"\ud800"}`: false, `{"U":null}`: false, // changed
+	`{"\u0049":0}`: false, `{"I" :0}`: false, `{"F":-0}`: false, `{"Pair":[1]}`: false,
 }
 
 func TestKnowsAll(t *testing.T) {
 	var types Types
 	for text, want := range formTexts {
-		if got := types.KnowsAll(reflect.TypeFor[formed](), []byte(text)); got != want {
-			t.Errorf("%s: got %t, want %t", text, got, want)
+		for _, when := range []string{"before", "after"} {
+			if got := types.KnowsAll(reflect.TypeFor[formed](), []byte(text)); got != want {
+				t.Errorf("%s: %s a read, got %t, want %t", text, when, got, want)
+			}
+			_ = types.UnmarshalToEdit([]byte(text), new(formed))
 		}
 	}
 }
 
-// What a form reads, encoding/json reads alike.
+func TestTextThatWasReadIsNotDecodedAgain(t *testing.T) {
+	var types Types
+	data := []byte(`{"U":1,"S":"text"}`)
+	if err := types.UnmarshalToEdit(data, new(formed)); err != nil {
+		t.Fatal(err)
+	}
+	check := func() { types.KnowsAll(reflect.TypeFor[formed](), data) }
+	if got := testing.AllocsPerRun(10, check); got > 0 {
+		t.Errorf("got %v allocations", got)
+	}
+}
+
+// UnmarshalToEdit reads what encoding/json does. A text that is known whole loses no field.
 func FuzzForm(f *testing.F) {
 	for text := range formTexts {
 		f.Add([]byte(text))
 	}
-	form := new(Types).of(reflect.TypeFor[formed]()).form
+	var types Types
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, want := formed{S: "stale", Map: map[string][]int{"stale": nil}}, formed{}
-		decoded := form.decodes(data, reflect.ValueOf(&got).Elem())
-		if decoded != form.matches(data, reflect.Value{}) {
-			t.Fatalf("%q: decoding says %t, and checking does not", data, decoded)
-		} else if decoded && (!bytes.HasPrefix(data, []byte("{")) ||
-			decodeKnown(data, &want) != nil || !reflect.DeepEqual(got, want)) {
-			t.Fatalf("%q: got %+v, want %+v", data, got, want)
+		err, wantErr := types.UnmarshalToEdit(data, &got), json.Unmarshal(data, &want)
+		if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(got, want) {
+			t.Fatalf("%q: got %+v, %v, want %+v, %v", data, got, err, want, wantErr)
+		}
+		again, err := json.Marshal(got)
+		if err != nil || !types.KnowsAll(reflect.TypeOf(got), data) {
+			return
+		}
+		var before, after map[string]json.RawMessage
+		_ = json.Unmarshal(data, &before)
+		_ = json.Unmarshal(again, &after)
+		for name := range before {
+			if after[name] == nil {
+				t.Fatalf("%q is said to be known, but comes back as %s", data, again)
+			}
 		}
 	})
 }
 
-func TestAFormReadsWhatJSONWrites(t *testing.T) {
+func TestExactValuesComeBack(t *testing.T) {
 	type drawn struct {
 		I    int64 `json:",omitempty"`
 		U    uint64
@@ -109,14 +132,11 @@ func TestAFormReadsWhatJSONWrites(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		v := rapid.Make[drawn]().Draw(t, "v")
 		data, exact, err := types.Marshal(&v)
-		var got, want drawn
-		if err != nil || json.Unmarshal(data, &want) != nil {
+		var back drawn
+		if err != nil || json.Unmarshal(data, &back) != nil {
 			t.Fatal(err)
 		}
-		decoded := types.of(reflect.TypeOf(v)).form.decodes(data, reflect.ValueOf(&got).Elem())
-		if math.Abs(float64(v.G)) < 1e15 && !decoded || decoded && !reflect.DeepEqual(got, want) {
-			t.Fatalf("%s: got %+v, %t", data, got, decoded)
-		} else if exact && !reflect.DeepEqual(v, want) {
+		if exact && !reflect.DeepEqual(v, back) {
 			t.Fatalf("%s is said to be exactly %+v", data, v)
 		}
 	})

@@ -20,9 +20,6 @@ var onlyKnown = jsonv2.JoinOptions(likeV1, jsonv2.RejectUnknownMembers(true))
 func (all *Types) UnmarshalKnown(data []byte, p any) (unknown []string, err error) {
 	v := reflect.ValueOf(p).Elem()
 	t := all.of(v.Type())
-	if t.form.decodes(data, v) {
-		return nil, nil
-	}
 	v.SetZero()
 	if t.quick {
 		err = jsonv2.Unmarshal(data, p, onlyKnown)
@@ -35,12 +32,6 @@ func (all *Types) UnmarshalKnown(data []byte, p any) (unknown []string, err erro
 		return nil, err
 	}
 	return all.Misfit(v.Type(), data).Unknown, nil
-}
-
-// KnowsAll reports whether a type decodes a text, and would write each of its fields again. It
-// builds no value. It says no whenever it cannot tell at a glance.
-func (all *Types) KnowsAll(t reflect.Type, data []byte) bool {
-	return all.of(t).form.matches(data, reflect.Value{})
 }
 
 func decodeKnown(data []byte, v any) error {

@@ -3,6 +3,7 @@ package jsonvalue
 import (
 	"encoding"
 	"encoding/json"
+	"hash/maphash"
 	"reflect"
 	"regexp"
 	"slices"
@@ -20,7 +21,8 @@ type typeInfo struct {
 	// quick means that Unmarshal may use json/v2.
 	quick bool
 	// form is nil for a type that has none.
-	form *form
+	form  *form
+	whole func() *wholeTexts
 	// encodes and decodes mean that the type has a method for that, perhaps from an embedded field.
 	encodes, decodes bool
 	// fields are the fields of a struct that the program expects to be stored.
@@ -54,6 +56,9 @@ func (all *Types) of(t reflect.Type) *typeInfo {
 	info.quick = info.plain && readsAlike(t, map[reflect.Type]bool{})
 	if info.quick {
 		info.form = forms{}.of(t)
+		info.whole = sync.OnceValue(func() *wholeTexts {
+			return &wholeTexts{seed: maphash.MakeSeed()}
+		})
 	}
 	all.known.Store(t, info)
 	return info
