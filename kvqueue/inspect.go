@@ -40,8 +40,8 @@ type Stats struct {
 	Paused  bool
 }
 
-// Stats reads the figures of the queue, one after the other. It counts keys, up to 100,000 for
-// each figure. Package kvprom exports the figures.
+// Stats reads the figures of the queue, which are not of one moment. It counts keys, up to 100,000
+// for each figure. Package kvprom exports the figures.
 func (q *Queue[T]) Stats(ctx context.Context, n *kv.Node) (s Stats, err error) {
 	raw, _, err := q.store.Stats(ctx, n)
 	return Stats(raw), err

@@ -19,10 +19,32 @@ func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
 func (t *table) get(r kv.Reader, id Key, v any) error {
 	var space record
 	rec, err := t.read(r, id, &space)
-	if err == nil {
-		err = noteKey(t, id, rec != nil)
-	}
 	if err != nil {
+		return err
+	}
+	return t.found(r, id, rec, v)
+}
+
+// getToWrite is get, and reads the schema in the same request.
+func (t *table) getToWrite(tx *kv.Tx, id Key, v any) error {
+	if id.isTooLong() {
+		return t.found(tx, id, nil, v)
+	}
+	it, _, err := t.withSchema(tx, t.keys.Record(id.text))
+	if err != nil {
+		return err
+	}
+	var space record
+	rec, err := t.parseAs(id, it, &space)
+	if err != nil {
+		return err
+	}
+	return t.found(tx, id, rec, v)
+}
+
+// found decodes what was read by an ID, which may be nil.
+func (t *table) found(r kv.Reader, id Key, rec *record, v any) error {
+	if err := noteKey(t, id, rec != nil); err != nil {
 		return err
 	} else if rec == nil {
 		return kv.ErrNotFound

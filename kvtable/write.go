@@ -33,7 +33,7 @@ func (t *Table[T]) Update(tx *kv.Tx, id Key, change func(*T) error) (T, error) {
 
 // update reads a record into v, which change then edits.
 func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
-	if err := t.get(tx, id, v); err != nil {
+	if err := t.getToWrite(tx, id, v); err != nil {
 		return err
 	} else if err := change(); err != nil {
 		return err

@@ -2,9 +2,12 @@ package rawqueue
 
 import (
 	"context"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv"
 )
@@ -130,18 +133,39 @@ func (f *figures) walkLanes(exact int) {
 // lanePrefix returns what the queue keys of a lane's waiting jobs begin with, given one of them.
 func lanePrefix(qkey string) string { return qkey[:strings.IndexByte(qkey, '}')+1] }
 
-// readTrouble reads the figures that cost little however long the queue is.
-func (f *figures) readTrouble() {
-	f.count(&f.Consumers, Consumers)
-	f.count(&f.Failing, failing)
-	f.count(&f.Overdue, overdue)
-	for _, line := range TimeOrdered {
-		f.each(line, func(it kv.Item) bool {
-			qkey := f.q.QueueKey(it.Key)
-			f.noteWaiting(qkey)
-			return f.now.Sub(DueOf(qkey)) > f.OldestDue+time.Millisecond
-		}, kv.KeysOnly(), kv.Limit(sample))
+// A step reads some figures, and needs no others.
+type step func(*figures)
+
+// troubleSteps read the figures that cost little however long the queue is.
+func troubleSteps() []step {
+	steps := []step{
+		func(f *figures) { f.count(&f.Consumers, Consumers) },
+		func(f *figures) { f.count(&f.Failing, failing) },
+		func(f *figures) { f.count(&f.Overdue, overdue) },
+		(*figures).readCounters,
 	}
+	for _, line := range TimeOrdered {
+		steps = append(steps, func(f *figures) { f.readOldest(line) })
+	}
+	return steps
+}
+
+// readTrouble takes these steps one after the other.
+func (f *figures) readTrouble() {
+	for _, read := range troubleSteps() {
+		read(f)
+	}
+}
+
+func (f *figures) readOldest(line string) {
+	f.each(line, func(it kv.Item) bool {
+		qkey := f.q.QueueKey(it.Key)
+		f.noteWaiting(qkey)
+		return f.now.Sub(DueOf(qkey)) > f.OldestDue+time.Millisecond
+	}, kv.KeysOnly(), kv.Limit(sample))
+}
+
+func (f *figures) readCounters() {
 	if f.err != nil {
 		return
 	}
@@ -154,28 +178,65 @@ func (f *figures) readTrouble() {
 	}
 }
 
-// Stats reads the figures of the queue. It also returns how many of the due jobs each lane has.
-func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, error) {
-	f := q.newFigures(ctx, n)
+// countSteps count the jobs in each state.
+func (q Queue) countSteps(now time.Time) (steps []step) {
 	for _, k := range kinds {
-		switch k.state {
-		case IsWaiting:
-			if k.prefix == laneWaiting {
-				f.walkLanes(MaxCount)
-				continue
-			}
-			notDue := q.Key(k.prefix + dueText(f.now.Add(time.Microsecond)))
-			f.count(&f.Due, k.prefix, kv.Between(nil, notDue))
-			f.count(&f.Scheduled, k.prefix, kv.Between(notDue, nil))
-		case IsRunning:
-			f.count(&f.Running, k.prefix)
-		case IsDead:
-			f.count(&f.Dead, k.prefix)
+		notDue := q.Key(k.prefix + dueText(now.Add(time.Microsecond)))
+		switch {
+		case k.prefix == laneWaiting:
+			steps = append(steps, func(f *figures) { f.walkLanes(MaxCount) })
+		case k.state == IsWaiting:
+			steps = append(steps,
+				func(f *figures) { f.count(&f.Due, k.prefix, kv.Between(nil, notDue)) },
+				func(f *figures) { f.count(&f.Scheduled, k.prefix, kv.Between(notDue, nil)) })
+		case k.state == IsRunning:
+			steps = append(steps, func(f *figures) { f.count(&f.Running, k.prefix) })
+		case k.state == IsDead:
+			steps = append(steps, func(f *figures) { f.count(&f.Dead, k.prefix) })
 		}
 	}
-	f.readTrouble()
-	if f.err != nil {
-		return Stats{}, nil, f.err
+	return steps
+}
+
+// Stats reads the figures of the queue, all at once. It also returns how many of the due jobs each
+// lane has.
+func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, error) {
+	now := n.Now()
+	steps := append(q.countSteps(now), troubleSteps()...)
+	parts := make([]*figures, len(steps))
+	reading, ctx := errgroup.WithContext(ctx)
+	for i, read := range steps {
+		f := q.newFigures(ctx, n)
+		f.now = now
+		parts[i] = f
+		reading.Go(func() error {
+			read(f)
+			return f.err
+		})
 	}
-	return f.Stats, f.lanes, nil
+	if err := reading.Wait(); err != nil {
+		return Stats{}, nil, err
+	}
+	var all Stats
+	lanes := map[Lane]int{}
+	for _, f := range parts {
+		all.add(f.Stats)
+		maps.Copy(lanes, f.lanes)
+	}
+	return all, lanes, nil
+}
+
+func (s *Stats) add(part Stats) {
+	s.Due = min(s.Due+part.Due, MaxCount)
+	s.Scheduled = min(s.Scheduled+part.Scheduled, MaxCount)
+	s.Running = min(s.Running+part.Running, MaxCount)
+	s.Dead = min(s.Dead+part.Dead, MaxCount)
+	s.Consumers += part.Consumers
+	s.OldestDue = max(s.OldestDue, part.OldestDue)
+	s.Failures += part.Failures
+	s.Losses += part.Losses
+	s.Failing += part.Failing
+	s.Overdue += part.Overdue
+	s.Capped = s.Capped || part.Capped || max(s.Due, s.Scheduled, s.Running, s.Dead) == MaxCount
+	s.Paused = s.Paused || part.Paused
 }
