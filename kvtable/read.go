@@ -122,6 +122,10 @@ func lookUp(r kv.Reader, key []byte) (kv.Item, error) {
 // readAtOnce is how many of the largest records fit into the answer to one GetMany.
 const readAtOnce = kv.MaxValueSize/MaxRecordSize - 4
 
+// largeRecord is the size from which readMany parses a record only once if its ID is repeated. The
+// entries of a search lead to the same record up to once for each of its thousands of keys.
+const largeRecord = 2 << 10
+
 // readMany returns the record for each ID, or nil.
 func (t *table) readMany(r kv.Reader, ids []Key) ([]*record, error) {
 	records := make([]*record, 0, len(ids))
@@ -133,6 +137,12 @@ func (t *table) readMany(r kv.Reader, ids []Key) ([]*record, error) {
 		}
 		space := make([]record, len(items))
 		for i, it := range items {
+			if len(it.Value) > largeRecord {
+				if first := slices.Index(some, some[i]); first < i {
+					records = append(records, records[len(records)-i+first])
+					continue
+				}
+			}
 			rec, err := t.parseAs(some[i], it, &space[i])
 			if err != nil {
 				return nil, err

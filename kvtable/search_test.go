@@ -106,7 +106,8 @@ func TestFindAgainstAPlainLoop(t *testing.T) {
 		draw := func(long bool) deskRow {
 			row := deskRow{Org: orgs[c.IntN(len(orgs))], No: c.Int64N(2500)}
 			row.Text, c.words[row.id()] = c.text(c.IntN(7))
-			if more := manyWords("q", MaxWords+1); long {
+			if long {
+				more := manyWords("q", MaxWords+1)
 				row.Text += more
 				c.words[row.id()] = append(c.words[row.id()], strings.Fields(more)...)
 			}

@@ -65,7 +65,7 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 		d.kvctl("backup monday", 0)
 		d.openTicket(n, h, "red", 1)
 		d.openTicket(n, h, "blue", 1)
-		d.write("orgs", d.results("export", "-table", "orgs"))
+		d.write("orgs", d.results("export", "kvtable/orgs/r/"))
 
 		d.kvctl("rewind -yes -table orgs monday", 0, orphans+`1, such as ("blue", 1)`)
 		d.kvctl("import orgs", 0, orphans+"0")
@@ -79,7 +79,7 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 		// Now the only program that answers knows no reference.
 		n = d.elsewhere()
 		d.helpDesk(n, false)
-		d.kvctl("set kvtable/orgs/f/tickets/org x", 0)
+		d.kvctl("set -yes kvtable/orgs/f/tickets/org x", 0)
 		d.kvctl("import orgs", 0, "No running program has checked the references of table tickets")
 		d.kvctl("drop-index -yes tickets org", 0)
 		if out := d.kvctl("import orgs", 0); strings.Contains(out, "refer") {
@@ -95,7 +95,8 @@ func TestStatusNamesALongText(t *testing.T) {
 		d.openTicket(c.Node(0), old, "red", 2000)
 		d.openTicket(c.Node(0), old, "red", 2001)
 		d.helpDesk(c.Node(0), true)
-		d.kvctl("status", 0, "1 record with too many words for its search words",
-			`"kvtable/tickets/r/{red#}!a2#"`, "Shorten the text")
+		d.kvctl("status", 4, "1 record with too many words for its search words",
+			`"kvtable/tickets/r/{red#}!a2#"`, "Shorten the text",
+			"kvctl get -record 'kvtable/tickets/r/{red#}!a2#'")
 	})
 }

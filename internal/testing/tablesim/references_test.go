@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -92,7 +94,7 @@ func (o *office) run(seed uint64) {
 	}
 	for kill := range 2 {
 		time.Sleep(time.Second)
-		groups := o.hosts.Node(0).View().Groups
+		groups := slices.Collect(maps.Values(o.hosts.Node(0).View().Groups))
 		if len(groups) < 2 {
 			o.Errorf("got %d groups, want several", len(groups))
 		}

@@ -2,9 +2,9 @@ package diagnose
 
 import (
 	"context"
-	"fmt"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawtable"
@@ -49,16 +49,17 @@ func (c *reportBuilder) checkLongTexts() {
 		if len(t.keys) == countedTexts {
 			count = "at least " + count
 		}
-		advice := fmt.Sprintf("Shorten the text to %d different words, in the record or in the "+
-			"search's function. If it is that short, call the table's method Check.",
-			tableformat.MaxWords)
-		if t.lowLevel {
-			advice = fmt.Sprintf("Raise the feature level to %d, which allows more words, and then "+
-				"call the table's method Check.", feature.ManyWords)
-		}
-		c.problem(report.VerdictWatch, "texts_too_long").
+		p := c.problem(report.VerdictWatch, "texts_too_long").
 			says("The table %s has %s with too many words for its search %s. The first is %.300q.",
-				t.Table.Name(), count, t.Name, t.keys[0]).
-			advises("Such a record is found, but each search in its scope has to read it. %s", advice)
+				t.Table.Name(), count, t.Name, t.keys[0])
+		const cost = "Such a record is found, but each search in its scope has to read it. "
+		if t.lowLevel {
+			p.advises(cost+"Feature level %d allows more words. Raise the level, and then call the "+
+				"table's method Check:", feature.ManyWords).run("level max")
+		} else {
+			p.advises(cost+"Shorten the text to %d different words, in the record or in the search's "+
+				"function. If it is that short, call the table's method Check. To see the record:",
+				tableformat.MaxWords).run("get -record", cluster.NodeID(t.keys[0]))
+		}
 	}
 }
