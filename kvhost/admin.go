@@ -20,7 +20,11 @@ import (
 // that has one of the host's secrets (Options.Secret), and nobody else.
 func (h *Host) Admin(o kvhttp.AdminOptions) http.Handler {
 	*private.Of(&o) = h.cfg.secretList
-	handler := kvhttp.Admin(h.node, o)
+	return h.asHost(kvhttp.Admin(h.node, o))
+}
+
+// asHost lets a handler of kvhttp.Admin take the orders for the whole host.
+func (h *Host) asHost(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(w, r.WithContext(admin.WithHost(r.Context(), administered{h})))
 	})

@@ -27,24 +27,32 @@ const (
 
 const signOffTimeout = 2 * time.Second
 
-// Close stops the host. It first ends the functions that Node().Go has started. Then its primaries
-// hand over, for at most 10 s, and the nodes, the coordinator and the host's own transport close.
-// Close takes no context, because that of a signal has ended by now. Requests that are under way
-// through this host fail, so stop your own server first.
+// Close stops the host, in this order:
+//
+//  1. The servers of [Serve] finish their requests, for at most 10 s.
+//  2. The other parts end, for at most 10 s. A worker of a queue gets its Grace on top.
+//  3. The functions that Node().Go has started end, for at most 10 s.
+//  4. The primaries hand over, for at most 10 s.
+//  5. The nodes, the coordinator and the host's own transport close.
+//
+// Close takes no context, because that of a signal has ended by now. Other requests that are under
+// way through this host fail, so stop a server of your own first. No part may call Close.
 //
 // It is no error if no other host takes over, as when all stop together: the data is on the disk.
 // Close is idempotent. When it returns, nothing of the host is running.
 //
-// The exception is a disk that hangs. Close then returns within 30 s, unless the process is starved
-// too, with an error that matches kv.ErrStorage and kv.ErrDisk. The leases are released and the
-// host's own transport is closed. Options.Dir stays locked, and some goroutines stay, until the
-// disk answers or the process ends. Close does wait for a disk that is only slow.
+// One exception is your code, if it ignores its context. The other is a disk that hangs. Close then
+// returns within 30 s after step 2, unless the process is starved too, with an error that matches
+// kv.ErrStorage and kv.ErrDisk. The leases are released and the host's own transport is closed.
+// Options.Dir stays locked, and some goroutines stay, until the disk answers or the process ends.
+// Close does wait for a disk that is only slow.
 func (h *Host) Close() error {
 	h.closing.Do(func() { h.closeErr = h.shutdown() })
 	return h.closeErr
 }
 
 func (h *Host) shutdown() error {
+	h.stopParts()
 	hook.EndTasks(context.Background(), h.node)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/survey"
 )
 
 // A directory that starts under wholly other Peers has either moved with its cluster, or is a copy,
@@ -67,7 +68,9 @@ func (c *settings) storedAddresses() (all []string) {
 	for _, n := range s.View.Nodes {
 		all = append(all, n.Addr)
 	}
-	return slices.DeleteFunc(all, func(addr string) bool { return addr == "" || c.listsAddr(addr) })
+	return slices.DeleteFunc(all, func(addr string) bool {
+		return addr == "" || addr == survey.LoneAddr || c.listsAddr(addr)
+	})
 }
 
 func (c *settings) listsAddr(addr string) bool {

@@ -15,10 +15,15 @@ import (
 //
 // livez fails if the host is closed, or if its disk has a fault that the host does not mend by
 // itself: a write of its voter has failed, or a store is damaged and cannot be replaced. It does
-// not fail while a node waits to be reopened, because the host goes on forwarding requests.
+// not fail while a node waits to be reopened, because the host goes on forwarding requests. It also
+// fails once the Run of a part has failed.
 func (h *Host) Health() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		opts := []kvhttp.HealthOption{kvhttp.Require(h.unready), kvhttp.RequireAlive(h.voterFault)}
+		opts := []kvhttp.HealthOption{
+			kvhttp.Require(func() error { return withoutCause(h.unreadyWithParts()) }),
+			kvhttp.RequireAlive(h.voterFault),
+			kvhttp.RequireAlive(func() error { return withoutCause(h.parts.runFailure()) }),
+		}
 		if h.lastingFailure() == nil {
 			opts = append(opts, kvhttp.KeepFailed())
 		}

@@ -39,6 +39,7 @@ type Host struct {
 	node      *kv.Node               // the first
 	upgrade   atomic.Pointer[string] // see Status.Upgrade
 	change    change                 // of the peers
+	parts     parts
 
 	incarnation atomic.Uint64 // of the first node, once that is open
 
@@ -59,7 +60,8 @@ type Host struct {
 }
 
 // Open listens, loads Options.Dir, and returns. It waits for no other host. In the background the
-// host votes, joins and syncs, for as long as that takes. ctx bounds only the call to Open.
+// host votes, joins and syncs, for as long as that takes, and then starts Options.Parts. ctx bounds
+// only the call to Open. Most programs call [Start] instead, which waits for all that.
 //
 // A peer whose Dir holds a standalone store first asks the other peers, for a second at most. If
 // they have a cluster already, Open fails with consensus.ErrOtherCluster, and changes nothing.
@@ -72,6 +74,9 @@ type Host struct {
 func Open(ctx context.Context, o Options) (*Host, error) {
 	cfg, err := newConfig(o)
 	if err != nil {
+		return nil, err
+	}
+	if err := cfg.checkRanAlone(); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(ctx.Err(), cfg.checkDir()); err != nil {
@@ -121,6 +126,9 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 		return nil, errors.Join(err, h.Close())
 	}
 	h.startLoops()
+	if err := h.startParts(); err != nil {
+		return nil, errors.Join(err, h.Close())
+	}
 	return h, nil
 }
 
@@ -157,10 +165,11 @@ func (h *Host) openCoordinator(ctx context.Context) (*consensus.Coordinator, err
 	tests := private.Of(&h.cfg.Node)
 	private.Of(&o).Hooks, private.Of(&o).Wall = tests.Voter, tests.Node.Wall
 	private.Of(&o).Admits = h.isListedIn
+	private.Of(&o).Hosted = true
 	if h.cfg.Dir != "" {
 		o.StandBy, o.Voter = true, !h.cfg.isPeer
 		o.Dir = filepath.Join(h.cfg.Dir, voterDir)
-		o.Returning = true
+		o.Returning = !h.cfg.alone // no cluster could call a host without an address
 	}
 	c, err := consensus.Open(ctx, o)
 	return c, voterError(err)

@@ -1,12 +1,26 @@
 package kvhost
 
 import (
+	"encoding/json"
+	"log"
+	"os"
 	"testing"
 
 	"github.com/hessonite/kv/internal/testing/testsetup"
 )
 
 func TestMain(m *testing.M) {
+	if text := os.Getenv(serviceEnv); text != "" {
+		var a serviceArgs
+		err := json.Unmarshal([]byte(text), &a)
+		if err == nil {
+			err = loneService(a)
+		}
+		if err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	testsetup.ManyStores()
 	m.Run()
 }

@@ -24,8 +24,13 @@ import (
 )
 
 // Options configure a host. A peer needs Cluster, Dir and Peers. A worker, which is a host without
-// Dir, Advertise and Listen, needs only Cluster and Peers. Pass them through [Recommended]. Off
-// loopback, all of them also need the variable HESSONITE_SECRET: see Secret.
+// Dir, Advertise and Listen, needs only Cluster and Peers. Off loopback, all of them also need the
+// variable HESSONITE_SECRET: see Secret.
+//
+// A host that has a Dir, and none of Cluster, ID, Peers, Listen, Advertise and Transport, runs
+// alone. It opens no port, and is the only peer "n1" of the cluster "local". To add hosts, give
+// these two names, and Peers. A directory that has run with Peers cannot run alone: Open refuses it
+// with kv.ErrInvalid.
 type Options struct {
 	// Cluster is the name of the cluster, the same on every host. Hosts of other clusters are
 	// refused.
@@ -147,6 +152,10 @@ type Options struct {
 	// EncryptionKey encrypts the data of all nodes of this host. Hosts need not have the same key,
 	// so restarting them in turn encrypts a cluster, or changes its key: docs/tasks/encrypt.md.
 	Node kv.Options
+	// Parts are the tables, workers, periodic jobs and servers of the service, in any order. Once the
+	// store is ready, the host prepares them in turn, through any outage. Only then does it let them
+	// run. Ready waits for that, and Close stops them.
+	Parts []kv.Part
 }
 
 // defaultRequestTimeout lets a request outlast the start of all hosts.
@@ -163,6 +172,7 @@ type settings struct {
 	Options
 	peers  []consensus.Peer
 	isPeer bool
+	alone  bool // see alone.go
 	// unlisted means that the host was taken out of Peers, and has no Advertise to stay by.
 	unlisted bool
 	noted    lists // as of Open
@@ -180,7 +190,11 @@ func invalid(format string, args ...any) error {
 // newConfig checks the options, and reports all faults at once.
 func newConfig(o Options) (c settings, err error) {
 	c.Options, c.fs = o, disk.OS{}
+	c.Parts = slices.Clone(o.Parts)
 	ownKeys(&c.Node)
+	if err := c.nameLoneHost(); err != nil {
+		return c, err
+	}
 	if t, ok := c.Transport.(transport.Identified); ok && c.ID == "" {
 		c.ID = string(t.NodeID())
 	}
@@ -189,7 +203,7 @@ func newConfig(o Options) (c settings, err error) {
 			return c, invalid("Options.ID is empty, and the host has no name: %w", err)
 		}
 	}
-	c.peers, err = parsePeers(o.Peers)
+	c.peers, err = parsePeers(c.Peers)
 	for _, p := range c.peers {
 		if p.ID == c.ID {
 			c.isPeer, c.Advertise = true, cmp.Or(c.Advertise, p.Addr)
@@ -202,7 +216,7 @@ func newConfig(o Options) (c settings, err error) {
 		err = c.checkPlace()
 	}
 	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode(),
-		c.checkGrowth(), c.checkTransport(), c.checkHealth())
+		c.checkGrowth(), c.checkTransport(), c.checkHealth(), c.checkParts())
 
 	c.GoneAfter = cmp.Or(c.GoneAfter, defaultGoneAfter)
 	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))
@@ -287,7 +301,8 @@ func parsePeers(list []string) (peers []consensus.Peer, err error) {
 		peers = append(peers, p)
 	}
 	if len(peers) == 0 {
-		return nil, invalid("Options.Peers is empty; list three hosts as ID=host:port")
+		return nil, invalid("Options.Peers is empty; list three hosts as ID=host:port, or to run " +
+			"alone, give Dir without Cluster, ID and addresses")
 	}
 	// The first peers write the list into their logs, which must be equal.
 	slices.SortFunc(peers, func(a, b consensus.Peer) int { return cmp.Compare(a.ID, b.ID) })

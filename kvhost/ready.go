@@ -26,7 +26,7 @@ const (
 // in sync, and its vote if it is to have one. So once a restarted host is ready, the next one may
 // stop. A copy that is still moving in does not count, nor does one that is sidelined and still
 // follows. After a change of Options.Peers, the host that restarts last also waits until
-// the votes have moved, and the hosts that leave are empty.
+// the votes have moved, and the hosts that leave are empty. All of Options.Parts must be prepared.
 //
 // If ctx ends first, the error says what the host waits for. It names each peer that is missing,
 // and why. The host goes on trying. Ready returns early if only an operator can help:
@@ -44,8 +44,9 @@ const (
 //     For other faults of its disk Ready waits, because the host reopens its nodes.
 //   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes.
 //   - kv.ErrClosed: the host is closed.
+//   - The error of a part whose Prepare or Run has failed.
 func (h *Host) Ready(ctx context.Context) error {
-	if h.unready() == nil {
+	if h.unreadyWithParts() == nil {
 		return nil
 	}
 	// When ctx has ended, there is no time left to ask who is missing.
@@ -78,10 +79,10 @@ func (h *Host) Ready(ctx context.Context) error {
 // when ctx ends.
 func (h *Host) await(ctx context.Context) error {
 	for {
-		if err := h.obstacle(); err != nil {
+		if err := cmp.Or(h.obstacle(), h.parts.failure()); err != nil {
 			return err
 		}
-		if why := h.unready(); why == nil || !sleep(ctx, readyPoll) {
+		if why := h.unreadyWithParts(); why == nil || !sleep(ctx, readyPoll) {
 			return why
 		}
 	}
@@ -104,7 +105,12 @@ func (h *Host) callRoll(ctx context.Context) (missing error) {
 	return missing
 }
 
-// unready returns why the host is not ready now, or nil. It does not wait.
+// unreadyWithParts returns why the host is not ready now, or nil. It does not wait.
+func (h *Host) unreadyWithParts() error {
+	return cmp.Or(h.parts.failure(), h.unready(), h.parts.unready())
+}
+
+// unready is unreadyWithParts for the store alone.
 func (h *Host) unready() error {
 	if err := h.obstacle(); err != nil {
 		return err

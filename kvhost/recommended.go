@@ -7,7 +7,7 @@ import (
 
 // Recommended returns o with a RaiseLevelAfter of an hour, unless o has one or has no Dir. An
 // upgrade then becomes final by itself. That is no default, because it ends the way back to the
-// last release.
+// last release. [Start] calls Recommended.
 func Recommended(o Options) Options {
 	if o.Dir != "" {
 		o.RaiseLevelAfter = cmp.Or(o.RaiseLevelAfter, time.Hour)

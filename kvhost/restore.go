@@ -51,7 +51,7 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 		NodeID: cluster.NodeID(cfg.ID), ClusterID: cfg.Cluster, Advertise: cfg.Advertise,
 	}
 	// The address goes into the voter's log.
-	if err := tcp.Validate(); err != nil && cfg.Transport == nil {
+	if err := tcp.Validate(); err != nil && cfg.Transport == nil && !cfg.alone {
 		return invalid("%w", err)
 	}
 	cfg.Dir = filepath.Join(o.Dir, restoringDir)

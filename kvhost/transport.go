@@ -62,6 +62,9 @@ func (c *settings) listen() (transport.Transport, error) {
 	if c.Transport != nil {
 		return c.Transport, nil
 	}
+	if c.alone {
+		return c.openLoneTransport()
+	}
 	o := transport.TCPOptions{
 		NodeID: cluster.NodeID(c.ID), ClusterID: c.Cluster, Advertise: c.Advertise,
 		Secret: c.Secret, TLSFiles: c.TLSFiles, Logger: c.Logger,

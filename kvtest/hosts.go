@@ -13,6 +13,8 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvhost"
@@ -56,14 +58,18 @@ type machine struct {
 	clock atomic.Int64 // by how many nanoseconds its wall clock is ahead
 
 	// Hosts.mu guards these. Only the test's goroutine changes them.
-	host *kvhost.Host        // the present or last process
-	end  transport.Transport // nil while the host does not run
+	host  *kvhost.Host        // the present or last process
+	grace time.Duration       // of its parts
+	end   transport.Transport // nil while the host does not run
 }
 
 // WithHostOptions makes NewHosts call f with the index and the options of a host, each time before
 // the host is opened. f may change all options but Cluster, ID and Dir, and may wrap the Transport.
 // The address of a host, as Peers needs it, is "mem://" followed by its ID. If the option is
 // given several times, the functions are called in order.
+//
+// Set Parts to those of your service. Each host then starts them at each of its starts, and is ready
+// only when they are. A part of kvhost.Serve is left out, because test hosts open no port.
 func WithHostOptions(f func(i int, o *kvhost.Options)) Option {
 	return func(c *Cluster, _ *[]cluster.Option) { c.configureHost = append(c.configureHost, f) }
 }
@@ -187,6 +193,8 @@ func (c *Hosts) open(i int, m *machine) {
 	for _, f := range c.setup.configureHost {
 		f(i, &o)
 	}
+	o.Parts = slices.DeleteFunc(slices.Clone(o.Parts),
+		func(p kv.Part) bool { return private.In[hook.Traits](p).Listens })
 	m.disk.mount(&o)
 	m.connectClock(&o)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -198,7 +206,7 @@ func (c *Hosts) open(i int, m *machine) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m.host, m.end = h, end
+	m.host, m.end, m.grace = h, end, hook.LongestGrace(o.Parts)
 	if i == len(c.machines) {
 		c.machines = append(c.machines, m)
 	}
@@ -248,9 +256,9 @@ func (c *Hosts) takeOut(m *machine) (end transport.Transport) {
 }
 
 // Stop closes a host in order, as a deployment does: its primaries hand over first. The test fails
-// if Close returns an error, or takes a minute. If Close gives up on a disk that a test has made
-// sick, that is no failure: the process then ends, as it would in production, and the writes that
-// hang are lost. Stop does nothing if the host does not run.
+// if Close returns an error, or takes a minute longer than the Grace of its workers. If Close gives
+// up on a disk that a test has made sick, that is no failure: the process then ends, as it would in
+// production, and the writes that hang are lost. Stop does nothing if the host does not run.
 func (c *Hosts) Stop(i int) {
 	c.t.Helper()
 	m := c.machine(i)
@@ -260,8 +268,8 @@ func (c *Hosts) Stop(i int) {
 	}
 	sick := m.disk.isSick()
 	job := wait.Start(m.host.Close)
-	if !job.Ends(patience) {
-		c.t.Errorf("stop %s: Close has not returned within %v", m.id, patience)
+	if limit := patience + m.grace; !job.Ends(limit) {
+		c.t.Errorf("stop %s: Close has not returned within %v", m.id, limit)
 	} else if err := job.Err(); err == nil {
 		_ = end.Close()
 		return

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
 
 	"github.com/hessonite/kv/internal/secret"
@@ -42,13 +41,9 @@ func (o *TCPOptions) secrets() (secret.List, error) {
 	if o.hasCertificates() {
 		return secret.List{}, nil
 	}
-	source, text := "the option Secret", string(o.Secret)
-	if text == "" {
-		source, text = secret.Variable, os.Getenv(secret.Variable)
-	}
-	list, err := secret.Parse(text)
+	list, err := secret.Load(string(o.Secret))
 	if err != nil {
-		return list, withKind(ErrSecret, "%s: %v", source, err)
+		return list, withKind(ErrSecret, "%v", err)
 	}
 	return list, nil
 }

@@ -49,6 +49,7 @@ type Coordinator struct {
 	probes    probes
 	polls     polls
 	inherited inheritance
+	soleHost  bool // see startsAsSoleHost
 
 	store *raftstore.Store // nil without a disk
 	layer *raftnet.Layer   // nil if this is no voter
@@ -247,6 +248,7 @@ func (c *Coordinator) Propose(ctx context.Context, cmd cluster.Command) (cluster
 	}
 	var v cluster.View
 	b, err := c.ask(ctx, wire.AskPropose, body, func(l *leadership) (_ []byte, err error) {
+		l.endPredecessor(cmd)
 		v, err = l.propose(ctx, cmd)
 		return nil, err
 	})

@@ -114,6 +114,9 @@ type hooks struct {
 	Wall func() time.Time // replaces the host's wall clock
 	// Admits, if set, reports whether a view lists this process.
 	Admits func(cluster.View) bool
+	// Hosted says that the nodes of this host run in this process, and never without this voter.
+	// Each has locked its directory before it announces itself.
+	Hosted bool
 }
 
 // fs returns what changes the voter's files.

@@ -74,6 +74,7 @@ func (c *Coordinator) startRaft(node *raftnode.Node, storage raftnode.Storage) e
 		return err
 	}
 	c.running.Store(node)
+	c.soleHost = c.startsAsSoleHost()
 	if err := c.checkFindable(); err != nil {
 		return err
 	}

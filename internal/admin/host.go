@@ -24,6 +24,12 @@ type Host interface {
 	Plan(ctx context.Context, v cluster.View) Plan
 }
 
+// Router is the handler as a host sees it.
+type Router interface {
+	// Serves reports whether the handler has a route of that name, with any method.
+	Serves(name string) bool
+}
+
 // Plan is where the data is, and what the hosts will do about that.
 type Plan struct {
 	Loads []Load

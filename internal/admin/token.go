@@ -28,6 +28,12 @@ func CheckToken(token string) error {
 	return CheckTokenText(token)
 }
 
+// Admits reports whether the content of a file is a token by which a handler admits somebody.
+func Admits(content string) bool {
+	token := TokenIn(content)
+	return token != "" && CheckToken(token) == nil
+}
+
 // CheckTokenText returns why a token cannot stand in a header.
 func CheckTokenText(token string) error {
 	switch {

@@ -3,6 +3,7 @@ package secret
 import (
 	"errors"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"unicode"
@@ -32,6 +33,19 @@ type List struct {
 // wellFormed admits hexadecimal, both kinds of base64, and UUIDs. It keeps out a wrong separator, a
 // whole line NAME=VALUE, and a placeholder that no shell has expanded, which others could guess.
 var wellFormed = regexp.MustCompile(`^[A-Za-z0-9+/_.~-]+=*$`)
+
+// Load parses the option Secret, or if that is empty, the Variable. Its error names which.
+func Load(option string) (List, error) {
+	source, text := "the option Secret", option
+	if text == "" {
+		source, text = Variable, os.Getenv(Variable)
+	}
+	list, err := Parse(text)
+	if err != nil {
+		return list, fmt.Errorf("%s: %w", source, err)
+	}
+	return list, nil
+}
 
 // Parse parses entries with commas between them. It ignores white space and quotes around each. A
 // text without anything else is the empty list.

@@ -20,6 +20,9 @@ type Result struct {
 	Away    map[cluster.NodeID]bool   // nodes and voters that stay away; see Absences
 }
 
+// LoneAddr is the address of a host that runs alone. Nobody can dial it.
+const LoneAddr = "alone"
+
 // ErrForeign is the Answer.Err of a node whose coordinator is of another generation.
 var ErrForeign = errors.New("it belongs to another cluster")
 

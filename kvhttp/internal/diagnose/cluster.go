@@ -98,8 +98,10 @@ func newReportBuilder(found survey.Result) *reportBuilder {
 // hosted reports whether hosts place the copies.
 func (c *reportBuilder) hosted() bool { return c.View.Placement.Copies > 0 }
 
+// standalone reports whether the only node can have no replica, as on a host that runs alone.
 func (c *reportBuilder) standalone() bool {
-	return len(c.ids) == 1 && c.ids[0] == c.By && c.View.Nodes[c.By].Addr == ""
+	addr := c.View.Nodes[c.By].Addr
+	return len(c.ids) == 1 && c.ids[0] == c.By && (addr == "" || addr == survey.LoneAddr)
 }
 
 func (c *reportBuilder) leaderless() bool { return c.Quorum != nil && c.Quorum.Leader == "" }

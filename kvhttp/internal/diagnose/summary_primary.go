@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
 )
@@ -44,8 +45,12 @@ func leading(p Snapshot) summary {
 }
 
 func withoutReplicas(p Snapshot, what string) summary {
-	// Only a standalone node has no address. A warning there could never be ended.
-	if me, listed := p.View.Nodes[cluster.NodeID(p.Status.ID)]; listed && me.Addr == "" {
+	// Without an address, a warning could never be ended.
+	switch me, listed := p.View.Nodes[cluster.NodeID(p.Status.ID)]; {
+	case me.Addr == survey.LoneAddr:
+		return says(report.VerdictOK, "%s. Its host runs alone.", what).advise(report.HealsNothing,
+			"Nothing. But a host that runs alone has no replica: keep backups of what you need.")
+	case listed && me.Addr == "":
 		return says(report.VerdictOK, "%s. It is standalone.", what).advise(report.HealsNothing,
 			"Nothing. But a standalone node has no replica: keep backups of what you need.")
 	}

@@ -86,8 +86,8 @@ type tokens [][sha256.Size]byte
 
 // add adds the token in the content of a file, unless it is missing or unfit.
 func (t *tokens) add(content string) {
-	if token := admin.TokenIn(content); token != "" && admin.CheckToken(token) == nil {
-		*t = append(*t, sha256.Sum256([]byte(token)))
+	if admin.Admits(content) {
+		*t = append(*t, sha256.Sum256([]byte(admin.TokenIn(content))))
 	}
 }
 

@@ -64,6 +64,16 @@ func (a *Handler) Routes() map[string]routeFunc {
 	}
 }
 
+// Serves implements admin.Router.
+func (a *Handler) Serves(name string) bool {
+	for route := range a.Routes() {
+		if _, path, _ := strings.Cut(route, " "); path == name {
+			return true
+		}
+	}
+	return false
+}
+
 func (a *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(admin.Header, "1")
 	w.Header().Set("Cache-Control", "no-store")

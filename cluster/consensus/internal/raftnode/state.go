@@ -42,6 +42,12 @@ func (n *Node) Servers() []Server {
 	return serversOf(n.raft().GetConfiguration().Configuration())
 }
 
+// IsAlone reports whether the log lists this voter, and no other server.
+func (n *Node) IsAlone() bool {
+	list := n.Servers()
+	return len(list) == 1 && list[0].Votes && list[0].ID == n.env.ServerID()
+}
+
 // State returns Raft's name for the state: Follower, Candidate, Leader or Shutdown.
 func (n *Node) State() string { return n.raft().State().String() }
 

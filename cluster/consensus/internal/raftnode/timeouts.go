@@ -40,9 +40,12 @@ func (n *Node) StretchTimeouts(delays bool) {
 
 // WatchLeader makes a follower stand for election soon after the leader has fallen silent. Raft
 // looks only now and then, and so takes up to three time-outs to notice. It returns when
-// the voter closes.
+// the voter closes. A sole voter has no leader to wait for, and stands at once.
 func (n *Node) WatchLeader() {
 	base := n.config.Heartbeat
+	if n.IsAlone() {
+		n.lookForLeader(n.env.Election())
+	}
 	for pause := base; wait.Sleep(n.env.Context, pause) == nil; {
 		r, limit := n.raft(), n.env.Election()
 		left := limit - time.Since(r.LastContact())
@@ -54,12 +57,17 @@ func (n *Node) WatchLeader() {
 		pause = base
 		if leader, _ := r.LeaderWithID(); leader != "" && r.State() == raft.Follower &&
 			!n.inbox.answeredWithin(limit) {
-			n.timingMu.Lock()
-			setTimeouts(r, limit+1)
-			setTimeouts(r, limit) // Raft looks at once when its time-out gets shorter
-			n.timingMu.Unlock()
+			n.lookForLeader(limit)
 		}
 	}
+}
+
+// lookForLeader makes a follower check now whether it has heard of a leader within the limit.
+func (n *Node) lookForLeader(limit time.Duration) {
+	n.timingMu.Lock()
+	defer n.timingMu.Unlock()
+	setTimeouts(n.raft(), limit+1)
+	setTimeouts(n.raft(), limit) // Raft looks at once when its time-out gets shorter
 }
 
 // setTimeouts sets how long a follower, a candidate and a leader wait for the others. Raft demands

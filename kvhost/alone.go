@@ -1,0 +1,101 @@
+package kvhost
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/secret"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/internal/wait"
+	"github.com/hessonite/kv/transport"
+)
+
+// A host that has only a Dir runs alone. It is the one peer of a cluster, at an address that no
+// other host can have or dial. That address also marks its directory.
+
+const (
+	loneCluster = "local"
+	loneID      = "n1"
+)
+
+// runsAlone reports whether the options name a directory, and nothing of a cluster.
+func (o *Options) runsAlone() bool {
+	return o.Dir != "" && o.Cluster+o.ID+o.Listen+o.Advertise == "" && len(o.Peers) == 0 &&
+		o.Transport == nil
+}
+
+// nameLoneHost gives a host that runs alone its names.
+func (c *settings) nameLoneHost() error {
+	if c.alone = c.runsAlone(); !c.alone {
+		return nil
+	}
+	c.Cluster, c.ID, c.Peers = loneCluster, loneID, []string{loneID + "=" + survey.LoneAddr}
+	if c.Copies > 1 {
+		return invalid("Options.Copies is %d, and Options.Peers is empty", c.Copies)
+	}
+	return nil
+}
+
+// checkRanAlone refuses to run alone on a directory that has run with Peers. The program has then
+// probably lost its settings, and the other hosts may have later data.
+func (c *settings) checkRanAlone() error {
+	if !c.alone {
+		return nil
+	}
+	const advice = "give Options.Cluster, Options.ID and Options.Peers; to run alone again, " +
+		"shrink the cluster to this peer; the command is then `kvctl standalone -dir DIR`"
+	if o, _ := readOwner(c.Dir); o.Addr == survey.LoneAddr { // checkDir reports its faults
+		return nil
+	} else if o != (owner{}) {
+		return invalid("%s has run with Peers, as host %q of cluster %q; %s",
+			c.Dir, o.ID, o.Cluster, advice)
+	}
+	s, _ := consensus.Inspect(filepath.Join(c.Dir, voterDir)) // the voter reports its faults
+	if len(s.Voters) > 0 && !slices.Equal(s.Voters, c.peers) {
+		return invalid("%s has run with Peers; %s", c.Dir, advice)
+	}
+	return nil
+}
+
+// loneTransport reaches only its own host. As TCP does, it knows the secret, for Host.Admin, and
+// measures whether the process is starved, so that leases stretch.
+type loneTransport struct {
+	transport.Transport
+	secrets secret.List
+	meter   *sched.Meter
+	tasks   *wait.Tasks
+}
+
+func (c *settings) openLoneTransport() (_ transport.Transport, err error) {
+	t := &loneTransport{meter: sched.NewMeter()}
+	if c.TLSFiles == (transport.TLSFiles{}) {
+		t.secrets, err = secret.Load(string(c.Secret))
+	}
+	c.Secret = "" // package fmt would print it with the host
+	if err != nil {
+		return nil, alias{invalid("%w", err), transport.ErrSecret}
+	}
+	if t.Transport, err = c.owner().unreachable(); err != nil {
+		return nil, err
+	}
+	t.tasks = wait.NewTasks()
+	t.tasks.Go(func(ctx context.Context) { t.meter.Run(ctx, func() {}) })
+	return t, nil
+}
+
+// Secrets serves secret.Of.
+func (t *loneTransport) Secrets() secret.List { return t.secrets }
+
+// Delays implements cluster.DelayReporter.
+func (t *loneTransport) Delays() cluster.Delays { return cluster.Delays{Own: t.meter.Delay()} }
+
+// Close implements transport.Transport.
+func (t *loneTransport) Close() error {
+	t.tasks.Cancel()
+	t.tasks.Wait()
+	return t.Transport.Close()
+}

@@ -1,0 +1,229 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/wait"
+)
+
+// This file takes Options.Parts through their life. Servers listen from Open on. Once the store is
+// ready, all parts are prepared. Then the servers get their routes, and the other parts run. Close
+// goes the other way.
+
+const (
+	// runTimeout is how long Close waits for a Run beyond its grace. It is not stretched.
+	runTimeout = 10 * time.Second
+	// preparePause lies between two tries of a Prepare.
+	preparePause = 250 * time.Millisecond
+)
+
+// runner is a part with lasting work.
+type runner interface {
+	Run(context.Context, *kv.Node) error
+}
+
+// listener is a part that Serve has made. Behind these two interfaces, an HTTP server is linked
+// only into programs that have one.
+type listener interface {
+	listen(*Host) (server, error)
+}
+
+// server is a listener on one host.
+type server interface {
+	admitsOperators() bool
+	makeRoutes() error
+	admitClients()
+	drain()
+}
+
+// parts is the state of a host's parts. The zero value has none.
+type parts struct {
+	servers []server
+	tasks   *wait.Tasks // all calls of Prepare and Run; nil until they begin
+
+	pending atomic.Pointer[partError] // nil once all parts are prepared
+	failed  atomic.Pointer[partError] // the first failure
+	closing atomic.Bool
+}
+
+// partError says why the parts do not serve. Its cause may name records. So the probes, which ask
+// for no login, show only the rest.
+type partError struct {
+	what  string
+	cause error
+	vital bool // the part has run, and a restart may bring it back
+}
+
+func (e *partError) Error() string { return e.what + ": " + e.cause.Error() }
+func (e *partError) Unwrap() error { return e.cause }
+
+// withoutCause returns what the probes may show of an error.
+func withoutCause(err error) error {
+	if e, ok := errors.AsType[*partError](err); ok {
+		return errors.New(e.what)
+	}
+	return err
+}
+
+func (c *settings) checkParts() error {
+	for i, p := range c.Parts {
+		if f, isFunc := p.(kv.PartFunc); p == nil || isFunc && f == nil {
+			return invalid("part %d of %d is nil", i+1, len(c.Parts))
+		}
+	}
+	return nil
+}
+
+// failure returns the error of the first part that has failed for good, or nil.
+func (p *parts) failure() error {
+	if e := p.failed.Load(); e != nil {
+		return e
+	}
+	return nil
+}
+
+// runFailure is failure if that part had begun to run.
+func (p *parts) runFailure() error {
+	if e := p.failed.Load(); e != nil && e.vital {
+		return e
+	}
+	return nil
+}
+
+// unready returns why the parts do not serve yet, or any more.
+func (p *parts) unready() error {
+	if p.closing.Load() {
+		return kv.ErrClosed
+	}
+	if e := p.pending.Load(); e != nil {
+		return e
+	}
+	return nil
+}
+
+func (h *Host) failPart(e *partError) {
+	h.cfg.Logger.Error("a part of the service has failed", "error", e)
+	h.parts.failed.CompareAndSwap(nil, e)
+}
+
+// startParts lets the servers listen, and leaves the rest to a goroutine.
+func (h *Host) startParts() error {
+	if len(h.cfg.Parts) == 0 {
+		return nil
+	}
+	p := &h.parts
+	p.pending.Store(&partError{what: "its parts are not prepared yet", cause: kv.ErrRecovering})
+	p.tasks = wait.NewTasks()
+	for _, part := range h.cfg.Parts {
+		if l, listens := part.(listener); listens {
+			s, err := l.listen(h)
+			if err != nil {
+				return err
+			}
+			p.servers = append(p.servers, s)
+		}
+	}
+	p.tasks.Go(func(ctx context.Context) {
+		switch e := h.prepareParts(ctx); {
+		case ctx.Err() != nil:
+		case e != nil:
+			h.failPart(e)
+		default:
+			h.runParts()
+		}
+	})
+	return nil
+}
+
+// nameOfPart tells a part by its place in the list, and by its type.
+func (h *Host) nameOfPart(i int) string {
+	return fmt.Sprintf("part %d of %d (%T)", i+1, len(h.cfg.Parts), h.cfg.Parts[i])
+}
+
+func (h *Host) prepareParts(ctx context.Context) *partError {
+	for i, part := range h.cfg.Parts {
+		if _, listens := part.(listener); listens {
+			continue
+		}
+		if err := h.prepare(ctx, i); err != nil {
+			return &partError{what: h.nameOfPart(i) + " cannot be prepared", cause: err}
+		}
+	}
+	err := h.awaitStore(ctx)
+	for _, s := range h.parts.servers {
+		if err == nil {
+			err = s.makeRoutes()
+		}
+	}
+	if err != nil {
+		return &partError{what: "a server has no routes", cause: err}
+	}
+	return nil
+}
+
+// prepare prepares one part, however long the store is away.
+func (h *Host) prepare(ctx context.Context, i int) error {
+	what, cause := h.nameOfPart(i)+" is being prepared", kv.ErrRecovering
+	for first := true; ; first = false {
+		if err := h.awaitStore(ctx); err != nil {
+			return err
+		}
+		h.parts.pending.Store(&partError{what: what, cause: cause})
+		err := h.cfg.Parts[i].Prepare(ctx, h.node)
+		passes := kv.Retryable(err) || errors.Is(err, kv.ErrUnconfirmed)
+		if err == nil || !passes && h.unready() == nil || !sleep(ctx, preparePause) {
+			return err
+		}
+		if first {
+			h.cfg.Logger.Warn("a part is not prepared yet", "part", h.nameOfPart(i), "error", err)
+		}
+		cause = err
+	}
+}
+
+// awaitStore waits until the host is ready but for its parts, or until ctx ends.
+func (h *Host) awaitStore(ctx context.Context) error {
+	for h.unready() != nil && sleep(ctx, readyPoll) {
+	}
+	return ctx.Err()
+}
+
+func (h *Host) runParts() {
+	p := &h.parts
+	for i, part := range h.cfg.Parts {
+		r, runs := part.(runner)
+		if !runs {
+			continue
+		}
+		p.tasks.Go(func(ctx context.Context) {
+			if err := r.Run(ctx, h.node); err != nil && ctx.Err() == nil {
+				h.failPart(&partError{what: h.nameOfPart(i) + " has ended", cause: err, vital: true})
+			}
+		})
+	}
+	for _, s := range p.servers {
+		s.admitClients()
+	}
+	p.pending.Store(nil)
+}
+
+// stopParts ends the requests first, because they may wait for the work of other parts.
+func (h *Host) stopParts() {
+	p := &h.parts
+	if p.tasks == nil {
+		return
+	}
+	p.closing.Store(true)
+	_ = inParallel(p.servers, func(s server) error { s.drain(); return nil })
+	p.tasks.Cancel()
+	ended := wait.Start(func() error { p.tasks.Wait(); return nil })
+	if !ended.Ends(hook.LongestGrace(h.cfg.Parts)) && !ended.Ends(runTimeout) {
+		h.cfg.Logger.Warn("a part does not end, and the host closes without it")
+	}
+}

@@ -1,0 +1,174 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/wait"
+	"github.com/hessonite/kv/kvhttp"
+)
+
+// These times are not stretched.
+const (
+	drainTimeout = 10 * time.Second
+	// cutOffTimeout is for handlers whose contexts and connections have ended.
+	cutOffTimeout = time.Second
+	headerTimeout = 10 * time.Second
+	idleTimeout   = 2 * time.Minute
+)
+
+// Serve returns a part that answers plain HTTP at an address, such as ":8080". From Open on, it
+// serves the probes /livez and /readyz, and the requests of kvctl, which lie below /admin/v1/.
+// All other requests, also those below /admin/, go to the handler that routes returns. They get
+// 503 until all parts are prepared. routes is called once, at that time.
+//
+// Customers reach this address, so kvctl needs a token of admin there. Without one it is refused,
+// even if it has the cluster's secret. admin.ClientCertificate admits nobody without TLS: mount
+// Host.Admin in a server of your own for that.
+//
+// If routes is nil or returns nil, other requests get 404. http.DefaultServeMux is refused with
+// kv.ErrInvalid, because libraries publish the internals of the process there.
+//
+// Host.Close first stops listening, and gives the requests that have begun 10 s. Then their contexts
+// end, and their connections close.
+func Serve(addr string, admin kvhttp.AdminOptions, routes func(*kv.Node) http.Handler) kv.Part {
+	p := &servePart{addr: addr, admin: admin, routes: routes}
+	private.Of(p).Listens = true
+	return p
+}
+
+// servePart is the declaration of a server. It does not change, so any number of hosts may have it.
+type servePart struct {
+	//lint:ignore U1000 package private reaches it through its methods
+	private.Part[hook.Traits]
+
+	addr   string
+	admin  kvhttp.AdminOptions
+	routes func(*kv.Node) http.Handler
+}
+
+// Prepare implements kv.Part. A host does not call it.
+func (*servePart) Prepare(context.Context, *kv.Node) error {
+	return invalid("the part of Serve works only if it is in the list of a host's parts itself")
+}
+
+// httpServer implements server.
+type httpServer struct {
+	part     *servePart
+	host     *Host
+	http     http.Server
+	accepts  *wait.Job
+	handlers *wait.Tasks
+
+	health, admin http.Handler
+	isOrder       func(path string) bool
+	routes        http.Handler // set before open
+	open          atomic.Bool
+}
+
+func (p *servePart) listen(h *Host) (server, error) {
+	if p.addr == "" { // that would be any port on all interfaces
+		return nil, invalid("Serve has no address")
+	}
+	l, err := net.Listen("tcp", p.addr)
+	if err != nil {
+		return nil, fmt.Errorf("serve HTTP: %w", err)
+	}
+	if p.admin.ClientCertificate != nil {
+		h.cfg.Logger.Warn("Serve has no TLS, so AdminOptions.ClientCertificate admits nobody there")
+	}
+	orders := kvhttp.Admin(h.node, p.admin) // without the host's secrets
+	s := &httpServer{part: p, host: h, handlers: wait.NewTasks(), health: h.Health(),
+		admin: h.asHost(orders), isOrder: orders.(admin.Router).Serves}
+	s.http.Handler = s
+	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
+	s.http.BaseContext = func(net.Listener) context.Context { return s.handlers.Context() }
+	s.accepts = wait.Start(func() error {
+		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			h.failPart(&partError{what: "a server has ended", cause: err, vital: true})
+		}
+		return nil
+	})
+	return s, nil
+}
+
+func (s *httpServer) admitsOperators() bool {
+	return admin.Admits(s.part.admin.Token) || admin.Admits(s.part.admin.ReadToken)
+}
+
+func (s *httpServer) makeRoutes() error {
+	if s.part.routes != nil {
+		s.routes = s.part.routes(s.host.node)
+	}
+	switch s.routes {
+	case nil:
+		s.routes = http.NotFoundHandler()
+	case http.DefaultServeMux:
+		return invalid("the routes of Serve are http.DefaultServeMux, on which libraries publish " +
+			"internals such as /debug/vars; use http.NewServeMux")
+	}
+	return nil
+}
+
+func (s *httpServer) admitClients() {
+	s.open.Store(true)
+	s.host.cfg.Logger.Info("serving HTTP", "address", s.part.addr)
+}
+
+func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	err := s.handlers.Do(func() error {
+		s.handlerFor(r).ServeHTTP(w, r)
+		return nil
+	})
+	if err != nil {
+		unavailable(w, r)
+	}
+}
+
+func (s *httpServer) handlerFor(r *http.Request) http.Handler {
+	switch path := r.URL.Path; {
+	case path == "/livez", path == "/readyz":
+		return s.health
+	case s.isForKvctl(r):
+		return s.admin
+	case s.open.Load():
+		return s.routes
+	}
+	return http.HandlerFunc(unavailable)
+}
+
+// isForKvctl leaves the service its own paths below /admin/v1/. A request that kvctl has marked
+// gets an answer that kvctl understands, even if that is a refusal.
+func (s *httpServer) isForKvctl(r *http.Request) bool {
+	route, below := strings.CutPrefix(r.URL.Path, "/admin"+admin.Prefix)
+	return below && (r.Header.Get(admin.Header) != "" || s.admitsOperators() && s.isOrder(route))
+}
+
+func unavailable(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Retry-After", "1")
+	http.Error(w, "the service is not ready", http.StatusServiceUnavailable)
+}
+
+func (s *httpServer) drain() {
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	if err := s.http.Shutdown(ctx); err != nil {
+		s.host.cfg.Logger.Warn("requests are cut off, because the host closes",
+			"address", s.part.addr, "error", err)
+		_ = s.http.Close() // the listener is closed already
+	}
+	_ = s.accepts.Err()
+	// Shutdown does not wait for handlers that have taken their connections over.
+	s.handlers.Cancel()
+	wait.Start(func() error { s.handlers.Wait(); return nil }).Ends(cutOffTimeout)
+}

@@ -1,0 +1,43 @@
+package kvhost
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv"
+)
+
+// operatorPoll is how often Start looks whether an operator has helped.
+const operatorPoll = 250 * time.Millisecond
+
+// Start opens a host with the [Recommended] options, and returns it when it is ready and its parts
+// run. The parts are those of Options.Parts, and then those of the call. ctx bounds only the call:
+// the host runs until Close. After an error nothing is left open.
+//
+// Start fails with the error of a part, and with those for which Ready returns early. But if a
+// [Serve] has a token, it waits on while the store needs an operator, so that kvctl can get in.
+// The log and the probe readyz then say what to do.
+func Start(ctx context.Context, o Options, parts ...kv.Part) (*Host, error) {
+	o.Parts = slices.Concat(o.Parts, parts)
+	h, err := Open(ctx, Recommended(o))
+	if err != nil {
+		return nil, err
+	}
+	err = h.Ready(ctx)
+	for err != nil && ctx.Err() == nil && h.awaitsOperator(err) {
+		sleep(ctx, operatorPoll)
+		err = h.Ready(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, h.Close())
+	}
+	return h, nil
+}
+
+// awaitsOperator reports whether kvctl can reach the host, and may end an error of Ready.
+func (h *Host) awaitsOperator(err error) bool {
+	return !errors.Is(err, kv.ErrClosed) && h.parts.failure() == nil &&
+		slices.ContainsFunc(h.parts.servers, server.admitsOperators)
+}

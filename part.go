@@ -1,0 +1,22 @@
+package kv
+
+import "context"
+
+// Part is something that a service needs on each of its hosts: a table, the workers of a queue, a
+// periodic job, an HTTP server. Package kvhost takes a list of parts, prepares all of them, and
+// only then lets any of them run.
+//
+// A part with lasting work also has the method Run(context.Context, *Node) error. It should return
+// soon after its context has ended. If it returns an error before that, the host is no longer
+// alive by its probe livez.
+type Part interface {
+	// Prepare makes the part ready. Each host calls it at each start, and again after an error that
+	// is Retryable or matches ErrUnconfirmed. So it must do no harm twice.
+	Prepare(context.Context, *Node) error
+}
+
+// PartFunc is a Part that consists of its Prepare.
+type PartFunc func(context.Context, *Node) error
+
+// Prepare calls f.
+func (f PartFunc) Prepare(ctx context.Context, n *Node) error { return f(ctx, n) }
