@@ -2,9 +2,11 @@ package kvhost
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 	"slices"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/sched"
@@ -57,6 +59,22 @@ func (c *settings) checkRanAlone() error {
 	s, _ := consensus.Inspect(filepath.Join(c.Dir, voterDir)) // the voter reports its faults
 	if len(s.Voters) > 0 && !slices.Equal(s.Voters, c.peers) {
 		return invalid("%s has run with Peers; %s", c.Dir, advice)
+	}
+	return nil
+}
+
+// loneDoubt returns an error if a host that runs alone may lack writes. No other copy will come.
+func (h *Host) loneDoubt(v cluster.View) error {
+	if !h.cfg.alone || !announced(v, h.node.Status()) {
+		return nil
+	}
+	for _, g := range v.Groups {
+		if len(g.InSync()) == 0 {
+			return fmt.Errorf("%w: %s may lack acknowledged writes, as does a copy of a directory "+
+				"that was not closed; restore a backup; to go on with what it has, the command is "+
+				"`kvctl failover -force %s`, or while the host is stopped, `kvctl standalone -dir DIR`",
+				kv.ErrNoOwner, h.cfg.Dir, loneID)
+		}
 	}
 	return nil
 }

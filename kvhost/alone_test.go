@@ -141,6 +141,26 @@ func TestSoleVoterOutwaitsAnotherStore(t *testing.T) {
 	})
 }
 
+// The lock on a directory says nothing about a process that other voters serve.
+func TestOnlyASoleVoterSkipsTheWait(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.adjust = func(o *Options) { o.Peers, o.Lease = o.Peers[:2], 20*time.Second }
+		c.start("a", "b")
+		c.net.Isolate("b") // so that neither can say that it closes
+		c.crash("a")
+		c.crash("b")
+		c.net.Heal()
+		began := time.Now()
+		a, b := c.open(c.options("a")), c.open(c.options("b"))
+		c.until("one is admitted", func() bool {
+			return a.isListedIn(a.coord.View()) || b.isListedIn(b.coord.View())
+		})
+		if took := time.Since(began); took < 15*time.Second {
+			c.Errorf("a host was admitted after %v", took)
+		}
+	})
+}
+
 func TestLoneHostGrowsToThree(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.startAlone()
@@ -238,6 +258,33 @@ func TestSecondLoneHostLeavesTheFirstAlone(t *testing.T) {
 		_, err := Start(c.within(time.Minute), c.loneOptions())
 		fails(c.T, err, kv.ErrLocked)
 		c.count(loneID, 2)
+	})
+}
+
+func TestCopyOfALoneHost(t *testing.T) {
+	if !tellsCopies(t) {
+		return
+	}
+	withHosts(t, func(c *hosts) {
+		dir := c.loneOptions().Dir
+		c.startAlone()
+		c.count(loneID, 1)
+		c.close(loneID)
+		c.copyOf(dir)()
+		c.startAlone()
+		c.count(loneID, 2)
+
+		c.crash(loneID)
+		c.copyOf(dir)()
+		began := time.Now()
+		_, err := Start(c.within(time.Hour), c.loneOptions())
+		fails(c.T, err, kv.ErrNoOwner, "may lack acknowledged writes", "kvctl standalone")
+		if time.Since(began) > 10*time.Second {
+			c.Errorf("Start has failed only after %v", time.Since(began))
+		}
+		must(c.T, Standalone(c.Context(), dir))
+		c.startAlone()
+		c.count(loneID, 3)
 	})
 }
 

@@ -73,7 +73,7 @@ func TestPartsArePreparedBeforeAnyRuns(t *testing.T) {
 		must(c.T, err)
 		defer h.Close()
 		cancel() // it bounds only the call
-		time.Sleep(time.Minute)
+		time.Sleep(5 * time.Second)
 		d.has(c.T, "first", "second", "runs")
 		if h.cfg.RaiseLevelAfter != time.Hour {
 			c.Errorf("RaiseLevelAfter is %v, want that of Recommended", h.cfg.RaiseLevelAfter)
@@ -102,7 +102,7 @@ func TestPartsWaitThroughAnOutage(t *testing.T) {
 		}
 		c.kill("b", "c")
 		close(goOn)
-		time.Sleep(time.Minute)
+		time.Sleep(25 * time.Second)
 		c.start("b", "c")
 		must(c.T, h.Ready(c.within(time.Minute)))
 		d.has(c.T, "try", "try")

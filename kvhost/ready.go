@@ -42,7 +42,8 @@ const (
 //     is below feature level 8. The error names the step to take.
 //   - kv.ErrStorage: a write of the voter has failed, or a store is damaged and cannot be replaced.
 //     For other faults of its disk Ready waits, because the host reopens its nodes.
-//   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes.
+//   - kv.ErrNoOwner: a group has stopped, because its primary lacks acknowledged writes. Or the
+//     host runs alone, and its directory may lack some.
 //   - kv.ErrClosed: the host is closed.
 //   - The error of a part whose Prepare or Run has failed.
 func (h *Host) Ready(ctx context.Context) error {
@@ -283,7 +284,7 @@ func (h *Host) obstacle() error {
 		v.Placement.Copies == 0 {
 		return err
 	}
-	return h.strayData()
+	return cmp.Or(h.loneDoubt(v), h.strayData())
 }
 
 // strayData returns an error if a node holds data that the cluster lacks.

@@ -118,7 +118,7 @@ func TestServeAnswersProbesAndKvctlFirst(t *testing.T) {
 	close(goOn)
 	must(t, h.Ready(s.ctx))
 	s.answers("200", "/readyz")
-	s.answers("200 {", "/admin/v1/nodes", "Authorization", "Bearer "+operatorToken)
+	s.answers("200 [", "/admin/v1/nodes", "Authorization", "Bearer "+operatorToken)
 	s.answers("401", "/admin/v1/status")
 	s.answers("401", "/admin/v1/status", kvctl("not the token of an operator")...)
 	s.answers("404", "/admin/v1/of-a-later-release", kvctl(operatorToken)...)
@@ -168,32 +168,27 @@ func TestServeThatCannotListenLeavesNothingOpen(t *testing.T) {
 	s.answers("200 routes", "/")
 }
 
-// The store of another cluster keeps a host from being ready, until an operator acts.
+// A host that has lost its only copy is not ready until an operator acts.
 func TestStartWaitsForAnOperatorWhoCanGetIn(t *testing.T) {
 	s := newSite(t)
 	must(t, s.start().Close())
-	lost := newSite(t)
-	h := lost.start()
-	must(t, h.Node().Set(s.ctx, []byte("k"), nil))
-	must(t, h.Close())
 	must(t, os.RemoveAll(filepath.Join(s.o.Dir, nodeDir)))
-	must(t, os.Rename(filepath.Join(lost.o.Dir, nodeDir), filepath.Join(s.o.Dir, nodeDir)))
 
 	_, err := Start(s.ctx, s.o, Serve(s.addr, kvhttp.AdminOptions{}, echo))
-	fails(t, err, kv.ErrInvalid, "kvctl reset")
+	fails(t, err, kv.ErrNoOwner, "-force")
 
 	ctx, cancel := context.WithCancel(s.ctx)
 	started := wait.Start(func() error {
 		_, err := Start(ctx, s.o, Serve(s.addr, kvhttp.AdminOptions{Token: operatorToken}, echo))
 		return err
 	})
-	s.until("readyz asks", func() bool { return strings.Contains(s.get("/readyz"), "kvctl reset") })
+	s.until("readyz asks", func() bool { return strings.Contains(s.get("/readyz"), "-force") })
 	if started.Ends(2 * operatorPoll) {
 		t.Error("Start has not waited")
 	}
 	s.answers("200", "/admin/v1/status", kvctl(operatorToken)...)
 	cancel()
-	fails(t, started.Err(), context.Canceled, "kvctl reset")
+	fails(t, started.Err(), context.Canceled, "-force")
 }
 
 func TestCloseFinishesRequestsBeforeItEndsParts(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/survey"
 )
 
 // Standalone makes the directory of the last host of a cluster one that kv.Open takes, with all the
@@ -21,6 +22,7 @@ import (
 //
 // The host must be closed (kv.ErrLocked). It must be the only voter, and hold the only copy of a
 // single group. Otherwise nothing changes, and the error matches kv.ErrInvalid and says what to do.
+// For a host that runs alone, Standalone also accepts a copy that may lack its last writes.
 //
 // If Standalone fails or is killed half-way, Open and kv.Open refuse the directory. Call it again.
 // It does nothing to the directory of a standalone node.
@@ -82,9 +84,13 @@ func onlyCopy(dir string) (string, error) {
 				"and run `kvctl drain %s`", host, host)
 		}
 	}
-	_, number := mux.Parse(g.Primary.Node)
+	holder := g.Primary
+	if o.Addr == survey.LoneAddr && len(g.Members) == 1 { // see loneDoubt
+		holder = g.Members[0].MemberID
+	}
+	_, number := mux.Parse(holder.Node)
 	from := (&settings{Options: Options{Dir: dir}}).dirOf(number)
-	if g.Primary.IsZero() || !badger.Exists(from) {
+	if holder.IsZero() || !badger.Exists(from) {
 		return "", invalid("the group has no primary; start the host, and see `kvctl status`")
 	}
 	return from, nil

@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -34,6 +35,7 @@ type Plan struct {
 	Sync      kv.SyncPolicy
 	Grows     bool // the spare host is added
 	Archive   bool // each peer runs kvarchive
+	OneVoter  bool // Options.Peers lists only the first host, and the two others only hold copies
 }
 
 // DrawPlan returns a random plan. Most of them have the options that most users have.
@@ -129,6 +131,9 @@ func (f *Fleet) configure(i int, o *kvhost.Options) {
 		o.GoneAfter = p.GoneAfter
 		o.Node.Sync = p.Sync
 		o.SplitFloor = 1
+	}
+	if p.OneVoter {
+		o.Peers, o.Copies, o.Node.MinInSync = o.Peers[:1], cmp.Or(p.Copies, Peers), 2
 	}
 	private.Of(&o.Node).Disk.Small = true
 	o.Transport = dialler{o.Transport, &f.harm}

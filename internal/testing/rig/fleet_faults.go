@@ -183,7 +183,9 @@ func (f *Fleet) redeploy(r *rand.Rand, i int) {
 
 // replaceDisk gives a host an empty disk, if all else is well. Otherwise it only kills the host.
 func (f *Fleet) replaceDisk(r *rand.Rand, i int) {
-	if f.harm.lasting > 0 || i == Worker || f.whole() != nil {
+	// An only peer with an empty disk founds a new cluster, and an only vote is lost for good.
+	needed := f.plan.OneVoter && (i == 0 || f.Host(i).Coordinator().Status().Votes)
+	if f.harm.lasting > 0 || i == Worker || needed || f.whole() != nil {
 		f.Crash(r, i)
 		return
 	}

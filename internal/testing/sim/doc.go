@@ -56,7 +56,8 @@
 // faults are those of rig.Fleet, and stops and starvation. In a third of them, one wall clock jumps
 // by days and years. Half of them have the default time-outs, and a third have Spread. No operator
 // repairs their groups. In two of seven, callers at times arrive faster than the links can carry
-// their writes, and try again when they fail (burst_test.go).
+// their writes, and try again when they fail (burst_test.go). From 2,500,000 on, only the first host
+// is a peer and votes. Each third fault kills it.
 //
 // Seeds from 3,000,000 on are liveness runs on kvhost. After a few such faults, a host falls sick
 // for good, and the others must serve as if it were dead (liveness_test.go). Beside a slow disk,
@@ -84,6 +85,7 @@
 //	go test -tags=long                       200 seeds, 12 with splits, and 200 on kvhost
 //	go test -run Seeds -seeds 20000          more
 //	go test -run Seeds -plan hosts           only on kvhost
+//	go test -run Seeds -plan one-voter       on kvhost with a single voter
 //	go test -run Seeds -plan liveness        with hosts that stay sick
 //	go test -run Seeds -plan bursts          with more writes than a group can take
 //	go test -run Seeds -plan split           only with splits

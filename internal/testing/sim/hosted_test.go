@@ -12,6 +12,9 @@ import (
 // Seeds from rig.FirstHostSeed on run on kvhost. The clients and their checks are those of the
 // other seeds. The faults are those of rig.Fleet, and stops, starvation and wrong clocks.
 
+// firstOneVoterSeed is the first seed with a single voter. The last comes before the liveness runs.
+const firstOneVoterSeed = 2_500_000
+
 // host makes a plan one for kvhost. The hosts decide what the operators of bare nodes do.
 func (p *plan) host(seed uint64, r *rand.Rand) {
 	p.hosted, p.fleet = true, rig.DrawPlan(r)
@@ -20,6 +23,9 @@ func (p *plan) host(seed uint64, r *rand.Rand) {
 	p.lossy, p.wander, p.spare, p.rate, p.bulk, p.syncRate = false, false, false, 0, 0, 0
 	p.defaults, p.bursts = seed%2 == 0, seed%7 < 2
 	p.faults = p.faults[:6+r.IntN(5)]
+	if seed >= firstOneVoterSeed && seed < firstLivenessSeed {
+		p.fleet.OneVoter, p.jumps = true, false // the cluster believes that voter's clock
+	}
 }
 
 // runOnHosts is the whole run, in its bubble.
@@ -73,6 +79,10 @@ func (w *trial) openFleet() {
 			if !w.plan.defaults {
 				w.hurry(&o.Node)
 			}
+			if w.plan.fleet.OneVoter && !w.plan.defaults {
+				// It listens for three heartbeats when it starts. Old leases must outlast that.
+				o.Heartbeat = 100 * time.Millisecond
+			}
 			if l := w.plan.live; l != nil && l.smallLog {
 				o.Node.LogBytes, o.Node.JournalBytes = 8<<10, -1
 			}
@@ -110,6 +120,8 @@ func (w *trial) strikeHost(n int, r *rand.Rand) {
 	case w.starveHosts(n):
 	case n == 1 && hosts < len(w.hosts): // early, so that faults hit the moves that follow
 		w.fleet.Grow()
+	case w.plan.fleet.OneVoter && n%3 == 0:
+		w.fleet.Crash(r, 0)
 	case x == 0:
 		w.does(n, "corrupt", " a block between %s and %s", nodeID(i), nodeID(j))
 		w.corrupt(nodeID(i), nodeID(j))

@@ -112,7 +112,8 @@ func (p plan) has(properties string) bool {
 			"damage": p.damage, "starve": p.starve, "starved": p.starved, "misreport": p.misreport,
 			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps, "hosts": p.hosted, "grows": p.fleet.Grows,
-			"archive": p.fleet.Archive, "bursts": p.bursts, "leases": p.leases}[name]
+			"archive": p.fleet.Archive, "bursts": p.bursts, "leases": p.leases,
+			"one-voter": p.fleet.OneVoter}[name]
 		if !known {
 			has, known = p.live.has(name)
 		}

@@ -35,8 +35,8 @@ var (
 	simLocks = flag.Bool("locks", false, "of the clients, run only those that contend for a lock")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
-		"cache, restore, starve, starved, misreport, hosts, grows, archive, bursts, liveness; "+
-		"and of liveness runs: sick-primary, sick-leader, calm, small-log, long, one-fault, "+
+		"cache, restore, starve, starved, misreport, hosts, grows, archive, bursts, one-voter, "+
+		"liveness; and of liveness runs: sick-primary, sick-leader, calm, small-log, long, one-fault, "+
 		"or a fault as hung-disk")
 )
 
@@ -51,6 +51,7 @@ func TestSeeds(t *testing.T) {
 	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
 	if !seedsAreSelected() {
 		runSeeds(t, firstOf("hosts", defaultFirst), defaultHosts)
+		runSeeds(t, firstOf("one-voter", defaultFirst), testsize.Pick(1, 2, 24))
 		runSeeds(t, firstOf("liveness", defaultFirst), testsize.Pick(1, 2, 2))
 		runSeeds(t, firstOf("split", defaultFirst), defaultSplits)
 		runSeeds(t, firstOf("starved", defaultFirst), defaultStarved)

@@ -29,6 +29,9 @@ func firstOf(properties string, first uint64) uint64 {
 			return firstLivenessSeed + first
 		}
 	}
+	if first < firstOneVoterSeed && slices.Contains(strings.Split(properties, ","), "one-voter") {
+		return firstOneVoterSeed + first
+	}
 	onHosts := func(name string) bool { return name == "hosts" || name == "bursts" }
 	if first < rig.FirstHostSeed && slices.ContainsFunc(strings.Split(properties, ","), onHosts) {
 		return rig.FirstHostSeed + first
