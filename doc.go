@@ -2,12 +2,10 @@
 // memory or on disk, and replicates it to the service's other hosts. When a host dies, another
 // takes over with every acknowledged write.
 //
-// Open a host with package kvhost. Each process of the service runs the same lines, with one peer
-// or with three:
+// Start a host with package kvhost. With only a directory it runs alone, and with the option Peers
+// it is one of several. Its parts are the tables, workers and servers of your service ([Part]):
 //
-//	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
-//		Cluster: "bank", ID: id, Dir: dir, Peers: peers,
-//	}))
+//	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"}, parts...)
 //	if err != nil { … }
 //	defer h.Close()
 //
@@ -31,10 +29,11 @@
 //   - Write: [Node.Set], [Node.Delete], and [Node.Write] for a [Batch]. [Once] makes each safe to
 //     repeat.
 //   - Change what is there: [Node.Add], [Node.Update], [Node.CompareAndSet].
-//   - Change several keys: [Node.Transact]. Read them at one moment: [Node.ReadTransact], and
-//     [Node.Snapshot] for many.
+//   - Change several keys: [Node.Transact], [TransactValue]. Read them at one moment:
+//     [Node.ReadTransact], and [Node.Snapshot] for many.
 //   - Let entries go: [TTL], [Node.Expire], [Node.Persist], [Node.Touch], [Evictable].
-//   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix]. [Sorted] gives key order.
+//   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix]. [Sorted] gives key order,
+//     and [Collect] a slice.
 //   - Hear of changes: [Node.Follow], [Node.Watch], [Node.Position].
 //   - Inspect a node: [Node.Ready], [Node.Status], [Node.View], [Node.Wait], [Node.Observe].
 //   - Find out why a call was slow: [Options.Trace], [SlowLog].

@@ -5,13 +5,11 @@ import (
 	"flag"
 	"log"
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvarchive"
@@ -34,51 +32,37 @@ func Example_production() {
 }
 
 func runHost(ctx context.Context, id, dir, operators string, peers []string) error {
-	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
-		Cluster: "orders", ID: id, Dir: dir, Peers: peers, Log: slog.Default(),
-	}))
+	h, err := kvhost.Start(ctx, kvhost.Options{
+		Cluster: "orders", ID: id, Dir: dir, Peers: peers, Log: slog.Default(), Parts: parts,
+	},
+		kvhost.Serve(":8080", kvhttp.AdminOptions{}, routes),
+		kvhost.Serve(operators, kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, pages),
+		archive{kvarchive.Dir("/mnt/archive")}) // one directory that all hosts share
 	if err != nil {
 		return err
 	}
-	defer h.Close() // a primary hands over first
-	n := h.Node()
-
-	// Listen before Ready: operators need the status most while the host is not ready.
-	l, err := net.Listen("tcp", operators)
-	if err != nil {
-		return err
-	}
-	mux := http.NewServeMux()
-	mux.Handle("/admin/", h.Admin(kvhttp.AdminOptions{})) // for whoever has the secret
-	mux.Handle("/status/", http.StripPrefix("/status", kvhttp.Status(n)))
-	mux.Handle("/livez", h.Health())
-	mux.Handle("/readyz", h.Health())
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
-	defer server.Close()
-	go server.Serve(l)
-
-	// If Ready asks for an operator, keep running, so that kvctl can reach this host.
-	for err := h.Ready(ctx); err != nil; err = h.Ready(ctx) {
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(5 * time.Second):
-			slog.Error("not ready", "error", err)
-		}
-	}
-	n.Go(func(ctx context.Context) {
-		store := kvarchive.Dir("/mnt/archive") // one directory that all hosts share
-		if err := kvarchive.Run(ctx, n, store, kvarchive.Options{}); ctx.Err() == nil {
-			slog.Error("the archive has stopped", "error", err)
-		}
-	})
-	return serveClients(ctx, n) // prepares tables, runs jobs, and answers until ctx ends
+	<-ctx.Done()
+	return h.Close() // requests and jobs end, and a primary hands over
 }
 
-func serveClients(ctx context.Context, n *kv.Node) error {
-	_, err := n.Add(ctx, []byte("starts"), 1)
-	if err == nil {
-		<-ctx.Done()
-	}
-	return err
+func pages(n *kv.Node) http.Handler { return http.StripPrefix("/status", kvhttp.Status(n)) }
+
+// archive is a part of your own: the host calls Run once all parts are prepared.
+type archive struct{ store kvarchive.Store }
+
+func (archive) Prepare(context.Context, *kv.Node) error { return nil }
+
+func (a archive) Run(ctx context.Context, n *kv.Node) error {
+	return kvarchive.Run(ctx, n, a.store, kvarchive.Options{})
+}
+
+// parts are the tables, workers and periodic jobs of the service.
+var parts []kv.Part
+
+func routes(n *kv.Node) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, err := n.Add(r.Context(), []byte("visits"), 1); err != nil {
+			http.Error(w, err.Error(), kvhttp.StatusCode(err))
+		}
+	})
 }

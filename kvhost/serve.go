@@ -32,9 +32,9 @@ const (
 // All other requests, also those below /admin/, go to the handler that routes returns. They get
 // 503 until all parts are prepared. routes is called once, at that time.
 //
-// Customers reach this address, so kvctl needs a token of admin there. Without one it is refused,
-// even if it has the cluster's secret. admin.ClientCertificate admits nobody without TLS: mount
-// Host.Admin in a server of your own for that.
+// Customers reach this address. So the probes show no error messages there, and kvctl needs a token
+// of admin. Without one it is refused, even if it has the cluster's secret. admin.ClientCertificate
+// admits nobody without TLS: mount Host.Admin in a server of your own for that.
 //
 // If routes is nil or returns nil, other requests get 404. http.DefaultServeMux is refused with
 // kv.ErrInvalid, because libraries publish the internals of the process there.
@@ -88,7 +88,7 @@ func (p *servePart) listen(h *Host) (server, error) {
 		h.cfg.Logger.Warn("Serve has no TLS, so AdminOptions.ClientCertificate admits nobody there")
 	}
 	orders := kvhttp.Admin(h.node, p.admin) // without the host's secrets
-	s := &httpServer{part: p, host: h, handlers: wait.NewTasks(), health: h.Health(),
+	s := &httpServer{part: p, host: h, handlers: wait.NewTasks(), health: public(h.Health()),
 		admin: h.asHost(orders), isOrder: orders.(admin.Router).Serves}
 	s.http.Handler = s
 	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
@@ -100,6 +100,13 @@ func (p *servePart) listen(h *Host) (server, error) {
 		return nil
 	})
 	return s, nil
+}
+
+// public keeps error messages out of the answers of the probes.
+func public(probes http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		probes.ServeHTTP(w, r.WithContext(admin.Public(r.Context())))
+	})
 }
 
 func (s *httpServer) admitsOperators() bool {

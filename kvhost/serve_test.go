@@ -182,11 +182,15 @@ func TestStartWaitsForAnOperatorWhoCanGetIn(t *testing.T) {
 		_, err := Start(ctx, s.o, Serve(s.addr, kvhttp.AdminOptions{Token: operatorToken}, echo))
 		return err
 	})
-	s.until("readyz asks", func() bool { return strings.Contains(s.get("/readyz"), "-force") })
+	s.until("the status asks for an operator", func() bool {
+		return strings.Contains(s.get("/admin/v1/status", kvctl(operatorToken)...), "-force")
+	})
+	if got := s.get("/readyz"); !strings.HasPrefix(got, "503") || strings.Contains(got, s.o.Dir) {
+		t.Errorf("readyz tells customers %s", got)
+	}
 	if started.Ends(2 * operatorPoll) {
 		t.Error("Start has not waited")
 	}
-	s.answers("200", "/admin/v1/status", kvctl(operatorToken)...)
 	cancel()
 	fails(t, started.Err(), context.Canceled, "-force")
 }

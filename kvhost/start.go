@@ -18,7 +18,7 @@ const operatorPoll = 250 * time.Millisecond
 //
 // Start fails with the error of a part, and with those for which Ready returns early. But if a
 // [Serve] has a token, it waits on while the store needs an operator, so that kvctl can get in.
-// The log and the probe readyz then say what to do.
+// The log and `kvctl status` then say what to do.
 func Start(ctx context.Context, o Options, parts ...kv.Part) (*Host, error) {
 	o.Parts = slices.Concat(o.Parts, parts)
 	h, err := Open(ctx, Recommended(o))

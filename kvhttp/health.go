@@ -6,6 +6,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/reply"
 	"github.com/hessonite/kv/kvhttp/internal/words"
@@ -126,6 +127,12 @@ func (h *healthHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	last := p.Status.Reason
 	if last == nil {
 		last = p.Status.Sync.Err
+	}
+	if admin.IsPublic(r.Context()) { // errors name addresses and files
+		last = nil
+		if !ok {
+			reason = "see the host's log, or `kvctl status`"
+		}
 	}
 	reply.JSON(w, r, code, HealthReport{OK: ok, Reason: reason, ID: p.Status.ID,
 		State: p.Status.State.String(), Phase: p.Status.Phase.String(),

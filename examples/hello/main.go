@@ -1,4 +1,5 @@
-// Hello is the program of the README. Its arguments are its own ID and all peers:
+// Hello is the program of the README. Without arguments it runs alone. As one of several hosts, it
+// takes its own ID and all peers:
 //
 //	hello a a=127.0.0.1:7001 b=127.0.0.1:7002 c=127.0.0.1:7003
 package main
@@ -23,30 +24,29 @@ var (
 	invoices = kvqueue.New[string]("invoices", kvqueue.Options{})
 )
 
+// Any host may run a job, and takes over those of a host that dies.
+func invoice(ctx context.Context, n *kv.Node, job *kvqueue.Job[string]) error {
+	order, err := orders.Get(n.Reader(ctx), kvtable.K(job.Value))
+	if err == nil {
+		log.Print("invoice for an order of shop ", order.Shop)
+	}
+	return err
+}
+
 func main() {
-	ctx := context.Background()
-	id := os.Args[1]
-	peers := os.Args[2:]
-	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
-		Cluster: "shop", ID: id, Dir: "data/" + id, Peers: peers,
-	}))
+	ctx, shop, o := context.Background(), "one", kvhost.Options{Dir: "data"}
+	if len(os.Args) > 1 { // one of several hosts
+		shop = os.Args[1]
+		o = kvhost.Options{Cluster: "shops", ID: shop, Dir: "data-" + shop, Peers: os.Args[2:]}
+	}
+	h, err := kvhost.Start(ctx, o, orders, kvqueue.Worker(invoices, 4, invoice))
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer h.Close()
-	n := h.Node()
-
-	// Any host may run a job, and takes over those of a host that dies.
-	go invoices.Work(ctx, n, 4, func(ctx context.Context, job *kvqueue.Job[string]) error {
-		order, err := orders.Get(n.Reader(ctx), kvtable.K(job.Value))
-		if err == nil {
-			log.Printf("%s: invoice for an order of shop %s", id, order.Shop)
-		}
-		return err
-	})
 	for range time.Tick(time.Second) {
-		order := Order{ID: rand.Text(), Shop: id}
-		err := n.Transact(ctx, func(tx *kv.Tx) error { // the record and its job, or neither
+		order := Order{ID: rand.Text(), Shop: shop}
+		err := h.Node().Transact(ctx, func(tx *kv.Tx) error { // the record and its job, or neither
 			if err := orders.Insert(tx, order); err != nil {
 				return err
 			}

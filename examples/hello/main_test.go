@@ -53,6 +53,16 @@ func start(t *testing.T, dir string, shops chan<- string, args ...string) *exec.
 	return cmd
 }
 
+func TestOneHostRunsAlone(t *testing.T) {
+	shops := make(chan string)
+	start(t, t.TempDir(), shops)
+	select {
+	case <-shops:
+	case <-time.After(2 * time.Minute):
+		t.Fatal("no invoice came")
+	}
+}
+
 // As the README says: three hosts take orders, and two go on when the third is killed.
 func TestTwoHostsGoOn(t *testing.T) {
 	dir, a, b, c := t.TempDir(), "a="+testport.Addr(t), "b="+testport.Addr(t), "c="+testport.Addr(t)

@@ -45,7 +45,7 @@ func TestRoutesAnswerAsTheGuideSays(t *testing.T) {
 		code         int
 		body         string
 	}{
-		{"POST", "/users/ann@example.com", http.StatusOK, `"ok"`},
+		{"POST", "/users/ann@example.com", http.StatusOK, `"Email":"ann@example.com"`},
 		{"POST", "/users/ann@example.com", http.StatusConflict, "the record exists"},
 		{"POST", "/users/%ff@example.com", http.StatusBadRequest, ""},
 		{"GET", "/newest/example.com", http.StatusOK, `"Email":"ann@example.com"`},

@@ -8,6 +8,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -41,14 +42,18 @@ var (
 )
 
 // signUp stores the user and the job in one transaction: both exist, or neither does.
-func signUp(ctx context.Context, n *kv.Node, email string) error {
+func signUp(ctx context.Context, n *kv.Node, email string) (User, error) {
 	_, domain, _ := strings.Cut(email, "@")
-	return n.Transact(ctx, func(tx *kv.Tx) error {
-		if err := users.Insert(tx, User{domain, email, tx.Now()}); err != nil {
-			return err
-		}
-		return welcomes.Put(tx, email)
+	return kv.TransactValue(ctx, n, func(tx *kv.Tx) (User, error) {
+		u := User{domain, email, tx.Now()}
+		return u, errors.Join(users.Insert(tx, u), welcomes.Put(tx, email))
 	})
+}
+
+var send = func(to, text string) error { log.Printf("mail to %q: %s", to, text); return nil }
+
+func welcome(_ context.Context, _ *kv.Node, j *kvqueue.Job[string]) error {
+	return send(j.Value, "welcome") // after an error, the job runs again
 }
 
 var (
@@ -56,35 +61,22 @@ var (
 		return kvtable.K(u.Domain), 1 // the key to count under, and the amount to add
 	})
 	reports = kvqueue.New[string]("reports", kvqueue.Options{Timeout: time.Minute})
+	daily   = kvqueue.Schedule{Cron: "0 9 * * *", Zone: "Europe/Berlin"}
 )
 
-// start prepares the table, schedules the report, and runs jobs until the node closes.
-func start(ctx context.Context, n *kv.Node, send func(to, text string) error) error {
-	if err := users.Prepare(ctx, n); err != nil {
+func report(ctx context.Context, n *kv.Node, j *kvqueue.Job[string]) error {
+	total, err := signups.Get(n.Reader(ctx), kvtable.K(j.Value))
+	if err != nil {
 		return err
 	}
-	n.Go(func(ctx context.Context) {
-		_ = welcomes.Work(ctx, n, 8, func(_ context.Context, j *kvqueue.Job[string]) error {
-			return send(j.Value, "welcome") // after an error, the job runs again
-		})
-	})
-	n.Go(func(ctx context.Context) {
-		_ = reports.Work(ctx, n, 1, func(ctx context.Context, j *kvqueue.Job[string]) error {
-			total, err := signups.Get(n.Reader(ctx), kvtable.K(j.Value))
-			if err != nil {
-				return err
-			}
-			return send("boss@"+j.Value, fmt.Sprint("users: ", total.Sum))
-		})
-	})
-	daily := kvqueue.Schedule{Cron: "0 9 * * *", Zone: "Europe/Berlin"}
-	return reports.Repeat(ctx, n, "daily", daily, "example.com")
+	return send("boss@"+j.Value, fmt.Sprint("users: ", total.Sum))
 }
 
-func routes(n *kv.Node) *http.ServeMux {
+func routes(n *kv.Node) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /users/{email}", func(w http.ResponseWriter, r *http.Request) {
-		reply(w, "ok", signUp(r.Context(), n, r.PathValue("email")))
+		u, err := signUp(r.Context(), n, r.PathValue("email"))
+		reply(w, u, err)
 	})
 	mux.HandleFunc("GET /newest/{domain}", func(w http.ResponseWriter, r *http.Request) {
 		page, err := byJoined.List(n.Reader(r.Context()),
@@ -102,38 +94,25 @@ func reply(w http.ResponseWriter, result any, err error) {
 	_ = json.NewEncoder(w).Encode(result)
 }
 
+var parts = []kv.Part{users, kvqueue.Worker(welcomes, 8, welcome),
+	kvqueue.Worker(reports, 1, report), kvqueue.Periodic(reports, "daily", daily, "example.com")}
+
 func main() {
-	id := flag.String("id", "a", "this host")
-	peers := flag.String("peers", "a=127.0.0.1:7001", "all hosts, as ID=HOST:PORT,...")
+	o := kvhost.Options{Parts: parts, Log: slog.Default()}
+	flag.StringVar(&o.Dir, "dir", "data", "the directory of this host")
+	flag.StringVar(&o.ID, "id", "", "the name of this host in -peers")
+	peers := flag.String("peers", "", "all hosts, as ID=HOST:PORT,...")
 	addr := flag.String("http", "127.0.0.1:8001", "the address for clients and kvctl")
-	flag.Parse()
+	if flag.Parse(); *peers != "" {
+		o.Cluster, o.Peers = "local", strings.Split(*peers, ",")
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *id, *peers, *addr); err != nil && ctx.Err() == nil {
+	admin := kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}
+	h, err := kvhost.Start(ctx, o, kvhost.Serve(*addr, admin, routes))
+	if err != nil {
 		log.Fatal(err)
 	}
-}
-
-func run(ctx context.Context, id, peers, addr string) error {
-	h, err := kvhost.Open(ctx, kvhost.Recommended(kvhost.Options{
-		Cluster: "signup", ID: id, Dir: "data/" + id, Peers: strings.Split(peers, ","),
-		Log: slog.Default(),
-	}))
-	if err != nil {
-		return err
-	}
 	defer h.Close()
-	if err := h.Ready(ctx); err != nil {
-		return err
-	}
-	send := func(to, text string) error { log.Printf("mail to %q: %s", to, text); return nil }
-	if err := start(ctx, h.Node(), send); err != nil {
-		return err
-	}
-	mux := routes(h.Node())
-	mux.Handle("/admin/", h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}))
-	server := &http.Server{Addr: addr, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
-	context.AfterFunc(ctx, func() { server.Close() })
-	log.Print("serving on ", addr)
-	return server.ListenAndServe()
+	<-ctx.Done()
 }

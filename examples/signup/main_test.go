@@ -2,8 +2,10 @@ package main
 
 import (
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -14,23 +16,28 @@ func TestMailsOutlastAHost(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c, ctx := kvtest.NewHosts(t, 3), t.Context()
-		must(users.Prepare(ctx, c.Node(0)))
-		must(signUp(ctx, c.Node(0), "ann@example.com"))
+		ctx, sent := t.Context(), make(chan string, 10)
+		send = func(to, text string) error { sent <- to + " " + text; return nil }
+		await := func(want string) {
+			for got := ""; got != want; {
+				select {
+				case got = <-sent:
+				case <-time.After(time.Minute):
+					t.Fatal("this mail is missing: ", want)
+				}
+			}
+		}
+		c := kvtest.NewHosts(t, 3,
+			kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.Parts = parts }))
+		_, err := signUp(ctx, c.Node(0), "ann@example.com")
+		must(err)
 		c.Kill(0)
+		await("ann@example.com welcome")
 
-		n, sent := c.Node(1), make(chan string, 10)
-		must(start(ctx, n, func(to, text string) error { sent <- to + " " + text; return nil }))
-		if got := <-sent; got != "ann@example.com welcome" {
-			t.Fatal(got)
-		}
-
-		for s, err := range reports.Schedules(n.Reader(ctx)) { // do not wait until nine o'clock
-			must(err)
-			must(n.Transact(ctx, func(tx *kv.Tx) error { return reports.RunNow(tx, s.JobID) }))
-		}
-		if got := <-sent; got != "boss@example.com users: 1" {
-			t.Fatal(got)
-		}
+		n := c.Node(1)
+		all, err := kv.Collect(reports.Schedules(n.Reader(ctx))) // do not wait until nine o'clock
+		must(err)
+		must(n.Transact(ctx, func(tx *kv.Tx) error { return reports.RunNow(tx, all[0].JobID) }))
+		await("boss@example.com users: 1")
 	})
 }

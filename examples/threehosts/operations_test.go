@@ -98,18 +98,20 @@ var peerIDs = []string{"n1", "n2", "n3"}
 
 const allPeers = "n1 n2 n3"
 
-// prepare makes the secret and sets kvctl's variables as running.md does, and starts no host.
+// prepare makes the secret as running.md does, and starts no host. It sets no token, so kvctl gets in
+// by the secret.
 func (d *drill) prepare(first runbook) {
 	d.todo = first.commands["Three hosts"]
 	d.run("(umask")
+	d.set("export HESSONITE_SECRET")
 	d.todo = first.commands["Connect kvctl"]
 	d.set("export KVCTL_ADDR")
-	d.set("export HESSONITE_SECRET")
 }
 
 func threeHosts(d *drill) {
 	d.run("(umask")
 	d.set("export HESSONITE_SECRET")
+	d.set("export KVCTL_TOKEN")
 	d.set("peers")
 	service := d.next("threehosts")
 	for _, id := range peerIDs {
@@ -120,7 +122,7 @@ func threeHosts(d *drill) {
 
 func connectKvctl(d *drill) {
 	d.set("export KVCTL_ADDR")
-	d.set("export HESSONITE_SECRET")
+	d.set("export KVCTL_TOKEN")
 	d.run("kvctl status -wait healthy")
 	d.checkHosts(allPeers, allPeers)
 }

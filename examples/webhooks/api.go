@@ -109,7 +109,10 @@ func (s Service) feed(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
 	_ = out.Flush()
-	for c, err := range deliveries.Watch(r.Context(), s.n, k(t.ID), from) {
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(s.life, cancel)() // or the host would wait for the feed when it closes
+	for c, err := range deliveries.Watch(ctx, s.n, k(t.ID), from) {
 		if err != nil {
 			fmt.Fprintf(w, "event: error\ndata: %q\n\n", err)
 		} else {

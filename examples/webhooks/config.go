@@ -32,10 +32,11 @@ type config struct {
 // configure reads the flags, and the files that they name. Secrets come from files, because other
 // users can read a command line.
 func configure(f *flag.FlagSet, args []string) (c config, _ error) {
-	o := kvhost.Options{Cluster: "webhooks", Log: slog.Default()}
-	f.StringVar(&o.ID, "id", "a", "this host, by its ID in -peers")
+	o := kvhost.Options{Log: slog.Default()}
+	cluster := f.String("cluster", "webhooks", "the name of the cluster of -peers")
+	id := f.String("id", "n1", "this host, by its ID in -peers")
 	dir := f.String("dir", "data", "directory in which each host keeps a folder")
-	peers := f.String("peers", "a=127.0.0.1:7001", "all hosts: a=HOST:PORT,b=HOST:PORT,…")
+	peers := f.String("peers", "", "all hosts: n1=HOST:PORT,n2=HOST:PORT,… (default: run alone)")
 	f.StringVar(&c.http, "http", "127.0.0.1:8001", "address for clients")
 	f.StringVar(&c.ops, "ops", "", "address for operators: status, jobs, metrics, probes and kvctl")
 	f.Func("password-file", "`file` with the password of the operators' pages",
@@ -64,11 +65,13 @@ func configure(f *flag.FlagSet, args []string) (c config, _ error) {
 	if err := f.Parse(args); err != nil {
 		return c, err
 	}
-	o.Dir, o.Peers = filepath.Join(*dir, o.ID), strings.Split(*peers, ",")
+	if o.Dir = filepath.Join(*dir, *id); *peers != "" {
+		o.Cluster, o.ID, o.Peers = *cluster, *id, strings.Split(*peers, ",")
+	}
 	if host, _, _ := net.SplitHostPort(c.ops); host != "" && !net.ParseIP(host).IsUnspecified() {
 		o.Node.StatusURL = "http://" + c.ops + "/status/"
 	}
-	c.host = kvhost.Recommended(o)
+	c.host = o
 	return c, c.check()
 }
 

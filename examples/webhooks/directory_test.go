@@ -39,17 +39,16 @@ func TestADirectoryOfTheEarlierRelease(t *testing.T) {
 		defer end.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		h, err := kvhost.Open(ctx, kvhost.Options{Cluster: "webhooks", Dir: dir,
-			Peers: []string{"a=" + addr}, Transport: end})
-		must(t, err)
-		defer h.Close()
 		var posts atomic.Int32
-		s := Service{h.Node(), func(context.Context, string, string, []byte) error {
+		h, err := kvhost.Start(ctx, kvhost.Options{Cluster: "webhooks", Dir: dir,
+			Peers: []string{"a=" + addr}, Transport: end,
+		}, parts(func(context.Context, string, string, []byte) error {
 			posts.Add(1)
 			return nil
-		}}
-		must(t, h.Ready(ctx))
-		must(t, s.start(ctx))
+		})...)
+		must(t, err)
+		defer h.Close()
+		s := Service{h.Node(), ctx}
 		must(t, s.Publish(ctx, "acme", Event{ID: "order-1", Body: []byte("0")})) // it exists
 		must(t, s.Publish(ctx, "acme", Event{ID: "order-4", Body: []byte("4")}))
 

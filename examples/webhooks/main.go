@@ -11,18 +11,18 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
+	"github.com/hessonite/kv/kvhttp"
 )
 
 func main() {
@@ -40,62 +40,37 @@ func main() {
 
 // run is the service, until ctx ends.
 func run(ctx context.Context, c config) error {
-	h, err := kvhost.Open(ctx, c.host)
+	api := func(n *kv.Node) http.Handler { return Service{n, ctx}.api() }
+	admin, metrics := kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, prometheus.NewRegistry()
+	all := parts(post)
+	if c.ops == "" {
+		all = append(all, kvhost.Serve(c.http, admin, api))
+	} else {
+		all = append(all, kvhost.Serve(c.http, kvhttp.AdminOptions{}, api),
+			kvhost.Serve(c.ops, admin, operators(c.password, metrics)))
+	}
+	if c.archive != nil {
+		all = append(all, archive{c.archive, c.cuts})
+	}
+	h, err := kvhost.Start(ctx, c.host, all...)
 	if err != nil {
 		return err
 	}
-	defer h.Close() // running jobs go back to their queue, and primaries hand over
-	parts, ctx := errgroup.WithContext(ctx)
-	if c.ops != "" { // at once: operators need the status most while the host is not ready
-		parts.Go(func() error { return serve(ctx, c.ops, operators(h, c.password)) })
-	}
-	parts.Go(func() error {
-		s := Service{h.Node(), post}
-		// If Ready asks for an operator, keep running, so that kvctl can reach this host.
-		for err := h.Ready(ctx); err != nil; err = h.Ready(ctx) {
-			select {
-			case <-ctx.Done():
-				return err
-			case <-time.After(5 * time.Second):
-				slog.Error("not ready", "error", err)
-			}
-		}
-		if err := s.start(ctx); err != nil {
-			return err
-		}
-		if c.archive != nil {
-			s.n.Go(func(ctx context.Context) {
-				err := kvarchive.Run(ctx, s.n, c.archive, c.cuts)
-				if ctx.Err() == nil {
-					slog.Error("the archive has stopped", "error", err)
-				}
-			})
-		}
-		mux := s.api()
-		mux.Handle("/readyz", h.Health())
-		if c.ops == "" {
-			mux.Handle("/admin/", admin(h))
-		}
-		return serve(ctx, c.http, mux)
-	})
-	return parts.Wait()
+	measure(metrics, h)
+	<-ctx.Done()
+	return h.Close() // requests finish, running jobs go back to their queue, and primaries hand over
 }
 
-// serve answers requests until ctx ends, and then waits for those that are running.
-func serve(ctx context.Context, addr string, h http.Handler) error {
-	server := &http.Server{Addr: addr, Handler: h, ReadHeaderTimeout: 10 * time.Second,
-		BaseContext: func(net.Listener) context.Context { return ctx }} // so the feeds end
-	failed := make(chan error, 1)
-	go func() { failed <- server.ListenAndServe() }()
-	slog.Info("serving", "address", addr)
-	select {
-	case err := <-failed:
-		return err
-	case <-ctx.Done():
-	}
-	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
-	defer cancel()
-	return server.Shutdown(end)
+// archive is the part that keeps a continuous backup.
+type archive struct {
+	store kvarchive.Store
+	cuts  kvarchive.Options
+}
+
+func (archive) Prepare(context.Context, *kv.Node) error { return nil }
+
+func (a archive) Run(ctx context.Context, n *kv.Node) error {
+	return kvarchive.Run(ctx, n, a.store, a.cuts)
 }
 
 // post sends an event to an endpoint. It follows no redirect.

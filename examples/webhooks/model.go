@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"strings"
 	"time"
 
@@ -122,21 +121,19 @@ func upgradeEndpoint(_ int, data []byte) (Endpoint, error) {
 	return old.Endpoint, err
 }
 
-// start prepares the tables, and runs the jobs until the node closes. Every host calls it.
-func (s Service) start(ctx context.Context) error {
+// parts is what every host prepares and runs.
+func parts(post sender) []kv.Part {
 	nightly := kvqueue.Schedule{Every: 24 * time.Hour, Offset: 3 * time.Hour}
-	if err := errors.Join(tenants.Prepare(ctx, s.n), endpoints.Prepare(ctx, s.n),
-		events.Prepare(ctx, s.n), deliveries.Prepare(ctx, s.n), attempts.Prepare(ctx, s.n),
-		chores.Repeat(ctx, s.n, "clean-up", nightly, Chore{})); err != nil {
-		return err
-	}
-	s.n.Go(func(ctx context.Context) { _ = outbox.Work(ctx, s.n, 32, s.deliver) })
-	s.n.Go(func(ctx context.Context) { _ = chores.Work(ctx, s.n, 1, s.tidy) })
-	return nil
+	return []kv.Part{tenants, endpoints, events, deliveries, attempts,
+		kvqueue.Worker(outbox, 32, post.deliver), kvqueue.Worker(chores, 1, tidy),
+		kvqueue.Periodic(chores, "clean-up", nightly, Chore{})}
 }
 
-// Service is the logic of the program.
+// sender sends an event to an endpoint.
+type sender func(ctx context.Context, url, id string, body []byte) error
+
+// Service answers the requests of tenants.
 type Service struct {
 	n    *kv.Node
-	post func(ctx context.Context, url, id string, body []byte) error
+	life context.Context // ends when the program is to stop
 }

@@ -4,40 +4,37 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"net/http"
-	"os"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvprom"
 )
 
-// operators serves what clients must not reach. The probes and the metrics show no data, and need
-// no login. kvctl has its own token.
-func operators(h *kvhost.Host, password string) http.Handler {
-	n, metrics := h.Node(), prometheus.NewRegistry()
-	metrics.MustRegister(kvprom.NewHost(h.Nodes), kvprom.NewQueues(n, outbox, chores),
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-
-	isOperator := knows(password)
-	mux := http.NewServeMux()
-	mux.Handle("/{$}", http.RedirectHandler("status/cluster", http.StatusFound))
-	mux.Handle("/status/", login(isOperator, http.StripPrefix("/status", kvhttp.Status(n))))
-	mux.Handle("/jobs", login(isOperator, kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: isOperator})))
-	mux.Handle("/metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
-	mux.Handle("/livez", h.Health())
-	mux.Handle("/readyz", h.Health())
-	mux.Handle("/admin/", admin(h))
-	return mux
+// operators returns the routes that clients must not reach. The metrics show no data, and need no
+// login.
+func operators(password string, metrics *prometheus.Registry) func(*kv.Node) http.Handler {
+	return func(n *kv.Node) http.Handler {
+		isOperator := knows(password)
+		jobs := kvhttp.Jobs(n, kvhttp.JobsOptions{Admit: isOperator})
+		mux := http.NewServeMux()
+		mux.Handle("/{$}", http.RedirectHandler("status/cluster", http.StatusFound))
+		mux.Handle("/status/", login(isOperator, http.StripPrefix("/status", kvhttp.Status(n))))
+		mux.Handle("/jobs", login(isOperator, jobs))
+		mux.Handle("/metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+		return mux
+	}
 }
 
-// admin serves kvctl. Without a token, it refuses all requests.
-func admin(h *kvhost.Host) http.Handler {
-	return h.Admin(kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")})
+// measure adds the metrics of a host, and of its process.
+func measure(metrics *prometheus.Registry, h *kvhost.Host) {
+	metrics.MustRegister(kvprom.NewHost(h.Nodes), kvprom.NewQueues(h.Node(), outbox, chores),
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
 // knows admits any user who knows the password. It compares hashes, so that the time of its answer

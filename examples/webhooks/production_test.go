@@ -58,7 +58,8 @@ func TestAsInProduction(t *testing.T) {
 	testsize.RealTime(t)
 	withSecrets(t)
 	api, ops := testport.Addr(t), testport.Addr(t)
-	c, err := configured("-peers a=" + testport.Addr(t) + " -http " + api + " -ops " + ops +
+	t.Setenv("KVCTL_TOKEN", "the token of the operators")
+	c, err := configured("-id a -peers a=" + testport.Addr(t) + " -http " + api + " -ops " + ops +
 		" -password-file password -key-file key -archive archive -archive-key-file public")
 	if err != nil {
 		t.Fatal(err)
@@ -94,8 +95,8 @@ func TestAsInProduction(t *testing.T) {
 		await("GET", "ann:wrong@"+ops+path, "401", "")
 		await("GET", api+path, "404", "")
 	}
-	await("GET", api+"/admin/", "404", "")
-	await("GET", ops+"/admin/", "401", "")
+	await("GET", api+"/admin/v1/status", "404", "")
+	await("GET", ops+"/admin/v1/status", "401", "")
 	await("GET", "ann:sesame@"+ops+"/jobs", "200", "chores")
 	await("GET", "ann:sesame@"+ops+"/status/cluster", "200", "deliveries")
 	await("GET", ops+"/metrics", "200", `hessonite_queue_up{node="a",queue="outbox"} 1`)

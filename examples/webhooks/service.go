@@ -21,7 +21,8 @@ const (
 // AddTenant fails if the name is taken.
 func (s Service) AddTenant(ctx context.Context, name string) (Tenant, error) {
 	t := Tenant{ID: rand.Text(), Name: name}
-	return t, s.n.Transact(ctx, func(tx *kv.Tx) error { return tenants.Insert(tx, t) })
+	return kv.TransactValue(ctx, s.n,
+		func(tx *kv.Tx) (Tenant, error) { return t, tenants.Insert(tx, t) })
 }
 
 // ofTenant runs a transaction that cannot commit after the tenant's deletion.
@@ -88,18 +89,18 @@ func (s Service) Publish(ctx context.Context, tenant string, e Event) error {
 
 // deliver is one try of a delivery. The endpoint may get an event twice, if a host dies just after
 // the request. The job's ID lets it notice that.
-func (s Service) deliver(ctx context.Context, j *kvqueue.Job[Address]) error {
-	a, r := j.Value, s.n.Reader(ctx)
+func (post sender) deliver(ctx context.Context, n *kv.Node, j *kvqueue.Job[Address]) error {
+	a, r := j.Value, n.Reader(ctx)
 	event, eventErr := events.Get(r, k(a.Tenant, a.Event))
 	to, toErr := endpoints.Get(r, k(a.Tenant, a.Endpoint))
 	status, failure := "cancelled", errors.Join(eventErr, toErr)
 	posted := failure == nil
 	if posted {
-		status, failure = "delivered", s.post(ctx, to.URL, j.ID, event.Body)
+		status, failure = "delivered", post(ctx, to.URL, j.ID, event.Body)
 	} else if errors.Is(failure, kv.ErrNotFound) {
 		failure = nil
 	}
-	return errors.Join(failure, s.n.Transact(ctx, func(tx *kv.Tx) error {
+	return errors.Join(failure, n.Transact(ctx, func(tx *kv.Tx) error {
 		d, err := deliveries.Get(tx, a.key())
 		if errors.Is(err, kv.ErrNotFound) { // it was deleted meanwhile
 			return j.Done(tx)
@@ -146,29 +147,27 @@ func (s Service) Usage(ctx context.Context, tenant string) ([]Usage, error) {
 	if err != nil {
 		return nil, err
 	}
-	for total, err := range traffic.All(r, kvtable.Query{Prefix: k(t.ID)}) {
-		if err != nil {
-			return nil, err
-		}
+	totals, err := kv.Collect(traffic.All(r, kvtable.Query{Prefix: k(t.ID)}))
+	for _, total := range totals {
 		parts := total.Key.Parts()
 		all = append(all, Usage{parts[1].(string), parts[2].(string), total.Count, total.Sum})
 	}
-	return all, nil
+	return all, err
 }
 
 // tidy does a chore. If it is interrupted, its next try deletes the rest.
-func (s Service) tidy(ctx context.Context, j *kvqueue.Job[Chore]) error {
+func tidy(ctx context.Context, n *kv.Node, j *kvqueue.Job[Chore]) error {
 	if j.Value.Tenant == "" {
 		old := kvtable.Query{Until: k(j.Period.Add(-keep))}
-		_, err1 := deliveriesByAge.DeleteAll(ctx, s.n, old)
-		_, err2 := eventsByAge.DeleteAll(ctx, s.n, old)
-		_, err3 := attemptsByAge.DeleteAll(ctx, s.n, old)
+		_, err1 := deliveriesByAge.DeleteAll(ctx, n, old)
+		_, err2 := eventsByAge.DeleteAll(ctx, n, old)
+		_, err3 := attemptsByAge.DeleteAll(ctx, n, old)
 		return errors.Join(err1, err2, err3)
 	}
 	all := kvtable.Query{Prefix: k(j.Value.Tenant)}
-	_, err1 := endpoints.DeleteAll(ctx, s.n, all)
-	_, err2 := deliveries.DeleteAll(ctx, s.n, all)
-	_, err3 := events.DeleteAll(ctx, s.n, all)
-	_, err4 := attempts.DeleteAll(ctx, s.n, all)
+	_, err1 := endpoints.DeleteAll(ctx, n, all)
+	_, err2 := deliveries.DeleteAll(ctx, n, all)
+	_, err3 := events.DeleteAll(ctx, n, all)
+	_, err4 := attempts.DeleteAll(ctx, n, all)
 	return errors.Join(err1, err2, err3, err4)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -31,26 +32,23 @@ type trial struct {
 
 func run3(t *testing.T, f func(*trial)) {
 	kvtest.Bubble(t, func(t *testing.T) {
-		c := &trial{T: t, Hosts: kvtest.NewHosts(t, 3)}
-		for i := range 3 {
-			if err := c.service(i).start(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-		}
+		c := &trial{T: t}
+		c.Hosts = kvtest.NewHosts(t, 3,
+			kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.Parts = parts(c.post) }))
 		c.call(0, "PUT /tenants/acme", "", 200)
 		f(c)
 	})
 }
 
-func (c *trial) service(i int) Service {
-	return Service{c.Node(i), func(ctx context.Context, url, _ string, body []byte) error {
-		time.Sleep(time.Second)
-		if _, mended := c.mended.Load(url); url == "http://down" && !mended {
-			return errors.New("it is down")
-		}
-		c.received.Store(url+" "+string(body), nil)
-		return ctx.Err()
-	}}
+func (c *trial) service(i int) Service { return Service{c.Node(i), c.Context()} }
+
+func (c *trial) post(ctx context.Context, url, _ string, body []byte) error {
+	time.Sleep(time.Second)
+	if _, mended := c.mended.Load(url); url == "http://down" && !mended {
+		return errors.New("it is down")
+	}
+	c.received.Store(url+" "+string(body), nil)
+	return ctx.Err()
 }
 
 func (c *trial) call(host int, line, body string, want int) string {
@@ -175,7 +173,7 @@ func TestDeadLettersTheFeedAndTheCleanUp(t *testing.T) {
 
 		for days, want := range []int{6: 1, 7: 0}[6:] {
 			night := &kvqueue.Job[Chore]{Period: time.Now().AddDate(0, 0, 6+days)}
-			if err := c.service(0).tidy(c.Context(), night); c.count(0, "deliveries?") != want {
+			if err := tidy(c.Context(), c.Node(0), night); c.count(0, "deliveries?") != want {
 				c.Errorf("after %d days, not %d deliveries are left: %v", 6+days, want, err)
 			}
 		}

@@ -56,3 +56,11 @@ func HostOf(ctx context.Context) Host {
 	h, _ := ctx.Value(hostKey{}).(Host)
 	return h
 }
+
+type publicKey struct{}
+
+// Public marks the context of a request that anybody may have sent.
+func Public(ctx context.Context) context.Context { return context.WithValue(ctx, publicKey{}, true) }
+
+// IsPublic reports whether a context has the mark of Public.
+func IsPublic(ctx context.Context) bool { return ctx.Value(publicKey{}) != nil }

@@ -84,6 +84,18 @@ func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
 	})
 }
 
+// Tables and workers are parts of a host, but a program that has no host does not compile one.
+func TestLintPartsNeedNoHost(t *testing.T) {
+	testsize.Slow(t)
+	t.Chdir(moduleRoot)
+	lintEachDependency(t, func(from, to string) {
+		if lintMatches(from, "", "kvtable", "kvqueue") &&
+			lintMatches(to, "kvhost", "kvhttp/...", "cluster/consensus/...") {
+			t.Errorf("./%s depends on ./%s", from, to)
+		}
+	})
+}
+
 // The workarounds for hashicorp/raft hold only if no other package calls it.
 func TestLintRaftIsBehindOnePackage(t *testing.T) {
 	testsize.Slow(t)
