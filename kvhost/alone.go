@@ -72,8 +72,8 @@ func (h *Host) loneDoubt(v cluster.View) error {
 		if len(g.InSync()) == 0 {
 			return fmt.Errorf("%w: %s may lack acknowledged writes, as does a copy of a directory "+
 				"that was not closed; restore a backup; to go on with what it has, the command is "+
-				"`kvctl failover -force %s`, or while the host is stopped, `kvctl standalone -dir DIR`",
-				kv.ErrNoOwner, h.cfg.Dir, loneID)
+				"`kvctl failover -force %s`, or while the host is stopped, "+
+				"`kvctl standalone -dir DIR`", kv.ErrNoOwner, h.cfg.Dir, loneID)
 		}
 	}
 	return nil

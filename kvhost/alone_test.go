@@ -84,7 +84,8 @@ func TestSolePeerListensFirst(t *testing.T) {
 			began := time.Now()
 			c.start(loneID)
 			c.count(loneID, i+1)
-			if took := time.Since(began); took < 1500*time.Millisecond || took > 1900*time.Millisecond {
+			took := time.Since(began)
+			if took < 1500*time.Millisecond || took > 1900*time.Millisecond {
 				c.Errorf("start %d has taken %v, want 1.5 to 1.9 s", i+1, took)
 			}
 			c.crash(loneID)
@@ -101,7 +102,9 @@ func TestSoleVoterEndsOnlyTheLeasesOfItsHost(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.adjust = soleVoter
 		c.start("a", "b")
-		c.until("b has a copy", func() bool { return c.up["a"].hasAllCopies(c.up["a"].coord.View()) })
+		c.until("b has a copy", func() bool {
+			return c.up["a"].hasAllCopies(c.up["a"].coord.View())
+		})
 		c.count("a", 1)
 		must(c.T, c.up["a"].Node().HandOver(c.within(time.Minute), "b"))
 		c.count("b", 2)

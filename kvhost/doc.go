@@ -1,13 +1,13 @@
 // Package kvhost runs one host of a service with one call.
 //
-// [Start] takes the options and the parts of the service: its tables, the workers of its queues, and
-// its HTTP server ([Serve]). It returns when all of them run, and Host.Close stops them in the right
-// order. With only Options.Dir, the host runs alone, and opens no port of its own.
+// [Start] takes the options and the parts of the service: its tables, the workers of its queues,
+// and its HTTP server ([Serve]). It returns when all of them run, and Host.Close stops them in the
+// right order. With only Options.Dir, the host runs alone, and opens no port of its own.
 //
-// With Options.Peers, the host has a TCP transport, a voter of the coordinator and a node, all under
-// one ID. It bootstraps the cluster or joins it, and copies the data. Every host runs the same
-// program with the same Peers, at its first start and at every other. [Open] does all that in the
-// background, for programs that have work of their own before the host is ready.
+// With Options.Peers, the host has a TCP transport, a voter of the coordinator and a node, all
+// under one ID. It bootstraps the cluster or joins it, and copies the data. Every host runs the
+// same program with the same Peers, at its first start and at every other. [Open] does all that in
+// the background, for programs that have work of their own before the host is ready.
 //
 // A host that Peers lists is a peer: it bootstraps the cluster, and votes. Every host with a
 // directory can hold copies, and runs one node for each. Package kvbalance decides which. With

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/kvhttp"
 )
 
-// A server of your own can have TLS, show the status while the host is not ready, and admit kvctl by
-// the cluster's secret.
+// A server of your own can have TLS, show the status while the host is not ready, and admit kvctl
+// by the cluster's secret.
 func ExampleHost_Admin() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

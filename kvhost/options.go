@@ -152,9 +152,9 @@ type Options struct {
 	// EncryptionKey encrypts the data of all nodes of this host. Hosts need not have the same key,
 	// so restarting them in turn encrypts a cluster, or changes its key: docs/tasks/encrypt.md.
 	Node kv.Options
-	// Parts are the tables, workers, periodic jobs and servers of the service, in any order. Once the
-	// store is ready, the host prepares them in turn, through any outage. Only then does it let them
-	// run. Ready waits for that, and Close stops them.
+	// Parts are the tables, workers, periodic jobs and servers of the service, in any order. Once
+	// the store is ready, the host prepares them in turn, through any outage. Only then does it let
+	// them run. Ready waits for that, and Close stops them.
 	Parts []kv.Part
 }
 

@@ -39,8 +39,8 @@ const (
 // If routes is nil or returns nil, other requests get 404. http.DefaultServeMux is refused with
 // kv.ErrInvalid, because libraries publish the internals of the process there.
 //
-// Host.Close first stops listening, and gives the requests that have begun 10 s. Then their contexts
-// end, and their connections close.
+// Host.Close first stops listening, and gives the requests that have begun 10 s. Then their
+// contexts end, and their connections close.
 func Serve(addr string, admin kvhttp.AdminOptions, routes func(*kv.Node) http.Handler) kv.Part {
 	p := &servePart{addr: addr, admin: admin, routes: routes}
 	private.Of(p).Listens = true

@@ -214,7 +214,9 @@ func TestCloseFinishesRequestsBeforeItEndsParts(t *testing.T) {
 	all.Go(func() { s.answers("200 <nil>", "/") })
 	<-began
 	all.Go(func() { _ = h.Close() })
-	s.until("it stops listening", func() bool { return strings.Contains(s.get("/livez"), "refused") })
+	s.until("it stops listening", func() bool {
+		return strings.Contains(s.get("/livez"), "refused")
+	})
 	close(goOn)
 	all.Wait()
 	d.has(t, "the request ends", "the part ends")

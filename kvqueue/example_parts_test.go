@@ -19,10 +19,10 @@ func ExampleWorker() {
 		return err
 	}
 
-	mailer := kvqueue.Worker(mails, 8, func(ctx context.Context, n *kv.Node, j *kvqueue.Job[Mail]) error {
+	mail := func(ctx context.Context, n *kv.Node, j *kvqueue.Job[Mail]) error {
 		return send(ctx, j.ID, j.Value)
-	})
-	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"}, mailer)
+	}
+	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"}, kvqueue.Worker(mails, 8, mail))
 	if err != nil {
 		log.Fatal(err)
 	}

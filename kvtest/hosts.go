@@ -68,8 +68,8 @@ type machine struct {
 // The address of a host, as Peers needs it, is "mem://" followed by its ID. If the option is
 // given several times, the functions are called in order.
 //
-// Set Parts to those of your service. Each host then starts them at each of its starts, and is ready
-// only when they are. A part of kvhost.Serve is left out, because test hosts open no port.
+// Set Parts to those of your service. Each host then starts them at each of its starts, and is
+// ready only when they are. A part of kvhost.Serve is left out, because test hosts open no port.
 func WithHostOptions(f func(i int, o *kvhost.Options)) Option {
 	return func(c *Cluster, _ *[]cluster.Option) { c.configureHost = append(c.configureHost, f) }
 }

@@ -6,8 +6,8 @@ import (
 )
 
 // A node that restarts has to wait until its predecessor counts as dead, and its lease is over. On
-// the host of a sole voter, the locks on the directories prove that sooner. See "A sole voter starts
-// at once" in docs/internals/protocol.md.
+// the host of a sole voter, the locks on the directories prove that sooner. See "A sole voter
+// starts at once" in docs/internals/protocol.md.
 
 // startsAsSoleHost reports whether this voter has just started as the only one, in a process that
 // also runs all nodes of its host.

@@ -98,8 +98,8 @@ var peerIDs = []string{"n1", "n2", "n3"}
 
 const allPeers = "n1 n2 n3"
 
-// prepare makes the secret as running.md does, and starts no host. It sets no token, so kvctl gets in
-// by the secret.
+// prepare makes the secret as running.md does, and starts no host. It sets no token, so kvctl gets
+// in by the secret.
 func (d *drill) prepare(first runbook) {
 	d.todo = first.commands["Three hosts"]
 	d.run("(umask")

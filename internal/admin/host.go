@@ -60,7 +60,9 @@ func HostOf(ctx context.Context) Host {
 type publicKey struct{}
 
 // Public marks the context of a request that anybody may have sent.
-func Public(ctx context.Context) context.Context { return context.WithValue(ctx, publicKey{}, true) }
+func Public(ctx context.Context) context.Context {
+	return context.WithValue(ctx, publicKey{}, true)
+}
 
 // IsPublic reports whether a context has the mark of Public.
 func IsPublic(ctx context.Context) bool { return ctx.Value(publicKey{}) != nil }

@@ -56,8 +56,8 @@
 // faults are those of rig.Fleet, and stops and starvation. In a third of them, one wall clock jumps
 // by days and years. Half of them have the default time-outs, and a third have Spread. No operator
 // repairs their groups. In two of seven, callers at times arrive faster than the links can carry
-// their writes, and try again when they fail (burst_test.go). From 2,500,000 on, only the first host
-// is a peer and votes. Each third fault kills it.
+// their writes, and try again when they fail (burst_test.go). From 2,500,000 on, only the first
+// host is a peer and votes. Each third fault kills it.
 //
 // Seeds from 3,000,000 on are liveness runs on kvhost. After a few such faults, a host falls sick
 // for good, and the others must serve as if it were dead (liveness_test.go). Beside a slow disk,

@@ -36,8 +36,8 @@ var (
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
 		"cache, restore, starve, starved, misreport, hosts, grows, archive, bursts, one-voter, "+
-		"liveness; and of liveness runs: sick-primary, sick-leader, calm, small-log, long, one-fault, "+
-		"or a fault as hung-disk")
+		"liveness; and of liveness runs: sick-primary, sick-leader, calm, small-log, long, "+
+		"one-fault, or a fault as hung-disk")
 )
 
 // TestSeeds runs a whole cluster in virtual time, a seed a run; doc.go says what it does to it and
