@@ -14,15 +14,15 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// The commands of docs/running.md make certificates with which nodes talk to each other.
+// The commands of the manual make certificates with which nodes talk to each other.
 func TestCommandsForCertificates(t *testing.T) {
-	page, err := os.ReadFile("../docs/running.md")
+	page, err := os.ReadFile("../docs/tasks/certificates.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := regexp.MustCompile("(?s)\n## Certificates\n.*?\n```sh\n(.*?)\n```\n").FindSubmatch(page)
+	script := regexp.MustCompile("(?s)\n## Issue certificates\n.*?\n```sh\n(.*?)\n```\n").FindSubmatch(page)
 	if script == nil {
-		t.Fatal("the page has no commands under Certificates")
+		t.Fatal("the page has no commands under Issue certificates")
 	}
 	dir := t.TempDir()
 	// listenFiles calls its cluster prod.
