@@ -134,6 +134,7 @@ type walker struct {
 	marked   []hit           // in the order of the span; those that are yet to come
 	isMarked map[string]bool // by ID, also outside the span; only if the walk skips
 	done     bool            // the caller has stopped
+	loose    bool            // the caller checks the records of what the walk skips
 }
 
 func (w *walker) run(want int) error {
@@ -148,7 +149,7 @@ func (w *walker) run(want int) error {
 	// If each record is read anyway, the scan may yield entries that are gone. That spares a disk
 	// the lookup of each.
 	option := doorOf(w.r).Candidates()
-	if w.span.skip > 0 {
+	if w.span.skip > 0 && !w.loose {
 		option = kv.KeysOnly()
 	}
 	for chunk, err := range w.span.chunks(w.r, base, option, want) {

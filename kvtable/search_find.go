@@ -165,10 +165,11 @@ func (f *finding) byPlaces(r kv.Reader, in span, number int, places []string, gi
 	return nil
 }
 
-// probe returns the places of the first entries in a span, and the number of the index.
+// probe returns the places of the first entries in a span, and the number of the index. Some of
+// them may be gone.
 func (f *finding) probe(r kv.Reader, in span, size int) (places []string, number int, err error) {
 	in.skip = math.MaxInt
-	w := walker{index: f.index, r: r, span: in, yield: func(h hit, _ error) bool {
+	w := walker{index: f.index, r: r, span: in, loose: true, yield: func(h hit, _ error) bool {
 		places = append(places, " "+tableformat.IDAt(h.place))
 		return len(places) < size
 	}}

@@ -30,7 +30,9 @@ func manyWords(beginning string, count int) string {
 }
 
 // findAll returns the numbers on all pages.
-func findAll(t testing.TB, r kv.Reader, s *Search[deskRow], scope Key, words string, q Query) []int64 {
+func findAll(
+	t testing.TB, r kv.Reader, s *Search[deskRow], scope Key, words string, q Query,
+) []int64 {
 	t.Helper()
 	var found []int64
 	for {
@@ -49,7 +51,8 @@ func findAll(t testing.TB, r kv.Reader, s *Search[deskRow], scope Key, words str
 
 func (d *helpDesk) finds(s *Search[deskRow], words string, want ...int64) {
 	d.Helper()
-	if got := findAll(d, d.n.Reader(d.Context()), s, K("red"), words, Query{}); !slices.Equal(got, want) {
+	got := findAll(d, d.n.Reader(d.Context()), s, K("red"), words, Query{})
+	if !slices.Equal(got, want) {
 		d.Fatalf("%q finds %v, want %v", words, got, want)
 	}
 }
@@ -334,6 +337,7 @@ func BenchmarkFind(b *testing.B) {
 			}
 			return row
 		})))))
+	must(b, second(tickets.Count(n.Reader(ctx), Query{}))) // it waits for the store's key index
 	for _, c := range [][2]string{{"rare", word(30_000)}, {"common", word(3)},
 		{"prefix", word(100)[:2]}, {"common+rare", word(3) + " " + word(30_000)},
 		{"common+common", word(3) + " " + word(5)}} {

@@ -89,7 +89,7 @@ func compiled(t *testing.T) string {
 	for _, pattern := range []string{
 		"example*_test.go", "kvtest/example_test.go", "kvhttp/example_test.go", "kvprom/example_test.go", "examples/*/main.go",
 		"kvcache/example_test.go", "kvlock/example_test.go", "kvhost/example*_test.go",
-		"kvarchive/example_test.go", "kvtable/example_test.go", "kvqueue/example*_test.go",
+		"kvarchive/example_test.go", "kvtable/example*_test.go", "kvqueue/example*_test.go",
 		"internal/testing/scenario/operations_steps_test.go",
 		"examples/recipes/*/recipe.go", "examples/signup/main_test.go", "trace_test.go",
 		"contrib/kvotel/kvotel_test.go",

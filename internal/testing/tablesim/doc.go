@@ -21,6 +21,8 @@
 // TestDeployments and TestTenantsStayApart have no faults. They make random deployments of changed
 // types, and random calls that name one tenant.
 //
+// TestReferencesAndNumbers lets writers race for references and numbers, and kills primaries.
+//
 // The faults are kills, cut links, splits and cancelled callers. Seeds from 2,000,000 on run on
 // package kvhost, with the faults of rig.Fleet. In a third of those, one wall clock jumps. In this
 // directory:

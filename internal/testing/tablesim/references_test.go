@@ -67,7 +67,7 @@ func newOffice(t *testing.T, partitioned bool) *office {
 		o.check(table.Prepare(t.Context(), o.hosts.Node(0)))
 	}
 	for i := range 3 {
-		o.hosts.SlowLink(i, (i+1)%3, time.Millisecond)
+		o.hosts.SlowLink(i, (i+1)%3, 5*time.Millisecond) // so that calls overlap
 	}
 	return o
 }
@@ -88,7 +88,7 @@ func (o *office) run(seed uint64) {
 				call, cancel := context.WithTimeout(ctx, 3*time.Second)
 				o.step(call, o.hosts.Node(int(client%3)), r)
 				cancel()
-				time.Sleep(rig.Between(r, 0, 20*time.Millisecond))
+				time.Sleep(rig.Between(r, 0, 200*time.Millisecond))
 			}
 		})
 	}
