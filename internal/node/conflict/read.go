@@ -142,14 +142,10 @@ func (rd *Read) tryEnter() (*Wait, error) {
 // isCopy reports whether another read of the run is under way for one of the keys. That is so if a
 // request was sent again. A key has one entry, so only that read would hear of a write.
 func (rd *Read) isCopy() bool {
-	for _, k := range rd.scope.keys {
-		for _, e := range rd.t.keys[string(k.Key)] {
-			if e.of == &rd.run.holder && e.read != nil {
-				return true
-			}
-		}
-	}
-	return false
+	return rd.run.open > 0 && slices.ContainsFunc(rd.scope.keys, func(k storage.Key) bool {
+		e, _ := rd.t.entryOf(&rd.run.holder, k.Key)
+		return e != nil && e.read != nil
+	})
 }
 
 // AwaitIntents waits for the intents that there are now. A later one counts as a write.
@@ -257,6 +253,7 @@ func (rd *Read) Close(cursor []byte) (bool, error) {
 	}
 	for _, e := range rd.own() {
 		e.read = nil
+		rd.run.open--
 		if span != nil {
 			e.span = span
 			rd.run.wake()
@@ -268,15 +265,18 @@ func (rd *Read) Close(cursor []byte) (bool, error) {
 }
 
 // own returns the entries that the read has made and not closed.
-func (rd *Read) own() (entries []*entry) {
+func (rd *Read) own() []*entry {
 	list := rd.run.entries
 	// They stand together, and mostly at the end.
-	for i := len(list) - 1; i >= 0 && (list[i].read == rd || entries == nil); i-- {
-		if list[i].read == rd {
-			entries = append(entries, list[i])
-		}
+	end := len(list)
+	for end > 0 && list[end-1].read != rd {
+		end--
 	}
-	return entries
+	first := end
+	for first > 0 && list[first-1].read == rd {
+		first--
+	}
+	return list[first:end]
 }
 
 // join merges a range into another one of its run that it touches, so that a scan has one range.

@@ -3,6 +3,7 @@ package conflict
 import (
 	"iter"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,7 +45,7 @@ type Table struct {
 	wound chan struct{}
 
 	mu      sync.Mutex
-	keys    map[string][]*entry
+	keys    map[string]*entry // the first entry of each key
 	ranges  []*entry
 	runs    map[request.RunID]*Run
 	queued  map[request.RunID]*holder // waiting writes of runs that are not in runs
@@ -56,7 +57,7 @@ type Table struct {
 // New returns an empty table.
 func New(o Options) *Table {
 	return &Table{o: o, busy: make(chan struct{}, 1), wound: make(chan struct{}, 1),
-		keys: map[string][]*entry{}, runs: map[request.RunID]*Run{},
+		keys: map[string]*entry{}, runs: map[request.RunID]*Run{},
 		queued: map[request.RunID]*holder{}}
 }
 
@@ -92,6 +93,7 @@ type holder struct {
 	wanted  time.Time     // of a run: when a request first waited for one of its locks
 	active  time.Time     // of a run: when its caller last said that the function is quick
 	entries []*entry
+	open    int           // how many of its entries have a read
 	changed chan struct{} // closed when it lets go of something; nil while nobody waits
 }
 
@@ -102,7 +104,9 @@ type entry struct {
 	shard cluster.Shard
 	span  *span // nil for a key
 	use   request.Use
-	since time.Time
+	since time.Time // zero in an optimistic run, for which nobody waits
+	// The entries of a key are a list, in the order in which they came.
+	before, next *entry
 	// read is set until the read that has made the entry has its answer. Until then a write does
 	// not break the run. The read looks again instead.
 	read *Read
@@ -176,41 +180,94 @@ func ring(bell chan struct{}) {
 // enter gives a holder the entries of a scope. A key that the holder has already gets no second
 // entry. If its use differs, the holder owns it from now on.
 func (t *Table) enter(h *holder, s scope, rd *Read) {
-	now := time.Now()
+	var now time.Time
+	if h.mode != Optimistic {
+		now = time.Now()
+	}
+	had := len(h.entries)
 	if s.span != nil {
 		e := &entry{of: h, span: new(*s.span), use: s.use, since: now, read: rd}
 		h.entries, t.ranges = append(h.entries, e), append(t.ranges, e)
 		t.spans.Add(1)
 	}
+	var block entryBlock
 	for i, k := range s.keys {
-		list, use := t.keys[string(k.Key)], s.useOf(i)
-		if j := slices.IndexFunc(list, func(e *entry) bool { return e.of == h }); j >= 0 {
-			if list[j].use != use {
-				list[j].use = request.Owns
+		own, last := t.entryOf(h, k.Key)
+		if own != nil {
+			if own.use != s.useOf(i) {
+				own.use = request.Owns
 			}
 			continue
 		}
-		e := &entry{of: h, key: string(k.Key), shard: k.Slot.Shard(), use: use, since: now,
-			read: rd}
-		h.entries, t.keys[e.key] = append(h.entries, e), append(list, e)
+		e := block.next(s.keys[i:])
+		e.of, e.use, e.since, e.read = h, s.useOf(i), now, rd
+		if e.before = last; last != nil {
+			last.next = e
+		} else {
+			t.keys[e.key] = e
+		}
+		h.entries = append(h.entries, e)
 		t.inShard[e.shard].Add(1)
 	}
+	if rd != nil {
+		h.open += len(h.entries) - had
+	}
+}
+
+// entryBlock is the memory for the entries of one scope. They end together.
+type entryBlock struct {
+	free []entry
+	keys strings.Builder
+}
+
+// next returns an entry for the first of the keys. The others may follow.
+func (b *entryBlock) next(keys []storage.Key) *entry {
+	if b.free == nil {
+		size := 0
+		for _, k := range keys {
+			size += len(k.Key)
+		}
+		b.free = make([]entry, len(keys))
+		b.keys.Grow(size)
+	}
+	e, from := &b.free[0], b.keys.Len()
+	b.free = b.free[1:]
+	b.keys.Write(keys[0].Key)
+	e.key, e.shard = b.keys.String()[from:], keys[0].Slot.Shard()
+	return e
+}
+
+// entryOf returns a holder's entry of a key. If it has none, last is the key's last entry, or nil.
+func (t *Table) entryOf(h *holder, key []byte) (own, last *entry) {
+	for e := t.keys[string(key)]; e != nil; e = e.next {
+		if e.of == h {
+			return e, nil
+		}
+		last = e
+	}
+	return nil, last
 }
 
 // remove takes an entry out of the table, but not out of its holder's list.
 func (t *Table) remove(e *entry) {
-	without := func(list []*entry) []*entry {
-		i := slices.Index(list, e)
-		return slices.Delete(list, i, i+1)
-	}
 	if e.span != nil {
-		t.ranges = without(t.ranges)
+		i := slices.Index(t.ranges, e)
+		t.ranges = slices.Delete(t.ranges, i, i+1)
 		t.spans.Add(-1)
 		return
 	}
-	if t.keys[e.key] = without(t.keys[e.key]); len(t.keys[e.key]) == 0 {
+	if e.next != nil {
+		e.next.before = e.before
+	}
+	switch {
+	case e.before != nil:
+		e.before.next = e.next
+	case e.next != nil:
+		t.keys[e.next.key] = e.next
+	default:
 		delete(t.keys, e.key)
 	}
+	e.before, e.next = nil, nil
 	t.inShard[e.shard].Add(-1)
 }
 
@@ -219,7 +276,7 @@ func (t *Table) release(h *holder) {
 	for _, e := range h.entries {
 		t.remove(e)
 	}
-	h.entries = nil
+	h.entries, h.open = nil, 0
 	h.wake()
 }
 
@@ -233,7 +290,7 @@ func (t *Table) breakAll(runs []*holder) {
 
 // at yields the entries that have a key.
 func (t *Table) at(key []byte, yield func(*entry) bool) bool {
-	for _, e := range t.keys[string(key)] {
+	for e := t.keys[string(key)]; e != nil; e = e.next {
 		if !yield(e) {
 			return false
 		}
@@ -263,12 +320,12 @@ func (t *Table) overlapping(s scope) iter.Seq2[*entry, request.Use] {
 				return
 			}
 		}
-		for key, list := range t.keys {
+		for key, first := range t.keys {
 			if key < string(s.span.From) || s.span.To != nil && key >= string(s.span.To) ||
 				s.span.inOne && cluster.KeySlot([]byte(key)) != s.span.slot {
 				continue
 			}
-			for _, e := range list {
+			for e := first; e != nil; e = e.next {
 				if !yield(e, s.use) {
 					return
 				}

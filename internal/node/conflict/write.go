@@ -50,9 +50,8 @@ func (t *Table) Admit(w *Writer, ops []request.Op, owner any) (*Wait, error) {
 }
 
 func (t *Table) hasRead(r *Run, key []byte) bool {
-	return slices.ContainsFunc(t.keys[string(key)], func(e *entry) bool {
-		return e.of == &r.holder
-	})
+	e, _ := t.entryOf(&r.holder, key)
+	return e != nil
 }
 
 func (w *Writer) introduce() {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 
 	"github.com/hessonite/kv/cluster"
@@ -21,6 +22,19 @@ import (
 
 // maxLooks is how often a read looks at the store before writes to its keys break its run.
 const maxLooks = 3
+
+// notYet is the time of a read that has not needed the clock so far.
+const notYet int64 = math.MaxInt64
+
+// mayExpire reports whether one of the entries has an expiry.
+func mayExpire(entries []storage.Entry) bool {
+	for i := range entries {
+		if entries[i].ExpiresAt != 0 {
+			return true
+		}
+	}
+	return false
+}
 
 // waitsForIntents reports whether a read has to. Another group may show its part of their
 // transaction already.
@@ -89,10 +103,10 @@ func (srv *Server) keysInTable(
 	ctx context.Context, s *state.Ownership, rd *conflict.Read, keys []storage.Key,
 ) (_ []request.Item, seen cluster.LSN, err error) {
 	var entries []storage.Entry
-	now := srv.cfg.Earliest()
+	now := notYet
 	err = srv.readInTable(ctx, s, rd, shardsOfKeys(keys),
 		func() (_ []byte, again bool, err error) {
-			if entries, err = srv.readEntries(keys); err == nil {
+			if entries, err = srv.readEntries(keys); err == nil && mayExpire(entries) {
 				now = min(now, srv.cfg.Earliest())
 				again, err = srv.expireAmong(ctx, s.Term, keys, entries, now)
 			}
@@ -169,9 +183,9 @@ func (srv *Server) rangeOf(run *conflict.Run, q scan.KeyQuery) *conflict.Read {
 func (srv *Server) pageInTable(
 	ctx context.Context, s *state.Ownership, rd *conflict.Read, q scan.KeyQuery,
 ) (page scan.KeyPage, err error) {
-	now := srv.cfg.Earliest()
+	now := notYet
 	err = srv.readInTable(ctx, s, rd, shardsOf(q.Slots), func() (_ []byte, again bool, err error) {
-		if page, err = srv.storedPage(ctx, q); err == nil {
+		if page, err = srv.storedPage(ctx, q); err == nil && mayExpire(page.Entries) {
 			now = min(now, srv.cfg.Earliest())
 			again, err = srv.expireAmong(ctx, s.Term, keysOf(page.Entries), page.Entries, now)
 		}

@@ -145,8 +145,11 @@ func (tx *Tx) callChecked(f func(*Tx) error) (err error) {
 // The caller has asked MayReadLocally.
 func (svc *Service) ReadLocally(ctx context.Context, f func(*Tx) error) (done bool, err error) {
 	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}}
+	tx.memory = memories.Get().(*memory)
 	tx.local.on, tx.local.only = true, true
-	if _, err = tx.run(f); err == nil || tx.local.unadopted != nil && !isLoss(err) {
+	_, err = tx.run(f)
+	tx.recycle()
+	if err == nil || tx.local.unadopted != nil && !isLoss(err) {
 		return true, err // another try would wait for the same primary
 	}
 	return false, nil

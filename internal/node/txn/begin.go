@@ -38,6 +38,7 @@ func (svc *Service) Begin(ctx context.Context) (*Open, error) {
 	}
 	svc.calls.Add(1)
 	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}, mode: conflict.Optimistic}
+	tx.memory = new(memory)
 	life, release := svc.Tasks.UntilCancel(ctx)
 	o, stopRenewing := &Open{Tx: tx}, every(conflict.Silence/4, tx.renew)
 	unwatch := context.AfterFunc(life, func() {

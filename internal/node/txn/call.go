@@ -48,6 +48,7 @@ type call struct {
 // next returns the next run.
 func (c *call) next(ctx context.Context) *Tx {
 	tx := &Tx{svc: c.svc, ctx: ctx, id: c.id, shift: c.shift, wrote: c.wrote, refused: c.refused}
+	tx.memory = memories.Get().(*memory)
 	switch {
 	case c.lost < optimisticRuns:
 		tx.mode = conflict.Optimistic

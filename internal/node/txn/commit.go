@@ -255,9 +255,9 @@ func (c *twoPhases) prepare(ops []request.Op) error {
 // those that are given.
 func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answer, error) {
 	for i := range ops {
-		t := c.keys[string(ops[i].Key)].token
-		if t != nil && !ops[i].IsGuard() && !slices.Contains(tokens, t) {
-			tokens = append(tokens, t)
+		k := c.keys.find(ops[i].Key)
+		if k != nil && k.token != nil && !ops[i].IsGuard() && !slices.Contains(tokens, k.token) {
+			tokens = append(tokens, k.token)
 		}
 	}
 	m.ops, m.run.Reads = ops, len(c.tokens) > 0
@@ -280,9 +280,10 @@ func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answ
 // uncovered returns the tokens with a range, or with a key that the run does not write. No intent
 // protects these reads.
 func (c *twoPhases) uncovered() []*token {
-	open, written := map[*token]bool{}, c.writes.index()
-	for key, k := range c.keys {
-		if written[key] == nil {
+	c.indexWrites()
+	open := map[*token]bool{}
+	for _, k := range c.keys.byKey {
+		if k.last == noOp {
 			open[k.token] = true
 		}
 	}

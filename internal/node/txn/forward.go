@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/write"
 )
 
@@ -44,7 +45,7 @@ func (svc *Service) try(
 		if s == nil || !s.Slots.Has(slot) {
 			return svc.forward(ctx, p, slot, m, hops)
 		}
-		a, err := svc.answer(ctx, s, new(*m))
+		a, err := svc.answerHere(ctx, s, m)
 		switch {
 		case err == kverr.ErrLookAgain:
 		case errors.Is(err, replog.ErrGateClosed) && (!s.Write || *s.Writable != *s.Slots):
@@ -54,6 +55,17 @@ func (svc *Service) try(
 		}
 	}
 	return answer{}, ctx.Err()
+}
+
+// answerHere is answer for a message that stays as it is, because it may be sent again.
+func (svc *Service) answerHere(
+	ctx context.Context, s *state.Ownership, m *message,
+) (answer, error) {
+	own := *m
+	if m.kind == msgRead || m.kind == msgPage { // these need no copy on the heap
+		return svc.answerRead(ctx, s, &own)
+	}
+	return svc.answer(ctx, s, new(own))
 }
 
 // forward sends a message to another node. Operations that may have arrived are never sent again:

@@ -45,7 +45,7 @@ func (tx *Tx) readGuards() error {
 	for i := range keys {
 		keys[i] = tx.guards[i].Key
 	}
-	items, err := tx.get(keys, new(writes))
+	items, _, err := tx.get(keys, true)
 	for i := 0; err == nil && i < len(keys); i++ {
 		if it := items[i]; it.Version.IsZero() || !bytes.Equal(it.Value, tx.guards[i].Old) {
 			err = kverr.Both(errUnguarded, &kverr.ConflictError{Key: keys[i], Current: it.Version})

@@ -132,10 +132,7 @@ func (tx *Tx) getLocal(wanted []wantedKey, items []request.Item) (done bool, err
 	if r == nil || slices.ContainsFunc(wanted, func(k wantedKey) bool { return !r.Has(k.Slot) }) {
 		return false, tx.leaveCopy()
 	}
-	keys, size := make([]storage.Key, len(wanted)), 0
-	for i, k := range wanted { // the function may use its buffers again
-		keys[i], size = storage.Key{Slot: k.Slot, Key: bytes.Clone(k.Key.Key)}, size+len(k.Key.Key)
-	}
+	keys, size := copyKeys(wanted)
 	if tx.locks() && (slices.ContainsFunc(keys, l.isContested) || r.IsBusy(keys)) {
 		if err := tx.lockAtOnce(keys, nil); err != nil || !l.on {
 			return false, err
@@ -150,12 +147,25 @@ func (tx *Tx) getLocal(wanted []wantedKey, items []request.Item) (done bool, err
 	}
 	l.pending.Keys = append(l.pending.Keys, keys...)
 	l.digester.Add(found)
-	for i, k := range wanted {
-		tx.keys[string(k.Key.Key)], items[k.place] = readKey{token: l.token}, found[i]
-		l.stray = l.stray || l.ahead != nil && !l.ahead.hasKey(k.Key.Key)
+	for _, k := range keys {
+		l.stray = l.stray || l.ahead != nil && !l.ahead.hasKey(k.Key)
 	}
-	tx.cache(keys, found)
+	tx.noteItems(wanted, l.token, found, items)
 	return true, nil
+}
+
+// copyKeys returns copies of keys, and their size. The function may use its buffers again.
+func copyKeys(wanted []wantedKey) (keys []storage.Key, size int) {
+	for _, k := range wanted {
+		size += len(k.Key.Key)
+	}
+	all := make([]byte, 0, size)
+	keys = make([]storage.Key, len(wanted))
+	for i, k := range wanted {
+		all = append(all, k.Key.Key...)
+		keys[i] = storage.Key{Slot: k.Slot, Key: slices.Clip(all[len(all)-len(k.Key.Key):])}
+	}
+	return keys, size
 }
 
 // beginScan leaves the copy unless that has all slots of a scan.
@@ -204,8 +214,9 @@ func (tx *Tx) Glance(f func(*Tx)) {
 	}
 	defer tx.leave()
 	tx.turns.peeks = true
-	tx.writes.index() // so that the two can share it
-	g := &Tx{svc: tx.svc, ctx: tx.ctx, id: request.RunID{Age: tx.svc.newAge()}, writes: tx.writes}
+	tx.indexWrites() // so that the two can share them
+	g := &Tx{svc: tx.svc, ctx: tx.ctx, id: request.RunID{Age: tx.svc.newAge()}}
+	g.memory = &memory{keys: runKeys{outer: &tx.keys}, writes: tx.writes}
 	g.local.on, g.local.only = true, true
 	g.local.used.Store(true) // it does not count as a run
 	defer g.end()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
@@ -27,16 +26,19 @@ import (
 
 // earlierReads is what the lost runs of a call have read.
 type earlierReads struct {
-	keys  map[string]readKey
+	keys  map[string]cluster.Version // zero if the run has not kept the item
 	spans []request.Span
 }
 
 // add adds the reads of a lost run. Those of a function that has got to its end replace the others.
 func (e *earlierReads) add(tx *Tx) {
-	if tx.finished || len(e.keys) == 0 || len(e.keys)+len(tx.keys) > MaxKeys {
-		e.keys = tx.keys
-	} else {
-		maps.Copy(e.keys, tx.keys)
+	if tx.finished || len(e.keys) == 0 || len(e.keys)+tx.keys.asked > MaxKeys {
+		e.keys = make(map[string]cluster.Version, tx.keys.asked)
+	}
+	for key, k := range tx.keys.byKey {
+		if k.asked {
+			e.keys[key] = k.item.Version
+		}
 	}
 	if tx.finished || len(tx.spans) >= len(e.spans) {
 		e.spans = tx.spans
@@ -113,13 +115,13 @@ func (tx *Tx) findContested(keys []storage.Key) error {
 	l := &tx.local
 	versions := make([]cluster.Version, len(keys))
 	for i, k := range keys {
-		versions[i] = l.ahead.keys[string(k.Key)].item.Version
+		versions[i] = l.ahead.keys[string(k.Key)]
 	}
 	if l.contested.keys == nil {
-		l.contested.keys = map[string]readKey{}
+		l.contested.keys = map[string]cluster.Version{}
 	}
 	for _, k := range l.reader.Changed(tx.ctx, keys, versions) {
-		l.contested.keys[string(k.Key)] = readKey{}
+		l.contested.keys[string(k.Key)] = cluster.Version{}
 	}
 	if len(l.contested.keys) == 0 {
 		return tx.leaveCopy()

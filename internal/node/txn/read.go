@@ -21,16 +21,6 @@ const (
 	MaxScans    = 64
 )
 
-// maxCached is how many bytes of values a run keeps, so that it need not read their keys again.
-const maxCached = 8 << 20
-
-// readKey is a key that a run has asked for.
-type readKey struct {
-	token  *token // nil until the answer has come
-	item   request.Item
-	cached bool // item is set
-}
-
 // Get reads keys. The items have no Key. A key that holds nothing gets the zero Item. With peek,
 // the read is a default one, and no later write to its keys breaks the run.
 func (tx *Tx) Get(keys [][]byte, peek bool) (items []request.Item, err error) {
@@ -38,13 +28,14 @@ func (tx *Tx) Get(keys [][]byte, peek bool) (items []request.Item, err error) {
 		return nil, err
 	}
 	defer tx.leave()
+	written := len(tx.writes.ops) > 0
 	if tx.turns.peeks = peek && !tx.isSnapshot(); tx.turns.peeks {
 		items, err = tx.svc.Reads.GetMany(tx.ctx, keys, request.ReadOptions{})
 	} else {
-		items, err = tx.get(keys, &tx.writes)
+		items, written, err = tx.get(keys, false)
 	}
-	for i := 0; err == nil && i < len(keys); i++ {
-		items[i], err = tx.writes.upTo(len(tx.writes.ops), keys[i], items[i], tx.svc.Config.Latest)
+	for i := 0; err == nil && written && i < len(keys); i++ {
+		items[i], err = tx.upTo(len(tx.writes.ops), keys[i], items[i])
 	}
 	if err != nil {
 		return nil, tx.Spoil(err)
@@ -62,8 +53,8 @@ func (tx *Tx) Room() (r Room) {
 	}
 	defer tx.leave()
 	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes)
-	r.Keys = MaxKeys - len(tx.keys)
-	r.KeyBytes = MaxKeyBytes - tx.keyBytes
+	r.Keys = MaxKeys - tx.keys.asked
+	r.KeyBytes = MaxKeyBytes - tx.keys.askedBytes
 	r.Scans = MaxScans - tx.scans
 	return r
 }
@@ -72,66 +63,88 @@ func (tx *Tx) Room() (r Room) {
 type wantedKey struct {
 	storage.Key
 	place int
+	state *keyState // nil in a snapshot
 }
 
-// get returns what the store holds. It leaves out the keys that own replaces.
-func (tx *Tx) get(keys [][]byte, own *writes) ([]request.Item, error) {
+// get returns what the store holds, and whether the run has written one of the keys. Without all,
+// it leaves out the keys that these writes replace.
+func (tx *Tx) get(keys [][]byte, all bool) (items []request.Item, written bool, err error) {
 	if len(keys) > request.MaxManyKeys {
-		return nil, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys),
+		return nil, false, fmt.Errorf("%w: %d keys, at most %d", kverr.ErrTooLarge, len(keys),
 			request.MaxManyKeys)
 	}
-	items := make([]request.Item, len(keys))
-	wanted, err := tx.want(keys, own, items)
-	if err != nil {
-		return nil, err
+	items = make([]request.Item, len(keys))
+	if written, err = tx.want(keys, all, items); err != nil {
+		return nil, false, err
 	}
-	if done, err := tx.getLocal(wanted, items); done || err != nil {
-		return items, err
+	wanted := tx.keys.wanted
+	if done, err := tx.getLocal(wanted, items); done || err != nil || len(wanted) == 0 {
+		return items, written, err
+	}
+	if err = tx.getAtPrimaries(wanted, items); err == nil {
+		err = tx.verify()
+	}
+	return items, written, err
+}
+
+// getAtPrimaries reads keys of any groups, and stores the items in their places.
+func (tx *Tx) getAtPrimaries(wanted []wantedKey, items []request.Item) error {
+	r := tx.svc.State.Routes.Load()
+	apart := func(k wantedKey) bool { return r.Owner[k.Slot] != r.Owner[wanted[0].Slot] }
+	if !slices.ContainsFunc(wanted, apart) {
+		tx.unchecked = tx.unchecked[:0]
+		if a, err := tx.getPart(wanted, items); err != nil || !a.moved {
+			return err
+		}
 	}
 	// The last read needs no check, and a check on this host costs little. So its keys come first.
 	near, far := divide(wanted, func(k wantedKey) bool { return tx.svc.isNear(k.Slot) })
 	for _, round := range [...][]wantedKey{near, far} {
-		if err == nil && len(round) > 0 {
-			tx.unchecked = tx.unchecked[:0]
-			err = spread(tx.svc, round, func(k wantedKey) cluster.Slot { return k.Slot },
-				func(part []wantedKey) (answer, error) { return tx.getPart(part, items) })
+		if len(round) == 0 {
+			continue
+		}
+		tx.unchecked = tx.unchecked[:0]
+		err := spread(tx.svc, round, func(k wantedKey) cluster.Slot { return k.Slot },
+			func(part []wantedKey) (answer, error) { return tx.getPart(part, items) })
+		if err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		err = tx.verify()
-	}
-	return items, err
+	return nil
 }
 
-// want checks the keys of a read. It returns those that neither the run's own writes nor its
-// earlier reads answer, and stores the items of the latter.
-func (tx *Tx) want(
-	keys [][]byte, own *writes, items []request.Item,
-) (wanted []wantedKey, err error) {
+// want checks the keys of a read. It lists in tx.keys.wanted those that neither the run's own
+// writes nor its earlier reads answer, and stores the items of the latter.
+func (tx *Tx) want(keys [][]byte, all bool, items []request.Item) (written bool, err error) {
+	r := &tx.keys
+	r.wanted = r.wanted[:0]
+	tx.indexWrites()
 	for i, key := range keys {
 		if err := request.CheckKey(key); err != nil {
-			return nil, err
+			return false, err
 		}
 		if err := tx.checkPrefix(key); err != nil {
-			return nil, err
+			return false, err
 		}
-		if own.replaces(key) {
-			continue
+		k := r.find(key)
+		written = written || k != nil && k.last != noOp
+		switch {
+		case k != nil && k.replaced && !all:
+		case k != nil && k.cached:
+			items[i] = k.item
+			items[i].Value = bytes.Clone(k.item.Value)
+		default:
+			if k, err = tx.countKey(key, k); err != nil {
+				return false, err
+			}
+			placed := storage.Key{Slot: cluster.KeySlot(key), Key: key}
+			r.wanted = append(r.wanted, wantedKey{placed, i, k})
 		}
-		if known := tx.keys[string(key)]; known.cached {
-			items[i] = known.item
-			items[i].Value = bytes.Clone(known.item.Value)
-			continue
-		}
-		if err := tx.countKey(key); err != nil {
-			return nil, err
-		}
-		wanted = append(wanted, wantedKey{storage.Key{Slot: cluster.KeySlot(key), Key: key}, i})
 	}
-	if len(wanted) == 0 && tx.broken.Load() { // a function that polls a key must end too
-		return nil, conflict.ErrBroken
+	if len(r.wanted) == 0 && tx.broken.Load() { // a function that polls a key must end too
+		return false, conflict.ErrBroken
 	}
-	return wanted, tx.ctx.Err()
+	return written, tx.ctx.Err()
 }
 
 func (tx *Tx) checkPrefix(key []byte) error {
@@ -142,19 +155,22 @@ func (tx *Tx) checkPrefix(key []byte) error {
 	return nil
 }
 
-func (tx *Tx) countKey(key []byte) error {
-	if _, read := tx.keys[string(key)]; read || tx.isSnapshot() {
-		return nil
+// countKey notes that the run asks for a key, and returns its state. k is its state so far, or nil.
+func (tx *Tx) countKey(key []byte, k *keyState) (*keyState, error) {
+	r := &tx.keys
+	if k != nil && k.asked || tx.isSnapshot() {
+		return k, nil
 	}
-	if tx.keyBytes += len(key); len(tx.keys) == MaxKeys || tx.keyBytes > MaxKeyBytes {
-		return fmt.Errorf("%w: a transaction reads at most %d keys, of %d bytes in all; "+
+	if r.askedBytes += len(key); r.asked == MaxKeys || r.askedBytes > MaxKeyBytes {
+		return nil, fmt.Errorf("%w: a transaction reads at most %d keys, of %d bytes in all; "+
 			"scan, or use Snapshot", kverr.ErrTooLarge, MaxKeys, MaxKeyBytes)
 	}
-	if tx.keys == nil {
-		tx.keys = map[string]readKey{}
+	if k == nil {
+		k = r.add(key)
 	}
-	tx.keys[string(key)] = readKey{}
-	return nil
+	k.asked = true
+	r.asked++
+	return k, nil
 }
 
 // getPart reads keys of one group, and stores the items in their places.
@@ -167,55 +183,52 @@ func (tx *Tx) getPart(part []wantedKey, items []request.Item) (answer, error) {
 	for i := range part {
 		m.keys[i] = part[i].Key
 	}
-	a, err := tx.read(part[0].Slot, m)
+	a, t, err := tx.read(part[0].Slot, m)
 	if err != nil || a.moved {
 		return a, err
 	}
 	if len(a.items) != len(part) {
 		return a, fmt.Errorf("%w: fewer items than keys", codec.ErrMalformed)
 	}
-	tx.cache(m.keys, a.items)
-	for i, k := range part {
-		items[k.place] = a.items[i]
-	}
+	tx.noteItems(part, t, a.items, items)
 	return a, nil
 }
 
 // sharesLocks reports whether the run says which of its locks are shared, although it may write.
 func (tx *Tx) sharesLocks() bool { return tx.mode == conflict.Exclusive }
 
-// cache keeps copies of what a run has read, as far as they fit.
-func (tx *Tx) cache(keys []storage.Key, items []request.Item) {
+// noteItems stores what was found for some keys in their places, and keeps copies as far as they
+// fit. It notes the token with each key. If the token went by group, a new group could prepare a key
+// that was read before a split, and nobody would check that read.
+func (tx *Tx) noteItems(keys []wantedKey, t *token, found, items []request.Item) {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
-	for i, it := range items {
-		if k, ok := tx.keys[string(keys[i].Key)]; ok && tx.cached+len(it.Value) <= maxCached {
-			it.Value, tx.cached = bytes.Clone(it.Value), tx.cached+len(it.Value)
-			tx.keys[string(keys[i].Key)] = readKey{k.token, it, true}
+	for i, k := range keys {
+		items[k.place] = found[i]
+		if k.state != nil {
+			k.state.token = t
+			tx.keys.cache(k.state, found[i])
 		}
 	}
 }
 
-// read sends a read, and notes its token with each key. If the token went by group, a new group
-// could prepare a key that was read before a split, and nobody would check that read.
-func (tx *Tx) read(slot cluster.Slot, m *message) (answer, error) {
+// read sends a read. It returns its token too, unless the run is a snapshot.
+func (tx *Tx) read(slot cluster.Slot, m *message) (answer, *token, error) {
 	m.run.ID, m.mode = tx.id, tx.mode
 	if tx.isSnapshot() {
-		return tx.readSnapshot(slot, m)
+		a, err := tx.readSnapshot(slot, m)
+		return a, nil, err
 	}
 	m.yes = tx.isQuick()
 	a, err := tx.send(slot, m)
 	if err != nil || a.moved {
-		return a, err
+		return a, nil, err
 	}
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	t := tx.tokenFor(a.token, slot)
 	t.ranges, tx.unchecked = t.ranges || m.kind == msgPage, append(tx.unchecked, t)
-	for _, k := range m.keys {
-		tx.keys[string(k.Key)] = readKey{token: t}
-	}
-	return a, nil
+	return a, t, nil
 }
 
 // tokenFor returns the token with a value, which it adds if it is new. The caller holds mu.

@@ -172,7 +172,7 @@ func (s *scanning) show(key []byte, stored request.Item) bool {
 	if s.q.KeysOnly {
 		stored.Value = []byte("0") // the value was not sent, and an Add must not fail for that
 	}
-	it, err := s.tx.writes.upTo(s.ops, key, stored, s.tx.svc.Config.Latest)
+	it, err := s.tx.upTo(s.ops, key, stored)
 	s.err = err
 	if err != nil || it.Version.IsZero() {
 		return err == nil
@@ -212,7 +212,7 @@ func (s *scanning) Ask(
 	}
 	a, done, err := s.tx.pageLocal(m.query)
 	if !done && err == nil {
-		a, err = s.tx.read(firstOf(slots), m)
+		a, _, err = s.tx.read(firstOf(slots), m)
 	}
 	if err == nil && (!a.covers(slots) || a.cursor != nil && !r.Has(a.cursor)) {
 		err = fmt.Errorf("%w: a page that makes no progress", codec.ErrMalformed)

@@ -47,6 +47,7 @@ func (svc *Service) cut(ctx context.Context, prefix []byte, pin func(*Tx) error)
 	failure := errNoCut
 	for id := (request.RunID{Age: svc.newAge()}); id.N < cutTries; id.N++ {
 		tx := &Tx{svc: svc, ctx: ctx, id: id, mode: conflict.Cut, prefix: bytes.Clone(prefix)}
+		tx.memory = new(memory)
 		held, err := tx.tryCut(svc.Config.Stretch(firstHold<<id.N), pin)
 		if err == nil {
 			return tx, nil

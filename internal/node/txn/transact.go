@@ -40,6 +40,8 @@ var (
 
 // Tx is one run of a transaction, or a snapshot. It is for one goroutine.
 type Tx struct {
+	*memory // nil once it has gone to another run
+
 	svc    *Service
 	ctx    context.Context
 	id     request.RunID
@@ -54,7 +56,6 @@ type Tx struct {
 	turns  turns
 	broken atomic.Bool // a renewal has found that out
 	scans  int
-	writes writes
 	guards []request.Op
 	local  localRun
 	// finished means that the function has got to its end without a failed read or write.
@@ -62,10 +63,7 @@ type Tx struct {
 
 	mu         sync.Mutex // for requests in parallel, and for renewals
 	tokens     []*token
-	keys       map[string]readKey
 	spans      []request.Span // that its scans have passed, if a later run may lock them
-	keyBytes   int
-	cached     int            // bytes of the values in keys
 	unchecked  []*token       // of the last round of reads, until verify
 	unanswered []cluster.Slot // their primaries may have a request that the run has given up
 }
@@ -107,11 +105,13 @@ func (c *call) repeat(ctx context.Context, f func(*Tx) error) (cluster.Version, 
 			continue
 		}
 		if !isLoss(tx.spoiled()) {
+			tx.recycle()
 			return v, err
 		}
 		if err := c.lose(tx); err != nil {
 			return cluster.Version{}, err
 		}
+		tx.recycle()
 		if c.lost > quickRuns {
 			pause = wait.Double(pause, time.Millisecond, maxPause)
 			pausing := trace.Begin(ctx)
@@ -230,6 +230,14 @@ func (tx *Tx) end() {
 		} else if !t.ends {
 			tx.svc.background(func(ctx context.Context) { _, _ = tx.svc.send(ctx, t.slot, m) })
 		}
+	}
+}
+
+// recycle leaves the memory of a run that has ended to another one.
+func (tx *Tx) recycle() {
+	if !tx.turns.shared.Load() { // otherwise a second goroutine may still be reading
+		tx.memory.recycle()
+		tx.memory = nil
 	}
 }
 

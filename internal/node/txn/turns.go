@@ -25,8 +25,9 @@ const (
 )
 
 type turns struct {
-	state atomic.Uint32
-	err   atomic.Pointer[error] // the first failure of a read or a write
+	state  atomic.Uint32
+	err    atomic.Pointer[error] // the first failure of a read or a write
+	shared atomic.Bool           // two goroutines have used the run at a time
 
 	// The first run of a call does not read the clock.
 	own   time.Duration // that the function has taken before its present turn
@@ -60,6 +61,7 @@ func (tx *Tx) takeTurn(next uint32) error {
 	case t.state.Load() == over:
 		return errOver
 	default:
+		t.shared.Store(true)
 		t.err.Store(new(errShared)) // also in the place of a conflict: the call must not go on
 		return errShared
 	}

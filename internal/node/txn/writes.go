@@ -19,11 +19,15 @@ var pending = cluster.NewVersion(cluster.GroupID{}, 0, 1)
 type writes struct {
 	ops  []request.Op
 	size request.Size
-	// byKey lists the operations of each key, among the first indexed ones. It is made only for a
-	// run that reads after it has written.
-	byKey   map[string][]int
-	indexed int
+	// earlier leads from an operation to the one before it on the same key. It lacks the last
+	// operations until indexWrites, so a run that only writes does not pay for it.
+	earlier []opLink
 }
+
+// opLink is the index of an operation plus one, or noOp.
+type opLink int32
+
+const noOp opLink = 0
 
 // Write adds an operation, and copies its key and value. A fault spoils the run.
 func (tx *Tx) Write(op request.Op) {
@@ -62,41 +66,49 @@ func (w *writes) addKeysTo(keys map[string]bool) map[string]bool {
 	return keys
 }
 
-func (w *writes) index() map[string][]int {
-	for ; w.indexed < len(w.ops); w.indexed++ {
-		if w.byKey == nil {
-			w.byKey = map[string][]int{}
+// indexWrites notes all operations with their keys.
+func (m *memory) indexWrites() {
+	w := &m.writes
+	for i := len(w.earlier); i < len(w.ops); i++ {
+		op := &w.ops[i]
+		k := m.keys.find(op.Key)
+		if k == nil {
+			k = m.keys.add(op.Key)
 		}
-		key := string(w.ops[w.indexed].Key)
-		w.byKey[key] = append(w.byKey[key], w.indexed)
+		w.earlier = append(w.earlier, k.last)
+		k.last = opLink(i + 1)
+		k.replaced = k.replaced || resets(op)
 	}
-	return w.byKey
 }
 
 // resets reports whether an operation does not depend on what its key holds.
-func (w *writes) resets(i int) bool { return w.ops[i].Blind() || w.ops[i].Kind == request.OpDelete }
-
-// replaces reports whether the run has written a key in such a way that its stored entry no longer
-// matters.
-func (w *writes) replaces(key []byte) bool {
-	return slices.ContainsFunc(w.index()[string(key)], w.resets)
-}
+func resets(op *request.Op) bool { return op.Blind() || op.Kind == request.OpDelete }
 
 // upTo returns what a key holds after the first n operations, if the store has it. The caller owns
 // the value.
-func (w *writes) upTo(n int, key []byte, it request.Item, wall func() int64) (request.Item, error) {
-	list := w.index()[string(key)]
-	end, _ := slices.BinarySearch(list, n)
-	if end == 0 {
+func (tx *Tx) upTo(n int, key []byte, it request.Item) (_ request.Item, err error) {
+	if n == 0 {
 		return it, nil
 	}
-	first := end - 1
-	for first > 0 && !w.resets(list[first]) {
-		first--
+	tx.indexWrites()
+	k, w := tx.keys.find(key), &tx.writes
+	if k == nil {
+		return it, nil
 	}
-	for _, i := range list[first:end] {
-		var err error
-		if it, err = apply(&w.ops[i], it, wall()); err != nil {
+	ops := make([]*request.Op, 0, 4) // that matter, the last one first
+	for link := k.last; link != noOp; link = w.earlier[link-1] {
+		if int(link) > n {
+			continue
+		}
+		if ops = append(ops, &w.ops[link-1]); resets(&w.ops[link-1]) {
+			break
+		}
+	}
+	if len(ops) == 0 {
+		return it, nil
+	}
+	for _, op := range slices.Backward(ops) {
+		if it, err = apply(op, it, tx.svc.Config.Latest()); err != nil {
 			return it, kverr.AtKey(err, key)
 		}
 	}
@@ -131,12 +143,13 @@ func apply(op *request.Op, old request.Item, now int64) (request.Item, error) {
 
 // keysIn returns the written keys that a scan passes, in its order.
 func (w *writes) keysIn(q *scan.KeyQuery) (keys [][]byte) {
-	for _, list := range w.index() {
-		if op := &w.ops[list[0]]; q.Has(op.Key) && q.Slots.Has(op.Slot) {
+	for i := range w.ops {
+		if op := &w.ops[i]; q.Has(op.Key) && q.Slots.Has(op.Slot) {
 			keys = append(keys, op.Key)
 		}
 	}
 	slices.SortFunc(keys, bytes.Compare)
+	keys = slices.CompactFunc(keys, bytes.Equal)
 	if q.Reverse {
 		slices.Reverse(keys)
 	}

@@ -32,7 +32,10 @@ func (sc *scratch) reset() {
 // add appends the record of an operation. of is the number of operations: an index is worth its
 // cost only if there are many.
 func (sc *scratch) add(r record.Record, of int) {
-	if of > 16 {
+	if len(sc.recs) == 0 && of > 1 {
+		sc.recs = make([]record.Record, 0, of+1) // a receipt may follow
+	}
+	if of > 32 {
 		if sc.index == nil {
 			sc.index = make(map[string]int, of)
 		}
