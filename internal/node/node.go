@@ -215,7 +215,9 @@ func (n *Node) startMemberLoops() {
 
 // openRequests makes the parts that serve reads, writes and transactions.
 func (n *Node) openRequests() {
+	busy := new(conflict.BusyKeys)
 	table := conflict.New(conflict.Options{
+		Busy:    busy,
 		Stretch: n.cfg.Stretch, Overload: &n.state.Overload, SnapshotBytes: n.cfg.SnapshotBytes, Time: n.cfg.Time,
 		Patience: func() time.Duration { return n.state.RequestTimeout(false) },
 	})
@@ -239,7 +241,7 @@ func (n *Node) openRequests() {
 	})
 	n.Transactions = txn.New(txn.Env{
 		Config: n.cfg, State: n.state, Log: n.ring, Tasks: n.tasks, Table: table,
-		Peers: n.Peers, Writes: n.Writes, Reads: n.Reads, Link: n.link,
+		Peers: n.Peers, Writes: n.Writes, Reads: n.Reads, Link: n.link, Busy: busy,
 		Capture: func(slots cluster.SlotSet, since txn.Since) (txn.Capture, error) {
 			return n.Backups.Capture(slots, since)
 		},

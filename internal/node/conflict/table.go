@@ -27,6 +27,8 @@ type Options struct {
 	Time *clustertime.Clock
 	// Overload counts the requests that are turned away. It may be nil.
 	Overload *admit.Record
+	// Busy hears over which keys runs lose. It may be nil.
+	Busy *BusyKeys
 }
 
 // Table is the conflict table of one node.

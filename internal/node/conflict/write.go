@@ -144,6 +144,9 @@ func (t *Table) breakReaders(recs []record.Record, but *Run) {
 			case e.read != nil:
 				e.read.note(r.Key)
 			default:
+				if len(losers) == 0 && e.span == nil {
+					t.o.Busy.noteLoss(e.key)
+				}
 				losers = append(losers, h)
 			}
 			return true

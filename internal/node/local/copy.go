@@ -25,6 +25,7 @@ type Env struct {
 	Tasks  *wait.Tasks
 	Link   *uplink.Tracker
 	Reads  *read.Server
+	Busy   *conflict.BusyKeys
 	// WritesOf returns the records that an intent will write, by its stored value.
 	WritesOf func(slot cluster.Slot, value []byte) ([]record.Record, error)
 }
@@ -105,7 +106,8 @@ type Copy struct {
 // The caller reports that with Heard, Arrive and Applied, and calls End before anything else may
 // change the store.
 func (cs *Copies) Follow(link *uplink.Link, at cluster.LSN) *Copy {
-	c := &Copy{Copies: cs, link: link, table: conflict.New(conflict.Options{}), applied: at}
+	c := &Copy{Copies: cs, link: link, applied: at}
+	c.table = conflict.New(conflict.Options{Busy: cs.env.Busy})
 	c.changes.forget(at) // a sync does not tell what is committed
 	engine := cs.env.Config.Engine
 	_, c.onDisk = engine.(storage.Durable)

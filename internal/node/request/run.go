@@ -37,6 +37,8 @@ type Run struct {
 	Local *ReadSet
 	// Stager is set if the run spans groups. It is not forwarded.
 	Stager Stager
+	// Logged, if set, is called once the commit is in this node's log. It is not forwarded.
+	Logged func()
 }
 
 // Stager turns the records of a prepare into intents, or adds the decision to those of a last

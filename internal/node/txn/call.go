@@ -37,6 +37,8 @@ type call struct {
 	works      bool // its function has taken more than aheadWork
 	noRoom     bool // its last run was broken because a primary had too many ranges
 
+	hold *conflict.Hold // nil while no key is busy
+
 	// The next run gets these.
 	shift   int64
 	wrote   map[string]bool
@@ -57,6 +59,7 @@ func (c *call) next(ctx context.Context) *Tx {
 	default:
 		tx.mode = conflict.Exclusive
 	}
+	tx.hold = c.holdFor(tx.mode)
 	switch tx.local.mayLockAhead = c.svc.MayReadLocally(); {
 	case !tx.local.mayLockAhead:
 	case !tx.locks():
@@ -94,6 +97,9 @@ func (c *call) lose(tx *Tx) error {
 		return nil
 	}
 	c.lost++
+	if conflict.Dbg("skip") && c.lost == 1 && l.lostAtCopy && c.hold.Key() != "" {
+		c.lost++
+	}
 	if errors.Is(tx.spoiled(), kverr.ErrConflict) {
 		c.svc.conflicts.Add(1)
 	}

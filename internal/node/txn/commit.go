@@ -29,10 +29,12 @@ const (
 // commit makes the run's writes happen. Without writes there is nothing to do: each read at a
 // primary has checked the earlier ones, and checkOutcome sees to those of a copy.
 func (tx *Tx) commit() (cluster.Version, error) {
+	tx.hold.Waits()
 	switch {
 	case len(tx.guards) > 0:
 		return tx.commitGuarded()
 	case len(tx.writes.ops) == 0:
+		tx.hold.Pass()
 		return cluster.Version{}, nil
 	}
 	return tx.commitOps(tx.writes.ops)
@@ -57,6 +59,7 @@ func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 			return v, err
 		}
 	}
+	tx.hold.Pass()
 	if err := tx.adopt(false); err != nil {
 		return cluster.Version{}, err
 	}
@@ -90,6 +93,7 @@ func (tx *Tx) commitInOne(ops []request.Op) (cluster.Version, error) {
 	for _, t := range tx.tokens {
 		run.Tokens = append(run.Tokens, t.value)
 	}
+	tx.passBatonWith(run, ops[0].Slot)
 	v, err := tx.svc.Writes.Write(tx.ctx, ops,
 		request.WriteOptions{Run: run, Request: &request.Request{Source: request.DrawnID}})
 	for _, t := range tx.tokens {

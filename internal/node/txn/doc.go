@@ -4,6 +4,7 @@
 //
 //	transact.go   runs the function until a run succeeds
 //	call.go       decides from the lost runs how the next one reads
+//	baton.go      lets one call at a time read a busy key
 //	turns.go      tells the function's time from that of its reads, and refuses a second goroutine
 //	keys.go       has what a run knows of each key
 //	read.go       reads, and checks that all reads are of one state

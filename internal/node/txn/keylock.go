@@ -62,10 +62,7 @@ func (l *KeyLock) Take(ctx context.Context, lost int) (it request.Item, taken bo
 
 func (l *KeyLock) canAsk() bool { return !l.localOnly || l.isHere() }
 
-func (l *KeyLock) isHere() bool {
-	s := l.svc.State.Serving.Load()
-	return s != nil && s.Slots.Has(cluster.KeySlot(l.key))
-}
+func (l *KeyLock) isHere() bool { return l.svc.isHere(cluster.KeySlot(l.key)) }
 
 // Write is Server.Write. If the lock is taken, the write passes it, and ends it.
 func (l *KeyLock) Write(

@@ -63,7 +63,7 @@ func (tx *Tx) readerFor(slot cluster.Slot) *local.Reader {
 	if l.reader != nil {
 		return l.reader
 	}
-	if s := tx.svc.State.Serving.Load(); s != nil && s.Slots.Has(slot) {
+	if tx.svc.isHere(slot) {
 		return nil
 	}
 	tx.mu.Lock()

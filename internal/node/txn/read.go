@@ -78,6 +78,9 @@ func (tx *Tx) get(keys [][]byte, all bool) (items []request.Item, written bool, 
 		return nil, false, err
 	}
 	wanted := tx.keys.wanted
+	if err := tx.awaitBaton(wanted); err != nil {
+		return nil, false, err
+	}
 	if done, err := tx.getLocal(wanted, items); done || err != nil || len(wanted) == 0 {
 		return items, written, err
 	}
@@ -220,6 +223,7 @@ func (tx *Tx) read(slot cluster.Slot, m *message) (answer, *token, error) {
 		return a, nil, err
 	}
 	m.yes = tx.isQuick()
+	tx.passBatonUnlessHere(slot)
 	a, err := tx.send(slot, m)
 	if err != nil || a.moved {
 		return a, nil, err

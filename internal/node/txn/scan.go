@@ -210,6 +210,7 @@ func (s *scanning) Ask(
 	if s.tx.sharesLocks() && !s.wrote {
 		m.shared = 1
 	}
+	s.tx.hold.Waits()
 	a, done, err := s.tx.pageLocal(m.query)
 	if !done && err == nil {
 		a, _, err = s.tx.read(firstOf(slots), m)

@@ -14,6 +14,12 @@ import (
 // groupsAtOnce is how many groups a call asks at the same time.
 const groupsAtOnce = 16
 
+// isHere reports whether this node serves a slot.
+func (svc *Service) isHere(slot cluster.Slot) bool {
+	s := svc.State.Serving.Load()
+	return s != nil && s.Slots.Has(slot)
+}
+
 // isNear reports whether the primary of a slot is on this host.
 func (svc *Service) isNear(slot cluster.Slot) bool {
 	t, _ := svc.State.Routes.Load().To(slot)

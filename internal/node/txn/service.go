@@ -26,6 +26,7 @@ type Env struct {
 	Log    *replog.Log
 	Tasks  *wait.Tasks
 	Table  *conflict.Table
+	Busy   *conflict.BusyKeys
 	Peers  *forward.Server
 	Writes *write.Server
 	Reads  *read.Server
@@ -52,7 +53,7 @@ type Service struct {
 func New(env Env) *Service {
 	svc := &Service{Env: env}
 	svc.Copies = local.New(local.Env{Config: env.Config, State: env.State, Tasks: env.Tasks,
-		Link: env.Link, Reads: env.Reads, WritesOf: writesOf})
+		Link: env.Link, Reads: env.Reads, Busy: env.Busy, WritesOf: writesOf})
 	svc.ledger.init(env.Table)
 	svc.Peers.Register(forward.Handler{Answer: svc.answerForwarded, Reads: isRead},
 		forward.Message, forward.MessageOnce)

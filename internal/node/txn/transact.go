@@ -53,6 +53,7 @@ type Tx struct {
 	wrote   map[string]bool
 	refused bool // the commit of an earlier run has not met a condition: see commitGuarded
 
+	hold   *conflict.Hold // nil if the run takes no batons
 	turns  turns
 	broken atomic.Bool // a renewal has found that out
 	scans  int
@@ -84,6 +85,7 @@ func (svc *Service) Transact(
 ) (cluster.Version, error) {
 	svc.calls.Add(1)
 	c := call{svc: svc, readOnly: readOnly, id: request.RunID{Age: svc.newAge()}}
+	defer func() { c.hold.Pass() }()
 	v, err := c.repeat(ctx, f)
 	late := errors.Is(err, context.DeadlineExceeded)
 	if c.noRoom && late && !errors.Is(err, kverr.ErrUnconfirmed) {
@@ -99,12 +101,16 @@ func (c *call) repeat(ctx context.Context, f func(*Tx) error) (cluster.Version, 
 		tx := c.next(ctx)
 		v, err := tx.run(f)
 		if tx.awaitsTime() {
+			c.hold.Pass()
 			if err := svc.State.NeedTime(ctx); err != nil {
 				return cluster.Version{}, err
 			}
 			continue
 		}
 		if !isLoss(tx.spoiled()) {
+			if err == nil {
+				c.hold.Committed(tx.hasWritten)
+			}
 			tx.recycle()
 			return v, err
 		}
@@ -225,7 +231,7 @@ func (tx *Tx) end() {
 	}
 	m := &message{kind: msgEnd, run: request.Run{ID: tx.id}}
 	for _, t := range tx.known() {
-		if s := tx.svc.State.Serving.Load(); s != nil && s.Slots.Has(t.slot) && !t.ends {
+		if tx.svc.isHere(t.slot) && !t.ends {
 			tx.svc.Table.End(tx.id)
 		} else if !t.ends {
 			tx.svc.background(func(ctx context.Context) { _, _ = tx.svc.send(ctx, t.slot, m) })

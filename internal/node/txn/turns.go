@@ -76,6 +76,7 @@ func (tx *Tx) takeTurn(next uint32) error {
 func (tx *Tx) leave() {
 	if !tx.turns.peeks {
 		tx.beginFunction()
+		tx.hold.Works()
 	}
 	tx.turns.state.CompareAndSwap(inMethod, inFunction)
 }

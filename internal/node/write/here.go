@@ -47,6 +47,9 @@ func (srv *Server) writeHere(
 	sc.wait = nil
 	sc.now = 0
 	scratchPool.Put(sc)
+	if lsn > 0 && o.Run != nil && o.Run.Logged != nil {
+		o.Run.Logged()
+	}
 	switch {
 	case lsn > 0:
 		return srv.answerAppended(ctx, r, lsn, o, err)
