@@ -22,7 +22,7 @@ const (
 	// Such holders may waste one part in wasteShare of the time. If they are ahead of that by more
 	// than maxDebt, the key does without its baton until the share is right again.
 	wasteShare = 10
-	maxDebt    = 100 * time.Millisecond
+	maxDebt    = 200 * time.Millisecond
 	// maxStreak is how many calls in a row may pass one that has read nothing yet.
 	maxStreak = 4
 )
@@ -49,7 +49,8 @@ type baton struct {
 	holder *Hold
 	// The calls of urgent have read other keys, which may change while they wait.
 	urgent, others []*Hold
-	streak         int // how many of urgent have just gone first
+	streak         int       // how many of urgent have just gone first
+	formed         time.Time // since when calls have been waiting
 
 	timer      *time.Timer // runs while calls wait
 	steps      uint32      // of the holder, at the last tick
@@ -66,24 +67,17 @@ func (h *Hold) Take(ctx context.Context, t *Table, keys []storage.Key, urgent bo
 	if h == nil {
 		return nil
 	}
-	ready := h.join(keys, urgent)
-	if ready == nil {
-		return nil
-	}
-	for w := (Wait{obstacle: ready, first: time.Now()}); ; {
-		err := t.Await(ctx, &w)
-		if err != nil {
+	for w := h.join(keys, urgent); w != nil; w = h.recheck(w) {
+		if err := t.Await(ctx, w); err != nil {
 			h.Pass()
 			return err
 		}
-		if h.recheck(&w) {
-			return nil
-		}
 	}
+	return nil
 }
 
 // join takes a baton, or a place in its queue. It returns nil if the call need not wait.
-func (h *Hold) join(keys []storage.Key, urgent bool) <-chan struct{} {
+func (h *Hold) join(keys []storage.Key, urgent bool) *Wait {
 	b := h.of
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -104,18 +98,20 @@ func (h *Hold) join(keys []storage.Key, urgent bool) <-chan struct{} {
 	} else {
 		k.others = append(k.others, h)
 	}
+	now := time.Now()
 	if h.found == 0 {
+		k.formed = now
 		k.watch(b)
 	}
-	return h.ready
+	return &Wait{obstacle: h.ready, first: now, formed: k.formed}
 }
 
-// recheck reports whether the wait is over. Otherwise it notes whether the queue drains.
-func (h *Hold) recheck(w *Wait) bool {
+// recheck returns nil if the wait is over. Otherwise it notes whether the queue drains.
+func (h *Hold) recheck(w *Wait) *Wait {
 	h.of.mu.Lock()
 	defer h.of.mu.Unlock()
 	if h.ready == nil {
-		return true
+		return nil
 	}
 	found := 0
 	for _, queue := range [...][]*Hold{h.key.urgent, h.key.others} {
@@ -124,7 +120,7 @@ func (h *Hold) recheck(w *Wait) bool {
 		}
 	}
 	w.jammed = !admit.Drains(h.key.waiting(), found)
-	return false
+	return w
 }
 
 // Waits notes that the call reads or commits, and may wait for the store.
@@ -137,7 +133,7 @@ func (h *Hold) Waits() {
 // Works notes that the function goes on.
 func (h *Hold) Works() {
 	if h != nil && h.took {
-		h.steps.Store(h.steps.Load() | 1 + 1)
+		h.steps.Store((h.steps.Load() | 1) + 1)
 	}
 }
 

@@ -94,7 +94,7 @@ func (svc *Service) answerRead(
 	} else {
 		a.items, a.cursor, err = svc.Reads.ReadPage(ctx, s, run, m.query, m.shared)
 	}
-	if err == nil { // the run may have been broken while the read waited for the commit point
+	if err == nil && !m.goesOn { // the run may have been broken while the read waited
 		_, err = svc.Table.Check(m.run.ID, []uint64{a.token}, s)
 	}
 	if err != nil {

@@ -28,6 +28,9 @@ func (tx *Tx) awaitBaton(wanted []wantedKey) error {
 	if tx.hold == nil || len(wanted) == 0 {
 		return nil
 	}
+	if conflict.Dbg("primary") && !tx.svc.isHere(wanted[0].Slot) {
+		return nil
+	}
 	keys := make([]storage.Key, 0, 16)
 	for _, k := range wanted {
 		keys = append(keys, k.Key)

@@ -97,9 +97,6 @@ func (c *call) lose(tx *Tx) error {
 		return nil
 	}
 	c.lost++
-	if conflict.Dbg("skip") && c.lost == 1 && l.lostAtCopy && c.hold.Key() != "" {
-		c.lost++
-	}
 	if errors.Is(tx.spoiled(), kverr.ErrConflict) {
 		c.svc.conflicts.Add(1)
 	}

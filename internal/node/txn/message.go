@@ -49,6 +49,9 @@ type message struct {
 	// shared is how many of the last keys need only a shared lock, or 1 for such a page. It is left
 	// out if it is 0.
 	shared int
+	// goesOn asks for the answer even if the run is broken after its read, while that waits for the
+	// commit point. It is not forwarded.
+	goesOn bool
 	hold   time.Duration // for how long a cut holds off writes
 	locks  *read.Locks
 	plain  bool  // a primary of v0.6 then waits for no replica; this release ignores it

@@ -223,6 +223,9 @@ func (tx *Tx) read(slot cluster.Slot, m *message) (answer, *token, error) {
 		return a, nil, err
 	}
 	m.yes = tx.isQuick()
+	// A run that writes nothing is done with its last read. It should not come to lock a busy key
+	// only because the next writer has woken before it.
+	m.goesOn = tx.id.N > 0 && !tx.locks() && len(tx.wrote) == 0
 	tx.passBatonUnlessHere(slot)
 	a, err := tx.send(slot, m)
 	if err != nil || a.moved {

@@ -1,0 +1,141 @@
+package txn_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvtest"
+)
+
+var busyKey = []byte("busy")
+
+// withTwoHosts calls f with the primary's node and another one. A round trip takes 2 ms.
+func withTwoHosts(t *testing.T, f func(t *testing.T, primary, other *kv.Node)) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewHosts(t, 3)
+		c.Settle()
+		for i := range 3 {
+			c.SlowLink(i, (i+1)%3, time.Millisecond)
+			c.SlowLink((i+1)%3, i, time.Millisecond)
+		}
+		p := c.Primary(busyKey)
+		f(t, c.Node(p), c.Node((p+1)%3))
+	})
+}
+
+// crowd is clients that wait for their answers.
+type crowd struct {
+	t           *testing.T
+	wg          sync.WaitGroup
+	over        atomic.Bool
+	calls, runs atomic.Int64
+}
+
+func (c *crowd) add(n *kv.Node, clients int, f func(*kv.Tx) error) *crowd {
+	for range clients {
+		time.Sleep(700 * time.Microsecond)
+		c.wg.Go(func() {
+			for !c.over.Load() {
+				err := n.Transact(c.t.Context(), func(tx *kv.Tx) error {
+					c.runs.Add(1)
+					return f(tx)
+				})
+				if err != nil {
+					c.t.Error(err)
+					return
+				}
+				c.calls.Add(1)
+			}
+		})
+	}
+	return c
+}
+
+// during returns how many calls and runs the crowd makes in some time.
+func (c *crowd) during(d time.Duration) (calls, runs int64) {
+	calls, runs = c.calls.Load(), c.runs.Load()
+	time.Sleep(d)
+	return c.calls.Load() - calls, c.runs.Load() - runs
+}
+
+func (c *crowd) stop() {
+	c.over.Store(true)
+	c.wg.Wait()
+}
+
+func readBusy(tx *kv.Tx) ([]byte, error) {
+	old, err := tx.Get(busyKey)
+	if errors.Is(err, kv.ErrNotFound) {
+		err = nil
+	}
+	return old, err
+}
+
+func raiseBusy(tx *kv.Tx) error {
+	old, err := readBusy(tx)
+	tx.Set(busyKey, fmt.Append(nil, len(old)))
+	return err
+}
+
+func TestCallsOnABusyKeyLoseFewRuns(t *testing.T) {
+	withTwoHosts(t, func(t *testing.T, primary, other *kv.Node) {
+		for name, n := range map[string]*kv.Node{"the primary's host": primary, "another": other} {
+			writers := (&crowd{t: t}).add(n, 32, raiseBusy)
+			time.Sleep(500 * time.Millisecond)
+			calls, runs := writers.during(200 * time.Millisecond)
+			writers.stop()
+			if calls < 45 || runs > calls*11/10 {
+				t.Errorf("on %s, %d calls have taken %d runs", name, calls, runs)
+			}
+		}
+	})
+}
+
+// Each slow function has the baton when it begins to stall. It writes nothing, so it loses no run
+// and takes no lock.
+func TestTransactionsKeepTheirRateBesideSlowFunctions(t *testing.T) {
+	type stall func(ctx context.Context, here, there *kv.Node) error
+	for name, stall := range map[string]stall{
+		"sleeps": func(context.Context, *kv.Node, *kv.Node) error {
+			time.Sleep(time.Second)
+			return nil
+		},
+		"calls another host": func(ctx context.Context, _, there *kv.Node) error {
+			return there.Set(ctx, []byte("elsewhere"), nil)
+		},
+		"nests a transaction": func(ctx context.Context, here, _ *kv.Node) error {
+			return here.Transact(ctx, func(tx *kv.Tx) error {
+				_, err := readBusy(tx)
+				tx.Set([]byte("nested"), nil)
+				return err
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTwoHosts(t, func(t *testing.T, primary, other *kv.Node) {
+				const span = 500 * time.Millisecond
+				writers := (&crowd{t: t}).add(primary, 8, raiseBusy)
+				defer writers.stop()
+				time.Sleep(100 * time.Millisecond)
+				alone, _ := writers.during(span)
+				slow := (&crowd{t: t}).add(primary, 16, func(tx *kv.Tx) error {
+					if _, err := readBusy(tx); err != nil {
+						return err
+					}
+					return stall(tx.Context(), primary, other)
+				})
+				defer slow.stop()
+				beside, _ := writers.during(span)
+				if beside < alone*9/10 {
+					t.Errorf("%d calls alone, and %d beside the slow ones", alone, beside)
+				}
+			})
+		})
+	}
+}
