@@ -124,8 +124,27 @@ func (srv *Server) Lock(
 	if err != nil {
 		return v, err
 	}
-	last := srv.ring.Last()
-	return s.Term.Version(last), srv.ConfirmRead(ctx, s, last)
+	// To wait for the end of the log would take one more commit under load, with the locks held.
+	seen := srv.lastChange(s.Term, l.covers())
+	if conflict.Dbg("end") {
+		seen = srv.ring.Last()
+	}
+	if err := srv.ConfirmRead(ctx, s, seen); err != nil {
+		return v, err
+	}
+	return s.Term.Version(s.Term.Committed()), nil
+}
+
+// covers returns a function that reports whether a key is among the locked ones.
+func (l *Locks) covers() func(cluster.Slot, []byte) bool {
+	keys := make(map[string]bool, len(l.Keys))
+	for _, k := range l.Keys {
+		keys[string(k.Key)] = true
+	}
+	return func(slot cluster.Slot, key []byte) bool {
+		return keys[string(key)] || slices.ContainsFunc(l.Spans,
+			func(span request.Span) bool { return span.Slots.Has(slot) && span.Has(key) })
+	}
 }
 
 // StoredKeys returns what the store of a replica shows, as ReadKeys would. It checks nothing.
