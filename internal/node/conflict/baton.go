@@ -15,8 +15,8 @@ import (
 // nothing: writes, locks and other nodes know nothing of it.
 
 const (
-	// A holder loses the baton to a waiter if its function has neither read nor written for a
-	// whole batonTick, or if one run has had it for batonLimit.
+	// A holder loses the baton if its function has neither read nor written for a whole batonTick,
+	// or if it has kept others waiting for batonLimit.
 	batonTick  = time.Millisecond
 	batonLimit = 25 * time.Millisecond
 	// Such holders may waste one part in wasteShare of the time. If they are ahead of that by more
@@ -52,10 +52,11 @@ type baton struct {
 	streak         int       // how many of urgent have just gone first
 	formed         time.Time // since when calls have been waiting
 
-	timer      *time.Timer // runs while calls wait
-	steps      uint32      // of the holder, at the last tick
-	ticks      int         // since the holder's run has had the baton
-	debt, rest time.Time
+	timer *time.Timer // runs while calls wait
+	steps uint32      // of the holder, at the last tick
+	ticks int         // since calls have waited for this holder
+	debt  time.Time   // when the wasted time will be within its share again
+	rest  time.Time   // until then nobody takes the baton
 }
 
 func (b *baton) waiting() int { return len(b.urgent) + len(b.others) }
@@ -177,7 +178,8 @@ func (h *Hold) pass() {
 // handOn gives the baton to the next call, if there is one.
 func (b *baton) handOn() {
 	queue := &b.urgent
-	if b.streak++; len(b.urgent) == 0 || b.streak > maxStreak && len(b.others) > 0 {
+	b.streak++
+	if len(b.urgent) == 0 || b.streak > maxStreak && len(b.others) > 0 {
 		queue, b.streak = &b.others, 0
 	}
 	b.holder, b.ticks = nil, 0
@@ -215,10 +217,8 @@ func (b *baton) tick() {
 	b.ticks++
 	switch had := time.Duration(b.ticks) * batonTick; {
 	case had >= batonLimit:
-		dbgLong.Add(1)
 		b.lapse(had)
 	case b.steps == before && b.steps%2 == 0:
-		dbgSilent.Add(1)
 		b.lapse(2 * batonTick)
 	}
 }
@@ -228,8 +228,8 @@ func (b *baton) lapse(wasted time.Duration) {
 	now := time.Now()
 	b.holder.slow = true
 	b.holder.pass()
-	if b.debt = later(b.debt, now).Add(wasteShare * wasted); b.debt.Sub(now) > maxDebt {
-		dbgRest.Add(1)
+	b.debt = later(b.debt, now).Add(wasteShare * wasted)
+	if b.debt.Sub(now) > maxDebt {
 		b.rest = b.debt
 		for b.holder != nil {
 			b.holder.pass()

@@ -82,7 +82,8 @@ func TestCallKeepsTheBatonOfItsBusiestKey(t *testing.T) {
 
 // Each of these holders would keep the baton for ever.
 func TestHoldersThatStallCostLittleTime(t *testing.T) {
-	for name, stall := range map[string]func(*Hold){"function": (*Hold).Works, "store": (*Hold).Waits} {
+	stalls := map[string]func(*Hold){"function": (*Hold).Works, "store": (*Hold).Waits}
+	for name, stall := range stalls {
 		inContest(t, func(c *contest) {
 			c.use("counter", 100, 1)
 			began := time.Now()

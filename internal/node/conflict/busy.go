@@ -16,8 +16,8 @@ const (
 	maxSeen = 8
 	// The reads of a key count half after each busySpan.
 	busySpan = time.Second
-	// A key has a baton while at least minWriters of the last calls that have read it also wrote it.
-	// Otherwise it is better that its readers run side by side, and sometimes lose.
+	// A key has a baton while minWriters of the last calls that have read it have also written it.
+	// With fewer, it is better that its readers run side by side, and sometimes lose.
 	minWriters = 0.25
 	lastCalls  = 16
 )
@@ -41,7 +41,7 @@ type busyKey struct {
 
 // NewHold returns the Hold for a call, or nil if no key is busy.
 func (b *BusyKeys) NewHold() *Hold {
-	if !b.any.Load() || dbg("off") {
+	if !b.any.Load() {
 		return nil
 	}
 	b.mu.Lock()
@@ -54,10 +54,10 @@ func (b *BusyKeys) NewHold() *Hold {
 
 // age begins a span, and forgets the keys that nobody reads any more.
 func (b *BusyKeys) age() {
-	dbgPrint(b)
 	b.since = time.Now()
 	for name, k := range b.keys {
-		if k.reads /= 2; k.reads == 0 && k.holder == nil {
+		k.reads /= 2
+		if k.reads == 0 && k.holder == nil {
 			delete(b.keys, name)
 		}
 	}

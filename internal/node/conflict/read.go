@@ -28,6 +28,7 @@ type Read struct {
 	scope   scope
 	reverse bool
 	adopts  bool
+	ahead   bool
 	hit     []byte // the first key in the read's direction that was written since it began
 }
 
@@ -127,7 +128,7 @@ func (rd *Read) tryEnter() (*Wait, error) {
 		rd.scope.use, rd.scope.uses = request.Shares, nil
 		fallthrough
 	case rd.mode == Exclusive:
-		w = t.admit(&rd.asker, rd.scope, rd.run)
+		w = t.admitInGrace(rd)
 	case rd.mode == Cut:
 		w = t.giveWay(&rd.asker, rd.scope, rd.run)
 	}

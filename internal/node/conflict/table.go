@@ -91,6 +91,8 @@ type holder struct {
 	number  uint64        // of an intent: its place in Table.prepared
 	wounded bool          // of an intent: an older request waits for it
 	adds    bool          // of an intent: it has additions
+	ahead   bool          // of a run: it has taken its last locks ahead (grace.go)
+	blocked bool          // of a run: its last request has to wait
 	broken  bool          // of a run
 	why     error         // of a broken run: nil, or an error that says more than ErrBroken
 	wanted  time.Time     // of a run: when a request first waited for one of its locks

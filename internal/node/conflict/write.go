@@ -46,7 +46,9 @@ func (t *Table) Admit(w *Writer, ops []request.Op, owner any) (*Wait, error) {
 			w.Uses[i] = request.Owns
 		}
 	}
-	return t.admit(&w.asker, scope{keys: keys, uses: w.Uses}, run), nil
+	wait := t.admit(&w.asker, scope{keys: keys, uses: w.Uses}, run)
+	run.noteWait(wait)
+	return wait, nil
 }
 
 func (t *Table) hasRead(r *Run, key []byte) bool {

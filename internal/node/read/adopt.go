@@ -111,11 +111,11 @@ func (srv *Server) Lock(
 		return v, conflict.ErrBroken
 	}
 	if len(l.Keys) > 0 {
-		rd := srv.table.ReadKeys(run, l.Keys).Share(l.SharedKeys)
+		rd := srv.table.ReadKeys(run, l.Keys).Share(l.SharedKeys).Ahead()
 		err = srv.readInTable(ctx, s, rd, shardsOfKeys(l.Keys), nil)
 	}
 	for i := 0; err == nil && i < len(l.Spans); i++ {
-		rd := srv.table.ReadRange(run, l.Spans[i].Range, false).In(l.Spans[i].Slots)
+		rd := srv.table.ReadRange(run, l.Spans[i].Range, false).In(l.Spans[i].Slots).Ahead()
 		if i >= len(l.Spans)-l.SharedSpans {
 			rd.Share(1)
 		}
@@ -125,10 +125,7 @@ func (srv *Server) Lock(
 		return v, err
 	}
 	// To wait for the end of the log would take one more commit under load, with the locks held.
-	seen := srv.lastChange(s.Term, l.covers())
-	if conflict.Dbg("end") {
-		seen = srv.ring.Last()
-	}
+	seen := srv.ring.LastChange(s.Term.Committed(), srv.ring.Last(), l.covers())
 	if err := srv.ConfirmRead(ctx, s, seen); err != nil {
 		return v, err
 	}

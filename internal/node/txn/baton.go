@@ -28,16 +28,13 @@ func (tx *Tx) awaitBaton(wanted []wantedKey) error {
 	if tx.hold == nil || len(wanted) == 0 {
 		return nil
 	}
-	if conflict.Dbg("primary") && !tx.svc.isHere(wanted[0].Slot) {
-		return nil
-	}
 	keys := make([]storage.Key, 0, 16)
 	for _, k := range wanted {
 		keys = append(keys, k.Key)
 	}
 	tx.hold.Waits()
 	hasRead := tx.id.N > 0 || tx.scans > 0 || tx.keys.asked > len(keys)
-	return tx.hold.Take(tx.ctx, tx.svc.Table, keys, hasRead && !conflict.Dbg("fifo"))
+	return tx.hold.Take(tx.ctx, tx.svc.Table, keys, hasRead)
 }
 
 // passBatonUnlessHere comes before a read at the primary of a slot. Nobody should wait for its

@@ -15,12 +15,13 @@ import (
 
 var busyKey = []byte("busy")
 
-// withTwoHosts calls f with the primary's node and another one. A round trip takes 2 ms.
-func withTwoHosts(t *testing.T, f func(t *testing.T, primary, other *kv.Node)) {
+// onHosts calls f with the primary's node and another one. A round trip takes 2 ms.
+func onHosts(t *testing.T, flush time.Duration, f func(t *testing.T, primary, other *kv.Node)) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		c.Settle()
 		for i := range 3 {
+			c.SlowDisk(i, flush)
 			c.SlowLink(i, (i+1)%3, time.Millisecond)
 			c.SlowLink((i+1)%3, i, time.Millisecond)
 		}
@@ -84,7 +85,7 @@ func raiseBusy(tx *kv.Tx) error {
 }
 
 func TestCallsOnABusyKeyLoseFewRuns(t *testing.T) {
-	withTwoHosts(t, func(t *testing.T, primary, other *kv.Node) {
+	onHosts(t, 0, func(t *testing.T, primary, other *kv.Node) {
 		for name, n := range map[string]*kv.Node{"the primary's host": primary, "another": other} {
 			writers := (&crowd{t: t}).add(n, 32, raiseBusy)
 			time.Sleep(500 * time.Millisecond)
@@ -118,7 +119,7 @@ func TestTransactionsKeepTheirRateBesideSlowFunctions(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withTwoHosts(t, func(t *testing.T, primary, other *kv.Node) {
+			onHosts(t, 0, func(t *testing.T, primary, other *kv.Node) {
 				const span = 500 * time.Millisecond
 				writers := (&crowd{t: t}).add(primary, 8, raiseBusy)
 				defer writers.stop()
@@ -138,4 +139,29 @@ func TestTransactionsKeepTheirRateBesideSlowFunctions(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLockAheadWaitsOnlyForItsOwnKeys(t *testing.T) {
+	const flush = 20 * time.Millisecond
+	onHosts(t, flush, func(t *testing.T, primary, other *kv.Node) {
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		runs := 0
+		err := other.Transact(t.Context(), func(tx *kv.Tx) error {
+			runs++
+			if runs < 3 { // these are lost
+				return errors.Join(raiseBusy(tx), primary.Set(t.Context(), busyKey, nil))
+			}
+			wg.Go(func() { _ = primary.Set(t.Context(), []byte("unrelated"), nil) })
+			began := time.Now()
+			err := raiseBusy(tx)
+			if took := time.Since(began); took == 0 || took > flush/2 {
+				t.Errorf("the lock has taken %v, and not a round trip", took)
+			}
+			return err
+		})
+		if err != nil || runs != 3 {
+			t.Errorf("after %d runs: %v", runs, err)
+		}
+	})
 }

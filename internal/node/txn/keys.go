@@ -68,7 +68,8 @@ func (r *runKeys) add(key []byte) *keyState {
 
 // cache keeps a copy of what a key holds, if that fits.
 func (r *runKeys) cache(k *keyState, it request.Item) {
-	if k.cached = r.cachedBytes+len(it.Value) <= maxCached; k.cached {
+	k.cached = r.cachedBytes+len(it.Value) <= maxCached
+	if k.cached {
 		r.cachedBytes += len(it.Value)
 		k.item = it
 		k.item.Value = r.copyOf(it.Value)

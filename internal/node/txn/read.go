@@ -201,8 +201,8 @@ func (tx *Tx) getPart(part []wantedKey, items []request.Item) (answer, error) {
 func (tx *Tx) sharesLocks() bool { return tx.mode == conflict.Exclusive }
 
 // noteItems stores what was found for some keys in their places, and keeps copies as far as they
-// fit. It notes the token with each key. If the token went by group, a new group could prepare a key
-// that was read before a split, and nobody would check that read.
+// fit. It notes the token with each key. If the token went by group, a new group could prepare a
+// key that was read before a split, and nobody would check that read.
 func (tx *Tx) noteItems(keys []wantedKey, t *token, found, items []request.Item) {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()

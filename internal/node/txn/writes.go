@@ -100,7 +100,8 @@ func (tx *Tx) upTo(n int, key []byte, it request.Item) (_ request.Item, err erro
 		if int(link) > n {
 			continue
 		}
-		if ops = append(ops, &w.ops[link-1]); resets(&w.ops[link-1]) {
+		ops = append(ops, &w.ops[link-1])
+		if resets(&w.ops[link-1]) {
 			break
 		}
 	}
