@@ -22,6 +22,9 @@ import (
 // after a second. Another transaction does so only if f takes time of its own, besides that of its
 // reads. A call whose locks are broken in this way twice fails with ErrConflict.
 //
+// The calls of one node take turns on a key that many of them read and write, so a read of it may
+// wait. Nobody waits for long for a function that stalls.
+//
 // On a host with a copy of the data, f reads that copy, and the whole call takes one round trip to
 // the primary. A run may then see a state from before the call. If it has, f runs again, even if it
 // has returned an error or panicked. If the primary cannot be asked, the call returns that error.
