@@ -24,6 +24,12 @@ type Host interface {
 	Plan(ctx context.Context, v cluster.View) Plan
 }
 
+// Router is the handler as a host sees it.
+type Router interface {
+	// Serves reports whether the handler has a route of that name, with any method.
+	Serves(name string) bool
+}
+
 // Plan is where the data is, and what the hosts will do about that.
 type Plan struct {
 	Loads []Load
@@ -50,3 +56,13 @@ func HostOf(ctx context.Context) Host {
 	h, _ := ctx.Value(hostKey{}).(Host)
 	return h
 }
+
+type publicKey struct{}
+
+// Public marks the context of a request that anybody may have sent.
+func Public(ctx context.Context) context.Context {
+	return context.WithValue(ctx, publicKey{}, true)
+}
+
+// IsPublic reports whether a context has the mark of Public.
+func IsPublic(ctx context.Context) bool { return ctx.Value(publicKey{}) != nil }
