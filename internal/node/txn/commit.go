@@ -29,10 +29,12 @@ const (
 // commit makes the run's writes happen. Without writes there is nothing to do: each read at a
 // primary has checked the earlier ones, and checkOutcome sees to those of a copy.
 func (tx *Tx) commit() (cluster.Version, error) {
+	tx.hold.Waits()
 	switch {
 	case len(tx.guards) > 0:
 		return tx.commitGuarded()
 	case len(tx.writes.ops) == 0:
+		tx.hold.Pass()
 		return cluster.Version{}, nil
 	}
 	return tx.commitOps(tx.writes.ops)
@@ -57,6 +59,7 @@ func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 			return v, err
 		}
 	}
+	tx.hold.Pass()
 	if err := tx.adopt(false); err != nil {
 		return cluster.Version{}, err
 	}
@@ -90,6 +93,7 @@ func (tx *Tx) commitInOne(ops []request.Op) (cluster.Version, error) {
 	for _, t := range tx.tokens {
 		run.Tokens = append(run.Tokens, t.value)
 	}
+	tx.passBatonWith(run, ops[0].Slot)
 	v, err := tx.svc.Writes.Write(tx.ctx, ops,
 		request.WriteOptions{Run: run, Request: &request.Request{Source: request.DrawnID}})
 	for _, t := range tx.tokens {
@@ -255,9 +259,9 @@ func (c *twoPhases) prepare(ops []request.Op) error {
 // those that are given.
 func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answer, error) {
 	for i := range ops {
-		t := c.keys[string(ops[i].Key)].token
-		if t != nil && !ops[i].IsGuard() && !slices.Contains(tokens, t) {
-			tokens = append(tokens, t)
+		k := c.keys.find(ops[i].Key)
+		if k != nil && k.token != nil && !ops[i].IsGuard() && !slices.Contains(tokens, k.token) {
+			tokens = append(tokens, k.token)
 		}
 	}
 	m.ops, m.run.Reads = ops, len(c.tokens) > 0
@@ -280,9 +284,10 @@ func (c *twoPhases) sendOps(m *message, ops []request.Op, tokens []*token) (answ
 // uncovered returns the tokens with a range, or with a key that the run does not write. No intent
 // protects these reads.
 func (c *twoPhases) uncovered() []*token {
-	open, written := map[*token]bool{}, c.writes.index()
-	for key, k := range c.keys {
-		if written[key] == nil {
+	c.indexWrites()
+	open := map[*token]bool{}
+	for _, k := range c.keys.byKey {
+		if k.last == noOp {
 			open[k.token] = true
 		}
 	}

@@ -40,6 +40,8 @@ var (
 
 // Tx is one run of a transaction, or a snapshot. It is for one goroutine.
 type Tx struct {
+	*memory // nil once it has gone to another run
+
 	svc    *Service
 	ctx    context.Context
 	id     request.RunID
@@ -51,10 +53,10 @@ type Tx struct {
 	wrote   map[string]bool
 	refused bool // the commit of an earlier run has not met a condition: see commitGuarded
 
+	hold   *conflict.Hold // nil if the run takes no batons
 	turns  turns
 	broken atomic.Bool // a renewal has found that out
 	scans  int
-	writes writes
 	guards []request.Op
 	local  localRun
 	// finished means that the function has got to its end without a failed read or write.
@@ -62,10 +64,7 @@ type Tx struct {
 
 	mu         sync.Mutex // for requests in parallel, and for renewals
 	tokens     []*token
-	keys       map[string]readKey
 	spans      []request.Span // that its scans have passed, if a later run may lock them
-	keyBytes   int
-	cached     int            // bytes of the values in keys
 	unchecked  []*token       // of the last round of reads, until verify
 	unanswered []cluster.Slot // their primaries may have a request that the run has given up
 }
@@ -86,6 +85,7 @@ func (svc *Service) Transact(
 ) (cluster.Version, error) {
 	svc.calls.Add(1)
 	c := call{svc: svc, readOnly: readOnly, id: request.RunID{Age: svc.newAge()}}
+	defer func() { c.hold.Pass() }()
 	v, err := c.repeat(ctx, f)
 	late := errors.Is(err, context.DeadlineExceeded)
 	if c.noRoom && late && !errors.Is(err, kverr.ErrUnconfirmed) {
@@ -101,17 +101,23 @@ func (c *call) repeat(ctx context.Context, f func(*Tx) error) (cluster.Version, 
 		tx := c.next(ctx)
 		v, err := tx.run(f)
 		if tx.awaitsTime() {
+			c.hold.Pass()
 			if err := svc.State.NeedTime(ctx); err != nil {
 				return cluster.Version{}, err
 			}
 			continue
 		}
 		if !isLoss(tx.spoiled()) {
+			if err == nil {
+				c.hold.Committed(tx.hasWritten)
+			}
+			tx.recycle()
 			return v, err
 		}
 		if err := c.lose(tx); err != nil {
 			return cluster.Version{}, err
 		}
+		tx.recycle()
 		if c.lost > quickRuns {
 			pause = wait.Double(pause, time.Millisecond, maxPause)
 			pausing := trace.Begin(ctx)
@@ -225,11 +231,19 @@ func (tx *Tx) end() {
 	}
 	m := &message{kind: msgEnd, run: request.Run{ID: tx.id}}
 	for _, t := range tx.known() {
-		if s := tx.svc.State.Serving.Load(); s != nil && s.Slots.Has(t.slot) && !t.ends {
+		if tx.svc.isHere(t.slot) && !t.ends {
 			tx.svc.Table.End(tx.id)
 		} else if !t.ends {
 			tx.svc.background(func(ctx context.Context) { _, _ = tx.svc.send(ctx, t.slot, m) })
 		}
+	}
+}
+
+// recycle leaves the memory of a run that has ended to another one.
+func (tx *Tx) recycle() {
+	if !tx.turns.shared.Load() { // otherwise a second goroutine may still be reading
+		tx.memory.recycle()
+		tx.memory = nil
 	}
 }
 
