@@ -134,7 +134,6 @@ type walker struct {
 	marked   []hit           // in the order of the span; those that are yet to come
 	isMarked map[string]bool // by ID, also outside the span; only if the walk skips
 	done     bool            // the caller has stopped
-	loose    bool            // the caller checks the records of what the walk skips
 }
 
 func (w *walker) run(want int) error {
@@ -149,7 +148,7 @@ func (w *walker) run(want int) error {
 	// If each record is read anyway, the scan may yield entries that are gone. That spares a disk
 	// the lookup of each.
 	option := doorOf(w.r).Candidates()
-	if w.span.skip > 0 && !w.loose {
+	if w.span.skip > 0 {
 		option = kv.KeysOnly()
 	}
 	for chunk, err := range w.span.chunks(w.r, base, option, want) {

@@ -15,7 +15,7 @@ import (
 
 const (
 	// fewEntries is up to how many entries the last of several words leads to the records.
-	fewEntries = 200
+	fewEntries = 100
 	// Otherwise the rarest of the probedWords longest other words does, judged by probeSize entries.
 	probedWords, probeSize = 3, 32
 )
@@ -137,6 +137,7 @@ func (f *finding) byIDs(r kv.Reader, in span, give giveFunc) error {
 		return err
 	}
 	last := ""
+	in.sparing = true
 	w := walker{index: f.index, r: r, span: f.under(in, wordKey(f.scope, word))}
 	w.yield = func(h hit, _ error) bool {
 		if h.ID == last { // it has just become a long text, or ceased to be one
@@ -165,11 +166,10 @@ func (f *finding) byPlaces(r kv.Reader, in span, number int, places []string, gi
 	return nil
 }
 
-// probe returns the places of the first entries in a span, and the number of the index. Some of
-// them may be gone.
+// probe returns the places of the first entries in a span, and the number of the index.
 func (f *finding) probe(r kv.Reader, in span, size int) (places []string, number int, err error) {
 	in.skip = math.MaxInt
-	w := walker{index: f.index, r: r, span: in, loose: true, yield: func(h hit, _ error) bool {
+	w := walker{index: f.index, r: r, span: in, yield: func(h hit, _ error) bool {
 		places = append(places, " "+tableformat.IDAt(h.place))
 		return len(places) < size
 	}}

@@ -23,6 +23,8 @@ type span struct {
 	reverse          bool
 	// ends makes a walk stop at the last place that there is when it begins.
 	ends bool
+	// sparing makes a walk go on in chunks of the wanted size, because it may soon have enough.
+	sparing bool
 	// skip is how many hits a walk may yield without their records, at its beginning.
 	skip int
 	// among, if set, selects the places with these prefixes. They then sort by their ranks, and
@@ -281,7 +283,7 @@ func (s span) chunks(
 			}
 			chunk = append(chunk, entry{string(it.Key[len(base):]), isExpiring(r, it)})
 			count++
-			if len(chunk) == readAtOnce || count == want {
+			if len(chunk) == readAtOnce || s.isDue(count, want) {
 				if !yield(chunk, nil) {
 					return
 				}
@@ -293,6 +295,14 @@ func (s span) chunks(
 		}
 	}
 }
+
+// isDue reports whether a chunk ends after so many keys, though it has room for more.
+func (s span) isDue(count, want int) bool {
+	return count == want || s.sparing && want >= leastChunk && count%want == 0
+}
+
+// leastChunk is the fewest records that are worth a further request of their own.
+const leastChunk = 10
 
 // first returns the first place in the span for which the store has a key behind base, or "".
 func (s span) first(r kv.Reader, base string) (string, error) {
