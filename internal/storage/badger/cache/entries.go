@@ -88,7 +88,7 @@ func (c *Entries) clearLocked() {
 func (c *Entries) count() {
 	size := int64(0)
 	if c.tree != nil {
-		size = c.tree.bytes
+		size = c.tree.bytes + c.tree.hints.bytes()
 	}
 	if more := size - c.bytes.Load(); more != 0 {
 		c.bytes.Store(size)

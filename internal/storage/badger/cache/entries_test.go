@@ -144,6 +144,7 @@ func (m *model) checkSize() {
 	m.t.Helper()
 	size := int64(0)
 	if m.c.tree != nil {
+		size = m.c.tree.hints.bytes()
 		for l := m.c.tree.first; l != nil; l = l.next {
 			size += l.size()
 		}

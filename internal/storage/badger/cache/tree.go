@@ -2,6 +2,7 @@ package cache
 
 import (
 	"bytes"
+	"hash/maphash"
 	"slices"
 	"sync/atomic"
 
@@ -14,7 +15,8 @@ type tree struct {
 	leaves *btree.BTreeG[bound]
 	first  *leaf
 	hand   *leaf // which sweep takes next; nil: the first
-	bytes  int64
+	bytes  int64 // of the leaves
+	hints  hints
 }
 
 // bound finds a leaf. The leaf has the keys from this one on, up to the bound of the next leaf.
@@ -28,6 +30,7 @@ type leaf struct {
 	data       []byte
 	ends       []uint16 // of each mark in data; there is at least one
 	prev, next *leaf
+	number     uint32 // see hints
 	// read has a bit for each mark that was read since the last sweep. Only this changes under the
 	// shared lock.
 	read atomic.Uint64
@@ -36,8 +39,9 @@ type leaf struct {
 const (
 	leafMarks = 63 // one more must fit into leaf.read
 	leafBytes = 4 << 10
-	// leafOverhead is what a leaf takes beside its slices, with its place in the B-tree.
-	leafOverhead = 96 + 64
+	// leafOverhead is what a leaf takes beside its slices, with its place in the B-tree and its
+	// number.
+	leafOverhead = 112 + 64 + 12
 )
 
 func newTree() *tree {
@@ -45,6 +49,8 @@ func newTree() *tree {
 	t := &tree{leaves: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 	t.first = &leaf{data: appendMark(nil, nil, nil, Nothing, false), ends: []uint16{keyAt}}
 	t.leaves.Set(bound{leaf: t.first})
+	t.hints.seed = maphash.MakeSeed()
+	t.hints.add(t.first)
 	t.bytes = t.first.size()
 	return t
 }
@@ -93,8 +99,23 @@ func (p place) touch() {
 	}
 }
 
-// find returns the place of a key, and whether it has a mark. near is a leaf to try first, or nil.
+// find returns the place of a key, and whether it has a mark. near is a leaf to try if the key has
+// no hint, or nil.
 func (t *tree) find(key []byte, near *leaf) (place, bool) {
+	hint := t.hints.of(key)
+	if p := t.hints.place(hint); p.leaf != nil {
+		if p.i < len(p.ends) && bytes.Equal(p.mark().key(), key) {
+			return p, true
+		}
+		near = p.leaf
+	}
+	p, found := t.search(key, near)
+	hint.set(p) // also without a mark: a key that is not found is mostly added next
+	return p, found
+}
+
+// search is find without a hint.
+func (t *tree) search(key []byte, near *leaf) (place, bool) {
 	if near == nil || !near.covers(key) {
 		t.leaves.Descend(bound{from: key}, func(b bound) bool {
 			near = b.leaf
@@ -178,6 +199,7 @@ func (t *tree) split(l *leaf) {
 	l.ends = slices.Clone(l.ends[:half])
 	l.next = next
 	t.leaves.Set(bound{next.from, next})
+	t.hints.add(next)
 	t.bytes += l.size() + next.size()
 	t.split(l)
 	t.split(next)
@@ -198,6 +220,7 @@ func (t *tree) remove(p place) {
 // unlink removes a leaf that is not the first.
 func (t *tree) unlink(l *leaf) {
 	t.leaves.Delete(bound{from: l.from})
+	t.hints.remove(l)
 	t.bytes -= l.size()
 	l.prev.next = l.next
 	if l.next != nil {

@@ -2,9 +2,12 @@ package cache
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"testing"
 	"weak"
+
+	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
 // A queue adds keys at one end of a range, and removes them at the other. The B-tree may keep a
@@ -39,4 +42,31 @@ func TestRemovedLeavesAreFreed(t *testing.T) {
 	}
 	runtime.KeepAlive(kept)
 	runtime.KeepAlive(tr)
+}
+
+// Marks move, and leaves split, go and pass their numbers on. A hint never changes an answer, and
+// mostly leads straight to a key that was just found.
+func TestHintsChangeNoAnswer(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 0))
+	tr, straight := newTree(), 0
+	const steps = 40_000
+	for i := range steps {
+		key := fmt.Appendf(nil, "%0200d", rnd.IntN(600))
+		if p := tr.hints.place(tr.hints.of(key)); p.leaf != nil && p.covers(key) {
+			straight++
+		}
+		p, found := tr.find(key, nil)
+		if want, has := tr.search(key, nil); p != want || found != has {
+			t.Fatalf("step %d: got %v, %t, want %v, %t", i, p, found, want, has)
+		}
+		switch grows := i/5000%2 == 0; {
+		case grows:
+			tr.put(p, found, appendMark(nil, key, nil, Nothing, false))
+		case found:
+			tr.remove(p)
+		}
+	}
+	if straight < steps/4 {
+		t.Errorf("only %d of %d hints have led to their leaf", straight, steps)
+	}
 }
