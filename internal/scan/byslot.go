@@ -109,7 +109,7 @@ func (w *walk) endsBefore(c *candidates) bool {
 // slots reads up to n slots.
 func (w *walk) slots(n int) error {
 	for ; n > 0 && w.goesOn(); n-- {
-		if slot := cluster.Slot(w.next); w.store.Count(slot) > 0 {
+		if slot := cluster.Slot(w.next); w.mayHaveKeys(slot) {
 			q := w.left
 			q.Range = q.After(w.cursor, q.Reverse)
 			entries, more, err := w.store.Select(slot, q)
@@ -125,6 +125,12 @@ func (w *walk) slots(n int) error {
 		w.next, w.cursor = w.next+w.step(), nil
 	}
 	return nil
+}
+
+// mayHaveKeys reports whether a slot is worth reading. On disk a count may wait for the database, so
+// the scan of one slot does without.
+func (w *walk) mayHaveKeys(slot cluster.Slot) bool {
+	return w.q.First == w.q.Last && w.store.Kind() == cluster.DiskStore || w.store.Count(slot) > 0
 }
 
 // take ends the page with the keys of the index. They come in ascending order, and are all that

@@ -1,6 +1,8 @@
 package badger
 
 import (
+	"slices"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
@@ -25,19 +27,24 @@ func (e *Engine) AppliedToKeys(keys []storage.Key) (last cluster.LSN) {
 const maxSearched = 1024
 
 // AppliedInRange implements storage.Durable.
-func (e *Engine) AppliedInRange(s cluster.Shard, r storage.Range) (last cluster.LSN) {
+func (e *Engine) AppliedInRange(s cluster.Shard, r storage.Range) cluster.LSN {
+	committed := cluster.LSN(e.cur.Load().head.Load())
 	p := &e.shards[s].pends
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.emptying.Load() != nil || len(p.m) > maxSearched {
+	if p.emptying.Load() != nil {
 		return e.Applied(s)
 	}
-	for _, ch := range p.m {
-		if ch.LSN > last && r.Has(ch.Key[layout.SlotSize:]) && !layout.IsHidden(ch.Key) {
-			last = ch.LSN
+	for i, ch := range slices.Backward(p.list) {
+		switch {
+		case ch.LSN <= committed:
+			return 0
+		case len(p.list)-i > maxSearched,
+			r.Has(ch.Key[layout.SlotSize:]) && !layout.IsHidden(ch.Key):
+			return ch.LSN
 		}
 	}
-	return last
+	return 0
 }
 
 // AppliedToKeys calls Engine.AppliedToKeys.

@@ -9,8 +9,8 @@ import (
 )
 
 // The database lags behind the journal by about 50 ms. Reads of keys make up for that with the
-// pending changes, and the cache of entries does not lag. All other readers have the writer catch up
-// first.
+// pending changes, and scans with an overlay. The cache of entries does not lag. All other readers
+// have the writer catch up first.
 
 // catchUp returns when the database has all that was committed before the call.
 func (e *Engine) catchUp() error { return e.catchUpUntil(nil) }

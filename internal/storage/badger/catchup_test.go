@@ -38,8 +38,8 @@ func valueAt(key string, lsn cluster.LSN) record.Record {
 	return record.Record{Slot: cluster.KeySlot(k), Key: k, Value: fmt.Append(nil, lsn)}
 }
 
-// Point reads show what is committed, and nothing later, while the database is behind. Scans wait
-// for it, and the status does not.
+// Reads show what is committed, and nothing later, while the database is behind. Neither they nor
+// the status wait for it.
 func TestReadsWhileTheDatabaseIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, release := heldWriter(t)
@@ -55,10 +55,13 @@ func TestReadsWhileTheDatabaseIsBehind(t *testing.T) {
 			t.Errorf("Get has %q and GetMany %q, at %d", got.Value, many[0].Value, e.Base().LSN)
 		}
 		e.Stats()
-		time.AfterFunc(time.Minute, release)
 		if list, _, err := e.Scan(k.Slot, nil, nil, 10, 100); len(list) != 1 || list[0].LSN != 2 {
 			t.Errorf("the scan has %v: %v", list, err)
 		}
+		if keys := indexed(t, e, storage.Range{}, false, -1); !slices.Equal(keys, []string{"k"}) {
+			t.Errorf("the index has %q", keys)
+		}
+		release()
 		check(t, e.Close())
 	})
 }
@@ -98,7 +101,7 @@ func TestReadersSeeWholeEntries(t *testing.T) {
 	var readers sync.WaitGroup
 	readers.Go(func() {
 		for !over.Load() {
-			// A scan makes the database catch up at any moment.
+			e.Count(keys[0].Slot) // makes the database catch up at any moment
 			list, _, err := e.Scan(keys[0].Slot, nil, nil, 1, 100)
 			if base := e.Base().LSN; err != nil || len(list) > 0 && list[0].LSN > base {
 				t.Errorf("the base is at %d, and a scan has %v: %v", base, list, err)

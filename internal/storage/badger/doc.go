@@ -17,8 +17,9 @@
 //
 // Another goroutine, the writer, stores what is committed in the database, after 50 ms
 // or a megabyte. Until then, a change is also in a map of its shard. [Engine.Current] and point
-// reads look there. Other readers have the writer catch up first (catchup.go). The writer also
-// does the jobs that change the database without a log entry, while nothing is committed.
+// reads look there, and scans lay such changes over the database (overlay.go). Other readers have
+// the writer catch up first (catchup.go). The writer also does the jobs that change the database
+// without a log entry, while nothing is committed.
 //
 // Each transaction of Badger has a sequence number (seq), which is its commit timestamp. It rises
 // with each transaction, and has nothing to do with LSNs: those go down when a base of another

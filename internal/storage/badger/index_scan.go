@@ -41,14 +41,26 @@ func (e *Engine) Keys(
 	}
 	fill, complete := v.Fill(r, reverse, cache.Name), true
 	defer func() { fill.End(complete, err) }()
-	if err := e.catchUp(); err != nil {
-		return err
+	o, ok := e.overlay(c, indexSlot, &r, reverse)
+	if !ok {
+		if err := e.catchUp(); err != nil {
+			return err
+		}
 	}
-	return c.storedKeys(r, reverse, func(key []byte) bool {
-		fill.Add(&storage.Entry{Key: key})
-		complete = f(key)
+	show := func(en storage.Entry) bool {
+		fill.Add(&en)
+		complete = f(en.Key)
 		return complete
+	}
+	// The database may be ahead of the overlay. Only keys that change during the call can tell.
+	err = c.storedKeys(r, reverse, func(key []byte) bool {
+		replaced, goOn := o.through(key, show)
+		return goOn && (replaced || show(storage.Entry{Key: key}))
 	})
+	if err == nil && complete {
+		o.through(nil, show)
+	}
+	return err
 }
 
 // storedKeys is Keys for the database.

@@ -2,6 +2,7 @@ package badger
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -39,6 +40,8 @@ const (
 type pends struct {
 	mu sync.Mutex
 	m  map[string]*layout.Change
+	// list has the changes of m and the older ones of their keys, in the order of their LSNs.
+	list []*layout.Change
 	// emptying is the last change that empties the shard, until it is stored. Meanwhile, what
 	// the database and known say about the shard is void.
 	emptying atomic.Pointer[layout.Change]
@@ -104,6 +107,7 @@ func (sh *shardLock) add(ch *layout.Change, known *cache.States) {
 	defer sh.pends.mu.Unlock()
 	if ch.Empties {
 		sh.pends.m, sh.seen = nil, sh.seen[:0]
+		sh.pends.list = nil
 		sh.pends.emptying.Store(ch)
 		if ch.Meta&layout.FlagTombstone != 0 {
 			return
@@ -129,6 +133,7 @@ func (sh *shardLock) add(ch *layout.Change, known *cache.States) {
 		sh.pends.m = map[string]*layout.Change{}
 	}
 	sh.pends.m[string(ch.Key)] = ch
+	sh.pends.list = append(sh.pends.list, ch)
 }
 
 // isSwept reports whether the entry of a key may go without a record in the log.
@@ -150,6 +155,9 @@ func (sh *shardLock) drop(ch *layout.Change) {
 	sh.pends.emptying.CompareAndSwap(ch, nil)
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
+	if n := len(sh.pends.list); n > 0 && sh.pends.list[n-1] == ch {
+		sh.pends.list = slices.Delete(sh.pends.list, n-1, n)
+	}
 	switch key := string(ch.Key); {
 	case sh.pends.m[key] != ch:
 	case ch.Older != nil && !ch.Older.Stored:
@@ -171,6 +179,10 @@ func (sh *shardLock) settle(ch *layout.Change, known *cache.States) {
 	defer sh.pends.mu.Unlock()
 	if sh.pends.m[string(ch.Key)] == ch {
 		delete(sh.pends.m, string(ch.Key))
+	}
+	if list := sh.pends.list; len(list) > 0 && list[0] == ch {
+		list[0] = nil
+		sh.pends.list = list[1:]
 	}
 	ch.Stored, ch.Older = true, nil
 	if !ch.Replaced && !isSwept(ch.Key) {
@@ -241,7 +253,7 @@ func (e *Engine) restart(base storage.Base) {
 		sh := &e.shards[i]
 		sh.last.Store(0)
 		sh.pends.mu.Lock()
-		sh.pends.m = nil
+		sh.pends.m, sh.pends.list = nil, nil
 		sh.pends.emptying.Store(nil)
 		sh.pends.mu.Unlock()
 	}

@@ -138,7 +138,10 @@ func (c *content) entryOf(
 
 // Count implements storage.Engine.
 func (e *Engine) Count(slot cluster.Slot) int {
-	c := e.stored()
+	if e.lacks(slot.Shard()) {
+		_ = e.catchUp() // the node hears of a fault anyway
+	}
+	c := e.cur.Load()
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return int(c.stats.Counts[slot])

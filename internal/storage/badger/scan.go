@@ -3,6 +3,7 @@ package badger
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/dgraph-io/badger/v4"
@@ -31,39 +32,87 @@ func (e *Engine) Select(
 		return nil, false, err
 	}
 	defer c.release()
-	var fill *cache.Fill
+	p := page{q: q}
 	// The cache knows ranges in key order. A range of a slot is one only within a {tag}.
 	if only, ok := cluster.PrefixSlot(q.Prefix); ok && only == slot && !q.IsEmpty() {
 		var stamp cache.Stamp
 		if out, more, stamp, ok = e.selectCached(c, q); ok {
 			return out, more, nil
 		}
-		fill = stamp.Fill(q.Range, q.Reverse, detailOf(q.KeysOnly))
-		defer func() { fill.End(!more, err) }()
+		p.fill = stamp.Fill(q.Range, q.Reverse, detailOf(q.KeysOnly))
+		defer func() { p.fill.End(!more, err) }()
 	}
 	if e.lacks(slot.Shard()) {
-		if err := e.catchUp(); err != nil {
-			return nil, false, err
+		err = p.readBehind(e, c, slot)
+	} else {
+		err = p.read(c, slot, overlay{}, nil)
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	return p.entries, p.full, nil
+}
+
+// page is the answer to a query while it is read from the database.
+type page struct {
+	q       storage.Query // its Bytes are what is left
+	fill    *cache.Fill
+	entries []storage.Entry
+	full    bool
+}
+
+// readBehind reads the page from a database that may lack some of it.
+func (p *page) readBehind(e *Engine, c *content, slot cluster.Slot) error {
+	v := e.view(c)
+	v.Close()
+	if o, ok := e.overlay(c, slot, &p.q.Range, p.q.Reverse); ok {
+		if err := p.read(c, slot, o, o.fits(c, v.Stamp)); !errors.Is(err, errUnfit) {
+			return err
 		}
 	}
-	err = c.visit(slot, &q.Range, q.Reverse, func(x *badger.Item) (goOn bool, err error) {
+	if err := e.catchUp(); err != nil {
+		return err
+	}
+	return p.read(c, slot, overlay{}, nil)
+}
+
+// read reads the page from the database and an overlay. fits is for visitIf.
+func (p *page) read(c *content, slot cluster.Slot, o overlay, fits func() bool) error {
+	err := c.visitIf(fits, slot, &p.q.Range, p.q.Reverse, func(x *badger.Item) (_ bool, err error) {
+		key := x.Key()[layout.SlotSize:]
+		if replaced, goOn := o.through(key, p.addShared); replaced || !goOn {
+			return goOn, nil
+		}
 		var en storage.Entry
-		if q.KeysOnly {
+		if p.q.KeysOnly {
 			en, err = c.bareEntry(x)
 		} else {
 			en, _, err = c.entryOf(x, nil)
 		}
-		en.Key = bytes.Clone(x.Key()[layout.SlotSize:])
-		fill.Add(&en)
-		out = append(out, en)
-		q.Bytes -= len(en.Key) + len(en.Value)
-		more = q.Bytes <= 0 || len(out) >= q.Limit
-		return !more, err
+		return p.add(key, en), err
 	})
 	if err != nil {
-		return nil, false, fmt.Errorf("scan slot %d: %w", slot, err)
+		return fmt.Errorf("scan slot %d: %w", slot, err)
 	}
-	return out, more, nil
+	if !p.full {
+		o.through(nil, p.addShared)
+	}
+	return nil
+}
+
+// add adds an entry with a copy of its key, and reports whether the page has room for more.
+func (p *page) add(key []byte, en storage.Entry) bool {
+	en.Key = bytes.Clone(key)
+	p.fill.Add(&en)
+	p.entries = append(p.entries, en)
+	p.q.Bytes -= len(en.Key) + len(en.Value)
+	p.full = p.q.Bytes <= 0 || len(p.entries) >= p.q.Limit
+	return !p.full
+}
+
+// addShared is add for the entry of a change.
+func (p *page) addShared(en storage.Entry) bool {
+	return p.add(en.Key, copyOfEntry(en, detailOf(p.q.KeysOnly), nil))
 }
 
 // selectCached returns a page if the cache has all of it.
@@ -115,7 +164,17 @@ func (k *keyRange) set(slot cluster.Slot, r *storage.Range) {
 type visitor func(*badger.Item) (goOn bool, err error)
 
 // visit calls f with the entries that users see in a range of a slot. It uses and notes gaps.
-func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f visitor) (err error) {
+func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f visitor) error {
+	return c.visitIf(nil, slot, r, reverse, f)
+}
+
+var errUnfit = errors.New("the database has moved on")
+
+// visitIf is visit with a condition, unless fits is nil. It calls fits once it has chosen the state
+// that it reads, and returns errUnfit if that returns false.
+func (c *content) visitIf(
+	fits func() bool, slot cluster.Slot, r *storage.Range, reverse bool, f visitor,
+) (err error) {
 	if r.IsEmpty() {
 		return nil
 	}
@@ -134,6 +193,9 @@ func (c *content) visit(slot cluster.Slot, r *storage.Range, reverse bool, f vis
 	}
 	p := c.pass(slot, start)
 	defer p.end()
+	if fits != nil && !fits() {
+		return errUnfit
+	}
 	txn := c.read(p.seq)
 	defer txn.Discard()
 	return run(p, txn, c.within(txn, slot.Shard(), layout.Key(nil, slot, prefix)), k, f)

@@ -12,7 +12,7 @@ import (
 
 const (
 	// storeAfter and storeBytes are for how long and how much may gather before it is stored.
-	// Large loads take less processor time. But a scan waits for the load that has gathered.
+	// Large loads take less processor time. But a scan has to look through them.
 	storeAfter = 50 * time.Millisecond
 	storeBytes = 1 << 20
 	// With maxBytes the backlog is full.
@@ -76,6 +76,19 @@ func (b *Backlog) Add(
 	if l.Bytes >= storeBytes {
 		b.urge()
 	}
+}
+
+// Entries returns all entries that the database may lack, in order, and the value of head at that
+// moment. The caller must not change the lists. It returns false if the database cannot catch up.
+func (b *Backlog) Entries(head *atomic.Uint64) (loads [2][]*Entry, _ cluster.LSN, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i, l := range [...]*Load{b.taken, b.waiting} {
+		if l != nil {
+			loads[i] = l.Entries
+		}
+	}
+	return loads, cluster.LSN(head.Load()), b.Err() == nil
 }
 
 // Age returns for how long the oldest entry has waited for the database, or 0 if none waits.
@@ -142,12 +155,14 @@ func (b *Backlog) Store(store func(*Load) error) {
 	if l.Err = b.Err(); l.Err == nil {
 		l.Err = store(l)
 	}
-	l.Entries = nil
 	if l.Err == nil {
 		b.Forget()
 	} else {
 		b.err.Store(&l.Err)
 	}
+	b.mu.Lock()
+	l.Entries = nil
+	b.mu.Unlock()
 	close(l.Stored)
 }
 

@@ -18,7 +18,11 @@ type Entry struct {
 	Size    int64 // of the encoded records
 	Empties bool  // it empties shards
 	Write   record.WriteID
+	shards  [cluster.NumShards / 64]uint64 // a bit for each that it changes
 }
+
+// Touches reports whether the entry has a change of a shard.
+func (e *Entry) Touches(s cluster.Shard) bool { return e.shards[s/64]>>(s%64)&1 != 0 }
 
 // NewEntry returns the entry that has these records. It copies their keys and values.
 func NewEntry(lsn cluster.LSN, recs []record.Record) (*Entry, error) {
@@ -41,6 +45,8 @@ func NewEntry(lsn cluster.LSN, recs []record.Record) (*Entry, error) {
 		e.Changes[i] = layout.NewChange(lsn, &recs[i])
 		e.Size += int64(e.Changes[i].Size)
 		e.Write = recs[0].Write
+		s := recs[i].Slot.Shard()
+		e.shards[s/64] |= 1 << (s % 64)
 	}
 	return e, nil
 }
