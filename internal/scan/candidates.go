@@ -45,7 +45,7 @@ func (c *candidates) read(ctx context.Context, w *walk, n int) error {
 			}
 			same++
 			if same >= tagKeys {
-				if tagged := throughTag(key); tagged != nil {
+				if tagged := storage.ThroughTag(key); tagged != nil {
 					c.keys = append(c.keys, storage.Key{Slot: slot})
 					next, c.complete = storage.PrefixRange(tagged).To, false
 					return false
@@ -67,14 +67,4 @@ func (c *candidates) read(ctx context.Context, w *walk, n int) error {
 		}
 	}
 	return nil
-}
-
-// throughTag returns a key up to the end of its {tag}, or nil if it has none. All keys with that
-// prefix are in one slot.
-func throughTag(key []byte) []byte {
-	if _, ok := cluster.PrefixSlot(key); !ok {
-		return nil
-	}
-	open := bytes.IndexByte(key, '{')
-	return key[:open+bytes.IndexByte(key[open:], '}')+1]
 }

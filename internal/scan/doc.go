@@ -5,7 +5,7 @@
 //
 //   - [BySlot] reads a page in the default order, from the slots or from the index, whichever is
 //     faster.
-//   - [ByKey] reads a page in key order.
+//   - [ByKey] reads a page in key order. On disk it reads a large partition from its slot.
 //   - [Narrow] tells whether a count should use the index.
 //   - [Merge] makes one sequence in key order from the pages of several groups.
 package scan

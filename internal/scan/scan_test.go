@@ -97,6 +97,9 @@ func TestCostOfAPage(t *testing.T) {
 		{"", 10, 10, false, cost{0, 0, 0, 10}},
 		{"user/01", 10, 10, false, cost{10, 1100, 10, 300}},
 		{"job/", 256, 256, false, cost{3, 2 * tagKeys, 0, 3}},
+		{"job/", 256, 256, true, cost{1, tagKeys, 1, 1}},
+		{"job/", 4000, 4000, true, cost{2, 2 * tagKeys, 2, 2}},
+		{"job/{b}1", 256, 256, true, cost{0, 0, 0, 1}},
 	} {
 		m.cost = cost{}
 		var entries []storage.Entry

@@ -47,6 +47,16 @@ func PrefixRange(prefix []byte) Range {
 	return r
 }
 
+// ThroughTag returns a key up to the end of its {tag}, or nil if it has none. All keys with that
+// prefix are in one slot.
+func ThroughTag(key []byte) []byte {
+	if _, ok := cluster.PrefixSlot(key); !ok {
+		return nil
+	}
+	open := bytes.IndexByte(key, '{')
+	return key[:open+bytes.IndexByte(key[open:], '}')+1]
+}
+
 // Between returns the part of the range with from <= k < to. nil is no bound.
 func (r Range) Between(from, to []byte) Range {
 	if bytes.Compare(from, r.From) > 0 {
