@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/partitions"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 )
@@ -93,6 +94,7 @@ const watermarkEvery = 4096
 func newContent(s *store, h *Hooks) *content {
 	c := &content{store: s, hooks: h, captures: map[*capture]uint64{}}
 	c.index.built = make(chan struct{})
+	c.index.parts = partitions.New()
 	c.securing.turn, c.flushing.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	return c
 }

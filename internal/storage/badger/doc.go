@@ -68,10 +68,11 @@
 //
 // A second key space has the keys that users see in their own order, without slot and value
 // (index.go). A transaction changes it when a key is born or dies, so an overwrite pays nothing.
-// Captures do not hold it, and earlier releases ignore it.
+// A large partition has one entry for all its keys, so their births and deaths pay nothing either
+// (index_tidy.go). Captures do not hold the index.
 //
 // The ring says whether the index can be trusted, and its keys are counted, too. It is built anew
-// if an earlier release has written last, after a salvage or an install that Open has finished, if
+// if a release without one has written last, after a salvage or an install that Open has finished, if
 // the count is wrong, and after a full sync. A goroutine merges the slots within bounded
 // memory (package indexmerge), and has the writer correct the index in small steps
 // (index_build.go). It goes on after a restart. Until it has ended, [Engine.Keys] returns
@@ -132,6 +133,7 @@
 //	cache       what spares reads: entries, the states of keys, and gaps
 //	cursor      iterators that do not step through old versions
 //	indexmerge  the differences between the key index and the slots
+//	partitions  which partitions have, deserve or no longer need a cover in the index
 //	stagefile   a sync on the disk, before it is installed
 //	datadir     the node's directory, and the free space of its disk
 //	progress    the files that name the safe position and the journal's end

@@ -9,15 +9,16 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/badger/partitions"
 )
 
 // keyIndex is the state of a content's key index.
 type keyIndex struct {
 	built       chan struct{} // closed when it has all keys
 	done, total atomic.Int64  // of the build
+	parts       *partitions.Set
 
 	// Only the writer uses the following fields.
 
@@ -33,6 +34,7 @@ type keyIndex struct {
 func (x *keyIndex) complete() {
 	x.flag, x.touched = layout.RunIndexed, nil
 	close(x.built)
+	x.parts.Wake()
 }
 
 func (x *keyIndex) ready() bool {
@@ -70,7 +72,18 @@ func (b *batch) reindex(key []byte, prev, now layout.Kind) error {
 	if lived == lives || x.off || layout.IsHidden(key) {
 		return nil
 	}
-	key = layout.IndexKey(key[layout.SlotSize:])
+	key = key[layout.SlotSize:]
+	switch part := layout.PartitionOf(key); {
+	case part == nil:
+	case layout.IsCover(key) && !lives: // its entry may stand for other keys, too
+		x.parts.Suspect(part)
+		return nil
+	case layout.IsCover(key):
+		x.parts.Unsure(b.c.seq + 1)
+	case !x.parts.Changes(part, lives, b.c.seq+1):
+		return nil
+	}
+	key = layout.IndexKey(key)
 	if x.touched != nil {
 		x.touched.add(key)
 	}
@@ -100,9 +113,9 @@ func (e *Engine) loadIndex(c *content) (err error) {
 		return fmt.Errorf("read the last run: %w", err)
 	}
 	switch run.UserMeta() {
-	case layout.RunIndexing:
+	case layout.RunIndexing, layout.RunIndexingKeys:
 		return c.index.loadCursor(txn)
-	case layout.RunIndexed:
+	case layout.RunIndexed, layout.RunIndexedKeys:
 		if !c.uncounted {
 			if sound, err := e.checkIndex(c); !sound {
 				return err
@@ -128,37 +141,6 @@ func (x *keyIndex) loadCursor(txn *badger.Txn) error {
 		x.done.Store(int64(binary.LittleEndian.Uint64(v) &^ (1 << 63)))
 	}
 	return err
-}
-
-// checkIndex counts the keys of the index, and reports whether each shard has as many as it has
-// entries. Badger takes keys that it has lost for absent ones, so only a count can tell.
-func (e *Engine) checkIndex(c *content) (sound bool, err error) {
-	defer c.guard(faults(), &err)
-	defer c.pins.End(c.pins.Begin())
-	var lacks [cluster.NumShards]int64
-	c.mu.RLock()
-	for s := range lacks {
-		lacks[s] = c.stats.Shards[s].Visible()
-	}
-	txn := c.read(c.readSeq.Load())
-	c.mu.RUnlock()
-	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{layout.IndexPrefix}})
-	defer it.Close()
-	for it.Rewind(); it.Valid(); it.Next() {
-		if e.closed.Load() {
-			return false, errQuit
-		}
-		lacks[cluster.KeySlot(it.Item().Key()[1:]).Shard()]--
-	}
-	for s, n := range lacks {
-		if n > 0 || n < 0 && c.emptied[s].Load() == nil {
-			e.log.Warn("the key index does not match the data, and is built anew", "dir", e.o.Dir,
-				"shard", s, "missing", n, "remedy", "check the disk")
-			return false, nil
-		}
-	}
-	return true, nil
 }
 
 // visible returns how many entries users see.

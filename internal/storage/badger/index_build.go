@@ -205,8 +205,9 @@ func (ix *indexer) commit(flag byte, fill func(*batch) error) error {
 func (b *batch) correct(s *indexmerge.Step, done int64) (err error) {
 	defer b.c.guard(faults(), &err)
 	for _, fix := range s.Fixes {
-		if b.c.index.touched.has(fix.Key) {
-			key := fix.Key[1:]
+		if key := fix.Key[1:]; layout.IsCover(key) {
+			b.c.index.parts.Examine(layout.PartitionOf(key)) // its first keys have got entries
+		} else if b.c.index.touched.has(fix.Key) {
 			x, err := b.c.find(b.txn, layout.Key(nil, cluster.KeySlot(key), key))
 			if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 				return err

@@ -51,7 +51,8 @@ func leaveStale(t *testing.T, e *Engine) {
 	asEarlierRelease(t, e)
 	commitKeys(t, e, true, numbered("a%d", 0, 10)...)
 	commitKeys(t, e, false, numbered("k%d", 0, indexmerge.StepKeys)...)
-	commitKeys(t, e, false, numbered("{x}%d", 0, indexmerge.StepKeys)...)
+	commitKeys(t, e, false, numbered("l%d", 0, indexmerge.StepKeys)...)
+	commitKeys(t, e, false, numbered("m{x}%d", 0, 2*indexmerge.StepKeys)...)
 }
 
 // gate lets only so many steps of a build pass.
@@ -262,7 +263,7 @@ func TestBuildWithLongKeys(t *testing.T) {
 func TestMergeReadsEachKeyOnce(t *testing.T) {
 	e := openTest(t, Options{})
 	asEarlierRelease(t, e)
-	keys := numbered("{large}%0100d", 0, 3000)
+	keys := numbered("%0100d{large}", 0, 3000)
 	for tenant := range 300 {
 		keys = append(keys, numbered(fmt.Sprintf("{small%d}%%d", tenant), 0, 10)...)
 	}

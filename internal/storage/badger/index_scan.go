@@ -1,8 +1,11 @@
 package badger
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+
+	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
@@ -63,35 +66,119 @@ func (e *Engine) Keys(
 	return err
 }
 
+// keyScan is Keys for the database.
+type keyScan struct {
+	*passing
+	txn     *badger.Txn
+	r       storage.Range
+	reverse bool
+	f       func(key []byte) bool
+	stopped bool // f has returned false
+
+	part   []byte // backwards, that of the last entry
+	looked bool   // it is known to have no cover
+}
+
 // storedKeys is Keys for the database.
 func (c *content) storedKeys(r storage.Range, reverse bool, f func(key []byte) bool) (err error) {
+	defer c.guard(faults(), &err)
+	defer c.pins.End(c.pins.Begin())
+	s := keyScan{passing: c.pass(indexSlot, nil), r: r, reverse: reverse, f: f}
+	defer s.end()
+	s.txn = c.read(s.seq)
+	defer s.txn.Discard()
+	// If the range begins within a partition, it lacks the cover.
+	low, covered := layout.PartitionOf(r.From), false
+	if low != nil && !layout.IsCover(r.From) {
+		if covered, err = c.isCovered(s.txn, low); err != nil {
+			return err
+		}
+	}
+	if !covered {
+		return s.index(r)
+	}
+	rest := r.Between(layout.PrefixEnd(low), nil)
+	if reverse {
+		if err := s.index(rest); err != nil || s.stopped {
+			return err
+		}
+		return s.partition(low)
+	}
+	if err := s.partition(low); err != nil || s.stopped {
+		return err
+	}
+	return s.index(rest)
+}
+
+func (s *keyScan) show(key []byte) bool {
+	s.stopped = !s.f(key)
+	return !s.stopped
+}
+
+// partition shows the keys under a cover, from their slot.
+func (s *keyScan) partition(part []byte) error {
+	all := partitionRange(part)
+	r, empty := all.Between(s.r.From, s.r.To), true
+	err := s.c.visit(cluster.KeySlot(part), &r, s.reverse, func(x *badger.Item) (bool, error) {
+		empty = false
+		return s.show(x.Key()[layout.SlotSize:]), nil
+	})
+	if empty && bytes.Equal(r.From, all.From) && bytes.Equal(r.To, all.To) {
+		s.c.index.parts.Suspect(part)
+	}
+	return err
+}
+
+// index shows the keys of a range that has the covers of its partitions.
+func (s *keyScan) index(r storage.Range) error {
+	if r.IsEmpty() {
+		return nil
+	}
 	k := keyRange{layout.IndexKey(r.From), layout.IndexEnd}
 	if r.To != nil {
 		k.to = layout.IndexKey(r.To)
 	}
-	defer c.guard(faults(), &err)
-	defer c.pins.End(c.pins.Begin())
 	start := k.from
-	if reverse {
+	if s.reverse {
 		start = k.to
 	}
-	if err := c.verifySeek(start, reverse); err != nil {
+	if err := s.c.verifySeek(start, s.reverse); err != nil {
 		return err
 	}
-	p := c.pass(indexSlot, nil)
-	defer p.end()
-	txn := c.read(p.seq)
-	defer txn.Discard()
-	w := indexmerge.NewWalk(txn, k.from, k.to, reverse)
+	w := indexmerge.NewWalk(s.txn, k.from, k.to, s.reverse)
 	defer w.Close()
-	return p.liveKeys(&w, k, reverse, f)
+	return s.liveKeys(&w, k)
 }
 
-// liveKeys calls f with the live keys of a walk. It uses and notes gaps. It verifies each
-// stretch of keys that it has read, before it jumps to the next one.
-func (p *passing) liveKeys(
-	w *indexmerge.Walk, k keyRange, reverse bool, f func(key []byte) bool,
-) error {
+// coveredAt returns the partition in which a walk stands, if that has a cover. Backwards the cover
+// comes last, so it is looked up, but not for the single dead key of a small partition.
+func (s *keyScan) coveredAt(w *indexmerge.Walk) ([]byte, error) {
+	key := w.Key[1:]
+	if w.Live && layout.IsCover(key) {
+		return bytes.Clone(layout.PartitionOf(key)), nil
+	}
+	if !s.reverse {
+		return nil, nil
+	}
+	part := layout.PartitionOf(key)
+	first := !bytes.Equal(part, s.part)
+	if first {
+		s.part, s.looked = append(s.part[:0], part...), false
+	}
+	if part == nil || s.looked || first && !w.Live {
+		return nil, nil
+	}
+	s.looked = true
+	if covered, err := s.c.isCovered(s.txn, part); !covered {
+		return nil, err
+	}
+	return bytes.Clone(part), nil
+}
+
+// liveKeys shows the live keys of a walk. It uses and notes gaps. It verifies each stretch of keys
+// that it has read, before it jumps to the next one.
+func (s *keyScan) liveKeys(w *indexmerge.Walk, k keyRange) error {
+	p, reverse := s.passing, s.reverse
 	start := k.from
 	end := k.to
 	jump := p.gaps.End
@@ -118,10 +205,26 @@ func (p *passing) liveKeys(
 		if w.Disordered {
 			return cmp.Or(verify(end), errMended)
 		}
+		part, err := s.coveredAt(w)
+		if err != nil {
+			return err
+		}
+		if part != nil {
+			note()
+			p.dead = 0
+			if err := cmp.Or(verify(w.Key), s.partition(part)); err != nil || s.stopped {
+				return err
+			}
+			if start = layout.IndexKey(part); !reverse {
+				start = layout.PrefixEnd(start)
+			}
+			w.Seek(start)
+			continue
+		}
 		if w.Live {
 			note()
 			p.dead = 0
-			if !f(w.Key[1:]) {
+			if !s.show(w.Key[1:]) {
 				return verify(w.Key)
 			}
 			continue

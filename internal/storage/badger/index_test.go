@@ -66,6 +66,9 @@ func checkIndexed(t testing.TB, e *Engine) {
 		}
 		slices.Reverse(want)
 	}
+	if sound, err := e.checkIndex(c); !sound {
+		t.Fatalf("the count finds the index wrong: %v", err)
+	}
 }
 
 // commitKeys sets or deletes keys in one log entry, as a primary does.
@@ -221,7 +224,7 @@ func TestIndexOfQueuesHasGaps(t *testing.T) {
 	testsize.Slow(t)
 	const queues, dead = cache.MaxGaps + 2, gapKeys / 2
 	e := openTest(t, Options{})
-	name := func(q int) string { return fmt.Sprintf("{%d}/", q) }
+	name := func(q int) string { return fmt.Sprintf("q%d/", q) }
 	for q := range queues {
 		keys := numbered(name(q)+"%04d", 0, 2*dead+1)
 		commitKeys(t, e, false, keys...)

@@ -9,7 +9,8 @@ import (
 const forgetEvery = 60
 
 // sweeper frees the space of values that nobody needs any more. It also fills the state
-// cache, clears it while nothing is written, frees idle entries, and has the journal trimmed.
+// cache, clears it while nothing is written, frees idle entries, finds empty partitions, and has
+// the journal trimmed.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
@@ -26,6 +27,9 @@ func (e *Engine) sweeper() {
 		e.withBase(func(c *content) {
 			c.followFlushes()
 			e.heedCopies(c)
+			if n%emptyEvery == 0 {
+				e.findEmptyPartitions(c)
+			}
 			_ = c.fitIndexCache() // the monitor has heard of a fault
 			if e.warnOfSpace(e.clean(&r, c)) {
 				r.again = time.Now().Add(forgetEvery * renewEvery)

@@ -31,7 +31,8 @@ func TestKeyThatEndsAScanIsVerified(t *testing.T) {
 			halves[i%2] = append(halves[i%2], key)
 		}
 		value := strings.Repeat("v", 900) // four entries fill a block
-		e := openTest(t, Options{MinFree: -1})
+		var never tidyGate // a cover would move the ends of the blocks
+		e := openTest(t, Options{MinFree: -1, Hooks: Hooks{Step: never.hook}})
 		setAll(t, e, halves[0][1:], value) // so that the keys below begin blocks
 		e = restarted(t, e, false)
 		setAll(t, e, append(halves[1], all[0]), value)

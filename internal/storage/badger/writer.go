@@ -18,8 +18,19 @@ import (
 func (e *Engine) writer() {
 	defer close(e.done)
 	e.startRemover()
+	var rested <-chan time.Time // nil unless it rests from tidying the key index
 	for {
+		var untidy <-chan struct{}
+		if rested == nil {
+			untidy = e.cur.Load().index.parts.Due
+		}
 		select {
+		case <-untidy:
+			rested = time.After(e.tidyIndex())
+			continue
+		case <-rested:
+			rested = nil
+			continue
 		case <-e.backlog.Urgent:
 		case <-e.backlog.Due.C:
 		case job := <-e.work:
@@ -48,17 +59,20 @@ func (e *Engine) exclusively(job func()) {
 // do runs f on the writer, between two runs, and returns its error. If the engine has a fault,
 // do returns that instead and does not run f.
 func (e *Engine) do(f func(c *content) error) error {
-	return e.onWriter(func() error {
-		if err := e.queue.Err(); err != nil {
-			return err
-		}
-		c := e.cur.Load()
-		err := f(c)
-		if c.failed != nil && e.cur.Load() == c && e.queue.Err() == nil {
-			e.fail(diskerr.Explain(e.o.Dir, c.failed)) // the database takes nothing more
-		}
+	return e.onWriter(func() error { return e.job(f) })
+}
+
+// job is do for the writer itself.
+func (e *Engine) job(f func(c *content) error) error {
+	if err := e.queue.Err(); err != nil {
 		return err
-	})
+	}
+	c := e.cur.Load()
+	err := f(c)
+	if c.failed != nil && e.cur.Load() == c && e.queue.Err() == nil {
+		e.fail(diskerr.Explain(e.o.Dir, c.failed)) // the database takes nothing more
+	}
+	return err
 }
 
 // doOn is do for a job on one content. It returns errQuit if that is no longer the base.

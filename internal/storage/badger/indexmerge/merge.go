@@ -41,6 +41,9 @@ type Merge struct {
 	// elsewhere marks the slots whose keys another pass compares.
 	elsewhere [cluster.NumSlots]bool
 
+	part []byte // of the last live key
+	run  int    // how many live keys of it have come
+
 	postponed []cluster.Slot
 	again     []byte // where the next pass begins; nil: there is none
 }
@@ -106,12 +109,18 @@ func (m *Merge) fill(b *buffer, from []byte, read Source) (ok bool, err error) {
 	return true, nil
 }
 
-// pop passes the lowest key.
-func (m *Merge) pop(read Source) (err error) {
+// pop passes the lowest key, and those of its slot that are below end.
+func (m *Merge) pop(read Source, end []byte) (err error) {
 	b := m.slots[0]
 	stays := b.advance()
+	for stays && bytes.Compare(b.key, end) < 0 {
+		stays = b.advance()
+	}
 	if !stays && b.more {
-		stays, err = m.fill(b, append(bytes.Clone(b.key), 0), read)
+		if end == nil {
+			end = append(bytes.Clone(b.key), 0)
+		}
+		stays, err = m.fill(b, end, read)
 	} else if !stays {
 		m.bytes -= cap(b.all)
 	}
@@ -161,14 +170,21 @@ func (m *Merge) Next(txn *badger.Txn, read Source) (s Step, err error) {
 			next = layout.IndexKey(key)
 			break
 		}
+		if lives && m.deservesCover(key) { // the entries that follow under it go
+			s.fix(layout.CoverKey(m.part)[1:], true)
+			if err := m.pop(read, layout.PrefixEnd(m.part)); err != nil {
+				return s, err
+			}
+			continue
+		}
 		met := more && bytes.Equal(key, w.Key[1:])
 		if indexed := met && w.Live; lives && !indexed ||
-			indexed && !lives && !m.elsewhere[cluster.KeySlot(key)] {
+			indexed && !lives && !m.elsewhere[cluster.KeySlot(key)] && !layout.IsCover(key) {
 			s.fix(key, lives)
 		}
 		if lives {
 			s.Taken++
-			if err := m.pop(read); err != nil {
+			if err := m.pop(read, nil); err != nil {
 				return s, err
 			}
 		}
@@ -178,6 +194,16 @@ func (m *Merge) Next(txn *badger.Txn, read Source) (s Step, err error) {
 	}
 	s.Cursor = m.moveTo(next)
 	return s, nil
+}
+
+// deservesCover counts a live key, and reports whether its partition has enough of them now.
+func (m *Merge) deservesCover(key []byte) bool {
+	part := layout.PartitionOf(key)
+	if !bytes.Equal(part, m.part) {
+		m.part, m.run = append(m.part[:0], part...), 0
+	}
+	m.run++
+	return part != nil && m.run == layout.CoverKeys
 }
 
 // moveTo ends a step, and returns its cursor. At the end of a pass it begins the next one.

@@ -65,6 +65,9 @@ func (w *Walk) Next() bool {
 
 // Seek leaves out the keys before key. Next has to follow.
 func (w *Walk) Seek(key []byte) {
+	if !w.it.Valid() || bytes.Compare(w.it.Item().Key(), key) > 0 != w.reverse {
+		return // the next key is the one
+	}
 	w.Key = nil
 	w.it.Seek(key)
 }

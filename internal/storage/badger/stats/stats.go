@@ -149,18 +149,29 @@ func (d *Delta) Replace(key []byte, from, to layout.State) {
 		d.Counts[slot]--
 	case lives && !lived:
 		d.Counts[slot]++
-		if d.CollectsBorn {
-			d.Born = append(d.Born, string(key))
-			if len(d.Born) > gatherLimit { // live will forget the slots' gaps instead
-				d.CollectsBorn, d.Born = false, nil
-			}
-		}
+		d.collect(key)
 	}
 	sd.count(key, from, -1)
 	sd.count(key, to, +1)
 	// Nobody knows where the indexes list a damaged entry.
 	if from.Damaged || len(sd.DueOps)+len(sd.TombstoneOps) > gatherLimit {
 		sd.giveUp()
+	}
+}
+
+// NoteBorn tells the gaps of a key, as if it had come to life. It counts nothing.
+func (d *Delta) NoteBorn(key []byte) {
+	d.Counts[layout.SlotOf(key)] += 0
+	d.collect(key)
+}
+
+func (d *Delta) collect(born []byte) {
+	if !d.CollectsBorn {
+		return
+	}
+	d.Born = append(d.Born, string(born))
+	if len(d.Born) > gatherLimit { // live will forget the slots' gaps instead
+		d.CollectsBorn, d.Born = false, nil
 	}
 }
 
