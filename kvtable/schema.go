@@ -7,6 +7,8 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -17,7 +19,7 @@ type parsedSchema struct {
 }
 
 // parseSchema returns a schema that the caller must not change.
-func (t *Table[T]) parseSchema(it kv.Item) (schema, error) {
+func (t *table) parseSchema(it kv.Item) (schema, error) {
 	if !it.Exists() {
 		return schema{}, nil
 	}
@@ -35,22 +37,57 @@ func (t *Table[T]) parseSchema(it kv.Item) (schema, error) {
 	return s, nil
 }
 
-func (t *Table[T]) otherLayout() error {
+func (t *table) otherLayout() error {
 	return fmt.Errorf("%w: table %q was stored with Options.Partitioned %t, which cannot change; "+
 		"move the records to a table with another name", ErrSchema, t.name, !t.keys.Partitioned)
 }
 
-// readSchema reads the copy of the schema beside a key.
-func (t *Table[T]) readSchema(r kv.Reader, beside []byte) (schema, error) {
-	it, err := lookUp(r, t.keys.SchemaBeside(beside))
+// readSchema reads the copy of the schema beside a key, once in each run of a transaction. A run
+// that changes the schema must end then, or clear its notes.
+func (t *table) readSchema(r kv.Reader, beside []byte) (schema, error) {
+	notes, shard := doorOf(r).Notes(), cluster.KeySlot(beside).Shard()
+	if s, noted := t.notedSchema(notes, shard); noted {
+		return s, nil
+	}
+	it, err := lookUp(r, t.keys.SchemaIn(shard))
 	if err != nil {
 		return schema{}, err
 	}
-	return t.parseSchema(it)
+	return t.noteSchema(notes, shard, it)
+}
+
+// schemaNote is a schema that a run has read, and in which shards. In any other shard it must read
+// the copy all the same, so that it conflicts there with a change.
+type schemaNote struct {
+	parsedSchema
+	shards [(cluster.NumShards + 63) / 64]uint64 // a bit for each
+}
+
+func (t *table) notedSchema(notes *hook.Notes, shard cluster.Shard) (_ schema, noted bool) {
+	note, _ := notes.Get(t).(*schemaNote)
+	if note != nil && note.shards[shard/64]>>(shard%64)&1 != 0 {
+		return note.schema, true
+	}
+	return schema{}, false
+}
+
+// noteSchema is parseSchema for a copy that the run need not read again.
+func (t *table) noteSchema(notes *hook.Notes, shard cluster.Shard, it kv.Item) (schema, error) {
+	s, err := t.parseSchema(it)
+	if err != nil || notes == nil {
+		return s, err
+	}
+	note, _ := notes.Get(t).(*schemaNote)
+	if note == nil || !bytes.Equal(note.raw, it.Value) { // a raw write may have changed one copy
+		note = &schemaNote{parsedSchema: parsedSchema{it.Value, s}}
+		notes.Set(t, note)
+	}
+	note.shards[shard/64] |= 1 << (shard % 64)
+	return s, nil
 }
 
 // currentSchema reads the copy of the schema in the partition of a prefix.
-func (t *Table[T]) currentSchema(ctx context.Context, n *kv.Node, in Key) (s schema, err error) {
+func (t *table) currentSchema(ctx context.Context, n *kv.Node, in Key) (s schema, err error) {
 	err = persist(ctx, func() error {
 		s, err = t.readSchema(n.Reader(ctx, kv.Linearizable()), t.keys.Record(in.text))
 		return err
@@ -59,24 +96,29 @@ func (t *Table[T]) currentSchema(ctx context.Context, n *kv.Node, in Key) (s sch
 }
 
 // withSchema reads a key, and the copy of the schema beside it, in one request.
-func (t *Table[T]) withSchema(r kv.Reader, key []byte) (kv.Item, schema, error) {
-	items, err := r.GetMany([][]byte{key, t.keys.SchemaBeside(key)})
+func (t *table) withSchema(r kv.Reader, key []byte) (kv.Item, schema, error) {
+	notes, shard := doorOf(r).Notes(), cluster.KeySlot(key).Shard()
+	if s, noted := t.notedSchema(notes, shard); noted {
+		it, err := lookUp(r, key)
+		return it, s, err
+	}
+	items, err := r.GetMany([][]byte{key, t.keys.SchemaIn(shard)})
 	if err != nil {
 		return kv.Item{}, schema{}, err
 	}
-	s, err := t.parseSchema(items[1])
+	s, err := t.noteSchema(notes, shard, items[1])
 	return items[0], s, err
 }
 
 // storedIndex returns the present state of an index.
-func (t *Table[T]) storedIndex(r kv.Reader, name string) (storedIndex, error) {
+func (t *table) storedIndex(r kv.Reader, name string) (storedIndex, error) {
 	s, err := t.readSchema(r, t.keys.Built(name))
 	return s.Named(name), err
 }
 
 // advance replaces an index in the schema, unless another process has changed it since it was read.
 // If to has the number 0, it gets a new one.
-func (t *Table[T]) advance(ctx context.Context, n *kv.Node, from, to storedIndex) error {
+func (t *table) advance(ctx context.Context, n *kv.Node, from, to storedIndex) error {
 	return transact(ctx, n, func(tx *kv.Tx) error {
 		s, err := t.readSchema(tx, t.keys.Built(from.Name))
 		if err != nil || s.Named(from.Name) != from {
@@ -89,7 +131,7 @@ func (t *Table[T]) advance(ctx context.Context, n *kv.Node, from, to storedIndex
 
 // mendSchema replaces copies of the schema that a raw write has removed or changed. The copy that
 // most shards have counts. A partitioned table without any gets its first schema.
-func (t *Table[T]) mendSchema(ctx context.Context, n *kv.Node, always bool) error {
+func (t *table) mendSchema(ctx context.Context, n *kv.Node, always bool) error {
 	return transact(ctx, n, func(tx *kv.Tx) error {
 		copies, err := tx.GetMany(t.keys.Schemas())
 		votes := map[string]int{}
