@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/internal/node"
@@ -19,7 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
-	"github.com/hessonite/kv/internal/storage/badger/cache"
+	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/survey"
@@ -87,9 +88,13 @@ type Options struct {
 	// Watches and replicas go on from there, also after a restart. It keeps less while the disk is
 	// nearly full. Default 64 MiB. If it is negative, only the log in memory serves them.
 	JournalBytes int64
+	// MemoryBudget is the heap that nodes with Dir plan with. It sizes their memtables, buffers and
+	// caches, and is no hard limit. All copies on a kvhost share one. Lower it if your program needs
+	// much of GOMEMLIMIT itself. Default: GOMEMLIMIT.
+	MemoryBudget int64
 	// CacheBytes limits the memory in which a node with Dir keeps the entries that were read last.
 	// All copies on a kvhost share one such limit, and an idle one gives its part back. Default
-	// 64 MiB, or an eighth of GOMEMLIMIT if that is less. If it is negative, there is no cache.
+	// 64 MiB, or an eighth of MemoryBudget if that is less. If it is negative, there is no cache.
 	CacheBytes int64
 	// UpgradeDir has no effect: a Dir that an earlier release has made always gets the newest format.
 	UpgradeDir bool
@@ -207,7 +212,7 @@ func (o Options) Validate() error {
 	}{
 		{"MinInSync", int64(o.MinInSync)}, {"MaxMemory", o.MaxMemory}, {"LogBytes", o.LogBytes},
 		{"TombstoneBytes", o.TombstoneBytes}, {"SyncBytesPerSecond", o.SyncBytesPerSecond},
-		{"SnapshotBytes", o.SnapshotBytes},
+		{"SnapshotBytes", o.SnapshotBytes}, {"MemoryBudget", o.MemoryBudget},
 		{"Patience", int64(o.Patience)}, {"SyncPatience", int64(o.SyncPatience)},
 		{"LagTimeout", int64(o.LagTimeout)}, {"LinkTimeout", int64(o.LinkTimeout)},
 		{"StallTimeout", int64(o.StallTimeout)}, {"ConnectTimeout", int64(o.ConnectTimeout)},
@@ -339,10 +344,12 @@ func (o *Options) openStore(
 	}
 	b := badger.Options{Dir: o.Dir, Sync: o.Sync.engine(), Logger: o.Logger.Named("badger"),
 		MaxBytes: o.MaxMemory, Member: o.Coordinator != nil, SetAside: set.SetAside,
-		JournalBytes: o.JournalBytes, Keys: keys, Hooks: set.Disk, Cache: set.Host.Cache}
-	if b.Cache == nil {
-		b.Cache = cache.NewBudget(o.CacheBytes)
+		JournalBytes: o.JournalBytes, Keys: keys, Hooks: set.Disk, Memory: set.Host.Memory}
+	if b.Memory == nil {
+		b.Memory = budget.New(o.MemoryBudget, o.CacheBytes)
 	}
+	b.LargeMemtables = !b.Member || set.Host.Founds ||
+		feature.LargeMemtables.OpenAt(o.Coordinator.View().Level)
 	if b.Member {
 		b.Incarnation = inc
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/sched"
-	"github.com/hessonite/kv/internal/storage/badger/cache"
+	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -89,7 +89,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{},
 		paths: map[string]path{}}
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
-	h.shared.Cache = cache.NewBudget(cfg.Node.CacheBytes)
+	h.shared.Memory = budget.New(cfg.Node.MemoryBudget, cfg.Node.CacheBytes)
 	h.shared.Copies = new(sync.Map)
 	h.shared.Nodes, h.shared.Worker = h.Nodes, cfg.isWorker()
 	h.shared.Plan, h.shared.Link = h.planSummary, h.link
@@ -107,6 +107,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 		return nil, errors.Join(err, h.closeTransport())
 	}
 	h.change.begin(&h.cfg)
+	h.shared.Founds = h.cfg.foundsAlone()
 	if h.coord, err = h.openCoordinator(ctx); err != nil {
 		return nil, errors.Join(err, h.closeTransport())
 	}

@@ -140,9 +140,9 @@ type Options struct {
 	// unless Copies is 1, and Patience is 10 s. After a single peer, MinInSync rises only when a
 	// second copy is in sync.
 	//
-	// SyncBytesPerSecond limits all nodes of the host together. MaxMemory, LogBytes,
-	// JournalBytes, TombstoneBytes and SnapshotBytes apply to each node, so to each copy of a
-	// group. The host as a whole is limited by its disk.
+	// SyncBytesPerSecond, MemoryBudget and CacheBytes are for all nodes of the host together.
+	// MaxMemory, LogBytes, JournalBytes, TombstoneBytes and SnapshotBytes apply to each node, so to
+	// each copy of a group. The host as a whole is limited by its disk.
 	//
 	// EncryptionKey encrypts the data of all nodes of this host. Hosts need not have the same key,
 	// so restarting them in turn encrypts a cluster, or changes its key: docs/tasks/encrypt.md.

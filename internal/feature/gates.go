@@ -36,4 +36,7 @@ const (
 	// AnswerReceipts lets a node tell a primary which large answers have arrived, so that further
 	// ones can wait. An older primary would end the stream at such a receipt.
 	AnswerReceipts Gate = 9
+	// LargeMemtables lets a store have memtables of more than 6 MiB.
+	// After a crash, a host of v0.6 could not read their logs.
+	LargeMemtables Gate = 9
 )

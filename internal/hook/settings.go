@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
-	"github.com/hessonite/kv/internal/storage/badger/cache"
+	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/survey"
 )
 
@@ -37,11 +37,13 @@ type Settings struct {
 // Host is what a node knows of the host that runs it.
 type Host struct {
 	Budget *config.Budget // for the syncs of all nodes of the host
-	Cache  *cache.Budget  // for their caches of entries
+	Memory *budget.Host   // for their stores
 	Copies *sync.Map      // see config.Config.Copies
 	Plan   func() survey.Plan
 	Nodes  any  // a func() []*kv.Node, for the status pages; this package cannot import kv
 	Worker bool // see config.Config.Worker
+	// Founds says that the host founds a cluster alone, which then has the highest feature level.
+	Founds bool
 	// MinInSync, if set, lowers Options.MinInSync while the number of peers changes.
 	MinInSync func() int
 	Health    health.Options

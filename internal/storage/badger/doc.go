@@ -122,8 +122,8 @@
 //
 // # Memory
 //
-// A host may have nine engines, so memtables are small. The caches are freed when nobody uses
-// them, and those of entries share one budget.
+// A host may have nine engines. One budget sizes their memtables, tables and caches (package budget,
+// memtables.go). The caches are freed when nobody uses them.
 //
 // # The packages below
 //
@@ -131,6 +131,7 @@
 //	queue       log entries that wait for their commit, or for the database
 //	stats       counts, sizes and small indexes in memory
 //	cache       what spares reads: entries, the states of keys, and gaps
+//	budget      how the engines of a host share its memory
 //	cursor      iterators that do not step through old versions
 //	indexmerge  the differences between the key index and the slots
 //	partitions  which partitions have, deserve or no longer need a cover in the index

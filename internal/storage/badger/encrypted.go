@@ -25,7 +25,8 @@ func withKey(o badger.Options, key *crypt.Key) badger.Options {
 	if key == nil {
 		return o
 	}
-	return guard.WithKey(o, key).WithBlockCacheSize(blockCache).WithIndexCacheSize(firstIndexCache)
+	blocks := min(blockCache, 3*o.MemTableSize) // so it follows the budget, too
+	return guard.WithKey(o, key).WithBlockCacheSize(blocks).WithIndexCacheSize(firstIndexCache)
 }
 
 // openDatabase opens a database that has passed the checks of package guard, or creates one.

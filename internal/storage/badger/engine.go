@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
@@ -67,6 +68,10 @@ type Engine struct {
 	damage   error       // what Open has found and gone on from
 	alone    atomic.Bool // the data has no other copy; see damage.go
 	sums     checksums
+
+	shape       budget.Shape
+	leaveBudget func()
+	large       atomic.Bool // memtables may be larger than those of v0.6
 
 	written   atomic.Int64
 	staged    atomic.Int64  // bytes in staging stores
@@ -406,6 +411,7 @@ func (e *Engine) end() error {
 	e.wg.Wait()
 	fault := e.queue.Close()
 	err := e.leave(c, fault)
+	e.leaveBudget()
 	clean := err == nil && fault == nil
 	return errors.Join(err, e.dir.Close(clean))
 }

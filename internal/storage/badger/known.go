@@ -1,21 +1,11 @@
 package badger
 
 import (
-	"runtime/debug"
-
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/yield"
 )
-
-// knownShare bounds an engine's state cache to one part in knownShare of the process's memory
-// limit. A host may have an engine for each of nine groups.
-const knownShare = 16
-
-// newKnown returns the state cache of an engine. It holds all keys but the swept ones.
-func newKnown() *cache.States { return cache.NewStates(debug.SetMemoryLimit(-1) / knownShare) }
 
 // forget clears the caches, because the content was replaced or has just been opened. It ends a
 // suspension of the cache of entries. Only the writer calls it.

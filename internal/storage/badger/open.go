@@ -58,7 +58,7 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		o:         o,
 		log:       o.Logger,
 		dir:       d,
-		known:     newKnown(),
+		known:     cache.NewStates(0),
 		entries:   cache.NewEntries(o.Cache),
 		point:     progress.NewCommitPoint(),
 		damage:    damage,
@@ -73,6 +73,9 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 		quit:      make(chan struct{}),
 		done:      make(chan struct{}),
 	}
+	e.shape, e.leaveBudget = o.Memory.Join()
+	e.known.Limit(o.Memory.States())
+	e.large.Store(o.LargeMemtables || o.Member && d.Meta.Large)
 	e.SetAlone(d.Meta.Alone)
 	if !o.Member && !d.Meta.Ready { // no earlier release has to open this directory
 		d.Meta.Summed = true
@@ -106,6 +109,9 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 func (e *Engine) open(ctx context.Context) (err error) {
 	d := e.dir
 	defer func() {
+		if err != nil {
+			e.leaveBudget()
+		}
 		if err != nil && d.Path != "" {
 			err = errors.Join(err, datadir.Unlock(d.Lock))
 		}
@@ -206,8 +212,8 @@ func (e *Engine) openBase(ctx context.Context) (*content, error) {
 	}
 	var s *store
 	found.hint, err = e.fenceLogs(d.File(name))
-	if err == nil && !d.Left.Journaled {
-		err = e.emptyOldLogs(d.File(name))
+	if err == nil {
+		err = e.emptyLargeLogs(d.File(name))
 	}
 	if err == nil {
 		s, err = e.openStore(d.File(name))

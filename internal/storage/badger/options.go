@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/crypt"
@@ -80,8 +81,12 @@ type Options struct {
 	// JournalBytes is how much of the journal stays for storage.Tail. Zero: 64 MiB; negative: there
 	// is no tail.
 	JournalBytes int64
-	// Cache limits the cache of entries, together with those of other engines. nil: a default.
+	// Memory sizes the databases and caches, together with those of other engines. nil: a default.
+	Memory *budget.Host
+	// Cache limits the cache of entries. nil: that of Memory.
 	Cache *cache.Budget
+	// LargeMemtables is AllowLargeMemtables from the start.
+	LargeMemtables bool
 	// MaxPending is how many bytes may wait for their commit before Pace holds writers up. Zero: 16
 	// MiB.
 	MaxPending int64
@@ -163,9 +168,10 @@ func (o Options) withDefaults() Options {
 	if o.MinFree == 0 {
 		o.MinFree = defaultMinFree
 	}
-	if o.Cache == nil {
-		o.Cache = cache.NewBudget(0)
+	if o.Memory == nil {
+		o.Memory = budget.New(0, 0)
 	}
+	o.Cache = cmp.Or(o.Cache, o.Memory.Cache)
 	if o.budget == nil {
 		o.budget, o.reserved = storage.NewBudget(o.MaxBytes), new(atomic.Int64)
 	}

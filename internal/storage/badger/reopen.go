@@ -59,6 +59,9 @@ func (r *Reopener) Reopen(ctx context.Context) error {
 		}
 	}
 	e.sums.allowed.Store(old.sums.allowed.Load())
+	if old.large.Load() {
+		e.AllowLargeMemtables()
+	}
 	e.SetAlone(old.alone.Load())
 	for s := range cluster.NumShards { // see Lock
 		old.Lock(cluster.Shard(s))

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"syscall"
 
@@ -16,6 +14,7 @@ import (
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
@@ -24,11 +23,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
-// Sizes of a database. They suit one that is a guest in somebody's process. Each memtable takes
-// 8 MiB of heap. An idle database has one, and 170 MiB of sparse files.
+// Sizes of a database. They suit one that is a guest in somebody's process. Those of memtables and
+// tables come from its budget (memtables.go). An idle one has a memtable, and 170 MiB of sparse files.
 const (
-	// memTableSize also bounds a transaction, to 15 % of it. Earlier releases had oldMemTableSize.
-	memTableSize, oldMemTableSize = 6 << 20, 18 << 20
 	// levelZeroTables is how many tables gather for a compaction. With fewer, writes take more
 	// processor time. With more, reads and scans do.
 	levelZeroTables = 8
@@ -87,7 +84,7 @@ func databaseOptions(dir string, log badger.Logger) badger.Options {
 		WithCompression(options.None).
 		WithBlockCacheSize(0).
 		WithIndexCacheSize(0).
-		WithMemTableSize(memTableSize).
+		WithMemTableSize(budget.NormalMemtable). // a transaction has at most 15 % of it
 		WithNumMemtables(3).
 		WithNumLevelZeroTables(levelZeroTables).
 		WithNumLevelZeroTablesStall(2 * levelZeroTables).
@@ -119,25 +116,9 @@ func (e *Engine) fenceLogs(dir string) (doubt, err error) {
 	if err != nil {
 		return nil, err
 	}
-	logSize := e.o.Hooks.adjust(databaseOptions(dir, nil)).ValueLogFileSize
+	logSize := e.sizedOptions(dir, nil).ValueLogFileSize
 	return doubt, ledger.Fence(dk.GetKeyId(), logSize)
 }
-
-// emptyOldLogs turns the write-ahead logs of an earlier release into tables. Badger ends the
-// process if such a log does not fit into a memtable.
-func (e *Engine) emptyOldLogs(dir string) error {
-	files, _ := os.ReadDir(dir) // Badger reports a directory that cannot be read
-	if !slices.ContainsFunc(files, func(f os.DirEntry) bool { return isWriteAheadLog(f.Name()) }) {
-		return nil
-	}
-	s, err := e.openStoreWith(dir, e.dir.Key, oldMemTableSize)
-	if err != nil {
-		return err
-	}
-	return s.close()
-}
-
-func isWriteAheadLog(name string) bool { return filepath.Ext(name) == ".mem" }
 
 // openStoreWith is openStore with a key, and with memtables of at least that size.
 func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*store, error) {
@@ -171,7 +152,12 @@ func (e *Engine) openStoreWith(dir string, key *crypt.Key, memTable int64) (*sto
 		}
 	}
 	log := guard.Logger{Logger: e.log.Named("badger"), Stalls: e.stalls, Monitor: w}
-	o := e.o.Hooks.adjust(databaseOptions(dir, log))
+	o := e.sizedOptions(dir, log)
+	if o.MemTableSize > budget.NormalMemtable {
+		if err := e.noteLarge(); err != nil {
+			return nil, err
+		}
+	}
 	o.MemTableSize = max(o.MemTableSize, memTable)
 	var err error
 	if s.db, err = openDatabase(o, key); err != nil {
@@ -235,7 +221,7 @@ func (s *store) roomForMemtables() error {
 	files, _ := os.ReadDir(s.dir) // Badger reports a directory that cannot be read
 	for _, f := range files {
 		if info, err := f.Info(); err == nil && isWriteAheadLog(f.Name()) {
-			need += 2 * min(datadir.TakenBytes(info), oldMemTableSize)
+			need += 2 * min(datadir.TakenBytes(info), largestMemtable)
 		}
 	}
 	if free, err := s.free(s.dir); err == nil && free < need {

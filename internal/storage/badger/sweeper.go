@@ -16,12 +16,19 @@ func (e *Engine) sweeper() {
 	defer t.Stop()
 	var r cleaning
 	var s shrinking
-	wasFull := false
+	wasFull, states := false, e.o.Memory.States()
 	for n, idle := 1, (idleness{}); ; n++ {
 		select {
 		case <-e.quit:
 			return
 		case <-t.C:
+		}
+		if share := e.o.Memory.States(); share != states {
+			states = share
+			e.known.Limit(share)
+		}
+		if e.o.Member {
+			_ = e.noteLarge() // for the next Open; the next turn tries again
 		}
 		e.learnIfDue()
 		e.withBase(func(c *content) {

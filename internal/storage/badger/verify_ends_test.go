@@ -31,7 +31,7 @@ func TestKeyThatEndsAScanIsVerified(t *testing.T) {
 			halves[i%2] = append(halves[i%2], key)
 		}
 		value := strings.Repeat("v", 900) // four entries fill a block
-		var never tidyGate // a cover would move the ends of the blocks
+		var never tidyGate                // a cover would move the ends of the blocks
 		e := openTest(t, Options{MinFree: -1, Hooks: Hooks{Step: never.hook}})
 		setAll(t, e, halves[0][1:], value) // so that the keys below begin blocks
 		e = restarted(t, e, false)

@@ -3,16 +3,14 @@ package cache
 import (
 	"cmp"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 )
 
 const (
-	defaultBytes = 64 << 20
-	// By default a budget is at most one part in memoryShare of the process's memory limit.
-	memoryShare = 8
+	// DefaultBytes is the size of a budget for which there is enough memory.
+	DefaultBytes = 64 << 20
 	// A full cache admits one of so many reads. If reads range over far more than it holds, few
 	// entries are read again before they go, and keeping each would cost more than it saves.
 	admitEvery = 16
@@ -31,8 +29,7 @@ type Budget struct {
 // NewBudget returns a budget of so many bytes. 0 means the default, and a negative number that the
 // caches stay empty.
 func NewBudget(bytes int64) *Budget {
-	return &Budget{limit: max(0, cmp.Or(bytes,
-		min(defaultBytes, debug.SetMemoryLimit(-1)/memoryShare)))}
+	return &Budget{limit: max(0, cmp.Or(bytes, DefaultBytes))}
 }
 
 // Used returns how many bytes the caches take.

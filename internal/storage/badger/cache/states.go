@@ -3,6 +3,7 @@ package cache
 import (
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
@@ -22,7 +23,7 @@ import (
 // LSN with the horizon.
 type States struct {
 	seeds    [2]maphash.Seed
-	maxSlots int // of a part
+	maxSlots atomic.Int64 // of a part
 	parts    [stateParts]statePart
 }
 
@@ -47,11 +48,23 @@ type statePart struct {
 // NewStates returns an empty cache that is not complete. It takes at most about so many bytes, and
 // never more than MaxBytes.
 func NewStates(bytes int64) *States {
-	return &States{
-		seeds:    [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
-		maxSlots: max(minSlots, int(min(bytes, MaxStateBytes)/stateParts/slotBytes)),
-	}
+	k := &States{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
+	k.Limit(bytes)
+	return k
 }
+
+// Limit changes how many bytes the cache may take. A part that has more is cleared.
+func (k *States) Limit(bytes int64) {
+	slots := max(minSlots, min(bytes, MaxStateBytes)/stateParts/slotBytes)
+	k.maxSlots.Store(slots)
+	k.each(func(p *statePart) {
+		if int64(len(p.slots)) > slots {
+			p.clear(false)
+		}
+	})
+}
+
+func (k *States) partSlots() int { return int(k.maxSlots.Load()) }
 
 // lock returns the part to which a key belongs, locked, and the key's tag.
 func (k *States) lock(key []byte) (*statePart, tag) {
@@ -99,7 +112,7 @@ func (k *States) Put(key []byte, st layout.State) {
 	if i, ok := p.find(t); ok {
 		p.setState(i, st)
 	} else {
-		p.add(t, st, k.maxSlots)
+		p.add(t, st, k.partSlots())
 	}
 }
 
@@ -129,12 +142,14 @@ func (k *States) Clear() { k.clear(false) }
 func (k *States) Emptied() { k.clear(true) }
 
 func (k *States) clear(complete bool) {
-	k.each(func(p *statePart) {
-		p.stateTable = stateTable{}
-		p.complete = complete
-		p.filling = false
-		p.misses = 0
-	})
+	k.each(func(p *statePart) { p.clear(complete) })
+}
+
+func (p *statePart) clear(complete bool) {
+	p.stateTable = stateTable{}
+	p.complete = complete
+	p.filling = false
+	p.misses = 0
 }
 
 // WantsPass reports whether a pass over so many keys is worth it: they fit, and the lookups that
@@ -143,7 +158,7 @@ func (k *States) WantsPass(keys int64) bool {
 	misses := int64(0)
 	k.each(func(p *statePart) { misses += p.misses })
 	// Some parts get more keys than others.
-	fits := keys <= int64(stateParts*capacity(k.maxSlots))/10*9
+	fits := keys <= int64(stateParts*capacity(k.partSlots()))/10*9
 	return fits && misses > 0 && misses*lookupCost >= keys
 }
 
@@ -156,7 +171,7 @@ func (k *States) Pass(read func(add func(key []byte, st layout.State)) error) er
 		p, t := k.lock(key)
 		defer p.mu.Unlock()
 		if _, ok := p.find(t); !ok && p.filling { // what is here is at least as new
-			p.add(t, st, k.maxSlots)
+			p.add(t, st, k.partSlots())
 		}
 	})
 	k.each(func(p *statePart) {

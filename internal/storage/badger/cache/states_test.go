@@ -174,7 +174,29 @@ func TestWantsPass(t *testing.T) {
 	if k.WantsPass(stateParts * minSlots) {
 		t.Error("a pass is wanted, though the keys do not fit")
 	}
-	if n := stateParts * capacity(NewStates(1<<40).maxSlots); n/100_000 != 18 {
+	if n := stateParts * capacity(NewStates(1<<40).partSlots()); n/100_000 != 18 {
 		t.Errorf("the largest cache holds %d keys", n)
+	}
+}
+
+// When further engines join a host, each state cache gives up what is above its new share.
+func TestStatesFollowTheirLimit(t *testing.T) {
+	k := NewStates(MaxStateBytes)
+	k.Emptied()
+	key := func(i int) []byte { return fmt.Append(nil, i) }
+	const keys, limit = 20_000, 64 << 10
+	for i := range keys {
+		k.Put(key(i), layout.State{Kind: layout.KindEntry, Size: 1})
+	}
+	k.Limit(limit)
+	size := 0
+	k.each(func(p *statePart) { size += len(p.slots) * slotBytes })
+	if size > limit {
+		t.Errorf("the cache takes %d bytes", size)
+	}
+	for i := range keys {
+		if k.Get(key(i)).Kind == layout.KindNone {
+			t.Fatalf("key %d counts as absent", i)
+		}
 	}
 }

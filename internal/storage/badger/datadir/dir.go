@@ -44,7 +44,10 @@ const (
 	// summedFormats is what Meta.Summed adds to the format in the file. An earlier release would
 	// take the checksums for parts of the values.
 	summedFormats = 4
-	lastFormat    = JournalFormat + encryptedFormats + summedFormats
+	// largeFormats is what Meta.Large adds while the directory is not closed. v0.6 would end the
+	// process on the log of a large memtable.
+	largeFormats = 8
+	lastFormat   = JournalFormat + encryptedFormats + summedFormats + largeFormats
 )
 
 // Meta is what META holds.
@@ -61,6 +64,9 @@ type Meta struct {
 	Alone bool `json:",omitempty"`
 	// Summed says that new entries get a checksum. In the file it is a part of Format.
 	Summed bool `json:"-"`
+	// Large says that memtables may be larger than those of v0.6. A member keeps that for its next
+	// start, at which it does not know its cluster's level yet. v0.6 drops it.
+	Large bool `json:",omitempty"`
 	// Sync is the sync mode of the process that has the directory open, or had it open last.
 	Sync string
 	// Clean says that the directory was closed, with everything on the disk.
@@ -105,6 +111,7 @@ func (m Meta) Checksum() string {
 	m.Sum = ""
 	m.Volume = ""
 	m.Alone = false
+	m.Large = false
 	m.TimeMarks = nil
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
 	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
@@ -172,6 +179,13 @@ func (d *Dir) Alone() bool {
 	return d.Meta.Alone
 }
 
+// Large returns Meta.Large.
+func (d *Dir) Large() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.Meta.Large
+}
+
 // Openings returns the last notes about groups that the node was about to open.
 func (d *Dir) Openings() []storage.Opening {
 	d.mu.Lock()
@@ -222,6 +236,9 @@ func (d *Dir) WriteMeta(m Meta) error {
 		}
 		if m.Summed {
 			m.Format += summedFormats
+		}
+		if m.Large && !m.Clean {
+			m.Format += largeFormats
 		}
 		m.Sum = m.Checksum()
 		b, err := json.MarshalIndent(m, "", "  ")
@@ -315,6 +332,7 @@ func (d *Dir) NoteClosed() error {
 	return d.ChangeMeta(func(m *Meta) {
 		m.Format = Format
 		m.Clean = true
+		m.Large = m.Large && d.inc != 0
 		m.Files = files
 	})
 }

@@ -171,7 +171,10 @@ func (d *Dir) ReadMeta(o *Options) error {
 	case m.Format > lastFormat:
 		return foreign("%s has format %d, this release knows %d; use a newer release",
 			d.Path, m.Format, lastFormat)
-	case m.Format > summedFormats:
+	case m.Format > largeFormats:
+		m.Large, m.Format = true, m.Format-largeFormats
+	}
+	if m.Format > summedFormats {
 		m.Summed, m.Format = true, m.Format-summedFormats
 	}
 	switch {
