@@ -71,8 +71,8 @@ func TestRestartWithLessMemory(t *testing.T) {
 			setAll(t, e, part, strings.Repeat("v", 900))
 		}
 		check(t, e.catchUp())
-		if tables := files(t, o.Dir, "*.sst"); len(tables) > 0 {
-			t.Fatalf("the memtable has become %q", tables)
+		if tables := e.cur.Load().db.Tables(); len(tables) > 0 {
+			t.Fatalf("the memtable has become %d tables", len(tables))
 		}
 		o.Dir, o.Memory = copyOf(t, o.Dir), budget.New(64<<20, 0)
 		check(t, e.Close())

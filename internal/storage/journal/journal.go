@@ -101,7 +101,8 @@ func (j *Journal) Append(r Run) (Position, error) {
 		}
 	}
 	b, end := appendFrame(j.buf[:0], at, r, j.key)
-	if j.o.Prefill && end.Offset > j.filled {
+	// Zeros that the next frame or two would use up save too few flushes to pay for themselves.
+	if j.o.Prefill && end.Offset > j.filled && len(b) < prefillBytes/2 {
 		b = append(b, make([]byte, max(0, min(prefillBytes, j.o.SegmentBytes-end.Offset)))...)
 	}
 	if cap(b) <= keptBuffer {
