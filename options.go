@@ -89,8 +89,8 @@ type Options struct {
 	// nearly full. Default 64 MiB. If it is negative, only the log in memory serves them.
 	JournalBytes int64
 	// MemoryBudget is the heap that nodes with Dir plan with. It sizes their memtables, buffers and
-	// caches, and is no hard limit. All copies on a kvhost share one. Lower it if your program needs
-	// much of GOMEMLIMIT itself. Default: GOMEMLIMIT.
+	// caches, and is no hard limit. All copies on a kvhost share one. Lower it if your program
+	// needs much of GOMEMLIMIT itself. Default: GOMEMLIMIT.
 	MemoryBudget int64
 	// CacheBytes limits the memory in which a node with Dir keeps the entries that were read last.
 	// All copies on a kvhost share one such limit, and an idle one gives its part back. Default

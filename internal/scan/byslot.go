@@ -127,8 +127,8 @@ func (w *walk) slots(n int) error {
 	return nil
 }
 
-// mayHaveKeys reports whether a slot is worth reading. On disk a count may wait for the database, so
-// the scan of one slot does without.
+// mayHaveKeys reports whether a slot is worth reading. On disk a count may wait for the database,
+// so the scan of one slot does without.
 func (w *walk) mayHaveKeys(slot cluster.Slot) bool {
 	return w.q.First == w.q.Last && w.store.Kind() == cluster.DiskStore || w.store.Count(slot) > 0
 }

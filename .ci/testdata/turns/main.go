@@ -1,7 +1,8 @@
 // One turn of a directory that goes back and forth between two releases. The CI builds this program
 // with each. A turn checks the keys of the turn before, and replaces them. Each shard keeps its
-// number of keys, so that no count can tell a stale key index. One partition is so large that it has
-// a single entry in today's index. Each turn also writes more than a memtable of the release holds.
+// number of keys, so that no count can tell a stale key index. One partition is so large that it
+// has a single entry in today's index. Each turn also writes more than a memtable of the release
+// holds.
 //
 //	turns DIR TURN close|kill
 //

@@ -72,8 +72,8 @@
 // (index_tidy.go). Captures do not hold the index.
 //
 // The ring says whether the index can be trusted, and its keys are counted, too. It is built anew
-// if a release without one has written last, after a salvage or an install that Open has finished, if
-// the count is wrong, and after a full sync. A goroutine merges the slots within bounded
+// if a release without one has written last, after a salvage or an install that Open has finished,
+// if the count is wrong, and after a full sync. A goroutine merges the slots within bounded
 // memory (package indexmerge), and has the writer correct the index in small steps
 // (index_build.go). It goes on after a restart. Until it has ended, [Engine.Keys] returns
 // storage.ErrNoIndex.
@@ -122,8 +122,8 @@
 //
 // # Memory
 //
-// A host may have nine engines. One budget sizes their memtables, tables and caches (package budget,
-// memtables.go). The caches are freed when nobody uses them.
+// A host may have nine engines. One budget sizes their memtables, tables and caches (package
+// budget, memtables.go). The caches are freed when nobody uses them.
 //
 // # The packages below
 //

@@ -21,8 +21,8 @@ type indexCount struct {
 }
 
 // checkIndex reports whether each shard has as many entries in the index as it has keys without a
-// cover. Badger takes keys that it has lost for absent ones, so only a count can tell. On its way it
-// finds the partitions that the writer should tidy, such as those of an earlier release.
+// cover. Badger takes keys that it has lost for absent ones, so only a count can tell. On its way
+// it finds the partitions that the writer should tidy, such as those of an earlier release.
 func (e *Engine) checkIndex(c *content) (sound bool, err error) {
 	defer c.guard(faults(), &err)
 	defer c.pins.End(c.pins.Begin())

@@ -13,9 +13,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// Covers come and go beside the log. The writer gives one to a partition that has grown, and removes
-// the entries under it. The sweeper finds the partitions that are empty, and the writer removes their
-// covers. The index is sound after each transaction, so a crash may undo any of this.
+// Covers come and go beside the log. The writer gives one to a partition that has grown, and
+// removes the entries under it. The sweeper finds the partitions that are empty, and the writer
+// removes their covers. The index is sound after each transaction, so a crash may undo any of this.
 
 const (
 	// One step passes about tidyStep keys of the index, and up to lookKeys of one partition. A seek
@@ -126,7 +126,8 @@ func (b *batch) cover(txn *badger.Txn, part, from []byte) (passed int, err error
 }
 
 // entriesUnder returns some live keys of the index within a partition, and where further ones may
-// follow, or nil. passed includes deleted keys and old versions: they also tell of a busy partition.
+// follow, or nil. passed includes deleted keys and old versions: they also tell of a busy
+// partition.
 func (c *content) entriesUnder(
 	txn *badger.Txn, part, from []byte,
 ) (entries [][]byte, next []byte, passed int, err error) {
@@ -153,8 +154,8 @@ func (c *content) entriesUnder(
 	return entries, next, passed, c.verifyScanned(from, end)
 }
 
-// findEmptyPartitions tells the writer which covers it may remove. It reads beside the writer, because
-// a partition may have any number of tombstones. The sweeper calls it.
+// findEmptyPartitions tells the writer which covers it may remove. It reads beside the writer,
+// because a partition may have any number of tombstones. The sweeper calls it.
 func (e *Engine) findEmptyPartitions(c *content) {
 	if !c.index.ready() {
 		return

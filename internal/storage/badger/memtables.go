@@ -11,9 +11,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
-// After a crash, Badger reads each write-ahead log into one memtable, and ends the process if that is
-// too small. So a directory with large memtables has a format that v0.6 refuses, until it is closed.
-// And Open first empties the logs that may be too large for its own memtables.
+// After a crash, Badger reads each write-ahead log into one memtable, and ends the process if that
+// is too small. So a directory with large memtables has a format that v0.6 refuses, until it is
+// closed. And Open first empties the logs that may be too large for its own memtables.
 
 // largestMemtable is the largest that any release has had.
 const largestMemtable = 18 << 20

@@ -50,8 +50,8 @@ func TestLargeMemtablesWaitForTheLevel(t *testing.T) {
 	})
 }
 
-// A process is killed with a full large memtable. The next one has the smallest, and so has one after
-// a start that has only read the log.
+// A process is killed with a full large memtable. The next one has the smallest, and so has one
+// after a start that has only read the log.
 func TestRestartWithLessMemory(t *testing.T) {
 	testsize.Slow(t)
 	keys, err := crypt.NewKeys(bytes.Repeat([]byte{7}, 32))
@@ -94,10 +94,12 @@ func cutZeros(t *testing.T, path string) {
 	check(t, os.Truncate(path, int64(len(bytes.TrimRight(b, "\x00")))))
 }
 
-// Badger's buffers follow the size of its tables. Under a tight budget that is the same on all levels.
+// Badger's buffers follow the size of its tables. Under a tight budget that is the same on all
+// levels.
 func TestTablesDoNotGrowUnderATightBudget(t *testing.T) {
 	e := openTest(t, Options{Memory: budget.New(320<<20, 0), Hooks: realSizes})
 	if o := e.cur.Load().db.Opts(); o.BaseTableSize != 4<<20 || o.TableSizeMultiplier != 1 {
-		t.Errorf("tables have %d bytes, times %d on each level", o.BaseTableSize, o.TableSizeMultiplier)
+		t.Errorf("tables have %d bytes, times %d on each level",
+			o.BaseTableSize, o.TableSizeMultiplier)
 	}
 }

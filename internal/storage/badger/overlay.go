@@ -10,8 +10,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// A scan does not wait for the writer. It reads the database as it is, and lays the committed changes
-// over it that the database may lack.
+// A scan does not wait for the writer. It reads the database as it is, and lays the committed
+// changes over it that the database may lack.
 
 // maxOverlaid is how many changes a scan looks through. With more, it has the writer catch up.
 const maxOverlaid = 8192
@@ -24,8 +24,8 @@ type overlay struct {
 	head    cluster.LSN // up to which it has the changes
 }
 
-// overlay returns what the database may lack of a range of a slot, or of all slots for indexSlot. It
-// returns false if the scan has to wait for the database instead.
+// overlay returns what the database may lack of a range of a slot, or of all slots for indexSlot.
+// It returns false if the scan has to wait for the database instead.
 func (e *Engine) overlay(
 	c *content, slot cluster.Slot, r *storage.Range, reverse bool,
 ) (overlay, bool) {
@@ -75,9 +75,9 @@ func (o *overlay) compare(ch *layout.Change, key []byte) int {
 	return bytes.Compare(ch.Key[layout.SlotSize:], key)
 }
 
-// through calls f with the live entries up to a key of the database, or with all that are left if key
-// is nil. They share the memory of their changes. replaced says that the database's entry does not
-// count, and goOn that f has never returned false.
+// through calls f with the live entries up to a key of the database, or with all that are left if
+// key is nil. They share the memory of their changes. replaced says that the database's entry does
+// not count, and goOn that f has never returned false.
 func (o *overlay) through(key []byte, f func(storage.Entry) bool) (replaced, goOn bool) {
 	for len(o.changes) > 0 && !replaced {
 		ch := o.changes[0]

@@ -16,8 +16,8 @@ import (
 	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
-// Some changes are stored, and some are only committed. Scans show both kinds, from the database and
-// from the cache that they fill, and leave the writer alone.
+// Some changes are stored, and some are only committed. Scans show both kinds, from the database
+// and from the cache that they fill, and leave the writer alone.
 func TestScansDoNotWaitForTheDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(testseed.For(t), 0))

@@ -24,7 +24,8 @@ import (
 )
 
 // Sizes of a database. They suit one that is a guest in somebody's process. Those of memtables and
-// tables come from its budget (memtables.go). An idle one has a memtable, and 170 MiB of sparse files.
+// tables come from its budget (memtables.go). An idle one has a memtable, and 170 MiB of sparse
+// files.
 const (
 	// levelZeroTables is how many tables gather for a compaction. With fewer, writes take more
 	// processor time. With more, reads and scans do.

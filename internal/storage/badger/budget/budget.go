@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Up to tight bytes, a budget keeps tables small. A store of hundreds of gigabytes would then run
-	// out of file descriptors and maps, but it needs more memory than that anyway.
+	// Up to tight bytes, a budget keeps tables small. A store of hundreds of gigabytes would then
+	// run out of file descriptors and maps, but it needs more memory than that anyway.
 	tight = 1 << 30
 	// The databases together plan with at most mostPlanned bytes.
 	mostPlanned = 512 << 20
@@ -52,8 +52,9 @@ func New(bytes, cached int64) *Host {
 	return &Host{bytes: bytes, Cache: cache.NewBudget(cached)}
 }
 
-// Join returns the largest shape that is left for a further engine, or else the smallest. The engine
-// calls leave when it has closed its databases. Badger cannot change the sizes of an open one.
+// Join returns the largest shape that is left for a further engine, or else the smallest. The
+// engine calls leave when it has closed its databases. Badger cannot change the sizes of an open
+// one.
 func (h *Host) Join() (_ Shape, leave func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -8,7 +8,9 @@ import (
 
 func TestEnginesShareTheBudget(t *testing.T) {
 	const mib = 1 << 20
-	small, normal, large := Shape{3 * mib, 2 * mib}, Shape{6 * mib, 4 * mib}, Shape{12 * mib, 8 * mib}
+	small := Shape{3 * mib, 2 * mib}
+	normal := Shape{6 * mib, 4 * mib}
+	large := Shape{12 * mib, 8 * mib}
 	for bytes, want := range map[int64][]Shape{
 		160 * mib:     {small, small, small},
 		320 * mib:     {normal, small, small},
@@ -23,7 +25,8 @@ func TestEnginesShareTheBudget(t *testing.T) {
 				s, leave := h.Join()
 				got, leaves = append(got, s), append(leaves, leave)
 			}
-			if states := h.States() * int64(len(want)); !slices.Equal(got, want) || states > bytes/8 {
+			states := h.States() * int64(len(want))
+			if !slices.Equal(got, want) || states > bytes/8 {
 				t.Errorf("%d bytes: got %v, want %v; the states take %d", bytes, got, want, states)
 			}
 			for _, leave := range leaves {

@@ -18,8 +18,8 @@ type hints struct {
 	free   []uint32
 }
 
-// A hint has the position in the leaf, some further bits of the hash, and the leaf's number. A number
-// that does not fit gives a wrong hint.
+// A hint has the position in the leaf, some further bits of the hash, and the leaf's number. A
+// number that does not fit gives a wrong hint.
 const (
 	positionBits = 6
 	checkBits    = 6

@@ -53,8 +53,8 @@ const (
 	maxPartition = 256
 )
 
-// PartitionOf returns a user's key up to the end of its {tag}. It returns nil if the key has no tag,
-// or nothing follows it, or that would be too long to remember.
+// PartitionOf returns a user's key up to the end of its {tag}. It returns nil if the key has no
+// tag, or nothing follows it, or that would be too long to remember.
 func PartitionOf(key []byte) []byte {
 	if part := storage.ThroughTag(key); len(part) < len(key) && len(part) <= maxPartition {
 		return part
