@@ -8,6 +8,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
@@ -54,6 +55,8 @@ func (e *Engine) tidyIndex() (rest time.Duration) {
 	return max(minTidyRest, tidyRest*time.Since(began))
 }
 
+// tidySome commits one transaction, or nothing. A part of a step must not stay behind after an
+// error: the next run would show its covers to readers, without telling the gaps of them.
 func (c *content) tidySome() (err error) {
 	defer c.guard(faults(), &err)
 	if err := c.hooks.at("index: tidy"); err != nil {
@@ -63,7 +66,7 @@ func (c *content) tidySome() (err error) {
 	defer txn.Discard()
 	b := c.begin()
 	defer func() { b.discard() }()
-	for passed := 0; passed < tidyStep; {
+	for passed := 0; passed < tidyStep && b.fitsAnyEntry(); {
 		part, from := c.index.parts.TakeBusy()
 		if part == nil {
 			break
@@ -75,7 +78,7 @@ func (c *content) tidySome() (err error) {
 		passed += n + seekKeys
 	}
 	// This comes second, because txn does not show it.
-	for range tidyStep {
+	for n := 0; n < tidyStep && b.fitsAnyEntry(); n++ {
 		part := c.index.parts.TakeEmpty()
 		if part == nil {
 			break
@@ -84,12 +87,17 @@ func (c *content) tidySome() (err error) {
 			return err
 		}
 	}
-	if b.count == 1 && c.seq == txn.ReadTs() {
+	if b.count == 1 {
 		return nil
 	}
 	err = b.commitBase(c.base.LSN)
 	c.letGo()
 	return err
+}
+
+// fitsAnyEntry reports whether the transaction has space for the longest key of the index.
+func (b *batch) fitsAnyEntry() bool {
+	return b.fits(1, b.c.cost(layout.IndexEnd, nil)+record.MaxKey, 0)
 }
 
 // cover gives a partition a cover if it deserves one, and removes some of the entries under it. It
@@ -116,7 +124,11 @@ func (b *batch) cover(txn *badger.Txn, part, from []byte) (passed int, err error
 		}
 		b.d.NoteBorn(layout.Key(nil, cluster.KeySlot(part), cover[1:])) // it may lie in a gap
 	}
-	for _, key := range entries {
+	for i, key := range entries {
+		if !b.fitsAnyEntry() {
+			entries, next = entries[:i], key
+			break
+		}
 		if err := b.erase(key); err != nil {
 			return 0, err
 		}

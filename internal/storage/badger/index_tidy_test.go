@@ -262,3 +262,34 @@ func TestCoverInAGap(t *testing.T) {
 		wantEntries(t, e, "b{x}*")
 	})
 }
+
+// Tidying fails after its first transaction, which has put a cover into a range of dead entries.
+func TestCoverOfAFailedStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g tidyGate
+		var commits atomic.Int64 // counts down to the one that fails
+		o := Options{MinFree: -1, Cache: cache.NewBudget(-1)}
+		o.Hooks.Step = g.hook
+		o.Hooks.Commit = func() error {
+			if commits.Add(-1) == 0 {
+				return errors.New("not now")
+			}
+			return nil
+		}
+		e := openTest(t, o)
+		dead := append(numbered("a%d", 0, gapKeys), "b{x}!")
+		commitKeys(t, e, false, dead...)
+		commitKeys(t, e, true, dead...)
+		commitKeys(t, e, false, numbered("b{x}%01000d", 0, lookKeys)...)
+		checkIndexed(t, e)
+		synctest.Wait()
+		commits.Store(2)
+		g.steps.Store(2)
+		time.Sleep(3 * indexRetry)
+		if commits.Load() > 0 {
+			t.Fatal("no transaction has failed")
+		}
+		commitKeys(t, e, false, "c")
+		checkIndexed(t, e)
+	})
+}
