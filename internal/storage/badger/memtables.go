@@ -18,6 +18,10 @@ import (
 // largestMemtable is the largest that any release has had.
 const largestMemtable = 18 << 20
 
+// maxSmallTables is how many tables of a tight budget a database may fill when it opens. A larger
+// one gets Badger's sizes, because each table takes one of the process's descriptors, and two maps.
+const maxSmallTables = 1024
+
 // AllowLargeMemtables implements storage.Durable. It holds for the databases that are opened later.
 func (e *Engine) AllowLargeMemtables() { e.large.Store(true) }
 
@@ -35,10 +39,21 @@ func (e *Engine) sizedOptions(dir string, log badger.Logger) badger.Options {
 	if !e.large.Load() {
 		o.MemTableSize = min(o.MemTableSize, budget.NormalMemtable)
 	}
-	if e.shape.Table > 0 {
+	if e.shape.Table > 0 && tableBytes(dir) <= maxSmallTables*e.shape.Table {
 		o.BaseTableSize, o.TableSizeMultiplier = e.shape.Table, 1
 	}
 	return e.o.Hooks.adjust(o)
+}
+
+// tableBytes returns the size of the tables in a directory.
+func tableBytes(dir string) (bytes int64) {
+	files, _ := os.ReadDir(dir) // Badger reports a directory that cannot be read
+	for _, f := range files {
+		if info, err := f.Info(); err == nil && filepath.Ext(f.Name()) == ".sst" {
+			bytes += info.Size()
+		}
+	}
+	return bytes
 }
 
 // emptyLargeLogs turns the write-ahead logs into tables, unless each fits into a memtable.

@@ -103,3 +103,16 @@ func TestTablesDoNotGrowUnderATightBudget(t *testing.T) {
 			o.BaseTableSize, o.TableSizeMultiplier)
 	}
 }
+
+// Each table takes a descriptor and two maps, of which Linux gives a process 65,530.
+func TestTablesOfALargeStoreGrow(t *testing.T) {
+	e := openTest(t, Options{Memory: budget.New(160<<20, 0), Hooks: realSizes})
+	dir := t.TempDir()
+	for _, name := range numbered("%06d.sst", 0, 100) {
+		check(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+		check(t, os.Truncate(filepath.Join(dir, name), 64<<20))
+	}
+	if o := e.sizedOptions(dir, nil); o.TableSizeMultiplier == 1 {
+		t.Errorf("a store of 6 GiB gets tables of %d bytes on all levels", o.BaseTableSize)
+	}
+}

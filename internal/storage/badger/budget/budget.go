@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Up to tight bytes, a budget keeps tables small. A store of hundreds of gigabytes would then
-	// run out of file descriptors and maps, but it needs more memory than that anyway.
+	// Up to tight bytes, a budget keeps tables small. A database that is large when it opens does
+	// not follow that, because it would run out of file descriptors and maps.
 	tight = 1 << 30
 	// The databases together plan with at most mostPlanned bytes.
 	mostPlanned = 512 << 20
