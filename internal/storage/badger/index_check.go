@@ -111,7 +111,8 @@ func (n *indexCount) slot(slot cluster.Slot) error {
 		err := n.data.read(slot, start, func(key []byte) bool {
 			if part := layout.PartitionOf(key); part != nil && !bytes.Equal(part, open) {
 				var covered bool
-				if covered, failed = n.data.c.isCovered(n.data.txn, part); covered || failed != nil {
+				covered, failed = n.data.c.isCovered(n.data.txn, part)
+				if covered || failed != nil {
 					from = layout.PrefixEnd(part)
 					return false
 				}

@@ -156,7 +156,8 @@ func TestKillAtEachStepOfTidying(t *testing.T) {
 			commitKeys(t, e, false, fmt.Sprintf("{x}%05d+", steps))
 			g.steps.Store(steps)
 			time.Sleep(2 * indexRetry)
-			commitKeys(t, e, true, fmt.Sprintf("{x}%05d", steps), fmt.Sprintf("{x}%05d", 9000+steps))
+			commitKeys(t, e, true, fmt.Sprintf("{x}%05d", steps),
+				fmt.Sprintf("{x}%05d", 9000+steps))
 			checkIndexed(t, e)
 		}
 		c := e.cur.Load()
@@ -174,7 +175,8 @@ func TestKillAtEachStepOfTidying(t *testing.T) {
 func TestLostCoverIsFound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := openTest(t, beforePowerLoss(t))
-		commitKeys(t, e, false, append(numbered("a{x}%d", 0, 100), numbered("b{x}%d", 0, 100)...)...)
+		commitKeys(t, e, false, numbered("a{x}%d", 0, 100)...)
+		commitKeys(t, e, false, numbered("b{x}%d", 0, 100)...)
 		wantEntries(t, e, "a{x}*", "b{x}*")
 		check(t, e.do(func(c *content) error {
 			b := c.begin()

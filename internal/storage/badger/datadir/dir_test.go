@@ -92,8 +92,8 @@ func TestMetaOfALaterRelease(t *testing.T) {
 	if err := read(bytes.Replace(b, []byte("{"), []byte(`{"Added":[1],`), 1)); err != nil {
 		t.Errorf("with a field more: %v", err)
 	}
-	if err := read(bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":17`), 1)); !errors.Is(err,
-		storage.ErrForeign) {
+	later := bytes.Replace(b, []byte(`"Format":1`), []byte(`"Format":17`), 1)
+	if err := read(later); !errors.Is(err, storage.ErrForeign) {
 		t.Errorf("with a later format: %v", err)
 	}
 }
