@@ -46,13 +46,14 @@ func (t *Table) Admit(w *Writer, ops []request.Op, owner any) (*Wait, error) {
 			w.Uses[i] = request.Owns
 		}
 	}
-	return t.admit(&w.asker, scope{keys: keys, uses: w.Uses}, run), nil
+	wait := t.admit(&w.asker, scope{keys: keys, uses: w.Uses}, run)
+	run.noteWait(wait)
+	return wait, nil
 }
 
 func (t *Table) hasRead(r *Run, key []byte) bool {
-	return slices.ContainsFunc(t.keys[string(key)], func(e *entry) bool {
-		return e.of == &r.holder
-	})
+	e, _ := t.entryOf(&r.holder, key)
+	return e != nil
 }
 
 func (w *Writer) introduce() {
@@ -145,6 +146,9 @@ func (t *Table) breakReaders(recs []record.Record, but *Run) {
 			case e.read != nil:
 				e.read.note(r.Key)
 			default:
+				if len(losers) == 0 && e.span == nil {
+					t.o.Busy.noteLoss(e.key)
+				}
 				losers = append(losers, h)
 			}
 			return true

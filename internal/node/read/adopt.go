@@ -111,11 +111,11 @@ func (srv *Server) Lock(
 		return v, conflict.ErrBroken
 	}
 	if len(l.Keys) > 0 {
-		rd := srv.table.ReadKeys(run, l.Keys).Share(l.SharedKeys)
+		rd := srv.table.ReadKeys(run, l.Keys).Share(l.SharedKeys).Ahead()
 		err = srv.readInTable(ctx, s, rd, shardsOfKeys(l.Keys), nil)
 	}
 	for i := 0; err == nil && i < len(l.Spans); i++ {
-		rd := srv.table.ReadRange(run, l.Spans[i].Range, false).In(l.Spans[i].Slots)
+		rd := srv.table.ReadRange(run, l.Spans[i].Range, false).In(l.Spans[i].Slots).Ahead()
 		if i >= len(l.Spans)-l.SharedSpans {
 			rd.Share(1)
 		}
@@ -124,8 +124,24 @@ func (srv *Server) Lock(
 	if err != nil {
 		return v, err
 	}
-	last := srv.ring.Last()
-	return s.Term.Version(last), srv.ConfirmRead(ctx, s, last)
+	// To wait for the end of the log would take one more commit under load, with the locks held.
+	seen := srv.ring.LastChange(s.Term.Committed(), srv.ring.Last(), l.covers())
+	if err := srv.ConfirmRead(ctx, s, seen); err != nil {
+		return v, err
+	}
+	return s.Term.Version(s.Term.Committed()), nil
+}
+
+// covers returns a function that reports whether a key is among the locked ones.
+func (l *Locks) covers() func(cluster.Slot, []byte) bool {
+	keys := make(map[string]bool, len(l.Keys))
+	for _, k := range l.Keys {
+		keys[string(k.Key)] = true
+	}
+	return func(slot cluster.Slot, key []byte) bool {
+		return keys[string(key)] || slices.ContainsFunc(l.Spans,
+			func(span request.Span) bool { return span.Slots.Has(slot) && span.Has(key) })
+	}
 }
 
 // StoredKeys returns what the store of a replica shows, as ReadKeys would. It checks nothing.

@@ -37,6 +37,8 @@ type call struct {
 	works      bool // its function has taken more than aheadWork
 	noRoom     bool // its last run was broken because a primary had too many ranges
 
+	hold *conflict.Hold // nil while no key is busy
+
 	// The next run gets these.
 	shift   int64
 	wrote   map[string]bool
@@ -48,6 +50,7 @@ type call struct {
 // next returns the next run.
 func (c *call) next(ctx context.Context) *Tx {
 	tx := &Tx{svc: c.svc, ctx: ctx, id: c.id, shift: c.shift, wrote: c.wrote, refused: c.refused}
+	tx.memory = memories.Get().(*memory)
 	switch {
 	case c.lost < optimisticRuns:
 		tx.mode = conflict.Optimistic
@@ -56,6 +59,7 @@ func (c *call) next(ctx context.Context) *Tx {
 	default:
 		tx.mode = conflict.Exclusive
 	}
+	tx.hold = c.holdFor(tx.mode)
 	switch tx.local.mayLockAhead = c.svc.MayReadLocally(); {
 	case !tx.local.mayLockAhead:
 	case !tx.locks():
