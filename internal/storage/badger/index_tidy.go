@@ -172,7 +172,7 @@ func (e *Engine) findEmptyPartitions(c *content) {
 	if !c.index.ready() {
 		return
 	}
-	for _, part := range c.index.parts.TakeShrunk() {
+	for _, part := range c.index.parts.TakeShrunk(c.readSeq.Load()) {
 		if e.closed.Load() {
 			return
 		}

@@ -295,3 +295,23 @@ func TestCoverOfAFailedStep(t *testing.T) {
 		checkIndexed(t, e)
 	})
 }
+
+// The sweeper comes while the writer stores the last deaths of a partition.
+func TestCoverGoesAfterAnEarlyLook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var swept atomic.Pointer[Engine]
+		o := Options{MinFree: -1}
+		o.Hooks.Step = func(step string) error {
+			if e := swept.Load(); e != nil && step == "store" {
+				e.findEmptyPartitions(e.cur.Load())
+			}
+			return nil
+		}
+		e, keys := openTest(t, o), numbered("{x}%d", 0, 100)
+		commitKeys(t, e, false, keys...)
+		wantEntries(t, e, "{x}*")
+		swept.Store(e)
+		commitKeys(t, e, true, keys...)
+		wantEntries(t, e)
+	})
+}

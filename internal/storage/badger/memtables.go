@@ -19,7 +19,7 @@ import (
 const largestMemtable = 18 << 20
 
 // maxSmallTables is how many tables of a tight budget a database may fill when it opens. A larger
-// one gets Badger's sizes, because each table takes one of the process's descriptors, and two maps.
+// one gets Badger's sizes, because each table takes a descriptor and two maps.
 const maxSmallTables = 1024
 
 // AllowLargeMemtables implements storage.Durable. It holds for the databases that are opened later.

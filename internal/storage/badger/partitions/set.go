@@ -21,7 +21,7 @@ type Set struct {
 	meter  meter
 
 	busy   queue // may deserve a cover, or have entries under theirs
-	shrunk queue // may be empty
+	shrunk queue // may be empty from a sequence number on
 	empty  queue // were empty at a sequence number
 }
 
@@ -34,7 +34,7 @@ type cover struct {
 type queue map[string]uint64
 
 func (q queue) add(part []byte, seq uint64) {
-	if old, has := q[string(part)]; has && old != seq || !has && len(q) < maxQueued {
+	if old, has := q[string(part)]; has && old < seq || !has && len(q) < maxQueued {
 		q[string(part)] = seq
 	}
 }
@@ -85,7 +85,7 @@ func (s *Set) Changes(part []byte, lives bool, seq uint64) (own bool) {
 	}
 	c.spare--
 	if c.spare < 0 {
-		s.shrunk.add(part, 0)
+		s.shrunk.add(part, seq)
 	}
 	return c.from != nil
 }
@@ -164,11 +164,17 @@ func (s *Set) Suspect(part []byte) {
 	s.shrunk.add(part, 0)
 }
 
-// TakeShrunk returns the partitions that may be empty.
-func (s *Set) TakeShrunk() (parts [][]byte) {
+// TakeShrunk returns the partitions that may be empty at a sequence number. Those with later deaths
+// stay for the next call.
+func (s *Set) TakeShrunk(seq uint64) (parts [][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for name := range s.shrunk {
+	later := queue{}
+	for name, died := range s.shrunk {
+		if died > seq {
+			later[name] = died
+			continue
+		}
 		c := s.known[name]
 		if c == nil || c.spare < 0 {
 			parts = append(parts, []byte(name))
@@ -177,7 +183,7 @@ func (s *Set) TakeShrunk() (parts [][]byte) {
 			c.spare = max(c.spare, 0)
 		}
 	}
-	s.shrunk = queue{}
+	s.shrunk = later
 	return parts
 }
 
