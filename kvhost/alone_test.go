@@ -2,6 +2,7 @@ package kvhost
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/secret"
@@ -164,26 +166,60 @@ func TestOnlyASoleVoterSkipsTheWait(t *testing.T) {
 	})
 }
 
+func threePeersOfLocal(o *Options) {
+	o.Cluster, o.Peers = "local", []string{"n1=n1:1", "n2=n2:1", "n3=n3:1"}
+}
+
+func (c *hosts) untilGrown() {
+	c.Helper()
+	c.until("all three have a copy and a vote", func() bool {
+		h := c.up["n2"]
+		v := h.coord.View()
+		return h.unready() == nil && !c.up["n1"].changing() && v.Placement.Copies == 3 &&
+			h.hasAllCopies(v) && c.voters("n2") == "n1n2n3"
+	})
+}
+
+// Its log lists only itself. If it led, it might do so in the term of the real leader, and a sound
+// voter that saw the two logs differ would stop.
+func TestCopyFromBeforeTheGrowthStopsNobody(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		c.startAlone()
+		c.count(loneID, 1)
+		c.close(loneID)
+		putBack := c.copyOf(c.loneOptions().Dir)
+		c.adjust = threePeersOfLocal
+		c.start("n1", "n2", "n3")
+		c.untilGrown()
+		c.kill("n1")
+		c.count("n2", 2)
+		putBack()
+		old := c.open(c.options("n1"))
+		time.Sleep(10 * time.Second)
+		for id, h := range c.up {
+			if err := h.coord.Status().Err; errors.Is(err, consensus.ErrDiverged) {
+				c.Errorf("the voter of %s has stopped: %v", id, err)
+			}
+		}
+		must(c.T, old.Ready(c.within(time.Minute)))
+		c.count("n2", 3)
+		c.count("n1", 4)
+	})
+}
+
 func TestLoneHostGrowsToThree(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		c.startAlone()
 		c.fill(loneID)
 		c.count(loneID, 1)
 		c.close(loneID)
-		c.adjust = func(o *Options) {
-			o.Cluster, o.Peers = "local", []string{"n1=n1:1", "n2=n2:1", "n3=n3:1"}
-		}
+		c.adjust = threePeersOfLocal
 		c.open(c.options("n2")) // the order does not matter
 		c.open(c.options("n3"))
 		time.Sleep(5 * time.Second)
 		c.start("n1")
 		c.count("n1", 2)
-		c.until("all three have a copy and a vote", func() bool {
-			h := c.up["n2"]
-			v := h.coord.View()
-			return h.unready() == nil && !c.up["n1"].changing() && v.Placement.Copies == 3 &&
-				h.hasAllCopies(v) && c.voters("n2") == "n1n2n3"
-		})
+		c.untilGrown()
 		if holds(c.options("n1").Dir, formerFile) {
 			c.Error("n1 takes itself for a host that has moved")
 		}

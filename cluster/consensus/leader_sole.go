@@ -10,9 +10,10 @@ import (
 // starts at once" in docs/internals/protocol.md.
 
 // startsAsSoleHost reports whether this voter has just started as the only one, in a process that
-// also runs all nodes of its host.
+// also runs all nodes of its host. With other Peers, its log may be a copy from before they came.
 func (c *Coordinator) startsAsSoleHost() bool {
-	return private.Of(&c.opts).Hosted && c.store != nil && c.raft().IsAlone()
+	return private.Of(&c.opts).Hosted && c.store != nil && len(c.opts.Peers) == 1 &&
+		c.raft().IsAlone()
 }
 
 // endPredecessor counts an earlier incarnation of a node as closed, if the command announces its

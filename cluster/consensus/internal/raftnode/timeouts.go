@@ -40,10 +40,10 @@ func (n *Node) StretchTimeouts(delays bool) {
 
 // WatchLeader makes a follower stand for election soon after the leader has fallen silent. Raft
 // looks only now and then, and so takes up to three time-outs to notice. It returns when
-// the voter closes. A sole voter has no leader to wait for, and stands at once.
-func (n *Node) WatchLeader() {
+// the voter closes. With atOnce, it does not wait for a first leader.
+func (n *Node) WatchLeader(atOnce bool) {
 	base := n.config.Heartbeat
-	if n.IsAlone() {
+	if atOnce {
 		n.lookForLeader(n.env.Election())
 	}
 	for pause := base; wait.Sleep(n.env.Context, pause) == nil; {
