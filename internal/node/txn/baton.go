@@ -23,6 +23,13 @@ func (c *call) holdFor(mode conflict.Mode) *conflict.Hold {
 	return c.hold
 }
 
+// noteEnd reports what the last run has written. A function that returns an error has only read.
+func (c *call) noteEnd(tx *Tx, err error) {
+	if tx.spoiled() == nil {
+		c.hold.Committed(func(key string) bool { return err == nil && tx.hasWritten(key) })
+	}
+}
+
 // awaitBaton comes before a read of keys.
 func (tx *Tx) awaitBaton(wanted []wantedKey) error {
 	if tx.hold == nil || len(wanted) == 0 {

@@ -108,9 +108,7 @@ func (c *call) repeat(ctx context.Context, f func(*Tx) error) (cluster.Version, 
 			continue
 		}
 		if !isLoss(tx.spoiled()) {
-			if err == nil {
-				c.hold.Committed(tx.hasWritten)
-			}
+			c.noteEnd(tx, err)
 			tx.recycle()
 			return v, err
 		}
@@ -161,6 +159,8 @@ func (tx *Tx) run(f func(*Tx) error) (v cluster.Version, err error) {
 			if v, err = tx.commit(); err != nil {
 				_ = tx.Spoil(err)
 			}
+		} else {
+			tx.hold.Pass() // checkOutcome may take a round trip
 		}
 	}
 	return v, cmp.Or(tx.checkOutcome(), err, tx.spoiled())
