@@ -23,6 +23,10 @@ const (
 	// than maxDebt, the key does without its baton until the share is right again.
 	wasteShare = 10
 	maxDebt    = 200 * time.Millisecond
+	// Calls that only read the key could run side by side. Nobody waits behind them for longer than
+	// maxBehind, or one part in behindShare of its time. Then too the key does without its baton.
+	maxBehind   = 100 * time.Millisecond
+	behindShare = 8
 	// maxStreak is how many calls in a row may pass one that has read nothing yet.
 	maxStreak = 4
 )
@@ -68,7 +72,15 @@ func (h *Hold) Take(ctx context.Context, t *Table, keys []storage.Key, urgent bo
 	if h == nil {
 		return nil
 	}
-	for w := h.join(keys, urgent); w != nil; w = h.recheck(w) {
+	w := h.join(keys, urgent)
+	if w == nil {
+		return nil
+	}
+	limit := maxBehind
+	if end, ok := ctx.Deadline(); ok {
+		limit = max(min(limit, end.Sub(w.first)/behindShare), batonTick)
+	}
+	for w.until = w.first.Add(limit); w != nil; w = h.recheck(w, limit) {
 		if err := t.Await(ctx, w); err != nil {
 			h.Pass()
 			return err
@@ -107,21 +119,33 @@ func (h *Hold) join(keys []storage.Key, urgent bool) *Wait {
 	return &Wait{obstacle: h.ready, first: now, formed: k.formed}
 }
 
-// recheck returns nil if the wait is over. Otherwise it notes whether the queue drains.
-func (h *Hold) recheck(w *Wait) *Wait {
+// recheck returns nil if the wait is over. limit is how long the call waits behind readers.
+func (h *Hold) recheck(w *Wait, limit time.Duration) *Wait {
 	h.of.mu.Lock()
 	defer h.of.mu.Unlock()
 	if h.ready == nil {
 		return nil
 	}
+	now := time.Now()
+	behind := time.Duration(float64(now.Sub(w.first)) * (1 - h.key.writers))
+	if behind >= limit {
+		h.key.restUntil(now.Add(wasteShare * behind))
+		return nil
+	}
+	w.until = now.Add(max(limit-behind, limit/2))
+	w.jammed = !h.key.drains()
+	return w
+}
+
+// drains reports whether the queue is short, or much shorter than its calls found it.
+func (b *baton) drains() bool {
 	found := 0
-	for _, queue := range [...][]*Hold{h.key.urgent, h.key.others} {
+	for _, queue := range [...][]*Hold{b.urgent, b.others} {
 		for _, other := range queue {
 			found = max(found, other.found)
 		}
 	}
-	w.jammed = !admit.Drains(h.key.waiting(), found)
-	return w
+	return admit.Drains(b.waiting(), found)
 }
 
 // Waits notes that the call reads or commits, and may wait for the store.
@@ -230,9 +254,14 @@ func (b *baton) lapse(wasted time.Duration) {
 	b.holder.pass()
 	b.debt = later(b.debt, now).Add(wasteShare * wasted)
 	if b.debt.Sub(now) > maxDebt {
-		b.rest = b.debt
-		for b.holder != nil {
-			b.holder.pass()
-		}
+		b.restUntil(b.debt)
+	}
+}
+
+// restUntil lets all calls go on without the baton.
+func (b *baton) restUntil(end time.Time) {
+	b.rest = end
+	for b.holder != nil {
+		b.holder.pass()
 	}
 }

@@ -53,6 +53,21 @@ func makeBusy(t *testing.T, n *kv.Node) {
 	writers.stop()
 }
 
+// The writers need the key for 15 % of the time. One after the other, all calls would need 150 %.
+func TestReadersOfABusyKeyAreServedSideBySide(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewHosts(t, 3)
+		c.Settle()
+		n := c.Node(c.Primary(busyKey))
+		makeBusy(t, n)
+		offer(t, n, working(100*time.Microsecond, raiseBusy),
+			working(900*time.Microsecond, func(tx *kv.Tx) error {
+				_, err := readBusy(tx)
+				return err
+			}))
+	})
+}
+
 // Nobody writes the key any more. On another host, each error takes a round trip.
 func TestCallsThatEndWithAnErrorNeedNoBaton(t *testing.T) {
 	refuse := func(tx *kv.Tx) error {
