@@ -162,7 +162,7 @@ func (t *table) rewrite(tx *kv.Tx, _ schema, rec *record) (bool, error) {
 	}
 	v, err := t.decode(rec)
 	if err == nil {
-		err = t.checkKeys(schema{}, rec, v)
+		err = t.checkID(rec, v)
 	}
 	if err != nil {
 		return false, err

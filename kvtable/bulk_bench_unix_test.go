@@ -54,6 +54,10 @@ func BenchmarkBulk(b *testing.B) {
 		orders.Index("new", func(o order) Key { return K(o.Tenant, -o.ID) })
 		return *costRecords, orders.Prepare(ctx, n)
 	})
+	measure("check", func() (int, error) {
+		report, err := orders.Check(ctx, n)
+		return report.Records, err
+	})
 	measure("delete", func() (int, error) { return orders.DeleteAll(ctx, n, Query{From: K(0)}) })
 }
 

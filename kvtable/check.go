@@ -21,8 +21,11 @@ type Report struct {
 
 // Check compares every record with the indexes and sums that this program declares, and repairs
 // them. Only raw writes to the table's keys, and a function that has changed, make that necessary.
-// It works in small transactions, beside other writers, and leaves records of higher versions
-// alone. To compare the sums, it holds all their keys in memory.
+// A program does it by itself, slowly, ten minutes after a new build has started. This call works
+// at full speed, and repairs even while other builds run.
+//
+// It reads the table once, beside other writers, and leaves records of higher versions alone. It
+// repairs in small transactions. To repair a sum, it holds all its keys in memory.
 //
 // It fails with ErrSchema for a record that it cannot decode, and with a *TakenError if two records
 // have the same key in a unique index. It still repairs the others. Delete or change such a record,
@@ -32,39 +35,99 @@ func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 }
 
 func (t *table) check(ctx context.Context, n *kv.Node) (Report, error) {
-	var report Report
+	a, r := &audit{table: t, n: n}, &repairs{table: t, n: n}
 	err := t.mendSchema(ctx, n, true)
-	if err == nil { // first, because a counter that is no number would fail the repair of records
-		err = t.checkSums(ctx, n, &report.Totals)
-	}
-	var unfit error // the first record that cannot be repaired
-	repair := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
-		repaired, err := t.repair(tx, s, rec)
-		if isFinal(err) {
-			unfit = cmp.Or(unfit, err)
-			return false, nil
+	if err == nil {
+		err = a.run(ctx, fullSpeed)
+		if errors.Is(err, kv.ErrVersionGone) || errors.Is(err, kv.ErrBusy) {
+			a.suspectAll() // the repair of an index needs no snapshot
+			err = nil
 		}
-		return repaired, err
 	}
 	if err == nil {
-		p := t.progress(n, "Check")
-		defer p.end()
-		err = eachID(ctx, n, t.keys.Records(), func(ids []Key) (int, error) {
-			passed, repaired, err := t.step(ctx, n, ids, repair)
-			p.add(passed)
-			report.Records, report.Repaired = report.Records+passed, report.Repaired+repaired
-			return passed, err
-		})
+		err = r.run(ctx, a)
 	}
-	for _, x := range t.indexes {
-		for _, claims := range []bool{false, true} {
-			if err == nil && !x.sum {
-				err = x.removeStrays(ctx, n, claims, &report.Removed)
-			}
+	report := r.Report
+	err = kverr.AfterCount(report.Repaired+report.Removed+report.Totals, err)
+	return report, cmp.Or(err, r.unfit, r.duplicate)
+}
+
+// repairs mends what an audit suspects.
+type repairs struct {
+	table *table // it gives records their keys in the indexes that this declares
+	n     *kv.Node
+	pace  pace
+	Report
+	// These are the errors of the first records that cannot be repaired.
+	duplicate, unfit error
+	taken            []string // the indexes that have duplicates
+}
+
+func (r *repairs) run(ctx context.Context, a *audit) (err error) {
+	r.Records = int(a.records.Load())
+	// Sums come first, because a counter that is no number would fail the repair of records.
+	if slices.ContainsFunc(a.indexes, func(x *indexAudit) bool { return x.sum && x.wrongEntries }) {
+		err = r.table.checkSums(ctx, r.n, r.pace, &r.Totals)
+	}
+	if err == nil {
+		err = r.repairRecords(ctx, a)
+	}
+	for _, x := range a.indexes {
+		if err == nil && x.sum && x.hasZero {
+			err = x.tidy(ctx, r.n, r.pace)
+		}
+		if err == nil && !x.sum && x.wrongEntries {
+			err = x.removeStrays(ctx, r.n, r.pace, false, &r.Removed)
+		}
+		if err == nil && !x.sum && x.wrongClaims {
+			err = x.removeStrays(ctx, r.n, r.pace, true, &r.Removed)
 		}
 	}
-	err = kverr.AfterCount(report.Repaired+report.Removed+report.Totals, err)
-	return report, cmp.Or(err, unfit)
+	return err
+}
+
+// repairRecords passes the suspects, or all records if it cannot tell which need it.
+func (r *repairs) repairRecords(ctx context.Context, a *audit) error {
+	t := r.table
+	ids, all := slices.Clone(a.unreadable), len(a.unreadable) > maxSuspects
+	for _, x := range a.indexes {
+		ids = append(ids, x.suspects...)
+		all = all || x.lacksKeys() || len(x.suspects) > maxSuspects
+	}
+	p := t.progress(r.n, "repair")
+	defer p.end()
+	step := paced(ctx, r.pace, func(ids []Key) (int, error) {
+		passed, repaired, err := t.step(ctx, r.n, ids, r.repairRecord)
+		p.add(passed)
+		r.Repaired += repaired
+		return passed, err
+	})
+	if all {
+		defer func() { r.Records = p.count }()
+		return eachID(ctx, r.n, t.keys.Records(), step)
+	}
+	slices.SortFunc(ids, func(a, b Key) int { return cmp.Compare(a.text, b.text) })
+	for ids = slices.Compact(ids); len(ids) > 0; {
+		passed, err := step(ids[:min(len(ids), stepSize)])
+		if err != nil {
+			return err
+		}
+		ids = ids[passed:]
+	}
+	return nil
+}
+
+// repairRecord lets no record hold up the others.
+func (r *repairs) repairRecord(tx *kv.Tx, s schema, rec *record) (bool, error) {
+	repaired, err := r.table.repair(tx, s, rec)
+	if e, ok := errors.AsType[*TakenError](err); ok {
+		r.duplicate, r.taken = cmp.Or(r.duplicate, err), union(r.taken, e.Index)
+	} else if isFinal(err) {
+		r.unfit = cmp.Or(r.unfit, err)
+	} else {
+		return repaired, err
+	}
+	return false, nil
 }
 
 // repair reindexes a record, unless it has the right keys, and each has its entry and claim.
@@ -74,7 +137,7 @@ func (t *table) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 	}
 	v, err := t.decode(rec)
 	if err == nil {
-		err = t.checkKeys(schema{}, rec, v)
+		err = t.checkID(rec, v)
 	}
 	if err != nil {
 		return false, err
@@ -82,6 +145,7 @@ func (t *table) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 	sound, old := true, *rec
 	old.Indexed = slices.Clone(rec.Indexed)
 	var keys [][]byte
+	var claimedIn []*listing // for each of the keys; nil for an entry
 	for _, x := range t.indexes {
 		stored := s.Named(x.name)
 		in := old.In(stored.Number)
@@ -97,25 +161,31 @@ func (t *table) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			continue
 		}
 		for _, key := range in.Keys {
-			keys = append(keys, t.keys.Entry(x.name, key, rec.ID))
+			keys, claimedIn = append(keys, t.keys.Entry(x.name, key, rec.ID)), append(claimedIn, nil)
 			if in.Claimed {
-				keys = append(keys, t.keys.Claim(x.name, key))
+				keys, claimedIn = append(keys, t.keys.Claim(x.name, key)), append(claimedIn, in)
 			}
 		}
-		// So reindex writes all entries again, and deletes no claim that may be another record's.
-		in.Marked, in.Claimed = true, false
+		in.Marked = true // so reindex writes all entries again
 	}
 	items, err := tx.GetMany(keys)
-	if err != nil || sound && !slices.ContainsFunc(items, func(it kv.Item) bool {
-		return !it.Exists() || len(it.Value) > 0 && string(it.Value) != rec.ID
-	}) {
+	for i, it := range items {
+		if in := claimedIn[i]; in == nil {
+			sound = sound && it.Exists() && len(it.Value) == 0
+		} else if string(it.Value) != rec.ID {
+			sound, in.Claimed = false, false // so reindex deletes no claim of another record
+		}
+	}
+	if err != nil || sound {
 		return false, err
 	}
 	return true, t.reindex(tx, s, &old, "")
 }
 
 // removeStrays deletes the entries, or the claims, whose records do not have their keys.
-func (x *index) removeStrays(ctx context.Context, n *kv.Node, claims bool, removed *int) error {
+func (x *index) removeStrays(
+	ctx context.Context, n *kv.Node, pace pace, claims bool, removed *int,
+) error {
 	t := x.table
 	base := t.keys.Entries(x.name)
 	if claims {
@@ -123,7 +193,7 @@ func (x *index) removeStrays(ctx context.Context, n *kv.Node, claims bool, remov
 	}
 	p := t.progress(n, "remove strays", "index", x.name)
 	defer p.end()
-	return eachStep(ctx, n, base, func(found []string) (int, error) {
+	return eachStep(ctx, n, base, paced(ctx, pace, func(found []string) (int, error) {
 		var strays int
 		err := transact(ctx, n, func(tx *kv.Tx) error {
 			stored, err := t.storedIndex(tx, x.name)
@@ -165,5 +235,5 @@ func (x *index) removeStrays(ctx context.Context, n *kv.Node, claims bool, remov
 			p.add(len(found))
 		}
 		return len(found), err
-	})
+	}))
 }

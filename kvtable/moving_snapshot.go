@@ -2,12 +2,15 @@ package kvtable
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node/watch"
 )
@@ -19,8 +22,42 @@ import (
 
 // fold adds up entries. Its result must not depend on their order.
 type fold interface {
+	// begin forgets all entries, and returns the prefixes of those that it needs, in their order.
+	begin(tx *kv.ReadTx) (bases []string, _ error)
 	// add counts an entry once more if sign is 1, and once less if it is -1.
 	add(it kv.Item, sign int64) error
+}
+
+// firstMove is after how many writes to a table a fold moves to a new snapshot. It moves sooner
+// after a snapshot was lost, down to after each write, and gives up at last.
+const firstMove, foldTries = 4096, 50
+
+// foldAtOneMoment gives a fold its entries. It begins again if it loses its snapshot. work is for
+// the log.
+func (t *table) foldAtOneMoment(
+	ctx context.Context, n *kv.Node, work string, pace pace, f fold,
+) error {
+	for try, every := 1, firstMove; ; try, every = try+1, max(every/4, 1) {
+		var m *movingSnapshot
+		err := persist(ctx, func() error {
+			p := t.progress(n, work)
+			defer p.end()
+			m = &movingSnapshot{n: n, table: []byte(t.keys.Prefix), fold: f, every: every,
+				size: min(max(8*every, 256), 4096), pace: pace, passed: p.add}
+			if pace != fullSpeed {
+				m.size = min(m.size, 1024)
+			}
+			return m.run(ctx, func(tx *kv.ReadTx) (err error) {
+				m.bases, err = f.begin(tx)
+				return err
+			})
+		})
+		// A failover may come long after persist has begun to count.
+		if !errors.Is(err, kv.ErrVersionGone) && !kv.Retryable(err) || ctx.Err() != nil ||
+			try == foldTries || kv.Retryable(err) && m.bases == nil {
+			return err
+		}
+	}
 }
 
 // movingSnapshot gives a fold the entries under some prefixes of a table, all of one moment.
@@ -29,8 +66,9 @@ type movingSnapshot struct {
 	table  []byte   // its prefix
 	bases  []string // in their order
 	fold   fold
-	every  int       // after how many writes to the table it moves on
-	size   int       // how many entries it reads before it looks for such writes
+	every  int // after how many writes to the table it moves on
+	size   int // how many entries it reads before it looks for such writes
+	pace   pace
 	passed func(int) // is told of the entries that were read
 
 	tx       *kv.ReadTx
@@ -56,8 +94,9 @@ func (m *movingSnapshot) run(ctx context.Context, begin func(*kv.ReadTx) error) 
 	m.changed = map[string]bool{}
 	for _, base := range m.bases {
 		for more := true; more; {
-			if more, err = m.read(base); err == nil && more {
-				err = m.keepUp(ctx)
+			step := clock.Start()
+			if more, err = m.read(base); err == nil && (more || m.pace != fullSpeed) {
+				err = m.rest(ctx, m.pace.restAfter(step))
 			}
 			if err != nil {
 				return err
@@ -94,6 +133,18 @@ func (m *movingSnapshot) read(base string) (more bool, _ error) {
 	}
 	m.passed(count)
 	return count == limit, nil
+}
+
+// rest keeps up with the writers for some time, because the log does not reach far back. That work
+// earns no rest: it would grow with each one.
+func (m *movingSnapshot) rest(ctx context.Context, d time.Duration) error {
+	for ; ; d -= pause {
+		if d > 0 && !sleep(ctx, min(d, pause)) {
+			return ctx.Err()
+		} else if err := m.keepUp(ctx); err != nil || d <= pause {
+			return err
+		}
+	}
 }
 
 // keepUp moves to a new snapshot if the table has had enough writes.

@@ -28,6 +28,7 @@ const (
 // A new index is built in small transactions, beside other writers. If ctx ends or the process
 // dies, the next call continues the build. Until the node closes, the process also works off the
 // marks of writers that lack an index, and calls Check when kvctl has brought records back.
+// Ten minutes after a new build has started, one of its processes checks the table in the background.
 //
 // If records share a key of a unique index, Prepare fails with a *TakenError that names them.
 // Change or delete them, and call it again. It fails with ErrSchema if this program could not use
@@ -53,7 +54,16 @@ func (t *table) prepare(ctx context.Context, n *kv.Node) error {
 	if err := t.completeOrTakeBack(ctx, n, t.indexes); err != nil {
 		return err
 	}
-	return t.noteStart(ctx, n)
+	return t.start(ctx, n)
+}
+
+// start is the last step of Prepare.
+func (t *table) start(ctx context.Context, n *kv.Node) error {
+	err := t.noteStart(ctx, n)
+	if err == nil {
+		t.startChecking(n)
+	}
+	return err
 }
 
 // PrepareInBackground is Prepare for a service that must start while a new index or sum of a large
@@ -76,7 +86,7 @@ func (t *table) prepareInBackground(ctx context.Context, n *kv.Node) error {
 	if err := t.completeOrTakeBack(ctx, n, unique); err != nil {
 		return err
 	}
-	if err := t.noteStart(ctx, n); err != nil {
+	if err := t.start(ctx, n); err != nil {
 		return err
 	}
 	built := make(chan error, 1)

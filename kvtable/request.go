@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -14,10 +13,7 @@ import (
 // This file answers kvctl's request to check a table. kvctl writes records without their Go types,
 // so only a program can give a table back the indexes that it has lost.
 
-const (
-	checkerLease = 10 * time.Second // after which another process takes over from a dead checker
-	failureKept  = time.Hour        // how long the error of a check stays in the request's key
-)
+const failureKept = time.Hour // how long the error of a check stays in the request's key
 
 // errRequested makes the sweeper look again soon, so that it notices a checker that has died.
 var errRequested = errors.New("kvtable: a check of the table is requested")
@@ -35,8 +31,11 @@ func (t *table) serveRequest(ctx context.Context, n *kv.Node, seen *bool) error 
 	}
 	if request.Exists() && len(request.Value) == 0 {
 		*seen = true
-		if n.Set(ctx, t.keys.Checker(), nil, kv.IfAbsent(), kv.TTL(checkerLease)) == nil {
-			n.Go(func(ctx context.Context) { t.answer(ctx, n, request.Version) })
+		if takeLease(ctx, n, t.keys.Checker(), nil) {
+			n.Go(func(ctx context.Context) {
+				keepLease(ctx, n, t.keys.Checker(), func() []byte { return nil },
+					func() { t.answer(ctx, n, request.Version) })
+			})
 		}
 		return errRequested
 	}
@@ -46,6 +45,12 @@ func (t *table) serveRequest(ctx context.Context, n *kv.Node, seen *bool) error 
 		return t.restoreIndexes(ctx, n, false)
 	}
 	return nil
+}
+
+// isRequested reports whether kvctl waits for a check.
+func (t *table) isRequested(r kv.Reader) (bool, error) {
+	request, err := lookUp(r, t.keys.Request())
+	return request.Exists() && len(request.Value) == 0, err
 }
 
 // letOthersAnswer pauses if this program lacks an index of the table, and reports whether it has.
@@ -66,16 +71,7 @@ func (t *table) awaitCheck(ctx context.Context, n *kv.Node) {
 // answer checks the table, and then deletes the request or stores the error in it. If a write
 // fails here, or kvctl has asked again meanwhile, the request stays and is served again.
 func (t *table) answer(ctx context.Context, n *kv.Node, request kv.Version) {
-	checking, stop := context.WithCancel(ctx)
-	var renewing sync.WaitGroup
-	renewing.Go(func() {
-		for sleep(checking, checkerLease/4) {
-			_ = n.Set(checking, t.keys.Checker(), nil, kv.TTL(checkerLease)) // two do no harm
-		}
-	})
 	err := t.restoreIndexes(ctx, n, true)
-	stop()
-	renewing.Wait()
 	if ctx.Err() != nil {
 		return
 	} else if err == nil {
@@ -84,7 +80,6 @@ func (t *table) answer(ctx context.Context, n *kv.Node, request kv.Version) {
 		_ = n.Set(ctx, t.keys.Request(), fmt.Appendf(nil, "%.1000v", err), kv.IfVersion(request),
 			kv.TTL(failureKept))
 	}
-	_ = n.Delete(ctx, t.keys.Checker())
 }
 
 // restoreIndexes takes the steps of Prepare. The check comes before the build, because a table that

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -25,6 +26,8 @@ type sample struct {
 	// own counts the records of the program's version, and all those of lower versions too.
 	own, all decodings
 	failure  error // the first
+	// otherKeys has, by the name of an index, an error for each record that would get other keys.
+	otherKeys map[string][]error
 }
 
 type decodings struct{ good, bad int }
@@ -60,6 +63,7 @@ func (t *table) checkSample(ctx context.Context, n *kv.Node, types tableformat.T
 		}
 	}
 	s := &sample{schema: stored, types: types, seen: map[string]bool{},
+		otherKeys:     map[string][]error{},
 		upgradedBelow: upgradedBelow(types, t.options.Version)}
 	for _, reverse := range []bool{false, true} {
 		for h, err := range t.walk(r, span{reverse: reverse}, sampleSize) {
@@ -72,7 +76,7 @@ func (t *table) checkSample(ctx context.Context, n *kv.Node, types tableformat.T
 		}
 	}
 	if len(s.seen) < 2*sampleSize {
-		return s.verdict() // the ends have met
+		return t.judge(ctx, n, s) // the ends have met
 	}
 	// A scan that is not sorted goes slot by slot, which has nothing to do with the order of IDs.
 	// The copies of the schema lend it a hash tag in each shard to begin at.
@@ -89,7 +93,39 @@ func (t *table) checkSample(ctx context.Context, n *kv.Node, types tableformat.T
 			}
 		}
 	}
-	return s.verdict()
+	return t.judge(ctx, n, s)
+}
+
+// judge fails if the function of an index has changed, unless another build explains the keys. A
+// check then gives the records those of this one.
+func (t *table) judge(ctx context.Context, n *kv.Node, s *sample) error {
+	if len(s.otherKeys) == 0 {
+		return s.verdict()
+	}
+	list, err := t.readChecks(n.Reader(ctx))
+	if err != nil {
+		return err
+	}
+	requested, err := t.isRequested(n.Reader(ctx)) // Prepare waits for that check, and asks again
+	if err != nil {
+		return err
+	}
+	isBack := len(list.Programs) > 1 && slices.Contains(list.Programs, checkerOf(n).program())
+	for _, x := range t.indexes {
+		failures, rewritten := s.otherKeys[x.name], slices.Contains(list.Rewritten, x.name)
+		// The other build has passed a sample too, so it differs in few keys. A rollback may be a
+		// new executable, and may come before any repair.
+		explained := isBack && rewritten || (isBack || rewritten) && len(failures) <= sampleSize
+		if failures != nil && (requested || !explained) {
+			return failures[0]
+		}
+	}
+	if err := s.verdict(); err != nil {
+		return err
+	}
+	// This matters only if the build has checked before. A store that is full must not stop it.
+	_ = t.editChecks(ctx, n, func(_ *checks, own *build, now time.Time) { own.Doubted = now })
+	return nil
 }
 
 func (x *index) otherKind() error {
@@ -126,25 +162,29 @@ func (t *table) checkRecord(s *sample, rec *record) error {
 				"until Rewrite has run", ErrSchema, rec.ID, t.name, rec.Version, misfitError(m))
 		}
 	}
-	return t.checkKeys(s.schema, rec, v)
-}
-
-func (t *table) checkKeys(s schema, rec *record, v any) error {
-	if id := t.id(v); id.text != rec.ID {
-		return fmt.Errorf("%w: record %q of table %q would have the ID %q; IDs cannot change",
-			ErrSchema, rec.ID, t.name, id)
+	if err := t.checkID(rec, v); err != nil {
+		return err
 	}
 	for _, x := range t.indexes {
 		stored := s.Named(x.name)
 		in := rec.In(stored.Number)
 		if !stored.Kept() || in == nil || in.Marked {
 			continue
-		} else if !slices.Equal(in.Keys, x.keysOf(v)) {
-			return fmt.Errorf("%w: record %q has %q in %s, and would get %q; give a changed index "+
-				"or sum a new name, or call Check after a raw write to the record",
-				ErrSchema, rec.ID, in.Keys, x.title(), x.keysOf(v))
+		} else if keys := x.keysOf(v); slices.Equal(in.Keys, keys) {
+			x.seen.shapes.note(in.Keys...)
+		} else {
+			s.otherKeys[x.name] = append(s.otherKeys[x.name], fmt.Errorf("%w: record %q has %q in "+
+				"%s, and would get %q; give a changed index or sum a new name, or call Check after "+
+				"a raw write to the record", ErrSchema, rec.ID, in.Keys, x.title(), keys))
 		}
-		x.seen.shapes.note(in.Keys...)
+	}
+	return nil
+}
+
+func (t *table) checkID(rec *record, v any) error {
+	if id := t.id(v); id.text != rec.ID {
+		return fmt.Errorf("%w: record %q of table %q would have the ID %q; IDs cannot change",
+			ErrSchema, rec.ID, t.name, id)
 	}
 	return nil
 }

@@ -237,7 +237,7 @@ func (t *table) step(
 func (t *table) reindex(tx *kv.Tx, s schema, old *record, about string) error {
 	v, err := t.decode(old)
 	if err == nil && old.Version <= t.options.Version {
-		err = t.checkKeys(schema{}, old, v) // kvctl takes back a change that stays marked
+		err = t.checkID(old, v) // kvctl takes back a change that stays marked
 	}
 	if err != nil {
 		return err

@@ -63,6 +63,19 @@ func (t *table) removeEmpty(ctx context.Context, n *kv.Node, keys []sumKey) erro
 	return nil
 }
 
+// tidy removes all counters of the sum that count nothing.
+func (x *index) tidy(ctx context.Context, n *kv.Node, p pace) error {
+	t := x.table
+	return eachStep(ctx, n, t.keys.Counters(x.name), paced(ctx, p, func(found []string) (int, error) {
+		keys := make([]sumKey, len(found))
+		for i, at := range found {
+			key, _ := tableformat.ParsePlace(at)
+			keys[i] = sumKey{x.name, key}
+		}
+		return len(found), t.removeEmpty(ctx, n, keys)
+	}))
+}
+
 func emptyPairs(r kv.Reader, pairs [][]byte) (empty [][]byte, _ error) {
 	items, err := r.GetMany(pairs)
 	for pair := range slices.Chunk(items, 2) {
@@ -80,9 +93,9 @@ var errOvertaken = errors.New("kvtable: the sum has changed since it was compare
 
 // checkSums makes the counters agree with the amounts that the records list. Every writer changes
 // both alike, so what they differ by at one moment can be added later, while the sum is in use.
-func (t *table) checkSums(ctx context.Context, n *kv.Node, wrong *int) error {
+func (t *table) checkSums(ctx context.Context, n *kv.Node, p pace, wrong *int) error {
 	for again := t.hasSum(); again; {
-		sums, err := t.compareSums(ctx, n)
+		sums, err := t.compareSums(ctx, n, p)
 		if err != nil {
 			return err
 		}
@@ -99,31 +112,11 @@ func (t *table) checkSums(ctx context.Context, n *kv.Node, wrong *int) error {
 	return nil
 }
 
-// firstMove is after how many writes to a table a comparison moves to a new snapshot. It moves
-// sooner after a snapshot was lost, down to after each write, and gives up at last.
-const firstMove, compareTries = 4096, 50
-
 // compareSums reads the records and the counters of all sums, as they were at one moment.
-func (t *table) compareSums(ctx context.Context, n *kv.Node) ([]*comparison, error) {
-	for try, every := 1, firstMove; ; try, every = try+1, max(every/4, 1) {
-		var all comparisons
-		err := persist(ctx, func() error {
-			all = comparisons{table: t}
-			p := t.progress(n, "compare sums")
-			defer p.end()
-			m := &movingSnapshot{n: n, table: []byte(t.keys.Prefix), fold: &all, every: every,
-				size: min(max(8*every, 256), 4096), passed: p.add}
-			return m.run(ctx, func(tx *kv.ReadTx) (err error) {
-				m.bases, err = all.begin(tx)
-				return err
-			})
-		})
-		// A failover may come long after persist has begun to count.
-		if !errors.Is(err, kv.ErrVersionGone) && !kv.Retryable(err) || ctx.Err() != nil ||
-			try == compareTries || kv.Retryable(err) && all.sums == nil {
-			return all.sums, err
-		}
-	}
+func (t *table) compareSums(ctx context.Context, n *kv.Node, p pace) ([]*comparison, error) {
+	all := comparisons{table: t}
+	err := t.foldAtOneMoment(ctx, n, "compare sums", p, &all)
+	return all.sums, err
 }
 
 // comparisons is the fold of a table's records and counters.
@@ -157,6 +150,7 @@ type miscount struct {
 // begin finds the sums, and returns the prefixes of the keys that it needs.
 func (all *comparisons) begin(tx *kv.ReadTx) (bases []string, _ error) {
 	t := all.table
+	all.sums = nil
 	for _, x := range t.indexes {
 		if !x.sum {
 			continue

@@ -202,7 +202,7 @@ func TestCheckRepairsASumWhileItIsInUse(t *testing.T) {
 		is(t, err, ErrSchema)
 
 		// Another Check has compared too, and comes second. A writer gets in before either mends.
-		late, err := users.core.compareSums(ctx, n)
+		late, err := users.core.compareSums(ctx, n, fullSpeed)
 		must(t, err)
 		must(t, put(t, n, users, user{"e", "red", 100, nil}))
 		var mended int

@@ -30,6 +30,9 @@ const (
 	// EncryptedCursors lets a page of a table hide the key at which it has ended.
 	// A host of v0.6 could not go on from such a cursor.
 	EncryptedCursors Gate = 9
+	// UnaskedRepairs lets a table repair its indexes by itself. A program of v0.6 does not say that
+	// it runs, and after a rollback its Prepare would refuse the keys of the repair.
+	UnaskedRepairs Gate = 9
 	// FinishedByEnd lets a queue keep its finished jobs in the order in which they have ended.
 	// A host of v0.6 would not find them.
 	FinishedByEnd Gate = 9

@@ -55,7 +55,8 @@ func ofArchive(key []byte) bool {
 func isNoteOfPrepare(key []byte) bool {
 	table, _ := tableformat.Locate(key)
 	return table.Prefix != "" &&
-		(bytes.Equal(key, table.Types()) || bytes.Equal(key, table.CursorSecret()))
+		(bytes.Equal(key, table.Types()) || bytes.Equal(key, table.CursorSecret()) ||
+			bytes.Equal(key, table.Checks()) || bytes.Equal(key, table.Turn()))
 }
 
 const maxExamples, maxCauses = 3, 100

@@ -17,11 +17,11 @@ const (
 
 // What belongs to a record expires after it, because it may be in a group with another clock.
 const (
-	// entriesOutlive is short, because a query looks up the record of every entry that it passes.
+	// EntriesOutlive is short, because a query looks up the record of every entry that it passes.
 	// It covers what the hosts' ideas of the cluster's time differ by.
-	entriesOutlive = time.Second
-	// claimsOutlive holds for claims and marks. A unique index must survive worse clocks too.
-	claimsOutlive = time.Minute
+	EntriesOutlive = time.Second
+	// ClaimsOutlive holds for claims and marks. A unique index must survive worse clocks too.
+	ClaimsOutlive = time.Minute
 )
 
 // ErrExpires refuses a record with an expiry.
@@ -65,7 +65,7 @@ func (c Change) Write(tx *kv.Tx) error {
 		}
 		// A mark that is no longer needed is left to the sweep.
 		if now != nil && now.Marked {
-			tx.Set(c.Mark(x.Name, c.Next.ID), nil, c.expiry(claimsOutlive)...)
+			tx.Set(c.Mark(x.Name, c.Next.ID), nil, c.expiry(ClaimsOutlive)...)
 			if !c.Schema.MayHaveMarks(x) {
 				flagged = append(flagged, x.Number)
 			}
@@ -156,9 +156,9 @@ func (c Change) keysToSet(x Index) []string {
 func (c Change) setKeys(tx *kv.Tx, x Index) {
 	id, now := c.Next.ID, c.Next.In(x.Number)
 	for _, key := range c.keysToSet(x) {
-		tx.Set(c.Entry(x.Name, key, id), nil, c.expiry(entriesOutlive)...)
+		tx.Set(c.Entry(x.Name, key, id), nil, c.expiry(EntriesOutlive)...)
 		if now.Claimed && !now.Marked {
-			tx.Set(c.Claim(x.Name, key), []byte(id), c.expiry(claimsOutlive)...)
+			tx.Set(c.Claim(x.Name, key), []byte(id), c.expiry(ClaimsOutlive)...)
 		}
 	}
 }

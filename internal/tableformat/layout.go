@@ -159,7 +159,7 @@ func (l Layout) Progress(x Index) []byte {
 // one has failed to, and then holds the error. It lies among the marks, which they watch.
 func (l Layout) Request() []byte { return []byte(l.AllMarks()) }
 
-// Checker exists while a program works on the Request.
+// Checker exists while a program works on the Request, or checks the table unasked.
 func (l Layout) Checker() []byte { return []byte(l.Prefix + "b/checker") }
 
 // AllSchemas returns the prefix of the copies of the schema.

@@ -50,7 +50,8 @@ type ClusterReport struct {
 // changes no verdict.
 type Notice struct {
 	// Kind is "unprotected" (see transport.Stats.Unprotected), "starved" (see kv.Status.Starved),
-	// "distance", "far" or "declines". docs/tasks/troubleshooting.md explains them.
+	// "distance", "far", "declines", "table_check" or "table_repaired".
+	// docs/tasks/troubleshooting.md explains them.
 	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`
 	Nodes []string `json:"nodes"` // that it is about

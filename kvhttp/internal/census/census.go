@@ -38,7 +38,7 @@ func Tables(
 	ctx context.Context, n *kv.Node, e Effort, names []string,
 ) (_ []admin.TableReport, err error) {
 	if len(names) == 0 {
-		if names, err = allNames(ctx, n); err != nil {
+		if names, err = Names(ctx, n); err != nil {
 			return nil, err
 		}
 	}
@@ -58,8 +58,8 @@ func Tables(
 	return all, nil
 }
 
-// allNames reads one key of each table.
-func allNames(ctx context.Context, n *kv.Node) (names []string, _ error) {
+// Names returns the names of all tables. It reads one key of each.
+func Names(ctx context.Context, n *kv.Node) (names []string, _ error) {
 	const root = tableformat.Root
 	for from := root; ; {
 		key, err := firstKey(ctx, n, root, kv.Between([]byte(from), nil))

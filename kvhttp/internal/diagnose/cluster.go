@@ -35,6 +35,7 @@ type reportBuilder struct {
 	groups  []cluster.Group  // ordered by their first slot
 	groupOf map[cluster.NodeID]cluster.Group
 	queues  []rawqueue.Trouble
+	tables  []tableChecks
 	out     report.ClusterReport
 }
 
@@ -61,6 +62,7 @@ func (c *reportBuilder) build() report.ClusterReport {
 	c.noteDistances()
 	c.noteDeclines()
 	c.noteUnprotected()
+	c.noteTables()
 	c.conclude()
 	return c.out
 }

@@ -44,6 +44,7 @@ func (c *reportBuilder) findProblems() {
 	c.checkEncryption()
 	c.checkArchive()
 	c.checkQueues()
+	c.checkTables()
 	c.checkReleases()
 	slices.SortStableFunc(c.out.Problems, func(a, b report.Problem) int {
 		return Severity(b.Verdict) - Severity(a.Verdict)

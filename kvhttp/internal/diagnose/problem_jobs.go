@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
 )
@@ -25,7 +26,8 @@ const (
 	secondLook = 250 * time.Millisecond
 )
 
-// SurveyWithQueues is Survey, and also tells of job queues that are in trouble.
+// SurveyWithQueues is Survey, and also tells of job queues that are in trouble, and of the checks
+// of tables.
 func SurveyWithQueues(ctx context.Context, n *kv.Node) (report.ClusterReport, error) {
 	found, err := hook.NodeOf(n).Survey(ctx)
 	if err != nil {
@@ -36,14 +38,17 @@ func SurveyWithQueues(ctx context.Context, n *kv.Node) (report.ClusterReport, er
 		c.queues = readQueues(ctx, n)
 		confirmStalls(ctx, n, c.queues)
 	}
+	if mayScan(found, tableformat.UseOf(n).Load()) {
+		c.tables = readTables(ctx, n)
+	}
 	return c.build(), nil
 }
 
 // mayScan reports whether all groups can be read, and that builds no index only for the status.
-func mayScan(found survey.Result, hasConsumers bool) bool {
+func mayScan(found survey.Result, isInUse bool) bool {
 	for _, g := range found.View.Groups {
 		a := found.Answers[g.Primary.Node]
-		if !g.Slots.Minus(a.Reads).IsEmpty() || !hasConsumers && a.Index != kv.IndexReady.String() {
+		if !g.Slots.Minus(a.Reads).IsEmpty() || !isInUse && a.Index != kv.IndexReady.String() {
 			return false
 		}
 	}

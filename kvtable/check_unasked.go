@@ -1,0 +1,223 @@
+package kvtable
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file is the check of one table that nobody has asked for.
+
+// maxRounds bounds how often such a check begins anew because it has met a duplicate. The key may
+// have been free once its holder was repaired.
+const maxRounds = 3
+
+type unaskedCheck struct {
+	table   *table
+	n       *kv.Node
+	outcome tableformat.Outcome
+	repair  tableformat.Repair
+	// The renewals of the lease read these two.
+	audit     atomic.Pointer[audit]
+	repairing atomic.Pointer[[]string] // the names of indexes
+}
+
+// checkUnasked checks the table if that is still due. A check that does not end stays due.
+func (t *table) checkUnasked(ctx context.Context, n *kv.Node) {
+	c := &unaskedCheck{table: t, n: n}
+	c.outcome.Host = n.Status().ID
+	if ctx.Err() == nil && !c.mustGiveWay(ctx) {
+		withLease(ctx, n, t.keys.Checker(), c.progress, func() { c.runAndNote(ctx) })
+	}
+}
+
+func (c *unaskedCheck) progress() []byte {
+	p := tableformat.Checking{Host: c.outcome.Host, Repairing: c.repairing.Load() != nil}
+	if a := c.audit.Load(); a != nil {
+		p.Records = a.records.Load()
+	}
+	value, _ := json.Marshal(p) // it has only a text, a number and a bool
+	return value
+}
+
+// mustGiveWay reports whether kvctl waits for the lease, or a build has started that declares an
+// index which is being repaired.
+func (c *unaskedCheck) mustGiveWay(ctx context.Context) bool {
+	t, r := c.table, c.n.Reader(ctx)
+	if requested, _ := t.isRequested(r); requested { // an error shows in the check itself
+		return true
+	}
+	repairing := c.repairing.Load()
+	if repairing == nil {
+		return false
+	}
+	list, _ := t.readChecks(r)
+	return slices.ContainsFunc(*repairing,
+		func(index string) bool { return isShared(list, t.ownBuild(c.n), index) })
+}
+
+func (c *unaskedCheck) runAndNote(ctx context.Context) {
+	t, n, due := c.table, c.n, false
+	c.outcome.Early = !mayRepair(n)
+	if t.editChecks(ctx, n, func(list *checks, own *build, now time.Time) {
+		if due = isDue(own, now, !c.outcome.Early); due {
+			list.Tried, c.outcome.Began = now, now
+		}
+	}) != nil || !due {
+		return
+	}
+	running, giveWay := context.WithCancel(ctx)
+	defer giveWay()
+	stop := repeat(running, func(ctx context.Context) {
+		if c.mustGiveWay(ctx) {
+			giveWay()
+		}
+	})
+	err := c.run(running)
+	stop()
+	ended := err == nil || isFinal(err)
+	if ended || running.Err() == nil {
+		c.log(err)
+	}
+	if ctx.Err() != nil {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), lastWords)
+		defer cancel()
+	}
+	// If this fails, the check stays due.
+	_ = t.editChecks(ctx, n, func(list *checks, own *build, now time.Time) {
+		if ended {
+			own.Checked = c.outcome
+			own.Checked.Ended = now
+		}
+		if c.hasRepaired() {
+			list.Repair = c.repair
+			list.Repair.Host, list.Repair.At = c.outcome.Host, now
+		}
+	})
+}
+
+func (c *unaskedCheck) hasRepaired() bool {
+	return c.repair.Records+c.repair.Entries+c.repair.Totals > 0
+}
+
+// log is silent about a sound table.
+func (c *unaskedCheck) log(err error) {
+	log := hook.NodeOf(c.n).Logger().With("table", c.table.name)
+	if r := c.repair; c.hasRepaired() {
+		log.Warn("a check has repaired a table", "indexes", r.Indexes, "records", r.Records,
+			"entries", r.Entries, "totals", r.Totals)
+	}
+	if c.outcome.Waiting != nil {
+		log.Warn("indexes do not fit this program, and their repair waits",
+			"indexes", c.outcome.Waiting)
+	}
+	if isFinal(err) {
+		log.Error("a check has found a record that it cannot index", "error", err)
+	} else if err != nil {
+		log.Warn("the check of a table has failed, and will begin again", "error", err)
+	}
+}
+
+func (c *unaskedCheck) run(ctx context.Context) (err error) {
+	defer func() {
+		c.outcome.Unfit = c.outcome.Unfit || isFinal(err) && !errors.Is(err, ErrTaken)
+	}()
+	defer asError(&err)
+	for round := 1; ; round++ {
+		r, err := c.round(ctx)
+		if err != nil || r.taken == nil || r.Repaired == 0 || round == maxRounds {
+			c.outcome.Duplicates, c.outcome.Unfit = r.taken, r.unfit != nil
+			return cmp.Or(err, errors.Join(r.duplicate, r.unfit))
+		}
+	}
+}
+
+// round compares the indexes that are complete, and repairs those that only this build declares.
+func (c *unaskedCheck) round(ctx context.Context) (*repairs, error) {
+	t, n := c.table, c.n
+	r := &repairs{n: n, pace: unfelt}
+	c.repairing.Store(nil)
+	err := t.mendSchema(ctx, n, false)
+	if err != nil {
+		return r, err
+	}
+	s, err := t.currentSchema(ctx, n, Key{})
+	if err != nil {
+		return r, err
+	}
+	a := &audit{n: n, unasked: true, table: t.with(func(x *index) bool {
+		stored, err := x.builtIn(s)
+		return err == nil && stored.Unique == stored.Claimed
+	})}
+	c.audit.Store(a)
+	if err := a.run(ctx, unfelt); err != nil {
+		return r, err
+	}
+	wrong, err := c.choose(ctx, a)
+	if err != nil {
+		return r, err
+	}
+	a.indexes = slices.DeleteFunc(a.indexes, func(x *indexAudit) bool {
+		return x.isWrong() && !slices.Contains(wrong, x.name)
+	})
+	if wrong != nil {
+		c.repairing.Store(&wrong)
+	}
+	r.table = t.with(func(x *index) bool { return slices.Contains(wrong, x.name) })
+	err = r.run(ctx, a)
+	if wrong != nil {
+		c.repair.Indexes = union(c.repair.Indexes, wrong...)
+		c.repair.Records += r.Repaired
+		c.repair.Entries += r.Removed
+		c.repair.Totals += r.Totals
+	}
+	return r, err
+}
+
+// choose returns the wrong indexes that it may repair. It notes them first, because a rollback may
+// come in the middle of the repair.
+func (c *unaskedCheck) choose(ctx context.Context, a *audit) (wrong []string, _ error) {
+	err := persist(ctx, func() error {
+		return c.table.editChecks(ctx, c.n, func(list *checks, own *build, _ time.Time) {
+			wrong, c.outcome.Waiting = nil, nil
+			for _, x := range a.indexes {
+				switch {
+				case !x.isWrong():
+				case c.outcome.Early || isShared(*list, *own, x.name):
+					c.outcome.Waiting = append(c.outcome.Waiting, x.name)
+				case x.otherKeys:
+					list.Rewritten = union(list.Rewritten, x.name)
+					fallthrough
+				default:
+					wrong = append(wrong, x.name)
+				}
+			}
+		})
+	})
+	return wrong, err
+}
+
+// with returns the table as a program would declare it that has only some of the indexes. Its
+// upkeep leaves a record's keys in the others as they are.
+func (t *table) with(keep func(*index) bool) *table {
+	part := newTable(t.name, t.newValue(), t.id, t.options)
+	for _, x := range t.indexes {
+		if keep(x) {
+			part.indexes = append(part.indexes, x)
+		}
+	}
+	return part
+}
+
+func union(names []string, more ...string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, more))))
+}

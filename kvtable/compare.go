@@ -1,0 +1,219 @@
+package kvtable
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file finds out whether a table needs a repair. It reads each key once, and looks up none.
+
+// maxSuspects is how many records of one index are repaired by their IDs. If there are more, the
+// repair passes all records.
+const maxSuspects = 10_000
+
+// suspects are records that may need a repair.
+type suspects []Key
+
+func (s *suspects) add(id string) {
+	if len(*s) <= maxSuspects {
+		*s = append(*s, Key{id})
+	}
+}
+
+// audit is the fold of a table's records, entries, claims and counters.
+type audit struct {
+	table *table
+	n     *kv.Node
+	// unasked says that nobody waits for it. It leaves alone what is untidy but not wrong.
+	unasked bool
+	records atomic.Int64
+
+	indexes    []*indexAudit
+	unreadable suspects // they cannot be decoded, or have another ID
+
+	recordBase []byte
+	last       []byte // the key of the last record whose value was examined
+	value      any
+	keys       []string
+	buffer     []byte
+}
+
+// indexAudit is what an audit has found in one index or sum. Each difference is only a suspicion.
+type indexAudit struct {
+	*index
+	stored storedIndex // the zero value if writers do not keep it as it is declared
+
+	suspects     suspects
+	otherKeys    bool // a record lists other keys than its value has
+	wrongEntries bool // or counters: they are not what the records list
+	wrongClaims  bool
+	hasZero      bool // a counter may count nothing
+
+	entryBase, claimBase []byte
+	entries, claims      ledger
+}
+
+// isWrong reports whether a query or a write may go wrong because of the index.
+func (x *indexAudit) isWrong() bool { return x.otherKeys || x.wrongEntries || x.lacksKeys() }
+
+// lacksKeys reports whether any record may lack an entry or a claim.
+func (x *indexAudit) lacksKeys() bool {
+	return x.wrongEntries && !x.sum || x.wrongClaims && x.stored.Unique
+}
+
+// run compares the table as it was at one moment.
+func (a *audit) run(ctx context.Context, p pace) error {
+	if err := a.table.foldAtOneMoment(ctx, a.n, "Check", p, a); err != nil {
+		return err
+	}
+	a.conclude()
+	return nil
+}
+
+func (a *audit) conclude() {
+	// The groups let a record expire by their own ideas of the time.
+	by := a.n.Now().Add(tableformat.EntriesOutlive)
+	for _, x := range a.indexes {
+		x.wrongEntries = x.wrongEntries || x.entries.differs(by)
+		x.wrongClaims = x.claims.differs(by)
+	}
+}
+
+// suspectAll stands in for a run that has found no snapshot.
+func (a *audit) suspectAll() {
+	a.indexes = nil
+	for _, x := range a.table.indexes {
+		a.indexes = append(a.indexes, &indexAudit{index: x, wrongEntries: true, wrongClaims: true})
+	}
+	a.unreadable = make(suspects, maxSuspects+1)
+}
+
+func (a *audit) begin(tx *kv.ReadTx) (bases []string, _ error) {
+	t, now := a.table, a.n.Now()
+	s, err := t.readSchema(tx, t.keys.AnySchema())
+	if err != nil {
+		return nil, err
+	}
+	a.records.Store(0)
+	a.indexes, a.unreadable, a.last = nil, nil, nil
+	a.recordBase, a.value = []byte(t.keys.Records()), t.newValue()
+	for _, x := range t.indexes {
+		found := &indexAudit{index: x, entries: newLedger(now), claims: newLedger(now),
+			entryBase: []byte(t.keys.Entries(x.name)), claimBase: []byte(t.keys.Claims(x.name))}
+		if stored := s.Named(x.name); stored.Kept() && x.isKindOf(stored) {
+			found.stored = stored
+		}
+		if x.sum {
+			found.entryBase = []byte(t.keys.Counters(x.name))
+		} else {
+			bases = append(bases, string(found.claimBase))
+		}
+		a.indexes, bases = append(a.indexes, found), append(bases, string(found.entryBase))
+	}
+	bases = append(bases, t.keys.Records())
+	slices.Sort(bases)
+	return bases, nil
+}
+
+func (a *audit) add(it kv.Item, sign int64) error {
+	if bytes.HasPrefix(it.Key, a.recordBase) {
+		return a.addRecord(it, sign)
+	}
+	for _, x := range a.indexes {
+		switch isEntry := bytes.HasPrefix(it.Key, x.entryBase); {
+		case isEntry && x.sum:
+			a.addCounter(x, it, sign)
+		case isEntry:
+			x.entries.add(a.join(it.Key, it.Value), -sign, before(it, tableformat.EntriesOutlive))
+		case bytes.HasPrefix(it.Key, x.claimBase):
+			x.claims.add(a.join(it.Key, it.Value), -sign, before(it, tableformat.ClaimsOutlive))
+		}
+	}
+	return nil
+}
+
+// before returns the expiry of the record that a key outlives by some time.
+func before(it kv.Item, outlives time.Duration) time.Time {
+	if it.ExpiresAt.IsZero() {
+		return time.Time{}
+	}
+	return it.ExpiresAt.Add(-outlives)
+}
+
+// join returns a key with its value, in a buffer that the next call overwrites.
+func (a *audit) join(key, value []byte) []byte {
+	a.buffer = append(append(append(a.buffer[:0], key...), 0), value...)
+	return a.buffer
+}
+
+func (a *audit) addCounter(x *indexAudit, it kv.Item, sign int64) {
+	value, isNumber := parseCounter(it)
+	x.wrongEntries = x.wrongEntries || !isNumber
+	x.hasZero = x.hasZero || value == 0
+	x.entries.add(it.Key, -sign*value, time.Time{})
+}
+
+// addRecord counts the entries, claims and amounts that a record lists.
+func (a *audit) addRecord(it kv.Item, sign int64) error {
+	l := a.table.keys
+	rec, err := a.table.parse(it)
+	if err != nil {
+		return err
+	}
+	a.records.Add(sign)
+	for _, x := range a.indexes {
+		in := rec.In(x.stored.Number)
+		if in == nil {
+			continue
+		} else if x.sum {
+			for key, amount := range in.Amounts {
+				countKey, amountKey := l.CounterPair(x.name, key)
+				x.entries.add(countKey, sign, time.Time{})
+				x.entries.add(amountKey, sign*amount, time.Time{})
+			}
+			continue
+		}
+		for _, key := range in.Keys {
+			x.entries.add(a.join(l.Entry(x.name, key, rec.ID), nil), sign, rec.Expires)
+			if in.Claimed {
+				x.claims.add(a.join(l.Claim(x.name, key), []byte(rec.ID)), sign, rec.Expires)
+			}
+		}
+	}
+	// A record that comes again has been written since. Decoding those would slow down their writers.
+	if bytes.Compare(it.Key, a.last) > 0 {
+		a.last = append(a.last[:0], it.Key...)
+		a.examine(rec)
+	}
+	return nil
+}
+
+// examine compares the listings of a record with its value.
+func (a *audit) examine(rec *record) {
+	t := a.table
+	if rec.Version > t.options.Version {
+		return
+	} else if t.decodeInto(a.value, rec) != nil || t.checkID(rec, a.value) != nil {
+		a.unreadable.add(rec.ID)
+		return
+	}
+	for _, x := range a.indexes {
+		if !x.stored.Kept() {
+			continue
+		}
+		a.keys = x.keysIn(a.keys, a.value)
+		in := rec.In(x.stored.Number)
+		if in == nil || !in.Marked && !slices.Equal(in.Keys, a.keys) {
+			x.otherKeys = true
+			x.suspects.add(rec.ID)
+		} else if !a.unasked && (in.Marked || in.Claimed != x.stored.Unique) {
+			x.suspects.add(rec.ID)
+		}
+	}
+}
