@@ -19,13 +19,45 @@ func (t *Table[T]) Get(r kv.Reader, id Key) (v T, _ error) {
 func (t *table) get(r kv.Reader, id Key, v any) error {
 	var space record
 	rec, err := t.read(r, id, &space)
-	if err == nil {
-		err = noteKey(t, id, rec != nil)
-	}
 	if err != nil {
+		return err
+	}
+	return t.found(r, id, rec, v)
+}
+
+// getToWrite is get, and reads the schema in the same request.
+func (t *table) getToWrite(tx *kv.Tx, id Key, v any) error {
+	if id.isTooLong() {
+		return t.found(tx, id, nil, v)
+	}
+	it, _, err := t.withSchema(tx, t.keys.Record(id.text))
+	if err != nil {
+		return err
+	}
+	var space record
+	rec, err := t.parseAs(id, it, &space)
+	if err != nil {
+		return err
+	}
+	return t.found(tx, id, rec, v)
+}
+
+// found decodes what was read by an ID, which may be nil.
+func (t *table) found(r kv.Reader, id Key, rec *record, v any) error {
+	if err := noteKey(t, id, rec != nil); err != nil {
 		return err
 	} else if rec == nil {
 		return kv.ErrNotFound
+	}
+	return t.decodeFor(r, v, rec)
+}
+
+// decodeFor is decodeInto for a reader. A transaction may go on to replace the record.
+func (t *table) decodeFor(r kv.Reader, v any, rec *record) error {
+	_, mayWrite := r.(*kv.Tx)
+	if mayWrite && t.options.Codec == nil && rec.Version == t.options.Version &&
+		t.jsonTypes.UnmarshalToEdit(rec.Data, v) == nil {
+		return nil
 	}
 	return t.decodeInto(v, rec)
 }
@@ -52,7 +84,7 @@ func (t *table) getMany(r kv.Reader, ids []Key, v any, found func(Key)) error {
 	for i, rec := range records {
 		if rec == nil {
 			continue
-		} else if err := t.decodeInto(v, rec); err != nil {
+		} else if err := t.decodeFor(r, v, rec); err != nil {
 			return err
 		}
 		t.seen.shapes.note(rec.ID)
