@@ -100,7 +100,7 @@ func (t *table) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 				return err
 			}
 			passed, err = t.visit(tx, idsOf(keys), func(s schema, rec *record) error {
-				if in := rec.In(x.Number); in != nil && !in.Marked && in.Claimed == x.Unique {
+				if isUpToDate(rec.In(x.Number), x) {
 					return nil
 				}
 				return t.reindex(tx, s, rec, x.Name)
@@ -121,6 +121,11 @@ func (t *table) build(ctx context.Context, n *kv.Node, x storedIndex) error {
 			p.add(passed)
 		}
 	}
+}
+
+// isUpToDate reports whether a build has nothing to add to a listing, which may be nil.
+func isUpToDate(in *listing, x storedIndex) bool {
+	return in != nil && !in.Marked && in.Claimed == x.Unique
 }
 
 // findDuplicates returns a *TakenError if records share a key.

@@ -193,13 +193,14 @@ func TestBesideAnotherBuildACheckOnlyReports(t *testing.T) {
 	})
 }
 
-// The old build has made the last check, and never stops. The canary writes keys of its own.
+// The old build has made the last check. The canary writes keys of its own.
 func TestTheKeysOfACanaryAreTakenBack(t *testing.T) {
 	inService(t, func(s service) {
-		old, canary := s.begin(1), s.deploy(2, "lower")
+		s.begin(1)
+		canary := s.deploy(2, "lower")
 		must(s, put(s, canary.n, canary.users, user{ID: "zoe", Email: "Zoe@x"}))
 		time.Sleep(2 * time.Minute)
-		old = s.deploy(1, "plain") // its sample has that record
+		old := s.deploy(1, "plain") // its sample has that record
 		s.group.Kill(2)
 		s.await("the old key", func() bool { return s.finds(old, "Zoe@x") })
 
@@ -208,6 +209,22 @@ func TestTheKeysOfACanaryAreTakenBack(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		s.group.Kill(2)
 		s.await("the old key, without a restart", func() bool { return s.finds(old, "Yan@x") })
+	})
+}
+
+// The old build may still be running.
+func TestANewIndexLeavesTheKeysOfOthersAlone(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		old, next := New("users", userID), New("users", userID)
+		byEmail := old.Index("email", email)
+		must(t, old.Prepare(t.Context(), n))
+		all := manyUsers(5000)
+		all[2500] = capital
+		must(t, put(t, n, old, all...))
+		next.Index("email", func(u user) Key { return K(strings.ToLower(u.Email)) })
+		next.Index("age", age)
+		must(t, next.Prepare(t.Context(), n))
+		lists(t, n, byEmail, Query{Prefix: K(capital.Email)}, capital.ID)
 	})
 }
 
@@ -318,13 +335,13 @@ func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
 
 func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 	inService(t, func(s service) {
-		old := s.begin(1)
+		s.begin(1)
 		p := s.deploy(1, "lower")
 		// The missing entry makes the repair pass all records, and the capital comes late.
 		must(s, p.n.Delete(s.Context(), p.users.core.keys.Entry("email", "0@x#", "u00000#")))
 		p.slow.Store(int64(time.Millisecond))
 		s.await("the repair to begin", func() bool { return p.calls.Load() > 5000 })
-		old = s.deploy(2, "plain")
+		old := s.deploy(2, "plain")
 		s.await("the check", func() bool { return s.hasChecked("lower") })
 		if !s.finds(old, "Ann@x") {
 			s.Error("the running build has lost its key")
@@ -344,7 +361,8 @@ func TestAtLevel8ACheckOnlyReports(t *testing.T) {
 		}
 		_, err := p.n.Coordinator().Propose(s.Context(), cluster.SetLevel{Level: 9})
 		must(s, err)
-		if took := s.await("the repair", func() bool { return s.finds(p, "ann@x") }); took > time.Minute {
+		took := s.await("the repair", func() bool { return s.finds(p, "ann@x") })
+		if took > time.Minute {
 			s.Errorf("the repair came after %v", took)
 		}
 	}, kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})))
@@ -382,7 +400,8 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 		}
 		alone := writesIn(time.Second)
 		time.Sleep(checkAfter - 2*time.Second)
-		s.await("a check", func() bool { return countKeys(s.T, s.group.Node(0), "kvtable/users0/b/turn") > 0 })
+		turn := string(tables[0].core.keys.Turn())
+		s.await("a check", func() bool { return countKeys(s.T, s.group.Node(0), turn) > 0 })
 		if got := writesIn(10*time.Second) / 10; got < alone*9/10 || got == alone {
 			s.Errorf("got %d writes a second beside the checks, and %d without", got, alone)
 		}

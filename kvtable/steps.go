@@ -233,7 +233,8 @@ func (t *table) step(
 }
 
 // reindex brings the entries of a record up to date, in all indexes that this program knows. The
-// value stays as it is. about names the index that needs it, or is empty for all.
+// value stays as it is. about names the index that needs it, or is empty for all. In the others it
+// then computes only the keys that are missing or marked.
 func (t *table) reindex(tx *kv.Tx, s schema, old *record, about string) error {
 	v, err := t.decode(old)
 	if err == nil && old.Version <= t.options.Version {

@@ -158,6 +158,8 @@ func (c change) listings(
 		case c.about != "" && c.about != x.Name && x.Unique && !x.Claimed && had != nil:
 			// That index may still have duplicates, which must not hold up this one.
 			all = append(all, *had)
+		case c.about != "" && c.about != x.Name && isUpToDate(had, x):
+			all = append(all, *had)
 		case known != nil:
 			keys := keysIn(known)
 			if had != nil && !had.Marked && c.old.Version > t.options.Version {

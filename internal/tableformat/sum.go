@@ -65,6 +65,9 @@ func (l Layout) CounterPair(sum, key string) (count, amount []byte) {
 // reserved, so that a full store can still delete the record.
 func (l Layout) recount(tx *kv.Tx, sum string, had, now *Listing) {
 	add := func(key string, count, amount int64) {
+		if count == 0 && amount == 0 {
+			return
+		}
 		countKey, amountKey := l.CounterPair(sum, key)
 		if count != 0 {
 			tx.Add(countKey, count, kv.Reserved())
