@@ -185,6 +185,34 @@ func TestExpiryIsNoDifference(t *testing.T) {
 	})
 }
 
+func TestAnUnaskedAuditHoldsNoSnapshotBesideManyWrites(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, old, next := t.Context(), New("users", userID), New("users", userID)
+		old.Index("age", age)
+		must(t, old.Prepare(ctx, n))
+		all := manyUsers(3000)
+		must(t, put(t, n, old, all...))
+		calls := 0
+		next.Index("age", func(u user) Key {
+			if calls++; calls == 1 {
+				for range 3 {
+					must(t, put(t, n, old, all...))
+				}
+			}
+			if u.ID == "u02999" {
+				return K(-1)
+			}
+			return age(u)
+		})
+		a := &audit{table: next.core, n: n, unasked: true}
+		must(t, a.run(ctx, unfelt))
+		if got := a.indexes[0].suspects; !slices.Equal(got, suspects{K("u02999")}) ||
+			a.indexes[0].wrongEntries || calls != pacedPage+len(all) {
+			t.Errorf("got the suspects %q after %d calls; want one, in a second pass", got, calls)
+		}
+	})
+}
+
 func TestCheckRepairsMoreRecordsThanItRemembers(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		old, next := New("users", userID), New("users", userID)
@@ -209,8 +237,8 @@ func BenchmarkWriterBesideACheck(b *testing.B) {
 	must(b, users.Prepare(b.Context(), n))
 	must(b, put(b, n, users, manyUsers(*costRecords)...))
 	var writes [2]float64
-	for turn := range 16 {
-		ctx, cancel := context.WithTimeout(b.Context(), 1500*time.Millisecond)
+	for turn := range 8 {
+		ctx, cancel := context.WithTimeout(b.Context(), 3*time.Second)
 		var checking sync.WaitGroup
 		checks := (turn + 1) / 2 % 2
 		checking.Go(func() {

@@ -3,11 +3,13 @@ package kvtable
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -69,11 +71,45 @@ func (x *indexAudit) lacksKeys() bool {
 
 // run compares the table as it was at one moment.
 func (a *audit) run(ctx context.Context, p pace) error {
-	if err := a.table.foldAtOneMoment(ctx, a.n, "Check", p, a); err != nil {
+	err := a.table.foldAtOneMoment(ctx, a.n, "Check", p, a.unasked, a)
+	if errors.Is(err, errManyWrites) {
+		return a.examineAll(ctx, p)
+	} else if err == nil {
+		a.conclude()
+	}
+	return err
+}
+
+// examineAll only compares each record's listings with its value, which needs no snapshot. That
+// finds all that a changed function can cause.
+func (a *audit) examineAll(ctx context.Context, p pace) error {
+	s, err := a.table.currentSchema(ctx, a.n, Key{})
+	if err != nil {
 		return err
 	}
-	a.conclude()
-	return nil
+	a.reset(s)
+	for a.last = slices.Clone(a.recordBase); ; {
+		step, count := clock.Start(), 0
+		err := persist(ctx, func() error {
+			count = 0
+			for it, err := range a.n.Reader(ctx).Scan(a.recordBase, kv.After(slices.Clone(a.last)),
+				kv.Limit(pacedPage)) {
+				if err == nil {
+					err = a.addRecord(it, 1)
+				}
+				if err != nil {
+					return err
+				}
+				count++
+			}
+			return nil
+		})
+		if err != nil || count < pacedPage {
+			return err
+		} else if !sleep(ctx, p.restAfter(step)) {
+			return ctx.Err()
+		}
+	}
 }
 
 func (a *audit) conclude() {
@@ -95,11 +131,15 @@ func (a *audit) suspectAll() {
 }
 
 func (a *audit) begin(tx *kv.ReadTx) (bases []string, _ error) {
-	t, now := a.table, a.n.Now()
-	s, err := t.readSchema(tx, t.keys.AnySchema())
+	s, err := a.table.readSchema(tx, a.table.keys.AnySchema())
 	if err != nil {
 		return nil, err
 	}
+	return a.reset(s), nil
+}
+
+func (a *audit) reset(s schema) (bases []string) {
+	t, now := a.table, a.n.Now()
 	a.records.Store(0)
 	a.indexes, a.unreadable, a.last = nil, nil, nil
 	a.recordBase, a.value = []byte(t.keys.Records()), t.newValue()
@@ -118,7 +158,7 @@ func (a *audit) begin(tx *kv.ReadTx) (bases []string, _ error) {
 	}
 	bases = append(bases, t.keys.Records())
 	slices.Sort(bases)
-	return bases, nil
+	return bases
 }
 
 func (a *audit) add(it kv.Item, sign int64) error {

@@ -32,10 +32,16 @@ type fold interface {
 // after a snapshot was lost, down to after each write, and gives up at last.
 const firstMove, foldTries = 4096, 50
 
+// A write to a key takes some 10 µs longer while a snapshot lasts, because the primary saves the old
+// entry. With writeEvery between them, that is a fiftieth of their time.
+const writeEvery = 500 * time.Microsecond
+
+var errManyWrites = errors.New("kvtable: a snapshot would slow down the writers of the table")
+
 // foldAtOneMoment gives a fold its entries. It begins again if it loses its snapshot. work is for
-// the log.
+// the log. If it is sparing, it fails with errManyWrites rather than slow writers down.
 func (t *table) foldAtOneMoment(
-	ctx context.Context, n *kv.Node, work string, pace pace, f fold,
+	ctx context.Context, n *kv.Node, work string, pace pace, sparing bool, f fold,
 ) error {
 	for try, every := 1, firstMove; ; try, every = try+1, max(every/4, 1) {
 		var m *movingSnapshot
@@ -43,9 +49,9 @@ func (t *table) foldAtOneMoment(
 			p := t.progress(n, work)
 			defer p.end()
 			m = &movingSnapshot{n: n, table: []byte(t.keys.Prefix), fold: f, every: every,
-				size: min(max(8*every, 256), 4096), pace: pace, passed: p.add}
+				size: min(max(8*every, 256), 4096), pace: pace, sparing: sparing, passed: p.add}
 			if pace != fullSpeed {
-				m.size = min(m.size, 1024)
+				m.size = min(m.size, pacedPage)
 			}
 			return m.run(ctx, func(tx *kv.ReadTx) (err error) {
 				m.bases, err = f.begin(tx)
@@ -62,17 +68,19 @@ func (t *table) foldAtOneMoment(
 
 // movingSnapshot gives a fold the entries under some prefixes of a table, all of one moment.
 type movingSnapshot struct {
-	n      *kv.Node
-	table  []byte   // its prefix
-	bases  []string // in their order
-	fold   fold
-	every  int // after how many writes to the table it moves on
-	size   int // how many entries it reads before it looks for such writes
-	pace   pace
-	passed func(int) // is told of the entries that were read
+	n       *kv.Node
+	table   []byte   // its prefix
+	bases   []string // in their order
+	fold    fold
+	every   int // after how many writes to the table it moves on
+	size    int // how many entries it reads before it looks for such writes
+	pace    pace
+	sparing bool      // see foldAtOneMoment
+	passed  func(int) // is told of the entries that were read
 
 	tx       *kv.ReadTx
 	end      func() // ends tx
+	opened   clock.Stopwatch
 	position watch.Position
 	cursor   string          // the fold has all entries of tx up to this key
 	changed  map[string]bool // has all keys under the bases that have changed from tx to position
@@ -115,6 +123,7 @@ func (m *movingSnapshot) open(ctx context.Context) (_ *kv.ReadTx, end func(), er
 		})
 	})
 	tx, _ := next()
+	m.opened = clock.Start()
 	return tx, end, err
 }
 
@@ -151,6 +160,8 @@ func (m *movingSnapshot) rest(ctx context.Context, d time.Duration) error {
 func (m *movingSnapshot) keepUp(ctx context.Context) error {
 	if err := m.noteChanges(ctx); err != nil || m.writes < m.every {
 		return err
+	} else if m.sparing && m.opened.Elapsed() < time.Duration(m.writes)*writeEvery {
+		return errManyWrites
 	}
 	old := m.tx
 	endOld := m.end

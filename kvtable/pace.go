@@ -17,6 +17,9 @@ const (
 	unfelt pace = 32
 )
 
+// pacedPage is how many keys a comparison reads between two rests.
+const pacedPage = 1024
+
 // restAfter returns how long to rest after a step.
 func (p pace) restAfter(step clock.Stopwatch) time.Duration {
 	return time.Duration(p) * step.Elapsed()

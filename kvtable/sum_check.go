@@ -115,7 +115,7 @@ func (t *table) checkSums(ctx context.Context, n *kv.Node, p pace, wrong *int) e
 // compareSums reads the records and the counters of all sums, as they were at one moment.
 func (t *table) compareSums(ctx context.Context, n *kv.Node, p pace) ([]*comparison, error) {
 	all := comparisons{table: t}
-	err := t.foldAtOneMoment(ctx, n, "compare sums", p, &all)
+	err := t.foldAtOneMoment(ctx, n, "compare sums", p, false, &all)
 	return all.sums, err
 }
 
