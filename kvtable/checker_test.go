@@ -389,7 +389,7 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 				must(s, users.Prepare(ctx, s.group.Node(node)))
 				tables = append(tables, users)
 			}
-			must(s, put(s, s.group.Node(1), tables[2*i], manyUsers(100)...))
+			must(s, put(s, s.group.Node(1), tables[2*i], manyUsers(1000)...))
 		}
 		counts.Store(true)
 		writesIn := func(d time.Duration) (writes int) {
@@ -402,7 +402,7 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 		time.Sleep(checkAfter - 2*time.Second)
 		turn := string(tables[0].core.keys.Turn())
 		s.await("a check", func() bool { return countKeys(s.T, s.group.Node(0), turn) > 0 })
-		if got := writesIn(10*time.Second) / 10; got < alone*9/10 || got == alone {
+		if got := writesIn(20*time.Second) / 20; got < alone*9/10 || got == alone {
 			s.Errorf("got %d writes a second beside the checks, and %d without", got, alone)
 		}
 		s.await("all checks", func() bool {
