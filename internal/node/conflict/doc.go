@@ -13,6 +13,9 @@
 // additions, for instance. The table also keeps what snapshots need of overwritten entries.
 // If it has too many ranges, it breaks a run that has many (ranges.go).
 //
+// Two rules only save runs. The calls of a node take turns on a key over which runs keep losing
+// (busy.go, baton.go), and a run that has locked ahead may finish before an older one (grace.go).
+//
 // Lock order: the locks of shards, then Table.mu, then the log's. A write calls Admit, Break and
 // Save while it holds the locks of its shards. A read enters the table first, and then takes each
 // of its shards' locks once. So every write either meets the read's entry, or is visible to it.
