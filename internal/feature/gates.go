@@ -33,10 +33,16 @@ const (
 	// ManyWords lets a record of a table list more than 256 keys, for the words of a search.
 	// A host of v0.6 could not write such a record again.
 	ManyWords Gate = 9
+	// UnaskedRepairs lets a table repair its indexes by itself. A program of v0.6 does not say that
+	// it runs, and after a rollback its Prepare would refuse the keys of the repair.
+	UnaskedRepairs Gate = 9
 	// FinishedByEnd lets a queue keep its finished jobs in the order in which they have ended.
 	// A host of v0.6 would not find them.
 	FinishedByEnd Gate = 9
 	// AnswerReceipts lets a node tell a primary which large answers have arrived, so that further
 	// ones can wait. An older primary would end the stream at such a receipt.
 	AnswerReceipts Gate = 9
+	// LargeMemtables lets a store have memtables of more than 6 MiB.
+	// After a crash, a host of v0.6 could not read their logs.
+	LargeMemtables Gate = 9
 )

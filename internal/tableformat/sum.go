@@ -64,6 +64,9 @@ func (l Layout) CounterPair(sum, key string) (count, amount []byte) {
 // addTo changes the counters of a key. Its writes are reserved, so that a full store can still
 // delete a record.
 func (l Layout) addTo(tx *kv.Tx, sum, key string, count, amount int64) {
+	if count == 0 && amount == 0 {
+		return
+	}
 	countKey, amountKey := l.CounterPair(sum, key)
 	if count != 0 {
 		tx.Add(countKey, count, kv.Reserved())

@@ -17,8 +17,9 @@
 //
 // Another goroutine, the writer, stores what is committed in the database, after 50 ms
 // or a megabyte. Until then, a change is also in a map of its shard. [Engine.Current] and point
-// reads look there. Other readers have the writer catch up first (catchup.go). The writer also
-// does the jobs that change the database without a log entry, while nothing is committed.
+// reads look there, and scans lay such changes over the database (overlay.go). Other readers have
+// the writer catch up first (catchup.go). The writer also does the jobs that change the database
+// without a log entry, while nothing is committed.
 //
 // Each transaction of Badger has a sequence number (seq), which is its commit timestamp. It rises
 // with each transaction, and has nothing to do with LSNs: those go down when a base of another
@@ -67,11 +68,12 @@
 //
 // A second key space has the keys that users see in their own order, without slot and value
 // (index.go). A transaction changes it when a key is born or dies, so an overwrite pays nothing.
-// Captures do not hold it, and earlier releases ignore it.
+// A large partition has one entry for all its keys, so their births and deaths pay nothing either
+// (index_tidy.go). Captures do not hold the index.
 //
 // The ring says whether the index can be trusted, and its keys are counted, too. It is built anew
-// if an earlier release has written last, after a salvage or an install that Open has finished, if
-// the count is wrong, and after a full sync. A goroutine merges the slots within bounded
+// if a release without one has written last, after a salvage or an install that Open has finished,
+// if the count is wrong, and after a full sync. A goroutine merges the slots within bounded
 // memory (package indexmerge), and has the writer correct the index in small steps
 // (index_build.go). It goes on after a restart. Until it has ended, [Engine.Keys] returns
 // storage.ErrNoIndex.
@@ -120,8 +122,8 @@
 //
 // # Memory
 //
-// A host may have nine engines, so memtables are small. The caches are freed when nobody uses
-// them, and those of entries share one budget.
+// A host may have nine engines. One budget sizes their memtables, tables and caches (package
+// budget, memtables.go). The caches are freed when nobody uses them.
 //
 // # The packages below
 //
@@ -129,8 +131,10 @@
 //	queue       log entries that wait for their commit, or for the database
 //	stats       counts, sizes and small indexes in memory
 //	cache       what spares reads: entries, the states of keys, and gaps
+//	budget      how the engines of a host share its memory
 //	cursor      iterators that do not step through old versions
 //	indexmerge  the differences between the key index and the slots
+//	partitions  which partitions have, deserve or no longer need a cover in the index
 //	stagefile   a sync on the disk, before it is installed
 //	datadir     the node's directory, and the free space of its disk
 //	progress    the files that name the safe position and the journal's end

@@ -9,23 +9,34 @@ import (
 const forgetEvery = 60
 
 // sweeper frees the space of values that nobody needs any more. It also fills the state
-// cache, clears it while nothing is written, frees idle entries, and has the journal trimmed.
+// cache, clears it while nothing is written, frees idle entries, finds empty partitions, and has
+// the journal trimmed.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
 	var r cleaning
 	var s shrinking
-	wasFull := false
+	wasFull, states := false, e.o.Memory.States()
 	for n, idle := 1, (idleness{}); ; n++ {
 		select {
 		case <-e.quit:
 			return
 		case <-t.C:
 		}
+		if share := e.o.Memory.States(); share != states {
+			states = share
+			e.known.Limit(share)
+		}
+		if e.o.Member {
+			_ = e.noteLarge() // for the next Open; the next turn tries again
+		}
 		e.learnIfDue()
 		e.withBase(func(c *content) {
 			c.followFlushes()
 			e.heedCopies(c)
+			if n%emptyEvery == 0 {
+				e.findEmptyPartitions(c)
+			}
 			_ = c.fitIndexCache() // the monitor has heard of a fault
 			if e.warnOfSpace(e.clean(&r, c)) {
 				r.again = time.Now().Add(forgetEvery * renewEvery)

@@ -45,6 +45,7 @@ func (c *reportBuilder) findProblems() {
 	c.checkArchive()
 	c.checkQueues()
 	c.checkLongTexts()
+	c.checkTables()
 	c.checkReleases()
 	slices.SortStableFunc(c.out.Problems, func(a, b report.Problem) int {
 		return Severity(b.Verdict) - Severity(a.Verdict)
