@@ -215,6 +215,9 @@ func (t *table) with(keep func(*index) bool) *table {
 			part.indexes = append(part.indexes, x)
 		}
 	}
+	if t.search != nil && keep(t.search.index) {
+		part.search = t.search
+	}
 	return part
 }
 
