@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -39,7 +38,7 @@ type (
 
 // thisProgram returns a hash of the executable. A version or a commit would not do: it may be
 // missing, and stays the same if flags or replaced modules change a function.
-var thisProgram = sync.OnceValue(func() string {
+func thisProgram() string {
 	path, _ := os.Executable() // by now, a deployment may have put another file there
 	for _, path := range []string{"/proc/self/exe", path} {
 		if sum, err := hashFile(path); err == nil {
@@ -48,7 +47,7 @@ var thisProgram = sync.OnceValue(func() string {
 	}
 	info, _ := debug.ReadBuildInfo()
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, info)))
-})
+}
 
 func hashFile(path string) ([]byte, error) {
 	f, err := os.Open(path)

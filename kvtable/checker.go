@@ -24,7 +24,9 @@ type checker struct {
 	mu     sync.Mutex
 	tables map[string]prepared // by name
 	busy   atomic.Bool
-	posing string // as which program a test lets the node run
+
+	hashing sync.Once
+	hash    string // of the executable, unless a test has set another
 }
 
 type prepared struct {
@@ -35,10 +37,12 @@ type prepared struct {
 func checkerOf(n *kv.Node) *checker { return hook.Attached[checker](n) }
 
 func (c *checker) program() string {
-	if c.posing != "" {
-		return c.posing
-	}
-	return thisProgram()
+	c.hashing.Do(func() {
+		if c.hash == "" {
+			c.hash = thisProgram()
+		}
+	})
+	return c.hash
 }
 
 // startChecking hands a table that is prepared to its node's checker. Of several declarations with

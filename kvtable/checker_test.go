@@ -24,7 +24,6 @@ type service struct {
 }
 
 func inService(t *testing.T, f func(service), opts ...kvtest.Option) {
-	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) { f(service{t, kvtest.NewGroup(t, 3, opts...)}) })
 }
 
@@ -40,15 +39,16 @@ type program struct {
 // declare returns a program that folds addresses if its name begins with "lower".
 func (s service) declare(node int, name string) *program {
 	p := &program{n: s.group.Node(node), users: New("users", userID)}
-	checkerOf(p.n).posing = name
-	p.byEmail = p.users.Unique("email", func(u user) Key {
+	checkerOf(p.n).hash = name
+	key := func(u user) Key {
 		p.calls.Add(1)
 		time.Sleep(time.Duration(p.slow.Load()))
 		if strings.HasPrefix(name, "lower") {
 			u.Email = strings.ToLower(u.Email)
 		}
 		return email(u)
-	})
+	}
+	p.byEmail = p.users.Unique("email", key)
 	return p
 }
 
@@ -140,6 +140,7 @@ func (s service) sampleAll(p *program) {
 }
 
 func TestAChangedFunctionIsRepairedAndRolledBack(t *testing.T) {
+	testsize.Slow(t)
 	// A rollback starts the old executable, or one that was built anew from the old source.
 	for _, back := range []string{"plain", "reverted"} {
 		inService(t, func(s service) {
@@ -163,18 +164,20 @@ func TestAChangedFunctionIsRepairedAndRolledBack(t *testing.T) {
 }
 
 func TestPrepareStillRefusesAnotherFunction(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		p := s.deploy(1, "lower")
 		s.await("the repair", func() bool { return s.finds(p, "ann@x") })
 		other := New("users", userID)
 		other.Unique("email", userID)
-		checkerOf(s.group.Node(2)).posing = "other"
+		checkerOf(s.group.Node(2)).hash = "other"
 		is(s, other.Prepare(s.Context(), s.group.Node(2)), ErrSchema)
 	})
 }
 
 func TestBesideAnotherBuildACheckOnlyReports(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		late := s.begin(1)
 		p := s.deploy(2, "lower")
@@ -195,6 +198,7 @@ func TestBesideAnotherBuildACheckOnlyReports(t *testing.T) {
 
 // The old build has made the last check. The canary writes keys of its own.
 func TestTheKeysOfACanaryAreTakenBack(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		canary := s.deploy(2, "lower")
@@ -229,12 +233,13 @@ func TestANewIndexLeavesTheKeysOfOthersAlone(t *testing.T) {
 }
 
 func TestOnlyABuildThatDeclaresTheIndexHoldsUpItsRepair(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		ctx := s.Context()
 		start := func(node int, name string, declare func(*Table[user])) *Table[user] {
 			users := New("users", userID)
 			declare(users)
-			checkerOf(s.group.Node(node)).posing = name
+			checkerOf(s.group.Node(node)).hash = name
 			must(s, users.Prepare(ctx, s.group.Node(node)))
 			return users
 		}
@@ -256,6 +261,7 @@ func TestOnlyABuildThatDeclaresTheIndexHoldsUpItsRepair(t *testing.T) {
 
 // Two programs share the table for good, and one of them has two processes.
 func TestEachBuildChecksOnce(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		ctx, worker := s.Context(), s.begin(1)
 		one, two := s.deploy(2, "server"), s.declare(0, "server")
@@ -279,6 +285,7 @@ func TestEachBuildChecksOnce(t *testing.T) {
 }
 
 func TestADuplicateIsShownUntilItIsGone(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		p := s.deploy(1, "lower")
@@ -307,6 +314,7 @@ func (s service) slowCheck(node int) *program {
 }
 
 func TestAnotherProcessTakesOverFromAKilledChecker(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		first := s.deploy(1, "lower")
@@ -323,6 +331,7 @@ func TestAnotherProcessTakesOverFromAKilledChecker(t *testing.T) {
 }
 
 func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		p := s.slowCheck(1)
@@ -334,6 +343,7 @@ func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
 }
 
 func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		p := s.deploy(1, "lower")
@@ -351,6 +361,7 @@ func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 
 // Programs of v0.6 may run at that level, or come back.
 func TestAtLevel8ACheckOnlyReports(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		p := s.deploy(1, "lower")
@@ -371,14 +382,19 @@ func TestAtLevel8ACheckOnlyReports(t *testing.T) {
 // Two processes check eight tables. The function of the index stands for all work of the check and
 // of the writer, on the one processor that they share.
 func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
+	testsize.Slow(t)
 	inService(t, func(s service) {
 		ctx, processor := s.Context(), make(chan struct{}, 1)
-		var counts atomic.Bool
+		var counts, awaited atomic.Bool
+		checking := make(chan struct{})
 		var tables []*Table[user]
 		for i := range 8 {
 			for node := 1; node <= 2; node++ {
 				users := New(fmt.Sprint("users", i), userID)
 				users.Index("age", func(u user) Key {
+					if awaited.CompareAndSwap(true, false) {
+						close(checking)
+					}
 					if counts.Load() {
 						processor <- struct{}{}
 						time.Sleep(time.Millisecond)
@@ -400,8 +416,12 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 		}
 		alone := writesIn(time.Second)
 		time.Sleep(checkAfter - 2*time.Second)
-		turn := string(tables[0].core.keys.Turn())
-		s.await("a check", func() bool { return countKeys(s.T, s.group.Node(0), turn) > 0 })
+		awaited.Store(true)
+		select {
+		case <-checking:
+		case <-time.After(time.Hour):
+			s.Fatal("no check has begun")
+		}
 		if got := writesIn(20*time.Second) / 20; got < alone*9/10 || got == alone {
 			s.Errorf("got %d writes a second beside the checks, and %d without", got, alone)
 		}

@@ -100,24 +100,24 @@ func TestCallsOnABusyKeyLoseFewRuns(t *testing.T) {
 
 // Each slow function has the baton when it begins to stall. It writes nothing, so it loses no run
 // and takes no lock.
+// stall does what a slow function of that name does.
+func stall(ctx context.Context, name string, here, there *kv.Node) error {
+	switch name {
+	case "sleeps":
+		time.Sleep(time.Second)
+		return nil
+	case "calls another host":
+		return there.Set(ctx, []byte("elsewhere"), nil)
+	}
+	return here.Transact(ctx, func(tx *kv.Tx) error {
+		_, err := readBusy(tx)
+		tx.Set([]byte("nested"), nil)
+		return err
+	})
+}
+
 func TestTransactionsKeepTheirRateBesideSlowFunctions(t *testing.T) {
-	type stall func(ctx context.Context, here, there *kv.Node) error
-	for name, stall := range map[string]stall{
-		"sleeps": func(context.Context, *kv.Node, *kv.Node) error {
-			time.Sleep(time.Second)
-			return nil
-		},
-		"calls another host": func(ctx context.Context, _, there *kv.Node) error {
-			return there.Set(ctx, []byte("elsewhere"), nil)
-		},
-		"nests a transaction": func(ctx context.Context, here, _ *kv.Node) error {
-			return here.Transact(ctx, func(tx *kv.Tx) error {
-				_, err := readBusy(tx)
-				tx.Set([]byte("nested"), nil)
-				return err
-			})
-		},
-	} {
+	for _, name := range []string{"sleeps", "calls another host", "nests a transaction"} {
 		t.Run(name, func(t *testing.T) {
 			onHosts(t, 0, func(t *testing.T, primary, other *kv.Node) {
 				const span = 500 * time.Millisecond
@@ -129,7 +129,7 @@ func TestTransactionsKeepTheirRateBesideSlowFunctions(t *testing.T) {
 					if _, err := readBusy(tx); err != nil {
 						return err
 					}
-					return stall(tx.Context(), primary, other)
+					return stall(tx.Context(), name, primary, other)
 				})
 				defer slow.stop()
 				beside, _ := writers.during(span)
