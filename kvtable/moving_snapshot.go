@@ -70,7 +70,7 @@ func (t *table) foldAtOneMoment(
 type movingSnapshot struct {
 	n       *kv.Node
 	table   []byte   // its prefix
-	bases   []string // in their order
+	bases   []string // in their order; each ends with a slash
 	fold    fold
 	every   int // after how many writes to the table it moves on
 	size    int // how many entries it reads before it looks for such writes
@@ -141,6 +141,9 @@ func (m *movingSnapshot) read(base string) (more bool, _ error) {
 		m.cursor, count = string(it.Key), count+1
 	}
 	m.passed(count)
+	if count < limit { // a later snapshot may have keys behind the last one, and no scan comes back
+		m.cursor = strings.TrimSuffix(base, "/") + "0" // the next byte after the slash
+	}
 	return count == limit, nil
 }
 

@@ -60,3 +60,31 @@ func TestSumsAreComparedBesideWritersThatOutrunASnapshot(t *testing.T) {
 		}
 	})
 }
+
+// A paced comparison also rests after the last page of the counters, and of the records.
+func TestPacedComparisonSeesKeysThatComeBehindItsLastPage(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		ctx, users := t.Context(), New("users", userID, Options[user]{Partitioned: partitioned})
+		ages := users.Sum("ages", func(u user) (Key, int64) { return K(u.Age), 1 })
+		must(t, users.Prepare(ctx, n))
+		written := 0
+		write := func(int) {
+			written++
+			must(t, put(t, n, users, user{ID: fmt.Sprintf("u%05d", written), Age: written}))
+		}
+		write(0)
+		all := comparisons{table: users.core}
+		m := &movingSnapshot{n: n, table: users.Prefix(), fold: &all, every: 1, size: 16,
+			pace: unfelt, passed: write}
+		must(t, m.run(ctx, func(tx *kv.ReadTx) (err error) {
+			m.bases, err = all.begin(tx)
+			return err
+		}))
+		must(t, all.sums[0].mend(ctx, n, new(int)))
+		for age := 1; age <= written; age++ {
+			if total, err := ages.Get(n.Reader(ctx), K(age)); total.Count != 1 || err != nil {
+				t.Errorf("the age %d has %+v, %v; want one record", age, total, err)
+			}
+		}
+	})
+}
