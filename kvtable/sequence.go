@@ -19,10 +19,11 @@ type Sequence struct {
 // lastNumber is a record, and no plain key, so that it goes back with its tenant in a rewind.
 type lastNumber struct {
 	Scope Key
+	Table string // two tables may give their sequences one name
 	Last  int64
 }
 
-func (l *lastNumber) id() Key { return K(l.Scope, "last") }
+func (l *lastNumber) id() Key { return K(l.Scope, l.Table) }
 
 // NewSequence declares a sequence for a table whose IDs are K(scope, number). It keeps its last
 // numbers in a table with the given name, which Prepare of the other one prepares too. Declare it
@@ -41,8 +42,8 @@ func (t *table) newSequence(name string) *Sequence {
 }
 
 // Next returns the next number of a scope, from 1 on. That is one more than both its last number
-// and the highest one in the table. So it repeats no number whose record was deleted, and passes
-// over those that came in another way, such as by Load. The zero Key is a scope too.
+// and the highest one in the table. So it gives no number twice, even if its record was deleted, and
+// passes over those that came in another way, such as by Load. The zero Key is a scope too.
 //
 // A transaction that fails uses no number. Transactions that take numbers of one scope take turns.
 // The first call for a scope takes one of the transaction's 64 scans.
@@ -56,7 +57,7 @@ func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	next := &lastNumber{Scope: scope}
+	next := &lastNumber{Scope: scope, Table: s.of.name}
 	stored, err := s.last.read(tx, next.id(), new(record))
 	if stored != nil {
 		err = s.last.decodeInto(next, stored)

@@ -73,3 +73,25 @@ func TestSequenceOfAWholeTable(t *testing.T) {
 		}
 	})
 }
+
+// The indexes of two tables may have one name, and so a program may name their sequences alike.
+func TestSequencesOfTwoTablesWithOneNameLeaveNoGaps(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		var sequences []*Sequence
+		for _, name := range []string{"bills", "offers"} {
+			table := New(name, func(no int64) Key { return K("red", no) },
+				Options[int64]{Partitioned: partitioned})
+			sequences = append(sequences, NewSequence("numbers", table))
+			must(t, table.Prepare(t.Context(), n))
+		}
+		for want := int64(1); want < 3; want++ {
+			for _, numbers := range sequences {
+				got, err := kv.TransactValue(t.Context(), n,
+					func(tx *kv.Tx) (int64, error) { return numbers.Next(tx, K("red")) })
+				if got != want || err != nil {
+					t.Errorf("%s got %d, %v; want %d", numbers.of.name, got, err, want)
+				}
+			}
+		}
+	})
+}
