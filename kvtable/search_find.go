@@ -132,6 +132,7 @@ func (f *finding) byIDs(r kv.Reader, in span, give giveFunc) error {
 	if place, isBehind := strings.CutSuffix(in.from, "\x00"); isBehind {
 		in.from = place + "\x01" // behind that ID under all prefixes
 	}
+	in = in.below("!") // an ID follows a space; any other rest belongs to a longer scope
 	word, err := f.rarest(r, in)
 	if err != nil {
 		return err

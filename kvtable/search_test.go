@@ -352,3 +352,43 @@ func BenchmarkFind(b *testing.B) {
 		})
 	}
 }
+
+// The entries of the scope K("red") begin as those of the word "red" in the zero scope do.
+func TestFindPassesOverAScopeThatIsNamedLikeAWord(t *testing.T) {
+	type article struct {
+		No        int
+		Org, Text string
+	}
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		articles := New("articles", func(a article) Key { return K(a.No) },
+			Options[article]{Partitioned: partitioned, MixedKeys: true})
+		words := NewSearch("words", articles, func(a article) (Key, string) {
+			if a.Org == "" {
+				return Key{}, a.Text
+			}
+			return K(a.Org), a.Text
+		})
+		must(t, articles.Prepare(t.Context(), n))
+		const public = fewEntries + 10
+		var all []article
+		for no := range 1100 {
+			all = append(all, article{no, "red", "private"})
+		}
+		for no := range public {
+			all = append(all, article{2000 + no, "", "red paint"})
+		}
+		must(t, put(t, n, articles, all...))
+		for _, reverse := range []bool{false, true} {
+			found, q := 0, Query{Reverse: reverse}
+			for more := true; more && found <= public; more = q.After != "" {
+				page, err := words.Find(n.Reader(t.Context()), Key{}, "red paint", q)
+				must(t, err)
+				found += len(page.Items)
+				q.After = page.Next
+			}
+			if found != public {
+				t.Errorf("reverse %t: got %d records, want %d", reverse, found, public)
+			}
+		}
+	})
+}
