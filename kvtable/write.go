@@ -90,7 +90,8 @@ func (t *table) successor(s schema, old *record, d draft) (next record, err erro
 //
 // It also deletes the records that refer to it with Cascade, and theirs. It fails with ErrReferenced
 // if any other record refers to one of all these, and with kv.ErrTooLarge if they are too many for
-// the transaction. Each reference to the table takes a scan or two. DeleteAll has no such limits.
+// the transaction. Each reference to the table takes a scan or two. DeleteAll takes a cascade of
+// any size.
 func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
 	return t.core.delete(tx, id)
 }
