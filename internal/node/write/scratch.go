@@ -2,6 +2,7 @@ package write
 
 import (
 	"bytes"
+	"slices"
 	"sync"
 
 	"github.com/hessonite/kv/internal/node/conflict"
@@ -32,8 +33,8 @@ func (sc *scratch) reset() {
 // add appends the record of an operation. of is the number of operations: an index is worth its
 // cost only if there are many.
 func (sc *scratch) add(r record.Record, of int) {
-	if len(sc.recs) == 0 && of > 1 {
-		sc.recs = make([]record.Record, 0, of+1) // a receipt may follow
+	if len(sc.recs) == len(sc.one) {
+		sc.recs = slices.Grow(sc.recs, of) // for the others, and a receipt
 	}
 	if of > 32 {
 		if sc.index == nil {
