@@ -110,7 +110,8 @@ func (tx *Tx) lockAhead() error {
 }
 
 // findContested notes which of the keys are no longer as the earlier runs have read them. If it
-// knows of none, the run reads at the primaries, and locks as it goes.
+// knows of none, a lock may have been in their way, so it takes those that they have written.
+// Without any, the run reads at the primaries, and locks as it goes.
 func (tx *Tx) findContested(keys []storage.Key) error {
 	l := &tx.local
 	versions := make([]cluster.Version, len(keys))
@@ -122,6 +123,13 @@ func (tx *Tx) findContested(keys []storage.Key) error {
 	}
 	for _, k := range l.reader.Changed(tx.ctx, keys, versions) {
 		l.contested.keys[string(k.Key)] = cluster.Version{}
+	}
+	if len(l.contested.keys) == 0 {
+		for key := range tx.wrote {
+			if l.ahead.hasKey([]byte(key)) {
+				l.contested.keys[key] = cluster.Version{}
+			}
+		}
 	}
 	if len(l.contested.keys) == 0 {
 		return tx.leaveCopy()
