@@ -175,3 +175,37 @@ func TestKnownBesideWrites(t *testing.T) {
 		}
 	}
 }
+
+// What a large write has looked up reaches the writer, which would otherwise look up each key again.
+func TestALargeWriteLooksItsKeysUpOnce(t *testing.T) {
+	e := openTest(t, Options{Node: "node", MinFree: -1})
+	check(t, e.SetHistory(stepsHistory(t, 1)))
+	slot, lsn := cluster.KeySlot([]byte("{a}")), cluster.LSN(0)
+	sh := &e.shards[slot.Shard()]
+	write := func(tombstone bool) {
+		e.Lock(slot.Shard())
+		defer e.Unlock(slot.Shard())
+		lsn++
+		recs := make([]record.Record, 10*maxSeen)
+		for i := range recs {
+			recs[i] = record.Record{LSN: lsn, Slot: slot, Key: fmt.Appendf(nil, "{a}%d", i),
+				Tombstone: tombstone}
+			e.Current(slot, recs[i].Key)
+		}
+		check(t, e.Apply(lsn, recs))
+	}
+	write(false)
+	check(t, e.Flush(t.Context()))
+	check(t, e.do(func(*content) error { // the writer stores nothing meanwhile
+		e.clearCaches()
+		write(true)
+		for _, ch := range sh.pends.list {
+			if ch.Prev.Kind != layout.KindEntry {
+				return fmt.Errorf("%q replaces %+v", ch.Key, ch.Prev)
+			}
+		}
+		return nil
+	}))
+	check(t, e.Flush(t.Context()))
+	recounted(t, e)
+}

@@ -15,10 +15,12 @@ import (
 // shardLock is the lock of a shard that callers take. It also holds what was applied to the shard
 // and is not in the database yet.
 type shardLock struct {
-	mu    sync.Mutex
-	last  atomic.Uint64 // LSN of the last Apply
-	buf   []byte        // for encoding keys
-	seen  []lookedUp    // found by Current and Sight since Lock: the writer need not look again
+	mu   sync.Mutex
+	last atomic.Uint64 // LSN of the last Apply
+	buf  []byte        // for encoding keys
+	seen []lookedUp    // found by Current and Sight since Lock: the writer need not look again
+	// more has what Current has found when seen was full.
+	more  map[string]layout.State
 	pends pends
 }
 
@@ -28,7 +30,7 @@ type lookedUp struct {
 	state layout.State
 }
 
-// maxSeen is how many sightings are kept. keptKey is the largest size of a key's buffer that is
+// maxSeen is how many sightings seen takes. keptKey is the largest size of a key's buffer that is
 // kept for the next use.
 const (
 	maxSeen = 8
@@ -82,7 +84,7 @@ func (e *Engine) Unlock(s cluster.Shard) {
 			s.key = nil
 		}
 	}
-	sh.seen = sh.seen[:0]
+	sh.seen, sh.more = sh.seen[:0], nil
 	sh.mu.Unlock()
 }
 
@@ -101,13 +103,25 @@ func (sh *shardLock) see(state layout.State) {
 	s.key, s.state = append(s.key[:0], sh.buf...), state
 }
 
+// keep is see for a state that the state cache may lack. It keeps any number.
+func (sh *shardLock) keep(state layout.State) {
+	if len(sh.seen) < maxSeen {
+		sh.see(state)
+		return
+	}
+	if sh.more == nil {
+		sh.more = map[string]layout.State{}
+	}
+	sh.more[string(sh.buf)] = state
+}
+
 // add makes a change pending. The caller holds the shard's lock.
 func (sh *shardLock) add(ch *layout.Change, known *cache.States) {
 	sh.pends.mu.Lock()
 	defer sh.pends.mu.Unlock()
 	if ch.Empties {
 		sh.pends.m, sh.seen = nil, sh.seen[:0]
-		sh.pends.list = nil
+		sh.pends.list, sh.more = nil, nil
 		sh.pends.emptying.Store(ch)
 		if ch.Meta&layout.FlagTombstone != 0 {
 			return
@@ -141,7 +155,9 @@ func isSwept(key []byte) bool { return layout.IsHidden(key) && !layout.IsTxnKey(
 
 // takeLookedUp returns what Current or Sight has found for a key since Lock. It forgets that,
 // because the key is about to change.
-func (sh *shardLock) takeLookedUp(key []byte) (state layout.State) {
+func (sh *shardLock) takeLookedUp(key []byte) layout.State {
+	state := sh.more[string(key)]
+	delete(sh.more, string(key))
 	for i := range sh.seen {
 		if s := &sh.seen[i]; bytes.Equal(s.key, key) {
 			state, s.key = s.state, s.key[:0]
@@ -213,7 +229,7 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 	out, known, stamp := e.getCached(c, slot, key, nil)
 	if known == cache.Value {
 		out.Key = key
-		sh.see(layout.StateOf(&out))
+		sh.keep(layout.StateOf(&out))
 		return out, true
 	}
 	if known == cache.Absent || stamp.Valid() && e.isAbsent(full) {
@@ -229,7 +245,7 @@ func (e *Engine) Current(slot cluster.Slot, key []byte) (storage.Entry, bool) {
 		return storage.Entry{}, false
 	}
 	state.Evictable = out.Evictable
-	sh.see(state)
+	sh.keep(state)
 	if state.Kind == layout.KindNone {
 		return storage.Entry{}, false
 	}
