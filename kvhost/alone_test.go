@@ -127,19 +127,25 @@ func TestSoleVoterEndsOnlyTheLeasesOfItsHost(t *testing.T) {
 // Another store may be a copy, and the lock on a copy says nothing about its original.
 func TestSoleVoterOutwaitsAnotherStore(t *testing.T) {
 	withHosts(t, func(c *hosts) {
-		c.adjust = soleVoter
+		o := c.loneOptions()
+		o.Lease = 5 * time.Second
 		admission := func() time.Duration {
-			began, h := time.Now(), c.open(c.options("a"))
-			c.until("a is admitted", func() bool { return h.isListedIn(h.coord.View()) })
+			began := time.Now()
+			h, err := Open(c.Context(), o)
+			must(c.T, err)
+			c.Cleanup(func() { must(c.T, h.Close()) })
+			c.up[loneID] = h
+			c.until("it is admitted", func() bool { return h.isListedIn(h.coord.View()) })
 			return time.Since(began)
 		}
-		c.start("a")
-		c.crash("a")
+		admission()
+		c.count(loneID, 1)
+		c.crash(loneID)
 		if took := admission(); took > time.Second {
 			c.Errorf("the same store was admitted after %v", took)
 		}
-		c.crash("a")
-		must(c.T, os.RemoveAll(filepath.Join(c.options("a").Dir, nodeDir)))
+		c.crash(loneID)
+		must(c.T, os.RemoveAll(filepath.Join(o.Dir, nodeDir)))
 		if took := admission(); took < 5*time.Second {
 			c.Errorf("another store was admitted after %v", took)
 		}
@@ -204,6 +210,33 @@ func TestCopyFromBeforeTheGrowthStopsNobody(t *testing.T) {
 		must(c.T, old.Ready(c.within(time.Minute)))
 		c.count("n2", 3)
 		c.count("n1", 4)
+	})
+}
+
+// As after a machine's image was restored: its options are the old ones too.
+func TestCopyOfASolePeerWithItsOldPeersStopsNobody(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		solePeer := func(o *Options) { o.Cluster, o.Peers = loneCluster, []string{"n1=n1:1"} }
+		c.adjust = solePeer
+		c.start("n1")
+		c.count("n1", 1)
+		c.close("n1")
+		putBack := c.copyOf(c.options("n1").Dir)
+		c.adjust = threePeersOfLocal
+		c.start("n1", "n2", "n3")
+		c.untilGrown()
+		c.count("n2", 2)
+		c.kill("n1")
+		putBack()
+		c.adjust = solePeer
+		c.open(c.options("n1"))
+		time.Sleep(10 * time.Second)
+		for id, h := range c.up {
+			if err := h.coord.Status().Err; errors.Is(err, consensus.ErrDiverged) {
+				c.Errorf("the voter of %s has stopped: %v", id, err)
+			}
+		}
+		c.count("n2", 3)
 	})
 }
 

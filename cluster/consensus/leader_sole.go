@@ -1,6 +1,8 @@
 package consensus
 
 import (
+	"time"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/private"
 )
@@ -14,6 +16,15 @@ import (
 func (c *Coordinator) startsAsSoleHost() bool {
 	return private.Of(&c.opts).Hosted && c.store != nil && len(c.opts.Peers) == 1 &&
 		c.raft().IsAlone()
+}
+
+// soleWait returns for how much longer a single peer listens before it stands for election. Its
+// directory and its options may both be a copy from before the cluster grew.
+func (c *Coordinator) soleWait() time.Duration {
+	if !c.seeksRivals() || !c.opts.Returning || len(c.opts.Peers) != 1 {
+		return 0
+	}
+	return max(c.listeningTime()-time.Since(c.claims.opened), 0)
 }
 
 // endPredecessor counts an earlier incarnation of a node as closed, if the command announces its

@@ -18,8 +18,7 @@ import (
 // listens reports whether this voter has just started, and may yet hear of another cluster. A
 // single peer has nobody to ask. If it may have been part of a cluster, it waits to be called.
 func (c *Coordinator) listens() bool {
-	if !c.seeksRivals() || c.raft() == nil ||
-		time.Since(c.claims.opened) >= 3*c.opts.Timing.Heartbeat {
+	if !c.seeksRivals() || c.raft() == nil || time.Since(c.claims.opened) >= c.listeningTime() {
 		return false
 	}
 	c.claims.mu.Lock()
@@ -27,6 +26,8 @@ func (c *Coordinator) listens() bool {
 	return !c.claims.called && len(c.raft().Servers()) <= len(c.opts.Peers)/2 ||
 		c.opts.Returning && len(c.opts.Peers) == 1 && len(c.raft().Servers()) <= 1
 }
+
+func (c *Coordinator) listeningTime() time.Duration { return 3 * c.opts.Timing.Heartbeat }
 
 // foreignHosts returns the hosts that have last said that they belong to another cluster.
 func (c *Coordinator) foreignHosts() (list []Peer) {

@@ -140,7 +140,7 @@ func (c *Coordinator) noticeRemoval() {
 		c.notice(membership.Listed, nil)
 		return
 	}
-	if !c.hasState() || c.life().Seat.Unlisted() {
+	if !c.hasState() || c.life().Seat.Unlisted() || c.soleWait() > 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.stepTimeout())

@@ -66,6 +66,9 @@ func (c *Coordinator) electionTimeout() time.Duration {
 	if c.store == nil {
 		return timeout
 	}
+	if c.soleWait() > 0 {
+		timeout = max(timeout, c.listeningTime())
+	}
 	write := c.store.WriteTime() - sched.Stretch(0, c.Delays().Own)/4 // without its turns
 	return max(timeout, min(electionWrites*write, cluster.MaxFittedLease))
 }

@@ -43,7 +43,9 @@ func (c *Coordinator) openVoter(ctx context.Context) error {
 			return err
 		}
 	}
-	node := raftnode.New(c.opts.raftConfig(), c.raftEnv(), storage, c.fsm, c.layer, timeout)
+	config := c.opts.raftConfig()
+	config.FirstWait = c.soleWait()
+	node := raftnode.New(config, c.raftEnv(), storage, c.fsm, c.layer, timeout)
 	if err := c.startRaft(node, storage); err != nil {
 		return errors.Join(err, node.Close())
 	}

@@ -20,6 +20,7 @@ import (
 type Config struct {
 	NodeID           string
 	Heartbeat        time.Duration // how long a follower waits for the leader at least
+	FirstWait        time.Duration // likewise at its start, until StretchTimeouts takes over
 	SnapshotEntries  uint64        // how many entries the log may hold beyond the last snapshot
 	SnapshotInterval time.Duration // how often Raft checks that; 0: snapshotInterval
 	Logger           hclog.Logger
@@ -144,6 +145,8 @@ func (n *Node) WriteBootstrap(servers []Server) error {
 func (n *Node) Start() error {
 	config, s := n.config.raft(), n.storage
 	config.LocalID = raft.ServerID(n.env.ServerID())
+	config.HeartbeatTimeout = max(config.HeartbeatTimeout, n.config.FirstWait)
+	config.ElectionTimeout = config.HeartbeatTimeout
 	// NewRaft panics if there is a gap between its snapshots and its log.
 	return raftstore.CatchPanic(func() error {
 		r, err := raft.NewRaft(config, n.fsm, s.log, s.stable, s.snapshots, n.sender)
