@@ -37,7 +37,8 @@ const (
 // admits nobody without TLS: mount Host.Admin in a server of your own for that.
 //
 // If routes is nil or returns nil, other requests get 404. http.DefaultServeMux is refused with
-// kv.ErrInvalid, because libraries publish the internals of the process there.
+// kv.ErrInvalid, because Badger publishes the internals of the process there. In case routes wraps
+// it, /debug/vars always gets 404.
 //
 // Host.Close first stops listening, and gives the requests that have begun 10 s. Then their
 // contexts end, and their connections close.
@@ -148,6 +149,8 @@ func (s *httpServer) handlerFor(r *http.Request) http.Handler {
 		return s.health
 	case s.isForKvctl(r):
 		return s.admin
+	case strings.HasSuffix(path, "/debug/vars"): // routes may lead to http.DefaultServeMux
+		return http.HandlerFunc(notPublished)
 	case s.open.Load():
 		return s.routes
 	}
@@ -159,6 +162,10 @@ func (s *httpServer) handlerFor(r *http.Request) http.Handler {
 func (s *httpServer) isForKvctl(r *http.Request) bool {
 	route, below := strings.CutPrefix(r.URL.Path, "/admin"+admin.Prefix)
 	return below && (r.Header.Get(admin.Header) != "" || s.admitsOperators() && s.isOrder(route))
+}
+
+func notPublished(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, "/debug/vars is not served at this address", http.StatusNotFound)
 }
 
 func unavailable(w http.ResponseWriter, _ *http.Request) {

@@ -145,7 +145,8 @@ func TestServeAdmitsNobodyByTheSecret(t *testing.T) {
 func TestServeNeverServesTheDefaultMux(t *testing.T) {
 	s := newSite(t)
 	for _, routes := range []func(*kv.Node) http.Handler{nil,
-		func(*kv.Node) http.Handler { return nil }} {
+		func(*kv.Node) http.Handler { return nil },
+		func(*kv.Node) http.Handler { return http.MaxBytesHandler(http.DefaultServeMux, 1) }} {
 		h := s.start(Serve(s.addr, kvhttp.AdminOptions{}, routes))
 		s.answers("404", "/debug/vars")
 		must(t, h.Close())
