@@ -385,7 +385,6 @@ func (d txDoor) ScanMany(prefixes [][]byte, opts [][]ScanOption, series *int) ([
 	found := make([][]Item, len(scans))
 	for i, items := range scans {
 		for _, it := range items {
-			it.Value = nil
 			found[i] = append(found[i], item(it))
 		}
 	}

@@ -11,8 +11,15 @@ import (
 
 // This file finds all that a deletion takes with it, within one transaction.
 
-// A transaction has maxScans, and the children of parentsPerScan records take one of them.
-const maxScans, parentsPerScan = 64, 4
+const (
+	// The children of parentsPerScan records take one scan of a transaction. The marks of their
+	// index count as one more record.
+	parentsPerScan = 4
+	// stepParents is how many records that makes, once a step has found its own.
+	stepParents = 62 * parentsPerScan
+	// maxReferrers is how many references a table may have to it. A step has room for them all.
+	maxReferrers = 120
+)
 
 // cascade has the records that go together, by tables. The table where it began is the first.
 type cascade []*cascadePart

@@ -89,7 +89,7 @@ func (g *target) isScanned() bool {
 
 func (g *target) largestStep() int {
 	if references := len(g.table.referrers); references > 0 {
-		return min(stepSize, max(1, parentsPerScan*(maxScans/references-1)))
+		return min(stepSize, stepParents/references-1)
 	} else if g.isScanned() {
 		return scanSize
 	}

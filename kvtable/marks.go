@@ -3,6 +3,7 @@ package kvtable
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"strconv"
 
 	"github.com/hessonite/kv"
@@ -52,7 +53,7 @@ func (x *index) readMarks(r kv.Reader, in span) (number int, _ []*record, err er
 			return number, nil, err
 		}
 	}
-	marks, err := x.listMarks(r)
+	marks, err := x.listMarks(r, in)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -76,12 +77,12 @@ type markList struct {
 
 // listMarks scans the marks once in each run of a transaction, which has only so many scans. A
 // write that marks a record clears the notes of its run.
-func (x *index) listMarks(r kv.Reader) (marks markList, _ error) {
+func (x *index) listMarks(r kv.Reader, in span) (marks markList, _ error) {
 	base, notes := x.table.keys.Marks(x.name), doorOf(r).Notes()
 	if noted, ok := notes.Get(base).(markList); ok {
 		return noted, nil
 	}
-	for it, err := range r.Scan([]byte(base), kv.Limit(maxMarks+2)) {
+	for it, err := range scanBeside(r, in, base, maxMarks+2) {
 		if err != nil {
 			return marks, err
 		} else if len(it.Key) > len(base) {
@@ -94,6 +95,27 @@ func (x *index) listMarks(r kv.Reader) (marks markList, _ error) {
 		notes.Set(base, marks)
 	}
 	return marks, nil
+}
+
+// scanBeside scans a prefix for the query of a span. If that has several prefixes, it counts as one
+// more of them, and not as a whole scan.
+func scanBeside(r kv.Reader, in span, prefix string, limit int) iter.Seq2[kv.Item, error] {
+	if in.among == nil {
+		return r.Scan([]byte(prefix), kv.Limit(limit))
+	}
+	return func(yield func(kv.Item, error) bool) {
+		found, err := doorOf(r).ScanMany([][]byte{[]byte(prefix)},
+			[][]kv.ScanOption{{kv.Limit(limit)}}, new(int))
+		if err != nil {
+			yield(kv.Item{}, err)
+			return
+		}
+		for _, it := range found[0] {
+			if !yield(it, nil) {
+				return
+			}
+		}
+	}
 }
 
 // stillBuilt fails if the index with this number was dropped, and so may have lost entries while a

@@ -34,7 +34,8 @@ type reference struct {
 // that refer to nothing for such reasons, and they can still be edited.
 //
 // Refer panics as Table.Index does. It also panics if to has Options.Expires, because records
-// expire without a transaction, and if tables would refer to each other in a cycle, even of one.
+// expire without a transaction, if tables would refer to each other in a cycle, even of one, and
+// beyond 120 references to one table.
 func Refer[C, P any](
 	from *Table[C], name string, to *Table[P], id func(C) Key, on OnDelete,
 ) *Index[C] {
@@ -49,6 +50,9 @@ func (t *table) refer(name string, to *table, id func(any) Key, on OnDelete) *in
 	case to.options.Expires != nil:
 		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so nothing can refer to it",
 			to.name))
+	case len(to.referrers) == maxReferrers:
+		panic(fmt.Sprintf("kvtable: table %q has over %d references to it, so its records could "+
+			"not be deleted", to.name, maxReferrers))
 	case slices.ContainsFunc(t.withDependents(nil), isParent):
 		panic(fmt.Sprintf("kvtable: the reference %q from table %q to %q would close a cycle",
 			name, t.name, to.name))

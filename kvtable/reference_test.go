@@ -238,6 +238,11 @@ func TestDeclarationsThatCannotWorkPanic(t *testing.T) {
 		},
 		"Restrict or Cascade": func(d *helpDesk) { Refer(d.comments, "x", d.orgs, deskRow.org, 7) },
 		"is in use":           func(d *helpDesk) { NewSequence("tickets", d.tickets) },
+		"over 120 references": func(d *helpDesk) {
+			for i := range maxReferrers {
+				Refer(New(fmt.Sprint("t", i), deskRow.id), "org", d.orgs, deskRow.org, Cascade)
+			}
+		},
 		"two searches": func(d *helpDesk) {
 			NewSearch("a", d.tickets, text)
 			NewSearch("b", d.tickets, text)
@@ -251,6 +256,26 @@ func TestDeclarationsThatCannotWorkPanic(t *testing.T) {
 			}()
 			declare(newDesk(t, nil, true))
 		}()
+	}
+}
+
+func TestDeleteWithTheMostReferences(t *testing.T) {
+	for _, partitioned := range []bool{false, true} {
+		d := plainDesk(t, kvtest.NewGroup(t, 1).Node(0), partitioned)
+		children := []*Table[deskRow]{d.agents, d.tickets, d.comments, d.invoices}
+		for i := range maxReferrers {
+			Refer(children[i%4], fmt.Sprint("org", i), d.orgs, deskRow.org, Cascade)
+		}
+		d.prepared()
+		d.fill("a", 2, 2, 2)
+		d.fill("b", 2, 2, 2)
+		d.fill("c", 2, 2, 2)
+		must(t, d.delete(d.orgs, K("a")))
+		d.has("a", 0, 0, 0, 0, 0)
+		_, err := d.orgs.DeleteAll(t.Context(), d.n, Query{Prefix: K("b")})
+		must(t, err)
+		d.has("b", 0, 0, 0, 0, 0)
+		d.has("c", 1, 2, 2, 2, 0)
 	}
 }
 

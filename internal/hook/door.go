@@ -11,7 +11,7 @@ type Door[Node, Reader, Option, Item any] interface {
 	// Candidates returns kv.KeysOnly for a caller that checks each key against its record. The scan
 	// then need not look the keys up: see storage.Query.
 	Candidates() Option
-	// ScanMany returns the keys of several scans, each of which has a Limit. It asks for them
+	// ScanMany returns the items of several scans, each of which has a Limit. It asks for them
 	// together. For series, see txn.Tx.ScanMany.
 	ScanMany(prefixes [][]byte, opts [][]Option, series *int) ([][]Item, error)
 	// Count counts the entries of a scan where they are stored. A transaction cannot.

@@ -40,7 +40,7 @@ func (tx *Tx) awaitBaton(wanted []wantedKey) error {
 		keys = append(keys, k.Key)
 	}
 	tx.hold.Waits()
-	hasRead := tx.id.N > 0 || tx.scans > 0 || tx.keys.asked > len(keys)
+	hasRead := tx.id.N > 0 || tx.ranges > 0 || tx.keys.asked > len(keys)
 	return tx.hold.Take(tx.ctx, tx.svc.Table, keys, hasRead)
 }
 

@@ -55,7 +55,7 @@ func (tx *Tx) Room() (r Room) {
 	r.Writes, r.WriteBytes = tx.writes.size.Left(MaxSpanBytes)
 	r.Keys = MaxKeys - tx.keys.asked
 	r.KeyBytes = MaxKeyBytes - tx.keys.askedBytes
-	r.Scans = MaxScans - tx.scans
+	r.Scans = (maxRanges - tx.ranges) / rangesPerScan
 	return r
 }
 

@@ -68,12 +68,12 @@ func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions, peek bool) (*scanni
 	case max(len(prefix), len(o.After), len(o.From), len(o.To)) > record.MaxKey ||
 		o.Slot >= cluster.NumSlots:
 		return nil, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", kverr.ErrInvalid)
-	case tx.scans == MaxScans && !tx.isSnapshot() && !peek:
+	case tx.ranges+rangesPerScan > maxRanges && !tx.isSnapshot() && !peek:
 		return nil, fmt.Errorf("%w: a transaction has at most %d scans; use Snapshot",
 			kverr.ErrTooLarge, MaxScans)
 	}
 	if !peek {
-		tx.scans++
+		tx.ranges += rangesPerScan
 	}
 	s := &scanning{tx: tx, ops: len(tx.writes.ops), q: scan.KeyQuery{Slots: slotsOf(prefix)}}
 	if o.Slot >= 0 {

@@ -11,7 +11,10 @@ import (
 
 // rangesPerScan is how many ranges of ScanMany count as one of MaxScans. So a run has at most a
 // quarter of the ranges that a primary keeps.
-const rangesPerScan = 4
+const (
+	rangesPerScan = 4
+	maxRanges     = rangesPerScan * MaxScans
+)
 
 // ScanMany reads several ranges at the same time, each up to its limit. A series of calls shares
 // series, which is 0 at first. In the later calls, each range goes on where an earlier one has
@@ -50,7 +53,7 @@ func (tx *Tx) scanMany(
 		*series = 1 + len(tx.writes.ops)
 	}
 	if !continues && !peek && !tx.isSnapshot() {
-		if tx.scans += (len(prefixes) + rangesPerScan - 1) / rangesPerScan; tx.scans > MaxScans {
+		if tx.ranges += len(prefixes); tx.ranges > maxRanges {
 			return nil, false, fmt.Errorf("%w: a transaction has at most %d scans, and %d "+
 				"prefixes count as one; use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
 		}

@@ -56,7 +56,7 @@ type Tx struct {
 	hold   *conflict.Hold // nil if the run takes no batons
 	turns  turns
 	broken atomic.Bool // a renewal has found that out
-	scans  int
+	ranges int         // that it has used of maxRanges
 	guards []request.Op
 	local  localRun
 	// finished means that the function has got to its end without a failed read or write.
