@@ -305,6 +305,29 @@ func TestADuplicateIsShownUntilItIsGone(t *testing.T) {
 	})
 }
 
+func TestAnUnfitRecordIsShownUntilItIsGone(t *testing.T) {
+	testsize.Slow(t)
+	inService(t, func(s service) {
+		p := s.deploy(1, "plain")
+		must(s, put(s, p.n, p.users, manyUsers(5000)...))
+		type other struct {
+			ID  string
+			Age string
+		}
+		others := New("users", func(v other) Key { return K(v.ID) })
+		others.Unique("email", func(other) Key { return Key{} })
+		must(s, p.n.Transact(s.Context(), func(tx *kv.Tx) error {
+			return others.Put(tx, other{"odd", "no number"})
+		}))
+		s.await("the check", func() bool { return s.hasChecked("plain") })
+		s.shows(p, "table_unfit", "table users has a record")
+		must(s, p.n.Transact(s.Context(), func(tx *kv.Tx) error {
+			return p.users.Delete(tx, K("odd"))
+		}))
+		s.await("the warning to go", func() bool { return s.status(p, "table_unfit") == "" })
+	})
+}
+
 // slowCheck returns a program whose check has begun, and will take minutes.
 func (s service) slowCheck(node int) *program {
 	p := s.deploy(node, "lower")
