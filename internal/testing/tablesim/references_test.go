@@ -21,8 +21,8 @@ import (
 	"github.com/hessonite/kv/kvtest"
 )
 
-// TestReferencesAndNumbers lets writers race on three hosts, and kills primaries meanwhile. No
-// snapshot shows a reference that dangles. No number is given twice, and none is left out.
+// TestReferencesAndNumbers lets writers race on three hosts with two groups, and kills primaries
+// meanwhile. No snapshot shows a reference that dangles. No number is given twice, or left out.
 func TestReferencesAndNumbers(t *testing.T) {
 	testsize.Slow(t)
 	for run := range testsize.Pick(2, 4, 40) {
@@ -60,9 +60,7 @@ func newOffice(t *testing.T, partitioned bool) *office {
 	kvtable.Refer(o.tickets, "agent", o.agents, item.parent, kvtable.Restrict)
 	kvtable.Refer(o.comments, "ticket", o.tickets, item.parent, kvtable.Cascade)
 	o.numbers = kvtable.NewSequence("numbers", o.tickets)
-	o.hosts = kvtest.NewHosts(t, 3,
-		kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.Spread = true }))
-	o.hosts.Settle()
+	o.hosts = hostsWithTwoGroups(t)
 	for _, table := range []*kvtable.Table[item]{o.orgs, o.agents, o.tickets, o.comments} {
 		o.check(table.Prepare(t.Context(), o.hosts.Node(0)))
 	}
@@ -70,6 +68,25 @@ func newOffice(t *testing.T, partitioned bool) *office {
 		o.hosts.SlowLink(i, (i+1)%3, 5*time.Millisecond) // so that calls overlap
 	}
 	return o
+}
+
+// hostsWithTwoGroups lets the two hosts of one zone share the leading, and then ends the balancing.
+func hostsWithTwoGroups(t *testing.T) *kvtest.Hosts {
+	c := kvtest.NewHosts(t, 3, kvtest.WithHostOptions(func(i int, o *kvhost.Options) {
+		o.Zone, o.PrimaryZone = fmt.Sprint(i/2), "0"
+		o.SplitFloor = 1
+	}))
+	var err error
+	for i := range 200 {
+		key := fmt.Appendf(nil, "ballast/%d", i)
+		err = errors.Join(err, c.Node(0).Set(t.Context(), key, make([]byte, 500)))
+	}
+	err = errors.Join(err, c.Host(0).SetSpread(t.Context(), true))
+	c.Settle()
+	if err := errors.Join(err, c.Host(0).SetSpread(t.Context(), false)); err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
 
 func (o *office) check(err error) {
@@ -95,10 +112,11 @@ func (o *office) run(seed uint64) {
 	for kill := range 2 {
 		time.Sleep(time.Second)
 		groups := slices.Collect(maps.Values(o.hosts.Node(0).View().Groups))
-		if len(groups) < 2 {
-			o.Errorf("got %d groups, want several", len(groups))
+		if len(groups) != 2 || len(groups[kill].Members) != 3 {
+			o.Errorf("got the groups %+v, want two with three copies", groups)
+			break
 		}
-		primary := o.hostOf(groups[kill%len(groups)].Primary.Node)
+		primary := o.hostOf(groups[kill].Primary.Node)
 		o.hosts.Kill(primary)
 		time.Sleep(3 * time.Second)
 		o.hosts.Start(primary)
