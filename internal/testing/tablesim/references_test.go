@@ -122,17 +122,30 @@ func (o *office) run(seed uint64) {
 		o.hosts.Start(primary)
 		o.hosts.Ready()
 	}
+	for end := time.Now().Add(time.Minute); o.missed() != nil && time.Now().Before(end); {
+		time.Sleep(time.Second)
+	}
 	stop()
 	clients.Wait()
 	o.hosts.Settle()
 	o.check(o.compareReferences(o.Context(), o.hosts.Node(0)))
 	o.compareNumbers()
 	o.Log(len(o.hosts.Node(0).View().Groups), "groups:", o.counts)
+	if missed := o.missed(); missed != nil {
+		o.Errorf("the run had no %s", missed)
+	}
+}
+
+// missed returns the events that a run needs, and has not had yet.
+func (o *office) missed() (events []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	for _, what := range []string{"tickets", "dangling", "referenced", "snapshots"} {
 		if o.counts[what] == 0 {
-			o.Errorf("the run had no %s", what)
+			events = append(events, what)
 		}
 	}
+	return events
 }
 
 func (o *office) hostOf(node cluster.NodeID) int {
