@@ -117,10 +117,15 @@ func (t *turn) take(
 	if u.entries > 0 {
 		t.entries = max(int(float64(u.entries)*t.scale), 64) / 10 * 10
 	}
-	t.hosts, err = s.start(ctx, member.Config{
+	var through *links
+	if u.roundTrip > 0 {
+		through = distant(u.roundTrip, t.store)
+		defer through.close()
+	}
+	t.hosts, err = s.startBehind(ctx, member.Config{
 		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size,
 		Warehouses: u.warehouses,
-		Records:    u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)})
+		Records:    u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)}, through)
 	if err != nil {
 		return nil, err
 	}

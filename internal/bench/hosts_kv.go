@@ -48,7 +48,7 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	s, err := openService(ctx, c, h.Node())
 	m := kvMember{h, c.Spread, s}
 	if err == nil && c.Warehouses > 0 {
-		return openOrders(ctx, m)
+		return openOrders(ctx, m, h.Node())
 	}
 	return m, err
 }

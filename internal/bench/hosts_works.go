@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv/internal/bench/member"
 )
@@ -20,8 +21,9 @@ const clientsPerHost = 16
 // setup is a loaded cluster. In each run, the works with equal setups share one for each store.
 type setup struct {
 	entries, size  int
-	cache          int // bytes of kv's cache at scale 1; 0: its default
-	warehouses     int // of package orders
+	cache          int           // bytes of kv's cache at scale 1; 0: its default
+	warehouses     int           // of package orders
+	roundTrip      time.Duration // that is added between the hosts
 	flush, spread  bool
 	records, alone bool   // as in member.Config
 	only           string // the name of a work that leaves the cluster unfit for others

@@ -42,6 +42,19 @@ func (l link) arrival(now time.Time) time.Time {
 	return now.Add(l.roundTrip / 2)
 }
 
+// distant returns links that all have a round trip. The clients of PostgreSQL name no host, and are
+// all that far from its server.
+func distant(roundTrip time.Duration, store string) *links {
+	n, far := new(links), link{roundTrip: roundTrip}
+	for host := range member.Hosts {
+		n.setAll(host, far)
+	}
+	if store == lanePostgres {
+		n.set(0, 0, far)
+	}
+	return n
+}
+
 // open passes the connections to addrs on to behind.
 func (n *links) open(addrs, behind [member.Hosts]string) error {
 	n.addrs = addrs
@@ -153,12 +166,22 @@ func carry(ctx context.Context, fail func(), from, to net.Conn, arrival func([]b
 			}
 		}
 	}()
+	brief, err := newAlarm()
+	if err != nil {
+		fail()
+	} else {
+		defer brief.Close()
+	}
 	for p := range queue {
-		if d := time.Until(p.due); d > 0 {
+		switch d := time.Until(p.due); {
+		case d <= 0, ctx.Err() != nil:
+		case d >= time.Millisecond:
 			select {
 			case <-time.After(d):
 			case <-ctx.Done():
 			}
+		case brief.sleep(d) != nil:
+			fail()
 		}
 		if len(p.data) == 0 {
 			_ = to.(*net.TCPConn).CloseWrite()

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bench/member"
 	"github.com/hessonite/kv/internal/bench/orders"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -16,8 +17,9 @@ import (
 // kvOrders is this library as an orders.Store. The transactions follow the specification, and use
 // GetMany for lists. They avoid no busy record by a sum or by Peek.
 type kvOrders struct {
-	kvMember
-	all []anyTable
+	member.Store
+	node *kv.Node
+	all  []anyTable
 
 	items      *kvtable.Table[orders.Item]
 	warehouses *kvtable.Table[orders.Warehouse]
@@ -50,9 +52,9 @@ func ordersTable[T any](s *kvOrders, name string, id func(T) kvtable.Key) *kvtab
 	return t
 }
 
-func openOrders(ctx context.Context, m kvMember) (*kvOrders, error) {
+func openOrders(ctx context.Context, m member.Store, n *kv.Node) (*kvOrders, error) {
 	type key = kvtable.Key
-	s, k := &kvOrders{kvMember: m}, kvtable.K
+	s, k := &kvOrders{Store: m, node: n}, kvtable.K
 	s.items = ordersTable(s, "items", func(v orders.Item) key { return k(v.I) })
 	s.warehouses = ordersTable(s, "warehouses", func(v orders.Warehouse) key { return k(v.W) })
 	s.districts = ordersTable(s, "districts", func(v orders.District) key { return k(v.W, v.D) })

@@ -36,7 +36,7 @@ func drawHosts(r *results, title string) []byte {
 		panels = append(panels, p)
 	}
 	return r.drawPanels(title,
-		"Records in one process, the rest on three hosts. All share two cores. Longer is better.",
+		"Records in one process, keys and jobs on three hosts. All share two cores. Longer is better.",
 		panels)
 }
 

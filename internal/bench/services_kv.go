@@ -81,5 +81,9 @@ func openStandalone(ctx context.Context, c member.Config, o kv.Options) (member.
 		return nil, err
 	}
 	s, err := openService(ctx, c, n)
-	return aloneMember{member.NoKeys{Host: c.Host}, s}, err
+	m := aloneMember{member.NoKeys{Host: c.Host}, s}
+	if err == nil && c.Warehouses > 0 {
+		return openOrders(ctx, m, n)
+	}
+	return m, err
 }

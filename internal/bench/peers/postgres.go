@@ -13,7 +13,7 @@ import (
 	"github.com/riverqueue/river/rivermigrate"
 )
 
-// postgresStore is a client of the one server, which host 0 starts.
+// postgresStore is a client of the server, which host 0 starts.
 type postgresStore struct {
 	member.NoKeys
 	postgresOrders // it has the pool
@@ -26,14 +26,17 @@ create table records (id bigint primary key, tenant bigint, score bigint, email 
 	body text);
 create index on records (tenant, score)`
 
+// hasStandby reports whether each commit waits for a second server, which host 1 starts.
+func hasStandby(c member.Config) bool { return c.Warehouses > 0 && !c.Alone }
+
 func openPostgres(ctx context.Context, c member.Config) (_ member.Store, err error) {
 	s := &postgresStore{NoKeys: member.NoKeys{Host: c.Host}}
-	if s.Leads() {
+	if s.Leads() || c.Host == 1 && hasStandby(c) {
 		if err := startPostgres(ctx, c); err != nil {
 			return nil, err
 		}
 	}
-	s.pool, err = pgxpool.New(ctx, "postgres://bench@"+c.Addrs[0]+"/postgres?pool_max_conns=24")
+	s.pool, err = pgxpool.New(ctx, "postgres://bench@"+c.Addrs[0]+"/postgres?pool_max_conns=33")
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 const nobody = 65534
 
 // startPostgres starts Debian's server on loopback, with its data in c.Dir. It ends with this
-// process.
+// process. That of host 0 is the primary, and any other its standby.
 func startPostgres(ctx context.Context, c member.Config) error {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if len(found) == 0 {
@@ -35,26 +36,49 @@ func startPostgres(ctx context.Context, c member.Config) error {
 	if err != nil {
 		return err
 	}
-	host, port, _ := net.SplitHostPort(c.Addrs[0])
-	create := exec.CommandContext(ctx, bin+"/initdb", "-D", c.Dir, "-U", "bench", "-A", "trust",
-		"--no-sync", "--no-locale", "-E", "UTF8")
+	command := func(name string, args ...string) *exec.Cmd {
+		cmd := exec.Command(filepath.Join(bin, name), args...)
+		cmd.SysProcAttr, cmd.Dir = attr, "/"
+		return cmd
+	}
+	listen, standbys := cmp.Or(c.Listen, c.Addrs[0]), ""
+	create := func() error {
+		return run(command("initdb", "-D", c.Dir, "-U", "bench", "-A", "trust", "--no-sync",
+			"--no-locale", "-E", "UTF8"))
+	}
+	if c.Host > 0 {
+		listen = c.ClientAddr
+		create = func() error {
+			return member.Await(ctx, func() error {
+				return run(command("pg_basebackup", "-D", c.Dir, "-R", "-c", "fast", "--no-sync",
+					"-d", "postgres://bench@"+c.Addrs[0]))
+			})
+		}
+	} else if hasStandby(c) {
+		standbys = "*"
+	}
+	host, port, _ := net.SplitHostPort(listen)
 	// Without fsync, a commit is still written to the operating system, and survives a kill.
-	server := exec.Command(bin+"/postgres", "-D", c.Dir, "-h", host, "-p", port, "-k", "",
+	server := command("postgres", "-D", c.Dir, "-h", host, "-p", port, "-k", "",
 		"-c", fmt.Sprint("fsync=", c.Flush), "-c", fmt.Sprint("full_page_writes=", c.Flush),
-		"-c", "shared_buffers=256MB", "-c", "max_wal_size=4GB")
-	create.SysProcAttr = attr
-	server.SysProcAttr = attr
-	create.Dir = "/"
-	server.Dir = "/"
+		"-c", "shared_buffers=256MB", "-c", "max_wal_size=4GB",
+		"-c", "synchronous_standby_names="+standbys)
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread() // the signal is sent when the thread ends that has started the child
-		if out, err := create.CombinedOutput(); err != nil {
-			started <- fmt.Errorf("initdb: %w: %s", err, out)
+		if err := create(); err != nil {
+			started <- err
 			return
 		}
 		started <- server.Start()
 		_ = server.Wait()
 	}()
 	return <-started
+}
+
+func run(cmd *exec.Cmd) error {
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", cmd.Path, err, out)
+	}
+	return nil
 }
