@@ -171,8 +171,9 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		c.wg.Go(c.runMembership)
 		c.wg.Go(c.pollLoss)
 		c.wg.Go(func() {
-			c.sleep(c.soleWait())
-			c.raft().WatchLeader(c.soleHost)
+			if wait.Sleep(c.ctx, c.soleWait()) == nil {
+				c.raft().WatchLeader(c.soleHost)
+			}
 		})
 		c.wg.Go(c.watchHealth)
 		if _, ok := o.Transport.(cluster.DelayReporter); ok || c.store != nil {

@@ -62,12 +62,12 @@ func (c *Coordinator) isUp(id serverid.ID) bool {
 // election takes several writes in a row, so the time grows with them. That also keeps a voter with
 // a slow disk from standing for election while a quicker one can.
 func (c *Coordinator) electionTimeout() time.Duration {
+	if c.soleWait() > 0 { // it must not vary, because Raft acts at once when it gets shorter
+		return c.listeningTime()
+	}
 	timeout := sched.Stretch(c.opts.Timing.Heartbeat, c.majorityDelay())
 	if c.store == nil {
 		return timeout
-	}
-	if c.soleWait() > 0 {
-		timeout = max(timeout, c.listeningTime())
 	}
 	write := c.store.WriteTime() - sched.Stretch(0, c.Delays().Own)/4 // without its turns
 	return max(timeout, min(electionWrites*write, cluster.MaxFittedLease))
