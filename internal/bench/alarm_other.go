@@ -2,13 +2,15 @@
 
 package main
 
-import (
-	"errors"
-	"io"
-	"time"
-)
+import "time"
 
-type alarm struct{ io.Closer }
+// alarm may sleep for longer than it should.
+type alarm struct{}
 
-func newAlarm() (alarm, error)          { return alarm{}, errors.ErrUnsupported }
-func (alarm) sleep(time.Duration) error { return errors.ErrUnsupported }
+func newAlarm() (alarm, error) { return alarm{}, nil }
+func (alarm) Close() error     { return nil }
+
+func (alarm) sleep(d time.Duration) error {
+	time.Sleep(d)
+	return nil
+}
