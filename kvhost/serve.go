@@ -38,7 +38,7 @@ const (
 //
 // If routes is nil or returns nil, other requests get 404. http.DefaultServeMux is refused with
 // kv.ErrInvalid, because Badger publishes the internals of the process there. In case routes wraps
-// it, /debug/vars always gets 404.
+// it, any path that ends in /debug/vars gets 404.
 //
 // Host.Close first stops listening, and gives the requests that have begun 10 s. Then their
 // contexts end, and their connections close.
