@@ -177,6 +177,7 @@ func TestKnownBesideWrites(t *testing.T) {
 }
 
 // What a large write has looked up reaches the writer, which would otherwise look up each key again.
+// Afterwards the shard keeps no memory for it.
 func TestALargeWriteLooksItsKeysUpOnce(t *testing.T) {
 	e := openTest(t, Options{Node: "node", MinFree: -1})
 	check(t, e.SetHistory(stepsHistory(t, 1)))
@@ -208,4 +209,10 @@ func TestALargeWriteLooksItsKeysUpOnce(t *testing.T) {
 	}))
 	check(t, e.Flush(t.Context()))
 	recounted(t, e)
+	check(t, e.do(func(*content) error {
+		if sh.pends.m != nil || sh.pends.list != nil {
+			return errors.New("the shard keeps the room of a large write")
+		}
+		return nil
+	}))
 }

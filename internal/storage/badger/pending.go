@@ -31,10 +31,11 @@ type lookedUp struct {
 }
 
 // maxSeen is how many sightings seen takes. keptKey is the largest size of a key's buffer that is
-// kept for the next use.
+// kept for the next use, and keptChanges likewise for the room of pends.
 const (
-	maxSeen = 8
-	keptKey = 128
+	maxSeen     = 8
+	keptKey     = 128
+	keptChanges = 64
 )
 
 // pends are the changes of a shard that are not stored. It has a lock of its own, because the
@@ -44,6 +45,8 @@ type pends struct {
 	m  map[string]*layout.Change
 	// list has the changes of m and the older ones of their keys, in the order of their LSNs.
 	list []*layout.Change
+	// grown is set if m has had more than keptChanges. A map never gives memory back.
+	grown bool
 	// emptying is the last change that empties the shard, until it is stored. Meanwhile, what
 	// the database and known say about the shard is void.
 	emptying atomic.Pointer[layout.Change]
@@ -148,6 +151,7 @@ func (sh *shardLock) add(ch *layout.Change, known *cache.States) {
 	}
 	sh.pends.m[string(ch.Key)] = ch
 	sh.pends.list = append(sh.pends.list, ch)
+	sh.pends.grown = sh.pends.grown || len(sh.pends.m) > keptChanges
 }
 
 // isSwept reports whether the entry of a key may go without a record in the log.
@@ -199,6 +203,10 @@ func (sh *shardLock) settle(ch *layout.Change, known *cache.States) {
 	if list := sh.pends.list; len(list) > 0 && list[0] == ch {
 		list[0] = nil
 		sh.pends.list = list[1:]
+	}
+	if p := &sh.pends; p.grown && len(p.m)+len(p.list) == 0 {
+		p.m, p.list = nil, nil
+		p.grown = false
 	}
 	ch.Stored, ch.Older = true, nil
 	if !ch.Replaced && !isSwept(ch.Key) {
