@@ -23,6 +23,9 @@ const (
 	// stepWrites and stepReads end a step whose records have many keys, or many bytes.
 	stepWrites = 6000
 	stepReads  = 8 << 20
+	// stepTime is about how long a step of over stepSize records may take. Its commit keeps the
+	// writers of a shard waiting, while it looks up keys that may all be on the disk.
+	stepTime = 100 * time.Millisecond
 	// tidyAfter is how many keys of a table's sums wait for the end of the call, at most.
 	tidyAfter = 20_000
 	// lastTidy is how long a call that has failed still tidies.
@@ -60,7 +63,9 @@ func (d *deletion) drain(ctx context.Context, g *target, limit int) (deleted int
 	g.stuckAt = ""
 	for size := g.largestStep(); deleted < limit; {
 		size = min(size, limit-deleted)
+		began := time.Now()
 		b, count, err := d.step(ctx, g, size)
+		took := time.Since(began)
 		if errors.Is(err, kv.ErrTooLarge) && b.passed > 1 {
 			size = b.passed / 2
 			continue
@@ -76,6 +81,9 @@ func (d *deletion) drain(ctx context.Context, g *target, limit int) (deleted int
 		}
 		g.left = g.left.after(b.last)
 		size = min(g.largestStep(), b.passed+b.passed/8+1)
+		if took > stepTime {
+			size = min(size, max(int(time.Duration(b.passed)*stepTime/took), stepSize))
+		}
 	}
 	return deleted, nil
 }

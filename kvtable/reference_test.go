@@ -437,3 +437,24 @@ func TestDeleteAllOfAPartitionTakesFewSteps(t *testing.T) {
 		}
 	})
 }
+
+func TestDeleteAllShortensSlowSteps(t *testing.T) {
+	watched(t, func(t *testing.T, n *kv.Node) {
+		users, all := tenants(true), manyUsers(2500)
+		for i := range all {
+			all[i].Email = "red"
+		}
+		must(t, users.Prepare(t.Context(), n))
+		must(t, put(t, n, users, all...))
+		steps := 0
+		ctx := stopAfter(t, "Transact", func() bool {
+			time.Sleep(4 * stepTime)
+			steps++
+			return steps == 2
+		})
+		deleted, err := users.DeleteAll(ctx, n, Query{Prefix: K("red")})
+		if is(t, err, context.Canceled); deleted != scanSize+scanSize/4 {
+			t.Errorf("two slow steps have deleted %d records", deleted)
+		}
+	})
+}
