@@ -230,6 +230,7 @@ func TestCheckRepairsMoreRecordsThanItRemembers(t *testing.T) {
 
 // BenchmarkWriterBesideACheck reports the share of its rate that a writer keeps, which never rests,
 // beside the comparison of a check that nobody has asked for. It takes turns with and without one.
+// The rate of single turns varies by a fifth, and the first one has no compactions yet.
 func BenchmarkWriterBesideACheck(b *testing.B) {
 	n, users := openOnDisk(b), New("users", userID)
 	users.Index("age", age)
@@ -237,8 +238,12 @@ func BenchmarkWriterBesideACheck(b *testing.B) {
 	must(b, users.Prepare(b.Context(), n))
 	must(b, put(b, n, users, manyUsers(*costRecords)...))
 	var writes [2]float64
-	for turn := range 8 {
-		ctx, cancel := context.WithTimeout(b.Context(), 3*time.Second)
+	const turns, lasting = 32, 2 * time.Second
+	for turn := range 1 + turns {
+		if turn == 1 {
+			clear(writes[:])
+		}
+		ctx, cancel := context.WithTimeout(b.Context(), lasting)
 		var checking sync.WaitGroup
 		checks := (turn + 1) / 2 % 2
 		checking.Go(func() {
@@ -254,6 +259,6 @@ func BenchmarkWriterBesideACheck(b *testing.B) {
 		cancel()
 		checking.Wait()
 	}
-	b.ReportMetric(writes[0]/12, "writes/s")
+	b.ReportMetric(writes[0]/(turns/2*lasting.Seconds()), "writes/s")
 	b.ReportMetric(writes[1]/writes[0], "share")
 }
