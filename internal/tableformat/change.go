@@ -77,7 +77,7 @@ func (c Change) Write(tx *kv.Tx) error {
 		if x.Sum {
 			c.recount(tx, x.Name, had, now)
 		} else {
-			c.dropKeys(tx, x, c.Next.ID, had, now)
+			c.dropKeys(tx.Delete, x, c.Next.ID, had, now)
 			c.setKeys(tx, x)
 		}
 		// A mark that is no longer needed is left to the sweep.
@@ -179,7 +179,7 @@ func (c Change) setKeys(tx *kv.Tx, x Index) {
 }
 
 // dropKeys deletes the entries and claims that a record has had, and does not keep.
-func (l Layout) dropKeys(tx *kv.Tx, x Index, id string, had, now *Listing) {
+func (l Layout) dropKeys(drop func(key []byte), x Index, id string, had, now *Listing) {
 	if had == nil {
 		return
 	}
@@ -187,10 +187,10 @@ func (l Layout) dropKeys(tx *kv.Tx, x Index, id string, had, now *Listing) {
 	for _, key := range had.Keys {
 		kept := after.has(key)
 		if !kept {
-			tx.Delete(l.Entry(x.Name, key, id))
+			drop(l.Entry(x.Name, key, id))
 		}
 		if had.Claimed && !(kept && now.Claimed) {
-			tx.Delete(l.Claim(x.Name, key))
+			drop(l.Claim(x.Name, key))
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package tableformat
 
 import (
+	"bytes"
 	"math"
+	"slices"
 
 	"github.com/hessonite/kv"
 )
@@ -13,7 +15,7 @@ func (l Layout) Delete(tx *kv.Tx, s Schema, old *Record) {
 			l.recount(tx, x.Name, old.In(x.Number), nil)
 		}
 	}
-	l.deleteKeys(tx, s, old)
+	l.deleteKeys(tx.Delete, s, old)
 }
 
 // DeleteMany is Delete for several records. It lowers each counter once.
@@ -23,25 +25,31 @@ func (l Layout) DeleteMany(tx *kv.Tx, s Schema, records []*Record) {
 			l.uncount(tx, x, records)
 		}
 	}
+	var keys [][]byte
 	for _, old := range records {
-		l.deleteKeys(tx, s, old)
+		l.deleteKeys(func(key []byte) { keys = append(keys, key) }, s, old)
+	}
+	// In their order, the store's searches for them take the same paths.
+	slices.SortFunc(keys, bytes.Compare)
+	for _, key := range keys {
+		tx.Delete(key)
 	}
 }
 
-func (l Layout) deleteKeys(tx *kv.Tx, s Schema, old *Record) {
+func (l Layout) deleteKeys(drop func(key []byte), s Schema, old *Record) {
 	for _, x := range s.Indexes {
 		had := old.In(x.Number)
 		if had == nil || !x.Kept() {
 			continue
 		}
 		if !x.Sum {
-			l.dropKeys(tx, x, old.ID, had, nil)
+			l.dropKeys(drop, x, old.ID, had, nil)
 		}
 		if had.Marked {
-			tx.Delete(l.Mark(x.Name, old.ID))
+			drop(l.Mark(x.Name, old.ID))
 		}
 	}
-	tx.Delete(l.Record(old.ID))
+	drop(l.Record(old.ID))
 }
 
 // uncount takes records out of a sum.
