@@ -228,6 +228,29 @@ func TestCheckRepairsMoreRecordsThanItRemembers(t *testing.T) {
 	})
 }
 
+func TestAnUnaskedCheckTakesNoSnapshotBesideABusyWriter(t *testing.T) {
+	watched(t, func(t *testing.T, n *kv.Node) {
+		users := New("users", userID)
+		must(t, put(t, n, users, manyUsers(100)...))
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			for i := range 2000 {
+				time.Sleep(writeEvery / 4)
+				must(t, put(t, n, users, user{ID: "u00000", Age: i}))
+			}
+		})
+		defer writer.Wait()
+		ctx := stopAfter(t, "Snapshot", func() bool {
+			t.Error("the check has taken a snapshot")
+			return false
+		})
+		a := &audit{table: users.core, n: n, unasked: true}
+		if must(t, a.run(ctx, unfelt)); a.records.Load() != 100 {
+			t.Errorf("the check has seen %d records", a.records.Load())
+		}
+	})
+}
+
 // BenchmarkWriterBesideACheck reports the share of its rate that a writer keeps, which never rests,
 // beside the comparison of a check that nobody has asked for. It takes turns with and without one.
 // The rate of single turns varies by a fifth, and the first one has no compactions yet.

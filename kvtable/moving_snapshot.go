@@ -90,6 +90,9 @@ type movingSnapshot struct {
 // run calls begin with the first snapshot, and then reads the entries.
 func (m *movingSnapshot) run(ctx context.Context, begin func(*kv.ReadTx) error) (err error) {
 	m.position, err = hook.NodeOf(m.n).Watches.Position(ctx, watch.Options{AllGroups: true})
+	if err == nil && m.sparing {
+		err = m.watchWriters(ctx)
+	}
 	if err != nil {
 		return err
 	} else if m.tx, m.end, err = m.open(ctx); err != nil {
@@ -111,6 +114,19 @@ func (m *movingSnapshot) run(ctx context.Context, begin func(*kv.ReadTx) error) 
 			}
 		}
 	}
+	return nil
+}
+
+// watchWriters fails with errManyWrites if even the first snapshot would slow them down.
+func (m *movingSnapshot) watchWriters(ctx context.Context) error {
+	if !sleep(ctx, pause) {
+		return ctx.Err()
+	} else if err := m.noteChanges(ctx); err != nil {
+		return err
+	} else if pause < time.Duration(m.writes)*writeEvery {
+		return errManyWrites
+	}
+	m.writes = 0
 	return nil
 }
 
