@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -63,9 +64,9 @@ func (d *deletion) drain(ctx context.Context, g *target, limit int) (deleted int
 	g.stuckAt = ""
 	for size := g.largestStep(); deleted < limit; {
 		size = min(size, limit-deleted)
-		began := time.Now()
+		began := clock.Start()
 		b, count, err := d.step(ctx, g, size)
-		took := time.Since(began)
+		took := began.Elapsed()
 		if errors.Is(err, kv.ErrTooLarge) && b.passed > 1 {
 			size = b.passed / 2
 			continue

@@ -176,8 +176,8 @@ func TestKnownBesideWrites(t *testing.T) {
 	}
 }
 
-// What a large write has looked up reaches the writer, which would otherwise look up each key again.
-// Afterwards the shard keeps no memory for it.
+// What a large write has looked up reaches the writer, which would otherwise look up each key
+// again. Afterwards the shard keeps no memory for it.
 func TestALargeWriteLooksItsKeysUpOnce(t *testing.T) {
 	e := openTest(t, Options{Node: "node", MinFree: -1})
 	check(t, e.SetHistory(stepsHistory(t, 1)))
