@@ -123,9 +123,11 @@ func TestServeAnswersProbesAndKvctlFirst(t *testing.T) {
 	s.answers("401", "/admin/v1/status", kvctl("not the token of an operator")...)
 	s.answers("404", "/admin/v1/of-a-later-release", kvctl(operatorToken)...)
 	for _, path := range []string{"/orders", "/admin/", "/admin/users", "/admin/v1/users",
-		"/admin/x/v1/status", "/api/v1/status", "/shop/livez", "/debug/vars"} {
+		"/admin/x/v1/status", "/api/v1/status", "/shop/livez", "/debug/vars/own"} {
 		s.answers("200 routes "+path, path)
 	}
+	s.answers("404", "/debug/vars")
+	s.answers("404", "/api/debug/vars")
 }
 
 func TestServeAdmitsNobodyByTheSecret(t *testing.T) {
