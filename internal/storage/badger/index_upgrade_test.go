@@ -27,7 +27,10 @@ func UpgradeWithKills(t *testing.T, o Options) (steps int) {
 			checkIndexed(t, e)
 			asEarlierRelease(t, e) // so that it is built all the same
 		}
-		e.o.Memory = budget.New(64<<20, 0)
+		check(t, e.secure(e.cur.Load()))
+		o.Dir, o.Memory = copyOf(t, o.Dir), budget.New(64<<20, 0)
+		check(t, e.Close())
+		e = openTest(t, o)
 		for ; ; steps++ {
 			e = restarted(t, e, true)
 			if got := describe(t, e); !bytes.Equal(got, facts) || steps > 9 {
