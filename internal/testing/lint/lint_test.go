@@ -31,20 +31,21 @@ const lintModule = "github.com/hessonite/kv"
 
 // lintDirect are the direct requirements of this module, and what each is for.
 var lintDirect = map[string]string{
-	"github.com/dgraph-io/badger/v4":     "the engine on disk",
-	"github.com/dgraph-io/ristretto/v2":  "the buffers of the engine's StreamWriter",
-	"github.com/hashicorp/go-hclog":      "the logger of the API",
-	"github.com/hashicorp/raft":          "cluster/consensus, and only its importers compile it",
-	"github.com/tidwall/btree":           "the order of keys in memory",
-	"github.com/klauspost/compress":      "zstd, for archives and backups",
-	"filippo.io/age":                     "kvage, and only its importers compile it",
-	"go.etcd.io/bbolt":                   "cluster/consensus: Raft's log",
-	"github.com/go-json-experiment/json": "kvtable: decodes records",
-	"golang.org/x/sync":                  "errgroup, semaphore",
-	"golang.org/x/sys":                   "a clock that runs through suspend",
-	"golang.org/x/text":                  "byte-order marks and UTF-16; accents in a search",
-	"github.com/anishathalye/porcupine":  "tests: linearizability",
-	"pgregory.net/rapid":                 "tests: properties",
+	"github.com/dgraph-io/badger/v4":        "the engine on disk",
+	"github.com/dgraph-io/ristretto/v2":     "the buffers of the engine's StreamWriter",
+	"github.com/hashicorp/go-hclog":         "the logger of the API",
+	"github.com/hashicorp/raft":             "cluster/consensus, and only its importers compile it",
+	"github.com/tidwall/btree":              "the order of keys in memory",
+	"github.com/klauspost/compress":         "zstd, for archives and backups",
+	"filippo.io/age":                        "kvage, and only its importers compile it",
+	"go.etcd.io/bbolt":                      "cluster/consensus: Raft's log",
+	"github.com/go-json-experiment/json":    "kvtable: decodes records",
+	"github.com/KimMachineGun/automemlimit": "the memory limit of the cgroup",
+	"golang.org/x/sync":                     "errgroup, semaphore",
+	"golang.org/x/sys":                      "a clock that runs through suspend",
+	"golang.org/x/text":                     "byte-order marks and UTF-16; accents in a search",
+	"github.com/anishathalye/porcupine":     "tests: linearizability",
+	"pgregory.net/rapid":                    "tests: properties",
 }
 
 // lintPackage is what `go list -json` returns for a package.
