@@ -12,6 +12,7 @@ import (
 // Secret is what all hosts and workers of a cluster share. It gives them mutual TLS without files.
 // Make one with `openssl rand -hex 32`. It has at least 32 characters: letters, digits, "+/_.~-",
 // and "=" at its end. Whoever has it can pass for any node, and so read and change all data.
+// The name of a file and a placeholder are refused, unless the list also has a good secret.
 //
 // It may be a list with commas. A process dials with the first entry, and accepts all. So three
 // rolling restarts change a secret: "OLD,NEW", then "NEW,OLD", then "NEW". The entry "plaintext"

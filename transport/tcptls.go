@@ -282,6 +282,10 @@ func (o *TCPOptions) certified(cs tls.ConnectionState, id cluster.NodeID) error 
 // warnAboutTLS logs what is not protected, and returns it for Stats.Unprotected.
 func (t *tcpTransport) warnAboutTLS() string {
 	addr := t.listener.Addr().String() // not the one that it advertises, which may be loopback
+	if why := t.secrets.Guessable; why != "" {
+		t.o.Logger.Warn("the list of secrets has one that others can guess", "addr", addr,
+			"error", why)
+	}
 	switch c := t.o.TLS; {
 	case t.secrets.TakesPlain:
 		t.o.Logger.Warn("the port is open to whoever reaches it, while the list of secrets has "+

@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/textfile"
 )
 
@@ -24,6 +25,9 @@ func CheckToken(token string) error {
 	if token != "" && utf8.RuneCountInString(token) < minToken {
 		return fmt.Errorf("it has fewer than %d characters; make a longer one with "+
 			"`openssl rand -hex 32`, and give it to the service and to kvctl", minToken)
+	}
+	if err := secret.CheckGuessable(token); err != nil {
+		return fmt.Errorf("it %w", err)
 	}
 	return CheckTokenText(token)
 }

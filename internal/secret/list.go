@@ -28,6 +28,9 @@ type List struct {
 	Keys []Key
 	// DialsPlain means that the first entry is Plaintext, and TakesPlain that any is.
 	DialsPlain, TakesPlain bool
+	// Guessable names the first entry that CheckGuessable refuses, and says why. It is empty if there
+	// is none. The entry has its key all the same, so that a cluster can move away from it.
+	Guessable string
 }
 
 // wellFormed admits hexadecimal, both kinds of base64, and UUIDs. It keeps out a wrong separator, a
@@ -48,7 +51,7 @@ func Load(option string) (List, error) {
 }
 
 // Parse parses entries with commas between them. It ignores white space and quotes around each. A
-// text without anything else is the empty list.
+// text without anything else is the empty list. A list whose secrets can all be guessed is an error.
 func Parse(text string) (List, error) {
 	if len(text) > maxList {
 		return List{}, fmt.Errorf("it has more than %d bytes", maxList)
@@ -58,6 +61,7 @@ func Parse(text string) (List, error) {
 		return List{}, nil
 	}
 	var l List
+	var guessable []error
 	entries := strings.Split(text, ",")
 	for i, entry := range entries {
 		entry = strings.TrimFunc(entry, isWrapping)
@@ -69,11 +73,22 @@ func Parse(text string) (List, error) {
 		if err := check(entry); err != nil {
 			return List{}, fmt.Errorf("entry %d of %d %w", i+1, len(entries), err)
 		}
+		if err := CheckGuessable(entry); err != nil {
+			guessable = append(guessable, fmt.Errorf("entry %d of %d %w", i+1, len(entries), err))
+		}
 		key, err := derive(entry)
 		if err != nil {
 			return List{}, err
 		}
 		l.Keys = append(l.Keys, key)
+	}
+	switch {
+	case len(guessable) == 0:
+	case len(guessable) == len(l.Keys):
+		return List{}, fmt.Errorf("%w; if a running cluster uses it, keep it in the list, and add a "+
+			`good one, as "Change the secret" in docs/tasks/deploy.md says`, guessable[0])
+	default:
+		l.Guessable = guessable[0].Error()
 	}
 	return l, nil
 }
