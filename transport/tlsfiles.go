@@ -33,8 +33,6 @@ type TLSFiles struct {
 	KeyFile string
 	// CAFile holds the certificates of the authorities that sign the peers' certificates.
 	CAFile string
-	// RequireURI has no effect: a certificate always needs the NodeURI of its node.
-	RequireURI bool
 }
 
 // openTLSFiles reads the files for the first time.

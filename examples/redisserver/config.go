@@ -29,7 +29,6 @@ type config struct {
 	join                   []string
 	autoFailover           bool
 	minInSync, maxClients  int
-	loops                  int
 	syncRate, maxMemory    int64
 	syncTimeout            time.Duration
 	staleReads             time.Duration
@@ -116,8 +115,6 @@ func (c *config) clientFlags(f *flag.FlagSet) {
 	f.StringVar(&c.http, "http", "",
 		"address of the status page, health checks and metrics (default: none)")
 	f.IntVar(&c.maxClients, "maxclients", 10000, "clients at a time; others are turned away")
-	f.IntVar(&c.loops, "loops", -1,
-		"has no effect: each client has a goroutine of its own")
 	f.StringVar(&c.password, "requirepass", "",
 		"password that clients must give by AUTH; better by the environment: "+
 			"REDISSERVER_PASSWORD")
@@ -196,8 +193,6 @@ func emptyFlags(f *flag.FlagSet) (errs []error) {
 	return errs
 }
 
-const maxLoops = 256
-
 var validID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
 // validate reports all that is wrong, and fills in what was left out.
@@ -230,9 +225,6 @@ func (c *config) validate() error {
 	}
 	if hclog.LevelFromString(c.logLevel) == hclog.NoLevel {
 		fault("-log: %q is no level", c.logLevel)
-	}
-	if c.loops < -1 || c.loops > maxLoops {
-		fault("-loops: choose 0 to %d", maxLoops)
 	}
 	c.checkTimes(fault)
 	return errors.Join(errs...)

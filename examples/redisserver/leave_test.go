@@ -117,7 +117,7 @@ func TestRollingRestart(t *testing.T) {
 		return slices.Concat(fixedAddrs(t), more,
 			[]string{"-id", id, "-dir", dir + "/" + id, "-auto-failover"})
 	}
-	n1 := spawn(t, flags("n1", "-bootstrap", "-loops", "1")...) // -loops is still accepted
+	n1 := spawn(t, flags("n1", "-bootstrap")...)
 	n2 := spawn(t, flags("n2", "-voter", "-join", n1.peer)...)
 	n3 := spawn(t, flags("n3", "-voter", "-join", n1.peer+","+n2.peer)...)
 	all := []*process{n1, n2, n3}

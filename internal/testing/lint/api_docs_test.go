@@ -309,8 +309,6 @@ func TestDocumentsNameEveryOption(t *testing.T) {
 			}
 		}
 	}
-	// These only keep programs compiling, so the manual does not show them.
-	withoutEffect := map[string]bool{"UpgradeDir": true, "WaitForAllPeers": true, "RequireURI": true}
 	for name, o := range map[string]any{
 		"kv.Options": kv.Options{}, "kvhost.Options": kvhost.Options{},
 		"cluster.Options": cluster.Options{}, "consensus.Options": consensus.Options{},
@@ -318,7 +316,7 @@ func TestDocumentsNameEveryOption(t *testing.T) {
 		"transport.TLSFiles": transport.TLSFiles{},
 	} {
 		for f := range reflect.TypeOf(o).Fields() {
-			if f.IsExported() && !withoutEffect[f.Name] && fields[name][f.Name] == nil {
+			if f.IsExported() && fields[name][f.Name] == nil {
 				t.Errorf("neither %s nor %s has a row for %s.%s", page, handBuilt, name, f.Name)
 			}
 		}
