@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/names"
 	"github.com/hessonite/kv/internal/node"
@@ -96,8 +95,6 @@ type Options struct {
 	// All copies on a kvhost share one such limit, and an idle one gives its part back. Default
 	// 64 MiB, or an eighth of MemoryBudget if that is less. If it is negative, there is no cache.
 	CacheBytes int64
-	// UpgradeDir has no effect: a Dir that an earlier release has made always gets the newest format.
-	UpgradeDir bool
 	// TombstoneBytes limits the space for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
 	// early if a write would find no space in MaxMemory otherwise, and down to 1/64 of MaxMemory
@@ -348,8 +345,6 @@ func (o *Options) openStore(
 	if b.Memory == nil {
 		b.Memory = budget.New(o.MemoryBudget, o.CacheBytes)
 	}
-	b.LargeMemtables = !b.Member || set.Host.Founds ||
-		feature.LargeMemtables.OpenAt(o.Coordinator.View().Level)
 	if b.Member {
 		b.Incarnation = inc
 	}

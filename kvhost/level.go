@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/survey"
 )
@@ -44,8 +45,8 @@ func (h *Host) raiseLevel() {
 		case due.IsZero():
 			due = r.At.Add(h.cfg.RaiseLevelAfter)
 			h.noteUpgrade(fmt.Sprintf("the feature level rises from %d to %d after %s; "+
-				"until then hosts can go back to the older release",
-				r.View.Level, cluster.MaxLevel, due.UTC().Format(time.RFC3339)))
+				"until then hosts can run %s, but no release before that",
+				r.View.Level, cluster.MaxLevel, due.UTC().Format(time.RFC3339), feature.FloorRelease))
 		case !began.Before(due):
 			if err := h.proposeLevel(); err != nil {
 				h.noteUpgrade("the feature level waits: " + err.Error())

@@ -1,6 +1,7 @@
 package kvqueue
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -8,15 +9,33 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/kvtest"
 )
 
+// storeAsAtLevel8 moves the record of a cancelled job to where it was kept below feature level 9:
+// under the time in its ID, and without a pointer.
+func storeAsAtLevel8(t *testing.T, n *kv.Node, q *Queue[string], id string) {
+	const timeDigits, endDigits = 11, 17
+	byEnd := q.store.Key("z/c-/")
+	transact(t, n, func(tx *kv.Tx) error {
+		items, err := kv.Collect(tx.Scan(q.store.Key("z/")))
+		for _, it := range items {
+			if !bytes.Contains(it.Key, []byte(id)) {
+				continue
+			}
+			tx.Delete(it.Key)
+			if place, isRecord := bytes.CutPrefix(it.Key, byEnd); isRecord {
+				old := q.store.Key("z/c/" + id[:timeDigits] + string(place[endDigits:]))
+				tx.Set(old, it.Value, kv.ExpireAt(it.ExpiresAt))
+			}
+		}
+		return err
+	})
+}
+
 func TestFinishedJobsComeInTheOrderOfTheirEnd(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
-		floor := cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})
-		n := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(floor)).Node(0)
+		n := kvtest.NewGroup(t, 1).Node(0)
 		q, r := New[string]("q", Options{KeepDone: 7 * 24 * time.Hour}), n.Reader(t.Context())
 		count := func(prefix string) int {
 			keys, err := n.Count(t.Context(), q.store.Key(prefix))
@@ -34,13 +53,11 @@ func TestFinishedJobsComeInTheOrderOfTheirEnd(t *testing.T) {
 		}
 		cancel("first", time.Minute, Lane(7))
 		cancel("second", time.Minute)
-		if count("z/") != 2 || count("z/c/") != 2 {
-			t.Error("got keys that a host of v0.6 would not find")
+		for _, id := range ids {
+			storeAsAtLevel8(t, n, q, id)
 		}
-
-		_, err := n.Coordinator().Propose(t.Context(), cluster.SetLevel{Level: cluster.MaxLevel})
-		if err != nil {
-			t.Fatal(err)
+		if count("z/") != 2 || count("z/c/") != 2 {
+			t.Fatal("the records do not have the old form")
 		}
 		cancel("next month", 30*24*time.Hour, Lane(7))
 		cancel("at once", 0, Lane(7))

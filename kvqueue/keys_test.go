@@ -1,14 +1,17 @@
 package kvqueue
 
 import (
+	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/internal/rawqueue"
 )
 
 // These tests are about the keys of Unique and Coalesce.
@@ -91,36 +94,44 @@ func TestKeysThatBelongToALane(t *testing.T) {
 	}
 }
 
-// fromLevel8 runs f for both kinds of keys in a cluster that hosts of v0.6 may be in, until raise.
-func fromLevel8(
-	t *testing.T, f func(t *testing.T, n *kv.Node, key func(string) PutOption, raise func()),
-) {
+// withEachKey runs f for both kinds of keys.
+func withEachKey(t *testing.T, f func(t *testing.T, n *kv.Node, key func(string) PutOption)) {
 	for name, key := range map[string]func(string) PutOption{"Unique": Unique, "Coalesce": Coalesce} {
 		t.Run(name, func(t *testing.T) {
-			kvtest.Bubble(t, func(t *testing.T) {
-				old := cluster.WithView(cluster.View{Version: 1, Level: 8})
-				c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(old))
-				f(t, c.Node(0), key, func() {
-					within(t, time.Minute, "level 9", func() bool {
-						_, _ = c.Coordinator.Propose(t.Context(), cluster.SetLevel{Level: 9})
-						return c.Node(0).View().Level == 9
-					})
-				})
-			})
+			bubble(t, func(t *testing.T, n *kv.Node) { f(t, n, key) })
 		})
 	}
 }
 
+// widenKey gives the key "sync" of a lane the form that it had below feature level 9, when it
+// belonged to the whole queue. The jobs name their keys in Base64.
+func widenKey(t *testing.T, n *kv.Node, store rawqueue.Queue, lane string) {
+	inLane, wide := "{"+lane+"#}\x00sync", "sync"
+	base64Of := func(s string) []byte { return base64.StdEncoding.AppendEncode(nil, []byte(s)) }
+	transact(t, n, func(tx *kv.Tx) error {
+		items, err := kv.Collect(tx.Scan(store.Key("")))
+		for _, it := range items {
+			if kind, isKey := bytes.CutSuffix(it.Key, []byte(inLane)); isKey {
+				tx.Delete(it.Key)
+				tx.Set(slices.Concat(kind, []byte(wide)), it.Value)
+			} else if bytes.Contains(it.Value, base64Of(inLane)) {
+				tx.Set(it.Key, bytes.ReplaceAll(it.Value, base64Of(inLane), base64Of(wide)))
+			}
+		}
+		return err
+	})
+}
+
 func TestAKeyOfTheWholeQueueHoldsOnlyForItsOwnLane(t *testing.T) {
-	fromLevel8(t, func(t *testing.T, n *kv.Node, key func(string) PutOption, raise func()) {
+	withEachKey(t, func(t *testing.T, n *kv.Node, key func(string) PutOption) {
 		q := New[int]("q", Options{})
 		old := add(t, n, q, 0, key("sync"), Lane("acme"))
+		widenKey(t, n, q.store, "acme")
 		wide, err := n.GetMany(t.Context(), [][]byte{q.store.Key("u/sync"), q.store.Key("k/sync")})
 		must(t, err)
 		if string(wide[0].Value)+string(wide[1].Value) != old.ID {
-			t.Errorf("got %+v, want the key where v0.6 looks for it", wide)
+			t.Fatalf("got %+v, want the key in its old form", wide)
 		}
-		raise()
 		other := add(t, n, q, 0, key("sync"), Lane("zeta"))
 		for lane, want := range map[string]string{"acme": old.ID, "zeta": other.ID} {
 			if got := add(t, n, q, 0, key("sync"), Lane(lane)); other.Duplicate || got.ID != want {
@@ -137,14 +148,15 @@ func TestAKeyOfTheWholeQueueHoldsOnlyForItsOwnLane(t *testing.T) {
 }
 
 func TestARetriedJobOfV06GivesWayToNoOtherLane(t *testing.T) {
-	fromLevel8(t, func(t *testing.T, n *kv.Node, key func(string) PutOption, raise func()) {
+	withEachKey(t, func(t *testing.T, n *kv.Node, key func(string) PutOption) {
 		q := New[string]("q", Options{Tries: 1, Remember: -1})
 		old := add(t, n, q, "acme", key("sync"), Lane("acme")).ID
+		widenKey(t, n, q.store, "acme")
 		workFor(t, n, q, time.Second, func(context.Context, *Job[string]) error {
 			return errors.New("no")
 		})
 		put(t, n, q, "zeta", key("sync"), Lane("zeta"), Delay(time.Hour))
-		raise()
+		widenKey(t, n, q.store, "zeta")
 		must(t, steer(t, n, q.Retry, old))
 		if got := add(t, n, q, "again", key("sync"), Lane("acme")); got.ID != old {
 			t.Errorf("got %+v, want a duplicate of the retried job", got)

@@ -127,8 +127,8 @@ func attend(c *checks, own build, now time.Time) *build {
 	return place
 }
 
-// isDue reports whether a build should check the table. mayRepair is about the feature level.
-func isDue(b *build, now time.Time, mayRepair bool) bool {
+// isDue reports whether a build should check the table.
+func isDue(b *build, now time.Time) bool {
 	last := b.Checked
 	rested := now.Sub(last.Ended) >= restFactor*last.Ended.Sub(last.Began)
 	switch {
@@ -136,7 +136,7 @@ func isDue(b *build, now time.Time, mayRepair bool) bool {
 		return false
 	case last.Ended.IsZero():
 		return true
-	case b.Doubted.After(last.Began) || last.Early && mayRepair:
+	case b.Doubted.After(last.Began) || last.Early:
 		return rested || last.Waiting != nil
 	}
 	// Somebody may have mended what the status warns of.

@@ -66,9 +66,8 @@ func (c *unaskedCheck) mustGiveWay(ctx context.Context) bool {
 
 func (c *unaskedCheck) runAndNote(ctx context.Context) {
 	t, n, due := c.table, c.n, false
-	c.outcome.Early = !mayRepair(n)
 	if t.editChecks(ctx, n, func(list *checks, own *build, now time.Time) {
-		if due = isDue(own, now, !c.outcome.Early); due {
+		if due = isDue(own, now); due {
 			list.Tried, c.outcome.Began = now, now
 		}
 	}) != nil || !due {
@@ -192,7 +191,7 @@ func (c *unaskedCheck) choose(ctx context.Context, a *audit) (wrong []string, _ 
 			for _, x := range a.indexes {
 				switch {
 				case !x.isWrong():
-				case c.outcome.Early || isShared(*list, *own, x.name):
+				case isShared(*list, *own, x.name):
 					c.outcome.Waiting = append(c.outcome.Waiting, x.name)
 				case x.otherKeys:
 					list.Rewritten = union(list.Rewritten, x.name)

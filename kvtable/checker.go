@@ -11,7 +11,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/tableformat"
 )
@@ -86,7 +85,7 @@ func (c *checker) attend(ctx context.Context, n *kv.Node) {
 		}
 		var wanted bool
 		err := p.editChecks(ctx, n, func(c *checks, own *build, now time.Time) {
-			wanted, tried[p.table] = isDue(own, now, mayRepair(n)), c.Tried
+			wanted, tried[p.table] = isDue(own, now), c.Tried
 		})
 		if err == nil && wanted && p.since.Elapsed() >= checkAfter { // an error passes by itself
 			due = append(due, p.table)
@@ -107,5 +106,3 @@ func (c *checker) attend(ctx context.Context, n *kv.Node) {
 		})
 	})
 }
-
-func mayRepair(n *kv.Node) bool { return hook.Has(n, feature.UnaskedRepairs) }

@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -382,24 +381,17 @@ func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 	})
 }
 
-// Programs of v0.6 may run at that level, or come back.
-func TestAtLevel8ACheckOnlyReports(t *testing.T) {
-	testsize.Slow(t)
-	inService(t, func(s service) {
-		s.begin(1)
-		p := s.deploy(1, "lower")
-		s.await("the check", func() bool { return s.hasChecked("lower") })
-		s.shows(p, "table_differs", "waits for feature level 9")
-		if !s.finds(p, "Ann@x") {
-			s.Error("the record was repaired")
-		}
-		_, err := p.n.Coordinator().Propose(s.Context(), cluster.SetLevel{Level: 9})
-		must(s, err)
-		took := s.await("the repair", func() bool { return s.finds(p, "ann@x") })
-		if took > time.Minute {
-			s.Errorf("the repair came after %v", took)
-		}
-	}, kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})))
+// Below feature level 9, a check only reported what it found.
+func TestACheckOfLevel8IsRepeated(t *testing.T) {
+	now := time.Now()
+	b := build{Checked: tableformat.Outcome{Began: now, Ended: now, Waiting: []string{"email"}}}
+	if isDue(&b, now) {
+		t.Error("a check is due just after the last")
+	}
+	b.Checked.Early = true
+	if !isDue(&b, now) {
+		t.Error("the repair waits")
+	}
 }
 
 // Two processes check eight tables. The function of the index stands for all work of the check and

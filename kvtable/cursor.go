@@ -11,8 +11,6 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -25,9 +23,6 @@ const (
 )
 
 func encryptCursor(r kv.Reader, l tableformat.Layout, cursor string) (string, error) {
-	if n := doorOf(r).Node(); n != nil && !hook.Has(n, feature.EncryptedCursors) {
-		return cursor, nil
-	}
 	aead, err := cursorCipher(r, l)
 	if err != nil {
 		return "", err

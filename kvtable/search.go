@@ -37,7 +37,7 @@ type search struct {
 //
 // A write fails with kv.ErrTooLarge if it gives a record a text of more than MaxWords different
 // words. One that is stored already is still found, but each Find in its scope has to read it, and
-// the status names it. Below feature level 9, that also holds for texts of more than about 200.
+// the status names it.
 //
 // NewSearch panics as Table.Index does, and if the table has a search already.
 func NewSearch[T any](

@@ -11,8 +11,6 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
@@ -288,28 +286,30 @@ func TestStoredTextsOfAnyLengthAreFound(t *testing.T) {
 	})
 }
 
-func TestManyWordsBesideOlderHosts(t *testing.T) {
+// Below feature level 9, a record listed no more than about 200 words.
+func TestCheckListsTheWordsOfALongTextThatHasRoom(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
-		c := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(
-			cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})))
-		d := plainDesk(t, c.Node(0), true)
-		search := NewSearch("words", d.tickets, textOf)
-		d.prepared()
-		must(t, put(t, d.n, d.tickets, deskRow{Org: "red", No: 1, Text: manyWords("w", MaxWords)},
-			deskRow{Org: "red", No: 2, Text: manyWords("w", 200)}))
+		d := plainDesk(t, kvtest.NewGroup(t, 1).Node(0), true)
+		tooMany := true // so that the search first lists the record as a long text
+		search := NewSearch("words", d.tickets, func(r deskRow) (Key, string) {
+			scope, text := textOf(r)
+			if tooMany {
+				text += " more"
+			}
+			return scope, text
+		})
+		before := New(d.tickets.core.name, deskRow.id, Options[deskRow]{Partitioned: true})
+		must(t, before.Prepare(t.Context(), d.n))
+		must(t, put(t, d.n, before, deskRow{Org: "red", No: 1, Text: manyWords("w", MaxWords)}))
 		d.prepared().isSound()
-		d.finds(search, "w1999", 1)
-		d.finds(search, "w0 w199", 1, 2)
-		if got := countKeys(t, d.n, "kvtable/tickets/i/"); got != 202 {
-			t.Errorf("got %d entries, want 202", got)
+		if got := countKeys(t, d.n, "kvtable/tickets/i/"); got != 2 {
+			t.Fatalf("got %d entries, want those of a long text", got)
 		}
 
-		_, err := c.Coordinator.Propose(t.Context(), cluster.SetLevel{Level: uint32(feature.ManyWords)})
-		must(t, err)
-		c.WaitStatus(0, "the level has risen",
-			func(kv.Status) bool { return d.n.View().Level > feature.Floor })
+		tooMany = false
+		d.finds(search, "w1999", 1)
 		r, err := d.tickets.Check(t.Context(), d.n)
-		if got := countKeys(t, d.n, "kvtable/tickets/i/"); r.Repaired != 1 || got != MaxWords+200 {
+		if got := countKeys(t, d.n, "kvtable/tickets/i/"); r.Repaired != 1 || got != MaxWords {
 			t.Errorf("got %+v, %v and %d entries; want all words listed", r, err, got)
 		}
 		d.finds(search, "w1999", 1)

@@ -7,9 +7,6 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/kvtest"
 )
 
 // These tests have the ways in which a call could show or change what is another tenant's.
@@ -112,15 +109,4 @@ func TestFullStoreStillGivesACursor(t *testing.T) {
 	if !strings.HasPrefix(page.Next, encrypted) {
 		t.Errorf("got the cursor %q, %v", page.Next, err)
 	}
-}
-
-func TestCursorStaysPlainBesideOlderHosts(t *testing.T) {
-	kvtest.Bubble(t, func(t *testing.T) {
-		n := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(
-			cluster.WithView(cluster.View{Version: 1, Level: feature.Floor}))).Node(0)
-		page, err := hiddenUsers(t, n).List(n.Reader(t.Context()), Query{})
-		if want := base64.RawURLEncoding.EncodeToString([]byte("u00999#")); page.Next != want {
-			t.Errorf("got the cursor %q, %v; want %q", page.Next, err, want)
-		}
-	})
 }

@@ -42,15 +42,19 @@ func WriteOldLog(dir, id string, peers []Peer, level uint32, cmd cluster.Command
 
 // Earlier answers as a voter of an earlier release does, but takes no part in Raft.
 type Earlier struct {
-	Leads, Young bool
-	Level        uint32
+	Knows uint32 // 0 before v0.7: such a voter tells no level in a survey
+	Level uint32
+	Leads bool
 }
 
 // Serve answers on a transport until stop is called.
 func (e Earlier) Serve(t transport.Transport) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	endSurveys := survey.Serve(t, protoSurvey,
-		func() []byte { return survey.Encode(voterState{Generation: oldGeneration}) })
+	state := voterState{Generation: oldGeneration}
+	if e.Knows != 0 {
+		state.Knows, state.Level = e.Knows, e.Level
+	}
+	endSurveys := survey.Serve(t, protoSurvey, func() []byte { return survey.Encode(state) })
 	endRequests := t.Handle(wire.Protocol, func(s transport.Stream) {
 		for {
 			f, err := s.Recv(ctx)
@@ -72,7 +76,7 @@ func (e Earlier) Serve(t transport.Transport) (stop func()) {
 func (e Earlier) answer(k wire.Kind) (wire.Code, []byte) {
 	switch {
 	case k == wire.AskProbe:
-		return wire.CodeOK, probeAnswer{generation: oldGeneration, young: e.Young}.encode()
+		return wire.CodeOK, probeAnswer{generation: oldGeneration}.encode()
 	case k == wire.AskVoters && e.Leads:
 		return wire.CodeOK, encodePeers(nil)
 	case k == wire.AskWatch && e.Leads:

@@ -74,39 +74,35 @@ func (c *Coordinator) checkFloor(answers map[string]release) error {
 	if v.Version < c.stored.Version {
 		v = c.stored
 	}
-	level, known := v.Level, v.Version > 0
+	level, founded := v.Level, v.Version > 0
 	var earlier []string
-	var founding, tooOld bool
+	var tooOld bool
 	for _, id := range slices.Sorted(maps.Keys(answers)) {
 		r := answers[id]
-		if r.level >= feature.Floor {
-			return nil
+		level, founded = max(level, r.level), founded || r.level > 0
+		if r.knows < c.opts.level {
+			earlier = append(earlier, id)
 		}
-		if !r.earlier {
-			continue
-		}
-		earlier = append(earlier, id)
-		if r.leads {
-			level, known = r.level, true
-		}
-		founding = founding || r.young
-		tooOld = tooOld || r.told && r.knows < feature.Floor
+		tooOld = tooOld || r.knows < feature.Floor
 	}
-	// A cluster that v0.6 has just founded raises its level by itself.
-	rises := !known || level == 0 && founding
-	if len(earlier) == 0 || level >= feature.Floor || rises && !tooOld {
+	// A new cluster begins at the highest level that all its voters know.
+	if len(earlier) == 0 || level >= feature.Floor || (!founded && !tooOld) {
 		return nil
 	}
-	return fmt.Errorf("%w: %w: %q run an earlier release, and the cluster is at level %d; this "+
-		"release runs beside v0.6 only, and only from level %d on; start the earlier release here "+
-		"again, upgrade all hosts release by release to v0.6, and run `kvctl level max` first; "+
-		"or make a backup, stop all hosts and workers, and start this release on their directories",
-		cluster.ErrInvalid, cluster.ErrFeatureLevel, earlier, level, feature.Floor)
+	step := "run `kvctl level max`"
+	if tooOld {
+		step = "upgrade all hosts release by release to " + feature.FloorRelease +
+			", each time with `kvctl level max`"
+	}
+	return fmt.Errorf("%w: %w: %q run an earlier release, and the cluster is below feature level "+
+		"%d, which this release needs; start the earlier release here again, %s, and then upgrade "+
+		"this host; or make a backup, stop all hosts and workers, and start this release on their "+
+		"directories", cluster.ErrInvalid, cluster.ErrFeatureLevel, earlier, feature.Floor, step)
 }
 
 // levelToSet returns the feature level that a new leader has to set before all else, or 0. An old
-// store goes only to the floor, which leaves the way back to v0.6. A new cluster gets the highest
-// level that its voters know.
+// store goes only to the floor, which leaves the way back to the last release. A new cluster gets
+// the highest level that its voters know.
 func (c *Coordinator) levelToSet(ctx context.Context) (uint32, error) {
 	v := c.fsm.latest()
 	if v.Level >= feature.Floor {
@@ -128,7 +124,7 @@ func (c *Coordinator) levelToSet(ctx context.Context) (uint32, error) {
 		r, answered := answers[id]
 		switch {
 		case id == c.opts.ID:
-		case r.told && r.knows >= feature.Floor:
+		case r.knows >= feature.Floor:
 			level = min(level, r.knows)
 		case answered, c.raft().AnsweredSince(s.ID, asked):
 			return 0, fmt.Errorf("%w: %q", errReleaseUntold, id)
@@ -142,7 +138,8 @@ var errReleaseUntold = errors.New("a voter answers, and has not told its release
 // leaveLeadToEarlier asks a voter of an earlier release to lead, so that those go on serving.
 func (c *Coordinator) leaveLeadToEarlier(answers map[string]release) {
 	for _, s := range c.raft().Servers() {
-		if answers[s.ID.Node()].earlier && c.raft().AskToLead(s) {
+		r, answered := answers[s.ID.Node()]
+		if answered && r.knows < c.opts.level && c.raft().AskToLead(s) {
 			return
 		}
 	}
@@ -162,8 +159,8 @@ func (c *Coordinator) setFirstLevel(term uint64, level uint32) error {
 		return fmt.Errorf("raise the feature level: %w", err)
 	}
 	if was.Version > 0 {
-		c.log.Info("the feature level has risen, and releases before v0.6 are refused",
-			"from", was.Level, "feature_level", level)
+		c.log.Info("the feature level has risen, and releases before "+feature.FloorRelease+
+			" are refused", "from", was.Level, "feature_level", level)
 	}
 	return nil
 }

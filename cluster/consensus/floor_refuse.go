@@ -1,18 +1,14 @@
 package consensus
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
 	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/survey"
-	"github.com/hessonite/kv/transport"
 )
 
 // The level rises without the programs that are down, and those do not notice that it is above
@@ -85,53 +81,13 @@ func (o *olderVoters) levelOf(id string) (knows uint32, told bool) {
 	return t.knows, told && !t.isStale()
 }
 
-// caller is the sender of one stream of requests.
-type caller struct {
-	transport.Peer
-	surveyed atomic.Pointer[surveyed] // the last outcome of surveyCaller
-}
-
-type surveyed struct {
-	toldLevel
-	certain bool
-}
-
 // checkCaller refuses a request by which a program that is too old would take part. Requests for
 // the view pass, so that a worker gets as far as a node, which tells it why it is refused.
-func (c *Coordinator) checkCaller(ctx context.Context, from *caller, r wire.Request) error {
+func (c *Coordinator) checkCaller(from cluster.NodeID, r wire.Request) error {
 	switch r.Kind {
 	case wire.AskPropose, wire.AskBeat, wire.AskServerID, wire.AskJoin:
-	default:
-		return nil
+		// Requests of releases before v0.7 name no level, which counts as 0.
+		return c.checkKnows(from, r.SenderLevel())
 	}
-	if knows := r.SenderLevel(); knows != 0 {
-		return c.checkKnows(from.ID, knows)
-	}
-	// Up to v0.6, requests name no level.
-	if err := c.checkKnows(from.ID, feature.Floor); err != nil {
-		return err
-	}
-	if err := c.checkVoter(from.ID); err != nil {
-		return err
-	}
-	s := from.surveyed.Load()
-	if s == nil || !s.certain && time.Since(s.at) > probeInterval {
-		s = c.surveyCaller(ctx, from.Peer)
-		from.surveyed.Store(s)
-		if err := c.checkKnows(from.ID, s.knows); err != nil {
-			c.log.Warn("a node is refused", "peer", from.ID, "error", err)
-		}
-	}
-	return c.checkKnows(from.ID, s.knows)
-}
-
-// surveyCaller asks a caller's node which level it knows. In doubt the caller is taken for v0.6.
-func (c *Coordinator) surveyCaller(ctx context.Context, p transport.Peer) *surveyed {
-	ctx, cancel := context.WithTimeout(ctx, c.stretch(c.Lease()/4))
-	defer cancel()
-	n, err := survey.Ask(ctx, c.opts.Transport, p, survey.NodeProtocol, survey.Decode[survey.Node])
-	if err == nil {
-		return &surveyed{toldLevel{n.MaxLevel, time.Now()}, true}
-	}
-	return &surveyed{toldLevel{feature.Floor, time.Now()}, false}
+	return nil
 }

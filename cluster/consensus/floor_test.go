@@ -12,7 +12,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/transport"
 )
@@ -28,13 +27,18 @@ func oldStore(t *testing.T, level uint32) *group {
 
 var oldNode = announce("old")
 
+// v07 is a voter of v0.7 in a cluster at a level.
+func v07(level uint32) consensus.Earlier {
+	return consensus.Earlier{Knows: 9, Level: level, Leads: level > 0}
+}
+
 func isBelowFloor(err error) bool {
 	return errors.Is(err, cluster.ErrFeatureLevel) && errors.Is(err, cluster.ErrInvalid) &&
 		strings.Contains(err.Error(), "kvctl level max")
 }
 
 func TestOldStoreRisesToTheFloorWithoutASilentVoter(t *testing.T) {
-	for _, level := range []uint32{0, 4, 7} {
+	for _, level := range []uint32{0, 4, 7, 8} {
 		synctest.Test(t, func(t *testing.T) {
 			g := oldStore(t, level)
 			g.network.Isolate("v3")
@@ -59,32 +63,33 @@ func TestOldStoreRisesToTheFloorWithoutASilentVoter(t *testing.T) {
 
 func TestOpenBesideEarlierReleases(t *testing.T) {
 	for name, c := range map[string]struct {
-		earlier        consensus.Earlier
-		empty, refuses bool
+		earlier consensus.Earlier
+		empty   bool
+		step    string // of the refusal, if there is one
 	}{
-		"a leader at level 7":  {earlier: consensus.Earlier{Leads: true, Level: 7}, refuses: true},
-		"a follower":           {earlier: consensus.Earlier{}, refuses: true},
-		"a leader at level 8":  {earlier: consensus.Earlier{Leads: true, Level: 8}},
-		"empty, a follower":    {earlier: consensus.Earlier{}, empty: true},
-		"empty, a new cluster": {earlier: consensus.Earlier{Leads: true, Young: true}, empty: true},
-		"empty, a leader at level 7": {
-			earlier: consensus.Earlier{Leads: true, Level: 7, Young: true},
-			empty:   true, refuses: true},
+		"v0.6":                   {earlier: consensus.Earlier{}, step: "release by release"},
+		"v0.7 at level 8":        {earlier: v07(8), step: "again, run `kvctl level max`"},
+		"v0.7 at level 9":        {earlier: v07(9)},
+		"v0.7 without a view":    {earlier: v07(0), step: "again, run `kvctl level max`"},
+		"empty, v0.6":            {empty: true, step: "release by release"},
+		"empty, v0.7 at level 8": {earlier: v07(8), empty: true, step: "again, run `kvctl"},
+		"empty, v0.7 at level 9": {earlier: v07(9), empty: true},
+		"empty, a new cluster":   {earlier: v07(0), empty: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, 3, t.TempDir(), nil)
 				if !c.empty {
-					g = oldStore(t, 7)
+					g = oldStore(t, 8)
 				}
 				defer c.earlier.Serve(g.ends["v3"])()
 				before, _ := consensus.Inspect(filepath.Join(g.dir, "v1"))
 				_, err := g.tryOpen("v1")
-				if !c.refuses {
+				if c.step == "" {
 					must(t, err)
 					return
 				}
-				if !isBelowFloor(err) {
+				if !isBelowFloor(err) || !strings.Contains(err.Error(), c.step) {
 					t.Fatalf("Open returns %v", err)
 				}
 				after, _ := consensus.Inspect(filepath.Join(g.dir, "v1"))
@@ -126,44 +131,48 @@ func TestOpenBesideAVoterWithoutACommonVersion(t *testing.T) {
 
 // Two new voters are a majority, and the third has appeared only after they were opened.
 func TestLevelStaysWhileAnEarlierVoterAnswers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := oldStore(t, 7)
-		v1, v2 := g.open("v1"), g.open("v2")
-		stop := consensus.Earlier{}.Serve(g.ends["v3"])
-		time.Sleep(10 * time.Second)
-		for id, c := range g.members {
-			_, err := c.Propose(within(t, time.Second), announce("new"))
-			if !isBelowFloor(err) || !isBelowFloor(c.Explain()) || c.View().Version != 0 ||
-				consensus.Decided(c).Level > 7 {
-				t.Errorf("%s has the view %v: %v; %v", id, consensus.Decided(c), err, c.Explain())
+	for _, earlier := range []consensus.Earlier{{}, {Knows: 9, Level: 8}} {
+		synctest.Test(t, func(t *testing.T) {
+			g := oldStore(t, 8)
+			v1, v2 := g.open("v1"), g.open("v2")
+			stop := earlier.Serve(g.ends["v3"])
+			time.Sleep(10 * time.Second)
+			for id, c := range g.members {
+				_, err := c.Propose(within(t, time.Second), announce("new"))
+				if !isBelowFloor(err) || !isBelowFloor(c.Explain()) || c.View().Version != 0 ||
+					consensus.Decided(c).Level > 8 {
+					t.Errorf("%s has the view %v: %v; %v", id, consensus.Decided(c), err, c.Explain())
+				}
 			}
-		}
-		stop()
-		same(t, 1, v1, v2)
-		must(t, v1.Explain())
-	})
+			stop()
+			same(t, 1, v1, v2)
+			must(t, v1.Explain())
+		})
+	}
 }
 
 func TestNoViewFromEarlierVotersBelowTheFloor(t *testing.T) {
-	for _, passive := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			g := newGroup(t, 1, "", func(o *consensus.Options) { o.Passive = passive })
-			defer consensus.Earlier{Leads: true, Level: 7}.Serve(g.ends["v1"])()
-			c := g.open("f")
-			_, err := c.Propose(within(t, time.Minute), announce("f"))
-			if !isBelowFloor(err) || c.View().Version != 0 {
-				t.Errorf("it has the view %v: %v", c.View(), err)
-			}
-		})
+	for _, earlier := range []consensus.Earlier{{Leads: true, Level: 8}, v07(8)} {
+		for _, passive := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGroup(t, 1, "", func(o *consensus.Options) { o.Passive = passive })
+				defer earlier.Serve(g.ends["v1"])()
+				c := g.open("f")
+				_, err := c.Propose(within(t, time.Minute), announce("f"))
+				if !isBelowFloor(err) || c.View().Version != 0 {
+					t.Errorf("it has the view %v: %v", c.View(), err)
+				}
+			})
+		}
 	}
 }
 
 // The voter was down when the level rose.
 func TestReturningVoterOfAnOldReleaseIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := oldStore(t, 7)
+		g := oldStore(t, 8)
 		same(t, 1, g.open("v1"), g.open("v2"))
-		g.opts = func(o *consensus.Options) { consensus.KnowsLevel(o, 7) }
+		g.opts = func(o *consensus.Options) { consensus.KnowsLevel(o, 8) }
 		v3 := g.open("v3")
 		time.Sleep(time.Second)
 		decide(t, g.members["v1"], announce("new"))
@@ -184,32 +193,16 @@ func TestReturningVoterOfAnOldReleaseIsRefused(t *testing.T) {
 	})
 }
 
-// Up to v0.6, requests name no level, so the leader asks the caller's node.
+// Up to v0.6, requests name no level.
 func TestNodeOfAnOldReleaseIsRefused(t *testing.T) {
-	for name, c := range map[string]struct {
-		level, knows uint32
-		refused      bool
-	}{
-		"v0.6":            {level: 8, knows: 8},
-		"v0.5":            {level: 8, knows: 7, refused: true},
-		"v0.6 at level 9": {level: 9, knows: 8, refused: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				g := newGroup(t, 1, "", func(o *consensus.Options) {
-					consensus.KnowsLevel(o, c.level)
-				})
-				decide(t, g.open("v1"), announce("a"))
-				g.ends["n"] = g.network.Node("n")
-				defer survey.Serve(g.ends["n"], survey.NodeProtocol, func() []byte {
-					return survey.Encode(survey.Node{MaxLevel: c.knows})
-				})()
-				err := consensus.ProposeUnnamed(t.Context(), g.ends["n"], g.peers[0], announce("n"))
-				if (err != nil) != c.refused || c.refused && (!errors.Is(err, cluster.ErrInvalid) ||
-					!strings.Contains(err.Error(), "start the release of the other hosts")) {
-					t.Errorf("got %v", err)
-				}
-			})
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 1, "", func(o *consensus.Options) { consensus.KnowsLevel(o, feature.Floor) })
+		decide(t, g.open("v1"), announce("a"))
+		g.ends["n"] = g.network.Node("n")
+		err := consensus.ProposeUnnamed(t.Context(), g.ends["n"], g.peers[0], announce("n"))
+		if !errors.Is(err, cluster.ErrInvalid) ||
+			!strings.Contains(err.Error(), "start the release of the other hosts") {
+			t.Errorf("got %v", err)
+		}
+	})
 }

@@ -87,9 +87,9 @@ func goldenThings(t *testing.T) []goldenThing {
 			error) {
 			return decodeIntroduction(b)
 		}, introduction{"n1", old, true, 1, true}},
-		{"standing", probeAnswer{next, true, old, next, true, true, false}.encode(),
+		{"standing", probeAnswer{next, true, old, next, true, false}.encode(),
 			func(b []byte) (any, error) { return decodeProbeAnswer(b) },
-			probeAnswer{next, true, old, next, true, true, false}},
+			probeAnswer{next, true, old, next, true, false}},
 		{"hello", raftnet.EncodeHello(next, cluster.ID{}), func(b []byte) (any, error) {
 			g, _, err := raftnet.DecodeHello(b)
 			return g, err

@@ -35,8 +35,6 @@ type probeAnswer struct {
 	// blank means that the node is one of the first voters, and has bootstrapped a cluster but
 	// heard nothing since.
 	blank bool
-	// young is set only by earlier releases, in a cluster that raises its first level by itself.
-	young bool
 	// putBack means that it has given up its server ID, because its directory was put back.
 	putBack bool
 }
@@ -49,11 +47,8 @@ func (s probeAnswer) encode() []byte {
 	if s.blank {
 		says |= 2
 	}
-	if s.young {
-		says |= 4
-	}
 	if s.putBack {
-		says |= 8
+		says |= 8 // releases before v0.7 have used 4
 	}
 	return slices.Concat([]byte{says}, s.generation[:], s.disk[:], s.recorded[:])
 }
@@ -66,7 +61,6 @@ func decodeProbeAnswer(b []byte) (s probeAnswer, err error) {
 	s.recorded = r.ID()
 	s.bootstraps = says&1 != 0
 	s.blank = says&2 != 0
-	s.young = says&4 != 0
 	s.putBack = says&8 != 0
 	return s, wire.End(r)
 }

@@ -28,7 +28,6 @@ func (c *Coordinator) serve(s transport.Stream) {
 	defer cancel()
 	wg.Go(func() { wire.SendAll(ctx, s, out) })
 	slots := make(chan struct{}, maxServed)
-	from := &caller{Peer: s.Peer()}
 	for {
 		f, err := s.Recv(ctx)
 		if err != nil {
@@ -60,19 +59,19 @@ func (c *Coordinator) serve(s transport.Stream) {
 				cancel() // the watching coordinator then tries another voter
 				return
 			}
-			answer(c.answer(ctx, from, r, f.Body))
+			answer(c.answer(ctx, s.Peer().ID, r, f.Body))
 		})
 	}
 }
 
 // answer handles a request. Only the leader carries out most of them.
-func (c *Coordinator) answer(ctx context.Context, from *caller, r wire.Request,
+func (c *Coordinator) answer(ctx context.Context, from cluster.NodeID, r wire.Request,
 	body []byte) (wire.Code, []byte) {
 	if c.halted() != nil && r.Kind != wire.AskTime {
 		return wire.CodeNotLeader, nil
 	}
 	if r.Kind == wire.AskClaim && c.seeksRivals() {
-		return reply(c.answerClaim(from.ID, body))
+		return reply(c.answerClaim(from, body))
 	}
 	if ours := c.generation(); !ours.IsZero() && !r.Generation.IsZero() && ours != r.Generation {
 		err := fmt.Errorf("%w: the request is of generation %s, this voter of %s",
@@ -80,7 +79,7 @@ func (c *Coordinator) answer(ctx context.Context, from *caller, r wire.Request,
 		return wire.CodeOf(err), []byte(err.Error())
 	}
 	if r.Kind == wire.AskTime {
-		return wire.CodeOK, c.time().Answer(string(from.ID), body)
+		return wire.CodeOK, c.time().Answer(string(from), body)
 	}
 	if r.Kind == wire.AskLoss {
 		if err := c.loss(); errors.Is(err, ErrMajorityLost) {
@@ -109,7 +108,7 @@ func (c *Coordinator) answer(ctx context.Context, from *caller, r wire.Request,
 	if l == nil {
 		return wire.CodeNotLeader, c.leaderHint()
 	}
-	if err := c.checkCaller(ctx, from, r); err != nil {
+	if err := c.checkCaller(from, r); err != nil {
 		return reply(nil, err)
 	}
 	b, err := c.carryOut(ctx, l, r.Kind, body)

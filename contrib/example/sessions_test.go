@@ -3,9 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -128,15 +131,23 @@ func TestSCSContract(t *testing.T) {
 func TestSCSIterates(t *testing.T) {
 	manager := scsManagers()
 	for _, hashes := range []bool{false, true} {
-		for _, level := range []uint32{8, 9} {
-			atLevel(t, level, func(t *testing.T, n *kv.Node, _ func()) {
+		for _, ofLevel8 := range []bool{false, true} {
+			onNode(t, func(t *testing.T, n *kv.Node) {
 				sessions, operator := manager(nodeHost{n}), manager(nodeHost{n})
 				sessions.HashTokenInStore, operator.HashTokenInStore = hashes, hashes
 				service, b := countVisits(sessions), newBrowser()
 				b.get(service, "/")
+				if ofLevel8 {
+					token := b.jar.Cookies(&url.URL{Scheme: "https", Host: domain})[0].Value
+					if hashes { // as scs passes it to the store
+						sum := sha256.Sum256([]byte(token))
+						token = base64.RawURLEncoding.EncodeToString(sum[:])
+					}
+					unhash(t, n, token)
+				}
 				is(t, operator.Iterate(t.Context(), func(ctx context.Context) error {
 					stolen, err := operator.Load(t.Context(), operator.Token(ctx))
-					if level == 9 && operator.Exists(stolen, "visits") {
+					if !ofLevel8 && operator.Exists(stolen, "visits") {
 						t.Error("what is stored serves as a cookie")
 					}
 					operator.Put(ctx, "visits", 6)

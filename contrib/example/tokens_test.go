@@ -6,28 +6,30 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/contrib/kvfiber"
 	"github.com/hessonite/kv/contrib/kvscs"
 	"github.com/hessonite/kv/kvtest"
 )
 
-// atLevel runs a test on one node of a cluster with a feature level. raise sets the highest.
-func atLevel(t *testing.T, level uint32, test func(t *testing.T, n *kv.Node, raise func())) {
-	kvtest.Bubble(t, func(t *testing.T) {
-		c := kvtest.NewGroup(t, 1,
-			kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: level})))
-		n := c.Node(0)
-		test(t, n, func() {
-			for n.View().Level < cluster.MaxLevel {
-				_, _ = c.Coordinator.Propose(t.Context(), cluster.SetLevel{Level: cluster.MaxLevel})
-				time.Sleep(100 * time.Millisecond)
-			}
-		})
-	})
+// onNode runs a test on one node.
+func onNode(t *testing.T, test func(t *testing.T, n *kv.Node)) {
+	kvtest.Bubble(t, func(t *testing.T) { test(t, kvtest.NewGroup(t, 1).Node(0)) })
 }
 
-// sessionStore is what both adapters do with a session. v0.6 stores one under prefix and its token.
+// unhash moves the only session of scs to where it was below feature level 9: under its token.
+func unhash(t *testing.T, n *kv.Node, token string) {
+	items := result(kv.Collect(n.Scan(t.Context(), []byte("scs/")))).of(t)
+	equal(t, "keys of sessions", len(items), 1)
+	prefix, _, _ := strings.Cut(string(items[0].Key), "#/")
+	is(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+		tx.Delete(items[0].Key)
+		tx.Set([]byte(prefix+"/"+token), items[0].Value, kv.ExpireAt(items[0].ExpiresAt))
+		return nil
+	}), nil)
+}
+
+// sessionStore is what both adapters do with a session. Below feature level 9, one was stored
+// under prefix and its token.
 type sessionStore struct {
 	prefix string
 	get    func(token string) ([]byte, error)
@@ -48,19 +50,13 @@ func sessionStores(n *kv.Node) []sessionStore {
 	return []sessionStore{{"scs/shop/", find, commit, s.Delete}, {"fiber/shop/", f.Get, set, f.Delete}}
 }
 
-func TestSessionsAreSharedWithV06UntilTheLevelRises(t *testing.T) {
-	atLevel(t, 8, func(t *testing.T, n *kv.Node, raise func()) {
-		ctx, stores := t.Context(), sessionStores(n)
-		for _, s := range stores {
-			for _, token := range []string{"secret-a", "secret-b", "secret-c"} {
-				is(t, s.set(token, []byte("old")), nil)
-				equal(t, "for v0.6", string(result(n.Get(ctx, []byte(s.prefix+token))).of(t)), "old")
+func TestSessionsOfLevel8AreReadAndMoved(t *testing.T) {
+	onNode(t, func(t *testing.T, n *kv.Node) {
+		ctx := t.Context()
+		for _, s := range sessionStores(n) {
+			for _, token := range []string{"secret-b", "secret-c"} {
+				is(t, n.Set(ctx, []byte(s.prefix+token), []byte("old"), kv.TTL(time.Hour)), nil)
 			}
-			is(t, s.delete("secret-a"), nil)
-			is(t, result(n.Get(ctx, []byte(s.prefix+"secret-a"))).err, kv.ErrNotFound)
-		}
-		raise()
-		for _, s := range stores {
 			equal(t, "a stored session", string(result(s.get("secret-b")).of(t)), "old")
 			is(t, s.set("secret-b", []byte("new")), nil)
 			equal(t, "a moved session", string(result(s.get("secret-b")).of(t)), "new")
@@ -77,7 +73,7 @@ func TestSessionsAreSharedWithV06UntilTheLevelRises(t *testing.T) {
 }
 
 func TestOnlyHashesOfTokensAreWritten(t *testing.T) {
-	atLevel(t, 9, func(t *testing.T, n *kv.Node, _ func()) {
+	onNode(t, func(t *testing.T, n *kv.Node) {
 		from := result(n.Position(t.Context())).of(t)
 		for _, s := range sessionStores(n) {
 			is(t, s.delete("unknown"), nil)
@@ -99,13 +95,16 @@ func TestOnlyHashesOfTokensAreWritten(t *testing.T) {
 
 func TestARequestThatIsUnderWayUndoesNoLogout(t *testing.T) {
 	manager := scsManagers()
-	for _, level := range []uint32{8, 9} {
-		atLevel(t, level, func(t *testing.T, n *kv.Node, _ func()) {
+	for _, ofLevel8 := range []bool{false, true} {
+		onNode(t, func(t *testing.T, n *kv.Node) {
 			sessions := manager(nodeHost{n})
 			login := result(sessions.Load(t.Context(), "")).of(t)
 			sessions.Put(login, "user", "ann")
 			token, _, err := sessions.Commit(login)
 			is(t, err, nil)
+			if ofLevel8 {
+				unhash(t, n, token)
+			}
 			slow := result(sessions.Load(t.Context(), token)).of(t)
 			is(t, sessions.Destroy(result(sessions.Load(t.Context(), token)).of(t)), nil)
 			_, _, err = sessions.Commit(slow)

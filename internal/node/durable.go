@@ -74,9 +74,6 @@ func (n *Node) tellDisk(v cluster.View) {
 	if v.Level >= feature.Floor { // until then, the host may have to go back to an older release
 		n.disk.AllowChecksums()
 	}
-	if feature.LargeMemtables.OpenAt(v.Level) {
-		n.disk.AllowLargeMemtables()
-	}
 	// An older view, as a voter has it while it starts, may list other members.
 	if g, ok := v.GroupOf(n.cfg.ID); ok && v.Nodes[n.cfg.ID].Incarnation == n.inc {
 		n.disk.SetAlone(!slices.ContainsFunc(g.Members, func(m cluster.Member) bool {

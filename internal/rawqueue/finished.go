@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/hook"
 )
 
 // A job that is done or cancelled may leave a record, which expires. Consumers neither watch nor
@@ -30,7 +28,7 @@ func tagged(begin, id string) string {
 	return begin + "/{" + id + "}"
 }
 
-// finishedKey is where a record is without feature.FinishedByEnd. It sorts by the time in the ID.
+// finishedKey is where a record was put below feature level 9. It sorts by the time in the ID.
 func finishedKey(kind, id string) string { return tagged(kind+id[:min(len(id), timeDigits)], id) }
 
 // IsListedBackwards reports whether a queue key is of that kind, which has the newest job last.
@@ -71,13 +69,10 @@ func (q Queue) record(tx *kv.Tx, kind string, j Job, keep time.Duration) {
 	j.Since = 0
 	id := j.ID()
 	var qkey string
-	switch {
-	case !hook.Has(tx, feature.FinishedByEnd):
-		qkey = finishedKey(kind, id)
-	case kind == done && j.AllFailed() == 0 && !j.Finished.Before(firstDue(id)):
+	if kind == done && j.AllFailed() == 0 && !j.Finished.Before(firstDue(id)) {
 		// The due time stands for the end, so that the usual job needs no write for a pointer.
 		qkey = tagged(placeOf(kind, id, firstDue(id)), id)
-	default:
+	} else {
 		place := placeOf(kind, id, j.Finished)
 		tx.Set(q.Key(markKey(recordPointers, id)), []byte(place), kv.TTL(keep))
 		qkey = tagged(place, id)

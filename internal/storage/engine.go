@@ -360,9 +360,6 @@ type Durable interface {
 	SetAlone(bool)
 	// AllowChecksums lets new entries have checksums. Earlier releases cannot open such a store.
 	AllowChecksums()
-	// AllowLargeMemtables lets the store have larger memtables from its next start on. After a
-	// crash, v0.6 refuses such a store.
-	AllowLargeMemtables()
 	// Steps returns a number that changes whenever the disk has taken a piece of work, also during
 	// Close. It tells a long wait from one for a disk that hangs.
 	Steps() uint64

@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/hook"
 )
 
 // Limits of a record.
@@ -23,14 +21,9 @@ const (
 const LongText = "!+#"
 
 // KeyLimit returns how many keys a record may list in all. The schema does not say which index is a
-// search, because v0.6 would drop that. There is room for three, as a search gets a new name with
-// a new function, and one transaction can still delete the record.
-func KeyLimit(tx *kv.Tx) int {
-	if hook.Has(tx, feature.ManyWords) {
-		return MaxIndexKeys + 3*MaxWords
-	}
-	return MaxIndexKeys
-}
+// search. There is room for three, as a search gets a new name with a new function, and one
+// transaction can still delete the record.
+func KeyLimit(*kv.Tx) int { return MaxIndexKeys + 3*MaxWords }
 
 // What belongs to a record expires after it, because it may be in a group with another clock.
 const (

@@ -46,7 +46,7 @@ type Outcome struct {
 	Host  string    `json:"host"`
 	Began time.Time `json:"began"`
 	Ended time.Time `json:"ended"`
-	// Early says that the feature level allowed no repair.
+	// Early says that the check ran below feature level 9, which allowed no repair.
 	Early      bool     `json:"early,omitempty"`
 	Waiting    []string `json:"waiting,omitempty"`    // indexes that differ, and were left alone
 	Duplicates []string `json:"duplicates,omitempty"` // unique indexes that have one

@@ -7,15 +7,14 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 )
 
 // Secrets stores values under texts that must not be stored, such as the tokens of sessions. Its
 // methods are safe for concurrent use.
 //
-// v0.6 has made such a text a part of the key. That plain key is still read, and it is written
-// until feature.HashedSessions. From then on, the next write moves the value to the hashed key. The
-// plain key is never written or deleted needlessly, because that would put it into the log.
+// Below feature level 9, such a text was a part of the key. That plain key is still read, and the
+// next write moves the value to the hashed key. The plain key is never deleted needlessly, because
+// that would put it into the log.
 type Secrets struct {
 	node *kv.Node
 	gate *Gate
@@ -92,7 +91,6 @@ type Change struct {
 
 	place               Place
 	hasPlain, hasHashed bool
-	hashes              bool // the cluster's level allows a new hashed key
 }
 
 // Change runs f in a transaction, which has read the value. It has also read the key mark, unless
@@ -115,7 +113,6 @@ func (s *Secrets) Change(ctx context.Context, p Place, mark []byte, f func(Chang
 				place:     p,
 				hasPlain:  p.Plain != nil && items[0].Exists(),
 				hasHashed: items[hashed].Exists(),
-				hashes:    feature.HashedSessions.OpenAt(s.node.View().Level),
 			})
 			return nil
 		})
@@ -124,11 +121,6 @@ func (s *Secrets) Change(ctx context.Context, p Place, mark []byte, f func(Chang
 
 // Set sets the value.
 func (c Change) Set(value []byte, opts ...kv.WriteOption) {
-	// A hashed key shows that another host knows of the higher level already.
-	if !c.hashes && !c.hasHashed && c.place.Plain != nil {
-		c.Tx.Set(c.place.Plain, value, opts...)
-		return
-	}
 	c.Tx.Set(c.place.Hashed, value, opts...)
 	if c.hasPlain {
 		c.Tx.Delete(c.place.Plain)

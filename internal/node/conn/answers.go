@@ -7,7 +7,6 @@ import (
 
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -68,13 +67,10 @@ func (c *Client) noteAnswer(f transport.Frame) {
 // confirm sends the receipts for answers, until ctx ends. The first one only says that others will
 // follow. The goroutine that receives cannot send them: it must not wait for the other direction.
 func (c *Client) confirm(ctx context.Context) {
-	for allowed := false; ; {
-		allowed = allowed || feature.AnswerReceipts.OpenAt(c.state.Routes.Load().Level)
-		if allowed {
-			receipt := notice(ReceiptKind, c.received.Load())
-			if c.out.Send(ctx, nil, receipt) {
-				c.noteSent(receipt.Len())
-			}
+	for {
+		receipt := notice(ReceiptKind, c.received.Load())
+		if c.out.Send(ctx, nil, receipt) {
+			c.noteSent(receipt.Len())
 		}
 		select {
 		case <-c.unconfirmed:

@@ -69,7 +69,7 @@ func (in *inbound) take(ctx context.Context, f transport.Frame) bool {
 		in.reject(err)
 		return false
 	}
-	// A program below the floor knows no receipts, and has to be able to read its refusal.
+	// A program below the floor may know no receipts, and has to be able to read its refusal.
 	knowsReceipts := h.kind == conn.ReceiptKind || conn.SenderLevel(h.id) >= feature.Floor
 	if receipt, due := in.receipts.Note(f); due && knowsReceipts {
 		srv.served.Begin()

@@ -71,7 +71,6 @@ type Engine struct {
 
 	shape       budget.Shape
 	leaveBudget func()
-	large       atomic.Bool // memtables may be larger than those of v0.6
 
 	written   atomic.Int64
 	staged    atomic.Int64  // bytes in staging stores

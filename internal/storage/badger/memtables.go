@@ -7,7 +7,6 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 )
 
@@ -22,23 +21,17 @@ const largestMemtable = 18 << 20
 // one gets Badger's sizes, because each table takes a descriptor and two maps.
 const maxSmallTables = 1024
 
-// AllowLargeMemtables implements storage.Durable. It holds for the databases that are opened later.
-func (e *Engine) AllowLargeMemtables() { e.large.Store(true) }
-
-// noteLarge writes into META that memtables may be large, if they may.
+// noteLarge writes into META that memtables may be large.
 func (e *Engine) noteLarge() error {
-	if !e.large.Load() || e.dir.Large() {
+	if e.dir.Large() {
 		return nil
 	}
 	return e.dir.ChangeMeta(func(m *datadir.Meta) { m.Large = true })
 }
 
-// sizedOptions returns the options of a database, in the shape that the budget and the level allow.
+// sizedOptions returns the options of a database, in the shape that the budget allows.
 func (e *Engine) sizedOptions(dir string, log badger.Logger) badger.Options {
 	o := databaseOptions(dir, log).WithMemTableSize(e.shape.Memtable)
-	if !e.large.Load() {
-		o.MemTableSize = min(o.MemTableSize, budget.NormalMemtable)
-	}
 	if e.shape.Table > 0 && tableBytes(dir) <= maxSmallTables*e.shape.Table {
 		o.BaseTableSize, o.TableSizeMultiplier = e.shape.Table, 1
 	}

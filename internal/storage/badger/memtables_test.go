@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
@@ -28,21 +27,14 @@ func refusedByV06(t *testing.T, dir string) bool {
 	return m.Format > 8
 }
 
-// A member has the memtables of v0.6 until its level allows larger ones, and it starts again.
-func TestLargeMemtablesWaitForTheLevel(t *testing.T) {
+// v0.6 would end its process on the log of a large memtable, so it must refuse the directory.
+func TestLargeMemtablesRaiseTheFormatUntilClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{Dir: t.TempDir(), MinFree: -1, Member: true, Incarnation: 1, Hooks: realSizes}
 		o.Memory = budget.New(1<<40, 0)
-		e := restarted(t, openTest(t, o), false)
-		time.Sleep(2 * renewEvery)
-		if size := memtableOf(e); size != 6<<20 || refusedByV06(t, o.Dir) {
-			t.Fatalf("below the level, a memtable has %d bytes, or v0.6 is kept out", size)
-		}
-		e.AllowLargeMemtables()
-		time.Sleep(2 * renewEvery)
-		e = restarted(t, e, false)
+		e := openTest(t, o)
 		if size := memtableOf(e); size != budget.LargeMemtable || !refusedByV06(t, o.Dir) {
-			t.Errorf("at the level, a memtable has %d bytes, or v0.6 is let in", size)
+			t.Errorf("a memtable has %d bytes, or v0.6 is let in", size)
 		}
 		if check(t, e.Close()); refusedByV06(t, o.Dir) {
 			t.Error("v0.6 is kept out of a directory without logs")
@@ -61,7 +53,7 @@ func TestRestartWithLessMemory(t *testing.T) {
 		cut  bool
 	}{{nil, false}, {nil, true}, {keys, false}} {
 		o := Options{Dir: t.TempDir(), MinFree: -1, Keys: c.keys, Hooks: realSizes}
-		o.Memory, o.LargeMemtables = budget.New(1<<40, 0), true
+		o.Memory = budget.New(1<<40, 0)
 		e := openTest(t, o)
 		count := 11_000
 		if c.cut {

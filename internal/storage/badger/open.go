@@ -75,7 +75,6 @@ func openEngine(ctx context.Context, o Options, damage error) (*Engine, error) {
 	}
 	e.shape, e.leaveBudget = o.Memory.Join()
 	e.known.Limit(o.Memory.States())
-	e.large.Store(o.LargeMemtables || o.Member && d.Meta.Large)
 	e.SetAlone(d.Meta.Alone)
 	if !o.Member && !d.Meta.Ready { // no earlier release has to open this directory
 		d.Meta.Summed = true

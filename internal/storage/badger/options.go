@@ -85,8 +85,6 @@ type Options struct {
 	Memory *budget.Host
 	// Cache limits the cache of entries. nil: that of Memory.
 	Cache *cache.Budget
-	// LargeMemtables is AllowLargeMemtables from the start.
-	LargeMemtables bool
 	// MaxPending is how many bytes may wait for their commit before Pace holds writers up. Zero: 16
 	// MiB.
 	MaxPending int64

@@ -59,9 +59,6 @@ func (r *Reopener) Reopen(ctx context.Context) error {
 		}
 	}
 	e.sums.allowed.Store(old.sums.allowed.Load())
-	if old.large.Load() {
-		e.AllowLargeMemtables()
-	}
 	e.SetAlone(old.alone.Load())
 	for s := range cluster.NumShards { // see Lock
 		old.Lock(cluster.Shard(s))

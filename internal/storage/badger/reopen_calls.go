@@ -269,6 +269,3 @@ func (r *Reopener) AllowChecksums() { r.cur.Load().AllowChecksums() }
 
 // SetAlone implements storage.Durable.
 func (r *Reopener) SetAlone(alone bool) { r.cur.Load().SetAlone(alone) }
-
-// AllowLargeMemtables implements storage.Durable.
-func (r *Reopener) AllowLargeMemtables() { r.cur.Load().AllowLargeMemtables() }

@@ -27,9 +27,6 @@ func (e *Engine) sweeper() {
 			states = share
 			e.known.Limit(share)
 		}
-		if e.o.Member {
-			_ = e.noteLarge() // for the next Open; the next turn tries again
-		}
 		e.learnIfDue()
 		e.withBase(func(c *content) {
 			c.followFlushes()

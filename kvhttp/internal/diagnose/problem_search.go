@@ -5,8 +5,6 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -20,8 +18,7 @@ const countedTexts = 100
 // longTexts are records whose words a search does not list.
 type longTexts struct {
 	rawtable.Search
-	keys     [][]byte
-	lowLevel bool // the feature level allows only a few words
+	keys [][]byte
 }
 
 // readLongTexts stops at an error, as readQueues does.
@@ -37,7 +34,7 @@ func readLongTexts(ctx context.Context, n *kv.Node, found survey.Result) (all []
 		if err != nil {
 			break
 		} else if keys != nil {
-			all = append(all, longTexts{s, keys, !hook.Has(n, feature.ManyWords)})
+			all = append(all, longTexts{s, keys})
 		}
 	}
 	return all
@@ -49,17 +46,13 @@ func (c *reportBuilder) checkLongTexts() {
 		if len(t.keys) == countedTexts {
 			count = "at least " + count
 		}
-		p := c.problem(report.VerdictWatch, "texts_too_long").
+		c.problem(report.VerdictWatch, "texts_too_long").
 			says("The table %s has %s with too many words for its search %s. The first is %.300q.",
-				t.Table.Name(), count, t.Name, t.keys[0])
-		const cost = "Such a record is found, but each search in its scope has to read it. "
-		if t.lowLevel {
-			p.advises(cost+"Feature level %d allows more words. Raise the level, and then call the "+
-				"table's method Check:", feature.ManyWords).run("level max")
-		} else {
-			p.advises(cost+"Shorten the text to %d different words, in the record or in the search's "+
-				"function. If it is that short, call the table's method Check. To see the record:",
-				tableformat.MaxWords).run("get -record", cluster.NodeID(t.keys[0]))
-		}
+				t.Table.Name(), count, t.Name, t.keys[0]).
+			advises("Such a record is found, but each search in its scope has to read it. Shorten "+
+				"the text to %d different words, in the record or in the search's function. If it "+
+				"is that short, call the table's method Check. To see the record:",
+				tableformat.MaxWords).
+			run("get -record", cluster.NodeID(t.keys[0]))
 	}
 }
