@@ -15,12 +15,11 @@ permissions:
   contents: read
 
 env:
-  CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
   SIZE: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch')
     && 'long' || '' }}
 
 jobs:
-  # Finds the steps that this change needs, or the pieces of the search.
+  # Finds the steps of the check, or the pieces of the search.
   steps:
     runs-on: ubuntu-latest
     timeout-minutes: 5
@@ -30,7 +29,7 @@ jobs:
       - &checkout
         uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # for the base of the change, and the commits that the modules require
+          fetch-depth: 0 # for the earlier releases, and the commits that the modules require
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
@@ -61,11 +60,11 @@ jobs:
     steps:
       - *checkout
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - if: matrix.step == 'clients' || matrix.step == 'examples'
+      - if: matrix.step == 'examples'
         uses: actions/setup-node@v5
         with:
           node-version: 20
-      - if: matrix.step == 's3' || matrix.step == 'questions' || matrix.step == 'deployment'
+      - if: matrix.step == 'deployment'
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

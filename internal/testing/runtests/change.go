@@ -13,23 +13,15 @@ import (
 	"strings"
 )
 
-// change is the difference between a commit and the working tree.
-type change struct {
-	files []string   // relative to the top of the repository
-	tests []testFunc // all that are in these files
-}
-
 type testFunc struct {
-	dir     string // absolute
-	name    string
-	differs bool // the function itself is new or has changed
-	slow    bool // it is marked so, or is in a module whose tests start programs
+	dir  string // absolute
+	name string
+	slow bool // it is marked so, or is in a module whose tests start programs
 }
 
 var (
 	testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
-	// These comments change what is built or tested.
-	directive     = regexp.MustCompile(`^//go:`)
+	// These comments change what is tested.
 	exampleOutput = regexp.MustCompile(`(?i)^// *(unordered )?output:`)
 	// These modules do not mark their tests, most of which run in real time.
 	slowModule = regexp.MustCompile(`^(examples|contrib|kvprom|internal/(bench|testing/chaos))/`)
@@ -37,7 +29,8 @@ var (
 	sizeMark = regexp.MustCompile(`\ttestsize\.(Slow|RealTime)\(t\)\n`)
 )
 
-func readChange(base string) (*change, error) {
+// changedTests returns the tests of the working tree that a commit lacks, or has with other code.
+func changedTests(base string) (tests []testFunc, _ error) {
 	top, err := output("git", "rev-parse", "--show-toplevel")
 	if err != nil {
 		return nil, err
@@ -50,29 +43,23 @@ func readChange(base string) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &change{}
 	for _, file := range strings.FieldsFunc(edited+added, func(r rune) bool { return r == 0 }) {
-		if !strings.HasSuffix(file, ".go") {
-			c.files = append(c.files, file)
+		if !strings.HasSuffix(file, "_test.go") {
 			continue
 		}
 		// A file that is missing on one side counts as empty there.
 		path := filepath.Join(top, file)
 		was, _ := output("git", "show", base+":"+file)
 		is, _ := os.ReadFile(path)
-		if code(was) == code(string(is)) {
-			continue
-		}
-		c.files = append(c.files, file)
-		if strings.HasSuffix(file, "_test.go") {
-			before := testsIn(was)
-			for name, now := range testsIn(string(is)) {
-				c.tests = append(c.tests, testFunc{dir: filepath.Dir(path), name: name,
-					differs: now.code != before[name].code, slow: now.slow || slowModule.MatchString(file)})
+		before := testsIn(was)
+		for name, now := range testsIn(string(is)) {
+			if now.code != before[name].code {
+				slow := now.slow || slowModule.MatchString(file)
+				tests = append(tests, testFunc{filepath.Dir(path), name, slow})
 			}
 		}
 	}
-	return c, nil
+	return tests, nil
 }
 
 // code returns the tokens of Go source, without the comments that have no effect.
@@ -83,10 +70,10 @@ func code(source string) string {
 	for inOutput := false; ; {
 		_, kind, text := s.Scan()
 		inOutput = kind == token.COMMENT && (inOutput || exampleOutput.MatchString(text))
-		switch {
-		case kind == token.EOF:
+		if kind == token.EOF {
 			return out.String()
-		case kind != token.COMMENT, inOutput, directive.MatchString(text):
+		}
+		if kind != token.COMMENT || inOutput {
 			fmt.Fprintln(&out, kind, text)
 		}
 	}

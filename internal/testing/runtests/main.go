@@ -14,23 +14,17 @@ func main() {
 	}
 }
 
-func run(args []string, out io.Writer) (err error) {
+func run(args []string, out io.Writer) error {
 	r := runner{out: out, reports: os.Getenv("CI_REPORTS")}
-	if base := os.Getenv("CI_BASE"); base != "" {
-		if r.change, err = readChange(base); err != nil {
-			return err
-		}
-	}
 	switch {
+	case r.reports == "":
+		return errors.New("CI_REPORTS must name a folder for the results")
 	case len(args) > 0 && args[0] == "test":
 		return r.test(args[1:])
-	case len(args) > 0 && args[0] == "repeat" && r.change != nil:
-		return r.repeat(args[1:])
-	case len(args) == 1 && args[0] == "changed" && r.change != nil:
-		for _, file := range r.change.files {
-			fmt.Fprintln(out, file)
-		}
-		return nil
+	case len(args) > 0 && args[0] == "skipped":
+		return r.skipped(args[1:])
+	case len(args) > 1 && args[0] == "repeat":
+		return r.repeat(args[1], args[2:])
 	}
-	return errors.New("usage: CI_BASE=COMMIT runtests changed | test ARG… | repeat ARG…")
+	return errors.New("usage: runtests test ARG… | skipped FLAG… | repeat COMMIT FLAG…")
 }

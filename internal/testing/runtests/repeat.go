@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -16,16 +15,20 @@ const (
 	slowCost = 100
 )
 
-// repeat runs each new or changed test as often as its share of the budget allows, and at least once.
-func (r *runner) repeat(flags []string) error {
+// repeat runs each test that differs from that of a commit, as often as its share of the budget
+// allows, and at least once.
+func (r *runner) repeat(base string, flags []string) error {
+	tests, err := changedTests(base)
+	if err != nil {
+		return err
+	}
 	list, err := output("go", "list", "-e", "-f={{.Dir}}", "./...")
 	if err != nil {
 		return err
 	}
 	dirs := strings.Split(list, "\n")
-	tests := slices.DeleteFunc(slices.Clone(r.change.tests), func(f testFunc) bool {
-		return !f.differs || !slices.Contains(dirs, f.dir)
-	})
+	tests = slices.DeleteFunc(tests, func(f testFunc) bool { return !slices.Contains(dirs, f.dir) })
+	flags = slices.Concat(flags, []string{"-failfast"})
 	batches := map[string]map[int][]string{} // by package and number of runs
 	for _, f := range tests {
 		runs := budget / len(tests)
@@ -40,20 +43,14 @@ func (r *runner) repeat(flags []string) error {
 	}
 	for _, dir := range slices.Sorted(maps.Keys(batches)) {
 		for _, runs := range slices.Sorted(maps.Keys(batches[dir])) {
-			results, err := goTest(only(flags, dir, runs, batches[dir][runs]...)...)
+			results, err := goTest(only(flags, dir, runs, batches[dir][runs])...)
 			if err != nil {
 				return err
 			}
-			if err := r.showFailures(results); err != nil {
+			if err := r.judge(results); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-// only returns the arguments with which go test runs some tests of one package count times.
-func only(flags []string, pkg string, count int, names ...string) []string {
-	return slices.Concat(flags, []string{"-run=^(" + strings.Join(names, "|") + ")$",
-		fmt.Sprint("-count=", count), "-failfast", pkg})
 }

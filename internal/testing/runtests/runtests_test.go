@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,7 +44,6 @@ func enterRepository(t *testing.T, edit string) (read func(name string) string) 
 	reports := t.TempDir()
 	t.Chdir(t.TempDir())
 	t.Setenv("GOFLAGS", "-trimpath")
-	t.Setenv("CI_BASE", "HEAD")
 	t.Setenv("CI_REPORTS", reports)
 	t.Setenv("RUNS", filepath.Join(reports, "runs"))
 	_, err := output("bash", "-ec", `git init -q; echo 'module p' >go.mod; echo "$0" >p_test.go
@@ -59,22 +59,47 @@ func enterRepository(t *testing.T, edit string) (read func(name string) string) 
 	}
 }
 
-func TestChangedFiles(t *testing.T) {
+func TestChangedTests(t *testing.T) {
 	testsize.RealTime(t)
 	for edit, want := range map[string]string{
 		"":                                   "",
 		"replace return 'return // comment'": "",
-		"replace 0o600 0o644":                "p_test.go\n",
-		"replace '// a' '// b'":              "p_test.go\n",
-		"echo //go:generate x >>p_test.go":   "p_test.go\n",
-		"git mv p_test.go q_test.go":         "p_test.go\nq_test.go\n",
-		"touch 'new file'":                   "new file\n",
+		"replace 0o600 0o644":                "TestA",
+		"replace '// a' '// b'":              "Example",
+		"git mv p_test.go q_test.go":         "Example TestA",
+		"touch 'new file'":                   "",
 	} {
 		t.Run("", func(t *testing.T) {
 			enterRepository(t, edit)
+			tests, err := changedTests("HEAD")
+			var names []string
+			for _, f := range tests {
+				names = append(names, f.name)
+			}
+			if slices.Sort(names); err != nil || strings.Join(names, " ") != want {
+				t.Errorf("after %q: %q, %v; want %q", edit, names, err, want)
+			}
+		})
+	}
+}
+
+// A second package has a TestA too, which runs only if it is selected, or never.
+func TestEachTestRunsOnce(t *testing.T) {
+	testsize.RealTime(t)
+	for skips, passes := range map[string]bool{`f.Value.String() == ""`: true, "f != nil": false} {
+		t.Run("", func(t *testing.T) {
+			read := enterRepository(t, `mkdir q; echo 'package q; import ("flag"; "testing")
+				func TestA(t *testing.T) {
+					if f := flag.Lookup("test.run"); `+skips+` { t.SkipNow() }
+				}' >q/q_test.go`)
 			var out strings.Builder
-			if err := run([]string{"changed"}, &out); err != nil || out.String() != want {
-				t.Errorf("after %q: %q, %v; want %q", edit, &out, err, want)
+			if err := run([]string{"test", "./..."}, &out); err != nil {
+				t.Fatalf("%v\n%s", err, &out)
+			}
+			err := run([]string{"skipped"}, &out)
+			ran := strings.Count(read("results"), "p/q\tTestA") == 1
+			if (err == nil) != passes || ran != passes || read("runs") != "x" {
+				t.Errorf("got %v, and these results:\n%s", err, read("results"))
 			}
 		})
 	}
@@ -94,8 +119,8 @@ func TestOneFailureFailsTheCommand(t *testing.T) {
 		"exits":           {"test .", "", "<1>", "exit", 1, false},
 		"does not build":  {"test .", "echo 'package p; var _ = x' >p.go", "", "", 0, false},
 		"is not there":    {"test -run=TestB .", "", "", "", 0, false},
-		"is repeated":     {"repeat", edited, "<20>", "too late", 20, false},
-		"is not repeated": {"repeat", "echo 'func f() {}' >>p_test.go", "", "", 0, true},
+		"is repeated":     {"repeat HEAD", edited, "<20>", "too late", 20, false},
+		"is not repeated": {"repeat HEAD", "echo 'func f() {}' >>p_test.go", "", "", 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			read := enterRepository(t, c.edit)
