@@ -2,8 +2,13 @@ package kvqueue
 
 import (
 	"fmt"
+	"math/bits"
 	"runtime"
 	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
@@ -22,17 +27,51 @@ func (c *consumer) about(token string, more ...any) []any {
 }
 
 func (c *consumer) logDeath(token string) {
-	hook.NodeOf(c.node).Logger().Error("a job is dead", c.about(token)...)
+	c.log(&c.deaths, hclog.Error, "a job is dead", c.about(token))
 }
 
 func (c *consumer) logPanic(token, place string) {
-	hook.NodeOf(c.node).Logger().Error("a job's handler has panicked", c.about(token, "at", place)...)
+	c.log(&c.panics, hclog.Error, "a job's handler has panicked", c.about(token, "at", place))
 }
 
 func (c *consumer) logOverdue(token string) {
 	const text = "a job is overdue, and still runs"
 	c.options.Logger.Warn(text, "job", rawqueue.IDOf(token))
-	hook.NodeOf(c.node).Logger().Warn(text, c.about(token, "after", c.overdueAfter())...)
+	c.log(&c.overdues, hclog.Warn, text, c.about(token, "after", c.overdueAfter()))
+}
+
+// log writes the first events of an hour, and then only each that doubles their count. One bug can
+// fail every job of a queue, and the status and the page of jobs have them all.
+func (c *consumer) log(events *hourlyCount, level hclog.Level, text string, args []any) {
+	count := events.add(c.age())
+	if count >= loggedInFull {
+		if bits.OnesCount(count) != 1 {
+			return
+		}
+		args = append(args, "this_hour", count, "next_line_at", 2*count)
+	}
+	hook.NodeOf(c.node).Logger().Log(level, text, args...)
+}
+
+// loggedInFull is a power of two, so that the last line before a gap announces it.
+const loggedInFull = 8
+
+// hourlyCount counts events of one kind for an hour from the first, and then begins again.
+type hourlyCount struct {
+	mu    sync.Mutex
+	until time.Duration // an age of the consumer
+	count uint
+}
+
+// add counts an event, and returns its number within the hour.
+func (h *hourlyCount) add(age time.Duration) uint {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if age >= h.until {
+		h.until, h.count = age+time.Hour, 0
+	}
+	h.count++
+	return h.count
 }
 
 // placeOfPanic returns the file and the line that have panicked. The deferred function that

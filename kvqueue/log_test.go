@@ -125,6 +125,43 @@ func TestDeathsAndPanicsAreInTheLogAndTheStatus(t *testing.T) {
 	})
 }
 
+func TestAFloodOfFailuresGivesFewLines(t *testing.T) {
+	logged(t, func(t *testing.T, n *kv.Node, log *nodeLog) {
+		tries := testsize.Pick(100, 10_000, 10_000)
+		q := New[int]("q", Options{Tries: tries, Lease: time.Hour,
+			Backoff: func(int) time.Duration { return 0 }})
+		put(t, n, q, 0)
+		var last sync.WaitGroup
+		last.Add(1)
+		work(n, q, 1, func(_ context.Context, j *Job[int]) error {
+			if j.Last {
+				last.Done()
+			}
+			panic("a slip")
+		})
+		last.Wait()
+		time.Sleep(time.Second)
+		log.has(t, "panicked", "this_hour=64 next_line_at=128")
+		log.has(t, "is dead") // one kind does not hide another
+		log.mu.Lock()
+		if lines := strings.Count(log.text.String(), "panicked"); lines > 20 || lines > tries/8 {
+			t.Errorf("%d tries gave %d lines", tries, lines)
+		}
+		log.mu.Unlock()
+	})
+}
+
+func TestTheCountOfLinesBeginsAgainEachHour(t *testing.T) {
+	var events hourlyCount
+	var got []uint
+	for _, minute := range []time.Duration{0, 59, 61, 120, 121} {
+		got = append(got, events.add(minute*time.Minute))
+	}
+	if want := []uint{1, 2, 1, 2, 1}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestATryWithoutTimeoutIsOverdueAfterAnHour(t *testing.T) {
 	testsize.Slow(t)
 	logged(t, func(t *testing.T, n *kv.Node, log *nodeLog) {

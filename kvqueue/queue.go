@@ -47,6 +47,7 @@ type Options struct {
 	Grace time.Duration
 	// Logger receives failed tries, lost leases and errors of the store. Default: no such log.
 	// Jobs that die, panic or are overdue are in the node's log in any case, without their errors.
+	// After the first eight of a kind in an hour, that log has only the 16th, the 32nd and so on.
 	Logger *slog.Logger
 	// Tracer carries the trace of a call of Put to the tries of its job. Default: none.
 	Tracer Tracer
