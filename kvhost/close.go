@@ -52,6 +52,10 @@ func (h *Host) Close() error {
 }
 
 func (h *Host) shutdown() error {
+	// If all hosts stop together, the others may be gone before the parts of this one have ended.
+	for _, n := range h.Nodes() {
+		hook.NodeOf(n).ExpectShutdown()
+	}
 	h.stopParts()
 	hook.EndTasks(context.Background(), h.node)
 	began := time.Now()

@@ -10,7 +10,7 @@
 // the background, for programs that have work of their own before the host is ready.
 //
 // A host that Peers lists is a peer: it bootstraps the cluster, and votes. Every host with a
-// directory can hold copies, and runs one node for each. Package kvbalance decides which. With
+// directory can hold copies, and runs one node for each. The hosts decide which. With
 // Options.Spread, a new host takes its share of the data by itself, and Drain empties a host that
 // is to go.
 //

@@ -37,7 +37,7 @@ func runHost(ctx context.Context, id, dir, operators string, peers []string) err
 	},
 		kvhost.Serve(":8080", kvhttp.AdminOptions{}, routes),
 		kvhost.Serve(operators, kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, pages),
-		archive{kvarchive.Dir("/mnt/archive")}) // one directory that all hosts share
+		kvarchive.Part(kvarchive.Dir("/mnt/archive"), kvarchive.Options{})) // shared by all hosts
 	if err != nil {
 		return err
 	}
@@ -46,15 +46,6 @@ func runHost(ctx context.Context, id, dir, operators string, peers []string) err
 }
 
 func pages(n *kv.Node) http.Handler { return http.StripPrefix("/status", kvhttp.Status(n)) }
-
-// archive is a part of your own: the host calls Run once all parts are prepared.
-type archive struct{ store kvarchive.Store }
-
-func (archive) Prepare(context.Context, *kv.Node) error { return nil }
-
-func (a archive) Run(ctx context.Context, n *kv.Node) error {
-	return kvarchive.Run(ctx, n, a.store, kvarchive.Options{})
-}
 
 // parts are the tables, workers and periodic jobs of the service.
 var parts []kv.Part

@@ -93,6 +93,7 @@ func Open(ctx context.Context, o Options) (*Host, error) {
 	}
 	h := &Host{cfg: cfg, nodes: map[int]*kv.Node{}, contacts: map[string]contact{},
 		paths: map[string]path{}}
+	h.parts.expect(cfg.Parts)
 	h.shared.Budget = config.NewBudget(cfg.Node.SyncBytesPerSecond)
 	h.shared.Memory = budget.New(cfg.Node.MemoryBudget, cfg.Node.CacheBytes)
 	h.shared.Copies = new(sync.Map)

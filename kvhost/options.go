@@ -65,9 +65,6 @@ type Options struct {
 	// its directory may be a copy of one that is still in use. So move the peers all at once, or one
 	// in each round of restarts. For copies, see docs/tasks/staging.md.
 	Peers []string
-	// WaitForAllPeers has no effect: the peers always found a cluster only when every one of them
-	// answers and is empty. A cluster that exists needs only a majority.
-	WaitForAllPeers bool
 	// Copies is how many hosts hold each entry. Default: 3, or the number of peers if that is less,
 	// or Node.MinInSync if that is more.
 	//
@@ -116,8 +113,9 @@ type Options struct {
 	// makes requests. Until the level rises, hosts can go back. Afterwards older releases are
 	// refused, for good. Status.Upgrade says what the level waits for.
 	//
-	// If the peers have different values, the shortest applies. Default: only an operator raises
-	// the level, with `kvctl level max`. A new cluster needs neither.
+	// Default: an hour with Start and Recommended, and never with Open alone. A negative value also
+	// means never: only an operator raises the level then, with `kvctl level max`. Give it to all
+	// peers, because the shortest time of any peer applies. A new cluster has the highest level.
 	RaiseLevelAfter time.Duration
 	// Secret is what all hosts and workers share, for mutual TLS without files. Whoever has it can
 	// read and change all data. It may be a list, by which a running cluster gets a secret or changes
@@ -136,7 +134,8 @@ type Options struct {
 	// worker a transport with an ID of its own. The host does not close the transport. Tests get a
 	// whole cluster from kvtest.NewHosts.
 	Transport transport.Transport
-	// Log receives the log of all parts. Default: no log.
+	// Log receives the log of all parts. Default: Start logs warnings and errors to slog.Default(),
+	// and Open logs nothing. For silence, give slog.New(slog.DiscardHandler).
 	Log *slog.Logger
 	// Logger takes the place of Log in a program that logs with hclog. Set only one of them.
 	Logger hclog.Logger
@@ -154,7 +153,8 @@ type Options struct {
 	Node kv.Options
 	// Parts are the tables, workers, periodic jobs and servers of the service, in any order. Once
 	// the store is ready, the host prepares them in turn, through any outage. Only then does it let
-	// them run. Ready waits for that, and Close stops them.
+	// them run. Ready waits for that, and so does the goal "healthy" of the cluster's status. Close
+	// stops them.
 	Parts []kv.Part
 }
 
@@ -350,8 +350,6 @@ func (c *settings) checkGrowth() error {
 		return invalid("Options.ID is %q, which names a node of host %q", c.ID, host)
 	case c.SplitFloor < 0 || c.GoneAfter < 0:
 		return invalid("Options.SplitFloor or Options.GoneAfter is negative")
-	case c.RaiseLevelAfter < 0:
-		return invalid("Options.RaiseLevelAfter is negative")
 	case len(c.Zone) > cluster.MaxName || names.Check(c.Zone) != nil:
 		return invalid("Options.Zone is %.300q; give a name of at most %d bytes", c.Zone,
 			cluster.MaxName)

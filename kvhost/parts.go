@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -22,11 +23,6 @@ const (
 	// preparePause lies between two tries of a Prepare.
 	preparePause = 250 * time.Millisecond
 )
-
-// runner is a part with lasting work.
-type runner interface {
-	Run(context.Context, *kv.Node) error
-}
 
 // listener is a part that Serve has made. Behind these two interfaces, an HTTP server is linked
 // only into programs that have one.
@@ -76,8 +72,35 @@ func (c *settings) checkParts() error {
 		if f, isFunc := p.(kv.PartFunc); p == nil || isFunc && f == nil {
 			return invalid("part %d of %d is nil", i+1, len(c.Parts))
 		}
+		_, runs := p.(kv.Runner)
+		if !runs && reflect.PointerTo(reflect.TypeOf(p)).Implements(reflect.TypeFor[kv.Runner]()) {
+			return invalid("part %d of %d (%T) would never run, because its Run has a pointer "+
+				"receiver; list a pointer to it", i+1, len(c.Parts), p)
+		}
 	}
 	return nil
+}
+
+// expect marks the parts as pending. It precedes the first node, which may be surveyed at once.
+func (p *parts) expect(list []kv.Part) {
+	if len(list) > 0 {
+		p.pending.Store(&partError{what: "its parts are not prepared yet", cause: kv.ErrRecovering})
+	}
+}
+
+// summary tells a survey why the parts do not serve. The status pages ask for no login, so it has
+// no causes.
+func (p *parts) summary() (failed, pending string) {
+	if e := p.failed.Load(); e != nil {
+		return e.what, ""
+	}
+	if p.closing.Load() {
+		return "", "it is stopping"
+	}
+	if e := p.pending.Load(); e != nil {
+		return "", e.what
+	}
+	return "", ""
 }
 
 // failure returns the error of the first part that has failed for good, or nil.
@@ -118,7 +141,6 @@ func (h *Host) startParts() error {
 		return nil
 	}
 	p := &h.parts
-	p.pending.Store(&partError{what: "its parts are not prepared yet", cause: kv.ErrRecovering})
 	p.tasks = wait.NewTasks()
 	for _, part := range h.cfg.Parts {
 		if l, listens := part.(listener); listens {
@@ -197,7 +219,7 @@ func (h *Host) awaitStore(ctx context.Context) error {
 func (h *Host) runParts() {
 	p := &h.parts
 	for i, part := range h.cfg.Parts {
-		r, runs := part.(runner)
+		r, runs := part.(kv.Runner)
 		if !runs {
 			continue
 		}

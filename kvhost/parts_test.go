@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvqueue"
 )
 
@@ -157,6 +158,75 @@ func TestFailedRunFailsLivez(t *testing.T) {
 				c.Errorf("%s answers %d %s", path, w.Code, text)
 			}
 		}
+	})
+}
+
+// pointerRunner has Run only as a pointer.
+type pointerRunner struct{ runs chan struct{} }
+
+func (pointerRunner) Prepare(context.Context, *kv.Node) error { return nil }
+
+func (p *pointerRunner) Run(context.Context, *kv.Node) error {
+	close(p.runs)
+	return nil
+}
+
+// otherRun has a Run that is for the service to call.
+type otherRun struct{ kv.Part }
+
+func (*otherRun) Run() {}
+
+func TestAPartThatWouldNeverRunIsRefused(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		part := pointerRunner{make(chan struct{})}
+		for _, value := range []kv.Part{part, struct{ pointerRunner }{part}} {
+			_, err := Start(c.within(time.Minute), c.loneOptions(), value)
+			fails(c.T, err, kv.ErrInvalid, "pointerRunner", "list a pointer")
+		}
+		c.startAlone(&part, otherRun{part}, &otherRun{part})
+		<-part.runs
+	})
+}
+
+func TestTheArchiveIsAPart(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		store := kvarchive.Dir(c.TempDir())
+		for _, wrong := range []kv.Part{kvarchive.Part(nil, kvarchive.Options{}),
+			kvarchive.Part(store, kvarchive.Options{Every: time.Nanosecond})} {
+			_, err := Start(c.within(time.Minute), c.loneOptions(), wrong)
+			fails(c.T, err, kv.ErrInvalid, "cannot be prepared")
+		}
+		h := c.startAlone(kvarchive.Part(store, kvarchive.Options{Name: "own"}))
+		c.until("the archive has a cut", func() bool {
+			a := h.Node().Status().Archive
+			return a.Name == "own" && !a.LastCut.IsZero()
+		})
+	})
+}
+
+func TestTheStatusKnowsOfParts(t *testing.T) {
+	withHosts(t, func(c *hosts) {
+		prepared, broken := make(chan struct{}), make(chan struct{})
+		c.adjust = func(o *Options) {
+			if o.ID != "c" {
+				return
+			}
+			o.Parts = []kv.Part{
+				kv.PartFunc(func(context.Context, *kv.Node) error { <-prepared; return nil }),
+				running(func(context.Context, *kv.Node) error {
+					<-broken
+					return errors.New("ann@example.com is broken")
+				}),
+			}
+		}
+		c.open(c.options("c"))
+		c.start("a", "b")
+		c.finds("a", `Verdict:busy.*InSync:true Healthy:false Settled:false Problems:\[\].*`+
+			`c is not ready: part 1 of 2 \S+ is being prepared`)
+		close(prepared)
+		c.finds("a", allIsWell)
+		close(broken)
+		c.finds("a", `Verdict:watch.*Healthy:false.*part_failed.*part 2 of 2 \S+ has ended\. `)
 	})
 }
 

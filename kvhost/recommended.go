@@ -6,8 +6,8 @@ import (
 )
 
 // Recommended returns o with a RaiseLevelAfter of an hour, unless o has one or has no Dir. An
-// upgrade then becomes final by itself. That is no default, because it ends the way back to the
-// last release. [Start] calls Recommended.
+// upgrade then becomes final by itself, which ends the way back to the last release. A negative
+// RaiseLevelAfter stays, and leaves that step to an operator. [Start] calls Recommended.
 func Recommended(o Options) Options {
 	if o.Dir != "" {
 		o.RaiseLevelAfter = cmp.Or(o.RaiseLevelAfter, time.Hour)

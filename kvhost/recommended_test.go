@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func TestRecommendedFillsOnlyWhatIsUnset(t *testing.T) {
@@ -28,6 +30,14 @@ func TestRecommendedFillsOnlyWhatIsUnset(t *testing.T) {
 	if got := Recommended(peer); got.RaiseLevelAfter != time.Minute {
 		t.Errorf("got %+v, want the option that was set", got)
 	}
+}
+
+func TestANegativeTimeLeavesTheLevelToAnOperator(t *testing.T) {
+	testsize.Slow(t)
+	withHosts(t, func(c *hosts) {
+		c.upgraded("97ee58f1", Recommended(Options{Dir: "d", RaiseLevelAfter: -1}).RaiseLevelAfter)
+		c.levelAfter(15*time.Second, feature.Floor, "") // no clock runs
+	})
 }
 
 func TestAHostLogsToSlog(t *testing.T) {

@@ -3,7 +3,9 @@ package kvhost
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -19,21 +21,39 @@ const operatorPoll = 250 * time.Millisecond
 // Start fails with the error of a part, and with those for which Ready returns early. But if a
 // [Serve] has a token, it waits on while the store needs an operator, so that kvctl can get in.
 // The log and `kvctl status` then say what to do.
+//
+// Without Options.Log and Options.Logger, the host logs warnings and errors to slog.Default(). An
+// ordinary start or stop has none. A start that takes ten seconds logs what it waits for, and
+// repeats that about once a minute.
 func Start(ctx context.Context, o Options, parts ...kv.Part) (*Host, error) {
 	o.Parts = slices.Concat(o.Parts, parts)
+	if o.Log == nil && o.Logger == nil {
+		o.Log = slog.New(warningsOnly{slog.Default().Handler()})
+	}
 	h, err := Open(ctx, Recommended(o))
 	if err != nil {
 		return nil, err
 	}
-	err = h.Ready(ctx)
+	if err := h.awaitStart(ctx); err != nil {
+		return nil, errors.Join(err, h.Close())
+	}
+	return h, nil
+}
+
+// awaitStart is Ready, but it logs a long wait, and also waits for an operator who can get in.
+func (h *Host) awaitStart(ctx context.Context) error {
+	var logging sync.WaitGroup
+	defer logging.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	logging.Go(func() { h.logSlowStart(ctx) })
+
+	err := h.Ready(ctx)
 	for err != nil && ctx.Err() == nil && h.awaitsOperator(err) {
 		sleep(ctx, operatorPoll)
 		err = h.Ready(ctx)
 	}
-	if err != nil {
-		return nil, errors.Join(err, h.Close())
-	}
-	return h, nil
+	return err
 }
 
 // awaitsOperator reports whether kvctl can reach the host, and may end an error of Ready.

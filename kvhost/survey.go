@@ -9,8 +9,10 @@ import (
 	"github.com/hessonite/kv/internal/survey"
 )
 
-// planSummary tells a survey what the planner has left to do, which the view does not show.
+// planSummary tells a survey what the planner and the parts have left to do, which the view does
+// not show.
 func (h *Host) planSummary() (p survey.Plan) {
+	p.PartFailed, p.PartPending = h.parts.summary()
 	last := kvbalance.LastRound(h)
 	if last == nil { // the host is opening
 		return p

@@ -50,7 +50,7 @@ func run(ctx context.Context, c config) error {
 			kvhost.Serve(c.ops, admin, operators(c.password, metrics)))
 	}
 	if c.archive != nil {
-		all = append(all, archive{c.archive, c.cuts})
+		all = append(all, kvarchive.Part(c.archive, c.cuts))
 	}
 	h, err := kvhost.Start(ctx, c.host, all...)
 	if err != nil {
@@ -59,18 +59,6 @@ func run(ctx context.Context, c config) error {
 	measure(metrics, h)
 	<-ctx.Done()
 	return h.Close() // requests finish, running jobs go back to their queue, and primaries hand over
-}
-
-// archive is the part that keeps a continuous backup.
-type archive struct {
-	store kvarchive.Store
-	cuts  kvarchive.Options
-}
-
-func (archive) Prepare(context.Context, *kv.Node) error { return nil }
-
-func (a archive) Run(ctx context.Context, n *kv.Node) error {
-	return kvarchive.Run(ctx, n, a.store, a.cuts)
 }
 
 // post sends an event to an endpoint. It follows no redirect.

@@ -74,6 +74,9 @@ func (i *incidents) of(t replica.Transition) (msg, remedy string) {
 	return "", ""
 }
 
+// ExpectShutdown tells the node that its host has begun to stop. That only changes what it logs.
+func (n *Node) ExpectShutdown() { n.Operator.shuttingDown.Store(true) }
+
 // incidentLevel is the level of an incident that other hosts cause. A node that is shutting down
 // expects such incidents, because the others may be stopping too.
 func (n *Node) incidentLevel() hclog.Level {

@@ -21,7 +21,7 @@ type operator struct {
 	handing   atomic.Pointer[handOver]   // the hand-over that this node is carrying out
 	handed    atomic.Uint64              // the epoch of the last hand-over that was begun
 
-	shuttingDown atomic.Bool // HandOverAll was called
+	shuttingDown atomic.Bool // HandOverAll or ExpectShutdown was called
 
 	// failedPlan is the plan of a split that has failed, until it is withdrawn.
 	failedPlan atomic.Pointer[cluster.PlanSplit]

@@ -173,13 +173,17 @@ type Change struct {
 	Took     time.Duration // negative: not known
 }
 
-// Plan is the outcome of the last round of a host's planner.
+// Plan is the outcome of the last round of a host's planner, and the state of the host's parts.
 type Plan struct {
 	Next     string   // the reason of the first step or wait that is left
 	Stranded string   // why a copy has no place
 	Err      string   // why a step has failed
 	Gone     []string `json:",omitempty"` // hosts that have been silent for GoneAfter
 	Upgrade  string   `json:",omitempty"` // see kvhost.Status
+
+	// At most one of these says why the parts do not serve. Earlier releases send neither.
+	PartFailed  string `json:",omitempty"` // until the host restarts
+	PartPending string `json:",omitempty"` // while it starts or stops
 }
 
 // IsLink reports whether a page may link to s, and show it to anybody.

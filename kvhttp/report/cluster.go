@@ -20,7 +20,8 @@ type ClusterReport struct {
 	// every voter votes. A rolling restart may go on to the next process. A member counts too if it
 	// follows, and is sidelined only for its distance.
 	InSync bool `json:"in_sync"`
-	// Healthy means that the other nodes answer too, and that no problem has VerdictAct.
+	// Healthy means that the other nodes answer too, that the parts of all hosts run, and that no
+	// problem has VerdictAct.
 	Healthy bool `json:"healthy"`
 	// Settled means that no work is under way or planned.
 	Settled bool `json:"settled"`
@@ -176,7 +177,8 @@ type ClusterVoter struct {
 
 // ClusterWork is something that is under way, and ends by itself.
 type ClusterWork struct {
-	// Kind is "sync", "index", "move", "split", "drain", "handover", "failover", "voter" or "plan".
+	// Kind is "sync", "index", "move", "split", "drain", "handover", "failover", "voter", "plan" or
+	// "parts".
 	Kind        string  `json:"kind"`
 	Text        string  `json:"text"`
 	Group       string  `json:"group"`

@@ -233,7 +233,7 @@ func (c *reportBuilder) conclude() {
 	r.Serving = r.Slots.Served == r.Slots.Total
 	r.InSync = r.Serving && c.inSync()
 	r.Healthy = r.InSync && r.Verdict != report.VerdictAct && !c.has("no_answer") &&
-		!c.has("unknown_node")
+		!c.has("unknown_node") && !slices.ContainsFunc(c.ids, c.partsAreDown)
 	plan := c.plan()
 	r.Settled = r.Healthy && len(r.Work) == 0 && plan.Next == "" && plan.Stranded == ""
 	all, sick := words.Count(r.Slots.Total, "slot"), c.sickHosts()

@@ -37,6 +37,7 @@ func (c *reportBuilder) listWork() {
 	if next != "" && len(c.out.Work) == 0 && !c.View.Placement.Paused && c.inSync() {
 		c.work("plan", cluster.Group{}, "", -1, "next: %s", next)
 	}
+	c.listParts()
 }
 
 func (c *reportBuilder) work(kind string, g cluster.Group, id cluster.NodeID, percent float64,

@@ -30,6 +30,7 @@ func (c *reportBuilder) findProblems() {
 	}
 	c.adviseOneForce()
 	c.checkSilent()
+	c.checkParts()
 	for _, id := range c.ids {
 		c.checkNode(id)
 		c.checkSpace(id)

@@ -87,6 +87,15 @@ func TestProblemsOfRareStates(t *testing.T) {
 			c.losePower()
 			c.b = survey.Answer{Err: os.ErrClosed}
 		},
+		`Verdict:busy.*Healthy:false Settled:false Problems:\[\].*Kind:parts Text:b is not ready: x`: func(c c) {
+			c.b.Plan.PartPending = "x"
+		},
+		"Verdict:watch.*Healthy:false.*part_failed.*on host b. Cause: x": func(c c) {
+			c.b.Plan.PartFailed = "x"
+		},
+		"Verdict:act.*part_failed.*No other host is ready": func(c c) {
+			c.a.Plan.PartPending, c.b.Plan.PartFailed = "x", "x"
+		},
 		"few_voters":         func(c c) { c.Quorum.Voters = c.Quorum.Voters[:2] },
 		"move_failed":        func(c c) { c.b.Plan.Err = "why" },
 		"low_level":          func(c c) { c.a.MaxLevel, c.b.MaxLevel = 1, 1 },
