@@ -11,7 +11,7 @@
 //
 // Each entry has a request.Use. Requests whose use goes with it pass the entry: additions pass
 // additions, for instance. The table also keeps what snapshots need of overwritten entries.
-// If it has too many ranges, it breaks a run that has many (ranges.go).
+// If it has too many ranges, it breaks a run that is old, or has many (ranges.go).
 //
 // Two rules only save runs. The calls of a node take turns on a key over which runs keep losing
 // (busy.go, baton.go), and a run that has locked ahead may finish before an older one (grace.go).

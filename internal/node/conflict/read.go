@@ -116,7 +116,7 @@ func (rd *Read) tryEnter() (*Wait, error) {
 		t.breakAll([]*holder{&rd.run.holder})
 	}
 	if rd.scope.span != nil && rd.place == nil && !rd.run.broken {
-		t.makeRoom(&rd.run.holder)
+		t.makeRoom(&rd.run.holder, rd.scope.span)
 	}
 	if rd.run.broken {
 		return nil, rd.run.loss()
