@@ -239,6 +239,8 @@ func Once(id RequestID) WriteOption { return once(id) }
 // Add counts once, even if it has to be sent again in a failover: it draws an ID by itself. After
 // ErrUnconfirmed it has counted once or not at all; pass Once to be able to find out. With AckLocal
 // it draws no ID and is sent once, which is cheaper.
+//
+// It asks for the outcome until the deadline of ctx, or for Options.Patience if there is none.
 func (n *Node) Add(ctx context.Context, key []byte, delta int64, opts ...WriteOption) (int64, error) {
 	ctx, c := n.newCall(ctx, "Add", key)
 	defer c.recycle()
@@ -267,7 +269,7 @@ func (n *Node) Add(ctx context.Context, key []byte, delta int64, opts ...WriteOp
 //
 // If another writer changes the key first, f runs again. So f must have no effect except on b, and
 // on variables that it sets anew each time. What its last run has added happens once, also in a
-// failover. After ErrUnconfirmed it has happened once or not at all.
+// failover. After ErrUnconfirmed it has happened once or not at all. Update waits as long as Add.
 //
 // An error of f is returned as it is, and nothing has happened. If a condition that f has added is
 // not met, Update fails with ErrConflict.

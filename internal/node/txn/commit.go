@@ -314,11 +314,15 @@ func (c *twoPhases) askHome(m *message, unsure bool) (a answer, err error) {
 	return a, err
 }
 
-// repeat calls f until it asks for no more, the context ends, or receipts are no longer kept.
+// repeat calls f until it asks for no more, the context ends, or receipts are no longer kept. For a
+// caller without a deadline it ends after Options.Patience, as a plain write does.
 func (c *twoPhases) repeat(f func() (again bool, err error)) error {
+	_, hasDeadline := c.ctx.Deadline()
 	for began, pause := time.Now(), time.Duration(0); ; {
 		again, err := f()
-		if !again || time.Since(began) > request.KeptGiven {
+		waited := time.Since(began)
+		if !again || waited > request.KeptGiven ||
+			!hasDeadline && waited >= c.svc.State.RequestTimeout(false) {
 			return err
 		}
 		if why := c.svc.Tasks.Sleep(c.ctx, pause); why != nil {

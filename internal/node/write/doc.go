@@ -32,6 +32,7 @@
 //   - Nobody knows, because the answer was lost, or the primary could not acknowledge. The error
 //     matches ErrUnconfirmed. The loop goes on only if the next primary can tell whether the try
 //     has happened. From then on the call ends with ErrUnconfirmed, unless a primary decides.
+//     It goes on for Options.Patience, or longer if it has a receipt, and Once or a deadline.
 //
 // There are two schemes by which a primary can tell. Both are part of the protocol, and one of the
 // stored format, so neither can replace the other:

@@ -1,6 +1,7 @@
 package write
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -40,7 +41,7 @@ func (srv *Server) prepareTry(q *request.Request, ops []request.Op, forwarded bo
 }
 
 // repeatsByReceipt notes a try that has failed, and reports whether the write is sent again.
-func (c *call) repeatsByReceipt(err error) (bool, error) {
+func (c *call) repeatsByReceipt(ctx context.Context, err error) (bool, error) {
 	switch q := c.o.Request; {
 	case errors.Is(err, kverr.ErrUnconfirmed):
 		q.Unsure, q.Sent = true, q.LeavesReceipt()
@@ -54,5 +55,15 @@ func (c *call) repeatsByReceipt(err error) (bool, error) {
 	} else if time.Since(c.began) > request.KeptGiven {
 		return false, kverr.Both(request.ErrTooOld, err)
 	}
-	return true, err
+	return !c.endsWithPatience(ctx) || time.Since(c.began) < c.retry.Limit(), err
+}
+
+// endsWithPatience reports whether all repeats of a write share one Patience. Only a caller that has
+// given Once or a deadline has asked to wait longer for the outcome.
+func (c *call) endsWithPatience(ctx context.Context) bool {
+	if c.scheme != byReceipt {
+		return true
+	}
+	_, hasDeadline := ctx.Deadline()
+	return c.o.Request.Source == request.DrawnID && !hasDeadline
 }

@@ -163,7 +163,7 @@ func (c *call) again(ctx context.Context, v cluster.Version, err error) (bool, e
 	case c.scheme == byPosition:
 		again = c.repeatsByPosition(v, err)
 	case c.scheme == byReceipt:
-		again, err = c.repeatsByReceipt(err)
+		again, err = c.repeatsByReceipt(ctx, err)
 	}
 	if !again || c.srv.isLasting(err) {
 		return false, err
@@ -174,8 +174,8 @@ func (c *call) again(ctx context.Context, v cluster.Version, err error) (bool, e
 	}
 	c.pause = wait.Double(c.pause, time.Millisecond, maxRepeatPause)
 	c.retry = c.srv.peers.NewRetry(0)
-	if c.scheme == byPosition {
-		c.retry.AwaySince(c.began) // all its repeats share one Patience
+	if c.endsWithPatience(ctx) {
+		c.retry.AwaySince(c.began)
 	}
 	return true, nil
 }
