@@ -29,7 +29,9 @@ import (
 // the primary. A run may then see a state from before the call. If it has, f runs again, even if it
 // has returned an error or panicked. If the primary cannot be asked, the call returns that error.
 //
-// When ctx ends, the call returns at once, and the node frees its keys within a few round trips.
+// When ctx ends, the call returns at once, and the node frees its keys within a few round trips. If
+// the cluster fails during the commit, the call asks for the outcome until the deadline of ctx, or
+// for Options.Patience if there is none. Then it fails with ErrUnconfirmed.
 //
 // If Transact returns nil, the writes have happened once, in every group. After ErrUnconfirmed they
 // have happened wholly or not at all. After any other error they have not. An error of f is
@@ -56,7 +58,7 @@ func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOpt
 	var own ownError
 	v, err := n.n.Transactions.Transact(ctx, false, func(t *txn.Tx) error {
 		c.trace.runs()
-		tx := &Tx{ctx: callers}
+		tx := &Tx{writer: hook.NewWriter(t), ctx: callers}
 		tx.bind(n, t, c.trace)
 		return own.note(f(tx))
 	})
@@ -166,8 +168,12 @@ type ReadTx struct {
 // Transact returns the error. A write after the function has returned panics.
 type Tx struct {
 	ReadTx
+	writer
 	ctx context.Context
 }
+
+// writer lets tables and queues notice a second goroutine during one of their writes.
+type writer = hook.Writer
 
 // Context returns the context of the call of Transact, with its values, such as a trace.
 func (tx *Tx) Context() context.Context { return tx.ctx }
@@ -321,7 +327,8 @@ type OpenTx struct {
 // again and again on keys that others keep writing.
 //
 // The transaction ends with ctx, and when the node is closed. Its reads and Commit then fail with
-// that error. Until then, a forgotten one keeps the memory for what it has read and written.
+// that error. Until then, a forgotten one keeps the memory for what it has read and written. One
+// that has scanned, and is over ten seconds old, loses if its primary needs room for other scans.
 func (n *Node) Begin(ctx context.Context) (*OpenTx, error) {
 	callers := ctx                         // other calls with it must not add to this one's waits
 	ctx, c := n.newCall(ctx, "Begin", nil) // not recycled: the caller may keep the transaction
@@ -331,7 +338,7 @@ func (n *Node) Begin(ctx context.Context) (*OpenTx, error) {
 		return nil, err
 	}
 	c.trace.runs()
-	tx := &Tx{ctx: callers}
+	tx := &Tx{writer: hook.NewWriter(run.Tx), ctx: callers}
 	tx.bind(n, run.Tx, c.trace)
 	return &OpenTx{Tx: tx, run: run, call: c}, nil
 }

@@ -25,21 +25,16 @@ func (t *table) get(r kv.Reader, id Key, v any) error {
 	return t.found(r, id, rec, v)
 }
 
-// getToWrite is get, and reads the schema in the same request.
-func (t *table) getToWrite(tx *kv.Tx, id Key, v any) error {
+// getToWrite is read, and reads the schema in the same request.
+func (t *table) getToWrite(tx *kv.Tx, id Key, space *record) (*record, error) {
 	if id.isTooLong() {
-		return t.found(tx, id, nil, v)
+		return nil, nil
 	}
 	it, _, err := t.withSchema(tx, t.keys.Record(id.text))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var space record
-	rec, err := t.parseAs(id, it, &space)
-	if err != nil {
-		return err
-	}
-	return t.found(tx, id, rec, v)
+	return t.parseAs(id, it, space)
 }
 
 // found decodes what was read by an ID, which may be nil.

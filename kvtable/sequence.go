@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/keypart"
 )
 
@@ -48,6 +49,10 @@ func (t *table) newSequence(name string) *Sequence {
 // A transaction that fails uses no number. Transactions that take numbers of one scope take turns.
 // The first call for a scope takes one of the transaction's 64 scans.
 func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
+	if err := hook.BeginWrite(tx); err != nil {
+		return 0, err
+	}
+	defer hook.EndWrite(tx)
 	if scope == absent {
 		return 0, fmt.Errorf("%w: the scope of a sequence has a nil pointer", kv.ErrInvalid)
 	} else if scope.isTooLong() {
@@ -71,7 +76,7 @@ func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
 			kv.ErrOverflow, s.last.name, scope.quoted())
 	}
 	next.Last++
-	if err := s.last.put(tx, next, true); err != nil {
+	if err := s.last.store(tx, next, nil); err != nil {
 		return 0, err
 	}
 	return next.Last, nil

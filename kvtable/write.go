@@ -3,8 +3,10 @@ package kvtable
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -23,7 +25,8 @@ func (t *Table[T]) Put(tx *kv.Tx, v T) error { return t.core.put(tx, &v, true) }
 // Update reads the record with an ID, lets change edit it, and stores and returns the result. It
 // fails with kv.ErrNotFound if there is no such record, with kv.ErrInvalid if change has changed
 // the ID, and otherwise as Put does. An error of change is returned as it is, and nothing is
-// written.
+// written. change may write other records through tx. If this one is changed meanwhile, Update fails
+// with kv.ErrInvalid, because it would undo that.
 func (t *Table[T]) Update(tx *kv.Tx, id Key, change func(*T) error) (T, error) {
 	var v, none T
 	if err := t.core.update(tx, id, &v, func() error { return change(&v) }); err != nil {
@@ -34,7 +37,14 @@ func (t *Table[T]) Update(tx *kv.Tx, id Key, change func(*T) error) (T, error) {
 
 // update reads a record into v, which change then edits.
 func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
-	if err := t.getToWrite(tx, id, v); err != nil {
+	var space record
+	read, err := t.getToWrite(tx, id, &space)
+	if err != nil {
+		return err
+	}
+	// A Codec may leave the record's bytes in v, where change could edit them.
+	sum, expires := crc32.ChecksumIEEE(space.Data), !space.Expires.IsZero()
+	if err := t.found(tx, id, read, v); err != nil {
 		return err
 	} else if err := change(); err != nil {
 		return err
@@ -42,20 +52,51 @@ func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
 		return fmt.Errorf("%w: Update would change the ID %s in table %q to %s",
 			kv.ErrInvalid, id.quoted(), t.name, now.quoted())
 	}
-	return t.put(tx, v, true)
+	// The write begins only now, because change may make writes of its own.
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
+	return t.store(tx, v, func(old *record, _ Key) error {
+		if (old == nil && expires) || (old != nil && crc32.ChecksumIEEE(old.Data) == sum) {
+			return nil
+		}
+		return fmt.Errorf("%w: record %s of table %q was written while Update was changing it, by "+
+			"that function or by another goroutine with the same transaction",
+			kv.ErrInvalid, id.quoted(), t.name)
+	})
 }
 
 func (t *table) put(tx *kv.Tx, v any, replace bool) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
+	if replace {
+		return t.store(tx, v, nil)
+	}
+	return t.store(tx, v, func(old *record, id Key) error {
+		if old != nil {
+			return fmt.Errorf("%w: %s in table %q", ErrExists, id.quoted(), t.name)
+		}
+		return nil
+	})
+}
+
+// store writes a value, for a caller that has called hook.BeginWrite. check may be nil. It gets the
+// record that has the value's ID now, or nil, and may refuse to replace that.
+func (t *table) store(tx *kv.Tx, v any, check func(old *record, id Key) error) error {
 	d, err := t.encode(v)
 	if err != nil {
 		return err
 	}
 	var space record
 	old, s, err := t.readToWrite(tx, d.id, &space)
+	if err == nil && check != nil {
+		err = check(old, d.id)
+	}
 	if err != nil {
 		return err
-	} else if old != nil && !replace {
-		return fmt.Errorf("%w: %s in table %q", ErrExists, d.id.quoted(), t.name)
 	}
 	next, err := t.successor(s, old, d)
 	if err != nil {
@@ -97,6 +138,10 @@ func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
 }
 
 func (t *table) delete(tx *kv.Tx, id Key) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
 	if id.isTooLong() {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 )
 
 // Order says how to put a job.
@@ -23,6 +24,10 @@ type Order struct {
 // Put adds a job, and returns its ID. If another job stands for it, Put returns that one's ID, and
 // true.
 func (q Queue) Put(tx *kv.Tx, data []byte, o Order) (id string, duplicate bool, err error) {
+	if err := hook.BeginWrite(tx); err != nil {
+		return "", false, err
+	}
+	defer hook.EndWrite(tx)
 	now := tx.Now().Truncate(time.Microsecond) // so the key and the ID have the same millisecond
 	due, marks := now.Add(o.Delay), ""
 	if o.At != nil {

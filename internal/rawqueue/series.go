@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 )
 
 // Series is a periodic job. It has one job at a time, called its run, whose end puts the next. So
@@ -218,6 +219,10 @@ func (q Queue) begin(tx *kv.Tx, p Series, period time.Time) error {
 func (q Queue) Repeat(
 	tx *kv.Tx, name SeriesName, s Schedule, data []byte, keep time.Duration,
 ) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
 	p, run, err := q.seriesWithRun(tx, name)
 	if err != nil {
 		return err
@@ -270,6 +275,10 @@ func (q Queue) Repeat(
 // StopRepeating ends a series, or fails with kv.ErrNotFound. A run that has begun goes on to its
 // end.
 func (q Queue) StopRepeating(tx *kv.Tx, name SeriesName) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
 	p, run, err := q.seriesWithRun(tx, name)
 	if err != nil || p.Stopped {
 		return cmp.Or(err, kv.ErrNotFound)

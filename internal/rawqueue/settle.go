@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 )
 
 // Verdict says how a try has ended.
@@ -47,6 +48,10 @@ func (o Outcome) Grows() bool {
 // Settle takes a running job to where its outcome says: away, back to waiting, or to the dead. It
 // returns the job's new state, or 0 if no job is at the queue key.
 func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
+	if err := hook.BeginWrite(tx); err != nil {
+		return 0, err
+	}
+	defer hook.EndWrite(tx)
 	j, err := q.read(tx, qkey)
 	if err != nil || j.State() != IsRunning {
 		return 0, err

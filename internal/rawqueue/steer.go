@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 )
 
 // The methods that take an ID fail with kv.ErrNotFound if no job in a fitting state has it.
@@ -22,6 +23,10 @@ func (q Queue) dead(tx *kv.Tx, id string) (j Job, err error) {
 // Retry makes a dead job due again, with all its tries, or merges it into a waiting job with its
 // key of Coalesce. It then counts as cancelled, and keep is for its record.
 func (q Queue) Retry(tx *kv.Tx, id string, keep time.Duration) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
 	j, err := q.dead(tx, id)
 	if err == nil {
 		err = q.rekey(tx, &j)
@@ -57,6 +62,10 @@ func (q Queue) ended(tx *kv.Tx, id string) (Job, error) {
 
 // Delete deletes a dead job, or the record of a finished one.
 func (q Queue) Delete(tx *kv.Tx, id string) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
 	j, err := q.ended(tx, id)
 	if err != nil {
 		return err
@@ -74,6 +83,10 @@ const cancelledFor = time.Minute
 
 // Cancel removes a job that has not finished, and frees its keys. keep is for its record.
 func (q Queue) Cancel(tx *kv.Tx, id string, keep time.Duration) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
 	j, err := existing(q.find(tx, id))
 	if err != nil {
 		return err
@@ -92,6 +105,10 @@ func (q Queue) cancel(tx *kv.Tx, j Job, keep time.Duration) error {
 
 // RunNow makes a waiting job due.
 func (q Queue) RunNow(tx *kv.Tx, id string) error {
+	if err := hook.BeginWrite(tx); err != nil {
+		return err
+	}
+	defer hook.EndWrite(tx)
 	j, err := q.find(tx, id)
 	if err != nil {
 		return err

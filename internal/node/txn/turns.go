@@ -28,6 +28,8 @@ type turns struct {
 	state  atomic.Uint32
 	err    atomic.Pointer[error] // the first failure of a read or a write
 	shared atomic.Bool           // two goroutines have used the run at a time
+	// writing is set throughout a write of a table or a queue, which calls several methods.
+	writing atomic.Bool
 
 	// The first run of a call does not read the clock.
 	own   time.Duration // that the function has taken before its present turn
@@ -56,14 +58,8 @@ func (tx *Tx) enter() error {
 // takeTurn ends the turn of the function.
 func (tx *Tx) takeTurn(next uint32) error {
 	t := &tx.turns
-	switch {
-	case t.state.CompareAndSwap(inFunction, next):
-	case t.state.Load() == over:
-		return errOver
-	default:
-		t.shared.Store(true)
-		t.err.Store(new(errShared)) // also in the place of a conflict: the call must not go on
-		return errShared
+	if !t.state.CompareAndSwap(inFunction, next) {
+		return t.refuse()
 	}
 	if tx.id.N > 0 {
 		now := time.Now()
@@ -73,6 +69,34 @@ func (tx *Tx) takeTurn(next uint32) error {
 	return nil
 }
 
+// refuse returns the error for a goroutine that does not get its turn.
+func (t *turns) refuse() error {
+	if t.state.Load() == over {
+		return errOver
+	}
+	t.spoilAsShared()
+	return errShared
+}
+
+func (t *turns) spoilAsShared() {
+	t.shared.Store(true)
+	t.err.Store(new(errShared)) // also in the place of a conflict: the call must not go on
+}
+
+// BeginWrite begins a write that reads and writes several keys, which must fit together. If another
+// one is under way, it spoils the run: the two could take turns between their calls, and neither
+// would notice. If it returns nil, the caller calls EndWrite. Such writes do not nest, so the caller
+// must not pass the transaction to the user's code in between.
+func (tx *Tx) BeginWrite() error {
+	if !tx.turns.writing.CompareAndSwap(false, true) {
+		return tx.turns.refuse()
+	}
+	return nil
+}
+
+// EndWrite ends what BeginWrite has begun.
+func (tx *Tx) EndWrite() { tx.turns.writing.Store(false) }
+
 func (tx *Tx) leave() {
 	if !tx.turns.peeks {
 		tx.beginFunction()
@@ -81,10 +105,15 @@ func (tx *Tx) leave() {
 	tx.turns.state.CompareAndSwap(inMethod, inFunction)
 }
 
-// endFunction notes that the function has returned. A method that still runs spoils the run.
+// endFunction notes that the function has returned. A method that still runs spoils the run, and so
+// does a write of which only a part could be committed.
 func (tx *Tx) endFunction() {
+	writing := tx.turns.writing.Load() // it may end as soon as its next call is refused
 	_ = tx.takeTurn(over)
 	tx.turns.state.Store(over)
+	if writing || tx.turns.writing.Load() {
+		tx.turns.spoilAsShared()
+	}
 }
 
 // Spoil makes the run fail with an error, unless it has failed before. It returns the first error.
