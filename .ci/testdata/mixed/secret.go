@@ -1,4 +1,5 @@
-// A cluster without TLS gets a secret with the upgrade, and later another one.
+// A cluster without TLS gets a secret, and later another one. Each rolling restart also changes the
+// release, so both must derive the same keys from a secret.
 
 package main
 
@@ -25,18 +26,19 @@ func (s *site) useSecrets(list ...string) {
 
 func secrets(s *site) {
 	s.begin(old)
-	for _, list := range [][]string{
+	for i, list := range [][]string{
 		{"plaintext", firstSecret}, {firstSecret, "plaintext"}, {firstSecret},
 		{firstSecret, secondSecret}, {secondSecret, firstSecret}, {secondSecret},
 	} {
+		program := []string{old, today}[i%2]
 		s.useSecrets(list...)
 		for _, id := range peerIDs {
-			s.replace(id, today)
+			s.replace(id, program)
 		}
 		s.load("a") // it writes while the worker restarts
 		s.unload(worker)
 		s.stop(worker)
-		s.start(worker, today)
+		s.start(worker, program)
 		s.load(worker)
 		s.unload("a")
 	}

@@ -6,8 +6,6 @@ package main
 import (
 	"log"
 	"time"
-
-	"github.com/hessonite/kv/cluster"
 )
 
 func init() {
@@ -53,9 +51,6 @@ func byHand(s *site) {
 	s.unload(worker)
 	s.do(worker, "lock")
 	s.expect("a", "level", level)
-	if level == int(cluster.MaxLevel) {
-		return // today's code has no level of its own yet
-	}
 
 	s.raise()
 	s.refused(worker) // it was connected before
@@ -73,9 +68,6 @@ func byHand(s *site) {
 func byItself(s *site) {
 	s.env = []string{"RAISE=1"}
 	level := s.begin(old)
-	if level == int(cluster.MaxLevel) {
-		return
-	}
 	for _, id := range peerIDs {
 		s.replace(id, today)
 	}

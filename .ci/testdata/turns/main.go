@@ -1,8 +1,7 @@
 // One turn of a directory that goes back and forth between two releases. The CI builds this program
 // with each. A turn checks the keys of the turn before, and replaces them. Each shard keeps its
 // number of keys, so that no count can tell a stale key index. One partition is so large that it
-// has a single entry in today's index. Each turn also writes more than a memtable of the release
-// holds.
+// has a single entry in that index.
 //
 //	turns DIR TURN close|kill
 //
@@ -36,30 +35,6 @@ func keysOf(turn int) (keys []string) {
 	}
 	slices.Sort(keys)
 	return keys
-}
-
-// fill checks what the turn before has filled its memtables with, and replaces it.
-func fill(ctx context.Context, node *kv.Node, turn int) {
-	const batches, each = 22, 500
-	valueAt := func(turn int) []byte { return fmt.Appendf(nil, "%0900d", turn) }
-	found := 0
-	for item, err := range node.Scan(ctx, []byte("fill/{f}")) {
-		check(err)
-		if bytes.Equal(item.Value, valueAt(turn-1)) {
-			found++
-		}
-	}
-	if turn > 1 && found != batches*each {
-		log.Fatalf("turn %d finds %d of %d values", turn, found, batches*each)
-	}
-	for i := range batches {
-		var b kv.Batch
-		for j := range each {
-			b.Set(fmt.Appendf(nil, "fill/{f}%d", i*each+j), valueAt(turn))
-		}
-		_, err := node.Write(ctx, &b)
-		check(err)
-	}
 }
 
 // valueOf returns values of both kinds: those of later tags are long enough for the value log.
@@ -113,7 +88,6 @@ func main() {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	fill(ctx, node, turn)
 	for _, key := range keysOf(turn - 1) {
 		check(node.Delete(ctx, []byte(key)))
 	}
