@@ -106,9 +106,11 @@ func allAtOnce(s *site) {
 	s.start(worker, today)
 	s.load(worker)
 
-	// The third has missed the upgrade. It is told so, and joins with a release that knows the level.
+	// The third has missed the upgrade. Its log says so, and it joins with a release that knows the
+	// level.
 	s.start(gone, older)
-	s.fails(gone, "briefly add", "too old", "; start ")
+	s.do(gone, "warned too old", "warned ; start the release of the other hosts")
+	s.fails(gone, "briefly add", "no primary")
 	s.count(gone)
 	s.kill(gone)
 	s.start(gone, old)
