@@ -101,6 +101,9 @@ func TestCompatExport(t *testing.T) {
 				if len(was.Articles) > 0 {
 					d.prints("delete -yes kvtable/articles/m/", "1\n")
 				}
+				if len(was.Tickets) > 0 {
+					d.prints("delete -yes kvtable/tickets/m/", "1\n")
+				}
 				was.CheckScan(d.Context(), d.T, c.Node(0))
 				was.CheckTables(d.Context(), d.T, c.Node(0))
 			})

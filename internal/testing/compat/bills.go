@@ -111,9 +111,32 @@ func (s *State) checkBills(ctx context.Context, t testing.TB, n *kv.Node) {
 		t.Errorf("%q have a schedule; want ann and bob", tenants)
 	}
 	runsExactly(ctx, t, n, q, due)
+	s.hasDoneBills(t, q, r, due)
 	must(t, n.Transact(ctx, func(tx *kv.Tx) error {
 		return q.StopRepeatingTx(tx, "usage", kvqueue.Lane("ann"))
 	}))
+}
+
+// hasDoneBills checks that one list has the jobs that the release has finished, and those that have
+// just run. Their keys differ in form if the release was below level 9.
+func (s *State) hasDoneBills(t testing.TB, q *kvqueue.Queue[string], r kv.Reader, ran []string) {
+	t.Helper()
+	want := slices.Clone(ran)
+	for _, b := range s.Bills {
+		if b.State == kvqueue.Done.String() {
+			want = append(want, b.Value)
+		}
+	}
+	var got []string
+	for j, err := range q.List(r, kvqueue.Filter{State: kvqueue.Done}) {
+		must(t, err)
+		got = append(got, j.Value)
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		t.Errorf("%q are listed as done; want %q", got, want)
+	}
 }
 
 // runsExactly works on a queue until as many jobs are done as are wanted, and compares them.

@@ -4,8 +4,10 @@
 // adds a table, jobs, an export, an encrypted archive and backup set, and standalone nodes with
 // journals, with and without encryption. 28c69b64 adds a partitioned table with sums, lanes, a
 // coalesced job and a cron job. 5349075d adds a MultiSum, kept jobs, keys and schedules within
-// lanes, sessions, and time marks.
+// lanes, sessions, and time marks. 80734032 adds a reference, a sequence, a search, the types of a
+// table and of a queue, and hosts that run alone. Its cluster has data from both sides of the rise
+// to level 9. In 80734032-unraised it has stayed at level 8.
 //
-// Each folder in testdata is one release. The script generate there adds the next one. The tests
-// that open the data are here, in kvhost and in internal/kvctl.
+// Each folder in testdata is from one release. The script generate there adds the next ones. The
+// tests that open the data are here, in kvhost, in internal/kvctl and in internal/storage/badger.
 package compat

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,14 +41,18 @@ type State struct {
 	Users    []User
 	Orders   []Order
 	Articles []Article
+	Tickets  []Ticket
 	Jobs     bool
 	Lanes    bool
+	Notices  bool
 	Bills    []Bill
 	Sessions []string // tokens of the kvscs store "shop"; each is also the data of its session
 
 	Export bool     // "export" has all.jsonl, with the state "closed"
 	AgeKey string   // decrypts the archive and the set in "sealed", which have that state too
 	Nodes  []string // standalone nodes: each name is that of a folder, and of a state
+
+	LoneHosts []string // hosts that have run with only a directory, named as Nodes are
 
 	// Only a standalone node has these. Changed lists the keys that it wrote after Position.
 	EncryptionKey []byte
@@ -59,6 +64,8 @@ type State struct {
 	entries map[string]string
 	// unlisted begins the keys that may exist although entries lacks them.
 	unlisted []string
+	// imported means that the tables have lost their history of types.
+	imported bool
 }
 
 // Group is a group whose members were all in sync.
@@ -83,7 +90,8 @@ const (
 	busy = "busy/"
 )
 
-// State returns "closed", "killed", or one of State.Nodes. The backup set holds the first.
+// State returns "closed", "killed", or the name of a node or lone host. The backup set holds the
+// first.
 func (r Release) State(t testing.TB, name string) *State {
 	t.Helper()
 	s := &State{entries: map[string]string{}, unlisted: []string{busy}}
@@ -118,8 +126,13 @@ func (s *State) Restored() {
 	}
 }
 
-// Imported makes the checks ignore versions, which an export lacks.
+// tableNote matches the keys of a table that an import leaves out, because Prepare writes them.
+var tableNote = regexp.MustCompile(`^kvtable/[^/]+/(t|k|b/checks|f/.*)$`)
+
+// Imported makes the checks ignore versions, which an export lacks, and the notes of tables.
 func (s *State) Imported() {
+	s.imported = true
+	maps.DeleteFunc(s.entries, func(key, _ string) bool { return tableNote.MatchString(key) })
 	for key, what := range s.entries {
 		s.entries[key] = what[max(strings.Index(what, "\t"), 0):]
 	}
@@ -181,6 +194,7 @@ func (s *State) CheckTables(ctx context.Context, t testing.TB, n *kv.Node) {
 	s.checkUsers(ctx, t, n)
 	s.checkOrders(ctx, t, n)
 	s.checkArticles(ctx, t, n)
+	s.checkTickets(ctx, t, n)
 }
 
 // CheckServices works on each queue, and on the sessions. The clock must be past Written. It
@@ -190,6 +204,7 @@ func (s *State) CheckServices(ctx context.Context, t testing.TB, n *kv.Node) {
 	s.checkMails(ctx, t, n)
 	s.checkLanes(ctx, t, n)
 	s.checkBills(ctx, t, n)
+	s.checkNotices(ctx, t, n)
 	s.checkSessions(ctx, t, n)
 }
 

@@ -1,0 +1,49 @@
+package compat
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Level 9 has changed the form of some keys. The tests that open the stores of v0.7 prove that both
+// forms are read only if those stores have them.
+func TestCompatStoresHaveBothFormsOfKeys(t *testing.T) {
+	earlier := []string{
+		"scs/shop/earlier-token",
+		"kvqueue/bills/u/earlier unique with a lane",
+		"kvqueue/bills/k/earlier coalesced with a lane",
+		"kvqueue/bills/z/d/",
+		"kvqueue/bills/z/c/",
+		"kvtable/tickets/i/words/{!+#} ann#", // a text with too many words
+	}
+	later := []string{
+		"scs/shop#/",
+		"kvqueue/bills/u/{ann#}\x00later unique with a lane",
+		"kvqueue/bills/k/{ann#}\x00later coalesced with a lane",
+		"kvqueue/bills/z/d-/",
+		"kvqueue/bills/z/c-/",
+		"kvtable/tickets/i/words/{bob#}w259#",
+	}
+	for release, want := range map[Release]struct {
+		level    uint32
+		prefixes []string
+	}{
+		"80734032-unraised": {8, earlier},
+		"80734032":          {9, slices.Concat(earlier, later)},
+	} {
+		for _, name := range []string{"closed", "killed"} {
+			was := release.State(t, name)
+			if was.Level != want.level {
+				t.Errorf("%s/%s is at level %d, not %d", release, name, was.Level, want.level)
+			}
+			keys := slices.Collect(maps.Keys(was.entries))
+			for _, prefix := range want.prefixes {
+				if !slices.ContainsFunc(keys, func(k string) bool { return strings.HasPrefix(k, prefix) }) {
+					t.Errorf("%s/%s has no key that begins with %q", release, name, prefix)
+				}
+			}
+		}
+	}
+}
