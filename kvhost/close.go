@@ -29,7 +29,8 @@ const signOffTimeout = 2 * time.Second
 
 // Close stops the host, in this order:
 //
-//  1. The servers of [Serve] finish their requests, for at most 10 s.
+//  1. The servers of [Serve] finish their requests, for at most 10 s. Behind a load balancer, they
+//     first go on serving for 6.5 s while /readyz fails.
 //  2. The other parts end, for at most 10 s. A worker of a queue gets its Grace on top.
 //  3. The functions that Node().Go has started end, for at most 10 s.
 //  4. The primaries hand over, for at most 10 s.

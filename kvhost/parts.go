@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -46,6 +47,7 @@ type parts struct {
 	pending atomic.Pointer[partError] // nil once all parts are prepared
 	failed  atomic.Pointer[partError] // the first failure
 	closing atomic.Bool
+	probed  atomic.Pointer[time.Time] // see noteProbe
 }
 
 // partError says why the parts do not serve. Its cause may name records. So the probes, which ask
@@ -88,19 +90,15 @@ func (p *parts) expect(list []kv.Part) {
 	}
 }
 
-// summary tells a survey why the parts do not serve. The status pages ask for no login, so it has
-// no causes.
-func (p *parts) summary() (failed, pending string) {
+// describe tells a survey why the parts do not serve. The status pages ask for no login, so it
+// gives no causes.
+func (p *parts) describe(to *survey.Plan) {
 	if e := p.failed.Load(); e != nil {
-		return e.what, ""
+		to.PartFailed = e.what
+	} else if e := p.pending.Load(); e != nil {
+		to.PartPending = e.what
 	}
-	if p.closing.Load() {
-		return "", "it is stopping"
-	}
-	if e := p.pending.Load(); e != nil {
-		return "", e.what
-	}
-	return "", ""
+	to.Stopping = p.closing.Load()
 }
 
 // failure returns the error of the first part that has failed for good, or nil.
@@ -242,6 +240,7 @@ func (h *Host) stopParts() {
 		return
 	}
 	p.closing.Store(true)
+	h.linger()
 	_ = inParallel(p.servers, func(s server) error { s.drain(); return nil })
 	p.tasks.Cancel()
 	ended := wait.Start(func() error { p.tasks.Wait(); return nil })

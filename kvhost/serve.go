@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
@@ -23,8 +26,12 @@ const (
 	drainTimeout = 10 * time.Second
 	// cutOffTimeout is for handlers whose contexts and connections have ended.
 	cutOffTimeout = time.Second
+	// farewell lets the handler of a WebSocket send its last frame after its context has ended.
+	farewell      = 100 * time.Millisecond
 	headerTimeout = 10 * time.Second
-	idleTimeout   = 2 * time.Minute
+	// idleTimeout outlasts the 600 s for which Google's load balancers keep a connection. If the
+	// server closed it first, a request that crosses the close would fail.
+	idleTimeout = 620 * time.Second
 )
 
 // Serve returns a part that answers plain HTTP at an address, such as ":8080". From Open on, it
@@ -40,8 +47,12 @@ const (
 // kv.ErrInvalid, because Badger publishes the internals of the process there. In case routes wraps
 // it, any path that ends in /debug/vars gets 404.
 //
-// Host.Close first stops listening, and gives the requests that have begun 10 s. Then their
-// contexts end, and their connections close.
+// Host.Close first lets /readyz fail. If that probe was asked in the last 15 s, and most peers go on
+// running, the host serves for another 6.5 s, so that a load balancer can turn to the others.
+//
+// Then it stops listening. The contexts of event streams that answer a GET end, and so do those of
+// WebSockets. Connections that are idle or hijacked close. Other requests that have begun get 10 s,
+// after which their contexts end and their connections close.
 func Serve(addr string, admin kvhttp.AdminOptions, routes func(*kv.Node) http.Handler) kv.Part {
 	p := &servePart{addr: addr, admin: admin, routes: routes}
 	private.Of(p).Listens = true
@@ -68,8 +79,11 @@ type httpServer struct {
 	part     *servePart
 	host     *Host
 	http     http.Server
+	conns    *connSet
 	accepts  *wait.Job
 	handlers *wait.Tasks
+
+	endStreams context.CancelFunc
 
 	health, admin http.Handler
 	isOrder       func(path string) bool
@@ -91,16 +105,31 @@ func (p *servePart) listen(h *Host) (server, error) {
 	orders := kvhttp.Admin(h.node, p.admin) // without the host's secrets
 	s := &httpServer{part: p, host: h, handlers: wait.NewTasks(), health: public(h.Health()),
 		admin: h.asHost(orders), isOrder: orders.(admin.Router).Serves}
-	s.http.Handler = s
+	streams, endStreams := context.WithCancel(s.handlers.Context())
+	s.http.Handler, s.endStreams = endingStreams(streams, s), endStreams
+	s.conns = newConnSet(l)
+	s.http.ConnState = s.conns.note
+	if h.cfg.Logger.IsError() { // otherwise a panic still reaches the standard logger
+		s.http.ErrorLog = log.New(serverLog{h.cfg.Logger}, "", 0)
+	}
 	s.http.ReadHeaderTimeout, s.http.IdleTimeout = headerTimeout, idleTimeout
 	s.http.BaseContext = func(net.Listener) context.Context { return s.handlers.Context() }
 	s.accepts = wait.Start(func() error {
-		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.http.Serve(s.conns); !errors.Is(err, http.ErrServerClosed) {
 			h.failPart(&partError{what: "a server has ended", cause: err, vital: true})
 		}
 		return nil
 	})
 	return s, nil
+}
+
+// serverLog takes the lines of net/http, such as a handler's panic with its stack. They may quote a
+// client, so they go into a value, which loggers escape.
+type serverLog struct{ to hclog.Logger }
+
+func (l serverLog) Write(line []byte) (int, error) {
+	l.to.Error("the HTTP server reports an error", "error", strings.TrimSpace(string(line)))
+	return len(line), nil
 }
 
 // public keeps error messages out of the answers of the probes.
@@ -134,6 +163,11 @@ func (s *httpServer) admitClients() {
 }
 
 func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.host.parts.closing.Load() {
+		// A client that kept its connection would not ask the balancer again, and its next request
+		// might cross the close.
+		w.Header().Set("Connection", "close")
+	}
 	err := s.handlers.Do(func() error {
 		s.handlerFor(r).ServeHTTP(w, r)
 		return nil
@@ -145,7 +179,10 @@ func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *httpServer) handlerFor(r *http.Request) http.Handler {
 	switch path := r.URL.Path; {
-	case path == "/livez", path == "/readyz":
+	case path == "/livez":
+		return s.health
+	case path == "/readyz":
+		s.host.parts.noteProbe()
 		return s.health
 	case s.isForKvctl(r):
 		return s.admin
@@ -176,13 +213,24 @@ func unavailable(w http.ResponseWriter, _ *http.Request) {
 func (s *httpServer) drain() {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	if err := s.http.Shutdown(ctx); err != nil {
+	finished := wait.Start(func() error { return s.http.Shutdown(ctx) })
+	// Once the port is closed, the server begins no further request on any connection. So none is
+	// lost with a connection that is still new.
+	_ = s.accepts.Err()
+	s.conns.closeAll(http.StateNew)
+	s.endStreams()
+	if len(s.conns.in(http.StateHijacked)) > 0 {
+		time.Sleep(farewell)
+		s.conns.closeAll(http.StateHijacked)
+	}
+	if err := finished.Err(); err != nil {
 		s.host.cfg.Logger.Warn("requests are cut off, because the host closes",
 			"address", s.part.addr, "error", err)
 		_ = s.http.Close() // the listener is closed already
 	}
-	_ = s.accepts.Err()
-	// Shutdown does not wait for handlers that have taken their connections over.
+	// Shutdown does not wait for handlers that have taken their connections over, and one of the
+	// last requests may have done so.
 	s.handlers.Cancel()
+	s.conns.closeAll(http.StateHijacked)
 	wait.Start(func() error { s.handlers.Wait(); return nil }).Ends(cutOffTimeout)
 }

@@ -12,7 +12,7 @@ import (
 // planSummary tells a survey what the planner and the parts have left to do, which the view does
 // not show.
 func (h *Host) planSummary() (p survey.Plan) {
-	p.PartFailed, p.PartPending = h.parts.summary()
+	h.parts.describe(&p)
 	last := kvbalance.LastRound(h)
 	if last == nil { // the host is opening
 		return p

@@ -181,9 +181,10 @@ type Plan struct {
 	Gone     []string `json:",omitempty"` // hosts that have been silent for GoneAfter
 	Upgrade  string   `json:",omitempty"` // see kvhost.Status
 
-	// At most one of these says why the parts do not serve. Earlier releases send neither.
+	// These say why the parts do not serve. Earlier releases send none of them.
 	PartFailed  string `json:",omitempty"` // until the host restarts
-	PartPending string `json:",omitempty"` // while it starts or stops
+	PartPending string `json:",omitempty"` // while it starts
+	Stopping    bool   `json:",omitempty"`
 }
 
 // IsLink reports whether a page may link to s, and show it to anybody.

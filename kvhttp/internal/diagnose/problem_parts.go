@@ -13,14 +13,17 @@ import (
 // partsAreDown reports whether a node has said that the parts of its host do not serve.
 func (c *reportBuilder) partsAreDown(id cluster.NodeID) bool {
 	plan := c.Answers[id].Plan
-	return plan.PartFailed != "" || plan.PartPending != ""
+	return plan.PartFailed != "" || plan.PartPending != "" || plan.Stopping
 }
 
 // listParts lists the hosts that start or stop. That is part of each deployment, and no problem.
 func (c *reportBuilder) listParts() {
 	for _, id := range c.ids {
-		if why := c.Answers[id].Plan.PartPending; why != "" {
-			c.work("parts", cluster.Group{}, id, -1, "%s is not ready: %s", id, why)
+		switch plan := c.Answers[id].Plan; {
+		case plan.Stopping:
+			c.work("parts", cluster.Group{}, id, -1, "%s is stopping", id)
+		case plan.PartPending != "":
+			c.work("parts", cluster.Group{}, id, -1, "%s is not ready: %s", id, plan.PartPending)
 		}
 	}
 }
