@@ -13,6 +13,7 @@ import (
 // not show.
 func (h *Host) planSummary() (p survey.Plan) {
 	h.parts.describe(&p)
+	p.GuessableSecret = h.cfg.secretList.Guessable
 	last := kvbalance.LastRound(h)
 	if last == nil { // the host is opening
 		return p

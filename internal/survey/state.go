@@ -181,6 +181,8 @@ type Plan struct {
 	Gone     []string `json:",omitempty"` // hosts that have been silent for GoneAfter
 	Upgrade  string   `json:",omitempty"` // see kvhost.Status
 
+	GuessableSecret string `json:",omitempty"` // see secret.List
+
 	// These say why the parts do not serve. Earlier releases send none of them.
 	PartFailed  string `json:",omitempty"` // until the host restarts
 	PartPending string `json:",omitempty"` // while it starts

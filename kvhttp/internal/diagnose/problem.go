@@ -43,6 +43,7 @@ func (c *reportBuilder) findProblems() {
 	}
 	c.checkPlacement()
 	c.checkEncryption()
+	c.checkSecrets()
 	c.checkArchive()
 	c.checkQueues()
 	c.checkLongTexts()
