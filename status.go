@@ -254,6 +254,9 @@ type ArchiveStatus struct {
 	// damaged. Trouble then names them. Both are renewed about once an hour.
 	Oldest time.Time
 	Lost   int64
+	// Ahead names the timelines that have cuts which this cluster lacks, as after a start from an
+	// older snapshot of its disks. They are separated by commas. Trouble says so too.
+	Ahead string
 }
 
 // Status returns a snapshot of the node. It holds no lock for long, and its cost does not depend on

@@ -142,6 +142,7 @@ type Archive struct {
 	Drilled         time.Time `json:",omitzero"`
 	Oldest          time.Time `json:",omitzero"`
 	Lost            int64     `json:",omitempty"`
+	Ahead           string    `json:",omitempty"`
 }
 
 // IsWorseThan orders archives: first those that are late, then those with trouble.

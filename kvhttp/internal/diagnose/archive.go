@@ -50,7 +50,7 @@ func isLater(a, b survey.Archive) bool {
 // checkArchive only warns, so that a store that is away holds up no rolling restart.
 func (c *reportBuilder) checkArchive() {
 	a, by := c.archive()
-	if a.Overdue() <= 0 && a.Trouble != "" {
+	if a.Overdue() <= 0 && a.Trouble != "" && a.Ahead == "" { // archive_ahead shows all trouble
 		c.problem(report.VerdictWatch, "archive_trouble", by).
 			says("The archive %s cannot be relied on.", a.Name).because(a.Trouble).
 			advises("Correct what the cause names. After damage, the archive saves anew what the " +

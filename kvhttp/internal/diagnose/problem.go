@@ -44,6 +44,7 @@ func (c *reportBuilder) findProblems() {
 	c.checkPlacement()
 	c.checkEncryption()
 	c.checkSecrets()
+	c.checkArchiveAhead()
 	c.checkArchive()
 	c.checkQueues()
 	c.checkLongTexts()
