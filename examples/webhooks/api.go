@@ -109,10 +109,7 @@ func (s Service) feed(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
 	_ = out.Flush()
-	ctx, cancel := context.WithCancel(r.Context())
-	defer cancel()
-	defer context.AfterFunc(s.life, cancel)() // or the host would wait for the feed when it closes
-	for c, err := range deliveries.Watch(ctx, s.n, k(t.ID), from) {
+	for c, err := range deliveries.Watch(r.Context(), s.n, k(t.ID), from) {
 		if err != nil {
 			fmt.Fprintf(w, "event: error\ndata: %q\n\n", err)
 		} else {

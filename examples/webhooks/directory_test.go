@@ -48,7 +48,7 @@ func TestADirectoryOfTheEarlierRelease(t *testing.T) {
 		})...)
 		must(t, err)
 		defer h.Close()
-		s := Service{h.Node(), ctx}
+		s := Service{h.Node()}
 		must(t, s.Publish(ctx, "acme", Event{ID: "order-1", Body: []byte("0")})) // it exists
 		must(t, s.Publish(ctx, "acme", Event{ID: "order-4", Body: []byte("4")}))
 

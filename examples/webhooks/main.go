@@ -40,7 +40,7 @@ func main() {
 
 // run is the service, until ctx ends.
 func run(ctx context.Context, c config) error {
-	api := func(n *kv.Node) http.Handler { return Service{n, ctx}.api() }
+	api := func(n *kv.Node) http.Handler { return Service{n}.api() }
 	admin, metrics := kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, prometheus.NewRegistry()
 	all := parts(post)
 	if c.ops == "" {

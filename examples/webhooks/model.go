@@ -133,7 +133,4 @@ func parts(post sender) []kv.Part {
 type sender func(ctx context.Context, url, id string, body []byte) error
 
 // Service answers the requests of tenants.
-type Service struct {
-	n    *kv.Node
-	life context.Context // ends when the program is to stop
-}
+type Service struct{ n *kv.Node }

@@ -40,7 +40,7 @@ func run3(t *testing.T, f func(*trial)) {
 	})
 }
 
-func (c *trial) service(i int) Service { return Service{c.Node(i), c.Context()} }
+func (c *trial) service(i int) Service { return Service{c.Node(i)} }
 
 func (c *trial) post(ctx context.Context, url, _ string, body []byte) error {
 	time.Sleep(time.Second)
