@@ -70,14 +70,12 @@ func (t *Table) oldestStale(newcomer *holder) *holder {
 }
 
 // rivalsFor returns how many ranges of others overlap that of the newcomer, and who has them.
-// Snapshots count only against further snapshots: they are wide, and nothing makes them yield.
 func (t *Table) rivalsFor(newcomer *holder, s *span) (overlaps int, rivals map[*holder]bool) {
 	rivals = map[*holder]bool{}
 	for _, e := range t.ranges {
-		h := e.of
-		if h != newcomer && (h.mode != snapshot || newcomer.mode == Cut) && e.span.meets(s) {
+		if e.of != newcomer && e.span.meets(s) {
 			overlaps++
-			rivals[h] = true
+			rivals[e.of] = true
 		}
 	}
 	return overlaps, rivals

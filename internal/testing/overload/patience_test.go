@@ -68,7 +68,8 @@ func TestWriteOnAHostThatIsCutOffEndsAfterPatience(t *testing.T) {
 		defer cancel()
 		var certain, unknown []string
 		for name, write := range writesWithReceipts() {
-			certain, unknown = append(certain, name+" with a deadline"), append(unknown, name)
+			certain = append(certain, name+" with a deadline")
+			unknown = append(unknown, name)
 			calls.Go(func() {
 				err := write(t.Context(), primary, []byte(name))
 				took := time.Since(began)

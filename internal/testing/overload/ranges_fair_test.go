@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -98,27 +97,6 @@ func TestOldTransactionsStayWhileThereIsRoom(t *testing.T) {
 	})
 }
 
-func TestSnapshotsThatHangLeaveRoomForTransactions(t *testing.T) {
-	onOneNode(t, func(t *testing.T, n *kv.Node) {
-		var hung sync.WaitGroup
-		defer hung.Wait()
-		over := make(chan struct{})
-		defer close(over)
-		for range conflict.MaxRanges {
-			hung.Go(func() {
-				err := n.Snapshot(t.Context(), nil, func(*kv.ReadTx) error { <-over; return nil })
-				if err != nil {
-					t.Errorf("a snapshot got %v", err)
-				}
-			})
-			synctest.Wait()
-		}
-		tx, err := beginScans(t, n, "other/")
-		must(t, err)
-		tx.Rollback()
-	})
-}
-
 func TestQuietTenantsBesideAFloodOnASequence(t *testing.T) {
 	testsize.Slow(t)
 	type ticket struct {
@@ -156,7 +134,10 @@ func TestQuietTenantsBesideAFloodOnASequence(t *testing.T) {
 				}
 			})
 		}
-		for c.Node(0).Status().Overload.Refused["ranges"] == 0 {
+		for began := time.Now(); c.Node(0).Status().Overload.Refused["ranges"] == 0; {
+			if time.Since(began) > time.Second {
+				t.Fatal("the flood has not used up the ranges")
+			}
 			time.Sleep(10 * time.Millisecond)
 		}
 		for i := range 10 {
