@@ -41,7 +41,9 @@ func TestPathsAndPlaceholdersAreRefused(t *testing.T) {
 }
 
 func TestGuessableSecretNeedsAGoodOneBesideIt(t *testing.T) {
-	for _, text := range []string{mountedPath, "plaintext," + mountedPath, mountedPath + "," + mountedPath} {
+	for _, text := range []string{
+		mountedPath, "plaintext," + mountedPath, mountedPath + "," + mountedPath,
+	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), "name of a file") {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -52,7 +54,8 @@ func TestGuessableSecretNeedsAGoodOneBesideIt(t *testing.T) {
 		one + "," + two:         "",
 	} {
 		l := parse(t, text)
-		if len(l.Keys) != 2 || !strings.HasPrefix(l.Guessable, want) || (want == "") != (l.Guessable == "") {
+		if len(l.Keys) != 2 || !strings.HasPrefix(l.Guessable, want) ||
+			(want == "") != (l.Guessable == "") {
 			t.Errorf("%s has %d keys, and says %q", text, len(l.Keys), l.Guessable)
 		}
 	}
