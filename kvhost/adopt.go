@@ -28,8 +28,12 @@ func (c *settings) toAdopt() bool {
 		datadir.IsStandalone(c.dirOf(1)) && !holds(c.Dir, voterDir) && !holds(c.Dir, ownerFile))
 }
 
-// adopt makes the directory of a standalone node that of a host. It leaves any other as it is.
+// adopt makes the directory of a standalone node that of a host. It does the same for a copy that
+// takeCopy accepts, and leaves any other directory as it is.
 func (c *settings) adopt(ctx context.Context) (err error) {
+	if err := c.takeCopy(ctx); err != nil {
+		return err
+	}
 	if !c.toAdopt() {
 		return nil
 	}

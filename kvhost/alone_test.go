@@ -348,13 +348,6 @@ func TestCopyOfALoneHost(t *testing.T) {
 
 		c.crash(loneID)
 		c.copyOf(dir)()
-		began := time.Now()
-		_, err := Start(c.within(time.Hour), c.loneOptions())
-		fails(c.T, err, kv.ErrNoOwner, "may lack acknowledged writes", "kvctl standalone")
-		if time.Since(began) > 10*time.Second {
-			c.Errorf("Start has failed only after %v", time.Since(began))
-		}
-		must(c.T, Standalone(c.Context(), dir))
 		c.startAlone()
 		c.count(loneID, 3)
 	})

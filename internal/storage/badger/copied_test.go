@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 )
@@ -48,7 +49,9 @@ func TestCopiedDirectory(t *testing.T) {
 			if reigns := len(e.Base().History.Reigns); (reigns > 0) != (name == "closed") {
 				t.Errorf("the base belongs to a history of %d reigns", reigns)
 			}
-			if e.Base().History.Group != (cluster.GroupID{1}) || e.Base().LSN != 50 {
+			group := e.Base().History.Group
+			if groupid.IsCopied(group) == (name == "closed") || e.Base().LSN != 50 ||
+				(group == cluster.GroupID{1}) != (name == "closed") {
 				t.Errorf("the base is at %v", e.Base())
 			}
 			checkState(t, e, s.at(50), s.keys)

@@ -135,6 +135,10 @@ func (e *Engine) open(ctx context.Context) (err error) {
 	case d.Left.Claims:
 		e.log.Info("the directory is a copy of a closed one, and takes its place unless that has "+
 			"been used since", "dir", e.o.Dir, "store", d.StoreID())
+	case d.Left.Mixed && e.o.Whole != nil:
+		e.log.Warn("the directory is a copy of one that was not closed: its data is whole, but lacks "+
+			"whatever was written to the original since the copy began; never start the original "+
+			"again", "dir", e.o.Dir, "lsn", uint64(c.base.LSN))
 	case d.Left.Copied:
 		e.log.Warn("the directory is a copy, and its original may have been used since: the data "+
 			"gets a new identity, and a node of a cluster gets what is missing from its group",
@@ -244,6 +248,9 @@ func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error)
 	c, err = newContent(s, &e.o.Hooks), errUnsafe
 	c.doubted = e.dir.Left.Copied || c.isSuspect() ||
 		!e.alone.Load() && (e.needsRekey() || s.findings.hint != nil)
+	if e.dir.Left.Mixed && e.o.Whole != nil {
+		return c, e.loadWhole(ctx, c)
+	}
 	if e.dir.Left.Journaled {
 		err = e.recover(ctx, c)
 	}
@@ -260,7 +267,7 @@ func (e *Engine) loadBase(ctx context.Context, s *store) (c *content, err error)
 	case err != nil:
 		return c, err
 	case e.dir.Left.Mixed:
-		if err := c.leaveHistory(); err != nil {
+		if err := e.leaveHistory(c); err != nil {
 			return c, err
 		}
 		return c, c.beginJournal()

@@ -68,6 +68,10 @@ type Options struct {
 	// SetAside keeps a store that is too damaged for that in a folder of Dir (see Asides). Open
 	// begins an empty one in its place, and so does Reset.
 	SetAside bool
+	// Whole makes Open refuse a copy of a directory that was not closed, unless that proves to be a
+	// whole prefix of its history (whole.go). If it does, Open calls Whole while the directory still
+	// counts as a copy. So a crash cannot come between the proof and the caller's note of it.
+	Whole func() error
 	// Sync says when commits are flushed to the disk.
 	Sync Sync
 	// Keys are those with which the directory may be encrypted. Open gives it the first one, if it

@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
+	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/storage/journal"
 )
 
@@ -201,7 +202,7 @@ func (c *content) beginJournal() error {
 // journal.Options for reached.
 func (c *content) openJournal(safe progress.Safe, reached journal.Position) error {
 	j, err := journal.Open(c.dir, safe.At, journal.Options{Reached: reached, Prefill: c.always,
-		FS: c.fs, Key: c.key.For(fmt.Sprintf("journal %016x", c.id))})
+		FS: c.fs, Key: c.journalKey()})
 	if err != nil {
 		return err
 	}
@@ -217,6 +218,9 @@ func (c *content) openJournal(safe progress.Safe, reached journal.Position) erro
 	}
 	return nil
 }
+
+// journalKey returns the key of the journal, or nil. The content must know its ID.
+func (c *content) journalKey() *crypt.Key { return c.key.For(fmt.Sprintf("journal %016x", c.id)) }
 
 // close closes the journal and the database. Nobody may use them any more.
 func (c *content) close() (err error) {

@@ -23,7 +23,7 @@ import (
 // A copy of a directory that was made while the node ran (mixed) may lack anything, even without a
 // trace. For example, it may have a log as it was before a record was written there, and lack the
 // table to which the record went, because another table had replaced that one by then. So such a
-// copy leaves its history, whether anything is found or not.
+// copy leaves its history, whether anything is found or not. Only whole.go looks for a proof.
 
 // salvage drops the entries whose values cannot be read. It does not trust the stats in the
 // database.
@@ -94,14 +94,18 @@ func (c *content) gapAmong(prefix []byte, txn *badger.Txn, above uint64) bool {
 	return uint64(len(seen)) < highest-above
 }
 
-// leaveHistory takes the terms out of the base's history, so that the base is a prefix of none.
-func (c *content) leaveHistory() error {
-	if len(c.base.History.Reigns) == 0 {
+// leaveHistory takes the terms out of the history of a copy, so that the base is a prefix of none.
+// The store of a standalone node serves at once, so it also leaves its group.
+func (e *Engine) leaveHistory(c *content) error {
+	group := c.base.History.Group
+	if !e.o.Member && e.dir.Meta.Cluster == "" && !group.IsZero() {
+		group = groupOfCopy(group)
+	} else if len(c.base.History.Reigns) == 0 {
 		return nil
 	}
 	b := c.begin()
 	defer func() { b.discard() }()
-	b.history = &cluster.History{Group: c.base.History.Group}
+	b.history = &cluster.History{Group: group}
 	return b.commitBase(c.base.LSN)
 }
 

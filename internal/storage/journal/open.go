@@ -7,13 +7,16 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"syscall"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
 // Open opens the journal in a directory, which may have other files too. It verifies what follows
@@ -27,7 +30,7 @@ func Open(dir string, safe Position, o Options) (*Journal, error) {
 	j := &Journal{dir: dir, generation: safe.Generation, o: o, marks: []Position{safe}, end: safe}
 	err := j.findTail(safe)
 	if err == nil {
-		err = j.findEnd()
+		err = j.findEnd(math.MaxUint64)
 	}
 	if err == nil && j.end.Before(o.Reached) {
 		err = fmt.Errorf("%w: it ends at LSN %d, before its last frame at %d",
@@ -41,6 +44,17 @@ func Open(dir string, safe Position, o Options) (*Journal, error) {
 	}
 	j.named, j.flushed = j.end.Segment, j.end
 	return j, nil
+}
+
+// Seek follows the chain from a position, and returns the first position at or after an LSN. If the
+// chain ends before that, it returns its end. It changes nothing.
+func Seek(dir string, from Position, lsn cluster.LSN, key *crypt.Key) (Position, error) {
+	j := &Journal{dir: dir, generation: from.Generation, o: Options{Key: key},
+		marks: []Position{from}, end: from}
+	if err := j.findEnd(lsn); err != nil {
+		return from, fmt.Errorf("read the journal in %s: %w", dir, err)
+	}
+	return j.end, nil
 }
 
 // isMissing reports whether an error says that the chain has no more links. Any other error says
@@ -82,10 +96,11 @@ func (j *Journal) findTail(safe Position) error {
 	return nil
 }
 
-// findEnd follows the chain from the safe position for as long as it is whole.
-func (j *Journal) findEnd() error {
-	for {
-		if err := j.passFrames(); !isMissing(err) {
+// findEnd follows the chain from the safe position for as long as it is whole, or until it reaches
+// an LSN.
+func (j *Journal) findEnd(until cluster.LSN) error {
+	for j.end.LSN < until {
+		if err := j.passFrames(until); !isMissing(err) {
 			return err
 		}
 		s, h, err := j.inspect(j.end.Segment + 1)
@@ -97,22 +112,25 @@ func (j *Journal) findEnd() error {
 		j.segments = append(j.segments, s)
 		j.advance(h.start)
 	}
+	return nil
 }
 
-// passFrames moves the end over the frames of its segment. It returns why there are no more.
-func (j *Journal) passFrames() error {
+// passFrames moves the end over the frames of its segment. It returns why there are no more, or nil
+// when it reaches an LSN.
+func (j *Journal) passFrames(until cluster.LSN) error {
 	file, err := os.Open(j.path(j.end.Segment))
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	for f := (segmentFile{File: file, key: j.keyOf(j.end.Segment)}); ; {
+	for f := (segmentFile{File: file, key: j.keyOf(j.end.Segment)}); j.end.LSN < until; {
 		_, end, err := f.frame(j.end)
 		if err != nil {
 			return err
 		}
 		j.advance(end)
 	}
+	return nil
 }
 
 // tidy flushes what a killed process has left to the operating system, and removes the segments

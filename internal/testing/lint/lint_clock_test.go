@@ -31,6 +31,7 @@ var lintOwnClock = map[string]string{
 	"kvtable/steps.go":                         "measures durations",
 	"internal/backupset/write.go":              "dates a backup for its reader",
 	"internal/storage/badger/datadir/aside.go": "names a directory",
+	"internal/storage/badger/whole.go":         "runs without a cluster, as a restore does",
 	"internal/storage/journal/journal.go":      "a wrong date only makes a segment go early or late",
 	"internal/storage/memory/keyindex.go":      "a wrong date only makes an index go early or late",
 	"internal/storage/memory/settle.go":        "likewise",

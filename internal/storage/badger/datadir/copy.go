@@ -37,3 +37,17 @@ func (d *Dir) settleCopy(name string) error {
 	}
 	return d.flush(keep)
 }
+
+// flushCopy flushes a copy of a database that was not closed, which cp does not. The next safe
+// position takes for granted that the tables are on the disk.
+func (d *Dir) flushCopy(name string) error {
+	list, err := os.ReadDir(d.File(name))
+	if err != nil {
+		return fmt.Errorf("list %s: %w", d.File(name), diskerr.Explain(d.Path, err))
+	}
+	files := map[string]int64{CurrentFile: 0}
+	for _, f := range list {
+		files[name+"/"+f.Name()] = 0
+	}
+	return d.flush(files)
+}

@@ -250,6 +250,9 @@ func (d *Dir) howLeft(m Meta) left {
 // Starting notes that the directory is not closed, before Badger changes the first file of the
 // database. A copy makes its claim in the same step, so that it outlasts a crash.
 func (d *Dir) Starting(name string) error {
+	if d.Left.Mixed {
+		return d.flushCopy(name)
+	}
 	if !d.Meta.Clean {
 		// META says so already. Its boot ID must stay, because it shows that something may be
 		// missing.
