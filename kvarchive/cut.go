@@ -76,7 +76,7 @@ func (c *cut) make(ctx context.Context) (m manifest, err error) {
 	p := c.node.View().Placement
 	m = manifest{Format: manifestFormat, Began: c.node.Now().UTC(), origin: c.state.origin,
 		cutName: cutName{Timeline: c.state.Timeline, Number: c.last.Number + 1, Attempt: c.attempt},
-		Before:  c.news.LastCut, Key: packed.KeyOf(c.Cipher),
+		Ahead:   c.state.Ahead, Before: c.news.LastCut, Key: packed.KeyOf(c.Cipher),
 		Placement: placement{p.Copies, p.Spread, p.Floor}}
 	if err := c.capture(ctx); err != nil {
 		return m, err

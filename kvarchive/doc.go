@@ -41,5 +41,6 @@
 // does not pass for one that has expired.
 //
 // A cluster begins a new timeline if the store has a cut that the cluster does not know. That
-// happens to a copy of a cluster, and after a forced failover.
+// happens to a copy of a cluster, and after a forced failover. Unless a restore is the cause, the
+// status then names the timeline whose cuts the cluster lacks, and [Find] asks which one is meant.
 package kvarchive

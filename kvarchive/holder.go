@@ -165,6 +165,9 @@ func (h *holder) try(ctx context.Context) (pinned time.Duration, err error) {
 	if err := h.forgetFuture(ctx); err != nil {
 		return 0, err
 	}
+	if err := h.lookAhead(ctx); err != nil {
+		return 0, err
+	}
 	h.plan.Store(h.newPlan())
 	if len(h.state.Broken) > 0 {
 		h.tell(ctx, nil) // the full file may take long

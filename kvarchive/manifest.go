@@ -29,6 +29,7 @@ type manifest struct {
 	Chains  chainList `json:"groups"`
 
 	origin
+	Ahead []string `json:"ahead,omitempty"` // as in state
 	// Before is the last time at which the cut before this one was known to be up to date.
 	Before    time.Time `json:"before,omitzero"`
 	Stretch   stretch   `json:"stretch,omitzero"`

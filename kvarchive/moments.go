@@ -69,7 +69,8 @@ func Moments(ctx context.Context, s Store) ([]Moment, error) {
 // Otherwise it passes from one timeline to the next, as the cluster did when it was restored. It
 // fails with ErrAmbiguous if the store has clusters of different names, or if another timeline was
 // written at the same time as the one that it finds. It also does if that one is of a cluster that
-// began empty after another one, as after the loss of all disks.
+// began empty after another one, as after the loss of all disks, or that has lately started without
+// the last cuts of another timeline, as on an older snapshot of its disks.
 func Find(ctx context.Context, s Store, at time.Time, timeline string) (Moment, error) {
 	s, prefix := newImpatient(s), ""
 	if timeline != "" {
@@ -185,6 +186,9 @@ func (t *timeline) rivals(other *timeline) error {
 		return fmt.Errorf("%w: the timelines %s and %s overlap", ErrAmbiguous, t.name, other.name)
 	case t.origin == (origin{}) && other.began().Before(t.began()), other.name < t.origin.Root:
 		return fmt.Errorf("%w: the cluster of timeline %s began empty, and not with the data of %s",
+			ErrAmbiguous, t.name, other.name)
+	case slices.Contains(t.ahead, other.name):
+		return fmt.Errorf("%w: the cluster of timeline %s began without the last cuts of %s",
 			ErrAmbiguous, t.name, other.name)
 	}
 	return nil

@@ -116,7 +116,7 @@ func (h *holder) tell(ctx context.Context, failure error) {
 
 // trouble returns all that is wrong apart from the cuts, or "". It also notes the last drill.
 func (h *holder) trouble(ctx context.Context) string {
-	all, now := []string{h.news.Loss}, h.node.Now()
+	all, now := []string{aheadTrouble(h.news.Ahead), h.news.Loss}, h.node.Now()
 	if s := h.state; len(s.Broken) > 0 || now.Before(s.DamageUntil) {
 		all = append(all, s.Damage)
 	}

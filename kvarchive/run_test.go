@@ -324,7 +324,7 @@ func TestOlderCopyBeginsATimeline(t *testing.T) {
 		stop()
 		check := r.untouched()
 		must(r, r.Node(0).Set(r.Context(), key, older))
-		r.options.Keep = every
+		r.options.Keep = every // after that, Find no longer asks for the timeline
 		r.run(0)
 		r.work(0, 4)
 		r.checkNow()

@@ -28,7 +28,9 @@ type state struct {
 	Timeline string    `json:"timeline"`
 	Since    time.Time `json:"since"`
 	origin
-	Encrypted bool `json:"encrypted,omitempty"` // ever, also in the timelines before
+	// Ahead are the timelines with cuts that the cluster lacked when this one began: see ahead.go.
+	Ahead     []string `json:"ahead,omitempty"`
+	Encrypted bool     `json:"encrypted,omitempty"` // ever, also in the timelines before
 	// Manifest is that of the last cut. Its files are in the store, but it may not be there yet.
 	Manifest json.RawMessage `json:"manifest,omitempty"`
 
@@ -122,7 +124,11 @@ func (h *holder) beginTimeline(ctx context.Context, from origin, why string) err
 	if from.FollowsUntil, err = endAfter(ctx, h.store, from.Follows, now); err != nil {
 		return err
 	}
-	h.state = state{Timeline: newTimeline(now), Since: now, origin: from,
+	ahead, err := h.findAhead(ctx, from)
+	if err != nil {
+		return err
+	}
+	h.state = state{Timeline: newTimeline(now), Since: now, origin: from, Ahead: ahead,
 		Encrypted: h.Cipher != nil}
 	h.last = manifest{}
 	h.unsent = false
@@ -134,6 +140,10 @@ func (h *holder) beginTimeline(ctx context.Context, from origin, why string) err
 		return err
 	}
 	h.log.Info("the archive begins a timeline", "timeline", h.state.Timeline, "reason", why)
+	if len(ahead) > 0 {
+		h.log.Error("the archive has writes that this cluster lacks", "timelines", ahead,
+			"remedy", "see `kvctl status`")
+	}
 	return nil
 }
 

@@ -14,6 +14,7 @@ type timeline struct {
 	cuts    []cutName // by their times
 	cluster string
 	origin  origin
+	ahead   []string // see manifest
 	marker  marker
 	known   bool // a manifest could be read
 }
@@ -36,6 +37,17 @@ func (t timeline) ended() time.Time {
 
 // listTimelines returns the timelines whose names begin with a prefix.
 func listTimelines(ctx context.Context, s Store, prefix string) (map[string]*timeline, error) {
+	all, err := groupCuts(ctx, s, prefix)
+	for _, t := range all {
+		if err := t.describe(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	return all, err
+}
+
+// groupCuts is listTimelines with only the names and the cuts.
+func groupCuts(ctx context.Context, s Store, prefix string) (map[string]*timeline, error) {
 	all := map[string]*timeline{}
 	for o, err := range s.List(ctx, cutsFolder+prefix) {
 		if err != nil {
@@ -50,9 +62,6 @@ func listTimelines(ctx context.Context, s Store, prefix string) (map[string]*tim
 	}
 	for _, t := range all {
 		slices.SortFunc(t.cuts, cutName.compare)
-		if err := t.describe(ctx, s); err != nil {
-			return nil, err
-		}
 	}
 	return all, nil
 }
@@ -69,6 +78,7 @@ func (t *timeline) describe(ctx context.Context, s Store) (err error) {
 		}
 		t.cluster = m.Cluster
 		t.origin = m.origin
+		t.ahead = m.Ahead
 		t.known = err == nil
 		for _, c := range m.Chains { // format 1 names no origin
 			t.origin.Restored = max(t.origin.Restored, groupid.RestoredAt(c.Group))

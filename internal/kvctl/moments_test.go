@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"
@@ -68,6 +69,11 @@ func TestRestoreToAMoment(t *testing.T) {
 		if text := d.kvctl("moments archive", 0); strings.Count(text, "Timeline") != 2 {
 			d.Errorf("want two timelines:\n%s", text)
 		}
+		// The first timeline has later cuts than the restored one, and the restore explains that.
+		if text := d.kvctl("status", 4, "last good cut"); strings.Contains(text, "timeline") {
+			d.Errorf("the status has a problem about timelines:\n%s", text)
+		}
+		d.kvctl("verify -at latest archive", 0, "intact")
 		d.must(os.Remove(fulls[0]))
 		d.kvctl(restore+"-at 2000-01-01T00:01:15Z", 1, "is missing")
 	})
@@ -100,4 +106,36 @@ func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {
 	if !strings.Contains(text, "no cut in 1m1s\n  The last attempt, by n2, has failed: no space") {
 		t.Error(text)
 	}
+}
+
+// A host has started on an empty disk. The operator follows the advice of kvctl.
+func TestRestoreOfATimelineThatIsAhead(t *testing.T) {
+	testsize.Slow(t)
+	t.Chdir(t.TempDir())
+	kvtest.Bubble(t, func(t *testing.T) {
+		d := newDesk(t)
+		// run starts a lone host with the archive, and stops it after f and some cuts.
+		run := func(dir string, f func(*kv.Node)) {
+			h, err := kvhost.Start(t.Context(), kvhost.Options{Dir: dir})
+			d.must(err)
+			defer h.Close()
+			defer d.archive(h.Node())()
+			d.serve("n1", deskAdmin(h.Node()))
+			time.Sleep(30 * time.Second)
+			f(h.Node())
+			time.Sleep(30 * time.Second)
+		}
+		run("first", func(n *kv.Node) { d.set(n, "a") })
+		timeline := strings.Fields(d.kvctl("moments -all archive", 0))[1]
+		run("empty", func(*kv.Node) { d.kvctl("status", 4, "has writes that", timeline) })
+
+		const restore = "restore -standalone -dir restored -yes -at latest archive"
+		d.kvctl(restore, 1, "give -timeline", timeline)
+		d.kvctl(restore+" -timeline "+timeline, 0, "has the data")
+		run("restored", func(n *kv.Node) {
+			d.reads(n, "a", nil)
+			d.kvctl("status", 0, "last good cut")
+			d.kvctl("verify -at latest archive", 0, "intact")
+		})
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/transport"
 )
 
 // The keys of package kvarchive are ArchivePrefix, the name of an archive, and a suffix.
@@ -41,6 +42,9 @@ type Archive struct {
 	Oldest time.Time `json:"oldest,omitzero"`
 	Lost   int64     `json:"lost,omitempty"`
 	Loss   string    `json:"loss,omitempty"`
+
+	// Ahead is that of kv.ArchiveStatus. Trouble tells of it too, so that v0.7 shows it.
+	Ahead string `json:"ahead,omitempty"`
 }
 
 // RestoredAt returns when data of a cluster was last restored, in Unix milliseconds, or 0.
@@ -51,6 +55,14 @@ func RestoredAt(v cluster.View) (latest int64) {
 		}
 	}
 	return latest
+}
+
+// ClusterName returns the name that the node's backups give their cluster. It may be empty.
+func (n *Node) ClusterName() string {
+	if t, ok := n.cfg.Transport.(transport.Clustered); ok {
+		return t.ClusterID()
+	}
+	return ""
 }
 
 // InFuture reports whether a date of an archive lies further ahead than the cluster's time can
@@ -148,5 +160,6 @@ func (a Archive) status(name string, now time.Time) survey.Archive {
 	}
 	return survey.Archive{Name: name, LastCut: a.LastCut, Age: max(now.Sub(a.Since), 0),
 		WarnAfter: a.WarnAfter, Holder: a.Holder, Failure: cmp.Or(a.Failure, a.Trouble),
-		Trouble: a.Trouble, Checked: a.Checked, Drilled: a.Drilled, Oldest: a.Oldest, Lost: a.Lost}
+		Trouble: a.Trouble, Checked: a.Checked, Drilled: a.Drilled, Oldest: a.Oldest, Lost: a.Lost,
+		Ahead: a.Ahead}
 }
