@@ -94,6 +94,9 @@ func (h *holder) tell(ctx context.Context, failure error) {
 	n.Failure = survey.Text(failure)
 	n.WarnAfter = h.WarnAfter
 	n.Restored = h.restoredAt()
+	if n.Since.IsZero() { // no timeline begins while the store is away, and the age must grow
+		n.Since = h.node.Now().Add(-h.began.Elapsed())
+	}
 	if h.plan.Load() != nil {
 		n.Restored = h.state.Restored
 		n.Since = h.state.Since
