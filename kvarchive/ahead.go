@@ -58,7 +58,7 @@ func (h *holder) aheadRule(ctx context.Context, from origin) (func(*timeline) bo
 	return func(t *timeline) bool { return t.known && t.cluster == name }, nil
 }
 
-// continuesState reports whether a timeline has gone on from the holder's state, beyond its last cut.
+// continuesState reports whether a timeline goes on beyond the last cut in the holder's state.
 func (h *holder) continuesState(t *timeline) bool {
 	if t.name != h.state.Timeline {
 		return slices.Contains(h.state.Ahead, t.name) ||

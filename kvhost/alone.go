@@ -71,8 +71,8 @@ func (h *Host) loneDoubt(v cluster.View) error {
 	for _, g := range v.Groups {
 		if len(g.InSync()) == 0 {
 			return fmt.Errorf("%w: %s may lack acknowledged writes, as after damage, or if it "+
-				"is a copy that cannot be proved whole; restore a backup; to go on with what it has, "+
-				"the command is `kvctl failover -force %s`, or while the host is stopped, "+
+				"is a copy that cannot be proved whole; restore a backup; to go on with what it "+
+				"has, the command is `kvctl failover -force %s`, or while the host is stopped, "+
 				"`kvctl standalone -dir DIR`", kv.ErrNoOwner, h.cfg.Dir, loneID)
 		}
 	}

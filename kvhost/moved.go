@@ -43,8 +43,8 @@ func (c *settings) takeCopy(ctx context.Context) error {
 	case err == nil:
 		err = e.Close()
 	case errors.Is(err, badger.ErrNotWhole):
-		return fmt.Errorf("%w: %s may lack acknowledged writes: %w; stop the original and copy all "+
-			"of it into an empty directory, or %s; to go on with what it has, the command is "+
+		return fmt.Errorf("%w: %s may lack acknowledged writes: %w; stop the original and copy "+
+			"all of it into an empty directory, or %s; to go on with what it has, the command is "+
 			"`kvctl standalone -dir DIR`", kv.ErrNoOwner, c.Dir, err, restore)
 	case errors.Is(err, kv.ErrDamaged):
 		err = fmt.Errorf("%w; or %s", err, restore)
@@ -53,8 +53,8 @@ func (c *settings) takeCopy(ctx context.Context) error {
 }
 
 // hadAllData reports whether the voter lists a store as the one that has all data of the cluster.
-// If there are several groups, nothing proves that the copies of their stores are of one moment. And
-// a store that is not in sync had lost something before it was copied. loneDoubt refuses these.
+// If there are several groups, nothing proves that the copies of their stores are of one moment.
+// A store that is not in sync had lost something before it was copied. loneDoubt refuses these.
 func (c *settings) hadAllData(store cluster.StoreID) bool {
 	s, err := consensus.Inspect(filepath.Join(c.Dir, voterDir))
 	if err != nil || len(s.View.Groups) != 1 || !s.View.Unowned().IsEmpty() {

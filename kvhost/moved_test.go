@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,7 +57,7 @@ func (c *hosts) copyFiles(from, to string, names ...string) {
 	}
 }
 
-// killAndMove ends the lone host without Close, and returns the options for a copy of its directory.
+// killAndMove kills the lone host, and returns the options for a copy of its directory.
 func (c *hosts) killAndMove() Options {
 	c.Helper()
 	c.crash(loneID)
@@ -248,7 +249,8 @@ func changesOf(write int) map[string]string {
 	changes := map[string]string{"writes": strconv.Itoa(write)}
 	for range 60 {
 		size := []int{0, 1, 150, 150, 150, 150, 150, 600}[random.IntN(8)] // 600: in the value log
-		changes[fmt.Sprint("key", random.IntN(1500))] = strings.Repeat(fmt.Sprintf("%06d", write), size)
+		key := fmt.Sprint("key", random.IntN(1500))
+		changes[key] = strings.Repeat(fmt.Sprintf("%06d", write), size)
 	}
 	return changes
 }
@@ -300,8 +302,8 @@ func (l *ledger) tryCopy(what, dir string, least int) (started bool) {
 	}
 	maps.DeleteFunc(want, func(_, value string) bool { return value == "" })
 	if l.Logf("%s has %d writes", what, writes); writes < least || !maps.Equal(got, want) {
-		l.Errorf("%s has %d keys after write %d; want these to be right and %d, after write %d or later",
-			what, len(got), writes, len(want), least)
+		l.Errorf("%s has %d writes, want %d or more; it has their content: %v",
+			what, writes, least, maps.Equal(got, want))
 	}
 	return true
 }
@@ -345,7 +347,7 @@ func TestCopiesUnderWritesAreWholeOrRefused(t *testing.T) {
 		for i := range 20 {
 			to, names, least := c.TempDir(), filesOf(from), l.writes
 			if i%4 > 0 { // the others go by name, as rsync does
-				random.Shuffle(len(names), func(a, b int) { names[a], names[b] = names[b], names[a] })
+				random.Shuffle(len(names), reflect.Swapper(names))
 			}
 			if i%2 == 1 { // or else most copies would only show that their journal is behind it
 				at := slices.Index(names, nodeDir+"/store-1/PROGRESS")

@@ -136,9 +136,9 @@ func (e *Engine) open(ctx context.Context) (err error) {
 		e.log.Info("the directory is a copy of a closed one, and takes its place unless that has "+
 			"been used since", "dir", e.o.Dir, "store", d.StoreID())
 	case d.Left.Mixed && e.o.Whole != nil:
-		e.log.Warn("the directory is a copy of one that was not closed: its data is whole, but lacks "+
-			"whatever was written to the original since the copy began; never start the original "+
-			"again", "dir", e.o.Dir, "lsn", uint64(c.base.LSN))
+		e.log.Warn("the directory is a copy of one that was not closed: its data is whole, but "+
+			"lacks whatever was written to the original since the copy began; never start the "+
+			"original again", "dir", e.o.Dir, "lsn", uint64(c.base.LSN))
 	case d.Left.Copied:
 		e.log.Warn("the directory is a copy, and its original may have been used since: the data "+
 			"gets a new identity, and a node of a cluster gets what is missing from its group",

@@ -69,8 +69,8 @@ type Options struct {
 	// begins an empty one in its place, and so does Reset.
 	SetAside bool
 	// Whole makes Open refuse a copy of a directory that was not closed, unless that proves to be a
-	// whole prefix of its history (whole.go). If it does, Open calls Whole while the directory still
-	// counts as a copy. So a crash cannot come between the proof and the caller's note of it.
+	// whole prefix of its history (whole.go). If it does, Open calls Whole while the directory
+	// still counts as a copy. So a crash before the caller's note only repeats the proof.
 	Whole func() error
 	// Sync says when commits are flushed to the disk.
 	Sync Sync

@@ -24,8 +24,8 @@ import (
 //     the tables have the effect of all transactions up to their highest version, Dir.Tabled.
 //
 //  2. A compaction keeps the last version of each key, but may discard earlier ones up to the safe
-//     position of its time. That may be later than the one in the copy's SAFE. So only a state at or
-//     after Tabled is certain, and the recovery starts from such a state (certainStart).
+//     position of its time. That may be later than the one in the copy's SAFE. So only a state at
+//     or after Tabled is certain, and the recovery starts from such a state (certainStart).
 //
 //  3. The transactions from Tabled to that state are in the logs of memtables. Each has a checksum,
 //     and they are numbered without a gap. So a log that is missing or too old shows (hasGap).
@@ -42,7 +42,7 @@ import (
 //
 //  7. PROGRESS is written before a commit is acknowledged, and the journal must reach the position
 //     that it names. So a copy of a directory at rest has all acknowledged writes, even if it lacks
-//     a file. A copy that was made under writes has those up to the time at which PROGRESS was read.
+//     a file. One that was made under writes has those up to the time at which PROGRESS was read.
 //
 // This assumes that nobody opened, reset or restored the original during the copy. And no file can
 // tell whether the original has gone on since. So the data moves to a new group, as in a restore.
@@ -129,7 +129,7 @@ func (e *Engine) recoverWhole(ctx context.Context, c *content) (err error) {
 	}
 	for i := range c.stats.Shards {
 		if c.stats.Shards[i].Hidden.Markers > 0 {
-			return fmt.Errorf("%w: a split has given a part of its data to another node", ErrNotWhole)
+			return fmt.Errorf("%w: a split has moved some of its data to another node", ErrNotWhole)
 		}
 	}
 	return nil

@@ -54,7 +54,8 @@ func TestCopyWhoseTablesAreLaterThanItsSafePosition(t *testing.T) {
 				}
 				earlier, _ := filepath.Glob(filepath.Join(early, "store-1", pattern))
 				for _, path := range earlier {
-					check(t, dircopy.File(path, filepath.Join(to.Dir, "store-1", filepath.Base(path))))
+					name := filepath.Base(path)
+					check(t, dircopy.File(path, filepath.Join(to.Dir, "store-1", name)))
 				}
 			}
 			return openCheap(t.Context(), to)
