@@ -56,7 +56,6 @@ type loneRig struct {
 }
 
 func inLoneRig(t *testing.T, f func(r *loneRig)) {
-	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f(&loneRig{T: t, store: Dir(t.TempDir()), stop: func() {}})
 	})
@@ -111,6 +110,7 @@ func (r *loneRig) snapshot(dir string, asCopy bool) string {
 }
 
 func TestOlderDirectoryDoesNotHideTheArchive(t *testing.T) {
+	testsize.Slow(t)
 	for _, how := range []string{"snapshot", "copy", "empty"} {
 		t.Run(how, func(t *testing.T) {
 			inLoneRig(t, func(r *loneRig) {
@@ -133,6 +133,7 @@ func TestOlderDirectoryDoesNotHideTheArchive(t *testing.T) {
 }
 
 func TestMovedDirectoryIsNotBehindItsArchive(t *testing.T) {
+	testsize.Slow(t)
 	if disk.FileID(t.TempDir()) == "" {
 		t.Log("nothing was tested: this file system cannot tell a copy from its original")
 		return
