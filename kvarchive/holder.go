@@ -116,7 +116,12 @@ func (h *holder) keepCutting(ctx context.Context) {
 			failures, lastGood = 0, clock.Start()
 			h.beginMerge(ctx)
 		} else {
-			h.log.Warn("a cut of the archive has failed", "error", err)
+			log := h.log.Warn
+			passes := kv.Retryable(err) || errors.Is(err, kv.ErrVersionGone)
+			if failures == 1 && passes { // each hand-over may cost one cut
+				log = h.log.Info
+			}
+			log("a cut of the archive has failed", "error", err)
 			// So the primaries keep old entries for a bad store for half of the time at most.
 			pause = max(pause, pinned)
 		}
