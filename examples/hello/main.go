@@ -9,6 +9,8 @@ import (
 	"crypto/rand"
 	"log"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -34,7 +36,9 @@ func invoice(ctx context.Context, n *kv.Node, job *kvqueue.Job[string]) error {
 }
 
 func main() {
-	ctx, shop, o := context.Background(), "one", kvhost.Options{Dir: "data"}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	shop, o := "one", kvhost.Options{Dir: "data"}
 	if len(os.Args) > 1 { // one of several hosts
 		shop = os.Args[1]
 		o = kvhost.Options{Cluster: "shops", ID: shop, Dir: "data-" + shop, Peers: os.Args[2:]}
@@ -44,7 +48,12 @@ func main() {
 		log.Fatal(err)
 	}
 	defer h.Close()
-	for range time.Tick(time.Second) {
+	for {
+		select {
+		case <-ctx.Done():
+			return // a signal has come, so close the host
+		case <-time.After(time.Second):
+		}
 		order := Order{ID: rand.Text(), Shop: shop}
 		err := h.Node().Transact(ctx, func(tx *kv.Tx) error { // the record and its job, or neither
 			if err := orders.Insert(tx, order); err != nil {

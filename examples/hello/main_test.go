@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ const hostEnv = "HELLO_TEST_HOST"
 func TestMain(m *testing.M) {
 	if os.Getenv(hostEnv) != "" {
 		main()
+		return
 	}
 	m.Run()
 }
@@ -53,13 +55,19 @@ func start(t *testing.T, dir string, shops chan<- string, args ...string) *exec.
 	return cmd
 }
 
-func TestOneHostRunsAlone(t *testing.T) {
+func TestOneHostRunsAloneUntilASignal(t *testing.T) {
 	shops := make(chan string)
-	start(t, t.TempDir(), shops)
+	cmd := start(t, t.TempDir(), shops)
 	select {
 	case <-shops:
 	case <-time.After(2 * time.Minute):
 		t.Fatal("no invoice came")
+	}
+	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("main has not returned: %v", err)
 	}
 }
 
