@@ -185,12 +185,6 @@ func holds(dir, name string) bool {
 	return err == nil
 }
 
-// foundsAlone reports whether the host is the only peer, and has never voted.
-func (c *settings) foundsAlone() bool {
-	_, err := os.Lstat(filepath.Join(c.Dir, voterDir))
-	return c.isPeer && len(c.peers) == 1 && errors.Is(err, fs.ErrNotExist)
-}
-
 // claimDir notes the owner of the directory. The node must be open: it has then locked the
 // directory, and has checked the owner of one that was made without this package.
 func (c *settings) claimDir(peers lists) error { return c.claimDirAs(ownerFormat, peers) }

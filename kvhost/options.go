@@ -101,8 +101,7 @@ type Options struct {
 	// Lease is the shortest lease of a primary, and so about how long a failover takes. Heartbeat
 	// is how long a voter hears nothing from its leader before it stands for election. Both grow by
 	// themselves beside slow disks, and a lease also over long distances. Give all hosts the same
-	// values. They can change in a rolling restart, once no host runs v0.6. Default: 1 s and
-	// 500 ms.
+	// values. They can change in a rolling restart. Default: 1 s and 500 ms.
 	Lease, Heartbeat time.Duration
 	// GoneAfter is how long another host may be silent before its copies and its vote are replaced.
 	// It should be longer than a reboot. Default: 10 minutes.

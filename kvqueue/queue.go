@@ -121,8 +121,8 @@ func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 // Options.Remember. It is the way to repeat a transaction after kv.ErrUnconfirmed. A job may put
 // itself again with its own key, after Done and in the same transaction.
 //
-// With Lane, the key belongs to that lane, so other lanes may have the same. That needs feature
-// level 9. Below it, and without Lane, the key belongs to the whole queue.
+// With Lane, the key belongs to that lane, so other lanes may have the same. Without Lane, the
+// key belongs to the whole queue.
 func Unique(key string) PutOption { return func(c *putConfig) { c.unique, c.InLane = &key, false } }
 
 // Coalesce makes Put add no job if one with the same key waits. That one keeps its value. It is due
@@ -137,8 +137,8 @@ func Coalesce(key string) PutOption {
 }
 
 // UniqueInLane is Unique for a job that must have a Lane, or Put fails with kv.ErrInvalid. It does
-// not look for the same key of the whole queue, which may be in another group. So it holds at any
-// feature level, and the transaction stays in the lane's group.
+// not look for a key that was stored for the whole queue below feature level 9, which may be in
+// another group. So the transaction stays in the lane's group.
 func UniqueInLane(key string) PutOption {
 	return func(c *putConfig) { c.unique, c.InLane = &key, true }
 }

@@ -42,8 +42,6 @@ type Host struct {
 	Plan   func() survey.Plan
 	Nodes  any  // a func() []*kv.Node, for the status pages; this package cannot import kv
 	Worker bool // see config.Config.Worker
-	// Founds says that the host founds a cluster alone, which then has the highest feature level.
-	Founds bool
 	// MinInSync, if set, lowers Options.MinInSync while the number of peers changes.
 	MinInSync func() int
 	Health    health.Options

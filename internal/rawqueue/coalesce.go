@@ -63,7 +63,7 @@ func (q Queue) joinCoalesced(
 	if err != nil {
 		return "", err
 	}
-	twins := standingFor(tx, laneOfID(id), jobs)
+	twins := standingFor(laneOfID(id), jobs)
 	if firstIn(twins, IsWaiting).State() == 0 {
 		q.listCoalesced(tx, key, jobs, id)
 		return "", nil
@@ -92,7 +92,7 @@ func (q Queue) mergeCoalesced(tx *kv.Tx, j Job) (twin Job, _ error) {
 		return twin, nil
 	}
 	others, err := q.coalesced(tx, j.Coalesce, j.ID())
-	if twin = firstIn(standingFor(tx, j.Lane(), others), IsWaiting); twin.State() != 0 {
+	if twin = firstIn(standingFor(j.Lane(), others), IsWaiting); twin.State() != 0 {
 		q.remove(tx, j)
 		q.hasten(tx, twin, tx.Now(), reserve)
 	}

@@ -43,6 +43,6 @@ func (q Queue) rekey(tx *kv.Tx, j *Job) error {
 }
 
 // standingFor returns those of the jobs with one key of Coalesce that may stand for a job of a lane.
-func standingFor(_ *kv.Tx, l Lane, jobs []Job) []Job {
+func standingFor(l Lane, jobs []Job) []Job {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j Job) bool { return j.Lane() != l })
 }

@@ -64,9 +64,9 @@ type Meta struct {
 	Alone bool `json:",omitempty"`
 	// Summed says that new entries get a checksum. In the file it is a part of Format.
 	Summed bool `json:"-"`
-	// Large says that memtables may be larger than those of v0.6. A member keeps that for its next
-	// start, at which it does not know its cluster's level yet. v0.6 drops it.
-	Large bool `json:",omitempty"`
+	// Large says that memtables may be larger than those of v0.6, until the directory is closed. In
+	// the file it is a part of Format.
+	Large bool `json:"-"`
 	// Sync is the sync mode of the process that has the directory open, or had it open last.
 	Sync string
 	// Clean says that the directory was closed, with everything on the disk.
@@ -111,7 +111,6 @@ func (m Meta) Checksum() string {
 	m.Sum = ""
 	m.Volume = ""
 	m.Alone = false
-	m.Large = false
 	m.TimeMarks = nil
 	b, _ := json.Marshal(m) // write reports what cannot be encoded
 	return fmt.Sprintf("%08x", crc32.Checksum(b, castagnoli))
@@ -237,7 +236,7 @@ func (d *Dir) WriteMeta(m Meta) error {
 		if m.Summed {
 			m.Format += summedFormats
 		}
-		if m.Large && !m.Clean {
+		if m.Large {
 			m.Format += largeFormats
 		}
 		m.Sum = m.Checksum()
@@ -332,7 +331,7 @@ func (d *Dir) NoteClosed() error {
 	return d.ChangeMeta(func(m *Meta) {
 		m.Format = Format
 		m.Clean = true
-		m.Large = m.Large && d.inc != 0
+		m.Large = false
 		m.Files = files
 	})
 }
