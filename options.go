@@ -89,7 +89,7 @@ type Options struct {
 	JournalBytes int64
 	// MemoryBudget is the heap that nodes with Dir plan with. It sizes their memtables, buffers and
 	// caches, and is no hard limit. All copies on a kvhost share one. Lower it if your program
-	// needs much of GOMEMLIMIT itself. Default: GOMEMLIMIT.
+	// needs much memory itself. Default: GOMEMLIMIT, or else half of the limit of the container.
 	MemoryBudget int64
 	// CacheBytes limits the memory in which a node with Dir keeps the entries that were read last.
 	// All copies on a kvhost share one such limit, and an idle one gives its part back. Default
@@ -114,7 +114,8 @@ type Options struct {
 
 	// Patience is how long a request waits for a primary if there is none. It never waits longer
 	// than its context. Default: three leases, but at least 5 s. An automatic failover takes less.
-	// The lease of a standalone node lasts an hour, so its default is three hours.
+	// The lease of a standalone node lasts an hour, so its default is three hours. A write whose
+	// outcome is unknown asks for it as long, but see Once, Node.Add and Node.Transact.
 	//
 	// Patience, LagTimeout and the three time-outs after it are for quiet hosts. While a host is
 	// starved, they stretch to 16 times its Status.SchedulingDelay, if that is longer. A Patience

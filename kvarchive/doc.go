@@ -1,8 +1,10 @@
 // Package kvarchive keeps continuous backups of a cluster, so that it can be restored to any
 // moment of the last days.
 //
-// Call [Run] on each host. One of them saves a cut every few seconds: all groups as they were at
-// one moment. [Dir] is the [Store] for a directory, and package archivetest checks other stores.
+// Give [Part] to kvhost.Start on each host, or call [Run] there. One host saves a cut every few
+// seconds: all groups as they were at one moment.
+//
+// [Dir] is the [Store] for a directory, and package archivetest checks other stores.
 // [Moments] lists the cuts, [Find] chooses one, [Verify] checks it, and [Fetch] writes it as a
 // backup for kvctl. Package kvage encrypts an archive.
 //

@@ -37,12 +37,14 @@ func ExampleFetch() {
 	}
 }
 
+// parts are what the service gives to kvhost.Start.
+var parts []kv.Part
+
 func ExampleCipher() {
-	var n *kv.Node
-	ctx, store := context.Background(), kvarchive.Dir("/mnt/archive")
+	store := kvarchive.Dir("/mnt/archive")
 	cipher, err := kvage.New(kvage.Keys{Public: os.Getenv("BACKUP_PUBLIC_KEY")})
 	if err != nil {
 		log.Fatal(err)
 	}
-	go kvarchive.Run(ctx, n, store, kvarchive.Options{Cipher: cipher})
+	parts = append(parts, kvarchive.Part(store, kvarchive.Options{Cipher: cipher}))
 }
