@@ -55,7 +55,8 @@ func (h *holder) aheadRule(ctx context.Context, from origin) (func(*timeline) bo
 		return h.continuesState, nil
 	}
 	name := hook.NodeOf(h.node).ClusterName()
-	return func(t *timeline) bool { return t.known && t.cluster == name }, nil
+	// The question is asked only once, so a timeline that cannot be read now counts too.
+	return func(t *timeline) bool { return !t.known || t.cluster == name }, nil
 }
 
 // continuesState reports whether a timeline goes on beyond the last cut in the holder's state.

@@ -233,5 +233,19 @@ func TestUnreadableTimelineStopsNoNewOne(t *testing.T) {
 		r.run(0)
 		r.awaitCut(0, 5*every)
 		r.store.setFault(nil)
+		checkAhead(r.T, r.Node(0), r.store, r.moments()[0].Timeline)
 	})
+}
+
+// A machine's clock has gone back with its disk, so the newer timeline looks dated in the future.
+func TestTimelineThatIsAheadIsNotSuperseded(t *testing.T) {
+	today := time.Now().Add(-time.Hour)
+	old := &timeline{name: "a", cuts: []cutName{{Timeline: "a", Number: 1, Time: today}}}
+	next := &timeline{name: "b", ahead: []string{"a"},
+		cuts:   []cutName{{Timeline: "b", Number: 1, Time: today.Add(time.Minute)}},
+		origin: origin{Follows: "a", FollowsUntil: today.UnixMilli()}}
+	_, err := choose(map[string]*timeline{"a": old, "b": next}, time.Now().Add(time.Hour))
+	if !errors.Is(err, ErrAmbiguous) {
+		t.Errorf("got %v, want a demand for the timeline", err)
+	}
 }

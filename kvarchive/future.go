@@ -77,6 +77,9 @@ func withoutSuperseded(all map[string]*timeline) map[string]*timeline {
 		if old == nil || old.ended().UnixMilli() > t.origin.FollowsUntil {
 			continue
 		}
+		if slices.Contains(t.ahead, old.name) { // the clock may have gone back with the disk
+			continue
+		}
 		// Other predecessors may have been written beside their successors, and so be rivals.
 		for next := t; old != nil && rest[old.name] != nil && old.cluster == t.cluster &&
 			(next == t || old.name == next.origin.Upgrades || old.ended().Before(next.began())); {

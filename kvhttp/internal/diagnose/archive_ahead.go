@@ -12,7 +12,8 @@ func (c *reportBuilder) checkArchiveAhead() {
 	c.problem(report.VerdictWatch, "archive_ahead", by).
 		says("The archive %s has writes that this cluster lacks.", a.Name).because(a.Trouble).
 		advises("To get them back, restore the cluster with `-timeline`; that loses what was "+
-			"written since it started without them. To accept the loss, move %s out of the "+
-			"archive's folder cuts. To list the timelines:", a.Ahead).
+			"written since it started without them. To accept the loss, wait: this ends after "+
+			"the time Keep. Moving %s out of the archive's folder cuts ends it at once, but takes "+
+			"all restore points of that timeline away. To list the timelines:", a.Ahead).
 		run("moments ARCHIVE")
 }
