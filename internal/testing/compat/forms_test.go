@@ -40,7 +40,8 @@ func TestCompatStoresHaveBothFormsOfKeys(t *testing.T) {
 			}
 			keys := slices.Collect(maps.Keys(was.entries))
 			for _, prefix := range want.prefixes {
-				if !slices.ContainsFunc(keys, func(k string) bool { return strings.HasPrefix(k, prefix) }) {
+				begins := func(key string) bool { return strings.HasPrefix(key, prefix) }
+				if !slices.ContainsFunc(keys, begins) {
 					t.Errorf("%s/%s has no key that begins with %q", release, name, prefix)
 				}
 			}

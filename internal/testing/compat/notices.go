@@ -39,7 +39,8 @@ func (s *State) checkNotices(ctx context.Context, t testing.TB, n *kv.Node) {
 		if len(dead) == 0 {
 			continue
 		}
-		if why := dead[0].Error; !strings.Contains(why, "owner") || !strings.Contains(why, "assignee") {
+		why := dead[0].Error
+		if !strings.Contains(why, "owner") || !strings.Contains(why, "assignee") {
 			t.Errorf("the notice has died of %q, which does not name both fields", why)
 		}
 		return
