@@ -15,9 +15,11 @@ import (
 // number. It works in small transactions, so records that are written meanwhile may be left. After
 // an error, call it again to delete the rest. A step that a failover interrupts may not be counted.
 //
-// It obeys references, however large their cascade is, and counts only the records of this table.
-// Records go before those that they refer to, so nothing dangles if it stops half-way. It stops with
-// ErrReferenced at a record that Restrict protects, before it has deleted any of its cascade.
+// It obeys references as Delete does, however large their cascade is, and counts only the records
+// that the query selects. Records go before those that they refer to, so nothing dangles if it stops
+// half-way. It stops at a record that is protected, before it has deleted any of its cascade.
+// Records that refer to each other in a ring must fit into one transaction. It fails with
+// kv.ErrTooLarge if they do not, and may do so for a cascade of over 1,000 levels.
 //
 // A query that has no Prefix, bound or StartsWith would delete everything, and fails with
 // kv.ErrInvalid. To delete a range of one tenant, give Prefix with Since or Until.
@@ -75,9 +77,10 @@ func (t *table) deleteAll(
 	}); err != nil {
 		return 0, err
 	}
-	d := &deletion{n: n, progress: t.progress(n, "DeleteAll"), lowered: map[*table]map[sumKey]bool{}}
-	deleted, err = d.run(ctx, t, from, whole, matches, cmp.Or(q.Limit, math.MaxInt))
-	return deleted, kverr.AfterCount(d.progress.count, d.end(ctx, err))
+	d := &deletion{n: n, progress: t.progress(n, "DeleteAll"), limit: cmp.Or(q.Limit, math.MaxInt),
+		roots: newRoots(t, from, matches, whole), lowered: map[*table]map[sumKey]bool{}}
+	err = d.drain(ctx, d.rootTarget())
+	return d.deleted, kverr.AfterCount(d.progress.count, d.end(ctx, err))
 }
 
 // checkLayout fails as a write would if the table has another layout. A call on many records would

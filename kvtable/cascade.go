@@ -2,156 +2,332 @@ package kvtable
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// This file finds all that a deletion takes with it, within one transaction.
+// This file finds all that a deletion takes with it, within one transaction. It is the whole of
+// Delete, and each step of DeleteAll.
 
-const (
-	// The children of parentsPerScan records take one scan of a transaction. The marks of their
-	// index count as one more record.
-	parentsPerScan = 4
-	// stepParents is how many records that makes, once a step has found its own.
-	stepParents = 62 * parentsPerScan
-	// maxReferrers is how many references a table may have to it. A step has room for them all.
-	maxReferrers = 120
-)
+// parentsPerScan is how many records' children take one scan of a transaction. The marks of their
+// index count as one more record.
+const parentsPerScan = 4
 
-// cascade has the records that go together, by tables. The table where it began is the first.
-type cascade []*cascadePart
+// recordID names a record among those of all tables.
+type recordID struct{ table, id string }
 
+// cascade has the changes that go together. It writes nothing before it has found and checked them
+// all, so a refusal leaves the transaction as it was.
+type cascade struct {
+	tx      *kv.Tx
+	roots   *roots         // nil for Delete
+	parts   []*cascadePart // the first is that of the table where it began
+	picked  int            // how many records it began with
+	updates []update       // of the children that are detached
+
+	room, used cost
+	levels     int    // how often it has turned to the children of what it had found
+	newest     member // the record that it has found last
+}
+
+// cascadePart has the records of one table that are to be deleted.
 type cascadePart struct {
 	table   *table
 	schema  schema
+	links   []*link
 	records []*record
-	has     map[string]bool // their IDs, except in the first part
+	has     map[string]bool // their IDs
+	// So many of the records have had their children sought, by Cascade and by Restrict.
+	followed, checked int
 }
 
-// collector gathers a cascade.
-type collector struct {
-	tx     *kv.Tx
-	found  cascade
-	writes int // that the transaction has left
+// member is a record of a cascade.
+type member struct {
+	table *table
+	id    string
 }
 
-// cascadeOf returns some records, and all that refer to them with Cascade, directly or through
-// others. It fails if any other record refers to one of these. It writes nothing.
-func (t *table) cascadeOf(tx *kv.Tx, s schema, records []*record) (cascade, error) {
-	c := collector{tx: tx, found: cascade{{table: t, schema: s, records: records}}}
-	if len(t.referrers) == 0 || len(records) == 0 {
-		return c.found, nil
+// cost is what a cascade takes of a transaction. A lookup is the search for the children of one
+// record by one reference.
+type cost struct{ writes, bytes, lookups int }
+
+func newCascade(tx *kv.Tx, r *roots) *cascade {
+	room := tx.Room()
+	return &cascade{tx: tx, roots: r,
+		room: cost{room.Writes, room.WriteBytes, parentsPerScan * room.Scans}}
+}
+
+// deleteWithCascade takes a copy, so that the record of any other deletion stays on the stack.
+func (t *table) deleteWithCascade(tx *kv.Tx, s schema, rec record) error {
+	c := newCascade(tx, nil)
+	if err := c.begin(t, s, []*record{&rec}); err != nil {
+		return err
 	}
-	c.writes = tx.Room().Writes
+	return c.carryOut()
+}
+
+// begin gives the cascade its first records.
+func (c *cascade) begin(t *table, s schema, records []*record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	part, err := c.addPart(t, s, records[0].ID)
+	if err != nil {
+		return err
+	}
+	c.picked = len(records)
+	if len(part.links) == 0 { // nothing can join them, and they are known to fit
+		part.records = records
+		return nil
+	}
 	for _, rec := range records {
-		writes, _ := rec.CostOfDeletion(s)
-		c.writes -= writes
-	}
-	// In this order, a table has all its records before their children are sought.
-	tables := t.withDependents(nil)
-	slices.Reverse(tables)
-	for _, on := range []OnDelete{Cascade, Restrict} {
-		for _, parents := range tables {
-			for _, ref := range parents.referrers {
-				if ref.on != on || c.found.of(parents) == nil {
-					continue
-				} else if err := c.follow(ref); err != nil {
-					return nil, err
-				}
-			}
+		if err := c.addTo(part, rec); err != nil {
+			return err
 		}
 	}
-	return c.found, nil
+	return nil
 }
 
-// of returns the part of a table, or nil.
-func (c cascade) of(t *table) *cascadePart {
-	for _, part := range c {
-		if part.table == t {
+// carryOut completes the cascade, and writes it.
+func (c *cascade) carryOut() error {
+	if err := c.gather(); err != nil {
+		return err
+	} else if err := c.planDetaching(); err != nil {
+		return err
+	}
+	numbers, err := c.planNumbers()
+	if err != nil {
+		return err
+	} else if err := c.writeUpdates(); err != nil {
+		return err
+	}
+	for _, w := range numbers {
+		c.tx.Set(w.key, w.value, kv.Reserved()) // a full store must still delete
+	}
+	for _, part := range c.parts {
+		part.table.keys.DeleteMany(c.tx, part.schema, part.records)
+	}
+	return nil
+}
+
+// gather adds children until there are no more. It turns to Restrict only when Cascade yields
+// nothing new, because a child that goes too protects nothing.
+func (c *cascade) gather() error {
+	for {
+		before := c.newest
+		for _, part := range c.parts {
+			if err := c.seek(part, &part.followed, (*link).cascades, c.follow); err != nil {
+				return err
+			}
+		}
+		for i := 0; i < len(c.parts) && c.newest == before; i++ {
+			part := c.parts[i]
+			if err := c.seek(part, &part.checked, (*link).restricts, c.restrict); err != nil {
+				return err
+			}
+		}
+		if c.newest == before {
+			return nil
+		}
+		c.levels++
+	}
+}
+
+// seek calls f for some of the links of a part, with the span of the children of its records from
+// *done on.
+func (c *cascade) seek(
+	part *cascadePart, done *int, which func(*link) bool, f func(*link, span) error,
+) error {
+	records := part.records[*done:]
+	*done = len(part.records)
+	if len(records) == 0 || !slices.ContainsFunc(part.links, which) {
+		return nil
+	}
+	ids := make([]Key, len(records))
+	for i, rec := range records {
+		ids[i].text = rec.ID
+	}
+	for _, l := range part.links {
+		if !which(l) {
+			continue
+		} else if err := f(l, l.childrenOf(ids)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cascade) follow(l *link, children span) error {
+	for h, err := range l.walk(c.tx, children, c.roomFor(l.child)+1) {
+		if err == nil {
+			err = c.add(l.child, h.record)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restrict refuses the children that the cascade lacks. A step of DeleteAll takes those along that
+// a later step would delete anyway.
+func (c *cascade) restrict(l *link, children span) error {
+	t := c.roots.mayDeleteIn(l.child.name)
+	want := 1 // the first one decides
+	if t != nil {
+		want = c.roomFor(t) + 1
+	} else if c.partOf(l.child.name) != nil {
+		want = 0
+	}
+	var outsiders []*record
+	var parents []Key
+	for h, err := range l.walk(c.tx, children, want) {
+		if err != nil {
+			return err
+		} else if c.has(recordID{l.child.name, h.ID}) {
+			continue
+		}
+		parent, _ := tableformat.ParsePlace(h.place)
+		if t == nil {
+			return l.refusal(Key{parent})
+		} else if len(outsiders) == want {
+			return c.tooLarge()
+		}
+		outsiders, parents = append(outsiders, h.record), append(parents, Key{parent})
+	}
+	if outsiders == nil {
+		return nil
+	}
+	doomed, err := c.roots.doomed(c.tx, t, outsiders)
+	if err != nil {
+		return err
+	}
+	for i, rec := range outsiders {
+		if !doomed[recordID{t.name, rec.ID}] {
+			return l.refusal(parents[i])
+		} else if err := c.add(t, rec); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partOf returns the part of the table with a name, or nil.
+func (c *cascade) partOf(name string) *cascadePart {
+	for _, part := range c.parts {
+		if part.table.name == name {
 			return part
 		}
 	}
 	return nil
 }
 
-// follow adds the children of a reference, or refuses those that the cascade lacks.
-func (c *collector) follow(ref *reference) error {
-	for h, err := range c.children(ref) {
-		if err != nil {
-			return err
-		}
-		if part := c.found.of(ref.table); part != nil && part.has[h.ID] {
-			continue
-		} else if ref.on == Restrict {
-			parent, _ := tableformat.ParsePlace(h.place)
-			return ref.refusal(Key{parent})
-		} else if err := c.add(ref.table, h.record); err != nil {
-			return err
-		}
-	}
-	return nil
+func (c *cascade) has(rec recordID) bool {
+	part := c.partOf(rec.table)
+	return part != nil && part.has[rec.id]
 }
 
-func (c *collector) children(ref *reference) iter.Seq2[hit, error] {
-	parents := c.found.of(ref.to).records
-	if len(parents) > parentsPerScan*c.tx.Room().Scans {
-		return func(yield func(hit, error) bool) { yield(hit{}, c.tooLarge()) }
+func (c *cascade) addPart(t *table, s schema, id string) (*cascadePart, error) {
+	links, err := t.linksIn(c.tx, s, id)
+	if err != nil {
+		return nil, err
 	}
-	want := 0
-	if ref.on == Restrict && c.found.of(ref.table) == nil { // the first one decides
-		want = 1
-	}
-	return ref.walk(c.tx, ref.childrenOf(idsOfRecords(parents)), want)
+	part := &cascadePart{table: t, schema: s, links: links}
+	c.parts = append(c.parts, part)
+	c.used.lookups += len(links) // for their marks
+	return part, nil
 }
 
-func idsOfRecords(records []*record) []Key {
-	ids := make([]Key, len(records))
-	for i, rec := range records {
-		ids[i].text = rec.ID
-	}
-	return ids
-}
-
-func (c *collector) add(t *table, rec *record) error {
-	part := c.found.of(t)
+func (c *cascade) add(t *table, rec *record) error {
+	part := c.partOf(t.name)
 	if part == nil {
 		s, err := t.readSchema(c.tx, t.keys.Record(rec.ID))
 		if err != nil {
 			return err
+		} else if part, err = c.addPart(t, s, rec.ID); err != nil {
+			return err
 		}
-		part = &cascadePart{table: t, schema: s, has: map[string]bool{}}
-		c.found = append(c.found, part)
+	} else if part.has[rec.ID] {
+		return nil
 	}
-	writes, _ := rec.CostOfDeletion(part.schema)
-	if c.writes -= writes; c.writes < 0 {
-		return c.tooLarge()
+	if c.roots == nil || c.roots.table.name != t.name { // only a query may need the value
+		rec = &record{ID: rec.ID, Indexed: rec.Indexed}
+	}
+	return c.addTo(part, rec)
+}
+
+func (c *cascade) addTo(part *cascadePart, rec *record) error {
+	if part.has == nil {
+		part.has = map[string]bool{}
 	}
 	part.has[rec.ID] = true
-	part.records = append(part.records, &record{ID: rec.ID, Indexed: rec.Indexed}) // no value
+	part.records = append(part.records, rec)
+	writes, bytes := rec.CostOfDeletion(part.schema)
+	if err := c.spend(cost{writes, bytes, len(part.links)}); err != nil {
+		return err
+	}
+	c.newest = member{part.table, rec.ID}
 	return nil
 }
 
-func (c *collector) tooLarge() error {
-	first := c.found[0]
+// spend fails before the transaction would, which then could not go on.
+func (c *cascade) spend(more cost) error {
+	c.used.writes += more.writes
+	c.used.bytes += more.bytes
+	c.used.lookups += more.lookups
+	if c.used.writes > c.room.writes || c.used.bytes > c.room.bytes ||
+		c.used.lookups > c.room.lookups {
+		return c.tooLarge()
+	}
+	return nil
+}
+
+// roomFor returns how many more records of a table fit, at most.
+func (c *cascade) roomFor(t *table) int {
+	room := (c.room.writes - c.used.writes) / 2 // a child has an entry
+	if len(t.referrers) > 0 {
+		room = min(room, (c.room.lookups-c.used.lookups)/len(t.referrers))
+	}
+	return max(room, 0)
+}
+
+// shareUsed returns how near the cascade has come to the limits of its transaction, from 0 to 1.
+func (c *cascade) shareUsed() float64 {
+	share := func(used, room int) float64 { return float64(used) / float64(max(room, 1)) }
+	return max(share(c.used.writes, c.room.writes), share(c.used.bytes, c.room.bytes),
+		share(c.used.lookups, c.room.lookups))
+}
+
+func (c *cascade) tooLarge() error {
+	if len(c.parts) == 0 {
+		return fmt.Errorf("%w: the records to detach do not fit into a transaction", kv.ErrTooLarge)
+	}
+	first, advice := c.parts[0], "DeleteAll works in steps"
+	if c.roots != nil {
+		advice = "if records refer to each other in a ring, open that first"
+	}
 	return fmt.Errorf("%w: the deletion of record %.200s of %s has more references to follow than "+
-		"this transaction has room for; DeleteAll works in steps", kv.ErrTooLarge,
-		Key{first.records[0].ID}.quoted(), first.table.title())
+		"this transaction has room for; %s", kv.ErrTooLarge,
+		Key{first.records[0].ID}.quoted(), first.table.title(), advice)
 }
 
-func (c cascade) delete(tx *kv.Tx) {
-	for _, part := range c {
-		part.table.keys.DeleteMany(tx, part.schema, part.records)
+// planNumbers returns the writes that the deletions need in the sequences of their tables.
+func (c *cascade) planNumbers() (all []rawWrite, _ error) {
+	for _, part := range c.parts {
+		for _, last := range part.table.sequences {
+			writes, err := (&Sequence{of: part.table, last: last}).raiseLast(c.tx, part.records)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, writes...)
+		}
 	}
-}
-
-// deleteWithCascade takes a copy, so that the record of any other deletion stays on the stack.
-func (t *table) deleteWithCascade(tx *kv.Tx, s schema, rec record) error {
-	c, err := t.cascadeOf(tx, s, []*record{&rec})
-	if err == nil {
-		c.delete(tx)
+	for _, w := range all {
+		if err := c.spend(cost{writes: 1, bytes: len(w.key) + len(w.value)}); err != nil {
+			return nil, err
+		}
 	}
-	return err
+	return all, nil
 }

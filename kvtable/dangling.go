@@ -2,7 +2,7 @@ package kvtable
 
 import (
 	"context"
-	"errors"
+	"maps"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -16,35 +16,11 @@ import (
 // namedOrphans is how many IDs the log and kvctl get.
 const namedOrphans = 5
 
-// noteReferences tells kvctl which tables to have checked when it has changed this one.
-func (t *table) noteReferences(ctx context.Context, n *kv.Node) error {
-	var keys [][]byte
-	for _, ref := range slices.Concat(t.refers, t.referrers) {
-		keys = append(keys, t.keys.Reference(ref.table.name, ref.name))
-	}
-	if keys == nil {
-		return nil
-	}
-	err := transact(ctx, n, func(tx *kv.Tx) error {
-		items, err := tx.GetMany(keys)
-		for i, it := range items {
-			if !it.Exists() {
-				tx.Set(keys[i], nil)
-			}
-		}
-		return err
-	})
-	if errors.Is(err, kv.ErrFull) { // the program must start, to delete something
-		return nil
-	}
-	return err
-}
-
 // countDangling is the part of Check for references. If kvctl has asked for a check before the
 // count begins, it gets the result.
 func (t *table) countDangling(ctx context.Context, n *kv.Node, count *int) error {
-	if err := t.noteReferences(ctx, n); err != nil || t.refers == nil {
-		return err
+	if t.refers == nil {
+		return nil
 	}
 	var request kv.Item
 	err := persist(ctx, func() (err error) {
@@ -103,15 +79,21 @@ func (t *table) findOrphans(ctx context.Context, n *kv.Node) (found tableformat.
 // confirmOrphans looks at one moment, because a child and its parent may have gone together.
 func (t *table) confirmOrphans(
 	ctx context.Context, n *kv.Node, suspects []Key,
-) (orphans []Key, err error) {
-	err = n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
-		records, err := t.readMany(tx, suspects)
-		if err == nil {
-			orphans, err = t.orphansAmong(tx, slices.DeleteFunc(records, isNil))
+) (orphans []Key, _ error) {
+	for some := range slices.Chunk(suspects, stepSize) { // each may have 256 parents to read
+		var confirmed []Key
+		if err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
+			records, err := t.readExisting(tx, some)
+			if err == nil {
+				confirmed, err = t.orphansAmong(tx, records)
+			}
+			return err
+		}); err != nil {
+			return nil, err
 		}
-		return err
-	})
-	return orphans, err
+		orphans = append(orphans, confirmed...)
+	}
+	return orphans, nil
 }
 
 func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []Key, _ error) {
@@ -124,16 +106,23 @@ func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []Key, _ e
 	}
 	dangles := make([]bool, len(records))
 	for _, ref := range t.refers {
-		ids, parents, err := ref.parentsOf(r, s, records)
+		children := map[Key][]int{} // their places in records, by the ID of the parent
+		for i, rec := range records {
+			for _, id := range ref.parentsOf(s, rec) {
+				children[Key{id}] = append(children[Key{id}], i)
+			}
+		}
+		parents, err := ref.to.readExisting(r, slices.Collect(maps.Keys(children)))
 		if err != nil {
 			return nil, err
 		}
-		exists := map[string]bool{"": true}
 		for _, parent := range parents {
-			exists[parent.ID] = true
+			delete(children, Key{parent.ID})
 		}
-		for i, id := range ids {
-			dangles[i] = dangles[i] || !exists[id.text]
+		for _, places := range children {
+			for _, i := range places {
+				dangles[i] = true
+			}
 		}
 	}
 	for i, rec := range records {

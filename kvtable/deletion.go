@@ -16,7 +16,9 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// This file has the steps of DeleteAll.
+// This file has the steps of DeleteAll. Each takes some records with their whole cascade, so a
+// record goes only in a transaction that leaves no child of it. For a record whose cascade is beyond
+// one transaction, see descent.go.
 
 const (
 	// scanSize is how many records a step takes if it scans them itself.
@@ -27,6 +29,8 @@ const (
 	// stepTime is about how long a step of over stepSize records may take. Its commit keeps the
 	// writers of a shard waiting, while it looks up keys that may all be on the disk.
 	stepTime = 100 * time.Millisecond
+	// stepParents is how many records a step can seek the children of, once it has found its own.
+	stepParents = 62 * parentsPerScan
 	// tidyAfter is how many keys of a table's sums wait for the end of the call, at most.
 	tidyAfter = 20_000
 	// lastTidy is how long a call that has failed still tidies.
@@ -35,20 +39,36 @@ const (
 
 // deletion is one call of DeleteAll.
 type deletion struct {
-	n        *kv.Node
-	progress *progress                  // counts the records of all tables
-	lowered  map[*table]map[sumKey]bool // their counters may be 0 now
+	n              *kv.Node
+	roots          *roots
+	deleted, limit int                        // of the roots
+	progress       *progress                  // counts the records of all tables
+	lowered        map[*table]map[sumKey]bool // their counters may be 0 now
+	descent
 }
 
 // target is a span of a table or an index, and how far its deletion has got.
 type target struct {
-	table *table
-	from  source
-	left  span
-	// pick returns those of some records that are to go.
-	pick func(*kv.Tx, schema, []*record) ([]*record, error)
-	// stuckAt is the last place of the step that has failed, if references may be the cause.
-	stuckAt string
+	table   *table
+	from    walkable
+	left    span
+	isRoots bool // the span is that of the query
+	// take puts those of some records that are to change into a cascade.
+	take func(*cascade, schema, []*record) error
+}
+
+// walkable is the part of a source that a link has too.
+type walkable interface {
+	walk(r kv.Reader, s span, want int) iter.Seq2[hit, error]
+}
+
+func (d *deletion) rootTarget() *target {
+	r := d.roots
+	take := func(c *cascade, s schema, records []*record) error {
+		return c.begin(r.table, s, slices.DeleteFunc(slices.Clone(records),
+			func(rec *record) bool { return !r.matches(s, r.whole, rec) }))
+	}
+	return &target{table: r.table, from: r.from, left: r.whole, isRoots: true, take: take}
 }
 
 // batch is what a step has read.
@@ -59,41 +79,65 @@ type batch struct {
 	cut     bool   // it has had no room for the next record
 }
 
-// drain deletes the records of a target, up to a limit.
-func (d *deletion) drain(ctx context.Context, g *target, limit int) (deleted int, _ error) {
-	g.stuckAt = ""
-	for size := g.largestStep(); deleted < limit; {
-		size = min(size, limit-deleted)
-		began := clock.Start()
-		b, count, err := d.step(ctx, g, size)
-		took := began.Elapsed()
-		if errors.Is(err, kv.ErrTooLarge) && b.passed > 1 {
-			size = b.passed / 2
-			continue
-		} else if errors.Is(err, kv.ErrTooLarge) || errors.Is(err, ErrReferenced) {
-			g.stuckAt = b.last
+// attempt is a step, which may have failed.
+type attempt struct {
+	batch
+	cascade *cascade // of its last run; nil if it has found nothing
+	err     error
+	took    time.Duration
+}
+
+// drain deletes the records of a target. It halves a step that is too large, down to one record.
+func (d *deletion) drain(ctx context.Context, g *target) error {
+	size := g.largestStep()
+	if !g.isRoots && g.table.referrers != nil {
+		size = 1 // their cascades have just been too large together, and halving wastes reads
+	}
+	for !g.isRoots || d.deleted < d.limit {
+		if g.isRoots {
+			size = min(size, d.limit-d.deleted)
 		}
-		deleted += count
-		if err == nil {
-			err = d.tidy(ctx, tidyAfter)
-		}
-		if err != nil || !b.cut && b.passed < size {
-			return deleted, err
-		}
-		g.left = g.left.after(b.last)
-		size = min(g.largestStep(), b.passed+b.passed/8+1)
-		if took > stepTime {
-			size = min(size, max(int(time.Duration(b.passed)*stepTime/took), stepSize))
+		a := d.step(ctx, g, size)
+		tooLarge := errors.Is(a.err, kv.ErrTooLarge) && !errors.Is(a.err, errTooDeep)
+		switch {
+		case a.err == nil:
+			if err := d.tidy(ctx, tidyAfter); err != nil || !a.cut && a.passed < size {
+				return err
+			}
+			g.left = g.left.after(a.last)
+			size = min(g.largestStep(), a.nextSize())
+		case tooLarge && a.passed > 1:
+			size = a.passed / 2
+		case len(a.records) > 0 && (tooLarge || g.isRoots && isProtected(a.err)):
+			if err := d.makeWay(ctx, g, a); err != nil {
+				return err
+			}
+		default:
+			return a.err
 		}
 	}
-	return deleted, nil
+	return nil
+}
+
+// nextSize returns the size of the step after one that has succeeded.
+func (a attempt) nextSize() int {
+	size := a.passed + a.passed/8 + 1
+	if used := a.cascade.shareUsed(); used > 0.8 {
+		size = a.passed
+	} else if used < 0.4 && !a.cut {
+		size = 2 * a.passed
+	}
+	if a.took > stepTime {
+		size = min(size, max(int(time.Duration(a.passed)*stepTime/a.took), stepSize))
+	}
+	return size
 }
 
 // isScanned reports whether a step scans its records itself. Other spans would tie its transaction
 // to all groups, or to the entries of an index, and so are listed before it.
 func (g *target) isScanned() bool {
 	_, inOne := cluster.PrefixSlot([]byte(g.table.keys.Records() + g.left.prefix))
-	return inOne && g.from == source(g.table)
+	return inOne && g.from == walkable(g.table)
 }
 
 func (g *target) largestStep() int {
@@ -106,45 +150,60 @@ func (g *target) largestStep() int {
 }
 
 // step deletes the first records of a target, with their cascade, in one transaction.
-func (d *deletion) step(ctx context.Context, g *target, size int) (b batch, count int, err error) {
-	t := g.table
+func (d *deletion) step(ctx context.Context, g *target, size int) (a attempt) {
+	t, began := g.table, clock.Start()
 	beside := []byte(t.keys.Records() + g.left.prefix)
 	read := func(tx *kv.Tx) iter.Seq2[hit, error] { return t.walk(tx, g.left, size) }
 	if !g.isScanned() {
 		ids, places, err := nextHits(ctx, d.n, g.from, g.left, size)
 		if err != nil || len(ids) == 0 {
-			return b, 0, err
+			return attempt{err: err}
 		}
 		beside = t.keys.Record(ids[0].text)
 		read = func(tx *kv.Tx) iter.Seq2[hit, error] { return t.hitsAt(tx, ids, places) }
 	}
-	var gone cascade
-	err = transact(ctx, d.n, func(tx *kv.Tx) error {
+	a.err = transact(ctx, d.n, func(tx *kv.Tx) error {
 		s, err := t.readSchema(tx, beside)
 		if err != nil {
 			return err
 		}
-		if b, err = takeBatch(s, read(tx)); err != nil {
+		if a.batch, err = takeBatch(s, read(tx)); err != nil {
 			return err
 		}
-		picked, err := g.pick(tx, s, b.records)
-		if err != nil {
+		a.cascade = newCascade(tx, d.roots)
+		if err := g.take(a.cascade, s, a.records); err != nil {
+			return err
+		} else if err := a.cascade.carryOut(); err != nil {
 			return err
 		}
-		if gone, err = t.cascadeOf(tx, s, picked); err != nil {
-			return err
-		}
-		gone.delete(tx)
-		d.noteLowered(gone) // also for a run whose outcome stays unknown
+		d.noteLowered(a.cascade) // also for a run whose outcome stays unknown
 		return nil
 	})
-	if err != nil {
-		return b, 0, err
+	if a.took = began.Elapsed(); a.err == nil {
+		d.count(g, a.cascade)
 	}
-	for _, part := range gone {
+	return a
+}
+
+// count accounts for a cascade that has committed.
+func (d *deletion) count(g *target, c *cascade) {
+	before := d.progress.count
+	d.progress.add(len(c.updates))
+	for i, part := range c.parts {
 		d.progress.add(len(part.records))
+		if part.table.name != d.roots.table.name {
+			continue
+		}
+		for j, rec := range part.records {
+			isPicked := g.isRoots && i == 0 && j < c.picked
+			if isPicked || d.roots.matches(part.schema, d.roots.whole, rec) {
+				d.deleted++
+			}
+		}
 	}
-	return b, len(gone[0].records), nil
+	if d.progress.count > before {
+		d.noteProgress(g)
+	}
 }
 
 func takeBatch(s schema, hits iter.Seq2[hit, error]) (b batch, _ error) {
@@ -192,7 +251,7 @@ func (t *table) hitsAt(r kv.Reader, ids []Key, places []string) iter.Seq2[hit, e
 // nextHits returns the IDs of the first records in a span, each once, and their places. It reads
 // only keys.
 func nextHits(
-	ctx context.Context, n *kv.Node, from source, s span, size int,
+	ctx context.Context, n *kv.Node, from walkable, s span, size int,
 ) (ids []Key, places []string, err error) {
 	s.skip = math.MaxInt
 	err = persist(ctx, func() error {
@@ -217,8 +276,8 @@ func nextHits(
 	return ids, places, err
 }
 
-func (d *deletion) noteLowered(c cascade) {
-	for _, part := range c {
+func (d *deletion) noteLowered(c *cascade) {
+	for _, part := range c.parts {
 		if d.lowered[part.table] == nil {
 			d.lowered[part.table] = map[sumKey]bool{}
 		}

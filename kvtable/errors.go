@@ -28,8 +28,9 @@ var (
 	ErrReferenced = kverr.ErrReferenced
 	// ErrSchema means that this program does not fit what is stored. It lacks a unique index, would
 	// erase a part of a record that it does not know, cannot decode a record, has renamed a field or
-	// changed its type, has changed the function of an index or Options.Partitioned, or gives a
-	// record an expiry in a table with a sum. Run a program that fits.
+	// changed its type, has changed the function of an index or Options.Partitioned, gives a record
+	// an expiry in a table with a sum, refers to a record with an expiry, or would delete past a
+	// reference that it does not declare. Run a program that fits.
 	ErrSchema = kverr.ErrTableSchema
 	// ErrBuilding means that an index or a sum cannot answer yet. Prepare has not built it, or
 	// programs that lack it have just written many records. Retry after a pause; kv.Retryable does

@@ -17,135 +17,156 @@ const (
 	Cascade
 )
 
-// reference is an index whose keys are the IDs of another table. Records of that table are the
-// parents, and those of the index's table their children.
+// maxReferrers is how many references a table may have to it. A step has room for them all.
+const maxReferrers = 120
+
+// reference is an index whose keys are the IDs of a table. Records of that table are the parents,
+// and those of the index's table their children.
 type reference struct {
 	*index
 	to *table
 	on OnDelete
+	// detach takes the ID of a parent out of a child's value. If it is set, on does not apply.
+	detach func(v any, gone Key)
 }
 
-// Refer declares that each record of from refers to the record of to whose ID id returns. The zero
-// Key, and a key with a nil pointer, refer to nothing. It returns an index of from by that key.
+// Refer declares that each record of from refers to the record of to whose ID id returns, as a
+// foreign key does. The zero Key, and a key with a nil pointer, refer to nothing. It returns an
+// index of from by that key. A table may refer to itself, and tables to each other.
 //
-// A write that sets or changes the key fails with ErrDangling if there is no such record. Delete
-// and DeleteAll of to obey on, and fail with ErrBuilding until Prepare of from has built the index.
-// A reference holds once all programs declare it. kvctl does not obey it. Check counts the records
-// that refer to nothing for such reasons, and they can still be edited.
+// A write that sets or changes the key fails with ErrDangling if there is no such record, and with
+// ErrSchema if that has an expiry. Delete and DeleteAll of to obey on, and fail with ErrBuilding
+// until Prepare of from has built the index.
+//
+// Prepare of from stores the reference. From then on, a program that does not declare it, and
+// kvctl, refuse to delete a record that has children. DropReference and DropIndex end that. Check
+// counts the records that refer to nothing all the same, and they can still be edited.
 //
 // Refer panics as Table.Index does. It also panics if to has Options.Expires, because records
-// expire without a transaction, if tables would refer to each other in a cycle, even of one, and
-// beyond 120 references to one table.
+// expire without a transaction, and beyond 120 references to one table.
 func Refer[C, P any](
 	from *Table[C], name string, to *Table[P], id func(C) Key, on OnDelete,
 ) *Index[C] {
-	return &Index[C]{from.core.refer(name, to.core, func(v any) Key { return id(*v.(*C)) }, on)}
-}
-
-func (t *table) refer(name string, to *table, id func(any) Key, on OnDelete) *index {
-	isParent := func(other *table) bool { return other.name == to.name }
-	switch {
-	case on != Restrict && on != Cascade:
+	if on != Restrict && on != Cascade {
 		panic("kvtable: Refer takes Restrict or Cascade")
-	case to.options.Expires != nil:
+	}
+	to.core.mustTakeReference()
+	x := from.Index(name, id)
+	x.core.refer(&reference{to: to.core, on: on})
+	return x
+}
+
+// ReferAll is Refer for records that refer to any number of others, such as their tags. It returns
+// an index as Table.Multi does.
+//
+// A deletion of such a parent updates each child in the same transaction: detach must take the ID
+// gone out of the value, for instance by setting a pointer to nil. If the ID remains, or the ID of
+// the child changes, the deletion fails with kv.ErrInvalid. It also fails if Put would refuse the
+// result. Like the function of a transaction, detach may run more than once. A nil detach means
+// Restrict.
+func ReferAll[C, P any](
+	from *Table[C], name string, to *Table[P], ids func(C) []Key, detach func(c *C, gone Key),
+) *Index[C] {
+	to.core.mustTakeReference()
+	ref := &reference{to: to.core, on: Restrict}
+	if detach != nil {
+		ref.detach = func(v any, gone Key) { detach(v.(*C), gone) }
+	}
+	x := from.Multi(name, ids)
+	x.core.refer(ref)
+	return x
+}
+
+func (t *table) mustTakeReference() {
+	if t.options.Expires != nil {
 		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so nothing can refer to it",
-			to.name))
-	case len(to.referrers) == maxReferrers:
+			t.name))
+	} else if len(t.referrers) == maxReferrers {
 		panic(fmt.Sprintf("kvtable: table %q has over %d references to it, so its records could "+
-			"not be deleted", to.name, maxReferrers))
-	case slices.ContainsFunc(t.withDependents(nil), isParent):
-		panic(fmt.Sprintf("kvtable: the reference %q from table %q to %q would close a cycle",
-			name, t.name, to.name))
+			"not be deleted", t.name, maxReferrers))
 	}
-	ref := &reference{t.addIndexOfOne(name, id), to, on}
-	t.refers = append(t.refers, ref)
-	to.referrers = append(to.referrers, ref)
-	return ref.index
 }
 
-// withDependents appends the table, and all that refer to it directly or through others, as far as
-// the list lacks them. Each stands before those that it refers to.
-func (t *table) withDependents(list []*table) []*table {
-	if slices.Contains(list, t) {
-		return list
-	}
-	for _, ref := range t.referrers {
-		list = ref.table.withDependents(list)
-	}
-	return append(list, t)
+// refer makes the index that of a reference.
+func (x *index) refer(ref *reference) {
+	ref.index = x
+	x.table.refers = append(x.table.refers, ref)
+	ref.to.referrers = append(ref.to.referrers, ref)
 }
 
-// parentOf returns the ID to which a record refers, or the zero Key. The record may be nil.
-func (ref *reference) parentOf(s schema, rec *record) Key {
-	var keys []string
+// parentsOf returns the IDs to which a record refers. The record may be nil.
+func (ref *reference) parentsOf(s schema, rec *record) []string {
 	if stored := s.Named(ref.name); stored.Kept() && rec.In(stored.Number) != nil {
-		keys = ref.presentKeys(rec, stored.Number)
+		return ref.presentKeys(rec, stored.Number)
 	} else if rec != nil { // the build has not reached it
 		if v, err := ref.table.decode(rec); err == nil {
-			keys = ref.keysOf(v)
+			return ref.keysOf(v)
 		}
 	}
-	if len(keys) == 0 {
-		return Key{}
-	}
-	return Key{keys[0]}
+	return nil
 }
 
-// parentsOf returns the ID to which each record refers, and those of these records that exist.
-func (ref *reference) parentsOf(
-	r kv.Reader, s schema, children []*record,
-) (ids []Key, parents []*record, err error) {
-	var distinct []Key
-	seen := map[Key]bool{{}: true}
-	for _, child := range children {
-		id := ref.parentOf(s, child)
-		ids = append(ids, id)
-		if !seen[id] && !id.isTooLong() {
-			seen[id] = true
-			distinct = append(distinct, id)
-		}
-	}
-	parents, err = ref.to.readMany(r, distinct)
-	return ids, slices.DeleteFunc(parents, isNil), err
+// readExisting returns those records with some IDs that exist.
+func (t *table) readExisting(r kv.Reader, ids []Key) ([]*record, error) {
+	records, err := t.readMany(r, slices.DeleteFunc(slices.Clone(ids), Key.isTooLong))
+	return slices.DeleteFunc(records, func(rec *record) bool { return rec == nil }), err
 }
-
-func isNil(rec *record) bool { return rec == nil }
 
 // checkParents reads the records to which a value refers anew. So of this transaction and one that
 // deletes such a record, one runs again.
 func (t *table) checkParents(tx *kv.Tx, s schema, old *record, d draft) error {
 	for _, ref := range t.refers {
 		keys := d.keys[ref.place]
-		if len(keys) == 0 || keys[0] == ref.parentOf(s, old).text {
+		if len(keys) == 0 {
 			continue
 		}
-		var space record
-		id := Key{keys[0]}
-		parent, err := ref.to.read(tx, id, &space)
-		if err == nil {
-			err = noteKey(ref.to, id, parent != nil)
+		had := ref.parentsOf(s, old)
+		if len(keys) > 1 {
+			if err := ref.fetchParents(tx, keys, had); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
-		} else if parent == nil {
-			return fmt.Errorf("%w: %s has no record %.200s, to which record %.200s of %s refers by %q",
-				ErrDangling, ref.to.title(), id.quoted(), d.id.quoted(), t.title(), ref.name)
+		for _, key := range keys {
+			isItself := key == d.id.text && ref.to.name == t.name
+			if isItself || slices.Contains(had, key) {
+				continue
+			} else if err := ref.checkParent(tx, d.id, Key{key}); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
-// childrenOf returns the span of the index that has the children of some records.
-func (ref *reference) childrenOf(parents []Key) span {
-	places := make([]string, len(parents))
-	for i, id := range parents {
-		places[i] = ref.table.keys.Place(id.text, "")
+// fetchParents reads the new ones among several parents together. The transaction keeps them.
+func (ref *reference) fetchParents(tx *kv.Tx, keys, had []string) error {
+	var ids []Key
+	for _, key := range keys {
+		if !slices.Contains(had, key) {
+			ids = append(ids, Key{key})
+		}
 	}
-	return span{among: newPrefixSet(places)}
+	_, err := ref.to.readExisting(tx, ids)
+	return err
 }
 
-// refusal does not name the child, which may be another tenant's.
-func (ref *reference) refusal(parent Key) error {
-	return fmt.Errorf("%w: %s has a record that refers by %q to record %.200s of %s",
-		ErrReferenced, ref.table.title(), ref.name, parent.quoted(), ref.to.title())
+func (ref *reference) checkParent(tx *kv.Tx, child, id Key) error {
+	var space record
+	parent, err := ref.to.read(tx, id, &space)
+	if err == nil {
+		err = noteKey(ref.to, id, parent != nil)
+	}
+	switch {
+	case err != nil:
+		return err
+	case parent == nil:
+		return fmt.Errorf("%w: %s has no record %.200s, to which record %.200s of %s refers by %q",
+			ErrDangling, ref.to.title(), id.quoted(), child.quoted(), ref.table.title(), ref.name)
+	case !parent.Expires.IsZero():
+		return fmt.Errorf("%w: record %.200s of %s has an expiry, so nothing can refer to it; to "+
+			"remove all expiries, call Check in a program whose Options.Expires returns the zero "+
+			"time; to remove this one, delete the record and insert it again",
+			ErrSchema, id.quoted(), ref.to.title())
+	}
+	return nil
 }

@@ -229,10 +229,6 @@ func TestDeclarationsThatCannotWorkPanic(t *testing.T) {
 	expiring := Options[deskRow]{Expires: func(deskRow) time.Time { return time.Time{} }}
 	text := func(r deskRow) (Key, string) { return r.org(), r.Text }
 	for want, declare := range map[string]func(d *helpDesk){
-		`"orgs" to "comments" would close a cycle`: func(d *helpDesk) {
-			Refer(d.orgs, "x", d.comments, deskRow.id, Restrict)
-		},
-		`"orgs" to "orgs"`: func(d *helpDesk) { Refer(d.orgs, "x", d.orgs, deskRow.id, Cascade) },
 		"Options.Expires": func(d *helpDesk) {
 			Refer(d.orgs, "x", New("brief", deskRow.id, expiring), deskRow.id, Cascade)
 		},

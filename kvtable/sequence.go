@@ -1,7 +1,9 @@
 package kvtable
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -43,69 +45,215 @@ func (t *table) newSequence(name string) *Sequence {
 
 // Next returns the next number of a scope, from 1 on. That is one more than both its last number
 // and the highest one in the table. So it gives no number twice, even if its record was deleted, and
-// passes over those that came in another way, such as by Load. The zero Key is a scope too.
+// passes over those that came in another way, such as by Load. The zero Key is a scope too. It
+// fails with kv.ErrInvalid unless the number is the only part that follows the scope in an ID.
 //
-// A transaction that fails uses no number. Transactions that take numbers of one scope take turns.
-// The first call for a scope takes one of the transaction's 64 scans.
+// A transaction that fails uses no number. One that goes on after Insert or Put has refused the
+// record gives the number back, unless it has taken a higher one since. Any other number stays
+// taken, so its record may follow in a later transaction.
+//
+// Transactions that take numbers of one scope take turns. The first call for a scope takes one of
+// the transaction's 64 scans, and further calls read nothing.
 func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
 	if scope == absent {
 		return 0, fmt.Errorf("%w: the scope of a sequence has a nil pointer", kv.ErrInvalid)
 	} else if scope.isTooLong() {
 		return 0, s.of.tooLarge(scope, "bytes in its ID", MaxKeySize)
 	}
-	highest, err := s.highest(tx, scope)
+	run, err := s.numberingOf(tx, scope)
 	if err != nil {
 		return 0, err
 	}
-	next := &lastNumber{Scope: scope, Table: s.of.name}
-	stored, err := s.last.read(tx, next.id(), new(record))
-	if stored != nil {
-		err = s.last.decodeInto(next, stored)
-	}
-	if err != nil {
-		return 0, err
-	}
-	next.Last = max(next.Last, highest, 0)
-	if next.Last == math.MaxInt64 {
+	last := max(run.last, run.used)
+	if last == math.MaxInt64 {
 		return 0, fmt.Errorf("%w: the sequence %q has no number left in the scope %.200s",
 			kv.ErrOverflow, s.last.name, scope.quoted())
-	}
-	next.Last++
-	if err := s.last.put(tx, next, true); err != nil {
+	} else if err := s.setLast(tx, scope, run, last+1); err != nil {
 		return 0, err
 	}
-	return next.Last, nil
+	return last + 1, nil
 }
 
-// scannedScope is the key of a note: the run conflicts with any higher ID in this scope already.
-type scannedScope struct {
-	table *table
-	scope Key
+// numbering is what one run of a transaction knows of a scope in which it has called Next.
+type numbering struct {
+	last    int64          // as the run has stored it
+	used    int64          // the highest number that cannot be given back
+	refused map[int64]bool // numbers above that, whose records were refused
+}
+
+// sequenceNote is the key under which a run notes its numberings of a sequence, by their scopes.
+type sequenceNote struct{ table, sequence string }
+
+func (s *Sequence) note() sequenceNote { return sequenceNote{s.of.name, s.last.name} }
+
+func (s *Sequence) numberingOf(tx *kv.Tx, scope Key) (*numbering, error) {
+	notes := doorOf(tx).Notes()
+	scopes, _ := notes.Get(s.note()).(map[Key]*numbering)
+	if run := scopes[scope]; run != nil {
+		return run, nil
+	}
+	highest, err := s.highest(tx, scope)
+	if err != nil {
+		return nil, err
+	}
+	last, err := s.readLast(tx, []Key{scope})
+	if err != nil {
+		return nil, err
+	}
+	if scopes == nil {
+		scopes = map[Key]*numbering{}
+		notes.Keep(s.note(), scopes)
+	}
+	scopes[scope] = &numbering{last: last[0], used: max(last[0], highest, 0)}
+	return scopes[scope], nil
+}
+
+// readLast returns the last number of each scope, or 0.
+func (s *Sequence) readLast(r kv.Reader, scopes []Key) ([]int64, error) {
+	ids := make([]Key, len(scopes))
+	for i, scope := range scopes {
+		ids[i] = (&lastNumber{Scope: scope, Table: s.of.name}).id()
+	}
+	records, err := s.last.readMany(r, ids)
+	if err != nil {
+		return nil, err
+	}
+	numbers := make([]int64, len(scopes))
+	for i, rec := range records {
+		var stored lastNumber
+		if rec == nil {
+			continue
+		} else if err := s.last.decodeInto(&stored, rec); err != nil {
+			return nil, err
+		}
+		numbers[i] = stored.Last
+	}
+	return numbers, nil
+}
+
+func (s *Sequence) setLast(tx *kv.Tx, scope Key, run *numbering, last int64) error {
+	err := s.last.put(tx, &lastNumber{Scope: scope, Table: s.of.name, Last: last}, true)
+	if err == nil {
+		run.last = last
+	}
+	return err
 }
 
 // highest returns the highest number among the IDs of a scope, or 0.
 func (s *Sequence) highest(tx *kv.Tx, scope Key) (int64, error) {
-	var r kv.Reader = tx
-	notes, note := doorOf(tx).Notes(), scannedScope{s.of, scope}
-	if notes.Get(note) != nil {
-		r = tx.Peek() // only the run's own writes can be new, and this costs no scan
-	}
-	id, err := firstKey(s.of, r, span{prefix: s.of.keys.Stored(scope.text), reverse: true})
+	id, err := firstKey(s.of, tx, span{prefix: s.of.keys.Stored(scope.text), reverse: true})
 	if err != nil {
 		return 0, err
+	} else if id == "" {
+		return 0, noteKey(s.of, K(scope, 1), false)
 	}
-	notes.Set(note, true)
-	if id == "" {
-		return 0, checkPrefixShape(s.of, tx, s.of.keys, K(scope, 1))
-	}
-	if rest := keypart.Split(id[len(scope.text):]); len(rest) > 0 {
-		switch number := keypart.Parse(rest[0]).(type) {
-		case int64:
+	rest := keypart.Split(id[len(scope.text):])
+	if len(rest) == 1 || (len(rest) > 1 && s.of.options.MixedKeys) {
+		if number, ok := numberIn(rest[0]); ok {
 			return number, nil
-		case uint64:
-			return math.MaxInt64, nil
 		}
 	}
-	return 0, fmt.Errorf("%w: the sequence %q needs IDs of a scope and an integer, but in %s no "+
-		"integer follows the scope %.200s", kv.ErrInvalid, s.last.name, s.of.title(), scope.quoted())
+	return 0, fmt.Errorf("%w: the sequence %q needs IDs of a scope and one integer, but %s has "+
+		"the ID %.200s in the scope %.200s", kv.ErrInvalid, s.last.name, s.of.title(),
+		Key{id}.quoted(), scope.quoted())
+}
+
+func numberIn(part string) (_ int64, isNumber bool) {
+	switch number := keypart.Parse(part).(type) {
+	case int64:
+		return number, true
+	case uint64:
+		return math.MaxInt64, true
+	}
+	return 0, false
+}
+
+// splitNumber returns the scope and the number of an ID, if that ends with an integer.
+func splitNumber(id string) (scope Key, number int64, ok bool) {
+	parts := keypart.Split(id)
+	if len(parts) == 0 {
+		return scope, 0, false
+	}
+	last := parts[len(parts)-1]
+	number, ok = numberIn(last)
+	return Key{id[:len(id)-len(last)]}, number, ok
+}
+
+// noteNumber tells the run's numberings that a record was written, or refused.
+func (t *table) noteNumber(tx *kv.Tx, id Key, written bool) error {
+	for _, last := range t.sequences {
+		s := &Sequence{of: t, last: last}
+		scopes, _ := doorOf(tx).Notes().Get(s.note()).(map[Key]*numbering)
+		if scopes == nil {
+			continue
+		}
+		scope, number, ok := splitNumber(id.text)
+		run := scopes[scope]
+		if !ok || run == nil {
+			continue
+		}
+		if next := run.lastAfter(number, written); next != run.last {
+			if err := s.setLast(tx, scope, run, next); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// lastAfter returns what the last number is to be once a record was written, or refused.
+func (run *numbering) lastAfter(number int64, written bool) int64 {
+	if written {
+		run.used = max(run.used, number)
+		return max(run.last, number) // the number may have been given back
+	} else if number <= run.used || number > run.last {
+		return run.last
+	}
+	if run.refused == nil {
+		run.refused = map[int64]bool{}
+	}
+	run.refused[number] = true
+	last := run.last
+	for ; last > run.used && run.refused[last]; last-- {
+		delete(run.refused, last)
+	}
+	return last
+}
+
+// rawWrite is a record of a table that has no index, as the store takes it.
+type rawWrite struct{ key, value []byte }
+
+// raiseLast returns the writes that keep the numbers of some records from being given again, once
+// those are deleted. Only records that have not got their number from Next need one.
+func (s *Sequence) raiseLast(tx *kv.Tx, records []*record) (writes []rawWrite, _ error) {
+	highest := map[Key]int64{}
+	for _, rec := range records {
+		if scope, number, ok := splitNumber(rec.ID); ok && number > highest[scope] {
+			highest[scope] = number
+		}
+	}
+	// A peek comes first, because a read would conflict with every call of Next in the scope.
+	for _, r := range []kv.Reader{tx.Peek(), tx} {
+		scopes := slices.Collect(maps.Keys(highest))
+		last, err := s.readLast(r, scopes)
+		if err != nil {
+			return nil, err
+		}
+		for i, scope := range scopes {
+			if last[i] >= highest[scope] {
+				delete(highest, scope)
+			}
+		}
+	}
+	for scope, number := range highest {
+		d, err := s.last.encode(&lastNumber{Scope: scope, Table: s.of.name, Last: number})
+		if errors.Is(err, kv.ErrTooLarge) { // Next refuses such a scope too
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		writes = append(writes, rawWrite{s.last.keys.Record(d.id.text),
+			s.last.keys.Encode(&record{ID: d.id.text, Data: d.data})})
+	}
+	return writes, nil
 }

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtest"
 )
 
 func TestSequence(t *testing.T) {
@@ -93,5 +96,122 @@ func TestSequencesOfTwoTablesWithOneNameLeaveNoGaps(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+func TestANumberWhoseRecordIsRefusedIsGivenBack(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		d, newer := plainDesk(t, n, partitioned), plainDesk(t, n, partitioned)
+		for _, program := range []*helpDesk{d, newer} {
+			program.tickets.Unique("text", func(r deskRow) Key { return K(r.Org, r.Text) })
+		}
+		newer.tickets.Index("agent", deskRow.parent) // so each write marks, and clears the notes
+		numbers := NewSequence("numbers", d.tickets)
+		d.prepared()
+		newer.prepared()
+		var tx *kv.Tx
+		takes := func(want int64) {
+			t.Helper()
+			if got, err := numbers.Next(tx, K("red")); got != want || err != nil {
+				t.Fatalf("got %d, %v; want %d", got, err, want)
+			}
+		}
+		write := func(no int64, text string) error {
+			return d.tickets.Put(tx, deskRow{Org: "red", No: no, Text: text})
+		}
+		for _, run := range []func(){
+			func() {
+				takes(1)
+				must(t, write(1, "a"))
+			},
+			func() { // both come back, whichever is refused first
+				takes(2)
+				takes(3)
+				is(t, write(2, "a"), ErrTaken)
+				is(t, write(3, "a"), ErrTaken)
+			},
+			func() { // it is used after all, and a refused change does not free it
+				takes(2)
+				is(t, write(2, "a"), ErrTaken)
+				must(t, write(2, "b"))
+				is(t, write(2, "a"), ErrTaken)
+				takes(3)
+			},
+			func() { // that was for this transaction, and so stays taken
+				takes(4)
+				is(t, write(4, "a"), ErrTaken)
+				is(t, write(3, "a"), ErrTaken)
+				takes(4)
+			},
+		} {
+			must(t, n.Transact(t.Context(), func(this *kv.Tx) error {
+				tx = this
+				run()
+				return nil
+			}))
+		}
+	})
+}
+
+func TestNoDeletionFreesANumber(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		d := newDesk(t, n, partitioned)
+		numbers := NewSequence("numbers", d.comments)
+		d.prepared()
+		for org, remove := range map[string]func(org string) error{
+			"one":     func(org string) error { return d.delete(d.comments, K(org, 3)) },
+			"cascade": func(org string) error { return d.delete(d.orgs, K(org)) },
+			"all": func(org string) error {
+				return second(d.comments.DeleteAll(t.Context(), n, Query{Prefix: K(org)}))
+			},
+		} {
+			d.fill(org, 1, 1, 4)
+			must(t, remove(org))
+			must(t, d.delete(d.comments, K(org, 1))) // a lower number does not lower the last
+			got, err := kv.TransactValue(t.Context(), n,
+				func(tx *kv.Tx) (int64, error) { return numbers.Next(tx, K(org)) })
+			if got != 4 || err != nil {
+				t.Errorf("%s got %d, %v; want 4", org, got, err)
+			}
+		}
+	})
+}
+
+func TestAScopeThatLacksAPartIsRefused(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		bills := New("bills", func(r deskRow) Key { return K(r.Org, 2027, r.No) })
+		numbers := NewSequence("numbers", bills)
+		must(t, bills.Prepare(t.Context(), n))
+		must(t, put(t, n, bills, deskRow{Org: "red", No: 1}))
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			is(t, second(numbers.Next(tx, K("red"))), kv.ErrInvalid)
+			is(t, second(numbers.Next(tx, K("blue"))), kv.ErrInvalid)
+			return second(numbers.Next(tx, K("blue", 2027)))
+		}))
+	})
+}
+
+func TestFurtherNumbersTakeNoRoundTrip(t *testing.T) {
+	testsize.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := kvtest.NewHosts(t, 3)
+		d := plainDesk(t, c.Node((c.Primary([]byte("{red#}"))+1)%3), true)
+		numbers := NewSequence("numbers", d.tickets)
+		d.prepared()
+		for i := range 3 {
+			c.SlowLink(i, (i+1)%3, time.Millisecond)
+			c.SlowLink((i+1)%3, i, time.Millisecond)
+		}
+		must(t, d.n.Transact(t.Context(), func(tx *kv.Tx) error {
+			must(t, second(numbers.Next(tx, K("red"))))
+			began := time.Now()
+			for range 100 {
+				must(t, second(numbers.Next(tx, K("red"))))
+			}
+			if took := time.Since(began); took > 0 {
+				t.Errorf("100 further numbers have taken %v", took)
+			}
+			return nil
+		}))
 	})
 }

@@ -47,9 +47,16 @@ func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
 
 func (t *table) put(tx *kv.Tx, v any, replace bool) error {
 	d, err := t.encode(v)
-	if err != nil {
-		return err
+	if err == nil {
+		err = t.putDraft(tx, d, replace)
 	}
+	if t.sequences != nil {
+		return cmp.Or(err, t.noteNumber(tx, d.id, err == nil))
+	}
+	return err
+}
+
+func (t *table) putDraft(tx *kv.Tx, d draft, replace bool) error {
 	var space record
 	old, s, err := t.readToWrite(tx, d.id, &space)
 	if err != nil {
@@ -88,10 +95,11 @@ func (t *table) successor(s schema, old *record, d draft) (next record, err erro
 // Delete deletes the record with an ID. It is no error if there is none. A program may delete what
 // it could not write: the record names its index keys itself.
 //
-// It also deletes the records that refer to it with Cascade, and theirs. It fails with ErrReferenced
-// if any other record refers to one of all these, and with kv.ErrTooLarge if they are too many for
-// the transaction. Each reference to the table takes a scan or two. DeleteAll takes a cascade of
-// any size.
+// It also deletes the records that refer to it with Cascade, and theirs, and detaches those that
+// refer to one of all these by ReferAll. If any other record refers to one, it fails with
+// ErrReferenced, or with ErrSchema if this program does not declare that reference. It fails with
+// kv.ErrTooLarge if they are too many for the transaction. Each reference to the table takes a scan
+// or two. DeleteAll takes a cascade of any size.
 func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
 	return t.core.delete(tx, id)
 }
@@ -104,7 +112,7 @@ func (t *table) delete(tx *kv.Tx, id Key) error {
 	old, s, err := t.readToWrite(tx, id, &space)
 	if err != nil {
 		return err
-	} else if old != nil && t.referrers != nil {
+	} else if old != nil && (t.referrers != nil || s.Referrers != nil || t.sequences != nil) {
 		err = t.deleteWithCascade(tx, s, *old)
 	} else if old != nil {
 		t.keys.Delete(tx, s, old)

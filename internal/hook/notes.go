@@ -1,6 +1,9 @@
 package hook
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // Notes are the few things that package kvtable remembers during one run of a transaction. Nil Notes
 // remember nothing.
@@ -11,7 +14,10 @@ type Notes struct {
 	first [4]note // spares most runs an allocation
 }
 
-type note struct{ key, value any }
+type note struct {
+	key, value any
+	kept       bool // Clear leaves it
+}
 
 // Get returns the value that was last set for a key, or nil. Keys must be comparable.
 func (n *Notes) Get(key any) any {
@@ -29,30 +35,35 @@ func (n *Notes) Get(key any) any {
 }
 
 // Set notes a value.
-func (n *Notes) Set(key, value any) {
+func (n *Notes) Set(key, value any) { n.set(note{key: key, value: value}) }
+
+// Keep notes a value that Clear leaves, because the run could not read it again.
+func (n *Notes) Keep(key, value any) { n.set(note{key: key, value: value, kept: true}) }
+
+func (n *Notes) set(next note) {
 	if n == nil {
 		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for i := range n.notes {
-		if n.notes[i].key == key {
-			n.notes[i].value = value
+		if n.notes[i].key == next.key {
+			n.notes[i] = next
 			return
 		}
 	}
 	if n.notes == nil {
 		n.notes = n.first[:0]
 	}
-	n.notes = append(n.notes, note{key, value})
+	n.notes = append(n.notes, next)
 }
 
-// Clear forgets everything.
+// Clear forgets everything that was noted with Set.
 func (n *Notes) Clear() {
 	if n == nil {
 		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.notes = nil
+	n.notes = slices.DeleteFunc(n.notes, func(old note) bool { return !old.kept })
 }

@@ -58,7 +58,8 @@ func isNoteOfPrepare(key []byte) bool {
 	return table.Prefix != "" &&
 		(bytes.Equal(key, table.Types()) || bytes.Equal(key, table.CursorSecret()) ||
 			bytes.Equal(key, table.Checks()) || bytes.Equal(key, table.Turn()) ||
-			bytes.Equal(key, table.Orphans()) || bytes.HasPrefix(key, []byte(table.References())))
+			bytes.Equal(key, table.Orphans()) ||
+			bytes.HasPrefix(key, []byte(table.OldReferences())))
 }
 
 const maxExamples, maxCauses = 3, 100

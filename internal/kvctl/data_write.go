@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -67,24 +68,21 @@ func (ch *change) warnings(keys ...[]byte) (text []string, _ error) {
 	return text, nil
 }
 
-// send asks if the write is a raw one, and sends it once.
-func (ch *change) send(ctx context.Context, c *console) (o admin.Outcome, _ error) {
+// connect asks if the write is a raw one.
+func (ch *change) connect(ctx context.Context, c *console) (*dataClient, error) {
 	var keys [][]byte
 	for _, e := range ch.List {
 		keys = append(keys, e.Key)
 	}
 	warnings, err := ch.warnings(keys...)
 	if err != nil {
-		return o, err
+		return nil, err
 	}
 	d, err := c.connectData(ctx)
 	if err == nil && warnings != nil {
 		err = c.confirm(ctx, warnings...)
 	}
-	if err != nil {
-		return o, err
-	}
-	return d.write(ctx, ch.Write)
+	return d, err
 }
 
 func setCommand() command {
@@ -156,7 +154,11 @@ func (s *setJob) run(ctx context.Context, c *console, args []string) (err error)
 	s.Action = admin.Set
 	s.List = []admin.Entry{e}
 	s.TTL = s.ttl.Milliseconds()
-	o, err := s.send(ctx, c)
+	d, err := s.connect(ctx, c)
+	if err != nil {
+		return err
+	}
+	o, err := d.write(ctx, s.Write)
 	if err == nil {
 		_, err = fmt.Fprintln(c.out, o.Version)
 	}
@@ -200,7 +202,9 @@ func deleteCommand() command {
 Many keys go in several steps. After an error, repeat the command.
 
 It asks before it deletes a key of a table, a queue or a lock. -record deletes
-records of tables together with their index entries.`,
+records of tables together with their index entries. It leaves a record that
+others refer to, unless it deletes those too. It then names their tables, and
+the exit status is 4.`,
 		examples: `kvctl delete maintenance
 kvctl delete -prefix session/
 kvctl delete -record -prefix 'kvtable/*/r/red#'`,
@@ -227,37 +231,36 @@ func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
 	case d.IfVersion != nil && (d.prefix || len(keys) > 1):
 		return usagef("-if-version is for one key")
 	case d.prefix:
-		return d.writeAll(ctx, c, keys, "Keys to delete", d.warnings)
+		return d.deletePrefixes(ctx, c, keys)
 	case len(keys) > admin.MaxEntries:
 		return usagef("delete takes at most %d keys", admin.MaxEntries)
 	}
 	for _, key := range keys {
 		d.Add(admin.Entry{Key: key})
 	}
-	o, err := d.send(ctx, c)
-	if err == nil {
-		_, err = fmt.Fprintln(c.out, o.Done)
+	client, err := d.connect(ctx, c)
+	if err != nil {
+		return err
 	}
-	return err
+	return d.inPasses(ctx, c, client, func(send func(admin.Entries) error) error {
+		return send(d.Entries)
+	})
 }
 
-// writeAll applies the write to all keys with the prefixes. It first reads them, to tell the
-// operator their number, and what warn says of them.
-func (ch *change) writeAll(
-	ctx context.Context, c *console, prefixes []admin.KeyPrefix, what string,
-	warn func(...[]byte) ([]string, error),
+// deletePrefixes first reads the keys, to tell the operator their number and their warnings.
+func (d *deleteJob) deletePrefixes(
+	ctx context.Context, c *console, prefixes []admin.KeyPrefix,
 ) error {
-	d, err := c.connectData(ctx)
+	client, err := c.connectData(ctx)
 	if err != nil {
 		return err
 	}
 	q := admin.Query{Prefixes: prefixes, KeysOnly: true}
 	count := 0
-	done := 0
 	text := []string{}
-	err = d.pages(ctx, "read", q, func(p admin.Page) error {
+	err = client.pages(ctx, "read", q, func(p admin.Page) error {
 		for _, e := range p.List {
-			warnings, err := warn(e.Key)
+			warnings, err := d.warnings(e.Key)
 			if err != nil {
 				return err
 			} else if len(warnings) > 0 && !slices.Contains(text, warnings[0]) {
@@ -267,24 +270,55 @@ func (ch *change) writeAll(
 		count += len(p.List)
 		return nil
 	})
-	if err == nil && count > 0 {
-		if err = c.confirm(ctx, append(text, fmt.Sprintf("%s: %d.", what, count))...); err != nil {
-			return err
-		}
-		err = d.pages(ctx, "read", q, func(p admin.Page) error {
-			ch.Entries = p.Entries
-			if len(p.List) == 0 {
+	if err != nil {
+		return err
+	} else if count == 0 {
+		_, err = fmt.Fprintln(c.out, 0)
+		return err
+	}
+	if err := c.confirm(ctx, append(text, fmt.Sprintf("Keys to delete: %d.", count))...); err != nil {
+		return err
+	}
+	return d.inPasses(ctx, c, client, func(send func(admin.Entries) error) error {
+		return client.pages(ctx, "read", q, func(p admin.Page) error { return send(p.Entries) })
+	})
+}
+
+// inPasses deletes the keys that pass sends. A record may come before those that refer to it, so it
+// repeats that while some records are left out and others go.
+func (d *deleteJob) inPasses(
+	ctx context.Context, c *console, client *dataClient, pass func(func(admin.Entries) error) error,
+) error {
+	done, left := 0, loader{}
+	for before := -1; before < 0 || (done > before && left.causes != nil); {
+		before, left = done, loader{}
+		err := pass(func(entries admin.Entries) error {
+			if len(entries.List) == 0 {
 				return nil
 			}
-			o, err := d.write(ctx, ch.Write)
+			w := d.Write
+			w.Entries = entries
+			o, err := client.write(ctx, w)
 			done += o.Done
+			for _, l := range o.LeftOut {
+				left.LeaveOut(l.Key, l.Why)
+			}
 			return err
 		})
+		if err != nil && done > 0 {
+			return fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err, done)
+		} else if err != nil {
+			return err
+		}
 	}
-	if err != nil && done > 0 {
-		return fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err, done)
-	} else if err == nil {
-		_, err = fmt.Fprintln(c.out, done)
+	if _, err := fmt.Fprintln(c.out, done); err != nil || left.causes == nil {
+		return err
 	}
-	return err
+	for _, cause := range left.causes {
+		c.complain(fmt.Sprintf("not deleted, because %s: %d, such as %s", plain(cause.why),
+			cause.count, strings.Join(cause.examples, " ")))
+	}
+	c.complain("delete the referring records too, or delete through the service, which follows " +
+		"the cascade")
+	return exitLacking
 }

@@ -21,14 +21,19 @@ writes to what you select are undone, unless -only-add is given. All else stays.
 Each of -tenant, -table and -prefix may be repeated. kvctl deletes nothing that
 one of them selects if the backup has nothing of it.` + aboutTenants + `
 
+-tenant also brings back the missing records that refer with Cascade to a missing
+one of the tenant, whatever their IDs are. If such a record lies in another
+partition, kvctl only names it, and the exit status is 4.
+
 Schedules of the tenant's lane that have ended since begin anew with their next
 period. With -table or a number they need a -prefix, as keys {TENANT}… always
 do. If those differ from the backup, kvctl names it, and the exit status is 4.
 
 Nothing is changed if the running service cannot read one of the records. They
 are written with their indexes and sums. A record is left out if another one has
-taken its key in a unique index; the exit status is 4 then. In the end, the
-service checks each table. Jobs and locks stay as they are.
+taken its key in a unique index, and is not deleted while others refer to it; the
+exit status is 4 then. In the end, the service checks each table. Jobs and locks
+stay as they are.
 
 It is no transaction: clients see the records as they arrive. After a break,
 repeat the command with the same time.`,
@@ -58,10 +63,11 @@ type rewindJob struct {
 	dryRun, onlyAdd, otherCluster bool
 
 	*console
-	client *dataClient
-	source *offline.Selection
-	plan   rewindPlan
-	loader loader // for its account of what was left out
+	client  *dataClient
+	source  *offline.Selection
+	plan    rewindPlan
+	cascade cascadePlan
+	loader  loader // for its account of what was left out
 }
 
 func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err error) {
@@ -83,12 +89,17 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	}
 	r.console = c
 	r.slots = set.Slots
-	r.source = offline.Select(r.query)
+	further, err := r.loadCascade(ctx)
+	if err != nil {
+		return err
+	}
+	r.source = offline.Select(append(further, r.query)...)
 	defer r.source.Close()
+	defer r.cascade.close()
 	if err := r.source.ReadBackup(ctx, set); err != nil {
 		return err
 	}
-	if err := r.makePlan(ctx); err != nil {
+	if err := r.makePlan(ctx, set); err != nil {
 		return err
 	}
 	printParagraphs(c.out, r.describePlan())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -31,7 +32,8 @@ type rewindPlan struct {
 
 type tablePlan struct {
 	changes
-	same int
+	same     int
+	cascaded int // of those to add: see cascadePlan
 
 	layout  tableformat.Layout
 	layouts map[bool]bool // whether its records are partitioned, in the backup and the cluster
@@ -50,21 +52,23 @@ func (p *rewindPlan) total() changes {
 	return total
 }
 
-// rowOf returns the table of a key. The keys come in their order.
+// rowOf returns the table of a key.
 func (p *rewindPlan) rowOf(key []byte) *tablePlan {
 	layout, _ := tableformat.Locate(key)
 	if layout.Prefix == "" {
 		return &p.plain
 	}
-	if len(p.tables) == 0 || p.tables[len(p.tables)-1].layout.Prefix != layout.Prefix {
-		p.tables = append(p.tables, &tablePlan{layout: layout, layouts: map[bool]bool{}})
+	i, found := slices.BinarySearchFunc(p.tables, layout.Prefix,
+		func(t *tablePlan, prefix string) int { return strings.Compare(t.layout.Prefix, prefix) })
+	if !found {
+		p.tables = slices.Insert(p.tables, i, &tablePlan{layout: layout, layouts: map[bool]bool{}})
 	}
-	t := p.tables[len(p.tables)-1]
+	t := p.tables[i]
 	t.layouts[layout.Partitioned] = true
 	return t
 }
 
-func (r *rewindJob) makePlan(ctx context.Context) error {
+func (r *rewindJob) makePlan(ctx context.Context, backup backupset.Set) error {
 	plan := &r.plan
 	compared := 0
 	due := everyFewSeconds()
@@ -103,6 +107,11 @@ func (r *rewindJob) makePlan(ctx context.Context) error {
 			return exitLacking
 		}
 	}
+	if r.doubted == nil { // otherwise the rewind is refused anyway
+		if err := r.planCascade(ctx, backup); err != nil {
+			return err
+		}
+	}
 	for _, t := range plan.tables {
 		if t.state, err = r.client.tableState(ctx, r.console, t.layout); err != nil {
 			return err
@@ -124,6 +133,9 @@ func (r *rewindJob) planKey(p pair) {
 	row.changes = row.plus(effect)
 	row.same += oneIf(p.now != nil && effect == changes{})
 	row.indexed = row.indexed || p.then != nil && !p.expired && showsIndexes(*p.then)
+	if tenant, _ := r.match(p.key); tenant != nil && effect.add > 0 {
+		r.cascade.noteParent(p.key)
+	}
 	plan.found += oneIf(p.then != nil)
 	plan.expired += oneIf(p.expired && p.now == nil)
 	if p.expired && p.now != nil && !r.onlyAdd && !sameValue(*p.then, *p.now) {
@@ -164,7 +176,7 @@ func (r *rewindJob) describeRest() (text []string) {
 		text = append(text, "Schedules of the tenant's lane have ended since. If they are the "+
 			"tenant's, and shall begin anew, add:", "  "+r.prefixFlags(prefixes))
 	}
-	return text
+	return append(text, r.describeForeign()...)
 }
 
 // prefixFlags returns flags that can be pasted into the same command line.
@@ -206,6 +218,10 @@ func (r *rewindJob) describePlan() []string {
 		text = append(text, "Table "+name+" has no such record, in the backup or the cluster.")
 	}
 	for _, t := range r.plan.tables {
+		if t.cascaded > 0 {
+			text = append(text, fmt.Sprintf("Records of table %s that are added because they refer "+
+				"to the tenant's with Cascade: %d.", plain(t.layout.Name()), t.cascaded))
+		}
 		if t.lacksIndexes() {
 			text = append(text, "Table "+t.layout.Name()+" lacks its indexes. The service will "+
 				"build them.")

@@ -28,13 +28,7 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	total := r.plan.total()
 	w := rewindWriter{rewindJob: r, due: everyFewSeconds(),
 		planned: total.add + total.change + total.delete}
-	var err error
-	if total.delete > 0 { // first, because those records may hold keys of a unique index
-		err = w.deleteNewer(ctx)
-	}
-	if err == nil && total.add+total.change > 0 {
-		err = w.writeOlder(ctx)
-	}
+	err := w.change(ctx, total)
 	fmt.Fprintf(r.out, "Written: %d\nDeleted: %d\n", w.written, w.deleted)
 	if err == nil && r.plan.schedules.toBegin() > 0 {
 		err = w.beginSchedules(ctx)
@@ -102,9 +96,8 @@ func (r *rewindJob) review(ctx context.Context) error {
 		}
 		return err
 	}
-	err := r.compare(ctx, func(p pair) error {
-		_, id := tableformat.Locate(p.key)
-		if effect := r.effect(p); id != "" && effect.add+effect.change > 0 && batch.Add(*p.then) {
+	err := r.eachOlder(ctx, func() {}, func(e admin.Entry) error {
+		if _, id := tableformat.Locate(e.Key); id != "" && batch.Add(e) {
 			return flush()
 		}
 		return nil
@@ -118,6 +111,22 @@ func (r *rewindJob) review(ctx context.Context) error {
 	r.complain("nothing was changed: the service cannot read these records; deploy a program " +
 		"that can, or give -no-review if you know better")
 	return exitLacking
+}
+
+// eachOlder calls f with the entries of the backup that are to be written, and passed for each key
+// that it compares. The cascade comes first: once its parents are back, a rewind that is repeated
+// after a break would not look for it.
+func (r *rewindJob) eachOlder(ctx context.Context, passed func(), f func(admin.Entry) error) error {
+	if err := r.cascade.eachMissing(ctx, f); err != nil {
+		return err
+	}
+	return r.compare(ctx, func(p pair) error {
+		passed()
+		if effect := r.effect(p); effect.add+effect.change > 0 {
+			return f(*p.then)
+		}
+		return nil
+	})
 }
 
 // checkTables has the service check some tables, all at once.
@@ -145,6 +154,8 @@ type rewindWriter struct {
 	planned, written, deleted, unindexed int
 
 	taken bool // a record was left out because of a unique index
+	// undeleted has the causes for which the last pass has not deleted records.
+	undeleted loader
 
 	batch admin.Entries
 	// refused are records that may fit once later ones have given up their keys in unique indexes.
@@ -157,11 +168,52 @@ type refusal struct {
 	why string
 }
 
+// change deletes first, because those records may hold keys of a unique index. It deletes again
+// after the writes, which may have turned children back to their earlier parents.
+func (w *rewindWriter) change(ctx context.Context, total changes) error {
+	defer w.noteLeftOut()
+	if total.delete > 0 {
+		if err := w.deleteNewer(ctx); err != nil {
+			return err
+		}
+	}
+	if total.add+total.change == 0 {
+		return nil
+	} else if err := w.writeOlder(ctx); err != nil || w.undeleted.causes == nil {
+		return err
+	} else if err := w.deleteNewer(ctx); err != nil {
+		return err
+	}
+	return w.retryRefused(ctx)
+}
+
+func (w *rewindWriter) noteLeftOut() {
+	for _, record := range w.refused {
+		w.loader.LeaveOut(record.Key, record.why)
+		w.taken = w.taken || strings.Contains(record.why, "unique index")
+	}
+	w.loader.causes = append(w.loader.causes, w.undeleted.causes...)
+}
+
+// deleteNewer takes several passes if records come before those that refer to them.
 func (w *rewindWriter) deleteNewer(ctx context.Context) error {
+	for {
+		before := w.deleted
+		w.undeleted = loader{}
+		if err := w.deleteOnce(ctx); err != nil || w.undeleted.causes == nil || w.deleted == before {
+			return err
+		}
+	}
+}
+
+func (w *rewindWriter) deleteOnce(ctx context.Context) error {
 	var records bool // a write deletes either records or other keys
 	flush := func() error {
 		o, err := w.send(ctx, admin.Write{Action: admin.Delete, Records: records})
 		w.deleted += o.Done
+		for _, left := range o.LeftOut {
+			w.undeleted.LeaveOut(left.Key, left.Why+", so it cannot be deleted")
+		}
 		return err
 	}
 	err := w.compare(ctx, func(p pair) error {
@@ -171,7 +223,7 @@ func (w *rewindWriter) deleteNewer(ctx context.Context) error {
 		}
 		_, id := tableformat.Locate(p.key)
 		if _, err := rawtable.Decode(p.key, p.now.Value); id != "" && err != nil {
-			w.loader.LeaveOut(p.key, err.Error())
+			w.undeleted.LeaveOut(p.key, err.Error())
 			return nil
 		}
 		if records != (id != "") {
@@ -192,17 +244,21 @@ func (w *rewindWriter) deleteNewer(ctx context.Context) error {
 }
 
 func (w *rewindWriter) writeOlder(ctx context.Context) error {
-	err := w.compare(ctx, func(p pair) error {
-		effect := w.effect(p)
-		w.progress()
-		if effect.add+effect.change > 0 && w.batch.Add(*p.then) {
+	err := w.eachOlder(ctx, w.progress, func(e admin.Entry) error {
+		if w.batch.Add(e) {
 			return w.flush(ctx)
 		}
 		return nil
 	})
-	if err == nil {
-		err = w.flush(ctx)
+	if err != nil {
+		return err
+	} else if err := w.flush(ctx); err != nil {
+		return err
 	}
+	return w.retryRefused(ctx)
+}
+
+func (w *rewindWriter) retryRefused(ctx context.Context) (err error) {
 	for before := -1; err == nil && len(w.refused) > 0 && len(w.refused) != before; {
 		again := w.refused
 		before = len(again)
@@ -213,10 +269,6 @@ func (w *rewindWriter) writeOlder(ctx context.Context) error {
 				err = w.flush(ctx)
 			}
 		}
-	}
-	for _, record := range w.refused {
-		w.loader.LeaveOut(record.Key, record.why)
-		w.taken = w.taken || strings.Contains(record.why, "unique index")
 	}
 	return err
 }

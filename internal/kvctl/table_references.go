@@ -13,8 +13,41 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// kvctl obeys no references. So after it has written, it asks the service how many records refer to
-// one that does not exist.
+// kvctl writes a record without looking for its parents. So afterwards it asks the service how many
+// records refer to one that does not exist.
+
+// storedReference is a reference that holds, with the layouts of both its tables.
+type storedReference struct {
+	tableformat.Referrer
+	child, parent tableformat.Layout
+}
+
+// references returns those of all tables.
+func (d *dataClient) references(ctx context.Context, c *console) (all []storedReference, _ error) {
+	copies, err := d.readAll(ctx, c,
+		admin.Query{Prefixes: []admin.KeyPrefix{tableNamed("*").AnySchema()}})
+	if err != nil {
+		return nil, err
+	}
+	schemas := map[string]tableformat.Schema{}
+	for _, e := range copies {
+		table, _ := tableformat.Locate(e.Key)
+		schemas[table.Name()], _ = tableformat.DecodeSchema(e.Value) // a damaged one has none
+	}
+	layout := func(name string) tableformat.Layout {
+		l := tableNamed(name)
+		l.Partitioned = schemas[name].Partitioned
+		return l
+	}
+	for _, name := range slices.Sorted(maps.Keys(schemas)) {
+		for _, r := range schemas[name].Referrers {
+			if r.HoldsIn(schemas[r.Table]) {
+				all = append(all, storedReference{r, layout(r.Table), layout(name)})
+			}
+		}
+	}
+	return all, nil
+}
 
 // checkReferences returns a sentence for each table with a reference from or to one of the changed
 // tables. Those have their last request for a check, or nil, by their names.
@@ -62,28 +95,19 @@ func (d *dataClient) checkReferences(
 func (d *dataClient) referringTables(
 	ctx context.Context, c *console, changed map[string]*checkRequest,
 ) (names []string, _ error) {
-	for name := range changed {
-		t := tableNamed(name)
-		references, err := d.readAll(ctx, c,
-			admin.Query{Prefixes: []admin.KeyPrefix{[]byte(t.References())}})
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range references {
-			child, index := t.ParseReference(e.Key)
-			if !tableformat.IsName(child) || slices.Contains(names, child) {
-				continue
-			}
-			state, err := d.tableState(ctx, c, tableNamed(child))
-			if err != nil {
-				return nil, err
-			} else if state.schema.Named(index).Kept() {
-				names = append(names, child)
-			}
+	if len(changed) == 0 {
+		return nil, nil
+	}
+	references, err := d.references(ctx, c)
+	for _, r := range references {
+		_, childChanged := changed[r.Table]
+		_, parentChanged := changed[r.parent.Name()]
+		if childChanged || parentChanged {
+			names = append(names, r.Table)
 		}
 	}
 	slices.Sort(names)
-	return names, nil
+	return slices.Compact(names), err
 }
 
 // describeOrphans takes no answer to an earlier request. A program that lacks the references

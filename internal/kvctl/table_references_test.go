@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -67,6 +68,9 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 		d.openTicket(n, h, "blue", 1)
 		d.write("orgs", d.results("export", "kvtable/orgs/r/"))
 
+		d.kvctl("rewind -yes -table orgs monday", 4, "Left out: 1", "table tickets refer to it",
+			orphans+"0")
+		d.kvctl("delete -yes kvtable/orgs/r/{blue#}", 0)
 		d.kvctl("rewind -yes -table orgs monday", 0, orphans+`1, such as ("blue", 1)`)
 		d.kvctl("import orgs", 0, orphans+"0")
 
@@ -79,12 +83,106 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 		// Now the only program that answers knows no reference.
 		n = d.elsewhere()
 		d.helpDesk(n, false)
-		d.kvctl("set -yes kvtable/orgs/f/tickets/org x", 0)
+		orgs := tableformat.Layout{Prefix: "kvtable/orgs/", Partitioned: true}
+		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
+			orgs.WriteSchema(tx, tableformat.Schema{
+				Referrers: []tableformat.Referrer{{Table: "tickets", Index: "org", Number: 1}}})
+			return nil
+		}))
 		d.kvctl("import orgs", 0, "No running program has checked the references of table tickets")
 		d.kvctl("drop-index -yes tickets org", 0)
 		if out := d.kvctl("import orgs", 0); strings.Contains(out, "refer") {
 			t.Errorf("got %s for a reference that is dropped", out)
 		}
+	})
+}
+
+// node is a record of any table of a forest.
+type node struct{ Org, ID, Parent string }
+
+func (v node) org() kvtable.Key { return kvtable.K(v.Org) }
+func (v node) id() kvtable.Key  { return kvtable.K(v.Org, v.ID) }
+
+// forest has a tenant's folders in its partition, its keys and their uses in none, and the shares of
+// its folders in that of another tenant.
+type forest struct{ orgs, folders, keys, uses, shares *kvtable.Table[node] }
+
+func (d *desk) forest(n *kv.Node) forest {
+	o, K := kvtable.Options[node]{Partitioned: true}, kvtable.K
+	byID := func(v node) kvtable.Key { return K(v.ID) }
+	f := forest{kvtable.New("orgs", node.org, o), kvtable.New("tree", node.id, o),
+		kvtable.New("keys", byID), kvtable.New("a-uses", byID), kvtable.New("shares", node.id, o)}
+	kvtable.Refer(f.folders, "org", f.orgs, node.org, kvtable.Cascade)
+	kvtable.Refer(f.folders, "parent", f.folders,
+		func(v node) kvtable.Key { return K(v.Org, v.Parent) }, kvtable.Restrict)
+	kvtable.Refer(f.keys, "org", f.orgs, node.org, kvtable.Cascade)
+	kvtable.Refer(f.uses, "key", f.keys,
+		func(v node) kvtable.Key { return K(v.Parent) }, kvtable.Cascade)
+	kvtable.Refer(f.shares, "folder", f.folders,
+		func(v node) kvtable.Key { return K(v.Parent, v.ID) }, kvtable.Cascade)
+	for _, table := range []*kvtable.Table[node]{f.orgs, f.folders, f.keys, f.uses, f.shares} {
+		d.must(table.Prepare(d.Context(), n))
+	}
+	return f
+}
+
+func (d *desk) plant(n *kv.Node, table *kvtable.Table[node], all ...node) {
+	for _, v := range all {
+		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error { return table.Put(tx, v) }))
+	}
+}
+
+func TestDeleteOfRecordsObeysReferences(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		f := d.forest(n)
+		d.plant(n, f.orgs, node{Org: "red"}, node{Org: "blue"})
+		d.plant(n, f.keys, node{Org: "red", ID: "k"})
+		// A ring, which is followed by more folders than one step takes.
+		d.plant(n, f.folders, node{"red", "a", "a"}, node{"red", "b", "a"}, node{"red", "a", "b"})
+		for i := range 300 {
+			d.plant(n, f.folders, node{"red", fmt.Sprint("c", i), "b"})
+		}
+		d.kvctl("delete -record kvtable/tree/r/{red#}a#", 4, "table tree refer to it: 1")
+		d.kvctl("delete -yes -record -prefix kvtable/*/r/{red#}", 4, "302", "table keys refer")
+		d.prints("count kvtable/orgs/r/", "2\n")
+		d.prints("delete -record kvtable/orgs/r/{red#} kvtable/keys/r/k# kvtable/keys/r/k#", "2\n")
+
+		d.plant(n, f.keys, node{Org: "blue", ID: "k"})
+		d.kvctl("delete -record kvtable/orgs/r/{blue#}", 4)
+		d.kvctl("drop-index -yes keys org", 0)
+		d.prints("delete -record kvtable/orgs/r/{blue#}", "1\n")
+	})
+}
+
+func TestRewindOfATenantBringsBackItsCascade(t *testing.T) {
+	testsize.Slow(t)
+	alone(t, func(d *desk, n *kv.Node) {
+		f, ctx := d.forest(n), d.Context()
+		d.plant(n, f.orgs, node{Org: "red"}, node{Org: "blue"})
+		d.plant(n, f.folders, node{"red", "a", "a"})
+		d.plant(n, f.keys, node{Org: "red", ID: "k1"}, node{Org: "red", ID: "moved"},
+			node{Org: "blue", ID: "k2"})
+		d.plant(n, f.uses, node{ID: "u1", Parent: "k1"}, node{ID: "u2", Parent: "k2"})
+		d.plant(n, f.shares, node{"blue", "a", "red"})
+		d.kvctl("backup monday", 0)
+		d.plant(n, f.keys, node{Org: "blue", ID: "moved"})
+		_, err := f.keys.DeleteAll(ctx, n, kvtable.Query{Prefix: kvtable.K("k2")})
+		d.must(err)
+		_, err = f.orgs.DeleteAll(ctx, n, kvtable.Query{Prefix: kvtable.K("red")})
+		d.must(err)
+
+		d.kvctl("rewind -yes -tenant red monday", 4, "Written: 4", "Records of table keys that",
+			"Records of table a-uses that", "kvtable/shares/r/{blue#}a#")
+		d.prints("count kvtable/shares/r/", "0\n")
+		d.prints("count kvtable/a-uses/r/", "1\n")
+		keys, err := f.keys.GetMany(n.Reader(ctx), kvtable.K("k1"), kvtable.K("k2"), kvtable.K("moved"))
+		if d.must(err); len(keys) != 2 || keys[kvtable.K("moved")].Org != "blue" {
+			t.Errorf("got the keys %v, want k1, and the moved one as it was", keys)
+		}
+
+		// The new folder can go only when the old one is back under its earlier parent.
+		d.plant(n, f.folders, node{"red", "0", "a"}, node{"red", "a", "0"})
+		d.kvctl("rewind -yes -tenant red monday", 0, "Written: 1", "Deleted: 1")
 	})
 }
 

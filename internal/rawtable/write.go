@@ -15,6 +15,7 @@ type Place struct {
 	Item kv.Item             // what its key holds
 	Old  *tableformat.Record // nil if that is nothing
 
+	key    []byte
 	tx     *kv.Tx
 	table  tableformat.Layout
 	schema tableformat.Schema
@@ -30,7 +31,7 @@ func Open(tx *kv.Tx, key []byte) (*Place, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Place{Item: items[0], tx: tx, table: table}
+	p := &Place{Item: items[0], key: key, tx: tx, table: table}
 	if p.schema, err = tableformat.DecodeSchema(items[1].Value); err != nil {
 		return nil, err
 	} else if err := table.Fits(p.schema); err != nil {
@@ -89,7 +90,8 @@ func (p *Place) Put(r tableformat.Record, names map[int]string) (*tableformat.Re
 	return &r, change.Write(p.tx)
 }
 
-// Delete deletes the record with its entries, claims and marks, and takes it out of the sums.
+// Delete deletes the record with its entries, claims and marks, and takes it out of the sums. It
+// obeys no reference: see Protectors.
 func (p *Place) Delete() {
 	if p.Old != nil {
 		p.table.Delete(p.tx, p.schema, p.Old)

@@ -89,6 +89,9 @@ func (c Change) Write(tx *kv.Tx) error {
 	return nil
 }
 
+// Check returns the error that Write would, and writes nothing.
+func (c Change) Check(tx *kv.Tx) error { return c.check(tx, c.Encode(c.Next)) }
+
 func (c Change) expiry(later time.Duration) []kv.WriteOption {
 	if c.Next.Expires.IsZero() {
 		return nil

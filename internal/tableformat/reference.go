@@ -2,25 +2,49 @@ package tableformat
 
 import (
 	"encoding/json"
-	"strings"
+
+	"github.com/hessonite/kv"
 )
 
-// Only programs know what a reference means. These keys let kvctl ask them for its orphans.
-
-// References returns the prefix of the keys that name the references from and to the table.
-func (l Layout) References() string { return l.Prefix + "f/" }
-
-// Reference says that an index of some table, which may be this one, is a reference from or to
-// this table. It counts only while the schema of that table keeps the index.
-func (l Layout) Reference(table, index string) []byte {
-	return []byte(l.References() + table + "/" + index)
+// Referrer is a reference as the schema of its parents has it: an index of some table, which may be
+// the same one, whose keys are their IDs.
+type Referrer struct {
+	Table  string `json:"table"`
+	Index  string `json:"index"`
+	Number int    `json:"number"` // of the index
+	// Cascade tells a rewind what a deletion has taken along. It lets nobody delete: a program
+	// that lacks the reference may be a rollback, and a later release may mean to keep the records.
+	Cascade bool `json:"cascade,omitempty"`
 }
 
-// ParseReference undoes Reference.
-func (l Layout) ParseReference(key []byte) (table, index string) {
-	table, index, _ = strings.Cut(strings.TrimPrefix(string(key), l.References()), "/")
-	return table, index
+func (r Referrer) isOdd() bool { return !IsName(r.Table) || !IsName(r.Index) }
+
+// Is reports whether the referrer is that of an index.
+func (r Referrer) Is(table, index string) bool { return r.Table == table && r.Index == index }
+
+// HoldsIn reports whether the schema of the referring table still has the index. If not, the
+// referrer counts for nothing.
+func (r Referrer) HoldsIn(child Schema) bool {
+	x := child.Named(r.Index)
+	return x.Kept() && x.Number == r.Number
 }
+
+// Child returns the layout of the referring table, and whether the reference holds. It reads the
+// copy of that table's schema beside a key.
+func (r Referrer) Child(from kv.Reader, beside []byte) (child Layout, holds bool, _ error) {
+	child.Prefix = Root + r.Table + "/"
+	copies, err := from.GetMany([][]byte{child.SchemaBeside(beside)})
+	if err != nil {
+		return child, false, err
+	}
+	s, err := DecodeSchema(copies[0].Value)
+	child.Partitioned = s.Partitioned
+	return child, r.HoldsIn(s), err
+}
+
+// OldReferences returns the prefix of the keys in which v0.7 names a table's references. Nothing
+// reads them any more, but stores and exports still have them.
+func (l Layout) OldReferences() string { return l.Prefix + "f/" }
 
 // Orphans returns the key of the Orphans that a program has found for a Request.
 func (l Layout) Orphans() []byte { return []byte(l.Prefix + "b/orphans") }

@@ -28,6 +28,9 @@ type Schema struct {
 	Partitioned bool    `json:"partitioned,omitempty"`
 	// Marked has the numbers of the indexes that may have marks, among those for which Flags holds.
 	Marked []int `json:"marked,omitempty"`
+	// Referrers are the references to this table. v0.7 drops them when it writes the schema, so the
+	// programs that declare them look for them again and again.
+	Referrers []Referrer `json:"referrers,omitempty"`
 }
 
 // Index is an index or a sum in the schema. It gains its flags in the order of the fields.
@@ -92,7 +95,8 @@ func (s Schema) MayHaveMarks(x Index) bool {
 func DecodeSchema(value []byte) (s Schema, _ error) {
 	odd := func(x Index) bool { return !IsName(x.Name) }
 	if len(value) > 0 && (json.Unmarshal(value, &s) != nil || s.Format < s.format() ||
-		s.Format > 3 || slices.ContainsFunc(s.Indexes, odd)) {
+		s.Format > 3 || slices.ContainsFunc(s.Indexes, odd) ||
+		slices.ContainsFunc(s.Referrers, Referrer.isOdd)) {
 		return Schema{}, ErrSchemaFormat
 	}
 	return s, nil

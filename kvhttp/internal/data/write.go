@@ -26,6 +26,8 @@ func Write(ctx context.Context, n *kv.Node, request admin.Write) (admin.Outcome,
 		err = w.correct(ctx, w.List[0])
 	case w.Action == admin.Set:
 		err = w.set(ctx, w.List[0])
+	case w.Action == admin.Delete && w.Records:
+		err = w.inWholeSteps(ctx, w.List, w.deleteRecords)
 	case w.Action == admin.Delete:
 		err = w.inSteps(ctx, w.List, w.delete)
 	case jobActions[w.Action] != nil:
@@ -81,20 +83,41 @@ func (w *writing) checkVersion(it kv.Item) error {
 }
 
 func (w *writing) delete(tx *kv.Tx, e admin.Entry, s *step) error {
-	remove := func() { tx.Delete(e.Key) }
-	if w.Records {
-		p, err := rawtable.Open(tx, e.Key)
-		if err != nil {
-			return err
-		}
-		remove = p.Delete
-	}
 	items, err := tx.GetMany([][]byte{e.Key})
 	if err == nil {
 		err = w.checkVersion(items[0])
 	}
 	if err == nil && items[0].Exists() {
-		remove()
+		tx.Delete(e.Key)
+		s.Done++
+	}
+	return err
+}
+
+// deleteRecords leaves out the records that others refer to, unless those go too.
+func (w *writing) deleteRecords(tx *kv.Tx, entries []admin.Entry, s *step) error {
+	var places []*rawtable.Place
+	named := map[string]bool{} // a second deletion would lower the sums again
+	for _, e := range entries {
+		p, err := rawtable.Open(tx, e.Key)
+		if err == nil {
+			err = w.checkVersion(p.Item)
+		}
+		if err != nil {
+			return err
+		} else if p.Old != nil && !named[string(e.Key)] {
+			named[string(e.Key)] = true
+			places = append(places, p)
+		}
+	}
+	protectors, err := rawtable.Protectors(tx, places)
+	for i, table := range protectors {
+		if table != "" {
+			s.LeftOut = append(s.LeftOut, admin.LeftOut{Key: places[i].Item.Key,
+				Why: "records of table " + table + " refer to it"})
+			continue
+		}
+		places[i].Delete()
 		s.Done++
 	}
 	return err
@@ -114,15 +137,29 @@ const stepSize = 256
 func (w *writing) inSteps(
 	ctx context.Context, entries []admin.Entry, f func(*kv.Tx, admin.Entry, *step) error,
 ) error {
+	return w.inWholeSteps(ctx, entries, func(tx *kv.Tx, some []admin.Entry, s *step) error {
+		for _, e := range some {
+			if err := f(tx, e, s); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// inWholeSteps is inSteps for a function that takes all entries of a transaction.
+func (w *writing) inWholeSteps(
+	ctx context.Context, entries []admin.Entry, f func(*kv.Tx, []admin.Entry, *step) error,
+) error {
 	for size := stepSize; len(entries) > 0; {
 		some, s := entries[:min(size, len(entries))], step{}
 		err := w.n.Transact(ctx, func(tx *kv.Tx) error {
 			s = step{}
-			_, err := tx.GetMany(keysOf(some)) // the run keeps them, which saves round trips
-			for i := 0; err == nil && i < len(some); i++ {
-				err = f(tx, some[i], &s)
+			// The run keeps them, which saves round trips.
+			if _, err := tx.GetMany(keysOf(some)); err != nil {
+				return err
 			}
-			return err
+			return f(tx, some, &s)
 		})
 		if errors.Is(err, kv.ErrTooLarge) && len(some) > 1 {
 			size = len(some) / 2

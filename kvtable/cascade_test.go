@@ -1,0 +1,216 @@
+package kvtable
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+)
+
+func (d *helpDesk) load(table *Table[deskRow], count int, row func(no int64) deskRow) {
+	d.Helper()
+	must(d, second(table.Load(d.Context(), d.n, numberedRows(count, row), Replace())))
+}
+
+func TestAProgramThatLacksAReferenceObeysIt(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		d, ctx := newDesk(t, n, partitioned).prepared(), t.Context()
+		tool := plainDesk(t, n, partitioned).prepared()
+		d.fill("red", 1, 3, 2)
+		refuses := func(err error) {
+			t.Helper()
+			if is(t, err, ErrSchema); !strings.Contains(err.Error(), `"comments"`) ||
+				!strings.Contains(err.Error(), "DropReference") {
+				t.Fatalf("%v names not both the table and the remedy", err)
+			}
+		}
+		refuses(tool.delete(tool.tickets, K("red", 0)))
+		refuses(second(tool.tickets.DeleteAll(ctx, n, Query{Prefix: K("red")})))
+		must(t, tool.delete(tool.tickets, K("red", 2)))
+		d.has("red", 1, 1, 2, 2, 0)
+
+		// v0.7 writes a schema without the fields that it does not know.
+		must(t, n.Transact(ctx, func(tx *kv.Tx) error {
+			s, err := d.tickets.core.readSchema(tx, nil)
+			s.Referrers = nil
+			d.tickets.core.keys.WriteSchema(tx, s)
+			return err
+		}))
+		must(t, d.comments.core.restoreReferences(ctx, n))
+		refuses(tool.delete(tool.tickets, K("red", 0)))
+
+		must(t, tool.comments.DropReference(ctx, n, "ticket"))
+		must(t, tool.comments.DropReference(ctx, n, "ticket"))
+		must(t, tool.delete(tool.tickets, K("red", 0)))
+		if left := countKeys(t, n, "kvtable/comments/i/ticket/"); left != 2 {
+			t.Errorf("the index has %d entries after DropReference, want 2", left)
+		}
+
+		must(t, d.comments.Prepare(ctx, n))
+		refuses(tool.delete(tool.tickets, K("red", 1)))
+		must(t, tool.comments.DropIndex(ctx, n, "ticket"))
+		tool.comments.Index("ticket", deskRow.parent) // it only has the name of the reference
+		must(t, tool.comments.Prepare(ctx, n))
+		must(t, tool.delete(tool.tickets, K("red", 1)))
+		must(t, tool.tickets.core.restoreReferences(ctx, n))
+		if s, err := tool.tickets.core.currentSchema(ctx, n, Key{}); err != nil || s.Referrers != nil {
+			t.Errorf("got the referrers %v, %v; want none", s.Referrers, err)
+		}
+	})
+}
+
+func TestNothingRefersToARecordWithAnExpiry(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		trial := New("orgs", deskRow.org,
+			Options[deskRow]{Expires: func(deskRow) time.Time { return time.Now().Add(time.Hour) }})
+		must(t, put(t, n, trial, deskRow{Org: "red"}))
+		d := newDesk(t, n, false).prepared()
+		is(t, put(t, n, d.agents, deskRow{Org: "red"}), ErrSchema)
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { // as the error advises
+			return errors.Join(d.orgs.Delete(tx, K("red")), d.orgs.Insert(tx, deskRow{Org: "red"}))
+		}))
+		must(t, put(t, n, d.agents, deskRow{Org: "red"}))
+	})
+}
+
+type post struct {
+	ID, Slug string
+	Tags     []string
+}
+
+func TestDetachTakesAllOrNothing(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		names := New("tags", func(name string) Key { return K(name) })
+		posts := New("posts", func(p post) Key { return K(p.ID) })
+		posts.Unique("slug", func(p post) Key { return K(p.Slug) })
+		var also func(*post)
+		tagged := ReferAll(posts, "tags", names,
+			func(p post) []Key { return tags(user{Tags: p.Tags}) },
+			func(p *post, gone Key) {
+				p.Tags = slices.DeleteFunc(p.Tags, func(tag string) bool { return K(tag) == gone })
+				also(p)
+			})
+		must(t, errors.Join(names.Prepare(t.Context(), n), posts.Prepare(t.Context(), n)))
+		must(t, put(t, n, names, "go", "c"))
+		is(t, put(t, n, posts, post{"a", "a", []string{"go", "zig"}}), ErrDangling)
+		must(t, put(t, n, posts, post{"a", "a", []string{"go", "c"}}, post{"b", "b", []string{"go"}},
+			post{"c", "c", nil}))
+		inLast := func(change func(*post)) func(*post) {
+			return func(p *post) {
+				if p.ID == "b" {
+					change(p)
+				}
+			}
+		}
+		for _, c := range []struct {
+			also func(*post)
+			want error
+			left int
+		}{
+			{inLast(func(p *post) { p.Tags = []string{"go"} }), kv.ErrInvalid, 2},
+			{inLast(func(p *post) { p.ID = "x" }), kv.ErrInvalid, 2},
+			{inLast(func(p *post) { p.Tags = []string{"zig"} }), ErrDangling, 2},
+			{inLast(func(p *post) { p.Slug = "c" }), ErrTaken, 2},
+			{func(p *post) { p.Slug = "same" }, ErrTaken, 2},
+			{func(*post) {}, nil, 0},
+		} {
+			also = c.also
+			must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+				is(t, names.Delete(tx, K("go")), c.want)
+				return nil
+			}))
+			left, err := tagged.Count(n.Reader(t.Context()), Query{Prefix: K("go")})
+			if must(t, err); left != c.left {
+				t.Fatalf("after %v, %d posts have the tag, want %d", c.want, left, c.left)
+			}
+		}
+		if p, err := posts.Get(n.Reader(t.Context()), K("a")); !slices.Equal(p.Tags, []string{"c"}) {
+			t.Errorf("got %+v, %v; want the other tag to stay", p, err)
+		}
+	})
+}
+
+func TestDeleteAllDetachesInSteps(t *testing.T) {
+	testsize.Slow(t)
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		d := plainDesk(t, n, true)
+		assigned := ReferAll(d.tickets, "agent", d.agents,
+			func(r deskRow) []Key { return []Key{r.parent()} },
+			func(r *deskRow, _ Key) { r.Parent = nil })
+		d.prepared().fill("red", 1, 4000, 0)
+		is(t, d.delete(d.agents, K("red", 0)), kv.ErrTooLarge)
+		must(t, second(d.agents.DeleteAll(t.Context(), n, Query{Prefix: K("red")})))
+		d.has("red", 1, 0, 4000, 0, 0)
+		if left, err := assigned.Count(n.Reader(t.Context()), Query{}); left != 0 || err != nil {
+			t.Errorf("got %d assigned tickets, %v; want none", left, err)
+		}
+	})
+}
+
+func TestDeleteAllOfAChain(t *testing.T) {
+	testsize.Slow(t)
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		d := plainDesk(t, n, true)
+		Refer(d.comments, "parent", d.comments, deskRow.parent, Cascade)
+		d.prepared().load(d.comments, 1600, func(no int64) deskRow {
+			return deskRow{Org: "red", No: no, Parent: new(max(no-1, 0))} // the first is its own
+		})
+		from := func(no int) (int, error) {
+			return d.comments.DeleteAll(t.Context(), n, Query{Prefix: K("red", no)})
+		}
+		is(t, second(from(0)), errTooDeep)
+		d.has("red", 0, 0, 0, 1600, 0)
+		for _, no := range []int{600, 0} {
+			if count, err := from(no); count != 1 || err != nil {
+				t.Fatalf("got %d, %v; want 1", count, err)
+			}
+			d.has("red", 0, 0, 0, no, 0)
+		}
+	})
+}
+
+// A tenant refers to its owner, who is one of its many agents.
+func TestDeleteAllOfRings(t *testing.T) {
+	testsize.Slow(t)
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		d := plainDesk(t, n, true)
+		Refer(d.agents, "org", d.orgs, deskRow.org, Cascade)
+		ReferAll(d.orgs, "owners", d.agents, func(r deskRow) (ids []Key) {
+			for no := range r.No {
+				ids = append(ids, K(r.Org, no))
+			}
+			return ids
+		}, nil)
+		d.prepared()
+		for org, owners := range map[string]int64{"small": 3, "large": 255} {
+			d.fill(org, 300, 0, 0)
+			must(t, put(t, n, d.orgs, deskRow{Org: org, No: owners}))
+		}
+		must(t, second(d.orgs.DeleteAll(t.Context(), n, Query{Prefix: K("small")})))
+		d.has("small", 0, 0, 0, 0, 0)
+		is(t, second(d.orgs.DeleteAll(t.Context(), n, Query{Prefix: K("large")})), kv.ErrTooLarge)
+		d.isSound()
+	})
+}
+
+func TestTheCallsOfDeleteAllGrowLinearly(t *testing.T) {
+	testsize.Slow(t)
+	watched(t, func(t *testing.T, n *kv.Node) {
+		d := newDesk(t, n, true).prepared()
+		calls := func(org string, tickets int) (count int) {
+			d.fill(org, tickets/50, tickets, 2*tickets)
+			ctx := context.WithValue(t.Context(), watcher{}, func(string) { count++ })
+			must(t, second(d.orgs.DeleteAll(ctx, n, Query{Prefix: K(org)})))
+			d.has(org, 0, 0, 0, 0, 0)
+			return count
+		}
+		if few, many := calls("a", 500), calls("b", 2000); many > 5*few {
+			t.Errorf("four times the records take %d calls in place of %d", many, few)
+		}
+	})
+}

@@ -1,0 +1,152 @@
+package kvtable
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/hessonite/kv"
+)
+
+// This file lets DeleteAll delete a record whose cascade is beyond one transaction. It walks down
+// depth first: it drains the record's children in steps of their own, and then tries the record
+// again. Each of those steps proves anew that its records are doomed, so the walk itself may be
+// outdated, and needs no transaction.
+
+// deepCascade is from how many levels on a cascade that is too large counts as a chain. The walk then
+// jumps to its end, since going down by one level would read the same chain again for each.
+const deepCascade = 16
+
+// descent is what a deletion knows of the records that were too large.
+type descent struct {
+	links map[string][]*link // to each table, as they were when the roots were vetted
+	// drained has the records whose children the walk has turned to. It does so once for each, which
+	// ends it in a ring. It forgets them when it goes through the root again.
+	drained map[recordID]bool
+	// progressed says that a step has changed something since then.
+	progressed bool
+	// passedOver counts the records that it has given up on since a step has changed something.
+	passedOver int
+}
+
+// makeWay deals with a step that has failed because of references. If it returns nil, the target is
+// worth another try.
+func (d *deletion) makeWay(ctx context.Context, g *target, a attempt) error {
+	if vetted := d.roots.vetted; g.isRoots && (vetted == nil || !vetted.has(a.last)) {
+		if err := d.vet(ctx, g, a); err != nil || isProtected(a.err) {
+			return err // if nil, the children that have held up the step are doomed themselves
+		}
+	} else if isProtected(a.err) {
+		return a.err
+	}
+	candidates := []member{{g.table, a.records[0].ID}}
+	if c := a.cascade; c != nil && c.levels >= deepCascade {
+		candidates = slices.Insert(candidates, 0, c.newest)
+	}
+	for _, m := range candidates {
+		if id := (recordID{m.table.name, m.id}); !d.drained[id] {
+			d.drained[id] = true
+			return d.drainChildren(ctx, m)
+		}
+	}
+	if g.isRoots && d.progressed { // writers may have added children behind the walk
+		clear(d.drained)
+		d.progressed = false
+		return nil
+	}
+	// The record is in a ring with one further up, and goes with that once the rest is drained.
+	if d.passedOver++; g.isRoots || d.passedOver > stepParents {
+		return a.err
+	}
+	g.left = g.left.after(a.last)
+	return nil
+}
+
+// noteProgress is called after a step of a target has changed something.
+func (d *deletion) noteProgress(g *target) {
+	d.passedOver, d.progressed = 0, !g.isRoots
+	if g.isRoots {
+		clear(d.drained)
+	}
+}
+
+// vet tests the roots of a step that has failed. If a record protects their cascade, that may be in
+// the cascade of a later root, so it then tests all that are left.
+func (d *deletion) vet(ctx context.Context, g *target, a attempt) error {
+	d.links, d.drained = map[string][]*link{}, map[recordID]bool{}
+	root := a.records[0].ID // its partition is the only one that a tenant's deletion may need
+	for name, t := range d.roots.tables {
+		if err := persist(ctx, func() error {
+			r := d.n.Reader(ctx, kv.Linearizable())
+			s, err := t.readSchema(r, t.keys.Record(root))
+			if err == nil {
+				d.links[name], err = t.linksIn(r, s, root)
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	err := d.roots.vet(ctx, d.n, d.links, g.left.upTo(a.last))
+	if isProtected(err) && d.limit == math.MaxInt {
+		return d.roots.vet(ctx, d.n, d.links, g.left)
+	}
+	return err
+}
+
+// drainChildren detaches last, because the other steps may delete those children.
+func (d *deletion) drainChildren(ctx context.Context, parent member) error {
+	for _, which := range []func(*link) bool{(*link).cascades, (*link).restricts, (*link).detaches} {
+		for _, l := range d.links[parent.table.name] {
+			if !which(l) {
+				continue
+			}
+			g := &target{table: d.roots.tables[l.child.name], from: l,
+				left: l.childrenOf([]Key{{parent.id}})}
+			if l.detaches() {
+				g.table, g.take = l.child, d.detaching(l.child, parent)
+			} else if g.table != nil {
+				g.take = d.deleting(g.table)
+			} else {
+				continue // none of them is doomed, and the parent's own step refuses them
+			}
+			if err := d.drain(ctx, g); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// deleting takes the records of a table that are doomed.
+func (d *deletion) deleting(t *table) func(*cascade, schema, []*record) error {
+	return func(c *cascade, s schema, records []*record) error {
+		doomed, err := d.roots.doomed(c.tx, t, records)
+		if err != nil {
+			return err
+		}
+		return c.begin(t, s, slices.DeleteFunc(slices.Clone(records),
+			func(rec *record) bool { return !doomed[recordID{t.name, rec.ID}] }))
+	}
+}
+
+// detaching takes a parent out of the records of a table, as long as that is doomed.
+func (d *deletion) detaching(t *table, parent member) func(*cascade, schema, []*record) error {
+	id := recordID{parent.table.name, parent.id}
+	return func(c *cascade, _ schema, children []*record) error {
+		parents, err := parent.table.readExisting(c.tx, []Key{{parent.id}})
+		if err != nil {
+			return err
+		}
+		doomed, err := d.roots.doomed(c.tx, parent.table, parents)
+		if err != nil || !doomed[id] {
+			return err
+		}
+		for _, child := range children {
+			if err := c.detach(t, child, func(other recordID) bool { return other == id }); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}

@@ -1,0 +1,166 @@
+package kvtable
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file updates the children that refer by ReferAll to the records of a cascade.
+
+// update is a child as it is, and as it will be.
+type update struct {
+	table     *table
+	old, next *record
+}
+
+// planDetaching comes when the cascade is complete, because a child that goes needs no update.
+func (c *cascade) planDetaching() error {
+	var planned map[recordID]bool
+	plan := func(l *link, children span) error {
+		if planned == nil {
+			planned = map[recordID]bool{}
+		}
+		for h, err := range l.walk(c.tx, children, 0) {
+			if err != nil {
+				return err
+			}
+			child := recordID{l.child.name, h.ID}
+			if c.has(child) || planned[child] {
+				continue
+			} else if err := c.detach(l.child, h.record, c.has); err != nil {
+				return err
+			}
+			planned[child] = true
+		}
+		return nil
+	}
+	for _, part := range c.parts {
+		if err := c.seek(part, new(int), (*link).detaches, plan); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// detach plans the update that takes all parents which go out of a child, if it has any.
+func (c *cascade) detach(t *table, old *record, goes func(recordID) bool) error {
+	d, changed, err := t.detached(old, goes)
+	if err != nil || !changed {
+		return err
+	}
+	s, err := t.readSchema(c.tx, t.keys.Record(old.ID))
+	if err != nil {
+		return err
+	}
+	next, err := t.successor(s, old, d)
+	if err != nil {
+		return err
+	} else if err := t.checkParents(c.tx, s, old, d); err != nil {
+		return err
+	}
+	c.updates = append(c.updates, update{t, old, &next})
+	// The keys of both are an upper bound for those that change.
+	oldWrites, oldBytes := old.CostOfDeletion(s)
+	writes, bytes := next.CostOfDeletion(s)
+	return c.spend(cost{writes: oldWrites + writes, bytes: oldBytes + 2*bytes + len(next.Data)})
+}
+
+// detached returns the value of a record without the parents that go.
+func (t *table) detached(old *record, goes func(recordID) bool) (d draft, changed bool, _ error) {
+	v, err := t.decode(old)
+	if err != nil {
+		return d, false, err
+	}
+	had := make([][]string, len(t.refers))
+	for i, ref := range t.refers {
+		had[i] = ref.keysOf(v)
+	}
+	for i, ref := range t.refers {
+		for _, id := range had[i] {
+			if ref.detach != nil && goes(recordID{ref.to.name, id}) {
+				ref.detach(v, Key{id})
+				changed = true
+			}
+		}
+	}
+	if !changed {
+		return d, false, nil
+	} else if d, err = t.encode(v); err != nil {
+		return d, false, err
+	} else if d.id.text != old.ID {
+		return d, false, fmt.Errorf("%w: detach would change the ID of a record of %s",
+			kv.ErrInvalid, t.title())
+	}
+	for i, ref := range t.refers {
+		for _, id := range d.keys[ref.place] {
+			if goes(recordID{ref.to.name, id}) && (ref.detach != nil || !slices.Contains(had[i], id)) {
+				return d, false, fmt.Errorf("%w: after detach, a record of %s refers by %q to "+
+					"record %.200s of %s, which is being deleted", kv.ErrInvalid, t.title(), ref.name,
+					Key{id}.quoted(), ref.to.title())
+			}
+		}
+	}
+	return d, true, nil
+}
+
+// writeUpdates checks all updates before it writes the first.
+func (c *cascade) writeUpdates() error {
+	if len(c.updates) == 0 {
+		return nil
+	}
+	claims := map[string]string{}
+	for _, u := range c.updates {
+		if err := u.check(c.tx, claims); err != nil {
+			return err
+		}
+	}
+	for _, u := range c.updates {
+		s, err := u.table.readSchema(c.tx, u.table.keys.Record(u.old.ID)) // a mark may change it
+		if err != nil {
+			return err
+		} else if err := u.table.write(c.tx, s, u.old, u.next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check fails if the write would. claims has the IDs that earlier updates put into claims.
+func (u update) check(tx *kv.Tx, claims map[string]string) error {
+	t := u.table
+	s, err := t.readSchema(tx, t.keys.Record(u.old.ID))
+	if err != nil {
+		return err
+	}
+	taken := func(index, key, holder string) error {
+		return &TakenError{Table: t.name, Index: index,
+			Duplicates: []Duplicate{{Key{key}, []Key{{holder}, {u.old.ID}}}}}
+	}
+	t.search.makeRoom(tx, s, u.next)
+	err = tableformat.Change{Layout: t.keys, Schema: s, Old: u.old, Next: u.next}.Check(tx)
+	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {
+		return taken(e.Index, e.Key, e.Holder)
+	} else if errors.Is(err, tableformat.ErrExpires) || errors.Is(err, tableformat.ErrFormat) {
+		return fmt.Errorf("%w: a record of %s cannot be detached: %w", ErrSchema, t.title(), err)
+	} else if err != nil {
+		return err
+	}
+	for _, x := range s.Indexes {
+		in := u.next.In(x.Number)
+		if in == nil || !in.Claimed {
+			continue
+		}
+		for _, key := range in.Keys {
+			claim := string(t.keys.Claim(x.Name, key))
+			if holder, claimed := claims[claim]; claimed {
+				return taken(x.Name, key, holder)
+			}
+			claims[claim] = u.old.ID
+		}
+	}
+	return nil
+}
