@@ -41,9 +41,8 @@ func (c *consumer) noteType(ctx context.Context) error {
 	if len(c.valueType.Fields.Paths()) == 0 {
 		return nil
 	}
-	host := c.node.Status().ID
 	err := c.node.Transact(ctx, func(tx *kv.Tx) error {
-		return c.store.NoteType(tx, host, c.valueType)
+		return c.store.NoteType(tx, c.valueType)
 	})
 	if errors.Is(err, kv.ErrFull) {
 		return nil

@@ -18,12 +18,14 @@ type Report struct {
 	Removed  int // index entries that belonged to no record, which may have expired just now
 	Totals   int // keys of sums whose count or sum was wrong
 	Dangling int // records that refer to one which does not exist; the node's log names some
+	Expiries int // records that have got the expiry which Options.Expires returns for them
 }
 
 // Check compares every record with the indexes and sums that this program declares, and repairs
 // them. Only raw writes to the table's keys, and a function that has changed, make that necessary.
 // A program does it by itself, slowly, ten minutes after a new build has started. This call works
-// at full speed, and repairs even while other builds run.
+// at full speed, and repairs even while other builds run. It also applies Options.Expires, by the
+// rules that are given there.
 //
 // It reads the table once, beside other writers, and leaves records of higher versions alone. It
 // repairs in small transactions. To repair a sum, it holds all its keys in memory.
@@ -49,10 +51,13 @@ func (t *table) check(ctx context.Context, n *kv.Node) (Report, error) {
 		err = r.run(ctx, a)
 	}
 	if err == nil {
+		r.Expiries, err = t.applyExpires(ctx, n, fullSpeed, a.expiresEarly)
+	}
+	if err == nil {
 		err = t.countDangling(ctx, n, &r.Dangling)
 	}
 	report := r.Report
-	err = kverr.AfterCount(report.Repaired+report.Removed+report.Totals, err)
+	err = kverr.AfterCount(report.Repaired+report.Removed+report.Totals+report.Expiries, err)
 	return report, cmp.Or(err, r.unfit, r.duplicate)
 }
 
@@ -78,7 +83,7 @@ func (r *repairs) run(ctx context.Context, a *audit) (err error) {
 	}
 	for _, x := range a.indexes {
 		if err == nil && x.sum && x.hasZero {
-			err = x.tidy(ctx, r.n, r.pace)
+			err = r.table.tidy(ctx, r.n, x.name, r.pace)
 		}
 		if err == nil && !x.sum && x.wrongEntries {
 			err = x.removeStrays(ctx, r.n, r.pace, false, &r.Removed)

@@ -39,7 +39,11 @@
 // Deploy the index with Table.Index first, and change that to Table.Unique in the next release.
 //
 // A sum is kept in the same way. An index or a sum is known by its name. If its function changes,
-// give it a new name.
+// give it a new name. The functions of IDs and keys must depend on nothing but the record.
+//
+// Prepare compares the declaration with those that have started before. If it may misread stored
+// records, Prepare reads them all, and fails only if one confirms that. A rollback always passes,
+// unless the table has gained a unique index.
 //
 // docs/tables.md is the guide, docs/reference/formats.md has the stored format, and
 // docs/internals/tables.md says why the promises hold.

@@ -91,8 +91,7 @@ func TestStoredTypesAndSecret(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		must(t, New("users", userID, Options[user]{Version: 2}).Prepare(t.Context(), n))
 		want := `{"types":[{"version":2,"hash":"47a018a7b654d102","fields":{"":"struct",` +
-			`"age":"integer","email":"string","id":"string","tags":"list","tags[]":"string"}}],` +
-			`"starts":[{"host":"` + n.Status().ID + `","type":0}]}`
+			`"age":"integer","email":"string","id":"string","tags":"list","tags[]":"string"}}]}`
 		if got, err := n.Get(t.Context(), []byte("kvtable/users/t")); string(got) != want {
 			t.Errorf("the format has changed (%v): %s", err, got)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
 )
 
 const (
@@ -28,43 +26,28 @@ const (
 //
 // A new index is built in small transactions, beside other writers. If ctx ends or the process
 // dies, the next call continues the build. Until the node closes, the process also works off the
-// marks of writers that lack an index, and calls Check when kvctl has brought records back.
-// Ten minutes after a new build has started, one of its processes checks the table in the background.
+// marks of writers that lack an index, applies a changed Options.Expires, and calls Check when kvctl
+// has brought records back. Ten minutes after a new executable has started, one of its processes
+// checks the table in the background.
+//
+// Prepare reads all records if the declaration has changed so that it may misread some: a field has
+// another type or may be renamed, an Options.Upgrade comes or goes, or the function of the ID or of
+// an index has changed. It fails with ErrSchema at the first record that confirms this, so that a
+// rolling update stops at its first host. The error names the record and the remedy. A declaration
+// that has passed before passes again, unless it lacks a unique index that the table has. Prepare
+// also fails with ErrSchema for another Options.Partitioned.
 //
 // If records share a key of a unique index, Prepare fails with a *TakenError that names them.
-// Change or delete them, and call it again. It fails with ErrSchema if this program could not use
-// the table, so that a rolling update stops at its first host:
+// Change or delete them, and call it again.
 //
-//   - Since the last deployment, T has lost a field and gained another, or a field has another type,
-//     and no higher Options.Version with an Upgrade makes up for that. A type that has passed before
-//     always passes this check.
-//   - A sample of the records shows that the program can decode none, or that the function of the
-//     ID or of an index has changed.
-//   - The table has a unique index that the program lacks, or another Options.Partitioned.
-//
-// If a record keeps it from building something, it takes back what would refuse the writes of the
-// program that runs on: the new sums, and the uniqueness that it could not establish.
+// If it fails for such a reason, it takes back what would refuse the release before: new sums and
+// new uniqueness. Under kvhost.Start, that also happens if any other part fails.
 func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
 	return t.core.prepare(ctx, n)
 }
 
 func (t *table) prepare(ctx context.Context, n *kv.Node) error {
-	if err := t.registerAll(ctx, n); err != nil {
-		return err
-	}
-	if err := t.completeOrTakeBack(ctx, n, t.indexes); err != nil {
-		return err
-	}
-	return t.start(ctx, n)
-}
-
-// start is the last step of Prepare.
-func (t *table) start(ctx context.Context, n *kv.Node) error {
-	err := t.noteStart(ctx, n)
-	if err == nil {
-		t.startChecking(n)
-	}
-	return err
+	return t.start(ctx, n, func() error { return t.complete(ctx, n, t.indexes) })
 }
 
 // PrepareInBackground is Prepare for a service that must start while a new index or sum of a large
@@ -79,17 +62,17 @@ func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
 }
 
 func (t *table) prepareInBackground(ctx context.Context, n *kv.Node) error {
-	if err := t.registerAll(ctx, n); err != nil {
-		return err
-	}
-	unique := slices.DeleteFunc(slices.Clone(t.indexes),
-		func(x *index) bool { return !x.unique })
-	if err := t.completeOrTakeBack(ctx, n, unique); err != nil {
-		return err
-	}
-	if err := t.start(ctx, n); err != nil {
-		return err
-	}
+	unique := slices.DeleteFunc(slices.Clone(t.indexes), func(x *index) bool { return !x.unique })
+	return t.start(ctx, n, func() error {
+		if err := t.complete(ctx, n, unique); err != nil {
+			return err
+		}
+		return t.completeInBackground(ctx, n)
+	})
+}
+
+// completeInBackground returns the error of a build that ends within buildWait.
+func (t *table) completeInBackground(ctx context.Context, n *kv.Node) error {
 	built := make(chan error, 1)
 	n.Go(func(ctx context.Context) {
 		err := t.completeAtLength(ctx, n)
@@ -110,41 +93,38 @@ func (t *table) prepareInBackground(ctx context.Context, n *kv.Node) error {
 	}
 }
 
-// completeAtLength builds all indexes, however long the store is away in between.
-func (t *table) completeAtLength(ctx context.Context, n *kv.Node) (err error) {
-	defer asError(&err)
+// completeAtLength builds all indexes, however long the store is away in between. The start may
+// have been accepted by now, so after a failure it drops the unbuilt sums itself.
+func (t *table) completeAtLength(ctx context.Context, n *kv.Node) error {
+	try := func() (err error) {
+		defer asError(&err)
+		return t.complete(ctx, n, t.indexes)
+	}
 	for {
-		err := t.completeOrTakeBack(ctx, n, t.indexes)
-		wasDropped := errors.Is(err, ErrBuilding)
-		if err == nil || isFinal(err) || wasDropped || !sleep(ctx, sweepRest) {
+		err := try()
+		if isFinal(err) {
+			return errors.Join(err, t.dropUnbuiltSums(ctx, n))
+		}
+		if wasDropped := errors.Is(err, ErrBuilding); err == nil || wasDropped ||
+			!sleep(ctx, sweepRest) {
 			return err
 		}
 	}
 }
 
-// registerAll checks the declaration, and makes all writers keep its indexes.
-func (t *table) registerAll(ctx context.Context, n *kv.Node) error {
+// register checks the declaration, and makes all writers keep its indexes.
+func (s *startup) register(ctx context.Context) error {
+	t, n := s.table, s.n
 	if err := t.mendSchema(ctx, n, false); err != nil {
 		return err
 	}
-	var types tableformat.Types
-	host := n.Status().ID
-	err := persist(ctx, func() (err error) {
-		types, err = t.checkType(n.Reader(ctx), host)
-		return err
-	})
-	if err != nil {
+	if err := s.clearTheWay(ctx); err != nil {
 		return err
 	}
-	types.Start(host, t.ownType()) // only in memory: see noteStart
-	t.lastTypes.Store(&types)
-	sample := func() error { return t.checkSample(ctx, n, types) }
-	err = persist(ctx, sample)
-	if errors.Is(err, ErrSchema) { // kvctl may have written records that list other keys
-		t.awaitCheck(ctx, n)
-		err = cmp.Or(ctx.Err(), persist(ctx, sample))
+	if err := s.examineAfterKvctl(ctx); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := s.edit(ctx, s.noteTrials); err != nil {
 		return err
 	}
 	// All are registered before one is built, so that the first build writes the keys of all.
@@ -164,7 +144,23 @@ func (t *table) registerAll(ctx context.Context, n *kv.Node) error {
 	return nil
 }
 
-// prepareAdditions does what the table's sequences, search and references need beyond an index.
+// examineAfterKvctl is examine, but kvctl may have written records that list other keys. Those count
+// only after the check that kvctl has requested.
+func (s *startup) examineAfterKvctl(ctx context.Context) error {
+	isRequested := func() bool {
+		requested, _ := s.isRequested(s.n.Reader(ctx)) // an error shows in examine
+		return requested
+	}
+	wasRequested := isRequested()
+	err := s.examine(ctx)
+	if errors.Is(err, ErrSchema) && (wasRequested || isRequested()) {
+		s.awaitCheck(ctx, s.n)
+		return cmp.Or(ctx.Err(), s.examine(ctx))
+	}
+	return err
+}
+
+// prepareAdditions does what the table's sequences and its search need beyond an index.
 func (t *table) prepareAdditions(ctx context.Context, n *kv.Node) error {
 	for _, last := range t.sequences {
 		if err := last.prepare(ctx, n); err != nil {
@@ -174,7 +170,7 @@ func (t *table) prepareAdditions(ctx context.Context, n *kv.Node) error {
 	if t.search != nil {
 		rawtable.Search{Table: t.keys, Name: t.search.name}.Announce(n)
 	}
-	return t.noteReferences(ctx, n)
+	return nil
 }
 
 // isFinal reports whether a build has failed because of a record, and so would fail again.
@@ -184,43 +180,26 @@ func isFinal(err error) bool {
 		func(target error) bool { return errors.Is(err, target) })
 }
 
-func (t *table) completeOrTakeBack(
-	ctx context.Context, n *kv.Node, indexes []*index,
-) (err error) {
-	panicked := true
-	defer func() {
-		if !panicked && !isFinal(err) {
-			err = kverr.AfterSteps(err)
-		} else if failure := t.takeBack(ctx, n); failure != nil {
-			err = fmt.Errorf("%w; what was half built is left, because of: %v", err, failure)
-		}
-	}()
-	err, panicked = t.completeAll(ctx, n, indexes), false
-	return err
+// complete is completeAll for a caller of Prepare, whose earlier steps have written.
+func (t *table) complete(ctx context.Context, n *kv.Node, indexes []*index) error {
+	err := t.completeAll(ctx, n, indexes)
+	if isFinal(err) {
+		return err
+	}
+	return kverr.AfterSteps(err)
 }
 
-// takeBack ends what is half built and refuses other programs' writes. A plain index refuses none,
-// so it keeps its progress for the next try.
-func (t *table) takeBack(ctx context.Context, n *kv.Node) error {
-	var sums []storedIndex
+// dropUnbuiltSums drops those that will never answer, and would still refuse some writes.
+func (t *table) dropUnbuiltSums(ctx context.Context, n *kv.Node) error {
 	for _, x := range t.indexes {
 		stored, err := t.lookUp(ctx, n, x.name)
-		next := stored
-		switch {
-		case err != nil || !stored.Kept() || !x.isKindOf(stored):
-		case x.sum && !stored.Built:
-			sums = append(sums, stored.AsDropped())
+		if err == nil && x.sum && x.isKindOf(stored) && !stored.Built {
 			err = t.advance(ctx, n, stored, stored.AsDropped())
-		case x.unique && stored.Unique && !stored.Claimed:
-			next.Unique = false
-			err = t.advance(ctx, n, stored, next)
+			if err == nil {
+				err = t.clear(ctx, n, stored.AsDropped())
+			}
 		}
 		if err != nil {
-			return err
-		}
-	}
-	for _, x := range sums {
-		if err := t.clear(ctx, n, x); err != nil {
 			return err
 		}
 	}

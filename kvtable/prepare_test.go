@@ -146,8 +146,7 @@ func TestChangedFunctionsAndRawWrites(t *testing.T) {
 	})
 }
 
-// The build fails on records that the sample has missed.
-func TestFailedPrepareLeavesTheOldProgramWriting(t *testing.T) {
+func TestFailedBuildInTheBackgroundLeavesTheOldProgramWriting(t *testing.T) {
 	for name, fails := range map[string]func(*Table[user]){
 		"expiry": func(*Table[user]) {},
 		"overflow": func(next *Table[user]) {

@@ -2,7 +2,6 @@ package kvtable
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -215,26 +214,6 @@ func TestAnIndexStopsBeingUnique(t *testing.T) {
 		for _, taken := range []string{"1", "2", "3"} {
 			is(t, put(t, n, plain, user{ID: "d", Email: taken}), ErrTaken)
 		}
-	})
-}
-
-func TestPrepareSamplesTheMiddleToo(t *testing.T) {
-	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
-		declare := func(change int) *Table[user] {
-			users := New("users", userID, Options[user]{Partitioned: partitioned})
-			users.Index("age", func(u user) Key {
-				if fmt.Sprintf("u%05d", 100) <= u.ID && u.ID < fmt.Sprintf("u%05d", 130) {
-					u.Age += change
-				}
-				return age(u)
-			})
-			return users
-		}
-		users := declare(0)
-		must(t, users.Prepare(t.Context(), n))
-		must(t, put(t, n, users, manyUsers(300)...))
-		must(t, users.Prepare(t.Context(), n))
-		is(t, declare(1).Prepare(t.Context(), n), ErrSchema)
 	})
 }
 

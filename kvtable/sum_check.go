@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -63,14 +64,38 @@ func (t *table) removeEmpty(ctx context.Context, n *kv.Node, keys []sumKey) erro
 	return nil
 }
 
-// tidy removes all counters of the sum that count nothing.
-func (x *index) tidy(ctx context.Context, n *kv.Node, p pace) error {
-	t := x.table
-	return eachStep(ctx, n, t.keys.Counters(x.name), paced(ctx, p, func(found []string) (int, error) {
+// tidyEvery is the time between two removals of empty counters. Their keys may name a person who was
+// erased, and the promise is a day. The rest of that is for a slow pass, and for restarts.
+const tidyEvery = 12 * time.Hour
+
+func (all *notes) isTidyDue() bool {
+	return all.schema.HasSum() && all.now.Sub(all.roster.Tidied) >= tidyEvery
+}
+
+// tidySums tidies all stored sums, also those that the program lacks. After an error it stays due.
+func (t *table) tidySums(ctx context.Context, n *kv.Node) {
+	before, _, err := t.readNotes(n.Reader(ctx), n)
+	if err != nil {
+		return
+	}
+	if before.now = n.Now().UTC(); !before.isTidyDue() { // another process has done it meanwhile
+		return
+	}
+	for _, x := range before.schema.Indexes {
+		if x.Sum && x.Kept() && t.tidy(ctx, n, x.Name, unfelt) != nil {
+			return
+		}
+	}
+	_ = t.editNotes(ctx, n, func(_ *kv.Tx, all *notes) { all.roster.Tidied = before.now })
+}
+
+// tidy removes all counters of a sum that count nothing.
+func (t *table) tidy(ctx context.Context, n *kv.Node, sum string, p pace) error {
+	return eachStep(ctx, n, t.keys.Counters(sum), paced(ctx, p, func(found []string) (int, error) {
 		keys := make([]sumKey, len(found))
 		for i, at := range found {
 			key, _ := tableformat.ParsePlace(at)
-			keys[i] = sumKey{x.name, key}
+			keys[i] = sumKey{sum, key}
 		}
 		return len(found), t.removeEmpty(ctx, n, keys)
 	}))

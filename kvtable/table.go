@@ -24,13 +24,15 @@ type Options[T any] struct {
 	Version int
 	// Upgrade makes a value of a record with a lower version, each time that one is read. It must
 	// keep the record's ID and index keys. Without it, the record is decoded as it is, which
-	// Prepare allows unless a field is renamed or has another type. Rewrite stores all records in
-	// the present version. Keep Upgrade as long as you keep backups of older records: kvctl brings
-	// them back only into a program that has it.
+	// Prepare allows unless a record would be misread. Rewrite stores all records in the present
+	// version. Keep Upgrade as long as you keep backups of older records: kvctl brings them back
+	// only into a program that has it.
 	Upgrade func(version int, data []byte) (T, error)
-	// Expires returns when a record is to vanish, or the zero time for never. Without it, Put keeps
-	// the expiry that a record has. If the function changes, raise Version: an old program would
-	// give a record its old expiry again.
+	// Expires returns when a record is to vanish, or the zero time for never. Without it, records
+	// keep the expiries that they have. A changed function reaches the stored records in the
+	// background. It lengthens their lives at once. It shortens them only when no other function
+	// runs any more, never after a rollback, and leaves each at least 24 hours. Derive the time from
+	// stored fields: a record for which the function reads a clock is left alone.
 	Expires func(T) time.Time
 	// Partitioned places each ID and each index key by its first part, such as the tenant. All that
 	// has the same first part lies in one group, in every partitioned table. So a transaction on it
@@ -137,6 +139,7 @@ func untyped[T any](o Options[T]) Options[any] {
 	plain := Options[any]{Version: o.Version, Partitioned: o.Partitioned, MixedKeys: o.MixedKeys}
 	if codec := o.Codec; codec != nil {
 		plain.Codec = funcCodec{
+			name:   fmt.Sprintf("%T", codec),
 			encode: func(v any) ([]byte, error) { return codec.Encode(*v.(*T)) },
 			decode: func(data []byte) (any, error) {
 				v, err := codec.Decode(data)
@@ -157,6 +160,7 @@ func untyped[T any](o Options[T]) Options[any] {
 }
 
 type funcCodec struct {
+	name   string // of the user's type
 	encode func(any) ([]byte, error)
 	decode func([]byte) (any, error)
 }

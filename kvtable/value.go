@@ -55,6 +55,15 @@ func (t *table) decodeData(data []byte) (any, error) {
 func assign(to, from any) { reflect.ValueOf(to).Elem().Set(reflect.ValueOf(from).Elem()) }
 func setZero(v any)       { reflect.ValueOf(v).Elem().SetZero() }
 
+// checkID fails if the value of a record has another ID.
+func (t *table) checkID(rec *record, v any) error {
+	if id := t.id(v); id.text != rec.ID {
+		return fmt.Errorf("%w: record %q of table %q would have the ID %q; IDs cannot change, so "+
+			"move the records to a table with another name", ErrSchema, rec.ID, t.name, id)
+	}
+	return nil
+}
+
 // draft is a value that is ready to be written. It shares no memory with the value.
 type draft struct {
 	id      Key
@@ -103,7 +112,7 @@ func (t *table) encode(v any) (d draft, err error) {
 	}
 	t.seen.shapes.note(d.id.text)
 	if t.options.Expires != nil {
-		d.expires = t.options.Expires(v).Truncate(time.Millisecond) // the store would round up
+		d.expires = t.expiryOf(v)
 	}
 	return d, nil
 }

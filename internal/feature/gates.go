@@ -21,3 +21,7 @@ const (
 	// CopiedDirectories lets a complete copy of a directory take the place of its original.
 	CopiedDirectories Gate = 5
 )
+
+// TableRosters says that each program which uses a table is in that table's roster. Only then may a
+// new Options.Expires shorten the expiries of stored records.
+const TableRosters Gate = 10

@@ -37,8 +37,9 @@ const inList, inMap, repeated = "[]", "{}", "@"
 // beyond it count as any.
 const maxFields = 1000
 
-// FieldsOf describes a type.
-func FieldsOf(t reflect.Type) Fields { return describe(t).fields }
+// FieldsOf describes a type by the kinds of JSON. The hash of the result names a type among programs
+// of different releases, so it must not change. ExactFieldsOf tells more types apart.
+func FieldsOf(t reflect.Type) Fields { return describe(t, kindOf).fields }
 
 // Paths returns the paths of the fields, sorted.
 func (f Fields) Paths() []string {
@@ -83,7 +84,7 @@ func Compare(old, next Fields) Difference {
 func (f Fields) without(other Fields) (paths []string) {
 	for _, path := range f.Paths() {
 		around := parent(path)
-		if other[path] == "" && f[around] == kindStruct && other[around] == kindStruct {
+		if other[path] == "" && f[around].hasFields() && other[around].hasFields() {
 			paths = append(paths, path)
 		}
 	}
@@ -110,14 +111,15 @@ func child(path, name string) string {
 func parent(path string) string { return path[:max(0, strings.LastIndexAny(path, ".[{"))] }
 
 type description struct {
+	kindOf func(reflect.Type) Kind
 	fields Fields
 	// always has, for the path of a struct, those of the fields that its JSON always has.
 	always map[string][]string
 	outer  map[reflect.Type]string // the paths of the types around the one that is being added
 }
 
-func describe(t reflect.Type) *description {
-	d := &description{fields: Fields{}, always: map[string][]string{},
+func describe(t reflect.Type, kindOf func(reflect.Type) Kind) *description {
+	d := &description{kindOf: kindOf, fields: Fields{}, always: map[string][]string{},
 		outer: map[reflect.Type]string{}}
 	d.add("", t)
 	return d
@@ -137,12 +139,12 @@ func (d *description) add(path string, t reflect.Type) {
 		d.add(path, t.Elem())
 		return
 	}
-	kind := kindOf(t)
-	if kind == kindStruct && len(d.fields) > maxFields {
+	kind := d.kindOf(t)
+	if kind.hasFields() && len(d.fields) > maxFields {
 		kind = kindAny
 	}
 	d.fields[path] = kind
-	switch kind {
+	switch kind.family() {
 	case kindList:
 		d.add(path+inList, t.Elem())
 	case kindMap:
@@ -165,8 +167,8 @@ func (d *description) addFields(path string, structs []reflect.Type, always bool
 			continue
 		}
 		d.add(at, f.Type)
-		if f.hasOption("string") && slices.Contains(quotable, d.fields[at]) {
-			d.fields[at] = kindString
+		if f.hasOption("string") && slices.Contains(quotable, d.fields[at].family()) {
+			d.fields[at] = kindString + d.fields[at].detail()
 		}
 		if always && !f.hasOption("omitempty") && !f.hasOption("omitzero") {
 			d.always[path] = append(d.always[path], at)

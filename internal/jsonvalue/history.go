@@ -4,52 +4,69 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"maps"
 	"slices"
 )
 
 // History has the types with which programs have started on one table or queue. It finds the
-// deployment that renames a field or changes its type. Stored values cannot tell that, because they
-// keep dropped fields for ever. It is stored as JSON, and the zero value is empty.
+// deployment that may rename a field or change its type. Stored values alone cannot tell that,
+// because they keep dropped fields for ever. It is stored as JSON, and the zero value is empty.
 type History struct {
 	Types []Type `json:"types"` // in the order of their first start
-	// Starts has the latest starts, back to the first start of the last type, and the last start of
-	// each host that has had none since. They tell which type a deployment builds on.
-	Starts []Start `json:"starts"`
-}
-
-// Start says that a host has started with a type.
-type Start struct {
-	Host  string `json:"host,omitempty"`
-	Place int    `json:"type"`            // in History.Types
-	Early bool   `json:"early,omitempty"` // it came before the first start of the last type
 }
 
 // Type is the type of a program's values.
 type Type struct {
 	Version  int    `json:"version,omitempty"`
 	Upgrades bool   `json:"upgrades,omitempty"` // the program converts values of lower versions
-	Hash     string `json:"hash"`               // of the fields
+	Hash     string `json:"hash"`               // of what FieldsOf returns
 	Fields   Fields `json:"fields,omitempty"`   // nil if they are unknown, or of long ago
+	// Exact is the hash of the Fields if they have exact kinds, and is empty otherwise.
+	Exact string `json:"exact,omitempty"`
+	// Current holds from each start of the type until a type starts that follows it.
+	Current bool `json:"current,omitempty"`
+	// Follows has the places of the types to which this one has only added fields, or against which
+	// its doubts were cleared. They all come before it.
+	Follows []int `json:"follows,omitempty"`
+
+	coarse Fields // of an exact type, for comparing it with one that is not; it is not stored
 }
 
-const (
-	startsPerHost = 16
-	keptStarts    = 256
-	keptFields    = 32 // of so many of the last types
-)
+// keptFields is how many of the last types keep their fields. So does each current one.
+const keptFields = 32
 
-// NewType returns a Type with its hash.
+// NewType returns a Type with its hash. It takes the result of FieldsOf, or nil.
 func NewType(fields Fields, version int, upgrades bool) Type {
-	text, _ := json.Marshal(fields) // it has only texts, and sorts them
-	sum := sha256.Sum256(text)
-	return Type{version, upgrades, hex.EncodeToString(sum[:8]), fields}
+	return Type{Version: version, Upgrades: upgrades, Hash: fields.hash(), Fields: fields}
 }
 
+// WithExact returns the type with the result of ExactFieldsOf or CodecFields as its fields.
+func (t Type) WithExact(fields Fields) Type {
+	t.coarse = t.Fields
+	t.Fields, t.Exact = fields, fields.hash()
+	return t
+}
+
+func (f Fields) hash() string {
+	text, _ := json.Marshal(f) // it has only texts, and sorts them
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:8])
+}
+
+// place returns where a type is, or -1. One that is not exact stands for each that looks like it.
 func (h History) place(t Type) int {
 	return slices.IndexFunc(h.Types, func(known Type) bool {
-		return known.Version == t.Version && known.Hash == t.Hash && known.Upgrades == t.Upgrades
+		return known.Version == t.Version && known.Hash == t.Hash && known.Upgrades == t.Upgrades &&
+			(known.Exact == t.Exact || known.Exact == "" || t.Exact == "")
 	})
+}
+
+// Has reports whether a program has started with a type.
+func (h History) Has(t Type) bool { return h.place(t) >= 0 }
+
+// IsCurrent reports whether a type has started, and none that follows it has since.
+func (h History) IsCurrent(t Type) bool {
+	place := h.place(t)
+	return place >= 0 && h.Types[place].Current
 }
 
 // Version returns the highest version that a program has had, or 0.
@@ -60,53 +77,63 @@ func (h History) Version() (highest int) {
 	return highest
 }
 
-// Clash returns why a program of this type would misread what earlier ones have stored: it changes
-// the type of a field, or both drops a field and adds one. A type that has started before never
-// clashes. Where the starts leave open which type the program follows, one that fits is enough.
-func (h History) Clash(host string, next Type) (_ Difference, clashes bool) {
-	if h.place(next) >= 0 {
-		return Difference{}, false
+// Start notes that a program has started. cleared has the doubts that no stored value confirms.
+func (h *History) Start(t Type, cleared []Doubt) {
+	place := h.place(t)
+	if place >= 0 {
+		t.Follows = h.Types[place].Follows
+		h.Types[place] = t
+	} else {
+		t.Follows = h.predecessors(t, cleared)
+		place = len(h.Types)
+		h.Add(t)
 	}
-	earlier := h.readAsTheyAre(next)
-	var renaming Difference
-	fits := len(earlier) == 0 || h.hasAllFieldsOf(next)
-	for i, place := range earlier {
-		d := Compare(h.Types[place].Fields, next.Fields)
-		if len(d.Changed) > 0 {
-			return Difference{Changed: d.Changed}, true
-		} else if i == len(earlier)-1 || h.mayFollow(host, place) {
-			renaming = d
-			fits = fits || len(d.Dropped) == 0 || len(d.Added) == 0
+	h.Types[place].Current = true
+	followed := make([]bool, place+1)
+	followed[place] = true
+	for i := place; i >= 0; i-- {
+		for _, before := range h.Types[i].Follows {
+			if followed[i] && before >= 0 && before < i { // a raw write may have stored any number
+				followed[before] = true
+				h.Types[before].Current = false
+			}
 		}
 	}
-	if fits {
-		return Difference{}, false
-	}
-	return renaming, true
 }
 
-// mayFollow reports whether the next program of a host may build on a type, as after a rollback. A
-// host goes by its own starts, so a late worker is no rollback to it. A new host goes by all.
-func (h History) mayFollow(host string, place int) bool {
-	isKnown := slices.ContainsFunc(h.Starts, func(s Start) bool { return s.Host == host })
-	return slices.ContainsFunc(h.Starts, func(s Start) bool {
-		return s.Place == place && (s.Host == host || !isKnown && !s.Early)
-	})
-}
-
-// hasAllFieldsOf reports whether a type adds no field to that of some start, as the type of a tool
-// that needs only a few.
-func (h History) hasAllFieldsOf(next Type) bool {
-	for place, t := range h.Types {
-		if t.Fields != nil && h.hasStarted(place) && len(Compare(t.Fields, next.Fields).Added) == 0 {
-			return true
+// predecessors returns the value of Type.Follows for a new type.
+func (h History) predecessors(next Type, cleared []Doubt) (places []int) {
+	for _, place := range h.nearest(next) {
+		if old := h.Types[place]; old.Fields.without(next.fieldsBeside(old)) == nil {
+			places = append(places, place)
 		}
 	}
-	return false
+	for _, d := range cleared {
+		if place := h.place(d.Of); place >= 0 && !slices.Contains(places, place) {
+			places = append(places, place)
+		}
+	}
+	return places
 }
 
-func (h History) hasStarted(place int) bool {
-	return slices.ContainsFunc(h.Starts, func(s Start) bool { return s.Place == place })
+// Add appends a type that the history lacks, without making it current.
+func (h *History) Add(t Type) {
+	h.Types = append(h.Types, t)
+	for i := range len(h.Types) - keptFields {
+		if !h.Types[i].Current {
+			h.Types[i].Fields = nil
+		}
+	}
+}
+
+// Adopt starts the types of another history that this one lacks. v0.7 does not store which types are
+// current, so this works it out from their order.
+func (h *History) Adopt(other History) {
+	for _, t := range other.Types {
+		if !h.Has(t) {
+			h.Start(t, nil)
+		}
+	}
 }
 
 // Knows reports whether some type has a field.
@@ -152,46 +179,3 @@ func (h History) readAsTheyAre(next Type) (places []int) {
 	}
 	return slices.DeleteFunc(places, func(place int) bool { return h.Types[place].Fields == nil })
 }
-
-// Start notes that a program has started, and reports whether that has changed the history.
-func (h *History) Start(host string, t Type) (changed bool) {
-	place := h.place(t)
-	if place < 0 {
-		place = len(h.Types)
-		h.Types = append(h.Types, t)
-		h.Starts = lastOfEachHost(h.Starts)
-	}
-	start := Start{Host: host, Place: place}
-	var own, others []Start
-	for _, s := range h.Starts {
-		if s.Host != host {
-			others = append(others, s)
-		} else if !s.Early {
-			own = append(own, s)
-		}
-	}
-	if len(own) > 0 && !slices.ContainsFunc(own, func(s Start) bool { return s != start }) {
-		return false
-	}
-	h.Types[place].Fields = maps.Clone(t.Fields)
-	h.Starts = tail(append(others, tail(append(own, start), startsPerHost)...), keptStarts)
-	for i := range len(h.Types) - keptFields {
-		if !h.hasStarted(i) {
-			h.Types[i].Fields = nil
-		}
-	}
-	return true
-}
-
-// lastOfEachHost returns what a new type leaves of the starts.
-func lastOfEachHost(starts []Start) (early []Start) {
-	for i, s := range starts {
-		if !slices.ContainsFunc(starts[i+1:], func(later Start) bool { return later.Host == s.Host }) {
-			s.Early = true
-			early = append(early, s)
-		}
-	}
-	return early
-}
-
-func tail(starts []Start, most int) []Start { return starts[max(0, len(starts)-most):] }

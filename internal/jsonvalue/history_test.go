@@ -23,31 +23,65 @@ func typeOf(text string) Type {
 }
 
 func TestHistory(t *testing.T) {
-	for _, starts := range []string{ // ! stands before a type that clashes, and w: names a host
+	// ! stands before a type whose doubts a value confirms, and ? before one whose doubts are cleared.
+	for _, starts := range []string{
 		"a !b !A ab !ac b a",
-		"a ab a ac ab",    // a rollback, and then another field
-		"az a ab a az ac", // and a late worker in between
-		"ab a !aB",        // the records still have the dropped field
-		"a ab a " + strings.Repeat("ab ", 16) + "!ac", // that start is long ago
+		"a ab a ac ab",          // a rollback, and then another field
+		"a ab a ab !ac",         // and forward again
+		"a ab abc a abc !ad",    // the latter in one step
+		"ab a !aB",              // the records still have the dropped field
+		"abcde ab abcde !abcdf", // a tool hides no renaming
+		"abc ab abcd abe",       // two services add fields
+		"abc ab abe abce",       // one takes up a field of the other
+		"ab ?ac acd !ace",       // a misspelt field
+		"ab ?aB ab abc",         // two branches
 		"a !b1 !A1 b1^ a !c1^ C2^",
 		"ab a1 ac1 ab abd",
-		"abx ab1^ abx abxy bxy1^",        // a version comes again after a rollback
-		"a ab w:a !ac",                   // a late worker is no rollback
-		"ax w:ax a ay w:ayz",             // it catches up first
-		"a ab a w:ac",                    // a new host comes after a rollback
-		"w:a a ab !v:ac",                 // but not after a host that has gone
-		"abc w:ab v:ac abcd w:a abd !ae", // tools have a few fields of the service
+		"a ab1^ ab1 !ac1",         // an older version hides no renaming
+		"abx ab1^ abx abxy bxy1^", // a version comes again after a rollback
 	} {
 		var h History
 		for i, text := range strings.Fields(starts) {
-			text, want := strings.CutPrefix(text, "!")
-			host, text := text[:strings.Index(text, ":")+1], text[strings.Index(text, ":")+1:]
-			if d, clashes := h.Clash(host, typeOf(text)); clashes != want {
-				t.Errorf("%q: start %d got %v, %t", starts, i+1, d, clashes)
-			} else if !clashes {
-				h.Start(host, typeOf(text))
+			next := typeOf(strings.TrimLeft(text, "!?"))
+			doubts := h.Doubts(next)
+			if (doubts != nil) != strings.ContainsAny(text, "!?") {
+				t.Errorf("%q: start %d got the doubts %v", starts, i+1, doubts)
+			} else if text[0] != '!' {
+				h.Start(next, doubts)
 			}
 		}
+	}
+}
+
+func TestChangesUpgrade(t *testing.T) {
+	for starts, want := range map[string]bool{
+		"a1^":            false,
+		"a a1^":          true,
+		"a a1^ ab1^":     false,
+		"a a1^ a a1^":    false,
+		"a a1^ a2^":      true,
+		"a a1^ a1":       true,
+		"a a1^ a1 ab1":   false,
+		"ab ab1^ a1 ab1": true, // the first without it was a tool
+		"a a1":           false,
+	} {
+		var h History
+		var got bool
+		for _, text := range strings.Fields(starts) {
+			got = h.ChangesUpgrade(typeOf(text))
+			h.Start(typeOf(text), nil)
+		}
+		if got != want {
+			t.Errorf("%q: got %t", starts, got)
+		}
+	}
+}
+
+func TestAdoptFindsTheCurrentTypes(t *testing.T) {
+	var h History
+	h.Adopt(History{Types: []Type{typeOf("a"), typeOf("ab")}})
+	if h.Doubts(typeOf("ac")) == nil || h.Doubts(typeOf("abc")) != nil {
+		t.Errorf("got %+v, want only the second type to be current", h)
 	}
 }
 
@@ -64,7 +98,7 @@ func TestOnlyAConversionReplacesAField(t *testing.T) {
 	} {
 		var h History
 		for _, text := range strings.Fields(starts) {
-			h.Start("", typeOf(text))
+			h.Start(typeOf(text), nil)
 		}
 		if got := h.MayReplace("y", "x", 0); got != want {
 			t.Errorf("%q: got %t", starts, got)
@@ -74,16 +108,16 @@ func TestOnlyAConversionReplacesAField(t *testing.T) {
 
 func TestHistoryStaysSmallAndForgetsNoType(t *testing.T) {
 	var h History
-	for i := range 100 {
-		h.Start("", NewType(Fields{"": kindStruct, strings.Repeat("a", i+1): kindBool}, 0, false))
+	named := func(length int) Type {
+		return NewType(Fields{"": kindStruct, strings.Repeat("a", length): kindBool}, 0, false)
 	}
-	if h.Start("", h.Types[99]) {
-		t.Error("a restart has changed the history")
-	} else if h.Types[99-keptFields].Fields != nil {
+	for i := range 100 {
+		h.Start(named(i+1), h.Doubts(named(i+1)))
+	}
+	if h.Types[99-keptFields].Fields != nil {
 		t.Error("an old type still has its fields")
 	}
-	first := NewType(Fields{"": kindStruct, "a": kindBool}, 0, false)
-	if _, clashes := h.Clash("", first); clashes {
-		t.Error("the first type clashes")
+	if h.Doubts(named(1)) != nil {
+		t.Error("the first type raises a doubt")
 	}
 }

@@ -51,7 +51,7 @@ func (all *Types) of(t reflect.Type) *typeInfo {
 	}
 	info := &typeInfo{plain: isPlain(t, map[reflect.Type]bool{}), encodes: encodes(t),
 		decodes: decodes(t), fields: fieldsOf(t), unexported: unexportedOf(t),
-		described: sync.OnceValue(func() *description { return describe(t) })}
+		described: sync.OnceValue(func() *description { return describe(t, kindOf) })}
 	info.hides = info.plain && hasUnexported(t, map[reflect.Type]bool{})
 	info.quick = info.plain && readsAlike(t, map[reflect.Type]bool{})
 	if info.quick {

@@ -1,6 +1,7 @@
 package rawqueue
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -34,36 +35,46 @@ func (q Queue) Types(r kv.Reader) (all Types, _ error) {
 
 // NoteType records that a consumer starts with a type. It refuses none: a field may well be renamed
 // while no job has it.
-func (q Queue) NoteType(tx *kv.Tx, host string, t jsonvalue.Type) error {
+func (q Queue) NoteType(tx *kv.Tx, t jsonvalue.Type) error {
 	all, err := q.Types(tx)
-	if err != nil || !all.start(host, t) {
+	if err != nil {
 		return err
 	}
-	stored, err := json.Marshal(all)
-	tx.Set(q.Key(types), stored)
-	return err
+	before := all.encode()
+	all.start(t)
+	if stored := all.encode(); !bytes.Equal(stored, before) {
+		tx.Set(q.Key(types), stored)
+	}
+	return nil
 }
 
-func (all *Types) start(host string, t jsonvalue.Type) (changed bool) {
+func (all Types) encode() []byte {
+	stored, _ := json.Marshal(all) // it has only numbers, bools and texts
+	return stored
+}
+
+func (all *Types) start(t jsonvalue.Type) {
+	// If v0.7 has written last, no type is marked as current.
+	if !slices.ContainsFunc(all.Types, func(t jsonvalue.Type) bool { return t.Current }) {
+		var marked jsonvalue.History
+		marked.Adopt(all.History)
+		all.History = marked
+	}
 	// A type with both fields or neither shows that the change is made in two steps after all.
 	all.Renamed = slices.DeleteFunc(all.Renamed, func(pair [2]string) bool {
-		bridges := t.Fields.Knows(pair[0]) == t.Fields.Knows(pair[1])
-		changed = changed || bridges
-		return bridges
+		return t.Fields.Knows(pair[0]) == t.Fields.Knows(pair[1])
 	})
-	d, clashes := all.Clash(host, t)
-	for _, dropped := range d.Dropped {
-		for _, added := range d.Added {
-			all.Renamed = append(all.Renamed, [2]string{dropped, added})
+	for _, d := range all.Doubts(t) {
+		for _, dropped := range d.Dropped {
+			for _, added := range d.Added {
+				if pair := [2]string{dropped, added}; !slices.Contains(all.Renamed, pair) {
+					all.Renamed = append(all.Renamed, pair)
+				}
+			}
 		}
 	}
 	all.Renamed = all.Renamed[max(0, len(all.Renamed)-maxRenamed):]
-	before := slices.Clone(all.Starts)
-	changed = all.Start(host, t) || changed
-	if clashes { // the next deployment may build on the type before this one
-		all.Starts = append(before, all.Starts...)
-	}
-	return changed
+	all.Start(t, nil) // no job was looked at, so the next deployment may build on a doubted type
 }
 
 // FieldsOf returns the fields of the type with a TypeID, or nil.

@@ -22,7 +22,8 @@ func (l Layout) Turn() []byte { return []byte(l.Prefix + "b/turn") }
 // Checks says which builds use a table, and what they have found in it.
 type Checks struct {
 	Builds []Build `json:"builds"` // that may be running
-	// Programs has the Program of each build that has lately run, the newest last.
+	// Only v0.7 reads Programs and Rewritten, to let a rollback to it start. Programs has the
+	// Program of each build that has lately run, the newest last.
 	Programs []string `json:"programs"`
 	// Rewritten names the indexes in which a repair has ever given records other keys.
 	Rewritten []string  `json:"rewritten,omitempty"`
@@ -34,7 +35,7 @@ type Checks struct {
 type Build struct {
 	Program string   `json:"program"` // a hash of the executable
 	Indexes []string `json:"indexes"` // sorted
-	// Seen is renewed only while there are several builds.
+	// Seen is for v0.7, which knows no Roster. It is renewed only while there are several builds.
 	Seen time.Time `json:"seen"`
 	// Doubted is when there was last a reason to check again, such as the end of another build.
 	Doubted time.Time `json:"doubted,omitzero"`
@@ -46,8 +47,7 @@ type Outcome struct {
 	Host  string    `json:"host"`
 	Began time.Time `json:"began"`
 	Ended time.Time `json:"ended"`
-	// Early says that the check ran below feature level 9, which allowed no repair.
-	Early      bool     `json:"early,omitempty"`
+
 	Waiting    []string `json:"waiting,omitempty"`    // indexes that differ, and were left alone
 	Duplicates []string `json:"duplicates,omitempty"` // unique indexes that have one
 	Unfit      bool     `json:"unfit,omitempty"`      // there is a record that it cannot index
@@ -96,7 +96,7 @@ func (b Build) Is(other Build) bool {
 // Declares reports whether the build has an index or a sum.
 func (b Build) Declares(index string) bool { return slices.Contains(b.Indexes, index) }
 
-// Use tells whether a table with an index was prepared on a node. Looking for tables makes a store
+// Use tells whether a table was prepared on a node. Looking for tables makes a store
 // in memory build its key index, so the status looks only if it has a reason.
 type Use struct{ atomic.Bool }
 

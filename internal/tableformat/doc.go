@@ -5,6 +5,9 @@
 //	record.go     the value of a record
 //	schema.go     the list of indexes
 //	types.go      the types of the programs, and the secret of cursors
+//	accepted.go   the declarations with which programs have started
+//	roster.go     the programs that are running
+//	checks.go     what their checks have found
 //	sum.go        the counters of sums
 //	review.go     kvctl's question whether a program can read some records
 //	reference.go  kvctl's question which records refer to a missing one

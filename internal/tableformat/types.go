@@ -8,11 +8,11 @@ import (
 	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
-// Types has the types and versions of the programs that have prepared a table. It is no part of the
-// schema, because v0.6 drops the fields that it does not know when it writes that.
+// Types has the types and versions of the programs that have prepared a table, with the kinds that
+// v0.7 knows. Readers of newer records and kvctl use it. Prepare goes by Accepted.
 type Types = jsonvalue.History
 
-// ErrTypesFormat means that the key Layout.Types holds something else.
+// ErrTypesFormat means that the key Layout.Types or Layout.Accepted holds something else.
 var ErrTypesFormat = errors.New("the table's list of types is in no format that this release knows")
 
 // Types returns the key of the table's Types.
@@ -24,7 +24,7 @@ func (l Layout) CursorSecret() []byte { return []byte(l.Prefix + "k") }
 // WriteTypes replaces the table's Types.
 func (l Layout) WriteTypes(tx *kv.Tx, types Types) {
 	value, _ := json.Marshal(types) // it has only numbers, bools and texts
-	tx.Set(l.Types(), value)
+	tx.Set(l.Types(), value, kv.Reserved())
 }
 
 // DecodeTypes decodes the value of Layout.Types, which is empty in a table that has none.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 )
 
 // TestDeployments makes random deployments on one table and one queue. Those that the manual allows
-// are never refused, and one that renames a field or changes its type always is.
+// are never refused, and one that renames a field or changes its type is.
 func TestDeployments(t *testing.T) {
 	for seed := range testsize.Pick(4, 20, 300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -45,11 +46,11 @@ type service struct {
 	line    []release // to which a rollback may return; the last one is deployed
 	highest int       // version
 	// used has the fields that any release has had, and converted those that an Upgrade fills.
-	used, converted  fieldSet
-	onTable, onQueue lineage
-	records          []stored
-	jobs             int
-	ran              sync.Map // the values of the jobs by their IDs
+	used, converted fieldSet
+	started         lineage
+	records         []stored
+	jobs            int
+	ran             sync.Map // the values of the jobs by their IDs
 }
 
 type process struct {
@@ -64,25 +65,21 @@ type stored struct {
 	release
 }
 
-// lineage knows the fields that all types since the last new one have. To drop another one and add
-// a field may well build on a rollback, and so is no renaming.
-type lineage struct {
-	seen   []release
-	common fieldSet
-}
+// lineage has the types that have started.
+type lineage []release
 
-func (l *lineage) add(r release) {
-	if !slices.Contains(l.seen, r) {
-		l.seen = append(l.seen, r)
-		l.common = r.fields
-	}
-	l.common &= r.fields
-	for _, newest := range slices.Backward(l.seen) {
-		if newest.version == r.version { // a host that is late may go on from there
-			l.common &= newest.fields
-			break
+// mayBeRenamed returns the fields of a release whose renaming shows. It does not if another type
+// lacks the field and is as near, because the new name may then be a field that is added to that one.
+func (l lineage) mayBeRenamed(r release) (fields fieldSet) {
+	for field := fieldSet(1); field&allFields != 0; field <<= 1 {
+		shared := func(r release) int { return bits.OnesCount8(uint8(r.fields &^ field)) }
+		if !slices.ContainsFunc(l, func(other release) bool {
+			return other.fields&field == 0 && shared(other) >= shared(r)
+		}) {
+			fields |= field
 		}
 	}
+	return fields
 }
 
 func newService(t *testing.T, seed uint64) *service {
@@ -167,8 +164,7 @@ func (s *service) deploy(r release) {
 
 func (s *service) roll() {
 	r := s.line[len(s.line)-1]
-	s.onTable.add(release{fields: r.fields, version: r.version, upgrades: r.upgrades})
-	s.onQueue.add(release{fields: r.fields})
+	s.started = append(s.started, r)
 	for _, host := range s.rand.Perm(lateWorker) {
 		s.restart(host, r)
 	}
@@ -263,11 +259,12 @@ func (s *service) await(what string, ok func() bool) {
 }
 
 // slips returns the deployed release with a changed type, and with a renamed field if it has one.
-func (s *service) slips(l lineage) []release {
+func (s *service) slips() []release {
 	r := s.line[len(s.line)-1]
+	field := s.pick(s.started.mayBeRenamed(r))
 	r.fields = worded
 	slips := []release{r}
-	if field := s.pick(l.common); field != 0 {
+	if field != 0 {
 		r.fields = allFields&^field | renamed
 		slips = append(slips, r)
 	}
@@ -275,7 +272,7 @@ func (s *service) slips(l lineage) []release {
 }
 
 func (s *service) refuseOnTable() {
-	for _, r := range s.slips(s.onTable) {
+	for _, r := range s.slips() {
 		err := r.program().prepare(s.Context(), s.cluster.Node(s.rand.IntN(lateWorker)))
 		if !errors.Is(err, kvtable.ErrSchema) {
 			s.Fatalf("Prepare with %s got %v, want ErrSchema", r.fields, err)
@@ -286,7 +283,7 @@ func (s *service) refuseOnTable() {
 // refuseOnQueue ends the test, because a consumer of any type starts. It is the job that fails.
 func (s *service) refuseOnQueue() {
 	s.stopAll()
-	old, slips := s.hosts[0], s.slips(s.onQueue)
+	old, slips := s.hosts[0], s.slips()
 	s.check(old.node.Transact(s.Context(), func(tx *kv.Tx) error { return old.putJob(tx, "last") }))
 	p := s.consume(0, slips[s.rand.IntN(len(slips))])
 	s.await(fmt.Sprint("the job fails with ", p.fields), func() bool {

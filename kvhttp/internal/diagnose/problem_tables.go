@@ -78,19 +78,13 @@ func (c *reportBuilder) checkOutcome(table string, o tableformat.Outcome) {
 			advises("The log of %s names it. Change or delete it. The table is checked again by "+
 				"itself.", host)
 	}
-	if o.Waiting == nil {
-		return
-	}
-	p := c.problem(report.VerdictWatch, "table_differs", host).
-		says("The table %s does not fit the program on %s in the %s, so queries may miss records.",
-			table, host, c.indexes(o.Waiting))
-	if o.Early {
-		p.advises("The repair waits for feature level 9. Once you will not roll back to v0.6:").
-			run("level max")
-	} else {
-		p.advises("The repair waits until no other build that declares the index runs. Finish " +
-			"the deployment, or roll it back. If several programs share the table for good, give " +
-			"them the same function, and call Check in one.")
+	if o.Waiting != nil {
+		c.problem(report.VerdictWatch, "table_differs", host).
+			says("The table %s does not fit the program on %s in the %s, so queries may miss "+
+				"records.", table, host, c.indexes(o.Waiting)).
+			advises("The repair waits until no other build that declares the index runs. Finish " +
+				"the deployment, or roll it back. If several programs share the table for good, " +
+				"give them the same function, and call Check in one.")
 	}
 }
 

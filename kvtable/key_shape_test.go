@@ -46,7 +46,7 @@ func TestKeyOfTheWrongShapeIsRefusedInEveryCall(t *testing.T) {
 				},
 			}
 		}
-		// The first program has seen the keys in its writes, and the second in its sample.
+		// The first program has seen the keys in its writes, and the second in Prepare.
 		for _, calls := range []map[string]func(Key) error{declare(), declare()} {
 			for name, call := range calls {
 				for _, k := range []Key{K(7), K(7, "red"), K("red", "7"), K("red", 7, 1)} {

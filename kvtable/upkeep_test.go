@@ -1,6 +1,7 @@
 package kvtable
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -35,14 +35,22 @@ type program struct {
 	slow    atomic.Int64 // how long each takes
 }
 
-// declare returns a program that folds addresses if its name begins with "lower".
+// runAs makes a node a new process of some executable.
+func runAs(n *kv.Node, executable string) {
+	upkeepOf(n).hash, upkeepOf(n).processName = executable, rand.Text()
+}
+
+// isReal is false for all made-up values. What a function does only if it holds, no fingerprint shows.
+func isReal(u user) bool { return strings.HasSuffix(u.Email, "@x") }
+
+// declare returns a program that folds real addresses if its name begins with "lower".
 func (s service) declare(node int, name string) *program {
 	p := &program{n: s.group.Node(node), users: New("users", userID)}
-	checkerOf(p.n).hash = name
+	runAs(p.n, name)
 	key := func(u user) Key {
 		p.calls.Add(1)
 		time.Sleep(time.Duration(p.slow.Load()))
-		if strings.HasPrefix(name, "lower") {
+		if strings.HasPrefix(name, "lower") && isReal(u) {
 			u.Email = strings.ToLower(u.Email)
 		}
 		return email(u)
@@ -62,7 +70,7 @@ func (s service) deploy(node int, name string) *program {
 	return p
 }
 
-// The sample of Prepare misses this record among 5,000.
+// This record is not among the first, which Prepare reads.
 var capital = user{ID: "u02500", Email: "Ann@x"}
 
 // begin starts a program, which stores 5,000 addresses and checks them.
@@ -88,9 +96,13 @@ func (s service) await(what string, ok func() bool) (took time.Duration) {
 }
 
 func (s service) list() checks {
-	list, err := New("users", userID).core.readChecks(s.group.Node(0).Reader(s.Context()))
-	must(s, err)
-	return list
+	return notesOf(s, s.group.Node(0), New("users", userID).core).checks
+}
+
+func notesOf(t testing.TB, n *kv.Node, of *table) *notes {
+	all, _, err := of.readNotes(n.Reader(t.Context(), kv.Linearizable()), n)
+	must(t, err)
+	return all
 }
 
 func (s service) hasChecked(name string) bool {
@@ -130,8 +142,8 @@ func (s service) shows(p *program, kind, want string) {
 	}
 }
 
-// sampleAll deletes so many records that the sample of Prepare has all others.
-func (s service) sampleAll(p *program) {
+// keepFew deletes so many records that Prepare reads all others.
+func (s service) keepFew(p *program) {
 	for _, q := range []Query{{To: K("u02490")}, {From: K("u02510")}} {
 		_, err := p.users.DeleteAll(s.Context(), p.n, q)
 		must(s, err)
@@ -155,7 +167,7 @@ func TestAChangedFunctionIsRepairedAndRolledBack(t *testing.T) {
 			if count := countEntries(s.T, p.n); count != 2*5000 {
 				s.Errorf("got %d entries and claims", count)
 			}
-			s.sampleAll(p)
+			s.keepFew(p)
 			p = s.deploy(1, back)
 			s.await("the old key", func() bool { return s.finds(p, "Ann@x") })
 		})
@@ -170,7 +182,7 @@ func TestPrepareStillRefusesAnotherFunction(t *testing.T) {
 		s.await("the repair", func() bool { return s.finds(p, "ann@x") })
 		other := New("users", userID)
 		other.Unique("email", userID)
-		checkerOf(s.group.Node(2)).hash = "other"
+		upkeepOf(s.group.Node(2)).hash = "other"
 		is(s, other.Prepare(s.Context(), s.group.Node(2)), ErrSchema)
 	})
 }
@@ -203,7 +215,7 @@ func TestTheKeysOfACanaryAreTakenBack(t *testing.T) {
 		canary := s.deploy(2, "lower")
 		must(s, put(s, canary.n, canary.users, user{ID: "zoe", Email: "Zoe@x"}))
 		time.Sleep(2 * time.Minute)
-		old := s.deploy(1, "plain") // its sample has that record
+		old := s.deploy(1, "plain") // the same executable as before
 		s.group.Kill(2)
 		s.await("the old key", func() bool { return s.finds(old, "Zoe@x") })
 
@@ -224,7 +236,12 @@ func TestANewIndexLeavesTheKeysOfOthersAlone(t *testing.T) {
 		all := manyUsers(5000)
 		all[2500] = capital
 		must(t, put(t, n, old, all...))
-		next.Index("email", func(u user) Key { return K(strings.ToLower(u.Email)) })
+		next.Index("email", func(u user) Key {
+			if isReal(u) {
+				u.Email = strings.ToLower(u.Email)
+			}
+			return email(u)
+		})
 		next.Index("age", age)
 		must(t, next.Prepare(t.Context(), n))
 		lists(t, n, byEmail, Query{Prefix: K(capital.Email)}, capital.ID)
@@ -238,7 +255,7 @@ func TestOnlyABuildThatDeclaresTheIndexHoldsUpItsRepair(t *testing.T) {
 		start := func(node int, name string, declare func(*Table[user])) *Table[user] {
 			users := New("users", userID)
 			declare(users)
-			checkerOf(s.group.Node(node)).hash = name
+			upkeepOf(s.group.Node(node)).hash = name
 			must(s, users.Prepare(ctx, s.group.Node(node)))
 			return users
 		}
@@ -373,25 +390,13 @@ func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 		must(s, p.n.Delete(s.Context(), p.users.core.keys.Entry("email", "0@x#", "u00000#")))
 		p.slow.Store(int64(time.Millisecond))
 		s.await("the repair to begin", func() bool { return p.calls.Load() > 5000 })
+		p.slow.Store(int64(5 * time.Millisecond)) // a repair does not rest
 		old := s.deploy(2, "plain")
 		s.await("the check", func() bool { return s.hasChecked("lower") })
 		if !s.finds(old, "Ann@x") {
 			s.Error("the running build has lost its key")
 		}
 	})
-}
-
-// Below feature level 9, a check only reported what it found.
-func TestACheckOfLevel8IsRepeated(t *testing.T) {
-	now := time.Now()
-	b := build{Checked: tableformat.Outcome{Began: now, Ended: now, Waiting: []string{"email"}}}
-	if isDue(&b, now) {
-		t.Error("a check is due just after the last")
-	}
-	b.Checked.Early = true
-	if !isDue(&b, now) {
-		t.Error("the repair waits")
-	}
 }
 
 // Two processes check eight tables. The function of the index stands for all work of the check and
@@ -441,8 +446,7 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 			s.Errorf("got %d writes a second beside the checks, and %d without", got, alone)
 		}
 		s.await("all checks", func() bool {
-			list, err := tables[15].core.readChecks(s.group.Node(0).Reader(ctx))
-			return err == nil && !list.Builds[0].Checked.Ended.IsZero()
+			return !notesOf(s, s.group.Node(0), tables[15].core).checks.Builds[0].Checked.Ended.IsZero()
 		})
 	})
 }
@@ -459,12 +463,12 @@ func TestShortProgramsAndIdleOnesWriteNothing(t *testing.T) {
 				t.Errorf("something was written within %v", d)
 			}
 		}
-		staysQuiet(attendEvery - time.Second)
+		staysQuiet(lookEvery - time.Second)
 		time.Sleep(checkAfter)
-		list, err := users.core.readChecks(n.Reader(ctx))
-		if err != nil || len(list.Builds) != 1 || list.Builds[0].Checked.Ended.IsZero() ||
+		list := notesOf(t, n, users.core).checks
+		if len(list.Builds) != 1 || list.Builds[0].Checked.Ended.IsZero() ||
 			len(list.Builds[0].Program) != 16 {
-			t.Fatalf("got %s, %v; want a check by this executable", list.Encode(), err)
+			t.Fatalf("got %s, want a check by this executable", list.Encode())
 		}
 		staysQuiet(time.Hour)
 		for it, err := range n.Scan(ctx, users.Prefix()) {

@@ -38,6 +38,8 @@ type audit struct {
 
 	indexes    []*indexAudit
 	unreadable suspects // they cannot be decoded, or have another ID
+	// expiresEarly says that a record expires before the time that Options.Expires returns.
+	expiresEarly bool
 
 	recordBase []byte
 	last       []byte // the key of the last record whose value was examined
@@ -127,7 +129,7 @@ func (a *audit) suspectAll() {
 	for _, x := range a.table.indexes {
 		a.indexes = append(a.indexes, &indexAudit{index: x, wrongEntries: true, wrongClaims: true})
 	}
-	a.unreadable = make(suspects, maxSuspects+1)
+	a.unreadable, a.expiresEarly = make(suspects, maxSuspects+1), true
 }
 
 func (a *audit) begin(tx *kv.ReadTx) (bases []string, _ error) {
@@ -242,6 +244,9 @@ func (a *audit) examine(rec *record) {
 	} else if t.decodeInto(a.value, rec) != nil || t.checkID(rec, a.value) != nil {
 		a.unreadable.add(rec.ID)
 		return
+	}
+	if t.options.Expires != nil && !a.expiresEarly {
+		a.expiresEarly = isLater(t.expiryOf(a.value), rec.Expires)
 	}
 	for _, x := range a.indexes {
 		if !x.stored.Kept() {

@@ -51,7 +51,7 @@ func TestPrepareRefusesARenamedFieldAndAChangedType(t *testing.T) {
 		ctx, first := t.Context(), shop[priced](0, false)
 		must(t, first.Prepare(ctx, n))
 		stock(t, n, first)
-		const renamed = `drops the fields ["items[].price"] of table "shop" and adds ["items[].cents"]`
+		const renamed = `"items[].price", which this program drops, and lacks "items[].cents"`
 		doesNotFit(t, shop[cents](0, false).Prepare(ctx, n), renamed)
 		doesNotFit(t, shop[cents](1, false).PrepareInBackground(ctx, n), renamed)
 		doesNotFit(t, shop[worded](0, false).Prepare(ctx, n), `type of the fields ["items[].price"]`)
@@ -72,8 +72,6 @@ func TestPrepareTakesTheTypeOfRecordsFromBeforeTheHistory(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		ctx, first := t.Context(), shop[priced](0, false)
 		stock(t, n, first) // without a note, as by v0.6
-		must(t, shop[cents](1, true).Prepare(ctx, n))
-		doesNotFit(t, shop[priced](1, true).Prepare(ctx, n), "drops the fields")
 		must(t, shop[cents](0, false).Prepare(ctx, n))
 		must(t, first.Prepare(ctx, n))
 	})
@@ -98,7 +96,7 @@ func TestPrepareRefusesAProgramThatCanReadOrWriteNothing(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		ctx := t.Context()
 		stock(t, n, shop[priced](0, false)) // without Prepare, so the table has no history
-		doesNotFit(t, shop[worded](0, false).Prepare(ctx, n), "all records of that version")
+		doesNotFit(t, shop[worded](0, false).Prepare(ctx, n), "cannot be decoded")
 
 		users := New("users", userID)
 		users.Unique("email", email)

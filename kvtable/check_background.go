@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
@@ -20,9 +19,10 @@ import (
 // have been free once its holder was repaired.
 const maxRounds = 3
 
-type unaskedCheck struct {
+type backgroundCheck struct {
 	table   *table
 	n       *kv.Node
+	build   build
 	outcome tableformat.Outcome
 	repair  tableformat.Repair
 	// The renewals of the lease read these two.
@@ -30,16 +30,17 @@ type unaskedCheck struct {
 	repairing atomic.Pointer[[]string] // the names of indexes
 }
 
-// checkUnasked checks the table if that is still due. A check that does not end stays due.
-func (t *table) checkUnasked(ctx context.Context, n *kv.Node) {
-	c := &unaskedCheck{table: t, n: n}
+// checkInBackground checks the table if that is still due. A check that does not end stays due.
+func (s *startup) checkInBackground(ctx context.Context) {
+	t, n := s.table, s.n
+	c := &backgroundCheck{table: t, n: n, build: s.entry.Build()}
 	c.outcome.Host = n.Status().ID
 	if ctx.Err() == nil && !c.mustGiveWay(ctx) {
 		withLease(ctx, n, t.keys.Checker(), c.progress, func() { c.runAndNote(ctx) })
 	}
 }
 
-func (c *unaskedCheck) progress() []byte {
+func (c *backgroundCheck) progress() []byte {
 	p := tableformat.Checking{Host: c.outcome.Host, Repairing: c.repairing.Load() != nil}
 	if a := c.audit.Load(); a != nil {
 		p.Records = a.records.Load()
@@ -50,7 +51,7 @@ func (c *unaskedCheck) progress() []byte {
 
 // mustGiveWay reports whether kvctl waits for the lease, or a build has started that declares an
 // index which is being repaired.
-func (c *unaskedCheck) mustGiveWay(ctx context.Context) bool {
+func (c *backgroundCheck) mustGiveWay(ctx context.Context) bool {
 	t, r := c.table, c.n.Reader(ctx)
 	if requested, _ := t.isRequested(r); requested { // an error shows in the check itself
 		return true
@@ -59,16 +60,22 @@ func (c *unaskedCheck) mustGiveWay(ctx context.Context) bool {
 	if repairing == nil {
 		return false
 	}
-	list, _ := t.readChecks(r)
-	return slices.ContainsFunc(*repairing,
-		func(index string) bool { return isShared(list, t.ownBuild(c.n), index) })
+	all, _, err := t.readNotes(r, c.n)
+	return err == nil && slices.ContainsFunc(*repairing,
+		func(index string) bool { return all.isShared(c.build, index) })
 }
 
-func (c *unaskedCheck) runAndNote(ctx context.Context) {
-	t, n, due := c.table, c.n, false
-	if t.editChecks(ctx, n, func(list *checks, own *build, now time.Time) {
-		if due = isDue(own, now); due {
-			list.Tried, c.outcome.Began = now, now
+// editNotes also gives edit the build's place in the checks.
+func (c *backgroundCheck) editNotes(ctx context.Context, edit func(all *notes, own *build)) error {
+	return c.table.editNotes(ctx, c.n,
+		func(_ *kv.Tx, all *notes) { edit(all, all.attendChecks(c.build)) })
+}
+
+func (c *backgroundCheck) runAndNote(ctx context.Context) {
+	due := false
+	if c.editNotes(ctx, func(all *notes, own *build) {
+		if due = isDue(own, all.now); due {
+			all.checks.Tried, c.outcome.Began = all.now, all.now
 		}
 	}) != nil || !due {
 		return
@@ -92,24 +99,24 @@ func (c *unaskedCheck) runAndNote(ctx context.Context) {
 		defer cancel()
 	}
 	// If this fails, the check stays due.
-	_ = t.editChecks(ctx, n, func(list *checks, own *build, now time.Time) {
+	_ = c.editNotes(ctx, func(all *notes, own *build) {
 		if ended {
 			own.Checked = c.outcome
-			own.Checked.Ended = now
+			own.Checked.Ended = all.now
 		}
 		if c.hasRepaired() {
-			list.Repair = c.repair
-			list.Repair.Host, list.Repair.At = c.outcome.Host, now
+			all.checks.Repair = c.repair
+			all.checks.Repair.Host, all.checks.Repair.At = c.outcome.Host, all.now
 		}
 	})
 }
 
-func (c *unaskedCheck) hasRepaired() bool {
+func (c *backgroundCheck) hasRepaired() bool {
 	return c.repair.Records+c.repair.Entries+c.repair.Totals > 0
 }
 
 // log is silent about a sound table.
-func (c *unaskedCheck) log(err error) {
+func (c *backgroundCheck) log(err error) {
 	log := hook.NodeOf(c.n).Logger().With("table", c.table.name)
 	if r := c.repair; c.hasRepaired() {
 		log.Warn("a check has repaired a table", "indexes", r.Indexes, "records", r.Records,
@@ -126,7 +133,7 @@ func (c *unaskedCheck) log(err error) {
 	}
 }
 
-func (c *unaskedCheck) run(ctx context.Context) (err error) {
+func (c *backgroundCheck) run(ctx context.Context) (err error) {
 	defer func() {
 		c.outcome.Unfit = c.outcome.Unfit || isFinal(err) && !errors.Is(err, ErrTaken)
 	}()
@@ -141,7 +148,7 @@ func (c *unaskedCheck) run(ctx context.Context) (err error) {
 }
 
 // round compares the indexes that are complete, and repairs those that only this build declares.
-func (c *unaskedCheck) round(ctx context.Context) (*repairs, error) {
+func (c *backgroundCheck) round(ctx context.Context) (*repairs, error) {
 	t, n := c.table, c.n
 	r := &repairs{n: n, pace: unfelt}
 	c.repairing.Store(nil)
@@ -170,6 +177,7 @@ func (c *unaskedCheck) round(ctx context.Context) (*repairs, error) {
 	})
 	if wrong != nil {
 		c.repairing.Store(&wrong)
+		r.pace = fullSpeed // queries miss records until it ends
 	}
 	r.table = t.with(func(x *index) bool { return slices.Contains(wrong, x.name) })
 	err = r.run(ctx, a)
@@ -179,22 +187,25 @@ func (c *unaskedCheck) round(ctx context.Context) (*repairs, error) {
 		c.repair.Entries += r.Removed
 		c.repair.Totals += r.Totals
 	}
+	if err == nil && a.expiresEarly {
+		_, err = t.applyExpires(ctx, n, unfelt, true)
+	}
 	return r, err
 }
 
-// choose returns the wrong indexes that it may repair. It notes them first, because a rollback may
-// come in the middle of the repair.
-func (c *unaskedCheck) choose(ctx context.Context, a *audit) (wrong []string, _ error) {
+// choose returns the wrong indexes that it may repair. It notes them first, because a rollback to
+// v0.7 may come in the middle of the repair.
+func (c *backgroundCheck) choose(ctx context.Context, a *audit) (wrong []string, _ error) {
 	err := persist(ctx, func() error {
-		return c.table.editChecks(ctx, c.n, func(list *checks, own *build, _ time.Time) {
+		return c.editNotes(ctx, func(all *notes, own *build) {
 			wrong, c.outcome.Waiting = nil, nil
 			for _, x := range a.indexes {
 				switch {
 				case !x.isWrong():
-				case isShared(*list, *own, x.name):
+				case all.isShared(*own, x.name):
 					c.outcome.Waiting = append(c.outcome.Waiting, x.name)
 				case x.otherKeys:
-					list.Rewritten = union(list.Rewritten, x.name)
+					all.checks.Rewritten = union(all.checks.Rewritten, x.name)
 					fallthrough
 				default:
 					wrong = append(wrong, x.name)

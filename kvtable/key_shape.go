@@ -65,7 +65,7 @@ func (s shape) String() string {
 
 // keyShapes knows the shape of the keys of a table, an index or a sum.
 type keyShapes struct {
-	seen atomic.Uint64 // of the keys that this process has written, sampled or found
+	seen atomic.Uint64 // of the keys that this process has written, read in Prepare or found
 	// declared is that of the keys which the function gives to some made-up values. It spares a
 	// function with several shapes, of which the table has only one so far.
 	declared func() shape

@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -12,7 +13,7 @@ import (
 const maxDuplicates = 100 // keys in an error, and IDs for each of them
 
 // completeAll builds some indexes. No sum counts as built before all are, so that a failure can
-// take back all new sums, none of which has answered a query.
+// drop all new sums, none of which has answered a query.
 func (t *table) completeAll(ctx context.Context, n *kv.Node, indexes []*index) error {
 	var sums []*index
 	for _, x := range indexes {
@@ -77,6 +78,11 @@ func (x *index) complete(ctx context.Context, n *kv.Node) error {
 			return err
 		}
 	}
+}
+
+func (x *index) otherKind() error {
+	return fmt.Errorf("%w: %s has the name of a stored index or sum of another kind; give it a "+
+		"new name", ErrSchema, x.title())
 }
 
 // build gives every record its entries, and its claims if the index is unique. It returns early if

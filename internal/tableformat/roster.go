@@ -1,0 +1,81 @@
+package tableformat
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"time"
+)
+
+// This file has the list of the programs that are running on a table. v0.7 does not know it.
+
+// Roster returns the key of the table's Roster.
+func (l Layout) Roster() []byte { return []byte(l.Prefix + "p") }
+
+// Expirer exists while a process gives the table's records the expiries of its program.
+func (l Layout) Expirer() []byte { return []byte(l.Prefix + "b/expirer") }
+
+// IsNote reports whether a key is about the programs that use the table, and not about its data.
+func (l Layout) IsNote(key []byte) bool {
+	notes := [][]byte{l.Types(), l.Accepted(), l.CursorSecret(), l.Roster(), l.Expirer(),
+		l.Checks(), l.Turn(), l.Orphans()}
+	return slices.ContainsFunc(notes, func(note []byte) bool { return bytes.Equal(note, key) })
+}
+
+// Roster says which programs are running or starting, and has the decisions that depend on that. It
+// is one key, so that a transaction which relies on it conflicts with each arrival.
+type Roster struct {
+	Programs []Program `json:"programs,omitempty"`
+
+	// Trials names the indexes whose uniqueness is new, and the new sums, until a start that
+	// declares them is accepted.
+	Trials []string `json:"trials,omitempty"`
+	// Drafts has the indexes that no accepted start has declared yet. The value stands for the
+	// function that has built each.
+	Drafts map[string]string `json:"drafts,omitempty"`
+
+	// Shortens is the fingerprint of a new Expires that has yet to shorten the stored expiries.
+	Shortens string `json:"shortens,omitempty"`
+	// Departures counts how often the last program with some Expires has left.
+	Departures int `json:"departures,omitempty"`
+	// Applied names the last passes that have given the records their expiries.
+	Applied []string `json:"applied,omitempty"`
+
+	Tidied time.Time `json:"tidied,omitzero"` // when the empty counters of sums were last removed
+}
+
+// Program is a declaration of the table in one executable.
+type Program struct {
+	Executable string   `json:"executable"`          // its hash
+	Indexes    []string `json:"indexes,omitempty"`   // with the sums; sorted
+	Restricts  []string `json:"restricts,omitempty"` // those of them that are unique, or sums
+	Expires    string   `json:"expires,omitempty"`   // the fingerprint of that function
+	// Nodes has the IDs of those that run it. An empty one stands for any number of others.
+	Nodes []string `json:"nodes"`
+	// Seen is renewed only while there are several programs.
+	Seen time.Time `json:"seen"`
+}
+
+// Is reports whether two programs are the same, wherever they run.
+func (p Program) Is(other Program) bool {
+	return p.Build().Is(other.Build()) && slices.Equal(p.Restricts, other.Restricts) &&
+		p.Expires == other.Expires
+}
+
+// Build returns the program as Checks lists it.
+func (p Program) Build() Build { return Build{Program: p.Executable, Indexes: p.Indexes} }
+
+// DecodeRoster decodes the value of Layout.Roster. One that is garbled counts as none, and the
+// running programs enter themselves again.
+func DecodeRoster(value []byte) (r Roster) {
+	if json.Unmarshal(value, &r) != nil {
+		return Roster{}
+	}
+	return r
+}
+
+// Encode undoes DecodeRoster.
+func (r Roster) Encode() []byte {
+	value, _ := json.Marshal(r) // it has only numbers, texts and times of the cluster
+	return value
+}

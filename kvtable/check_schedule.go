@@ -1,0 +1,75 @@
+package kvtable
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file says when a build must check a table. A build is an executable with its indexes.
+
+const (
+	// settleFor lets a build come back that was only cut off, before another one repairs.
+	settleFor = time.Minute
+	// checkAfter is how long a process runs before it checks. A deployment is mostly over by then.
+	checkAfter = 10 * time.Minute
+	// restFactor times as long as a check has taken lies between it and the next of the same build.
+	restFactor = 10
+
+	// v0.7 has no roster. Its builds renew their places in the checks this often while there are
+	// several, and take out those that are silent for this long.
+	v07RenewEvery, v07GoneAfter = 30 * time.Second, 3 * time.Minute
+)
+
+type (
+	checks = tableformat.Checks
+	build  = tableformat.Build
+)
+
+// attendChecks gives a build a place in the checks, and returns that. It takes out the builds that
+// have ended.
+func (all *notes) attendChecks(own build) *build {
+	c := &all.checks
+	if !slices.ContainsFunc(c.Builds, own.Is) {
+		if len(c.Builds) == 1 { // it needs time to notice that it is no longer alone
+			c.Builds[0].Seen = all.now
+		}
+		own.Seen = all.now
+		c.Builds = append(c.Builds, own)
+		c.Programs = remember(c.Programs, own.Program, maxRemembered)
+	}
+	isGone := func(b build) bool {
+		return !b.Is(own) && !all.isInRoster(b) &&
+			(!all.besideV07 || all.now.Sub(b.Seen) > v07GoneAfter)
+	}
+	for _, gone := range c.Builds {
+		for i, b := range c.Builds {
+			if isGone(gone) && slices.ContainsFunc(b.Indexes, gone.Declares) {
+				c.Builds[i].Doubted = all.now // it may have written its own keys until now
+			}
+		}
+	}
+	c.Builds = slices.DeleteFunc(c.Builds, isGone)
+	place := &c.Builds[slices.IndexFunc(c.Builds, own.Is)]
+	if all.besideV07 && len(c.Builds) > 1 && all.now.Sub(place.Seen) >= v07RenewEvery {
+		place.Seen = all.now
+	}
+	return place
+}
+
+// isDue reports whether a build should check the table.
+func isDue(b *build, now time.Time) bool {
+	last := b.Checked
+	rested := now.Sub(last.Ended) >= restFactor*last.Ended.Sub(last.Began)
+	switch {
+	case now.Sub(b.Doubted) < settleFor:
+		return false
+	case last.Ended.IsZero():
+		return true
+	case b.Doubted.After(last.Began):
+		return rested || last.Waiting != nil
+	}
+	// Somebody may have mended what the status warns of.
+	return !last.IsClean() && rested && now.Sub(last.Ended) >= checkAfter
+}

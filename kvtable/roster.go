@@ -1,0 +1,159 @@
+package kvtable
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file keeps a table's roster, which says which programs are running. Closing a node leaves its
+// entry, because the process may be restarting. So an entry goes when its nodes have started another
+// program, or have been silent for a minute beside one.
+
+const (
+	// lookEvery is how often a process looks at the roster.
+	lookEvery = 15 * time.Second
+	// silenceLimit is after how long a silence a program counts as ended.
+	silenceLimit = 4 * lookEvery
+	// maxNodes bounds an entry, because a worker has a new ID at each start.
+	maxNodes = 64
+)
+
+type (
+	roster      = tableformat.Roster
+	rosterEntry = tableformat.Program
+)
+
+// notes is what a transaction has read about the programs of a table. It stores what is changed.
+type notes struct {
+	roster roster
+	checks checks
+	schema schema // not to be changed
+	now    time.Time
+	// besideV07 says that hosts of v0.7 may run. They are not in the roster, only in the checks.
+	besideV07 bool
+}
+
+// readNotes also returns the entries of the roster and the checks.
+func (t *table) readNotes(r kv.Reader, n *kv.Node) (_ *notes, stored []kv.Item, err error) {
+	found := &notes{besideV07: !hook.Has(n, feature.TableRosters)}
+	key := t.keys.Roster()
+	stored, err = r.GetMany([][]byte{key, t.keys.Checks(), t.keys.SchemaBeside(key)})
+	if err != nil {
+		return nil, nil, err
+	}
+	found.roster = tableformat.DecodeRoster(stored[0].Value)
+	found.checks = tableformat.DecodeChecks(stored[1].Value)
+	found.schema, err = t.parseSchema(stored[2])
+	return found, stored, err
+}
+
+// editNotes is editNotesIn with a transaction of its own.
+func (t *table) editNotes(ctx context.Context, n *kv.Node, edit func(*kv.Tx, *notes)) error {
+	ctx, cancel := context.WithTimeout(ctx, checkerLease)
+	defer cancel()
+	return n.Transact(ctx, func(tx *kv.Tx) error {
+		return t.editNotesIn(tx, n, func(all *notes) { edit(tx, all) })
+	})
+}
+
+// editNotesIn brings the node's entries in the roster up to date, and lets edit change the notes. It
+// does nothing in a table that was deleted under a running program, so that nothing comes back.
+func (t *table) editNotesIn(tx *kv.Tx, n *kv.Node, edit func(*notes)) error {
+	all, stored, err := t.readNotes(tx, n)
+	if err != nil {
+		return err
+	}
+	// This follows the read. So it has each declaration that the node has entered by then.
+	own, starting := upkeepOf(n).entries(t.name)
+	if !stored[0].Exists() && all.schema.Format == 0 && !starting {
+		if id, err := t.first(peek(tx), span{}); err != nil || id == "" {
+			return err
+		}
+	}
+	rosterBefore, checksBefore := all.roster.Encode(), all.checks.Encode()
+	all.now = tx.Now().UTC()
+	all.attend(n.Status().ID, own)
+	edit(all)
+	// On a full store, others must still see that this program runs.
+	if value := all.roster.Encode(); !bytes.Equal(value, rosterBefore) {
+		tx.Set(t.keys.Roster(), value, kv.Reserved())
+	}
+	if value := all.checks.Encode(); !bytes.Equal(value, checksBefore) {
+		tx.Set(t.keys.Checks(), value, kv.Reserved())
+	}
+	return nil
+}
+
+// attend notes that a node runs some programs and no others, and takes out those that have ended.
+func (all *notes) attend(node string, own []rosterEntry) {
+	r := &all.roster
+	for _, p := range own {
+		all.enter(node, p)
+	}
+	var kept, gone []rosterEntry
+	for _, p := range r.Programs {
+		isOwn := slices.ContainsFunc(own, p.Is)
+		if !isOwn {
+			p.Nodes = slices.DeleteFunc(p.Nodes, func(id string) bool { return id == node })
+		}
+		// A program that is alone does not renew its entry, so its silence says nothing.
+		isSilent := len(r.Programs) > 1 && all.now.Sub(p.Seen) > silenceLimit
+		if isOwn || (len(p.Nodes) > 0 && !isSilent) {
+			kept = append(kept, p)
+		} else {
+			gone = append(gone, p)
+		}
+	}
+	for i, p := range kept {
+		if len(kept) > 1 && slices.ContainsFunc(own, p.Is) && all.now.Sub(p.Seen) >= lookEvery/2 {
+			kept[i].Seen = all.now
+		}
+	}
+	r.Programs = kept
+	all.noteDepartures(gone)
+}
+
+func (all *notes) enter(node string, own rosterEntry) {
+	r := &all.roster
+	i := slices.IndexFunc(r.Programs, own.Is)
+	if i < 0 {
+		if len(r.Programs) == 1 { // it needs time to notice that it is no longer alone
+			r.Programs[0].Seen = all.now
+		}
+		own.Seen = all.now
+		i, r.Programs = len(r.Programs), append(r.Programs, own)
+	}
+	p := &r.Programs[i]
+	switch {
+	case slices.Contains(p.Nodes, node):
+	case len(p.Nodes) < maxNodes:
+		p.Nodes = append(p.Nodes, node)
+	case !slices.Contains(p.Nodes, ""):
+		p.Nodes = append(p.Nodes, "")
+	}
+}
+
+// isInRoster reports whether a build of the checks is running by the roster.
+func (all *notes) isInRoster(b build) bool {
+	return slices.ContainsFunc(all.roster.Programs,
+		func(p rosterEntry) bool { return p.Build().Is(b) })
+}
+
+// v07Declares reports whether a host of v0.7 that declares an index may be running.
+func (all *notes) v07Declares(index string) bool {
+	return all.besideV07 && slices.ContainsFunc(all.checks.Builds,
+		func(b build) bool { return b.Declares(index) && !all.isInRoster(b) })
+}
+
+// isShared reports whether another build that declares an index may be running.
+func (all *notes) isShared(own build, index string) bool {
+	return all.v07Declares(index) || slices.ContainsFunc(all.roster.Programs,
+		func(p rosterEntry) bool { return !p.Build().Is(own) && p.Build().Declares(index) })
+}

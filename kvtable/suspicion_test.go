@@ -1,0 +1,248 @@
+package kvtable
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+)
+
+// columns are the fields of a record beside its ID, with a value of the type of each. Such types are
+// made at run time, because each one would take the compiler a second.
+type columns map[string]any
+
+func (c columns) with(name string, like any) columns {
+	next := columns{}
+	for name, like := range c {
+		next[name] = like
+	}
+	if next[name] = like; like == nil {
+		delete(next, name)
+	}
+	return next
+}
+
+func (c columns) declare(o Options[any]) *table {
+	fields := []reflect.StructField{{Name: "ID", Type: reflect.TypeFor[string]()}}
+	for name, like := range c {
+		fields = append(fields, reflect.StructField{Name: name, Type: reflect.TypeOf(like)})
+	}
+	like := reflect.New(reflect.StructOf(fields)).Interface()
+	return newTable("rows", like, func(v any) Key { return K(column(v, "ID")) }, o)
+}
+
+// upgrading declares a version whose Upgrade edits the text of a record.
+func (c columns) upgrading(version int, edits ...string) (t *table) {
+	replacer := strings.NewReplacer(edits...)
+	t = c.declare(Options[any]{Version: version, Upgrade: func(_ int, data []byte) (any, error) {
+		v := t.newValue()
+		return v, json.Unmarshal([]byte(replacer.Replace(string(data))), v)
+	}})
+	return t
+}
+
+func column(v any, name string) string {
+	return fmt.Sprint(reflect.ValueOf(v).Elem().FieldByName(name))
+}
+
+// byName gives a table an index by its column Name.
+func byName(t *table, fold func(string) string) *table {
+	t.addIndexOfOne("name", func(v any) Key { return K(fold(column(v, "Name"))) })
+	return t
+}
+
+func asItIs(text string) string { return text }
+
+// putTexts puts records, of which it takes the fields that the table has from JSON.
+func putTexts(t testing.TB, n *kv.Node, into *table, count int, text func(i int) string) {
+	t.Helper()
+	_, err := into.load(t.Context(), n, []LoadOption{Replace()}, func(yield func(any, error) bool) {
+		for i := range count {
+			v := into.newValue()
+			if !yield(v, json.Unmarshal([]byte(text(i)), v)) {
+				return
+			}
+		}
+	})
+	must(t, err)
+}
+
+func putText(t testing.TB, n *kv.Node, into *table, text string) {
+	t.Helper()
+	putTexts(t, n, into, 1, func(int) string { return text })
+}
+
+func TestOneRecordConfirmsASuspicion(t *testing.T) {
+	testsize.Slow(t)
+	records := testsize.Pick(3000, 50_000, 50_000)
+	base := columns{"Name": "", "Count": int64(0), "Hash": []byte{}, "Date": "", "Note": ""}
+	named := func(c columns) *table { return byName(c.declare(Options[any]{}), asItIs) }
+	foldedID := base.declare(Options[any]{})
+	foldedID.id = func(v any) Key { return K(strings.ToLower(column(v, "ID"))) }
+	const date = `"Date":"2027-01-05T00:00:00Z"`
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, old := t.Context(), named(base)
+		must(t, old.prepare(ctx, n))
+		putTexts(t, n, old, records,
+			func(i int) string { return fmt.Sprintf(`{"ID":"r%d","Name":"n%d",%s}`, i, i, date) })
+		for _, c := range []struct {
+			next        *table
+			odd, advice string
+		}{
+			{named(base.with("Count", uint32(0))), `"Count":-1`, `type of the fields ["count"]`},
+			{named(base.with("Date", time.Time{})), `"Date":""`, `type of the fields ["date"]`},
+			{named(base.with("Hash", "")), `"Hash":"YQ=="`, `"hash", which this program changes`},
+			{named(base.with("Note", nil).with("Text", "")), `"Note":"a"`, `lacks "text"`},
+			{byName(base.upgrading(1, "black", "block"), asItIs), `"Name":"black"`, "a new name"},
+			{byName(base.declare(Options[any]{}), strings.ToLower), `"Name":"Ann"`, "a new name"},
+			{foldedID, `"Name":""`, "IDs cannot change"},
+		} {
+			must(t, errors.Join(n.Delete(ctx, old.keys.Accepted()), n.Delete(ctx, old.keys.Types()),
+				old.prepare(ctx, n)))
+			putText(t, n, old, `{"ID":"r5Odd",`+date+","+c.odd+"}")
+			err := c.next.prepare(ctx, n)
+			doesNotFit(t, err, c.advice)
+			doesNotFit(t, err, `record "r5Odd#"`)
+			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return old.delete(tx, K("r5Odd")) }))
+			must(t, c.next.prepare(ctx, n))
+
+			putText(t, n, old, `{"ID":"r5Odd",`+date+","+c.odd+"}")
+			must(t, c.next.prepare(ctx, n)) // what was once accepted always passes
+			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return old.delete(tx, K("r5Odd")) }))
+		}
+	})
+}
+
+// metered counts how often it is decoded.
+type metered string
+
+var meteredReads atomic.Int64
+
+func (m *metered) UnmarshalText(text []byte) error {
+	meteredReads.Add(1)
+	*m = metered(text)
+	return nil
+}
+
+func TestOrdinaryDeploymentsReadOnlyTheFirstRecords(t *testing.T) {
+	const records = 500
+	base := columns{"Name": "", "Count": int32(0), "Meter": metered("")}
+	named := func(c columns) *table { return byName(c.declare(Options[any]{}), asItIs) }
+	withIndex := named(base.with("Added", 0))
+	withIndex.addIndexOfOne("added", func(v any) Key { return K(column(v, "Added")) })
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, first := t.Context(), named(base)
+		must(t, first.prepare(ctx, n))
+		putTexts(t, n, first, records, func(i int) string { return fmt.Sprintf(`{"ID":"%d"}`, i) })
+		reads := func(what, executable string, next *table, want int64) {
+			runAs(n, executable)
+			meteredReads.Store(0)
+			must(t, next.prepare(ctx, n))
+			if got := meteredReads.Load(); got != want {
+				t.Errorf("%s has read %d records, want %d", what, got, want)
+			}
+		}
+		must(t, errors.Join(n.Delete(ctx, first.keys.Accepted()), n.Delete(ctx, first.keys.Roster())))
+		reads("the first start on a store of v0.7", "1", named(base), firstRecords)
+		reads("an ordinary deployment", "2", named(base), firstRecords)
+		reads("an added field", "3", named(base.with("Added", 0)), firstRecords)
+		reads("an added index, with its build,", "4", withIndex, firstRecords+records)
+		reads("a wider field", "5", named(base.with("Added", 0).with("Count", 0)), firstRecords)
+		reads("a rollback", "2", named(base), firstRecords)
+		reads("a revert", "6", named(base), firstRecords)
+		reads("a dropped field", "7", named(base.with("Count", nil)), firstRecords)
+		narrower := base.with("Count", int8(0))
+		reads("a suspicion", "8", named(narrower), firstRecords+records)
+		reads("the deployment after it", "9", named(narrower.with("More", 0)), firstRecords)
+	})
+}
+
+func TestATypeOfV07IsComparedToo(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, base := t.Context(), columns{"Name": "", "Hash": []byte{}}
+		first := base.declare(Options[any]{})
+		must(t, first.prepare(ctx, n))
+		putText(t, n, first, `{"ID":"a","Name":"Ann","Hash":"YQ=="}`)
+		must(t, n.Delete(ctx, first.keys.Accepted()))
+		renamed := base.with("Name", nil).with("Title", "").declare(Options[any]{})
+		doesNotFit(t, renamed.prepare(ctx, n), `lacks "title"`)
+		must(t, first.prepare(ctx, n)) // from now on its kinds are exact
+		doesNotFit(t, base.with("Hash", "").declare(Options[any]{}).prepare(ctx, n), "bytes and text")
+	})
+}
+
+func TestAChangedConditionShowsInTheFirstRecords(t *testing.T) {
+	listing := func(state string) *table {
+		rows := columns{"State": ""}.declare(Options[any]{})
+		rows.addIndexOfOne("open", func(v any) Key {
+			if column(v, "State") == state {
+				return K(1)
+			}
+			return Key{}
+		})
+		return rows
+	}
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, first := t.Context(), listing("open")
+		runAs(n, "first")
+		must(t, first.prepare(ctx, n))
+		putTexts(t, n, first, 30, func(i int) string {
+			return fmt.Sprintf(`{"ID":"%d","State":%q}`, i, []string{"open", "a", "b"}[i%3])
+		})
+		runAs(n, "second")
+		doesNotFit(t, listing("opened").prepare(ctx, n), `index "open"`)
+		runAs(n, "first") // its function may read a setting
+		must(t, listing("opened").prepare(ctx, n))
+	})
+}
+
+func TestACodecThatChangesMustDecodeAllRecords(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, asJSON := t.Context(), New("users", userID)
+		asText := New("users", userID, Options[user]{Codec: textCodec{}})
+		must(t, asJSON.Prepare(ctx, n))
+		must(t, put(t, n, asText, manyUsers(2*firstRecords)...))
+		must(t, put(t, n, asJSON, user{ID: "zoe"}))
+		doesNotFit(t, asText.Prepare(ctx, n), `record "zoe#"`)
+	})
+}
+
+// The old release goes on, and no process of it starts again.
+func TestTheNextReleaseMayBuildOnTheOneBeforeACanary(t *testing.T) {
+	inService(t, func(s service) {
+		ctx, base := s.Context(), columns{"Name": ""}
+		must(s, base.declare(Options[any]{}).prepare(ctx, s.group.Node(1)))
+		runAs(s.group.Node(2), "canary")
+		canary := base.with("Fax", "").declare(Options[any]{})
+		must(s, canary.prepare(ctx, s.group.Node(2)))
+		putText(s, s.group.Node(2), canary, `{"ID":"a","Fax":"1"}`)
+		next := base.with("Phone", "").declare(Options[any]{})
+		doesNotFit(s.T, next.prepare(ctx, s.group.Node(0)), `lacks "phone"`)
+		s.group.Kill(2)
+		time.Sleep(2 * silenceLimit)
+		must(s, next.prepare(ctx, s.group.Node(0)))
+	})
+}
+
+// Stored fingerprints are compared with those of later releases, and of other versions of Go.
+func TestFingerprintsNeverChange(t *testing.T) {
+	users := New("users", userID)
+	got := []string{users.core.idFingerprint(), users.Multi("tags", tags).core.fingerprint(),
+		users.Sum("ages", agesOfTenant).core.index.fingerprint(),
+		users.Index("tag", func(u user) Key { return K(u.Tags[1]) }).core.fingerprint()}
+	expires, err := New("users", userID, Options[user]{Expires: func(u user) time.Time {
+		return time.Unix(int64(u.Age), 0)
+	}}).core.expiresFingerprint(t.Context())
+	must(t, err)
+	if text := strings.Join(append(got, expires), " "); text !=
+		"9bac9feccd86c35e 84b6ba6687546980 b970892edd9e66f7 b820beaab8002572 5209730492d9384c" {
+		t.Errorf("the fingerprints have changed: %s", text)
+	}
+}

@@ -1,0 +1,115 @@
+package kvtable
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file describes the type of the records, and asks the history of types whether a record of
+// another version would be misread.
+
+// coarseType returns the program's type as every release describes it.
+func (t *table) coarseType() jsonvalue.Type {
+	var fields jsonvalue.Fields
+	if t.options.Codec == nil {
+		fields = jsonvalue.FieldsOf(t.valueType)
+	}
+	return jsonvalue.NewType(fields, t.options.Version, t.options.Upgrade != nil)
+}
+
+func (t *table) exactType() jsonvalue.Type {
+	if codec, ok := t.options.Codec.(funcCodec); ok {
+		return t.coarseType().WithExact(jsonvalue.CodecFields(codec.name))
+	}
+	return t.coarseType().WithExact(jsonvalue.ExactFieldsOf(t.valueType))
+}
+
+func readTypes(r kv.Reader, l tableformat.Layout) (tableformat.Types, error) {
+	it, err := lookUp(r, l.Types())
+	if err != nil {
+		return tableformat.Types{}, err
+	}
+	types, err := tableformat.DecodeTypes(it.Value)
+	if err != nil {
+		return types, fmt.Errorf("%w: %w; delete the key %q", ErrSchema, err, l.Types())
+	}
+	return types, nil
+}
+
+// rememberTypes gives the process the history as it will be once its start is accepted.
+func (t *table) rememberTypes(types tableformat.Types) {
+	if own := t.coarseType(); !types.Has(own) {
+		types.Types = append(slices.Clip(types.Types), own)
+	}
+	t.lastTypes.Store(&types)
+}
+
+// checkWithoutUpgrade fails if a program without Options.Upgrade would read zero from a record of a
+// lower version, for what an earlier Upgrade has taken from another field.
+func (t *table) checkWithoutUpgrade(types tableformat.Types, rec *record) error {
+	if t.options.Upgrade != nil || t.options.Codec != nil ||
+		rec.Version >= types.UpgradedBelow(t.options.Version) {
+		return nil
+	}
+	// Most records have no unknown field, and need not be taken apart.
+	if unknown, _ := t.jsonTypes.UnmarshalKnown(rec.Data, t.newValue()); len(unknown) == 0 {
+		return nil
+	}
+	m := t.jsonTypes.Misfit(t.valueType, rec.Data)
+	if mayBeRenamed(types, rec.Version, m.Unknown, m.Missing) {
+		return fmt.Errorf("%w: record %q of table %q has version %d: %w; keep Options.Upgrade "+
+			"until Rewrite has run", ErrSchema, rec.ID, t.name, rec.Version, misfitError(m))
+	}
+	return nil
+}
+
+// mayBeRenamed reports whether one of the newer fields may hold what one of the older ones held in
+// some version.
+func mayBeRenamed(types tableformat.Types, version int, older, newer []string) bool {
+	return slices.ContainsFunc(newer, func(to string) bool {
+		return slices.ContainsFunc(older,
+			func(from string) bool { return types.MayReplace(to, from, version) })
+	})
+}
+
+func misfitError(m jsonvalue.Misfit) error {
+	return fmt.Errorf("it lacks the fields %q, and has %q, which this program does not know",
+		m.Missing, m.Unknown)
+}
+
+// checkNewer fails if this program would read zero from a record of a higher version, for what has
+// another name there. To lack a field or to have an unknown one is an ordinary change, and so are
+// both if the history shows that they have nothing to do with each other.
+func (t *table) checkNewer(data []byte) error {
+	m := t.jsonTypes.Misfit(t.valueType, data)
+	if len(m.Missing) > 0 &&
+		mayBeRenamed(t.historyOf(m.Unknown), t.options.Version, m.Missing, m.Unknown) {
+		return fmt.Errorf("%w; run a program of that version", misfitError(m))
+	}
+	return nil
+}
+
+// historyOf returns the history as far as this process can learn it. It reads that anew only for a
+// field which has come since it last did.
+func (t *table) historyOf(fields []string) (types tableformat.Types) {
+	if last := t.lastTypes.Load(); last != nil {
+		types = *last
+	}
+	if !slices.ContainsFunc(fields, func(path string) bool { return !types.Knows(path) }) {
+		return types
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), checkWait)
+	defer cancel()
+	for n := range t.sweeping.Range {
+		if read, err := readTypes(n.(*kv.Node).Reader(ctx, kv.Linearizable()), t.keys); err == nil {
+			t.lastTypes.Store(&read)
+			return read
+		}
+	}
+	return types
+}

@@ -1,0 +1,225 @@
+package kvtable
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file has the loop in which a node looks after its tables. It keeps the node in each roster,
+// and starts the work that is due: checks, passes for Expires, and the tidying of sums.
+
+// upkeep belongs to a node. It checks one table at a time, so that its pace holds however many there
+// are.
+type upkeep struct {
+	mu       sync.Mutex
+	tables   map[string]*keptTable // by name
+	checking atomic.Bool
+
+	hashing sync.Once
+	// A test may set these to stand for another executable, and for another process.
+	hash, processName string
+}
+
+// keptTable has a node's declarations of one table. The lock of the upkeep guards it.
+type keptTable struct {
+	starting []*startup
+	running  *startup // of several accepted declarations, the last counts
+	since    clock.Stopwatch
+	expiring bool // a pass for Expires runs
+}
+
+func upkeepOf(n *kv.Node) *upkeep { return hook.Attached[upkeep](n) }
+
+func (u *upkeep) executable() string {
+	u.hashing.Do(func() {
+		if u.hash == "" {
+			u.hash = thisExecutable()
+		}
+	})
+	return u.hash
+}
+
+func (u *upkeep) process() string { return cmp.Or(u.processName, thisProcess) }
+
+// begin keeps a program in the roster while it starts, however long that takes.
+func (u *upkeep) begin(s *startup) {
+	tableformat.UseOf(s.n).Store(true)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.tables == nil {
+		u.tables = map[string]*keptTable{}
+		s.n.Go(func(ctx context.Context) {
+			for sleep(ctx, lookEvery) {
+				u.look(ctx, s.n)
+			}
+		})
+	}
+	if u.tables[s.name] == nil {
+		u.tables[s.name] = &keptTable{}
+	}
+	u.tables[s.name].starting = append(u.tables[s.name].starting, s)
+}
+
+func (u *upkeep) giveUp(s *startup) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.tables[s.name].remove(s)
+}
+
+func (u *upkeep) accept(s *startup) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	k := u.tables[s.name]
+	k.remove(s)
+	if k.running == nil || k.running.table != s.table {
+		k.since = clock.Start()
+	}
+	k.running = s
+}
+
+func (k *keptTable) remove(s *startup) {
+	k.starting = slices.DeleteFunc(slices.Clone(k.starting),
+		func(other *startup) bool { return other == s })
+}
+
+// entries returns what the roster of a table should have for this node.
+func (u *upkeep) entries(table string) (own []rosterEntry, isStarting bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	k := u.tables[table]
+	if k == nil {
+		return nil, false
+	}
+	if k.running != nil {
+		own = append(own, k.running.entry)
+	}
+	for _, s := range k.starting {
+		own = append(own, s.entry)
+	}
+	return own, len(k.starting) > 0
+}
+
+// byName returns copies.
+func (u *upkeep) byName() (all []keptTable) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(u.tables)) {
+		all = append(all, *u.tables[name])
+	}
+	return all
+}
+
+// dueWork is what a look has found to do in a table.
+type dueWork struct {
+	*startup
+	takeBack, expiry, check, tidy bool
+	tried                         time.Time // when its last check has begun
+}
+
+// look ignores errors, because the next one finds the same work.
+func (u *upkeep) look(ctx context.Context, n *kv.Node) {
+	var paced []dueWork
+	var turn []byte
+	for _, k := range u.byName() {
+		if k.running == nil {
+			if len(k.starting) > 0 {
+				_ = k.starting[0].editNotes(ctx, n, func(*kv.Tx, *notes) {})
+			}
+			continue
+		}
+		if turn == nil { // all processes of a program have the same tables, and so the same key
+			turn = k.running.keys.Turn()
+		}
+		due, err := k.look(ctx)
+		if err != nil {
+			continue
+		}
+		if due.takeBack {
+			n.Go(func(ctx context.Context) { _ = due.takeBackAbandoned(ctx, n, nil) })
+		}
+		if due.expiry {
+			u.startExpiry(k.running)
+		}
+		if due.check || due.tidy {
+			paced = append(paced, due)
+		}
+	}
+	if len(paced) > 0 && u.checking.CompareAndSwap(false, true) {
+		n.Go(func(ctx context.Context) {
+			defer u.checking.Store(false)
+			withLease(ctx, n, turn, func() []byte { return nil }, func() { doPaced(ctx, paced) })
+		})
+	}
+}
+
+func (k keptTable) look(ctx context.Context) (due dueWork, _ error) {
+	s, age := k.running, k.since.Elapsed()
+	due.startup = s
+	hasCompany := false
+	err := s.editNotes(ctx, s.n, func(_ *kv.Tx, all *notes) {
+		hasCompany = len(all.roster.Programs) > 1
+		due.takeBack = all.abandonedTrial(nil) != ""
+		due.expiry = all.isExpiryDue(s.entry.Expires)
+		if age >= lookEvery { // a program that ends sooner makes nobody check again
+			own := all.attendChecks(s.entry.Build())
+			due.check, due.tried = age >= checkAfter && isDue(own, all.now), all.checks.Tried
+			due.tidy = age >= checkAfter && all.isTidyDue()
+		}
+	})
+	if err != nil {
+		return due, err
+	}
+	if hasCompany {
+		s.hadCompany = true
+	} else if s.hadCompany {
+		s.hadCompany = s.resume(ctx) != nil
+	}
+	return due, nil
+}
+
+func doPaced(ctx context.Context, all []dueWork) {
+	for _, due := range all {
+		if due.tidy {
+			due.tidySums(ctx, due.n)
+		}
+	}
+	// A table whose check every deployment interrupts must not keep the others from theirs.
+	slices.SortStableFunc(all, func(a, b dueWork) int { return a.tried.Compare(b.tried) })
+	for _, due := range all {
+		if due.check {
+			due.checkInBackground(ctx)
+		}
+	}
+}
+
+// startExpiry waits for no check, because records may expire meanwhile.
+func (u *upkeep) startExpiry(s *startup) {
+	if !u.swapExpiring(s.name, true) {
+		s.n.Go(func(ctx context.Context) {
+			defer u.swapExpiring(s.name, false)
+			withLease(ctx, s.n, s.keys.Expirer(), func() []byte { return nil }, func() {
+				if _, err := s.applyExpires(ctx, s.n, unfelt, false); err != nil && ctx.Err() == nil {
+					hook.NodeOf(s.n).Logger().Warn("Options.Expires has not reached all stored records",
+						"table", s.name, "error", err)
+				}
+			})
+		})
+	}
+}
+
+func (u *upkeep) swapExpiring(table string, to bool) (was bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	was, u.tables[table].expiring = u.tables[table].expiring, to
+	return was
+}
