@@ -51,11 +51,13 @@ func (all *notes) noteDepartures(gone []rosterEntry) {
 	}
 }
 
-// mayShorten reports whether the Expires with a fingerprint may shorten expiries now.
+// mayShorten reports whether the Expires with a fingerprint may shorten expiries now. Records that
+// vanish without a transaction would break sums and references.
 func (all *notes) mayShorten(expires string) bool {
 	isOther := func(p rosterEntry) bool { return p.Expires != expires }
 	return expires != "" && all.roster.Shortens == expires && !all.besideV07 &&
-		!slices.ContainsFunc(all.roster.Programs, isOther) && !all.schema.HasSum()
+		!slices.ContainsFunc(all.roster.Programs, isOther) &&
+		!all.schema.HasSum() && len(all.schema.Referrers) == 0
 }
 
 // passName changes whenever another function may have written since the last pass of one.

@@ -189,8 +189,6 @@ func (s *startup) Accepted(ctx context.Context) {
 // resume makes the program's type current again, as a restart would. The program that has followed
 // it may have been a canary, and the next release then builds on this one.
 func (s *startup) resume(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, checkerLease)
-	defer cancel()
 	return s.n.Transact(ctx, func(tx *kv.Tx) error {
 		accepted, _, err := s.readAccepted(tx)
 		if err == nil && accepted.Has(s.ownType) && !accepted.IsCurrent(s.ownType) {

@@ -162,12 +162,14 @@ func (u *upkeep) look(ctx context.Context, n *kv.Node) {
 	}
 }
 
+// look keeps a running program in the roster, and does what takes no more than a transaction.
 func (k keptTable) look(ctx context.Context) (due dueWork, _ error) {
 	s, age := k.running, k.since.Elapsed()
 	due.startup = s
-	hasCompany := false
+	var hasCompany, hasReferences bool
 	err := s.editNotes(ctx, s.n, func(_ *kv.Tx, all *notes) {
 		hasCompany = len(all.roster.Programs) > 1
+		hasReferences = s.refers != nil || len(all.schema.Referrers) > 0
 		due.takeBack = all.abandonedTrial(nil) != ""
 		due.expiry = all.isExpiryDue(s.entry.Expires)
 		if age >= lookEvery { // a program that ends sooner makes nobody check again
@@ -178,6 +180,11 @@ func (k keptTable) look(ctx context.Context) (due dueWork, _ error) {
 	})
 	if err != nil {
 		return due, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkerLease)
+	defer cancel()
+	if hasReferences {
+		_ = s.restoreReferences(ctx, s.n)
 	}
 	if hasCompany {
 		s.hadCompany = true
