@@ -16,8 +16,8 @@ import (
 // an error, call it again to delete the rest. A step that a failover interrupts may not be counted.
 //
 // It obeys references as Delete does, however large their cascade is, and counts only the records
-// that the query selects. Records go before those that they refer to, so nothing dangles if it stops
-// half-way. It stops at a record that is protected, before it has deleted any of its cascade.
+// that the query selects. Records go before those that they refer to, so nothing dangles if it
+// stops half-way. It stops at a record that is protected, before it has deleted any of its cascade.
 // Records that refer to each other in a ring must fit into one transaction. It fails with
 // kv.ErrTooLarge if they do not, and may do so for a cascade of over 1,000 levels.
 //

@@ -214,3 +214,40 @@ func TestTheCallsOfDeleteAllGrowLinearly(t *testing.T) {
 		}
 	})
 }
+
+func TestDeleteAllReturnsForChildrenThatComeBehindIt(t *testing.T) {
+	testsize.Slow(t)
+	watched(t, func(t *testing.T, n *kv.Node) {
+		d := newDesk(t, n, true).prepared()
+		d.fill("red", 1, 300, 0)
+		added := false
+		ctx := stopAfter(t, "Transact", func() bool {
+			if !added && d.counts("red")[2] == 0 {
+				added = true
+				d.load(d.tickets, 300, func(no int64) deskRow { return deskRow{Org: "red", No: no} })
+			}
+			return false
+		})
+		must(t, second(d.orgs.DeleteAll(ctx, n, Query{Prefix: K("red")})))
+		if d.has("red", 0, 0, 0, 0, 0); !added {
+			t.Error("the tenant has gone with its last tickets")
+		}
+	})
+}
+
+func TestFullStoreDetachesAndKeepsTheLastNumber(t *testing.T) {
+	n, err := kv.Open(t.Context(), kv.Options{MaxMemory: 1 << 20})
+	must(t, err)
+	defer n.Close()
+	d := plainDesk(t, n, true)
+	ReferAll(d.comments, "ticket", d.tickets, func(r deskRow) []Key { return []Key{r.parent()} },
+		func(r *deskRow, _ Key) { r.Parent = nil })
+	NewSequence("numbers", d.tickets)
+	d.prepared().fill("red", 1, 2, 2)
+	fillUp(t, n)
+	must(t, d.delete(d.tickets, K("red", 1)))
+	d.has("red", 1, 1, 1, 2, 0)
+	if last := countKeys(t, n, "kvtable/numbers/r/"); last != 1 {
+		t.Errorf("got %d last numbers, want 1", last)
+	}
+}

@@ -17,8 +17,8 @@ import (
 )
 
 // This file has the steps of DeleteAll. Each takes some records with their whole cascade, so a
-// record goes only in a transaction that leaves no child of it. For a record whose cascade is beyond
-// one transaction, see descent.go.
+// record goes only in a transaction that leaves no child of it. For a record whose cascade is
+// beyond one transaction, see descent.go.
 
 const (
 	// scanSize is how many records a step takes if it scans them itself.

@@ -13,8 +13,8 @@ import (
 // again. Each of those steps proves anew that its records are doomed, so the walk itself may be
 // outdated, and needs no transaction.
 
-// deepCascade is from how many levels on a cascade that is too large counts as a chain. The walk then
-// jumps to its end, since going down by one level would read the same chain again for each.
+// deepCascade is from how many levels on a cascade that is too large counts as a chain. The walk
+// then jumps to its end, since going down by one level would read the same chain again for each.
 const deepCascade = 16
 
 // descent is what a deletion knows of the records that were too large.

@@ -62,6 +62,7 @@ func (c *cascade) detach(t *table, old *record, goes func(recordID) bool) error 
 	} else if err := t.checkParents(c.tx, s, old, d); err != nil {
 		return err
 	}
+	t.search.makeRoom(c.tx, s, &next)
 	c.updates = append(c.updates, update{t, old, &next})
 	// The keys of both are an upper bound for those that change.
 	oldWrites, oldBytes := old.CostOfDeletion(s)
@@ -119,20 +120,30 @@ func (c *cascade) writeUpdates() error {
 		}
 	}
 	for _, u := range c.updates {
-		s, err := u.table.readSchema(c.tx, u.table.keys.Record(u.old.ID)) // a mark may change it
+		change, err := u.change(c.tx)
 		if err != nil {
 			return err
-		} else if err := u.table.write(c.tx, s, u.old, u.next); err != nil {
+		} else if err := change.Write(c.tx); err != nil {
 			return err
+		}
+		if u.next.Indexed.Marked() { // as in table.write
+			doorOf(c.tx).Notes().Clear()
 		}
 	}
 	return nil
 }
 
+// change reads the schema anew, because the mark of an earlier update may have changed it.
+func (u update) change(tx *kv.Tx) (tableformat.Change, error) {
+	s, err := u.table.readSchema(tx, u.table.keys.Record(u.old.ID))
+	return tableformat.Change{Layout: u.table.keys, Schema: s, Old: u.old, Next: u.next,
+		Reserved: true}, err
+}
+
 // check fails if the write would. claims has the IDs that earlier updates put into claims.
 func (u update) check(tx *kv.Tx, claims map[string]string) error {
 	t := u.table
-	s, err := t.readSchema(tx, t.keys.Record(u.old.ID))
+	change, err := u.change(tx)
 	if err != nil {
 		return err
 	}
@@ -140,8 +151,7 @@ func (u update) check(tx *kv.Tx, claims map[string]string) error {
 		return &TakenError{Table: t.name, Index: index,
 			Duplicates: []Duplicate{{Key{key}, []Key{{holder}, {u.old.ID}}}}}
 	}
-	t.search.makeRoom(tx, s, u.next)
-	err = tableformat.Change{Layout: t.keys, Schema: s, Old: u.old, Next: u.next}.Check(tx)
+	err = change.Check(tx)
 	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {
 		return taken(e.Index, e.Key, e.Holder)
 	} else if errors.Is(err, tableformat.ErrExpires) || errors.Is(err, tableformat.ErrFormat) {
@@ -149,7 +159,7 @@ func (u update) check(tx *kv.Tx, claims map[string]string) error {
 	} else if err != nil {
 		return err
 	}
-	for _, x := range s.Indexes {
+	for _, x := range change.Schema.Indexes {
 		in := u.next.In(x.Number)
 		if in == nil || !in.Claimed {
 			continue

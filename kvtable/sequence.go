@@ -44,8 +44,8 @@ func (t *table) newSequence(name string) *Sequence {
 }
 
 // Next returns the next number of a scope, from 1 on. That is one more than both its last number
-// and the highest one in the table. So it gives no number twice, even if its record was deleted, and
-// passes over those that came in another way, such as by Load. The zero Key is a scope too. It
+// and the highest one in the table. So it gives no number twice, even if its record was deleted,
+// and passes over those that came in another way, such as by Load. The zero Key is a scope too. It
 // fails with kv.ErrInvalid unless the number is the only part that follows the scope in an ID.
 //
 // A transaction that fails uses no number. One that goes on after Insert or Put has refused the

@@ -16,8 +16,9 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// This file lets a rewind bring back what the deletion of a tenant's records has taken along, though
-// the flags do not select it. An API key, say, has its hash as its ID, and only refers to the tenant.
+// This file lets a rewind bring back what the deletion of a tenant's records has taken along,
+// though the flags do not select it. An API key, say, has its hash as its ID, and only refers to
+// the tenant.
 
 // keysAtOnce is how many records one request looks for in the cluster.
 const keysAtOnce = 200
@@ -255,9 +256,9 @@ func (r *rewindJob) describeForeign() []string {
 		table, _ := tableformat.Locate([]byte(key))
 		tables = append(tables, plain(table.Name()))
 	}
-	return []string{fmt.Sprintf("Missing records that refer to the tenant's with Cascade, and do not "+
-		"come back because they lie in other partitions: %d, in %s. To bring back the first ones, "+
-		"add:", len(keys), strings.Join(slices.Compact(tables), ", ")),
+	return []string{fmt.Sprintf("Missing records that refer to the tenant's with Cascade, and "+
+		"do not come back because they lie in other partitions: %d, in %s. To bring back the "+
+		"first ones, add:", len(keys), strings.Join(slices.Compact(tables), ", ")),
 		"  " + r.prefixFlags(keys[:min(len(keys), maxForeignNamed)])}
 }
 

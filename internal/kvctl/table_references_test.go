@@ -103,8 +103,8 @@ type node struct{ Org, ID, Parent string }
 func (v node) org() kvtable.Key { return kvtable.K(v.Org) }
 func (v node) id() kvtable.Key  { return kvtable.K(v.Org, v.ID) }
 
-// forest has a tenant's folders in its partition, its keys and their uses in none, and the shares of
-// its folders in that of another tenant.
+// forest has a tenant's folders in its partition, its keys and their uses in none, and the shares
+// of its folders in that of another tenant.
 type forest struct{ orgs, folders, keys, uses, shares *kvtable.Table[node] }
 
 func (d *desk) forest(n *kv.Node) forest {

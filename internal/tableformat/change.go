@@ -52,6 +52,8 @@ type Change struct {
 	Old, Next *Record // Old may be nil
 	// Anew also writes the entries and claims that the old record says it has.
 	Anew bool
+	// Reserved is for a change that belongs to a deletion, which a full store must still take.
+	Reserved bool
 }
 
 // Write adds the change to a transaction. If it fails, it has written nothing. Its own errors are
@@ -75,7 +77,7 @@ func (c Change) Write(tx *kv.Tx) error {
 		}
 		// A mark that is no longer needed is left to the sweep.
 		if now != nil && now.Marked {
-			tx.Set(c.Mark(x.Name, c.Next.ID), nil, c.expiry(ClaimsOutlive)...)
+			tx.Set(c.Mark(x.Name, c.Next.ID), nil, c.options(ClaimsOutlive)...)
 			if !c.Schema.MayHaveMarks(x) {
 				flagged = append(flagged, x.Number)
 			}
@@ -85,18 +87,22 @@ func (c Change) Write(tx *kv.Tx) error {
 		c.Schema.Marked = flagged
 		c.WriteSchema(tx, c.Schema)
 	}
-	tx.Set(c.Record(c.Next.ID), value, c.expiry(0)...)
+	tx.Set(c.Record(c.Next.ID), value, c.options(0)...)
 	return nil
 }
 
 // Check returns the error that Write would, and writes nothing.
 func (c Change) Check(tx *kv.Tx) error { return c.check(tx, c.Encode(c.Next)) }
 
-func (c Change) expiry(later time.Duration) []kv.WriteOption {
-	if c.Next.Expires.IsZero() {
-		return nil
+// options returns those of a key that expires some time after the record.
+func (c Change) options(later time.Duration) (opts []kv.WriteOption) {
+	if !c.Next.Expires.IsZero() {
+		opts = append(opts, kv.ExpireAt(c.Next.Expires.Add(later)))
 	}
-	return []kv.WriteOption{kv.ExpireAt(c.Next.Expires.Add(later))}
+	if c.Reserved {
+		opts = append(opts, kv.Reserved())
+	}
+	return opts
 }
 
 func (c Change) check(tx *kv.Tx, value []byte) error {
@@ -167,9 +173,9 @@ func (c Change) keysToSet(x Index) []string {
 func (c Change) setKeys(tx *kv.Tx, x Index) {
 	id, now := c.Next.ID, c.Next.In(x.Number)
 	for _, key := range c.keysToSet(x) {
-		tx.Set(c.Entry(x.Name, key, id), nil, c.expiry(EntriesOutlive)...)
+		tx.Set(c.Entry(x.Name, key, id), nil, c.options(EntriesOutlive)...)
 		if now.Claimed && !now.Marked {
-			tx.Set(c.Claim(x.Name, key), []byte(id), c.expiry(ClaimsOutlive)...)
+			tx.Set(c.Claim(x.Name, key), []byte(id), c.options(ClaimsOutlive)...)
 		}
 	}
 }
