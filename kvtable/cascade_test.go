@@ -34,16 +34,6 @@ func TestAProgramThatLacksAReferenceObeysIt(t *testing.T) {
 		must(t, tool.delete(tool.tickets, K("red", 2)))
 		d.has("red", 1, 1, 2, 2, 0)
 
-		// v0.7 writes a schema without the fields that it does not know.
-		must(t, n.Transact(ctx, func(tx *kv.Tx) error {
-			s, err := d.tickets.core.readSchema(tx, nil)
-			s.Referrers = nil
-			d.tickets.core.keys.WriteSchema(tx, s)
-			return err
-		}))
-		must(t, d.comments.core.restoreReferences(ctx, n))
-		refuses(tool.delete(tool.tickets, K("red", 0)))
-
 		must(t, tool.comments.DropReference(ctx, n, "ticket"))
 		must(t, tool.comments.DropReference(ctx, n, "ticket"))
 		must(t, tool.delete(tool.tickets, K("red", 0)))
@@ -58,23 +48,50 @@ func TestAProgramThatLacksAReferenceObeysIt(t *testing.T) {
 		must(t, tool.comments.Prepare(ctx, n))
 		must(t, tool.delete(tool.tickets, K("red", 1)))
 		must(t, tool.tickets.core.restoreReferences(ctx, n))
-		if s, err := tool.tickets.core.currentSchema(ctx, n, Key{}); err != nil || s.Referrers != nil {
-			t.Errorf("got the referrers %v, %v; want none", s.Referrers, err)
+		s, err := tool.tickets.core.currentSchema(ctx, n, Key{})
+		if must(t, err); len(s.Referrers) != 1 || s.Referrers[0].Table != "invoices" {
+			t.Errorf("got the referrers %v, want only the invoices", s.Referrers)
 		}
+	})
+}
+
+// v0.7 writes a schema without the fields that it does not know.
+func TestARunningProgramRestoresItsReferences(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		d, tool := newDesk(t, n, partitioned).prepared(), plainDesk(t, n, partitioned)
+		d.fill("red", 1, 2, 2)
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			s, err := d.tickets.core.readSchema(tx, nil)
+			s.Referrers = nil
+			d.tickets.core.keys.WriteSchema(tx, s)
+			return err
+		}))
+		must(t, tool.delete(tool.tickets, K("red", 0)))
+		time.Sleep(lookEvery + time.Second)
+		is(t, tool.delete(tool.tickets, K("red", 1)), ErrSchema)
 	})
 }
 
 func TestNothingRefersToARecordWithAnExpiry(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		trial := New("orgs", deskRow.org,
-			Options[deskRow]{Expires: func(deskRow) time.Time { return time.Now().Add(time.Hour) }})
-		must(t, put(t, n, trial, deskRow{Org: "red"}))
+		until := func(end time.Time) *Table[deskRow] {
+			orgs := New("orgs", deskRow.org,
+				Options[deskRow]{Expires: func(deskRow) time.Time { return end }})
+			must(t, orgs.Prepare(t.Context(), n))
+			return orgs
+		}
+		must(t, put(t, n, until(time.Now().Add(time.Hour)), deskRow{Org: "red"}, deskRow{Org: "blue"}))
 		d := newDesk(t, n, false).prepared()
 		is(t, put(t, n, d.agents, deskRow{Org: "red"}), ErrSchema)
-		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { // as the error advises
+
+		// The error names two remedies.
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
 			return errors.Join(d.orgs.Delete(tx, K("red")), d.orgs.Insert(tx, deskRow{Org: "red"}))
 		}))
 		must(t, put(t, n, d.agents, deskRow{Org: "red"}))
+		is(t, put(t, n, d.agents, deskRow{Org: "blue"}), ErrSchema)
+		must(t, second(until(time.Time{}).Check(t.Context(), n)))
+		must(t, put(t, n, d.agents, deskRow{Org: "blue"}))
 	})
 }
 

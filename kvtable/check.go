@@ -54,7 +54,7 @@ func (t *table) check(ctx context.Context, n *kv.Node) (Report, error) {
 		r.Expiries, err = t.applyExpires(ctx, n, fullSpeed, a.expiresEarly)
 	}
 	if err == nil {
-		err = t.countDangling(ctx, n, &r.Dangling)
+		err = t.countDangling(ctx, n, fullSpeed, &r.Dangling)
 	}
 	report := r.Report
 	err = kverr.AfterCount(report.Repaired+report.Removed+report.Totals+report.Expiries, err)

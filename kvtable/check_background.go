@@ -142,6 +142,9 @@ func (c *backgroundCheck) run(ctx context.Context) (err error) {
 		r, err := c.round(ctx)
 		if err != nil || r.taken == nil || r.Repaired == 0 || round == maxRounds {
 			c.outcome.Duplicates, c.outcome.Unfit = r.taken, r.unfit != nil
+			if err == nil { // nothing can repair orphans, so they are only logged
+				err = c.table.countDangling(ctx, c.n, unfelt, new(int))
+			}
 			return cmp.Or(err, errors.Join(r.duplicate, r.unfit))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/tableformat"
 )
@@ -18,7 +19,7 @@ const namedOrphans = 5
 
 // countDangling is the part of Check for references. If kvctl has asked for a check before the
 // count begins, it gets the result.
-func (t *table) countDangling(ctx context.Context, n *kv.Node, count *int) error {
+func (t *table) countDangling(ctx context.Context, n *kv.Node, pace pace, count *int) error {
 	if t.refers == nil {
 		return nil
 	}
@@ -30,7 +31,7 @@ func (t *table) countDangling(ctx context.Context, n *kv.Node, count *int) error
 	if err != nil {
 		return err
 	}
-	found, err := t.findOrphans(ctx, n)
+	found, err := t.findOrphans(ctx, n, pace)
 	if err != nil {
 		return err
 	}
@@ -47,10 +48,13 @@ func (t *table) countDangling(ctx context.Context, n *kv.Node, count *int) error
 	return nil
 }
 
-func (t *table) findOrphans(ctx context.Context, n *kv.Node) (found tableformat.Orphans, _ error) {
+func (t *table) findOrphans(
+	ctx context.Context, n *kv.Node, pace pace,
+) (found tableformat.Orphans, _ error) {
 	p := t.progress(n, "check references")
 	defer p.end()
 	for left := (span{}); ; {
+		began := clock.Start()
 		var b batch
 		var orphans []Key
 		err := persist(ctx, func() (err error) {
@@ -73,6 +77,9 @@ func (t *table) findOrphans(ctx context.Context, n *kv.Node) (found tableformat.
 		}
 		p.add(b.passed)
 		left = left.after(b.last)
+		if !sleep(ctx, pace.restAfter(began)) {
+			return found, ctx.Err()
+		}
 	}
 }
 

@@ -56,10 +56,7 @@ func ofArchive(key []byte) bool {
 func isNoteOfPrepare(key []byte) bool {
 	table, _ := tableformat.Locate(key)
 	return table.Prefix != "" &&
-		(bytes.Equal(key, table.Types()) || bytes.Equal(key, table.CursorSecret()) ||
-			bytes.Equal(key, table.Checks()) || bytes.Equal(key, table.Turn()) ||
-			bytes.Equal(key, table.Orphans()) ||
-			bytes.HasPrefix(key, []byte(table.OldReferences())))
+		(table.IsNote(key) || bytes.HasPrefix(key, []byte(table.OldReferences())))
 }
 
 const maxExamples, maxCauses = 3, 100
