@@ -154,8 +154,8 @@ func TestTablesMoveToAnotherCluster(t *testing.T) {
 
 		n := d.elsewhere()
 		d.kvctl("import -raw all", 1, "nothing was changed")
-		d.kvctl("import -raw -yes all", 0, "Notes of tables, which Prepare writes anew: 2")
-		notes := regexp.MustCompile(`(?m)^{"key":"kvtable/staff/[kt]".*\n|^{"export":"end".*\n`)
+		d.kvctl("import -raw -yes all", 0, "Notes of tables, which Prepare writes anew: 4")
+		notes := regexp.MustCompile(`(?m)^{"key":"kvtable/staff/[akpt]".*\n|^{"export":"end".*\n`)
 		got := notes.ReplaceAllString(d.results("export"), "")
 		if want := notes.ReplaceAllString(all, ""); got != want {
 			d.Errorf("got %.2000q, want %.2000q", got, want)
