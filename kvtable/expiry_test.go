@@ -20,7 +20,6 @@ type retention struct {
 }
 
 func withRetention(t *testing.T, f func(*retention)) {
-	testsize.Slow(t)
 	inService(t, func(s service) {
 		f(&retention{service: s, began: s.group.Node(0).Now().Truncate(time.Second)})
 	})
@@ -77,6 +76,7 @@ func (r *retention) expiresAfter(want time.Duration) {
 }
 
 func TestALongerExpiresReachesRecordsAndARollbackLeavesThem(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r *retention) {
 		r.fill(r.keep(1, time.Hour))
 		r.keep(1, aYear)
@@ -109,6 +109,7 @@ func TestRecordsOutlastALongRollback(t *testing.T) {
 }
 
 func TestAShorterExpiresLeavesADayToUndoIt(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r *retention) {
 		r.fill(r.keep(1, aYear))
 		r.keep(1, 30*aDay)
@@ -121,6 +122,7 @@ func TestAShorterExpiresLeavesADayToUndoIt(t *testing.T) {
 }
 
 func TestAnAddedExpiresReachesRecordsAndAToolLeavesThem(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r *retention) {
 		r.fill(r.keep(1, -1))
 		r.keep(1, aYear)
@@ -134,6 +136,7 @@ func TestAnAddedExpiresReachesRecordsAndAToolLeavesThem(t *testing.T) {
 }
 
 func TestTheFirstExpiresOfATableShortensNothing(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r *retention) {
 		users := r.keep(1, aYear)
 		r.fill(users)
@@ -144,6 +147,7 @@ func TestTheFirstExpiresOfATableShortensNothing(t *testing.T) {
 }
 
 func TestACanaryShortensNothing(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r *retention) {
 		r.fill(r.keep(1, aYear))
 		canary := r.keep(2, 2*aDay)
@@ -164,6 +168,7 @@ func TestACanaryShortensNothing(t *testing.T) {
 
 // A rewind brings records back with the expiries of their time, and then asks for a check.
 func TestTheCheckAfterARewindLengthens(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r *retention) {
 		old := r.keep(1, time.Hour)
 		users := r.keep(1, aYear)
@@ -185,6 +190,7 @@ func TestTheCheckAfterARewindLengthens(t *testing.T) {
 }
 
 func TestAnExpiresThatReadsTheClockChangesNoRecord(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r *retention) {
 		r.fill(r.keep(1, 2*aDay))
 		for _, d := range []time.Duration{aYear, time.Minute} {

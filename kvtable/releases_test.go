@@ -18,7 +18,7 @@ import (
 // is refused, a slip is refused exactly if a record confirms it, and the indexes end right.
 func TestRandomReleases(t *testing.T) {
 	testsize.Slow(t)
-	for i := range testsize.Pick(1, 6, 200) {
+	for i := range testsize.Pick(2, 10, 100) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(testseed.For(t), 0))
 			inService(t, func(s service) {
