@@ -206,8 +206,8 @@ func TestTheRosterStaysSmallAndForgetsNoNode(t *testing.T) {
 	for i := range maxNodes + 1 {
 		all.attend(fmt.Sprint(i), []rosterEntry{next})
 	}
-	if got := all.roster.Programs; len(got) != 2 || len(got[1].Nodes) > maxNodes+1 {
-		t.Fatalf("got %v, want both programs", got)
+	if got := all.roster.Programs; len(got) != 2 || len(got[0].Nodes) != 1 {
+		t.Fatalf("got %v, want both programs, and one name for the old nodes that are left", got)
 	}
 	all.now = all.now.Add(silenceLimit + time.Second)
 	if all.attend("0", []rosterEntry{next}); len(all.roster.Programs) != 1 {
