@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/internal/trial"
 	"github.com/hessonite/kv/internal/wait"
 )
 
@@ -166,7 +167,10 @@ func (h *Host) nameOfPart(i int) string {
 	return fmt.Sprintf("part %d of %d (%T)", i+1, len(h.cfg.Parts), h.cfg.Parts[i])
 }
 
+// prepareParts leaves the release before able to start and to write, unless it succeeds.
 func (h *Host) prepareParts(ctx context.Context) *partError {
+	ctx, trials := trial.Begin(ctx, h.node)
+	defer trials.TakeBack(ctx)
 	for i, part := range h.cfg.Parts {
 		if _, listens := part.(listener); listens {
 			continue
@@ -183,6 +187,9 @@ func (h *Host) prepareParts(ctx context.Context) *partError {
 	}
 	if err != nil {
 		return &partError{what: "a server has no routes", cause: err}
+	}
+	if err := trials.Accept(ctx); err != nil {
+		return &partError{what: "its tables cannot store their declarations", cause: err}
 	}
 	return nil
 }

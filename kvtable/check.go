@@ -165,7 +165,7 @@ func (t *table) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 			continue
 		}
 		sound = sound && !in.Marked && in.Claimed == stored.Unique &&
-			x.wouldList(tx, rec, in, x.keysOf(v))
+			x.wouldList(rec, in, x.keysOf(v))
 		if x.sum {
 			continue
 		}

@@ -275,7 +275,7 @@ func (l *loader) putOver(tx *kv.Tx, s schema, it kv.Item, d draft) (outcome, err
 	if err != nil {
 		return 0, err
 	}
-	l.search.makeRoom(tx, s, &next)
+	l.search.makeRoom(s, &next)
 	if old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked() &&
 		bytes.Equal(l.keys.Encode(&next), it.Value) {
 		return rowEqual, nil

@@ -53,7 +53,7 @@ func noRecord(key []byte) error {
 
 // write replaces a record. old may be nil. If it fails, it has written nothing.
 func (t *table) write(tx *kv.Tx, s schema, old, next *record) error {
-	t.search.makeRoom(tx, s, next)
+	t.search.makeRoom(s, next)
 	if next.Indexed.Marked() { // that adds a mark, and may set a flag in the schema
 		doorOf(tx).Notes().Clear()
 	}

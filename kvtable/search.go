@@ -103,12 +103,12 @@ func (x *index) mayList(listed, keys []string) bool {
 }
 
 // wouldList is mayList, but it does not accept a long text whose words have room by now.
-func (x *index) wouldList(tx *kv.Tx, rec *record, in *listing, keys []string) bool {
-	return slices.Equal(in.Keys, keys) || x.mayList(in.Keys, keys) && !hasRoom(tx, rec, in, keys)
+func (x *index) wouldList(rec *record, in *listing, keys []string) bool {
+	return slices.Equal(in.Keys, keys) || x.mayList(in.Keys, keys) && !hasRoom(rec, in, keys)
 }
 
 // hasRoom reports whether a record could have some keys in one of its listings.
-func hasRoom(tx *kv.Tx, rec *record, in *listing, keys []string) bool {
+func hasRoom(rec *record, in *listing, keys []string) bool {
 	count, size := spareKeys, spareBytes+len(rec.Data)
 	for _, other := range rec.Indexed {
 		if other.Number == in.Number {
@@ -119,16 +119,16 @@ func hasRoom(tx *kv.Tx, rec *record, in *listing, keys []string) bool {
 			size += len(" ") + len(key)
 		}
 	}
-	return size <= MaxRecordSize && count <= tableformat.KeyLimit(tx)
+	return size <= MaxRecordSize && count <= tableformat.MaxKeys
 }
 
 // makeRoom lists a record as a long text if its words do not fit. The search may be nil.
-func (s *search) makeRoom(tx *kv.Tx, stored schema, next *record) {
+func (s *search) makeRoom(stored schema, next *record) {
 	if s == nil {
 		return
 	}
 	in := next.In(stored.Named(s.name).Number)
-	if in != nil && !in.Marked && len(in.Keys) > 2 && !hasRoom(tx, next, in, in.Keys) {
+	if in != nil && !in.Marked && len(in.Keys) > 2 && !hasRoom(next, in, in.Keys) {
 		in.Keys = longTextKeys(in.Keys[0])
 	}
 }

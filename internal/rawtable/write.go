@@ -56,12 +56,6 @@ func (p *Place) Indexes() map[int]string { return namesIn(p.schema) }
 // the same name, and marks the record for all others. It returns what it has written.
 func (p *Place) Put(r tableformat.Record, names map[int]string) (*tableformat.Record, error) {
 	given := r.Indexed
-	if given.Count() > tableformat.KeyLimit(p.tx) { // the words of a search, from a higher level
-		longest := slices.MaxFunc(given,
-			func(a, b tableformat.Listing) int { return len(a.Keys) - len(b.Keys) })
-		given = slices.DeleteFunc(slices.Clone(given),
-			func(in tableformat.Listing) bool { return in.Number == longest.Number })
-	}
 	r.Indexed = nil
 	for _, x := range p.schema.Indexes {
 		if !x.Kept() {

@@ -20,10 +20,10 @@ const (
 // this text as its key.
 const LongText = "!+#"
 
-// KeyLimit returns how many keys a record may list in all. The schema does not say which index is a
+// MaxKeys is how many keys a record may list in all. The schema does not say which index is a
 // search. There is room for three, as a search gets a new name with a new function, and one
 // transaction can still delete the record.
-func KeyLimit(*kv.Tx) int { return MaxIndexKeys + 3*MaxWords }
+const MaxKeys = MaxIndexKeys + 3*MaxWords
 
 // What belongs to a record expires after it, because it may be in a group with another clock.
 const (
@@ -107,8 +107,8 @@ func (c Change) options(later time.Duration) (opts []kv.WriteOption) {
 
 func (c Change) check(tx *kv.Tx, value []byte) error {
 	switch keys := c.Next.Indexed.Count(); {
-	case keys > MaxIndexKeys && keys > KeyLimit(tx):
-		return c.tooLarge("index keys", KeyLimit(tx))
+	case keys > MaxKeys:
+		return c.tooLarge("index keys", MaxKeys)
 	case len(value) > MaxRecordSize:
 		return c.tooLarge("bytes", MaxRecordSize)
 	case !c.Next.Expires.IsZero() && c.Schema.HasSum():
