@@ -62,7 +62,7 @@ func (c *cascade) detach(t *table, old *record, goes func(recordID) bool) error 
 	} else if err := t.checkParents(c.tx, s, old, d); err != nil {
 		return err
 	}
-	t.search.makeRoom(c.tx, s, &next)
+	t.search.makeRoom(s, &next)
 	c.updates = append(c.updates, update{t, old, &next})
 	// The keys of both are an upper bound for those that change.
 	oldWrites, oldBytes := old.CostOfDeletion(s)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
