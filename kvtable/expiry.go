@@ -38,7 +38,8 @@ func isLater(a, b time.Time) bool { return !b.IsZero() && (a.IsZero() || a.After
 func (all *notes) noteDepartures(gone []rosterEntry) {
 	r := &all.roster
 	runs := func(expires string) bool {
-		return slices.ContainsFunc(r.Programs, func(p rosterEntry) bool { return p.Expires == expires })
+		return slices.ContainsFunc(r.Programs,
+			func(p rosterEntry) bool { return p.Expires == expires })
 	}
 	for _, p := range gone {
 		if p.Expires != "" && !runs(p.Expires) {
@@ -228,6 +229,7 @@ func (p *expiryPass) log() {
 	}
 	if count := p.changes.shortened; count > 0 {
 		log.Warn("stored records expire earlier, as a new Options.Expires says; if that is a slip, "+
-			"deploy a function that keeps them within the grace", "records", count, "grace", expiryGrace)
+			"deploy a function that keeps them within the grace",
+			"records", count, "grace", expiryGrace)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-// TestRandomReleases deploys releases, tools, rollbacks, reverts and slips. Nothing that was accepted
-// is refused, a slip is refused exactly if a record confirms it, and the indexes end right.
+// TestRandomReleases deploys releases, tools, rollbacks, reverts and slips. Nothing that was
+// accepted is refused, a slip is refused if a record confirms it, and the indexes end right.
 func TestRandomReleases(t *testing.T) {
 	testsize.Slow(t)
 	for i := range testsize.Pick(2, 10, 100) {

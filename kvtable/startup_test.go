@@ -163,7 +163,8 @@ func TestTheNextTryMayChangeTheFunctionOfANewIndex(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		ctx, calls := t.Context(), 0
 		must(t, put(t, n, New("users", userID), manyUsers(2*firstRecords)...))
-		must(t, put(t, n, New("users", userID), user{ID: "zoe", Email: "1@x", Tags: []string{"gone"}}))
+		must(t, put(t, n, New("users", userID),
+			user{ID: "zoe", Email: "1@x", Tags: []string{"gone"}}))
 		try := func(executable, without string) error {
 			runAs(n, executable)
 			users := New("users", userID)

@@ -12,7 +12,8 @@ import (
 )
 
 // This file decides whether a declaration fits the stored records. One that differs from those that
-// were accepted raises a suspicion, and Prepare then reads all records. Only a record refuses a start.
+// were accepted raises a suspicion, and Prepare then reads all records. Only a record refuses a
+// start.
 
 // firstRecords is how many records each Prepare reads.
 const firstRecords = 100
@@ -242,7 +243,8 @@ func (s *suspicion) misread(rec *record, e jsonvalue.Evidence) error {
 	if e.Lacks == "" {
 		return fmt.Errorf("%w: record %q of table %q holds something in the field %q, which this "+
 			"program changes between bytes and text, and so would read as another value; raise "+
-			"Options.Version, and convert it with Options.Upgrade", ErrSchema, rec.ID, s.name, e.Holds)
+			"Options.Version, and convert it with Options.Upgrade",
+			ErrSchema, rec.ID, s.name, e.Holds)
 	}
 	return fmt.Errorf("%w: record %q of table %q holds something in the field %q, which this "+
 		"program drops, and lacks %q, which it adds and would read as zero; if that is a renaming, "+

@@ -43,7 +43,7 @@ func (s *startup) noteTrials(_ *kv.Tx, all *notes) {
 	r.Trials = union(r.Trials, s.trials...)
 }
 
-// endTrials makes permanent what the program declares. It fails if others have taken some of it back.
+// endTrials makes permanent what the program declares. It fails if others have taken some back.
 func (s *startup) endTrials(all *notes) error {
 	r := &all.roster
 	for _, name := range s.trials {

@@ -211,17 +211,18 @@ func doPaced(ctx context.Context, all []dueWork) {
 
 // startExpiry waits for no check, because records may expire meanwhile.
 func (u *upkeep) startExpiry(s *startup) {
-	if !u.swapExpiring(s.name, true) {
-		s.n.Go(func(ctx context.Context) {
-			defer u.swapExpiring(s.name, false)
-			withLease(ctx, s.n, s.keys.Expirer(), func() []byte { return nil }, func() {
-				if _, err := s.applyExpires(ctx, s.n, unfelt, false); err != nil && ctx.Err() == nil {
-					hook.NodeOf(s.n).Logger().Warn("Options.Expires has not reached all stored records",
-						"table", s.name, "error", err)
-				}
-			})
-		})
+	if u.swapExpiring(s.name, true) {
+		return
 	}
+	s.n.Go(func(ctx context.Context) {
+		defer u.swapExpiring(s.name, false)
+		withLease(ctx, s.n, s.keys.Expirer(), func() []byte { return nil }, func() {
+			if _, err := s.applyExpires(ctx, s.n, unfelt, false); err != nil && ctx.Err() == nil {
+				hook.NodeOf(s.n).Logger().Warn("Options.Expires has not reached all stored records",
+					"table", s.name, "error", err)
+			}
+		})
+	})
 }
 
 func (u *upkeep) swapExpiring(table string, to bool) (was bool) {

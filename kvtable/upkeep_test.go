@@ -40,7 +40,7 @@ func runAs(n *kv.Node, executable string) {
 	upkeepOf(n).hash, upkeepOf(n).processName = executable, rand.Text()
 }
 
-// isReal is false for all made-up values. What a function does only if it holds, no fingerprint shows.
+// isReal is false for all made-up values. So no fingerprint shows what depends on it.
 func isReal(u user) bool { return strings.HasSuffix(u.Email, "@x") }
 
 // declare returns a program that folds real addresses if its name begins with "lower".
@@ -446,7 +446,8 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 			s.Errorf("got %d writes a second beside the checks, and %d without", got, alone)
 		}
 		s.await("all checks", func() bool {
-			return !notesOf(s, s.group.Node(0), tables[15].core).checks.Builds[0].Checked.Ended.IsZero()
+			list := notesOf(s, s.group.Node(0), tables[15].core).checks
+			return !list.Builds[0].Checked.Ended.IsZero()
 		})
 	})
 }

@@ -23,7 +23,7 @@ func typeOf(text string) Type {
 }
 
 func TestHistory(t *testing.T) {
-	// ! stands before a type whose doubts a value confirms, and ? before one whose doubts are cleared.
+	// ! stands before a type whose doubts a value confirms, and ? if they are cleared.
 	for _, starts := range []string{
 		"a !b !A ab !ac b a",
 		"a ab a ac ab",          // a rollback, and then another field

@@ -69,7 +69,7 @@ type stored struct {
 type lineage []release
 
 // mayBeRenamed returns the fields of a release whose renaming shows. It does not if another type
-// lacks the field and is as near, because the new name may then be a field that is added to that one.
+// lacks the field and is as near, because the new name may be a field that is added to that one.
 func (l lineage) mayBeRenamed(r release) (fields fieldSet) {
 	for field := fieldSet(1); field&allFields != 0; field <<= 1 {
 		shared := func(r release) int { return bits.OnesCount8(uint8(r.fields &^ field)) }
