@@ -19,7 +19,8 @@ import (
 // that the query selects. Records go before those that they refer to, so nothing dangles if it
 // stops half-way. It stops at a record that is protected, before it has deleted any of its cascade.
 // Records that refer to each other in a ring must fit into one transaction. It fails with
-// kv.ErrTooLarge if they do not, and may do so for a cascade of over 1,000 levels.
+// kv.ErrTooLarge if they do not, and may do so for a cascade of over 1,000 levels. It fails with
+// kv.ErrInvalid if a detach of ReferAll would move a record into the query.
 //
 // A query that has no Prefix, bound or StartsWith would delete everything, and fails with
 // kv.ErrInvalid. To delete a range of one tenant, give Prefix with Since or Until.

@@ -195,7 +195,11 @@ func (c *cascade) restrict(l *link, children span) error {
 		} else if len(outsiders) == want {
 			return c.tooLarge()
 		}
-		outsiders, parents = append(outsiders, h.record), append(parents, Key{parent})
+		s, err := t.readSchema(c.tx, t.keys.Record(h.ID))
+		if err != nil {
+			return err
+		}
+		outsiders, parents = append(outsiders, t.slim(s, h.record)), append(parents, Key{parent})
 	}
 	if outsiders == nil {
 		return nil
@@ -252,10 +256,10 @@ func (c *cascade) add(t *table, rec *record) error {
 	} else if part.has[rec.ID] {
 		return nil
 	}
-	if c.roots == nil || c.roots.table.name != t.name { // only a query may need the value
-		rec = &record{ID: rec.ID, Indexed: rec.Indexed}
+	if c.roots != nil && c.roots.table.name == t.name { // only a query may need the value
+		return c.addTo(part, t.slim(part.schema, rec))
 	}
-	return c.addTo(part, rec)
+	return c.addTo(part, &record{ID: rec.ID, Indexed: rec.Indexed})
 }
 
 func (c *cascade) addTo(part *cascadePart, rec *record) error {

@@ -3,6 +3,7 @@ package kvtable
 import (
 	"context"
 	"errors"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -267,4 +268,92 @@ func TestFullStoreDetachesAndKeepsTheLastNumber(t *testing.T) {
 	if last := countKeys(t, n, "kvtable/numbers/r/"); last != 1 {
 		t.Errorf("got %d last numbers, want 1", last)
 	}
+}
+
+// An earlier release still has Options.Expires for the parents.
+func TestARecordWithChildrenGetsNoExpiry(t *testing.T) {
+	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
+		d, ctx := newDesk(t, n, partitioned).prepared(), t.Context()
+		d.fill("red", 1, 3, 2)
+		end := time.Now().Add(time.Hour)
+		old := New("tickets", deskRow.id, Options[deskRow]{Partitioned: partitioned,
+			Expires: func(deskRow) time.Time { return end }})
+		ticket := func(no int64) deskRow { return deskRow{Org: "red", No: no} }
+		is(t, put(t, n, old, ticket(0)), ErrSchema)
+		is(t, second(old.Load(ctx, n, numberedRows(1, ticket), Replace())), ErrSchema)
+		must(t, put(t, n, old, ticket(2), ticket(3))) // nothing refers to these
+		must(t, d.comments.DropReference(ctx, n, "ticket"))
+		must(t, put(t, n, old, ticket(1)))
+		time.Sleep(time.Hour + time.Minute)
+		d.has("red", 1, 1, 1, 2, 0)
+	})
+}
+
+func TestDeleteAllDeletesNothingThatItHasDetached(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		d := plainDesk(t, n, true)
+		ReferAll(d.comments, "parent", d.comments, func(r deskRow) []Key { return []Key{r.parent()} },
+			func(r *deskRow, _ Key) { r.Parent = nil })
+		tops := d.comments.Index("top", func(r deskRow) Key { return K(r.Org, r.Parent == nil) })
+		d.prepared().load(d.comments, 300, func(no int64) deskRow { return deskRow{Org: "red", No: no} })
+		must(t, put(t, n, d.comments, deskRow{Org: "red", No: 300, Parent: new(int64(0))}))
+		is(t, second(tops.DeleteAll(t.Context(), n, Query{Prefix: K("red", true)})), kv.ErrInvalid)
+		d.has("red", 0, 0, 0, 301, 0)
+
+		// This query has selected the child before it is detached.
+		must(t, second(tops.DeleteAll(t.Context(), n, Query{Prefix: K("red"), Reverse: true})))
+	})
+}
+
+func TestACascadeKeepsNoValuesOfChildren(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		d := plainDesk(t, n, true)
+		Refer(d.comments, "parent", d.comments, deskRow.parent, Restrict)
+		d.prepared().load(d.comments, 10, func(no int64) deskRow {
+			return deskRow{Org: "red", No: no, Parent: new(int64(0))}
+		})
+		table := d.comments.core
+		all := newRoots(table, table, func(schema, span, *record) bool { return true }, span{})
+		all.vetted = &all.whole
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			first, s, err := table.readToWrite(tx, K("red", 0), new(record))
+			c := newCascade(tx, all)
+			must(t, errors.Join(err, c.begin(table, s, []*record{first}), c.gather()))
+			children := c.parts[0].records[1:]
+			hasValue := func(rec *record) bool { return rec.Data != nil }
+			if len(children) != 9 || slices.ContainsFunc(children, hasValue) {
+				t.Errorf("got %d children, want 9 without values", len(children))
+			}
+			return nil
+		}))
+	})
+}
+
+func TestTheCountOfOrphansKeepsNoValuesOfParents(t *testing.T) {
+	testsize.Slow(t)
+	watched(t, func(t *testing.T, n *kv.Node) {
+		const count, size = 6 * readAtOnce, 64 << 10
+		d, text := plainDesk(t, n, true), strings.Repeat("x", size)
+		Refer(d.comments, "ticket", d.tickets, deskRow.parent, Restrict)
+		d.prepared().load(d.tickets, count, func(no int64) deskRow {
+			return deskRow{Org: "red", No: no, Text: text}
+		})
+		d.load(d.comments, count, func(no int64) deskRow {
+			return deskRow{Org: "red", No: no, Parent: &no}
+		})
+		var heaps []uint64
+		ctx := stopAfter(t, "GetMany", func() bool {
+			var m runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&m)
+			heaps = append(heaps, m.HeapAlloc)
+			return false
+		})
+		found, err := d.comments.core.findOrphans(ctx, n, fullSpeed)
+		if must(t, err); found.Count != 0 || len(heaps) < 6 {
+			t.Fatalf("got %d orphans with %d requests", found.Count, len(heaps))
+		} else if last := heaps[len(heaps)-1]; last > heaps[0]+count*size/2 {
+			t.Errorf("the heap has grown with each request: %v", heaps)
+		}
+	})
 }

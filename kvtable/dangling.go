@@ -119,7 +119,7 @@ func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []Key, _ e
 				children[Key{id}] = append(children[Key{id}], i)
 			}
 		}
-		parents, err := ref.to.readExisting(r, slices.Collect(maps.Keys(children)))
+		parents, err := ref.to.readSlim(r, slices.Collect(maps.Keys(children)))
 		if err != nil {
 			return nil, err
 		}

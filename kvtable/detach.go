@@ -63,6 +63,12 @@ func (c *cascade) detach(t *table, old *record, goes func(recordID) bool) error 
 		return err
 	}
 	t.search.makeRoom(s, &next)
+	if r := c.roots; r != nil && r.table.name == t.name &&
+		r.matches(s, r.whole, &next) && !r.matches(s, r.whole, old) {
+		return fmt.Errorf("%w: detach would move a record of %s into the query of DeleteAll, which "+
+			"would then delete it too; list the records first, and delete them by their IDs",
+			kv.ErrInvalid, t.title())
+	}
 	c.updates = append(c.updates, update{t, old, &next})
 	// The keys of both are an upper bound for those that change.
 	oldWrites, oldBytes := old.CostOfDeletion(s)

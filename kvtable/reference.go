@@ -39,8 +39,9 @@ type reference struct {
 // until Prepare of from has built the index.
 //
 // Prepare of from stores the reference. From then on, a program that does not declare it, and
-// kvctl, refuse to delete a record that has children. DropReference and DropIndex end that. Check
-// counts the records that refer to nothing all the same, and they can still be edited.
+// kvctl, refuse to delete a record that has children. Nor can such a program give it an expiry.
+// DropReference and DropIndex end that. Check counts the records that refer to nothing all the
+// same, and they can still be edited.
 //
 // Refer panics as Table.Index does. It also panics if to has Options.Expires, because records
 // expire without a transaction, and beyond 120 references to one table.
@@ -112,9 +113,48 @@ func (t *table) readExisting(r kv.Reader, ids []Key) ([]*record, error) {
 	return slices.DeleteFunc(records, func(rec *record) bool { return rec == nil }), err
 }
 
+// readSlim is readExisting for any number of records, of which the caller needs only the keys.
+func (t *table) readSlim(r kv.Reader, ids []Key) (all []*record, _ error) {
+	for some := range slices.Chunk(ids, readAtOnce) {
+		records, err := t.readExisting(r, some)
+		if err != nil {
+			return nil, err
+		} else if len(records) == 0 {
+			continue
+		}
+		s, err := t.readSchema(r, t.keys.Record(records[0].ID))
+		if err != nil {
+			return nil, err
+		}
+		for _, rec := range records {
+			all = append(all, t.slim(s, rec))
+		}
+	}
+	return all, nil
+}
+
+// slim returns a copy of a record that has the value only if presentKeys or parentsOf may need
+// that. Thousands of whole records could take gigabytes.
+func (t *table) slim(s schema, rec *record) *record {
+	isUnlisted := func(ref *reference) bool {
+		stored := s.Named(ref.name)
+		return !stored.Kept() || rec.In(stored.Number) == nil
+	}
+	slim := *rec
+	if !rec.Indexed.Marked() && !slices.ContainsFunc(t.refers, isUnlisted) {
+		slim.Data = nil
+	}
+	return &slim
+}
+
 // checkParents reads the records to which a value refers anew. So of this transaction and one that
-// deletes such a record, one runs again.
+// deletes such a record, one runs again. A record that is a parent itself may not expire sooner.
 func (t *table) checkParents(tx *kv.Tx, s schema, old *record, d draft) error {
+	if s.Referrers != nil && old != nil && isLater(old.Expires, d.expires) {
+		if err := t.checkChildless(tx, s, d.id); err != nil {
+			return err
+		}
+	}
 	for _, ref := range t.refers {
 		keys := d.keys[ref.place]
 		if len(keys) == 0 {
@@ -132,6 +172,28 @@ func (t *table) checkParents(tx *kv.Tx, s schema, old *record, d draft) error {
 				continue
 			} else if err := ref.checkParent(tx, d.id, Key{key}); err != nil {
 				return err
+			}
+		}
+	}
+	return nil
+}
+
+// checkChildless refuses an expiry for a record that others refer to. A release from before the
+// reference may still have Options.Expires. If its write just kept the record, nothing would give
+// that an expiry once the children or the reference are gone.
+func (t *table) checkChildless(tx *kv.Tx, s schema, id Key) error {
+	links, err := t.linksIn(tx, s, id.text)
+	if err != nil {
+		return err
+	}
+	for _, l := range links {
+		for h, err := range l.walk(tx, l.childrenOf([]Key{id}), 1) {
+			if err != nil {
+				return err
+			} else if l.child.name != t.name || h.ID != id.text {
+				return fmt.Errorf("%w: record %.200s of %s cannot get an expiry, because a record of "+
+					"%s refers to it by %q; remove Options.Expires, or end the reference with "+
+					"DropReference", ErrSchema, id.quoted(), t.title(), l.child.title(), l.name)
 			}
 		}
 	}

@@ -128,7 +128,7 @@ func (a *ancestry) climb(g generation) (parents []generation, _ error) {
 		for _, rec := range g.records {
 			unread = a.relate(unread, ref, s, rec)
 		}
-		records, err := ref.to.readExisting(a.tx, unread)
+		records, err := ref.to.readSlim(a.tx, unread)
 		if err != nil {
 			return nil, err
 		} else if len(records) > 0 {
