@@ -56,6 +56,7 @@ func (cl *client) send(
 		return nil, unsent{err}
 	}
 	r.Header.Set(admin.Header, "1")
+	r.Header.Set(admin.LeftOutHeader, "1")
 	if cl.token != "" {
 		r.Header.Set("Authorization", "Bearer "+cl.token)
 	}

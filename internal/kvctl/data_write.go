@@ -320,5 +320,7 @@ func (d *deleteJob) inPasses(
 	}
 	c.complain("delete the referring records too, or delete through the service, which follows " +
 		"the cascade")
+	c.complain("records that refer to each other in a ring go only in one step; among many others, " +
+		"give the keys of each ring in a command of its own")
 	return exitLacking
 }

@@ -23,7 +23,8 @@ one of them selects if the backup has nothing of it.` + aboutTenants + `
 
 -tenant also brings back the missing records that refer with Cascade to a missing
 one of the tenant, whatever their IDs are. If such a record lies in another
-partition, kvctl only names it, and the exit status is 4.
+partition, or if its ID or a parent's is taken by a record that leads elsewhere,
+kvctl only names it, and the exit status is 4.
 
 Schedules of the tenant's lane that have ended since begin anew with their next
 period. With -table or a number they need a -prefix, as keys {TENANT}… always

@@ -36,8 +36,35 @@ type cascadePlan struct {
 
 	source  *offline.Selection // has records; nil if there is nothing to find
 	records admin.Query
+	// found has the records that lead to a missing parent in the backup, with their parents there.
+	found lineage
+
 	missing map[string]bool // the keys that are to be written
 	foreign []string        // those that are not, because they lie in another partition
+	// taken has the keys that hold records which no longer lead to a missing parent, as when another
+	// tenant has registered a login again. withheld has the missing records that lead to those.
+	taken, withheld []string
+}
+
+// lineage has the keys of some records, each with those of its parents by Cascade.
+type lineage map[string][]string
+
+// below returns some keys, with those of all records that lead to one of them.
+func (l lineage) below(keys []string) map[string]bool {
+	children := map[string][]string{}
+	for child, parents := range l {
+		for _, parent := range parents {
+			children[parent] = append(children[parent], child)
+		}
+	}
+	all := map[string]bool{}
+	for queue := slices.Clone(keys); len(queue) > 0; queue = queue[1:] {
+		if !all[queue[0]] {
+			all[queue[0]] = true
+			queue = append(queue, children[queue[0]]...)
+		}
+	}
+	return all
 }
 
 // loadCascade returns the queries that the first reading of the backup must answer for the plan.
@@ -98,15 +125,22 @@ func (r *rewindJob) planCascade(ctx context.Context, backup backupset.Set) error
 	if err := p.source.ReadBackup(ctx, backup); err != nil {
 		return err
 	}
-	keys, err := r.descendants(ctx)
-	if err != nil {
-		return err
-	} else if keys, err = r.lacking(ctx, keys); err != nil {
+	if err := r.findDescendants(ctx); err != nil {
 		return err
 	}
-	p.missing = map[string]bool{}
-	for _, key := range keys {
-		if r.isForeign([]byte(key)) {
+	live, err := r.liveLineage(ctx)
+	if err != nil {
+		return err
+	}
+	taken, barred := p.takenIn(live)
+	p.taken, p.missing = taken, map[string]bool{}
+	for _, key := range slices.Sorted(maps.Keys(p.found)) {
+		if _, exists := live[key]; exists {
+			continue
+		} else if barred[key] {
+			p.withheld = append(p.withheld, key)
+			continue
+		} else if r.isForeign([]byte(key)) {
 			p.foreign = append(p.foreign, key)
 			continue
 		}
@@ -149,42 +183,52 @@ func (r *rewindJob) tablesOutside(ctx context.Context) (tables []string, _ error
 	return tables, err
 }
 
-// descendants returns the keys of the records in the backup that are not selected, and lead to a
-// missing parent. A child may sort before its parent, so it reads until it finds no new parent.
-func (r *rewindJob) descendants(ctx context.Context) ([]string, error) {
-	p, found := &r.cascade, map[string]bool{}
+// findDescendants finds the records in the backup that are not selected, and lead to a missing
+// parent. A child may sort before its parent, so it reads until it finds no new parent.
+func (r *rewindJob) findDescendants(ctx context.Context) error {
+	p := &r.cascade
+	p.found = lineage{}
+	isParent := func(key string) bool { return p.parents[key] }
 	for again := true; again; {
 		again = false
 		if err := eachEntry(ctx, p.source, p.records, func(e admin.Entry) error {
-			if !found[string(e.Key)] && !r.selects(e.Key) && p.hasParentOf(e) {
-				found[string(e.Key)] = true
+			if p.found[string(e.Key)] != nil || r.selects(e.Key) {
+				return nil
+			}
+			if parents, _ := p.parentsOf(e); slices.ContainsFunc(parents, isParent) {
+				p.found[string(e.Key)] = parents
 				if !r.isForeign(e.Key) && p.noteParent(e.Key) {
 					again = true
 				}
 			}
 			return nil
 		}); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return slices.Sorted(maps.Keys(found)), nil
+	return nil
 }
 
-func (p *cascadePlan) hasParentOf(e admin.Entry) bool {
+// parentsOf returns the keys of the records to which one refers with Cascade. They may be outdated
+// if a program without the reference has written it.
+func (p *cascadePlan) parentsOf(e admin.Entry) (parents []string, outdated bool) {
 	table, _ := tableformat.Locate(e.Key)
 	rec, err := rawtable.Decode(e.Key, e.Value)
 	if err != nil {
-		return false
+		return nil, false
 	}
 	for _, in := range rec.Indexed {
 		for _, ref := range p.references {
-			isKnown := func(id string) bool { return p.parents[string(ref.parent.Record(id))] }
-			if ref.Is(table.Name(), e.Indexes[in.Number]) && slices.ContainsFunc(in.Keys, isKnown) {
-				return true
+			if !ref.Is(table.Name(), e.Indexes[in.Number]) {
+				continue
+			}
+			outdated = outdated || in.Marked
+			for _, id := range in.Keys {
+				parents = append(parents, string(ref.parent.Record(id)))
 			}
 		}
 	}
-	return false
+	return parents, outdated
 }
 
 // isForeign reports whether a record lies in the partition of another tenant.
@@ -194,28 +238,70 @@ func (r *rewindJob) isForeign(key []byte) bool {
 	return table.Partitioned && tenant == nil
 }
 
-// lacking returns those of some keys that hold nothing in the cluster.
-func (r *rewindJob) lacking(ctx context.Context, keys []string) (lacking []string, _ error) {
-	for some := range slices.Chunk(keys, keysAtOnce) {
-		q := admin.Query{KeysOnly: true}
+// liveLineage returns those of the found records that the cluster has, with the parents that they
+// are known to have there.
+func (r *rewindJob) liveLineage(ctx context.Context) (lineage, error) {
+	p, live := &r.cascade, lineage{}
+	note := func(page admin.Page) error {
+		for _, e := range page.List {
+			if p.found[string(e.Key)] == nil { // its ID only begins like one of them
+				continue
+			}
+			parents, outdated := p.parentsOf(e)
+			if outdated {
+				parents = nil
+			}
+			live[string(e.Key)] = parents
+		}
+		return nil
+	}
+	for some := range slices.Chunk(slices.Sorted(maps.Keys(p.found)), keysAtOnce) {
+		q := admin.Query{Export: true} // for the names of the indexes
 		for _, key := range some {
 			q.Prefixes = append(q.Prefixes, []byte(key))
 		}
-		entries, err := r.client.readAll(ctx, r.console, q)
-		if err != nil {
+		if err := r.client.persist(ctx, r.console, func(func()) error {
+			return r.client.pages(ctx, "read", q, note)
+		}); err != nil {
 			return nil, err
 		}
-		exists := map[string]bool{}
-		for _, e := range entries {
-			exists[string(e.Key)] = true
-		}
-		for _, key := range some {
-			if !exists[key] {
-				lacking = append(lacking, key)
-			}
+	}
+	return live, nil
+}
+
+// takenIn returns the live records that do not lead to a missing one of the tenant. The others may
+// be from a rewind that has broken off. barred also has all records that lead to a taken one, even
+// if they lead to the tenant too: they would fall to the new holder of the ID.
+func (p *cascadePlan) takenIn(live lineage) (taken []string, barred map[string]bool) {
+	if len(live) == 0 {
+		return nil, nil
+	}
+	after := maps.Clone(p.found)
+	maps.Copy(after, live)
+	own := slices.DeleteFunc(slices.Collect(maps.Keys(p.parents)),
+		func(key string) bool { return p.found[key] != nil })
+	reached := after.below(own)
+	taken = slices.DeleteFunc(slices.Sorted(maps.Keys(live)),
+		func(key string) bool { return reached[key] })
+	return taken, after.below(taken)
+}
+
+// recheckCascade leaves out what IDs that were taken since the plan now bar. The operator may have
+// thought for long.
+func (r *rewindJob) recheckCascade(ctx context.Context) error {
+	live, err := r.liveLineage(ctx)
+	if err != nil {
+		return err
+	}
+	_, barred := r.cascade.takenIn(live)
+	for _, key := range slices.Sorted(maps.Keys(barred)) {
+		if r.cascade.missing[key] {
+			delete(r.cascade.missing, key)
+			r.loader.LeaveOut([]byte(key), "its ID, or that of a record which it leads to, was "+
+				"taken after the plan")
 		}
 	}
-	return lacking, nil
+	return nil
 }
 
 // eachMissing calls f with the records that are to be written.
@@ -245,6 +331,22 @@ func eachEntry(
 	})
 }
 
+// describeTaken names the records that only the operator can tell to be the tenant's.
+func (r *rewindJob) describeTaken() (text []string) {
+	list := func(keys []string, format string) {
+		if len(keys) > 0 {
+			text = append(text, fmt.Sprintf(format, len(keys)),
+				"  "+r.prefixFlags(keys[:min(len(keys), maxNamed)]))
+		}
+	}
+	list(r.cascade.taken, "Records that led to the tenant's with Cascade, and stay as they are "+
+		"because they now lead elsewhere: %d. Their IDs may be another tenant's by now. To overwrite "+
+		"the first ones all the same, add:")
+	list(r.cascade.withheld, "Missing records that lead to those, and so do not come back: %d. To "+
+		"bring back the first ones all the same, add:")
+	return text
+}
+
 // describeForeign names the records that only the operator can select.
 func (r *rewindJob) describeForeign() []string {
 	keys := r.cascade.foreign
@@ -259,8 +361,8 @@ func (r *rewindJob) describeForeign() []string {
 	return []string{fmt.Sprintf("Missing records that refer to the tenant's with Cascade, and "+
 		"do not come back because they lie in other partitions: %d, in %s. To bring back the "+
 		"first ones, add:", len(keys), strings.Join(slices.Compact(tables), ", ")),
-		"  " + r.prefixFlags(keys[:min(len(keys), maxForeignNamed)])}
+		"  " + r.prefixFlags(keys[:min(len(keys), maxNamed)])}
 }
 
-// maxForeignNamed keeps the flags short enough to paste.
-const maxForeignNamed = 20
+// maxNamed keeps the flags short enough to paste.
+const maxNamed = 20

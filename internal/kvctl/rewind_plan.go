@@ -176,7 +176,7 @@ func (r *rewindJob) describeRest() (text []string) {
 		text = append(text, "Schedules of the tenant's lane have ended since. If they are the "+
 			"tenant's, and shall begin anew, add:", "  "+r.prefixFlags(prefixes))
 	}
-	return append(text, r.describeForeign()...)
+	return slices.Concat(text, r.describeTaken(), r.describeForeign())
 }
 
 // prefixFlags returns flags that can be pasted into the same command line.

@@ -244,6 +244,9 @@ func (w *rewindWriter) deleteOnce(ctx context.Context) error {
 }
 
 func (w *rewindWriter) writeOlder(ctx context.Context) error {
+	if err := w.recheckCascade(ctx); err != nil {
+		return err
+	}
 	err := w.eachOlder(ctx, w.progress, func(e admin.Entry) error {
 		if w.batch.Add(e) {
 			return w.flush(ctx)
@@ -273,10 +276,29 @@ func (w *rewindWriter) retryRefused(ctx context.Context) (err error) {
 	return err
 }
 
-// flush writes the batch, and keeps what is refused.
+// flush writes the batch. The cascade overwrites nothing, because the flags do not select its keys,
+// and another tenant may take one at any moment.
 func (w *rewindWriter) flush(ctx context.Context) error {
+	var cascade, selected admin.Entries
+	for _, e := range w.batch.List {
+		if w.cascade.missing[string(e.Key)] {
+			cascade.Add(e)
+		} else {
+			selected.Add(e)
+		}
+	}
+	w.batch = cascade
+	if err := w.importBatch(ctx, false); err != nil {
+		return err
+	}
+	w.batch = selected
+	return w.importBatch(ctx, !w.onlyAdd)
+}
+
+// importBatch sends the batch, and keeps what is refused.
+func (w *rewindWriter) importBatch(ctx context.Context, overwrite bool) error {
 	sent := w.batch.List
-	o, err := w.send(ctx, admin.Write{Action: admin.Import, Records: true, Overwrite: !w.onlyAdd})
+	o, err := w.send(ctx, admin.Write{Action: admin.Import, Records: true, Overwrite: overwrite})
 	w.written, w.unindexed = w.written+o.Done+o.Same, w.unindexed+o.Unindexed
 	why := map[string]string{}
 	for _, left := range o.LeftOut {

@@ -1,9 +1,13 @@
 package kvctl
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hessonite/kv"
@@ -196,5 +200,107 @@ func TestStatusNamesALongText(t *testing.T) {
 		d.kvctl("status", 4, "1 record with too many words for its search words",
 			`"kvtable/tickets/r/{red#}!a2#"`, "Shorten the text",
 			"kvctl get -record 'kvtable/tickets/r/{red#}!a2#'")
+	})
+}
+
+// through leads kvctl to a server that shows each request to f first.
+func (d *desk) through(n *kv.Node, f func(*http.Request)) {
+	d.env["KVCTL_ADDR"] = ""
+	h := deskAdmin(n)
+	d.serve("proxy", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		f(r)
+		h.ServeHTTP(w, r)
+	}))
+}
+
+// withLostTenant runs f when the tenant red is deleted. The backup has its keys bob and eve, with a
+// use each, and a second use of bob that also refers to red itself.
+func withLostTenant(t *testing.T, f func(*desk, *kv.Node, forest)) {
+	testsize.Slow(t)
+	alone(t, func(d *desk, n *kv.Node) {
+		all := d.forest(n)
+		grants := kvtable.New("grants", func(v node) kvtable.Key { return kvtable.K(v.ID) })
+		kvtable.Refer(grants, "org", all.orgs, node.org, kvtable.Cascade)
+		kvtable.Refer(grants, "key", all.keys,
+			func(v node) kvtable.Key { return kvtable.K(v.Parent) }, kvtable.Cascade)
+		d.must(grants.Prepare(d.Context(), n))
+		d.plant(n, all.orgs, node{Org: "red"}, node{Org: "blue"})
+		d.plant(n, all.keys, node{Org: "red", ID: "bob"}, node{Org: "red", ID: "eve"})
+		d.plant(n, all.uses, node{ID: "u1", Parent: "bob"}, node{ID: "u2", Parent: "eve"})
+		d.plant(n, grants, node{"red", "g", "bob"})
+		d.kvctl("backup monday", 0)
+		_, err := all.orgs.DeleteAll(d.Context(), n, kvtable.Query{Prefix: kvtable.K("red")})
+		d.must(err)
+		f(d, n, all)
+	})
+}
+
+func TestRewindGivesNothingToTheNewHolderOfAnID(t *testing.T) {
+	const rewind, bob = "rewind -tenant red monday", "kvtable/keys/r/bob#"
+	newBob := node{Org: "blue", ID: "bob"}
+	isSpared := func(d *desk) {
+		d.kvctl("get -record "+bob, 0, "blue")
+		d.prints("scan -keys kvtable/a-uses/r/ kvtable/grants/r/", "kvtable/a-uses/r/u2#\n")
+	}
+	t.Run("before the plan", func(t *testing.T) {
+		withLostTenant(t, func(d *desk, n *kv.Node, f forest) {
+			d.plant(n, f.keys, newBob)
+			d.kvctl(rewind+" -yes", 4, "Written: 3", bob, "kvtable/a-uses/r/u1#")
+			isSpared(d)
+		})
+	})
+	t.Run("at the prompt", func(t *testing.T) {
+		withLostTenant(t, func(d *desk, n *kv.Node, f forest) {
+			takes := meanwhile(func() { d.plant(n, f.keys, newBob) })
+			d.typing(io.MultiReader(takes, strings.NewReader("yes\n")), rewind, 4, "Left out: 3")
+			isSpared(d)
+		})
+	})
+	t.Run("at the write", func(t *testing.T) {
+		withLostTenant(t, func(d *desk, n *kv.Node, f forest) {
+			var once sync.Once
+			d.through(n, func(r *http.Request) {
+				body, _ := io.ReadAll(r.Body)
+				r.Body = io.NopCloser(bytes.NewReader(body))
+				if bytes.Contains(body, []byte(`"import"`)) && bytes.Contains(body, []byte(`"records"`)) {
+					once.Do(func() { d.plant(n, f.keys, newBob) })
+				}
+			})
+			d.kvctl(rewind+" -yes", 4, "Left out: 1")
+			d.kvctl("get -record "+bob, 0, "blue")
+		})
+	})
+}
+
+func TestRewindFollowsWhatAnEarlierRunHasBroughtBack(t *testing.T) {
+	withLostTenant(t, func(d *desk, _ *kv.Node, _ forest) {
+		d.kvctl("rewind -yes -table keys monday", 0)
+		d.kvctl("rewind -yes -tenant red monday", 0, "Written: 4")
+	})
+}
+
+// The kvctl of v0.7 does not look for records that a deletion has left out.
+func TestAnEarlierKvctlLearnsOfARefusedDeletion(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		f := d.forest(n)
+		d.plant(n, f.orgs, node{Org: "red"}, node{Org: "blue"})
+		d.plant(n, f.keys, node{Org: "red", ID: "k"})
+		d.through(n, func(r *http.Request) { r.Header.Del("Hessonite-Reads-Left-Out") })
+		d.kvctl("delete -record kvtable/orgs/r/{red#}", 1, "table keys refer")
+		d.prints("delete -record kvtable/orgs/r/{blue#}", "1\n")
+	})
+}
+
+func TestDeleteSaysWhatToDoAboutRings(t *testing.T) {
+	testsize.Slow(t)
+	alone(t, func(d *desk, n *kv.Node) {
+		f := d.forest(n)
+		d.plant(n, f.orgs, node{Org: "red"})
+		for i := range 300 {
+			a, b := fmt.Sprint("a", i), fmt.Sprint("b", i)
+			d.plant(n, f.folders, node{"red", a, a}, node{"red", b, a}, node{"red", a, b})
+		}
+		d.kvctl("delete -yes -record -prefix kvtable/tree/r/", 4, "in a ring", "command of its own")
+		d.prints("delete -record kvtable/tree/r/{red#}a0# kvtable/tree/r/{red#}b0#", "2\n")
 	})
 }
