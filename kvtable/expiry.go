@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/jsonvalue"
 )
 
 // This file gives stored records the expiries that Options.Expires returns for them.
@@ -33,6 +34,25 @@ func (t *table) expiryOf(v any) time.Time { return t.options.Expires(v).Truncate
 
 // isLater compares two expiries, of which zero means never.
 func isLater(a, b time.Time) bool { return !b.IsZero() && (a.IsZero() || a.After(b)) }
+
+// isPlausible is false for an expiry that derives from a time which was never set, and so lies
+// shortly after the year 1 or 1970.
+func isPlausible(expiry time.Time) bool { return expiry.Year() >= 1990 }
+
+// reachesRecords reports whether the Expires with a fingerprint is applied to stored records.
+func reachesRecords(expires string) bool { return expires != "" && expires != roundedClock }
+
+// steadyExpires returns the fingerprint of Options.Expires, or "" if that is not to be applied. One
+// that has changed since the start reads a clock, and each pass would put all expiries off.
+func (t *table) steadyExpires(ctx context.Context, n *kv.Node) (string, error) {
+	expires, err := t.expiresFingerprint(ctx)
+	own, _ := upkeepOf(n).entries(t.name)
+	isSame := func(p rosterEntry) bool { return p.Expires == expires }
+	if !reachesRecords(expires) || (len(own) > 0 && !slices.ContainsFunc(own, isSame)) {
+		return "", err
+	}
+	return expires, nil
+}
 
 // noteDepartures is told of the programs that have left the roster.
 func (all *notes) noteDepartures(gone []rosterEntry) {
@@ -68,7 +88,7 @@ func (all *notes) passName(expires string) string {
 
 // isExpiryDue reports whether the records wait for the Expires with a fingerprint.
 func (all *notes) isExpiryDue(expires string) bool {
-	return expires != "" &&
+	return reachesRecords(expires) &&
 		(all.mayShorten(expires) || !slices.Contains(all.roster.Applied, all.passName(expires)))
 }
 
@@ -78,6 +98,8 @@ type expiryPass struct {
 	n       *kv.Node
 	expires string // the fingerprint
 	shorten bool
+	late    []string // the paths of the fields that an earlier type of the table lacks
+	spared  int      // records that are not shortened, because the function lacks their data
 
 	value   any
 	wanted  map[string]time.Time // by ID, for the records of a page that are to change
@@ -92,7 +114,7 @@ func (t *table) applyExpires(
 	ctx context.Context, n *kv.Node, pace pace, isNeeded bool,
 ) (changed int, err error) {
 	p := &expiryPass{table: t, n: n, value: t.newValue(), wanted: map[string]time.Time{}}
-	if p.expires, err = t.expiresFingerprint(ctx); err != nil || p.expires == "" {
+	if p.expires, err = t.steadyExpires(ctx, n); err != nil || p.expires == "" {
 		return 0, err
 	}
 	var before *notes
@@ -102,7 +124,7 @@ func (t *table) applyExpires(
 	}); err != nil || (!isNeeded && !before.isExpiryDue(p.expires)) {
 		return 0, err
 	}
-	p.shorten = before.mayShorten(p.expires)
+	p.shorten, p.late = before.mayShorten(p.expires), t.lateFields()
 	err = p.run(ctx, pace)
 	p.log()
 	if err == nil || isFinal(err) { // the latter would only fail again
@@ -157,10 +179,36 @@ func (p *expiryPass) next(has, want, now time.Time) time.Time {
 }
 
 func (p *expiryPass) consider(rec *record) error {
-	if want, ok := p.want(rec); ok && !p.next(rec.Expires, want, p.n.Now()).Equal(rec.Expires) {
+	want, ok := p.want(rec)
+	switch {
+	case !ok || p.next(rec.Expires, want, p.n.Now()).Equal(rec.Expires):
+	case !isLater(want, rec.Expires) && (!isPlausible(want) || p.needsAbsentField(rec, want)):
+		p.spared++
+	default:
 		p.wanted[rec.ID] = want
 	}
 	return nil
+}
+
+// needsAbsentField reports whether a record's expiry depends on a field that has come after the
+// record was written. Its zero is then no reason to delete anything.
+func (p *expiryPass) needsAbsentField(rec *record, want time.Time) (needs bool) {
+	isConverted := rec.Version < p.options.Version && p.options.Upgrade != nil
+	if p.options.Codec != nil || isConverted {
+		return false
+	}
+	absent := p.jsonTypes.MayLack(p.valueType, rec.Data, p.late)
+	defer func() { needs = recover() != nil || needs }()
+	for variant := 1; len(absent) > 0 && variant < jsonvalue.Variants; variant++ {
+		if p.decodeInto(p.value, rec) != nil {
+			return true
+		}
+		jsonvalue.MakeUpAt(p.value, absent, variant)
+		if !p.expiryOf(p.value).Equal(want) {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *expiryPass) changeWanted(ctx context.Context) error {
@@ -231,5 +279,9 @@ func (p *expiryPass) log() {
 		log.Warn("stored records expire earlier, as a new Options.Expires says; if that is a slip, "+
 			"deploy a function that keeps them within the grace",
 			"records", count, "grace", expiryGrace)
+	}
+	if p.spared > 0 {
+		log.Warn("stored records keep their expiries until their next write, because a new "+
+			"Options.Expires reads a field that they lack", "records", p.spared)
 	}
 }

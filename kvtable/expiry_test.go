@@ -3,6 +3,7 @@ package kvtable
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"testing"
 	"time"
 
@@ -29,15 +30,17 @@ func withRetention(t *testing.T, f func(*retention)) {
 // zero time, and -1 no function.
 func (r *retention) keep(node int, d time.Duration) *Table[user] {
 	var o Options[user]
-	if d >= 0 {
-		o.Expires = func(user) (end time.Time) {
-			if d > 0 {
-				end = r.began.Add(d)
-			}
-			return end
-		}
+	if d > 0 {
+		o.Expires = until(r.began.Add(d))
+	} else if d == 0 {
+		o.Expires = func(user) time.Time { return time.Time{} }
 	}
 	return r.deployWith(node, o)
+}
+
+// until keeps users without tags until some time. A constant would count as a rounded clock.
+func until(end time.Time) func(user) time.Time {
+	return func(u user) time.Time { return end.AddDate(20*len(u.Tags), 0, 0) }
 }
 
 func (r *retention) deployWith(node int, o Options[user]) *Table[user] {
@@ -97,8 +100,7 @@ func TestRecordsOutlastALongRollback(t *testing.T) {
 		began := n.Now()
 		var users *Table[user]
 		for i, keep := range []time.Duration{time.Hour, aYear, time.Hour} {
-			users = New("users", userID,
-				Options[user]{Expires: func(user) time.Time { return began.Add(keep) }})
+			users = New("users", userID, Options[user]{Expires: until(began.Add(keep))})
 			must(t, users.Prepare(t.Context(), n))
 			must(t, put(t, n, users, user{ID: fmt.Sprint(i)}))
 			time.Sleep(time.Minute)
@@ -201,6 +203,122 @@ func TestAnExpiresThatReadsTheClockChangesNoRecord(t *testing.T) {
 			r.expiresAfter(2 * aDay)
 		}
 	})
+}
+
+// expiryIn returns when the record "a" of a table expires, after two looks.
+func expiryIn(t *testing.T, n *kv.Node, of *table) time.Time {
+	t.Helper()
+	time.Sleep(2 * lookEvery)
+	it, err := n.Reader(t.Context()).Lookup(of.keys.Record("a#"))
+	must(t, err)
+	return it.ExpiresAt
+}
+
+func TestAnExpiresThatRoundsTheClockChangesNoRecord(t *testing.T) {
+	for _, c := range []struct {
+		unit  time.Duration
+		years int // by which made-up values differ, which hides the clock
+	}{{time.Second, 0}, {time.Minute, 0}, {time.Second, 20}} {
+		bubble(t, func(t *testing.T, n *kv.Node) {
+			users := New("users", userID, Options[user]{Expires: func(u user) time.Time {
+				return time.Now().Add(time.Hour).AddDate(c.years*len(u.Tags), 0, 0).Truncate(c.unit)
+			}})
+			want := users.core.expiryOf(&user{})
+			must(t, put(t, n, users, user{ID: "a"}))
+			time.Sleep(time.Minute)
+			must(t, users.Prepare(t.Context(), n))
+			time.Sleep(time.Second)
+			_, err := users.Check(t.Context(), n)
+			must(t, err)
+			if got := expiryIn(t, n, users.core); !got.Equal(want) {
+				t.Errorf("%v: the record expires at %v, want %v", c, got, want)
+			}
+		})
+	}
+}
+
+func TestAnExecutableThatHasRunBeforeShortensNothing(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		began := n.Now().Truncate(time.Second)
+		var users *Table[user]
+		for i, keep := range []time.Duration{2 * aDay, aYear, 3 * aDay} {
+			runAs(n, fmt.Sprint(i%2))
+			users = New("users", userID, Options[user]{Expires: until(began.Add(keep))})
+			must(t, users.Prepare(t.Context(), n))
+			if i == 1 {
+				must(t, put(t, n, users, user{ID: "a"}))
+			}
+		}
+		if got := expiryIn(t, n, users.core).Sub(began); got != aYear {
+			t.Errorf("the record is kept for %v after a rollback", got)
+		}
+	})
+}
+
+func TestAToolThatStartsFirstMakesNoExpiresNew(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		began := n.Now().Truncate(time.Second)
+		keeping := func(d time.Duration) *Table[user] {
+			return New("users", userID, Options[user]{Expires: until(began.Add(d))})
+		}
+		must(t, put(t, n, keeping(aYear), user{ID: "a"})) // as under v0.7
+		service := keeping(2 * aDay)
+		for i, users := range []*Table[user]{New("users", userID), service} {
+			runAs(n, fmt.Sprint(i))
+			must(t, users.Prepare(t.Context(), n))
+		}
+		if got := expiryIn(t, n, service.core).Sub(began); got != aYear {
+			t.Errorf("the record is kept for %v", got)
+		}
+	})
+}
+
+func TestARecordIsNotShortenedByAFieldThatItLacks(t *testing.T) {
+	type limits struct {
+		TTL  time.Duration `json:",omitempty"`
+		Hold bool          `json:",omitempty"`
+	}
+	base := columns{"At": time.Time{}, "Seen": time.Time{}, "Limits": struct {
+		Hold bool `json:",omitempty"`
+	}{}}
+	field := func(v any, name string) any {
+		return reflect.ValueOf(v).Elem().FieldByName(name).Interface()
+	}
+	after := func(v any, name string, d time.Duration) time.Time {
+		return field(v, name).(time.Time).Add(d)
+	}
+	for name, c := range map[string]struct {
+		columns
+		expires func(v any) time.Time
+		want    time.Duration
+	}{
+		"a time that is not set": {base,
+			func(v any) time.Time { return after(v, "Seen", 30*aDay) }, aYear},
+		"a new duration": {base.with("TTL", aDay),
+			func(v any) time.Time { return after(v, "At", field(v, "TTL").(time.Duration)) }, aYear},
+		"a new duration that is omitted": {base.with("Limits", limits{}),
+			func(v any) time.Time { return after(v, "At", field(v, "Limits").(limits).TTL) }, aYear},
+		"other new fields": {base.with("Limits", limits{}).with("Note", ""), func(v any) time.Time {
+			if field(v, "Limits").(limits).Hold {
+				return time.Time{}
+			}
+			return after(v, "At", 30*aDay)
+		}, 30 * aDay},
+	} {
+		bubble(t, func(t *testing.T, n *kv.Node) {
+			began := n.Now().UTC().Truncate(time.Second)
+			old := base.declare(
+				Options[any]{Expires: func(v any) time.Time { return after(v, "At", aYear) }})
+			runAs(n, "old")
+			must(t, old.prepare(t.Context(), n))
+			putText(t, n, old, fmt.Sprintf(`{"ID":"a","At":%q}`, began.Format(time.RFC3339)))
+			runAs(n, "new")
+			must(t, c.declare(Options[any]{Expires: c.expires}).prepare(t.Context(), n))
+			if got := expiryIn(t, n, old).Sub(began); got != c.want {
+				t.Errorf("%s: the record is kept for %v, want %v", name, got, c.want)
+			}
+		})
+	}
 }
 
 func TestNothingIsShortenedBesideV07(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime/debug"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv/internal/jsonvalue"
 )
@@ -63,13 +64,24 @@ func (t *table) resultsOf(f func(v any) string) []string {
 	return results
 }
 
+// keysFingerprint returns "" under Options.MixedKeys, whose functions get only real values.
+func (t *table) keysFingerprint(f func(v any) string) string {
+	if t.options.MixedKeys {
+		return ""
+	}
+	return hashOf(t.resultsOf(f)...)
+}
+
 func (t *table) idFingerprint() string {
-	return hashOf(t.resultsOf(func(v any) string { return t.id(v).text })...)
+	return t.keysFingerprint(func(v any) string { return t.id(v).text })
 }
 
 func (x *index) fingerprint() string {
-	return hashOf(x.table.resultsOf(func(v any) string { return hashOf(x.keysOf(v)...) })...)
+	return x.table.keysFingerprint(func(v any) string { return hashOf(x.keysOf(v)...) })
 }
+
+// roundedClock is the fingerprint of each Options.Expires that seems to round the clock.
+const roundedClock = "clock"
 
 // expiresFingerprint returns "" for a table without Options.Expires. It leaves out the results that
 // depend on a clock, so that those do not make each start look like a change.
@@ -77,17 +89,42 @@ func (t *table) expiresFingerprint(ctx context.Context) (string, error) {
 	if t.options.Expires == nil {
 		return "", nil
 	}
-	expiry := func(v any) string { return fmt.Sprint(t.expiryOf(v).UnixMilli()) }
+	times := map[string]time.Time{} // by their texts
+	expiry := func(v any) string {
+		at := t.expiryOf(v)
+		text := fmt.Sprint(at.UnixMilli())
+		times[text] = at
+		return text
+	}
 	first := t.resultsOf(expiry)
 	if !sleep(ctx, moment) {
 		return "", ctx.Err()
 	}
+	var steady []time.Time
 	for i, again := range t.resultsOf(expiry) {
 		if again != first[i] {
 			first[i] = "clock"
+		} else if isPlausible(times[again]) {
+			steady = append(steady, times[again])
 		}
 	}
+	if followClock(steady) {
+		return roundedClock, nil
+	}
 	return hashOf(first...), nil
+}
+
+// followClock reports whether the expiries of made-up values lie together in the near future. Those
+// that derive from their times lie five years apart, and those from their numbers around 1970.
+func followClock(expiries []time.Time) bool {
+	if len(expiries) < 2 {
+		return false
+	}
+	first, last := slices.MinFunc(expiries, time.Time.Compare),
+		slices.MaxFunc(expiries, time.Time.Compare)
+	now := time.Now()
+	return last.Before(first.AddDate(4, 0, 0)) &&
+		first.After(now.AddDate(-1, 0, 0)) && last.Before(now.AddDate(15, 0, 0))
 }
 
 // remember appends a text that a list lacks, and drops the oldest beyond some number.

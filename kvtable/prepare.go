@@ -37,6 +37,9 @@ const (
 // that has passed before passes again, unless it lacks a unique index that the table has. Prepare
 // also fails with ErrSchema for another Options.Partitioned.
 //
+// To notice a change, it calls the functions of the ID, the indexes, the sums and Options.Expires
+// with made-up values. They may panic, but must return and have no side effect.
+//
 // If records share a key of a unique index, Prepare fails with a *TakenError that names them.
 // Change or delete them, and call it again.
 //

@@ -94,6 +94,11 @@ func (t *table) editNotesIn(tx *kv.Tx, n *kv.Node, edit func(*notes)) error {
 // attend notes that a node runs some programs and no others, and takes out those that have ended.
 func (all *notes) attend(node string, own []rosterEntry) {
 	r := &all.roster
+	if all.hasMissedLooks(node, own) { // the store may have been away for the others too
+		for i := range r.Programs {
+			r.Programs[i].Seen = all.now
+		}
+	}
 	for _, p := range own {
 		all.enter(node, p)
 	}
@@ -118,6 +123,16 @@ func (all *notes) attend(node string, own []rosterEntry) {
 	}
 	r.Programs = kept
 	all.noteDepartures(gone)
+}
+
+// hasMissedLooks reports whether a node that is in the roster is overdue itself. The limit is half
+// of that for others, because they may have looked a while before it.
+func (all *notes) hasMissedLooks(node string, own []rosterEntry) bool {
+	programs := all.roster.Programs
+	return len(programs) > 1 && slices.ContainsFunc(programs, func(p rosterEntry) bool {
+		isListed := slices.Contains(p.Nodes, node) || slices.Contains(p.Nodes, "")
+		return isListed && slices.ContainsFunc(own, p.Is) && all.now.Sub(p.Seen) > silenceLimit/2
+	})
 }
 
 func (all *notes) enter(node string, own rosterEntry) {

@@ -39,6 +39,7 @@ type startup struct {
 	cleared      []jsonvalue.Doubt
 	isUnverified bool // it has passed with a new fingerprint, because its executable had before
 	hasOtherKeys bool // some records may list keys that its functions do not give them
+	hasExpiries  bool // some of the first records expire
 
 	hadCompany bool // another program was in the roster; only the node's looks use it
 }
@@ -118,11 +119,13 @@ func (s *startup) Accept(tx *kv.Tx) error {
 	if err != nil {
 		return err
 	}
-	isNewExpires := len(accepted.Expires) > 0 && !slices.Contains(accepted.Expires, s.entry.Expires)
+	// The function of a rollback may look new, because it reads a clock or a setting.
+	isNewExpires := len(accepted.Expires) > 0 && !s.hasRunBefore(accepted) &&
+		!slices.Contains(accepted.Expires, s.entry.Expires)
 	var lost error
 	err = s.editNotesIn(tx, s.n, func(all *notes) {
 		lost = s.endTrials(all)
-		if isNewExpires && s.entry.Expires != "" {
+		if isNewExpires && reachesRecords(s.entry.Expires) {
 			all.roster.Shortens = s.entry.Expires
 		}
 	})
@@ -148,12 +151,15 @@ func (s *startup) Accept(tx *kv.Tx) error {
 // addTo adds the declaration to those that pass from now on.
 func (s *startup) addTo(a *tableformat.Accepted) {
 	a.Start(s.ownType, s.cleared)
-	a.Expires = remember(a.Expires, s.entry.Expires, maxRemembered)
+	// If a tool is the first to start after v0.7, the service's function must not count as added.
+	if s.entry.Expires != "" || !s.hasExpiries {
+		a.Expires = remember(a.Expires, s.entry.Expires, maxRemembered)
+	}
 	if !slices.ContainsFunc(a.Executables, s.isOwnExecutable) {
 		own := tableformat.Executable{Hash: s.entry.Executable, Process: upkeepOf(s.n).process()}
 		a.Executables = lastOf(append(a.Executables, own), maxRemembered)
 	}
-	if s.isUnverified {
+	if s.isUnverified || s.options.MixedKeys {
 		return
 	}
 	a.ID = remember(a.ID, s.idPrint, maxRemembered)
@@ -168,6 +174,13 @@ func (s *startup) addTo(a *tableformat.Accepted) {
 
 func (s *startup) isOwnExecutable(e tableformat.Executable) bool {
 	return e.Hash == s.entry.Executable
+}
+
+// hasRunBefore reports whether the executable was accepted in an earlier process.
+func (s *startup) hasRunBefore(a tableformat.Accepted) bool {
+	return slices.ContainsFunc(a.Executables, func(e tableformat.Executable) bool {
+		return s.isOwnExecutable(e) && e.Process != upkeepOf(s.n).process()
+	})
 }
 
 // Accepted implements trial.Step.

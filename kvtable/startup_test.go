@@ -210,10 +210,64 @@ func TestTheRosterStaysSmallAndForgetsNoNode(t *testing.T) {
 	if got := all.roster.Programs; len(got) != 2 || len(got[0].Nodes) != 1 {
 		t.Fatalf("got %v, want both programs, and one name for the old nodes that are left", got)
 	}
-	all.now = all.now.Add(silenceLimit + time.Second)
-	if all.attend("0", []rosterEntry{next}); len(all.roster.Programs) != 1 {
+	for range silenceLimit/lookEvery + 1 {
+		all.now = all.now.Add(lookEvery)
+		all.attend("0", []rosterEntry{next})
+	}
+	if len(all.roster.Programs) != 1 {
 		t.Errorf("got %v after the old program's silence", all.roster.Programs)
 	}
+}
+
+func TestAnOutageEndsNoProgram(t *testing.T) {
+	programs := map[string][]rosterEntry{"old": {{Expires: "old"}}, "canary": {{Expires: "new"}}}
+	for _, outage := range []time.Duration{silenceLimit - time.Second, time.Hour} {
+		for first := range programs {
+			all := notes{now: time.Now(), roster: roster{Shortens: "new"}}
+			all.attend("canary", programs["canary"])
+			all.attend("old", programs["old"])
+			all.now = all.now.Add(lookEvery - time.Second)
+			all.attend(first, programs[first])
+			all.now = all.now.Add(outage)
+			all.attend(first, programs[first])
+			if len(all.roster.Programs) != 2 || all.roster.Shortens != "new" {
+				t.Errorf("got %+v when %s looks first after %v", all.roster, first, outage)
+			}
+		}
+	}
+}
+
+func TestAFullStoreTakesATrialBack(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		n, err := kv.Open(t.Context(), kv.Options{MaxMemory: 16 << 20})
+		must(t, err)
+		defer n.Close()
+		startsAndWrites(t, n, twoTables(false))
+		ctx, trials := trial.Begin(t.Context(), n)
+		must(t, twoTables(true)[0].Prepare(ctx, n))
+		fillUp(t, n)
+		trials.TakeBack(ctx)
+		must(t, startParts(t.Context(), n, twoTables(false), nil))
+		if got := restrictions(t, n); got > 0 {
+			t.Errorf("got %d restrictions", got)
+		}
+	})
+}
+
+func TestAFailedStartLeavesWhatOthersAreBuilding(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, tables, failure := t.Context(), twoTables(true)[:1], errors.New("no routes")
+		users := tables[0].core
+		for _, x := range users.indexes { // as v0.7 does, which notes no trial
+			building := x.declaration()
+			building.Built, building.Unique = x.unique, x.unique
+			must(t, users.advance(ctx, n, storedIndex{}, building))
+		}
+		is(t, startParts(ctx, n, tables, failure), failure)
+		if got := restrictions(t, n); got != 2 {
+			t.Errorf("got %d restrictions, want the sum and the unique index", got)
+		}
+	})
 }
 
 // Its builds are only in the checks, where they must also see this one.

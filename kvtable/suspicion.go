@@ -36,7 +36,7 @@ type suspicion struct {
 // function is that of the ID or of an index.
 type function struct {
 	index     *index // nil for the ID
-	own       string // its fingerprint
+	own       string // its fingerprint, if it has one
 	accepted  []string
 	isSuspect bool
 	// These count among the first records: those that have keys, and would get others.
@@ -59,9 +59,7 @@ func (s *startup) examine(ctx context.Context) error {
 	}
 	s.rememberTypes(sus.types)
 	// A function may read a clock or the environment, and must not keep a restart from passing.
-	isExempt := slices.ContainsFunc(accepted.Executables, func(e tableformat.Executable) bool {
-		return s.isOwnExecutable(e) && e.Process != upkeepOf(s.n).process()
-	})
+	isExempt := s.hasRunBefore(accepted)
 	if err := sus.raise(accepted, isExempt); err != nil {
 		return err
 	}
@@ -105,7 +103,7 @@ func (s *suspicion) raise(accepted tableformat.Accepted, isExempt bool) error {
 			accepted: accepted.Indexes[stored.Label()]})
 	}
 	for _, f := range s.functions {
-		isNew := len(f.accepted) > 0 && !slices.Contains(f.accepted, f.own)
+		isNew := f.own != "" && len(f.accepted) > 0 && !slices.Contains(f.accepted, f.own)
 		f.isSuspect = isNew && !isExempt
 		if isNew && isExempt {
 			s.isUnverified, s.hasOtherKeys = true, true
@@ -140,6 +138,7 @@ func (s *suspicion) readFirst(r kv.Reader, isNewType bool) error {
 		}
 		rec := h.record
 		s.seen.shapes.note(rec.ID)
+		s.hasExpiries = s.hasExpiries || !rec.Expires.IsZero()
 		if !rec.Expires.IsZero() && s.hasSum() {
 			return fmt.Errorf("%w: record %q of table %q: %w",
 				ErrSchema, rec.ID, s.name, tableformat.ErrExpires)

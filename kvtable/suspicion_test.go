@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -231,6 +232,41 @@ func TestTheNextReleaseMayBuildOnTheOneBeforeACanary(t *testing.T) {
 	})
 }
 
+func TestLoopsOverMadeUpValuesStayShort(t *testing.T) {
+	rows := columns{"From": time.Time{}, "To": time.Time{}, "Step": time.Hour, "Days": 0,
+		"Width": 0, "Height": 0, "West": 0.0, "East": 0.0}.declare(Options[any]{})
+	rows.addIndexOfMany("loops", func(v any) []Key {
+		get := reflect.ValueOf(v).Elem().FieldByName
+		span := get("To").Interface().(time.Time).Sub(get("From").Interface().(time.Time)).Abs()
+		for i, rounds := range []float64{
+			float64(span+1) / float64(get("Step").Int()),
+			float64(span+1) / float64(aDay) / float64(get("Days").Int()),
+			float64(get("Width").Int() * get("Height").Int()),
+			math.Pow((get("East").Float()-get("West").Float())/0.01, 2),
+		} {
+			if rounds > 50_000 {
+				t.Errorf("loop %d has %g rounds for %+v", i, rounds, v)
+			}
+		}
+		return nil
+	}).fingerprint()
+}
+
+func TestWithMixedKeysNoKeyIsMadeUp(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		calls := 0
+		for _, isMixed := range []bool{true, false, true} {
+			key := func(u user) Key { calls++; return userID(u) }
+			users := New("users", key, Options[user]{MixedKeys: isMixed})
+			users.Index("again", key)
+			calls = 0
+			if must(t, users.Prepare(t.Context(), n)); isMixed && calls > 0 {
+				t.Errorf("got %d calls in an empty table", calls)
+			}
+		}
+	})
+}
+
 // Stored fingerprints are compared with those of later releases, and of other versions of Go.
 func TestFingerprintsNeverChange(t *testing.T) {
 	users := New("users", userID)
@@ -242,7 +278,7 @@ func TestFingerprintsNeverChange(t *testing.T) {
 	}}).core.expiresFingerprint(t.Context())
 	must(t, err)
 	if text := strings.Join(append(got, expires), " "); text !=
-		"9bac9feccd86c35e 84b6ba6687546980 b970892edd9e66f7 b820beaab8002572 5209730492d9384c" {
+		"9bac9feccd86c35e 84b6ba6687546980 b99a08235eb109ee b820beaab8002572 196484408324a9e1" {
 		t.Errorf("the fingerprints have changed: %s", text)
 	}
 }

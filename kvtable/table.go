@@ -32,7 +32,8 @@ type Options[T any] struct {
 	// keep the expiries that they have. A changed function reaches the stored records in the
 	// background. It lengthens their lives at once. It shortens them only when no other function
 	// runs any more, never after a rollback, and leaves each at least 24 hours. Derive the time from
-	// stored fields: a record for which the function reads a clock is left alone.
+	// stored fields: a function that reads a clock, or gives all records one date, changes no stored
+	// record. Nor is one shortened that lacks a field which the function reads.
 	Expires func(T) time.Time
 	// Partitioned places each ID and each index key by its first part, such as the tenant. All that
 	// has the same first part lies in one group, in every partitioned table. So a transaction on it
@@ -45,7 +46,8 @@ type Options[T any] struct {
 	// MixedKeys says that the IDs, or the keys of an index, differ on purpose in the number or the
 	// types of their parts. Without it, a key that finds nothing is kv.ErrInvalid if it differs so
 	// from all keys that the process has seen, and from those that the function gives to the zero
-	// value and to two made-up values.
+	// value and to two made-up values. With it, those functions get no made-up values, so Prepare
+	// notices a change of one only in the first 100 records.
 	MixedKeys bool
 }
 

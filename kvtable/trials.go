@@ -30,7 +30,10 @@ func (s *startup) noteTrials(_ *kv.Tx, all *notes) {
 	s.trials = nil
 	for _, x := range s.indexes {
 		stored := all.schema.Named(x.name)
-		if (x.sum && !stored.Built) || (x.unique && !stored.Claimed) {
+		isMissing := (x.sum && !stored.Built) || (x.unique && !stored.Claimed)
+		// A build that is under way without a trial belongs to v0.7, or to an accepted start.
+		isUnderWay := stored.Kept() && (stored.Sum || stored.Unique)
+		if isMissing && (!isUnderWay || slices.Contains(r.Trials, x.name)) {
 			s.trials = append(s.trials, x.name)
 		}
 		if !stored.Kept() {

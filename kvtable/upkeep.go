@@ -216,6 +216,9 @@ func (u *upkeep) startExpiry(s *startup) {
 	}
 	s.n.Go(func(ctx context.Context) {
 		defer u.swapExpiring(s.name, false)
+		if expires, _ := s.steadyExpires(ctx, s.n); expires == "" {
+			return // the pass stays due, and its lease would be a write at each look
+		}
 		withLease(ctx, s.n, s.keys.Expirer(), func() []byte { return nil }, func() {
 			if _, err := s.applyExpires(ctx, s.n, unfelt, false); err != nil && ctx.Err() == nil {
 				hook.NodeOf(s.n).Logger().Warn("Options.Expires has not reached all stored records",

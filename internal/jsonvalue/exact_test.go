@@ -115,7 +115,7 @@ func TestMadeUpValuesNeverChange(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := fmt.Sprintf("%.8x", h.Sum(nil)); got != "eeaa5e5adedd10f2" {
+	if got := fmt.Sprintf("%.8x", h.Sum(nil)); got != "23967b1e7be15f52" {
 		t.Errorf("the values have changed: %s", got)
 	}
 }

@@ -121,7 +121,7 @@ func (l Layout) Fits(s Schema) error {
 }
 
 // WriteSchema replaces all copies of the schema. The transaction must have read one.
-func (l Layout) WriteSchema(tx *kv.Tx, s Schema) {
+func (l Layout) WriteSchema(tx *kv.Tx, s Schema, opts ...kv.WriteOption) {
 	s.Partitioned = l.Partitioned
 	s.Format = s.format()
 	s.Marked = slices.DeleteFunc(slices.Clone(s.Marked), func(number int) bool {
@@ -130,11 +130,11 @@ func (l Layout) WriteSchema(tx *kv.Tx, s Schema) {
 	})
 	raw, _ := json.Marshal(s) // it has only numbers, bools and names
 	for _, key := range l.Schemas() {
-		tx.Set(key, raw)
+		tx.Set(key, raw, opts...)
 	}
 	for _, x := range s.Indexes {
 		if x.Built && !x.Dropped && !s.Flags(x) {
-			tx.Set(l.Built(x.Name), fmt.Append(nil, x.Number))
+			tx.Set(l.Built(x.Name), fmt.Append(nil, x.Number), opts...)
 		} else if !l.Partitioned {
 			tx.Delete(l.Built(x.Name))
 		}
@@ -142,7 +142,8 @@ func (l Layout) WriteSchema(tx *kv.Tx, s Schema) {
 }
 
 // Replace writes the schema with an index in its next state. If to has the number 0, it gets a new
-// one.
+// one. A full store still takes the end of an index or of its uniqueness, because the build
+// may have filled it.
 func (l Layout) Replace(tx *kv.Tx, s Schema, from, to Index) {
 	if to.Number == 0 {
 		s.Last++
@@ -151,7 +152,11 @@ func (l Layout) Replace(tx *kv.Tx, s Schema, from, to Index) {
 	s.Indexes = append(slices.DeleteFunc(slices.Clone(s.Indexes),
 		func(x Index) bool { return x == from }), to)
 	tx.Delete(l.Progress(from))
-	l.WriteSchema(tx, s)
+	var opts []kv.WriteOption
+	if to.Dropped || (from.Unique && !to.Unique) {
+		opts = append(opts, kv.Reserved())
+	}
+	l.WriteSchema(tx, s, opts...)
 }
 
 // Create stores the first schema of a partitioned table, which keeps writers of the other layout
