@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -18,8 +19,8 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// Nine idle engines take at most 80 MiB of heap: new ones, one that was busy, and one that gets a
-// few writes. What the memtables held meanwhile survives the death of the process.
+// Nine further idle engines of a host take at most 80 MiB of heap: new ones, one that was busy, and
+// one that gets a few writes. What the memtables held meanwhile survives the death of the process.
 func TestIdleEnginesAreSmall(t *testing.T) {
 	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -31,8 +32,12 @@ func TestIdleEnginesAreSmall(t *testing.T) {
 				t.Errorf("%s: %d engines take %d MiB", when, len(all), took>>20)
 			}
 		}
+		host := budget.New(1<<40, 0)
+		for range 2 { // a host's first two copies get memtables of twice the size
+			host.Join()
+		}
 		for range 9 {
-			e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1, Hooks: realSizes})
+			e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1, Hooks: realSizes, Memory: host})
 			defer e.Close()
 			all = append(all, e)
 		}
