@@ -55,9 +55,10 @@ type consumer struct {
 	held         map[string]*held // by token
 	sequence     uint64           // of claims
 	claiming     bool
-	enqueuing    int        // ready flags
-	urgent       *readyFlag // the one of those that may use the reserve of a full store
-	plainClaimed time.Time  // when jobs without a lane were last claimed
+	enqueuing    int           // ready flags
+	urgent       *readyFlag    // the last of those that was allowed the reserve of a full store
+	urgentUntil  time.Duration // the age until which the watch may take to show its entry
+	plainClaimed time.Time     // when jobs without a lane were last claimed
 	// batchSize is how many free workers a dequeue from a lane should get. That costs far more than
 	// a job, so this grows while the lanes are long. Slow jobs free their workers one by one
 	// anyway.

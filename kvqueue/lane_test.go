@@ -197,6 +197,24 @@ func TestAStoreThatIsFullOfLanesDrains(t *testing.T) {
 	})
 }
 
+// The watch may be far behind the consumer's own writes.
+func TestOnlyOneUnseenLaneUsesTheReserve(t *testing.T) {
+	var age time.Duration
+	first := &readyFlag{qkey: "first"}
+	c := &consumer{cache: &watchCache{}, age: func() time.Duration { return age },
+		urgent: first, urgentUntil: never, enqueuing: 1}
+	c.endEnqueue(enqueued{flag: first})
+	if c.mayUseReserve() {
+		t.Error("a second lane may use the reserve before the watch has shown the first")
+	}
+	if first.gone = true; !c.mayUseReserve() {
+		t.Error("the reserve stays shut after the watch has caught up")
+	}
+	if first.gone, age = false, watchLag; !c.mayUseReserve() {
+		t.Error("the reserve stays shut for a flag that was set again")
+	}
+}
+
 func TestLongLanesCostLittleMoreThanTheEndsOfTheirJobs(t *testing.T) {
 	testsize.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {

@@ -2,10 +2,12 @@ package kvqueue
 
 import (
 	"context"
+	"errors"
 	"hash/crc32"
 	"slices"
 	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
@@ -19,6 +21,8 @@ const (
 	flagWindow = 256
 	// stealFlagAfter is how long a ready flag is left to the consumer before this one in its order.
 	stealFlagAfter = 4 * stealAfter
+	// watchLag is how long a consumer waits for its watch to show its own write.
+	watchLag = time.Second
 	// setAgainPause keeps a lane whose producers never rest from keeping a consumer busy.
 	setAgainPause = 2 * time.Millisecond
 )
@@ -123,14 +127,26 @@ func (fs *readyFlags) choose(
 type enqueued struct {
 	flag  *readyFlag
 	pause time.Duration // before it is handled again
+	err   error
 }
 
 func (c *consumer) endEnqueue(a enqueued) {
 	c.enqueuing--
-	if c.urgent == a.flag {
+	if c.urgent == a.flag && errors.Is(a.err, kv.ErrFull) {
 		c.urgent = nil
+	} else if c.urgent == a.flag {
+		c.urgentUntil = c.age() + watchLag
 	}
 	c.cache.readyFlags.putBack(a.flag, c.age()+a.pause)
+}
+
+// mayUseReserve reports whether a further lane may enter the run queue of a full store. The watch
+// cache shows a new entry late, so the last such lane must have shown up there. Otherwise entries
+// could fill the reserve, and leave no room for the claims that would empty it.
+func (c *consumer) mayUseReserve() bool {
+	last := c.urgent
+	isShown := last == nil || last.gone || c.cache.readyFlags.entries[last.qkey] != ""
+	return (isShown || c.age() >= c.urgentUntil) && c.cache.entries.prompts < urgentLanes
 }
 
 func (c *consumer) rules() rawqueue.Rules {
@@ -140,30 +156,33 @@ func (c *consumer) rules() rawqueue.Rules {
 // enqueueLanes begins to handle ready flags. That takes no worker. It returns how soon to look
 // again.
 func (c *consumer) enqueueLanes(ctx context.Context) time.Duration {
-	if len(c.cache.readyFlags.pending) == 0 || c.enqueuing == maxEnqueues {
+	room := maxEnqueues - c.enqueuing
+	if !c.mayUseReserve() {
+		room-- // in a full store the others fail and rest, so the next urgent lane needs a place
+	}
+	if len(c.cache.readyFlags.pending) == 0 || room <= 0 {
 		return never
 	}
-	chosen, next := c.cache.readyFlags.choose(c.cache.shareOf(c.session.id, c.workers),
-		maxEnqueues-c.enqueuing, c.age())
+	chosen, next := c.cache.readyFlags.choose(c.cache.shareOf(c.session.id, c.workers), room, c.age())
 	for _, f := range chosen {
 		if c.rules().IsQueued(c.cache.readyFlags.entries[f.qkey]) {
 			f.parked, next = true, 0
 			continue
 		}
 		c.enqueuing++
-		// The watch cache shows a new entry late, so only one call at a time may use the reserve.
-		urgent := c.urgent == nil && c.cache.entries.prompts < urgentLanes
+		urgent := c.mayUseReserve()
 		if urgent {
-			c.urgent = f
+			c.urgent, c.urgentUntil = f, never
 		}
 		c.tasks.Go(func() {
 			pause := setAgainPause
-			if gone, err := c.store.Enqueue(ctx, c.node, f.qkey, c.rules(), urgent); err != nil {
+			gone, err := c.store.Enqueue(ctx, c.node, f.qkey, c.rules(), urgent)
+			if err != nil {
 				c.restAfter(ctx, "enqueue a lane", err)
 			} else if gone {
-				pause = time.Second // the watch will show that
+				pause = watchLag // the watch will show that
 			}
-			c.enqueued <- enqueued{f, pause}
+			c.enqueued <- enqueued{f, pause, err}
 		})
 	}
 	return next
