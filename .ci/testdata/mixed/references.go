@@ -59,8 +59,8 @@ type item struct {
 	Pos, Cents int
 }
 
-// hold keeps its customer from being deleted.
-type hold struct{ Customer int }
+// block keeps its customer from being deleted.
+type block struct{ Customer int }
 
 const (
 	customerCount   = 12
@@ -71,7 +71,7 @@ var (
 	customers = kvtable.New("customers", func(c customer) key { return k(c.ID) })
 	invoices  = kvtable.New("invoices", func(i invoice) key { return k(i.No) })
 	items     = kvtable.New("items", func(i item) key { return k(i.Invoice, i.Pos) })
-	holds     = kvtable.New("holds", func(h hold) key { return k(h.Customer) })
+	blocks    = kvtable.New("blocks", func(h block) key { return k(h.Customer) })
 
 	_       = customers.Unique("email", func(c customer) key { return k(c.Email) })
 	revenue = items.Sum("revenue", func(i item) (key, int64) { return k("all"), int64(i.Cents) })
@@ -81,15 +81,15 @@ var (
 		func(i invoice) key { return k(i.Customer) }, kvtable.Cascade)
 	_ = kvtable.Refer(items, "invoice", invoices,
 		func(i item) key { return k(i.Invoice) }, kvtable.Cascade)
-	_ = kvtable.Refer(holds, "customer", customers,
-		func(h hold) key { return k(h.Customer) }, kvtable.Restrict)
+	_ = kvtable.Refer(blocks, "customer", customers,
+		func(h block) key { return k(h.Customer) }, kvtable.Restrict)
 )
 
 // shop has the tables, parents first.
 var shop = []interface {
 	kv.Part
 	Check(context.Context, *kv.Node) (kvtable.Report, error)
-}{customers, invoices, items, holds}
+}{customers, invoices, items, blocks}
 
 func startTrading(ctx context.Context, h *kvhost.Host, _ string) (any, error) {
 	for _, table := range shop {
@@ -99,7 +99,7 @@ func startTrading(ctx context.Context, h *kvhost.Host, _ string) (any, error) {
 	}
 	return nil, repeat(func(ctx context.Context) error {
 		id := rand.N(customerCount)
-		step := [...]func(*kv.Tx, int) error{sell, sell, sell, erase, holdOrRelease}[rand.N(5)]
+		step := [...]func(*kv.Tx, int) error{sell, sell, sell, erase, blockOrRelease}[rand.N(5)]
 		return h.Node().Transact(ctx, func(tx *kv.Tx) error { return step(tx, id) })
 	})
 }
@@ -119,24 +119,24 @@ func sell(tx *kv.Tx, id int) error {
 }
 
 func erase(tx *kv.Tx, id int) error {
-	_, notHeld := holds.Get(tx, k(id))
+	_, notBlocked := blocks.Get(tx, k(id))
 	err := customers.Delete(tx, k(id))
 	switch {
-	case notHeld != nil:
+	case notBlocked != nil:
 		return err
 	case err == nil:
-		return fmt.Errorf("customer %d was deleted past a hold", id)
+		return fmt.Errorf("customer %d was deleted past a block", id)
 	case errors.Is(err, kvtable.ErrReferenced):
 		return nil
 	}
 	return err
 }
 
-func holdOrRelease(tx *kv.Tx, id int) error {
-	if _, err := holds.Get(tx, k(id)); err == nil {
-		return holds.Delete(tx, k(id))
+func blockOrRelease(tx *kv.Tx, id int) error {
+	if _, err := blocks.Get(tx, k(id)); err == nil {
+		return blocks.Delete(tx, k(id))
 	}
-	if err := holds.Put(tx, hold{id}); !errors.Is(err, kvtable.ErrDangling) {
+	if err := blocks.Put(tx, block{id}); !errors.Is(err, kvtable.ErrDangling) {
 		return err
 	}
 	return nil
