@@ -216,7 +216,6 @@ func (d *desk) through(n *kv.Node, f func(*http.Request)) {
 // withLostTenant runs f when the tenant red is deleted. The backup has its keys bob and eve, with a
 // use each, and a second use of bob that also refers to red itself.
 func withLostTenant(t *testing.T, f func(*desk, *kv.Node, forest)) {
-	testsize.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		all := d.forest(n)
 		grants := kvtable.New("grants", func(v node) kvtable.Key { return kvtable.K(v.ID) })
@@ -236,6 +235,7 @@ func withLostTenant(t *testing.T, f func(*desk, *kv.Node, forest)) {
 }
 
 func TestRewindGivesNothingToTheNewHolderOfAnID(t *testing.T) {
+	testsize.Slow(t)
 	const rewind, bob = "rewind -tenant red monday", "kvtable/keys/r/bob#"
 	newBob := node{Org: "blue", ID: "bob"}
 	isSpared := func(d *desk) {
@@ -273,6 +273,7 @@ func TestRewindGivesNothingToTheNewHolderOfAnID(t *testing.T) {
 }
 
 func TestRewindFollowsWhatAnEarlierRunHasBroughtBack(t *testing.T) {
+	testsize.Slow(t)
 	withLostTenant(t, func(d *desk, _ *kv.Node, _ forest) {
 		d.kvctl("rewind -yes -table keys monday", 0)
 		d.kvctl("rewind -yes -tenant red monday", 0, "Written: 4")
