@@ -21,10 +21,10 @@ writes to what you select are undone, unless -only-add is given. All else stays.
 Each of -tenant, -table and -prefix may be repeated. kvctl deletes nothing that
 one of them selects if the backup has nothing of it.` + aboutTenants + `
 
--tenant also brings back the missing records that refer with Cascade to a missing
-one of the tenant, whatever their IDs are. If such a record lies in another
-partition, or if its ID or a parent's is taken by a record that leads elsewhere,
-kvctl only names it, and the exit status is 4.
+-tenant also brings back the missing records that refer with Cascade to a
+missing one of the tenant, whatever their IDs are. If such a record lies in
+another partition, or if its ID or a parent's is taken by a record that leads
+elsewhere, kvctl only names it, and the exit status is 4.
 
 Schedules of the tenant's lane that have ended since begin anew with their next
 period. With -table or a number they need a -prefix, as keys {TENANT}… always
@@ -32,9 +32,9 @@ do. If those differ from the backup, kvctl names it, and the exit status is 4.
 
 Nothing is changed if the running service cannot read one of the records. They
 are written with their indexes and sums. A record is left out if another one has
-taken its key in a unique index, and is not deleted while others refer to it; the
-exit status is 4 then. In the end, the service checks each table. Jobs and locks
-stay as they are.
+taken its key in a unique index, and is not deleted while others refer to it;
+the exit status is 4 then. In the end, the service checks each table. Jobs and
+locks stay as they are.
 
 It is no transaction: clients see the records as they arrive. After a break,
 repeat the command with the same time.`,

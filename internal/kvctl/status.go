@@ -35,7 +35,7 @@ Addresses that belong to different clusters are a problem, and no wait succeeds.
 -wait waits for one of these. Each includes the one before it.
   serving   all slots take reads and writes
   insync    all members are in sync (or far), all voters vote: one host may stop
-  healthy   all other nodes answer too, and nothing needs an operator now
+  healthy   all nodes answer, all parts run, and nothing needs an operator now
   settled   no sync, move, split or drain is under way or planned
 It outlasts addresses that do not answer. Limit it with -timeout.
 
