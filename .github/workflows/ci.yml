@@ -55,7 +55,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --shm-size=8g
     steps:
       - *checkout
@@ -63,7 +63,7 @@ jobs:
       - if: matrix.step == 'examples'
         uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - if: matrix.step == 'deployment'
         uses: mamba-org/setup-micromamba@v2
         with:

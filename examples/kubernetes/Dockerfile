@@ -1,5 +1,5 @@
 # In the root of the repository: docker build -f examples/kubernetes/Dockerfile .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 go build -C examples -o /out/store ./kubernetes

@@ -2,21 +2,19 @@ package jsonvalue
 
 import (
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"reflect"
 	"slices"
 	"strings"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 )
 
-// Decoding takes most of the time of a page of records. json/v2, on which encoding/json is built
-// from Go 1.27 on, does it in a third of the time. It gets only the types for which its options make
-// it read the same as encoding/json. This file can go when the module requires Go 1.27.
+// Decoding takes most of the time of a page of records. encoding/json is built on json/v2, but reads
+// the data twice, so that it can report errors as it always has. So json/v2 is called directly, for
+// the types for which its options make it read the same.
 
 // likeV1 leaves out only the way in which encoding/json reports errors, which takes a second pass.
-var likeV1 = jsonv2.JoinOptions(jsonv1.DefaultOptionsV1(),
-	jsonv1.ReportErrorsWithLegacySemantics(false))
+var likeV1 = jsonv2.JoinOptions(json.DefaultOptionsV1(),
+	json.ReportErrorsWithLegacySemantics(false))
 
 // Unmarshal replaces what p points to by what encoding/json decodes from data, or returns its error.
 func (all *Types) Unmarshal(data []byte, p any) error {

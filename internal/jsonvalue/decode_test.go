@@ -2,11 +2,10 @@ package jsonvalue
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"reflect"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 type embeddedPart struct{ E int8 }

@@ -3,12 +3,11 @@ package jsonvalue
 import (
 	"bytes"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
-
-	jsonv2 "github.com/go-json-experiment/json"
 )
 
 // This file finds the fields in which a JSON text differs from the type that decodes it.

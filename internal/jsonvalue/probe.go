@@ -2,10 +2,9 @@ package jsonvalue
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Probe finds the JSON texts that confirm a Doubt. It runs over whole tables, so it builds no value

@@ -11,8 +11,8 @@ import (
 
 // This file finds text that is not UTF-8 inside types that encode or decode themselves.
 
-// JSON has the character U+FFFD in place of each byte that is not UTF-8. Go 1.26 escapes the
-// character if it has put it there itself. From Go 1.27 on, the JSON does not show who has.
+// JSON has the character U+FFFD in place of each byte that is not UTF-8, and does not show whether
+// the encoder has put it there. A type that encodes itself may write it escaped.
 var replacement, escapedReplacement = []byte("\ufffd"), []byte(`\ufffd`)
 
 var errNotUTF8 = errors.New("a text that is not UTF-8 would come back changed; use []byte")

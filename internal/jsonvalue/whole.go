@@ -2,22 +2,21 @@ package jsonvalue
 
 import (
 	"bytes"
+	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"hash/maphash"
 	"math"
 	"reflect"
 	"slices"
 	"sync/atomic"
-
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 )
 
 // This file tells whether a type knows the whole of a text, so that a write loses nothing of it.
 
 // onlyWhole refuses a text of which decoding would drop a part.
 var onlyWhole = jsonv2.JoinOptions(onlyKnown, jsonv2.MatchCaseInsensitiveNames(false),
-	jsontext.AllowDuplicateNames(false), jsonv1.UnmarshalArrayFromAnyLength(false))
+	jsontext.AllowDuplicateNames(false), json.UnmarshalArrayFromAnyLength(false))
 
 // wholeTexts has the hashes of some texts that a type was last found to know whole. A text that is
 // read for an update is nearly always still here when it is replaced.

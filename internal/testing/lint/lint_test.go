@@ -39,7 +39,6 @@ var lintDirect = map[string]string{
 	"github.com/klauspost/compress":         "zstd, for archives and backups",
 	"filippo.io/age":                        "kvage, and only its importers compile it",
 	"go.etcd.io/bbolt":                      "cluster/consensus: Raft's log",
-	"github.com/go-json-experiment/json":    "kvtable: decodes records",
 	"github.com/KimMachineGun/automemlimit": "the memory limit of the cgroup",
 	"golang.org/x/sync":                     "errgroup, semaphore",
 	"golang.org/x/sys":                      "a clock that runs through suspend",
@@ -178,8 +177,8 @@ func TestLintDirectRequirements(t *testing.T) {
 			t.Errorf("go.mod requires %s: a new dependency needs a reason in lintDirect", r.Path)
 		}
 	}
-	if mod.Go != "1.26.0" || mod.Toolchain != "" {
-		t.Errorf("go.mod says go %s, toolchain %q; expected 1.26.0 and none", mod.Go, mod.Toolchain)
+	if mod.Go != "1.27.0" || mod.Toolchain != "" {
+		t.Errorf("go.mod says go %s, toolchain %q; expected 1.27.0 and none", mod.Go, mod.Toolchain)
 	}
 	if len(mod.Replace) > 0 || len(mod.Exclude) > 0 {
 		t.Error("go.mod has a replace or exclude directive, which importers of the module ignore")
