@@ -45,6 +45,7 @@ func New(k Keys) (*Cipher, error) {
 	}
 	c := &Cipher{}
 	for i, line := range public {
+		//lint:ignore SA1019 its successor refuses X25519 keys, which users have
 		list, err := age.ParseRecipients(strings.NewReader(line))
 		if err != nil {
 			return nil,
@@ -79,6 +80,7 @@ func lines(content string) (keys []string) {
 
 // Generate returns a new pair of keys.
 func Generate() (Keys, error) {
+	//lint:ignore SA1019 age encrypts no file for a post-quantum key beside a user's X25519 key
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		return Keys{}, fmt.Errorf("kvage: %w", err)

@@ -59,7 +59,7 @@ func (s *service) request(f func(context.Context)) (sdk.ReadOnlySpan, string) {
 		if span.Parent().Equal(parent.SpanContext()) {
 			text := span.Name() + ": " + span.Status().Description
 			for _, a := range span.Attributes() {
-				text += fmt.Sprintf(" %s=%s", a.Key, a.Value.Emit())
+				text += fmt.Sprintf(" %s=%s", a.Key, a.Value.String())
 			}
 			return span, text
 		}

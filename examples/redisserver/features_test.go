@@ -300,8 +300,8 @@ func TestScanFindsAll(t *testing.T) {
 	}
 	for _, count := range []int64{1, 7, 1000, 100000} {
 		found := map[string]int{}
-		for it := c.Scan(t.Context(), 0, "", count).Iterator(); it.Next(t.Context()); {
-			found[it.Val()]++
+		for key := range c.Scan(t.Context(), 0, "", count).Iterator().Vals(t.Context()) {
+			found[key]++
 		}
 		if len(found) != len(want) {
 			t.Errorf("count %d: %d keys of %d", count, len(found), len(want))

@@ -152,7 +152,7 @@ func (r *rules) resources() {
 		path.Dir(argument(c, "dir")) == mount.MountPath, "-dir must lie in the claimed volume")
 	j := job.Containers[0]
 	r.want(j.Image == c.Image && argument(j, "dir") == argument(c, "dir") &&
-		j.VolumeMounts[0] == mount &&
+		reflect.DeepEqual(j.VolumeMounts[0], mount) &&
 		reflect.DeepEqual(job.SecurityContext, r.pod().SecurityContext),
 		"the job must have the image, the directory and the user of the pods")
 }
