@@ -57,9 +57,12 @@ func (t *table) isRequested(r kv.Reader) (bool, error) {
 // A program that declares them all gives kvctl the better answer.
 func (t *table) letOthersAnswer(ctx context.Context, n *kv.Node) bool {
 	s, _ := t.readSchema(n.Reader(ctx), t.keys.AnySchema()) // an error shows in the next step
-	return slices.ContainsFunc(s.Indexes, func(x storedIndex) bool {
-		return x.Kept() && t.declared(x) == nil
-	}) && sleep(ctx, 3*pause)
+	return t.lacksIndex(s) && sleep(ctx, 3*pause)
+}
+
+func (t *table) lacksIndex(s schema) bool {
+	return slices.ContainsFunc(s.Indexes,
+		func(x storedIndex) bool { return x.Kept() && t.declared(x) == nil })
 }
 
 // awaitCheck waits until no check is requested any more.

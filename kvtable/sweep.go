@@ -29,8 +29,9 @@ func (t *table) startSweeping(n *kv.Node) {
 			return
 		}
 		defer t.sweeping.Delete(n)
+		var orders map[string]bool
 		for requested := false; ctx.Err() == nil; {
-			if t.sweepAndWait(ctx, n, &requested) != nil {
+			if t.sweepAndWait(ctx, n, &requested, &orders) != nil {
 				sleep(ctx, sweepRest)
 			}
 		}
@@ -38,12 +39,15 @@ func (t *table) startSweeping(n *kv.Node) {
 }
 
 // sweepAndWait works off the marks that there are, and waits for a new one or for a request.
-func (t *table) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool) error {
+func (t *table) sweepAndWait(
+	ctx context.Context, n *kv.Node, requested *bool, orders *map[string]bool,
+) error {
 	from, err := n.Position(ctx, kv.AllGroups())
 	if err != nil {
 		return err
 	}
-	err = errors.Join(t.serveReviews(ctx, n), t.serveRequest(ctx, n, requested))
+	err = errors.Join(t.serveOrders(ctx, n, orders), t.serveReviews(ctx, n),
+		t.serveRequest(ctx, n, requested))
 	for _, x := range t.indexes {
 		err = errors.Join(err, x.sweep(ctx, n))
 	}
@@ -63,7 +67,8 @@ func (t *table) sweepAndWait(ctx context.Context, n *kv.Node, requested *bool) e
 			return err
 		}
 		if name, _, _ := strings.Cut(string(e.Key[len(base):]), "/"); !e.Deleted &&
-			(name == "" || name == tableformat.ReviewName || t.index(name) != nil) {
+			(name == "" || name == tableformat.ReviewName || name == tableformat.OrderName ||
+				t.index(name) != nil) {
 			*requested = name == ""
 			break
 		}

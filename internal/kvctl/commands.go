@@ -21,7 +21,7 @@ func commands() []command {
 		copiesCommand(), spreadCommand(),
 		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
 		tablesCommand(), dropIndexCommand(),
-	}, jobCommands(), []command{
+	}, recordCommands(), jobCommands(), []command{
 		exportCommand(), importCommand(), rewindCommand(),
 		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),
 		recoverCommand(), standaloneCommand(),
@@ -112,6 +112,15 @@ func unknownCommand(args []string, word string) error {
 	i := slices.Index(args, word)
 	if i > 0 && strings.HasPrefix(args[i-1], "-") && !strings.Contains(args[i-1], "=") {
 		return usagef("unknown command after %s, or that flag does not exist", args[i-1])
+	}
+	var next []string
+	for _, cmd := range commands() {
+		if second, ok := strings.CutPrefix(cmd.name, word+" "); ok {
+			next = append(next, second)
+		}
+	}
+	if next != nil {
+		return usagef("%s must be followed by one of these: %s", word, strings.Join(next, ", "))
 	}
 	// These are the words of etcdctl and redis-cli.
 	theirs := map[string]string{"put": "set", "del": "delete", "keys": "scan", "ls": "scan",

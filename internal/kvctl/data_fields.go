@@ -9,35 +9,71 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// confirmLostFields asks before a new value erases fields of a record. It does not refuse, because
-// the operator may mean to remove an optional field, or an entry of a map.
-func (s *setJob) confirmLostFields(ctx context.Context, c *console, e admin.Entry) error {
+// confirmFields asks before a new value erases fields of a record, or adds some that the service may
+// never read. It does not refuse, because the operator may mean to remove an optional field or an
+// entry of a map, and kvctl may not know the type.
+func (s *setJob) confirmFields(ctx context.Context, c *console, e admin.Entry) error {
 	if _, err := s.warnings(e.Key); err != nil {
 		return err
 	}
-	var lost, added []string
-	err := new(origin).read(ctx, c, admin.Query{Key: e.Key}, func(p admin.Page) error {
-		for _, old := range p.List { // the write reports all other faults
-			var before, after any
-			if r, err := rawtable.Decode(e.Key, old.Value); err == nil &&
-				json.Unmarshal(r.Data, &before) == nil && json.Unmarshal(e.Value, &after) == nil {
-				lost, added = lostFields("", before, after), lostFields("", after, before)
-			}
-		}
-		return nil
-	})
-	if err != nil || len(lost) == 0 {
+	table, _ := tableformat.Locate(e.Key)
+	var stored, accepted []admin.Entry
+	if err := new(origin).readAll(ctx, c, collect(admin.Query{Key: e.Key}, &stored),
+		collect(admin.Query{Key: table.Accepted()}, &accepted)); err != nil || len(stored) == 0 {
 		return err
 	}
-	text := []string{"The new value lacks fields that the record has, and so erases them: " +
-		someFields(lost) + "."}
-	if len(added) > 0 {
-		text = append(text, "Are these new ones misspelt? "+someFields(added)+".")
+	old, err := rawtable.Decode(e.Key, stored[0].Value)
+	if err != nil {
+		return nil // the write reports this, and all other faults
 	}
-	return c.confirm(ctx, text...)
+	lost, added := compareFields(old.Data, e.Value)
+	if len(accepted) > 0 && knowsAdded(accepted[0].Value, old, e.Value) {
+		added = nil
+	}
+	if lost == nil && added == nil {
+		return nil
+	}
+	return c.confirm(ctx, describeFields(lost, added)...)
+}
+
+// knowsAdded reports whether a type that is in use has all fields that a value adds to a record.
+func knowsAdded(declarations []byte, old *tableformat.Record, value []byte) bool {
+	accepted, _ := tableformat.DecodeAccepted(declarations) // a damaged one has no types
+	return slices.ContainsFunc(accepted.Types, func(t jsonvalue.Type) bool {
+		had, has := t.Fields.Held(old.Data), t.Fields.Held(value)
+		maps.DeleteFunc(has, func(path string, _ bool) bool {
+			_, wasThere := had[path]
+			return wasThere || t.Fields.Knows(path)
+		})
+		// A type that decodes itself, or has a codec, lists no fields.
+		return t.Current && t.Version == old.Version && len(t.Fields) > 1 && len(has) == 0
+	})
+}
+
+// compareFields returns the paths that only one of two JSON values has.
+func compareFields(old, next []byte) (lost, added []string) {
+	var before, after any
+	if json.Unmarshal(old, &before) != nil || json.Unmarshal(next, &after) != nil {
+		return nil, nil
+	}
+	return lostFields("", before, after), lostFields("", after, before)
+}
+
+func describeFields(lost, added []string) (text []string) {
+	if lost != nil {
+		text = append(text, "The new value lacks fields that the record has, and so erases them: "+
+			someFields(lost)+".")
+	}
+	if added != nil {
+		text = append(text, "The service ignores a field that its type lacks. Are these new ones "+
+			"misspelt? "+someFields(added)+".")
+	}
+	return text
 }
 
 func someFields(paths []string) string {

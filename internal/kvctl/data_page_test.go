@@ -75,11 +75,12 @@ func (d *desk) shellPrints(script, want string) {
 // stores, and have their own tests.
 func TestThePageOfData(t *testing.T) {
 	d := newDesk(t)
-	scripts := d.scriptsOf("data.md", 9)
+	scripts := d.scriptsOf("data.md", 13)
 	d.installKvctl()
 	n := d.serveToShell(kv.Options{})
 	users := d.staff(n, "users", "email")
-	d.put(n, users, person{"red", "ann", "ann@example.com", 0}, person{"red", "bob", "b", 0})
+	d.put(n, users, person{"red", "ann", "ann@example.com", 0}, person{"red", "bob", "b", 0},
+		person{"red", "eve", "e", 0})
 	for _, key := range []string{"config/mail", "session/1", "user\x00\x01"} {
 		d.set(n, key)
 	}
@@ -92,27 +93,32 @@ func TestThePageOfData(t *testing.T) {
 		return strings.Replace(script, "VERSION", it.Version.String(), 1)
 	}
 
-	found := d.shell(strings.Replace(scripts[0], "watch", "watch -timeout 3s", 1))
-	if got := strings.Count(found, `"Email":"ann@example.com"`); got != 2 {
-		t.Errorf("the record was found %d times, want 2:\n%s", got, found)
+	found := d.shell(scripts[0] + strings.Replace(scripts[1], "watch", "watch -timeout 3s", 1))
+	if got := strings.Count(found, `"Email":"ann@example.com"`); got != 5 {
+		t.Errorf("the record was found %d times, want 5:\n%s", got, found)
 	}
-	d.shell(scripts[1])
-	d.shellPrints("cat logo.png", logo)
 	d.shell(scripts[2])
-	d.shellPrints("grep -c ,red, users.csv", "2\n")
-	d.shell(withVersion(scripts[3], "config/mail"))
-	d.shell(withVersion(scripts[4], "kvtable/users/r/red#ann#"))
+	d.shellPrints("cat logo.png", logo)
+	d.shell(scripts[3])
+	d.shellPrints("grep -c ,red, users.csv", "3\n")
+	d.Setenv("VISUAL", "sed -i s/example.com/example.net/")
+	d.shell(scripts[4])
+	d.shellPrints("kvctl count -contains example.net kvtable/users/r/", "1\n")
+	d.shell(withVersion(scripts[5], "kvtable/users/r/red#ann#"))
+	d.shell(withVersion(scripts[6], "config/mail"))
+	d.shell(scripts[7])
+	d.shell(scripts[8])
 	d.sound(n, users, 1)
-	d.shell(scripts[6])
+	d.shell(scripts[10])
 	d.shellPrints("zgrep -c session/1 sessions.jsonl.gz", "1\n")
 
 	n = d.serveToShell(kv.Options{})
 	users = d.staff(n, "users", "email")
-	d.shell(scripts[7])
+	d.shell(scripts[11])
 	d.sound(n, users, 1)
 	d.shellPrints("kvctl get config/mail; kvctl count -contains ann@example.org kvtable/users/r/",
 		"smtp.example.com\n1\n")
-	d.eraseJobs(n, scripts[5])
+	d.eraseJobs(n, scripts[9])
 }
 
 // eraseJobs runs the script on a done, a dead and a waiting job of Ann, and on those of Joann.

@@ -114,17 +114,22 @@ func (l layout) print(w io.Writer, e admin.Entry, fields ...string) error {
 		return source.WriteLine(w, e, !l.keysOnly)
 	}
 	if l.long {
-		expires := "never"
-		if e.Expires != 0 {
-			expires = source.FormatTime(e.Expires)
-		}
-		fields = append(fields, plain(cmp.Or(e.Version, "-")), expires)
+		fields = append(fields, versionOf(e), expiryOf(e))
 	}
 	if !l.keysOnly && !e.Deleted {
 		fields = append(fields, l.show(e.Value))
 	}
 	_, err := fmt.Fprintln(w, strings.Join(fields, "\t"))
 	return err
+}
+
+func versionOf(e admin.Entry) string { return plain(cmp.Or(e.Version, "-")) }
+
+func expiryOf(e admin.Entry) string {
+	if e.Expires == 0 {
+		return "never"
+	}
+	return source.FormatTime(e.Expires)
 }
 
 func isTerminal(w io.Writer) bool {

@@ -19,12 +19,14 @@ type versions struct {
 	highest map[string]int // of those, and of the programs that have prepared the table
 }
 
+func newVersions() versions { return versions{map[string]int{}, map[string]int{}} }
+
 // readRecords is read for a command that shows records without their versions. If the command
 // succeeds, it ends with the result of report.
 func (o *origin) readRecords(
 	ctx context.Context, c *console, q admin.Query, f func(admin.Page) error,
 ) (versions, error) {
-	v := versions{lowest: map[string]int{}, highest: map[string]int{}}
+	v := newVersions()
 	types := admin.Query{Prefixes: []admin.KeyPrefix{tableNamed("*").Types()}}
 	if table, _ := tableformat.Locate(q.Key); table.Prefix != "" {
 		types = admin.Query{Key: table.Types()}

@@ -28,9 +28,13 @@ type change struct {
 func (ch *change) define(f *flag.FlagSet, recordUsage string) {
 	ch.notation.define(f)
 	f.BoolVar(&ch.Records, "record", false, recordUsage)
+	defineIfVersion(f, &ch.IfVersion)
+}
+
+func defineIfVersion(f *flag.FlagSet, into **kv.Version) {
 	f.Func("if-version", "only if the key is at this `VERSION`", func(s string) error {
 		v, err := cluster.ParseVersion(s)
-		ch.IfVersion = &v
+		*into = &v
 		if err != nil || v.IsZero() {
 			return errors.New("give a version as `kvctl get -long` shows it")
 		}
@@ -43,7 +47,8 @@ type owner struct{ root, warning string }
 
 var owners = []owner{
 	{admin.TableRoot, "This writes keys of a table directly. Its indexes may give wrong answers " +
-		"afterwards, until the program calls Check. -record keeps them right."},
+		"afterwards, until the program calls Check. `kvctl record` and -record " +
+		"keep them right."},
 	{admin.QueueRoot, "This writes keys of a queue directly. Jobs may be lost, or run twice. " +
 		"`kvctl jobs` lists, runs, cancels and retries jobs safely."},
 	{admin.LockRoot, "This writes keys of a lock directly. Two processes may then both think " +
@@ -93,8 +98,9 @@ func setCommand() command {
 -keep-ttl is given. Put -- before a VALUE that begins with a dash.
 
 It asks before it writes a key of a table, a queue or a lock. To correct a
-record of a table, give -record and the whole value. It asks if that lacks a
-field which the record has. The record keeps its expiry. The running service
+record of a table, prefer record edit. -record takes the whole value, and checks
+no references. It asks if that lacks a field which the record has, or adds one
+that the table's type may lack. The record keeps its expiry. The running service
 then indexes it, or the change is taken back.`,
 		examples: `kvctl set config/mail smtp.example.com
 kvctl set -if-absent -ttl 1h maintenance on
@@ -147,7 +153,7 @@ func (s *setJob) run(ctx context.Context, c *console, args []string) (err error)
 		return err
 	}
 	if s.Records {
-		if err := s.confirmLostFields(ctx, c, e); err != nil {
+		if err := s.confirmFields(ctx, c, e); err != nil {
 			return err
 		}
 	}
@@ -204,7 +210,7 @@ Many keys go in several steps. After an error, repeat the command.
 It asks before it deletes a key of a table, a queue or a lock. -record deletes
 records of tables together with their index entries. It leaves a record that
 others refer to, unless it deletes those too. It then names their tables, and
-the exit status is 4.`,
+the exit status is 4. To follow the cascade of a record, use record delete.`,
 		examples: `kvctl delete maintenance
 kvctl delete -prefix session/
 kvctl delete -record -prefix 'kvtable/*/r/red#'`,
@@ -220,6 +226,7 @@ kvctl delete -record -prefix 'kvtable/*/r/red#'`,
 type deleteJob struct {
 	change
 	prefix bool
+	named  int // how many different keys the command line has, without -prefix
 }
 
 func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
@@ -238,6 +245,7 @@ func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
 	for _, key := range keys {
 		d.Add(admin.Entry{Key: key})
 	}
+	d.named = len(slices.Compact(slices.Sorted(slices.Values(args))))
 	client, err := d.connect(ctx, c)
 	if err != nil {
 		return err
@@ -273,6 +281,7 @@ func (d *deleteJob) deletePrefixes(
 	if err != nil {
 		return err
 	} else if count == 0 {
+		d.warnOfMissing(c, "no record has such a key")
 		_, err = fmt.Fprintln(c.out, 0)
 		return err
 	}
@@ -311,6 +320,13 @@ func (d *deleteJob) inPasses(
 			return err
 		}
 	}
+	missing := d.named - done
+	for _, cause := range left.causes {
+		missing -= cause.count
+	}
+	if missing > 0 {
+		d.warnOfMissing(c, fmt.Sprintf("keys that hold no record: %d of %d", missing, d.named))
+	}
 	if _, err := fmt.Fprintln(c.out, done); err != nil || left.causes == nil {
 		return err
 	}
@@ -318,9 +334,17 @@ func (d *deleteJob) inPasses(
 		c.complain(fmt.Sprintf("not deleted, because %s: %d, such as %s", plain(cause.why),
 			cause.count, strings.Join(cause.examples, " ")))
 	}
-	c.complain("delete the referring records too, or delete through the service, which follows " +
+	c.complain("delete the referring records too, or use `kvctl record delete`, which follows " +
 		"the cascade")
 	c.complain("records that refer to each other in a ring go only in one step; among many others, " +
 		"give the keys of each ring in a command of its own")
 	return exitLacking
+}
+
+// warnOfMissing leaves the exit status alone, so that a script can repeat a deletion.
+func (d *deleteJob) warnOfMissing(c *console, what string) {
+	if d.Records {
+		c.complain(what + "\nin a key, numbers and some signs are encoded; " +
+			"`kvctl record delete TABLE PART...` takes an ID as you would write it")
+	}
 }

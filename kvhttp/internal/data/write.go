@@ -68,6 +68,9 @@ func (w *writing) set(ctx context.Context, e admin.Entry) error {
 	if w.KeepTTL {
 		opts = append(opts, kv.KeepTTL())
 	}
+	if w.TTL > 0 && tableformat.IsOrder(e.Key) { // a full store must still delete a record
+		opts = append(opts, kv.Reserved())
+	}
 	err := w.n.Set(ctx, e.Key, e.Value, opts...)
 	if err == nil {
 		w.outcome.Done = 1

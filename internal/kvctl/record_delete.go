@@ -1,0 +1,91 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+const aboutOrders = `
+
+A running program that has prepared the table does the work. If none takes it
+within 10 s, nothing changes, and the exit status is 1. It is 3 if one has taken
+it, and has not finished. The others are those of record get.`
+
+func recordDeleteCommand() command {
+	return command{
+		name: "record delete", args: "TABLE PART...", min: 2, max: -1,
+		online: true, asks: true, onKeys: true,
+		summary: "delete a record and its cascade, through the service",
+		about: `It says how many records of each table would go, and asks. It obeys references
+as the service does. A large cascade goes in steps, and the record itself last.
+So if that is interrupted, repeat the command.` + aboutOrders + aboutParts,
+		examples: "kvctl record delete subscribers acme 1603",
+		setup:    only(deleteRecord),
+	}
+}
+
+func deleteRecord(ctx context.Context, c *console, args []string) error {
+	name, err := parseRecordName(args)
+	if err != nil {
+		return err
+	}
+	r, err := new(origin).find(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	d, err := c.connectData(ctx)
+	if err != nil {
+		return err
+	}
+	preview, err := d.order(ctx, c, r, tableformat.Order{Action: tableformat.Preview})
+	if err := cmp.Or(err, c.refusalIn(preview)); err != nil {
+		return err
+	}
+	if err := c.confirm(ctx, describeDeletion(r, preview)...); err != nil {
+		return err
+	}
+	answer, err := d.order(ctx, c, r, tableformat.Order{Action: tableformat.Delete})
+	if err := cmp.Or(err, c.refusalIn(answer)); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(c.errs, "Deleted:", r)
+	return err
+}
+
+func describeDeletion(r *foundRecord, preview tableformat.Answer) []string {
+	value := showValue(r.Data)
+	if short := fmt.Sprintf("%.300s", value); short != value {
+		value = short + "…"
+	}
+	text := []string{fmt.Sprintf("This deletes %s:", r), "  " + value}
+	if e := preview.Effects; len(e) == 1 && e[0].Deleted == 1 && e[0].Detached == 0 {
+		return append(text, "No other record refers to it.")
+	}
+	rows, detaches := [][]string{{"TABLE", "DELETED", "DETACHED"}}, false
+	for _, e := range preview.Effects {
+		deleted, detached := strconv.Itoa(e.Deleted), ""
+		if preview.Capped {
+			deleted = "at least " + deleted
+		}
+		if e.Detached > 0 {
+			detached, detaches = strconv.Itoa(e.Detached), true
+		}
+		rows = append(rows, []string{e.Table, deleted, detached})
+	}
+	text = append(text, "With its cascade, that is:")
+	for _, line := range statusTable(rows) {
+		text = append(text, "  "+strings.TrimSpace(line))
+	}
+	if detaches {
+		text = append(text, "A detached record stays, and loses its reference.")
+	}
+	if preview.Capped {
+		text = append(text, "The cascade is too large to count. It may also detach more records.")
+	}
+	return text
+}

@@ -1,0 +1,182 @@
+package kvctl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"encoding/json/jsontext"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+func recordEditCommand() command {
+	return command{
+		name: "record edit", args: "TABLE PART...", min: 2, max: -1,
+		online: true, asks: true, onKeys: true,
+		summary: "change a record, through the service",
+		about: `It opens the record's JSON in $VISUAL or $EDITOR, or takes the whole new value
+from -file. The service stores that as Put does, so indexes, sums and references
+hold. It refuses if the record has changed meanwhile, if the ID would change, or
+for a field that its type lacks. kvctl then names the file that has your text.
+
+A file may be older than the record. To be safe, give -if-version with what
+` + "`kvctl record get -long`" + ` has shown.` + aboutOrders + aboutParts,
+		examples: `kvctl record edit subscribers acme 1603
+kvctl record edit -file ann.json users red ann`,
+		setup: func(f *flag.FlagSet) action {
+			var j recordEditJob
+			f.Func("file", "take the value from `FILE`; - is the standard input", nonEmpty(&j.file))
+			defineIfVersion(f, &j.ifVersion)
+			return j.run
+		},
+	}
+}
+
+type recordEditJob struct {
+	file      string
+	ifVersion *kv.Version
+
+	draft  draft
+	record *foundRecord // nil until it is found, and if it has changed since
+}
+
+func (j *recordEditJob) run(ctx context.Context, c *console, args []string) error {
+	name, err := parseRecordName(args)
+	if err != nil {
+		return err
+	} else if j.file == "" && c.editor() == "" {
+		return usagef("set EDITOR, or give -file")
+	} else if j.file != "" {
+		if err := j.draft.read(ctx, c, j.file); err != nil {
+			return err
+		}
+	}
+	err = j.edit(ctx, c, name)
+	if err == nil || j.draft.content == nil {
+		return errors.Join(err, j.draft.discard())
+	}
+	// The cause comes first, and the way on last.
+	status := c.exit(recordEditCommand(), err)
+	c.complain(j.keepDraft(c))
+	return exitStatus(status)
+}
+
+func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) error {
+	r, err := new(origin).find(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	if now, _ := cluster.ParseVersion(r.entry.Version); j.ifVersion != nil && *j.ifVersion != now {
+		return fmt.Errorf("nothing was changed: the record is at version %s", versionOf(r.entry))
+	}
+	before := jsontext.Value(r.Data).Clone()
+	if before.Format() != nil {
+		return errors.New("nothing was changed: the record is no JSON. If the table has its own " +
+			"codec, give the encoded value to `kvctl set -record -file`")
+	}
+	j.record = r
+	if err := confirmOldVersion(ctx, c, r); err != nil {
+		return err
+	} else if j.file == "" {
+		if err := j.draft.edit(c, showValue(before)); err != nil {
+			return err
+		}
+	}
+	after, err := j.draft.value()
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	changed := changedFields(before, after)
+	if changed == nil {
+		c.complain("nothing was changed: the text is what the record has")
+		return nil
+	}
+	if lost, added := compareFields(before, after); lost != nil {
+		if err := c.confirm(ctx, describeFields(lost, added)...); err != nil {
+			return err
+		}
+	}
+	if err := j.send(ctx, c, after); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.errs, "Changed in %s: %s\n", r, plain(someFields(changed)))
+	return nil
+}
+
+// confirmOldVersion asks before the operator writes cents into a record that counts euros.
+func confirmOldVersion(ctx context.Context, c *console, r *foundRecord) error {
+	highest := r.versions.highest[r.table.Name()]
+	if r.Version == highest {
+		return nil
+	}
+	return c.confirm(ctx, fmt.Sprintf("The record has version %d, and its table version %d. The "+
+		"service takes your text for version %[1]d, and upgrades it. So use the fields and the "+
+		"units of version %[1]d.", r.Version, highest))
+}
+
+func (j *recordEditJob) send(ctx context.Context, c *console, value []byte) error {
+	d, err := c.connectData(ctx)
+	if err != nil {
+		return err
+	}
+	references, err := d.references(ctx, c)
+	if err != nil {
+		return err
+	}
+	r := j.record
+	order := tableformat.Order{Action: tableformat.Edit, Was: r.Digest(), Value: string(value)}
+	for _, ref := range references {
+		if ref.Table == r.table.Name() {
+			order.References = append(order.References, ref.Index)
+		}
+	}
+	answer, err := d.order(ctx, c, r, order)
+	if answer.Changed || answer.Missing {
+		j.record = nil
+	}
+	return cmp.Or(err, c.refusalIn(answer))
+}
+
+// keepDraft says where the operator's text is. It offers to send that again only to the same
+// record, because the text would undo what others have changed since.
+func (j *recordEditJob) keepDraft(c *console) string {
+	path, err := j.draft.keep(c)
+	if err != nil {
+		return fmt.Sprintf("your text could not be kept in a file (%v); it was:\n%s", err,
+			j.draft.content)
+	}
+	text := "your text is in " + path
+	if j.draft.dir != "" {
+		text += "; delete its directory when you are done"
+	}
+	if r := j.record; r != nil {
+		text += fmt.Sprintf("\nto send it again: kvctl record edit -file %s -if-version %s %s %s",
+			admin.Quote(path), admin.Quote(r.entry.Version), r.table.Name(), typedID(r.ID, true))
+	}
+	return text
+}
+
+// changedFields returns the outermost fields in which two JSON values differ. Both are minimal.
+func changedFields(before, after []byte) (names []string) {
+	var a, b map[string]jsontext.Value
+	if json.Unmarshal(before, &a) != nil || json.Unmarshal(after, &b) != nil || a == nil || b == nil {
+		a, b = map[string]jsontext.Value{"its value": before},
+			map[string]jsontext.Value{"its value": after}
+	}
+	both := maps.Clone(a)
+	maps.Copy(both, b)
+	for _, name := range slices.Sorted(maps.Keys(both)) {
+		if !slices.Equal(a[name], b[name]) {
+			names = append(names, fmt.Sprintf("%.100s", name))
+		}
+	}
+	return names
+}

@@ -1,0 +1,118 @@
+package kvctl
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json/jsontext"
+	"flag"
+	"fmt"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/rawtable"
+)
+
+func recordCommands() []command {
+	return []command{recordGetCommand(), recordListCommand(), recordEditCommand(),
+		recordDeleteCommand()}
+}
+
+func recordGetCommand() command {
+	return command{
+		name: "record get", args: "TABLE PART...", min: 2, max: -1, online: true, asks: true,
+		summary: "show the record of a table that has an ID",
+		about: `The exit status is 4 if there is no such table or record, or if the record needs
+Upgrade. It is 2 for the wrong number of parts, or if two records fit.` + aboutParts + aboutOrigins,
+		examples: `kvctl record get subscribers acme 1603
+kvctl record get -backup monday users red ann`,
+		setup: func(f *flag.FlagSet) action {
+			var o origin
+			o.define(f)
+			long := f.Bool("long", false, "also print the version and the expiry")
+			return func(ctx context.Context, c *console, args []string) error {
+				name, err := parseRecordName(args)
+				if err != nil {
+					return err
+				}
+				r, err := o.find(ctx, c, name)
+				if err != nil {
+					return err
+				}
+				if *long {
+					fmt.Fprintf(c.out, "%s\t%s\t", versionOf(r.entry), expiryOf(r.entry))
+				}
+				_, err = fmt.Fprintln(c.out, showValue(r.Data))
+				return cmp.Or(err, r.versions.report(c))
+			}
+		},
+	}
+}
+
+// showValue returns the value of a record as one line that is safe in a terminal. JSON stays JSON.
+func showValue(data []byte) string {
+	if text := jsontext.Value(data).Clone(); text.Format() == nil {
+		return string(source.JSON(text))
+	}
+	return notation{}.show(data)
+}
+
+func recordListCommand() command {
+	return command{
+		name: "record list", args: "TABLE [PART...]", min: 1, max: -1, online: true, asks: true,
+		summary: "list the records whose IDs begin with some parts",
+		about: `It prints a line for each record: the ID as you would type it, a tab, and the
+value. The exit status is 4 if it finds none, or if one needs Upgrade.` + aboutParts + aboutOrigins,
+		examples: `kvctl record list subscribers acme -limit 20
+kvctl record list users -contains ann@example.com`,
+		setup: func(f *flag.FlagSet) action {
+			var j recordListJob
+			j.define(f)
+			f.Func("contains", "only records with this `TEXT` in the key or the value",
+				nonEmpty(&j.contains))
+			f.UintVar(&j.limit, "limit", 0, "stop after `N` records")
+			return j.run
+		},
+	}
+}
+
+type recordListJob struct {
+	origin
+	contains string
+	limit    uint
+}
+
+func (j *recordListJob) run(ctx context.Context, c *console, args []string) error {
+	name, err := parseRecordName(args)
+	if err != nil {
+		return err
+	}
+	q := admin.Query{Prefixes: name.prefixes(), Limit: int(min(j.limit, 1<<31-1))}
+	if j.contains != "" {
+		q.Contains = []byte(j.contains)
+	}
+	out, found := bufio.NewWriter(c.out), 0
+	var leftOut error
+	old, err := j.readRecords(ctx, c, q, func(p admin.Page) error {
+		for _, e := range p.List {
+			if r, err := rawtable.Decode(e.Key, e.Value); err != nil {
+				c.complain(fmt.Sprintf("%s is left out: %v", notation{}.brief(e.Key), err))
+				leftOut = exitLacking
+			} else {
+				fmt.Fprintf(out, "%s\t%s\n", typedID(r.ID, false), showValue(r.Data))
+			}
+		}
+		found += len(p.List)
+		return out.Flush()
+	})
+	switch {
+	case err != nil:
+		return err
+	case found > 0:
+		return cmp.Or(old.report(c), leftOut)
+	case j.contains != "":
+		c.complain("found no record with that text in a table " + name.table)
+		return exitLacking
+	}
+	return j.explainMiss(ctx, c, name, false)
+}

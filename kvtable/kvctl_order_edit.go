@@ -1,0 +1,179 @@
+package kvtable
+
+import (
+	"bytes"
+	"context"
+	"encoding/json/jsontext"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file stores the text that an operator has given a record. Decoding ignores what it does not
+// know, so most of it makes sure that no change is lost without a word.
+
+// maxProbed is how many changed fields checkEffects tries. It decodes the record for each.
+const maxProbed = 64
+
+// edit takes the order and stores the value in one transaction.
+func (o *recordOrder) edit(ctx context.Context) (err error) {
+	defer asError(&err)
+	err = o.step(ctx, func(tx *kv.Tx) error {
+		if err := o.take(tx, tableformat.Answer{}); err != nil {
+			return err
+		}
+		old, err := o.record(tx)
+		if err != nil {
+			return err
+		} else if old.Digest() != o.Was {
+			return errOutdated
+		}
+		v, err := o.table.edited(old, []byte(o.Value))
+		if err != nil {
+			return err
+		}
+		return namingRecords(o.table.put(tx, v, true))
+	})
+	if err == nil {
+		o.log()
+	}
+	return err
+}
+
+// edited returns the value of a text that has the version of the record which it replaces.
+func (t *table) edited(old *record, text []byte) (any, error) {
+	if old.Version > t.options.Version {
+		return nil, fmt.Errorf("%w: the record has version %d, and the program only %d",
+			ErrSchema, old.Version, t.options.Version)
+	}
+	v := t.newValue()
+	if err := t.convert(v, old.Version, text); err != nil {
+		return nil, fmt.Errorf("%w: it cannot decode the text: %w", ErrSchema, err)
+	} else if id := t.id(v); id.text != old.ID {
+		return nil, fmt.Errorf("the text has the ID %s, and the record %s; an ID cannot change",
+			id.quoted(), Key{old.ID}.quoted())
+	}
+	before, after := minimalJSON(old.Data), minimalJSON(text)
+	if t.options.Codec != nil || old.Version < t.options.Version && t.options.Upgrade != nil {
+		return v, t.checkEffects(old.Version, before, after, v)
+	}
+	return v, t.checkFields(old.ID, before, after, v)
+}
+
+// minimalJSON takes out white space and needless escapes, so that equal values have equal bytes.
+func minimalJSON(data []byte) []byte {
+	if text := jsontext.Value(data).Clone(); text.Format() == nil {
+		return text
+	}
+	return data
+}
+
+// checkFields fails if a text adds, changes or removes a field that the type lacks. Put would keep
+// such a field as it is.
+func (t *table) checkFields(id string, before, after []byte, v any) error {
+	known, err := jsonvalue.Text(v)
+	if err != nil {
+		return err
+	}
+	withUnknownOf := func(text []byte) (jsonNode, error) {
+		merged, err := t.keepUnknown(&record{ID: id, Version: t.options.Version, Data: text}, known)
+		return parseJSON(merged), err
+	}
+	kept, err := withUnknownOf(before)
+	if err != nil {
+		return err
+	}
+	wanted, err := withUnknownOf(after)
+	if err != nil {
+		return fmt.Errorf("%w: its type has no place for a part of the text, or takes two fields "+
+			"for one", ErrSchema)
+	}
+	lost := differences("", kept, wanted)
+	if lost == nil { // it has passed over the new fields that hold zero
+		fields := jsonvalue.FieldsOf(t.valueType)
+		had := fields.Held(before)
+		lost = slices.DeleteFunc(slices.Sorted(maps.Keys(fields.Held(after))), func(path string) bool {
+			_, wasThere := had[path]
+			return wasThere || fields.Knows(path)
+		})
+	}
+	if len(lost) > 0 {
+		return fmt.Errorf("%w: its type lacks these fields, so it cannot add, change or remove "+
+			"them: %.500s; use the names that the JSON has", ErrSchema, strings.Join(lost, ", "))
+	}
+	return nil
+}
+
+// differences returns the paths at which two values differ. An absent field equals one with zero.
+func differences(path string, a, b jsonNode) (paths []string) {
+	switch {
+	case bytes.Equal(a.text, b.text):
+	case a.is('{') && b.is('{'):
+		for _, f := range pairFields(a, b) {
+			paths = append(paths, differences(strings.TrimPrefix(path+"."+f.name, "."), f.a, f.b)...)
+		}
+	case a.is('[') && b.is('[') && len(a.parts) == len(b.parts):
+		for i := range a.parts {
+			paths = append(paths, differences(fmt.Sprintf("%s[%d]", path, i), a.parts[i], b.parts[i])...)
+		}
+	case !a.absent() && !a.isZero() || !b.absent() && !b.isZero():
+		paths = []string{path}
+	}
+	return paths
+}
+
+// fieldPair is a field in two objects, of which one may lack it.
+type fieldPair struct {
+	name string
+	a, b jsonNode
+}
+
+func pairFields(a, b jsonNode) (pairs []fieldPair) {
+	for _, part := range a.parts {
+		pairs = append(pairs, fieldPair{name: part.name, a: part})
+	}
+	inA := a.byName()
+	for _, part := range b.parts {
+		if i, found := inA[part.name]; found {
+			pairs[i].b = part
+		} else {
+			pairs = append(pairs, fieldPair{name: part.name, b: part})
+		}
+	}
+	return pairs
+}
+
+// checkEffects is for a text that a Codec or an Upgrade reads, whose fields no type tells. It undoes
+// the change of each outermost field in turn, and fails if the value stays the same.
+func (t *table) checkEffects(version int, before, after []byte, v any) error {
+	old, next := parseJSON(before), parseJSON(after)
+	if !old.is('{') || !next.is('{') {
+		return nil
+	}
+	changed := slices.DeleteFunc(pairFields(old, next),
+		func(f fieldPair) bool { return bytes.Equal(f.a.text, f.b.text) })
+	if len(changed) > maxProbed {
+		return fmt.Errorf("the text changes %d fields; change at most %d at a time",
+			len(changed), maxProbed)
+	}
+	for _, f := range changed {
+		parts := slices.DeleteFunc(slices.Clone(next.parts),
+			func(part jsonNode) bool { return part.name == f.name })
+		if !f.a.absent() {
+			parts = append(parts, f.a)
+		}
+		undone := t.newValue()
+		if t.convert(undone, version, joinJSON('{', parts, '}')) == nil &&
+			reflect.DeepEqual(undone, v) {
+			return fmt.Errorf("%w: it ignores the change of the field %.100q in a record of "+
+				"version %d", ErrSchema, f.name, version)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,234 @@
+package kvtable
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/feature"
+	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/kvtest"
+)
+
+// placeOrder stores an order about the user ann, as kvctl does, and returns its name.
+func placeOrder(t *testing.T, n *kv.Node, users *table, o tableformat.Order) string {
+	t.Helper()
+	rec, err := users.read(n.Reader(t.Context()), K("ann"), new(record))
+	must(t, err)
+	o.ID, o.Was = rec.ID, rec.Digest()
+	name := rand.Text()
+	must(t, n.Set(t.Context(), users.keys.Order(name), o.Encode()))
+	return name
+}
+
+// orderAnswer places an order, and returns its final answer.
+func orderAnswer(t *testing.T, n *kv.Node, users *table, o tableformat.Order) tableformat.Answer {
+	t.Helper()
+	name := placeOrder(t, n, users, o)
+	for range 100 {
+		time.Sleep(pause)
+		var a tableformat.Answer
+		it, err := lookUp(n.Reader(t.Context()), users.keys.Answer(name))
+		if must(t, err); json.Unmarshal(it.Value, &a) == nil && a.Taker == "" {
+			must(t, n.Delete(t.Context(), it.Key))
+			return a
+		}
+	}
+	t.Fatal("no program has answered")
+	return tableformat.Answer{}
+}
+
+func editTo(value string) tableformat.Order {
+	return tableformat.Order{Action: tableformat.Edit, Value: value}
+}
+
+func TestOneOfManyProcessesTakesAnOrder(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		var users *Table[user]
+		var detached atomic.Int64
+		for range 3 {
+			users = New("users", userID)
+			ReferAll(users, "friends", users, tags, func(u *user, _ Key) {
+				u.Tags = nil
+				detached.Add(1)
+			})
+			must(t, users.Prepare(t.Context(), n))
+		}
+		must(t, put(t, n, users, user{ID: "ann"}, user{ID: "bob", Tags: []string{"ann"}}))
+		for _, o := range []tableformat.Order{editTo(`{"ID":"ann","Age":3}`),
+			{Action: tableformat.Delete}} {
+			if a := orderAnswer(t, n, users.core, o); a.Refusal != "" {
+				t.Fatalf("%s: %+v", o.Action, a)
+			}
+			// A second process would say that the record has changed, or is missing.
+			time.Sleep(2 * giveWayFor)
+			if left := countKeys(t, n, string(users.core.keys.Answer(""))); left != 0 {
+				t.Errorf("%s was answered twice", o.Action)
+			}
+		}
+		if lists(t, n, users, Query{}, "bob"); detached.Load() != 1 {
+			t.Errorf("the cascade has run %d times", detached.Load())
+		}
+	})
+}
+
+func TestAnOrderThatWasSeenAndWithdrawnDoesNotRun(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		users := New("users", userID)
+		must(t, put(t, n, users, user{ID: "ann"}))
+		for _, o := range []tableformat.Order{editTo(`{"ID":"ann","Age":3}`),
+			{Action: tableformat.Delete}} {
+			name := placeOrder(t, n, users.core, o)
+			seen := &recordOrder{table: users.core, n: n, name: name}
+			value, err := n.Get(t.Context(), users.core.keys.Order(name))
+			if must(t, err); !seen.decode(value) {
+				t.Fatalf("%s is not understood", value)
+			}
+			must(t, n.Delete(t.Context(), users.core.keys.Order(name)))
+			seen.serve(t.Context())
+			got, err := users.Get(n.Reader(t.Context()), K("ann"))
+			if err != nil || got.Age != 0 || countKeys(t, n, "kvtable/") != 1 {
+				t.Errorf("%s has left an answer, or the record %+v, %v", o.Action, got, err)
+			}
+		}
+	})
+}
+
+func TestAToolLeavesAnEditToTheService(t *testing.T) {
+	type idOnly struct{ ID string }
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		end := time.Now().Add(time.Hour)
+		service := New("users", userID, Options[user]{
+			Expires: func(u user) time.Time { return end.Add(time.Duration(u.Age) * time.Hour) }})
+		must(t, New("users", func(u idOnly) Key { return K(u.ID) }).Prepare(t.Context(), n))
+		must(t, New("users", userID).Prepare(t.Context(), n)) // it lacks Expires
+		must(t, service.Prepare(t.Context(), n))
+		must(t, put(t, n, service, user{ID: "ann"}))
+		for hours := 1; hours < 10; hours++ {
+			a := orderAnswer(t, n, service.core, editTo(fmt.Sprintf(`{"ID":"ann","Age":%d}`, hours)))
+			it, err := n.Lookup(t.Context(), service.core.keys.Record("ann#"))
+			if must(t, err); a.Refusal != "" || it.ExpiresAt.Sub(end) != time.Duration(hours)*time.Hour {
+				t.Fatalf("got %+v, and an expiry %v later; want %d h", a, it.ExpiresAt.Sub(end), hours)
+			}
+		}
+	})
+}
+
+func TestAToolBesideV07KeepsItsReferences(t *testing.T) {
+	kvtest.Bubble(t, func(t *testing.T) {
+		unraised := cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})
+		n := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(unraised)).Node(0)
+		users, posts := New("users", userID), New("posts", userID)
+		posts.Index("author", email)
+		must(t, users.Prepare(t.Context(), n))
+		must(t, posts.Prepare(t.Context(), n))
+		must(t, put(t, n, users, user{ID: "ann"}))
+		must(t, n.Set(t.Context(), []byte(users.core.keys.OldReferences()+"posts/author"), nil))
+		deletion := tableformat.Order{Action: tableformat.Delete}
+		if a := orderAnswer(t, n, users.core, deletion); !strings.Contains(a.Refusal, `"author"`) {
+			t.Fatalf("got %+v, want a refusal that names the reference", a)
+		}
+		lists(t, n, users, Query{}, "ann")
+		must(t, posts.DropIndex(t.Context(), n, "author"))
+		orderAnswer(t, n, users.core, deletion)
+		lists(t, n, users, Query{})
+	})
+}
+
+func TestAPanicRefusesAnOrder(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		users := New("users", userID)
+		users.Index("tag", func(u user) Key { return K(u.Tags[0]) })
+		ReferAll(users, "boss", users, func(u user) []Key { return []Key{email(u)} },
+			func(*user, Key) { panic("no way") })
+		must(t, users.Prepare(t.Context(), n))
+		one := []string{"a"}
+		must(t, put(t, n, users, user{ID: "ann", Tags: one}, user{ID: "bob", Email: "ann", Tags: one}))
+		for _, o := range []tableformat.Order{editTo(`{"ID":"ann"}`), {Action: tableformat.Delete}} {
+			if a := orderAnswer(t, n, users.core, o); !strings.Contains(a.Refusal, "panic") {
+				t.Errorf("%s: got %+v", o.Action, a)
+			}
+		}
+		lists(t, n, users, Query{}, "ann", "bob")
+	})
+}
+
+func TestAPreviewStopsCounting(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		users, posts, likes := New("users", userID), New("posts", userID), New("likes", userID)
+		Refer(posts, "author", users, email, Cascade)
+		Refer(likes, "post", posts, email, Cascade)
+		for _, table := range []*Table[user]{users, posts, likes} {
+			must(t, table.Prepare(t.Context(), n))
+		}
+		must(t, put(t, n, users, user{ID: "ann"}))
+		must(t, put(t, n, posts, user{ID: "1", Email: "ann"}, user{ID: "2", Email: "ann"}))
+		must(t, put(t, n, likes, user{ID: "1", Email: "2"}))
+		for limit, want := range map[int]string{
+			4: "[{users 1 0} {likes 1 0} {posts 2 0}] false",
+			2: "[{users 1 0} {likes 0 0} {posts 1 0}] true",
+		} {
+			a := users.core.previewDeletion(t.Context(), n, K("ann"), limit)
+			if got := fmt.Sprint(a.Effects, a.Capped); got != want {
+				t.Errorf("limit %d: got %s, want %s", limit, got, want)
+			}
+		}
+	})
+}
+
+func TestNoChangeOfAnEditIsLost(t *testing.T) {
+	type line struct{ Item string }
+	type cart struct {
+		ID    string
+		Note  string `json:",omitempty"`
+		Price float64
+		Lines []line
+		Sizes map[string]int
+	}
+	id := func(c cart) Key { return K(c.ID) }
+	plain := New("carts", id).core
+	upgrading := New("carts", id, Options[cart]{Version: 1,
+		Upgrade: func(_ int, data []byte) (cart, error) {
+			var old struct {
+				ID    string
+				Euros float64
+			}
+			err := json.Unmarshal(data, &old)
+			return cart{ID: old.ID, Price: 100 * old.Euros}, err
+		}}).core
+	const dropped = `{"ID":"a","Gone":"\u003cx","Price":1}`
+	for _, c := range []struct {
+		table              *table
+		old, next, refusal string
+	}{
+		{plain, `{"ID":"a"}`, `{"id":"a", "note":"x", "Price":1.50, "Sizes":{"s":0}}`, ""},
+		{plain, `{"ID":"a","Note":"x"}`, `{"ID":"a","Note":""}`, ""},
+		{plain, `{"ID":"a","Sizes":{"s":1}}`, `{"ID":"a","Sizes":{}}`, ""},
+		{plain, dropped, `{"ID":"a","Gone":"<x","Price":2}`, ""},
+		{plain, dropped, `{"ID":"a","Gone":"y","Price":1}`, "them: Gone;"},
+		{plain, dropped, `{"ID":"a","Price":1}`, "them: Gone;"},
+		{plain, `{"ID":"a"}`, `{"ID":"a","Nose":"x"}`, "them: Nose;"},
+		{plain, `{"ID":"a"}`, `{"ID":"a","Nose":false}`, "them: nose;"},
+		{plain, `{"ID":"a"}`, `{"ID":"a","Lines":[{"Item":"x"},{"Iten":"y"}]}`, "Lines[1].Iten"},
+		{plain, `{"ID":"a"}`, `{"ID":"a","Note":"x","note":"y"}`, "two fields for one"},
+		{plain, `{"ID":"a"}`, `{"ID":"a","Price":9007199254740993}`, "Price"},
+		{plain, `{"ID":"a"}`, `{"ID":"a","Price":"1"}`, "cannot decode"},
+		{plain, `{"ID":"a"}`, `{"ID":"b"}`, "an ID cannot change"},
+		{plain, `{"ID":"a"}`, `null`, "an ID cannot change"},
+		{upgrading, `{"ID":"a","Euros":1,"Gone":1}`, `{"ID":"a","Euros":2,"Gone":1}`, ""},
+		{upgrading, `{"ID":"a","Euros":1}`, `{"ID":"a","Euros":2,"Price":300}`, `field "Price"`},
+	} {
+		_, err := c.table.edited(&record{ID: "a#", Data: []byte(c.old)}, []byte(c.next))
+		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%s to %s: got %v, want the refusal %q", c.old, c.next, err, c.refusal)
+		}
+	}
+	_, err := plain.edited(&record{ID: "a#", Version: 1}, []byte(`{"ID":"a"}`))
+	is(t, err, ErrSchema)
+}
