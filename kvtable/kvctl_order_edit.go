@@ -120,7 +120,8 @@ func differences(path string, a, b jsonNode) (paths []string) {
 		}
 	case a.is('[') && b.is('[') && len(a.parts) == len(b.parts):
 		for i := range a.parts {
-			paths = append(paths, differences(fmt.Sprintf("%s[%d]", path, i), a.parts[i], b.parts[i])...)
+			element := fmt.Sprintf("%s[%d]", path, i)
+			paths = append(paths, differences(element, a.parts[i], b.parts[i])...)
 		}
 	case !a.absent() && !a.isZero() || !b.absent() && !b.isZero():
 		paths = []string{path}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,53 +47,35 @@ func editTo(value string) tableformat.Order {
 	return tableformat.Order{Action: tableformat.Edit, Value: value}
 }
 
-func TestOneOfManyProcessesTakesAnOrder(t *testing.T) {
+// A process has seen an order, and is slow. Meanwhile the order is withdrawn, or another process
+// carries it out, and the record comes back as it was.
+func TestAnOrderThatIsGoneDoesNotRun(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		var users *Table[user]
-		var detached atomic.Int64
-		for range 3 {
-			users = New("users", userID)
-			ReferAll(users, "friends", users, tags, func(u *user, _ Key) {
-				u.Tags = nil
-				detached.Add(1)
-			})
-			must(t, users.Prepare(t.Context(), n))
-		}
-		must(t, put(t, n, users, user{ID: "ann"}, user{ID: "bob", Tags: []string{"ann"}}))
+		users, ctx := New("users", userID), t.Context()
+		keys := users.core.keys
 		for _, o := range []tableformat.Order{editTo(`{"ID":"ann","Age":3}`),
 			{Action: tableformat.Delete}} {
-			if a := orderAnswer(t, n, users.core, o); a.Refusal != "" {
-				t.Fatalf("%s: %+v", o.Action, a)
-			}
-			// A second process would say that the record has changed, or is missing.
-			time.Sleep(2 * giveWayFor)
-			if left := countKeys(t, n, string(users.core.keys.Answer(""))); left != 0 {
-				t.Errorf("%s was answered twice", o.Action)
-			}
-		}
-		if lists(t, n, users, Query{}, "bob"); detached.Load() != 1 {
-			t.Errorf("the cascade has run %d times", detached.Load())
-		}
-	})
-}
-
-func TestAnOrderThatWasSeenAndWithdrawnDoesNotRun(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		users := New("users", userID)
-		must(t, put(t, n, users, user{ID: "ann"}))
-		for _, o := range []tableformat.Order{editTo(`{"ID":"ann","Age":3}`),
-			{Action: tableformat.Delete}} {
-			name := placeOrder(t, n, users.core, o)
-			seen := &recordOrder{table: users.core, n: n, name: name}
-			value, err := n.Get(t.Context(), users.core.keys.Order(name))
-			if must(t, err); !seen.decode(value) {
-				t.Fatalf("%s is not understood", value)
-			}
-			must(t, n.Delete(t.Context(), users.core.keys.Order(name)))
-			seen.serve(t.Context())
-			got, err := users.Get(n.Reader(t.Context()), K("ann"))
-			if err != nil || got.Age != 0 || countKeys(t, n, "kvtable/") != 1 {
-				t.Errorf("%s has left an answer, or the record %+v, %v", o.Action, got, err)
+			for _, taken := range []bool{false, true} {
+				must(t, put(t, n, users, user{ID: "ann"}))
+				name := placeOrder(t, n, users.core, o)
+				slow := recordOrder{table: users.core, n: n, name: name}
+				value, err := n.Get(ctx, keys.Order(name))
+				if must(t, err); !slow.decode(value) {
+					t.Fatalf("%s is not understood", value)
+				}
+				if quick := slow; taken {
+					quick.serve(ctx)
+					must(t, n.Delete(ctx, keys.Answer(name), kv.IfExists()))
+					must(t, put(t, n, users, user{ID: "ann"}))
+				} else {
+					must(t, n.Delete(ctx, keys.Order(name)))
+				}
+				slow.serve(ctx)
+				got, err := users.Get(n.Reader(ctx), K("ann"))
+				if err != nil || got.Age != 0 || countKeys(t, n, "kvtable/") != 1 {
+					t.Errorf("%s, taken %t: an answer is left, or the record is %+v, %v",
+						o.Action, taken, got, err)
+				}
 			}
 		}
 	})
@@ -113,8 +94,9 @@ func TestAToolLeavesAnEditToTheService(t *testing.T) {
 		for hours := 1; hours < 10; hours++ {
 			a := orderAnswer(t, n, service.core, editTo(fmt.Sprintf(`{"ID":"ann","Age":%d}`, hours)))
 			it, err := n.Lookup(t.Context(), service.core.keys.Record("ann#"))
-			if must(t, err); a.Refusal != "" || it.ExpiresAt.Sub(end) != time.Duration(hours)*time.Hour {
-				t.Fatalf("got %+v, and an expiry %v later; want %d h", a, it.ExpiresAt.Sub(end), hours)
+			must(t, err)
+			if later := it.ExpiresAt.Sub(end).Hours(); a.Refusal != "" || later != float64(hours) {
+				t.Fatalf("got %+v, and an expiry %v h later; want %d h", a, later, hours)
 			}
 		}
 	})

@@ -167,7 +167,8 @@ func (d *desk) takeOrders(n *kv.Node, other tableformat.Answer) {
 			}
 			answer, name := other, strings.TrimPrefix(string(e.Key), keys.Orders())
 			if o.Action == tableformat.Preview {
-				answer = tableformat.Answer{Effects: []tableformat.Effect{{Table: "things", Deleted: 1}}}
+				answer = tableformat.Answer{
+					Effects: []tableformat.Effect{{Table: "things", Deleted: 1}}}
 			}
 			_ = n.Transact(ctx, func(tx *kv.Tx) error { // kvctl would report that nobody has answered
 				tx.Delete(e.Key)
