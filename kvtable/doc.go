@@ -45,6 +45,9 @@
 // records, Prepare reads them all, and fails only if one confirms that. A rollback always passes,
 // unless the table has gained a unique index.
 //
+// NewMigration changes each record once, in the background, when no old program runs any more. A
+// later release names the migration in Options.Requires, and can then rely on its result.
+//
 // docs/tables.md is the guide, docs/reference/formats.md has the stored format, and
 // docs/internals/tables.md says why the promises hold.
 package kvtable

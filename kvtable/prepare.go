@@ -28,14 +28,15 @@ const (
 // dies, the next call continues the build. Until the node closes, the process also works off the
 // marks of writers that lack an index, applies a changed Options.Expires, and calls Check when kvctl
 // has brought records back. Ten minutes after a new executable has started, one of its processes
-// checks the table in the background.
+// checks the table in the background. The table's migrations run in the background too.
 //
 // Prepare reads all records if the declaration has changed so that it may misread some: a field has
 // another type or may be renamed, an Options.Upgrade comes or goes, or the function of the ID or of
 // an index has changed. It fails with ErrSchema at the first record that confirms this, so that a
 // rolling update stops at its first host. The error names the record and the remedy. A declaration
 // that has passed before passes again, unless it lacks a unique index that the table has. Prepare
-// also fails with ErrSchema for another Options.Partitioned.
+// also fails with ErrSchema for another Options.Partitioned, and if a migration of Options.Requires
+// is not done.
 //
 // To notice a change, it calls the functions of the ID, the indexes, the sums and Options.Expires
 // with made-up values. They may panic, but must return and have no side effect.
@@ -119,6 +120,9 @@ func (t *table) completeAtLength(ctx context.Context, n *kv.Node) error {
 func (s *startup) register(ctx context.Context) error {
 	t, n := s.table, s.n
 	if err := t.mendSchema(ctx, n, false); err != nil {
+		return err
+	}
+	if err := t.checkRequires(ctx, n); err != nil {
 		return err
 	}
 	if err := s.clearTheWay(ctx); err != nil {

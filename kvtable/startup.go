@@ -31,6 +31,7 @@ type startup struct {
 	*table
 	n     *kv.Node
 	entry rosterEntry
+	toRun []*Migration // that were declared when it began
 
 	ownType      jsonvalue.Type
 	idPrint      string
@@ -102,6 +103,11 @@ func (t *table) newStartup(ctx context.Context, n *kv.Node) (_ *startup, err err
 	}
 	slices.Sort(s.entry.Indexes)
 	slices.Sort(s.entry.Restricts)
+	s.toRun = t.migrations
+	for _, m := range s.toRun {
+		s.entry.Migrations = append(s.entry.Migrations, m.name)
+	}
+	s.entry.Allows = union(nil, slices.Concat(t.options.Requires, t.options.Allows)...)
 	s.entry.Expires, err = t.expiresFingerprint(ctx)
 	return s, err
 }
@@ -185,7 +191,7 @@ func (s *startup) hasRunBefore(a tableformat.Accepted) bool {
 
 // Accepted implements trial.Step.
 func (s *startup) Accepted(ctx context.Context) {
-	upkeepOf(s.n).accept(s)
+	superseded := upkeepOf(s.n).accept(s)
 	// The start stands by now, and each look makes up for a failure.
 	if err := s.noteReferences(ctx, s.n); err != nil {
 		hook.NodeOf(s.n).Logger().Warn("the references of a table are not stored yet",
@@ -197,6 +203,7 @@ func (s *startup) Accepted(ctx context.Context) {
 			all.attendChecks(s.entry.Build()).Doubted = all.now
 		})
 	}
+	s.startMigrations(ctx, superseded)
 }
 
 // resume makes the program's type current again, as a restart would. The program that has followed

@@ -49,6 +49,14 @@ type Options[T any] struct {
 	// value and to two made-up values. With it, those functions get no made-up values, so Prepare
 	// notices a change of one only in the first 100 records.
 	MixedKeys bool
+	// Requires names migrations of the table that this program relies on. Prepare fails with
+	// ErrSchema unless they are done. In an empty table it notes them as done. So a release can drop
+	// a migration's declaration, and the code that reads records from before it.
+	Requires []string
+	// Allows names migrations of the table that may run beside this program, although it does not
+	// declare them. Set it in a second service or a tool that works with the records both before and
+	// after the migration, and writes none that would still need it.
+	Allows []string
 }
 
 // Codec converts values to bytes and back. It must be safe for concurrent use.
@@ -76,6 +84,8 @@ type table struct {
 	referrers []*reference // from other tables
 	sequences []*table     // that keep the last numbers
 	search    *search      // may be nil
+
+	migrations []*Migration
 
 	keys       tableformat.Layout
 	seen       seenTypes // of the IDs
@@ -124,8 +134,8 @@ func mustBeName(name string) {
 // New declares a table. id returns the ID of a record. Like the functions of indexes, it must
 // depend on nothing but the value.
 //
-// A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics for any other name, and
-// for more than one Options.
+// A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics for any other name,
+// also of a migration, and for more than one Options.
 func New[T any](name string, id func(T) Key, opts ...Options[T]) *Table[T] {
 	if id == nil || len(opts) > 1 {
 		panic("kvtable: New takes a function for the ID, and at most one Options")
@@ -138,7 +148,8 @@ func New[T any](name string, id func(T) Key, opts ...Options[T]) *Table[T] {
 }
 
 func untyped[T any](o Options[T]) Options[any] {
-	plain := Options[any]{Version: o.Version, Partitioned: o.Partitioned, MixedKeys: o.MixedKeys}
+	plain := Options[any]{Version: o.Version, Partitioned: o.Partitioned, MixedKeys: o.MixedKeys,
+		Requires: slices.Clone(o.Requires), Allows: slices.Clone(o.Allows)}
 	if codec := o.Codec; codec != nil {
 		plain.Codec = funcCodec{
 			name:   fmt.Sprintf("%T", codec),
@@ -173,6 +184,9 @@ func (c funcCodec) Decode(data []byte) (any, error) { return c.decode(data) }
 // newTable takes the type of the records from a pointer, which may be nil.
 func newTable(name string, like any, id func(any) Key, o Options[any]) *table {
 	mustBeName(name)
+	for _, migration := range slices.Concat(o.Requires, o.Allows) {
+		mustBeName(migration)
+	}
 	t := &table{name: name, valueType: reflect.TypeOf(like).Elem(), id: id, options: o,
 		keys: tableformat.Layout{Prefix: tableformat.Root + name + "/", Partitioned: o.Partitioned}}
 	t.whole = selection{table: t, from: t}

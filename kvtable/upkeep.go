@@ -36,6 +36,8 @@ type keptTable struct {
 	running  *startup // of several accepted declarations, the last counts
 	since    clock.Stopwatch
 	expiring bool // a pass for Expires runs
+
+	supersede context.CancelFunc // ends the migrations of running
 }
 
 func upkeepOf(n *kv.Node) *upkeep { return hook.Attached[upkeep](n) }
@@ -58,6 +60,7 @@ func (u *upkeep) begin(s *startup) {
 	defer u.mu.Unlock()
 	if u.tables == nil {
 		u.tables = map[string]*keptTable{}
+		u.showMigrations(s.n)
 		s.n.Go(func(ctx context.Context) {
 			for sleep(ctx, lookEvery) {
 				u.look(ctx, s.n)
@@ -76,7 +79,8 @@ func (u *upkeep) giveUp(s *startup) {
 	u.tables[s.name].remove(s)
 }
 
-func (u *upkeep) accept(s *startup) {
+// accept returns a context that ends when the node accepts the next declaration of the table.
+func (u *upkeep) accept(s *startup) (superseded context.Context) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	k := u.tables[s.name]
@@ -84,7 +88,12 @@ func (u *upkeep) accept(s *startup) {
 	if k.running == nil || k.running.table != s.table {
 		k.since = clock.Start()
 	}
+	if k.running != nil {
+		k.supersede()
+	}
 	k.running = s
+	superseded, k.supersede = context.WithCancel(context.Background())
+	return superseded
 }
 
 func (k *keptTable) remove(s *startup) {

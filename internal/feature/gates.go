@@ -23,5 +23,5 @@ const (
 )
 
 // TableRosters says that each program which uses a table is in that table's roster. Only then may a
-// new Options.Expires shorten the expiries of stored records.
+// new Options.Expires shorten the expiries of stored records, or a migration run on a cluster.
 const TableRosters Gate = 10

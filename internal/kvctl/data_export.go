@@ -23,7 +23,8 @@ func exportCommand() command {
 		about: `The entries are of one moment, in the order of their keys, with their expiries.
 Clients go on meanwhile. The file of -out appears only when it is complete. It
 is not encrypted. The exit status is 4 if no key has a PREFIX that was given.
-By the first and the last line, import tells a whole export from a part.` +
+By the first and the last line, import tells a whole export from a part.
+With the records of a table comes the list of the migrations that have run.` +
 			aboutPrefixes + `
 
 -records is for other programs, such as DuckDB, jq and PostgreSQL. It writes
@@ -52,6 +53,7 @@ type exportJob struct {
 	records recordsJob
 	file    string
 	count   int
+	found   bool // a key with one of the prefixes
 }
 
 func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
@@ -64,10 +66,11 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 	}
 	write := func(w io.Writer) error {
 		out, due := bufio.NewWriterSize(w, 64<<10), everyFewSeconds()
-		q := admin.Query{Prefixes: prefixes, Export: true}
+		q := admin.Query{Prefixes: withMigrations(prefixes), Export: true}
 		_, _ = out.WriteString(source.FirstLine) // it goes out with the first page
 		err := e.read(ctx, c, q, func(p admin.Page) error {
 			for _, entry := range p.List {
+				e.found = e.found || admin.Query{Prefixes: prefixes}.Covers(entry.Key)
 				_ = source.WriteLine(out, entry, true) // Flush has the error
 			}
 			e.count += len(p.List)
@@ -91,7 +94,7 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 		return fmt.Errorf("the export has failed: %w", err)
 	}
 	fmt.Fprintf(c.errs, "Exported: %d\n", e.count)
-	if e.count == 0 && len(args) > 0 {
+	if !e.found && len(args) > 0 {
 		e.hintAtQuotes(c, args)
 		return exitLacking
 	}

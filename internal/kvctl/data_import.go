@@ -32,6 +32,9 @@ Records of tables are written with their indexes, unless the running service
 cannot read them. In the end, it checks each table. Keys of queues and locks are
 left out. -raw copies them, and whole tables that no program uses, as they are.
 
+The records of a table are left out if other migrations have run in the source
+than in the cluster. A table without records takes over those of the source.
+
 In the end, it lists what it could not carry over. The exit status is 4 then.`,
 		examples: `kvctl import red.jsonl
 kvctl import -dry-run all.jsonl
@@ -50,6 +53,7 @@ kvctl import -from bbolt app.db`,
 			timeflag.Var(f, &j.leaseTTL, "lease-ttl", 0,
 				"let keys with a lease of etcd live this `TIME`")
 			j.reviewer.define(f)
+			j.migrations.define(f)
 			j.keys.defineWith(f, parseBadgerKey)
 			return j.run
 		},
@@ -90,7 +94,7 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 		err = errors.Join(err, j.flush())
 	}
 	if !j.failed && ctx.Err() == nil {
-		err = errors.Join(err, j.checkTables())
+		err = errors.Join(err, j.checkTables(), j.recheckMigrations())
 	}
 	lacking := j.report()
 	switch {

@@ -2,6 +2,7 @@ package kvctl
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -29,6 +30,8 @@ type loader struct {
 	tables   map[string]*importedTable // by their prefixes
 	reviewer reviewer
 	orphans  []string // what the service says of the references of the tables
+
+	migrations migrationGuard
 
 	batch, copies admin.Entries // copies are the keys of tables that -raw copies as they are
 	read, settled uint          // entries; the settled ones are not waiting in the batch
@@ -82,16 +85,22 @@ func (l *loader) LeaveOut(key []byte, why string) {
 
 func (l *loader) Put(e admin.Entry) error {
 	l.read++
-	if l.read <= l.skip {
-		return l.ctx.Err()
-	}
 	if l.prefix != "" {
 		e.Key = append([]byte(l.prefix), e.Key...)
+	}
+	if isOfMigrations(e.Key) { // also with -skip, because the records that follow need it
+		return l.migrations.noteSource(e)
+	} else if l.read <= l.skip {
+		return l.ctx.Err()
 	}
 	e.Version = ""
 	if isNoteOfPrepare(e.Key) {
 		l.notes++
 		return l.ctx.Err()
+	}
+	if admitted, err := l.admitRecord(e.Key); !admitted {
+		l.failed = err != nil
+		return cmp.Or(err, l.ctx.Err())
 	}
 	copied, err := l.meetTable(e)
 	if l.failed = err != nil; l.failed {

@@ -36,6 +36,9 @@ taken its key in a unique index, and is not deleted while others refer to it;
 the exit status is 4 then. In the end, the service checks each table. Jobs and
 locks stay as they are.
 
+Nothing is changed if a migration of a selected table has run since the backup,
+or is under way: it would not return to the records that come back.
+
 It is no transaction: clients see the records as they arrive. After a break,
 repeat the command with the same time.`,
 		examples: `kvctl rewind -tenant acme -prefix files/acme/ -at "2h ago" /mnt/archive
@@ -46,6 +49,7 @@ kvctl rewind -prefix config/ -dry-run monday`,
 			r.scope.define(f)
 			r.choice.defineSource(f, "take the archive as it was at `TIME`")
 			r.loader.reviewer.define(f)
+			r.loader.migrations.define(f)
 			f.BoolVar(&r.dryRun, "dry-run", false, "only show what would change")
 			f.BoolVar(&r.onlyAdd, "only-add", false, "change and delete nothing that exists")
 			f.BoolVar(&r.otherCluster, "other-cluster", false,
@@ -94,7 +98,7 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err != nil {
 		return err
 	}
-	r.source = offline.Select(append(further, r.query)...)
+	r.source = offline.Select(append(further, r.query, allMigrations())...)
 	defer r.source.Close()
 	defer r.cascade.close()
 	if err := r.source.ReadBackup(ctx, set); err != nil {
@@ -105,6 +109,9 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	}
 	printParagraphs(c.out, r.describePlan())
 	if err := r.refusal(); err != nil {
+		return err
+	}
+	if err := r.compareMigrations(ctx); err != nil {
 		return err
 	}
 	rest := r.describeRest()

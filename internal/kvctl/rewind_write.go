@@ -21,6 +21,9 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	if err := r.review(ctx); err != nil {
 		return err
 	}
+	if err := r.loader.migrations.bringAlong(ctx, r.console, r.client); err != nil {
+		return err
+	}
 	// If this fails, the records that follow may be the cure. The last check tells.
 	if _, err := r.checkTables(ctx, (*tablePlan).lacksIndexes); err != nil {
 		return err
@@ -32,6 +35,9 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	fmt.Fprintf(r.out, "Written: %d\nDeleted: %d\n", w.written, w.deleted)
 	if err == nil && r.plan.schedules.toBegin() > 0 {
 		err = w.beginSchedules(ctx)
+	}
+	if err == nil {
+		err = r.loader.migrations.recheck(ctx, r.console, r.client, r.loader.Lacks)
 	}
 	lacking := r.loader.reportCauses()
 	if w.taken {

@@ -50,6 +50,10 @@ type Program struct {
 	Indexes    []string `json:"indexes,omitempty"`   // with the sums; sorted
 	Restricts  []string `json:"restricts,omitempty"` // those of them that are unique, or sums
 	Expires    string   `json:"expires,omitempty"`   // the fingerprint of that function
+	// Migrations has those that it runs, in their order. Allows has those that it requires or
+	// allows, sorted.
+	Migrations []string `json:"migrations,omitempty"`
+	Allows     []string `json:"allows,omitempty"`
 	// Nodes has the IDs of those that run it. An empty one stands for any number of others.
 	Nodes []string `json:"nodes"`
 	// Seen is renewed only while there are several programs.
@@ -59,7 +63,13 @@ type Program struct {
 // Is reports whether two programs are the same, wherever they run.
 func (p Program) Is(other Program) bool {
 	return p.Build().Is(other.Build()) && slices.Equal(p.Restricts, other.Restricts) &&
-		p.Expires == other.Expires
+		p.Expires == other.Expires && slices.Equal(p.Migrations, other.Migrations) &&
+		slices.Equal(p.Allows, other.Allows)
+}
+
+// Knows reports whether a migration may run beside the program.
+func (p Program) Knows(migration string) bool {
+	return slices.Contains(p.Migrations, migration) || slices.Contains(p.Allows, migration)
 }
 
 // Build returns the program as Checks lists it.

@@ -45,13 +45,35 @@ type ClusterReport struct {
 	Archive *ArchiveReport `json:"archive"`
 	// Notices is missing if there are none.
 	Notices []Notice `json:"notices,omitempty"`
+	// Migrations has those that a running program declares, or that have begun and are not done. It
+	// is missing if there are none.
+	Migrations []Migration `json:"migrations,omitempty"`
+}
+
+// Migration is a data migration of a table: see kvtable.NewMigration.
+type Migration struct {
+	Table string `json:"table"`
+	Name  string `json:"name"`
+	State string `json:"state"` // "waiting", "running", "failing", "stalled" or "done"
+	// WaitsFor is "level", "program", "migration" or "declaration" while it is waiting.
+	WaitsFor string `json:"waits_for"`
+	// Hosts run the programs that it waits for. In other states it has the host that has last worked
+	// on it, if that is known.
+	Hosts []string `json:"hosts"`
+
+	Records     int64   `json:"records"`      // that it has passed
+	Percent     float64 `json:"percent"`      // from 0 to 100, or -1 if that is not known
+	LeftSeconds float64 `json:"left_seconds"` // of work, or -1 if that is not known
+
+	Error  string `json:"error"`  // of its last try
+	Record string `json:"record"` // the key of the record that has caused Error, if any
 }
 
 // Notice is something that an operator should know, and may have chosen. Unlike a Problem, it
 // changes no verdict.
 type Notice struct {
 	// Kind is "unprotected" (see transport.Stats.Unprotected), "starved" (see kv.Status.Starved),
-	// "distance", "far", "declines", "table_check" or "table_repaired".
+	// "distance", "far", "declines", "table_check", "table_repaired" or "migration".
 	// docs/tasks/troubleshooting.md explains them.
 	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`

@@ -65,6 +65,7 @@ func (c *reportBuilder) build() report.ClusterReport {
 	c.noteDeclines()
 	c.noteUnprotected()
 	c.noteTables()
+	c.listMigrations()
 	c.conclude()
 	return c.out
 }

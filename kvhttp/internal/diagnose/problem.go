@@ -49,6 +49,7 @@ func (c *reportBuilder) findProblems() {
 	c.checkQueues()
 	c.checkLongTexts()
 	c.checkTables()
+	c.checkMigrations()
 	c.checkReleases()
 	slices.SortStableFunc(c.out.Problems, func(a, b report.Problem) int {
 		return Severity(b.Verdict) - Severity(a.Verdict)

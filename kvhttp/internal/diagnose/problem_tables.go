@@ -3,6 +3,7 @@ package diagnose
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -21,11 +22,14 @@ const (
 	repairShown = 24 * time.Hour
 )
 
-// tableChecks is what programs have noted about their checks of a table.
+// tableChecks is what programs have noted about their checks of a table, and its migrations.
 type tableChecks struct {
 	name string
 	tableformat.Checks
 	running *tableformat.Checking
+
+	migrations        []tableformat.MigrationState
+	migrationsGarbled bool
 }
 
 // readTables stops at an error. Other problems tell why a store cannot be read.
@@ -33,6 +37,7 @@ func readTables(ctx context.Context, n *kv.Node) (found []tableChecks) {
 	ctx, cancel := WithTimeout(ctx, n, tablesTimeout)
 	defer cancel()
 	names, _ := census.Names(ctx, n)
+	site := tableformat.SiteOf(n)
 	for _, name := range names {
 		l := tableformat.Layout{Prefix: tableformat.Root + name + "/"}
 		items, err := n.Reader(ctx).GetMany([][]byte{l.Checks(), l.Checker()})
@@ -47,6 +52,8 @@ func readTables(ctx context.Context, n *kv.Node) (found []tableChecks) {
 			t.running = new(tableformat.Checking)
 			_ = json.Unmarshal(items[1].Value, t.running) // it is empty if kvctl has asked
 		}
+		t.migrations, err = site.States(ctx, l)
+		t.migrationsGarbled = errors.Is(err, tableformat.ErrMigrationsFormat)
 		found = append(found, t)
 	}
 	return found

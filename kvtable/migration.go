@@ -1,0 +1,151 @@
+package kvtable
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// Migration changes each record of a table once, such as to fill in a new field. Like a Table, it
+// holds no data and belongs to no node.
+type Migration struct {
+	table *table
+	name  string
+	f     func(*kv.Tx, any) error
+}
+
+// NewMigration declares a data migration, such as a backfill. Declare it before the table's Prepare
+// is called. After the start, one process calls f in the background with each record, in the order
+// of the IDs. f may read and write any table through its transaction, and stores the record itself:
+//
+//	var _ = kvtable.NewMigration("plan", users, func(tx *kv.Tx, u User) error {
+//		if u.Plan != "" { // the new release has written it already
+//			return nil
+//		}
+//		u.Plan = "free"
+//		return users.Put(tx, u)
+//	})
+//
+// The writes of f commit together with the migration's position. So they take effect exactly once
+// for each record that exists when the migration begins, through any crash or failover, and at most
+// once for one that is inserted meanwhile. The service runs beside it, so f can meet records that
+// the new release has written: test a field first. Like the function of any transaction, f may be
+// called again, and must have no effect except on tx.
+//
+// A migration waits while any program runs that has prepared the table, and does not name it here,
+// in Options.Requires or in Options.Allows. So it begins when a rolling update is complete, and a
+// rollback pauses it. It does not return to records that an old program writes after it has passed
+// them. On a cluster it also waits for feature level 10. The migrations of a table run in the order
+// of their declarations.
+//
+// If f fails or panics, the migration stays at that record, and tries it again within a minute. The
+// service keeps running. The status and the log show the progress, each wait and each error.
+//
+// The table remembers the name for good, so a changed f needs a new one to run again. NewMigration
+// panics if f is nil, or if the name is invalid or that of another migration of the table.
+func NewMigration[T any](name string, of *Table[T], f func(*kv.Tx, T) error) *Migration {
+	if f == nil {
+		panic("kvtable: NewMigration takes a function")
+	}
+	return of.core.addMigration(name, func(tx *kv.Tx, v any) error { return f(tx, *v.(*T)) })
+}
+
+func (t *table) addMigration(name string, f func(*kv.Tx, any) error) *Migration {
+	mustBeName(name)
+	if slices.ContainsFunc(t.migrations, func(m *Migration) bool { return m.name == name }) {
+		panic(fmt.Sprintf("kvtable: table %q has two migrations named %q", t.name, name))
+	}
+	m := &Migration{table: t, name: name, f: f}
+	t.migrations = append(t.migrations, m)
+	return m
+}
+
+// Done reports whether the migration has passed all records. It reads one key, which changes only
+// when a migration of the table ends. So any transaction can afford to ask.
+func (m *Migration) Done(r kv.Reader) (bool, error) {
+	keys := m.table.keys
+	it, err := lookUp(r, keys.DoneMigrations())
+	if err != nil || !it.Exists() {
+		return false, err
+	}
+	var all tableformat.Migrations
+	err = all.Decode(keys, keys.DoneMigrations(), it.Value)
+	return all.IsDone(m.name), m.table.explainMigrations(err)
+}
+
+func (t *table) readMigrations(r kv.Reader) (tableformat.Migrations, roster, error) {
+	all, running, err := t.keys.ReadMigrations(r)
+	return all, running, t.explainMigrations(err)
+}
+
+func (t *table) explainMigrations(err error) error {
+	if errors.Is(err, tableformat.ErrMigrationsFormat) {
+		return fmt.Errorf("%w: %w; take the keys that begin with %q from a backup", ErrSchema,
+			tableformat.ErrMigrationsFormat, t.keys.AllMigrations())
+	}
+	return err
+}
+
+// lastID returns the highest ID of the table as it is stored, or nil if there is no record.
+func (t *table) lastID(r kv.Reader) ([]byte, error) {
+	base := t.keys.Records()
+	for it, err := range r.Scan([]byte(base), kv.KeysOnly(), kv.Reverse(), kv.Limit(1)) {
+		if err != nil {
+			return nil, err
+		}
+		return it.Key[len(base):], nil
+	}
+	return nil, nil
+}
+
+// checkRequires refuses a program whose Options.Requires names a migration that is not done. In an
+// empty table it notes those as done. That cannot wait until the start is accepted, because a later
+// part may add records, which would refuse the hosts that start beside this one.
+func (t *table) checkRequires(ctx context.Context, n *kv.Node) error {
+	if len(t.options.Requires) == 0 {
+		return nil
+	}
+	return transact(ctx, n, func(tx *kv.Tx) error {
+		all, _, err := t.readMigrations(tx)
+		if err != nil {
+			return err
+		}
+		missing := slices.DeleteFunc(union(nil, t.options.Requires...), all.IsDone)
+		if len(missing) == 0 {
+			return nil
+		}
+		if last, err := t.lastID(tx); err != nil {
+			return err
+		} else if last != nil {
+			return fmt.Errorf("%w: it requires the migration %q of table %q, which is not done; "+
+				"deploy a release that declares the migration, and wait until `kvctl status` "+
+				"says that it is done", ErrSchema, missing[0], t.name)
+		}
+		for _, name := range missing {
+			t.keys.WriteDone(tx, &all, name, 0)
+		}
+		return nil
+	})
+}
+
+// showMigrations lets the metrics of a node show the migrations of its tables. They leave out a
+// table that cannot be read, because other metrics tell why.
+func (u *upkeep) showMigrations(n *kv.Node) {
+	tableformat.ShowMigrations(n, func(ctx context.Context) (all []tableformat.MigrationFigures) {
+		site := tableformat.SiteOf(n)
+		for _, k := range u.byName() {
+			if k.running == nil {
+				continue
+			}
+			states, _ := site.States(ctx, k.running.keys)
+			for _, m := range states {
+				all = append(all, m.Figures())
+			}
+		}
+		return all
+	})
+}
