@@ -19,6 +19,7 @@ type Collector struct {
 	voters   cluster.QuorumReporter      // nil: voters are not shown
 	descs    map[string]*prometheus.Desc // by name
 	labels   prometheus.Labels           // of all metrics
+	node     *kv.Node                    // nil: migrations are not shown
 	queuesOf *kv.Node                    // nil: queues are not shown
 }
 
@@ -42,7 +43,8 @@ func WithLabels(labels prometheus.Labels) Option { return withLabels(maps.Clone(
 // New returns a collector of a node's metrics, to be registered with a prometheus.Registerer. Use
 // one collector per node and registry. A registry refuses a second one, like any duplicate.
 //
-// From now on the node counts its requests. The collector also shows the cluster's job queues.
+// From now on the node counts its requests. The collector also shows the cluster's job queues,
+// and the migrations of the tables that are prepared on the node.
 func New(node *kv.Node, opts ...Option) *Collector {
 	c := collectorOf(node, opts)
 	if made := queueCollectorsOf(node); !made.named.Load() {
@@ -54,7 +56,8 @@ func New(node *kv.Node, opts ...Option) *Collector {
 
 func collectorOf(node *kv.Node, opts []Option) *Collector {
 	c := newCollector(node.Status, opts)
-	c.view, c.requests = node.View, node.Requests
+	c.node, c.view, c.requests = node, node.View, node.Requests
+	c.define(MigrationDefinitions())
 	c.voters, _ = node.Coordinator().(cluster.QuorumReporter)
 	node.Requests()
 	return c
@@ -96,14 +99,17 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. It asks the voters and reads the job queues, and waits
-// five seconds at most.
+// Collect implements prometheus.Collector. It asks the voters, reads the job queues and the
+// migrations, and waits five seconds at most.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	s := c.collectNode(ch)
-	var queues sync.WaitGroup
-	defer queues.Wait()
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	if c.node != nil && migrationsOf(c.node) != nil {
+		reading.Go(func() { c.collectMigrations(ch) })
+	}
 	if n := c.queuesOf; n != nil && !queueCollectorsOf(n).named.Load() && mayFindQueues(n, s) {
-		queues.Go(func() { c.findQueues(ch) })
+		reading.Go(func() { c.findQueues(ch) })
 	}
 	c.collectVoters(ch)
 }

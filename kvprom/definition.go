@@ -31,7 +31,8 @@ type Definition struct {
 	Only   string   // when the metric is shown; empty: always
 }
 
-// Definitions returns all metrics of a Collector but the QueueDefinitions, ordered by topic. The
+// Definitions returns all metrics of a Collector but the QueueDefinitions and the
+// MigrationDefinitions, ordered by topic. The
 // slices belong to the caller.
 func Definitions() []Definition {
 	out := []Definition{requestsTotal, requestErrors, requestDuration}

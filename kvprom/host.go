@@ -30,7 +30,7 @@ func (*hostCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c *hostCollector) Collect(ch chan<- prometheus.Metric) {
-	var first, finder *Collector
+	var first, finder, migrating *Collector
 	named := false
 	for _, n := range c.nodes() {
 		one := collectorOf(n, c.opts)
@@ -38,12 +38,18 @@ func (c *hostCollector) Collect(ch chan<- prometheus.Metric) {
 			finder = one
 			one.showQueues(n)
 		}
+		if migrating == nil && migrationsOf(n) != nil {
+			migrating = one
+		}
 		first, named = cmp.Or(first, one), named || queueCollectorsOf(n).named.Load()
 	}
-	var queues sync.WaitGroup
-	defer queues.Wait()
+	var reading sync.WaitGroup
+	defer reading.Wait()
+	if migrating != nil {
+		reading.Go(func() { migrating.collectMigrations(ch) })
+	}
 	if finder != nil && !named {
-		queues.Go(func() { finder.findQueues(ch) })
+		reading.Go(func() { finder.findQueues(ch) })
 	}
 	if first != nil {
 		first.collectVoters(ch) // the nodes of a host share its coordinator

@@ -158,7 +158,8 @@ func TestParse(t *testing.T) {
 // Alerts and dashboard ask for metrics, labels and values that there are.
 func TestMonitoringAsksForWhatThereIs(t *testing.T) {
 	labelsOf := map[string][]string{"up": nil}
-	for _, d := range append(kvprom.Definitions(), kvprom.QueueDefinitions()...) {
+	for _, d := range slices.Concat(kvprom.Definitions(), kvprom.QueueDefinitions(),
+		kvprom.MigrationDefinitions()) {
 		if d.Type == kvprom.Histogram {
 			labelsOf[d.Name+"_count"], labelsOf[d.Name+"_sum"] = d.Labels, d.Labels
 			d.Name, d.Labels = d.Name+"_bucket", append(d.Labels, "le")

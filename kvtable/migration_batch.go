@@ -130,11 +130,9 @@ func (m *migrator) keysAfter(ctx context.Context, p tableformat.Migration) (ids 
 
 // store writes what a batch has done.
 func (m *migrator) store(tx *kv.Tx, all tableformat.Migrations, b *migrationBatch, isLast bool) {
-	p, now := &b.progress, tx.Now().UTC()
-	if took := now.Sub(p.At); m.isWorking && p.Host == m.site.ID && took > 0 {
-		p.Worked += took
-	}
-	p.Host, p.At, p.Error, p.Record = m.site.ID, now, "", nil
+	p := &b.progress
+	p.Worked += m.working.Elapsed()
+	p.Host, p.At, p.Error, p.Record = m.site.ID, tx.Now().UTC(), "", nil
 	p.Expected = max(p.Expected, m.counted.Load())
 	b.isDone, b.wrote = isLast, true
 	if isLast {
@@ -201,6 +199,7 @@ func (m *migrator) noteFailure(
 		all, may, err := m.survey(tx, &b)
 		if p := b.progress; may && p.Last != nil && p.HasRangeOf(failed.from) {
 			p.Host, p.At, p.Error, p.Record = m.site.ID, tx.Now().UTC(), text, record
+			p.Expected = max(p.Expected, m.counted.Load())
 			m.table.keys.WriteProgress(tx, all, p)
 		}
 		return err

@@ -39,10 +39,10 @@ type migrator struct {
 	site tableformat.Site
 	log  hclog.Logger
 
-	size      int           // of the next batch
-	backoff   time.Duration // the last pause after a failure; 0 after a success
-	isWorking bool          // the last try has made a batch
-	counted   atomic.Int64  // the records of the table; 0 until they are counted
+	size    int             // of the next batch
+	backoff time.Duration   // the last pause after a failure; 0 after a success
+	working clock.Stopwatch // since the end of the last batch, wait or failure
+	counted atomic.Int64    // the records of the table; 0 until they are counted
 
 	// The log has each wait and each error once.
 	loggedWait  tableformat.Wait
@@ -51,7 +51,7 @@ type migrator struct {
 	sinceLine   clock.Stopwatch
 }
 
-// startMigrations runs the migrations of an accepted start in the background, until superseded ends.
+// startMigrations runs those of an accepted start in the background, until superseded ends.
 func (s *startup) startMigrations(ctx, superseded context.Context) {
 	if len(s.toRun) == 0 {
 		return
@@ -60,12 +60,14 @@ func (s *startup) startMigrations(ctx, superseded context.Context) {
 	for _, m := range s.toRun {
 		all = append(all, &migrator{Migration: m, n: s.n, site: tableformat.SiteOf(s.n),
 			log:  hook.NodeOf(s.n).Logger().With("table", s.name, "migration", m.name),
-			size: stepSize})
+			size: stepSize, working: clock.Start()})
 	}
 	// If nothing holds it up, the range is fixed before the service writes. Above all, the
 	// migrations of a new table are done at once. After an error the loop makes up for it.
 	ctx, cancel := withShare(ctx, beginWait)
 	defer cancel()
+	// This takes the node's earlier declaration out of the roster, as the next look would.
+	_ = s.editNotes(ctx, s.n, func(*kv.Tx, *notes) {})
 	for _, m := range all {
 		if b, err := m.begin(ctx); err != nil || !b.isDone {
 			break
@@ -89,6 +91,7 @@ func (m *migrator) run(ctx context.Context) {
 	defer cancel()
 	// Counting a large table takes a while, and only the estimate needs it.
 	startCounting := sync.OnceFunc(func() { counting.Go(func() { m.count(ctx) }) })
+	m.working = clock.Start()
 	for ctx.Err() == nil {
 		began := clock.Start()
 		b, err := m.next(ctx)
@@ -112,8 +115,11 @@ func (m *migrator) run(ctx context.Context) {
 			m.logWait(b.wait)
 			rest = migrationPoll
 		}
-		m.isWorking = err == nil && b.wrote
+		m.working = clock.Start()
 		sleep(ctx, rest)
+		if err != nil || !b.wrote { // only the rest after a batch belongs to the pace
+			m.working = clock.Start()
+		}
 	}
 }
 

@@ -544,6 +544,27 @@ groups:
             See that a host calls Work on it. `kvctl jobs list -limit 10 QUEUE` shows what waits. If
             the queue is no longer used, remove its jobs with `kvctl jobs cancel -all QUEUE`.
 
+      - alert: HessoniteMigrationFails
+        expr: max by (job, table, migration) (hessonite_migration_failing) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The migration {{ $labels.migration }} of the table {{ $labels.table }} fails.
+          description: >-
+            `kvctl status` shows the error and the record. Correct the record, or deploy a release
+            that mends the migration. It then goes on by itself.
+
+      - alert: HessoniteMigrationWaits
+        expr: max by (job, table, migration) (hessonite_migration_waiting{reason!="migration"}) == 1
+        for: 3h
+        labels:
+          severity: warning
+        annotations:
+          summary: The migration {{ $labels.migration }} of the table {{ $labels.table }} waits.
+          description: >-
+            `kvctl status` says for what. Usually a host or a worker still runs an old program.
+
       - alert: HessoniteExpiryLag
         expr: hessonite_expiry_lag_seconds > 300 and hessonite_can_write == 1
         for: 10m

@@ -641,3 +641,22 @@ tests:
       - expr: 'count by (alertname, queue) (ALERTS{alertstate="firing"})'
         eval_time: 67m
         exp_samples: []
+
+  # A migration that only waits for the one before it needs nobody.
+  - interval: 1m
+    input_series:
+      - {series: 'hessonite_migration_failing{node="a", table="t", migration="fill"}', values: '1x10 0x190'}
+      - {series: 'hessonite_migration_waiting{node="a", table="t", migration="next", reason="migration"}', values: '1x200'}
+      - {series: 'hessonite_migration_waiting{node="a", table="u", migration="split", reason="program", host="b"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, migration) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="HessoniteMigrationFails", migration="fill"}', value: 1}
+      - expr: 'count by (alertname, migration) (ALERTS{alertstate="firing"})'
+        eval_time: 179m
+        exp_samples: []
+      - expr: 'count by (alertname, migration) (ALERTS{alertstate="firing"})'
+        eval_time: 181m
+        exp_samples:
+          - {labels: '{alertname="HessoniteMigrationWaits", migration="split"}', value: 1}

@@ -111,7 +111,7 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err := r.refusal(); err != nil {
 		return err
 	}
-	if err := r.compareMigrations(ctx); err != nil {
+	if err := r.planMigrations(ctx); err != nil {
 		return err
 	}
 	rest := r.describeRest()

@@ -21,7 +21,7 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	if err := r.review(ctx); err != nil {
 		return err
 	}
-	if err := r.loader.migrations.bringAlong(ctx, r.console, r.client); err != nil {
+	if err := r.settleMigrations(ctx); err != nil {
 		return err
 	}
 	// If this fails, the records that follow may be the cure. The last check tells.

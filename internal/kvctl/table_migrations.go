@@ -221,37 +221,52 @@ func (l *loader) recheckMigrations() error {
 	return l.migrations.recheck(l.ctx, l.console, l.client, l.Lacks)
 }
 
-// compareMigrations refuses a rewind that changes a table whose migrations differ. It only tells of
-// those of other tables, because nobody knows what else their functions have written.
-func (r *rewindJob) compareMigrations(ctx context.Context) error {
+// planMigrations refuses a rewind of a table whose migrations differ. It only tells of those of
+// other tables, because nobody knows what else their functions have written.
+func (r *rewindJob) planMigrations(ctx context.Context) error {
 	g := &r.loader.migrations
 	if err := r.source.Pages(ctx, allMigrations(), time.UnixMilli(0),
 		func(p admin.Page) error { return g.source.add(p.List...) }); err != nil {
 		return fmt.Errorf("in the backup: %w", err)
 	}
-	isRefused := false
-	for _, t := range r.plan.tables {
-		if t.changes == (changes{}) {
-			continue
+	if err := r.compareMigrations(ctx); err != nil || r.plan.total() == (changes{}) {
+		return err
+	}
+	return r.describeOtherMigrations(ctx)
+}
+
+// settleMigrations comes right before the writes. The question and the review may have taken long.
+func (r *rewindJob) settleMigrations(ctx context.Context) error {
+	g := &r.loader.migrations
+	if !g.off {
+		clear(g.verdicts)
+		g.toBring = nil
+		if err := r.compareMigrations(ctx); err != nil {
+			return err
 		}
+	}
+	return g.bringAlong(ctx, r.console, r.client)
+}
+
+func (r *rewindJob) compareMigrations(ctx context.Context) error {
+	g, differ := &r.loader.migrations, false
+	for _, t := range r.plan.tables {
 		verdict, err := g.compare(ctx, r.console, r.client, t.layout.Name(), "backup")
 		if err != nil {
 			return err
 		} else if verdict != "" {
-			isRefused = !g.off
+			differ = true
 			printParagraphs(r.out, []string{fmt.Sprintf("The migrations of table %s differ: %s. "+
 				"The records would come back as they were, and the migrations would stay as "+
 				"they are.", t.layout.Name(), verdict)})
 		}
 	}
-	if isRefused {
-		r.complain("nothing was changed: the migrations differ; give a time after them, or -" +
+	if differ && !g.off {
+		r.complain("nothing was changed: the migrations differ\ngive a time after them, or -" +
 			otherMigrationsFlag + " to take the records as they were")
 		return exitLacking
-	} else if r.plan.total() == (changes{}) {
-		return nil
 	}
-	return r.describeOtherMigrations(ctx)
+	return nil
 }
 
 func (r *rewindJob) describeOtherMigrations(ctx context.Context) error {

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/internal/survey"
 )
 
-// This file says whether a migration may run, and in which state it is. The state follows from the
-// stored keys, so a migration that waits writes nothing, and the status cannot differ from the rule.
+// This file says whether a migration may run, and in which state it is. The state follows from
+// the stored keys, so one that waits writes nothing, and the status cannot differ from the rule.
 
 // The states of a migration.
 const (

@@ -42,8 +42,8 @@ func (r Referrer) Child(from kv.Reader, beside []byte) (child Layout, holds bool
 	return child, r.HoldsIn(s), err
 }
 
-// OldReferences returns the prefix of the keys in which v0.7 names a table's references. Nothing
-// reads them any more, but stores and exports still have them.
+// OldReferences returns the prefix of the keys in which v0.7 names a table's references. Stores
+// and exports still have them. Only the orders of kvctl obey them, while v0.7 may run.
 func (l Layout) OldReferences() string { return l.Prefix + "f/" }
 
 // Orphans returns the key of the Orphans that a program has found for a Request.

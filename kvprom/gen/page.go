@@ -16,7 +16,8 @@ var intro string
 func page() string {
 	var b strings.Builder
 	b.WriteString(intro)
-	all := append(kvprom.Definitions(), kvprom.QueueDefinitions()...)
+	all := slices.Concat(kvprom.Definitions(), kvprom.QueueDefinitions(),
+		kvprom.MigrationDefinitions())
 	for _, topic := range groupBy(all, func(d kvprom.Definition) string { return d.Topic }) {
 		fmt.Fprintf(&b, "\n## %s\n", topic[0].Topic)
 		writeTopic(&b, topic)

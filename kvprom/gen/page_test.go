@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,7 +25,8 @@ func TestPageIsCurrent(t *testing.T) {
 // The page may shorten a help text, but it has a row for every metric.
 func TestPageHasEveryMetric(t *testing.T) {
 	text := page()
-	for _, d := range append(kvprom.Definitions(), kvprom.QueueDefinitions()...) {
+	for _, d := range slices.Concat(kvprom.Definitions(), kvprom.QueueDefinitions(),
+		kvprom.MigrationDefinitions()) {
 		rows := strings.Count(text, "\n| `"+d.Name+"` |") + strings.Count(text, "\n| `"+d.Name+"{")
 		if rows != 1 {
 			t.Errorf("%s has %d rows, want 1", d.Name, rows)
