@@ -46,11 +46,12 @@ func fillPurses(t *testing.T, n *kv.Node, table *Table[purse], count int) {
 
 // withBonus adds 30 to each purse, which shows if it happens twice. Each takes that long.
 func withBonus(table *Table[purse], takes time.Duration) *Migration {
-	return NewMigration("bonus", table, func(tx *kv.Tx, p purse) error {
+	add := func(tx *kv.Tx, p purse) error {
 		time.Sleep(takes)
 		p.Cents += 30
 		return table.Put(tx, p)
-	})
+	}
+	return NewMigration("bonus", table, add)
 }
 
 // countCents returns how many purses hold each amount.
