@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -22,10 +23,22 @@ const spareKeys, spareBytes = 32, 16 << 10
 type Search[T any] struct{ core *search }
 
 // search is a Search without its type.
-type search struct {
+type search struct{ *wordIndex }
+
+// wordIndex is an index of a search, with the rules by which it splits texts.
+type wordIndex struct {
 	*index
-	text func(any) (Key, string)
+	text  func(any) (Key, string)
+	split func(text string) []string
 }
+
+// answering returns the index that a query in a scope has to use.
+func (s *search) answering(r kv.Reader, scope Key) (*wordIndex, error) {
+	return s.answeringIn(schema{}), nil
+}
+
+// answeringIn is answering for a caller that has the schema.
+func (s *search) answeringIn(schema) *wordIndex { return s.wordIndex }
 
 // NewSearch declares a search. text returns the text of a record, and the scope within which it is
 // found, such as the tenant. The zero Key is a scope too. One with a nil pointer leaves the record
@@ -49,7 +62,7 @@ func (t *table) newSearch(name string, text func(any) (Key, string)) *search {
 	if t.search != nil {
 		panic(fmt.Sprintf("kvtable: table %q has two searches; join the texts in one", t.name))
 	}
-	s := &search{text: text}
+	s := &search{&wordIndex{text: text, split: wordsOf}}
 	s.index = t.addIndex(name, func(list []string, v any) []string {
 		keys := s.wordKeys(v)
 		if len(keys) > MaxWords {
@@ -62,12 +75,12 @@ func (t *table) newSearch(name string, text func(any) (Key, string)) *search {
 }
 
 // wordKeys returns the keys of all words of a value, sorted.
-func (s *search) wordKeys(v any) []string {
-	scope, text := s.text(v)
+func (x *wordIndex) wordKeys(v any) []string {
+	scope, text := x.text(v)
 	if scope == absent {
 		return nil
 	}
-	words := wordsOf(text)
+	words := x.split(text)
 	slices.Sort(words)
 	keys := slices.Compact(words)
 	for i, word := range keys {
