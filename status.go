@@ -589,11 +589,12 @@ func anyOf(targets ...error) func(error) bool {
 }
 
 func isMoved(err error) bool {
-	_, ok := errors.AsType[*kverr.MovedError](err)
-	return ok
+	_, inner := errors.AsType[*kverr.MovedError](err)
+	_, outer := errors.AsType[*MovedError](err)
+	return inner || outer
 }
 
-// kindOf returns the index in errorKinds for an error of package node.
+// kindOf returns the index in errorKinds for an error of this package or an inner one.
 func kindOf(err error) (i int) {
 	//nolint:errorlint // the most common error costs nothing
 	for err != ErrNotFound && !errorKinds[i].matches(err) {

@@ -18,7 +18,7 @@ import (
 // Call describes a call of a Node that has ended, for Options.Trace. It belongs to the receiver.
 type Call struct {
 	// Op is the name of the method, such as "Get" or "Transact". The reads and writes within a
-	// transaction are part of its Call.
+	// transaction are part of its Call. A query of a table through Node.Reader is one Call, "Query".
 	Op string
 	// Key is the key or the prefix. Of several keys it is the first. It may be empty.
 	Key []byte
@@ -35,8 +35,11 @@ type Call struct {
 	// that the call was forwarded to. The rest of Took was work, which includes reading from a
 	// disk. A call that asks several groups waits for them at once, so the sum may exceed Took.
 	Waits []Wait
-	// Err is the store's error, and nil if the caller's own function has failed. Its text may
-	// contain keys. Failure never does: it is the error's kind, as in RequestStats.Errors.
+	// Reads says what a query, or the queries of a transaction or snapshot, have read of each table
+	// and index.
+	Reads []TableRead
+	// Err is the store's or the query's error, and nil if the caller's own function has failed. Its
+	// text may contain keys. Failure never does: it is the error's kind, as in RequestStats.Errors.
 	Err     error
 	Failure string
 }
@@ -82,6 +85,8 @@ type tracing struct {
 	key      atomic.Pointer[[]byte]
 	unshared atomic.Int64
 	waits    trace.Waits
+	reads    tableReads
+	whole    *tracing // if set, this is a part of that query, and the hook does not see it by itself
 }
 
 // traced begins to trace a call. It and the methods of tracing are small enough to be inlined.
@@ -93,6 +98,10 @@ func (n *Node) traced(ctx context.Context, op string, key []byte) (context.Conte
 }
 
 func (n *Node) beginTrace(ctx context.Context, op string, key []byte) (context.Context, *tracing) {
+	if query, ok := ctx.Value(queryKey{}).(*tracing); ok {
+		query.uses(key)
+		return ctx, &tracing{whole: query}
+	}
 	t := &tracing{node: n, ctx: ctx, call: Call{Op: op, Began: time.Now()}}
 	t.uses(key)
 	return trace.With(ctx, &t.waits), t
@@ -115,6 +124,9 @@ func (t *tracing) usesAll(keys [][]byte) {
 }
 
 func (t *tracing) keep(key []byte) {
+	if t.whole != nil {
+		t = t.whole
+	}
 	if len(key) == 0 || t.key.Load() == nil &&
 		t.key.CompareAndSwap(nil, new(bytes.Clone(key[:min(len(key), MaxKeySize)]))) {
 		return
@@ -140,15 +152,22 @@ func (t *tracing) runs() {
 // end calls the hook. err is as the inner packages return it.
 func (t *tracing) end(err error) {
 	if t != nil {
-		t.report(err)
+		t.endTraced(err)
 	}
 }
 
+func (t *tracing) endTraced(err error) {
+	if t.whole == nil {
+		t.report(t.node.failed(err))
+	}
+}
+
+// report calls the hook. err is as the caller gets it.
 func (t *tracing) report(err error) {
 	c := t.call
-	c.Took = time.Since(c.Began)
+	c.Took, c.Reads = time.Since(c.Began), t.reads.all()
 	if err != nil {
-		c.Err, c.Failure = t.node.failed(err), errorKinds[kindOf(err)].name
+		c.Err, c.Failure = err, errorKinds[kindOf(err)].name
 	}
 	if key := t.key.Load(); key != nil {
 		c.Key, c.Unshared = *key, int(t.unshared.Load())
@@ -181,6 +200,10 @@ const slowLines = 10
 //
 //	WARN slow call op=Set took=203ms waits="replica n3 201ms, disk n1 1.1ms, network n3 300µs"
 //
+// For queries it names the tables and indexes, with what was read of each, and never a key:
+//
+//	WARN slow call op=Query took=1.2s waits="" read="people/status 1981 entries, people 20 records"
+//
 // It writes at most ten lines a second. The next line then says how many were left out.
 func SlowLog(l *slog.Logger, o SlowLogOptions) func(context.Context, Call) {
 	threshold, limit := cmp.Or(o.Threshold, 100*time.Millisecond), new(lineLimit)
@@ -204,6 +227,7 @@ func SlowLog(l *slog.Logger, o SlowLogOptions) func(context.Context, Call) {
 				args = append(args, key, value)
 			}
 		}
+		add(len(c.Reads) > 0, "read", describeReads(c.Reads))
 		add(c.Runs > 1, "runs", c.Runs)
 		add(c.Err != nil, "failure", c.Failure)
 		add(o.Keys, "key", fmt.Sprintf("%+q", c.Key[:min(len(c.Key), 200)]))

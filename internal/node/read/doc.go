@@ -8,6 +8,7 @@
 //	get.go, many.go  reads of keys, and the rules for replicas
 //	committed.go     what a read waits for, so that no failover takes its answer back
 //	scan files       pages, counts, and DeletePrefix, which deletes what a scan yields
+//	cached.go        reads of many keys or values into one buffer
 //	touch.go         a read that prolongs its entry
 //	forward files    both ends of a forwarded read
 //	run.go           where reads meet the conflict table

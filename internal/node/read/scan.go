@@ -20,19 +20,21 @@ import (
 // pageResult is a sequence of entries from one slot or several, in the order of a scan.
 type pageResult struct {
 	Items []request.Item
-	Count int // in the place of Items, for a count
+	Count int // in the place of Items, for a count or a page that is packed
 	Next  int // slot to continue with; beyond the last one when the scan is complete
 	After []byte
 	// Slots are those that a page in key order covers. Such a page has no Next, and its After is
 	// nil if there is no more.
 	Slots cluster.SlotSet
+	// packed, if set, is the list of pageQuery.pack with the keys of this page added.
+	packed *storage.List
 }
 
 // A page ends with the entry that makes it as large as PageBytes. With that entry, even if it has
 // the largest value, it still has to fit into a frame.
 const (
 	pageItems = 256
-	pageKeys  = 1024 // in the place of pageItems, if there are no values
+	pageKeys  = 1024 // in the place of pageItems, if there are no values; the cache takes as many
 	PageBytes = 768 << 10
 )
 
@@ -203,7 +205,7 @@ func (srv *Server) page(
 		err = p.collectSorted(ctx)
 	case q.count:
 		err = p.count(ctx)
-	default:
+	case !p.packCached():
 		err = p.collect(ctx)
 	}
 	if err == nil && p.gone > 0 {

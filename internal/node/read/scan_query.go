@@ -26,6 +26,8 @@ type pageQuery struct {
 	sorted   bool
 	slots    cluster.SlotSet
 	anyGroup bool // see forgetForeignVersion
+
+	pack *packing // if set, a page from this node's cache goes there; another node is not told
 }
 
 // firstPage checks the options, and returns the query with which the scan begins, without a limit.

@@ -36,6 +36,7 @@ type Server struct {
 	state   *state.Shared
 	engine  storage.Engine
 	disk    storage.Durable // the engine, if it is on disk
+	cache   storage.Cache   // the engine, if it has a cache
 	scanned scan.Store      // the engine, for package scan
 	ring    *replog.Log
 	coord   cluster.Coordinator
@@ -58,6 +59,7 @@ func New(env Env) *Server {
 		peers: env.Peers, writes: env.Writes, unindexed: admit.NewFixedGate(1),
 	}
 	srv.disk, _ = cfg.Engine.(storage.Durable)
+	srv.cache, _ = cfg.Engine.(storage.Cache)
 	srv.scanned = &scannedStore{cfg.Engine, &srv.indexUse}
 	get := forward.Handler{Answer: srv.answerGet}
 	if srv.disk == nil {

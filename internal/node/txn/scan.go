@@ -69,8 +69,7 @@ func (tx *Tx) newScan(prefix []byte, o *request.ScanOptions, peek bool) (*scanni
 		o.Slot >= cluster.NumSlots:
 		return nil, fmt.Errorf("%w: prefix, bound, cursor or slot of a scan", kverr.ErrInvalid)
 	case tx.ranges+rangesPerScan > maxRanges && !tx.isSnapshot() && !peek:
-		return nil, fmt.Errorf("%w: a transaction has at most %d scans; use Snapshot",
-			kverr.ErrTooLarge, MaxScans)
+		return nil, errScans
 	}
 	if !peek {
 		tx.ranges += rangesPerScan

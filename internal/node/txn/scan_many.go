@@ -16,6 +16,10 @@ const (
 	maxRanges     = rangesPerScan * MaxScans
 )
 
+var errScans = fmt.Errorf("%w: a transaction has at most %d scans; instead of a query for each "+
+	"prefix, ask for all with In, where %d count as one scan; instead of a Delete for each record, "+
+	"call DeleteMany; or, if it only reads, use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
+
 // ScanMany reads several ranges at the same time, each up to its limit. A series of calls shares
 // series, which is 0 at first. In the later calls, each range goes on where an earlier one has
 // ended. A primary joins the two, so that costs no scan. As one scan does, the whole series shows
@@ -54,8 +58,7 @@ func (tx *Tx) scanMany(
 	}
 	if !continues && !peek && !tx.isSnapshot() {
 		if tx.ranges += len(prefixes); tx.ranges > maxRanges {
-			return nil, false, fmt.Errorf("%w: a transaction has at most %d scans, and %d "+
-				"prefixes count as one; use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
+			return nil, false, errScans
 		}
 	}
 	scans := make([]*prefetched, len(prefixes))

@@ -22,9 +22,10 @@ const (
 // counting is a count of one shard. Its slots share an iterator: most slots have so few keys that
 // making one would be most of the work.
 type counting struct {
-	c   *content
-	q   storage.TallyQuery
-	out storage.Tally
+	c      *content
+	q      storage.TallyQuery
+	out    storage.Tally
+	passed int // entries that add has got
 
 	// These are of the moment at which the iterator reads.
 	counts  [cluster.SlotsPerShard]int32
@@ -37,10 +38,20 @@ type counting struct {
 }
 
 // Tally implements storage.Queries.
-func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
+func (e *Engine) Tally(q storage.TallyQuery) (storage.Tally, error) {
+	if slot, ok := cluster.PrefixSlot(q.Prefix); ok && slot.Shard() == q.Shard &&
+		q.Mask == 1<<(slot%cluster.SlotsPerShard) {
+		return e.tallyTagged(slot, q)
+	}
+	t, _, err := e.tallyStored(q)
+	return t, err
+}
+
+// tallyStored counts in the database. It also returns how many entries it has passed one by one.
+func (e *Engine) tallyStored(q storage.TallyQuery) (_ storage.Tally, passed int, err error) {
 	c, err := e.useShard(q.Shard)
 	if err != nil {
-		return storage.Tally{}, err
+		return storage.Tally{}, 0, err
 	}
 	defer c.release()
 	defer c.guard(faults(), &err)
@@ -49,9 +60,9 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	seq, total := n.readStats()
 	switch {
 	case total == 0 || q.IsEmpty():
-		return storage.Tally{}, nil
+		return storage.Tally{}, 0, nil
 	case q.IsAll() && !n.due:
-		return storage.Tally{Count: total}, nil
+		return storage.Tally{Count: total}, 0, nil
 	}
 	txn := c.read(seq)
 	defer txn.Discard()
@@ -59,10 +70,10 @@ func (e *Engine) Tally(q storage.TallyQuery) (_ storage.Tally, err error) {
 	defer n.it.Close()
 	for slot := range q.Slots() {
 		if err := n.slot(slot); err != nil {
-			return storage.Tally{}, fmt.Errorf("count slot %d: %w", slot, err)
+			return storage.Tally{}, 0, fmt.Errorf("count slot %d: %w", slot, err)
 		}
 	}
-	return n.out, nil
+	return n.out, n.passed, nil
 }
 
 // readStats notes the stats. It returns their sequence number, and how many entries the slots
@@ -120,6 +131,7 @@ func (n *counting) slot(slot cluster.Slot) error {
 
 // add counts a live item. It reads the item's header only if it may have expired.
 func (n *counting) add(x *badger.Item) (goOn bool, err error) {
+	n.passed++
 	expiresAt := int64(0)
 	if n.due && x.UserMeta()&layout.FlagExpires != 0 {
 		e, err := n.c.bareEntry(x)

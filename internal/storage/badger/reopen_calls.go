@@ -113,6 +113,18 @@ func (r *Reopener) Tally(q storage.TallyQuery) (storage.Tally, error) {
 	return r.cur.Load().Tally(q)
 }
 
+// AppendKeys calls Engine.AppendKeys.
+func (r *Reopener) AppendKeys(to *storage.List, q storage.Query, cut int, now int64) bool {
+	return r.cur.Load().AppendKeys(to, q, cut, now)
+}
+
+// AppendValues calls Engine.AppendValues.
+func (r *Reopener) AppendValues(
+	to *storage.List, keys []storage.Key, now int64,
+) (cluster.LSN, bool) {
+	return r.cur.Load().AppendValues(to, keys, now)
+}
+
 // Count calls Engine.Count.
 func (r *Reopener) Count(slot cluster.Slot) int { return r.cur.Load().Count(slot) }
 

@@ -32,16 +32,24 @@ func (e *Engine) Select(
 		return nil, false, err
 	}
 	defer c.release()
-	p := page{q: q}
+	var fill *cache.Fill
 	// The cache knows ranges in key order. A range of a slot is one only within a {tag}.
 	if only, ok := cluster.PrefixSlot(q.Prefix); ok && only == slot && !q.IsEmpty() {
 		var stamp cache.Stamp
 		if out, more, stamp, ok = e.selectCached(c, q); ok {
 			return out, more, nil
 		}
-		p.fill = stamp.Fill(q.Range, q.Reverse, detailOf(q.KeysOnly))
-		defer func() { p.fill.End(!more, err) }()
+		fill = stamp.Fill(q.Range, q.Reverse, detailOf(q.KeysOnly))
 	}
+	return e.selectStored(c, slot, q, fill)
+}
+
+// selectStored reads a page from the database, and ends a fill with it. That may be nil.
+func (e *Engine) selectStored(
+	c *content, slot cluster.Slot, q storage.Query, fill *cache.Fill,
+) (_ []storage.Entry, more bool, err error) {
+	defer func() { fill.End(!more, err) }()
+	p := page{q: q, fill: fill}
 	if e.lacks(slot.Shard()) {
 		err = p.readBehind(e, c, slot)
 	} else {

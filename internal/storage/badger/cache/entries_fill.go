@@ -63,6 +63,8 @@ type Fill struct {
 	keys    storage.Range
 	reverse bool
 	detail  Detail
+	// repeated says that the scan is known to have come before, so that it may be long.
+	repeated bool
 
 	marks  []mark           // of the entries that the scan has found
 	buf    []byte           // holds the marks
@@ -73,11 +75,23 @@ type Fill struct {
 // Fill announces a scan that finds entries in the given detail. The scan has to see all that was
 // committed before the call. The caller must call End.
 func (s Stamp) Fill(keys storage.Range, reverse bool, d Detail) *Fill {
-	if !s.Admits() || max(len(keys.From), len(keys.To)) > maxKey {
+	if !s.Admits() {
 		return nil
 	}
+	return s.begin(&Fill{cache: s.cache, keys: keys, reverse: reverse, detail: d})
+}
+
+// FillAdmitted is Fill for one ascending page of a read that AdmitsRepeated has admitted as a whole.
+// The page has no values.
+func (s Stamp) FillAdmitted(keys storage.Range) *Fill {
+	return s.begin(&Fill{cache: s.cache, keys: keys, detail: Header, repeated: true})
+}
+
+func (s Stamp) begin(f *Fill) *Fill {
 	c := s.cache
-	f := &Fill{cache: c, keys: keys, reverse: reverse, detail: d}
+	if c == nil || max(len(f.keys.From), len(f.keys.To)) > maxKey {
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !s.Valid() {
@@ -99,7 +113,7 @@ func (f *Fill) Add(e *storage.Entry) {
 		return
 	}
 	f.void = len(f.marks) == MaxRead || len(e.Key) >= maxKey || record.LooksHidden(e.Key) ||
-		len(f.marks) == shortRead && !f.cache.repeats.seen(f.marks[0].key())
+		len(f.marks) == shortRead && !f.repeated && !f.cache.repeats.seen(f.marks[0].key())
 	if !f.void {
 		at := len(f.buf)
 		f.buf = appendMark(f.buf, e.Key, e, f.detail, true)

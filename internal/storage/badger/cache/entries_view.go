@@ -63,7 +63,8 @@ func (v *View) Get(slot cluster.Slot, key []byte, want Detail) (storage.Entry, D
 }
 
 // maxWalk is the most marks that a reader passes under the lock, because commits wait meanwhile.
-const maxWalk = 1024
+// A page also has marks at its bounds.
+const maxWalk = MaxRead + 16
 
 // Walk calls f with the live entries of a range, in order and in the detail that is wanted. It
 // reports whether f has returned false, or has had them all. Otherwise rest is the part of the range
@@ -115,6 +116,7 @@ func (w *walk) ascend(t *tree, r *storage.Range) (ended bool) {
 	if m := p.mark(); bytes.Equal(m.key(), r.From) && !w.visit(m) {
 		return w.ended
 	}
+	var within *leaf // all its keys are below the end of the range
 	for p.mark().whole() {
 		next, more := p.after()
 		if !more {
@@ -122,7 +124,10 @@ func (w *walk) ascend(t *tree, r *storage.Range) (ended bool) {
 		}
 		p = next
 		p.touch()
-		if r.To != nil && bytes.Compare(p.mark().key(), r.To) >= 0 {
+		if p.i == 0 && p.next != nil && bytes.Compare(p.next.from, r.To) <= 0 {
+			within = p.leaf
+		}
+		if p.leaf != within && r.To != nil && bytes.Compare(p.mark().key(), r.To) >= 0 {
 			return true
 		}
 		if !w.visit(p.mark()) {

@@ -2,6 +2,7 @@ package cache
 
 import (
 	"hash/maphash"
+	"math/rand/v2"
 	"sync/atomic"
 )
 
@@ -11,20 +12,29 @@ import (
 const (
 	// A read of up to shortRead keys fills the cache at once, and one of more than MaxRead never.
 	shortRead = 128
-	MaxRead   = maxWalk - 16 // a page also has marks at its bounds
+	MaxRead   = 1024 // a node's full page of keys
 )
 
 // repeats remembers the last long reads, each by one of its keys.
 type repeats struct {
 	seed   maphash.Seed
-	hashes [256]atomic.Uint64
+	hashes [1024]atomic.Uint64
 }
 
-// seen notes a read, and reports whether it was noted before.
+// seen notes a read, and reports whether it was noted before. A read has two places, and takes one
+// of them by chance. With one place, two pages of a scan could displace each other for ever.
 func (r *repeats) seen(key []byte) bool {
-	h := maphash.Bytes(r.seed, key)
-	return r.hashes[h%uint64(len(r.hashes))].Swap(h) == h
+	h, size := maphash.Bytes(r.seed, key), uint64(len(r.hashes))
+	places := [...]*atomic.Uint64{&r.hashes[h%size], &r.hashes[h>>32%size]}
+	if places[0].Load() == h || places[1].Load() == h {
+		return true
+	}
+	places[rand.N(len(places))].Store(h)
+	return false
 }
+
+// AdmitsRepeated is Admits for a read of any length that has come before. key stands for it.
+func (s Stamp) AdmitsRepeated(key []byte) bool { return s.Admits() && s.cache.repeats.seen(key) }
 
 // AdmitsMany is Admits for a read of n keys, of which key is one.
 func (s Stamp) AdmitsMany(n int, key []byte) bool {

@@ -1,0 +1,137 @@
+package bulkread
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// List holds keys in one buffer.
+type List = storage.List
+
+// Range is a scan of keys that is read in steps.
+type Range struct {
+	Prefix []byte
+	// From and To are as for kv.Between. Keys replaces one of them, to move on.
+	From, To []byte
+	Reverse  bool
+	// Cut is how many bytes of the prefix are left out of each key.
+	Cut int
+	// Limit is how many keys the next call of Keys adds, unless there are fewer. That sets Ended.
+	Limit int
+
+	Keys  List
+	Ended bool
+}
+
+func (rg *Range) options() []kv.ScanOption {
+	opts := []kv.ScanOption{kv.KeysOnly(), kv.Between(rg.From, rg.To), kv.Limit(rg.Limit)}
+	if rg.Reverse {
+		opts = append(opts, kv.Reverse())
+	}
+	return opts
+}
+
+// moveOn moves a bound behind the keys that a step has added.
+func (rg *Range) moveOn(added int) {
+	if rg.Ended = added < rg.Limit; rg.Ended {
+		return
+	}
+	last := slices.Concat(rg.Prefix[:rg.Cut], rg.Keys.At(rg.Keys.Len()-1))
+	if rg.Reverse {
+		rg.To = last
+	} else {
+		rg.From = append(last, 0)
+	}
+}
+
+// Keys reads the next keys of all ranges that have not ended. It asks other nodes for all of them
+// together. After an error the ranges are of no use.
+//
+// For series, see txn.Tx.ScanMany. In a transaction, the first call of a series costs a quarter of
+// a scan for each range. Later calls may only continue those ranges, and cost nothing.
+func Keys(r kv.Reader, ranges []*Range, series *int) error {
+	here, _ := doorOf(r).(direct)
+	var others []*Range
+	for _, rg := range ranges {
+		if rg.Ended {
+			continue
+		} else if rg.Limit < 1 || rg.Cut < 0 || rg.Cut > len(rg.Prefix) {
+			return fmt.Errorf("%w: the limit or the cut of a range", kv.ErrInvalid)
+		}
+		if here != nil {
+			before := rg.Keys.Len()
+			if done, err := here.AppendKeys(&rg.Keys, rg.Prefix, rg.options(), rg.Cut); err != nil {
+				return err
+			} else if done {
+				rg.moveOn(rg.Keys.Len() - before)
+				continue
+			}
+		}
+		others = append(others, rg)
+	}
+	found, err := scanMany(r, others, series)
+	if err != nil {
+		return err
+	}
+	for i, rg := range others {
+		for j := range found[i] {
+			rg.Keys.Add(found[i][j].Key[rg.Cut:], expiryOf(&found[i][j]))
+		}
+		rg.moveOn(len(found[i]))
+	}
+	return nil
+}
+
+// scanMany returns the next items of each range.
+func scanMany(r kv.Reader, ranges []*Range, series *int) ([][]kv.Item, error) {
+	if len(ranges) == 0 {
+		return nil, nil
+	}
+	prefixes, opts := make([][]byte, len(ranges)), make([][]kv.ScanOption, len(ranges))
+	for i, rg := range ranges {
+		prefixes[i], opts[i] = rg.Prefix, rg.options()
+	}
+	if d := doorOf(r); d != nil {
+		return d.ScanMany(prefixes, opts, series)
+	}
+	found := make([][]kv.Item, len(ranges))
+	for i := range ranges {
+		for it, err := range r.Scan(prefixes[i], opts[i]...) {
+			if err != nil {
+				return nil, err
+			}
+			found[i] = append(found[i], it)
+		}
+	}
+	return found, nil
+}
+
+// countedAtOnce is how many keys a count holds at a time, if it has to read them.
+const countedAtOnce = 4096
+
+// Count returns how many keys a range has, but at most its Limit. 0 means no limit. It ignores Cut,
+// Keys and Ended. In a transaction it costs a quarter of a scan.
+func Count(r kv.Reader, of Range) (count int, _ error) {
+	if d := doorOf(r); d != nil {
+		if count, can, err := d.Count(of.Prefix, of.options()); can {
+			return count, err
+		}
+	}
+	most, series := of.Limit, 0
+	if most <= 0 {
+		most = math.MaxInt
+	}
+	rg := Range{Prefix: of.Prefix, From: of.From, To: of.To, Reverse: of.Reverse, Cut: len(of.Prefix)}
+	for ; !rg.Ended && count < most; count += rg.Keys.Len() {
+		rg.Keys.Reset()
+		rg.Limit = min(most-count, countedAtOnce)
+		if err := Keys(r, []*Range{&rg}, &series); err != nil {
+			return 0, err
+		}
+	}
+	return count, nil
+}

@@ -1,0 +1,30 @@
+package hook
+
+import "github.com/hessonite/kv/internal/storage"
+
+// The doors of package kv have these methods too. Package bulkread is their one caller.
+
+// Direct is the door of Node.Reader. Where this node is the primary, it reads into one buffer.
+type Direct[Option any] interface {
+	// AppendKeys adds the keys of a scan to a list, each without its first cut bytes. If it returns
+	// false, it has done nothing, and the caller scans.
+	AppendKeys(to *storage.List, prefix []byte, opts []Option, cut int) (done bool, _ error)
+	// CachedValues adds what GetMany would return to a list. If it returns false, the caller drops
+	// what was added, and calls GetMany.
+	CachedValues(to *storage.List, keys [][]byte) bool
+}
+
+// Traced is any door of package kv. Read is kv.TableRead.
+type Traced[Reader, Read any] interface {
+	// BeginQuery returns a Reader whose calls are parts of one kv.Call. Both results are nil if the
+	// node traces nothing. The Reader is nil if its calls are that already.
+	BeginQuery() (Reader, Query[Read])
+}
+
+// Query is a query's part in a kv.Call.
+type Query[Read any] interface {
+	// Add adds to Call.Reads.
+	Add(Read)
+	// End ends the query. That ends the Call too, if the query has begun it.
+	End(error)
+}

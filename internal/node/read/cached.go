@@ -1,0 +1,101 @@
+package read
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// This file has the reads of a primary that go from the engine's cache into one buffer. They show
+// what Scan and GetMany show, at a fraction of the cost.
+
+// packing is where the pages of a scan put their keys.
+type packing struct {
+	keys storage.List // has those of the earlier pages
+	cut  int          // so many bytes of the prefix are left out of each
+}
+
+// AppendKeys adds the keys that Scan would yield to a list, each without its first cut bytes. It
+// does nothing and returns false unless the prefix has a {tag} whose primary is this node.
+//
+// It is a scan like any other. Only the step differs in which a page is taken from the store.
+func (srv *Server) AppendKeys(
+	ctx context.Context, to *storage.List, prefix []byte, o request.ScanOptions, cut int,
+) (done bool, err error) {
+	slot, tagged := cluster.PrefixSlot(prefix)
+	if s := srv.state.Serving.Load(); !tagged || s == nil || !s.Slots.Has(slot) {
+		return false, nil
+	}
+	o.KeysOnly = true
+	q, err := firstPage(&o, prefix)
+	if err != nil {
+		return true, err
+	}
+	q.pack = &packing{*to, cut}
+	srv.pagesFrom(ctx, q, o.Most(), func(p pageResult, failed error) bool {
+		if err = failed; err != nil {
+			return false
+		}
+		if p.packed != nil {
+			q.pack.keys = *p.packed
+		}
+		for i := range p.Items {
+			q.pack.keys.Add(p.Items[i].Key[cut:], p.Items[i].ExpiresAt)
+		}
+		return true
+	})
+	if err == nil {
+		*to = q.pack.keys
+	}
+	return true, err
+}
+
+// packCached makes a page of the keys that the cache has, and reports whether it could. The page
+// may yet be refused, so it adds them to a copy of the list.
+func (p *pager) packCached() bool {
+	q := p.q
+	if q.pack == nil || p.srv.cache == nil {
+		return false
+	}
+	keys, query := q.pack.keys, q.query()
+	query.Range = query.After(q.after, q.reverse)
+	ended := p.srv.cache.AppendKeys(&keys, query, q.pack.cut, p.now)
+	count := keys.Len() - q.pack.keys.Len()
+	switch {
+	case ended:
+		p.Next += q.step()
+	case count > 0:
+		p.After = slices.Concat(q.prefix[:q.pack.cut], keys.At(keys.Len()-1))
+	default:
+		return false
+	}
+	p.packed, p.Count = &keys, count
+	return true
+}
+
+// CachedValues adds to a list what a default GetMany would return, if the cache of this primary has
+// it all. It never waits. Wherever GetMany would wait, delete an expired entry or fail, it returns
+// false, and the caller drops what was added.
+func (srv *Server) CachedValues(
+	ctx context.Context, to *storage.List, keys [][]byte, o request.ReadOptions,
+) bool {
+	s := srv.state.Serving.Load()
+	before, intents := srv.table.Intents()
+	if srv.cache == nil || s == nil || intents || ctx.Err() != nil ||
+		o != (request.ReadOptions{AfterIntents: o.AfterIntents, LocalOnly: o.LocalOnly}) {
+		return false
+	}
+	placed := make([]storage.Key, len(keys))
+	for i, key := range keys {
+		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
+		if len(key) == 0 || !s.Slots.Has(placed[i].Slot) {
+			return false
+		}
+	}
+	seen, ok := srv.cache.AppendValues(to, placed, srv.cfg.Earliest())
+	after, _ := srv.table.Intents()
+	return ok && after == before && s.Term.HasCommitted(seen) && srv.stillServes(s)
+}
