@@ -1,6 +1,7 @@
 package kvqueue
 
 import (
+	"context"
 	"fmt"
 	"reflect"
 
@@ -18,6 +19,20 @@ import (
 // Options.PerLane of them run at once. They are stored with the partition of that part, so a
 // transaction on a tenant's records and jobs commits in one group.
 func Lane(part any) PutOption { return func(c *putConfig) { c.Lane, c.fault = laneOf(part) } }
+
+// CancelLane ends all work of a lane, such as that of a tenant that is deleted. It stops the lane's
+// schedules, and then cancels its jobs that wait, run or are dead, as Cancel does. It returns their
+// number, without the runs that had not begun. lane is what Lane has got.
+//
+// It works in small transactions, so jobs may still start meanwhile, and those that are put
+// meanwhile may be left. After an error, call it again to cancel the rest.
+func (q *Queue[T]) CancelLane(ctx context.Context, n *kv.Node, lane any) (int, error) {
+	l, err := laneOf(lane)
+	if err != nil {
+		return 0, err
+	}
+	return q.store.CancelLane(ctx, n, l, q.options.KeepDone)
+}
 
 func laneOf(part any) (rawqueue.Lane, error) {
 	encoded, err := encodePart("a lane", part)
