@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -9,7 +10,7 @@ import (
 )
 
 // This file finds all that a deletion takes with it, within one transaction. It is the whole of
-// Delete, and each step of DeleteAll.
+// Delete and DeleteMany, and each step of DeleteAll.
 
 // parentsPerScan is how many records' children take one scan of a transaction. The marks of their
 // index count as one more record.
@@ -22,7 +23,8 @@ type recordID struct{ table, id string }
 // all, so a refusal leaves the transaction as it was.
 type cascade struct {
 	tx      *kv.Tx
-	roots   *roots         // nil for Delete
+	roots   *roots         // nil for Delete and DeleteMany
+	widens  bool           // it belongs to DeleteMany
 	parts   []*cascadePart // the first is that of the table where it began
 	picked  int            // how many records it began with
 	updates []update       // of the children that are detached
@@ -135,10 +137,13 @@ func (c *cascade) gather() error {
 	}
 }
 
-// seek calls f for some of the links of a part, with the span of the children of its records from
-// *done on.
+// children yields those of some records. The caller expects to stop after want of them, or takes all
+// if that is 0.
+type children func(want int) iter.Seq2[hit, error]
+
+// seek calls f for some of the links of a part, with the children of its records from *done on.
 func (c *cascade) seek(
-	part *cascadePart, done *int, which func(*link) bool, f func(*link, span) error,
+	part *cascadePart, done *int, which func(*link) bool, f func(*link, children) error,
 ) error {
 	records := part.records[*done:]
 	*done = len(part.records)
@@ -152,15 +157,28 @@ func (c *cascade) seek(
 	for _, l := range part.links {
 		if !which(l) {
 			continue
-		} else if err := f(l, l.childrenOf(ids)); err != nil {
+		}
+		found, err := c.childrenOf(l, ids)
+		if err == nil {
+			err = f(l, found)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *cascade) follow(l *link, children span) error {
-	for h, err := range l.walk(c.tx, children, c.roomFor(l.child)+1) {
+func (c *cascade) childrenOf(l *link, parents []Key) (children, error) {
+	if c.widens {
+		return c.childrenOfMany(l, parents)
+	}
+	in := l.childrenOf(parents)
+	return func(want int) iter.Seq2[hit, error] { return l.walk(c.tx, in, want) }, nil
+}
+
+func (c *cascade) follow(l *link, found children) error {
+	for h, err := range found(c.roomFor(l.child) + 1) {
 		if err == nil {
 			err = c.add(l.child, h.record)
 		}
@@ -173,7 +191,7 @@ func (c *cascade) follow(l *link, children span) error {
 
 // restrict refuses the children that the cascade lacks. A step of DeleteAll takes those along that
 // a later step would delete anyway.
-func (c *cascade) restrict(l *link, children span) error {
+func (c *cascade) restrict(l *link, found children) error {
 	t := c.roots.mayDeleteIn(l.child.name)
 	want := 1 // the first one decides
 	if t != nil {
@@ -183,7 +201,7 @@ func (c *cascade) restrict(l *link, children span) error {
 	}
 	var outsiders []*record
 	var parents []Key
-	for h, err := range l.walk(c.tx, children, want) {
+	for h, err := range found(want) {
 		if err != nil {
 			return err
 		} else if c.has(recordID{l.child.name, h.ID}) {
@@ -308,8 +326,12 @@ func (c *cascade) tooLarge() error {
 	if len(c.parts) == 0 {
 		return fmt.Errorf("%w: the records to detach do not fit into a transaction", kv.ErrTooLarge)
 	}
-	first, advice := c.parts[0], "DeleteAll works in steps"
-	if c.roots != nil {
+	first, advice := c.parts[0], "DeleteMany needs fewer scans, and DeleteAll works in steps"
+	if c.widens {
+		return fmt.Errorf("%w: the records that DeleteMany would delete from %s, with their cascade, "+
+			"need more writes or scans than this transaction has left; give it fewer, or those of one "+
+			"tenant, or call DeleteAll, which works in steps", kv.ErrTooLarge, first.table.title())
+	} else if c.roots != nil {
 		advice = "if records refer to each other in a ring, open that first"
 	}
 	return fmt.Errorf("%w: the deletion of record %.200s of %s has more references to follow than "+

@@ -20,11 +20,11 @@ type update struct {
 // planDetaching comes when the cascade is complete, because a child that goes needs no update.
 func (c *cascade) planDetaching() error {
 	var planned map[recordID]bool
-	plan := func(l *link, children span) error {
+	plan := func(l *link, found children) error {
 		if planned == nil {
 			planned = map[recordID]bool{}
 		}
-		for h, err := range l.walk(c.tx, children, 0) {
+		for h, err := range found(0) {
 			if err != nil {
 				return err
 			}
