@@ -25,14 +25,13 @@ func (d readerDoor) AppendKeys(
 	return done, n.failed(err)
 }
 
-func (d readerDoor) CachedValues(to *storage.List, keys [][]byte) bool {
+func (d readerDoor) CachedValues(to *storage.List, keys [][]byte) (done bool, lacking int) {
 	n := d.r.n
 	ctx, t := n.traced(d.r.ctx, "GetMany", nil)
-	if !n.n.Reads.CachedValues(ctx, to, keys, readOptions(d.r.read)) {
-		return false
+	if done, lacking = n.n.Reads.CachedValues(ctx, to, keys, readOptions(d.r.read)); done {
+		n.meter.Load().begin(aRead).end(nil)
+		t.usesAll(keys)
+		t.end(nil)
 	}
-	n.meter.Load().begin(aRead).end(nil)
-	t.usesAll(keys)
-	t.end(nil)
-	return true
+	return done, lacking
 }

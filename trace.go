@@ -18,7 +18,7 @@ import (
 // Call describes a call of a Node that has ended, for Options.Trace. It belongs to the receiver.
 type Call struct {
 	// Op is the name of the method, such as "Get" or "Transact". The reads and writes within a
-	// transaction are part of its Call. A query of a table through Node.Reader is one Call, "Query".
+	// transaction are part of its Call. A table's query through Node.Reader is one "Query".
 	Op string
 	// Key is the key or the prefix. Of several keys it is the first. It may be empty.
 	Key []byte
@@ -86,7 +86,7 @@ type tracing struct {
 	unshared atomic.Int64
 	waits    trace.Waits
 	reads    tableReads
-	whole    *tracing // if set, this is a part of that query, and the hook does not see it by itself
+	whole    *tracing // if set, this is a part of that query, and not reported by itself
 }
 
 // traced begins to trace a call. It and the methods of tracing are small enough to be inlined.

@@ -18,6 +18,9 @@ type Range struct {
 	// From and To are as for kv.Between. Keys replaces one of them, to move on.
 	From, To []byte
 	Reverse  bool
+	// Candidates says that the caller checks each key against its record: see hook.Door. Keys may
+	// then add some that are gone, and leave out expiries.
+	Candidates bool
 	// Cut is how many bytes of the prefix are left out of each key.
 	Cut int
 	// Limit is how many keys the next call of Keys adds, unless there are fewer. That sets Ended.
@@ -27,8 +30,12 @@ type Range struct {
 	Ended bool
 }
 
-func (rg *Range) options() []kv.ScanOption {
+// options returns those of the next step. d may be nil.
+func (rg *Range) options(d door) []kv.ScanOption {
 	opts := []kv.ScanOption{kv.KeysOnly(), kv.Between(rg.From, rg.To), kv.Limit(rg.Limit)}
+	if rg.Candidates && d != nil {
+		opts[0] = d.Candidates()
+	}
 	if rg.Reverse {
 		opts = append(opts, kv.Reverse())
 	}
@@ -54,7 +61,8 @@ func (rg *Range) moveOn(added int) {
 // For series, see txn.Tx.ScanMany. In a transaction, the first call of a series costs a quarter of
 // a scan for each range. Later calls may only continue those ranges, and cost nothing.
 func Keys(r kv.Reader, ranges []*Range, series *int) error {
-	here, _ := doorOf(r).(direct)
+	d := doorOf(r)
+	here, _ := d.(direct)
 	var others []*Range
 	for _, rg := range ranges {
 		if rg.Ended {
@@ -64,7 +72,8 @@ func Keys(r kv.Reader, ranges []*Range, series *int) error {
 		}
 		if here != nil {
 			before := rg.Keys.Len()
-			if done, err := here.AppendKeys(&rg.Keys, rg.Prefix, rg.options(), rg.Cut); err != nil {
+			done, err := here.AppendKeys(&rg.Keys, rg.Prefix, rg.options(d), rg.Cut)
+			if err != nil {
 				return err
 			} else if done {
 				rg.moveOn(rg.Keys.Len() - before)
@@ -91,11 +100,13 @@ func scanMany(r kv.Reader, ranges []*Range, series *int) ([][]kv.Item, error) {
 	if len(ranges) == 0 {
 		return nil, nil
 	}
+	d := doorOf(r)
 	prefixes, opts := make([][]byte, len(ranges)), make([][]kv.ScanOption, len(ranges))
 	for i, rg := range ranges {
-		prefixes[i], opts[i] = rg.Prefix, rg.options()
+		prefixes[i], opts[i] = rg.Prefix, rg.options(d)
 	}
-	if d := doorOf(r); d != nil {
+	// A transaction counts its ranges. For a node, one of them is not worth a goroutine.
+	if _, isNode := d.(direct); d != nil && (!isNode || len(ranges) > 1) {
 		return d.ScanMany(prefixes, opts, series)
 	}
 	found := make([][]kv.Item, len(ranges))
@@ -113,11 +124,11 @@ func scanMany(r kv.Reader, ranges []*Range, series *int) ([][]kv.Item, error) {
 // countedAtOnce is how many keys a count holds at a time, if it has to read them.
 const countedAtOnce = 4096
 
-// Count returns how many keys a range has, but at most its Limit. 0 means no limit. It ignores Cut,
-// Keys and Ended. In a transaction it costs a quarter of a scan.
+// Count returns how many keys a range has, but at most its Limit. 0 means no limit. It ignores
+// Candidates, Cut, Keys and Ended. In a transaction it costs a quarter of a scan.
 func Count(r kv.Reader, of Range) (count int, _ error) {
 	if d := doorOf(r); d != nil {
-		if count, can, err := d.Count(of.Prefix, of.options()); can {
+		if count, can, err := d.Count(of.Prefix, of.options(nil)); can {
 			return count, err
 		}
 	}
@@ -125,7 +136,8 @@ func Count(r kv.Reader, of Range) (count int, _ error) {
 	if most <= 0 {
 		most = math.MaxInt
 	}
-	rg := Range{Prefix: of.Prefix, From: of.From, To: of.To, Reverse: of.Reverse, Cut: len(of.Prefix)}
+	rg := Range{Prefix: of.Prefix, From: of.From, To: of.To, Reverse: of.Reverse,
+		Cut: len(of.Prefix)}
 	for ; !rg.Ended && count < most; count += rg.Keys.Len() {
 		rg.Keys.Reset()
 		rg.Limit = min(most-count, countedAtOnce)

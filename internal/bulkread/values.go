@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -31,12 +30,14 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 // one of the keys to dst. The value is nil if the key holds nothing, and is valid only during f. No
 // value may be larger than a record. expiresAt is in Unix milliseconds, or 0.
 //
-// It returns how many values f has got straight from the cache. The others cost at least five times
-// as much.
+// f may read and write through r. Some values were read before it has done so.
+//
+// For a planner, it returns how many values have come straight from the cache of this host, and
+// about how many from its disk. Those cost a hundred times as much. Elsewhere both are 0.
 func Values(
 	r kv.Reader, n int, key func(dst []byte, i int) []byte,
 	f func(i int, value []byte, expiresAt int64) bool,
-) (cached int, _ error) {
+) (cached, fromDisk int, _ error) {
 	b := batches.Get().(*batch)
 	defer batches.Put(b)
 	// An answer that is too large would spoil a transaction, which has no direct door.
@@ -47,31 +48,36 @@ func Values(
 	}
 	for first := 0; first < n; {
 		b.begin(first, min(first+size, n), key)
-		if here != nil && here.CachedValues(&b.values, b.keys) {
-			for i := range b.keys {
-				cached++
-				if value, expiresAt := b.value(i); !f(first+i, value, expiresAt) {
-					return cached, nil
-				}
+		done, lacking := false, 0
+		if here != nil {
+			done, lacking = here.CachedValues(&b.values, b.keys)
+		}
+		var items []kv.Item
+		if !done {
+			var err error
+			if items, err = r.GetMany(b.keys); errors.Is(err, kv.ErrTooLarge) && size > fewAtOnce {
+				size = fewAtOnce
+				continue
+			} else if err != nil {
+				return cached, fromDisk, err
 			}
-			first += len(b.keys)
-			continue
+			fromDisk += lacking
 		}
-		items, err := r.GetMany(b.keys)
-		if errors.Is(err, kv.ErrTooLarge) && len(b.keys) > fewAtOnce {
-			size = fewAtOnce
-			continue
-		} else if err != nil {
-			return cached, err
-		}
-		for i := range items {
-			if !f(first+i, valueOf(&items[i]), expiryOf(&items[i])) {
-				return cached, nil
+		for i := range b.keys {
+			var goOn bool
+			if done {
+				cached++
+				goOn = f(first+i, notNil(b.values.At(i)), b.values.ExpiresAt(i))
+			} else {
+				goOn = f(first+i, valueOf(&items[i]), expiryOf(&items[i]))
+			}
+			if !goOn {
+				return cached, fromDisk, nil
 			}
 		}
 		first += len(b.keys)
 	}
-	return cached, nil
+	return cached, fromDisk, nil
 }
 
 // begin empties the batch, and gives it the keys from one number up to another.
@@ -83,13 +89,6 @@ func (b *batch) begin(from, to int, key func(dst []byte, i int) []byte) {
 		b.buf = key(b.buf, i)
 		b.keys = append(b.keys, slices.Clip(b.buf[start:]))
 	}
-}
-
-func (b *batch) value(i int) (_ []byte, expiresAt int64) {
-	if expiresAt = b.values.ExpiresAt(i); expiresAt == storage.Missing {
-		return nil, 0
-	}
-	return notNil(b.values.At(i)), expiresAt
 }
 
 func valueOf(it *kv.Item) []byte {

@@ -9,9 +9,9 @@ type Direct[Option any] interface {
 	// AppendKeys adds the keys of a scan to a list, each without its first cut bytes. If it returns
 	// false, it has done nothing, and the caller scans.
 	AppendKeys(to *storage.List, prefix []byte, opts []Option, cut int) (done bool, _ error)
-	// CachedValues adds what GetMany would return to a list. If it returns false, the caller drops
-	// what was added, and calls GetMany.
-	CachedValues(to *storage.List, keys [][]byte) bool
+	// CachedValues adds the values of keys that all exist to a list. If it returns false, the
+	// caller drops what was added, and calls GetMany. lacking counts those that the cache lacked.
+	CachedValues(to *storage.List, keys [][]byte) (done bool, lacking int)
 }
 
 // Traced is any door of package kv. Read is kv.TableRead.

@@ -77,25 +77,27 @@ func (p *pager) packCached() bool {
 }
 
 // CachedValues adds to a list what a default GetMany would return, if the cache of this primary has
-// it all. It never waits. Wherever GetMany would wait, delete an expired entry or fail, it returns
-// false, and the caller drops what was added.
+// a value for each key. It never waits. Wherever GetMany might wait, delete an expired entry or
+// fail, it returns false, and the caller drops what was added. lacking is how many values the cache
+// did not have, if it was asked.
 func (srv *Server) CachedValues(
 	ctx context.Context, to *storage.List, keys [][]byte, o request.ReadOptions,
-) bool {
+) (done bool, lacking int) {
 	s := srv.state.Serving.Load()
 	before, intents := srv.table.Intents()
-	if srv.cache == nil || s == nil || intents || ctx.Err() != nil ||
-		o != (request.ReadOptions{AfterIntents: o.AfterIntents, LocalOnly: o.LocalOnly}) {
-		return false
+	isDefault := o == request.ReadOptions{AfterIntents: o.AfterIntents, LocalOnly: o.LocalOnly}
+	if srv.cache == nil || s == nil || intents || !isDefault || ctx.Err() != nil {
+		return false, 0
 	}
 	placed := make([]storage.Key, len(keys))
 	for i, key := range keys {
 		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
-		if len(key) == 0 || !s.Slots.Has(placed[i].Slot) {
-			return false
+		if !s.Slots.Has(placed[i].Slot) {
+			return false, 0
 		}
 	}
-	seen, ok := srv.cache.AppendValues(to, placed, srv.cfg.Earliest())
+	seen, lacking := srv.cache.AppendValues(to, placed, srv.cfg.Earliest())
 	after, _ := srv.table.Intents()
-	return ok && after == before && s.Term.HasCommitted(seen) && srv.stillServes(s)
+	done = lacking == 0 && after == before && s.Term.HasCommitted(seen) && srv.stillServes(s)
+	return done, lacking
 }

@@ -17,8 +17,9 @@ const (
 )
 
 var errScans = fmt.Errorf("%w: a transaction has at most %d scans; instead of a query for each "+
-	"prefix, ask for all with In, where %d count as one scan; instead of a Delete for each record, "+
-	"call DeleteMany; or, if it only reads, use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
+	"prefix, ask for all with In, where %d count as one scan; instead of a Delete for each "+
+	"record, call DeleteMany; or, if it only reads, use Snapshot",
+	kverr.ErrTooLarge, MaxScans, rangesPerScan)
 
 // ScanMany reads several ranges at the same time, each up to its limit. A series of calls shares
 // series, which is 0 at first. In the later calls, each range goes on where an earlier one has

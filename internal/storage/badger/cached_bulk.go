@@ -16,7 +16,9 @@ var (
 // maxKept is the most entries that a count brings into the cache. They take about a quarter of it.
 const maxKept = 1 << 18
 
-func hasExpired(en *storage.Entry, now int64) bool { return en.ExpiresAt != 0 && en.ExpiresAt <= now }
+func hasExpired(en *storage.Entry, now int64) bool {
+	return en.ExpiresAt != 0 && en.ExpiresAt <= now
+}
 
 // AppendKeys implements storage.Cache.
 func (e *Engine) AppendKeys(to *storage.List, q storage.Query, cut int, now int64) (ended bool) {
@@ -45,29 +47,27 @@ func (e *Engine) AppendKeys(to *storage.List, q storage.Query, cut int, now int6
 // AppendValues implements storage.Cache.
 func (e *Engine) AppendValues(
 	to *storage.List, keys []storage.Key, now int64,
-) (last cluster.LSN, ok bool) {
+) (last cluster.LSN, lacking int) {
 	if len(keys) > cache.MaxRead { // commits wait meanwhile
-		return 0, false
+		return 0, len(keys)
 	}
 	c, err := e.use()
 	if err != nil {
-		return 0, false // GetMany reports it
+		return 0, len(keys) // GetMany reports it
 	}
 	defer c.release()
 	v := e.view(c)
 	defer v.Close()
 	for _, k := range keys {
-		switch en, known := v.Get(k.Slot, k.Key, cache.Value); {
-		case known == cache.Absent:
-			to.Add(nil, storage.Missing)
-		case known == cache.Nothing || hasExpired(&en, now):
-			return 0, false
-		default:
+		en, known := v.Get(k.Slot, k.Key, cache.Value)
+		if known != cache.Value || hasExpired(&en, now) {
+			lacking++
+		} else if lacking == 0 {
 			to.Add(en.Value, en.ExpiresAt)
 			last = max(last, en.LSN)
 		}
 	}
-	return last, true
+	return last, lacking
 }
 
 // walkCached calls f with the entries of a range, without their values, as far as the cache has
@@ -105,13 +105,13 @@ func (e *Engine) tallyTagged(slot cluster.Slot, q storage.TallyQuery) (storage.T
 	known := t.Count
 	t, passed, err := e.tallyStored(q)
 	if err == nil && passed > known && passed <= maxKept && stamp.AdmitsRepeated(q.From) {
-		err = e.keep(c, slot, rest, passed-known)
+		e.keep(c, slot, rest, passed-known)
 	}
 	return t, err
 }
 
 // keep brings about the first n entries of a range into the cache, without their values.
-func (e *Engine) keep(c *content, slot cluster.Slot, keys storage.Range, n int) error {
+func (e *Engine) keep(c *content, slot cluster.Slot, keys storage.Range, n int) {
 	for filled := false; ; filled = true {
 		before := n
 		rest, ended, stamp := e.walkCached(c, keys, func(storage.Entry) bool {
@@ -119,12 +119,13 @@ func (e *Engine) keep(c *content, slot cluster.Slot, keys storage.Range, n int) 
 			return n > 0
 		})
 		if ended || filled && n == before { // the cache has not taken the last page
-			return nil
+			return
 		}
 		keys = rest
-		q := storage.Query{Range: keys, KeysOnly: true, Limit: min(n+1, cache.MaxRead), Bytes: 1 << 20}
+		q := storage.Query{Range: keys, KeysOnly: true, Limit: min(n+1, cache.MaxRead),
+			Bytes: 1 << 20}
 		if _, _, err := e.selectStored(c, slot, q, stamp.FillAdmitted(keys)); err != nil {
-			return err
+			return // the count is right all the same
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (r *Reopener) AppendKeys(to *storage.List, q storage.Query, cut int, now in
 // AppendValues calls Engine.AppendValues.
 func (r *Reopener) AppendValues(
 	to *storage.List, keys []storage.Key, now int64,
-) (cluster.LSN, bool) {
+) (cluster.LSN, int) {
 	return r.cur.Load().AppendValues(to, keys, now)
 }
 

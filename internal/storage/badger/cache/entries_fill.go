@@ -81,8 +81,8 @@ func (s Stamp) Fill(keys storage.Range, reverse bool, d Detail) *Fill {
 	return s.begin(&Fill{cache: s.cache, keys: keys, reverse: reverse, detail: d})
 }
 
-// FillAdmitted is Fill for one ascending page of a read that AdmitsRepeated has admitted as a whole.
-// The page has no values.
+// FillAdmitted is Fill for one ascending page of a read that AdmitsRepeated has admitted as a
+// whole. The page has no values.
 func (s Stamp) FillAdmitted(keys storage.Range) *Fill {
 	return s.begin(&Fill{cache: s.cache, keys: keys, detail: Header, repeated: true})
 }
