@@ -1,41 +1,59 @@
 package kvtable
 
 import (
-	"context"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// This file encrypts the cursor of a page that ends at a record which a filter has refused. The
-// client may have no right to know that record's key.
+// A cursor is the rank of the last record of a page, in base64. Pages of v0.7 may end at a record
+// that a filter has refused. Their cursors are then encrypted, and may have a number of records that
+// are yet to be skipped. Those are still read, because hosts of v0.7 may serve the same clients.
 
-const (
-	encrypted   = "~" // begins such a cursor; it is safe in a URL, and no letter of base64
-	cursorBlock = 64  // a cursor is padded to a multiple of this, to hide the length of the key
-)
+var errCursor = fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrInvalid)
 
-func encryptCursor(r kv.Reader, l tableformat.Layout, cursor string) (string, error) {
-	aead, err := cursorCipher(r, l)
-	if err != nil {
-		return "", err
+// maxCursor is the length of the longest Next: a key, an ID, a hash tag's escapes, and a number.
+const maxCursor = 5*MaxKeySize + 32
+
+// encrypted begins such a cursor. It is no letter of base64.
+const encrypted = "~"
+
+func encodeCursor(rank string) string { return base64.RawURLEncoding.EncodeToString([]byte(rank)) }
+
+// start returns the rank behind which the result of a query begins, or "", and how many records it
+// then skips. The cursor must not be encrypted.
+func (q Query) start() (after string, skip int, _ error) {
+	switch {
+	case len(q.After) > maxCursor:
+		return "", 0, fmt.Errorf("%w: Query.After has more than %d bytes", kv.ErrTooLarge, maxCursor)
+	case q.Limit < 0 || q.Skip < 0:
+		return "", 0, fmt.Errorf("%w: Query.Limit or Query.Skip is negative", kv.ErrInvalid)
+	case q.After == "":
+		return "", min(q.Skip, maxSkip), nil
 	}
-	cursor += strings.Repeat(" ", cursorBlock-len(cursor)%cursorBlock)
-	sealed := aead.Seal(nil, nil, []byte(cursor), nil)
-	return encrypted + base64.RawURLEncoding.EncodeToString(sealed), nil
+	text, number, skips := strings.Cut(q.After, ".")
+	rank, err := base64.RawURLEncoding.DecodeString(text)
+	if err == nil && skips {
+		skip, err = strconv.Atoi(number)
+	}
+	if err != nil || len(rank) == 0 || skip < 0 || skip > maxSkip {
+		return "", 0, errCursor
+	}
+	return string(rank), skip, nil
 }
 
 // decryptCursor returns any other cursor as it is.
 func decryptCursor(r kv.Reader, l tableformat.Layout, cursor string) (string, error) {
 	text, isEncrypted := strings.CutPrefix(cursor, encrypted)
-	if !isEncrypted || len(text) > 2*maxCursor { // Query.span refuses that
+	if !isEncrypted || len(text) > 2*maxCursor { // Query.start refuses that
 		return cursor, nil
 	}
 	sealed, err := base64.RawURLEncoding.DecodeString(text)
@@ -54,35 +72,18 @@ func decryptCursor(r kv.Reader, l tableformat.Layout, cursor string) (string, er
 }
 
 func cursorCipher(r kv.Reader, l tableformat.Layout) (cipher.AEAD, error) {
-	secret, err := readSecret(r, l)
+	secret, err := lookUp(peek(r), l.CursorSecret())
 	if err != nil {
 		return nil, err
+	} else if !secret.Exists() { // v0.7 stores it before it makes such a cursor
+		return nil, errCursor
 	}
-	key := sha256.Sum256(secret)
+	key := sha256.Sum256(secret.Value)
 	block, err := aes.NewCipher(key[:])
 	if err != nil {
 		return nil, err
 	}
 	return cipher.NewGCMWithRandomNonce(block)
-}
-
-// readSecret makes the secret if Prepare has not, because a plain table works without that.
-func readSecret(r kv.Reader, l tableformat.Layout) (secret []byte, _ error) {
-	it, err := lookUp(peek(r), l.CursorSecret())
-	if err != nil || it.Exists() {
-		return it.Value, err
-	}
-	n := doorOf(r).Node()
-	if n == nil {
-		return nil, fmt.Errorf("%w: the cursors of table %q wait for Prepare", ErrBuilding, l.Name())
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), checkWait)
-	defer cancel()
-	err = n.Transact(ctx, func(tx *kv.Tx) (err error) {
-		secret, err = makeSecret(tx, l)
-		return err
-	})
-	return secret, err
 }
 
 // makeSecret returns the secret, which it stores if there is none. Queries need that in a full

@@ -64,7 +64,7 @@ func (x *index) holder(r kv.Reader, claim kv.Item, number int, key Key) (*record
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
 // In a transaction it takes up to three of the 64 scans.
 func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) {
-	return listOf[T](&x.core.whole, r, &q)
+	return listOf[T](&x.core.whole, r, &q, nil)
 }
 
 // All yields the records in the order of their keys. An error is the last thing that it yields.

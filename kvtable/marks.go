@@ -3,7 +3,7 @@ package kvtable
 import (
 	"cmp"
 	"fmt"
-	"iter"
+	"slices"
 	"strconv"
 
 	"github.com/hessonite/kv"
@@ -53,20 +53,29 @@ func (x *index) readMarks(r kv.Reader, in span) (number int, _ []*record, err er
 			return number, nil, err
 		}
 	}
-	marks, err := x.listMarks(r, in)
+	lists, err := listMarks(r, in.among != nil, x)
+	if err == nil {
+		number, err = x.numberAmong(lists[0], number)
+	}
 	if err != nil {
 		return 0, nil, err
 	}
-	ids := marks.ids
-	if number = cmp.Or(number, marks.built); number == 0 {
-		return 0, nil, x.notBuilt()
-	} else if len(ids) > maxMarks {
-		return 0, nil, fmt.Errorf("%w: programs without %s have written more than %d records; if "+
+	records, err := t.readMany(r, lists[0].ids)
+	return number, records, err
+}
+
+// numberAmong returns the number of an index that may answer in spite of its marks. inSchema is
+// that number if the schema was read, and otherwise 0.
+func (x *index) numberAmong(marks markList, inSchema int) (int, error) {
+	number := cmp.Or(inSchema, marks.built)
+	if number == 0 {
+		return 0, x.notBuilt()
+	} else if len(marks.ids) > maxMarks {
+		return 0, fmt.Errorf("%w: programs without %s have written more than %d records; if "+
 			"that lasts, Check names those that this program cannot index",
 			ErrBuilding, x.title(), maxMarks)
 	}
-	records, err := t.readMany(r, ids)
-	return number, records, err
+	return number, nil
 }
 
 // markList is what a scan of an index's marks shows.
@@ -75,47 +84,44 @@ type markList struct {
 	ids   []Key
 }
 
-// listMarks scans the marks once in each run of a transaction, which has only so many scans. A
-// write that marks a record clears the notes of its run.
-func (x *index) listMarks(r kv.Reader, in span) (marks markList, _ error) {
-	base, notes := x.table.keys.Marks(x.name), doorOf(r).Notes()
-	if noted, ok := notes.Get(base).(markList); ok {
-		return noted, nil
-	}
-	for it, err := range scanBeside(r, in, base, maxMarks+2) {
-		if err != nil {
-			return marks, err
-		} else if len(it.Key) > len(base) {
-			marks.ids = append(marks.ids, Key{keypart.Untagged(string(it.Key[len(base):]))})
-		} else {
-			marks.built, _ = strconv.Atoi(string(it.Value))
+// listMarks scans the marks of each index once in each run of a transaction, which has only so many
+// scans. A write that marks a record clears the notes of its run. With together, the scans are
+// asked for at once, and each counts as a prefix of In does.
+func listMarks(r kv.Reader, together bool, indexes ...*index) ([]markList, error) {
+	lists, notes := make([]markList, len(indexes)), doorOf(r).Notes()
+	var unread []*markList
+	var bases [][]byte
+	for i, x := range indexes {
+		base, isNoted := x.table.keys.Marks(x.name), false
+		if lists[i], isNoted = notes.Get(base).(markList); !isNoted {
+			unread, bases = append(unread, &lists[i]), append(bases, []byte(base))
 		}
 	}
-	if notes != nil && len(marks.ids) <= maxMarks { // a deletion may make room for those beyond
-		notes.Set(base, marks)
+	if len(bases) == 0 {
+		return lists, nil
 	}
-	return marks, nil
-}
-
-// scanBeside scans a prefix for the query of a span. If that has several prefixes, it counts as one
-// more of them, and not as a whole scan.
-func scanBeside(r kv.Reader, in span, prefix string, limit int) iter.Seq2[kv.Item, error] {
-	if in.among == nil {
-		return r.Scan([]byte(prefix), kv.Limit(limit))
+	d := doorOf(r)
+	if !together {
+		d = plainDoor{r}
 	}
-	return func(yield func(kv.Item, error) bool) {
-		found, err := doorOf(r).ScanMany([][]byte{[]byte(prefix)},
-			[][]kv.ScanOption{{kv.Limit(limit)}}, new(int))
-		if err != nil {
-			yield(kv.Item{}, err)
-			return
-		}
-		for _, it := range found[0] {
-			if !yield(it, nil) {
-				return
+	found, err := d.ScanMany(bases,
+		slices.Repeat([][]kv.ScanOption{{kv.Limit(maxMarks + 2)}}, len(bases)), new(int))
+	if err != nil {
+		return nil, err
+	}
+	for i, marks := range unread {
+		for _, it := range found[i] {
+			if id := it.Key[len(bases[i]):]; len(id) > 0 {
+				marks.ids = append(marks.ids, Key{keypart.Untagged(string(id))})
+			} else {
+				marks.built, _ = strconv.Atoi(string(it.Value))
 			}
 		}
+		if notes != nil && len(marks.ids) <= maxMarks { // a deletion may make room for those beyond
+			notes.Set(string(bases[i]), *marks)
+		}
 	}
+	return lists, nil
 }
 
 // stillBuilt fails if the index with this number was dropped, and so may have lost entries while a

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"iter"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/hessonite/kv"
@@ -24,14 +25,26 @@ func newPrefixSet(prefixes []string) (set prefixSet) {
 }
 
 // of returns the prefix of a place, or "".
-func (set prefixSet) of(place string) string {
-	i, found := slices.BinarySearch(set, place)
-	if found {
-		return place
-	} else if i > 0 && strings.HasPrefix(place, set[i-1]) {
-		return set[i-1]
+func (set prefixSet) of[S string | []byte](place S) string {
+	if i := set.search(place); i >= 0 {
+		return set[i]
 	}
 	return ""
+}
+
+// has reports whether a place has one of the prefixes, which may be "".
+func (set prefixSet) has[S string | []byte](place S) bool { return set.search(place) >= 0 }
+
+// search returns the position of a place's prefix, or -1.
+func (set prefixSet) search[S string | []byte](place S) int {
+	i := 0
+	if len(set) != 1 {
+		i = sort.Search(len(set), func(i int) bool { return set[i] > string(place) }) - 1
+	}
+	if i < 0 || !hasPrefix(place, set[i]) {
+		return -1
+	}
+	return i
 }
 
 // rankIn returns the text by which a place sorts in a merge: its rest, and then its prefix. No part
@@ -86,36 +99,50 @@ func (s span) merged(
 	r kv.Reader, base string, option kv.ScanOption, want int,
 ) iter.Seq2[kv.Item, error] {
 	return func(yield func(kv.Item, error) bool) {
-		m := &merge{span: s, r: r, base: base, option: option,
-			least: max(mergeKeys/len(s.among), 4)}
-		if want > 0 {
-			m.least = min(m.least, want)
-		}
-		for _, prefix := range s.among {
-			if left := s.under(prefix); !left.isEmpty() {
-				m.all = append(m.all, &branch{prefix: prefix, left: left, size: m.least})
-			}
-		}
-		err := m.refill()
-		for err == nil && len(m.waiting) > 0 {
-			b := m.waiting[0]
-			if !yield(b.items[0], nil) {
+		for m := s.newMerge(r, base, option, want); ; {
+			if it, err := m.next(); err != nil {
+				yield(kv.Item{}, err)
+				return
+			} else if it == nil || !yield(*it, nil) {
 				return
 			}
-			switch b.items = b.items[1:]; {
-			case len(b.items) > 0:
-				b.rank = m.rankOfFirst(b)
-				heap.Fix(m, 0)
-			case b.ended:
-				heap.Pop(m)
-			default:
-				err = m.refill()
-			}
-		}
-		if err != nil {
-			yield(kv.Item{}, err)
 		}
 	}
+}
+
+func (s span) newMerge(r kv.Reader, base string, option kv.ScanOption, want int) *merge {
+	m := &merge{span: s, r: r, base: base, option: option, least: max(mergeKeys/len(s.among), 4)}
+	if want > 0 {
+		m.least = min(m.least, want)
+	}
+	for _, prefix := range s.among {
+		if left := s.under(prefix); !left.isEmpty() {
+			m.all = append(m.all, &branch{prefix: prefix, left: left, size: m.least})
+		}
+	}
+	return m
+}
+
+// next returns the next key, or nil at the end and with an error.
+func (m *merge) next() (_ *kv.Item, err error) {
+	if !m.hasAsked {
+		err = m.refill()
+	} else if len(m.waiting) > 0 {
+		b := m.waiting[0]
+		switch b.items = b.items[1:]; {
+		case len(b.items) > 0:
+			b.rank = m.rankOfFirst(b)
+			heap.Fix(m, 0)
+		case b.ended:
+			heap.Pop(m)
+		default:
+			err = m.refill()
+		}
+	}
+	if err != nil || len(m.waiting) == 0 {
+		return nil, err
+	}
+	return &m.waiting[0].items[0], nil
 }
 
 // refill asks for more keys in all branches that are running low. One that has run dry asks for

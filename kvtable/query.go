@@ -9,6 +9,8 @@ import (
 )
 
 // Query selects records by their IDs, or by their keys in an index. The zero value selects all.
+// In a chain of selections, Prefix and the bounds apply to the first, and the other fields to the
+// result.
 type Query struct {
 	// Prefix selects the keys that begin with its parts. From and To select those with
 	// From ≤ key < To. They are whole keys, so they must repeat the parts of Prefix. The zero Key is
@@ -42,7 +44,7 @@ type Query struct {
 // Page is a part of the result of a query.
 type Page[T any] struct {
 	Items []T    // never nil, so that JSON shows an empty list
-	Next  string // for Query.After; empty on the last page; safe in a URL
+	Next  string // for Query.After; empty exactly on the last page; safe in a URL
 }
 
 const (
@@ -92,7 +94,7 @@ func (t *table) first(r kv.Reader, s span) (string, error) {
 // List returns a page of the records, in the order of their IDs. It reads only that page, however
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
 func (t *Table[T]) List(r kv.Reader, q Query) (Page[T], error) {
-	return listOf[T](&t.core.whole, r, &q)
+	return listOf[T](&t.core.whole, r, &q, nil)
 }
 
 // All yields the records in the order of their IDs. An error is the last thing that it yields.

@@ -1,11 +1,9 @@
 package kvtable
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
-	"iter"
-	"math"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -13,207 +11,159 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-const (
-	// fewEntries is up to how many entries the last of several words leads to the records.
-	fewEntries = 100
-	// Otherwise the rarest of the probedWords longest other words does, judged by probeSize entries.
-	probedWords, probeSize = 3, 32
-)
-
-// Find returns a page of the records in a scope whose texts have all the words. The last word need
-// only begin a word of the text, so Find suits a field in which somebody types. No word finds
-// nothing. There is no ranking and no stemming.
+// Match selects the records in a scope whose texts have all the words. The last word need only
+// begin a word of the text, so Match suits a field in which somebody types. That must be another
+// word than those before it, unless it equals one: "Johnson, John" does not find "Peter Johnson".
+// No word finds nothing. There is no ranking and no stemming.
 //
 // With several words, the records sort by their IDs. With one, they sort by their first word that
-// begins with it, and then by their IDs. Each record comes once. As after Where, a page may be
-// short or empty, and still have a Next.
-//
-// Find takes Limit, After and Reverse of the query, and fails with kv.ErrInvalid for its other
-// fields. In a transaction it takes up to six of the 64 scans.
+// begins with it, and then by their IDs. Each record comes once. If the result begins a chain, the
+// query takes no Prefix and no bounds. In a transaction it takes up to three of the 64 scans.
+func (s *Search[T]) Match(scope Key, words string) Selection[T] {
+	return Selection[T]{s.core.match(scope, words)}
+}
+
+// Find is short for Match(scope, words).List(r, q).
 func (s *Search[T]) Find(r kv.Reader, scope Key, words string, q Query) (Page[T], error) {
-	var items []T
-	next, err := s.core.findPage(r, scope, words, &q, &items)
-	return Page[T]{items, next}, err
+	return listOf[T](s.core.match(scope, words), r, &q, nil)
 }
 
-// findPage stores the values of a page in a *[]T, and returns its Next.
-func (s *search) findPage(
-	r kv.Reader, scope Key, text string, q *Query, into any,
-) (next string, _ error) {
-	switch {
-	case *q != Query{Limit: q.Limit, After: q.After, Reverse: q.Reverse}:
-		return "", fmt.Errorf("%w: Find takes only Limit, After and Reverse of a Query", kv.ErrInvalid)
-	case scope == absent:
-		return "", fmt.Errorf("%w: the scope of a search has a nil pointer", kv.ErrInvalid)
-	case scope.isTooLong():
-		return "", fmt.Errorf("%w: the scope of a search has more than %d bytes",
-			kv.ErrTooLarge, MaxKeySize)
-	}
-	f := &finding{search: s, scope: scope.text, want: cmp.Or(q.Limit, defaultLimit) + 1}
-	if words := wordsOf(text); len(words) > 0 {
-		f.beginning = words[len(words)-1]
-		f.whole = words[:len(words)-1]
-		slices.SortFunc(f.whole, func(a, b string) int {
-			return cmp.Or(len(b)-len(a), strings.Compare(a, b))
-		})
-		f.whole = slices.Compact(f.whole)
-	}
-	next, err := (&selection{table: s.table, from: f, sifted: true}).list(r, q, into)
-	if err == nil && reflect.ValueOf(into).Elem().Len() == 0 {
-		if err := noteKey(s, Key{wordKey(f.scope, f.beginning)}, false); err != nil {
-			return "", fmt.Errorf("kvtable: the keys of a search are its scope and a word: %w", err)
-		}
-	}
-	return next, err
+func (s *search) match(scope Key, words string) *selection {
+	return &selection{table: s.table, search: s, scope: scope, words: words,
+		err: checkScope("a search", scope)}
 }
 
-// finding is the source of one Find. It reads the records that have one of the words, and the long
-// texts of the scope. It yields those that lack another word without their record.
-//
-// With several words, a place is what follows the key in an entry: a space and the ID. So each page
-// may go by another word.
-type finding struct {
-	*search
+// wordTerms is how many of the whole words have terms. The longest do, which tend to be the rarest.
+const wordTerms = 3
+
+// wordTest is the condition of a Match.
+type wordTest struct {
+	index     *wordIndex
 	scope     string
-	whole     []string // all words but the last, the longest first
-	beginning string
-	want      int
+	whole     []string        // the keys of all words but the last, the longest first
+	isWhole   map[string]bool // the same
+	beginning string          // the scope and the last word; "" if that is a whole one too
+
+	// For the entries under the beginning:
+	parts int      // of a key in this scope
+	used  []string // the whole words among them, as they are stored
 }
 
-func (f *finding) walk(r kv.Reader, in span, _ int) iter.Seq2[hit, error] {
-	return func(yield func(hit, error) bool) {
-		var failed error
-		give := func(number int, h hit, key string) bool {
-			var matches bool
-			if matches, failed = f.matches(number, h.record, key); !matches {
-				h.record = nil
+func (p *plan) addWords(c *condition, sel *selection) error {
+	home := p.table.keys.Stored(sel.scope.text)
+	stored, err := p.schemaAt(home)
+	if err != nil {
+		return err
+	}
+	w := &wordTest{index: sel.search.answeringIn(stored), scope: sel.scope.text,
+		isWhole: map[string]bool{}, parts: strings.Count(sel.scope.text, "#") + 1}
+	c.words, c.index = w, p.use(w.index.index, home)
+	words := w.index.split(sel.words)
+	if len(words) == 0 {
+		p.isEmpty = true
+		return nil
+	}
+	w.beginning = w.scope + words[len(words)-1]
+	for _, word := range words[:len(words)-1] {
+		if key := wordKey(w.scope, word); !w.isWhole[key] {
+			w.isWhole[key], w.whole = true, append(w.whole, key)
+			if strings.HasPrefix(key, w.beginning) {
+				w.used = append(w.used, p.table.keys.Stored(key))
 			}
-			return failed == nil && yield(h, nil)
-		}
-		var err error
-		if len(f.whole) > 0 {
-			err = f.byIDs(r, in, give)
-		} else if f.beginning != "" {
-			err = f.byWords(r, in, give)
-		}
-		if err = cmp.Or(failed, err); err != nil {
-			yield(hit{}, err)
 		}
 	}
+	slices.Sort(w.used)
+	slices.SortFunc(w.whole, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
+	if w.isWhole[wordKey(w.beginning, "")] {
+		w.beginning = ""
+	}
+	return nil
 }
 
-// giveFunc takes a record with the number of the index. key is that of its entry, if the record may
-// come by several.
-type giveFunc func(number int, h hit, key string) (more bool)
+// longTexts returns the key that the long texts of the scope have in place of their words.
+func (w *wordTest) longTexts() string { return wordKey(w.scope, "") }
 
-// under narrows a span to the entries whose keys begin so, and those of the long texts.
-func (f *finding) under(in span, beginning string) span {
-	l := f.table.keys
-	in.among = newPrefixSet([]string{l.Stored(beginning), l.Stored(wordKey(f.scope, ""))})
-	return in
+// order returns the kind of the search's own order, and the entries that a walk in it reads.
+func (w *wordTest) order(l tableformat.Layout) (orderKind, span) {
+	long := l.Stored(w.longTexts())
+	if len(w.whole) == 0 {
+		return byWord, span{among: newPrefixSet([]string{l.Stored(w.beginning), long})}
+	}
+	// An ID follows a space. Any other rest belongs to a longer scope.
+	return byID, span{among: newPrefixSet([]string{l.Stored(w.whole[0]), long}), to: "!"}
 }
 
-func (f *finding) byWords(r kv.Reader, in span, give giveFunc) error {
-	w := walker{index: f.index, r: r, span: f.under(in, f.scope+f.beginning)}
-	w.yield = func(h hit, _ error) bool {
-		key, _ := tableformat.ParsePlace(h.place)
-		return give(w.number, hit{w.span.rank(h.place), h.record}, key)
+// addWordTerms adds a term for each word. It has the long texts too, which may have any word.
+func (p *plan) addWordTerms(c *condition) {
+	w, l := c.words, p.table.keys
+	add := func(prefix string) *term {
+		t := p.addTerm(c.index, span{prefix: prefix}, span{prefix: l.Place(w.longTexts(), "")})
+		t.long = t.ranges[1]
+		return t
 	}
-	return w.run(f.want)
+	for _, key := range w.whole[:min(len(w.whole), wordTerms)] {
+		add(l.Place(key, ""))
+	}
+	if w.beginning != "" {
+		add(l.Stored(w.beginning)).admits = w.admitsEntry
+	}
+	p.listed = p.listed && len(w.whole) <= wordTerms
 }
 
-func (f *finding) byIDs(r kv.Reader, in span, give giveFunc) error {
-	places, number, err := f.probe(r, f.under(span{}, f.scope+f.beginning), fewEntries+1)
-	if err != nil {
-		return err
-	} else if len(places) <= fewEntries {
-		return f.byPlaces(r, in, number, places, give)
-	}
-	if place, isBehind := strings.CutSuffix(in.from, "\x00"); isBehind {
-		in.from = place + "\x01" // behind that ID under all prefixes
-	}
-	in = in.below("!") // an ID follows a space; any other rest belongs to a longer scope
-	word, err := f.rarest(r, in)
-	if err != nil {
-		return err
-	}
-	last := ""
-	in.sparing = true
-	w := walker{index: f.index, r: r, span: f.under(in, wordKey(f.scope, word))}
-	w.yield = func(h hit, _ error) bool {
-		if h.ID == last { // it has just become a long text, or ceased to be one
-			return true
+// admitsEntry refuses an entry under the beginning that belongs to a longer scope, or to a word
+// that the query has used up.
+func (w *wordTest) admitsEntry(place []byte) bool {
+	key, _, _ := bytes.Cut(place, []byte(" "))
+	if len(w.used) > 0 {
+		if _, isUsed := slices.BinarySearch(w.used, string(key)); isUsed {
+			return false
 		}
-		last = h.ID
-		return give(w.number, hit{" " + h.ID, h.record}, "")
 	}
-	return w.run(f.want)
+	return bytes.Count(key, []byte("#")) == w.parts
 }
 
-// byPlaces gives the records at those of some places that lie in a span.
-func (f *finding) byPlaces(r kv.Reader, in span, number int, places []string, give giveFunc) error {
-	places = slices.DeleteFunc(places, func(place string) bool { return !in.has(place) })
-	slices.SortFunc(places, in.compare)
-	places = slices.Compact(places)
-	ids := make([]Key, len(places))
-	for i, place := range places {
-		ids[i].text = tableformat.IDAt(place)
+// matchingKey returns nil unless a record has all words. Otherwise it returns the key by which the
+// record sorts if there is only one. Only a long text has to be decoded for this.
+func (p *plan) matchingKey(c *condition, rec *fetched) ([]byte, error) {
+	w, keys := c.words, p.keysOf(c.index, rec)
+	isLong := len(keys) == 2 && slices.ContainsFunc(keys,
+		func(key []byte) bool { return string(key) == tableformat.LongText })
+	if !isLong {
+		return w.firstOf(keys), nil
+	} else if err := p.decode(rec); err != nil ||
+		w.firstOf(p.asBytes(w.index.wordKeys(p.value))) == nil {
+		return nil, err
 	}
-	for h, err := range f.table.hitsAt(r, ids, places) {
-		if err != nil || !give(number, h, "") {
-			return err
+	return []byte(w.longTexts()), nil
+}
+
+// firstOf is matchingKey for the sorted keys of a text.
+func (w *wordTest) firstOf(keys [][]byte) (first []byte) {
+	lacking := len(w.whole)
+	for _, key := range keys {
+		if lacking > 0 && w.isWhole[string(key)] {
+			if lacking--; w.beginning == "" {
+				first = key
+			}
+		} else if first == nil && w.beginning != "" && hasPrefix(key, w.beginning) &&
+			bytes.IndexByte(key[len(w.beginning):], '#') == len(key)-len(w.beginning)-1 {
+			first = key
+		}
+		if first != nil && lacking == 0 {
+			return first
 		}
 	}
 	return nil
 }
 
-// probe returns the places of the first entries in a span, and the number of the index.
-func (f *finding) probe(r kv.Reader, in span, size int) (places []string, number int, err error) {
-	in.skip = math.MaxInt
-	w := walker{index: f.index, r: r, span: in, yield: func(h hit, _ error) bool {
-		places = append(places, " "+tableformat.IDAt(h.place))
-		return len(places) < size
-	}}
-	err = w.run(size)
-	return places, w.number, err
-}
-
-// rarest returns the whole word whose first entries in a span reach furthest.
-func (f *finding) rarest(r kv.Reader, in span) (rarest string, _ error) {
-	if len(f.whole) == 1 {
-		return f.whole[0], nil
-	}
-	furthest := ""
-	for _, word := range f.whole[:min(len(f.whole), probedWords)] {
-		places, _, err := f.probe(r, f.under(in, wordKey(f.scope, word)), probeSize)
-		if err != nil || len(places) < probeSize {
-			return word, err
-		}
-		if last := places[probeSize-1]; rarest == "" || in.compare(last, furthest) > 0 {
-			rarest, furthest = word, last
+// checkScopes fails for a search that could not have found anything. It is for an empty result.
+func (p *plan) checkScopes() error {
+	for _, c := range p.conditions {
+		if w := c.words; w != nil {
+			if err := noteKey(c.index.index, Key{w.longTexts()}, false); err != nil {
+				return fmt.Errorf("kvtable: the keys of a search are its scope and a word: %w", err)
+			}
 		}
 	}
-	return rarest, nil
-}
-
-// matches reports whether a record has all words. It may be nil. If it has come by the key of a
-// word, that must be its first one with the beginning. Most records need not be decoded for this.
-func (f *finding) matches(number int, rec *record, key string) (bool, error) {
-	keys := f.presentKeys(rec, number)
-	if isLongText(keys) {
-		v, err := f.table.decode(rec)
-		if err != nil {
-			return false, err
-		}
-		keys, key = f.wordKeys(v), ""
-	}
-	for _, word := range f.whole {
-		if _, has := slices.BinarySearch(keys, wordKey(f.scope, word)); !has {
-			return false, nil
-		}
-	}
-	beginning := f.scope + f.beginning
-	i, _ := slices.BinarySearch(keys, beginning)
-	return i < len(keys) && strings.HasPrefix(keys[i], beginning) && scopeOf(keys[i]) == f.scope &&
-		(key == "" || key == keys[i]), nil
+	return nil
 }

@@ -33,9 +33,10 @@ func findAll(
 ) []int64 {
 	t.Helper()
 	var found []int64
-	for {
+	for limit := cmp.Or(q.Limit, defaultLimit); ; {
 		page, err := s.Find(r, scope, words, q)
-		if must(t, err); page.Items == nil || len(page.Items) > cmp.Or(q.Limit, defaultLimit) {
+		if must(t, err); page.Items == nil || len(page.Items) > limit ||
+			len(page.Items) < limit && page.Next != "" {
 			t.Fatalf("%q, %+v got the page %v", words, q, page.Items)
 		}
 		for _, row := range page.Items {
@@ -83,10 +84,12 @@ func (c corpus) find(org string, words []string) (found []int64) {
 	first := map[int64]string{}
 	for id, has := range c.words {
 		parts := id.Parts()
-		begun := slices.DeleteFunc(slices.Clone(has),
-			func(word string) bool { return !strings.HasPrefix(word, words[len(words)-1]) })
+		whole, last := words[:len(words)-1], words[len(words)-1]
+		begun := slices.DeleteFunc(slices.Clone(has), func(word string) bool {
+			return !strings.HasPrefix(word, last) || word != last && slices.Contains(whole, word)
+		})
 		lacks := func(word string) bool { return !slices.Contains(has, word) }
-		if parts[0] != org || len(begun) == 0 || slices.ContainsFunc(words[:len(words)-1], lacks) {
+		if parts[0] != org || len(begun) == 0 || slices.ContainsFunc(whole, lacks) {
 			continue
 		}
 		first[parts[1].(int64)] = ""
@@ -185,9 +188,25 @@ func TestFindStaysInItsScope(t *testing.T) {
 		for _, scope := range []Key{K(7), K("red", "x"), K((*int)(nil))} {
 			is(t, second(search.Find(r, scope, "printer", Query{})), kv.ErrInvalid)
 		}
-		for _, q := range []Query{{Prefix: K("red")}, {Skip: 1}, {Limit: -1}, {After: "!"}} {
+		for _, q := range []Query{{Prefix: K("red")}, {Limit: -1}, {After: "!"}} {
 			is(t, second(search.Find(r, K("red"), "printer", q)), kv.ErrInvalid)
 		}
+	})
+}
+
+func TestLastWordBeginsAnotherWord(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		d := plainDesk(t, n, true)
+		search := NewSearch("words", d.tickets, textOf)
+		d.prepared()
+		for no, text := range []string{"INV-2027-20", "INV-2027-31", "INV-2027-205", "Johnson, Peter",
+			"Johnson, John", "Bora Bora"} {
+			must(t, put(t, n, d.tickets, deskRow{Org: "red", No: int64(no), Text: text}))
+		}
+		d.finds(search, "INV-2027-20", 0, 2)
+		d.finds(search, "Johnson, John", 4)
+		d.finds(search, "John", 4, 3)
+		d.finds(search, "bora bora", 5)
 	})
 }
 
@@ -369,7 +388,7 @@ func TestFindPassesOverAScopeThatIsNamedLikeAWord(t *testing.T) {
 			return K(a.Org), a.Text
 		})
 		must(t, articles.Prepare(t.Context(), n))
-		const public = fewEntries + 10
+		const public = 110
 		var all []article
 		for no := range 1100 {
 			all = append(all, article{no, "red", "private"})

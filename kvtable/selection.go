@@ -4,27 +4,47 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"math"
-	"reflect"
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// Selection is a table or an index that In or Where has narrowed. It holds no data, and is safe for
-// concurrent use if its filters are.
+// Selection says which records of a table a query returns, and in which order. In, Where, Match and
+// Via make one, and its methods return a changed copy. It holds no data, and is safe for concurrent
+// use if its functions are. If it was put together wrongly, its queries fail with kv.ErrInvalid.
+//
+// A query that combines or sorts holds up to 64 MiB of IDs and sort keys, which is about a million
+// of them. Beyond that it fails with kv.ErrTooLarge. Only its context limits its time.
 type Selection[T any] struct{ core *selection }
 
 // selection is a Selection without its type. It never changes.
 type selection struct {
-	table    *table
+	table *table
+
+	// Its own records come from a table or an index, from a search, or from another selection.
 	from     source
+	repeats  bool // that is an index in which a record may have several keys
 	merges   bool // it comes from In
 	prefixes []Key
-	filters  []func(any) bool
-	sifted   bool // the source is a filter too, and yields what it refuses without a record
+	search   *search
+	words    string
+	via      *selection
+	scope    Key // of the search, or of Via
+
+	others  []*selection // the arguments of And; only their own records count here
+	filters []func(any) bool
+	order   sortOrder
+	err     error // why its queries fail
 }
+
+// sortOrder has an index and a prefix, or a function. The zero value is the selection's own order.
+type sortOrder struct {
+	index  *index
+	prefix Key
+	key    func(any) Key
+}
+
+func (o sortOrder) isOwn() bool { return o.index == nil && o.key == nil }
 
 // In selects the records whose IDs begin with one of the prefixes, as Index.In does for keys.
 func (t *Table[T]) In(prefixes ...Key) Selection[T] {
@@ -48,6 +68,68 @@ func (sel *selection) in(prefixes []Key) *selection {
 	return &next
 }
 
+// Via selects the records of a table to which the keys of another selection lead, in the order of
+// their IDs. Each ID is scope, and then what follows In's prefix in a key of from. An ID that no
+// record has is left out. So with keys of K(org, list, person), these are the members of a list:
+//
+//	kvtable.Via(byList.In(kvtable.K(org, list)), people, kvtable.K(org))
+//
+// from must begin with In, and may go on with And and Where. A query reads all of its keys. If the
+// result begins a chain, the query takes no Prefix and no bounds.
+func Via[C, T any](from Selection[C], to *Table[T], scope Key) Selection[T] {
+	return Selection[T]{from.core.leadTo(to.core, scope)}
+}
+
+func (sel *selection) leadTo(to *table, scope Key) *selection {
+	next := &selection{table: to, via: sel, scope: scope}
+	if sel == nil || !sel.merges {
+		return next.refuse("the first argument of Via must begin with In")
+	}
+	next.err = cmp.Or(sel.err, checkScope("Via", scope))
+	return next
+}
+
+func checkScope(of string, scope Key) error {
+	if scope == absent {
+		return fmt.Errorf("%w: the scope of %s has a nil pointer", kv.ErrInvalid, of)
+	} else if scope.isTooLong() {
+		return fmt.Errorf("%w: the scope of %s has more than %d bytes",
+			kv.ErrTooLarge, of, MaxKeySize)
+	}
+	return nil
+}
+
+// refuse returns a selection whose queries fail. Its reason may lie in a client's request, such as
+// an unknown order, so it is no panic.
+func (sel *selection) refuse(why string) *selection {
+	next := *sel
+	next.err = cmp.Or(sel.err, fmt.Errorf("%w: %s", kv.ErrInvalid, why))
+	return &next
+}
+
+// And keeps the records that other has too, in the order of the receiver. The bounds of a query
+// apply only to the first selection of the chain. other must be of the same table, and narrowed by
+// In, Match or Via. Its filters count, and its order does not.
+func (sel Selection[T]) And(other Selection[T]) Selection[T] {
+	return Selection[T]{sel.core.and(other.core)}
+}
+
+func (sel *selection) and(other *selection) *selection {
+	if other == nil || !other.isNarrowed() && other.others == nil {
+		return sel.refuse("the argument of And must be narrowed by In, Match or Via")
+	} else if other.table != sel.table {
+		return sel.refuse(fmt.Sprintf("the argument of And is of %s, and not of %s",
+			other.table.title(), sel.table.title()))
+	}
+	next := *sel
+	next.others = slices.Concat(sel.others, []*selection{other}, other.others)
+	next.filters = slices.Concat(sel.filters, other.filters)
+	next.err = cmp.Or(sel.err, other.err)
+	return &next
+}
+
+func (sel *selection) isNarrowed() bool { return sel.merges || sel.from == nil }
+
 // Where selects the records for which keep returns true, as Selection.Where does.
 func (t *Table[T]) Where(keep func(T) bool) Selection[T] {
 	return Selection[T]{&t.core.whole}.Where(keep)
@@ -58,9 +140,9 @@ func (x *Index[T]) Where(keep func(T) bool) Selection[T] {
 	return Selection[T]{&x.core.whole}.Where(keep)
 }
 
-// Where selects the records for which keep returns true. A query reads and decodes each record in
-// its range to find out, so narrow that range first. Limit and Skip count only what is kept.
-// keep must have no side effects, because a page may be read twice.
+// Where selects the records for which keep returns true. A query reads and decodes records until it
+// has enough, so narrow the selection by In, Match or Via too. Limit and Skip count only what is
+// kept. keep must have no side effects, because it may see a record twice.
 func (sel Selection[T]) Where(keep func(T) bool) Selection[T] {
 	return Selection[T]{sel.core.where(func(v any) bool { return keep(*v.(*T)) })}
 }
@@ -71,76 +153,64 @@ func (sel *selection) where(keep func(any) bool) *selection {
 	return &next
 }
 
-// List returns a page of the records. After Where, it looks at up to ten times Limit records, but
-// at least 1,000 and at most 20,000. So a page may be short or empty, and still have a Next. That is
-// encrypted if the page ends at a record which a filter has refused.
+// OrderBy sorts the records by their keys in an index, and those with equal keys by their IDs. The
+// query reads the index only under prefix, such as the tenant. It leaves no record out: those
+// without a key under prefix come last, in the order of their IDs. They also come last with
+// Query.Reverse, which reverses all else. Each record comes once.
+//
+// The index must be of the same table, and no Multi. The last call of OrderBy or SortBy counts.
+func (sel Selection[T]) OrderBy(x *Index[T], prefix Key) Selection[T] {
+	if x == nil {
+		return Selection[T]{sel.core.refuse("the index of OrderBy is nil")}
+	}
+	return Selection[T]{sel.core.orderBy(x.core, prefix)}
+}
+
+func (sel *selection) orderBy(x *index, prefix Key) *selection {
+	if x.table != sel.table {
+		return sel.refuse(fmt.Sprintf("%s cannot sort %s", x.title(), sel.table.title()))
+	} else if x.whole.repeats {
+		return sel.refuse("OrderBy needs one key for each record, and " + x.title() + " has several")
+	} else if prefix == absent {
+		return sel.refuse("the prefix of OrderBy has a nil pointer")
+	}
+	return sel.sorted(sortOrder{index: x, prefix: prefix})
+}
+
+// SortBy is OrderBy with a function in place of an index. Each page reads and decodes all selected
+// records. A record has no key if the function returns the zero Key, or one with a nil pointer.
+// Only the first MaxKeySize bytes of a key count. The function must depend on nothing but the value.
+func (sel Selection[T]) SortBy(key func(T) Key) Selection[T] {
+	if key == nil {
+		return Selection[T]{sel.core.refuse("the function of SortBy is nil")}
+	}
+	return Selection[T]{sel.core.sorted(sortOrder{key: func(v any) Key { return key(*v.(*T)) }})}
+}
+
+func (sel *selection) sorted(by sortOrder) *selection {
+	next := *sel
+	next.order = by
+	return &next
+}
+
+// List returns a page of the records. It is full unless the result ends, and Next is empty exactly
+// then.
 func (sel Selection[T]) List(r kv.Reader, q Query) (Page[T], error) {
-	return listOf[T](sel.core, r, &q)
+	return listOf[T](sel.core, r, &q, nil)
 }
 
-func listOf[T any](sel *selection, r kv.Reader, q *Query) (Page[T], error) {
+// ListWithTotal is List, and also returns the number of records on all pages. That ignores Skip,
+// Limit and After. It is exact in a transaction or snapshot. Through Node.Reader, only records that
+// change meanwhile may be miscounted. With Where, it decodes every record that may count.
+func (sel Selection[T]) ListWithTotal(r kv.Reader, q Query) (_ Page[T], total int, _ error) {
+	page, err := listOf[T](sel.core, r, &q, &total)
+	return page, total, err
+}
+
+func listOf[T any](sel *selection, r kv.Reader, q *Query, total *int) (Page[T], error) {
 	var items []T
-	next, err := sel.list(r, q, &items)
+	next, err := sel.list(r, q, &items, total)
 	return Page[T]{items, next}, err
-}
-
-// list stores the values of a page in a *[]T, and returns its Next.
-func (sel *selection) list(r kv.Reader, q *Query, into any) (next string, err error) {
-	items := reflect.ValueOf(into).Elem()
-	if sel == &sel.table.whole && q.Limit < scanPage && q.Skip == 0 { // it takes one request anyway
-		next, err = sel.readPage(r, *q, items)
-	} else {
-		query := *q
-		next, err = inOneRequest(r,
-			func(r kv.Reader) (string, error) { return sel.readPage(r, query, items) })
-	}
-	if err != nil {
-		items.SetZero()
-		return "", err
-	}
-	return next, nil
-}
-
-func (sel *selection) readPage(r kv.Reader, q Query, items reflect.Value) (next string, _ error) {
-	s, err := sel.span(r, q)
-	if err != nil {
-		return "", err
-	} else if q.Limit > MaxLimit {
-		return "", fmt.Errorf("%w: Query.Limit is above %d", kv.ErrTooLarge, MaxLimit)
-	}
-	limit, last := cmp.Or(q.Limit, defaultLimit), ""
-	refused := false // a filter has refused the record at last
-	items.SetZero()
-	items.Grow(min(limit, firstItems))
-	skip, left := s.skip, s.skip+limit // of the hits that the page may pass
-	if sel.filters != nil || sel.sifted {
-		s.skip, left = 0, min(max(10*limit, 1000), 2*MaxLimit)
-	}
-	for h, err := range sel.walk(r, s, left+1) {
-		count := items.Len()
-		if err != nil {
-			return "", err
-		} else if count == limit || left == 0 {
-			next = s.cursor(last, skip)
-			break
-		}
-		toSkip := skip
-		items.Grow(1)
-		items.SetLen(count + 1)
-		kept, err := sel.take(h, &skip, items.Index(count).Addr().Interface())
-		if err != nil {
-			return "", err
-		} else if !kept {
-			items.Index(count).SetZero() // the caller gets the memory behind the items too
-			items.SetLen(count)
-		}
-		last, refused = h.place, !kept && skip == toSkip
-		left--
-	}
-	if next != "" && refused {
-		return encryptCursor(r, sel.table.keys, next)
-	}
-	return next, nil
 }
 
 // All yields the records. An error is the last thing that it yields. Outside a transaction or
@@ -156,156 +226,7 @@ func allOf[T any](sel *selection, r kv.Reader, q *Query) iter.Seq2[T, error] {
 	}
 }
 
-// all calls yield when it has decoded a value into v, or has failed.
-func (sel *selection) all(r kv.Reader, q *Query, v any, yield func(error) bool) {
-	// The caller may write records ahead of the loop. A transaction's scan does not show those.
-	_, inTx := r.(transaction)
-	if err := sel.each(r, *q, !inTx, v, func() bool { return yield(nil) }); err != nil {
-		setZero(v)
-		yield(err)
-	}
-}
-
-// each decodes one value after the other into v, as long as more returns true.
-func (sel *selection) each(r kv.Reader, q Query, ends bool, v any, more func() bool) error {
-	s, err := sel.span(r, q)
-	if err != nil {
-		return err
-	}
-	s.ends = ends
-	skip := s.skip
-	want := s.wanted(q.Limit)
-	count := 0
-	if sel.filters != nil {
-		s.skip, want = 0, 0
-	}
-	for h, err := range sel.walk(r, s, want) {
-		var kept bool
-		if err == nil {
-			kept, err = sel.take(h, &skip, v)
-		}
-		if err != nil {
-			return err
-		} else if !kept {
-			continue
-		}
-		count++
-		if !more() || count == q.Limit {
-			break
-		}
-	}
-	return nil
-}
-
-// Count returns how many records All would yield. Without Where, it reads only their keys.
+// Count returns how many records All would yield. Without Where, it mostly reads only keys.
 func (sel Selection[T]) Count(r kv.Reader, q Query) (count int, _ error) {
 	return sel.core.count(r, &q)
-}
-
-func (sel *selection) count(r kv.Reader, q *Query) (count int, _ error) {
-	if sel.filters != nil {
-		err := sel.each(r, *q, false, sel.table.newValue(), func() bool {
-			count++
-			return true
-		})
-		if err != nil {
-			return 0, err
-		}
-		return count, nil
-	}
-	s, err := sel.span(r, *q)
-	if err != nil {
-		return 0, err
-	}
-	skip, want := s.skip, s.wanted(q.Limit)
-	if t := sel.table; sel.from == source(t) && !sel.merges && !s.isEmpty() {
-		base := t.keys.Records()
-		if count, can, err := doorOf(r).Count([]byte(base+s.prefix),
-			s.options(base, kv.Limit(want))); can {
-			return max(count-skip, 0), err
-		}
-	}
-	s.skip = math.MaxInt
-	for _, err := range sel.walk(r, s, want) {
-		count++
-		if err != nil {
-			return 0, err
-		} else if count == want {
-			break
-		}
-	}
-	return max(count-skip, 0), nil
-}
-
-// take decodes a hit into v. It is kept unless a filter refuses it, or it is one of those to skip.
-func (sel *selection) take(h hit, skip *int, v any) (kept bool, _ error) {
-	if sel.sifted && h.record == nil {
-		return false, nil
-	} else if sel.filters != nil || *skip == 0 {
-		if err := sel.table.decodeInto(v, h.record); err != nil {
-			return false, err
-		}
-	}
-	for _, keep := range sel.filters {
-		if !keep(v) {
-			return false, nil
-		}
-	}
-	if *skip > 0 {
-		*skip--
-		return false, nil
-	}
-	return true, nil
-}
-
-func (sel *selection) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
-	if sel.merges && len(sel.prefixes) == 0 {
-		return func(func(hit, error) bool) {}
-	}
-	return sel.from.walk(r, s, want)
-}
-
-// span returns what a query selects, after it has checked the types of its bounds.
-func (sel *selection) span(r kv.Reader, q Query) (s span, err error) {
-	q.After, err = decryptCursor(r, sel.table.keys, q.After)
-	if err != nil {
-		return s, err
-	} else if sel.merges {
-		s, err = sel.mergedSpan(r, q)
-	} else {
-		s, err = sel.table.spanOf(sel.from, r, q)
-	}
-	if err == nil && q.After != "" && s.skip > 0 && sel.filters == nil {
-		err = errCursor // only a filter ends a page before it has skipped enough
-	}
-	return s, err
-}
-
-func (sel *selection) mergedSpan(r kv.Reader, q Query) (span, error) {
-	if !K(q.Prefix, q.From, q.To).IsZero() {
-		return span{}, fmt.Errorf("%w: after In, a query takes no Prefix, From or To; use Since "+
-			"and Until", kv.ErrInvalid)
-	} else if len(sel.prefixes) > MaxLimit {
-		return span{}, fmt.Errorf("%w: In has more than %d prefixes", kv.ErrTooLarge, MaxLimit)
-	}
-	stored := make([]string, len(sel.prefixes))
-	for i, prefix := range sel.prefixes {
-		if prefix.isNone() {
-			return span{}, fmt.Errorf("%w: a prefix of In is the zero Key, or has a nil pointer",
-				kv.ErrInvalid)
-		} else if prefix.isTooLong() {
-			return span{}, fmt.Errorf("%w: a prefix of In has more than %d bytes",
-				kv.ErrTooLarge, MaxKeySize)
-		} else if !q.AnyType {
-			if err := checkPrefixShape(sel.from, r, sel.table.keys, prefix); err != nil {
-				return span{}, err
-			}
-		}
-		stored[i] = sel.table.keys.Stored(prefix.text)
-	}
-	s, err := q.span(tableformat.Layout{}) // the rest of a key has no hash tag
-	if s.among = newPrefixSet(stored); err != nil || s.among == nil {
-		return s, err
-	}
-	return s, sel.table.checkRests(sel.from, r, q, s.among)
 }

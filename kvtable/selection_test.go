@@ -212,20 +212,20 @@ func TestFeedOfManyPrefixesTakesAFewRoundTrips(t *testing.T) {
 	})
 }
 
-func TestPageOfAFilterDoesBoundedWork(t *testing.T) {
+func TestPageOfARareFilterIsFull(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		users, r, looked := New("users", userID), n.Reader(t.Context()), 0
+		users, r := New("users", userID), n.Reader(t.Context())
 		must(t, put(t, n, users, manyUsers(2100)...))
-		rare := users.Where(func(u user) bool { looked++; return u.Age == 0 }).
+		rare := users.Where(func(u user) bool { return u.Age == 0 }).
 			Where(func(u user) bool { return strings.HasSuffix(u.ID, "00") })
-		page, err := rare.List(r, Query{Skip: 2, Limit: 5})
-		if len(page.Items) != 0 || page.Next == "" || looked != 1000 {
-			t.Errorf("got %+v, %v after %d records; want an empty page after 1000",
-				page, err, looked)
+		page, err := rare.List(r, Query{Skip: 1, Limit: 2})
+		if !slices.Equal(names(page.Items), []string{"u00900", "u01800"}) || page.Next != "" {
+			t.Errorf("got %+v, %v; want the last two, and no Next", page, err)
 		}
-		selects(t, r, rare, Query{Skip: 2, Limit: 5}, "u01800")
-		page, _ = rare.List(r, Query{Skip: 3})
-		selects(t, r, rare, Query{After: page.Next}) // the cursor has one left to skip
+		// The cursor names no record that a filter has refused.
+		if page, err = rare.List(r, Query{Limit: 2}); page.Next != encodeCursor(K("u00900").text) {
+			t.Errorf("got %+v, %v", page, err)
+		}
 	})
 }
 

@@ -2,15 +2,14 @@ package kvtable
 
 import (
 	"cmp"
-	"encoding/base64"
 	"fmt"
 	"iter"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -23,19 +22,12 @@ type span struct {
 	reverse          bool
 	// ends makes a walk stop at the last place that there is when it begins.
 	ends bool
-	// sparing makes a walk go on in chunks of the wanted size, because it may soon have enough.
-	sparing bool
 	// skip is how many hits a walk may yield without their records, at its beginning.
 	skip int
 	// among, if set, selects the places with these prefixes. They then sort by their ranks, and
 	// prefix, from and to apply to those.
 	among prefixSet
 }
-
-var errCursor = fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrInvalid)
-
-// maxCursor is the length of the longest Next: a key, an ID, a hash tag's escapes, and a number.
-const maxCursor = 5*MaxKeySize + 32
 
 // spanOf returns what a query selects, after it has checked the types of its keys.
 func (t *table) spanOf(from keyed, r kv.Reader, q Query) (span, error) {
@@ -53,7 +45,7 @@ func (q Query) span(l tableformat.Layout) (span, error) {
 	for _, k := range []Key{q.Prefix, q.From, q.To, q.Since, q.Until} {
 		if k == absent {
 			return span{}, fmt.Errorf("%w: a key of the query has a nil pointer", kv.ErrInvalid)
-		} else if max(len(k.text), len(q.StartsWith)) > MaxKeySize || len(q.After) > maxCursor {
+		} else if max(len(k.text), len(q.StartsWith)) > MaxKeySize {
 			return span{}, fmt.Errorf("%w: a key of the query has more than %d bytes",
 				kv.ErrTooLarge, MaxKeySize)
 		}
@@ -69,21 +61,11 @@ func (q Query) span(l tableformat.Layout) (span, error) {
 	if !q.Until.IsZero() {
 		s = s.below(l.Stored(q.Prefix.text + q.Until.text))
 	}
-	if q.Limit < 0 || q.Skip < 0 {
-		return s, fmt.Errorf("%w: Query.Limit or Query.Skip is negative", kv.ErrInvalid)
-	} else if q.After == "" {
-		s.skip = min(q.Skip, maxSkip)
-		return s, nil
+	after, skip, err := q.start()
+	if s.skip = skip; after != "" {
+		s = s.after(after)
 	}
-	place, skip, skips := strings.Cut(q.After, ".")
-	after, err := base64.RawURLEncoding.DecodeString(place)
-	if err == nil && skips {
-		s.skip, err = strconv.Atoi(skip)
-	}
-	if err != nil || len(after) == 0 || s.skip < 0 || s.skip > maxSkip {
-		return s, errCursor
-	}
-	return s.after(string(after)), nil
+	return s, err
 }
 
 // checkRange refuses the bounds that select other keys than they seem to.
@@ -112,15 +94,6 @@ func (q Query) checkRange(partitioned bool) error {
 // maxSkip is more than any table has, and leaves room for a limit.
 const maxSkip = math.MaxInt / 4
 
-// cursor returns the Next of a page that ends at a place, and has yet to skip some records.
-func (s span) cursor(place string, skip int) string {
-	next := base64.RawURLEncoding.EncodeToString([]byte(s.rank(place)))
-	if skip > 0 {
-		next += "." + strconv.Itoa(skip)
-	}
-	return next
-}
-
 // wanted returns after how many hits a query with a limit ends. 0 means none.
 func (s span) wanted(limit int) int {
 	if limit == 0 {
@@ -146,6 +119,33 @@ func (s span) home() string {
 }
 
 func (s span) isEmpty() bool { return s.to != "" && s.to <= s.from }
+
+func (s span) nothing() span {
+	s.from, s.to = "\x00", "\x00"
+	return s
+}
+
+// asOneRange returns a span that has at most one prefix as a plain one.
+func (s span) asOneRange() (_ span, isOne bool) {
+	if len(s.among) == 1 {
+		one := s.under(s.among[0])
+		one.ends = s.ends
+		return one, true
+	}
+	return s, s.among == nil
+}
+
+// asRange makes a Range read the places of a plain span, and returns it.
+func (s span) asRange(of *bulkread.Range, base string) *bulkread.Range {
+	of.Prefix, of.Cut, of.Reverse, of.Ended = []byte(base+s.prefix), len(base), s.reverse, s.isEmpty()
+	if s.from != "" {
+		of.From = []byte(base + s.from)
+	}
+	if s.to != "" {
+		of.To = []byte(base + s.to)
+	}
+	return of
+}
 
 func (s span) notBelow(place string) span {
 	s.from = max(s.from, place)
@@ -257,16 +257,17 @@ type entry struct {
 	expiring bool
 }
 
-// isExpiring goes by the cluster's time, as the expiry does.
 func isExpiring(r kv.Reader, it kv.Item) bool {
-	if it.ExpiresAt.IsZero() {
-		return false
-	}
+	return !it.ExpiresAt.IsZero() && it.ExpiresAt.Before(expiringBefore(r))
+}
+
+// expiringBefore goes by the cluster's time, as the expiry does.
+func expiringBefore(r kv.Reader) time.Time {
 	now := time.Now()
 	if n := doorOf(r).Node(); n != nil {
 		now = hook.NodeOf(n).Time().Latest()
 	}
-	return it.ExpiresAt.Sub(now) < 2*time.Minute
+	return now.Add(2 * time.Minute)
 }
 
 // chunks yields what keys does, as many at a time as one request can read the records of. The next
@@ -283,7 +284,7 @@ func (s span) chunks(
 			}
 			chunk = append(chunk, entry{string(it.Key[len(base):]), isExpiring(r, it)})
 			count++
-			if len(chunk) == readAtOnce || s.isDue(count, want) {
+			if len(chunk) == readAtOnce || count == want {
 				if !yield(chunk, nil) {
 					return
 				}
@@ -295,14 +296,6 @@ func (s span) chunks(
 		}
 	}
 }
-
-// isDue reports whether a chunk ends after so many keys, though it has room for more.
-func (s span) isDue(count, want int) bool {
-	return count == want || s.sparing && want >= leastChunk && count%want == 0
-}
-
-// leastChunk is the fewest records that are worth a further request of their own.
-const leastChunk = 10
 
 // first returns the first place in the span for which the store has a key behind base, or "".
 func (s span) first(r kv.Reader, base string) (string, error) {
@@ -322,8 +315,7 @@ func (s span) ending(r kv.Reader, base string) (span, error) {
 	}
 	last, err := s.backwards().first(r, base)
 	if last == "" {
-		s.from, s.to = "\x00", "\x00" // nothing
-		return s, err
+		return s.nothing(), err
 	}
 	return s.upTo(last), err
 }

@@ -1,7 +1,6 @@
 package kvtable
 
 import (
-	"encoding/base64"
 	"errors"
 	"strings"
 	"testing"
@@ -60,53 +59,25 @@ func TestOnlyTheOperatorLearnsWhoHasAKey(t *testing.T) {
 	})
 }
 
-// hiddenUsers returns a selection whose first page ends at a record that its filter refuses.
-func hiddenUsers(t *testing.T, n *kv.Node) Selection[user] {
-	users := New("users", userID)
-	must(t, put(t, n, users, append(manyUsers(1001), user{ID: "zoe"})...))
-	return users.Where(func(u user) bool { return u.ID == "zoe" })
-}
+// v0.7 has made this cursor with this secret. It lies behind "u00999", and has one record to skip.
+const (
+	oldSecret = "NOTRANDOMBUTASLONGASTHATIS"
+	oldCursor = "~1ay7-aGX-r89phN4MocuBus4Mqo8hpD2-FCNnU6i6urFUrLr6_5EzYYeLv6vLj6" +
+		"ndyD3tyEhwJcJg6mHu-y-d3GabRf7z-He7sIzItWFdLpndeKSuUr0Rgr9aHY"
+)
 
-func TestCursorHidesARecordThatTheFilterHasRefused(t *testing.T) {
+func TestEncryptedCursorOfAnEarlierReleaseGoesOn(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		visible, r := hiddenUsers(t, n), n.Reader(t.Context())
-		var page Page[user]
-		must(t, n.Snapshot(t.Context(), []byte(visible.core.table.keys.Prefix), func(tx *kv.ReadTx) (err error) {
-			page, err = visible.List(tx, Query{}) // no Prepare has made the secret
-			return err
-		}))
-		text, isEncrypted := strings.CutPrefix(page.Next, encrypted)
-		raw, _ := base64.RawURLEncoding.DecodeString(text)
-		if !isEncrypted || strings.Contains(string(raw), "u00") {
-			t.Fatalf("got the cursor %q", page.Next)
-		}
-		other := New("users", userID) // as on another host
-		must(t, other.Prepare(t.Context(), n))
+		users, r := New("users", userID), n.Reader(t.Context())
+		must(t, put(t, n, users, user{ID: "u00999"}, user{ID: "u01000"}, user{ID: "zoe"}))
+		visible := users.Where(func(user) bool { return true })
+		is(t, second(visible.List(r, Query{After: oldCursor})), kv.ErrInvalid)
+		must(t, n.Set(t.Context(), users.core.keys.CursorSecret(), []byte(oldSecret)))
 		for _, r := range []kv.Reader{r, struct{ kv.Reader }{r}} {
-			if count, err := other.Count(r, Query{After: page.Next}); count != 2 {
-				t.Errorf("got %d records behind the cursor, %v; want 2", count, err)
-			}
+			selects(t, r, visible, Query{After: oldCursor}, "zoe")
 		}
-		for _, forged := range []string{"~", "~!", page.Next[:len(page.Next)-4] + "AAAA"} {
-			_, err := visible.List(r, Query{After: forged})
-			is(t, err, kv.ErrInvalid)
-		}
-		deleted, err := other.DeleteAll(t.Context(), n, Query{StartsWith: "u", After: page.Next})
-		if deleted != 1 {
-			t.Errorf("DeleteAll behind the cursor got %d, %v; want 1", deleted, err)
+		for _, forged := range []string{"~", "~!", oldCursor[:len(oldCursor)-4] + "AAAA"} {
+			is(t, second(visible.List(r, Query{After: forged})), kv.ErrInvalid)
 		}
 	})
-}
-
-func TestFullStoreStillGivesACursor(t *testing.T) {
-	n, err := kv.Open(t.Context(), kv.Options{MaxMemory: 1 << 20})
-	must(t, err)
-	defer n.Close()
-	visible := hiddenUsers(t, n)
-	fillUp(t, n)
-	must(t, visible.core.table.prepare(t.Context(), n))
-	page, err := visible.List(n.Reader(t.Context()), Query{})
-	if !strings.HasPrefix(page.Next, encrypted) {
-		t.Errorf("got the cursor %q, %v", page.Next, err)
-	}
 }

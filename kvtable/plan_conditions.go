@@ -1,0 +1,161 @@
+package kvtable
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// condition is what one selection of a chain asks of a record.
+type condition struct {
+	index    *openIndex // nil for a range of IDs, and for Via
+	prefixes prefixSet  // of the keys or IDs, without a hash tag
+	span     span       // not for Match and Via
+	bounded  bool       // the span is narrower than the prefixes
+	words    *wordTest  // for Match
+	via      *selection
+	onlyTest bool // it has no term, so its keys are not read
+}
+
+func (c *condition) isOfIDs() bool { return c.index == nil && c.via == nil }
+
+// addCondition adds that of a selection's own records. The query has their bounds.
+func (p *plan) addCondition(sel *selection, q Query) (err error) {
+	c := &condition{via: sel.via}
+	p.conditions = append(p.conditions, c)
+	c.bounded = q.From.text+q.To.text+q.Since.text+q.Until.text+q.StartsWith != ""
+	switch {
+	case sel.from == nil && (c.bounded || !q.Prefix.IsZero()):
+		return fmt.Errorf("%w: a query that begins with Match or Via takes no Prefix, bound or "+
+			"StartsWith", kv.ErrInvalid)
+	case sel.search != nil:
+		c.prefixes = prefixSet{sel.scope.text}
+		return p.addWords(c, sel)
+	case sel.via != nil:
+		c.prefixes = prefixSet{sel.scope.text}
+		if q.AnyType {
+			return nil
+		}
+		return checkPrefixShape(p.table, p.r, p.table.keys, sel.scope)
+	case sel.merges:
+		c.span, err = sel.mergedSpan(p.r, q)
+		texts := make([]string, len(sel.prefixes))
+		for i, prefix := range sel.prefixes {
+			texts[i] = prefix.text
+		}
+		c.prefixes = newPrefixSet(texts)
+		p.isEmpty = p.isEmpty || len(texts) == 0
+	default:
+		c.span, err = p.table.spanOf(sel.from, p.r, q)
+		c.prefixes = prefixSet{q.Prefix.text}
+		c.onlyTest = len(p.conditions) > 1 // nothing has narrowed it
+	}
+	if x, ok := sel.from.(*index); ok {
+		c.index = p.use(x, c.span.home())
+	}
+	return err
+}
+
+func (sel *selection) mergedSpan(r kv.Reader, q Query) (span, error) {
+	if !q.Prefix.IsZero() || !q.From.IsZero() || !q.To.IsZero() {
+		return span{}, fmt.Errorf("%w: after In, a query takes no Prefix, From or To; use Since "+
+			"and Until", kv.ErrInvalid)
+	} else if len(sel.prefixes) > MaxLimit {
+		return span{}, fmt.Errorf("%w: In has more than %d prefixes", kv.ErrTooLarge, MaxLimit)
+	}
+	stored := make([]string, len(sel.prefixes))
+	for i, prefix := range sel.prefixes {
+		if prefix.isNone() {
+			return span{}, fmt.Errorf("%w: a prefix of In is the zero Key, or has a nil pointer",
+				kv.ErrInvalid)
+		} else if prefix.isTooLong() {
+			return span{}, fmt.Errorf("%w: a prefix of In has more than %d bytes",
+				kv.ErrTooLarge, MaxKeySize)
+		} else if !q.AnyType {
+			if err := checkPrefixShape(sel.from, r, sel.table.keys, prefix); err != nil {
+				return span{}, err
+			}
+		}
+		stored[i] = sel.table.keys.Stored(prefix.text)
+	}
+	s, err := q.span(tableformat.Layout{}) // the rest of a key has no hash tag
+	if s.among = newPrefixSet(stored); err != nil || s.among == nil {
+		return s, err
+	}
+	return s, sel.table.checkRests(sel.from, r, q, s.among)
+}
+
+// chooseTerms decides whose keys are worth reading. A range of IDs is not if another condition has
+// the same prefix or a longer one, such as the tenant and a status: that is most likely a part of
+// it. For the same reason, it does not race against an order with such a prefix.
+func (p *plan) chooseTerms() {
+	for _, c := range p.conditions {
+		if c.isOfIDs() && !c.onlyTest {
+			c.onlyTest = slices.ContainsFunc(p.conditions, func(other *condition) bool {
+				return other != c && !other.onlyTest && c.includes(other.prefixes...)
+			})
+		}
+	}
+	for i, c := range p.conditions {
+		isWalked := i == 0 && (p.order.kind == byOwnKey || p.order.kind == byWord)
+		hasOrder := p.order.kind == byIndex && c.isOfIDs() && c.includes(p.order.prefix)
+		p.races = p.races || !c.onlyTest && !isWalked && !hasOrder
+	}
+}
+
+// includes reports whether all keys with some prefixes meet the condition.
+func (c *condition) includes(prefixes ...string) bool {
+	return !c.bounded &&
+		!slices.ContainsFunc(prefixes, func(prefix string) bool { return !c.prefixes.has(prefix) })
+}
+
+func (p *plan) hasVia() bool {
+	return slices.ContainsFunc(p.conditions, func(c *condition) bool { return c.via != nil })
+}
+
+// admitsID tests the conditions that need only an ID. That comes before any record is read, so a
+// query that names its tenant's IDs reads none of another's.
+func (p *plan) admitsID(id []byte) bool {
+	for _, c := range p.conditions {
+		if c.index == nil && (!c.prefixes.has(id) ||
+			c.bounded && !c.span.has(p.table.keys.Stored(string(id)))) {
+			return false
+		}
+	}
+	return true
+}
+
+// isListed tests the conditions of indexes against the listings of a record.
+func (p *plan) isListed(rec *fetched) (bool, error) {
+	for _, c := range p.conditions {
+		if c.words != nil {
+			if key, err := p.matchingKey(c, rec); key == nil {
+				return false, err
+			}
+		} else if c.index != nil && !slices.ContainsFunc(p.keysOf(c.index, rec),
+			func(key []byte) bool { return p.admitsKey(c, key, rec.id) }) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// qualifies is isListed, and then tests the filters. So they see only records that are listed.
+func (p *plan) qualifies(rec *fetched) (bool, error) {
+	if isListed, err := p.isListed(rec); !isListed {
+		return false, err
+	}
+	for _, keep := range p.filters {
+		if err := p.decode(rec); err != nil || !keep(p.value) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (p *plan) admitsKey(c *condition, key, id []byte) bool {
+	return c.prefixes.has(key) &&
+		(!c.bounded || c.span.has(p.table.keys.Place(string(key), string(id))))
+}

@@ -1,0 +1,331 @@
+package kvtable
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
+)
+
+// This file gathers the candidates of a plan: the IDs that all its terms list.
+
+const (
+	maxHeld   = 64 << 20 // bytes of IDs and ranks
+	heldPerID = 32       // beside its own bytes, in a list and in the set
+	// keysPerMiss is how many keys of a range cost as much as one record from the disk.
+	keysPerMiss = 30
+	// manyInTransaction is from how many candidates a transaction, which may read only so many
+	// records, goes by the terms instead.
+	manyInTransaction = 8192
+)
+
+// term is the ranges of one In, Via or word.
+type term struct {
+	index  *openIndex // nil for the keys of the table, and for Via
+	ranges []*bulkread.Range
+	long   *bulkread.Range         // the one with the long texts, which may lack the word
+	admits func(place []byte) bool // may be nil
+	isVia  bool                    // its IDs may have no record, and no listing tells of it
+
+	ids  *bulkread.List // those that were read; doubtful stands in the place of an expiry
+	read int            // keys
+	held int            // bytes
+}
+
+func (t *term) hasEnded() bool {
+	return !slices.ContainsFunc(t.ranges, func(of *bulkread.Range) bool { return !of.Ended })
+}
+
+// makeTerms does nothing if the plan has them.
+func (p *plan) makeTerms() error {
+	if p.terms != nil {
+		return nil
+	}
+	p.listed = true
+	for _, c := range p.conditions {
+		switch {
+		case c.onlyTest:
+			p.listed = p.listed && c.index == nil
+		case c.via != nil:
+			if err := p.addVia(c); err != nil {
+				return err
+			}
+		case c.words != nil:
+			p.addWordTerms(c)
+		case c.span.among == nil:
+			p.addTerm(c.index, c.span)
+		default:
+			spans := make([]span, len(c.span.among))
+			for i, prefix := range c.span.among {
+				spans[i] = c.span.under(prefix)
+			}
+			p.addTerm(c.index, spans...)
+		}
+	}
+	return nil
+}
+
+// addTerm takes an index that may be nil.
+func (p *plan) addTerm(x *openIndex, spans ...span) *term {
+	t, base := &term{index: x, ids: p.newList()}, p.baseOf(x)
+	for _, s := range spans {
+		s.reverse = false
+		t.ranges = append(t.ranges, s.asRange(p.newRange(), base))
+	}
+	if x != nil {
+		for id := range x.marked { // it may belong to the range, whatever the entries say
+			p.addID(t, []byte(id), doubtful)
+		}
+	}
+	p.terms = append(p.terms, t)
+	return t
+}
+
+func (p *plan) addID(t *term, id []byte, flags idFlags) {
+	if p.admitsID(id) {
+		t.ids.Add(id, int64(flags))
+		t.held += len(id) + heldPerID
+		p.held += len(id) + heldPerID
+	}
+}
+
+// addVia reads the whole selection that leads to the IDs, with a plan of its own.
+func (p *plan) addVia(c *condition) error {
+	t := p.addTerm(nil)
+	t.isVia = true
+	from := newPlan(c.via.sorted(sortOrder{}), p.r, p.call, c.via.table.newValue())
+	defer from.close()
+	if err := from.prepare(Query{AnyType: p.anyType}); err != nil {
+		return err
+	}
+	id := []byte(c.prefixes[0])
+	from.held, from.skip = p.held, maxSkip
+	from.skipped = func(rest []byte) error {
+		rest, _, _ = bytes.Cut(rest, []byte(" "))
+		if id = append(id[:len(c.prefixes[0])], rest...); len(id) <= MaxKeySize {
+			p.addID(t, id, 0)
+		}
+		return p.checkMemory(c.via.from)
+	}
+	return from.run()
+}
+
+// checkMemory takes the table or index whose keys have just been added.
+func (p *plan) checkMemory(of keyed) error {
+	if p.held <= maxHeld {
+		return nil
+	}
+	return fmt.Errorf("%w: a query would hold more than %d MiB of IDs and sort keys from %s; "+
+		"narrow it by a longer prefix or by bounds", kv.ErrTooLarge, maxHeld>>20, of.title())
+}
+
+// sourceOf takes an index that may be nil.
+func (p *plan) sourceOf(x *openIndex) keyed {
+	if x == nil {
+		return p.table
+	}
+	return x.index
+}
+
+// gather reads the terms until one has ended.
+func (p *plan) gather() error {
+	if err := p.makeTerms(); err != nil {
+		return err
+	}
+	size := keysAtOnce
+	if len(p.terms) > 1 { // one of them may be short
+		size /= 4
+	}
+	for read := 0; p.found == nil; size = termStep(read) {
+		if err := p.readTerms(size); err != nil {
+			return err
+		}
+		read += size
+	}
+	return nil
+}
+
+// termStep returns how many keys a term reads next.
+func termStep(read int) int { return keysAtOnce * min(1+read/(8*keysAtOnce), 8) }
+
+// readTerms gives each term a turn. If one has ended, its IDs become the candidates.
+func (p *plan) readTerms(size int) error {
+	if err := p.makeTerms(); err != nil {
+		return err
+	} else if err := p.readKeys(p.terms, size); err != nil {
+		return err
+	}
+	var least *term
+	for _, t := range p.terms {
+		if t.hasEnded() && (least == nil || t.ids.Len() < least.ids.Len()) {
+			least = t
+		}
+	}
+	if least == nil || least.isVia && slices.ContainsFunc(p.terms,
+		func(t *term) bool { return !t.hasEnded() && t.read < least.ids.Len() }) {
+		return nil // a Via has not had to take turns
+	}
+	p.found, p.sawEnd, p.exists = p.newSet(least.ids), true, !least.isVia
+	p.unread = slices.DeleteFunc(slices.Clone(p.terms), func(t *term) bool { return t == least })
+	p.intersect()
+	return nil
+}
+
+// readKeys reads about so many keys of each term, all in one round of requests.
+func (p *plan) readKeys(terms []*term, size int) error {
+	var ranges []*bulkread.Range
+	for _, t := range terms {
+		from := len(ranges)
+		for _, of := range t.ranges {
+			if !of.Ended {
+				ranges = append(ranges, of)
+			}
+		}
+		for _, of := range ranges[from:] {
+			of.Limit = max(size/(len(ranges)-from), 4)
+		}
+	}
+	if len(ranges) == 0 {
+		return nil
+	} else if err := bulkread.Keys(p.r, ranges, &p.series); err != nil {
+		return err
+	}
+	for _, t := range terms {
+		for _, of := range t.ranges {
+			p.addIDs(t, of)
+		}
+		if err := p.checkMemory(p.sourceOf(t.index)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addIDs moves the IDs of the keys that a range has just read to its term.
+func (p *plan) addIDs(t *term, of *bulkread.Range) {
+	keys := &of.Keys
+	soon := expiryHorizon(p.r, keys)
+	for i := range keys.Len() {
+		place, flags := keys.At(i), idFlags(0)
+		if t.admits != nil && !t.admits(place) {
+			continue
+		} else if of == t.long || t.index != nil && expiresBefore(keys, i, soon) {
+			flags = doubtful
+		}
+		if id := p.idAt(t.index, place); p.found == nil || p.found.find(id) >= 0 {
+			p.addID(t, id, flags)
+		}
+	}
+	t.read += keys.Len()
+	p.noteEntries(t.index, keys.Len())
+	keys.Reset()
+}
+
+// intersect keeps the candidates that all terms have which have ended by now.
+func (p *plan) intersect() {
+	p.unread = slices.DeleteFunc(p.unread, func(t *term) bool {
+		if !t.hasEnded() {
+			return false
+		}
+		p.found.keep(t.ids)
+		p.exists = p.exists || !t.isVia
+		p.held -= t.held
+		return true
+	})
+}
+
+// isSure reports whether a candidate is known to meet all conditions.
+func (p *plan) isSure(i int) bool {
+	flags := p.found.flags[i]
+	return flags&tested != 0 || flags&doubtful == 0 && p.listed && p.exists && len(p.unread) == 0
+}
+
+// countCandidates sets the total of a plan without filters. It tests the candidates that are not
+// sure against their listings, and reads on in the terms if that turns out to be dear.
+func (p *plan) countCandidates() error {
+	if err := p.gather(); err != nil {
+		return err
+	}
+	_, inTx := p.r.(transaction)
+	isDear, hasReadOn := inTx && p.found.left >= manyInTransaction, false
+	var batch []int
+	for next, size := 0, 32; next < len(p.found.flags); {
+		if isDear && !hasReadOn {
+			if err := p.readOn(keysPerMiss * (len(p.found.flags) - next)); err != nil {
+				return err
+			}
+			hasReadOn = true
+		}
+		for batch = batch[:0]; next < len(p.found.flags) && len(batch) < size; next++ {
+			if p.found.has(next) && !p.isSure(next) {
+				batch = append(batch, next)
+			}
+		}
+		fromDisk, isLocal, err := p.test(batch)
+		if err != nil {
+			return err
+		}
+		isDear, size = 4*fromDisk > len(batch), min(4*size, keysAtOnce)
+		if !isLocal { // nothing more is to be learnt, and each batch may be a round trip
+			size = keysAtOnce
+		}
+	}
+	p.total = p.found.left
+	return nil
+}
+
+// test removes those of some candidates that do not qualify.
+func (p *plan) test(batch []int) (fromDisk int, isLocal bool, _ error) {
+	return p.fetch(len(batch), func(i int) []byte { return p.found.ids.At(batch[i]) },
+		func(i int, rec *fetched) (_ bool, err error) {
+			isListed := rec != nil
+			if isListed {
+				isListed, err = p.isListed(rec)
+			}
+			if p.found.flags[batch[i]] |= tested; !isListed {
+				p.found.remove(batch[i])
+			}
+			return true, err
+		})
+}
+
+// readOn reads up to so many more keys of each unread term.
+func (p *plan) readOn(most int) error {
+	for read := 0; read < most && len(p.unread) > 0; read += termStep(read) {
+		if err := p.readKeys(p.unread, termStep(read)); err != nil {
+			return err
+		}
+		p.intersect()
+	}
+	return nil
+}
+
+// gatherKeyless leaves as candidates those that may lack a key in the index of OrderBy. There are
+// mostly none, and the entries show that more cheaply than the records.
+func (p *plan) gatherKeyless() error {
+	if err := p.gather(); err != nil || p.found.left == 0 {
+		return err
+	}
+	x, s := p.order.index, p.order.span
+	s.reverse = false
+	keys := p.readPlaces(s, keysAtOnce, false)
+	for budget := entriesPerCandidate * p.found.left; budget > 0 && p.found.left > 0; {
+		chunk, ended, err := keys.next(min(budget, keysAtOnce))
+		if err != nil {
+			return err
+		}
+		soon := expiryHorizon(p.r, chunk)
+		for i := range chunk.Len() {
+			id := p.idAt(x, chunk.At(i))
+			if at := p.found.find(id); at >= 0 && !x.isMarked(id) && !expiresBefore(chunk, i, soon) {
+				p.found.remove(at)
+			}
+		}
+		if budget -= chunk.Len(); ended {
+			break
+		}
+	}
+	return nil
+}

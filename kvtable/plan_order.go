@@ -1,0 +1,166 @@
+package kvtable
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// orderKind says what the rank of a record is. A cursor holds a rank, so those of the first three
+// kinds are as in v0.7.
+type orderKind uint8
+
+const (
+	byOwnKey   orderKind = iota // span.rank of its place in the selection's table or index
+	byWord                      // span.rank of the place of its first word that matches
+	byID                        // a space and its ID
+	byIndex                     // its place in the index of OrderBy, or without one as byID
+	byFunction                  // its key of SortBy, a space and its ID
+)
+
+// ordering is the order of a result.
+type ordering struct {
+	kind    orderKind
+	repeats bool       // a record has a rank for each of its keys
+	index   *openIndex // whose entries the walk reads; nil for the keys of the table
+	span    span       // of the walk
+	prefix  string     // of OrderBy
+}
+
+func (p *plan) chooseOrder(q Query) (err error) {
+	first, by, o := p.conditions[0], p.selection.order, &p.order
+	switch {
+	case by.key != nil:
+		o.kind = byFunction
+	case by.index != nil:
+		o.kind, o.prefix = byIndex, by.prefix.text
+		o.span, err = p.table.spanOf(by.index, p.r, Query{Prefix: by.prefix, AnyType: q.AnyType})
+		o.index = p.use(by.index, o.span.home())
+	case first.words != nil:
+		o.index = first.index
+		o.kind, o.span = first.words.order(p.table.keys)
+	case p.from == nil:
+		o.kind = byID
+	default:
+		o.index, o.span, o.repeats = first.index, first.span, p.repeats
+	}
+	o.span.reverse = q.Reverse
+	return err
+}
+
+func isKeyless(rank string) bool { return strings.HasPrefix(rank, " ") }
+
+func (o *ordering) compare(a, b string) int {
+	if o.kind >= byIndex && isKeyless(a) != isKeyless(b) {
+		if isKeyless(a) {
+			return 1
+		}
+		return -1
+	} else if o.span.reverse {
+		return strings.Compare(b, a)
+	}
+	return strings.Compare(a, b)
+}
+
+// needsOnlyIDs reports whether the rank of a record follows from its ID.
+func (o *ordering) needsOnlyIDs() bool {
+	return o.kind == byID || o.kind == byOwnKey && o.index == nil
+}
+
+// ahead returns what the walk has to read behind a rank, which may be "".
+func (o *ordering) ahead(rank string) span {
+	switch s := o.span; {
+	case rank == "":
+		return s
+	case o.kind == byIndex && isKeyless(rank):
+		return s.nothing()
+	case s.reverse:
+		return s.below(rank)
+	case o.kind == byID:
+		return s.notBelow(rank + "\x01") // behind that ID under all prefixes
+	default:
+		return s.notBelow(rank + "\x00")
+	}
+}
+
+// rankAt returns the rank for which a key of the walk stands.
+func (o *ordering) rankAt(place string) string {
+	if o.kind == byID {
+		return place[strings.LastIndexByte(place, ' '):]
+	}
+	return o.span.rank(place)
+}
+
+// rankOfID is for a record whose ID says all, or which has no key.
+func (p *plan) rankOfID(id []byte) string {
+	if p.order.kind == byOwnKey {
+		return p.order.span.rank(p.table.keys.Stored(string(id)))
+	}
+	return " " + string(id)
+}
+
+// ranksOf returns the ranks of a record that qualifies. The next call overwrites them.
+func (p *plan) ranksOf(rec *fetched) ([]string, error) {
+	o, ranks := &p.order, p.ranks[:0]
+	rankOf := func(key []byte) string {
+		return o.span.rank(p.table.keys.Place(string(key), string(rec.id)))
+	}
+	switch {
+	case o.needsOnlyIDs():
+	case o.kind == byFunction:
+		if err := p.decode(rec); err != nil {
+			return nil, err
+		} else if key := p.selection.order.key(p.value); !key.isNone() {
+			ranks = append(ranks, key.text[:min(len(key.text), MaxKeySize)]+" "+string(rec.id))
+		}
+	case o.kind == byWord:
+		key, err := p.matchingKey(p.conditions[0], rec)
+		if key == nil {
+			return nil, err
+		}
+		ranks = append(ranks, rankOf(key))
+	default:
+		for _, key := range p.keysOf(o.index, rec) {
+			if o.kind == byOwnKey && p.admitsKey(p.conditions[0], key, rec.id) ||
+				o.kind == byIndex && len(ranks) == 0 && hasPrefix(key, o.prefix) {
+				ranks = append(ranks, rankOf(key))
+			}
+		}
+	}
+	if len(ranks) == 0 {
+		ranks = append(ranks, p.rankOfID(rec.id))
+	}
+	p.ranks = ranks
+	return ranks, nil
+}
+
+// stillHas reports whether a record that qualifies has the rank at which it was listed.
+func (p *plan) stillHas(rec *fetched, at *ranked) (bool, error) {
+	o := &p.order
+	if o.needsOnlyIDs() {
+		return true, nil
+	} else if at.place != "" && o.kind != byWord { // that spares making the ranks
+		key, _ := tableformat.ParsePlace(at.place)
+		return slices.ContainsFunc(p.keysOf(o.index, rec),
+			func(has []byte) bool { return string(has) == key }), nil
+	}
+	ranks, err := p.ranksOf(rec)
+	if o.kind == byWord && len(ranks) > 0 && len(rec.raw.Data) > largeRecord {
+		p.noteOnlyRank(at.id, ranks[0])
+	}
+	return slices.Contains(ranks, at.rank), err
+}
+
+// noteOnlyRank spares the walk of a word's beginning from reading a large record again for each of
+// its words. It may have thousands.
+func (p *plan) noteOnlyRank(id, rank string) {
+	if p.onlyRanks == nil || len(p.onlyRanks) == keysAtOnce {
+		p.onlyRanks = map[string]string{}
+	}
+	p.onlyRanks[id] = rank
+}
+
+func hasPrefix[S string | []byte](s S, prefix string) bool {
+	return len(s) >= len(prefix) && string(s[:len(prefix)]) == prefix
+}

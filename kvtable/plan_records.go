@@ -1,0 +1,256 @@
+package kvtable
+
+import (
+	"bytes"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file reads the records of a plan, checks them, and hands them to its caller.
+
+// fetched is a record that has just been read. Its bytes are good only until the next one is.
+type fetched struct {
+	id      []byte
+	raw     tableformat.Raw
+	owned   bool // no other read will overwrite its bytes
+	decoded bool // plan.value holds it
+}
+
+// ranked is a record that was listed at some rank.
+type ranked struct {
+	rank, id string
+	place    string // of its key, if the walk has met it
+	sure     bool   // it belongs to the result, so it can be skipped unread
+	kept     *keptRecord
+}
+
+// keptRecord is a record that need not be read again.
+type keptRecord struct {
+	raw   tableformat.Raw
+	value any // nil if it was not decoded
+}
+
+const (
+	// keysAtOnce is how many keys one request reads. The store's cache takes no longer reads.
+	keysAtOnce = 1000
+	// loopAhead is how many records are read ahead of a loop, whose body may take long.
+	loopAhead = scanPage
+)
+
+// fetch calls f with the records of some IDs, as long as that returns true. A record is nil if it
+// is gone. fromDisk is how many the store's cache has lacked, and isLocal whether it was asked.
+func (p *plan) fetch(
+	count int, id func(i int) []byte, f func(i int, rec *fetched) (more bool, _ error),
+) (fromDisk int, isLocal bool, _ error) {
+	var failed error
+	var rec fetched
+	cached, fromDisk, err := bulkread.Values(p.r, count,
+		func(dst []byte, i int) []byte { return p.table.keys.AppendRecord(dst, id(i)) },
+		func(i int, value []byte, _ int64) (more bool) {
+			if value == nil {
+				more, failed = f(i, nil)
+			} else if failed = p.split(&rec, id(i), value); failed == nil {
+				more, failed = f(i, &rec)
+			}
+			return more && failed == nil
+		})
+	if failed != nil {
+		err = failed
+	}
+	return fromDisk, cached+fromDisk > 0, err
+}
+
+// scan is fetch for all records in a range of IDs. A limit of 0 is none.
+func (p *plan) scan(s span, limit int, f func(rec *fetched) (more bool, _ error)) error {
+	var rec fetched
+	base := p.table.keys.Records()
+	for it, err := range s.scan(p.r, base, kv.Limit(limit)) {
+		if err != nil {
+			return err
+		}
+		stored := it.Key[len(base):]
+		if hasPrefix(stored, "{") != p.table.keys.Partitioned {
+			return noRecord(it.Key)
+		}
+		id := p.untagged(stored)
+		if !p.admitsID(id) {
+			continue
+		} else if err := p.split(&rec, id, it.Value); err != nil {
+			return err
+		}
+		rec.owned = true
+		if more, err := f(&rec); !more || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *plan) split(into *fetched, id, value []byte) error {
+	raw, err := p.table.keys.Split(value)
+	if err != nil {
+		return noRecord(p.table.keys.AppendRecord(nil, id))
+	}
+	*into = fetched{id: id, raw: raw}
+	p.reads.Records++
+	return nil
+}
+
+// decode puts a record into p.value, unless it is there.
+func (p *plan) decode(rec *fetched) error {
+	if rec.decoded {
+		return nil
+	}
+	rec.own() // the value may keep a part of the bytes
+	p.reads.Decoded++
+	err := p.table.decodeInto(p.value,
+		&record{ID: string(rec.id), Version: rec.raw.Version, Data: rec.raw.Data})
+	rec.decoded = err == nil
+	return err
+}
+
+// own copies the encoded value. The listings stay where they are.
+func (rec *fetched) own() {
+	if !rec.owned {
+		rec.raw.Data, rec.owned = bytes.Clone(rec.raw.Data), true
+	}
+}
+
+// keysOf is index.presentKeys for a plan. The next call overwrites the result.
+func (p *plan) keysOf(x *openIndex, rec *fetched) [][]byte {
+	in := rec.raw.In(x.number)
+	if in.Marked && p.decode(rec) == nil {
+		return p.asBytes(x.keysOf(p.value))
+	}
+	p.keys = p.keys[:0]
+	for key := range in.Keys() {
+		p.keys = append(p.keys, key)
+	}
+	return p.keys
+}
+
+func (p *plan) asBytes(keys []string) [][]byte {
+	p.keys = p.keys[:0]
+	for _, key := range keys {
+		p.keys = append(p.keys, []byte(key))
+	}
+	return p.keys
+}
+
+// batchSize returns how many records are worth reading now. It grows with those that were in vain.
+func (p *plan) batchSize() int {
+	if p.wanted() > 2*MaxLimit {
+		return min(max(readAtOnce, (p.accepted+p.rejected)/2), loopAhead)
+	}
+	return min(p.wanted()+min(p.rejected, max(readAtOnce, p.rejected/8)), keysAtOnce)
+}
+
+// deliver passes some records in their order, until the plan has enough.
+func (p *plan) deliver(list []ranked) (err error) {
+	for err == nil && len(list) > 0 && p.wanted() > 0 {
+		switch at := &list[0]; {
+		case !p.isAhead(at.rank): // it is a long text too, or has just become one
+			list = list[1:]
+		case at.sure && (p.skip > 0 || p.left == 0):
+			err, list = p.accept(at.rank, nil), list[1:]
+		case at.kept != nil:
+			rec := fetched{id: []byte(at.id), raw: at.kept.raw, owned: true}
+			if rec.decoded = at.kept.value != nil; rec.decoded {
+				assign(p.value, at.kept.value)
+			}
+			err, list = p.accept(at.rank, &rec), list[1:]
+		default:
+			count := min(len(list), p.batchSize())
+			err, list = p.check(list[:count]), list[count:]
+		}
+	}
+	return err
+}
+
+// check reads some records, and accepts those that are still what they were listed as.
+func (p *plan) check(list []ranked) error {
+	_, _, err := p.fetch(len(list),
+		func(i int) []byte { p.id = append(p.id[:0], list[i].id...); return p.id },
+		func(i int, rec *fetched) (_ bool, err error) {
+			at := &list[i]
+			if !p.isAhead(at.rank) {
+				return true, nil
+			}
+			belongs := rec != nil
+			if belongs {
+				belongs, err = p.qualifies(rec)
+			}
+			if belongs {
+				belongs, err = p.stillHas(rec, at)
+			}
+			if belongs && err == nil {
+				err = p.accept(at.rank, rec)
+			} else {
+				p.position = at.rank
+				p.rejected++
+			}
+			return p.wanted() > 0, err
+		})
+	return err
+}
+
+// accept takes the next record of the result. That may be nil if it is not to be given.
+func (p *plan) accept(rank string, rec *fetched) error {
+	p.position = rank
+	p.accepted++
+	switch {
+	case p.skip > 0:
+		p.skip--
+		if p.skipped != nil {
+			rest, _, _ := bytes.Cut([]byte(rank), []byte{0})
+			return p.skipped(rest)
+		}
+	case p.left == 0:
+		p.hasMore = true
+	case p.order.index != nil && hasLongKey(rank): // a marked record, for which no cursor has room
+		return p.table.tooLarge(Key{string(rec.id)}, "bytes in an index key", MaxKeySize)
+	default:
+		if err := p.decode(rec); err != nil {
+			return err
+		}
+		p.left--
+		p.stopped = !p.give()
+	}
+	return nil
+}
+
+// walkRecords is the walk of one range of IDs whose records are all needed.
+func (p *plan) walkRecords(s span) error {
+	s, err := s.ending(p.r, p.table.keys.Records())
+	if err != nil {
+		return err
+	}
+	limit := 0
+	if p.filters == nil && p.others == nil && p.left < maxSkip {
+		limit = p.wanted()
+	}
+	return p.scan(s, limit, func(rec *fetched) (bool, error) {
+		belongs, err := p.qualifies(rec)
+		if belongs {
+			err = p.accept(p.rankOfID(rec.id), rec)
+		}
+		return p.wanted() > 0, err
+	})
+}
+
+// countRecords skips the records in one range of IDs, which are counted where they are stored.
+func (p *plan) countRecords(s span) error {
+	if s.isEmpty() {
+		return nil
+	}
+	of := s.asRange(new(bulkread.Range), p.table.keys.Records())
+	if p.skip < maxSkip {
+		of.Limit = p.skip
+	}
+	count, err := bulkread.Count(p.r, *of)
+	p.skip -= count
+	p.reads.Entries += count
+	return err
+}
