@@ -384,8 +384,9 @@ func (d txDoor) ScanMany(prefixes [][]byte, opts [][]ScanOption, series *int) ([
 	}
 	found := make([][]Item, len(scans))
 	for i, items := range scans {
-		for _, it := range items {
-			found[i] = append(found[i], item(it))
+		found[i] = make([]Item, len(items))
+		for j := range items {
+			found[i][j] = item(items[j])
 		}
 	}
 	return found, nil

@@ -47,7 +47,8 @@ func (tx *Tx) ScanMany(
 type prefetched struct {
 	*scanning
 	read   pages
-	stored []request.Item
+	stored [][]request.Item // page by page
+	count  int              // of their items
 }
 
 func (tx *Tx) scanMany(
@@ -91,12 +92,17 @@ func (tx *Tx) scanMany(
 	}
 	found = make([][]request.Item, len(scans))
 	for i, s := range scans {
+		found[i] = make([]request.Item, 0, s.count)
 		s.yield = func(it request.Item) bool {
 			found[i] = append(found[i], it)
 			return true
 		}
 		if err := s.run(func(_ int, take func([]request.Item) bool) error {
-			take(s.stored)
+			for _, page := range s.stored {
+				if !take(page) {
+					break
+				}
+			}
 			return nil
 		}); err != nil {
 			return nil, s.away, err
@@ -111,7 +117,7 @@ func (s *prefetched) fetch() error {
 	}
 	// Each of the run's own deletions may hide a stored entry.
 	return s.read(s.q.Limit+len(s.own), func(items []request.Item) bool {
-		s.stored = append(s.stored, items...)
+		s.stored, s.count = append(s.stored, items), s.count+len(items)
 		return true
 	})
 }

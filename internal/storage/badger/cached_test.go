@@ -47,7 +47,38 @@ func answers(t *testing.T, e *Engine, names []string) (all []any) {
 		check(t, err)
 		all = append(all, found, page, tagged, more)
 	}
-	return append(all, many)
+	return append(all, many, bulkAnswers(t, e, keys[len(keys)-2:]))
+}
+
+// bulkAnswers returns a count of the tag. What the cache adds to a list must be what ordinary reads
+// return, which answers has made before.
+func bulkAnswers(t *testing.T, e *Engine, keys []storage.Key) storage.Tally {
+	t.Helper()
+	q := storage.Query{Range: storage.PrefixRange([]byte("{q}")), Limit: 99, Bytes: 1 << 30}
+	count, err := e.Tally(storage.TallyQuery{Range: q.Range, Shard: gapSlot.Shard(),
+		Mask: 1 << (gapSlot % cluster.SlotsPerShard), Limit: q.Limit})
+	check(t, err)
+	var names, values storage.List
+	ended := e.AppendKeys(&names, q, 0, 0)
+	page, _, err := e.Select(gapSlot, q)
+	check(t, err)
+	if names.Len() > len(page) || ended && names.Len() < len(page) {
+		t.Fatalf("the cache lists %d keys of %d; that is all: %v", names.Len(), len(page), ended)
+	}
+	for i := range names.Len() {
+		if !bytes.Equal(names.At(i), page[i].Key) {
+			t.Fatalf("the cache lists %q in place of %q", names.At(i), page[i].Key)
+		}
+	}
+	last, lacking := e.AppendValues(&values, keys, 0)
+	entries, err := e.GetMany(keys, 1<<30)
+	check(t, err)
+	for i, en := range entries {
+		if lacking == 0 && (en.Tombstone || en.LSN > last || !bytes.Equal(values.At(i), en.Value)) {
+			t.Fatalf("the cache has %q up to LSN %d in place of %+v", values.At(i), last, en)
+		}
+	}
+	return count
 }
 
 // However its data changes, an engine answers the same with a cache of any size as without one.
