@@ -12,8 +12,8 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// This file deletes many records in one transaction. Delete reads a range of a reference's index for
-// each record, and a transaction has few of those. So DeleteMany may read one for many records.
+// This file deletes many records in one transaction. Delete reads a range of a reference's index
+// for each record, and a transaction has few of those. So DeleteMany may read one for many records.
 
 // spareLookups is how many DeleteMany leaves to the rest of its cascade and of the transaction, if
 // it can.

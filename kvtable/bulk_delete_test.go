@@ -82,6 +82,7 @@ func TestDeleteManyWithThreeReferences(t *testing.T) {
 }
 
 func TestDeleteManyConflictsWithANewChild(t *testing.T) {
+	testsize.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		d := threeReferences(t, n, partitioned)
 		d.fillTickets("red", 200)

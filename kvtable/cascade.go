@@ -137,8 +137,8 @@ func (c *cascade) gather() error {
 	}
 }
 
-// children yields those of some records. The caller expects to stop after want of them, or takes all
-// if that is 0.
+// children yields those of some records. The caller expects to stop after want of them, or takes
+// all if that is 0.
 type children func(want int) iter.Seq2[hit, error]
 
 // seek calls f for some of the links of a part, with the children of its records from *done on.

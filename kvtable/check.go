@@ -161,7 +161,7 @@ func (t *table) repair(tx *kv.Tx, s schema, rec *record) (bool, error) {
 		if !stored.Kept() || !x.isKindOf(stored) {
 			continue
 		} else if in == nil {
-			sound = false
+			sound = sound && x.isSpare(s) && !stored.Built // the move has yet to reach the record
 			continue
 		}
 		sound = sound && !in.Marked && in.Claimed == stored.Unique &&

@@ -51,7 +51,8 @@ type audit struct {
 // indexAudit is what an audit has found in one index or sum. Each difference is only a suspicion.
 type indexAudit struct {
 	*index
-	stored storedIndex // the zero value if writers do not keep it as it is declared
+	stored  storedIndex // the zero value if writers do not keep it as it is declared
+	isSpare bool        // it belongs to a search whose queries use another index
 
 	suspects     suspects
 	otherKeys    bool // a record lists other keys than its value has
@@ -146,7 +147,12 @@ func (a *audit) reset(s schema) (bases []string) {
 	a.indexes, a.unreadable, a.last = nil, nil, nil
 	a.recordBase, a.value = []byte(t.keys.Records()), t.newValue()
 	for _, x := range t.indexes {
-		found := &indexAudit{index: x, entries: newLedger(now), claims: newLedger(now),
+		isSpare := x.isSpare(s)
+		if isSpare && !s.Named(x.name).Kept() { // the move may still be deleting its entries
+			continue
+		}
+		found := &indexAudit{index: x, isSpare: isSpare,
+			entries: newLedger(now), claims: newLedger(now),
 			entryBase: []byte(t.keys.Entries(x.name)), claimBase: []byte(t.keys.Claims(x.name))}
 		if stored := s.Named(x.name); stored.Kept() && x.isKindOf(stored) {
 			found.stored = stored
@@ -249,11 +255,11 @@ func (a *audit) examine(rec *record) {
 		a.expiresEarly = isLater(t.expiryOf(a.value), rec.Expires)
 	}
 	for _, x := range a.indexes {
-		if !x.stored.Kept() {
+		in := rec.In(x.stored.Number)
+		if !x.stored.Kept() || (in == nil && x.isSpare && !x.stored.Built) {
 			continue
 		}
 		a.keys = x.keysIn(a.keys, a.value)
-		in := rec.In(x.stored.Number)
 		if in == nil || !in.Marked && !x.mayList(in.Keys, a.keys) {
 			x.otherKeys = true
 			x.suspects.add(rec.ID)

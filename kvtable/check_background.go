@@ -165,7 +165,7 @@ func (c *backgroundCheck) round(ctx context.Context) (*repairs, error) {
 	}
 	a := &audit{n: n, unasked: true, table: t.with(func(x *index) bool {
 		stored, err := x.builtIn(s)
-		return err == nil && stored.Unique == stored.Claimed
+		return (err == nil && stored.Unique == stored.Claimed) || x.isSpare(s)
 	})}
 	c.audit.Store(a)
 	if err := a.run(ctx, unfelt); err != nil {
@@ -228,7 +228,7 @@ func (t *table) with(keep func(*index) bool) *table {
 			part.indexes = append(part.indexes, x)
 		}
 	}
-	if t.search != nil && keep(t.search.index) {
+	if slices.ContainsFunc(part.indexes, (*index).isSearch) {
 		part.search = t.search
 	}
 	return part

@@ -38,9 +38,9 @@ func (t *table) dropUnique(ctx context.Context, n *kv.Node, name string) error {
 	}
 }
 
-// DropIndex removes an index or a sum from the store, whether or not this program declares it.
-// Writers then stop keeping it, and queries of it fail. So call it when no running program declares
-// it: a Prepare that does would build it again.
+// DropIndex removes an index, a sum or a search from the store, whether or not this program
+// declares it. Writers then stop keeping it, and queries of it fail. So call it when no running
+// program declares it: a Prepare that does would build it again.
 //
 // It is no error if there is no such index. After an error, call it again to delete what is left.
 func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error {
@@ -51,17 +51,27 @@ func (t *table) dropIndex(ctx context.Context, n *kv.Node, name string) error {
 	if !tableformat.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
-	for steps := 0; ; steps++ {
-		x, err := t.lookUp(ctx, n, name)
-		if err != nil || x.Number == 0 {
-			return kverr.AfterCount(steps, err)
-		} else if x.Dropped {
-			return kverr.AfterSteps(t.clear(ctx, n, x))
+	// The old index of a search goes first, because a move would bring the new one back beside it.
+	steps := 0
+	for names := []string{name, tableformat.NewWordsIndex(name)}; len(names) > 0; {
+		x, err := t.lookUp(ctx, n, names[0])
+		switch {
+		case err != nil:
+		case x.Kept():
+			if err = t.advance(ctx, n, x, x.AsDropped()); err == nil {
+				steps++
+			}
+		case x.Dropped:
+			steps++
+			names, err = names[1:], t.clear(ctx, n, x)
+		default:
+			names = names[1:]
 		}
-		if err := t.advance(ctx, n, x, x.AsDropped()); err != nil {
+		if err != nil {
 			return kverr.AfterCount(steps, err)
 		}
 	}
+	return nil
 }
 
 // clear deletes the keys of a dropped index. Each step reads the schema, because another process

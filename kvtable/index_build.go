@@ -3,6 +3,7 @@ package kvtable
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -45,6 +46,9 @@ func (t *table) completeAll(ctx context.Context, n *kv.Node, indexes []*index) e
 			return err
 		}
 	}
+	if slices.ContainsFunc(indexes, (*index).isSearch) {
+		return t.search.startMoving(ctx, n)
+	}
 	return nil
 }
 
@@ -52,6 +56,9 @@ func (t *table) completeAll(ctx context.Context, n *kv.Node, indexes []*index) e
 // one. So duplicates are found while no writer is refused yet.
 func (x *index) complete(ctx context.Context, n *kv.Node) error {
 	for t := x.table; ; {
+		if needed, err := x.isNeeded(ctx, n); err != nil || !needed {
+			return err
+		}
 		stored, err := t.lookUp(ctx, n, x.name)
 		next := stored
 		switch {

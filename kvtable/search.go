@@ -4,14 +4,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
-	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/wordsplit"
 )
 
 // This file has the index of a search. A record lists K(scope, word) for each of its words. If it
 // has no room for those, it is a long text, and lists only K(scope, "") and tableformat.LongText.
-// Every Find in the scope reads the first, and the status the second.
+// Every Match in the scope reads the first, and the status the second.
 
 // MaxWords is how many different words the text of a record may have for a search.
 const MaxWords = tableformat.MaxWords
@@ -22,8 +23,14 @@ const spareKeys, spareBytes = 32, 16 << 10
 // Search finds the records of a table by the words of their texts. It is safe for concurrent use.
 type Search[T any] struct{ core *search }
 
-// search is a Search without its type.
-type search struct{ *wordIndex }
+// search is a Search without its type. It declares two indexes, of which a store mostly has one:
+// see search_move.go.
+type search struct {
+	table     *table
+	name      string
+	old, next *wordIndex // by the rules of v0.7, and by those of package wordsplit
+	moving    sync.Map   // the nodes on which the move is under way
+}
 
 // wordIndex is an index of a search, with the rules by which it splits texts.
 type wordIndex struct {
@@ -32,23 +39,25 @@ type wordIndex struct {
 	split func(text string) []string
 }
 
-// answering returns the index that a query in a scope has to use.
-func (s *search) answering(r kv.Reader, scope Key) (*wordIndex, error) {
-	return s.answeringIn(schema{}), nil
+// answeringIn returns the index that queries use.
+func (s *search) answeringIn(stored schema) *wordIndex {
+	if tableformat.OldWordsAnswer(stored.Named(s.old.name), stored.Named(s.next.name)) {
+		return s.old
+	}
+	return s.next
 }
-
-// answeringIn is answering for a caller that has the schema.
-func (s *search) answeringIn(schema) *wordIndex { return s.wordIndex }
 
 // NewSearch declares a search. text returns the text of a record, and the scope within which it is
 // found, such as the tenant. The zero Key is a scope too. One with a nil pointer leaves the record
 // out. A search is built, marked and dropped as an index is, and shares its names with the indexes.
 //
-// A word is a run of letters, digits and marks, of which the first 40 count. Capitals and accents
-// make no difference. Each different word costs a write when it comes or goes.
+// A word is a run of letters and digits of one script, of which the first 40 count. Capitals,
+// accents and invisible characters make no difference, and letters such as ł and æ count as l and
+// ae. Each different word costs a write when it comes or goes. A search that v0.7 has stored keeps
+// the words of that release until feature level 10, and then gets these in the background.
 //
 // A write fails with kv.ErrTooLarge if it gives a record a text of more than MaxWords different
-// words. One that is stored already is still found, but each Find in its scope has to read it, and
+// words. One that is stored already is still found, but each query of its scope has to read it, and
 // the status names it.
 //
 // NewSearch panics as Table.Index does, and if the table has a search already.
@@ -62,16 +71,24 @@ func (t *table) newSearch(name string, text func(any) (Key, string)) *search {
 	if t.search != nil {
 		panic(fmt.Sprintf("kvtable: table %q has two searches; join the texts in one", t.name))
 	}
-	s := &search{&wordIndex{text: text, split: wordsOf}}
-	s.index = t.addIndex(name, func(list []string, v any) []string {
-		keys := s.wordKeys(v)
+	s := &search{table: t, name: name, old: t.addWordIndex(name, text, wordsOf),
+		next: t.addWordIndex(tableformat.NewWordsIndex(name), text, wordsplit.Words)}
+	t.search = s
+	return s
+}
+
+func (t *table) addWordIndex(
+	name string, text func(any) (Key, string), split func(string) []string,
+) *wordIndex {
+	x := &wordIndex{text: text, split: split}
+	x.index = t.addIndex(name, func(list []string, v any) []string {
+		keys := x.wordKeys(v)
 		if len(keys) > MaxWords {
 			keys = longTextKeys(keys[0])
 		}
 		return append(list, keys...)
 	})
-	t.search = s
-	return s
+	return x
 }
 
 // wordKeys returns the keys of all words of a value, sorted.
@@ -106,7 +123,21 @@ func isLongText(keys []string) bool {
 	return len(keys) == 2 && slices.Contains(keys, tableformat.LongText)
 }
 
-func (x *index) isSearch() bool { return x.table.search != nil && x.table.search.index == x }
+func (x *index) isSearch() bool {
+	return x.hasOldWords() || (x.table.search != nil && x.table.search.next.index == x)
+}
+
+func (x *index) hasOldWords() bool { return x.table.search != nil && x.table.search.old.index == x }
+
+// dependsOnGo reports whether the keys of a value may differ with the version of Go that has built
+// v0.7.
+func (x *index) dependsOnGo(v any) bool {
+	if !x.hasOldWords() {
+		return false
+	}
+	_, text := x.table.search.old.text(v)
+	return !wordsplit.IsASCII(text)
+}
 
 // mayList reports whether a record that lists some keys is found by those of its value.
 func (x *index) mayList(listed, keys []string) bool {
@@ -139,22 +170,43 @@ func (s *search) makeRoom(stored schema, next *record) {
 	if s == nil {
 		return
 	}
-	in := next.In(stored.Named(s.name).Number)
-	if in != nil && !in.Marked && len(in.Keys) > 2 && !hasRoom(next, in, in.Keys) {
-		in.Keys = longTextKeys(in.Keys[0])
+	answering, spare := s.next, s.old
+	if s.answeringIn(stored) == s.old {
+		answering, spare = spare, answering
+	}
+	for _, x := range []*wordIndex{spare, answering} {
+		in := next.In(stored.Named(x.name).Number)
+		if in != nil && (!in.Marked || x == spare) && len(in.Keys) > 2 && !hasRoom(next, in, in.Keys) {
+			in.Keys = longTextKeys(in.Keys[0])
+		}
 	}
 }
 
-// checkLength refuses a text with too many words, unless the record has it already. The search may
-// be nil.
+// oldKeysOf returns the keys of a draft in the old index, if the store has that. A draft lacks
+// them, because few stores do. The search may be nil.
+func (s *search) oldKeysOf(stored schema, d draft) ([]string, error) {
+	if s == nil || !stored.Named(s.old.name).Kept() {
+		return nil, nil
+	}
+	v, err := s.table.decodeData(d.data)
+	if err != nil {
+		return nil, err
+	}
+	return s.old.keysOf(v), nil
+}
+
+// checkLength refuses a text with too many words, unless the record has it already, or v0.7 would
+// take it. The search may be nil.
 func (s *search) checkLength(old *record, d draft) error {
-	if s == nil || !isLongText(d.keys[s.place]) {
+	if s == nil || !isLongText(d.keys[s.next.place]) {
 		return nil
 	}
-	if old != nil {
-		before, oldErr := s.table.decode(old)
-		after, err := s.table.decodeData(d.data)
-		if oldErr == nil && err == nil && slices.Equal(s.wordKeys(before), s.wordKeys(after)) {
+	after, err := s.table.decodeData(d.data)
+	if err == nil && len(s.old.wordKeys(after)) <= MaxWords {
+		return nil
+	} else if err == nil && old != nil {
+		before, err := s.table.decode(old)
+		if err == nil && slices.Equal(s.next.wordKeys(before), s.next.wordKeys(after)) {
 			return nil
 		}
 	}

@@ -188,6 +188,9 @@ func (s *suspicion) compare(f *function, rec *record) (listed []string, _ error)
 	}
 	if s.keys = x.keysIn(s.keys, s.value); x.mayList(in.Keys, s.keys) {
 		return in.Keys, nil
+	} else if x.dependsOnGo(s.value) { // it proves no change of the function, and a check repairs it
+		s.hasOtherKeys = true
+		return nil, nil
 	}
 	return in.Keys, fmt.Errorf("%w: record %q has %q in %s, and would get %q; give the index or sum "+
 		"a new name if its function or Options.Upgrade changes its keys, or call Check after a raw "+

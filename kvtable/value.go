@@ -68,7 +68,7 @@ func (t *table) checkID(rec *record, v any) error {
 type draft struct {
 	id      Key
 	data    []byte
-	keys    [][]string // for each declared index
+	keys    [][]string // for each declared index, but for the old one of a search
 	expires time.Time  // if the table has Options.Expires
 }
 
@@ -103,6 +103,9 @@ func (t *table) encode(v any) (d draft, err error) {
 	d.keys = make([][]string, len(t.indexes))
 	space := make([]string, 2*len(t.indexes)) // most indexes have one key
 	for i, x := range t.indexes {
+		if x.hasOldWords() {
+			continue
+		}
 		d.keys[i] = x.keysIn(space[2*i:2*i:2*i+1], v)
 		same = same && slices.Equal(d.keys[i], x.keysIn(space[2*i+1:2*i+1:2*i+2], back))
 	}

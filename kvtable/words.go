@@ -7,7 +7,14 @@ import (
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
+	"golang.org/x/text/unicode/rangetable"
 )
+
+// This file has the rules by which v0.7 splits a text. They serve the old index of a search.
+
+// unicode15 has the characters that Go 1.26 knows. To a v0.7 that was built with it, any other one
+// ends a word.
+var unicode15 = rangetable.Assigned("15.0.0")
 
 // wordLength is how many characters of a word count.
 const wordLength = 40
@@ -30,6 +37,12 @@ func folded(text string) string {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
 		return strings.ToLower(text)
 	}
+	text = strings.Map(func(r rune) rune {
+		if !unicode.Is(unicode15, r) {
+			return ' '
+		}
+		return r
+	}, text)
 	return strings.Map(func(r rune) rune {
 		if r >= utf8.RuneSelf && unicode.Is(unicode.Mn, r) {
 			return -1

@@ -128,8 +128,16 @@ func (t *table) successor(s schema, old *record, d draft) (next record, err erro
 	if t.options.Expires == nil && old != nil {
 		next.Expires = old.Expires
 	}
-	next.Indexed, err = change{table: t, old: old, id: d.id}.listings(s,
-		func(x *index) []string { return d.keys[x.place] })
+	oldWords, err := t.search.oldKeysOf(s, d)
+	if err != nil {
+		return next, err
+	}
+	next.Indexed, err = change{table: t, old: old, id: d.id}.listings(s, func(x *index) []string {
+		if x.hasOldWords() {
+			return oldWords
+		}
+		return d.keys[x.place]
+	})
 	return next, err
 }
 
@@ -140,7 +148,7 @@ func (t *table) successor(s schema, old *record, d draft) (next record, err erro
 // refer to one of all these by ReferAll. If any other record refers to one, it fails with
 // ErrReferenced, or with ErrSchema if this program does not declare that reference. It fails with
 // kv.ErrTooLarge if they are too many for the transaction. Each reference to the table takes a scan
-// or two. DeleteAll takes a cascade of any size.
+// or two. DeleteMany needs fewer for many records, and DeleteAll takes a cascade of any size.
 func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
 	return t.core.delete(tx, id)
 }
@@ -226,7 +234,7 @@ func (c change) listings(
 			all = append(all, *had)
 		case c.about != "" && c.about != x.Name && isUpToDate(had, x):
 			all = append(all, *had)
-		case known != nil:
+		case known != nil && !c.passesOver(s, known, had, keysIn):
 			keys := keysIn(known)
 			if had != nil && !had.Marked && c.old.Version > t.options.Version {
 				keys = had.Keys // this program may misread the value

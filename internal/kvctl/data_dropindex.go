@@ -43,6 +43,9 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 		}
 	}
 	x := schema.Named(name)
+	if words := schema.Named(tableformat.NewWordsIndex(name)); !x.Kept() && words.Number != 0 {
+		x = words // the name is that of a search
+	}
 	if x.Number == 0 {
 		c.complain(fmt.Sprintf("table %s has no index %s; `kvctl tables` lists them",
 			args[0], name))

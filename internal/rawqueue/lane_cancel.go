@@ -17,11 +17,13 @@ const (
 	cancelBytes = 2 << 20
 )
 
-// CancelLane stops the series of a lane, and cancels all its jobs that have not finished. It returns
-// their number. keep is for their records.
+// CancelLane stops the series of a lane, and cancels all its jobs that have not finished. It
+// returns their number. keep is for their records.
 //
 // The order matters: a series would replace its run, and a job that still lives may die.
-func (q Queue) CancelLane(ctx context.Context, n *kv.Node, l Lane, keep time.Duration) (int, error) {
+func (q Queue) CancelLane(
+	ctx context.Context, n *kv.Node, l Lane, keep time.Duration,
+) (int, error) {
 	c := laneCancel{q: q, n: n, lane: l, keep: keep}
 	err := c.stopSeries(ctx)
 	for more := true; more && err == nil; {

@@ -9,11 +9,11 @@
 //   - Invisible characters, such as a soft hyphen, are left out, and end no word.
 //   - Capitals, ligatures and letters of another width or font become plain small letters. So does
 //     each Latin letter that has a plain spelling, such as ł and æ. All digits become 0 to 9.
-//   - Latin, Greek, Cyrillic, Hebrew, Arabic and Syriac lose their marks. In other scripts, marks are
-//     parts of letters. They stay, in Unicode's composed form.
+//   - Latin, Greek, Cyrillic, Hebrew, Arabic and Syriac lose their marks. In other scripts, marks
+//     are parts of letters. They stay, in Unicode's composed form.
 //   - The characters that Unicode adds after version 17 are letters of one further script.
 //   - The first 40 characters of a word count.
 //
-// The table derives from the Unicode Character Database 17.0.0, © Unicode, Inc., under the licence in
-// LICENSE.unicode.
+// The table derives from the Unicode Character Database 17.0.0, © Unicode, Inc., under the licence
+// in LICENSE.unicode.
 package wordsplit

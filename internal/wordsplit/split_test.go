@@ -29,7 +29,7 @@ var examples = map[string]string{
 	"फूल फल ปู ปี":                                      "फूल फल ปู ปี",
 	"ビザ ヒ\u309aサ\u3099 ﾋﾟｻﾞ コーヒー":                       "ビザ ピザ ピザ コーヒー",
 	"한국 \u1112\u1161\u11ab 하\u11ab":                     "한국 한 한",
-	"\u0e1b\u0e48\u0e39":                                "\u0e1b\u0e39\u0e48", // the tone typed before the vowel
+	"\u0e1b\u0e48\u0e39":                                "\u0e1b\u0e39\u0e48", // the tone comes first
 	"Acme™ №123 AcmeⓇ ℹ️Info 5㎏":                        "acme 123 acme info 5",
 	"Ge\u00adsamt pass\u2060word ශ්\u200dරී ไป\u200bมา": "gesamt password ශ්රී ไป มา",
 	"新しいiPhone15を注文 订单号12345已 ⼭":                        "新 しい iphone15 を 注文 订单号 12345 已 山",

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -82,6 +84,10 @@ func (s *State) checkTickets(ctx context.Context, t testing.TB, n *kv.Node) {
 		t.Errorf("the check of the tickets reports %+v, %v", report, err)
 	}
 	s.findsTickets(t, d, r)
+	if feature.WordRules.OpenAt(n.View().Level) {
+		s.awaitNewWords(t, d, r)
+		s.findsTickets(t, d, r)
+	}
 
 	for own := range slices.Chunk(s.Tickets, 3) {
 		key := kvtable.K(own[0].Org)
@@ -99,6 +105,17 @@ func (s *State) checkTickets(ctx context.Context, t testing.TB, n *kv.Node) {
 	})
 	if !errors.Is(err, kvtable.ErrDangling) {
 		t.Errorf("a ticket of a deleted organization: %v", err)
+	}
+}
+
+// awaitNewWords waits until the search has moved. To the release, a soft hyphen ends a word.
+func (s *State) awaitNewWords(t testing.TB, d desk[ownedTicket], r kv.Reader) {
+	t.Helper()
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		page, err := d.words.Find(r, kvtable.K(s.Tickets[0].Org), "ca\u00adfe", kvtable.Query{})
+		if must(t, err); len(page.Items) > 0 {
+			return
+		}
 	}
 }
 

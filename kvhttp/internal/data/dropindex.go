@@ -31,7 +31,11 @@ func (w *writing) dropIndex(ctx context.Context, e admin.Entry) error {
 	}
 	turn, cancel := context.WithTimeout(ctx, dropTurn)
 	defer cancel()
-	if err = rawtable.DropIndex(turn, w.n, table, string(e.Value)); err == nil {
+	name := string(e.Value)
+	if err = rawtable.DropIndex(turn, w.n, table, name); err == nil { // a search may have both
+		err = rawtable.DropIndex(turn, w.n, table, tableformat.NewWordsIndex(name))
+	}
+	if err == nil {
 		w.outcome.Done = 1
 	} else if turn.Err() != nil && ctx.Err() == nil {
 		return nil

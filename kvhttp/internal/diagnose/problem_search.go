@@ -30,7 +30,11 @@ func readLongTexts(ctx context.Context, n *kv.Node, found survey.Result) (all []
 	ctx, cancel := WithTimeout(ctx, n, queuesTimeout)
 	defer cancel()
 	for _, s := range searches {
-		keys, err := s.LongTexts(ctx, n, countedTexts)
+		index, err := s.Answering(ctx, n)
+		if err != nil {
+			break
+		}
+		keys, err := index.LongTexts(ctx, n, countedTexts)
 		if err != nil {
 			break
 		} else if keys != nil {
