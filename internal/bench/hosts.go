@@ -124,8 +124,8 @@ func (t *turn) take(
 	}
 	t.hosts, err = s.startBehind(ctx, member.Config{
 		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size,
-		Warehouses: u.warehouses,
-		Records:    u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)}, through)
+		Warehouses: u.warehouses, Screens: u.screens,
+		Records: u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)}, through)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (t *turn) do(ctx context.Context, h *hostWork) (figures, error) {
 
 func (t *turn) order(h *hostWork) member.Order {
 	return member.Order{Do: h.do, Clients: cmp.Or(h.clients, clientsPerHost),
-		Keys: cmp.Or(h.keys, t.entries, 1), Paced: h.paced,
+		Keys: cmp.Or(h.keys, t.entries, 1), Paced: h.paced, Screen: h.screen,
 		Lasting: time.Duration(t.seconds * float64(max(h.longer, 1)) * float64(time.Second))}
 }
 
@@ -217,7 +217,7 @@ func (t *turn) calls(h *hostWork, members []*process) (figures, error) {
 	}
 	f := reportFigures(r)
 	if h.busy.goroutines == 0 && r.Calls > 0 { // or it would be the time of a busy service
-		f["cpu µs/op"] = cpu * 1e6 / float64(r.Calls+r.Late)
+		f[cpuFigure] = cpu * 1e6 / float64(r.Calls+r.Late)
 	}
 	return f, nil
 }
@@ -256,7 +256,7 @@ func (t *turn) failover(ctx context.Context, h *hostWork) (figures, error) {
 // brief is one line with the chief figures.
 func (f figures) brief() string {
 	var parts []string
-	chief := []string{rateFigure, pauseFigure, "p50 µs", "p99 µs", "cpu µs/op", "errors"}
+	chief := []string{rateFigure, pauseFigure, "p50 µs", "p99 µs", cpuFigure, "errors"}
 	for _, name := range chief {
 		if v, ok := f[name]; ok {
 			parts = append(parts, fmt.Sprintf(" %9s %s", number(v), name))

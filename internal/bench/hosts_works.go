@@ -13,7 +13,7 @@ import (
 const laneKV, laneEtcd, laneNATS, betterPeer = "kv", "etcd", "nats", "the better peer"
 
 // The figures by which these works are judged.
-const rateFigure, pauseFigure = "ops/s", "pause s"
+const rateFigure, pauseFigure, cpuFigure = "ops/s", "pause s", "cpu µs/op"
 
 // clientsPerHost makes 48 clients in all.
 const clientsPerHost = 16
@@ -26,6 +26,7 @@ type setup struct {
 	roundTrip      time.Duration // that is added between the hosts
 	flush, spread  bool
 	records, alone bool   // as in member.Config
+	screens        bool   // likewise
 	only           string // the name of a work that leaves the cluster unfit for others
 }
 
@@ -46,6 +47,7 @@ type hostWork struct {
 	clients     int         // on each host; 0: clientsPerHost
 	at          where
 	keys        int  // how many keys the clients choose from; 0: all entries
+	screen      int  // for member.ListScreen
 	longer      int  // a multiple of -seconds, if that is too short for this work
 	warms       bool // it runs for as long again before it is measured
 	busy        burden
@@ -160,6 +162,8 @@ func (h *hostWork) figure() string {
 		return pauseFigure
 	} else if h.paced {
 		return "p50 µs"
+	} else if h.do == member.ListScreen {
+		return cpuFigure
 	}
 	return rateFigure
 }

@@ -33,7 +33,7 @@ func serviceWorks() (all []hostWork) {
 				setup: setup{size: 100, flush: flush, only: "jobs-lanes"}, do: member.PutJobs,
 				keys: 100, peers: []string{lanePostgres}, want: 1})
 	}
-	return slices.Concat(all, recordWorks(), orderWorks())
+	return slices.Concat(all, recordWorks(), screenWorks(), orderWorks())
 }
 
 const servicesBegin = "<!-- internal/bench -render writes this table of records and jobs -->\n"
@@ -62,6 +62,9 @@ func (r *results) serviceCell(h *hostWork, store string) string {
 		return "–"
 	} else if h.paced {
 		return fmt.Sprintf("%s ms (%s–%s)", rate(s.median/1e3), rate(s.min/1e3), rate(s.max/1e3))
+	} else if h.figure() == cpuFigure {
+		return fmt.Sprintf("%s ms of processor time (%s–%s)",
+			rate(s.median/1e3), rate(s.min/1e3), rate(s.max/1e3))
 	}
 	return fmt.Sprintf("%s (%s–%s)", rate(s.median), rate(s.min), rate(s.max))
 }

@@ -139,6 +139,8 @@ func (c *client) call(ctx context.Context, o Order, i int) error {
 		return c.putJob(ctx, o)
 	case ListRecords, ListAnywhere, ListBesideWrites:
 		return c.listRecords(ctx, i, o.Do)
+	case ListScreen:
+		return c.listScreen(ctx, o.Screen)
 	case Trade:
 		return c.trade(ctx)
 	case Load, Overwrite, ChangeScore, ChangeText:

@@ -36,7 +36,11 @@ func openPostgres(ctx context.Context, c member.Config) (_ member.Store, err err
 			return nil, err
 		}
 	}
-	s.pool, err = pgxpool.New(ctx, "postgres://bench@"+c.Addrs[0]+"/postgres?pool_max_conns=33")
+	url := "postgres://bench@" + c.Addrs[0] + "/postgres?pool_max_conns=33"
+	if c.Screens {
+		url += screensSettings
+	}
+	s.pool, err = pgxpool.New(ctx, url)
 	if err != nil {
 		return nil, err
 	}
