@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -19,11 +20,16 @@ func (x *Index[T]) Get(r kv.Reader, key Key) (T, error) {
 	return v, err
 }
 
-func (x *index) get(r kv.Reader, key Key, v any) error {
+func (x *index) get(r kv.Reader, key Key, v any) (err error) {
+	r, call := bulkread.Begin(r)
+	defer func() { call.End(err) }()
 	rec, err := inOneRequest(r, func(r kv.Reader) (*record, error) { return x.find(r, key) })
+	found := 0
 	if err == nil {
-		err = x.table.decodeInto(v, rec)
+		found, err = 1, x.table.decodeInto(v, rec)
 	}
+	call.Add(kv.TableRead{Table: x.table.name, Index: x.name, Entries: found})
+	call.Add(kv.TableRead{Table: x.table.name, Records: found, Decoded: found})
 	if err == nil || errors.Is(err, kv.ErrNotFound) {
 		err = cmp.Or(noteKey(x, key, err == nil), err)
 	}

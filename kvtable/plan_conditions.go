@@ -127,9 +127,9 @@ func (p *plan) admitsID(id []byte) bool {
 	return true
 }
 
-// isListed tests the conditions of indexes against the listings of a record.
-func (p *plan) isListed(rec *fetched) (bool, error) {
-	for _, c := range p.conditions {
+// isListed tests those of some conditions that are of indexes against the listings of a record.
+func (p *plan) isListed(rec *fetched, conditions []*condition) (bool, error) {
+	for _, c := range conditions {
 		if c.words != nil {
 			if key, err := p.matchingKey(c, rec); key == nil {
 				return false, err
@@ -144,7 +144,7 @@ func (p *plan) isListed(rec *fetched) (bool, error) {
 
 // qualifies is isListed, and then tests the filters. So they see only records that are listed.
 func (p *plan) qualifies(rec *fetched) (bool, error) {
-	if isListed, err := p.isListed(rec); !isListed {
+	if isListed, err := p.isListed(rec, p.conditions); !isListed {
 		return false, err
 	}
 	for _, keep := range p.filters {

@@ -23,11 +23,10 @@ const (
 
 // term is the ranges of one In, Via or word.
 type term struct {
-	index  *openIndex // nil for the keys of the table, and for Via
+	*condition
 	ranges []*bulkread.Range
 	long   *bulkread.Range         // the one with the long texts, which may lack the word
 	admits func(place []byte) bool // may be nil
-	isVia  bool                    // its IDs may have no record, and no listing tells of it
 
 	ids  *bulkread.List // those that were read; doubtful stands in the place of an expiry
 	read int            // keys
@@ -43,11 +42,9 @@ func (p *plan) makeTerms() error {
 	if p.terms != nil {
 		return nil
 	}
-	p.listed = true
 	for _, c := range p.conditions {
 		switch {
 		case c.onlyTest:
-			p.listed = p.listed && c.index == nil
 		case c.via != nil:
 			if err := p.addVia(c); err != nil {
 				return err
@@ -55,27 +52,26 @@ func (p *plan) makeTerms() error {
 		case c.words != nil:
 			p.addWordTerms(c)
 		case c.span.among == nil:
-			p.addTerm(c.index, c.span)
+			p.addTerm(c, c.span)
 		default:
 			spans := make([]span, len(c.span.among))
 			for i, prefix := range c.span.among {
 				spans[i] = c.span.under(prefix)
 			}
-			p.addTerm(c.index, spans...)
+			p.addTerm(c, spans...)
 		}
 	}
 	return nil
 }
 
-// addTerm takes an index that may be nil.
-func (p *plan) addTerm(x *openIndex, spans ...span) *term {
-	t, base := &term{index: x, ids: p.newList()}, p.baseOf(x)
+func (p *plan) addTerm(c *condition, spans ...span) *term {
+	t, base := &term{condition: c, ids: p.newList()}, p.baseOf(c.index)
 	for _, s := range spans {
 		s.reverse = false
 		t.ranges = append(t.ranges, s.asRange(p.newRange(), base))
 	}
-	if x != nil {
-		for id := range x.marked { // it may belong to the range, whatever the entries say
+	if c.index != nil {
+		for id := range c.index.marked { // it may belong to the range, whatever the entries say
 			p.addID(t, []byte(id), doubtful)
 		}
 	}
@@ -93,21 +89,22 @@ func (p *plan) addID(t *term, id []byte, flags idFlags) {
 
 // addVia reads the whole selection that leads to the IDs, with a plan of its own.
 func (p *plan) addVia(c *condition) error {
-	t := p.addTerm(nil)
-	t.isVia = true
+	t := p.addTerm(c)
 	from := newPlan(c.via.sorted(sortOrder{}), p.r, p.call, c.via.table.newValue())
 	defer from.close()
 	if err := from.prepare(Query{AnyType: p.anyType}); err != nil {
 		return err
 	}
-	id := []byte(c.prefixes[0])
+	id, source := []byte(c.prefixes[0]), keyed(c.via.from)
 	from.held, from.skip = p.held, maxSkip
 	from.skipped = func(rest []byte) error {
-		rest, _, _ = bytes.Cut(rest, []byte(" "))
+		if end := bytes.IndexByte(rest, ' '); end >= 0 { // the ID of an entry follows
+			rest = rest[:end]
+		}
 		if id = append(id[:len(c.prefixes[0])], rest...); len(id) <= MaxKeySize {
 			p.addID(t, id, 0)
 		}
-		return p.checkMemory(c.via.from)
+		return p.checkMemory(source)
 	}
 	return from.run()
 }
@@ -163,11 +160,11 @@ func (p *plan) readTerms(size int) error {
 			least = t
 		}
 	}
-	if least == nil || least.isVia && slices.ContainsFunc(p.terms,
+	if least == nil || least.via != nil && slices.ContainsFunc(p.terms,
 		func(t *term) bool { return !t.hasEnded() && t.read < least.ids.Len() }) {
 		return nil // a Via has not had to take turns
 	}
-	p.found, p.sawEnd, p.exists = p.newSet(least.ids), true, !least.isVia
+	p.found, p.sawEnd, p.exists = p.newSet(least.ids), true, least.via == nil
 	p.unread = slices.DeleteFunc(slices.Clone(p.terms), func(t *term) bool { return t == least })
 	p.intersect()
 	return nil
@@ -230,16 +227,21 @@ func (p *plan) intersect() {
 			return false
 		}
 		p.found.keep(t.ids)
-		p.exists = p.exists || !t.isVia
+		p.exists = p.exists || t.via == nil
 		p.held -= t.held
 		return true
+	})
+	p.open = slices.DeleteFunc(slices.Clone(p.conditions), func(c *condition) bool {
+		hasAllTerms := !c.onlyTest && (c.words == nil || len(c.words.whole) <= wordTerms)
+		return c.index == nil ||
+			hasAllTerms && !slices.ContainsFunc(p.unread, func(t *term) bool { return t.condition == c })
 	})
 }
 
 // isSure reports whether a candidate is known to meet all conditions.
 func (p *plan) isSure(i int) bool {
 	flags := p.found.flags[i]
-	return flags&tested != 0 || flags&doubtful == 0 && p.listed && p.exists && len(p.unread) == 0
+	return flags&tested != 0 || flags&doubtful == 0 && p.exists && len(p.open) == 0
 }
 
 // countCandidates sets the total of a plan without filters. It tests the candidates that are not
@@ -280,9 +282,12 @@ func (p *plan) countCandidates() error {
 func (p *plan) test(batch []int) (fromDisk int, isLocal bool, _ error) {
 	return p.fetch(len(batch), func(i int) []byte { return p.found.ids.At(batch[i]) },
 		func(i int, rec *fetched) (_ bool, err error) {
-			isListed := rec != nil
+			isListed, conditions := rec != nil, p.open
+			if p.found.flags[batch[i]]&doubtful != 0 {
+				conditions = p.conditions
+			}
 			if isListed {
-				isListed, err = p.isListed(rec)
+				isListed, err = p.isListed(rec, conditions)
 			}
 			if p.found.flags[batch[i]] |= tested; !isListed {
 				p.found.remove(batch[i])

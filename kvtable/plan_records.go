@@ -105,10 +105,12 @@ func (p *plan) decode(rec *fetched) error {
 	}
 	rec.own() // the value may keep a part of the bytes
 	p.reads.Decoded++
-	err := p.table.decodeInto(p.value,
+	if rec.decoded = p.table.convert(p.value, rec.raw.Version, rec.raw.Data) == nil; rec.decoded {
+		return nil
+	}
+	// Only the error needs a copy of the ID.
+	return p.table.decodeInto(p.value,
 		&record{ID: string(rec.id), Version: rec.raw.Version, Data: rec.raw.Data})
-	rec.decoded = err == nil
-	return err
 }
 
 // own copies the encoded value. The listings stay where they are.

@@ -141,6 +141,9 @@ func TestWhatAScreenReads(t *testing.T) {
 		if want := (kv.TableRead{Table: "contacts", Index: "status", Entries: 300}); reads[0] != want {
 			t.Errorf("got %+v, want %+v first", reads, want)
 		}
+		if must(t, second(d.byName.Get(r, K(red, "n00007")))); reads[0].Index != "name" {
+			t.Errorf("Get has read %+v, want its index first", reads)
+		}
 	})
 }
 

@@ -128,7 +128,7 @@ func (w *planWalk) findMarked() error {
 		func(i int, rec *fetched) (bool, error) {
 			if rec == nil {
 				return true, nil
-			} else if isListed, err := w.isListed(rec); !isListed {
+			} else if isListed, err := w.isListed(rec, w.conditions); !isListed {
 				return true, err
 			}
 			ranks, err := w.ranksOf(rec)

@@ -97,7 +97,7 @@ func (w *wordTest) order(l tableformat.Layout) (orderKind, span) {
 func (p *plan) addWordTerms(c *condition) {
 	w, l := c.words, p.table.keys
 	add := func(prefix string) *term {
-		t := p.addTerm(c.index, span{prefix: prefix}, span{prefix: l.Place(w.longTexts(), "")})
+		t := p.addTerm(c, span{prefix: prefix}, span{prefix: l.Place(w.longTexts(), "")})
 		t.long = t.ranges[1]
 		return t
 	}
@@ -107,7 +107,6 @@ func (p *plan) addWordTerms(c *condition) {
 	if w.beginning != "" {
 		add(l.Stored(w.beginning)).admits = w.admitsEntry
 	}
-	p.listed = p.listed && len(w.whole) <= wordTerms
 }
 
 // admitsEntry refuses an entry under the beginning that belongs to a longer scope, or to a word

@@ -48,8 +48,8 @@ func (s Service) api() *http.ServeMux {
 		}
 		return "queued", s.Publish(r.Context(), r.PathValue("tenant"), e)
 	})
-	handle("GET /tenants/{tenant}/endpoints", list(s, endpointsByName, endpointsByStatus))
-	handle("GET /tenants/{tenant}/deliveries", list(s, deliveriesByStatus, deliveriesByStatus))
+	handle("GET /tenants/{tenant}/endpoints", s.listEndpoints)
+	handle("GET /tenants/{tenant}/deliveries", s.deliveryScreen)
 	handle("GET /tenants/{tenant}/usage", func(r *http.Request) (any, error) {
 		return s.Usage(r.Context(), r.PathValue("tenant"))
 	})
@@ -69,18 +69,16 @@ func paged(r *http.Request, prefix key) kvtable.Query {
 	return kvtable.Query{Prefix: prefix, Limit: min(limit, 1000), After: r.FormValue("after")}
 }
 
-// list serves a tenant's records: all of them, or those with the status that a parameter names.
-func list[T any](s Service, all, byStatus *kvtable.Index[T]) request {
-	return func(r *http.Request) (any, error) {
-		reader := s.n.Reader(r.Context())
-		t, err := tenantsByName.Get(reader, k(r.PathValue("tenant")))
-		if err != nil {
-			return nil, err
-		} else if status := r.FormValue("status"); status != "" {
-			return byStatus.List(reader, paged(r, k(t.ID, status)))
-		}
-		return all.List(reader, paged(r, k(t.ID)))
+// listEndpoints serves all endpoints of a tenant, or those with the status that a parameter names.
+func (s Service) listEndpoints(r *http.Request) (any, error) {
+	reader := s.n.Reader(r.Context())
+	t, err := tenantsByName.Get(reader, k(r.PathValue("tenant")))
+	if err != nil {
+		return nil, err
+	} else if status := r.FormValue("status"); status != "" {
+		return endpointsByStatus.List(reader, paged(r, k(t.ID, status)))
 	}
+	return endpointsByName.List(reader, paged(r, k(t.ID)))
 }
 
 func (s Service) deadLetters(r *http.Request) (any, error) {

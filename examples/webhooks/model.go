@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"time"
 
@@ -88,6 +89,11 @@ var (
 	deliveriesByAge    = deliveries.Index("age", func(d Delivery) key { return k(d.Made) })
 	deliveriesByStatus = deliveries.Index("status", func(d Delivery) key {
 		return k(d.Tenant, d.Status, d.Made)
+	})
+	deliveriesByTime = deliveries.Index("time", func(d Delivery) key { return k(d.Tenant, d.Made) })
+	// A search takes only so many words, and a tenant can make an error as long as it likes.
+	deliveryWords = kvtable.NewSearch("words", deliveries, func(d Delivery) (key, string) {
+		return k(d.Tenant), fmt.Sprintf("%.200s %.500s", d.Event, d.Error)
 	})
 )
 

@@ -181,6 +181,42 @@ func TestDeadLettersTheFeedAndTheCleanUp(t *testing.T) {
 	})
 }
 
+func TestTheScreenOfDeliveries(t *testing.T) {
+	run3(t, func(c *trial) {
+		c.call(0, "PUT /tenants/other", "", 200)
+		for _, tenant := range []string{"acme", "other"} {
+			c.call(0, "PUT /tenants/"+tenant+"/endpoints/up", `{"Name":"a","URL":"http://up"}`, 200)
+			c.call(0, "PUT /tenants/"+tenant+"/endpoints/off", `{"Name":"b","URL":"http://down"}`, 200)
+			for _, event := range []string{"order-2", "refund-1", "order-1"} {
+				c.call(0, "PUT /tenants/"+tenant+"/events/"+event, `{}`, 200)
+				time.Sleep(time.Second)
+			}
+		}
+		for c.count(0, "deliveries?status=delivered")+c.count(0, "deliveries?status=dead") < 6 {
+			time.Sleep(10 * time.Second)
+		}
+		for form, want := range map[string]string{
+			"limit=2&page=1":                       "6: refund-1/off refund-1/up",
+			"words=ord&status=delivered&desc=1":    "2: order-1/up order-2/up",
+			"words=is+DOWN+order&limit=1":          "2: order-2/off",
+			"endpoint=up&sort=status":              "3: order-2/up refund-1/up order-1/up",
+			"words=refund&sort=tries&desc=1":       "2: refund-1/off refund-1/up",
+			"words=refund&status=cancelled&page=9": "0:",
+		} {
+			var screen Screen
+			_ = json.Unmarshal([]byte(c.call(1, "GET /tenants/acme/deliveries?"+form, "", 200)), &screen)
+			got := fmt.Sprint(screen.Total, ":")
+			for _, d := range screen.Items {
+				got += " " + d.Event + "/" + d.Endpoint
+			}
+			if got != want {
+				c.Errorf("%s shows %q, want %q", form, got, want)
+			}
+		}
+		c.call(1, "GET /tenants/acme/deliveries?sort=colour", "", 400)
+	})
+}
+
 func TestEndpointsOfTheFirstVersion(t *testing.T) {
 	run3(t, func(c *trial) {
 		type first struct {
