@@ -109,17 +109,18 @@ func TestCancelLaneKeepsTheRecordsOfLargeJobs(t *testing.T) {
 	testsize.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[string]("q", Options{KeepDone: time.Hour})
-		for i := range 8 {
+		const jobs = 10 // more than one step takes
+		for i := range jobs {
 			put(t, n, q, fmt.Sprint(i, strings.Repeat("x", MaxJobSize-10)), Lane("acme"))
 		}
-		cancelsLane(t, n, q, "acme", 8)
+		cancelsLane(t, n, q, "acme", jobs)
 		kept := 0
 		for _, err := range q.List(n.Reader(t.Context()), Filter{State: Cancelled}) {
 			must(t, err)
 			kept++
 		}
-		if kept != 8 {
-			t.Errorf("got %d records, want 8", kept)
+		if kept != jobs {
+			t.Errorf("got %d records, want %d", kept, jobs)
 		}
 	})
 }

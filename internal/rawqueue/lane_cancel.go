@@ -13,8 +13,8 @@ const (
 	// cancelStep is how many jobs one transaction cancels. So many of the largest jobs fit into
 	// the answer to one request.
 	cancelStep = 50
-	// cancelBytes ends a step that has written this much, for the records of large jobs.
-	cancelBytes = 2 << 20
+	// cancelBytes ends a step whose jobs are this large, because their records repeat them.
+	cancelBytes = 8 << 20
 )
 
 // CancelLane stops the series of a lane, and cancels all its jobs that have not finished. It
@@ -122,13 +122,11 @@ func (c *laneCancel) cancelAt(tx *kv.Tx, qkeys []string) (passed, count int, _ e
 	if _, err := tx.GetMany(c.q.keys(qkeys)); err != nil { // tx keeps them
 		return 0, 0, err
 	}
-	for room := tx.Room().WriteBytes; passed < len(qkeys); passed++ {
-		if passed > 0 && room-tx.Room().WriteBytes > cancelBytes {
-			break
-		}
+	for size := 0; passed < len(qkeys) && size < cancelBytes; passed++ {
 		j, err := c.q.read(tx, qkeys[passed])
 		if err == nil && j.State() != 0 {
 			count++
+			size += len(j.Data)
 			err = c.q.cancel(tx, j, c.keep)
 		}
 		if err != nil {
