@@ -16,6 +16,9 @@ import (
 // ends a word.
 var unicode15 = rangetable.Assigned("15.0.0")
 
+// ahomMedialRa is a nonspacing mark in Unicode 15, and no longer in 17.
+const ahomMedialRa = '\U0001171e'
+
 // wordLength is how many characters of a word count.
 const wordLength = 40
 
@@ -40,6 +43,8 @@ func folded(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if !unicode.Is(unicode15, r) {
 			return ' '
+		} else if r == ahomMedialRa {
+			return -1
 		}
 		return r
 	}, text)
