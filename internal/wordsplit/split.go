@@ -20,15 +20,15 @@ func Words(text string) []string {
 	if IsASCII(text) {
 		return asciiWords(text)
 	}
-	s := splitter{table: theTable()}
+	var s splitter
 	for _, r := range text {
-		c := s.classOf(r)
+		c := classOf(r)
 		if c.kind != replaced {
 			s.add(r, c)
 			continue
 		}
-		for _, r := range c.replacement {
-			s.add(r, s.classOf(r))
+		for _, r := range c.text {
+			s.add(r, classOf(r))
 		}
 	}
 	s.endWord()
@@ -55,7 +55,6 @@ func asciiWords(text string) []string {
 }
 
 type splitter struct {
-	*table
 	words []string
 	// These belong to the word that has begun.
 	pending []character
@@ -75,11 +74,11 @@ func (s *splitter) add(r rune, c *class) {
 		s.endWord()
 		return
 	case mark:
-		if s.first == nil || s.first.dropsMarks {
+		if s.first == nil || s.first.kind == bare {
 			return
 		}
-	case letter:
-		if s.first == nil || s.first.script != c.script {
+	case letter, bare:
+		if s.first == nil || s.first.text != c.text {
 			s.endWord()
 			s.first = c
 		}
@@ -94,9 +93,9 @@ func (s *splitter) endWord() {
 		return
 	}
 	word := s.pending
-	if !s.first.dropsMarks {
+	if s.first.kind != bare {
 		sortMarks(word)
-		word = s.compose(word)
+		word = compose(word)
 	}
 	text := make([]byte, 0, utf8.UTFMax*maxLength)
 	for _, c := range word[:min(len(word), maxLength)] {
@@ -122,12 +121,12 @@ func sortMarks(word []character) {
 
 // compose is Unicode's canonical composition. Without it, a word would begin those that only add a
 // mark to its last letter. It overwrites the word.
-func (t *table) compose(word []character) []character {
+func compose(word []character) []character {
 	composed, base := word[:1], 0
 	for _, c := range word[1:] {
 		last := len(composed) - 1
 		if last == base || composed[last].order < c.order {
-			if both := t.composite(composed[base].rune, c.rune); both != 0 {
+			if both := composite(composed[base].rune, c.rune); both != 0 {
 				composed[base].rune = both
 				continue
 			}
@@ -138,24 +137,4 @@ func (t *table) compose(word []character) []character {
 		composed = append(composed, c)
 	}
 	return composed
-}
-
-// Hangul syllables are numbered by their leading consonant, their vowel and their trailing
-// consonant. The trail with the number 0 is none.
-const (
-	firstSyllable, firstLead, firstVowel, firstTrail = 0xAC00, 0x1100, 0x1161, 0x11A7
-	leads, vowels, trails                            = 19, 21, 28
-)
-
-// composite returns the character that stands for two, or 0.
-func (t *table) composite(a, b rune) rune {
-	lead, vowel, syllable, trail := a-firstLead, b-firstVowel, a-firstSyllable, b-firstTrail
-	switch {
-	case 0 <= lead && lead < leads && 0 <= vowel && vowel < vowels:
-		return firstSyllable + (lead*vowels+vowel)*trails
-	case 0 <= syllable && syllable < leads*vowels*trails && syllable%trails == 0 &&
-		0 < trail && trail < trails:
-		return a + trail
-	}
-	return t.composites[[2]rune{a, b}]
 }

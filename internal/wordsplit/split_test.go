@@ -51,7 +51,8 @@ func TestWords(t *testing.T) {
 // If this fails, take the change back. Stores have the words of these rules as their keys.
 func TestTheWordsNeverChange(t *testing.T) {
 	testsize.Slow(t)
-	if got := fmt.Sprintf("%x", sha256.Sum256([]byte(tableText))); got != goldenTable {
+	table := sha256.Sum256(fmt.Append(nil, classes, compositions))
+	if got := fmt.Sprintf("%x", table); got != goldenTable {
 		t.Errorf("the table has the hash %s", got)
 	}
 	hash := sha256.New()
@@ -66,15 +67,15 @@ func TestTheWordsNeverChange(t *testing.T) {
 }
 
 const (
-	goldenTable = "2070dafe697c257a661dbf2b8a979e236ce6a46a3ee5352bab69b4ef93dc9190"
+	goldenTable = "552c4766a2888cff6185a6866d15a2adf258c42f6fb14fce01224be780136556"
 	goldenWords = "e3165b791bacd2620f71905053ec681361cef9b25918b73dfe9667f9ecc8a1e6"
 )
 
 // samples returns the characters of the table, but only the first 40 of each range.
 func samples() (all []rune) {
-	firsts := append(slices.Clone(theTable().firsts), utf8.MaxRune+1)
-	for i, first := range firsts[:len(firsts)-1] {
-		for r := first; r < min(firsts[i+1], first+40); r++ {
+	for i := range classes {
+		last := min(classes[i].first+39, utf8.MaxRune)
+		for r := classes[i].first; r <= last && classOf(r) == &classes[i]; r++ {
 			all = append(all, r)
 		}
 	}
@@ -85,7 +86,7 @@ func samples() (all []rune) {
 func TestEquivalentTextsHaveTheSameWords(t *testing.T) {
 	testsize.Slow(t)
 	for _, r := range samples() {
-		if theTable().classOf(r).script == "Unknown" {
+		if classOf(r).text == "Unknown" {
 			continue
 		}
 		text := "ক" + string(r)
