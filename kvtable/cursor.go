@@ -15,8 +15,8 @@ import (
 )
 
 // A cursor is the rank of the last record of a page, in base64. Pages of v0.7 may end at a record
-// that a filter has refused. Their cursors are then encrypted, and may have a number of records that
-// are yet to be skipped. Those are still read, because hosts of v0.7 may serve the same clients.
+// that a filter has refused. Their cursors are then encrypted, and may say how many records are
+// yet to be skipped. They are still read, because hosts of v0.7 may serve the same clients.
 
 var errCursor = fmt.Errorf("%w: Query.After is not the Next of a page", kv.ErrInvalid)
 

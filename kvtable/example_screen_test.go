@@ -29,8 +29,10 @@ var (
 	byName = people.Index("name", func(p Person) kvtable.Key {
 		return kvtable.K(p.Org, strings.ToLower(p.Name))
 	})
-	byStatus = people.Index("status", func(p Person) kvtable.Key { return kvtable.K(p.Org, p.Status) })
-	names    = kvtable.NewSearch("names", people, func(p Person) (kvtable.Key, string) {
+	byStatus = people.Index("status", func(p Person) kvtable.Key {
+		return kvtable.K(p.Org, p.Status)
+	})
+	names = kvtable.NewSearch("names", people, func(p Person) (kvtable.Key, string) {
 		return kvtable.K(p.Org), p.Name
 	})
 	members = kvtable.New("members", func(m Member) kvtable.Key {

@@ -111,10 +111,6 @@ func (c *condition) includes(prefixes ...string) bool {
 		!slices.ContainsFunc(prefixes, func(prefix string) bool { return !c.prefixes.has(prefix) })
 }
 
-func (p *plan) hasVia() bool {
-	return slices.ContainsFunc(p.conditions, func(c *condition) bool { return c.via != nil })
-}
-
 // admitsID tests the conditions that need only an ID. That comes before any record is read, so a
 // query that names its tenant's IDs reads none of another's.
 func (p *plan) admitsID(id []byte) bool {

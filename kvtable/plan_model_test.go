@@ -55,7 +55,8 @@ type directory struct {
 
 func newDirectory(partitioned bool) *directory {
 	opts := Options[contact]{Partitioned: partitioned}
-	d := &directory{contacts: New("contacts", contact.id, opts), old: New("contacts", contact.id, opts),
+	d := &directory{contacts: New("contacts", contact.id, opts),
+		old:     New("contacts", contact.id, opts),
 		members: New("members", listMember.id, Options[listMember]{Partitioned: partitioned})}
 	d.byName = d.contacts.Index("name", func(c contact) Key { return K(c.Org, c.Name) })
 	d.byStatus = d.contacts.Index("status", func(c contact) Key { return K(c.Org, c.Status, c.Name) })
@@ -67,7 +68,8 @@ func newDirectory(partitioned bool) *directory {
 		return keys
 	})
 	d.byTag.core.whole.repeats = true
-	d.words = NewSearch("words", d.contacts, func(c contact) (Key, string) { return K(c.Org), c.Text })
+	d.words = NewSearch("words", d.contacts,
+		func(c contact) (Key, string) { return K(c.Org), c.Text })
 	d.byList = d.members.Index("list", listMember.id)
 	return d
 }
@@ -77,7 +79,7 @@ func (d *directory) prepare(t testing.TB, n *kv.Node) *directory {
 	return d
 }
 
-// The screens are those of ownOrg. The others have names that begin with its name, or it with theirs.
+// The screens are those of ownOrg. The names of the other tenants are easy to mix up with it.
 const (
 	ownOrg       = "a}b"
 	mostContacts = 640
@@ -108,8 +110,8 @@ func randomContact(r *rand.Rand, org string, no int) contact {
 	return c
 }
 
-// criterion is a selection, and the same in plain Go. It returns a text to sort by for each time that
-// a record of ownOrg comes.
+// criterion is a selection, and the same in plain Go. It returns a text to sort by for each time
+// that a record of ownOrg comes.
 type criterion struct {
 	Selection[contact]
 	title  string
@@ -356,7 +358,8 @@ func (s showing) compare(random *rand.Rand, pages int) error {
 			return err
 		}
 		got, q.After = append(got, page.Items...), page.Next
-		if page.Items == nil || len(page.Items) > q.Limit || q.After != "" && len(page.Items) < q.Limit ||
+		if page.Items == nil || len(page.Items) > q.Limit ||
+			q.After != "" && len(page.Items) < q.Limit ||
 			!s.moves && (q.After == "") != (len(got) >= len(want)) {
 			s.Fatalf("%s, %+v has a page of %d, with %d of %d so far",
 				s.title, q, len(page.Items), len(got), len(want))
@@ -461,10 +464,12 @@ func (m *screenModel) fill() {
 		c := randomContact(m.Rand, oneOf(m.Rand, allOrgs), no)
 		m.all[c.id()], contacts = c, append(contacts, c)
 		if list := m.IntN(40); list < 30 { // some have no contact; the lists differ in size
-			m.lists = append(m.lists, listMember{oneOf(m.Rand, allOrgs), min(list/3, 2), no, m.IntN(2) == 0})
+			m.lists = append(m.lists,
+				listMember{oneOf(m.Rand, allOrgs), min(list/3, 2), no, m.IntN(2) == 0})
 		}
 	}
-	must(m, errors.Join(put(m, m.n, m.contacts, contacts...), put(m, m.n, m.directory.members, m.lists...)))
+	must(m, put(m, m.n, m.contacts, contacts...))
+	must(m, put(m, m.n, m.directory.members, m.lists...))
 }
 
 // besideWriter runs f while a goroutine changes the restless records.

@@ -243,7 +243,7 @@ func (p *plan) walkRecords(s span) error {
 }
 
 // countRecords skips the records in one range of IDs, which are counted where they are stored.
-func (p *plan) countRecords(s span) error {
+func (p *plan) countRecords(s span) (err error) {
 	if s.isEmpty() {
 		return nil
 	}
@@ -251,7 +251,14 @@ func (p *plan) countRecords(s span) error {
 	if p.skip < maxSkip {
 		of.Limit = p.skip
 	}
-	count, err := bulkread.Count(p.r, *of)
+	count := 0
+	if _, inTx := p.r.(transaction); inTx { // it has to see each key, and a scan holds none of them
+		for _, err = range s.scan(p.r, p.table.keys.Records(), kv.KeysOnly(), kv.Limit(of.Limit)) {
+			count++
+		}
+	} else {
+		count, err = bulkread.Count(p.r, *of)
+	}
 	p.skip -= count
 	p.reads.Entries += count
 	return err

@@ -36,24 +36,26 @@ func (d *directory) fillRed(t testing.TB, n *kv.Node, count int) *directory {
 	return d
 }
 
-func (d *directory) byNames() Selection[contact] { return d.contacts.In(red).OrderBy(d.byName, red) }
+func (d *directory) byNames() Selection[contact] {
+	return d.contacts.In(red).OrderBy(d.byName, red)
+}
 
 func (d *directory) with(status string) Selection[contact] { return d.byStatus.In(K(red, status)) }
 
 func TestChainsThatAreRefused(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		d, r := newDirectory(true).prepare(t, n).fillRed(t, n, 3), n.Reader(t.Context())
-		all, none, any := d.contacts.In(red), K((*int)(nil)), func(contact) bool { return true }
+		all, none, always := d.contacts.In(red), K((*int)(nil)), func(contact) bool { return true }
 		list := d.byList.In(K(red, 1))
 		for what, sel := range map[string]Selection[contact]{
-			"And of all records":       all.And(d.contacts.Where(any)),
-			"And of a whole index":     all.And(d.byName.Where(any)),
+			"And of all records":       all.And(d.contacts.Where(always)),
+			"And of a whole index":     all.And(d.byName.Where(always)),
 			"And of nothing":           all.And(Selection[contact]{}),
 			"And of another table":     all.And(d.old.In(red)),
 			"And of a refused chain":   all.And(all.OrderBy(nil, red)),
 			"And with a nil pointer":   all.And(d.byStatus.In(none)),
 			"And with a wrong type":    all.And(d.byStatus.In(K(red, 7))),
-			"Via without In":           Via(d.byName.Where(any), d.contacts, red),
+			"Via without In":           Via(d.byName.Where(always), d.contacts, red),
 			"Via of a search":          Via(d.words.Match(red, "a"), d.contacts, red),
 			"Via with a nil pointer":   Via(list, d.contacts, none),
 			"Via with a wrong type":    Via(list, d.contacts, K(7)),
@@ -79,7 +81,7 @@ func TestChainsThatAreRefused(t *testing.T) {
 			is(t, second(Via(list, d.contacts, red).And(all).List(r, q)), kv.ErrInvalid)
 		}
 		is(t, second(all.OrderBy(d.byName, K(7)).List(r, Query{})), kv.ErrInvalid)
-		narrowedLater := d.byName.Where(any).And(d.with("off"))
+		narrowedLater := d.byName.Where(always).And(d.with("off"))
 		if count, err := all.And(narrowedLater).Count(r, Query{}); count != 1 {
 			t.Errorf("a chain that And has narrowed got %d, %v; want 1", count, err)
 		}
@@ -263,7 +265,8 @@ func TestScreenPassesOverRecordsThatHaveExpired(t *testing.T) {
 		users := New("users", userID, Options[user]{Expires: func(u user) time.Time {
 			return began.Add(map[bool]time.Duration{true: time.Minute, false: time.Hour}[u.Email != ""])
 		}})
-		byAge, byTag, byEmail := users.Index("age", age), users.Multi("tags", tags), users.Index("email", email)
+		byAge, byEmail := users.Index("age", age), users.Index("email", email)
+		byTag := users.Multi("tags", tags)
 		must(t, users.Prepare(t.Context(), n))
 		x := []string{"x"}
 		must(t, put(t, n, users, user{"a", "soon", 1, x}, user{"b", "soon", 1, x}, user{"c", "", 1, x}))
@@ -321,14 +324,16 @@ func TestScreenTakesAFewRoundTrips(t *testing.T) {
 		n := c.Node(1 - c.Primary())
 		d := newDirectory(true).prepare(t, n).fillRed(t, n, 2200)
 		c.Network.Delay(cluster.NodeID(kvtest.ID(0)), cluster.NodeID(kvtest.ID(1)), oneWay)
-		// With an option, a Reader leaves the copy alone, as on a worker.
-		for r, most := range map[kv.Reader]time.Duration{
-			n.Reader(t.Context()): 1, n.Reader(t.Context(), kv.Linearizable()): 8} {
-			began := time.Now()
-			_, total, err := d.byNames().And(d.with("on")).ListWithTotal(r, Query{Skip: 40, Limit: 20})
-			if trips := time.Since(began) / (2 * oneWay); total != 1980 || trips > most {
-				t.Errorf("got %d, %v after %d round trips, want at most %d", total, err, trips, most)
-			}
+		sel, q := d.byNames().And(d.with("on")), Query{Skip: 40, Limit: 20}
+		began := time.Now()
+		page, err := sel.List(n.Reader(t.Context()), q)
+		if trips := time.Since(began) / (2 * oneWay); len(page.Items) != 20 || trips != 1 {
+			t.Errorf("a page got %v after %d round trips, want one", err, trips)
+		}
+		began = time.Now() // a total leaves the copy alone, and so costs what it does on a worker
+		_, total, err := sel.ListWithTotal(n.Reader(t.Context()), q)
+		if trips := time.Since(began) / (2 * oneWay); total != 1980 || trips > 8 {
+			t.Errorf("got %d, %v after %d round trips, want at most eight", total, err, trips)
 		}
 	})
 }
@@ -338,8 +343,10 @@ func FuzzCursor(f *testing.F) {
 	must(f, err)
 	defer n.Close()
 	d := newDirectory(true).prepare(f, n).fillRed(f, n, 12)
-	must(f, put(f, n, d.contacts, contact{Org: "blue", Text: "rare"}, contact{Org: "reds", Text: "rare"}))
-	for _, rank := range []string{" ", " red#!a1#", "{blue#}", "\x00", "\xff", "{reds#}# reds#", "e# \x00{"} {
+	must(f, put(f, n, d.contacts, contact{Org: "blue", Text: "rare"},
+		contact{Org: "reds", Text: "rare"}))
+	for _, rank := range []string{" ", " red#!a1#", "{blue#}", "\x00", "\xff",
+		"{reds#}# reds#", "e# \x00{"} {
 		f.Add(rank, false)
 		f.Add(rank, true)
 	}

@@ -58,6 +58,7 @@ func (p *plan) walk() (ended bool, _ error) {
 	return false, nil
 }
 
+// planWalk is the state of a walk.
 type planWalk struct {
 	*plan
 	keys      *placeReader
@@ -69,6 +70,7 @@ type planWalk struct {
 	checksAll bool     // the keys may include entries that are gone
 }
 
+// isWorthIt reports whether walking on is likely to cost less than sorting the candidates.
 func (w *planWalk) isWorthIt() bool {
 	if w.found == nil {
 		return true
@@ -218,7 +220,8 @@ func (w *planWalk) flush() error {
 	return err
 }
 
-// idAt returns the ID in a key of an index, or of the table for nil. The next call may overwrite it.
+// idAt returns the ID in a key of an index, or of the table for nil.
+// The next call may overwrite it.
 func (p *plan) idAt(x *openIndex, place []byte) []byte {
 	if x == nil {
 		return p.untagged(place)

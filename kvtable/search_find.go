@@ -73,7 +73,9 @@ func (p *plan) addWords(c *condition, sel *selection) error {
 		}
 	}
 	slices.Sort(w.used)
-	slices.SortFunc(w.whole, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
+	slices.SortFunc(w.whole, func(a, b string) int {
+		return cmp.Or(len(b)-len(a), cmp.Compare(a, b))
+	})
 	if w.isWhole[wordKey(w.beginning, "")] {
 		w.beginning = ""
 	}

@@ -130,6 +130,11 @@ func (sel *selection) and(other *selection) *selection {
 
 func (sel *selection) isNarrowed() bool { return sel.merges || sel.from == nil }
 
+func (sel *selection) hasVia() bool {
+	return sel.via != nil ||
+		slices.ContainsFunc(sel.others, func(other *selection) bool { return other.via != nil })
+}
+
 // Where selects the records for which keep returns true, as Selection.Where does.
 func (t *Table[T]) Where(keep func(T) bool) Selection[T] {
 	return Selection[T]{&t.core.whole}.Where(keep)
@@ -179,7 +184,7 @@ func (sel *selection) orderBy(x *index, prefix Key) *selection {
 
 // SortBy is OrderBy with a function in place of an index. Each page reads and decodes all selected
 // records. A record has no key if the function returns the zero Key, or one with a nil pointer.
-// Only the first MaxKeySize bytes of a key count. The function must depend on nothing but the value.
+// Only the first MaxKeySize bytes of a key count. The function must depend only on the value.
 func (sel Selection[T]) SortBy(key func(T) Key) Selection[T] {
 	if key == nil {
 		return Selection[T]{sel.core.refuse("the function of SortBy is nil")}

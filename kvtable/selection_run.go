@@ -21,7 +21,11 @@ func (sel *selection) list(r kv.Reader, q *Query, into any, total *int) (next st
 		next, counted, err = sel.readPage(r, call, query, items, total != nil && !countsApart)
 		return next, err
 	}
-	if sel == &sel.table.whole && q.Limit < scanPage && q.Skip == 0 { // it takes one request anyway
+	// The primary repeats all reads of a copy, and any write among them makes them void. That pays
+	// for a page, but not for whole ranges.
+	readsAll := total != nil && !countsApart || sel.order.key != nil || sel.hasVia()
+	isOneRequest := sel == &sel.table.whole && q.Limit < scanPage && q.Skip == 0
+	if readsAll || isOneRequest {
 		next, err = read(r)
 	} else {
 		next, err = inOneRequest(r, read)

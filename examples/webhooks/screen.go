@@ -15,7 +15,10 @@ type Screen struct {
 }
 
 // orders has the indexes by which a client may sort. OrderBy refuses the nil of any other name.
-var orders = map[string]*kvtable.Index[Delivery]{"made": deliveriesByTime, "status": deliveriesByStatus}
+var orders = map[string]*kvtable.Index[Delivery]{
+	"made":   deliveriesByTime,
+	"status": deliveriesByStatus,
+}
 
 // deliveryScreen lists a tenant's deliveries. Each filter is optional, and all of it is one query.
 func (s Service) deliveryScreen(r *http.Request) (any, error) {
