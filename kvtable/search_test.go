@@ -207,6 +207,10 @@ func TestLastWordBeginsAnotherWord(t *testing.T) {
 		d.finds(search, "Johnson, John", 4)
 		d.finds(search, "John", 4, 3)
 		d.finds(search, "bora bora", 5)
+		invoices := search.Match(K("red"), "INV-2027-20")
+		if count, err := invoices.Count(n.Reader(t.Context()), Query{}); count != 2 {
+			t.Errorf("the entries alone give the count %d, %v; want 2", count, err)
+		}
 	})
 }
 
