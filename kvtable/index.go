@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -19,11 +20,16 @@ func (x *Index[T]) Get(r kv.Reader, key Key) (T, error) {
 	return v, err
 }
 
-func (x *index) get(r kv.Reader, key Key, v any) error {
+func (x *index) get(r kv.Reader, key Key, v any) (err error) {
+	r, call := bulkread.Begin(r)
+	defer func() { call.End(err) }()
 	rec, err := inOneRequest(r, func(r kv.Reader) (*record, error) { return x.find(r, key) })
+	found := 0
 	if err == nil {
-		err = x.table.decodeInto(v, rec)
+		found, err = 1, x.table.decodeInto(v, rec)
 	}
+	call.Add(kv.TableRead{Table: x.table.name, Index: x.name, Entries: found})
+	call.Add(kv.TableRead{Table: x.table.name, Records: found, Decoded: found})
 	if err == nil || errors.Is(err, kv.ErrNotFound) {
 		err = cmp.Or(noteKey(x, key, err == nil), err)
 	}
@@ -64,7 +70,7 @@ func (x *index) holder(r kv.Reader, claim kv.Item, number int, key Key) (*record
 // large the table is. Without a Limit, a page ends after 100 records: follow Page.Next, or use All.
 // In a transaction it takes up to three of the 64 scans.
 func (x *Index[T]) List(r kv.Reader, q Query) (Page[T], error) {
-	return listOf[T](&x.core.whole, r, &q)
+	return listOf[T](&x.core.whole, r, &q, nil)
 }
 
 // All yields the records in the order of their keys. An error is the last thing that it yields.

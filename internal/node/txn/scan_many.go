@@ -16,6 +16,11 @@ const (
 	maxRanges     = rangesPerScan * MaxScans
 )
 
+var errScans = fmt.Errorf("%w: a transaction has at most %d scans; instead of a query for each "+
+	"prefix, ask for all with In, where %d count as one scan; instead of a Delete for each "+
+	"record, call DeleteMany; or, if it only reads, use Snapshot",
+	kverr.ErrTooLarge, MaxScans, rangesPerScan)
+
 // ScanMany reads several ranges at the same time, each up to its limit. A series of calls shares
 // series, which is 0 at first. In the later calls, each range goes on where an earlier one has
 // ended. A primary joins the two, so that costs no scan. As one scan does, the whole series shows
@@ -42,7 +47,8 @@ func (tx *Tx) ScanMany(
 type prefetched struct {
 	*scanning
 	read   pages
-	stored []request.Item
+	stored [][]request.Item // page by page
+	count  int              // of their items
 }
 
 func (tx *Tx) scanMany(
@@ -54,8 +60,7 @@ func (tx *Tx) scanMany(
 	}
 	if !continues && !peek && !tx.isSnapshot() {
 		if tx.ranges += len(prefixes); tx.ranges > maxRanges {
-			return nil, false, fmt.Errorf("%w: a transaction has at most %d scans, and %d "+
-				"prefixes count as one; use Snapshot", kverr.ErrTooLarge, MaxScans, rangesPerScan)
+			return nil, false, errScans
 		}
 	}
 	scans := make([]*prefetched, len(prefixes))
@@ -87,12 +92,17 @@ func (tx *Tx) scanMany(
 	}
 	found = make([][]request.Item, len(scans))
 	for i, s := range scans {
+		found[i] = make([]request.Item, 0, s.count)
 		s.yield = func(it request.Item) bool {
 			found[i] = append(found[i], it)
 			return true
 		}
 		if err := s.run(func(_ int, take func([]request.Item) bool) error {
-			take(s.stored)
+			for _, page := range s.stored {
+				if !take(page) {
+					break
+				}
+			}
 			return nil
 		}); err != nil {
 			return nil, s.away, err
@@ -107,7 +117,7 @@ func (s *prefetched) fetch() error {
 	}
 	// Each of the run's own deletions may hide a stored entry.
 	return s.read(s.q.Limit+len(s.own), func(items []request.Item) bool {
-		s.stored = append(s.stored, items...)
+		s.stored, s.count = append(s.stored, items), s.count+len(items)
 		return true
 	})
 }
