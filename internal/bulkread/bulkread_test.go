@@ -107,6 +107,60 @@ func TestRepeatedReadsFillTheCache(t *testing.T) {
 	}
 }
 
+func TestALargeCountLeavesASmallCacheAlone(t *testing.T) {
+	testsize.Slow(t)
+	var engine storage.Engine
+	o := kv.Options{Dir: t.TempDir(), CacheBytes: 64 << 10}
+	testcluster.Hooks(&o).Engine = func(e storage.Engine) storage.Engine {
+		engine = e
+		return e
+	}
+	n := open(t, o)
+	fill(t, n, "{t}a", 1000)
+	fill(t, n, "{t}b", 1000) // or the count of the slot would tell
+	for range 3 {
+		count, err := bulkread.Count(n.Reader(t.Context()), bulkread.Range{Prefix: []byte("{t}a")})
+		if used := engine.Stats().CacheBytes; err != nil || count != 1000 || used > 8<<10 {
+			t.Fatalf("the count is %d, %v, and the cache takes %d bytes", count, err, used)
+		}
+	}
+}
+
+// After a load, or on a host that has run for long, the cache is always full.
+func TestARepeatedScanEntersAFullCache(t *testing.T) {
+	testsize.Slow(t)
+	var cache storage.Cache
+	o := kv.Options{Dir: t.TempDir(), CacheBytes: 1 << 20}
+	testcluster.Hooks(&o).Engine = func(e storage.Engine) storage.Engine {
+		cache = e.(storage.Cache)
+		return e
+	}
+	n := open(t, o)
+	read := func(prefix string) {
+		rg := &bulkread.Range{Prefix: []byte(prefix), Limit: 1000}
+		must(t, bulkread.Keys(n.Reader(t.Context()), []*bulkread.Range{rg}, new(int)))
+	}
+	const ranges = 40
+	prefixOf := func(i int) string { return fmt.Sprintf("{t}%d/", i) }
+	for i := range ranges {
+		fill(t, n, prefixOf(i), 130)
+	}
+	other := "{t}" + strings.Repeat("x", 500)
+	read(other) // so the cache takes what is written there, until it is full
+	fill(t, n, other, 2500)
+	reads := 0
+	for i := range ranges {
+		q := storage.Query{Range: storage.PrefixRange([]byte(prefixOf(i))), Limit: 1000}
+		for ; !cache.AppendKeys(new(storage.List), q, 0, 0); reads++ {
+			read(prefixOf(i))
+		}
+	}
+	if reads > 16*ranges { // 8 for each are expected, and would be 32 at the rate of short reads
+		t.Errorf("%d ranges have entered the cache after %d reads", ranges, reads)
+	}
+	t.Log(reads)
+}
+
 // f runs without a lock of the store: a write, which needs the cache's, does not wait for it.
 func TestValuesLetTheCallerWrite(t *testing.T) {
 	testsize.Slow(t)

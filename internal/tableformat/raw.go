@@ -19,13 +19,26 @@ const beginOfListing = " $"
 // Split is DecodeInto without an allocation. It does not notice listings that are malformed.
 func (l Layout) Split(value []byte) (Raw, error) {
 	value, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
-	head, data, whole := bytes.Cut(value, []byte(endOfHead))
-	word, _, _ := bytes.Cut(head, []byte(" "))
+	head, data, whole := cutHead(value)
+	word := head
+	if end := bytes.IndexByte(head, ' '); end >= 0 {
+		word = head[:end]
+	}
 	version, err := strconv.Atoi(string(word))
 	if !known || !whole || err != nil {
 		return Raw{}, ErrFormat
 	}
 	return Raw{Version: version, Data: data, listings: head[len(word):]}, nil
+}
+
+// cutHead is bytes.Cut at endOfHead. It looks for the rarest of the three bytes.
+func cutHead(b []byte) (head, data []byte, found bool) {
+	for rest, more := b, true; more; {
+		if _, rest, more = cutListing(rest); more && len(rest) > 0 && rest[0] == ' ' {
+			return b[:len(b)-len(rest)-len(beginOfListing)], rest[1:], true
+		}
+	}
+	return b, nil, false
 }
 
 // RawListing is what a Raw has in one index.
@@ -37,9 +50,15 @@ type RawListing struct {
 
 // In returns what the record has in an index.
 func (r Raw) In(number int) RawListing {
+	var buf [20]byte
+	digits := strconv.AppendInt(buf[:0], int64(number), 10)
 	for rest, more := bytes.CutPrefix(r.listings, []byte(beginOfListing)); more; {
 		var listing []byte
-		listing, rest, more = cutListing(rest)
+		// Most are ruled out by their first digit. One that begins with none is for Atoi to judge.
+		if listing, rest, more = cutListing(rest); len(listing) > 0 && listing[0] != digits[0] &&
+			'1' <= listing[0] && listing[0] <= '9' {
+			continue
+		}
 		word, keys, _ := bytes.Cut(listing, []byte(" "))
 		word, marked := bytes.CutSuffix(word, []byte("m"))
 		word, _ = bytes.CutSuffix(word, []byte("u"))

@@ -1,6 +1,7 @@
 package read
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -90,11 +91,15 @@ func (srv *Server) CachedValues(
 		return false, 0
 	}
 	placed := make([]storage.Key, len(keys))
+	var tag []byte // most keys have that of the one before, and so its slot
+	var slot cluster.Slot
 	for i, key := range keys {
-		placed[i] = storage.Key{Slot: cluster.KeySlot(key), Key: key}
-		if !s.Slots.Has(placed[i].Slot) {
-			return false, 0
+		if tag == nil || !bytes.HasPrefix(key, tag) {
+			if tag, slot = storage.ThroughTag(key), cluster.KeySlot(key); !s.Slots.Has(slot) {
+				return false, 0
+			}
 		}
+		placed[i] = storage.Key{Slot: slot, Key: key}
 	}
 	seen, lacking := srv.cache.AppendValues(to, placed, srv.cfg.Earliest())
 	after, _ := srv.table.Intents()

@@ -13,9 +13,6 @@ var (
 	_ storage.Cache = (*Reopener)(nil)
 )
 
-// maxKept is the most entries that a count brings into the cache. They take about a quarter of it.
-const maxKept = 1 << 18
-
 func hasExpired(en *storage.Entry, now int64) bool {
 	return en.ExpiresAt != 0 && en.ExpiresAt <= now
 }
@@ -104,7 +101,7 @@ func (e *Engine) tallyTagged(slot cluster.Slot, q storage.TallyQuery) (storage.T
 	// The database counts the whole range, because it may know the number without a pass.
 	known := t.Count
 	t, passed, err := e.tallyStored(q)
-	if err == nil && passed > known && passed <= maxKept && stamp.AdmitsRepeated(q.From) {
+	if err == nil && passed > known && stamp.AdmitsCount(passed, q.From) {
 		e.keep(c, slot, rest, passed-known)
 	}
 	return t, err

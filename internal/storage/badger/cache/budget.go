@@ -14,6 +14,9 @@ const (
 	// A full cache admits one of so many reads. If reads range over far more than it holds, few
 	// entries are read again before they go, and keeping each would cost more than it saves.
 	admitEvery = 16
+	// It looks at more of the long reads, because it takes those only if they have come before. It
+	// is a divisor of admitEvery.
+	admitLongEvery = 4
 )
 
 // Budget limits the memory of several caches together. Whoever exceeds it evicts from the largest
@@ -49,8 +52,13 @@ func (b *Budget) leave(c *Entries) {
 	b.caches = slices.DeleteFunc(b.caches, func(x *Entries) bool { return x == c })
 }
 
-func (b *Budget) admits() bool {
-	return b.limit > 0 && (b.used.Load() < b.limit-b.limit/16 || rand.N(admitEvery) == 0)
+// admits decides whether a short read would be admitted now, and whether a long one would.
+func (b *Budget) admits() (short, long bool) {
+	if b.limit == 0 || b.used.Load() < b.limit-b.limit/16 {
+		return b.limit > 0, b.limit > 0
+	}
+	lot := rand.N(admitEvery)
+	return lot == 0, lot%admitLongEvery == 0
 }
 
 // enforce evicts until the caches fit. The caller holds no cache's lock.

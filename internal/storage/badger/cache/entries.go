@@ -1,7 +1,6 @@
 package cache
 
 import (
-	"hash/maphash"
 	"iter"
 	"sync"
 	"sync/atomic"
@@ -42,7 +41,7 @@ type Entries struct {
 
 // NewEntries returns a cache that is suspended.
 func NewEntries(b *Budget) *Entries {
-	return &Entries{budget: b, repeats: repeats{seed: maphash.MakeSeed()}}
+	return &Entries{budget: b, repeats: newRepeats(b)}
 }
 
 // Suspend empties the cache, and keeps it so until Resume.

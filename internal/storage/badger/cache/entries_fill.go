@@ -25,7 +25,17 @@ type Found struct {
 }
 
 // Admits reports whether a reader should add what it has found after this moment.
-func (s Stamp) Admits() bool { return s.cache != nil && s.cache.budget.admits() }
+func (s Stamp) Admits() bool {
+	short, _ := s.admits()
+	return short
+}
+
+func (s Stamp) admits() (short, long bool) {
+	if s.cache == nil {
+		return false, false
+	}
+	return s.cache.budget.admits()
+}
 
 // Add adds entries that were read after this moment, unless their shards have changed since.
 func (s Stamp) Add(found ...Found) {
@@ -65,6 +75,7 @@ type Fill struct {
 	detail  Detail
 	// repeated says that the scan is known to have come before, so that it may be long.
 	repeated bool
+	onlyLong bool // a full cache has admitted it only in case it turns out to be long
 
 	marks  []mark           // of the entries that the scan has found
 	buf    []byte           // holds the marks
@@ -75,13 +86,14 @@ type Fill struct {
 // Fill announces a scan that finds entries in the given detail. The scan has to see all that was
 // committed before the call. The caller must call End.
 func (s Stamp) Fill(keys storage.Range, reverse bool, d Detail) *Fill {
-	if !s.Admits() {
+	short, long := s.admits()
+	if !long {
 		return nil
 	}
-	return s.begin(&Fill{cache: s.cache, keys: keys, reverse: reverse, detail: d})
+	return s.begin(&Fill{cache: s.cache, keys: keys, reverse: reverse, detail: d, onlyLong: !short})
 }
 
-// FillAdmitted is Fill for one ascending page of a read that AdmitsRepeated has admitted as a
+// FillAdmitted is Fill for one ascending page of a count that AdmitsCount has admitted as a
 // whole. The page has no values.
 func (s Stamp) FillAdmitted(keys storage.Range) *Fill {
 	return s.begin(&Fill{cache: s.cache, keys: keys, detail: Header, repeated: true})
@@ -135,6 +147,7 @@ func (f *Fill) End(complete bool, err error) {
 		return
 	}
 	c.fills = slices.Delete(c.fills, i, i+1)
+	f.void = f.void || f.onlyLong && len(f.marks) <= shortRead
 	if err != nil || f.void || len(f.missed) > maxMissed || !complete && len(f.marks) == 0 {
 		return
 	}

@@ -18,7 +18,15 @@ const (
 // repeats remembers the last long reads, each by one of its keys.
 type repeats struct {
 	seed   maphash.Seed
-	hashes [1024]atomic.Uint64
+	hashes []atomic.Uint64
+}
+
+// newRepeats remembers about as many reads as a budget has room for. Those that come back later
+// than that would displace each other.
+func newRepeats(b *Budget) repeats {
+	const bytesPerRead, fewest, most = 64 << 10, 16, 1024
+	return repeats{maphash.MakeSeed(),
+		make([]atomic.Uint64, min(max(b.limit/bytesPerRead, fewest), most))}
 }
 
 // seen notes a read, and reports whether it was noted before. A read has two places, and takes one
@@ -33,10 +41,21 @@ func (r *repeats) seen(key []byte) bool {
 	return false
 }
 
-// AdmitsRepeated is Admits for a read of any length that has come before. key stands for it.
-func (s Stamp) AdmitsRepeated(key []byte) bool { return s.Admits() && s.cache.repeats.seen(key) }
+// bytesPerCounted is four times what a key without its value takes in the cache.
+const bytesPerCounted = 256
+
+// AdmitsCount is Admits for a count of n keys, for which key stands. It must have come before, and
+// its keys must fit into about a quarter of the budget.
+func (s Stamp) AdmitsCount(n int, key []byte) bool {
+	_, long := s.admits()
+	return long && int64(n) <= s.cache.budget.limit/bytesPerCounted && s.cache.repeats.seen(key)
+}
 
 // AdmitsMany is Admits for a read of n keys, of which key is one.
 func (s Stamp) AdmitsMany(n int, key []byte) bool {
-	return n <= MaxRead && s.Admits() && (n <= shortRead || s.cache.repeats.seen(key))
+	short, long := s.admits()
+	if n <= shortRead {
+		return short
+	}
+	return n <= MaxRead && long && s.cache.repeats.seen(key)
 }
