@@ -3,7 +3,6 @@ package kvtable
 import (
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -84,16 +83,4 @@ func cursorCipher(r kv.Reader, l tableformat.Layout) (cipher.AEAD, error) {
 		return nil, err
 	}
 	return cipher.NewGCMWithRandomNonce(block)
-}
-
-// makeSecret returns the secret, which it stores if there is none. Queries need that in a full
-// store too.
-func makeSecret(tx *kv.Tx, l tableformat.Layout) ([]byte, error) {
-	it, err := lookUp(tx, l.CursorSecret())
-	if err != nil || it.Exists() {
-		return it.Value, err
-	}
-	secret := []byte(rand.Text())
-	tx.Set(l.CursorSecret(), secret, kv.Reserved())
-	return secret, nil
 }

@@ -15,7 +15,8 @@
 // package kvqueue. Reads take a kv.Reader: a transaction, a snapshot, or Node.Reader. A table works
 // the same on a standalone node, on a cluster, through a worker, and after any split.
 //
-// In merges several prefixes, Where filters, and Load puts many records. Refer and ReferAll tie
+// In merges several prefixes and Where filters. And, Via, OrderBy and ListWithTotal make a whole list
+// screen one query: see Selection. Load puts many records. Refer and ReferAll tie
 // a table to another, NewSequence numbers its records, and NewSearch finds them by words.
 //
 // With Options.Partitioned, all that begins with the same part, such as a tenant, lies in one

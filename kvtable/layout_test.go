@@ -52,7 +52,7 @@ func TestStoredFormat(t *testing.T) {
 			must(t, users.old.Put(tx, user{ID: "bob", Age: -7}))
 			for it, err := range tx.Scan(users.Prefix()) {
 				must(t, err)
-				if len(it.Key) > len(users.Prefix())+1 { // see TestStoredTypesAndSecret
+				if len(it.Key) > len(users.Prefix())+1 { // see TestStoredTypes
 					fmt.Fprintf(&got, "%q\t%q\n", it.Key, it.Value)
 				}
 			}
@@ -87,16 +87,13 @@ func TestReadsTheGoldenFile(t *testing.T) {
 	})
 }
 
-func TestStoredTypesAndSecret(t *testing.T) {
+func TestStoredTypes(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		must(t, New("users", userID, Options[user]{Version: 2}).Prepare(t.Context(), n))
 		want := `{"types":[{"version":2,"hash":"47a018a7b654d102","fields":{"":"struct",` +
 			`"age":"integer","email":"string","id":"string","tags":"list","tags[]":"string"}}]}`
 		if got, err := n.Get(t.Context(), []byte("kvtable/users/t")); string(got) != want {
 			t.Errorf("the format has changed (%v): %s", err, got)
-		}
-		if got, err := n.Get(t.Context(), []byte("kvtable/users/k")); len(got) < 16 {
-			t.Errorf("got the secret %q, %v", got, err)
 		}
 	})
 }

@@ -67,7 +67,6 @@ func newDirectory(partitioned bool) *directory {
 		}
 		return keys
 	})
-	d.byTag.core.whole.repeats = true
 	d.words = NewSearch("words", d.contacts,
 		func(c contact) (Key, string) { return K(c.Org), c.Text })
 	d.byList = d.members.Index("list", listMember.id)

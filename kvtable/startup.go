@@ -150,8 +150,7 @@ func (s *startup) Accept(tx *kv.Tx) error {
 		types.Add(own)
 		s.keys.WriteTypes(tx, types)
 	}
-	_, err = makeSecret(tx, s.keys)
-	return err
+	return nil
 }
 
 // addTo adds the declaration to those that pass from now on.

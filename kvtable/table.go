@@ -219,8 +219,10 @@ func (t *table) addIndexOfOne(name string, key func(any) Key) *index {
 }
 
 func (t *table) addIndexOfMany(name string, keys func(any) []Key) *index {
-	return t.addIndex(name,
+	x := t.addIndex(name,
 		func(list []string, v any) []string { return appendKeys(list, keys(v)...) })
+	x.whole.repeats = true
+	return x
 }
 
 func (t *table) addIndex(name string, keys keysFunc) *index {
