@@ -114,6 +114,10 @@ func (p *plan) checkMemory(of keyed) error {
 	if p.held <= maxHeld {
 		return nil
 	}
+	return tooMuchHeld(of)
+}
+
+func tooMuchHeld(of keyed) error {
 	return fmt.Errorf("%w: a query would hold more than %d MiB of IDs and sort keys from %s; "+
 		"narrow it by a longer prefix or by bounds", kv.ErrTooLarge, maxHeld>>20, of.title())
 }

@@ -20,6 +20,7 @@ type buffers struct {
 	set    idSet
 	keys   [][]byte // of one record in one index
 	ranks  []string // of one record
+	toRead []int    // places in a batch
 	id     []byte   // of a record that is read
 	plain  []byte   // an ID without its hash tag
 }

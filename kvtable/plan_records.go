@@ -171,13 +171,24 @@ func (p *plan) deliver(list []ranked) (err error) {
 	return err
 }
 
-// check reads some records, and accepts those that are still what they were listed as.
+// check reads some records, and accepts those that are still what they were listed as. It skips
+// the sure ones unread, because a transaction may read only so many.
 func (p *plan) check(list []ranked) error {
-	_, _, err := p.fetch(len(list),
-		func(i int) []byte { p.id = append(p.id[:0], list[i].id...); return p.id },
+	p.toRead = p.toRead[:0]
+	for i, at := range list {
+		if !at.sure || i >= p.skip {
+			p.toRead = append(p.toRead, i)
+		}
+	}
+	passed := 0
+	_, _, err := p.fetch(len(p.toRead),
+		func(i int) []byte { p.id = append(p.id[:0], list[p.toRead[i]].id...); return p.id },
 		func(i int, rec *fetched) (_ bool, err error) {
-			at := &list[i]
-			if !p.isAhead(at.rank) {
+			if err := p.skipUnread(list[passed:p.toRead[i]]); err != nil || p.wanted() == 0 {
+				return false, err
+			}
+			at := &list[p.toRead[i]]
+			if passed = p.toRead[i] + 1; !p.isAhead(at.rank) {
 				return true, nil
 			}
 			belongs := rec != nil
@@ -195,12 +206,31 @@ func (p *plan) check(list []ranked) error {
 			}
 			return p.wanted() > 0, err
 		})
-	return err
+	if err != nil || p.wanted() == 0 {
+		return err
+	}
+	return p.skipUnread(list[passed:])
+}
+
+// skipUnread takes sure records, of which at least so many are yet to be skipped.
+func (p *plan) skipUnread(list []ranked) error {
+	for _, at := range list {
+		if !p.isAhead(at.rank) {
+			continue
+		} else if err := p.accept(at.rank, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // accept takes the next record of the result. That may be nil if it is not to be given.
 func (p *plan) accept(rank string, rec *fetched) error {
 	p.position = rank
+	if rec != nil && p.given.has(rec.id) {
+		p.rejected++
+		return nil
+	}
 	p.accepted++
 	switch {
 	case p.skip > 0:
@@ -213,9 +243,13 @@ func (p *plan) accept(rank string, rec *fetched) error {
 		p.hasMore = true
 	case p.order.index != nil && hasLongKey(rank): // a marked record, for which no cursor has room
 		return p.table.tooLarge(Key{string(rec.id)}, "bytes in an index key", MaxKeySize)
+	case p.onlyKeyless && p.mayHaveForgotten():
+		return tooMuchHeld(p.order.index.index)
 	default:
 		if err := p.decode(rec); err != nil {
 			return err
+		} else if !p.onlyKeyless {
+			p.given.add(rec.id)
 		}
 		p.left--
 		p.stopped = !p.give()

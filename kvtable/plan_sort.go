@@ -108,7 +108,9 @@ func (p *plan) sortRecords() error {
 	return p.deliverFirst(func(l *shortlist) error {
 		defer func() { counts = false }()
 		return p.eachCandidate(func(rec *fetched) (bool, error) {
-			if belongs, err := p.qualifies(rec); !belongs {
+			if p.onlyKeyless && p.hasKey(rec) {
+				return true, nil
+			} else if belongs, err := p.qualifies(rec); !belongs {
 				return true, err
 			}
 			ranks, err := p.ranksOf(rec)
@@ -125,14 +127,26 @@ func (p *plan) sortRecords() error {
 	})
 }
 
+// hasKey reports whether a record has one under the prefix of OrderBy.
+func (p *plan) hasKey(rec *fetched) bool {
+	return slices.ContainsFunc(p.keysOf(p.order.index, rec),
+		func(key []byte) bool { return hasPrefix(key, p.order.prefix) })
+}
+
+// onlyRangeOfIDs returns the plan's condition, if that is a range of IDs and there is no other.
+func (p *plan) onlyRangeOfIDs() (_ span, isOnly bool) {
+	if first := p.conditions[0]; p.others == nil && first.isOfIDs() {
+		return first.span.asOneRange()
+	}
+	return span{}, false
+}
+
 // eachCandidate calls f with the record of each. If only a range of IDs narrows them, it scans that
 // and holds no IDs.
 func (p *plan) eachCandidate(f func(rec *fetched) (more bool, _ error)) error {
-	if first := p.conditions[0]; p.found == nil && p.others == nil && first.isOfIDs() {
-		if s, isOne := first.span.asOneRange(); isOne {
-			p.sawEnd = true
-			return p.scan(s, 0, f)
-		}
+	if s, isOnly := p.onlyRangeOfIDs(); isOnly && p.found == nil {
+		p.sawEnd = true
+		return p.scan(s, 0, f)
 	}
 	if err := p.gather(); err != nil {
 		return err

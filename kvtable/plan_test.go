@@ -285,6 +285,59 @@ func TestScreenPassesOverRecordsThatHaveExpired(t *testing.T) {
 	})
 }
 
+func TestCountAndSkipReadOnlyTheRecordsInDoubt(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		began := time.Now()
+		opts := Options[user]{Expires: func(u user) time.Time {
+			return began.Add(map[bool]time.Duration{true: time.Minute, false: time.Hour}[u.Age%30 == 5])
+		}}
+		users, all := New("users", userID, opts), manyUsers(90)
+		byAge := users.Index("age", age)
+		users.core.sweeping.Store(n, nil)
+		must(t, users.Prepare(t.Context(), n))
+		must(t, put(t, n, users, all...))
+		must(t, put(t, n, New("users", userID, opts), user{ID: "marked", Age: 20}))
+		time.Sleep(time.Until(began.Add(time.Minute + 500*time.Millisecond))) // three entries are left
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			room := tx.Room().Keys
+			count, err := byAge.Count(tx, Query{})
+			if read := room - tx.Room().Keys; count != 88 || read > 5 {
+				t.Errorf("got the count %d, %v from %d keys; want 88 from 5", count, err, read)
+			}
+			page, err := byAge.List(tx, Query{Skip: 80, Limit: 2})
+			if read := room - tx.Room().Keys; read > 15 ||
+				!slices.Equal(names(page.Items), []string{"u00082", "u00083"}) {
+				t.Errorf("got %v, %v from %d keys", page.Items, err, read)
+			}
+			return err
+		}))
+	})
+}
+
+func TestSearchPassesOverAnUnreadableLongTextOfAnotherScope(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		d, r := newDirectory(false), n.Reader(t.Context())
+		long := contact{Org: "blue", Text: manyWords("w", MaxWords+1)}
+		must(t, put(t, n, d.old, long, contact{Org: "red", Text: "w1"}))
+		d.contacts.core.sweeping.Store(n, nil)
+		d.prepare(t, n)
+		type rated struct {
+			contact
+			Score *string
+		}
+		must(t, put(t, n, New("contacts", rated.id), rated{long, new("high")}))
+		if page, total, err := d.words.Match(red, "w1").ListWithTotal(r, Query{}); total != 1 {
+			t.Errorf("with a total it got %v, %v; want one record", page.Items, err)
+		}
+		if page, err := d.words.Find(r, red, "w1", Query{}); len(page.Items) != 1 {
+			t.Errorf("got %v, %v; want one record", page.Items, err)
+		}
+		if second(d.words.Find(r, K("blue"), "w1", Query{})) == nil {
+			t.Error("the search of its own scope has passed over it")
+		}
+	})
+}
+
 func TestScreenNoticesADroppedIndex(t *testing.T) {
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		d, dropped := newDirectory(partitioned).prepare(t, n).fillRed(t, n, 20), false

@@ -127,10 +127,13 @@ func (w *wordTest) admitsEntry(place []byte) bool {
 // record sorts if there is only one. Only a long text has to be decoded for this.
 func (p *plan) matchingKey(c *condition, rec *fetched) ([]byte, error) {
 	w, keys := c.words, p.keysOf(c.index, rec)
-	isLong := len(keys) == 2 && slices.ContainsFunc(keys,
-		func(key []byte) bool { return string(key) == tableformat.LongText })
-	if !isLong {
+	has := func(want string) bool {
+		return slices.ContainsFunc(keys, func(key []byte) bool { return string(key) == want })
+	}
+	if isLong := len(keys) == 2 && has(tableformat.LongText); !isLong {
 		return w.firstOf(keys), nil
+	} else if !has(w.longTexts()) { // another scope's record must not make this search fail
+		return nil, nil
 	} else if err := p.decode(rec); err != nil ||
 		w.firstOf(p.asBytes(w.index.wordKeys(p.value))) == nil {
 		return nil, err

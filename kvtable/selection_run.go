@@ -102,6 +102,7 @@ func (sel *selection) each(r kv.Reader, q Query, v any, more func() bool) (err e
 	// The caller may write records ahead of the loop. A transaction's scan does not show those.
 	_, inTx := r.(transaction)
 	p.order.span.ends = !inTx
+	p.expectWrites()
 	p.left, p.give = min(cmp.Or(q.Limit, maxSkip), maxSkip), more
 	return p.run()
 }
