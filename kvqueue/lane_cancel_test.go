@@ -75,6 +75,19 @@ func TestCancelLaneEndsAllWorkOfOneLane(t *testing.T) {
 	})
 }
 
+func TestCancelLaneStopsTheSchedulesOfALaneThatIsNoText(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		q, lane := New[string]("q", Options{}), []byte{0xff, 0xfe, 1}
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			return q.RepeatTx(tx, "a", Schedule{Cron: "@yearly"}, "", Lane(lane))
+		}))
+		cancelsLane(t, n, q, lane, 0)
+		if left, err := kv.Collect(q.Schedules(n.Reader(t.Context()))); len(left) > 0 || err != nil {
+			t.Errorf("got the schedules %+v, %v", left, err)
+		}
+	})
+}
+
 // Each job fails once, and then puts its successor. So none is ever at rest.
 func TestCancelLaneCatchesJobsThatMove(t *testing.T) {
 	testsize.Slow(t)

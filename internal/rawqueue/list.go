@@ -59,15 +59,15 @@ func (s Selection) scan(r kv.Reader, kind string, opts ...kv.ScanOption) iter.Se
 		return s.q.scan(r, kind, opts...)
 	}
 	all := func(func(Job, error) bool) {}
-	for _, slot := range s.slots() {
+	for _, slot := range slotsOf(s.lanes) {
 		one := s.q.scan(r, kind, append(slices.Clip(opts), kv.InSlot(slot))...)
 		all = merged(all, one, func(a, b Job) bool { return a.QueueKey < b.QueueKey != backwards })
 	}
 	return all
 }
 
-func (s Selection) slots() (slots []cluster.Slot) {
-	for _, l := range s.lanes {
+func slotsOf(lanes []Lane) (slots []cluster.Slot) {
+	for _, l := range lanes {
 		slots = append(slots, cluster.KeySlot([]byte(l)))
 	}
 	slices.Sort(slots)
@@ -192,8 +192,12 @@ func (s Selection) Schedules(r kv.Reader) iter.Seq2[Series, error] {
 	if s.lanes == nil {
 		return s.q.AllSeries(r)
 	}
+	var tags []Lane // those of the series' names, which differ for a lane that is not UTF-8
+	for _, l := range s.lanes {
+		tags = append(tags, l, Lane(forJSON(string(l))))
+	}
 	return func(yield func(Series, error) bool) {
-		for _, slot := range s.slots() {
+		for _, slot := range slotsOf(tags) {
 			for p, err := range s.q.seriesAfter(r, "", kv.InSlot(slot)) {
 				ours := err == nil && !p.Stopped && slices.Contains(s.lanes, p.Name.Lane())
 				if (err != nil || ours) && !yield(p, err) || err != nil {
