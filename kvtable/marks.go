@@ -85,8 +85,8 @@ type markList struct {
 }
 
 // listMarks scans the marks of each index once in each run of a transaction, which has only so many
-// scans. A write that marks a record clears the notes of its run. With together, the scans are
-// asked for at once, and each counts as a prefix of In does.
+// scans. A write that marks a record calls forgetMarks. With together, the scans are asked for at
+// once, and each counts as a prefix of In does.
 func listMarks(r kv.Reader, together bool, indexes ...*index) ([]markList, error) {
 	lists, notes := make([]markList, len(indexes)), doorOf(r).Notes()
 	var unread []*markList
@@ -122,6 +122,21 @@ func listMarks(r kv.Reader, together bool, indexes ...*index) ([]markList, error
 		}
 	}
 	return lists, nil
+}
+
+// forgetMarks makes a run read again what the write of a record changes: the marks of each index
+// in which the record is marked, and the schema, where that may set a flag.
+func (t *table) forgetMarks(tx *kv.Tx, s schema, written *record) {
+	for _, x := range s.Indexes {
+		if in := written.In(x.Number); in == nil || !in.Marked {
+			continue
+		}
+		marks := t.keys.Marks(x.Name)
+		doorOf(tx).Notes().Forget(func(key any) bool {
+			declared, isSchema := key.(*table) // a program may declare a table twice
+			return key == marks || (isSchema && declared.name == t.name)
+		})
+	}
 }
 
 // stillBuilt fails if the index with this number was dropped, and so may have lost entries while a

@@ -54,10 +54,9 @@ func noRecord(key []byte) error {
 // write replaces a record. old may be nil. If it fails, it has written nothing.
 func (t *table) write(tx *kv.Tx, s schema, old, next *record) error {
 	t.search.makeRoom(s, next)
-	if next.Indexed.Marked() { // that adds a mark, and may set a flag in the schema
-		doorOf(tx).Notes().Clear()
-	}
-	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old, Next: next}.Write(tx)
+	t.forgetMarks(tx, s, next)
+	err := tableformat.Change{Layout: t.keys, Schema: s, Old: old, Next: next,
+		Postponed: t.search.postponed(tx, s, old, next)}.Write(tx)
 	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {
 		err = &TakenError{Table: t.name, Index: e.Index,
 			Duplicates: []Duplicate{{Key{e.Key}, []Key{{e.Holder}, {next.ID}}}}}

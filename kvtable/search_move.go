@@ -3,6 +3,7 @@ package kvtable
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -29,6 +30,8 @@ const (
 	fewMarks = maxMarks / 5
 	// A move rests this long after a record that it cannot index, and after it has filled the store.
 	unfitRest, fullRest = time.Hour, 24 * time.Hour
+	// sweptWithin is the time in which the sweepers are expected to reach a marked record.
+	sweptWithin = time.Hour
 )
 
 // isNeeded reports whether Prepare has to register and build an index. Of the two of a search, it
@@ -37,13 +40,20 @@ func (x *index) isNeeded(ctx context.Context, n *kv.Node) (bool, error) {
 	if !x.isSearch() {
 		return true, nil
 	}
-	s := x.table.search
 	stored, err := x.table.currentSchema(ctx, n, Key{})
+	return x.isNeededIn(stored, n), err
+}
+
+func (x *index) isNeededIn(stored schema, n *kv.Node) bool {
+	if !x.isSearch() {
+		return true
+	}
+	s := x.table.search
 	needed := s.answeringIn(stored)
 	if !stored.Named(s.next.name).Kept() && !hook.Has(n, feature.WordRules) {
 		needed = s.old
 	}
-	return x == needed.index, err
+	return x == needed.index
 }
 
 // startMoving comes when the index that answers is built. It leaves the rest to the background.
@@ -109,14 +119,27 @@ func (s *search) move(ctx context.Context, n *kv.Node) (err error) {
 		case !old.Built: // it was dropped, and a program below level 10 has registered it again
 			err = s.old.complete(ctx, n)
 		case !next.Kept():
-			if err = s.table.clear(ctx, n, next); err == nil {
-				err = s.advance(ctx, n, stored, s.next.declaration())
-			}
+			err = s.registerNext(ctx, n, stored)
 		default:
 			err = s.buildNext(ctx, n, stored)
 		}
 	}
 	return err
+}
+
+// registerNext registers the new index, or waits a while if a build of it has filled the store.
+func (s *search) registerNext(ctx context.Context, n *kv.Node, stored schema) error {
+	if err := s.table.clear(ctx, n, stored.Named(s.next.name)); err != nil {
+		return err
+	}
+	rest, err := lookUp(n.Reader(ctx, kv.Linearizable()), s.table.keys.Rest(s.next.name))
+	if err != nil {
+		return err
+	} else if rest.Exists() {
+		sleep(ctx, unfitRest)
+		return ctx.Err()
+	}
+	return s.advance(ctx, n, stored, s.next.declaration())
 }
 
 // buildNext gives each record its new words, and lets the new index answer if its marks allow that.
@@ -125,12 +148,22 @@ func (s *search) buildNext(ctx context.Context, n *kv.Node, stored schema) error
 	if err := s.table.build(ctx, n, next); err != nil {
 		return err
 	}
-	marks, err := n.Count(ctx, []byte(s.table.keys.Marks(next.Name)), kv.Limit(fewMarks+1))
+	r := n.Reader(ctx)
+	marks, err := listMarks(r, false, s.next.index)
 	if err != nil {
 		return err
-	} else if marks > fewMarks {
+	} else if len(marks[0].ids) > fewMarks {
 		sleep(ctx, sweepRest)
 		return ctx.Err()
+	}
+	marked, err := s.table.readMany(r, marks[0].ids)
+	if err != nil {
+		return err
+	}
+	for _, rec := range marked {
+		if err := s.next.refuseNewer(stored, rec); err != nil {
+			return err
+		}
 	}
 	next.Built = true
 	return s.advance(ctx, n, stored, next)
@@ -143,10 +176,15 @@ func (s *search) giveBackSpace(ctx context.Context, n *kv.Node) error {
 	next := stored.Named(s.next.name)
 	if err != nil || !next.Kept() || s.answeringIn(stored) == s.next {
 		return err
-	} else if err := s.advance(ctx, n, stored, next.AsDropped()); err != nil {
-		return err
 	}
-	return s.table.clear(ctx, n, next.AsDropped())
+	// The rest comes first, so that whoever finds the index dropped finds the rest too.
+	restErr := persist(ctx, func() error {
+		return n.Set(ctx, s.table.keys.Rest(next.Name), nil, kv.TTL(fullRest), kv.Reserved())
+	})
+	if err = s.advance(ctx, n, stored, next.AsDropped()); err == nil {
+		err = s.table.clear(ctx, n, next.AsDropped())
+	}
+	return errors.Join(restErr, err)
 }
 
 // advance replaces one of the two indexes, unless either has changed since a schema was read. So no
@@ -178,5 +216,35 @@ func (c change) passesOver(s schema, x *index, had *listing, keysIn func(*index)
 	} else if !x.isSpare(s) {
 		return false
 	}
-	return c.upkeep || had == nil || had.Marked || !slices.Equal(had.Keys, keysIn(x))
+	return c.upkeep || c.newExpiry || had == nil || had.Marked || !slices.Equal(had.Keys, keysIn(x))
+}
+
+// postponed returns the number of the spare index if a write may leave it to the sweepers to give
+// its entries a new expiry, and otherwise 0. They would stay behind a record that expires before a
+// sweeper comes. The search and old may be nil.
+func (s *search) postponed(tx *kv.Tx, stored schema, old, next *record) int {
+	if s == nil || old == nil {
+		return 0
+	}
+	spare := stored.Named(s.old.name)
+	if s.answeringIn(stored) == s.old {
+		spare = stored.Named(s.next.name)
+	}
+	if !spare.Kept() ||
+		(isLater(old.Expires, next.Expires) && next.Expires.Sub(tx.Now()) < sweptWithin) {
+		return 0
+	}
+	return spare.Number
+}
+
+// refuseNewer keeps a program from listing a record of a higher version in a spare index. It may
+// miss some words, and the move would then drop the index that has them all. rec may be nil.
+func (x *index) refuseNewer(stored schema, rec *record) error {
+	if t := x.table; rec != nil && rec.Version > t.options.Version && x.isSpare(stored) {
+		if in := rec.In(stored.Named(x.name).Number); in == nil || in.Marked {
+			return fmt.Errorf("%w: record %q has the version %d, so %s waits for a program with "+
+				"that Options.Version", ErrSchema, rec.ID, rec.Version, x.title())
+		}
+	}
+	return nil
 }

@@ -274,6 +274,12 @@ func TestAMoveThatFillsTheStoreGivesTheSpaceBack(t *testing.T) {
 		}
 		must(t, put(t, n, d.tickets, ticket(2, "Łódź")))
 		d.finds(d.words, "Łódź", 1, 2)
+
+		last := d.schema().Last
+		newSearchDesk(t, n, false).start()
+		if time.Sleep(time.Minute); d.schema().Last != last {
+			t.Error("another start has filled the store again")
+		}
 	})
 }
 
@@ -291,6 +297,136 @@ func TestAMoveWaitsForARecordThatItCannotIndex(t *testing.T) {
 		}
 		must(t, d.delete(d.tickets, bad))
 		time.Sleep(unfitRest)
+		d.finds(d.words, "lodz", 1)
+	})
+}
+
+func TestAFailedStartLeavesNoDraftOfTheSpareIndex(t *testing.T) {
+	testsize.Slow(t)
+	atLevel9(t, 1, func(t *testing.T, c *kvtest.Cluster, raise func()) {
+		n := c.Node(0)
+		runAs(n, "service")
+		d := newSearchDesk(t, n, false).start()
+		must(t, put(t, n, d.tickets, ticket(1, "same"), ticket(2, "same")))
+		runAs(n, "canary")
+		canary := newSearchDesk(t, n, false)
+		canary.tickets.Unique("text", func(r deskRow) Key { return K(r.Text) })
+		is(t, canary.tickets.Prepare(t.Context(), n), ErrTaken)
+		must(t, d.tickets.DropIndex(t.Context(), n, "text"))
+
+		raise()
+		d.await("words.rules-2+")
+		moved := d.schema().Named("words.rules-2")
+		runAs(n, "service")
+		if got := newSearchDesk(t, n, false).start().schema().Named(moved.Name); got != moved {
+			t.Errorf("got the index %+v after a restart, want %+v", got, moved)
+		}
+	})
+}
+
+// movingDesk returns a program without a sweeper, whose new index is registered and not built.
+func movingDesk(t *testing.T, n *kv.Node, o Options[deskRow]) searchDesk {
+	d := searchDesk{helpDesk: plainDesk(t, n, false)}
+	d.tickets = New("tickets", deskRow.id, o)
+	d.words = NewSearch("words", d.tickets, textOf)
+	s := d.words.core
+	must(t, s.old.register(t.Context(), n))
+	must(t, s.old.complete(t.Context(), n))
+	if !d.schema().Named(s.next.name).Kept() {
+		must(t, s.advance(t.Context(), n, d.schema(), s.next.declaration()))
+	}
+	return d
+}
+
+func TestMarksOfTheSpareIndexCostOtherQueriesNoScans(t *testing.T) {
+	atLevel9(t, 1, func(t *testing.T, c *kvtest.Cluster, _ func()) {
+		d, ctx := newSearchDesk(t, c.Node(0), false), t.Context()
+		byOrg := d.tickets.Index("org", deskRow.org)
+		s := d.start().words.core
+		must(t, s.advance(ctx, d.n, d.schema(), s.next.declaration()))
+		must(t, d.n.Transact(ctx, func(tx *kv.Tx) error {
+			for i, row := range fillers(60) {
+				page, err := byOrg.List(tx, Query{Prefix: K("red")})
+				if must(t, err); len(page.Items) != i {
+					t.Errorf("got %d records, want %d", len(page.Items), i)
+				}
+				must(t, d.tickets.Insert(tx, row))
+			}
+			return nil
+		}))
+	})
+}
+
+func TestAChangedExpiryWritesTheWordsOfOneIndex(t *testing.T) {
+	atLevel9(t, 1, func(t *testing.T, c *kvtest.Cluster, _ func()) {
+		const words, day = 20, 24 * time.Hour
+		ctx, expires := t.Context(), time.Time{}
+		d := movingDesk(t, c.Node(0),
+			Options[deskRow]{Expires: func(deskRow) time.Time { return expires }})
+		spare, keys, row := d.words.core.next, d.tickets.core.keys, ticket(1, manyWords("w", words))
+		keep := func(span time.Duration) (writes int) {
+			expires = d.n.Now().Add(span).Truncate(time.Second)
+			must(t, d.n.Transact(ctx, func(tx *kv.Tx) error {
+				before := tx.Room().Writes
+				err := d.tickets.Put(tx, row)
+				writes = before - tx.Room().Writes
+				return err
+			}))
+			return writes
+		}
+		outlives := func(prefix string, count int, by time.Duration) {
+			t.Helper()
+			items, err := kv.Collect(d.n.Reader(ctx).Scan([]byte(prefix)))
+			if must(t, err); len(items) != count || slices.ContainsFunc(items,
+				func(it kv.Item) bool { return !it.ExpiresAt.Equal(expires.Add(by)) }) {
+				t.Errorf("got %v, want %d keys that expire %v after %v", items, count, by, expires)
+			}
+		}
+		must(t, put(t, d.n, d.tickets, row))
+		must(t, spare.sweep(ctx, d.n))
+		for _, span := range []time.Duration{2 * day, 3 * day, day} {
+			if got, want := keep(span), words+2; got != want {
+				t.Errorf("got %d writes for an expiry in %v, want %d", got, span, want)
+			}
+			outlives(keys.Marks(spare.name), 1, tableformat.ClaimsOutlive)
+			must(t, spare.sweep(ctx, d.n))
+			outlives(keys.Entries(spare.name), words, tableformat.EntriesOutlive)
+		}
+		keep(time.Minute) // it may be gone before a sweeper comes
+		outlives(keys.Entries(spare.name), words, tableformat.EntriesOutlive)
+	})
+}
+
+func TestAMoveWaitsForAProgramThatKnowsTheRecords(t *testing.T) {
+	for _, isBehindTheBuild := range []bool{false, true} {
+		atLevel9(t, 1, func(t *testing.T, c *kvtest.Cluster, _ func()) {
+			ctx, n := t.Context(), c.Node(0)
+			newer := movingDesk(t, n, Options[deskRow]{Version: 1})
+			older := movingDesk(t, n, Options[deskRow]{})
+			s := older.words.core
+			if isBehindTheBuild {
+				must(t, put(t, n, older.tickets, ticket(2, "plain")))
+				must(t, s.table.build(ctx, n, older.schema().Named(s.next.name)))
+			}
+			must(t, put(t, n, newer.tickets, ticket(1, "Łódź")))
+			is(t, s.next.sweep(ctx, n), ErrSchema)
+			is(t, s.buildNext(ctx, n, older.schema()), ErrSchema)
+			must(t, newer.words.core.buildNext(ctx, n, newer.schema()))
+			newer.finds(newer.words, "lodz", 1)
+		})
+	}
+}
+
+func TestACheckDuringTheMoveReachesBothIndexes(t *testing.T) {
+	atLevel9(t, 1, func(t *testing.T, c *kvtest.Cluster, _ func()) {
+		d, ctx := movingDesk(t, c.Node(0), Options[deskRow]{}), t.Context()
+		s, keys := d.words.core, d.tickets.core.keys
+		must(t, put(t, d.n, d.tickets, ticket(2, "plain")))
+		must(t, s.table.build(ctx, d.n, d.schema().Named(s.next.name)))
+		must(t, d.n.Set(ctx, keys.Record(K("red", 1).text),
+			keys.Encode(&record{Data: []byte(`{"Org":"red","No":1,"Text":"Łódź"}`)})))
+		must(t, second(d.tickets.Check(ctx, d.n)))
+		must(t, s.buildNext(ctx, d.n, d.schema()))
 		d.finds(d.words, "lodz", 1)
 	})
 }

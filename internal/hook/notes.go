@@ -59,11 +59,14 @@ func (n *Notes) set(next note) {
 }
 
 // Clear forgets everything that was noted with Set.
-func (n *Notes) Clear() {
+func (n *Notes) Clear() { n.Forget(func(any) bool { return true }) }
+
+// Forget is Clear for the keys that match. matches must not use the notes.
+func (n *Notes) Forget(matches func(key any) bool) {
 	if n == nil {
 		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.notes = slices.DeleteFunc(n.notes, func(old note) bool { return !old.kept })
+	n.notes = slices.DeleteFunc(n.notes, func(old note) bool { return !old.kept && matches(old.key) })
 }
