@@ -56,12 +56,7 @@ func (s *startup) startMigrations(ctx, superseded context.Context) {
 	if len(s.toRun) == 0 {
 		return
 	}
-	var all []*migrator
-	for _, m := range s.toRun {
-		all = append(all, &migrator{Migration: m, n: s.n, site: tableformat.SiteOf(s.n),
-			log:  hook.NodeOf(s.n).Logger().With("table", s.name, "migration", m.name),
-			size: stepSize, working: clock.Start()})
-	}
+	all := s.migrators()
 	// If nothing holds it up, the range is fixed before the service writes. Above all, the
 	// migrations of a new table are done at once. After an error the loop makes up for it.
 	ctx, cancel := withShare(ctx, beginWait)
@@ -77,10 +72,35 @@ func (s *startup) startMigrations(ctx, superseded context.Context) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(superseded, cancel)()
-		for _, m := range all {
-			m.run(ctx)
+		for ctx.Err() == nil {
+			for _, m := range all {
+				m.run(ctx)
+			}
+			s.awaitMigrationsDue(ctx)
+			all = s.migrators()
 		}
 	})
+}
+
+func (s *startup) migrators() (all []*migrator) {
+	for _, m := range s.toRun {
+		all = append(all, &migrator{Migration: m, n: s.n, site: tableformat.SiteOf(s.n),
+			log:  hook.NodeOf(s.n).Logger().With("table", s.name, "migration", m.name),
+			size: stepSize, working: clock.Start()})
+	}
+	return all
+}
+
+// awaitMigrationsDue returns when kvctl has brought records back, or ctx has ended.
+func (s *startup) awaitMigrationsDue(ctx context.Context) {
+	for sleep(ctx, lookEvery) {
+		look, cancel := context.WithTimeout(ctx, checkerLease)
+		_, err := s.n.Get(look, s.keys.MigrationsDue())
+		cancel()
+		if err == nil {
+			return
+		}
+	}
 }
 
 // run returns when the migration is done, or ctx has ended.

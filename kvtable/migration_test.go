@@ -312,9 +312,9 @@ func TestAMigrationWaitsForTheLevel(t *testing.T) {
 
 func TestAFailingMigrationNamesItsRecordAndGoesOnWhenThatIsMended(t *testing.T) {
 	for says, fail := range map[string]func(*kv.Tx) error{
-		"Cause: no <b>money</b>.": func(*kv.Tx) error { return errors.New("no <b>money</b>") },
-		"Cause: panic: oops.":     func(*kv.Tx) error { panic("oops") },
-		"not found":               func(*kv.Tx) error { return kv.ErrNotFound },
+		"no <b>money</b>": func(*kv.Tx) error { return errors.New("no <b>money</b>") },
+		"panic: oops":     func(*kv.Tx) error { panic("oops") },
+		"not found":       func(*kv.Tx) error { return kv.ErrNotFound },
 		"too large": func(tx *kv.Tx) error {
 			tx.Set(make([]byte, kv.MaxKeySize+1), nil)
 			return nil
@@ -333,8 +333,11 @@ func TestAFailingMigrationNamesItsRecordAndGoesOnWhenThatIsMended(t *testing.T) 
 			must(t, table.Prepare(t.Context(), n))
 			time.Sleep(5 * time.Minute)
 			holdCents(t, n, table, map[int]int{30: 25, -1: 1, 0: 14})
-			hasTexts(t, migrationTexts(t, n), "migration_fails watch", says, "25 records (62 %)",
-				"kvctl get -record 'kvtable/purses/r/!b25#'")
+			hasTexts(t, migrationTexts(t, n), "migration_fails watch", "25 records (62 %)")
+			all, _, err := table.core.readMigrations(n.Reader(t.Context()))
+			must(t, err)
+			hasTexts(t, all.Named("bonus").Error, says)
+			hasTexts(t, string(all.Named("bonus").Record), "kvtable/purses/r/!b25#")
 			must(t, put(t, n, table, purse{25, 0}))
 			awaitDone(t, n, m, time.Minute)
 			holdCents(t, n, table, map[int]int{30: 40})

@@ -71,9 +71,11 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 		err := e.read(ctx, c, q, func(p admin.Page) error {
 			for _, entry := range p.List {
 				e.found = e.found || admin.Query{Prefixes: prefixes}.Covers(entry.Key)
-				_ = source.WriteLine(out, entry, true) // Flush has the error
+				if exported, ok := forExport(entry, prefixes); ok {
+					_ = source.WriteLine(out, exported, true) // Flush has the error
+					e.count++
+				}
 			}
-			e.count += len(p.List)
 			if due() {
 				fmt.Fprintf(c.errs, "Entries so far: %d\n", e.count)
 			}

@@ -79,6 +79,7 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 	defer closeSource()
 	j.ctx = ctx
 	j.console = c
+	j.migrations.mends = j.raw && j.overwrite
 	j.due = everyFewSeconds()
 	if !j.dryRun {
 		if j.client, err = c.connectData(ctx); err == nil && j.raw {
@@ -94,7 +95,10 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 		err = errors.Join(err, j.flush())
 	}
 	if !j.failed && ctx.Err() == nil {
-		err = errors.Join(err, j.checkTables(), j.recheckMigrations())
+		err = errors.Join(err, j.settleRemainingMigrations(), j.checkTables(), j.recheckMigrations())
+	}
+	if err == nil && ctx.Err() == nil {
+		err = j.releaseMigrations(ctx, c, j.client)
 	}
 	lacking := j.report()
 	switch {

@@ -18,6 +18,8 @@ type importedTable struct {
 	// copied says that -raw copies the table's keys as they are. Otherwise the import writes the
 	// records together with their index entries.
 	copied bool
+	// lacksSchema says that the cluster had no schema of the table when the import met it.
+	lacksSchema bool
 }
 
 // shortPatience replaces checkPatience once a request has had no answer. The cluster is probably a
@@ -42,7 +44,20 @@ func (l *loader) meetTable(e admin.Entry) (copied bool, err error) {
 		}
 		l.tables[layout.Prefix] = t
 	}
+	if l.raw && t.lacksSchema && isSchemaWithoutIndexes(layout, e) {
+		return true, nil
+	}
 	return t.copied && !bytes.Equal(e.Key, layout.Request()), nil
+}
+
+// isSchemaWithoutIndexes finds a schema that fits any records. A table without indexes begins with
+// its records, so it does not show that it is whole. But its schema has the references to it.
+func isSchemaWithoutIndexes(layout tableformat.Layout, e admin.Entry) bool {
+	if !bytes.HasPrefix(e.Key, layout.AllSchemas()) {
+		return false
+	}
+	schema, err := tableformat.DecodeSchema(e.Value)
+	return err == nil && !slices.ContainsFunc(schema.Indexes, tableformat.Index.Kept)
 }
 
 // readyTable has the service give a table its indexes, if it has lost them. whole says that the
@@ -51,7 +66,8 @@ func (l *loader) readyTable(
 	layout tableformat.Layout, whole, indexed bool,
 ) (_ *importedTable, err error) {
 	state, err := l.client.tableState(l.ctx, l.console, layout)
-	t := &importedTable{layout: layout, indexed: whole || indexed || state.schema.Last > 0}
+	t := &importedTable{layout: layout, indexed: whole || indexed || state.schema.Last > 0,
+		lacksSchema: state.schema.Format == 0}
 	continues := l.raw && l.skip > 0 && state.asked // a copy that has stopped
 	if err != nil || !continues && !state.lacksIndexes(whole || indexed) {
 		return t, err

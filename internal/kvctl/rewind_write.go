@@ -39,6 +39,9 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	if err == nil {
 		err = r.loader.migrations.recheck(ctx, r.console, r.client, r.loader.Lacks)
 	}
+	if err == nil {
+		err = r.loader.releaseMigrations(ctx, r.console, r.client)
+	}
 	lacking := r.loader.reportCauses()
 	if w.taken {
 		printParagraphs(r.out, []string{"If records have swapped their keys in a unique index, " +

@@ -3,6 +3,7 @@ package kvctl
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/tableformat"
 )
@@ -28,20 +30,6 @@ func allMigrations() admin.Query {
 func isOfMigrations(key []byte) bool {
 	table, _ := tableformat.Locate(key)
 	return table.Prefix != "" && bytes.HasPrefix(key, table.AllMigrations())
-}
-
-// withMigrations adds the migrations of each table whose records a prefix may select.
-func withMigrations(prefixes []admin.KeyPrefix) []admin.KeyPrefix {
-	all := slices.Clone(prefixes)
-	for _, p := range prefixes {
-		table, _ := tableformat.Locate(p) // its name may be a star
-		records := table.Records()
-		if table.Prefix != "" &&
-			(strings.HasPrefix(string(p), records) || strings.HasPrefix(records, string(p))) {
-			all = append(all, table.AllMigrations())
-		}
-	}
-	return all
 }
 
 // migrationLists has the migrations of tables, by their names.
@@ -68,7 +56,11 @@ func (d *dataClient) readMigrations(
 		return nil, err
 	}
 	lists := migrationLists{}
-	return lists, lists.add(entries...)
+	if err := lists.add(entries...); err != nil {
+		return nil, fmt.Errorf("%w; export the table's keys g/ from the latest backup, and give "+
+			"them to `kvctl import -raw -overwrite`", err)
+	}
+	return lists, nil
 }
 
 // stateOfMigration says how far a migration has changed the records.
@@ -103,22 +95,30 @@ func differences(source, cluster tableformat.Migrations, sourceName string) (all
 // migrationGuard compares the migrations of a source of records with those of the cluster.
 type migrationGuard struct {
 	off    bool // the operator has confirmed that they may differ
+	mends  bool // the lists of the source replace those of the cluster that cannot be read
 	source migrationLists
 	// verdicts has, for each table that was compared, how its migrations differ, or "".
 	verdicts map[string]string
 	toBring  []string       // the tables that are to take over the migrations of the source
 	expected migrationLists // in the cluster, as long as the records are being written
+
+	toAdopt []string        // the tables with records that get those of the source which they lack
+	filled  map[string]bool // the tables that get records
 }
 
 func (g *migrationGuard) define(f *flag.FlagSet) {
 	g.source, g.expected, g.verdicts = migrationLists{}, migrationLists{}, map[string]string{}
+	g.filled = map[string]bool{}
 	f.BoolVar(&g.off, otherMigrationsFlag, false, "also write records whose migrations differ")
 }
 
 // noteSource takes in an entry for which isOfMigrations holds.
 func (g *migrationGuard) noteSource(e admin.Entry) error {
 	table, _ := tableformat.Locate(e.Key)
-	delete(g.verdicts, table.Name()) // a file may hold several exports
+	if bytes.Equal(e.Key, table.MigrationsDue()) {
+		return nil
+	}
+	delete(g.verdicts, table.Name()) // exports that were joined may have lost their first lines
 	return g.source.add(e)
 }
 
@@ -132,7 +132,10 @@ func (g *migrationGuard) compare(
 		return verdict, nil
 	}
 	lists, err := d.readMigrations(ctx, c, table)
-	if err != nil {
+	if _, has := g.source[table]; has && g.mends && errors.Is(err, tableformat.ErrMigrationsFormat) {
+		g.verdicts[table], g.toBring = "", append(g.toBring, table)
+		return "", nil
+	} else if err != nil {
 		return "", err
 	}
 	source, cluster := g.source[table], lists[table]
@@ -150,6 +153,9 @@ func (g *migrationGuard) compare(
 	}
 	if verdict == "" {
 		g.expected[table] = source
+	} else if g.off {
+		delete(g.expected, table)
+		g.toAdopt = append(g.toAdopt, table)
 	}
 	g.verdicts[table] = verdict
 	return verdict, nil
@@ -160,11 +166,7 @@ func (g *migrationGuard) compare(
 func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range g.toBring {
 		table, source := tableNamed(name), g.source[name]
-		var begun []tableformat.Migration
-		for _, m := range source.Begun {
-			m.Host, m.At, m.Error, m.Record = "", time.Time{}, "", nil // those are of the source
-			begun = append(begun, m)
-		}
+		begun := withoutHosts(source.Begun)
 		w := admin.Write{Action: admin.Import, Overwrite: true}
 		w.Add(admin.Entry{Key: table.BegunMigrations(), Value: tableformat.EncodeMigrations(begun)})
 		w.Add(admin.Entry{Key: table.DoneMigrations(),
@@ -176,7 +178,97 @@ func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClie
 				o.LeftOut[0].Why)
 		}
 	}
-	g.toBring = nil
+	for _, name := range g.toAdopt {
+		if err := d.adoptMigrations(ctx, c, name, g.source[name]); err != nil {
+			return fmt.Errorf("the migrations of table %s cannot be stored: %w", name, err)
+		}
+	}
+	g.toBring, g.toAdopt = nil, nil
+	return nil
+}
+
+// withoutHosts keeps of each migration what holds in another cluster.
+func withoutHosts(begun []tableformat.Migration) (all []tableformat.Migration) {
+	for _, m := range begun {
+		m.Host, m.At, m.Error, m.Record = "", time.Time{}, "", nil
+		all = append(all, m)
+	}
+	return all
+}
+
+// adoptMigrations adds to the lists of a table what has run only in the source. Otherwise that
+// would change the records of the source again. The service may write the lists meanwhile.
+func (d *dataClient) adoptMigrations(
+	ctx context.Context, c *console, name string, source tableformat.Migrations,
+) error {
+	table := tableNamed(name)
+	entries, err := d.readAll(ctx, c,
+		admin.Query{Prefixes: []admin.KeyPrefix{table.AllMigrations()}})
+	lists := migrationLists{}
+	if err = errors.Join(err, lists.add(entries...)); err != nil {
+		return err
+	}
+	extend := func(key []byte, list, further []tableformat.Migration) error {
+		if len(further) == 0 {
+			return nil
+		}
+		w := admin.Write{Action: admin.Set, IfVersion: new(kv.Version)}
+		for _, e := range entries {
+			if !bytes.Equal(e.Key, key) {
+				continue
+			} else if err := w.IfVersion.UnmarshalText([]byte(e.Version)); err != nil {
+				return err
+			}
+		}
+		w.Add(admin.Entry{Key: key,
+			Value: tableformat.EncodeMigrations(slices.Concat(list, further))})
+		if _, err := d.writeAgain(ctx, c, w); err != nil {
+			return err
+		}
+		for _, m := range further {
+			printParagraphs(c.out, []string{fmt.Sprintf("The migration %s of table %s %s here too "+
+				"from now on, so that it changes no record twice. If other records of the table "+
+				"still need it, give it a new name.", m.Name, name, stateOfMigration(source, m.Name))})
+		}
+		return nil
+	}
+	here := lists[name]
+	done := slices.DeleteFunc(slices.Clone(source.Done),
+		func(m tableformat.Migration) bool { return here.IsDone(m.Name) })
+	begun := slices.DeleteFunc(withoutHosts(source.Begun), func(m tableformat.Migration) bool {
+		return here.IsDone(m.Name) || here.HasBegun(m.Name) || source.IsDone(m.Name)
+	})
+	if err := extend(table.DoneMigrations(), here.Done, done); err != nil {
+		return err
+	}
+	return extend(table.BegunMigrations(), here.Begun, begun)
+}
+
+// dueFor is how long the running programs have to notice Layout.MigrationsDue.
+const dueFor = 10 * time.Minute
+
+// releaseMigrations follows the last record. It has the running programs take up the migrations that
+// the records still need. A table that was deleted under them has no roster for a while.
+func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClient) error {
+	for _, name := range slices.Sorted(maps.Keys(l.migrations.filled)) {
+		table := tableNamed(name)
+		if t := l.tables[table.Prefix]; t != nil && t.copied || l.reviewer.table(table).silent {
+			continue // no program runs, and the next start takes them up
+		}
+		roster, err := d.readAll(ctx, c, admin.Query{Key: table.Roster()})
+		if err != nil {
+			return err
+		}
+		if len(roster) > 0 && !slices.ContainsFunc(tableformat.DecodeRoster(roster[0].Value).Programs,
+			func(p tableformat.Program) bool { return len(p.Migrations) > 0 }) {
+			continue
+		}
+		w := admin.Write{Action: admin.Set, TTL: dueFor.Milliseconds()}
+		w.Add(admin.Entry{Key: table.MigrationsDue()})
+		if _, err := d.writeAgain(ctx, c, w); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -214,7 +306,41 @@ func (l *loader) admitRecord(key []byte) (bool, error) {
 			"records as they are", table.Name(), verdict, otherMigrationsFlag))
 		return false, nil
 	}
+	g.filled[table.Name()] = true
 	return err == nil, err
+}
+
+// settleRemainingMigrations handles the lists that no record has followed. The records may come
+// with a later import, as from a file that was split.
+func (l *loader) settleRemainingMigrations() error {
+	g := &l.migrations
+	for _, table := range slices.Sorted(maps.Keys(g.source)) {
+		if _, isCompared := g.verdicts[table]; isCompared || l.dryRun {
+			continue
+		}
+		verdict, err := g.compare(l.ctx, l.console, l.client, table, "source")
+		if err != nil {
+			return err
+		} else if verdict != "" && !g.off {
+			l.Lacks(fmt.Sprintf("the migrations of table %s, which differ: %s", table, verdict))
+		}
+	}
+	return g.bringAlong(l.ctx, l.console, l.client)
+}
+
+// BeginExport ends the export before it, whose migrations say nothing about the next one's records.
+func (l *loader) BeginExport() error {
+	if l.read == 0 {
+		return nil
+	}
+	err := l.flush()
+	if err == nil {
+		err = l.settleRemainingMigrations()
+	}
+	l.failed = err != nil
+	clear(l.migrations.source)
+	clear(l.migrations.verdicts)
+	return err
 }
 
 func (l *loader) recheckMigrations() error {
@@ -245,6 +371,9 @@ func (r *rewindJob) settleMigrations(ctx context.Context) error {
 			return err
 		}
 	}
+	for _, t := range r.plan.tables {
+		g.filled[t.layout.Name()] = true
+	}
 	return g.bringAlong(ctx, r.console, r.client)
 }
 
@@ -257,8 +386,8 @@ func (r *rewindJob) compareMigrations(ctx context.Context) error {
 		} else if verdict != "" {
 			differ = true
 			printParagraphs(r.out, []string{fmt.Sprintf("The migrations of table %s differ: %s. "+
-				"The records would come back as they were, and the migrations would stay as "+
-				"they are.", t.layout.Name(), verdict)})
+				"The records would come back as they were. A migration that has run in either "+
+				"place would not run again.", t.layout.Name(), verdict)})
 		}
 	}
 	if differ && !g.off {

@@ -3,11 +3,14 @@ package kvctl
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -97,11 +100,6 @@ func TestAnImportBringsMigrationsAlong(t *testing.T) {
 		time.Sleep(time.Second)
 		d.kvctl("status", 4, "The migration bonus of the table balances fails", "4 records (40 %)",
 			`<b>4</b>\x1b is odd`, "kvctl get -record 'kvtable/balances/r/!a4#'")
-		page := httptest.NewRecorder()
-		kvhttp.Status(n).ServeHTTP(page, httptest.NewRequest("GET", "/cluster", nil))
-		if body, _ := io.ReadAll(page.Body); !strings.Contains(string(body), "&lt;b&gt;4") {
-			d.Fatalf("the page lacks the error:\n%s", body)
-		}
 		d.kvctl("export -out middle", 0)
 		d.payBonus(n)
 		d.kvctl("status", 0, "The migration bonus of the table balances is done")
@@ -182,6 +180,174 @@ func TestARewindKnowsOfMigrations(t *testing.T) {
 
 		d.kvctl("rewind -yes -other-migrations -table balances before", 0, "bonus is done")
 		d.hasBalances(n, "map[0:10]")
+	})
+}
+
+// failAt starts a release whose migration fails at a balance, with an error that names a person.
+func (d *desk) failAt(n *kv.Node, id int) {
+	d.Helper()
+	stuck, _ := balancesWithBonus(func(b balance) error {
+		if b.ID == id {
+			return errors.New("ann@example.com is taken")
+		}
+		return nil
+	})
+	d.must(stuck.Prepare(d.Context(), n))
+	time.Sleep(time.Second)
+}
+
+func TestOnlyOperatorsSeeWhereAMigrationFails(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		d.openBalances(n, 10)
+		d.failAt(n, 4)
+		d.kvctl("status -json", 4, `"error": "ann@example.com`, `"record": "kvtable/balances/r/`)
+		for _, path := range []string{"/cluster", "/cluster.json"} {
+			page := httptest.NewRecorder()
+			kvhttp.Status(n).ServeHTTP(page, httptest.NewRequest("GET", path, nil))
+			body := page.Body.String()
+			if strings.Contains(body, "ann@") || strings.Contains(body, "!a4") ||
+				!strings.Contains(body, "at a record") || !strings.Contains(body, "kvctl status") {
+				d.Errorf("%s shows data, or does not say where to look", path)
+			}
+		}
+	})
+}
+
+func TestAnExportOfAPartNamesNoOtherRecord(t *testing.T) {
+	testsize.Slow(t)
+	alone(t, func(d *desk, n *kv.Node) {
+		d.openBalances(n, 10)
+		d.failAt(n, 4)
+		if all := d.results("export"); strings.Contains(all, "ann@") {
+			d.Errorf("the export has the error:\n%s", all)
+		}
+		parts := [][]string{{"1"}, {"3"}, {"6"}, {"1", "6"}, {"2", "9"}}
+		for i, ids := range parts {
+			args := []string{"export"}
+			for _, id := range ids {
+				args = append(args, "kvtable/*/r/!a"+id+"#")
+			}
+			part := d.results(args...)
+			d.write(fmt.Sprint(i), part)
+			for _, id := range []string{"3", "4", "9"} {
+				stored := base64.StdEncoding.EncodeToString([]byte("!a" + id + "#"))
+				if !slices.Contains(ids, id) && strings.Contains(part, stored) {
+					d.Errorf("the export of %v names the record %s:\n%s", ids, id, part)
+				}
+			}
+		}
+		for i, ids := range parts {
+			n = d.elsewhere()
+			d.kvctl(fmt.Sprint("import ", i), 0)
+			d.payBonus(n)
+			d.hasBalances(n, fmt.Sprintf("map[30:%d]", len(ids)))
+		}
+	})
+}
+
+// afterBonus runs f with the exports and backups of ten balances from before and after the bonus.
+func afterBonus(t *testing.T, f func(*desk, *kv.Node)) {
+	alone(t, func(d *desk, n *kv.Node) {
+		d.openBalances(n, 10)
+		d.kvctl("export -out before", 0)
+		d.kvctl("backup monday", 0)
+		d.payBonus(n)
+		d.kvctl("export -out after", 0)
+		d.kvctl("backup tuesday", 0)
+		f(d, n)
+	})
+}
+
+func (d *desk) textOf(file string) string {
+	d.Helper()
+	text, err := os.ReadFile(file)
+	d.must(err)
+	return string(text)
+}
+
+func TestRecordsWithOtherMigrationsAreNotMigratedTwice(t *testing.T) {
+	testsize.Slow(t)
+	afterBonus(t, func(d *desk, n *kv.Node) {
+		for _, line := range []string{"rewind -yes -table balances tuesday",
+			"import -overwrite after"} {
+			d.kvctl("delete -yes -prefix kvtable/balances/", 0)
+			d.must(n.Transact(d.Context(),
+				func(tx *kv.Tx) error { return balances().Put(tx, balance{ID: 1}) }))
+			out := d.kvctl(line+" -other-migrations", 0)
+			d.payBonus(n)
+			d.hasBalances(n, "map[30:10]")
+			if !strings.Contains(out, "bonus of table balances is done here too") {
+				d.Errorf("%s does not tell of the migration", line)
+			}
+		}
+	})
+}
+
+func TestAnImportOfOnlyTheMigrations(t *testing.T) {
+	testsize.Slow(t)
+	afterBonus(t, func(d *desk, n *kv.Node) {
+		d.kvctl("export -out lists kvtable/balances/g/", 0)
+		n = d.elsewhere()
+		d.kvctl("import lists", 0)
+		_, records, _ := strings.Cut(d.textOf("after"), `{"key":"kvtable/balances/r/`)
+		d.write("rest", `{"key":"kvtable/balances/r/`+records)
+		d.kvctl("import rest", 4, "bonus is done in the cluster")
+		d.kvctl("import -other-migrations rest", 0)
+		d.payBonus(n)
+		d.hasBalances(n, "map[30:10]")
+
+		d.openBalances(d.elsewhere(), 1)
+		d.kvctl("import lists", 4, "Not carried over: the migrations of table balances")
+	})
+}
+
+func TestAGarbledListOfMigrationsIsTakenFromABackup(t *testing.T) {
+	testsize.Slow(t)
+	afterBonus(t, func(d *desk, n *kv.Node) {
+		d.set(n, "kvtable/balances/g/done")
+		d.kvctl("export -backup tuesday -out lists kvtable/balances/g/", 0)
+		d.kvctl("import -raw -overwrite -yes lists", 0)
+		d.kvctl("status", 0, "bonus of the table balances is done")
+
+		d.set(n, "kvtable/balances/g/begun")
+		d.kvctl("status", 4, "import -raw -overwrite")
+		d.kvctl("rewind -yes -table balances tuesday", 1, "import -raw -overwrite")
+		d.kvctl("import -raw -overwrite -yes lists", 0)
+		d.payBonus(n)
+		d.hasBalances(n, "map[30:10]")
+	})
+}
+
+func TestEachExportOfAFileHasItsOwnMigrations(t *testing.T) {
+	testsize.Slow(t)
+	afterBonus(t, func(d *desk, _ *kv.Node) {
+		before, after := d.textOf("before"), d.textOf("after")
+		for _, joined := range []string{after + before, before + after} {
+			n := d.elsewhere()
+			d.typing(strings.NewReader(joined), "import -overwrite -", 4, "Left out: 10")
+			d.payBonus(n)
+			d.hasBalances(n, "map[30:10]")
+		}
+	})
+}
+
+func TestARunningServiceMigratesTheRecordsThatComeBack(t *testing.T) {
+	testsize.Slow(t)
+	afterBonus(t, func(d *desk, n *kv.Node) {
+		d.kvctl("delete -yes -prefix kvtable/balances/", 0)
+		d.kvctl("rewind -yes -table balances monday", 0)
+		time.Sleep(time.Minute)
+		d.hasBalances(n, "map[30:10]")
+
+		// A migration that began in the middle would miss the records that follow.
+		d.kvctl("delete -yes -prefix kvtable/balances/", 0)
+		before := d.textOf("before")
+		middle := strings.Index(before, `{"key":"kvtable/balances/r/!a5`)
+		d.typing(io.MultiReader(strings.NewReader(before[:middle]+`{"export":"begin"}`+"\n"),
+			meanwhile(func() { time.Sleep(time.Minute) }),
+			strings.NewReader(before[middle:]+`{"export":"end"}`)), "import -", 0)
+		time.Sleep(time.Minute)
+		d.hasBalances(n, "map[30:10]")
 	})
 }
 

@@ -101,6 +101,17 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 	})
 }
 
+func TestARawImportKeepsTheReferencesToATableWithoutIndexes(t *testing.T) {
+	testsize.Slow(t)
+	alone(t, func(d *desk, n *kv.Node) {
+		d.openTicket(n, d.helpDesk(n, true), "red", 1)
+		d.kvctl("export -out all", 0)
+		d.elsewhere()
+		d.kvctl("import -raw -yes all", 0)
+		d.kvctl("delete -record kvtable/orgs/r/{red#}", 4, "table tickets refer to it")
+	})
+}
+
 // node is a record of any table of a forest.
 type node struct{ Org, ID, Parent string }
 

@@ -18,8 +18,8 @@ import (
 var ErrMigrationsFormat = errors.New(
 	"the table's list of migrations is in no format that this release knows")
 
-// AllMigrations returns the prefix of BegunMigrations and DoneMigrations. It sorts before the
-// records, so an import meets it first.
+// AllMigrations returns the prefix of the three keys below. It sorts before the records,
+// so an import meets it first.
 func (l Layout) AllMigrations() []byte { return []byte(l.Prefix + "g/") }
 
 // BegunMigrations returns the key of Migrations.Begun, which each batch writes.
@@ -28,6 +28,11 @@ func (l Layout) BegunMigrations() []byte { return []byte(l.Prefix + "g/begun") }
 // DoneMigrations returns the key of Migrations.Done. It is apart from the other one, so that a
 // transaction which asks whether a migration is done does not conflict with each batch.
 func (l Layout) DoneMigrations() []byte { return []byte(l.Prefix + "g/done") }
+
+// MigrationsDue exists for a while after kvctl has written the last record of an import or a rewind.
+// It has the running programs take up the migrations that are no longer done. They must not do so
+// unasked: while records are still arriving, a migration would miss the later ones.
+func (l Layout) MigrationsDue() []byte { return []byte(l.Prefix + "g/due") }
 
 // Migrations says which migrations have changed the records of a table.
 type Migrations struct {
@@ -146,7 +151,8 @@ func (l Layout) WriteDone(tx *kv.Tx, all *Migrations, name string, records int64
 	}
 }
 
+// begunBut also leaves out those that kvctl has noted as done while they were under way.
 func (all Migrations) begunBut(name string) []Migration {
 	return slices.DeleteFunc(slices.Clone(all.Begun),
-		func(m Migration) bool { return m.Name == name })
+		func(m Migration) bool { return m.Name == name || all.IsDone(m.Name) })
 }

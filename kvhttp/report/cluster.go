@@ -65,6 +65,7 @@ type Migration struct {
 	Percent     float64 `json:"percent"`      // from 0 to 100, or -1 if that is not known
 	LeftSeconds float64 `json:"left_seconds"` // of work, or -1 if that is not known
 
+	// These may hold users' data, so only the report of kvctl has them.
 	Error  string `json:"error"`  // of its last try
 	Record string `json:"record"` // the key of the record that has caused Error, if any
 }

@@ -58,6 +58,7 @@ func Lines(file io.Reader, to Sink) error {
 		if wide && bytes.Contains(content, []byte(replacement)) {
 			return fmt.Errorf("line %d: %w", number, errHalfCharacter)
 		}
+		begun := exports.begun
 		switch e, fault := parseLine(content); {
 		case fault == nil:
 			exports.entries++
@@ -65,6 +66,11 @@ func Lines(file io.Reader, to Sink) error {
 				return err
 			}
 		case exports.note(content):
+			if exports.begun > begun {
+				if err := to.BeginExport(); err != nil {
+					return err
+				}
+			}
 		case err == io.EOF && exports.open():
 			return fmt.Errorf("line %d: %w", number, ErrBrokenOff)
 		default:

@@ -23,6 +23,7 @@ type collected struct {
 }
 
 func (c *collected) Put(e admin.Entry) error { c.entries = append(c.entries, e); return nil }
+func (c *collected) BeginExport() error      { return nil }
 func (c *collected) LeaveOut([]byte, string) { c.lacks++ }
 func (c *collected) Lacks(string)            { c.lacks++ }
 

@@ -39,6 +39,7 @@ type reportBuilder struct {
 	out     report.ClusterReport
 
 	longTexts []longTexts
+	showsData bool // the report may have keys, and texts that may hold values
 }
 
 // ClusterReport judges the answers of a survey.

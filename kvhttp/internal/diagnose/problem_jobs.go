@@ -29,11 +29,21 @@ const (
 // SurveyWithQueues is Survey, and also tells of job queues that are in trouble, and of the checks
 // of tables.
 func SurveyWithQueues(ctx context.Context, n *kv.Node) (report.ClusterReport, error) {
+	return surveyAll(ctx, n, false)
+}
+
+// SurveyForOperator is SurveyWithQueues for a caller who may read all keys and values.
+func SurveyForOperator(ctx context.Context, n *kv.Node) (report.ClusterReport, error) {
+	return surveyAll(ctx, n, true)
+}
+
+func surveyAll(ctx context.Context, n *kv.Node, showsData bool) (report.ClusterReport, error) {
 	found, err := hook.NodeOf(n).Survey(ctx)
 	if err != nil {
 		return report.ClusterReport{}, err
 	}
 	c := newReportBuilder(found)
+	c.showsData = showsData
 	c.longTexts = readLongTexts(ctx, n, found)
 	if mayScan(found, rawqueue.UseOf(n).Load()) {
 		c.queues = readQueues(ctx, n)

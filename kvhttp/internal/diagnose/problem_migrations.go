@@ -21,8 +21,9 @@ func (c *reportBuilder) checkMigrations() {
 			c.problem(report.VerdictWatch, "migration_fails").
 				says("The list of the migrations of the table %s cannot be read, so none runs.",
 					t.name).
-				advises("Take its keys from a backup. To see them:").
-				run("scan", cluster.NodeID(tableformat.Root+t.name+"/g/"))
+				advises("Export its keys from the latest backup, and give that file to `kvctl "+
+					"import -raw -overwrite`. To export them:").
+				run("export -backup BACKUP -out FILE", cluster.NodeID(tableformat.Root+t.name+"/g/"))
 		}
 		for _, m := range t.migrations {
 			c.checkMigration(m)
@@ -33,6 +34,16 @@ func (c *reportBuilder) checkMigrations() {
 func (c *reportBuilder) checkMigration(m tableformat.MigrationState) {
 	host := cluster.NodeID(m.Host)
 	switch {
+	case m.State == tableformat.MigrationFailing && !c.showsData:
+		where := ""
+		if m.Record != nil {
+			where = " at a record"
+		}
+		c.problem(report.VerdictWatch, "migration_fails", host).
+			says("%s fails on %s%s. %s", titleOf(m), host, where, passedBy(m)).
+			advises("It is tried again within a minute. The details may hold users' data, so they "+
+				"are only in the log of %s, and in the output of:", host).
+			run("status")
 	case m.State == tableformat.MigrationFailing && m.Record != nil:
 		c.problem(report.VerdictWatch, "migration_fails", host).
 			says("%s fails on %s at the record %.300q. %s", titleOf(m), host, m.Record, passedBy(m)).
@@ -59,6 +70,9 @@ func (c *reportBuilder) listMigrations() {
 	for _, t := range c.tables {
 		for _, m := range t.migrations {
 			entry := migrationEntry(m)
+			if c.showsData {
+				entry.Error, entry.Record = m.Error, string(m.Record)
+			}
 			c.out.Migrations = append(c.out.Migrations, entry)
 			if text := c.migrationNotice(m); text != "" {
 				c.out.Notices = append(c.out.Notices,
@@ -71,7 +85,7 @@ func (c *reportBuilder) listMigrations() {
 func migrationEntry(m tableformat.MigrationState) report.Migration {
 	entry := report.Migration{Table: m.Table, Name: m.Name, State: m.State, WaitsFor: m.Wait.For,
 		Hosts: append([]string{}, m.Wait.Hosts...), Records: m.Records, Percent: percentOf(m),
-		LeftSeconds: -1, Error: m.Error, Record: string(m.Record)}
+		LeftSeconds: -1}
 	if m.Host != "" && m.State != tableformat.MigrationWaiting {
 		entry.Hosts = []string{m.Host}
 	}

@@ -190,7 +190,7 @@ func idList[S ~string](ids []S) string {
 }
 
 func (a *Handler) serveStatus(w http.ResponseWriter, r *http.Request) error {
-	report, err := diagnose.SurveyWithQueues(r.Context(), a.node)
+	report, err := diagnose.SurveyForOperator(r.Context(), a.node)
 	if err == nil {
 		respond(w, r, http.StatusOK, report)
 	}
