@@ -18,6 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/conn"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/routing"
@@ -179,6 +180,9 @@ func goldenAsk(
 	defer to.Close()
 	to.Handle(wire.ProtoRequest, func(s transport.Stream) {
 		f, err := s.Recv(ctx)
+		if err == nil && f.Head[0] == conn.ReceiptKind { // each stream begins with one, sooner or later
+			f, err = s.Recv(ctx)
+		}
 		if err == nil {
 			// The record is from before IDs began with the sender's level.
 			level := f.Head[len(f.Head)-1]
