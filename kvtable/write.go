@@ -37,14 +37,8 @@ func (t *Table[T]) Update(tx *kv.Tx, id Key, change func(*T) error) (T, error) {
 
 // update reads a record into v, which change then edits.
 func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
-	var space record
-	read, err := t.getToWrite(tx, id, &space)
+	sum, expires, err := t.readToUpdate(tx, id, v)
 	if err != nil {
-		return err
-	}
-	// A Codec may leave the record's bytes in v, where change could edit them.
-	sum, expires := crc32.ChecksumIEEE(space.Data), !space.Expires.IsZero()
-	if err := t.found(tx, id, read, v); err != nil {
 		return err
 	} else if err := change(); err != nil {
 		return err
@@ -52,7 +46,7 @@ func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
 		return fmt.Errorf("%w: Update would change the ID %s in table %q to %s",
 			kv.ErrInvalid, id.quoted(), t.name, now.quoted())
 	}
-	// The write begins only now, because change may make writes of its own.
+	// The write begins again only now, because change may make writes of its own.
 	if err := hook.BeginWrite(tx); err != nil {
 		return err
 	}
@@ -65,6 +59,23 @@ func (t *table) update(tx *kv.Tx, id Key, v any, change func() error) error {
 			"that function or by another goroutine with the same transaction",
 			kv.ErrInvalid, id.quoted(), t.name)
 	})
+}
+
+// readToUpdate reads a record into v. It returns a checksum of the record, because a Codec may leave
+// its bytes in v, where they could be edited. It counts as a write, so that two goroutines in Update
+// never touch the transaction's notes at once.
+func (t *table) readToUpdate(tx *kv.Tx, id Key, v any) (sum uint32, expires bool, _ error) {
+	if err := hook.BeginWrite(tx); err != nil {
+		return 0, false, err
+	}
+	defer hook.EndWrite(tx)
+	var space record
+	read, err := t.getToWrite(tx, id, &space)
+	if err != nil {
+		return 0, false, err
+	}
+	sum, expires = crc32.ChecksumIEEE(space.Data), !space.Expires.IsZero()
+	return sum, expires, t.found(tx, id, read, v)
 }
 
 func (t *table) put(tx *kv.Tx, v any, replace bool) error {
