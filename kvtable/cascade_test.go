@@ -272,6 +272,7 @@ func TestFullStoreDetachesAndKeepsTheLastNumber(t *testing.T) {
 
 // An earlier release still has Options.Expires for the parents.
 func TestARecordWithChildrenGetsNoExpiry(t *testing.T) {
+	testsize.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		d, ctx := newDesk(t, n, partitioned).prepared(), t.Context()
 		d.fill("red", 1, 3, 2)
