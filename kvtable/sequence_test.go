@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -109,46 +110,51 @@ func TestANumberWhoseRecordIsRefusedIsGivenBack(t *testing.T) {
 		numbers := NewSequence("numbers", d.tickets)
 		d.prepared()
 		newer.prepared()
+		// A run may lose to the sweeper of those marks, so only the last one is judged.
 		var tx *kv.Tx
+		var wrong []error
 		takes := func(want int64) {
-			t.Helper()
 			if got, err := numbers.Next(tx, K("red")); got != want || err != nil {
-				t.Fatalf("got %d, %v; want %d", got, err, want)
+				wrong = append(wrong, fmt.Errorf("got %d, %v; want %d", got, err, want))
 			}
 		}
-		write := func(no int64, text string) error {
-			return d.tickets.Put(tx, deskRow{Org: "red", No: no, Text: text})
+		writes := func(no int64, text string, want error) {
+			err := d.tickets.Put(tx, deskRow{Org: "red", No: no, Text: text})
+			if !errors.Is(err, want) {
+				wrong = append(wrong, fmt.Errorf("%d with %q: got %v, want %v", no, text, err, want))
+			}
 		}
 		for _, run := range []func(){
 			func() {
 				takes(1)
-				must(t, write(1, "a"))
+				writes(1, "a", nil)
 			},
 			func() { // both come back, whichever is refused first
 				takes(2)
 				takes(3)
-				is(t, write(2, "a"), ErrTaken)
-				is(t, write(3, "a"), ErrTaken)
+				writes(2, "a", ErrTaken)
+				writes(3, "a", ErrTaken)
 			},
 			func() { // it is used after all, and a refused change does not free it
 				takes(2)
-				is(t, write(2, "a"), ErrTaken)
-				must(t, write(2, "b"))
-				is(t, write(2, "a"), ErrTaken)
+				writes(2, "a", ErrTaken)
+				writes(2, "b", nil)
+				writes(2, "a", ErrTaken)
 				takes(3)
 			},
 			func() { // that was for this transaction, and so stays taken
 				takes(4)
-				is(t, write(4, "a"), ErrTaken)
-				is(t, write(3, "a"), ErrTaken)
+				writes(4, "a", ErrTaken)
+				writes(3, "a", ErrTaken)
 				takes(4)
 			},
 		} {
 			must(t, n.Transact(t.Context(), func(this *kv.Tx) error {
-				tx = this
+				tx, wrong = this, nil
 				run()
 				return nil
 			}))
+			must(t, errors.Join(wrong...))
 		}
 	})
 }
