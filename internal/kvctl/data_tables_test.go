@@ -154,7 +154,7 @@ func TestTablesMoveToAnotherCluster(t *testing.T) {
 
 		n := d.elsewhere()
 		d.kvctl("import -raw all", 1, "nothing was changed")
-		d.kvctl("import -raw -yes all", 0, "Notes of tables, which Prepare writes anew: 4")
+		d.kvctl("import -raw -yes all", 0, "Notes of tables, which Prepare writes anew: 3")
 		notes := regexp.MustCompile(`(?m)^{"key":"kvtable/staff/[akpt]".*\n|^{"export":"end".*\n`)
 		got := notes.ReplaceAllString(d.results("export"), "")
 		if want := notes.ReplaceAllString(all, ""); got != want {

@@ -285,9 +285,9 @@ func TestRecordsWithOtherMigrationsAreNotMigratedTwice(t *testing.T) {
 
 func TestAnImportOfOnlyTheMigrations(t *testing.T) {
 	testsize.Slow(t)
-	afterBonus(t, func(d *desk, n *kv.Node) {
+	afterBonus(t, func(d *desk, _ *kv.Node) {
 		d.kvctl("export -out lists kvtable/balances/g/", 0)
-		n = d.elsewhere()
+		n := d.elsewhere()
 		d.kvctl("import lists", 0)
 		_, records, _ := strings.Cut(d.textOf("after"), `{"key":"kvtable/balances/r/`)
 		d.write("rest", `{"key":"kvtable/balances/r/`+records)
