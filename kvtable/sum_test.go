@@ -40,6 +40,7 @@ func TestSumFollowsTheRecords(t *testing.T) {
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, user{"a", "red", 5, nil}, user{"b", "red", -2, nil},
 			user{"c", "blue", 0, nil}))
+		users = tenants(partitioned) // the next release
 		ages := users.Sum("ages", agesOfTenant)
 		byTag := users.Sum("tags", func(u user) (Key, int64) {
 			if len(u.Tags) == 0 {

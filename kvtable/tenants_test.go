@@ -52,8 +52,10 @@ func TestOnlyTheOperatorLearnsWhoHasAKey(t *testing.T) {
 			strings.Contains(err.Error(), "patient") || !strings.Contains(err.Error(), "a@x") {
 			t.Errorf("a write got %v, want the key in the text, and the record only in the fields", err)
 		}
-		users.Unique("age", age)
-		if err := users.Prepare(t.Context(), n); !strings.Contains(err.Error(), "patient") {
+		next := New("users", userID)
+		next.Unique("email", email)
+		next.Unique("age", age)
+		if err := next.Prepare(t.Context(), n); !strings.Contains(err.Error(), "patient") {
 			t.Errorf("Prepare got %v, want the records", err)
 		}
 	})
