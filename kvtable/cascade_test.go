@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -220,12 +221,13 @@ func TestTheCallsOfDeleteAllGrowLinearly(t *testing.T) {
 	testsize.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
 		d := newDesk(t, n, true).prepared()
-		calls := func(org string, tickets int) (count int) {
+		calls := func(org string, tickets int) int64 {
+			var count atomic.Int64 // scans run side by side
 			d.fill(org, tickets/50, tickets, 2*tickets)
-			ctx := context.WithValue(t.Context(), watcher{}, func(string) { count++ })
+			ctx := context.WithValue(t.Context(), watcher{}, func(string) { count.Add(1) })
 			must(t, second(d.orgs.DeleteAll(ctx, n, Query{Prefix: K(org)})))
 			d.has(org, 0, 0, 0, 0, 0)
-			return count
+			return count.Load()
 		}
 		if few, many := calls("a", 500), calls("b", 2000); many > 5*few {
 			t.Errorf("four times the records take %d calls in place of %d", many, few)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -98,11 +99,15 @@ func TestRepeatedReadsFillTheCache(t *testing.T) {
 		}
 	}
 	rg := bulkread.Range{Prefix: []byte("{t}keys/"), Limit: 2 * size}
-	if allocs := testing.AllocsPerRun(3, func() {
-		rg.Keys.Reset()
-		rg.Ended = false
-		must(t, bulkread.Keys(r, []*bulkread.Range{&rg}, new(int)))
-	}); allocs > 60 || rg.Keys.Len() != size {
+	var counts []float64
+	for range 5 { // the node's own goroutines allocate too, so the least counts
+		counts = append(counts, testing.AllocsPerRun(1, func() {
+			rg.Keys.Reset()
+			rg.Ended = false
+			must(t, bulkread.Keys(r, []*bulkread.Range{&rg}, new(int)))
+		}))
+	}
+	if allocs := slices.Min(counts); allocs > 60 || rg.Keys.Len() != size {
 		t.Errorf("%d keys take %v allocations", rg.Keys.Len(), allocs)
 	}
 }
