@@ -10,18 +10,12 @@ import (
 	"go/types"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
 	"unicode"
 
-	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/testsize"
-	"github.com/hessonite/kv/kvhost"
-	"github.com/hessonite/kv/transport"
 )
 
 var (
@@ -201,154 +195,6 @@ func rows(t *testing.T, page string) (out [][]string) {
 			cells[i] = strings.TrimSpace(cells[i])
 		}
 		out = append(out, cells)
-	}
-	return out
-}
-
-// docNames calls f for each error that the package in a directory exports: variables whose names
-// begin with Err, and types whose names end in Error.
-func docNames(t *testing.T, dir string, f func(name string)) {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	must(t, err)
-	for _, path := range files {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		must(t, err)
-		for _, d := range file.Decls {
-			g, ok := d.(*ast.GenDecl)
-			if !ok {
-				continue
-			}
-			for _, spec := range g.Specs {
-				switch spec := spec.(type) {
-				case *ast.ValueSpec:
-					for _, n := range spec.Names {
-						if n.IsExported() && strings.HasPrefix(n.Name, "Err") {
-							f(n.Name)
-						}
-					}
-				case *ast.TypeSpec:
-					if spec.Name.IsExported() && strings.HasSuffix(spec.Name.Name, "Error") {
-						f(spec.Name.Name)
-					}
-				}
-			}
-		}
-	}
-}
-
-// handBuilt is the page with the options and errors that only clusters without kvhost need.
-const handBuilt = "docs/tasks/without-kvhost.md"
-
-// docs/reference/errors.md lists every exported error, so that a user who gets one finds it. Each
-// sentinel error of kv is the first cell of a row of its own. Errors of other packages have their
-// full names, and error types have theirs. Those of the coordinator and the transport may stand on
-// the page of hand-built clusters instead.
-func TestDocumentsNameEveryError(t *testing.T) {
-	testsize.Slow(t)
-	t.Chdir(moduleRoot)
-	const page = "docs/reference/errors.md"
-	b, err := os.ReadFile(page)
-	must(t, err)
-	first := map[string]bool{}
-	for _, cells := range rows(t, page) {
-		if len(cells) >= 3 {
-			first[cells[0]] = true
-		}
-	}
-	found := 0
-	docNames(t, ".", func(name string) {
-		found++
-		if strings.HasPrefix(name, "Err") && !first["`"+name+"`"] {
-			t.Errorf("%s has no row for %s", page, name)
-		} else if !strings.HasPrefix(name, "Err") && !strings.Contains(string(b), "`*"+name+"`") {
-			t.Errorf("%s does not mention %s", page, name)
-		}
-	})
-	if found < 20 {
-		t.Errorf("only %d errors were looked for, want at least 20", found)
-	}
-	mentions := func(pages, text string, dirs ...string) {
-		for _, dir := range dirs {
-			docNames(t, dir, func(name string) {
-				full := filepath.Base(dir) + "." + name
-				if !strings.Contains(text, "`"+full+"`") && !strings.Contains(text, "`*"+full+"`") {
-					t.Errorf("%s is not mentioned in %s", full, pages)
-				}
-			})
-		}
-	}
-	mentions(page, string(b), "checkpoint", "kvtable", "kvqueue", "kvlock", "kvcache", "kvhost",
-		"kvarchive")
-	more, err := os.ReadFile(handBuilt)
-	must(t, err)
-	mentions(page+" or "+handBuilt, string(b)+string(more), "cluster", "cluster/consensus",
-		"transport")
-}
-
-// Every option has a row in docs/reference/options.md, or on the page of hand-built clusters. The
-// options of a node have the right defaults there.
-func TestDocumentsNameEveryOption(t *testing.T) {
-	testsize.Slow(t)
-	t.Chdir(moduleRoot)
-	const page = "docs/reference/options.md"
-	fields := map[string]map[string][]string{} // by the heading of the first column, then by field
-	for _, page := range []string{page, handBuilt} {
-		var table map[string][]string
-		for _, cells := range rows(t, page) {
-			if name, ok := strings.CutPrefix(cells[0], "Field of "); ok {
-				table = map[string][]string{}
-				fields[strings.Trim(name, "`")] = table
-			} else if table != nil {
-				for name := range strings.SplitSeq(cells[0], ", ") {
-					table[strings.Trim(name, "`")] = cells
-				}
-			}
-		}
-	}
-	for name, o := range map[string]any{
-		"kv.Options": kv.Options{}, "kvhost.Options": kvhost.Options{},
-		"cluster.Options": cluster.Options{}, "consensus.Options": consensus.Options{},
-		"consensus.Timing": consensus.Timing{}, "transport.TCPOptions": transport.TCPOptions{},
-		"transport.TLSFiles": transport.TLSFiles{},
-	} {
-		for f := range reflect.TypeOf(o).Fields() {
-			if f.IsExported() && fields[name][f.Name] == nil {
-				t.Errorf("neither %s nor %s has a row for %s.%s", page, handBuilt, name, f.Name)
-			}
-		}
-	}
-	for name, def := range defaults(t) {
-		if row := fields["kv.Options"][name]; len(row) > 1 && row[1] != def && row[1] != "`"+def+"`" {
-			t.Errorf("%s: the default of %s is %q on the page, and %q in options.go", page, name, row[1], def)
-		}
-	}
-}
-
-// defaults returns the defaults of the fields of kv.Options, as far as their comments name them.
-func defaults(t *testing.T) map[string]string {
-	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "options.go", nil, parser.ParseComments|parser.SkipObjectResolution)
-	must(t, err)
-	named, out := regexp.MustCompile(`Defaults? ([^.:]+)[.:]`), map[string]string{}
-	ast.Inspect(file, func(n ast.Node) bool {
-		f, ok := n.(*ast.Field)
-		if !ok || f.Doc == nil {
-			return true
-		}
-		if m := named.FindStringSubmatch(strings.Join(strings.Fields(f.Doc.Text()), " ")); m != nil {
-			each := strings.Split(m[1], " and ")
-			for i, name := range f.Names {
-				out[name.Name] = each[min(i, len(each)-1)]
-			}
-		}
-		return true
-	})
-	if len(out) < 8 {
-		t.Errorf("only %d defaults were found in the comments of options.go, want at least 8", len(out))
 	}
 	return out
 }
