@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/secret"
-	"github.com/hessonite/kv/kvhttp/internal/orders"
+	"github.com/hessonite/kv/kvhttp/internal/adminapi"
 )
 
 // AdminOptions say who is an operator. Either Token or ClientCertificate admits a request. With
@@ -50,8 +50,8 @@ func Admin(n *kv.Node, o AdminOptions) http.Handler {
 	if o.Logger == nil {
 		o.Logger = hook.NodeOf(n).Logger()
 	}
-	access := orders.Access{Token: o.Token, ReadToken: o.ReadToken, IsOperator: o.ClientCertificate,
+	access := adminapi.Access{Token: o.Token, ReadToken: o.ReadToken, IsOperator: o.ClientCertificate,
 		Secrets: *private.Of(&o)}
 	access.Log(o.Logger)
-	return orders.NewHandler(n, access, o.Logger)
+	return adminapi.NewHandler(n, access, o.Logger)
 }

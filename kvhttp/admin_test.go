@@ -15,7 +15,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/kvhttp/internal/orders"
+	"github.com/hessonite/kv/kvhttp/internal/adminapi"
 )
 
 const writeToken, readToken = "secret-of-the-tests", "look-and-do-not-touch"
@@ -63,7 +63,7 @@ func TestAdminAdmitsOnlyOperators(t *testing.T) {
 			&tls.ConnectionState{PeerCertificates: chain("ops")}, false},
 	} {
 		h := Admin(n, c.options)
-		for route := range h.(*orders.Handler).Routes() {
+		for route := range h.(*adminapi.Handler).Routes() {
 			method, path, _ := strings.Cut(route, " ")
 			w, r := httptest.NewRecorder(), httptest.NewRequest(method, admin.Prefix+path, nil)
 			r.Header.Set("Authorization", "Bearer "+c.token)
@@ -81,7 +81,7 @@ func TestTheReadTokenAdmitsOnlyReading(t *testing.T) {
 	for _, token := range []string{"", writeToken, readToken} {
 		h := Admin(n, AdminOptions{Token: token, ReadToken: readToken + "\n"})
 		var refused []string
-		for route := range h.(*orders.Handler).Routes() {
+		for route := range h.(*adminapi.Handler).Routes() {
 			method, path, _ := strings.Cut(route, " ")
 			if code := adminCall(h, method, admin.Prefix+path, readToken, "").Code; code == 403 {
 				refused = append(refused, route)
