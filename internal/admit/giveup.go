@@ -23,5 +23,6 @@ func LeavesAt(formed, began, deadline time.Time) time.Time {
 	return deadline.Add(-min(max(total/4, ampleTime), total/2, deadline.Sub(formed)/4))
 }
 
-// Drains reports whether a queue is short, or much shorter than its waiters found it.
+// Drains reports whether a queue is short, or has lost a third of the length that its waiters found
+// when they came. Such a queue is the rest of a burst, so nobody needs to leave it early.
 func Drains(length, found int) bool { return length < max(minCrowd, found*2/3) }

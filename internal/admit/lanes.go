@@ -19,12 +19,12 @@ const (
 	Lease
 )
 
-// Claim describes a write to a gate.
+// Claim describes a write to a limiter.
 type Claim struct {
 	Bytes int
 	Class Class
 	// Rank decides who passes if not all can. The parts of a transaction have the same, so that
-	// the gates of all its groups decide alike. For 0, the gate draws one.
+	// the limiters of all its groups decide alike. For 0, the limiter draws one.
 	Rank uint64
 	// Source is the slot, which all keys of a partition or a {tag} share. If not all can pass, the
 	// source with the most waiters is turned away first.
@@ -42,9 +42,10 @@ const (
 	smallestLane
 	numLanes = smallestLane + 5
 
-	// finishingShares is how many shares the finishing writes get.
+	// finishingShares is how many shares the finishing writes get. They release keys that others
+	// wait for, and refusing one wastes the work that was done before it.
 	finishingShares = 4
-	// maxWaiters is how many writes may wait in one lane.
+	// maxWaiters is how many writes may wait in one lane. It bounds the memory of a flood.
 	maxWaiters = 1 << 15
 )
 
@@ -55,10 +56,11 @@ func (c Claim) lane() int {
 	case Finishing:
 		return finishingLane
 	}
+	// The first lane takes up to 1<<9 bytes, and each further one three more bits of size.
 	return min(smallestLane+(bits.Len(uint(max(c.Bytes-1, 0)>>9))+2)/3, numLanes-1)
 }
 
-// waiter is a write that waits before a gate.
+// waiter is a write that waits before a limiter.
 type waiter struct {
 	Claim
 	since   time.Time
@@ -105,7 +107,9 @@ func (l *lane) add(w *waiter) {
 		l.sources = map[uint16]int{}
 	}
 	l.sources[w.Source]++
-	// The only waiter of a source outranks all that have come to others of theirs.
+	// The rank is moved into the upper half of its range, and divided by the number of waiters of
+	// the source. So a source's only waiter outranks every second waiter: a quiet tenant beats a
+	// flood.
 	w.Rank = (w.Rank>>1 | 1<<63) / uint64(l.sources[w.Source])
 	heap.Push(&l.byRank, w)
 	l.bytes += int64(w.Bytes)
@@ -122,15 +126,19 @@ func (l *lane) remove(w *waiter) {
 	}
 }
 
-// isModest reports whether a source would have far fewer waiters than the average one. Its write
-// may wait where there is no more place for others.
+// isModest reports whether a source would have less than a quarter of the waiters of the average
+// source. Its write may join a full lane, so that a flood of one tenant cannot lock another out.
 func (l *lane) isModest(source uint16) bool {
 	return 4*(l.sources[source]+1)*len(l.sources) < len(l.byRank)
 }
 
 // holdsEndOfBurst reports whether the oldest waiter has used a quarter of its time in a queue that
 // is new, and has fewer bytes than were done lately. Then the window may only be too small, because
-// it takes some commits to learn that they have become slow.
+// it takes some commits to learn that they have become slow. A prepare never counts as the end of a
+// burst, because more commits follow it.
+//
+// w.ample is half of the waiter's time. So a queue is new if it has stood for less than three
+// quarters of that time, and has refused nobody for all of it.
 func (l *lane) holdsEndOfBurst(now time.Time, doneLately float64) bool {
 	w := l.inOrder.Front().Value.(*waiter)
 	if w.Early || now.Sub(w.since) < w.ample/2 {
@@ -151,6 +159,7 @@ func (l *lane) next(now time.Time) *waiter {
 	if waited <= ample/2 || float64(l.bytes)*float64(waited) <= float64(served)*float64(ample) {
 		return oldest
 	}
+	// A waiter that has used an eighth of its time loses its rank, since its turn would come late.
 	for w := l.byRank[0]; w.Rank > 0; w = l.byRank[0] {
 		if now.Sub(w.since) <= l.ampleFor(w)/4 {
 			return w
@@ -161,7 +170,8 @@ func (l *lane) next(now time.Time) *waiter {
 	return newest
 }
 
-// ampleFor goes by the callers that cancel, if these are many.
+// ampleFor returns how long a waiter can wait and still use its turn. Some callers cancel instead
+// of setting a deadline. If more than a quarter do, their usual wait stands in for the deadline.
 func (l *lane) ampleFor(w *waiter) time.Duration {
 	if l.quitShare > 0.25 {
 		return min(w.ample, l.quitAfter/2)
@@ -169,11 +179,12 @@ func (l *lane) ampleFor(w *waiter) time.Duration {
 	return w.ample
 }
 
-// averaged is over about how many waiters the averages of a lane are taken.
+// averaged is the number of waiters that the moving averages of a lane roughly span.
 const averaged = 16
 
 func (l *lane) noteQuit(waited time.Duration) {
 	l.quitShare += (1 - l.quitShare) / averaged
+	// Only those who quit contribute to quitAfter, so each weighs more when they are few.
 	l.quitAfter += time.Duration(float64(waited-l.quitAfter) / averaged / l.quitShare)
 }
 
@@ -215,6 +226,7 @@ func (ls *lanes) take(first *lane, now time.Time) *waiter {
 	if w.Class == Finishing {
 		cost /= finishingShares
 	}
+	// The 1 moves a lane to the back even after a write without bytes.
 	ls.turn, first.turn = first.turn, first.turn+cost+1
 	return w
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
-// pipe is a link behind a gate. It takes bytes at a rate, and they are done a latency later.
+// pipe is a link behind a limiter. It takes bytes at a rate, and they are done a latency later.
 type pipe struct {
-	*Gate
+	*Limiter
 	mu       sync.Mutex
 	rate     float64 // bytes a second
 	latency  time.Duration
@@ -28,7 +28,7 @@ func (p *pipe) set(rate float64, latency time.Duration) {
 	p.rate, p.latency = rate, latency
 }
 
-// write returns for how long the bytes were behind the gate.
+// write returns for how long the bytes were behind the limiter.
 func (p *pipe) write(ctx context.Context, c Claim) (time.Duration, error) {
 	if err := p.Enter(ctx, c, time.Minute); err != nil {
 		return 0, err
@@ -71,10 +71,10 @@ func (p *pipe) saturate(
 	return rate, worst
 }
 
-// One gate meets one link after the other. Each is used to the full, and has a short queue.
+// One limiter meets one link after the other. Each is used to the full, and has a short queue.
 func TestWindowFollowsRateAndDistance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &pipe{Gate: NewGate(3)}
+		p := &pipe{Limiter: NewLimiter(3)}
 		for _, link := range []struct {
 			rate    float64
 			latency time.Duration
@@ -98,7 +98,7 @@ func TestWindowFollowsRateAndDistance(t *testing.T) {
 func TestWindowGrowsBehindADiskThatHasBecomeSlow(t *testing.T) {
 	for _, size := range []int64{1000, 20_000, 100_000} {
 		for _, ms := range []time.Duration{10, 15, 18, 20, 25, 27, 30, 50, 100} {
-			w, now := &NewGate(2.5).window, time.Now()
+			w, now := &NewLimiter(2.5).window, time.Now()
 			var position, running uint64
 			commit := func(d time.Duration) (bytes int64) {
 				before := w.done
@@ -133,7 +133,7 @@ func TestWindowGrowsBehindADiskThatHasBecomeSlow(t *testing.T) {
 
 func TestOneStallDoesNotLengthenTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &pipe{Gate: NewGate(3), rate: 1e6}
+		p := &pipe{Limiter: NewLimiter(3), rate: 1e6}
 		p.saturate(t, 5000, 2*time.Second)
 		p.free = time.Now().Add(3 * time.Second)
 		rate, worst := p.saturate(t, 5000, 5*time.Second)
@@ -147,7 +147,7 @@ func TestOneStallDoesNotLengthenTheQueue(t *testing.T) {
 func TestEndOfABurstPassesAFullWindow(t *testing.T) {
 	for waiters, want := range map[int]error{5: nil, 50: kverr.ErrOverloaded} {
 		synctest.Test(t, func(t *testing.T) {
-			g := NewGate(2.5)
+			g := NewLimiter(2.5)
 			g.Limit(minWindow)
 			g.Add(1, 200_000)
 			g.Add(2, 200_000)
@@ -168,9 +168,9 @@ func TestEndOfABurstPassesAFullWindow(t *testing.T) {
 	}
 }
 
-// line is a gate that lets one write pass at a time, and is taken.
+// line is a limiter that lets one write pass at a time, and is taken.
 type line struct {
-	*Gate
+	*Limiter
 	wg     sync.WaitGroup
 	passed []string
 }
@@ -178,12 +178,12 @@ type line struct {
 var holder = Claim{Bytes: 1}
 
 func newLine() *line {
-	l := &line{Gate: NewFixedGate(1)}
+	l := &line{Limiter: NewFixedLimiter(1)}
 	l.TryEnter(holder)
 	return l
 }
 
-// join adds a waiter, which holds the gate for d once it has passed.
+// join adds a waiter, which holds the limiter for d once it has passed.
 func (l *line) join(ctx context.Context, name string, c Claim, d time.Duration) {
 	l.wg.Go(func() {
 		if l.Enter(ctx, c, time.Hour) == nil {
@@ -287,7 +287,7 @@ func TestFullLaneTurnsAwayOnlyItsOwn(t *testing.T) {
 // Writes give up at the very moment at which they get their turn. No room may get lost.
 func TestRoomIsKeptInRaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := NewFixedGate(3)
+		g := NewFixedLimiter(3)
 		var wg sync.WaitGroup
 		for i := range 50 {
 			wg.Go(func() {

@@ -7,43 +7,54 @@ import (
 )
 
 const (
-	// minWindow is how many bytes may always be under way.
+	// minWindow is how many bytes may always be in flight, so that small writes still share a
+	// commit when the measured rate is very low.
 	minWindow = 16 << 10
-	// firstWindow applies until something was measured.
+	// firstWindow applies until something was measured. A larger guess would let a narrow link
+	// build up a long queue before the first measurement corrects it.
 	firstWindow = 256 << 10
 	// MaxWindow bounds the memory, however fast and far the other end is.
 	MaxWindow = 16 << 20
 	// markBytes is how many bytes share a mark, while there is one already. So most small writes
 	// take no lock.
 	markBytes = 4 << 10
-	// slack is how long writes may queue behind a gate, beyond what the full rate needs.
+	// slack is how long writes may queue behind a limiter, beyond what the full rate needs. Without
+	// it, jitter would count as lateness wherever the latency is tiny, and shrink the window.
 	slack = 25 * time.Millisecond
 	// maxTarget keeps a large write on a narrow link from passing for a long distance.
 	maxTarget = 2 * time.Second
 	// A rise of the target by up to one part in noiseShare is an error of the measurement.
 	noiseShare = 8
-	// fewBytes are unlikely to be what makes a mark late.
+	// If at most fewBytes were ahead of a late mark, the latency is the likelier cause than a
+	// queue.
 	fewBytes = 128 << 10
-	// recent is over about how long the rate is averaged.
+	// recent is the time constant of the moving average of the rate. It spans many commits, because
+	// each commit confirms its bytes all at once.
 	recent = 500 * time.Millisecond
-	// headroom is by what factor a steady window may exceed the rate that it has measured.
+	// headroom is the factor by which a steady window may exceed the rate that it has measured. It
+	// is above 1 because the window could otherwise never discover that more fits.
 	headroom = 1.25
-	// Behind a crowded gate, a queue hides the latency. So the window runs empty to measure it:
+	// Behind a crowded limiter, a queue hides the latency. So the window runs empty to measure it:
 	// after firstProbe target times if the target has risen, and then after each nextProbe. A probe
 	// can cost three target times of the rate.
 	firstProbe, nextProbe = 3, 64
 )
 
-// window follows the rate and the latency of what is behind a gate, as the congestion window of
-// TCP Vegas does. It is as large as what gets done within target.
+// window follows the rate and the latency of what is behind a limiter, as the congestion window of
+// TCP Vegas does. Its size is the number of bytes that get done within target. So it is large for a
+// distant replica and small for a narrow link, and no option has to say which of them it faces.
+//
+// The latency cannot be measured directly under load. It is at most the time that any write took,
+// and at least the part of that time which the bytes ahead of the write do not explain. So the
+// target falls with one quick write, and rises with one late write.
 type window struct {
 	size     int64
 	limit    int64         // of size
-	rounds   float64       // see NewGate
-	target   time.Duration // the longest that bytes should be under way; 0 until one was measured
+	rounds   float64       // see NewLimiter
+	target   time.Duration // the longest that bytes should be in flight; 0 until it is measured
 	raisedAt time.Time     // when the target last rose
 
-	marks    []mark // what is under way, oldest first
+	marks    []mark // what is in flight, oldest first
 	underWay int64
 	done     int64  // all bytes that have ever been done
 	reached  uint64 // position
@@ -68,10 +79,11 @@ type mark struct {
 	rate    float64 // bytes a second
 	crowded bool
 	steady  bool // it was crowded for all the recent time, so rate is what fits
-	rested  bool // nothing was under way for all the recent time, so no commit of its own ran
+	rested  bool // nothing was in flight for all the recent time, so no commit of its own ran
 }
 
-// room returns how many more bytes may be under way.
+// room returns how many more bytes may be in flight. A probe lets the window run empty, and then
+// admits so little that the next mark measures the latency without a queue.
 func (w *window) room() int64 {
 	switch {
 	case !w.probing:
@@ -93,7 +105,8 @@ func (w *window) add(position uint64, bytes int64, now time.Time) {
 	}
 	lately := w.doneLately(now)
 	if len(w.marks) > 0 && w.target > 0 && now.Sub(w.marks[0].at) > w.target {
-		// Until the overdue bytes tell more, only the load that was being served goes on.
+		// Bytes are overdue, and nothing is known until they are done. The window keeps room only
+		// for what was done recently, so that a light load continues through a slow spell.
 		w.size = max(min(w.size, int64(lately)), minWindow)
 	}
 	crowded := !w.crowdedSince.IsZero()
@@ -108,7 +121,7 @@ func (w *window) add(position uint64, bytes int64, now time.Time) {
 func (w *window) isDue() bool { return len(w.marks) > 0 && w.marks[0].position <= w.reached }
 
 // advance drops the marks that were reached, and adapts the window to the oldest of them. crowded
-// says that somebody waits before the gate.
+// says that somebody waits before the limiter.
 func (w *window) advance(now time.Time, crowded bool) {
 	first, n := w.marks[0], 0
 	w.lately = w.doneLately(now)
@@ -121,6 +134,7 @@ func (w *window) advance(now time.Time, crowded bool) {
 	w.marks = slices.Delete(w.marks, 0, n)
 	took := max(now.Sub(first.at), time.Microsecond)
 	w.aim(first, took)
+	// The rate that the mark has seen, times the target, is what gets done within the target.
 	fits := float64(w.done-first.done) * float64(w.target) / float64(took)
 	if first.steady {
 		// Many bytes may be confirmed at once, so one mark can show a rate that is far too high.
@@ -134,6 +148,7 @@ func (w *window) advance(now time.Time, crowded bool) {
 	w.probe(first, now, crowded)
 }
 
+// targetFor returns the target that lets a disk or link of that latency reach its full rate.
 func (w *window) targetFor(latency time.Duration) time.Duration {
 	return min(time.Duration(w.rounds*float64(latency))+slack, maxTarget)
 }
@@ -144,10 +159,10 @@ func (w *window) aim(m mark, took time.Duration) {
 	switch {
 	case w.target == 0:
 		w.target = most
-	case most < w.target:
+	case most < w.target: // the rate is the same, so the size shrinks with the target
 		w.size = int64(float64(w.size) * float64(most) / float64(w.target))
 		w.target = most
-	case !m.at.Before(w.raisedAt):
+	case !m.at.Before(w.raisedAt): // marks from before the last rise would count its cause again
 		if least := w.needed(m, took); least > w.target+w.target/noiseShare {
 			w.raise(m, least)
 			w.raisedAt = m.at.Add(took)
@@ -168,8 +183,8 @@ func (w *window) needed(m mark, took time.Duration) time.Duration {
 	return w.targetFor(latency / 2)
 }
 
-// raise lets the load go on that was served before a mark. That a burst would find the window's old
-// rate is only a guess.
+// raise sets a higher target, and widens the window so that the load before the mark still fits.
+// That a burst would reach the window's old rate is only a guess, so firstWindow bounds that part.
 func (w *window) raise(m mark, target time.Duration) {
 	w.size = max(w.size, int64(m.rate*target.Seconds()))
 	if !m.steady {

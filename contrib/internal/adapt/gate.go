@@ -16,9 +16,9 @@ import (
 // minWait is how long a call must have waited to show an outage. Quicker failures hold nobody up.
 const minWait = 100 * time.Millisecond
 
-// A Gate lets calls fail at once while their group is known to be away. Libraries hold mutexes
-// while they call their stores, so each request would otherwise wait for the node's Patience in
-// turn. Its methods are safe for concurrent use.
+// A Gate is a circuit breaker: it lets calls fail at once while their group is known to be away.
+// Libraries hold mutexes while they call their stores, so each request would otherwise wait for the
+// node's Patience in turn. Its methods are safe for concurrent use.
 //
 // When a call has waited in vain, goroutines of the node probe each group until it answers.
 type Gate struct {

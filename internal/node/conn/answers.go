@@ -18,38 +18,38 @@ func IsLarge(answer transport.Frame) bool { return answer.Len() > smallBytes }
 
 // Answers is the window of a stream's answers, at the node that sends them.
 type Answers struct {
-	gate *admit.Gate
-	sent atomic.Uint64 // bytes of large answers
+	limiter *admit.Limiter
+	sent    atomic.Uint64 // bytes of large answers
 	// confirms is set by the caller's first receipt. Without receipts, no answer waits.
 	confirms atomic.Bool
 }
 
 // NewAnswers returns the window of a new stream.
-func NewAnswers() *Answers { return &Answers{gate: admit.NewGate(linkRounds)} }
+func NewAnswers() *Answers { return &Answers{limiter: admit.NewLimiter(linkRounds)} }
 
 // TryAdmit is Admit without a wait.
-func (a *Answers) TryAdmit(c admit.Claim) bool { return a.gate.TryEnter(c) }
+func (a *Answers) TryAdmit(c admit.Claim) bool { return a.limiter.TryEnter(c) }
 
-// Admit waits until a large answer may be sent, as Gate.Enter does. After nil, Leave follows.
+// Admit waits until a large answer may be sent, as Limiter.Enter does. After nil, Leave follows.
 func (a *Answers) Admit(ctx context.Context, c admit.Claim, patience time.Duration) error {
-	return a.gate.Enter(ctx, c, patience)
+	return a.limiter.Enter(ctx, c, patience)
 }
 
 // Leave follows Admit, and Sent if the answer was sent.
-func (a *Answers) Leave(c admit.Claim) { a.gate.Leave(c) }
+func (a *Answers) Leave(c admit.Claim) { a.limiter.Leave(c) }
 
 // Sent counts a large answer that the stream will deliver.
 func (a *Answers) Sent(bytes int) {
 	total := a.sent.Add(uint64(bytes))
 	if a.confirms.Load() {
-		a.gate.Add(total, bytes)
+		a.limiter.Add(total, bytes)
 	}
 }
 
 // Received takes the caller's receipt for so many bytes in all.
 func (a *Answers) Received(total uint64) {
 	a.confirms.Store(true)
-	a.gate.Advance(total)
+	a.limiter.Advance(total)
 }
 
 // noteAnswer counts an answer that has arrived.

@@ -34,7 +34,7 @@ type Client struct {
 
 	// See flow.go.
 	sent                   atomic.Uint64 // bytes
-	unreceived, unanswered *admit.Gate
+	unreceived, unanswered *admit.Limiter
 	unadmitted             atomic.Int32 // writes that wait at these
 
 	// See answers.go.

@@ -75,7 +75,7 @@ func (c *Client) Admit(ctx context.Context, w admit.Claim) error {
 	return err
 }
 
-func (c *Client) enter(ctx context.Context, g *admit.Gate, w admit.Claim) error {
+func (c *Client) enter(ctx context.Context, g *admit.Limiter, w admit.Claim) error {
 	if g.TryEnter(w) {
 		return nil
 	}

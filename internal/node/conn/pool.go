@@ -103,7 +103,7 @@ func (c *Pool) dial(ctx context.Context, t routing.Target, d *pendingDial) {
 		stream: s, out: NewSender(s, func() {}), pending: pending{last: firstID},
 		gone: make(chan struct{}), asked: make(chan struct{}, 1),
 		unconfirmed: make(chan struct{}, 1),
-		unreceived:  admit.NewGate(linkRounds), unanswered: admit.NewFixedGate(maxUnanswered)}
+		unreceived:  admit.NewLimiter(linkRounds), unanswered: admit.NewFixedLimiter(maxUnanswered)}
 	c.m[t] = d.client
 	c.tasks.Go(d.client.run)
 }

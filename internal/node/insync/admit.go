@@ -14,14 +14,14 @@ const commitRounds = 2.5
 // ErrHeld means that this node cannot append to a slot at the moment.
 var ErrHeld = kverr.Both(kverr.ErrNoOwner, replog.ErrGateClosed)
 
-// Admission returns the gate that a write passes before it is appended. One with AckLocal passes it
-// too: all later writes wait until the replicas have it.
-func (g *Term) Admission() *admit.Gate { return g.toCommit }
+// Admission returns the limiter that a write passes before it is appended. One with AckLocal passes
+// it too: all later writes wait until the replicas have it.
+func (g *Term) Admission() *admit.Limiter { return g.toCommit }
 
 // HasRoom reports whether a write may be appended without a wait.
 func (g *Term) HasRoom() bool { return g.Solo.Load() || g.toCommit.IsOpen() }
 
-// Appended tells the gate that a write is in the log.
+// Appended tells the limiter that a write is in the log.
 func (g *Term) Appended(lsn cluster.LSN, bytes int) {
 	if g.Solo.Load() {
 		return

@@ -47,7 +47,7 @@ type Term struct {
 	// hosts run its members. They are set under mu. Each write may read them, without it.
 	inSync, hosts atomic.Int32
 
-	toCommit *admit.Gate // see Admission
+	toCommit *admit.Limiter // see Admission
 
 	durable bool // records count as held by this node only once its store has committed them
 
@@ -75,7 +75,7 @@ func NewTerm(
 		ID: group.Reign, first: group.First, Self: self, Log: r,
 		required: map[cluster.MemberID]*required{}, gone: map[cluster.MemberID]bool{},
 		sidelined: map[cluster.MemberID]absence{}, slowFor: map[any]int64{},
-		toCommit: admit.NewGate(commitRounds),
+		toCommit: admit.NewLimiter(commitRounds),
 	}
 	g.Observe(group, now)
 	return g

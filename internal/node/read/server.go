@@ -47,7 +47,7 @@ type Server struct {
 	writes  *write.Server
 
 	indexUse  indexUse
-	unindexed *admit.Gate // lets one page at a time be read without the key index
+	unindexed *admit.Limiter // lets one page at a time be read without the key index
 }
 
 // New returns a server, and registers it for the reads of other nodes. It starts no goroutine.
@@ -56,7 +56,7 @@ func New(env Env) *Server {
 	srv := &Server{
 		env: env, cfg: cfg, state: env.State, engine: cfg.Engine, ring: env.Log,
 		coord: cfg.Coordinator, lease: env.Lease, link: env.Link, table: env.Table,
-		peers: env.Peers, writes: env.Writes, unindexed: admit.NewFixedGate(1),
+		peers: env.Peers, writes: env.Writes, unindexed: admit.NewFixedLimiter(1),
 	}
 	srv.disk, _ = cfg.Engine.(storage.Durable)
 	srv.cache, _ = cfg.Engine.(storage.Cache)

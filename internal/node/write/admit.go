@@ -18,7 +18,7 @@ import (
 // maxReserved is the largest write that counts as finishing because it deletes, or is Reserved.
 const maxReserved = 32 << 10
 
-// ClaimOf describes a write to the gates on its way.
+// ClaimOf describes a write to the limiters on its way.
 func ClaimOf(ops []request.Op, o request.WriteOptions) admit.Claim {
 	c := admit.Claim{Bytes: opsSize(ops)}
 	if len(ops) > 0 {
@@ -49,15 +49,15 @@ func isLease(ops []request.Op) bool {
 func (srv *Server) appendAdmitted(
 	ctx context.Context, r *insync.Term, ops []request.Op, c admit.Claim, sc *scratch,
 ) (lsn, seen cluster.LSN, err error) {
-	// A large write that a sync slows down keeps the gate shut for seconds. No lease waits for that.
-	gate := r.Admission()
+	// A large write that a sync slows down fills the window for seconds. No lease waits for that.
+	limiter := r.Admission()
 	if c.Class != admit.Lease || r.WriteLimit.Load() == nil {
-		if !gate.TryEnter(c) {
+		if !limiter.TryEnter(c) {
 			if err := srv.awaitAdmission(ctx, r, c); err != nil {
 				return 0, 0, err
 			}
 		}
-		defer gate.Leave(c)
+		defer limiter.Leave(c)
 	}
 	if l := r.WriteLimit.Load(); l != nil && c.Class != admit.Lease {
 		throttled := trace.Begin(ctx)

@@ -23,10 +23,10 @@ import (
 // engine returns these each time, perhaps before others, so ExpireDue has to ask for more. passed
 // is how many of them the last call found. ExpireDue returns how many it found this time.
 func (srv *Server) ExpireDue(ctx context.Context, r *insync.Term, passed int) int {
-	// A step of a mass expiry ends early at a closed gate, once it has stepBytes. Longer steps would
+	// A step of a mass expiry ends early at a full window, once it has stepBytes. Longer steps would
 	// keep the writes waiting on a narrow link.
 	const run, stepBytes = 256, 8 << 10
-	// The gate may take a narrow link for a wide one, so each aheadBytes wait for their commit.
+	// The limiter may take a narrow link for a wide one, so each aheadBytes wait for their commit.
 	const aheadBytes = 64 << 10
 	ahead := 0
 	begun := srv.cfg.Earliest() // what expires later is for the next turn
@@ -98,11 +98,11 @@ func (srv *Server) due(ctx context.Context, now int64, want int) []storage.DueKe
 // awaitRoom lets a mass expiry take turns with the writes, or it would hold up all their commits.
 // It is never turned away: a snapshot relies on ExpireDue to go on until ctx or the term ends.
 func awaitRoom(ctx context.Context, r *insync.Term, bytes int) bool {
-	gate, claim := r.Admission(), admit.Claim{Bytes: bytes, Class: admit.Finishing}
+	limiter, claim := r.Admission(), admit.Claim{Bytes: bytes, Class: admit.Finishing}
 	for {
-		switch err := gate.Enter(ctx, claim, time.Minute); {
+		switch err := limiter.Enter(ctx, claim, time.Minute); {
 		case err == nil:
-			gate.Leave(claim)
+			limiter.Leave(claim)
 			return true
 		case err != kverr.ErrOverloaded:
 			return false

@@ -158,7 +158,7 @@ func (srv *Server) ResolveLocked(r *insync.Term, recs []record.Record) (cluster.
 	}
 	srv.table.Save(recs, srv.engine)
 	lsn, err := srv.logLocked(r, recs, nil)
-	if lsn > 0 { // it passes no gate, but the gate must not take its queue for distance
+	if lsn > 0 { // it has not waited, but the limiter must not take its queue for distance
 		r.Appended(lsn, sizeOfRecords(recs))
 	}
 	return lsn, err
