@@ -15,6 +15,13 @@ import (
 // A store that was set aside may be the only copy of acknowledged writes. The host removes it only
 // with proof that it is not. The proof comes from the store's own files and from the group's
 // history, so it does not matter what the host has seen, or how often it has restarted.
+//
+// All of this must hold:
+//
+//   - PROGRESS still names the group and the commit point, and the history of the host's new copy
+//     shows that the log up to there has survived, with no forced failover since.
+//   - The group has never split, so the store holds no data of another group.
+//   - Every group has all its copies, is not stopped, and has a primary that was not forced.
 
 // obsoleteSuffix marks a folder whose removal has begun. What is left of it would prove nothing.
 const obsoleteSuffix = ".obsolete"

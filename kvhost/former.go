@@ -17,6 +17,10 @@ import (
 // as for a staging system. Nothing tells the two apart. In the second case the original still runs
 // at the addresses in the copied log, and would take the copy for one of its own hosts. So these
 // become former addresses, which the host does not dial: see fence.go.
+//
+// The original never calls, because it does not know the copy's addresses. A copy with a secret of
+// its own would fail every handshake anyway. While the view lists another process under a host's
+// ID, its nodes dial only for surveys, and its voter does not correct its address in the log.
 
 // formerFile holds the former addresses, one a line. It outlasts restarts, because the log goes on
 // naming the hosts that were not copied.

@@ -8,6 +8,20 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
+// The cluster believes a wrong clock if most voters share it. A consumer then finds times in the
+// future, and cannot tell whether the earlier clock was fast or the present one is slow. So it only
+// does what is right in both cases:
+//
+//   - It ends a backoff or a snooze once it has itself run for that long.
+//   - It starts a period that has never run, once it has seen that period begin.
+//   - It makes a job due that was put without a delay, and shortens a lease to its TTL.
+//
+// A full pass reads all schedules, and the keys of all jobs that are not due. It happens when a
+// consumer starts, when the time jumps, and when an earlier pass has asked for it. Otherwise a busy
+// consumer checks 64 schedules a minute, for runs that somebody has deleted by their keys. Each
+// pass also checks 16 marks of failing jobs, and goes on while it finds some without a job. These
+// marks do not expire, or a long pause would hide the failures.
+
 const (
 	// clockEvery is how often a consumer reads the cluster's time, even if nothing happens.
 	clockEvery = 5 * time.Second

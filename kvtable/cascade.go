@@ -11,6 +11,27 @@ import (
 
 // This file finds all that a deletion takes with it, within one transaction. It is the whole of
 // Delete and DeleteMany, and each step of DeleteAll.
+//
+// A write reads its parent, and a deletion scans its children, both in the transaction. So if they
+// race, one of them runs again. A record is only ever deleted together with all children that it
+// has then.
+//
+// The schema of the parents lists each reference, and a deletion reads that schema anyway. For a
+// reference that the program does not declare, it goes by the index entries alone, and refuses if
+// one leads outside the cascade. v0.7 drops the list whenever it writes a schema, so running
+// programs restore it every 15 s.
+//
+// Delete and each step of DeleteAll gather one cascade, check it, and only then write. DeleteAll
+// halves a step that has no room. If one record is still too much, it first walks the cascade
+// without deleting, to find a Restrict from outside. It then goes down depth first: it deletes the
+// record's children in steps of the same kind, and tries the record again. Each step reads the
+// parents of its records up to a selected one, so a record that has moved stays. A child by
+// Restrict goes along only if its own Cascade references lead to a selected record. A record in a
+// ring is passed over, and goes with the ring's first record once their other children are gone.
+//
+// DeleteMany is one cascade too. Where a range for each record would leave fewer than 16 scans, it
+// scans a reference's index once for each tenant, from the least ID to the greatest, and fetches
+// only the children of its own records.
 
 // parentsPerScan is how many records' children take one scan of a transaction. The marks of their
 // index count as one more record.

@@ -11,6 +11,30 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
+// Check reads each record, entry, claim and counter once, all as of one moment, and looks up none.
+// For each index it adds up a random 128-bit hash of each key that the records list, and subtracts
+// those of the stored keys. The hash of a counter's key counts as often as its value says. It also
+// decodes each record, and compares its listings with its value. A sound table needs no more, and
+// little memory.
+//
+// If up to 10,000 listings do not fit their values, transactions repair those records. If more do
+// not, or the hashes of entries or claims differ, transactions pass over all records, and in the
+// second case over all those entries or claims too. If the hashes of a sum differ, a second
+// comparison holds all keys of the sums in memory.
+//
+// Every writer changes listings and counters alike. So what they differ by at one moment can be
+// added to the counters later. A counter of repairs keeps two checks from adding it twice.
+//
+// One snapshot cannot last for a large table in use, because the primary keeps all that is
+// overwritten meanwhile. So Check moves to a new snapshot after a few thousand writes. It asks the
+// log which keys have changed, subtracts what the old snapshot has for those that it has read, and
+// adds what the new one has. Its totals are then those of the new moment. It does not decode those
+// records again. After a failover it starts over.
+//
+// A record expires without a write, and its entries and claims outlive it. So the hashes are added
+// up by the record's expiry, in spans that grow by up to an eighth. Spans that have begun by the
+// end of the comparison do not count.
+
 // Report is what Check has found.
 type Report struct {
 	Records  int // that it has compared

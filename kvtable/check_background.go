@@ -14,6 +14,21 @@ import (
 )
 
 // This file is the check of one table that nobody has asked for.
+//
+// A process takes a lease in the first of its tables by name, which all processes of a program have
+// in common. It then checks those that are due, beginning with the one that was tried longest ago.
+// So a table whose check is always interrupted starves no other. For each it takes the lease of
+// kvctl's requests, and gives that up as soon as there is one.
+//
+// After each 1,024 keys, a check rests 32 times as long as those have taken. During a rest it still
+// follows the log. But a snapshot also costs the writers, because the primary saves what they
+// overwrite. So beside more than 2,000 written keys a second, the check takes no snapshot, or ends
+// it. It then only compares the listings with the values, in plain scans. That finds a changed
+// function, but no raw write to an entry or a counter.
+//
+// Repairs go by index, at full speed. One that another running build declares is left alone, and a
+// repair stops when such a build enters. Marks and unbuilt indexes are left to the sweeper and to
+// Prepare.
 
 // maxRounds bounds how often such a check begins anew because it has met a duplicate. The key may
 // have been free once its holder was repaired.

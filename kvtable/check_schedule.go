@@ -8,6 +8,13 @@ import (
 )
 
 // This file says when a build must check a table. A build is an executable with its indexes.
+//
+// A build gets a place in the checks once it has run for 15 s, and loses that when it has left the
+// roster. Its check is due:
+//
+//   - once the process has run for ten minutes, if it has made none since it got its place;
+//   - a minute after a build has left that shares an index, and may have written its own keys;
+//   - ten minutes after a check that has left something wrong.
 
 const (
 	// settleFor lets a build come back that was only cut off, before another one repairs.

@@ -17,6 +17,20 @@ import (
 // Lengthening loses nothing, so any program does it. Shortening deletes data. So it is done once,
 // for a function that the table has never had before, and only while no other one runs. A rollback
 // therefore shortens nothing.
+//
+// A pass over the records is due for each running fingerprint, and again when another one has left
+// or the level has reached 10, because others may have written until then. It rests only while it
+// finds nothing to change. It calls the function twice, 2 ms apart, and leaves the record alone if
+// the results differ. A function that rounds the clock passes that test. So there is no pass if the
+// fingerprint has changed since the start, or if the results for made-up values lie together in the
+// near future, although the times in those values lie five years apart.
+//
+// A new executable that brings a fingerprint which was never accepted, and is not the table's
+// first, earns the right to shorten. A program without Expires counts as the first only if none of
+// the first records expires. The right ends with one complete pass, or when other programs have
+// replaced it. Each step that shortens reads the roster, in which all must have that fingerprint. A
+// record is spared if made-up values in the fields that it lacks change its expiry. A field that
+// the type omits when it is zero counts only if an earlier type did not have it.
 
 const (
 	// expiryGrace is how long a record stays at least when its expiry is shortened, so that a slip

@@ -10,6 +10,27 @@ import (
 )
 
 // This file builds the indexes and sums that Prepare has registered.
+//
+// An index goes through these states. Each step is a transaction on the schema that compares the
+// state first, so any number of processes may call Prepare at once, and any of them may die.
+//
+//   - registered: Writers keep the index, or leave a mark. Queries fail with ErrBuilding. A pass
+//     over the records gives each its entries.
+//   - built: Queries answer. If the index is to be unique, a search for duplicates follows.
+//   - unique: Writers claim their keys, and one that lacks the index is refused. A pass gives each
+//     record its claims.
+//   - claimed: Get reads the claim.
+//   - dropped, from any state: Writers ignore the index, and its keys are deleted.
+//
+// A pass stores its progress, and lists the records with linearizable scans. A writer that has read
+// the earlier schema either commits before the index is registered, and the scan then finds its
+// record, or conflicts. An index that is registered again gets a new number, so that the listings
+// of the dropped one mean nothing. A query reads that number before and after its scan.
+//
+// A sum is an index with counters in place of entries, and ends at built. It refuses records that
+// expire, because they vanish without a transaction. So a failed start drops its new sums, and none
+// of them becomes built before all have had their pass. An earlier release would not subtract a
+// record with several keys, so a MultiSum raises the schema to a format that it refuses.
 
 const maxDuplicates = 100 // keys in an error, and IDs for each of them
 

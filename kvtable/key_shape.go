@@ -16,6 +16,10 @@ import (
 
 // This file refuses a key that finds nothing because its parts differ, in number or type, from those
 // of all keys. It costs no request until a key looks wrong.
+//
+// The process learns the shape from the keys that it has written, read in Prepare, or found. A key
+// is refused only if these all have one other shape, which the function also gives to three made-up
+// values.
 
 // shape has the types of the parts of a key, with three bits each, and the first part lowest.
 type shape uint64

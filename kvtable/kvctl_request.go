@@ -12,6 +12,23 @@ import (
 
 // This file answers kvctl's request to check a table. kvctl writes records without their Go types,
 // so only a program can give a table back the indexes that it has lost.
+//
+// kvctl cannot decode records. It talks to the sweepers through keys among the marks, which they
+// watch. A program that lacks an index waits a moment, so that one with all of them answers.
+//
+//   - A review comes before a rewind or an import writes. A program decodes each record, and says
+//     which ones it cannot read, and which ones list other keys than their values have. An import
+//     writes the latter with a mark. If no program answers, kvctl refuses only versions below the
+//     table's.
+//   - An order edits or deletes one record, or previews its deletion. Whoever deletes the order
+//     decides its fate: a program, in the transaction that stores its answer, or kvctl, which
+//     thereby withdraws it. An edit is part of that transaction, and compares a hash of the old
+//     value. A deletion runs afterwards as DeleteAll, and renews the answer meanwhile. A program
+//     that lacks an index, a reference or Expires waits 2 s before it begins, and any program
+//     before it refuses with ErrSchema. Below level 10, the notes f/ keep a tool from passing a
+//     reference of v0.7.
+//   - A check comes after a rewind or an import. The request stays until a program has run Check.
+//     Prepare waits up to 10 s for that, and to the end if a record would refuse it.
 
 const failureKept = time.Hour // how long the error of a check stays in the request's key
 

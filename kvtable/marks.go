@@ -11,6 +11,21 @@ import (
 )
 
 // This file tells a query whether its index is built, and which records are marked.
+//
+// A writer that lacks an index keeps the record's old listing, and sets a mark. A query first reads
+// the marked records, computes their keys, and merges them with the entries. The sweeper of each
+// prepared process then corrects the listing, and deletes the mark in a second transaction, which
+// reads the new entries. So a query that no longer finds the mark finds the entries, even outside a
+// transaction. For sums and partitioned tables, a flag in the schema says whether marks may exist,
+// which spares most queries a scan of all groups.
+//
+// A query checks each entry against its record. Only Count and Skip trust an entry, unless its
+// record is marked or about to expire. After a raw write they may count stray entries, until a
+// check has removed those.
+//
+// A reader of a sum corrects the counters by the marked records. Both must be of one moment, or a
+// record that the sweeper passes in between would count twice. So while the flag is set, a read
+// through Node.Reader becomes a transaction.
 
 // maxMarks is how many marked records a query reads before it gives up with ErrBuilding.
 const maxMarks = 500

@@ -16,6 +16,35 @@ import (
 // This file has the transactions of a migration. Each reads the position and the roster, and writes
 // the next position. So a batch takes effect once, whichever processes try it and whatever becomes
 // of the answer, and it conflicts with the arrival of a program that does not know the migration.
+//
+// An accepted start runs its migrations in one goroutine, until the node closes or accepts another
+// declaration. The first transaction stores the highest ID, at which the migration ends. Prepare
+// tries that itself, so a new table has none left when the service begins to write.
+//
+// A batch lists up to 256 IDs after the stored position, outside of its transaction, so that
+// inserts do not conflict with it. The transaction reads the position again, reads each record just
+// before the function gets it, and writes the new position. So two processes cannot both commit a
+// batch, and an unconfirmed one needs no care. Other processes stand back for 5 s after a batch,
+// unless it has failed. That only spares conflicts.
+//
+// The same transaction reads the roster, in which all programs must name the migration. Prepare
+// enters the roster before its program writes, and that conflicts with a batch. v0.7 is in no
+// roster, so a cluster needs level 10. A lone host looks only at its own entries.
+//
+// A batch ends early after 50 ms, 2 MiB, 2,048 keys or half of its scans. After any failure the
+// next one is half as large, which also singles out a record that fails. So it is after a third
+// run, which has taken locks. Batches grow back by an eighth. The rest after each is as long as it
+// has taken, up to a second.
+//
+// The status derives each state from the roster and the two keys, by the rule that the batches use.
+// So a migration that waits writes nothing. A count of the records runs beside the first batches,
+// for the estimate.
+//
+// kvctl compares the lists of a source with those of the cluster before it writes a table's
+// records, and again afterwards. Two positions of one migration count as different. An empty table
+// takes over the source's lists, unless it would lose a migration that is done: a running service
+// would not run that again. Nobody knows which other tables a function has written, so a rewind of
+// those only says that migrations differ.
 
 const (
 	// batchTime is after how long a batch takes no further record, because writers may wait for it.

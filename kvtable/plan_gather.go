@@ -10,6 +10,32 @@ import (
 )
 
 // This file gathers the candidates of a plan: the IDs that all its terms list.
+//
+// A term is the ranges of one In, Via or word. A query takes these steps:
+//
+//  1. The terms are read in turns until one ends. Its IDs are the candidates, and the other terms
+//     that have ended narrow them. A Via is read whole. A table's prefix only tests IDs, if another
+//     condition has the same prefix or a longer one.
+//  2. For a total, the remaining terms are tested against the candidates' listings, without
+//     decoding. The plan reads on in those terms instead if the records miss the cache, or are too
+//     many for a transaction. A marked ID, a long text and an entry that is about to expire are
+//     always tested.
+//  3. A walk of the order's keys passes over all that are no candidates. Without a total, it begins
+//     at once, tests listings, and takes turns with step 1.
+//  4. After ten keys for each candidate, the rest are sorted by their listings. SortBy, and a total
+//     with Where, decode all candidates, and keep the first ranks.
+//  5. When the index of OrderBy ends, the candidates that it has not listed follow by ID. If the
+//     IDs of one range are too many to hold, its records are scanned for them. A loop notes the IDs
+//     that it has got, and gets none again.
+//
+// Each record is checked against its listings before a filter sees it, and the plan reads on if it
+// has changed. Package bulkread does the reads, on a primary straight from the cache. A host with a
+// copy reads a page there, but not a total, a SortBy or a Via: the primary would repeat all those
+// reads, and any write among them would make them void.
+//
+// In scans the keys under all prefixes in parallel, merges them by their rest, and reads only the
+// records that it returns. Its cursor has the rest and the prefix, and so bounds every prefix. In a
+// transaction each prefix is a range that the primary keeps, and a run gets up to 256 of its 1,024.
 
 const (
 	maxHeld   = 64 << 20 // bytes of IDs and ranks

@@ -15,6 +15,15 @@ import (
 // This file keeps a table's roster, which says which programs are running. Closing a node leaves its
 // entry, because the process may be restarting. So an entry goes when its nodes have started another
 // program, or have been silent for a minute beside one.
+//
+// Prepare first enters its program, and takes its node out of all other entries. Entries are
+// renewed only while there are several, so a service with one program writes nothing. A node that
+// finds its own entry half a minute old renews all, because the store may have been away. The
+// roster is one key, so a transaction that relies on it conflicts with each arrival.
+//
+// v0.7 is in no roster. Below feature level 10, programs therefore also renew their places in the
+// checks, where v0.7 looks, and count each build there as running for three minutes. At any level
+// they note in t and in the checks what a rollback to v0.7 reads.
 
 const (
 	// lookEvery is how often a process looks at the roster.

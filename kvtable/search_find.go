@@ -11,6 +11,10 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
+// A search lists a record under its words, or as a long text if they have no room. A query reads
+// the long texts of the scope with the entries of each word, and decodes them to see whether they
+// match.
+
 // Match selects the records in a scope whose texts have all the words. The last word need only
 // begin a word of the text, so Match suits a field in which somebody types. That must be another
 // word than those before it, unless it equals one: "Johnson, John" does not find "Peter Johnson".

@@ -22,6 +22,20 @@ import (
 //
 // Writers only mark a record in the index that they do not use, and the sweepers list it there. So
 // a transaction never has to write the words of both.
+//
+// Words are stored keys, so other rules need another index. The old one is NAME, by the rules of
+// v0.7, and the new one NAME.rules-2, by those of package wordsplit. A write pays for the words of
+// both only if it deletes the record, or brings its expiry forward to the next hour. A build that
+// fills the store drops the new index, and stores a key that keeps all processes from beginning
+// again for a day.
+//
+// A program may miss words in a record of a higher Version, so it does not list one in the other
+// index. After a rollback the move waits, and the log says so, until the newer program is back or
+// those records are gone.
+//
+// v0.7 takes its words from the Unicode tables of the Go that has built it. Today's copy of its
+// rules is fixed to those of Go 1.26. Other keys in NAME refuse no start unless the text is ASCII,
+// and a check repairs them.
 
 const (
 	// oldWordsStay is how long the old index stays for the queries that have begun in it.

@@ -14,6 +14,40 @@ import (
 // This file decides whether a declaration fits the stored records. One that differs from those that
 // were accepted raises a suspicion, and Prepare then reads all records. Only a record refuses a
 // start.
+//
+// Records keep dropped fields for ever, so they cannot tell a renaming from two changes a year
+// apart. And a declaration cannot tell whether any record is concerned. So a changed declaration
+// raises a suspicion, and a scan of all records confirms or clears it. A type or a fingerprint that
+// was accepted raises none.
+//
+// A type is current from each of its starts until a successor starts: one that only added fields to
+// it, or that a scan cleared against it. A tool with fewer fields and a second service so have
+// current types of their own. The nearest of them share the most paths with the new type. If a
+// program finds itself alone again, as after a canary, it makes its type current too.
+//
+// These are the suspicions, each with the record that confirms it:
+//
+//   - A path has another kind than in a current type, and no wider one, and the nearest type does
+//     not have that kind already. The record cannot be decoded, or holds something where bytes and
+//     text are swapped.
+//   - Against each nearest type, the new one drops a path, and adds one that the table never had.
+//     The record holds something in a dropped field, and lacks an added one.
+//   - An Upgrade comes with a new version, or goes. The record cannot be converted, would get other
+//     keys, or has a field that the Upgrade has replaced.
+//   - The function of the ID or of an index has a new fingerprint. The record would get other keys.
+//
+// A fingerprint is a hash of a function's results for ten made-up values. Each field's value
+// derives from its JSON path, so an added field changes none. An executable that has passed in an
+// earlier process is exempt, because a function may read a setting. Under MixedKeys, only Expires
+// has a fingerprint.
+//
+// Fingerprints miss most changed conditions. So each Prepare compares the first 100 records, and
+// refuses a function that gives other keys to most of those that it lists. Without a stored
+// fingerprint it must be all of them. If several fingerprints were accepted, it refuses nothing,
+// since another function may have written the records.
+//
+// The scan decodes each record once, and looks for doubted paths without building a value. It holds
+// no snapshot, and only one page of records. BenchmarkSuspicion measures it.
 
 // firstRecords is how many records each Prepare reads.
 const firstRecords = 100

@@ -17,6 +17,16 @@ import (
 //
 // A new plain index refuses nobody, and keeps its progress. But it is a draft: if the next try may
 // have another function, which is the usual way to get rid of duplicates, it is built again.
+//
+// Before Prepare registers a new sum or new uniqueness, it notes them in the roster. What v0.7 or
+// an accepted start is still building is not new. kvhost puts a trial.Set into the context of its
+// parts. Once the routes exist, one transaction accepts all tables: it ends their trials and stores
+// their declarations. The references follow. A bare Prepare accepts itself.
+//
+// A trial is taken back in a transaction on the roster and the schema. A start that fails first
+// leaves the roster. So a host that fails takes nothing from another host of its release that is
+// still starting. A bare Prepare whose context ends counts as killed, so that the next call
+// continues its build.
 
 // draftOf stands for the function of an index. The executable counts too, because a fingerprint
 // misses most changes of a condition.

@@ -14,6 +14,10 @@ import (
 // This file keeps a program from erasing the parts of a JSON record that it does not know. It
 // compares three texts: the old record, the known one, which is the old record after this program
 // has decoded and encoded it, and the next one. What only the old record has is unknown.
+//
+// A record of a higher version is decoded in one pass, which also finds unknown fields. Only if it
+// has one, and lacks another, is the history asked. The read fails unless that shows the two to be
+// unrelated: the new field came without an Upgrade, or after the old one had gone.
 
 // keepUnknown adds to data the fields of the old record that T does not have, at any depth. It
 // fails if such a field holds something, and has no certain place in data.

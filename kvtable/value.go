@@ -9,6 +9,27 @@ import (
 	"github.com/hessonite/kv"
 )
 
+// The compiler builds each method of a generic type again for each record type. So Table[T],
+// Index[T], Sum[T] and Selection[T] only convert, and the plain types table, index, sum and
+// selection do the work. There, a value is an any that holds a *T. New code belongs to those.
+//
+// A write has two guards. It decodes what it has encoded, to see that the keys stay the same. And
+// it decodes and encodes the old record, to find fields that the program does not know. Package
+// jsonvalue spares most writes both, if the type has a form. It has one if it consists of bools,
+// numbers, strings, times, structs, pointers, lists and maps with string keys. It has none if it
+// contains itself or an interface, or if a part of it encodes or decodes itself.
+//
+//   - The new value stands for what it would decode to, though its key functions still run twice.
+//     This is not done for data in a field that is not stored, a time that is not in UTC, a pointer
+//     that is not nil, an empty list that is omitted, -0, or a string that is not UTF-8.
+//   - A transaction's Get decodes strictly, and notes the hash of JSON that it has understood
+//     completely. A write of that record then looks no further. There is no note for a field that
+//     is unknown, doubled or spelled otherwise, a zero that the type omits, or an integer that a
+//     float would round.
+//
+// Every other case, and each table with a Codec, goes the long way. No decoded value is kept,
+// because its caller may change it.
+
 func (t *table) newValue() any { return reflect.New(t.valueType).Interface() }
 
 // decode returns the value of a record, upgraded if it is older.

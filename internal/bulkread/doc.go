@@ -4,6 +4,21 @@
 // Its functions take any kv.Reader, and show exactly what its Scan and GetMany show. On a primary,
 // outside a transaction, they go from the store's cache into one buffer. Everywhere else they are
 // ordinary reads. No function of the caller runs while the store holds a lock.
+//
+// The copy runs under the cache's lock, for about a thousand entries at a time. These reads use it:
+//
+//   - A page of keys is a page of an ordinary scan, which waits for intents and commits, and checks
+//     the lease. It ends before a gap in the cache or an expired entry, and the next page is read
+//     in the usual way.
+//   - Values come from the cache only if it has them all, none has expired, all are committed, the
+//     node has had no intent meanwhile, and its lease holds afterwards. Such a read never waits,
+//     but falls back on GetMany.
+//   - A count needs the whole range in the cache, and otherwise Badger counts. Expired entries are
+//     deleted first, as in any count.
+//
+// A read of more than 128 keys fills the cache only when it is repeated, so that one pass over all
+// data displaces nothing. A repeated count fills up to a quarter of it. Transactions, snapshots and
+// reads of a host's copy always take the usual way, because their reads must be noted or checked.
 package bulkread
 
 import (

@@ -47,7 +47,7 @@ func judge(past Memory, s Signs, roles, members table) (Verdict, Memory) {
 // state is a state of a role or of a member. Each is one bit, so that a rule can name several.
 type state uint16
 
-// rule is one row of a table. text says when it applies, for docs/internals/health.md.
+// rule is one row of a table. text says in words when it applies.
 type rule struct {
 	from, to state
 	text     string

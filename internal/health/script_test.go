@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-var update = flag.Bool("update", false, "rewrite the scripts' expectations, or the page")
+var update = flag.Bool("update", false, "rewrite the scripts' expectations")
 
 // TestScripts replays testdata/*.txt, whose format testdata/README.md describes.
 func TestScripts(t *testing.T) {

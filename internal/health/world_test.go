@@ -346,7 +346,7 @@ func (w *world) look(h *host) {
 	for _, o := range w.hosts {
 		if a, changes := v.Absences[o.member.MemberID]; changes {
 			o.out, o.recalled = a, false
-			state := stateNames["member"][(&member{Member: Member{Out: a}}).state()]
+			state := memberStates[(&member{Member: Member{Out: a}}).state()]
 			if a.Probation > 0 {
 				state += fmt.Sprintf(" for %v: %v", a.Probation, a.Cause)
 			}
@@ -370,3 +370,7 @@ func (w *world) host(name string) *host {
 	}
 	return nil
 }
+
+// memberStates has the names by which the scripts know the states of a member.
+var memberStates = map[state]string{in: "in", recalled: "recalled", sidelined: "sidelined",
+	dropped: "dropped", far: "far", missing: "missing"}

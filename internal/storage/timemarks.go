@@ -7,6 +7,16 @@ import (
 	"github.com/hessonite/kv/cluster"
 )
 
+// A tombstone holds no time. So each member notes the end of its log with the cluster's time, 30
+// times in each TombstoneAge, and keeps these time marks in META. When a mark has reached the age,
+// the member drops the tombstones up to the next one, except those that a running sync needs. A
+// sync brings the primary's marks along, so a new disk does not restart the age. While the time is
+// unknown, nothing ages. A wrong mark loses no data, because dropping a tombstone raises the
+// horizon, whatever the reason.
+//
+// A full backup leaves tombstones out. An archive saves a group in full when its last full file has
+// reached the age, so the files that hold a deleted record expire.
+
 // TimeMark says that a group's log had reached an LSN at a time. So the records above that LSN are
 // not older than that.
 type TimeMark struct {

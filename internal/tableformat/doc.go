@@ -15,4 +15,19 @@
 //	delete.go     the writes that delete records
 //
 // IDs and index keys are the texts of package keypart, without a hash tag. Only Layout adds one.
+//
+// # The invariant
+//
+// A record holds its value, its version, and its listing in each index: the keys that it has there.
+// An index entry says that a record has a key, and a claim that it holds a key of a unique index.
+// Two counters hold how many records list a key of a sum, and their amounts. A mark says that a
+// record's listing in an index may be out of date.
+//
+// Every transaction keeps one invariant: entries, claims and counters are exactly what the records
+// list. So a program can delete a record that it cannot decode, or whose indexes it does not know.
+// Whether a listing fits the value is a separate question, and a mark says that it may not.
+//
+// Each shard has a copy of the schema, and all copies change in one transaction. A write reads the
+// copy in its record's shard. So it needs no further group, and still conflicts with any change. A
+// run of a transaction reads each copy once, and again after it has marked a record.
 package tableformat

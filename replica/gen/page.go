@@ -23,7 +23,7 @@ tables in package replica (info.go, table.go).
 
 The page uses these terms, in addition to those in the [glossary](../concepts.md#glossary):
 
-- An *attempt* is one try by a replica to [catch up with its primary](sync.md). The attempt begins
+- An *attempt* is one try by a replica to [catch up](../../internal/node/receiver/doc.go). It begins
   with an *offer*, in which the replica describes the data that it already has.
 - The *base* is a node's current copy of its group's data.
 - The *staging store* is where an attempt collects new data. Data in that store is called *staged*.

@@ -40,6 +40,56 @@
 //
 // The journal also keeps a tail of older entries, for watches and replicas (tail.go).
 //
+// Everything that frees disk space must preserve the database's state at the safe position, and the
+// journal after it.
+//
+// Commits do not normally wait for Badger or for a flush, so a hang there could go unnoticed. The
+// engine therefore holds commits back when either is far behind. Those limits grow while the
+// process is starved, except that for the journal's flush, which bounds what a loss of power can
+// take.
+//
+// This assumes that a rename is atomic, and that flushes and removals reach the disk in order. The
+// existing parents of Dir, and the directory entries of a Raft snapshot, are assumed to reach it
+// without a flush. Windows cannot flush a directory in this way, and Badger's flush does nothing
+// there, so it has no Dir. Badger also writes through memory maps, which end the process on a full
+// disk. So the engine stops before that: first writes, then deletions, and at last all commits.
+//
+// # Damage
+//
+// A wrong read can feed a write, which all copies then store. So each lookup and scan verifies the
+// blocks, index entries and bytes of Bloom filters on which it depends, through a second map of
+// each table. That map has no read-ahead, so it also keeps a lookup beyond memory down to a few
+// pages. Damage before the safe position cannot be repaired: the engine keeps what it can read, but
+// the store no longer counts as complete.
+//
+// Three empty files beside the tables tell the next Open to check more:
+//
+//   - SUSPECT is written when damage was found. Open then checks everything.
+//   - UNVERIFIED exists from a start after a crash until the scrub has verified all tables. After
+//     another crash, Open verifies them all.
+//   - RECOUNT is written when a bit was corrected, or by an operator. Open counts the keys of an
+//     only copy, and accepts the result.
+//
+// # Copied directories
+//
+// The file META contains its own inode number and creation time, so Open notices a copy. That works
+// on Linux with ext2 to ext4, XFS, Btrfs, F2FS, ZFS and tmpfs. It misses hard links, snapshots of a
+// file system, and contents that were written back into the original files.
+//
+// A copy of a closed node is complete if the node has not run since, and may then take the
+// original's place. To prove that, Close writes the incarnation to META. The copy's new store ID
+// contains a hash of that incarnation and the old store ID, which the coordinator compares with the
+// view.
+//
+// The original might be started first, and take new writes. So a node that was closed acknowledges
+// nothing until its new incarnation is in the view, which makes the hash fail. The proof does rely
+// on a current view. It can be wrong if most voters were themselves started from old copies.
+//
+// A copy of a node that was not closed may mix files of different moments. A host that runs alone
+// takes it only if the files prove to be a whole prefix of the history. It then drops the voter's
+// log, and founds a new cluster around the store. The new group's ID has the time of that start, so
+// fencing tokens rise as after a restore.
+//
 // # Stats
 //
 // The engine keeps stats in memory, such as the number of entries in each slot, and the LSN of
@@ -77,6 +127,19 @@
 // memory (package indexmerge), and has the writer correct the index in small steps
 // (index_build.go). It goes on after a restart. Until it has ended, [Engine.Keys] returns
 // storage.ErrNoIndex.
+//
+// Each commit carries a mark, and Open rebuilds the index if the last one lacks it, because an
+// earlier release may have left keys out. An index without covers is sound, so it answers while the
+// writer adds them.
+//
+// On disk, the keys with one prefix up to their {tag} lie together in one slot. From 32 such keys
+// on, the index has one entry for all of them, their cover, and a scan reads the slot. The entries
+// under a cover go only after it is there. It goes itself if the partition was empty, and no key
+// has been born there since. A key that ends with its tag, as that of a job does, always has its
+// own entry.
+//
+// A scan does not wait for the database to store what is committed. It lays those changes over what
+// it reads, and waits only if the database has moved past them, or a shard is being emptied.
 //
 // # Emptied shards
 //

@@ -102,7 +102,7 @@ func TestGuaranteesNameTests(t *testing.T) {
 func TestDocumentsExplainNumbers(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
-	const defects, rules = "internal/testing/sim/testdata/defects", "docs/internals/rules.md"
+	const defects, rules = "internal/testing/sim/testdata/defects", "docs/internals/protocol.md"
 	const scenarios = "internal/testing/scenario/README.md"
 	listed := map[string][]string{}
 	for _, cells := range rows(t, scenarios) {

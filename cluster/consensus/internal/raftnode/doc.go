@@ -14,5 +14,10 @@
 //   - timeouts.go: the leader's time-out cannot be changed, and followers notice silence late.
 //   - logger.go: ordinary events are logged as errors.
 //
+// Two more faults concern what is stored. The library stores a vote in two writes, so a crash can
+// give the new vote to an earlier candidate. The voter erases the candidate with the first write.
+// And the library can leave uncommitted entries behind when it installs a snapshot. The voter drops
+// them.
+//
 // The package knows nothing of views, leases, or who may become a voter.
 package raftnode

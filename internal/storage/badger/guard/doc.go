@@ -66,4 +66,27 @@
 //
 // The safe position answers one more defect: memtable.go, logFile.iterate takes damage in a
 // write-ahead log for its end.
+//
+// The engine itself answers these:
+//
+//   - Badger frees no space of replaced long values in a small store, nor of keys that are only
+//     deleted. The engine rewrites mostly dead value logs, and forces compactions.
+//   - Deleted keys come back if Badger moves values during deletions. The engine never lets it move
+//     one.
+//   - Two of the first compactions can overlap, and drop deletion markers. The engine lets Badger
+//     discard nothing until tables have left level 0.
+//   - Badger cuts off a damaged last value log, and uses the number of a missing one again. The
+//     engine lists the logs in VLOGS, and adds an empty one before opening.
+//
+// # What remains unguarded
+//
+// The engine trusts Badger to commit a transaction atomically, and to flush a new table and the
+// list of tables before it removes the old files. A page that cannot be read, or a damaged block,
+// can still end the process in a compaction. So can a file system that shuts down while a log is
+// created. After a failed compaction, a read may miss a key until the node has failed. To close the
+// gaps in the detection of damage, Badger would have to:
+//
+//   - return a table iterator's error from levelHandler.get and from its merging iterators;
+//   - fail a compaction on that error, before it replaces any table;
+//   - verify a block before it parses it, and an index each time it loads it from the file.
 package guard
