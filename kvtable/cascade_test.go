@@ -46,8 +46,9 @@ func TestAProgramThatLacksAReferenceObeysIt(t *testing.T) {
 		must(t, d.comments.Prepare(ctx, n))
 		refuses(tool.delete(tool.tickets, K("red", 1)))
 		must(t, tool.comments.DropIndex(ctx, n, "ticket"))
-		tool.comments.Index("ticket", deskRow.parent) // it only has the name of the reference
-		must(t, tool.comments.Prepare(ctx, n))
+		next := plainDesk(t, n, partitioned)          // a prepared table must get no further index
+		next.comments.Index("ticket", deskRow.parent) // it only has the name of the reference
+		must(t, next.comments.Prepare(ctx, n))
 		must(t, tool.delete(tool.tickets, K("red", 1)))
 		must(t, tool.tickets.core.restoreReferences(ctx, n))
 		s, err := tool.tickets.core.currentSchema(ctx, n, Key{})
