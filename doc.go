@@ -2,8 +2,9 @@
 // memory or on disk, and replicates it to the service's other hosts. When a host dies, another
 // takes over with every acknowledged write.
 //
-// Start a host with package kvhost. With only a directory it runs alone, and with the option Peers
-// it is one of several. Its parts are the tables, workers and servers of your service ([Part]):
+// Start a host with [github.com/hessonite/kv/kvhost.Start]. With only a directory it runs alone,
+// and with the option Peers it is one of several. Its components ([Part]) are the tables, job
+// workers and servers of your service:
 //
 //	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"}, parts...)
 //	if err != nil { … }
@@ -19,22 +20,23 @@
 //
 // A write that has failed has not happened, unless its error matches [ErrUnconfirmed].
 //
-// For typed records with indexes, use package kvtable, and for background jobs kvqueue. Package
-// kvlock has locks and elections, kvcache a typed cache, kvarchive continuous backups, and kvtest
-// clusters for tests. [Open] gives a node without a cluster, in memory by default.
+// Most services use [github.com/hessonite/kv/kvtable] for records with indexes, and
+// [github.com/hessonite/kv/kvqueue] for background jobs. Package kvlock has locks and leader
+// election, kvcache a read-through cache, kvarchive continuous backups, and kvtest clusters for
+// tests. [Open] gives a node without a cluster, in memory by default.
 //
 // # Calls by task
 //
 //   - Read: [Node.Get], [Node.AppendGet], [Node.Lookup], [Node.GetMany].
 //   - Write: [Node.Set], [Node.Delete], and [Node.Write] for a [Batch]. [Once] makes each safe to
 //     repeat.
-//   - Change what is there: [Node.Add], [Node.Update], [Node.CompareAndSet].
+//   - Read, modify and write: [Node.Add], [Node.Update], [Node.CompareAndSet].
 //   - Change several keys: [Node.Transact], [TransactValue]. Read them at one moment:
 //     [Node.ReadTransact], and [Node.Snapshot] for many.
-//   - Let entries go: [TTL], [Node.Expire], [Node.Persist], [Node.Touch], [Evictable].
+//   - Expire or evict: [TTL], [Node.Expire], [Node.Persist], [Node.Touch], [Evictable].
 //   - Work on a prefix: [Node.Scan], [Node.Count], [Node.DeletePrefix]. [Sorted] gives key order,
 //     and [Collect] a slice.
-//   - Hear of changes: [Node.Follow], [Node.Watch], [Node.Position].
+//   - Watch for changes: [Node.Follow], [Node.Watch], [Node.Position].
 //   - Inspect a node: [Node.Ready], [Node.Status], [Node.View], [Node.Wait], [Node.Observe].
 //   - Find out why a call was slow: [Options.Trace], [SlowLog].
 //   - Back up: [BackupDir], [Node.Backup], [Restore].
@@ -49,5 +51,9 @@
 //   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],
 //     [Node.Reset].
 //
-// docs/concepts.md explains hosts, groups and slots, and docs/guide.md is the guide.
+// The manual has a [guide], the [concepts] and the [promises].
+//
+// [guide]: https://github.com/hessonite/kv/blob/main/docs/guide.md
+// [concepts]: https://github.com/hessonite/kv/blob/main/docs/concepts.md
+// [promises]: https://github.com/hessonite/kv/blob/main/docs/promises.md
 package kv

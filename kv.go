@@ -53,6 +53,61 @@ const standaloneLease = cluster.MaxLease
 // returns all the same; Ready waits for one. An earlier process with the same ID may still count as
 // alive for a moment. Open waits for that to pass, for as long again at most, and fails with
 // cluster.ErrAlive if the other process lives.
+//
+// # Damaged files
+//
+// A lookup or scan verifies the blocks that it reads, and each entry's checksum. A background scrub
+// finds damage within an hour in up to 5 GB, unless the disk or the processor holds it back. Beyond
+// that, allow ten minutes for each gigabyte. Open verifies all of the storage engine's table files
+// up to 256 MiB. A larger store leaves most of that to the scrub, unless it is a copy, has found
+// damage, or has crashed twice before the scrub got through them.
+//
+// A node that finds damage stops serving, and is not promoted automatically until it has synced. A
+// node with damage that it has not found yet may become primary.
+//
+// A node that has the only copy continues as far as it can. Its status says what it has found, and
+// kvctl verify checks a closed directory:
+//
+//   - A value is damaged or missing: reads, scans and backups that meet the key fail with
+//     [ErrDamaged]. Set or delete the key, without a condition.
+//   - One bit has flipped in a table file: the node corrects it, and a scan that has met it fails
+//     once. Rarely the node fails, and the next Open corrects the bit. Check the disk.
+//   - The number of keys is wrong, and no corrected bit explains that: the node fails, and so does
+//     Open. Restore a backup, or create the file that the error names to continue with the entries
+//     that are there.
+//   - A damaged table file was merged into others: the node serves, but refuses backups and syncs.
+//     Restore a backup, or remove the file that the error names and accept that entries may be
+//     wrong.
+//   - The last writes are missing after a crash: Open fails with ErrDamaged. Restore a backup, or
+//     remove the file that the error names to continue without them.
+//   - After any other damage the node fails, and so does Open. Restore a backup.
+//
+// # Damage that goes unnoticed
+//
+// If a table file is damaged while the node runs, a few reads can miss an entry or get its previous
+// value. If a write builds on such a read, all replicas store the wrong result. These reads are:
+//
+//   - a Count, and any read on a 32-bit system, which verifies only the checksums of entries;
+//   - a read of a file that was written less than about a second ago;
+//   - a read between the end of a compaction that has merged the damaged file, and the check that
+//     follows at once. A compaction that runs while the node opens or closes has no check;
+//   - a read during which the damage happens, or for which the process has no file descriptor left;
+//   - in an encrypted directory, a read for which the damage is in the file's index.
+//
+// A node whose whole disk was rolled back cannot tell. The loss shows only when another member of
+// its group reports the missing writes. No report comes in these cases:
+//
+//   - No undamaged member is running. Until one returns, the old data may be served and written to.
+//   - The undamaged node has left the group, or a split has just moved it to a new one.
+//   - Only the writes of the last few milliseconds are lost.
+//   - All hosts lose power, one disk also loses its last 100 ms of writes, and that member becomes
+//     primary first. This holds even with [SyncAlways].
+//
+// A volume that was mounted again after a crash counts as a power loss. The node notices that only
+// on ext4, XFS and F2FS, and only if it can see /sys. Otherwise keep SyncAlways.
+//
+// The storage engine, Badger, may end the process if a volume fails while it creates a file, or if
+// a compaction or a long scan meets a damaged block.
 func Open(ctx context.Context, opts Options) (*Node, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
@@ -184,6 +239,9 @@ func (n *Node) Close() error {
 
 // Get returns the value of a key, or ErrNotFound if the key holds nothing. The value is never nil,
 // and belongs to the caller.
+//
+// After a failover, a default read also waits until the replicas in sync have the log that the new
+// primary took over.
 func (n *Node) Get(ctx context.Context, key []byte, opts ...ReadOption) ([]byte, error) {
 	ctx, t := n.traced(ctx, "Get", key)
 	r := n.meter.Load().begin(aRead)
@@ -219,6 +277,9 @@ func (n *Node) AppendGet(ctx context.Context, dst, key []byte, opts ...ReadOptio
 
 // Lookup returns the value of a key with its version and expiry. Item.Key is the key that was
 // passed.
+//
+// An entry can get a new version without a new value: when it is restored or adopted, and when its
+// group has changed primary 1,024 times since it was written.
 func (n *Node) Lookup(ctx context.Context, key []byte, opts ...ReadOption) (Item, error) {
 	ctx, t := n.traced(ctx, "Lookup", key)
 	r := n.meter.Load().begin(aRead)
@@ -256,6 +317,20 @@ func readOptions(opts []ReadOption) request.ReadOptions {
 
 // Set sets the value of a key. The caller may reuse key and value when Set returns. Set removes an
 // existing expiry, unless KeepTTL is given.
+//
+// Like every write, Set waits through a failover, and returns its actual result. It fails with
+// [ErrUnconfirmed], and then happens at most once, in these cases:
+//
+//   - The context ends, or the node is closed.
+//   - No primary answers within [Options.Patience]. A write with [Once] waits longer, and so do
+//     Add, Update and transactions whose context has a deadline: until the context ends, and at
+//     most ten minutes.
+//   - The write has [AckLocal], and neither has Once nor comes from Update.
+//   - The next primary refuses the retry, for example with [ErrFull], or no longer has the key's
+//     slot.
+//   - The next primary's log does not reach back to the write, because of a sync, a restart without
+//     Dir, or more than [Options.LogBytes] of later writes. The error then also matches
+//     [ErrVersionGone].
 func (n *Node) Set(ctx context.Context, key, value []byte, opts ...WriteOption) error {
 	op := request.Op{Kind: request.OpSet, Key: key, Value: value}
 	return n.one(ctx, "Set", op, opts, ofCalls|aCondition|ofValues)
@@ -394,6 +469,38 @@ func (c *call) recycle() {
 //
 // A node has only its own clock if it is standalone, or if its coordinator is not that of package
 // consensus.
+//
+// # While the time is unknown
+//
+// A dispute between the voters typically arises when two hosts start while the third is down. It
+// ends when the third is up, or the wrong clock is corrected. Meanwhile:
+//
+//   - Nothing expires, and entries stay readable.
+//   - Writes with TTL or ExpireAt, Touch, and transactions that call Tx.Now wait, and fail with
+//     [ErrTimeUnknown] after [Options.Patience].
+//   - Locks, jobs and the archive wait, and so does enqueuing a job. Package kvcache loads from its
+//     source.
+//   - All other requests continue, and hosts are ready.
+//
+// For a minute afterwards, a write with ExpireAt fails with [ErrRecovering] if its expiry has
+// passed, but had not by the wrong time that Now returned.
+//
+// In a dispute of up to three seconds nothing waits. Entries expire late by that much, and never
+// early. While one of three hosts is down, entries still expire on time, unless both others restart
+// and one of them has a wrong clock.
+//
+// # When a wrong clock is believed
+//
+// A standalone node believes its own clock, and a cluster believes a majority. Entries then expire
+// by the wrong time. Once the clock is right again:
+//
+//   - Locks, jobs and the archive resume by themselves.
+//   - Entries and delayed jobs that were written meanwhile keep their wrong times. A backoff or a
+//     snooze ends once one consumer has run for that long.
+//   - No period of a schedule runs twice, so those that ran early are skipped when they come. The
+//     periods before them run if a consumer is up at their beginning.
+//   - A slot that took writes with an ID while the clock was ahead refuses [Once] for up to twice
+//     the clock's error.
 func (n *Node) Now() time.Time { return n.n.Now() }
 
 // Now returns the cluster's time. Each call reads the clock anew.

@@ -2,7 +2,7 @@ package kv
 
 import "context"
 
-// Part is something that a service needs on each of its hosts: a table, the workers of a queue, a
+// Part is a component that a service needs on each of its hosts: a table, the workers of a queue, a
 // periodic job, an HTTP server. Package kvhost takes a list of parts, prepares all of them, and
 // only then lets any of them run.
 //

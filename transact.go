@@ -237,6 +237,9 @@ func (tx *ReadTx) Scan(prefix []byte, opts ...ScanOption) iter.Seq2[Item, error]
 // what to do, and then read what the writes depend on.
 //
 // In a snapshot, which has no conflicts, they are reads like any other.
+//
+// On a host that is not the primary, each read through Peek takes a round trip, as each read of a
+// snapshot does.
 func (tx *ReadTx) Peek() Reader { return (&ReadTx{peek: true}).bind(tx.n, tx.t, tx.trace) }
 
 // Room is how much more a transaction may do before it fails with ErrTooLarge. The limits of a

@@ -94,7 +94,8 @@ func (b *Batch) with(op request.Op, opts []WriteOption, fits choices) {
 }
 
 // Expire adds an operation that makes what a key holds expire after d. Zero or less counts as one
-// millisecond. Write fails with ErrNotFound if the key holds nothing.
+// millisecond. Write fails with ErrNotFound if the key holds nothing. Expire and Persist write the
+// key's value again, so that value counts toward the size of the batch.
 func (b *Batch) Expire(key []byte, d time.Duration) {
 	b.add(request.Op{Kind: request.OpExpire, Key: key, TTL: max(millis(d), 1)})
 }
@@ -158,7 +159,7 @@ func (n *Node) Persist(ctx context.Context, key []byte, opts ...WriteOption) err
 // Touch is a linearizable Lookup that prolongs the entry, as a session with a sliding expiry needs
 // it. The entry then expires d from now, or up to a tenth of d earlier. So most calls write
 // nothing. Touch never shortens the life of an entry, and leaves one alone that does not expire.
-// It may be repeated after any error.
+// Like any write, it can fail in a full store. It may be repeated after any error.
 func (n *Node) Touch(ctx context.Context, key []byte, d time.Duration) (Item, error) {
 	ctx, t := n.traced(ctx, "Touch", key)
 	r := n.meter.Load().begin(aRead)

@@ -1,6 +1,6 @@
-// Package kvcache caches what is dear to get, such as rows of a database. Entries are kept in the
-// store for all nodes. A bounded number of them is also kept in this process, decoded: the near
-// entries.
+// Package kvcache is a read-through cache for values that are expensive to get, such as rows of a
+// database. Entries are kept in the store for all nodes. A bounded number of them is also kept in
+// this process, decoded: the near entries.
 //
 // A caller that misses puts a claim under the key, loads, and replaces that very claim by the
 // value. Callers on all nodes wait for it. Delete removes a claim as it removes a value, so a load

@@ -51,9 +51,9 @@ func Acquire(ctx context.Context, n *kv.Node, name string, ttl time.Duration) (*
 	return l, nil
 }
 
-// TryAcquire is Acquire with a single try. It fails with ErrHeld if the lock is taken, and with the
-// store's error if that cannot answer. It does not jump the queue: while others wait, it fails with
-// ErrHeld also between two holders.
+// TryAcquire is Acquire with a single attempt. It fails with ErrHeld if the lock is taken, and with
+// the store's error if that cannot answer. It does not jump the queue: while others wait, it fails
+// with ErrHeld also between two holders.
 func TryAcquire(ctx context.Context, n *kv.Node, name string, ttl time.Duration) (*Lock, error) {
 	s, err := newSeeker(n, name, ttl)
 	if err != nil {

@@ -10,9 +10,10 @@ import (
 	"github.com/hessonite/kv"
 )
 
-// Lead runs f each time this call gets the lock, never twice at a time. f's context ends with ctx,
-// and when the lock may be lost. After a loss Lead waits for f, drops its result, and waits for the
-// lock again. It also counts as a loss if f returns the conflict of Guard or GuardTx.
+// Lead takes part in a leader election: it runs f each time this call gets the lock, never twice at
+// a time. f's context ends with ctx, and when the lock may be lost. After a loss Lead waits for f,
+// drops its result, and waits for the lock again. It also counts as a loss if f returns the
+// conflict of Guard or GuardTx.
 //
 // Lead returns what f returns while the lock is held, ctx's error when that ends, or an error of
 // Acquire. It keeps the lock until f has returned, and then releases it. So for a planned stop, end

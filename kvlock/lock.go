@@ -82,9 +82,9 @@ func (l *Lock) lost() bool { return errors.Is(context.Cause(l.ctx), ErrLost) }
 // documentation.
 func (l *Lock) Context() context.Context { return l.ctx }
 
-// Token returns a number that is higher than that of every earlier holder, by any amount. It needs
-// 64 bits. Pass it to whatever the lock protects outside the store, and let that refuse lower ones
-// than it has seen.
+// Token returns a fencing token: a number that is higher than that of every earlier holder, by any
+// amount. It needs 64 bits. Pass it to whatever the lock protects outside the store, and let that
+// refuse lower ones than it has seen.
 func (l *Lock) Token() uint64 { return l.claim.token }
 
 // Guard adds a condition to b: the batch is applied only while the lock is held, and fails with
@@ -95,6 +95,9 @@ func (l *Lock) Guard(b *kv.Batch) { b.RequireValue(l.claim.keys.lock, l.claim.va
 // GuardTx is Guard for a transaction, whose keys may be anywhere: it commits only while the lock is
 // held, and fails with kv.ErrConflict otherwise. The next holder gets the lock only when all its
 // writes show, and Release waits for that too.
+//
+// If a group goes down before it has applied its part of the transaction, the lock therefore cannot
+// pass on until that group is back.
 func (l *Lock) GuardTx(tx *kv.Tx) { tx.Guard(l.claim.keys.lock, l.claim.value) }
 
 // Release ends the lock's context and its renewals, then frees the lock for others. It returns nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
@@ -23,24 +22,6 @@ func ExampleWorker() {
 		return send(ctx, j.ID, j.Value)
 	}
 	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"}, kvqueue.Worker(mails, 8, mail))
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer h.Close()
-}
-
-func ExamplePeriodic() {
-	type Mail struct{ To string }
-	mails := kvqueue.New[Mail]("mails", kvqueue.Options{})
-
-	monthly := kvqueue.Schedule{Cron: "0 9 1 * *", Zone: "Europe/Berlin"}
-	nightly := kvqueue.Schedule{Every: 24 * time.Hour, Offset: 3 * time.Hour} // 03:00 UTC
-	parts := []kv.Part{
-		kvqueue.Periodic(mails, "invoices", monthly, Mail{To: "books@example.com"}),
-		kvqueue.Periodic(mails, "report", nightly, Mail{To: "boss@example.com"}),
-	}
-
-	h, err := kvhost.Start(context.Background(), kvhost.Options{Dir: "data"}, parts...)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -47,7 +47,7 @@ func (q *Queue[T]) Stats(ctx context.Context, n *kv.Node) (s Stats, err error) {
 	return Stats(raw), err
 }
 
-// DeadJob is a job that is no longer tried.
+// DeadJob is a dead letter: a job that is no longer retried.
 type DeadJob[T any] struct {
 	ID    string
 	Value T      // zero if Data cannot be decoded
@@ -57,8 +57,12 @@ type DeadJob[T any] struct {
 	Died  time.Time
 }
 
-// Dead yields the dead jobs, in the order in which they were first due. It begins behind the job
-// with the ID after, or with the first if that is empty. An error is the last thing that it yields.
+// Dead yields the dead letters, which are the jobs that are no longer retried, in the order in
+// which they were first due. It begins behind the job with the ID after, or with the first if that
+// is empty. An error is the last thing that it yields.
+//
+// A job keeps its last five errors, also through Retry: up to 2 KiB of the last, and 512 bytes of
+// each earlier one. The dashboard shows them.
 func (q *Queue[T]) Dead(r kv.Reader, after string) iter.Seq2[DeadJob[T], error] {
 	return func(yield func(DeadJob[T], error) bool) {
 		for e, err := range q.store.DeadJobs(r, after) {
@@ -78,10 +82,10 @@ func (q *Queue[T]) Dead(r kv.Reader, after string) iter.Seq2[DeadJob[T], error] 
 	}
 }
 
-// Retry makes a dead job due again, with all its tries. It fails with kv.ErrNotFound if no dead job
-// has the ID. The job waits for another that has its Unique key by now, and for a run of its
-// schedule that is due or has begun. If a job with its Coalesce key waits, that one becomes due
-// and stands for it, as after a Put.
+// Retry makes a dead job due again, with all its attempts. It fails with kv.ErrNotFound if no dead
+// job has the ID. The job waits for another that has its Unique key by now, and for a run of its
+// schedule that is due or has begun. If a job with its Coalesce key waits, that one becomes due and
+// stands for it, as after a Put.
 func (q *Queue[T]) Retry(tx *kv.Tx, id string) error {
 	return q.store.Retry(tx, id, q.options.KeepDone)
 }

@@ -17,11 +17,11 @@ var ErrLeaseLost = errors.New("kvqueue: the job's lease is lost")
 // ErrCancelled is the cause with which a try's context ends when Cancel has removed its job.
 var ErrCancelled = errors.New("kvqueue: the job is cancelled")
 
-// Job is one try of a job.
+// Job is one attempt (a try) of a job, as its handler gets it.
 type Job[T any] struct {
 	ID    string // the same in all tries, so it suits as an idempotency key
 	Value T
-	Try   int  // from 1; a lost lease or an orderly stop does not raise it
+	Try   int  // the attempt, from 1; a lost lease or an orderly stop does not raise it
 	Last  bool // the job is dead if this try fails
 	// Period is when the period began for which a job of Repeat runs, in the zone of its schedule.
 	// It is zero for other jobs.
@@ -47,7 +47,7 @@ func (j *Job[T]) Done(tx *kv.Tx) error {
 	return err
 }
 
-// Permanent wraps an error that another try would not mend. The job is then dead at once.
+// Permanent marks an error as not retryable. The job is then dead at once.
 func Permanent(err error) error {
 	if err == nil {
 		return nil

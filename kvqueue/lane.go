@@ -11,13 +11,14 @@ import (
 	"github.com/hessonite/kv/kvtable"
 )
 
-// Lane puts a job into a lane, usually that of its tenant. part is one part of a key, as for
-// kvtable.K, and takes up to 125 bytes in one.
+// Lane gives a job a fairness key, usually its tenant. The jobs with one key form a lane. part is
+// one field of a key, as for kvtable.K. It may take 125 bytes in a key, where some characters need
+// more than one. Put refuses a longer one with kv.ErrTooLarge.
 //
 // Lanes take turns, so a lane with a million jobs does not delay another's one. The jobs without a
 // lane share one turn. A lane's jobs start in the order in which they are due, and at most
-// Options.PerLane of them run at once. They are stored with the partition of that part, so a
-// transaction on a tenant's records and jobs commits in one group.
+// Options.PerLane of them run at once. A job that fails goes to the back. The jobs are stored with
+// the partition of that part, so a transaction on a tenant's records and jobs commits in one group.
 func Lane(part any) PutOption { return func(c *putConfig) { c.Lane, c.fault = laneOf(part) } }
 
 // CancelLane ends all work of a lane, such as that of a tenant that is deleted. It stops the lane's

@@ -116,6 +116,9 @@ func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
 //
 // If the job is running, its handler's context ends with the cause ErrCancelled, and Done fails.
 // Cancelling the run of a periodic job leaves out that period, and the schedule goes on.
+//
+// With Options.KeepDone, Cancel and CancelLane fail in a full store. kvctl and the dashboard still
+// cancel jobs then.
 func (q *Queue[T]) Cancel(tx *kv.Tx, id string) error {
 	return q.store.Cancel(tx, id, q.options.KeepDone)
 }

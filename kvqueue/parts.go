@@ -10,9 +10,10 @@ import (
 	"github.com/hessonite/kv/internal/private"
 )
 
-// Worker returns a part for kvhost.Start that runs f for the jobs of q, up to workers of them at a
-// time, as Work does. It takes no job before all parts are prepared. A host that closes waits for
-// the running jobs, for Options.Grace and ten more seconds.
+// Worker returns a component for kvhost.Start that runs the handler f for the jobs of q, up to
+// workers of them at a time, as [Queue.Work] does. It takes no job before all parts are prepared. A
+// host that closes waits for the running jobs, for Options.Grace and ten more seconds. A job that
+// is still running then loses its lease, and runs again on another host.
 func Worker[T any](
 	q *Queue[T], workers int, f func(context.Context, *kv.Node, *Job[T]) error,
 ) kv.Part {
@@ -52,8 +53,9 @@ func (w *worker) Run(ctx context.Context, n *kv.Node) error {
 	return w.work(ctx, n)
 }
 
-// Periodic returns a part for kvhost.Start that stores a schedule, as Repeat does. The queue also
-// needs a Worker, on any host. The schedule stays when the part is removed: see StopRepeating.
+// Periodic declares a cron job: it returns a component for kvhost.Start that stores a schedule, as
+// [Queue.Repeat] does. The queue also needs a Worker, on any host. The schedule stays when the part
+// is removed: see StopRepeating.
 //
 // A full store does not keep the host from starting. The schedule is stored once there is room.
 func Periodic[T any](q *Queue[T], name string, s Schedule, v T) kv.Part {

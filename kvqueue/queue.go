@@ -25,10 +25,11 @@ type Options struct {
 	// Lease is how long the jobs of a host that has died wait for another. It is renewed while they
 	// run, so they may take longer. It should outlast a failover of the store. Default 30 s.
 	Lease time.Duration
-	// Tries is how often a job may fail before it is dead. Default 20, which takes about 8 hours.
+	// Tries is the maximum number of attempts: a job that has failed so often is dead. Default 20,
+	// which takes about 8 hours.
 	Tries int
-	// Backoff returns the pause after a failed try, which counts from 1. Default: a second, doubled
-	// each time up to an hour, and up to a quarter more at random.
+	// Backoff returns the delay before a retry. It gets the number of the failed attempt, from 1.
+	// Default: a second, doubled each time up to an hour, and up to a quarter more at random.
 	Backoff func(try int) time.Duration
 	// Timeout ends the context of a try after that long. A try that goes on all the same counts in
 	// Stats.Overdue. Default: no try is ended, and one counts as overdue after an hour.
@@ -37,10 +38,13 @@ type Options struct {
 	// it is negative, the key is free at once.
 	Remember time.Duration
 	// KeepDone is how long a job that is done or cancelled stays for Get and List, with its value,
-	// its times, its tries and its last error. Default: it is gone at once.
+	// its times, its tries and its last error. A job that an operator cancels goes by its
+	// producer's KeepDone, and one that finishes in a full store is not kept. Default: it is gone
+	// at once.
 	KeepDone time.Duration
-	// PerLane is how many jobs of one lane may run at once in the whole cluster. It counts leases,
-	// so a handler that ignores its context may run beside the next job. Default: no limit.
+	// PerLane is the concurrency limit for each fairness key: how many jobs of one lane may run at
+	// once in the whole cluster. It counts leases, so a handler that ignores its context may run
+	// beside the next job. Default: no limit.
 	PerLane int
 	// Grace is how long running handlers may go on after Work's context has ended. Default: their
 	// contexts end at once.
@@ -148,9 +152,12 @@ func CoalesceInLane(key string) PutOption {
 	return func(c *putConfig) { c.coalesce, c.InLane = &key, true }
 }
 
-// Put adds a job, which exists once tx has committed. Without Unique and Coalesce it reads nothing,
-// so it never conflicts with another producer, and never waits for a consumer. If it fails, it has
-// written nothing.
+// Put enqueues a job, which exists once tx has committed. Without Unique and Coalesce it reads
+// nothing, so it never conflicts with another producer, and never waits for a consumer. If it
+// fails, it has written nothing.
+//
+// It fails with kv.ErrInvalid for a value that would not come back from JSON, such as one with data
+// in an unexported field. Export that field, or give it the tag json:"-".
 func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
 	_, err := q.add(tx, &v, opts)
 	return err
@@ -164,7 +171,8 @@ type Added struct {
 	Duplicate bool // no job was added, because another has the key
 }
 
-// Add is Put with an answer.
+// Add enqueues a job as Put does, and returns its ID, and whether Unique or Coalesce has found a
+// duplicate.
 func (q *Queue[T]) Add(tx *kv.Tx, v T, opts ...PutOption) (a Added, _ error) {
 	return q.add(tx, &v, opts)
 }

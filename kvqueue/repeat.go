@@ -13,7 +13,19 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
-// Schedule says when a periodic job is due. It has either Every or Cron.
+// Schedule says when a periodic job is due. It has either an interval in Every, or a cron
+// expression in Cron.
+//
+// The fields of a cron expression take lists, ranges, steps and names:
+//
+//	*/15 8-18 * * mon-fri
+//
+// L and $ are refused, and 31 skips the short months. So for the end of a month, run on the 1st.
+//
+// If only Zone changes, the local times that have passed in the new zone run at once, and none runs
+// twice. That also holds if you stop the schedule, and begin it again within a day. A job that runs
+// in every hour just continues. No period runs twice after an update of the zone's data either. But
+// a new hour in Cron makes new periods, so the job may run twice on that day, or not at all.
 type Schedule struct {
 	// A period begins at each multiple of Every since 1970, plus Offset. That goes by UTC, so
 	// Schedule{Every: 24 * time.Hour, Offset: 3 * time.Hour} is 03:00 UTC each night.
@@ -52,6 +64,8 @@ func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedu
 //
 // The only option that it takes is Lane. The runs are then jobs of that lane, and the schedule is
 // stored with the lane's partition. Its name belongs to the lane, so all tenants may use the same.
+//
+// A queue can have many thousands of schedules. A consumer reads them once when it starts.
 func (q *Queue[T]) RepeatTx(tx *kv.Tx, name any, s Schedule, v T, opts ...PutOption) error {
 	return q.repeat(tx, name, s, &v, opts)
 }
@@ -71,7 +85,7 @@ func (q *queue) repeat(tx *kv.Tx, name any, s Schedule, v any, opts []PutOption)
 }
 
 // StopRepeating ends what Repeat has begun. A run that has begun goes on to its end. It is no error
-// if there is no such name.
+// if there is no such name. The name of a stopped schedule stays in the store for 30 days.
 func (q *Queue[T]) StopRepeating(ctx context.Context, n *kv.Node, name string) error {
 	return n.Transact(ctx, func(tx *kv.Tx) error {
 		if err := q.StopRepeatingTx(tx, name); !errors.Is(err, kv.ErrNotFound) {

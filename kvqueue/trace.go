@@ -22,7 +22,7 @@ type Tracer interface {
 	Start(ctx context.Context, t Try) (_ context.Context, end func(error))
 }
 
-// Try describes a try for a Tracer.
+// Try describes one attempt of a job for a Tracer.
 type Try struct {
 	Queue, ID string
 	Number    int // as Job.Try

@@ -26,8 +26,16 @@ import (
 // with the cause ErrLeaseLost when another host may have the job. It also ends when the job is
 // over. Work waits through every outage of the store.
 //
-// A job with data in a field that T lacks is left to a consumer that knows the field, for as long as
-// there is one. Then f gets it without that field, unless the field seems to have been renamed.
+// A job with data in a field that T lacks is offered to another consumer, for as long as one knows
+// the field. That uses up no attempt. It goes to a random consumer about once a second, so it waits
+// some ten seconds if one in ten knows the field. A consumer whose process was killed counts for up
+// to five minutes. If none knows the field, f gets the job without it, unless the field seems to
+// have been renamed.
+//
+// A job whose lease has expired five times in a row is dead, because it probably crashes the
+// process. The other jobs of that process lose their leases too. So from its second lost lease on,
+// a job comes back after a random pause of up to one, two and then four leases. That usually spares
+// short jobs.
 //
 // When ctx ends, Work waits for the running calls of f. The jobs of those that return an error
 // after their context has ended go back to the queue at once, and that counts as no try. So for a

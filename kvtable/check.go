@@ -57,6 +57,21 @@ type Report struct {
 // It fails with ErrSchema for a record that it cannot decode, and with a *TakenError if two records
 // have the same key in a unique index. It still repairs the others. Delete or change such a record,
 // and call it again.
+//
+// # The automatic check
+//
+// The check that a program runs by itself, also after a rollback, takes one table at a time, and
+// pauses 32 times as long as it works. It repairs at full speed, and logs orphans. If its process
+// ends, another one starts that table over. A process that runs for less than ten minutes checks
+// nothing.
+//
+// While another build that declares the index runs, such as a canary, the check only reports. It
+// repairs about two minutes after that build has ended, or four below feature level 10. A build is
+// one executable file. So if two programs share an index permanently, or one runs on two
+// architectures, call Check to repair.
+//
+// If two records get the same key in a unique index, the one that has had the key keeps it. The
+// node's log names both, and the check is repeated until you have changed one.
 func (t *Table[T]) Check(ctx context.Context, n *kv.Node) (Report, error) {
 	return t.core.check(ctx, n)
 }

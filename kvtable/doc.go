@@ -1,54 +1,96 @@
-// Package kvtable keeps typed records in the store, with indexes, sums, pages and versions.
+// Package kvtable stores Go structs in tables, with indexes, unique constraints, foreign keys,
+// pagination, aggregates, full-text search and migrations.
 //
-// Declare a table and its indexes once, and call Prepare when the process starts:
+// Declare a table and its indexes once, and pass the table to
+// [github.com/hessonite/kv/kvhost.Start], which builds whatever is new:
 //
 //	var (
 //		users   = kvtable.New("users", func(u User) kvtable.Key { return kvtable.K(u.ID) })
 //		byEmail = users.Unique("email", func(u User) kvtable.Key { return kvtable.K(u.Email) })
 //	)
 //
-//	err := users.Prepare(ctx, n)
+//	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"}, users)
+//	if err != nil { … }
+//	defer h.Close()
+//
+//	n := h.Node()
 //	err = n.Transact(ctx, func(tx *kv.Tx) error { return users.Insert(tx, ann) })
 //	u, err := byEmail.Get(n.Reader(ctx), kvtable.K("ann@example.com"))
 //
 // Writes take a transaction, so one commit can change several tables, plain keys and the jobs of
-// package kvqueue. Reads take a kv.Reader: a transaction, a snapshot, or Node.Reader. A table works
-// the same on a standalone node, on a cluster, through a worker, and after any split.
+// [github.com/hessonite/kv/kvqueue]. Reads take a [kv.Reader]: a transaction, a snapshot, or
+// [kv.Node.Reader]. A program without kvhost calls [Table.Prepare] itself at each start.
 //
-// In merges several prefixes and Where filters. And, Via, OrderBy and ListWithTotal make a whole list
-// screen one query: see Selection. Load puts many records. Refer and ReferAll tie
-// a table to another, NewSequence numbers its records, and NewSearch finds them by words.
+// # Calls by task
 //
-// With Options.Partitioned, all that begins with the same part, such as a tenant, lies in one
-// group. Then more hosts carry more calls. Choose that when the table is new, because it cannot
-// change.
+//   - Declare: [New], and [K] for primary keys and index keys. [Options.Partitioned] makes a table
+//     multi-tenant, and cannot be changed later.
+//   - Index: [Table.Index], [Table.Multi], and [Table.Unique] for a unique constraint.
+//   - Write: [Table.Insert], [Table.Put], [Table.Update], [Table.Delete].
+//   - Read: [Table.Get], [Index.Get], [Table.GetMany].
+//   - Query and paginate: [Table.List], [Index.List], [Index.All] and [Index.Count], each with a
+//     [Query].
+//   - Filter, join and sort for a list screen: [Selection], [Via].
+//   - Aggregate: [Table.Sum], [Table.MultiSum].
+//   - Foreign keys: [Refer], [ReferAll].
+//   - Auto-increment: [NewSequence].
+//   - Full-text search: [NewSearch].
+//   - Bulk work: [Table.Load], [Table.DeleteAll], [Table.DeleteMany].
+//   - Change feed: [Table.Watch], [Table.Follow].
+//   - Time to live: [Options.Expires].
+//   - Migrations and schema changes: [NewMigration], [Options.Upgrade], [Table.DropIndex].
 //
-// # What a query shows
+// # What a query shows and costs
 //
-// In a transaction or a snapshot, a query shows exactly the records that match at one moment. With
-// Node.Reader it costs less, and promises what a scan does: every record that it shows did match
-// when it was read, and it misses none that nobody changes meanwhile.
+// In a transaction or a snapshot, a query shows exactly the records that match at one moment.
+// Through [kv.Node.Reader] it costs less: every record that it shows did match when it was read,
+// and it misses none that nobody changes meanwhile. Once you have seen one effect of a transaction,
+// such as its job, a later read finds the others, unless it has an option such as [kv.Stale].
 //
-// # Old and new programs side by side
+// On a host with a replica, a page takes one round trip to the primary, and none with [kv.Stale].
+// On a host without one, a page of an index takes four, and each record that you write at least
+// one. With a total, [Selection.SortBy] or [Via], a page takes up to about eight on either, and one
+// more for each 1,000 keys or records that it reads.
 //
-// The store keeps a list of each table's indexes, and each record keeps its index keys. A writer
-// that does not know an index marks the record. Queries of that index look at the marked records
-// too, and every process that has called Prepare with the index works the marks off. So an index
-// can be added in a rolling update, and stays right after a rollback.
+// # Rolling updates
 //
-// Marks cannot keep an index unique, so a writer that lacks a unique index fails with ErrSchema.
-// Deploy the index with Table.Index first, and change that to Table.Unique in the next release.
+// Old and new programs can share a table. A writer that does not know an index or a sum marks the
+// records that it writes. Queries look at the marked records too, and the programs that know the
+// index add them to it. So an index can be added in a rolling update, and stays right after a
+// rollback.
 //
-// A sum is kept in the same way. An index or a sum is known by its name. If its function changes,
-// give it a new name. The functions of IDs and keys must depend on nothing but the record.
+// Marks cannot keep an index unique, so a writer that lacks a unique index fails with [ErrSchema].
+// Deploy the index with [Table.Index] first, and change that to [Table.Unique] in the next release.
 //
-// Prepare compares the declaration with those that have started before. If it may misread stored
-// records, Prepare reads them all, and fails only if one confirms that. A rollback always passes,
-// unless the table has gained a unique index.
+// An index or a sum is known by its name. If its function changes, give it a new name, unless no
+// stored record gets other keys. [Table.Prepare] refuses a declaration that would misread stored
+// records.
 //
-// NewMigration changes each record once, in the background, when no old program runs any more. A
-// later release names the migration in Options.Requires, and can then rely on its result.
+// # Changing the expiry
 //
-// docs/tables.md is the guide, docs/reference/formats.md has the stored format, and
-// docs/internals/tables.md says why the promises hold.
+// Each write gives its record the expiry of the writing program at once. If you add or change
+// [Options.Expires], your program also applies it to the stored records in the background,
+// beginning within 15 s of its start:
+//
+//   - A later expiry, or none, keeps the record longer. To remove all expiries, return the zero
+//     time, because a program without Expires changes none.
+//   - An earlier expiry waits until all running programs have the new function, and for feature
+//     level 10. The record then stays for at least 24 hours, and the log has a warning. To undo a
+//     mistake, deploy a function that keeps the record.
+//   - An earlier expiry is ignored if the table has had this function or this executable before, so
+//     a rollback deletes nothing. The same holds for the first function that a table sees.
+//   - An earlier expiry is ignored, and counted in the log, if it comes from a field that the
+//     record lacks, or lies before the year 1990. So a new field such as LastSeen deletes no older
+//     record.
+//   - A time that follows the clock, or one date for all records, changes no stored record.
+//
+// To run code when a record expires, enqueue a job for that time in the transaction that writes the
+// record. Store all that the job needs in its value, because the record is usually gone by then.
+// The job can also start a moment earlier, so if it finds the record, compare the expiry with
+// [kv.ReadTx.Now].
+//
+// The manual has a [guide to tables] and their [stored format].
+//
+// [guide to tables]: https://github.com/hessonite/kv/blob/main/docs/tables.md
+// [stored format]: https://github.com/hessonite/kv/blob/main/docs/reference/formats.md
 package kvtable

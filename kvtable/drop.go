@@ -11,10 +11,10 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// DropUnique lets records share keys in an index that was unique. The index stays, and answers all
-// the while. A declaration with Index does not do this, because a program that was rolled back must
-// not end the uniqueness. Call it when no running program declares the index with Unique: a Prepare
-// that does would make it unique again.
+// DropUnique drops the unique constraint of an index. The index stays, and answers all the while. A
+// declaration with Index does not do this, because a program that was rolled back must not end the
+// uniqueness. Call it when no running program declares the index with Unique: a Prepare that does
+// would make it unique again.
 //
 // It is no error if the index is not unique, or does not exist.
 func (t *Table[T]) DropUnique(ctx context.Context, n *kv.Node, name string) error {

@@ -45,7 +45,7 @@ type Duplicate struct {
 	IDs []Key
 }
 
-// TakenError names the keys that keep an index from being unique. From a write it has one
+// TakenError is a unique violation, and names the duplicate keys. From a write it has one
 // duplicate, and the record that has the key comes first. From Prepare it has up to 100. It matches
 // ErrTaken.
 //

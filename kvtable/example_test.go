@@ -31,7 +31,8 @@ var credit = users.Sum("credit", func(u User) (kvtable.Key, int64) {
 	return kvtable.K(u.Team), u.Credit
 })
 
-func Example() {
+// The calls of a table, on a node without kvhost. Such a program calls Prepare itself.
+func ExampleTable() {
 	ctx := context.Background()
 	n, err := kv.Open(ctx, kv.Options{})
 	if err != nil {
@@ -106,7 +107,7 @@ func Example() {
 }
 
 // A table cannot become partitioned, so its records move to a new one.
-func Example_move() {
+func ExampleTable_Load() {
 	ctx := context.Background()
 	n, err := kv.Open(ctx, kv.Options{})
 	if err != nil {
@@ -158,7 +159,7 @@ func ExampleTable_Follow() {
 	// Output: the team has 0 members
 }
 
-func ExampleOptions() {
+func ExampleOptions_upgrade() {
 	type Product struct {
 		ID    string
 		Cents int // version 0 had Price, in euros

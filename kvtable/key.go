@@ -6,15 +6,16 @@ import (
 	"github.com/hessonite/kv/internal/keypart"
 )
 
-// Key is the ID of a record, or its key in an index. It is a list of parts, and keys sort as their
-// parts do. Keys are comparable. The zero Key has no parts.
+// Key is a record's primary key (its ID), or its key in an index. It is a list of fields, called
+// parts, and keys sort as their parts do. Keys are comparable. The zero Key has no parts.
 type Key struct{ text string }
 
 // absent is the key that has a nil pointer among its parts. No stored key has this text.
 var absent = Key{"!-#"}
 
-// K makes a key of strings, byte slices, integers, floats, bools, time.Time, [16]byte, and types
-// that are based on them. A Key among the parts stands for its own parts. Any other type panics.
+// K makes a composite key whose fields (parts) are strings, byte slices, integers, floats, bools,
+// time.Time, [16]byte, and types that are based on them. A Key among the parts stands for its own
+// parts. Any other type panics.
 //
 // A pointer stands for what it points to. A nil pointer makes a key that no record has: an index
 // leaves such a record out, and as an ID or in a Query the key is kv.ErrInvalid.
@@ -22,6 +23,10 @@ var absent = Key{"!-#"}
 // A part never runs into the next: K("ann") is no prefix of K("anna"), but of K("ann", 7). Any text
 // is safe. A string and a byte slice with the same content are the same part, and so are equal
 // integers of any type, and the same instant in any zone. Integers and floats do not sort together.
+//
+// Strings sort by their bytes: "10", "9", "Zoe", "ann", "Émile". The two spellings of é in Unicode
+// are different parts, so fold a string first if that matters. A float32 is not the float64 with
+// the same digits: look for K(float32(0.1)), not K(0.1).
 func K(parts ...any) Key {
 	b := make([]byte, 0, 64)
 	for _, part := range parts {

@@ -19,7 +19,7 @@ func ParseKey(text string) (Key, error) {
 	return k, nil
 }
 
-// Parts returns the parts of the key, as string, int64, float64, bool, time.Time in UTC, or
+// Parts returns the fields of the key, as string, int64, float64, bool, time.Time in UTC, or
 // [16]byte. Byte slices come back as strings. An integer is a uint64 only if no int64 holds it.
 func (k Key) Parts() (parts []any) {
 	if k == absent {

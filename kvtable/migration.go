@@ -32,18 +32,26 @@ type Migration struct {
 //
 // The writes of f commit together with the migration's position. So they take effect exactly once
 // for each record that exists when the migration begins, through any crash or failover, and at most
-// once for one that is inserted meanwhile. The service runs beside it, so f can meet records that
-// the new release has written: test a field first. Like the function of any transaction, f may be
-// called again, and must have no effect except on tx.
+// once for one that is inserted meanwhile. The migration ends at the highest ID that there was at
+// its beginning. The service runs beside it, so f can meet records that the new release has
+// written: test a field first. Like the function of any transaction, f may be called again, and
+// must have no effect except on tx.
 //
 // A migration waits while any program runs that has prepared the table, and does not name it here,
-// in Options.Requires or in Options.Allows. So it begins when a rolling update is complete, and a
-// rollback pauses it. It does not return to records that an old program writes after it has passed
-// them. On a cluster it also waits for feature level 10. The migrations of a table run in the order
-// of their declarations.
+// in Options.Requires or in Options.Allows. A program counts until its host starts another, or for
+// a minute after its end. So the migration begins when a rolling update is complete, and a rollback
+// pauses it. It does not return to records that an old program writes after it has passed them. On
+// a cluster it also waits for feature level 10. The migrations of a table run in the order of their
+// declarations.
 //
 // If f fails or panics, the migration stays at that record, and tries it again within a minute. The
-// service keeps running. The status and the log show the progress, each wait and each error.
+// service keeps running. The status, the metrics and the log show the progress and each wait. Only
+// kvctl status and the log show the error and the record's key.
+//
+// An import into a table without records brings the export's migrations along, so none runs twice.
+// To have an older export migrated in a new cluster, import it before the service first starts.
+// After kvctl has written records with -other-migrations, a migration that has run in either place
+// counts as run.
 //
 // The table remembers the name for good, so a changed f needs a new one to run again. NewMigration
 // panics if f is nil, or if the name is invalid or that of another migration of the table.

@@ -21,8 +21,9 @@ const (
 	buildWait = time.Second
 )
 
-// Prepare makes the table, its indexes, sums and sequences ready. Each process calls it when it
-// starts, and any number may do so at once. It returns soon if there is nothing to do.
+// Prepare makes the table, its indexes, sums and sequences ready. kvhost.Start calls it for each
+// table among its parts, and a program without kvhost calls it at each start. Any number of
+// processes may do so at once. It returns soon if there is nothing to do.
 //
 // A new index is built in small transactions, beside other writers. If ctx ends or the process
 // dies, the next call continues the build. Until the node closes, the process also works off the
@@ -30,22 +31,29 @@ const (
 // has brought records back. Ten minutes after a new executable has started, one of its processes
 // checks the table in the background. The table's migrations run in the background too.
 //
-// Prepare reads all records if the declaration has changed so that it may misread some: a field has
-// another type or may be renamed, an Options.Upgrade comes or goes, or the function of the ID or of
-// an index has changed. It fails with ErrSchema at the first record that confirms this, so that a
-// rolling update stops at its first host. The error names the record and the remedy. A declaration
-// that has passed before passes again, unless it lacks a unique index that the table has. Prepare
-// also fails with ErrSchema for another Options.Partitioned, and if a migration of Options.Requires
-// is not done.
+// Prepare normally reads 100 records. It reads all, and logs its progress, if the declaration has
+// changed so that it may misread some: a field has another type or may be renamed, an
+// Options.Upgrade comes or goes, or the function of the ID or of an index has changed. It fails
+// with ErrSchema at the first record that confirms this, so that a rolling update stops at its
+// first host. The error names the record and the remedy. Only a stored record can object, so an
+// empty table accepts any type. A declaration that has passed before passes again without that
+// work, unless it lacks a unique index that the table has. Prepare also fails with ErrSchema for
+// another Options.Partitioned, and if a migration of Options.Requires is not done.
 //
 // To notice a change, it calls the functions of the ID, the indexes, the sums and Options.Expires
-// with made-up values. They may panic, but must return and have no side effect.
+// with made-up values. They may panic, but must return and have no side effect. All numbers and
+// durations in those values are small and positive, and their times lie within three days, so loops
+// stay short.
 //
 // If records share a key of a unique index, Prepare fails with a *TakenError that names them.
 // Change or delete them, and call it again.
 //
 // If it fails for such a reason, it takes back what would refuse the release before: new sums and
-// new uniqueness. Under kvhost.Start, that also happens if any other part fails.
+// new uniqueness. Under kvhost.Start, that also happens if any other part fails. If the process is
+// killed first, the next program on that host takes them back, or any other one after a minute.
+//
+// If an old program later writes a record that this one cannot decode, or whose key in a new index
+// is too long, the queries that come across that record fail. [Table.Check] names it.
 func (t *Table[T]) Prepare(ctx context.Context, n *kv.Node) error {
 	return t.core.prepare(ctx, n)
 }
@@ -59,8 +67,11 @@ func (t *table) prepare(ctx context.Context, n *kv.Node) error {
 // complete or the node closes. Meanwhile all writes work, and so do the queries of all other
 // indexes. Those of the new one fail with ErrBuilding. To wait for it, call Prepare.
 //
-// It does wait for an index that is to become unique, because writes rely on that. If the build
-// fails later, the node's log says why.
+// It does wait for an index that is to become unique, because writes rely on that. It also waits
+// while Prepare reads all records to check a changed declaration. If the build fails later, the
+// node's log says why, and the new sums are dropped.
+//
+// To use it with kvhost.Start, pass kv.PartFunc(table.PrepareInBackground) in place of the table.
 func (t *Table[T]) PrepareInBackground(ctx context.Context, n *kv.Node) error {
 	return t.core.prepareInBackground(ctx, n)
 }

@@ -41,7 +41,7 @@ type Query struct {
 	Skip int
 }
 
-// Page is a part of the result of a query.
+// Page is one page of the result of a query, with the cursor for keyset pagination.
 type Page[T any] struct {
 	Items []T    // never nil, so that JSON shows an empty list
 	Next  string // for Query.After; empty exactly on the last page; safe in a URL

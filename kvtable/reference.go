@@ -7,7 +7,8 @@ import (
 	"github.com/hessonite/kv"
 )
 
-// OnDelete says what the deletion of a record does if others refer to it.
+// OnDelete is the referential action of a foreign key: what deleting a record does if others refer
+// to it.
 type OnDelete int
 
 const (
@@ -30,9 +31,9 @@ type reference struct {
 	detach func(v any, gone Key)
 }
 
-// Refer declares that each record of from refers to the record of to whose ID id returns, as a
-// foreign key does. The zero Key, and a key with a nil pointer, refer to nothing. It returns an
-// index of from by that key. A table may refer to itself, and tables to each other.
+// Refer declares a foreign key: each record of from refers to the record of to whose ID id returns.
+// The zero Key, and a key with a nil pointer, refer to nothing. It returns an index of from by that
+// key. A table may refer to itself, and tables to each other.
 //
 // A write that sets or changes the key fails with ErrDangling if there is no such record, and with
 // ErrSchema if that has an expiry. Delete and DeleteAll of to obey on, and fail with ErrBuilding
@@ -40,10 +41,14 @@ type reference struct {
 //
 // Prepare of from stores the reference. From then on, a program that does not declare it, and
 // kvctl, refuse to delete a record that has children. Nor can such a program give it an expiry.
-// DropReference and DropIndex end that. Check counts the records that refer to nothing all the
-// same, and they can still be edited.
+// DropReference and DropIndex end that.
 //
-// Refer panics as Table.Index does. It also panics if to has Options.Expires, because records
+// A table can still have orphans: from before the foreign key, from imports, from writes of
+// programs that lack it, and from deletions by v0.7. They can be edited, and never fail Prepare.
+// [Table.Check] counts them and logs some IDs, and kvctl prints that count after an import or a
+// rewind.
+//
+// Refer panics as [Table.Index] does. It also panics if to has Options.Expires, because records
 // expire without a transaction, and beyond 120 references to one table.
 func Refer[C, P any](
 	from *Table[C], name string, to *Table[P], id func(C) Key, on OnDelete,
@@ -57,8 +62,8 @@ func Refer[C, P any](
 	return x
 }
 
-// ReferAll is Refer for records that refer to any number of others, such as their tags. It returns
-// an index as Table.Multi does.
+// ReferAll declares a foreign key to any number of records, such as the tags of a post. With one
+// ID, it also serves as ON DELETE SET NULL. It returns an index as Table.Multi does.
 //
 // A deletion of such a parent updates each child in the same transaction: detach must take the ID
 // gone out of the value, for instance by setting a pointer to nil. If the ID remains, or the ID of

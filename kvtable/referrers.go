@@ -95,7 +95,7 @@ func (t *table) forgetEnded(ctx context.Context, n *kv.Node) error {
 	})
 }
 
-// DropReference ends a reference from this table, whether or not this program declares it. Its
+// DropReference drops a foreign key of this table, whether or not this program declares it. Its
 // index stays. Removing the declaration does not do this, because a program that was rolled back
 // must not delete past the reference. Call it when no running program declares the reference: such
 // a program would store it again.

@@ -20,7 +20,8 @@ const MaxWords = tableformat.MaxWords
 // A record keeps this much room beside its words, for other indexes that programs may add.
 const spareKeys, spareBytes = 32, 16 << 10
 
-// Search finds the records of a table by the words of their texts. It is safe for concurrent use.
+// Search is a full-text index: it finds the records of a table by the words of their texts. It is
+// safe for concurrent use.
 type Search[T any] struct{ core *search }
 
 // search is a Search without its type. It declares two indexes, of which a store mostly has one:
@@ -47,18 +48,24 @@ func (s *search) answeringIn(stored schema) *wordIndex {
 	return s.next
 }
 
-// NewSearch declares a search. text returns the text of a record, and the scope within which it is
-// found, such as the tenant. The zero Key is a scope too. One with a nil pointer leaves the record
-// out. A search is built, marked and dropped as an index is, and shares its names with the indexes.
+// NewSearch declares a full-text search. text returns the text of a record, and the scope within
+// which it is found, such as the tenant. The zero Key is a scope too. One with a nil pointer leaves
+// the record out. A search is built, marked and dropped as an index is, and shares its names with
+// the indexes.
 //
 // A word is a run of letters and digits of one script, of which the first 40 count. Capitals,
 // accents and invisible characters make no difference, and letters such as ł and æ count as l and
-// ae. Each different word costs a write when it comes or goes. A search that v0.7 has stored keeps
-// the words of that release until feature level 10, and then gets these in the background.
+// ae. Symbols end a word, so "acme" finds Acme™. So does another script, and digits count as Latin,
+// so "iphone" finds 新しいiPhoneを. Within one script, a text without spaces is not split into words.
+// In Indian scripts, Thai and Japanese, marks are parts of letters, so ピザ does not find ビザ. No
+// version of Go changes these rules.
+//
+// Each different word costs a write when it comes or goes. A search that v0.7 has stored keeps the
+// words of that release until feature level 10, and then gets these in the background.
 //
 // A write fails with kv.ErrTooLarge if it gives a record a text of more than MaxWords different
-// words. One that is stored already is still found, but each query of its scope has to read it, and
-// the status names it.
+// words. One that is stored already is still found, and its record's other fields can be edited.
+// But each query of its scope has to read it, and the status names it.
 //
 // NewSearch panics as Table.Index does, and if the table has a search already.
 func NewSearch[T any](

@@ -163,7 +163,8 @@ func (sel *selection) where(keep func(any) bool) *selection {
 // without a key under prefix come last, in the order of their IDs. They also come last with
 // Query.Reverse, which reverses all else. Each record comes once.
 //
-// The index must be of the same table, and no Multi. The last call of OrderBy or SortBy counts.
+// The index must be of the same table, and no Multi. A nil index is kv.ErrInvalid, so you can take
+// it from a map of the orders that a client may choose. The last call of OrderBy or SortBy counts.
 func (sel Selection[T]) OrderBy(x *Index[T], prefix Key) Selection[T] {
 	if x == nil {
 		return Selection[T]{sel.core.refuse("the index of OrderBy is nil")}
@@ -206,7 +207,8 @@ func (sel Selection[T]) List(r kv.Reader, q Query) (Page[T], error) {
 
 // ListWithTotal is List, and also returns the number of records on all pages. That ignores Skip,
 // Limit and After. It is exact in a transaction or snapshot. Through Node.Reader, only records that
-// change meanwhile may be miscounted. With Where, it decodes every record that may count.
+// change meanwhile may be miscounted. The total reads the keys of the most selective filter. With
+// Where, it decodes every record that may count.
 func (sel Selection[T]) ListWithTotal(r kv.Reader, q Query) (_ Page[T], total int, _ error) {
 	page, err := listOf[T](sel.core, r, &q, &total)
 	return page, total, err
@@ -220,6 +222,11 @@ func listOf[T any](sel *selection, r kv.Reader, q *Query, total *int) (Page[T], 
 
 // All yields the records. An error is the last thing that it yields. Outside a transaction or
 // snapshot, it stops at the last key that there was at its start.
+//
+// With OrderBy or SortBy, a loop meets each record once, also if it changes or removes the record's
+// key. It notes up to 64 MiB of IDs for that. Use a snapshot for a longer loop with OrderBy:
+// without one, it may meet a later record again that moves ahead, and fails with kv.ErrTooLarge if
+// a record has no key.
 func (sel Selection[T]) All(r kv.Reader, q Query) iter.Seq2[T, error] {
 	return allOf[T](sel.core, r, &q)
 }

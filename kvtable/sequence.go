@@ -28,9 +28,16 @@ type lastNumber struct {
 
 func (l *lastNumber) id() Key { return K(l.Scope, l.Table) }
 
-// NewSequence declares a sequence for a table whose IDs are K(scope, number). It keeps its last
-// numbers in a table with the given name, which Prepare of the other one prepares too. Declare it
-// before that call. It panics if the name is invalid, or that of the table or its other sequences.
+// NewSequence declares an auto-increment sequence for a table whose IDs are K(scope, number). It
+// keeps its last numbers in a table with the given name, which Prepare of the other one prepares
+// too. Declare it before that call. It panics if the name is invalid, or that of the table or its
+// other sequences.
+//
+// The last numbers go back with their tenant in a rewind. They stay when you delete the tenant, so
+// a new tenant with the same ID continues from them. This command deletes them; leave out the
+// braces if the table is not partitioned:
+//
+//	kvctl delete -prefix 'kvtable/NAME/r/{acme#}'
 func NewSequence[T any](name string, of *Table[T]) *Sequence { return of.core.newSequence(name) }
 
 func (t *table) newSequence(name string) *Sequence {
@@ -46,8 +53,10 @@ func (t *table) newSequence(name string) *Sequence {
 
 // Next returns the next number of a scope, from 1 on. That is one more than both its last number
 // and the highest one in the table. So it gives no number twice, even if its record was deleted,
-// and passes over those that came in another way, such as by Load. The zero Key is a scope too. It
-// fails with kv.ErrInvalid unless the number is the only part that follows the scope in an ID.
+// and passes over those that came in another way, such as by Load. The number of a loaded record
+// can come again only if a program without the sequence deletes that record. A scope may have
+// several parts, such as K(org, ticket) for comments, or none. It fails with kv.ErrInvalid unless
+// the number is the only part that follows the scope in an ID.
 //
 // A transaction that fails uses no number. One that goes on after Insert or Put has refused the
 // record gives the number back, unless it has taken a higher one since. Any other number stays

@@ -23,8 +23,9 @@ type Total struct {
 	Count, Sum int64
 }
 
-// Sum declares a sum. of returns the key under which a record counts, and its amount. A record for
-// which it returns the zero Key is not counted.
+// Sum declares an aggregate that every write keeps up to date: a count and a total for each key.
+// The function of returns the key under which a record counts, and its amount. A record for which
+// it returns the zero Key is not counted.
 //
 // A sum is built, marked and dropped as an index is, and shares its names with the indexes. Writers
 // only add to its counters, so they do not conflict with each other. A transaction that reads the
@@ -147,6 +148,9 @@ const totalsAtOnce = 500
 // All yields the totals of the keys that some record has, in the order of the keys. An error is the
 // last thing that it yields. Outside a transaction or snapshot, two totals may be of different
 // moments, and it stops at the last key that there was at its start.
+//
+// When Put or Delete takes the last record from a key, its counters stay and slow All down. A
+// running program removes them within a day.
 func (s *Sum[T]) All(r kv.Reader, q Query) iter.Seq2[Total, error] {
 	return func(yield func(Total, error) bool) { s.core.all(r, q, yield) }
 }

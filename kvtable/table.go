@@ -28,17 +28,18 @@ type Options[T any] struct {
 	// version. Keep Upgrade as long as you keep backups of older records: kvctl brings them back
 	// only into a program that has it.
 	Upgrade func(version int, data []byte) (T, error)
-	// Expires returns when a record is to vanish, or the zero time for never. Without it, records
-	// keep the expiries that they have. A changed function reaches the stored records in the
-	// background. It lengthens their lives at once. It shortens them only when no other function
-	// runs any more, never after a rollback, and leaves each at least 24 hours. Derive the time from
-	// stored fields: a function that reads a clock, or gives all records one date, changes no stored
-	// record. Nor is one shortened that lacks a field which the function reads.
+	// Expires gives records a time to live. It returns when the store deletes a record, or the zero
+	// time for never. Without it, records keep the expiries that they have. A changed function
+	// reaches the stored records in the background. It lengthens their lives at once. It shortens
+	// them only when no other function runs any more, never after a rollback, and leaves each at
+	// least 24 hours. Derive the time from stored fields: a function that reads a clock, or gives
+	// all records one date, changes no stored record. Nor is one shortened that lacks a field which
+	// the function reads.
 	Expires func(T) time.Time
-	// Partitioned places each ID and each index key by its first part, such as the tenant. All that
-	// has the same first part lies in one group, in every partitioned table. So a transaction on it
-	// commits in that group, and a query with a Prefix asks no other. The price is that a partition
-	// cannot outgrow a group.
+	// Partitioned makes a table multi-tenant: it places each ID and each index key by its first
+	// part, such as the tenant. All that has the same first part lies in one group, in every
+	// partitioned table. So a transaction on it commits in that group, and a query with a Prefix
+	// asks no other. The price is that a partition cannot outgrow a group.
 	//
 	// Writes fail with ErrBuilding until Prepare has been called once. A table cannot change this
 	// option later: Prepare and writes then fail with ErrSchema.
@@ -46,8 +47,9 @@ type Options[T any] struct {
 	// MixedKeys says that the IDs, or the keys of an index, differ on purpose in the number or the
 	// types of their parts. Without it, a key that finds nothing is kv.ErrInvalid if it differs so
 	// from all keys that the process has seen, and from those that the function gives to the zero
-	// value and to two made-up values. With it, those functions get no made-up values, so Prepare
-	// notices a change of one only in the first 100 records.
+	// value and to two made-up values. It just finds nothing if the process knows no such key, as
+	// for an index that takes only records with a certain value. With MixedKeys, those functions
+	// get no made-up values, so Prepare notices a change of one only in the first 100 records.
 	MixedKeys bool
 	// Requires names migrations of the table that this program relies on. Prepare fails with
 	// ErrSchema unless they are done. In an empty table it notes them as done. So a release can drop
@@ -131,8 +133,8 @@ func mustBeName(name string) {
 	}
 }
 
-// New declares a table. id returns the ID of a record. Like the functions of indexes, it must
-// depend on nothing but the value.
+// New declares a table. id returns the ID of a record, which is its primary key. Like the functions
+// of indexes, it must depend on nothing but the value.
 //
 // A name has 1 to 100 ASCII letters, digits and the signs "_.-". New panics for any other name,
 // also of a migration, and for more than one Options.
@@ -195,13 +197,18 @@ func newTable(name string, like any, id func(any) Key, o Options[any]) *table {
 	return t
 }
 
-// Index declares an index. A record for which key returns the zero Key is not in it. Declare all
-// indexes before the table is used. Index panics if the name is invalid, or in use in this table.
+// Index declares a secondary index. A record for which key returns the zero Key is not in it.
+// Declare all indexes before the table is used. Index panics if the name is invalid, or in use in
+// this table.
 func (t *Table[T]) Index(name string, key func(T) Key) *Index[T] {
 	return &Index[T]{t.core.addIndexOfOne(name, func(v any) Key { return key(*v.(*T)) })}
 }
 
-// Unique declares an index in which no two records have the same key.
+// Unique declares an index with a unique constraint: a write that would give two records the same
+// key fails with [ErrTaken]. A record for which key returns the zero Key is exempt.
+//
+// A program that lacks a unique index of its table can neither start nor write. So to add one in a
+// rolling update, declare it with [Table.Index] in one release, and with Unique in the next.
 func (t *Table[T]) Unique(name string, key func(T) Key) *Index[T] {
 	x := t.Index(name, key)
 	x.core.unique = true

@@ -14,12 +14,18 @@ import (
 // if another one has its key in a unique index.
 func (t *Table[T]) Insert(tx *kv.Tx, v T) error { return t.core.put(tx, &v, false) }
 
-// Put adds a record, or replaces the one with the same ID. It fails with ErrTaken if another one
-// has its key in a unique index.
+// Put is an upsert: it adds a record, or replaces the one with the same ID. It fails with ErrTaken
+// if another one has its key in a unique index.
 //
 // Fields of the old record that T does not have are kept, also in nested structs. If such a field
-// has no certain place in the new value, or the record has a higher version, Put fails with
-// ErrSchema. A value that would come back changed is kv.ErrInvalid.
+// has no certain place in the new value, as in a list element that has changed, or the record has a
+// higher version, Put fails with ErrSchema.
+//
+// A value that would come back changed is kv.ErrInvalid: data in an unexported field, a string that
+// is not UTF-8, a large integer in an any, or a time whose zone offset has seconds. What you ask of
+// JSON yourself is accepted. A field with the tag json:"-" is not stored, a json.RawMessage comes
+// back compacted and escaped, and a field that omitzero has left out comes back as zero, or as the
+// default of your UnmarshalJSON.
 func (t *Table[T]) Put(tx *kv.Tx, v T) error { return t.core.put(tx, &v, true) }
 
 // Update reads the record with an ID, lets change edit it, and stores and returns the result. It
@@ -160,8 +166,9 @@ func (t *table) successor(s schema, old *record, d draft) (next record, err erro
 // It also deletes the records that refer to it with Cascade, and theirs, and detaches those that
 // refer to one of all these by ReferAll. If any other record refers to one, it fails with
 // ErrReferenced, or with ErrSchema if this program does not declare that reference. It fails with
-// kv.ErrTooLarge if they are too many for the transaction. Each reference to the table takes a scan
-// or two. DeleteMany needs fewer for many records, and DeleteAll takes a cascade of any size.
+// kv.ErrTooLarge if they are too many for the transaction. Each foreign key to the table takes a
+// quarter of a scan for each deleted record, and up to one quarter more. DeleteMany needs fewer for
+// many records, and DeleteAll takes a cascade of any size.
 func (t *Table[T]) Delete(tx *kv.Tx, id Key) error {
 	return t.core.delete(tx, id)
 }

@@ -1,7 +1,7 @@
-// Package kvtest opens whole clusters for tests in one call, and lets a test harm them.
+// Package kvtest opens whole clusters for tests in one call, and injects faults into them.
 //
 // [NewHosts] runs package kvhost as production does, with voters on Raft and data on Badger. A test
-// can kill, restart, add and drain its hosts, and make their links and disks sick:
+// can kill, restart, add and drain its hosts, and degrade their links and disks:
 //
 //	kvtest.Bubble(t, func(t *testing.T) {
 //		c := kvtest.NewHosts(t, 3)

@@ -148,7 +148,8 @@ func (c *Hosts) Add() int {
 	return i
 }
 
-// AddWorker adds a worker, which holds no data, waits until it is ready, and returns its index.
+// AddWorker adds a client host (a worker), which holds no data, waits until it is ready, and
+// returns its index.
 func (c *Hosts) AddWorker() int {
 	c.t.Helper()
 	i := c.Len()
