@@ -77,9 +77,10 @@ func TestGuaranteesNameTests(t *testing.T) {
 		}
 	}
 
-	const promises, mechanisms = "docs/reference/guarantees.md", "docs/internals/protocol.md"
+	const promises, mechanisms = "docs/promises.md", "docs/internals/protocol.md"
 	promised, kept := sections(t, promises), sections(t, mechanisms)
 	delete(promised, "What is assumed")
+	delete(promised, "Limits")
 	if len(promised) != len(kept) || len(kept) == 0 {
 		t.Errorf("%s has %d promises, and %s %d", promises, len(promised), mechanisms, len(kept))
 	}
