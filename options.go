@@ -16,7 +16,11 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// Options configure a node. The zero value is a standalone node in memory that owns all slots.
+// Options configure a node. A service sets them in the field Node of kvhost.Options. For [Open],
+// the zero value is a standalone node in memory.
+//
+// An option at its zero value gets its default. The defaults suit a LAN, a few gigabytes of data,
+// and services that would rather wait a second than lose a write.
 type Options struct {
 	// ID names the node in its cluster, where it is required. A standalone node without an ID draws
 	// one, and keeps it in Dir if that is set.
@@ -29,13 +33,34 @@ type Options struct {
 	// Sync says when data is flushed to the disk, and so what an acknowledged write survives there.
 	// Default SyncAlways: it survives a loss of power.
 	Sync SyncPolicy
-	// EncryptionKey encrypts all keys and values in Dir. It must be 32 random bytes, or nil for no
-	// encryption. Without it the data cannot be read: Open fails with ErrEncryptionKey, and changes
-	// nothing. It does not cover backups and archives. Without Dir it has no effect.
+	// EncryptionKey encrypts all keys and values in Dir (encryption at rest). It must be 32 random
+	// bytes, or nil for no encryption. Without it the data cannot be read: Open fails with
+	// ErrEncryptionKey, and changes nothing. Without Dir it has no effect. The log and the status
+	// show the key's ID, a short fingerprint.
 	//
-	// If Dir is not encrypted yet, or with one of OldEncryptionKeys, Open first writes all its data
-	// anew. That takes time and free space, and loses nothing if it is interrupted. Afterwards only
-	// this key opens the directory. See docs/tasks/encrypt.md.
+	// If Dir is not encrypted yet, or with one of OldEncryptionKeys, Open first rewrites all its
+	// data. That loses nothing if it is interrupted. It needs free space for the data plus 256 MiB,
+	// or fails with ErrDisk. If the data of a standalone node is damaged, it fails with ErrDamaged
+	// and keeps the old key: open it with that key, and overwrite or delete the damaged entries.
+	//
+	// Writes take up to 50 % more processor time, and reads from the disk about twice as much. A
+	// node caches up to 16 MiB of decrypted data, and two copies of the indexes of its files. Reads
+	// become much slower if those indexes exceed 1 GiB.
+	//
+	// Encryption does not protect:
+	//
+	//   - backups, archives and exports. Package kvage encrypts the first two.
+	//   - a running process. The key and the data can reach swap space and core dumps, and errors
+	//     and logs may name keys.
+	//   - earlier data in deleted files, in disk snapshots, and in the folders damaged-* and
+	//     former-host-*. To be sure, give each host in turn a new disk.
+	//   - against tampering. Whoever can write to the disk can change the files, or put an older
+	//     directory in their place.
+	//   - sizes and names. The files show how much was written and when, the lengths of keys and
+	//     values, and the names and addresses of the cluster, its hosts and its groups.
+	//
+	// For the steps in a cluster, see
+	// https://github.com/hessonite/kv/blob/main/docs/tasks/deploy.md#encryption.
 	EncryptionKey []byte
 	// OldEncryptionKeys are keys that Dir may still have, to change from them to EncryptionKey.
 	OldEncryptionKeys [][]byte
@@ -49,65 +74,114 @@ type Options struct {
 	// it is nil, the node logs nothing. SlogLogger adapts a logger of log/slog.
 	Logger hclog.Logger
 	// Trace is called when a read, write, scan or transaction of the node has ended, with the
-	// caller's context and where the time went. That includes the calls that kvtable, kvlock and
-	// the adapters make. It runs on the caller's goroutine, so it must be quick and safe for
-	// concurrent use. SlowLog and package contrib/kvotel return such hooks.
+	// caller's context and where the time went. That includes the calls of tables, queues and
+	// locks, but no watches or backups. It never sees values. It runs on the caller's goroutine, so
+	// it must be quick and safe for concurrent use. SlowLog and package contrib/kvotel return such
+	// hooks. To use both, write a function that calls them.
 	Trace func(context.Context, Call)
 	// StatusURL is where a browser finds this node's status page, if it has one. The page of the
 	// whole cluster links to it. It begins with http:// or https://, and has no user or password.
 	StatusURL string
 
-	// MinInSync is the number of members in sync, the primary included, that a write needs. With
-	// fewer, a write fails with ErrNotEnoughReplicas. With 0 or 1 the primary alone is enough.
+	// MinInSync is the number of in-sync replicas, the primary included, that a write needs. With
+	// fewer, a write fails with ErrNotEnoughReplicas. With 0 or 1 the primary alone is enough. Keep
+	// it below the number of replicas, or one failure stops all writes. Default 0, but 2 on a
+	// kvhost with three or more peers.
 	MinInSync int
-	// MaxMemory limits the bytes that entries and their index take. Above it, writes fail with
-	// ErrFull, but deletions succeed. With Dir it limits the entries on the disk. LogBytes come on
-	// top, and so do the indexes that scans build in memory. 0 means no limit.
+	// MaxMemory limits the bytes that entries and their index take, in memory or, with Dir, on the
+	// disk. Above it, writes fail with ErrFull, but deletions succeed. It counts about 40 bytes for
+	// each entry in memory, and the receipts of writes with Once (see Status.Receipts), which are
+	// never evicted. LogBytes come on top, and so do the indexes that scans build in memory. Give
+	// all replicas the same limit. 0 means no limit.
 	//
-	// From 15/16 of the limit on, a primary deletes entries that were written with Evictable. Such
-	// entries fill any limit, so a node that has them may exceed it during a sync or a Restore: it
-	// then holds the old and the new data, at most three times the limit.
+	// From 15/16 of the limit on, a primary evicts entries that were written with Evictable. In
+	// memory, those that nobody has read lately go first. On disk, those that expire soonest go
+	// first, and then old ones. A write that would not fit even so evicts nothing, and neither does
+	// a full disk.
+	//
+	// Eviction drops most tombstones, so a replica that falls behind the log usually needs a full
+	// sync. During a sync or a Restore, a node with evictable entries holds the old and the new
+	// data. Plan for twice the limit; it never exceeds three times.
 	MaxMemory int64
-	// LogBytes is the size of the log in memory, which replicas catch up from. A replica that is
-	// further behind than this and JournalBytes gets a delta. With Dir, records that are not
-	// committed yet come on top. After a write of more than a quarter of the log, twice its size
-	// comes on top for LinkTimeout. Default 16 MiB.
+	// LogBytes is the size of the replication log in memory, from which replicas catch up and
+	// watches read. A replica that is further behind than this and JournalBytes needs a pass over
+	// all keys, and a watch ends with a *GapError. To avoid both, let one of the two hold:
+	//
+	//	writes a second × (key + value + 32 bytes) × seconds away
+	//
+	// LogBytes should also hold a second of writes, so that writes in flight outlast a failover.
+	// With Dir, records that are not committed yet come on top. After a write of more than a
+	// quarter of the log, twice its size comes on top for LinkTimeout. Default 16 MiB.
 	LogBytes int64
-	// JournalBytes is how much of the log a node with Dir keeps on its disk, for up to a day.
-	// Watches and replicas go on from there, also after a restart. It keeps less while the disk is
-	// nearly full. Default 64 MiB. If it is negative, only the log in memory serves them.
+	// JournalBytes is how much of the log a node with Dir keeps on its disk, for about a day. A
+	// deleted value can stay there for longer. Watches and replicas continue from this journal,
+	// also after a restart, but it starts empty after a sync or a restore. It keeps less while the
+	// disk is nearly full. Default 64 MiB. If it is negative, there is none.
 	JournalBytes int64
-	// MemoryBudget is the heap that nodes with Dir plan with. It sizes their memtables, buffers and
-	// caches, and is no hard limit. All copies on a kvhost share one. Lower it if your program
-	// needs much memory itself. Default: GOMEMLIMIT, or else half of the limit of the container.
+	// MemoryBudget is the heap that nodes with Dir plan with. It is no hard limit, and the store
+	// never sets Go's own. All replicas on a kvhost share one budget, and a restart may lower it.
+	// Lower it if your program needs much memory itself. Default: GOMEMLIMIT, or else half of the
+	// limit of the container. With neither, the largest of these sizes apply:
+	//
+	//   - Memtables and write buffers get half. A busy replica takes about 48, 96 or 192 MiB: the
+	//     most that is left when it opens, and at least the first. More makes writes cheaper.
+	//   - The cache of entries gets an eighth, up to 64 MiB: see CacheBytes.
+	//   - What writes remember of keys gets an eighth, up to 48 MiB for each replica.
+	//
+	// LogBytes come on top, and so does about 1 MB for each gigabyte of files, to verify reads.
+	//
+	// With a budget of up to 1 GiB, the buffers do not grow with the data, and a file holds 2 to 8
+	// MiB. With more, files and buffers double with each tenfold of data. They also do so for a
+	// replica that would fill more than 1,024 such files when it opens. Choose the larger budget if
+	// a host may grow by more than 50 GB between two starts.
+	//
+	// A node without Dir has no budget. It needs about 1.4 times the size of its keys and values,
+	// plus 60 bytes for each entry. Its first scan builds an index, which can be as large as the
+	// keys.
 	MemoryBudget int64
 	// CacheBytes limits the memory in which a node with Dir keeps the entries that were read last.
-	// All copies on a kvhost share one such limit, and an idle one gives its part back. Default
-	// 64 MiB, or an eighth of MemoryBudget if that is less. If it is negative, there is no cache.
+	// Go's collector may hold up to twice as much. A Get that misses the cache reads two or three
+	// pages of the files. All replicas on a kvhost share one such limit, and an idle one gives its
+	// part back. Default 64 MiB, or an eighth of MemoryBudget if that is less. If it is negative,
+	// there is no cache.
 	CacheBytes int64
 	// TombstoneBytes limits the space for tombstones, the marks of deleted keys, in memory or with
 	// Dir on the disk. Tombstones let a replica that was away catch up by a delta. They are dropped
 	// early if a write would find no space in MaxMemory otherwise, and down to 1/64 of MaxMemory
 	// before entries are evicted. Default: an eighth of the data, between 16 and 256 MiB.
+	//
+	// A replica that has missed a forgotten deletion must copy more data, and an incremental backup
+	// across it fails. To avoid both, allow:
+	//
+	//	deletions a second × (key + 16 bytes) × seconds away, or between two backups
+	//
+	// For backups, leave out keys that are created and deleted between two of them, such as jobs.
+	// That holds while one node writes the backups and does not restart. It costs that node two
+	// bytes of memory for each key, and up to TombstoneBytes more (by default 16 to 64 MiB).
 	TombstoneBytes int64
 	// TombstoneAge is after how long a tombstone goes even if there is space, because its key may
 	// name a person who was erased. An archive saves each group in full at least so often. Give all
 	// hosts the same, and at least an hour. Negative: never. Default 30 days.
 	TombstoneAge time.Duration
-	// SnapshotBytes limits the old entries that a primary keeps in memory for running Snapshots.
-	// Each counts once, and so does each new key. Above it, the oldest snapshot fails with
-	// ErrVersionGone. Default 64 MiB.
+	// SnapshotBytes limits the old entries that a primary keeps in memory for open Snapshots. Each
+	// counts once, and each new key counts about 100 bytes. Above it, the oldest snapshot fails
+	// with ErrVersionGone. Default 64 MiB.
 	SnapshotBytes int64
-	// SyncBytesPerSecond limits syncs, backups and restores together, in each direction. The log to
-	// replicas that have caught up is not limited, because writers wait for it. 0 means no limit.
+	// SyncBytesPerSecond limits syncs, backups and restores together, in each direction. Keep it at
+	// several times your write rate, or writers are slowed down so that a sync can finish. The log
+	// to replicas that have caught up is not limited. 0 means no limit.
 	SyncBytesPerSecond int64
 
-	// Patience is how long a request waits for a primary if there is none. It never waits longer
-	// than its context. Default: three leases, but at least 5 s. An automatic failover takes less.
-	// The lease of a standalone node lasts an hour, so its default is three hours. A write whose
-	// outcome is unknown asks for it as long, but see Once, Node.Add and Node.Transact.
+	// Patience is the request timeout during an outage: how long a request waits for a primary, or
+	// for a key that a transaction holds. On a kvhost it also waits for enough replicas. It never
+	// waits longer than its context. A write whose outcome is unknown asks for it as long, but see
+	// Once, Node.Add and Node.Transact.
 	//
-	// Patience, LagTimeout and the three time-outs after it are for quiet hosts. While a host is
+	// Default: 10 s on a kvhost, and otherwise three leases, but at least 5 s. An automatic
+	// failover takes less. The lease of a standalone node lasts an hour, so its default is three
+	// hours.
+	//
+	// Patience, LagTimeout and the three timeouts after it are for quiet hosts. While a host is
 	// starved, they stretch to 16 times its Status.SchedulingDelay, if that is longer. A Patience
 	// of three leases or more also grows by the wait for a stretched lease.
 	Patience time.Duration

@@ -3,7 +3,8 @@
 // no data. Package replica decides what a node does about a view, and the store's own code does it.
 //
 // Most programs meet it only in what a node returns. The rest is for those that bring their own
-// coordinator, in place of package kvhost.
+// coordinator, in place of package kvhost. [github.com/hessonite/kv/cluster/consensus] explains how
+// to assemble and operate such hosts.
 //
 // # Vocabulary
 //

@@ -20,6 +20,9 @@ import (
 //
 // If the options are not valid (Options.Validate), every Propose, Beat and Release returns an error
 // that says so.
+//
+// It forgets its groups when the process ends. So if its nodes have a Dir, each restart needs
+// AssignSlots with Adopt on the node with the latest data, and Reset on the others.
 func NewMemory(opts ...Option) Coordinator {
 	o := memoryOptions{}
 	for _, set := range opts {

@@ -1,12 +1,55 @@
-// Package kvarchive keeps continuous backups of a cluster, so that it can be restored to any
-// moment of the last days.
+// Package kvarchive keeps a continuous backup of a cluster, for point-in-time recovery.
 //
-// Give [Part] to kvhost.Start on each host, or call [Run] there. One host saves a cut every few
-// seconds: all groups as they were at one moment.
+// Give [Part] to [github.com/hessonite/kv/kvhost.Start] on each host, with the same [Store]:
 //
-// [Dir] is the [Store] for a directory, and package archivetest checks other stores.
-// [Moments] lists the cuts, [Find] chooses one, [Verify] checks it, and [Fetch] writes it as a
-// backup for kvctl. Package kvage encrypts an archive.
+//	kvarchive.Part(kvarchive.Dir("/mnt/archive"), kvarchive.Options{})
+//
+// One host, the holder, saves a restore point every ten seconds: all groups as they were at one
+// moment. This package calls a restore point a cut, or a [Moment]. A cut stores its changes and
+// about 2 KB, or nothing if nothing has changed. Cuts pause while a group has no primary, or while
+// the store is down. Operators restore with kvctl:
+// https://github.com/hessonite/kv/blob/main/docs/tasks/backup.md.
+//
+// [Dir] is the store for a directory, the module contrib/s3archive has one for S3, and package
+// archivetest checks others. [github.com/hessonite/kv/kvage] encrypts an archive. To restore from
+// Go, [Moments] lists the cuts, [Find] chooses one, [Verify] checks it, and [Fetch] writes it as a
+// backup for kvctl.
+//
+// To move an archive, copy its files before you change the store. To end one, remove the part from
+// all hosts and call [Retire], or the status keeps calling it late.
+//
+// # The periodic check
+//
+// The holder checks all files of the current timeline, and needs no key for that. The status shows:
+//
+//   - within a minute, that the full backup is missing on which the latest cut builds;
+//   - within about an hour, that any file is missing or has the wrong size;
+//   - within Options.CheckEvery, that a byte of the latest cut has changed;
+//   - within Options.CheckAllEvery, that a byte of any cut has changed.
+//
+// Add the time of the download. The last check makes one request for each file. A week has 60,000
+// cuts, and a cut has up to two files, plus one for each further group. If the downloads cost too
+// much, raise the intervals.
+//
+// After damage, the next cut saves the affected group in full, so new cuts are intact. The problem
+// shows for an hour, and for as long as a kept cut is lost.
+//
+// # Messages of the status
+//
+// The problem archive_trouble has one of these messages:
+//
+//   - "moments cannot be restored": put the files back, or wait until those cuts expire.
+//   - "damage was found": inspect the storage.
+//   - "the store had lost all": mount the volume. First copy the new cuts to it, or they count as
+//     lost. The problem shows for the time Options.Keep.
+//   - "set up wrongly": change the bucket's rule that expires files, or keeps deleted ones for
+//     ever.
+//   - "no cut is made", "anybody can read it": the hosts encrypt their data, so set Options.Cipher.
+//   - "read back": repair the storage, or raise Options.CheckBytesPerSecond or the interval.
+//   - "cannot be merged", "not removed": raise Options.Timeout, free space, or allow deletions.
+//     Cuts continue meanwhile.
+//   - "a drill has failed": try `kvctl verify -decrypt`.
+//   - "no drill has succeeded": set Options.DrillDir on a host, or call [RetireDrills].
 //
 // # What is stored
 //

@@ -12,14 +12,14 @@ import (
 
 // Errors of Find. Match them with errors.Is.
 var (
-	// ErrNoMoment means that the archive has no cut at or before the time.
-	ErrNoMoment = errors.New("kvarchive: no such moment")
+	// ErrNoMoment means that the archive has no restore point at or before the time.
+	ErrNoMoment = errors.New("kvarchive: no restore point at or before that time")
 	// ErrAmbiguous means that the store has the cuts of several clusters, or of several lives of
 	// one, and that it is not clear which is meant. Name a timeline.
-	ErrAmbiguous = errors.New("kvarchive: the store has the cuts of several clusters")
+	ErrAmbiguous = errors.New("kvarchive: the archive has restore points of several clusters")
 )
 
-// Moment is a cut in a store. Only Moments and Find make one.
+// Moment is a restore point (a cut) in a store. Only Moments and Find make one.
 type Moment struct {
 	// Time is by the cluster's time. The cut holds no write that began later.
 	// It holds all that were acknowledged up to a few round trips earlier: see Content.Began.

@@ -11,11 +11,11 @@ import (
 	"github.com/hessonite/kv"
 )
 
-// Options configures Run. Give all hosts the same, except for DrillDir. Each zero field has a
-// default.
+// Options configure Part and Run. Give all hosts the same, except for DrillDir. Each zero field has
+// a default.
 type Options struct {
-	// Every is the time from one cut to the next. Default 10 s, at least 100 ms. A cut that finds
-	// no change stores nothing.
+	// Every is the time from one restore point (cut) to the next. Default 10 s, at least 100 ms. A
+	// cut that finds no change stores nothing.
 	Every time.Duration
 	// Keep is how long each moment stays restorable. Default 7 days. The last cut always stays. A
 	// gap between two cuts counts for a quarter of Keep at most, or twice Every if that is longer.

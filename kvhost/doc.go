@@ -1,29 +1,79 @@
-// Package kvhost runs one host of a service with one call.
+// Package kvhost runs the store inside your service. [Start] opens the store, prepares the
+// service's tables, and runs its job workers, its HTTP server and its backup:
 //
-// [Start] takes the options and the parts of the service: its tables, the workers of its queues,
-// and its HTTP server ([Serve]). It returns when all of them run, and Host.Close stops them in the
-// right order. With only Options.Dir, the host runs alone, and opens no port of its own.
+//	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"},
+//		users,                              // a table
+//		kvqueue.Worker(mails, 8, sendMail), // the workers of a job queue
+//		kvhost.Serve(":8080", kvhttp.AdminOptions{}, routes))
+//	if err != nil {
+//		return err
+//	}
+//	<-ctx.Done()
+//	return h.Close()
 //
-// With Options.Peers, the host has a TCP transport, a voter of the coordinator and a node, all
-// under one ID. It bootstraps the cluster or joins it, and copies the data. Every host runs the
-// same program with the same Peers, at its first start and at every other. [Open] does all that in
-// the background, for programs that have work of their own before the host is ready.
+// Reads and transactions go through [Host.Node]. [Host.Close] stops everything in the right order.
+// In tests, [github.com/hessonite/kv/kvtest.NewHosts] runs a whole cluster in virtual time. The
+// manual takes a service to production: https://github.com/hessonite/kv/blob/main/docs/running.md.
 //
-// A host that Peers lists is a peer: it bootstraps the cluster, and votes. Every host with a
-// directory can hold copies, and runs one node for each. The hosts decide which. With
-// Options.Spread, a new host takes its share of the data by itself, and Drain empties a host that
-// is to go.
+// # Parts
 //
-// A worker is a host with only Cluster and Peers. It listens nowhere and holds nothing. It follows
-// the view at one voter, and sends each request to the primary. The cluster does not know it, so
-// workers may come and go in any number. A host without Dir that sets Advertise differs only in
-// that the view lists it while it runs.
+// A part ([kv.Part]) is a component that the host starts and stops. The host prepares all parts in
+// their order, and only then runs them. These are ready-made:
 //
-// Hosts may start in any order, and their addresses may change. If a peer comes back without its
-// disk, the others admit it as a new voter and send it the data. Only if a majority of the disks is
-// lost does an operator have to act: see Recover. The emptied peers found no new cluster then,
-// because that takes all peers.
+//   - A [github.com/hessonite/kv/kvtable.Table] builds its new indexes. To start the host during a
+//     long build, list kv.PartFunc(table.PrepareInBackground) in its place.
+//   - [github.com/hessonite/kv/kvqueue.Worker] runs the jobs of a queue, and
+//     [github.com/hessonite/kv/kvqueue.Periodic] stores a cron schedule.
+//   - [Serve] answers HTTP: your routes, the health probes, and kvctl.
+//   - [github.com/hessonite/kv/kvarchive.Part] keeps a continuous backup.
+//   - [kv.PartFunc] calls a function at each start of each host, and a [kv.Runner] is a background
+//     task of your own.
 //
-// Options.Transport replaces TCP. On a transport.Network a whole cluster runs in virtual time, and
-// kvtest.NewHosts opens one for a test. Programs that bring their own coordinator use kv.Open.
+// A program can also do without parts, as it must with [kv.Open]. It then calls Prepare of each
+// table, and Repeat and Work of each queue. [Host.Close] waits only 10 s for the functions of
+// [kv.Node.Go], and a job that still runs then runs again on another host. For a longer Grace, call
+// Work in your own goroutine, and cancel and await it before Close.
+//
+// # A single host
+//
+// With only Options.Dir, the host runs alone. It opens no port and needs no secret. Each write is
+// flushed before it is acknowledged, but there is only one copy, so keep a backup. To deploy, stop
+// the old process first, because a second one on the directory fails with [kv.ErrLocked].
+//
+// To grow to three hosts, restart it with the Cluster "local", the ID "n1" and three Peers, and
+// start the two others with empty directories. Never start an earlier copy of its directory
+// afterwards, which would be a second store. [Standalone] is the way back.
+//
+// To move it to another disk, end the process, and copy all of Dir. If the host was not closed,
+// Start reads all data once, to check the copy. It accepts the copy with a warning if that holds
+// every write up to some moment. Otherwise it fails, and names the kvctl command that accepts the
+// loss. A copy with several groups needs a forced failover for each. Such a start acts as a restore
+// does: entries get new versions, the archive begins a new timeline, and the feature level rises to
+// the highest, which ends the way back to an earlier release.
+//
+// # A cluster
+//
+// With Options.Peers, the hosts replicate the data, and fail over by themselves. Every host runs
+// the same program with the same Peers, at its first start and at every other. Hosts may start in
+// any order, and their addresses may change.
+//
+//   - A peer is a host that Peers lists. The peers bootstrap the cluster, and are its Raft voters.
+//   - Every host with a Dir can hold replicas, and runs one node for each. With Options.Spread, the
+//     data is sharded over all hosts. [Host.Drain] empties a host that is to leave.
+//   - A client host, which messages call a worker, has only Cluster, Peers and the secret. It
+//     listens nowhere, holds no data, and sends each request to the primary. The cluster does not
+//     know it, so any number may come and go. A host without Dir that sets Advertise differs only
+//     in that the cluster lists it while it runs.
+//
+// If a peer comes back without its disk, the others admit it again and send it the data. Only if a
+// majority of the disks is lost does an operator have to act: see [Recover] and [Restore]. Wiped
+// peers never bootstrap a second cluster, because that takes all peers. Restart the client hosts
+// after a recovery or a restore.
+//
+// # An HTTP server of your own
+//
+// [Serve] speaks plain HTTP. For TLS, or to show the status pages while the host is not ready, call
+// [Open], which returns at once, and mount [Host.Health] and [Host.Admin] yourself. The example of
+// Host.Admin shows how. Only operators may reach such a server. Set Options.Log, and finish your
+// clients' requests before Close.
 package kvhost

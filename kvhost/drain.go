@@ -15,7 +15,8 @@ import (
 	"github.com/hessonite/kv/internal/kvbalance"
 )
 
-// ErrNowhere means that no other host can take a copy or the vote of a host that is drained.
+// ErrNowhere means that no other host can take a replica or the vote of a host that is drained. Add
+// a host.
 var ErrNowhere = errors.New("nowhere to go")
 
 // Drain moves the copies and the vote of a host to other hosts. That may be this host or any other,

@@ -10,13 +10,13 @@ import (
 	"github.com/hessonite/kv/kvhost"
 )
 
-// A worker uses a cluster without being part of it. Here the cluster is one peer in this process.
-func ExampleOpen_worker() {
+// A client host uses a cluster without holding data. Here the cluster is one peer in this process.
+func ExampleStart_clientHost() {
 	ctx := context.Background()
 	peers, stop := startPeer(ctx)
 	defer stop()
 
-	w, err := kvhost.Open(ctx, kvhost.Options{Cluster: "orders", Peers: peers})
+	w, err := kvhost.Start(ctx, kvhost.Options{Cluster: "orders", Peers: peers})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -23,14 +23,16 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// Options configure a host. A peer needs Cluster, Dir and Peers. A worker, which is a host without
-// Dir, Advertise and Listen, needs only Cluster and Peers. Off loopback, all of them also need the
-// variable HESSONITE_SECRET: see Secret.
+// Options configure a host. [Open] reports all invalid options at once.
 //
-// A host that has a Dir, and none of Cluster, ID, Peers, Listen, Advertise and Transport, runs
-// alone. It opens no port, and is the only peer "n1" of the cluster "local". To add hosts, give
-// these two names, and Peers. A directory that has run with Peers cannot run alone: Open refuses it
-// with kv.ErrInvalid.
+// A single host needs only Dir. It runs alone if it has none of Cluster, ID, Peers, Listen,
+// Advertise and Transport, and is then the only peer "n1" of the cluster "local". A directory that
+// has run with Peers cannot run alone: Open refuses it with [kv.ErrInvalid], so that a lost setting
+// starts no second store.
+//
+// A peer of a cluster needs Cluster, Dir and Peers. A client host (a worker) needs only Cluster and
+// Peers. Off loopback, both also need the variable HESSONITE_SECRET: see Secret. Give all hosts the
+// same Cluster, Peers, Secret, PrimaryZone, SidelineFar, Lease and Heartbeat.
 type Options struct {
 	// Cluster is the name of the cluster, the same on every host. Hosts of other clusters are
 	// refused.
@@ -50,8 +52,8 @@ type Options struct {
 	// kv.ErrForeign. Any host with a Dir can be given copies, and the vote of a peer that is
 	// drained or gone.
 	//
-	// It may be the directory of a standalone node: a peer then founds the cluster with its data.
-	// Standalone is the way back.
+	// It may be the directory of a standalone node: a peer then bootstraps the cluster with its
+	// data. Standalone is the way back.
 	Dir string
 	// Peers lists three or five hosts as "ID=host:port", the same on every host. Names are looked
 	// up at each dial. If that fails or is slow, the host dials the address that the name had last.
@@ -59,58 +61,91 @@ type Options struct {
 	//
 	// To change the peers, restart all hosts in turn with the new list, also those that leave. The
 	// voters, and the defaults of Copies and Node.MinInSync, follow once all running peers have it.
-	// The list must keep one of the old peers. See docs/tasks/operations.md.
+	// The list must keep one of the old peers.
 	//
 	// A host whose list has the address of none of its earlier voters does not dial those, because
 	// its directory may be a copy of one that is still in use. So move the peers all at once, or one
-	// in each round of restarts. For copies, see docs/tasks/staging.md.
+	// in each round of restarts.
+	//
+	// The host notes those addresses in the file former-addresses, and logs a warning. It dials one
+	// again only once a host has called from there, or Peers lists it. Hosts that join learn the
+	// list.
 	Peers []string
-	// Copies is how many hosts hold each entry. Default: 3, or the number of peers if that is less,
-	// or Node.MinInSync if that is more.
+	// Copies is the replication factor: how many hosts hold each entry. Default: 3, or the number
+	// of peers if that is less, or Node.MinInSync if that is more.
 	//
 	// Copies, Spread and SplitFloor belong to the cluster, which keeps those of the peers that
 	// bootstrapped it. A host whose options differ goes by the cluster's, and warns. See SetCopies
 	// and SetSpread. If no peer sets Copies, a change of Peers gives the cluster the new default,
 	// unless it keeps more or fewer copies than both the old and the new one.
 	Copies int
-	// Spread lets every host with a Dir lead its share of the data, in groups that split and move
-	// as needed. Without Spread, one primary takes all writes.
+	// Spread shards the data: every host with a Dir is the primary for a share, in groups that
+	// split and move as needed. Groups never merge. Without Spread, one primary takes all writes.
 	//
-	// With Spread, Transact and Snapshot still take any keys, but those of one batch need the same
-	// {tag}. A default read may see one group's part of a transaction before another's. Half of one
-	// can remain after a forced failover or a release of slots: see "Transactions" in
-	// docs/reference/guarantees.md.
+	// The hosts have three goals, in this order: each group has Copies replicas, in different
+	// zones; each host is the primary for the same amount of data; and each host stores the same
+	// amount. Without Spread they have only the first, and prefer peers. A restart moves no
+	// replica, and data that may exist nowhere else is never deleted. A move transfers a group's
+	// data once, and a split up to Copies times.
+	//
+	// During a split, requests for the keys that move wait briefly, at worst for a few seconds.
+	// Conditional writes, Once, locks, scans and watches carry on. These calls are affected by
+	// Spread:
+	//
+	//   - The keys of one batch need the same {tag}. Transact and Snapshot still take any keys.
+	//   - A transaction runs again if one of its groups splits. A commit across groups takes three
+	//     round trips instead of one, and WriteVersion reports the zero version for it. Half of it
+	//     can remain after a forced failover or a release of slots.
+	//   - A default read may see one group's part of a transaction before another's, and GetMany
+	//     does not read different groups at the same moment.
+	//   - An open Snapshot fails with kv.ErrVersionGone at a split. So does AtLeast with a version
+	//     from after a split, in another group than the one that issued it.
+	//   - A Watch from a saved position fails with a *kv.GapError if all replicas have moved since.
+	//     Keep positions recent with Progress, or use Follow.
+	//
+	// Use kvhost in every process of such a cluster, because a node of kv.Open can reach only the
+	// first node of each host.
 	Spread bool
 	// SplitFloor is the fewest bytes that a split leaves in either part. Default: 16 MiB.
 	SplitFloor int64
-	// Zone names the hosts that may fail together with this one. Copies of an entry go to different
-	// zones, as far as there are enough. Default: a zone of its own.
+	// Zone names the failure domain of this host, such as a rack or an availability zone. The
+	// replicas of a group go to different zones, as far as there are enough. It can be added in a
+	// rolling restart. Default: a zone of its own.
 	Zone string
-	// PrimaryZone names the zone in which primaries should be, usually that of most callers. A
-	// primary returns there once that zone has a healthy copy in sync. Give all hosts the same one.
-	// Default: any zone. See docs/tasks/regions.md.
+	// PrimaryZone names the zone in which primaries should be, usually that of most callers. Give
+	// all hosts the same one. Default: any zone.
+	//
+	// After a failover, the role returns once that zone has a healthy replica in sync. It stays
+	// away for at least a minute, for up to an hour if this keeps happening, and during a Pause.
+	// Without Spread, no replica is moved just to get it into the zone, so place a peer there.
 	PrimaryZone string
-	// SidelineFar lets writers go on without a replica that is much farther from the primary than
-	// the others. A write in three regions then takes one round trip to the nearest. The far
-	// replica still follows, but is not in sync: if the two others lose their last writes together,
-	// as in a loss of power, only a forced failover helps. Give all hosts the same value.
+	// SidelineFar removes a replica from the in-sync set if it is much farther from the primary
+	// than the others. A write in three regions then takes one round trip to the nearest. The far
+	// replica still receives all writes, answers Stale reads, and takes the place of a near one
+	// that fails. One replica outside the primary's zone always stays in sync. But if the two
+	// others lose their last writes together, only a forced failover helps. Give all hosts the same
+	// value.
 	SidelineFar bool
-	// KeepSlowReplicas turns sidelining off. Writers then wait for a replica however slow it is,
-	// until it has made no progress for Node.LagTimeout. It excludes SidelineFar.
+	// KeepSlowReplicas keeps degraded replicas in the in-sync set. Writers then wait for a replica
+	// however slow it is, until it has made no progress for Node.LagTimeout. It excludes
+	// SidelineFar.
 	KeepSlowReplicas bool
 	// Lease is the shortest lease of a primary, and so about how long a failover takes. Heartbeat
 	// is how long a voter hears nothing from its leader before it stands for election. Both grow by
 	// themselves beside slow disks, and a lease also over long distances. Give all hosts the same
 	// values. They can change in a rolling restart. Default: 1 s and 500 ms.
 	Lease, Heartbeat time.Duration
-	// GoneAfter is how long another host may be silent before its copies and its vote are replaced.
-	// It should be longer than a reboot. Default: 10 minutes.
+	// GoneAfter is how long another host may be unreachable, or its disk may hang, before its
+	// replicas and its vote are replaced. It should be longer than a reboot. If hosts differ, the
+	// shortest may apply. Default: 10 minutes.
 	GoneAfter time.Duration
-	// RaiseLevelAfter finishes an upgrade: the peers raise the cluster's feature level once all
-	// hosts have run this release for that long without a break. A host that restarts, is silent or
-	// runs an older release starts the time anew, and so does a worker of an older release that
-	// makes requests. Until the level rises, hosts can go back. Afterwards older releases are
-	// refused, for good. Status.Upgrade says what the level waits for.
+	// RaiseLevelAfter finishes a rolling upgrade: the peers raise the cluster's feature level once
+	// all hosts have run this release for that long. Until then, hosts can roll back. Afterwards
+	// older releases are refused. Status.Upgrade says what the level waits for.
+	//
+	// The wait starts over when a host restarts, is silent or runs an older release, and when an
+	// older client host makes a request. So choose a time above the pauses of client hosts that run
+	// rarely, and below the usual time between restarts.
 	//
 	// Default: an hour with Start and Recommended, and never with Open alone. A negative value also
 	// means never: only an operator raises the level then, with `kvctl level max`. Give it to all
@@ -125,7 +160,7 @@ type Options struct {
 	Secret transport.Secret
 	// TLSFiles gives each host a certificate of its own, in place of a secret. HESSONITE_SECRET is
 	// then ignored. Workers may share a certificate, whatever node of this cluster it names. See
-	// docs/tasks/certificates.md.
+	// https://github.com/hessonite/kv/blob/main/docs/tasks/deploy.md#certificates.
 	TLSFiles transport.TLSFiles
 	// Transport connects the host to the others, in place of TCP. It must answer as ID, belong to
 	// Cluster, and have the address that Peers or Advertise gives. Listen, Secret and TLSFiles must
@@ -148,7 +183,7 @@ type Options struct {
 	// each copy of a group. The host as a whole is limited by its disk.
 	//
 	// EncryptionKey encrypts the data of all nodes of this host. Hosts need not have the same key,
-	// so restarting them in turn encrypts a cluster, or changes its key: docs/tasks/encrypt.md.
+	// so restarting them in turn encrypts a cluster, or changes its key.
 	Node kv.Options
 	// Parts are the tables, workers, periodic jobs and servers of the service, in any order. Once
 	// the store is ready, the host prepares them in turn, through any outage. Only then does it let

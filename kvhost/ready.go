@@ -134,7 +134,7 @@ func (h *Host) unready() error {
 	case voter.Leader == "" && h.moved:
 		return fmt.Errorf("%w: all addresses in Peers are new, so this host does not dial the "+
 			"earlier ones; start most of the voters with this list; to run a copy of one host "+
-			"alone, see docs/tasks/staging.md", kv.ErrNoQuorum)
+			"alone, see docs/tasks/backup.md#staging-copy", kv.ErrNoQuorum)
 	case voter.Leader == "":
 		return kv.ErrNoQuorum
 	case !announced(v, s) && known:

@@ -26,7 +26,7 @@ import (
 //
 // Choose a host that had a vote to the end: one that was drained or gone knows only an old view. If
 // it is no peer, first put it into Options.Peers on every host, in place of a lost one. Otherwise
-// Open refuses it with kv.ErrInvalid: the peers would never ask it, and found an empty cluster.
+// Open refuses it with kv.ErrInvalid: the peers would never ask it, and bootstrap an empty cluster.
 //
 // Empty no directory that still has data: it may hold later writes than this host. On every other
 // host that has one, peer or not, remove only "raft" in it. Start those hosts together with this

@@ -30,8 +30,8 @@ type GroupBackup struct {
 //
 // The peer whose ID sorts first gets all groups, and needs space for them. They must be of one
 // cluster, and their slots must add up to all. The other peers read no file. They note that they
-// must found no cluster, so the hosts may start in any order. It is also enough to call Restore on
-// that one peer, if it then runs before the others start with empty directories.
+// must bootstrap no cluster, so the hosts may start in any order. It is also enough to call Restore
+// on that one peer, if it then runs before the others start with empty directories.
 //
 // If Options.Copies is set, the new cluster gets these Copies, Spread and SplitFloor. Otherwise it
 // gets those with which the hosts start.
@@ -39,6 +39,20 @@ type GroupBackup struct {
 // If Restore fails or is killed half-way, Open refuses the directory. Call Restore again, and empty
 // the directory first if it asks for that. The new cluster is at the highest feature level that the
 // calling program knows.
+//
+// kvctl restores the Copies, Spread and SplitFloor of an archive or of kv.BackupDir, with at most
+// one replica for each peer. A single replica stays single only if the hosts ask for that too.
+// After `kvctl backup`, the hosts' options decide.
+//
+// To restore one group while the hosts run, take these steps in place of Restore:
+//
+//  1. Call [Host.Pause] on any host, so that the hosts do not undo your steps.
+//  2. On one replica of the group, call Detach and then [kv.Restore]. It needs space for both the
+//     old and the new data.
+//  3. On the primary, call ReleaseSlots with the Slots of the result. On the restored node, call
+//     AssignSlots with these slots and [kv.Adopt]. Without Adopt, the slots start empty.
+//  4. Call Reset on the old group's other replicas, and five seconds later on its primary.
+//  5. Call [Host.Resume]. Writes succeed once a second host has copied the data.
 func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 	cfg, err := newConfig(o)
 	if err != nil {

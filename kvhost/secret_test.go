@@ -58,7 +58,7 @@ func TestOpenOffLoopbackNeedsASecret(t *testing.T) {
 		o.Listen = "127.0.0.1:0"
 		change(&o)
 		_, err := Open(t.Context(), o)
-		fails(t, err, kv.ErrInvalid, addr+" is not on loopback", secret.Variable, "upgrade.md")
+		fails(t, err, kv.ErrInvalid, addr+" is not on loopback", secret.Variable, "deploy.md")
 		if _, err := os.Stat(o.Dir); err == nil {
 			t.Errorf("%s: the directory was made", addr)
 		}

@@ -53,6 +53,14 @@ const (
 // Then it stops listening. The contexts of event streams that answer a GET end, and so do those of
 // WebSockets. Connections that are idle or hijacked close. Other requests that have begun get 10 s,
 // after which their contexts end and their connections close.
+//
+// A host that nobody probes, a single host, and hosts that stop together do not wait for a load
+// balancer. HAProxy's default checks need 6 s to notice a stop. If your balancer needs longer,
+// shorten its checks, or take the host out of it first.
+//
+// Serve allows 10 s for the head of a request, and sets no limit on the rest. For such limits and
+// for TLS, put a proxy before it. An idle connection stays open for 620 s, which is longer than
+// Google's load balancers keep theirs. A handler's panic goes to the host's log.
 func Serve(addr string, admin kvhttp.AdminOptions, routes func(*kv.Node) http.Handler) kv.Part {
 	p := &servePart{addr: addr, admin: admin, routes: routes}
 	private.Of(p).Listens = true

@@ -16,11 +16,16 @@ const operatorPoll = 250 * time.Millisecond
 
 // Start opens a host with the [Recommended] options, and returns it when it is ready and its parts
 // run. The parts are those of Options.Parts, and then those of the call. ctx bounds only the call:
-// the host runs until Close. After an error nothing is left open.
+// the host runs until [Host.Close]. After an error nothing is left open. Start takes these steps:
 //
-// Start fails with the error of a part, and with those for which Ready returns early. But if a
-// [Serve] has a token, it waits on while the store needs an operator, so that kvctl can get in.
-// The log and `kvctl status` then say what to do.
+//  1. It calls [Open]. Each [Serve] listens, and answers the probes and kvctl.
+//  2. Once the store is ready, it calls Prepare of each part in turn, and waits through outages.
+//  3. It installs the routes of each Serve, and starts the Run of each part that has one.
+//
+// Start fails with the error of a part's Prepare, and with those for which [Host.Ready] returns
+// early. But if a Serve has a token, it keeps waiting while the store needs an operator, so that
+// kvctl can get in. The log and `kvctl status` then say what to do. If a Run fails later, the host
+// logs that and /livez fails, so that a supervisor restarts the process.
 //
 // Without Options.Log and Options.Logger, the host logs warnings and errors to slog.Default(). An
 // ordinary start or stop has none. A start that takes ten seconds logs what it waits for, and

@@ -102,7 +102,7 @@ func names(cert *x509.Certificate, clusterID string, id cluster.NodeID) error {
 	}
 	return withKind(ErrWrongPeer, "the certificate names %s, and lacks the URI %s: issue one with "+
 		"it; a running cluster needs such certificates on all hosts and workers before the "+
-		"upgrade, as docs/tasks/upgrade.md says", certNames(cert), NodeURI(clusterID, id))
+		"upgrade, as docs/tasks/operate.md says", certNames(cert), NodeURI(clusterID, id))
 }
 
 func isNodeURI(u *url.URL) bool {

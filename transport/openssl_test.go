@@ -16,11 +16,11 @@ import (
 
 // The commands of the manual make certificates with which nodes talk to each other.
 func TestCommandsForCertificates(t *testing.T) {
-	page, err := os.ReadFile("../docs/tasks/certificates.md")
+	page, err := os.ReadFile("../docs/tasks/deploy.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := regexp.MustCompile("(?s)\n## Issue certificates\n.*?\n```sh\n(.*?)\n```\n").FindSubmatch(page)
+	script := regexp.MustCompile("(?s)\n### Issue certificates\n.*?\n```sh\n(.*?)\n```\n").FindSubmatch(page)
 	if script == nil {
 		t.Fatal("the page has no commands under Issue certificates")
 	}

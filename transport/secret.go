@@ -21,6 +21,10 @@ import (
 //
 // Printed, logged or encoded, a Secret shows only whether it is set. That does not hold for code
 // that reads it by reflection alone, as package fmt does below an unexported field.
+//
+// Make it random, because whoever reaches a port can test guesses offline. If two processes share
+// no secret, their errors and logs show the fingerprint of each: eight digits that tell secrets
+// apart.
 type Secret string
 
 // String returns "(hidden)", or "" for the empty Secret.
@@ -66,7 +70,7 @@ func (t *tcpTransport) checkProtected(addr string) error {
 		return nil
 	}
 	return withKind(ErrSecret, "%s is not on loopback: %s, made with `openssl rand -hex 32`; "+
-		"for a running cluster, begin with %s=%s,SECRET, as docs/tasks/upgrade.md says",
+		"for a running cluster, begin with %s=%s,SECRET, as docs/tasks/deploy.md says",
 		addr, sameSecret, secret.Variable, secret.Plaintext)
 }
 

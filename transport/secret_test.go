@@ -135,7 +135,7 @@ func TestOffLoopbackNeedsASecret(t *testing.T) {
 		err := open.(transport.AddrChecker).CheckAddr(addr)
 		if !loopback {
 			fails(t, addr, err, transport.ErrSecret, addr+" is not on loopback", secret.Variable,
-				"openssl rand -hex 32", "upgrade.md")
+				"openssl rand -hex 32", "deploy.md")
 		} else if err != nil {
 			t.Error(err)
 		}

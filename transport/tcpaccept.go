@@ -179,7 +179,7 @@ func (t *tcpTransport) judge(h hello, conn net.Conn) (answerCode, uint16, error)
 	switch {
 	case !common:
 		return answerVersion, 0, refuse(RefusedVersion, fmt.Errorf("%w: %q speaks %d to %d, "+
-			"%q speaks %d to %d: upgrade the older one, as docs/tasks/upgrade.md says",
+			"%q speaks %d to %d: upgrade the older one, as docs/tasks/operate.md says",
 			ErrVersion, h.node, h.oldest, h.newest, t.o.NodeID, t.versions[0], t.versions[1]))
 	case h.cluster != t.o.ClusterID:
 		return answerWrongCluster, 0, refuse(RefusedWrongCluster, fmt.Errorf("%w: %q is of %q, %q of %q",

@@ -55,7 +55,7 @@ func newTLSSource(
 // for its name. What callbacks choose shows only in a handshake.
 func (o *TCPOptions) checkTLS() error {
 	c := o.TLS
-	const step = "for a running cluster, see docs/tasks/upgrade.md"
+	const step = "for a running cluster, see docs/tasks/operate.md"
 	if !o.client && !verifiesDiallers(c) {
 		return errors.New("it does not verify the nodes that dial: set ClientCAs, and set " +
 			"ClientAuth to RequireAndVerifyClientCert; " + step)

@@ -26,6 +26,8 @@ import (
 // Existing connections are not affected, even if their certificate or authority has been removed
 // since. To change the authority without an interruption, let CAFile contain the old and the new
 // one until every node has a new certificate.
+//
+// PEM may be UTF-8, or UTF-16 with a byte-order mark.
 type TLSFiles struct {
 	// CertFile holds the node's certificate, followed by intermediate ones, if any.
 	CertFile string

@@ -43,9 +43,9 @@ func TestCertificateWithoutTheURI(t *testing.T) {
 			o.NodeID, o.ClusterID = "www", "prod"
 			const lacks = "lacks the URI hessonite://prod/www"
 			_, err := transport.ListenTCP("127.0.0.1:0", o)
-			fails(t, what+" of a host", err, transport.ErrWrongPeer, lacks, "upgrade.md")
+			fails(t, what+" of a host", err, transport.ErrWrongPeer, lacks, "operate.md")
 			_, err = transport.NewTCPClient(o)
-			fails(t, what+" of a worker", err, transport.ErrWrongPeer, lacks, "upgrade.md")
+			fails(t, what+" of a worker", err, transport.ErrWrongPeer, lacks, "operate.md")
 		}
 		www := listenTLS(t, "www", unchecked(ca.config(t, cert)))
 		for _, b := range hosts {
@@ -81,7 +81,7 @@ func TestTLSThatVerifiesNoDialler(t *testing.T) {
 	} {
 		_, err := transport.ListenTCP("127.0.0.1:0",
 			transport.TCPOptions{NodeID: "b", ClusterID: "prod", TLS: c})
-		fails(t, c.ClientAuth.String(), err, nil, "RequireAndVerifyClientCert", "upgrade.md")
+		fails(t, c.ClientAuth.String(), err, nil, "RequireAndVerifyClientCert", "operate.md")
 	}
 	c.ClientAuth = tls.VerifyClientCertIfGiven
 	fails(t, "no certificate", dialable(t, anonymous, listenTLS(t, "b", c)),

@@ -181,7 +181,7 @@ func remedy(err error) string {
 	case errors.Is(err, transport.ErrSecret):
 		return "correct the secret of one of the two"
 	case errors.Is(err, transport.ErrVersion):
-		return "upgrade the older of the two, as docs/tasks/upgrade.md says"
+		return "upgrade the older of the two, as docs/tasks/operate.md says"
 	case badCertificate(err):
 		return "give both hosts certificates of authorities that the other one trusts: " +
 			"CertFile and CAFile; and check both hosts' clocks"

@@ -1,9 +1,17 @@
 // Package kvotel makes an OpenTelemetry span of each call of a node, by the semantic conventions
-// for database clients. The span says where the time went. docs/tasks/observe.md is the guide.
+// for database clients. The span says where the time went.
 //
 //	options.Node.Trace = kvotel.Trace(otel.GetTracerProvider(), kvotel.Options{})
 //
-// With [Jobs], a job of package kvqueue continues the trace of the call that has put it.
+// A span has a name such as "Transact users", and an event for each wait. Besides the standard db.*
+// attributes and error.type, it has hessonite.runs (how often a transaction's function ran), and
+// its longest wait as hessonite.wait.cause, .node and .duration.
+//
+// With [Jobs], each attempt of a job of package kvqueue is a span in the trace that has enqueued
+// the job. Give the tracer to producers and consumers:
+//
+//	tracer := kvotel.Jobs(otel.GetTracerProvider(), kvotel.JobsOptions{})
+//	mails := kvqueue.New[string]("mails", kvqueue.Options{Tracer: tracer})
 package kvotel
 
 import (

@@ -56,7 +56,7 @@ groups:
           description: >-
             `kvctl status` names the voters that are missing. Start them, or repair the network.
             Only if a majority is gone for good, use `kvctl recover -dir DIR` as
-            docs/tasks/operations.md describes it.
+            docs/tasks/operate.md describes it.
 
       - alert: HessoniteVoterDown
         expr: >-
@@ -107,7 +107,7 @@ groups:
             fail.
           description: >-
             `kvctl status` names the problem and its remedy. hessonite_request_errors_total has the
-            kind of the errors, and docs/reference/errors.md explains it.
+            kind of the errors, and the documentation of package kv explains it.
 
       # A tenth of the writes is slow, or writes begin and none ends, or the log is not confirmed.
       - alert: HessoniteWritersWait

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Each recipe has less than 60 lines, with imports and comments, and the manual shows all of it.
-func TestRecipesAreShortAndShown(t *testing.T) {
-	page, err := os.ReadFile("../../docs/tasks/recipes.md")
+// Each recipe has less than 60 lines, with imports and comments, and the README links to it.
+func TestRecipesAreShortAndListed(t *testing.T) {
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,9 +25,8 @@ func TestRecipesAreShortAndShown(t *testing.T) {
 		if lines := strings.Count(string(text), "\n"); lines >= 60 {
 			t.Errorf("%s has %d lines", file, lines)
 		}
-		_, code, _ := strings.Cut(string(text), "\n)\n\n")
-		if !strings.Contains(string(page), "```go\n"+code+"```") {
-			t.Errorf("docs/tasks/recipes.md does not show %s as it is", file)
+		if !strings.Contains(string(page), "]("+file+")") {
+			t.Errorf("README.md does not link to %s", file)
 		}
 	}
 }

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// The commands of docs/tasks/certificates.md make certificates that the nodes accept.
+// The commands of docs/tasks/deploy.md make certificates that the nodes accept.
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/tasks/certificates.md")
+	page, err := os.ReadFile("../../docs/tasks/deploy.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile("(?s)\n## Issue certificates\n.*?\n```sh\n(.*?)```").FindSubmatch(page)
+	commands := regexp.MustCompile("(?s)\n### Issue certificates\n.*?\n```sh\n(.*?)```").FindSubmatch(page)
 	if commands == nil {
 		t.Fatal("the page has no commands for certificates")
 	}
@@ -36,7 +36,7 @@ func TestTLS(t *testing.T) {
 	hosts[1].expect(ctx, t, "secret")
 	for _, h := range hosts {
 		if !strings.Contains(h.log.String(), "read the TLS files cert=") {
-			t.Errorf("the log of %s does not say what the page shows", h.id)
+			t.Errorf("the log of %s does not say that it has read the files", h.id)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func orExit[T any](v T, err error) T {
 	return v
 }
 
-// ownDrills follow docs/tasks/without-kvhost.md.
+// ownDrills follow the documentation of package consensus.
 var ownDrills = map[string][]procedure{
 	"members without kvhost": {
 		{"Manual failover", manualFailover}, // from here on, no primary changes by itself

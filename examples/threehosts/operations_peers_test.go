@@ -29,7 +29,7 @@ func standalone() {
 	<-ctx.Done()
 }
 
-// peerHeadings are the sections of operations.md that TestOperationsOnPeers follows.
+// peerHeadings are the sections of operate.md that TestOperationsOnPeers follows.
 var peerHeadings = []string{
 	"From a standalone node to one peer", "Changing the peers", "Back to a standalone node",
 }
@@ -73,7 +73,7 @@ func TestOperationsOnPeers(t *testing.T) {
 			d.start("n1")
 		}},
 	}
-	page := readRunbook(t, "../../docs/tasks/operations.md")
+	page := readRunbook(t, "../../docs/tasks/operate.md")
 	d := newDrill(t, installPrograms(t))
 	d.prepare(readRunbook(t, "../../docs/running.md"))
 	d.services["n1"] = alone

@@ -9,11 +9,13 @@ import (
 	"github.com/hessonite/kv/internal/testing/dircopy"
 )
 
-// An operator makes copies of a running cluster, as staging.md says.
+// An operator makes copies of a running cluster, as backup.md says.
 func TestOperationsOnStaging(t *testing.T) {
 	t.Parallel()
 	first := readRunbook(t, "../../docs/running.md")
-	page := readRunbook(t, "../../docs/tasks/staging.md")
+	page := readSections(t, "../../docs/tasks/backup.md", func(title string) bool {
+		return title == "Staging copy"
+	})
 	procedures := []procedure{
 		{"From a backup", copyFromBackup},
 		{"From the directory of one host", copyFromDirectory},

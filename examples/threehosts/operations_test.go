@@ -19,13 +19,14 @@ import (
 func TestOperations(t *testing.T) {
 	t.Parallel()
 	first := readRunbook(t, "../../docs/running.md")
-	page := readRunbook(t, "../../docs/tasks/operations.md")
-	own := readRunbook(t, "../../docs/tasks/without-kvhost.md")
+	page := readSections(t, "../../docs/tasks/operate.md", func(title string) bool {
+		return title != "Grow" // these drills keep one group
+	})
+	own := readGodoc(t, "../../cluster/consensus/doc.go")
 	page.checkCoverage(t, append(headings(hostDrills), peerHeadings...))
 	own.checkCoverage(t, headings(ownDrills, "Three hosts"))
-	page.include(t, "../../docs/tasks/certificates.md",
+	page.include(t, "../../docs/tasks/deploy.md",
 		"Issue certificates", "Start the hosts", "Replace a certificate")
-	page.include(t, "../../docs/tasks/upgrade.md", "Rolling upgrade")
 	page.include(t, "../../docs/tasks/backup.md", "One-off backups", "Restore a cluster")
 	if t.Failed() {
 		return
@@ -53,7 +54,7 @@ func TestOperations(t *testing.T) {
 	})
 }
 
-// hostDrills follow operations.md, and some sections of other pages. Each has a cluster of its own.
+// hostDrills follow operate.md, and some sections of other pages. Each has a cluster of its own.
 var hostDrills = map[string][]procedure{
 	"maintenance": {
 		{"Rolling restart", rollingRestart},
@@ -72,9 +73,9 @@ var hostDrills = map[string][]procedure{
 		{"The disk of a voter", lostDiskOfVoter},
 	},
 	"quorum": {
-		{"For a while", quorumLostForAWhile},
+		{"A quorum that is lost", quorumLostForAWhile},
 		{"Adding a host", addHost},
-		{"For good", quorumLostForGood},
+		{"Disaster recovery", quorumLostForGood},
 	},
 	"backup and certificates": {
 		{"One-off backups", backUp},
@@ -179,10 +180,11 @@ func newAddresses(d *drill) {
 }
 
 func rollingRestart(d *drill) {
-	d.run("kvctl status -wait healthy")
+	wait := d.next("kvctl status -wait healthy")
+	d.do(wait)
 	ids := d.roles()
 	slices.Reverse(ids)
-	d.restartEach(d.next("kvctl status -wait healthy"), ids...)
+	d.restartEach(wait, ids...)
 	for _, order := range []string{"pause", "resume"} {
 		d.run("kvctl " + order)
 		d.await("the report shows the "+order, func() bool {

@@ -3,6 +3,8 @@
 package main
 
 import (
+	"go/parser"
+	"go/token"
 	"os"
 	"regexp"
 	"slices"
@@ -19,11 +21,36 @@ type runbook struct {
 
 func readRunbook(t *testing.T, path string) runbook {
 	t.Helper()
+	return readSections(t, path, func(string) bool { return true })
+}
+
+// readSections reads only those sections of the second level whose titles it is to keep.
+func readSections(t *testing.T, path string, keep func(title string) bool) runbook {
+	t.Helper()
 	page, err := os.ReadFile(path)
 	must(t, err)
+	sections := slices.DeleteFunc(strings.Split(string(page), "\n## "), func(section string) bool {
+		title, _, _ := strings.Cut(section, "\n")
+		return !keep(title)
+	})
+	return parseRunbook(t, path, "## "+strings.Join(sections, "\n## "))
+}
+
+// readGodoc reads the package comment of a file. All its blocks of code are shell commands.
+func readGodoc(t *testing.T, path string) runbook {
+	t.Helper()
+	const mode = parser.PackageClauseOnly | parser.ParseComments
+	file, err := parser.ParseFile(token.NewFileSet(), path, nil, mode)
+	must(t, err)
+	page := regexp.MustCompile(`(?m)(^\t.*\n)+`).ReplaceAllString(file.Doc.Text(), "```sh\n$0```\n")
+	return parseRunbook(t, path, page)
+}
+
+func parseRunbook(t *testing.T, path, page string) runbook {
+	t.Helper()
 	b := runbook{path: path, commands: map[string][]string{}}
 	var heading, fence, command string
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(page) {
 		switch text := strings.TrimSpace(line); {
 		case strings.HasPrefix(text, "```") && fence == "":
 			fence = text

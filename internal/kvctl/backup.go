@@ -40,8 +40,9 @@ func backupCommand() command {
 that fails, or with -stale, each is saved at a moment of its own, and kvctl says
 so. BACKUP appears only when it is complete, checked and flushed to the disk.
 
-With -since, only changes are fetched where that is possible. The earlier files
-are linked or copied into BACKUP, so any backup can be deleted at any time.
+With -since, the backup is incremental. After many deletions, a restart, a
+failover or 30 days, a group may have to be saved in full. The earlier files are
+linked or copied into BACKUP, so any backup can be deleted at any time.
 
 With -encrypt, the files are encrypted for a public key of kvctl keygen. Only
 its private key restores them. -since and kvctl verify work without it.

@@ -28,12 +28,11 @@ func TestWrongCommandLines(t *testing.T) {
 
 func TestEveryCommandIsExplained(t *testing.T) {
 	d := newDesk(t)
-	manual, err := os.ReadFile("../../docs/reference/kvctl.md")
-	d.must(err)
 	all := d.kvctl("--help", 0, "Commands:")
+	list := all
 	for _, cmd := range commands() {
-		if !strings.Contains(string(manual), "`"+cmd.name) {
-			t.Errorf("the manual lacks %s", cmd.name)
+		if !strings.Contains(list, "\n  "+cmd.name+" ") {
+			t.Errorf("the help does not list %s", cmd.name)
 		}
 		all += d.kvctl(cmd.name+" -h", 0, "Usage: kvctl "+cmd.name, "Examples:")
 	}

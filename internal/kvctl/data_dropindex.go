@@ -14,8 +14,9 @@ func dropIndexCommand() command {
 		online: true, asks: true, onKeys: true,
 		summary: "remove an index or a sum that no program declares any more",
 		about: `It does what DropIndex of package kvtable does. Writers stop keeping the index,
-and its entries are deleted. The records stay. If the command is interrupted,
-repeat it. The exit status is 4 if the table has never had such an index.`,
+and its entries are deleted. The records stay. kvctl cannot see what your
+programs declare, so it asks first. If the command is interrupted, repeat it.
+The exit status is 4 if the table has never had such an index.`,
 		examples: "kvctl drop-index users by_age",
 		setup:    only(dropIndex),
 	}

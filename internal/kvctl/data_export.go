@@ -22,7 +22,10 @@ func exportCommand() command {
 		summary: "write entries, or the plain records of tables, as JSON Lines",
 		about: `The entries are of one moment, in the order of their keys, with their expiries.
 Clients go on meanwhile. The file of -out appears only when it is complete. It
-is not encrypted. The exit status is 4 if no key has a PREFIX that was given.
+is not encrypted. It loses versions and the mark Evictable, so leave caches out.
+kvctl needs under 100 MiB of memory for a store of any size.
+
+The exit status is 4 if no key has a PREFIX that was given.
 By the first and the last line, import tells a whole export from a part.
 With the records of a table comes the list of the migrations that have run.` +
 			aboutPrefixes + `
@@ -30,7 +33,10 @@ With the records of a table comes the list of the migrations that have run.` +
 -records is for other programs, such as DuckDB, jq and PostgreSQL. It writes
 TABLE.jsonl into the new or empty directory of -out, with the JSON of one record
 on each line. A table whose records are no JSON is named and left out, and the
-exit status is then 4. So it is if records need Upgrade; those are written.` + aboutTenants + aboutOrigins,
+exit status is then 4. So it is if records need Upgrade. Those are written as
+they are stored, so call Rewrite in the service, and export again. A table
+without records gets an empty file if it has an index, and otherwise none.` +
+			aboutTenants + aboutOrigins,
 		examples: `kvctl export -out all.jsonl
 kvctl export -backup monday -out red.jsonl 'kvtable/*/r/red#' files/red/
 kvctl export -backup /mnt/archive -at latest config/ | kvctl import -

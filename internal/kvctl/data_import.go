@@ -24,18 +24,39 @@ func importCommand() command {
   badger   the directory of a Badger database that is closed
   bbolt    a file; each key begins with the names of its buckets
 
-Keys that hold something stay as they are, unless -overwrite is given. So an
-import that has stopped can simply be repeated. It is no transaction: clients
-see the entries as they arrive.
+An export may be in UTF-8, or in UTF-16 with a byte-order mark, and compressed
+with gzip. In UTF-16, write U+FFFD as \ufffd. An invalid line stops the import.
 
-Records of tables are written with their indexes, unless the running service
-cannot read them. In the end, it checks each table. Keys of queues and locks are
-left out. -raw copies them, and whole tables that no program uses, as they are.
+Existing keys stay as they are, unless -overwrite is given. An import is not a
+transaction: clients see the entries as they arrive. It outlasts a failover. To
+resume one, give -skip, or keys that were deleted since it stopped come back.
 
-The records of a table are left out if other migrations have run in the source
-than in the cluster. A table without records takes over those of the source.
+Records of tables are written with their indexes, also if you have edited them.
+In the end, the service checks each table, which reads all of it. A stopped
+service does that when it starts, but cannot keep a bad record out. Keys of
+queues and locks are left out. -raw copies them, and whole tables that no
+program uses, as they are. The keys of the archive are always left out.
 
-In the end, it lists what it could not carry over. The exit status is 4 then.`,
+kvctl lists what it has left out, and then exits with 4. That includes
+  - a record that violates a unique constraint. If that index is newer than the
+    export, the running service must index the record within 5 s.
+  - a record that the service cannot read or upgrade (see -no-review).
+  - all records of a table whose migrations differ from those of the source (see
+    -other-migrations). An empty table takes them over. With the flag, one that
+    has run only in the source counts as run in the cluster too. The later
+    pieces of a split export need the flag. Open migrations begin in a minute.
+  - keys above 32 KiB, and values above 64 MiB.
+
+Of other stores, it drops revisions, older versions and empty buckets silently.
+  etcd     Keys with a lease need -lease-ttl. A file may hold several responses.
+           For a snapshot, start an etcd on it.
+  redis    It takes only strings, with their expiry, and has no -skip. Stop the
+           writers for an exact copy. Use rediss:// for TLS, and USER@HOST for a
+           user. For a cluster, import from each master. For a dump.rdb, start a
+           Redis on it.
+  badger   It must be v4. UserMeta and unmerged keys are left out.
+  bbolt    No process may have the file open for writing. The sequences of
+           buckets are left out.`,
 		examples: `kvctl import red.jsonl
 kvctl import -dry-run all.jsonl
 kvctl import -from redis -add-prefix cache/ redis://redis.example.com:6379/0

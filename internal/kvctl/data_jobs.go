@@ -77,7 +77,7 @@ func (d queueClient) lacksJobs(ctx context.Context, c *console, complaint string
 
 const jobStates = "waiting, running, dead, done or cancelled"
 
-const aboutShortIDs = "An ID may be the short one that the page of jobs shows.\n"
+const aboutShortIDs = "An ID may be the short one that the jobs dashboard shows.\n"
 
 // fullIDs replaces the short IDs among some, for which it reads the keys of all jobs of a filter.
 // One that no job has stays as it is.
@@ -128,7 +128,7 @@ func defineJobFilter(f *flag.FlagSet, jf *rawqueue.Filter, states bool) {
 	}
 	f.Func("contains", "only jobs with `TEXT` in their value or last error",
 		text(rawqueue.Literally))
-	f.Func("exact", "only jobs that the page of jobs finds as exact matches of `TEXT`",
+	f.Func("exact", "only exact matches of `TEXT`: ann@x.org, but not joann@x.org",
 		text(rawqueue.Exactly))
 	f.Func("lane", "only the jobs of the lane with that `NAME`", nonEmpty(&jf.LaneName))
 	f.Func("error", "only jobs of the error `GROUP` that jobs show prints", func(s string) error {
@@ -148,7 +148,7 @@ func defineJobFilter(f *flag.FlagSet, jf *rawqueue.Filter, states bool) {
 		}
 		return nil
 	})
-	f.BoolVar(&jf.Failing, "failing", false, "only living jobs that have had a failed try")
+	f.BoolVar(&jf.Failing, "failing", false, "only waiting and running jobs with a failed attempt")
 }
 
 // jobsQuery asks for all jobs that a filter may select.
@@ -167,9 +167,9 @@ func jobIn(e admin.Entry) (rawqueue.Queue, rawqueue.Job) {
 
 func jobsCommand() command {
 	return listingJobs(rawqueue.IsDead, command{
-		name: "jobs", summary: "list the dead jobs of a queue, or of all",
-		about: `It prints a line for each job of package kvqueue that has used up its tries: the
-queue, the ID, when it died, its tries, the last error, and its value.` + aboutOrigins,
+		name: "jobs", summary: "list the dead letters of a queue, or of all",
+		about: `It prints a line for each dead job, which has used up its attempts: the queue,
+the ID, when it died, its attempts, the last error, and its value.` + aboutOrigins,
 		examples: "kvctl jobs\nkvctl jobs -limit 10 mails",
 	})
 }
@@ -178,7 +178,7 @@ func listJobsCommand() command {
 	return listingJobs(0, command{
 		name: "jobs list", summary: "list the jobs of a queue, or of all",
 		about: `It prints a line for each job: the queue, the ID, its lane, its state, when it
-is due, has died or has finished, its failed tries, the last error, and its
+is due, has died or has finished, its failed attempts, the last error, and its
 value. Cancelled and done jobs come last, each with the newest first, if the
 option KeepDone keeps them.` + aboutOrigins,
 		examples: "kvctl jobs list -failing\nkvctl jobs list -state waiting -limit 10 mails\n" +

@@ -16,7 +16,7 @@ import (
 func queuesCommand() command {
 	return command{
 		name: "queues", online: true, summary: "show the figures of all job queues",
-		about: `A failing job waits or runs, and has had a failed try. An overdue job runs
+		about: `A failing job waits or runs, and has had a failed attempt. An overdue job runs
 past the queue's Timeout, or without one for more than an hour. OLDEST is how
 long the oldest due job has waited. Counts stop at 100,000.`,
 		examples: "kvctl queues\nkvctl queues -json",

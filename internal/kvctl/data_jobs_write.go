@@ -19,7 +19,7 @@ func steeringCommands() []command {
 	const sparesPeriodic = "\n-all leaves out the runs of periodic jobs, unless they have failed.\n"
 	return []command{
 		changingJobs(jobChange{admin.RunNow, "waiting job", rawqueue.IsWaiting}, command{
-			name: "jobs run", summary: "make waiting jobs due",
+			name: "jobs run", summary: "run waiting jobs now",
 			about: "A periodic job that is not due gets an extra run." + sparesPeriodic,
 		}),
 		changingJobs(jobChange{admin.Cancel, "job", 0}, command{
@@ -28,8 +28,8 @@ func steeringCommands() []command {
 				"A periodic job only leaves out one period." + sparesPeriodic,
 		}),
 		changingJobs(jobChange{admin.Retry, "dead job", rawqueue.IsDead}, command{
-			name: "jobs retry", summary: "make dead jobs due again",
-			about: "Each gets all its tries back. ",
+			name: "jobs retry", summary: "retry dead jobs",
+			about: "Each gets all its attempts back. ",
 		}),
 		changingJobs(jobChange{admin.DeleteJob, "dead or finished job", rawqueue.IsDead}, command{
 			name: "jobs delete", summary: "delete dead or finished jobs",
@@ -37,12 +37,12 @@ func steeringCommands() []command {
 				"you give -state done or -state cancelled. ",
 		}),
 		changingQueue(admin.Pause, command{
-			summary: "make the consumers of a queue take no more jobs",
+			summary: "stop the workers of a queue from taking jobs",
 			about:   "Running jobs go on, and programs can still add jobs.",
 		}),
 		changingQueue(admin.Resume, command{
 			summary: "end the pause of a queue",
-			about:   "Its consumers take jobs again.",
+			about:   "Its workers take jobs again.",
 		}),
 	}
 }
@@ -93,7 +93,9 @@ func changingJobs(ch jobChange, cmd command) command {
 	cmd.asks = true
 	cmd.onKeys = true
 	cmd.about += "It prints their number.\n" + aboutShortIDs +
-		"The exit status is 4 if an ID is not that of a " + ch.takes + "."
+		"The exit status is 4 if an ID is not that of a " + ch.takes + ".\n\n" +
+		"With -all, a job must fit each flag. kvctl counts the jobs, and asks. It then\n" +
+		"changes only those, and skips each that has left the selection since."
 	cmd.examples = "kvctl " + cmd.name + " mails " + exampleJobID + "\n" +
 		"kvctl " + cmd.name + " -all -contains timeout mails"
 	cmd.setup = func(f *flag.FlagSet) action {

@@ -17,14 +17,20 @@ import (
 	"github.com/hessonite/kv/kvqueue"
 )
 
-// scriptsOf returns the shell scripts of a page in docs/tasks.
-func (d *desk) scriptsOf(page string, want int) (scripts []string) {
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").
-		FindAllStringSubmatch(d.content("../../docs/tasks/"+page), -1) {
+// pageOfData splits docs/tasks/data.md where its section on ad hoc queries begins.
+func (d *desk) pageOfData() (commands, queries string) {
+	page := d.content("../../docs/tasks/data.md")
+	commands, queries, _ = strings.Cut(page, "\n## Ad hoc queries\n")
+	return commands, queries
+}
+
+// scriptsOf returns the shell scripts in a part of a page.
+func (d *desk) scriptsOf(text string, want int) (scripts []string) {
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		scripts = append(scripts, strings.ReplaceAll(m[1], "/mnt/archive", "archive"))
 	}
 	if len(scripts) != want {
-		d.Fatalf("%s has %d scripts, want %d", page, len(scripts), want)
+		d.Fatalf("the text has %d scripts, want %d", len(scripts), want)
 	}
 	return scripts
 }
@@ -75,7 +81,8 @@ func (d *desk) shellPrints(script, want string) {
 // stores, and have their own tests.
 func TestThePageOfData(t *testing.T) {
 	d := newDesk(t)
-	scripts := d.scriptsOf("data.md", 13)
+	commands, _ := d.pageOfData()
+	scripts := d.scriptsOf(commands, 13)
 	d.installKvctl()
 	n := d.serveToShell(kv.Options{})
 	users := d.staff(n, "users", "email")

@@ -18,8 +18,10 @@ const exitLacking exitStatus = 4
 
 const aboutOrigins = `
 
-It reads the running cluster, or what -dir or -backup names. It changes nothing
-there.`
+It reads the running cluster, or what -dir or -backup names, and changes nothing
+there. A backup shows the entries that had not expired when it was made. TMPDIR
+needs space for the selected entries, or with -dir for a copy of the databases.
+The service cannot start while kvctl copies them.`
 
 const aboutPrefixes = `
 
@@ -30,9 +32,9 @@ func getCommand() command {
 	return command{
 		name: "get", args: "KEY", min: 1, max: 1, online: true, asks: true,
 		summary: "show the value of a key",
-		about: `A value that a terminal would not show as it is comes in double quotes, with
-escapes. The exit status is 4 if the key holds nothing, or if -record shows a
-record that needs Upgrade.` + aboutOrigins,
+		about: `The read is linearizable. A value that a terminal would not show as it is comes
+in double quotes, with escapes. The exit status is 4 if the key does not exist,
+or if -record shows a record that needs Upgrade.` + aboutOrigins,
 		examples: `kvctl get config/mail
 kvctl get -long -record 'kvtable/users/r/red#ann#'
 kvctl get -raw logo.png > logo.png
@@ -136,9 +138,12 @@ func scanCommand() command {
 		name: "scan", args: "[PREFIX...]", max: -1, online: true, asks: true,
 		summary: "list keys and values, in the order of the keys",
 		about: `It prints a line for each entry, with tabs between the fields. On a running
-cluster, they are not of one moment: export gives that.
+cluster, they are not of one moment: export gives that. -contains reads every
+key and value, so narrow the PREFIX in a large store.
 
 -csv writes records of tables for a spreadsheet, with a column for each field.
+The columns come in the order in which the fields first appear, so read them by
+name. Fields that the first records lack go into the column (more).
 An apostrophe precedes each text that could pass for a formula, a number or a
 date. For programs, add -exact: each text is then unchanged and in quotes, and
 null is an empty cell without quotes. The exit status is 4 if a record needs

@@ -66,7 +66,7 @@ func loadAll[T any](d *desk, n *kv.Node, t *kvtable.Table[T], values ...T) {
 	d.must(err)
 }
 
-// rowsOf is the function of docs/tasks/questions.md.
+// rowsOf is the function of Example_loadJSONLines.
 func rowsOf[T any](file io.Reader) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for in := json.NewDecoder(file); ; {

@@ -98,10 +98,16 @@ func setCommand() command {
 -keep-ttl is given. Put -- before a VALUE that begins with a dash.
 
 It asks before it writes a key of a table, a queue or a lock. To correct a
-record of a table, prefer record edit. -record takes the whole value, and checks
-no references. It asks if that lacks a field which the record has, or adds one
-that the table's type may lack. The record keeps its expiry. The running service
-then indexes it, or the change is taken back.`,
+record of a table, prefer record edit.
+
+-record takes the whole value, keeps the expiry, and checks no foreign keys. It
+refuses invalid JSON, a field that changes its JSON type, and a value that loses
+a part of the ID. It asks before it erases a field, or adds one that the table's
+type may lack. If the table has no indexes, nothing else checks the value.
+
+Otherwise the running service must index the record within 5 s, or the change is
+rolled back, as for a unique violation. Readers see the new value until then. If
+the host dies before that, the value stays, so keep the output of get.`,
 		examples: `kvctl set config/mail smtp.example.com
 kvctl set -if-absent -ttl 1h maintenance on
 kvctl set -file logo.png logo.png
@@ -210,7 +216,9 @@ Many keys go in several steps. After an error, repeat the command.
 It asks before it deletes a key of a table, a queue or a lock. -record deletes
 records of tables together with their index entries. It leaves a record that
 others refer to, unless it deletes those too. It then names their tables, and
-the exit status is 4. To follow the cascade of a record, use record delete.`,
+the exit status is 4. To follow the cascade of a record, use record delete.
+Records that refer to each other in a ring must go in one step of at most 256
+keys, so give each ring a command of its own.`,
 		examples: `kvctl delete maintenance
 kvctl delete -prefix session/
 kvctl delete -record -prefix 'kvtable/*/r/red#'`,

@@ -1,5 +1,3 @@
 // Package kvctl has the commands of the operator's tool. It is apart from cmd/kvctl so that a
 // program in another module can have the same commands, with dependencies that the root lacks.
 package kvctl
-
-//go:generate go test -run TestManualIsCurrent -update

@@ -16,7 +16,11 @@ func failoverCommand() command {
 		summary: "let a replica take over from a dead primary",
 		about: `A replica in sync has every acknowledged write. If none can come back, -force
 promotes a node with what it has. kvctl first says what may be lost, and which
-member holds more. While the primary answers, use handover.`,
+member holds more. While the primary answers, use handover.
+
+A forced failover waits until the old primary's lease has expired. Skip that
+with -assert-dead only if you are certain that the old process is dead.
+Otherwise both may answer for a while, and the old one's writes are lost.`,
 		examples: `kvctl failover n2
 # No member in sync is left. See what would be lost:
 kvctl failover n3 -force -dry-run

@@ -12,9 +12,9 @@ import (
 
 const helpFooter = `
 An address is HOST:PORT, or the URL at which the service has its admin handler.
-Give those of all hosts: some orders must run at the node that they name. The
+Give those of all hosts: some commands must run at the node that they name. The
 token may also be in KVCTL_TOKEN. Without a token, kvctl derives one from the
-cluster's HESSONITE_SECRET.
+cluster's HESSONITE_SECRET, which kvhost.Serve does not accept.
 
 Examples:
   export KVCTL_ADDR=127.0.0.1:8001,127.0.0.1:8002 HESSONITE_SECRET=$(cat secret)

@@ -15,14 +15,14 @@ const momentLayout = "2006-01-02T15:04:05.000Z07:00"
 func momentsCommand() command {
 	return command{
 		name: "moments", args: "ARCHIVE", min: 1, max: 1, files: true,
-		summary: "list the moments to which an archive can restore",
+		summary: "list the restore points of an archive",
 		about: `ARCHIVE is the directory of a continuous backup (package kvarchive). The kvctl
 of contrib/s3archive also takes s3://BUCKET/PREFIX for it. An archive has a
 timeline for each cluster that writes to it, and a new one after each restore.
-kvctl restore -at brings a moment back.`,
+For point-in-time recovery, give -at to kvctl restore or kvctl rewind.`,
 		examples: "kvctl moments /mnt/archive\nkvctl moments -all /mnt/archive",
 		setup: func(f *flag.FlagSet) action {
-			all := f.Bool("all", false, "print a line for each cut: its time and its timeline")
+			all := f.Bool("all", false, "print each restore point with its timeline")
 			return func(ctx context.Context, c *console, args []string) error {
 				return listMoments(ctx, c, args[0], *all)
 			}

@@ -10,7 +10,7 @@ import (
 
 func votersCommand() command {
 	return asking(command{
-		name: "voters", summary: "list the voters",
+		name: "voters", summary: "list the Raft voters",
 		about:    "Shows who leads, who answers, and where each log ends. It needs no quorum.",
 		examples: "kvctl voters\nkvctl help voters add\nkvctl help voters remove",
 	})
@@ -40,8 +40,8 @@ func levelCommand() command {
 	return ordering(command{
 		name: "level", args: "[N|max]", max: 1,
 		summary: "show or raise the feature level",
-		about: `Raise it when every host runs the new release, and you will not go back.
-"max" is the highest level that the service knows.`,
+		about: `Raising it ends a rolling upgrade. Do that when every host runs the new release,
+and you will not roll back. "max" is the highest level of the service.`,
 		examples: "kvctl level\nkvctl level max",
 	}, func(o *admin.Order, args []string) error {
 		if len(args) == 0 {
@@ -74,7 +74,7 @@ that would follow resume. It changes nothing.`,
 func drainCommand() command {
 	return ordering(command{
 		name: "drain", args: "HOST", min: 1, max: 1,
-		summary: "move all copies and the vote off a host (kvhost)",
+		summary: "move all replicas and the vote off a host (kvhost)",
 		about: `Returns when the host may stop for good. It may be down already. The drain goes
 on if you interrupt kvctl: repeat the command to wait for it.`,
 		examples: "kvctl drain n3",
@@ -84,7 +84,7 @@ on if you interrupt kvctl: repeat the command to wait for it.`,
 func undrainCommand() command {
 	return ordering(command{
 		name: "undrain", args: "HOST", min: 1, max: 1,
-		summary:  "let a host take copies again (kvhost)",
+		summary:  "let a host take replicas again (kvhost)",
 		about:    "Ends a drain. A peer also gets its vote back.",
 		examples: "kvctl undrain n3",
 	}, anywhere, nil)
@@ -93,7 +93,8 @@ func undrainCommand() command {
 func pauseCommand() command {
 	return ordering(command{
 		name: "pause", summary: "stop all moves and repairs (kvhost)",
-		about:    "Pause before you place members by hand, or add several hosts.",
+		about: `Pause before you place replicas by hand, add several hosts, or take one down for
+long. Moves that still copy are cancelled. Failovers still happen.`,
 		examples: "kvctl pause",
 	}, anywhere, nil)
 }
@@ -101,7 +102,7 @@ func pauseCommand() command {
 func resumeCommand() command {
 	return ordering(command{
 		name: "resume", summary: "end a pause (kvhost)",
-		about:    "The hosts make the copies that are lacking, and drop those that are surplus.",
+		about:    "The hosts add the replicas that are missing, and drop those that are surplus.",
 		examples: "kvctl plan\nkvctl resume",
 	}, anywhere, nil)
 }
@@ -109,8 +110,9 @@ func resumeCommand() command {
 func copiesCommand() command {
 	return ordering(command{
 		name: "copies", args: "N", min: 1, max: 1,
-		summary:  "set how many hosts hold each entry (kvhost)",
-		about:    "Returns when that is decided. The hosts then make or drop copies.",
+		summary: "set the replication factor (kvhost)",
+		about: `N hosts will hold each entry. The command returns when that is decided, and the
+hosts then add or drop replicas.`,
 		examples: "kvctl copies 5",
 	}, numberValue, nil)
 }
@@ -118,7 +120,7 @@ func copiesCommand() command {
 func spreadCommand() command {
 	return ordering(command{
 		name: "spread", args: "on|off", min: 1, max: 1,
-		summary:  "let every host lead its share (kvhost)",
+		summary:  "shard the data over all hosts (kvhost)",
 		about:    "Groups split and move as needed. The keys of a batch then need one {tag}.",
 		examples: "kvctl spread on",
 	}, func(o *admin.Order, args []string) error {

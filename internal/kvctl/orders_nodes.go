@@ -67,7 +67,7 @@ func forgetCommand() command {
 	return ordering(command{
 		name: "forget", args: "NODE", min: 1, max: 1,
 		summary:  "remove a stopped node from the cluster",
-		about:    "Any other node takes the order. For a host of kvhost, use drain instead.",
+		about:    "Any other node can run it. For a host of kvhost, use drain instead.",
 		examples: "kvctl forget n3\nkvctl voters remove n3",
 	}, anywhere, nil)
 }
@@ -84,9 +84,10 @@ func resetCommand() command {
 func handoverCommand() command {
 	return ordering(command{
 		name: "handover", args: "PRIMARY", min: 1, max: 1,
-		summary: "let a replica lead in place of a primary",
+		summary: "move the primary role to a replica (switchover)",
 		about: `Writes wait for a moment, and none fails. Without -to, a node that is a replica
-already has nothing to do. So you can run it before you stop any member.`,
+already has nothing to do. So you can run it before you stop any member.
+With Spread, name nodes such as n1#2, and expect the roles to be balanced again.`,
 		examples: "kvctl handover n1\nkvctl handover n1 -to n2",
 	}, atNode, func(o *admin.Order, f *flag.FlagSet) {
 		f.StringVar(&o.Target, "to", "", "the `NODE` that is to lead, instead of the best replica")

@@ -65,14 +65,15 @@ func (d *desk) startPostgres() {
 	d.Cleanup(func() { run("pg_ctl", "-D", "data", "-m", "immediate", "-w", "stop") })
 }
 
-// Each command of docs/tasks/questions.md runs as it stands there, with the real programs.
+// Each ad hoc query of docs/tasks/data.md runs as it stands there, with the real programs.
 func TestThePageOfQuestions(t *testing.T) {
 	d := newDesk(t)
-	scripts := d.scriptsOf("questions.md", 5)
-	rowsOfPage := regexp.MustCompile("(?s)func rowsOf.*?\n}\n").
-		FindString(d.content("../../docs/tasks/questions.md"))
-	if rowsOfPage == "" || !strings.Contains(d.content("data_records_test.go"), rowsOfPage) {
-		t.Fatal("the page has another rowsOf than the tests")
+	_, queries := d.pageOfData()
+	scripts := d.scriptsOf(queries, 5)
+	rowsOfExample := regexp.MustCompile("(?s)func rowsOf.*?\n}\n").
+		FindString(d.content("../../example_load_test.go"))
+	if rowsOfExample == "" || !strings.Contains(d.content("data_records_test.go"), rowsOfExample) {
+		t.Fatal("the Example has another rowsOf than the tests")
 	}
 	d.installKvctl()
 	t.Setenv("TZ", "UTC")

@@ -12,18 +12,22 @@ import (
 
 const aboutOrders = `
 
-A running program that has prepared the table does the work. If none takes it
-within 10 s, nothing changes, and the exit status is 1. It is 3 if one has taken
-it, and has not finished. The others are those of record get.`
+One running program that has prepared the table does the work, at most once.
+Programs of v0.7 do not. One that lacks an index or a field first leaves it to
+the others for 2 s. If none takes it within 10 s, nothing changes, and the exit
+status is 1. It is 3 if one has taken it, and has not finished. The others are
+those of record get. If kvctl is killed, its request expires after 30 s.`
 
 func recordDeleteCommand() command {
 	return command{
 		name: "record delete", args: "TABLE PART...", min: 2, max: -1,
 		online: true, asks: true, onKeys: true,
 		summary: "delete a record and its cascade, through the service",
-		about: `It says how many records of each table would go, and asks. It obeys references
-as the service does. A large cascade goes in steps, and the record itself last.
-So if that is interrupted, repeat the command.` + aboutOrders + aboutParts,
+		about: `It says how many records of each table would go, and asks. That count stops at
+100,000, and what refers to the record by the time you agree goes too. It obeys
+foreign keys as the service does, so Restrict stops it. A large cascade goes in
+steps, and the record itself last. If that is interrupted, repeat the command.` +
+			aboutOrders + aboutParts,
 		examples: "kvctl record delete subscribers acme 1603",
 		setup:    only(deleteRecord),
 	}

@@ -23,9 +23,11 @@ func recordEditCommand() command {
 		online: true, asks: true, onKeys: true,
 		summary: "change a record, through the service",
 		about: `It opens the record's JSON in $VISUAL or $EDITOR, or takes the whole new value
-from -file. The service stores that as Put does, so indexes, sums and references
+from -file. The service stores that with Put, so indexes, sums and foreign keys
 hold. It refuses if the record has changed meanwhile, if the ID would change, or
 for a field that its type lacks. kvctl then names the file that has your text.
+Delete its directory when you are done. If the record needs Upgrade, write the
+text for its old version.
 
 A file may be older than the record. To be safe, give -if-version with what
 ` + "`kvctl record get -long`" + ` has shown.` + aboutOrders + aboutParts,

@@ -22,7 +22,7 @@ const aboutParts = `
 Each PART is tried as text, integer, UUID, time, float and bool. A time is
 2027-01-31T14:05:00Z or a date, and is in UTC unless it has a zone. To allow
 only one type, write '"1603"' for text, and otherwise int:1603, uuid:, time:,
-float: or bool:.`
+float: or bool:. Words such as 007 and +49 are no integers.`
 
 // maxReadings bounds the IDs that one command line stands for. Six numbers have 729.
 const maxReadings = 1000

@@ -18,10 +18,11 @@ import (
 func recoverCommand() command {
 	return command{
 		name: "recover", max: -1, asks: true,
-		summary: "go on after most voters have lost their disks",
+		summary: "recover a quorum after most disks are lost",
 		about: `Makes one stopped voter the only one. Run it for one survivor only, as the user
 of the service. Of several, take the one whose log ends in the highest term, and
-then at the highest entry: kvctl verify DIR shows both.
+then at the highest entry: kvctl verify DIR shows both. If any directory was
+replaced with an earlier copy, compare the logs of all hosts.
 
 DIR is the directory of a kvhost host, of a redisserver, or of a voter alone.`,
 		examples: "kvctl recover -dir /var/lib/orders",

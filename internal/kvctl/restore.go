@@ -26,7 +26,7 @@ import (
 func restoreCommand() command {
 	return command{
 		name: "restore", args: "BACKUP", max: -1, online: true, asks: true, files: true,
-		summary: "bring a backup back, into directories or running nodes",
+		summary: "restore a backup into directories or running nodes",
 		about: `BACKUP is a directory of kvctl backup, or several files. All of it is checked
 before anything changes. Write into directories as the user of the service.
 
@@ -38,14 +38,15 @@ it only on that first peer, and start that one before the others.
 Nodes that you place: -to names a running node without a group for each group,
 in the order that kvctl verify shows. "-" leaves a group out.
 
-A standalone node: give -id if it has one in its options.
+A single host or a standalone node: give -standalone, and a backup of one group.
+A standalone node also needs -id, if it has one in its options.
 
 If the service has an encryption key, give -encryption-key-file. Otherwise the
 data lies in -dir unencrypted, until the service starts.
 
-With -at, BACKUP is the directory of a continuous backup. kvctl takes its last
-cut at or before TIME, which needs a zone, or is "latest" or "5m ago". It asks
-if the archive has nothing of the 15 minutes before TIME.`,
+For point-in-time recovery, give -at, and an archive as BACKUP. kvctl takes its
+last restore point at or before TIME, which needs a zone, or is "latest" or
+"5m ago". It asks if the archive has nothing of the 15 minutes before TIME.`,
 		examples: `kvctl restore -id n1 -peers n1=a:7001,n2=b:7001,n3=c:7001 -dir data monday
 kvctl restore -to n1,n4 monday
 kvctl restore -standalone -dir data monday

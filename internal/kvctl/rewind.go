@@ -14,33 +14,42 @@ import (
 func rewindCommand() command {
 	return command{
 		name: "rewind", args: "BACKUP", min: 1, max: 1, online: true, asks: true, files: true,
-		summary: "bring a tenant, a table or a prefix back as it was",
+		summary: "restore selected data to a point in time, online",
 		about: `BACKUP is a directory of kvctl backup, or an archive with -at. The cluster keeps
 running. kvctl first shows what it would add, change and delete, and asks. Later
 writes to what you select are undone, unless -only-add is given. All else stays.
 Each of -tenant, -table and -prefix may be repeated. kvctl deletes nothing that
 one of them selects if the backup has nothing of it.` + aboutTenants + `
 
--tenant also brings back the missing records that refer with Cascade to a
-missing one of the tenant, whatever their IDs are. If such a record lies in
-another partition, or if its ID or a parent's is taken by a record that leads
-elsewhere, kvctl only names it, and the exit status is 4.
+A rewind is not a transaction: clients see the records as they arrive, each with
+its index entries and sums. Writes made meanwhile may be undone too. If it is
+interrupted, repeat it with the same absolute time. In the end, the service
+checks each table. kvctl needs about 100 MiB of memory, and space in TMPDIR for
+the selection, and for the tables to which its cascades lead.
 
-Schedules of the tenant's lane that have ended since begin anew with their next
-period. With -table or a number they need a -prefix, as keys {TENANT}… always
-do. If those differ from the backup, kvctl names it, and the exit status is 4.
+Jobs and locks stay as they are. A key whose expiry in the backup has passed
+does not return. -tenant restarts the schedules of the tenant's lane that have
+ended since, with their next period. It also restores the missing records whose
+cascading foreign keys lead to a missing record of the tenant, whatever their
+IDs are. It does not undo a detach.
 
-Nothing is changed if the running service cannot read one of the records. They
-are written with their indexes and sums. A record is left out if another one has
-taken its key in a unique index, and is not deleted while others refer to it;
-the exit status is 4 then. In the end, the service checks each table. Jobs and
-locks stay as they are.
+Nothing is changed if
+  - the service cannot read one of the records (see -no-review). While it is
+    stopped, kvctl can only refuse a version below that of the table's records.
+  - a migration of a selected table has run since the backup, or is under way,
+    because the restored records would miss it (see -other-migrations). With the
+    flag, one that has run only in the backup counts as run in the cluster too.
+  - the backup is of a cluster with another name (see -other-cluster).
 
-Nothing is changed if a migration of a selected table has run since the backup,
-or is under way: it would not return to the records that come back.
-
-It is no transaction: clients see the records as they arrive. After a break,
-repeat the command with the same time.`,
+kvctl names what it leaves out, and exits with 4, for
+  - a record that would violate a unique constraint. Change the other record,
+    and repeat the command. If records have swapped keys, delete them first.
+  - a record to delete that others still refer to.
+  - a cascading record in another partition, or whose ID or whose parent's ID
+    now belongs to a record that leads elsewhere.
+  - a key that has expired in the backup, and was renewed with another value.
+  - keys {TENANT}… that differ from the backup, and a schedule that stays ended
+    with -table or a number. These need the -prefix that kvctl prints.`,
 		examples: `kvctl rewind -tenant acme -prefix files/acme/ -at "2h ago" /mnt/archive
 kvctl rewind -table users -at latest -decrypt backup.key s3://backups/shop
 kvctl rewind -prefix config/ -dry-run monday`,

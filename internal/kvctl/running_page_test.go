@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvarchive"
+	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -22,7 +23,8 @@ func TestTheManualGetsARecordBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := regexp.MustCompile(`(?m)^kvctl .*/mnt/archive.*$`).FindAllString(string(page), -1)
+	rewinds, _, _ := strings.Cut(string(page), "### Restore everything")
+	lines := regexp.MustCompile(`(?m)^kvctl .*/mnt/archive.*$`).FindAllString(rewinds, -1)
 	if len(lines) != 6 {
 		t.Fatalf("the page has %d commands on the archive, want 6", len(lines))
 	}
@@ -58,6 +60,34 @@ func TestTheManualGetsARecordBack(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A single host starts on the directory that the command of docs/running.md has restored.
+func TestTheManualRestoresASingleHost(t *testing.T) {
+	testsize.RealTime(t)
+	d := newDesk(t)
+	line := regexp.MustCompile(`(?m)^kvctl (restore .*) /mnt/archive$`).
+		FindStringSubmatch(d.content("../../docs/running.md"))
+	if line == nil {
+		t.Fatal("the page has no command that restores")
+	}
+	t.Chdir(t.TempDir())
+	start := func(dir string) *kvhost.Host {
+		h, err := kvhost.Start(t.Context(), kvhost.Options{Dir: dir})
+		d.must(err)
+		t.Cleanup(func() { d.must(h.Close()) })
+		return h
+	}
+	lost := start("data")
+	d.must(lost.Node().Set(t.Context(), []byte("greeting"), []byte("hello")))
+	d.archiveOneCut(lost.Node())
+	d.must(lost.Close())
+
+	d.results(append(strings.Fields(line[1]), "archive")...)
+	got, err := start("restored").Node().Get(t.Context(), []byte("greeting"))
+	if err != nil || string(got) != "hello" {
+		t.Errorf("got %q, %v; want hello", got, err)
+	}
 }
 
 // archiveOneCut runs an archive in the directory "archive" until it has a cut.

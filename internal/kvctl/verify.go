@@ -25,7 +25,8 @@ func verifyCommand() command {
 		about: `For a backup, it reads every byte, and checks that no file and no slot is
 missing. Single files count together as one backup, which must hold all slots.
 
-For an archive, it checks the last cut of each timeline, or the one of -at.
+For an archive, it checks the last restore point of each timeline, or the one
+of -at.
 
 Without -decrypt, it checks that encrypted files are still as they were written.
 That does not show that your key opens them.

@@ -6,9 +6,9 @@ import "errors"
 // them, and cannot import those packages: their tests start hosts, which import kvhttp.
 var (
 	ErrRecordExists = errors.New("kvtable: the record exists")
-	ErrKeyTaken     = errors.New("kvtable: the key is taken")
-	ErrDangling     = errors.New("kvtable: the reference leads to no record")
-	ErrReferenced   = errors.New("kvtable: the record is referred to")
+	ErrKeyTaken     = errors.New("kvtable: unique constraint violation")
+	ErrDangling     = errors.New("kvtable: foreign key violation: the referenced record is missing")
+	ErrReferenced   = errors.New("kvtable: foreign key violation: the record is still referenced")
 	ErrTableSchema  = errors.New("kvtable: the program does not fit the table")
 	ErrBuilding     = errors.New("kvtable: the index is not ready")
 	ErrLockHeld     = errors.New("kvlock: the lock is held")

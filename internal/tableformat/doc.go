@@ -30,4 +30,30 @@
 // Each shard has a copy of the schema, and all copies change in one transaction. A write reads the
 // copy in its record's shard. So it needs no further group, and still conflicts with any change. A
 // run of a transaction reads each copy once, and again after it has marked a record.
+//
+// # The JSON of the table's own keys
+//
+// The key t lists the types of the programs in the order of their first start:
+//
+//	{"types":[{"version":1,"upgrades":true,"hash":"…","fields":{"":"struct","cents":"integer"}}]}
+//
+// "fields" has the kind of each JSON value by its path in lower case, such as lines[].price. It is
+// left out with a Codec, and for a type that has been out of use for 32 others. v0.7 adds a list
+// "starts", which later releases ignore and drop. In a queue, and in the key a, a type also has
+// "current" while a new release may build on it, and "follows", with the places of the types that
+// its start retires.
+//
+// The key a holds [Accepted]. Its types have exact kinds, such as integer:u32, bytes,
+// string:time.Time or codec:main.Proto, and their hash in "exact". A type without that was taken
+// over from t. It keeps the last 64 executables, and the last 64 fingerprints of each function,
+// which are hashes of its results for ten made-up values. The fingerprint "clock" stands for an
+// Expires that rounds the clock.
+//
+// The key p holds the [Roster].
+//
+// The keys g/done and g/begun each hold a list of migrations. Each has its "name", how many
+// "records" it has passed, and the time "at" which it last stored anything. One that has begun also
+// has the last ID that it has passed ("after") and the one with which it ends ("last"), both in
+// base64; the records of the table at its beginning ("expected"); the nanoseconds that it has
+// "worked"; and the "host", the "error" and the "record" (a key in base64) of its last attempt.
 package tableformat

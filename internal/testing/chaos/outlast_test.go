@@ -80,7 +80,7 @@ func (a *asking) client(c int) {
 }
 
 // ask sends a request to some process. What it writes may be written twice, so a write of unknown
-// outcome is sent again, as docs/reference/errors.md advises.
+// outcome is sent again, as the godoc of kv.ErrUnconfirmed advises.
 func (a *asking) ask(rnd *rand.Rand, op Op, until time.Time) (failure string) {
 	for {
 		i := a.pick(rnd)

@@ -75,7 +75,7 @@ func bare(s string) string {
 }
 
 // compiled returns the text of all Examples, and of all other programs that a page may quote. These
-// are the programs in examples/, the procedures of docs/tasks/operations.md, and the program that
+// are the programs in examples/, the procedures of hand-built clusters, and the program that
 // pkg.go.dev makes of each Example, with imports and a main function.
 func compiled(t *testing.T) string {
 	t.Helper()

@@ -214,7 +214,7 @@ func (o *operator) keepOneCluster(*host, []string) {
 	o.startWith(peers, slices.Concat(kept, others))
 }
 
-// recoverBest follows "For good" in docs/tasks/operations.md.
+// recoverBest follows "Disaster recovery" in docs/tasks/operate.md.
 func (o *operator) recoverBest(_ *host, found []string) { o.recoverOneOf(o.named(found[1])) }
 
 // keepOneHistory recovers after a directory was put back. A host gives up its own writes only if it

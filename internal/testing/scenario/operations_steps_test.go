@@ -16,7 +16,7 @@ import (
 )
 
 // opsHost is one host of a cluster: a node on disk in the group "orders", and its coordinator. Its
-// methods are the procedures of docs/tasks/without-kvhost.md. operations_test.go runs them
+// methods are the procedures in the godoc of consensus. operations_test.go runs them
 // in virtual time.
 type opsHost struct {
 	id, dir  string

@@ -18,7 +18,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// opsFleet is a cluster as in docs/tasks/without-kvhost.md: hosts on disk, of which the
+// opsFleet is a cluster as in the godoc of consensus: hosts on disk, of which the
 // first three are voters.
 type opsFleet struct {
 	t       *testing.T

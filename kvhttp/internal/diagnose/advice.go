@@ -107,7 +107,7 @@ func withVoters(p Snapshot, out summary) summary {
 			"%s is in a cluster that has lost its majority: too many voters "+
 				"have lost their disks.", p.Status.ID).advise(report.HealsNo,
 			"Bring the old disks back if you can. If not, recover the cluster with kvctl recover, "+
-				"as docs/tasks/operations.md describes. First see which voter still has the state.")
+				"as docs/tasks/operate.md describes. First see which voter still has the state.")
 	case q.Leader == "" && voting <= all/2:
 		out = says(report.VerdictAct, "%s finds no quorum, with %d of %s voting.",
 			p.Status.ID, voting, words.Count(all, "voter")).advise(report.HealsMaybe,

@@ -70,7 +70,7 @@ func (c *reportBuilder) deadSlots(g cluster.Group, dead cluster.SlotSet) {
 	case c.leaderless():
 		p.advises("Bring the quorum back first.").run("status -wait serving")
 	case !given.IsEmpty():
-		p.advises(`Follow "If Recover loses a split" in docs/tasks/grow.md. It begins with:`).
+		p.advises(`Follow "If Recover loses a split" in docs/tasks/operate.md. It begins with:`).
 			run("release", id, cluster.NodeID(given.String()))
 	case c.Answers[id].Err != nil && slices.ContainsFunc(g.Members, follows):
 		p.advises("Its replicas have not lost it yet. If no failover follows, check the network "+

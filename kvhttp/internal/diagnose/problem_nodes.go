@@ -140,7 +140,7 @@ func (c *reportBuilder) checkCertificate(id cluster.NodeID) {
 		p = c.problem(report.VerdictAct, "cert_expired", id).
 			says("The certificate of %s has expired: it gets no new connection.", id)
 	}
-	p.advises(`Replace its files, as "Replace a certificate" in docs/tasks/certificates.md ` +
+	p.advises(`Replace its files, as "Replace a certificate" in docs/tasks/deploy.md ` +
 		"shows. It needs no restart. Then check the date:").run("status")
 }
 

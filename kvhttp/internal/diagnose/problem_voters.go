@@ -25,7 +25,7 @@ func (c *reportBuilder) checkForeign() {
 				"bootstrapped without the other.", c.By, c.list(ids)).because(c.doubt()).
 			advises("Keep the one that has the data. Stop the hosts of the other, move their " +
 				"directories away, and start them again. If the one that you keep has no leader, " +
-				`follow "A quorum that is lost" in docs/tasks/operations.md instead. ` +
+				`follow "A quorum that is lost" in docs/tasks/operate.md instead. ` +
 				`To compare, ask a host of each:`).
 			run("status -addr ADDRESS")
 	}
@@ -55,7 +55,7 @@ func (c *reportBuilder) checkQuorum() {
 			says("All voters have lost their disks, so there is nothing to recover the cluster " +
 				"from. Waiting does not help.").
 			advises("Bring those disks back if you can. Otherwise save each group from a host " +
-				`that holds a copy, and restore. Follow "Two clusters" in docs/tasks/operations.md:`).
+				`that holds a copy, and restore. Follow "Two clusters" in docs/tasks/operate.md:`).
 			run("backup -stale FILE")
 	case q.Lost != nil || len(emptied) > 0 && all-len(emptied) <= all/2:
 		c.problem(report.VerdictAct, "majority_lost", emptied...).
@@ -63,7 +63,7 @@ func (c *reportBuilder) checkQuorum() {
 				"Waiting does not help.", words.Count(all, "voter"),
 				cmp.Or(c.list(emptied), "now down")).
 			advises("Bring those disks back if you can. Otherwise %s. Writes that it lacks are "+
-				`lost. Follow "For good" in docs/tasks/operations.md, which has this step:`,
+				`lost. Follow "Disaster recovery" in docs/tasks/operate.md, which has this step:`,
 				c.recovery()).
 			run("recover -dir DIR")
 	case voting > all/2:

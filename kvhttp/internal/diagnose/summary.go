@@ -213,7 +213,7 @@ func stale(p Snapshot) summary {
 			"%s has no primary to follow. It answers stale reads only.", id).
 			advise(report.HealsMaybe,
 				"Bring a member of the group that is in sync back. If there is "+
-					"none left, see “Unplanned failover” in docs/tasks/operations.md "+
+					"none left, see “Unplanned failover” in docs/tasks/operate.md "+
 					"before you force "+
 					"anything.").run("status")
 	}

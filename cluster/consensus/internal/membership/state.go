@@ -166,7 +166,7 @@ var standings = [NumStandings]Row{
 			"name as its own cluster."},
 	NoMajority: {Name: "without a majority", May: Found | Vote | Forward, Fault: true,
 		Doc:    "Most voters have lost their disks.",
-		Remedy: `see "A quorum that is lost" in docs/tasks/operations.md`},
+		Remedy: `see "A quorum that is lost" in docs/tasks/operate.md`},
 	Superseded: {Name: "superseded", May: Found | Vote, Fault: true,
 		Doc: "The host's cluster has no majority, and some of its voters now belong to " +
 			"another cluster.",
