@@ -503,7 +503,7 @@ func (c *call) recycle() {
 //     the clock's error.
 func (n *Node) Now() time.Time { return n.n.Now() }
 
-// Now returns the cluster's time. Each call reads the clock anew.
+// Now returns the cluster's time. Each call reads the clock again.
 //
 // While the time is unknown, Now spoils the run, and the function runs again once the time is
 // known. In a snapshot Now waits instead. After Options.Patience, the call of the transaction or

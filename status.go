@@ -18,7 +18,7 @@ type Status struct {
 	Incarnation cluster.Incarnation
 	StoreID     cluster.StoreID
 	CertExpires time.Time // when the certificate of its transport expires; zero: it has none
-	Worker      bool      // the node is that of a worker of kvhost, which no view lists
+	Worker      bool      // the node is that of a client host, which has no data and is in no view
 
 	State    replica.State
 	Phase    replica.Phase // of the sync that runs
@@ -106,8 +106,8 @@ type Status struct {
 	Starved         bool
 	// Trouble is what this node finds wrong with itself, such as a disk that hangs.
 	Trouble cluster.Ailment
-	// Sick lists the sick members of all groups, ordered by ID. See "Sick hosts" in
-	// docs/tasks/troubleshooting.md.
+	// Sick lists the degraded primaries and replicas of all groups, ordered by ID. See "Sick hosts"
+	// in docs/tasks/troubleshooting.md.
 	Sick []SickMember
 	// Renewal is how long a renewal of this node's lease usually takes: the way to the voters, and
 	// their flushes. 0 means that it is not known.
@@ -185,8 +185,8 @@ type ReplicaStatus struct {
 	// for its key index. That needs a primary that has its own index and is not starved. It ends
 	// if the build has not advanced for SyncPatience.
 	IndexAwaited bool
-	// Sidelined says that it follows, but the primary keeps it out of the in-sync set. It is
-	// recalled if another member is lost.
+	// Sidelined says that the primary has removed it from the in-sync set, although it still
+	// follows. It is recalled if another member is lost.
 	Sidelined bool
 	// Cause is why the primary keeps it out, whether or not it follows, or cluster.Well.
 	Cause cluster.Ailment
@@ -226,7 +226,7 @@ type TransactionStatus struct {
 // The archive is good while Age is at most WarnAfter, and Trouble is empty.
 type ArchiveStatus struct {
 	Name    string
-	LastCut time.Time // when the last good cut began; zero: there was none
+	LastCut time.Time // when the last good restore point (cut) began; zero: there was none
 	// Age is the time since LastCut, or since the archive began if there was none. It also grows
 	// while this node hears nothing of the archive.
 	Age       time.Duration
@@ -311,11 +311,12 @@ func status(s node.Status) Status {
 	return out
 }
 
-// SickMember is a member of a group that is sick, or does not answer. Distance is no sickness.
+// SickMember is a primary or replica that is degraded (sick), or does not answer. One that is only
+// far away is not degraded.
 type SickMember struct {
-	ID      string // of the node; cluster.NodeID.Host tells its host
-	Ailment cluster.Ailment
-	// Sidelined says that its primary keeps it out of the in-sync set.
+	ID      string          // of the node; cluster.NodeID.Host tells its host
+	Ailment cluster.Ailment // the cause
+	// Sidelined says that its primary has removed it from the in-sync set.
 	Sidelined bool
 }
 

@@ -269,7 +269,7 @@ func (n *Node) Add(ctx context.Context, key []byte, delta int64, opts ...WriteOp
 // Unlike in bbolt and Badger, Update is no transaction over any keys. That is [Node.Transact].
 //
 // If another writer changes the key first, f runs again. So f must have no effect except on b, and
-// on variables that it sets anew each time. What its last run has added happens once, also in a
+// on variables that it overwrites each time. What its last run has added happens once, also in a
 // failover. After ErrUnconfirmed it has happened once or not at all. Update waits as long as Add.
 //
 // An error of f is returned as it is, and nothing has happened. If a condition that f has added is

@@ -46,8 +46,10 @@ func Example() {
 // A job that fails is retried after its backoff.
 func Example_retries() {
 	flaky := kvqueue.New[Mail]("flaky", kvqueue.Options{
-		Tries:   5,
-		Backoff: func(attempt int) time.Duration { return time.Duration(attempt) * time.Millisecond },
+		Tries: 5,
+		Backoff: func(attempt int) time.Duration {
+			return time.Duration(attempt) * time.Millisecond
+		},
 	})
 	sent := make(chan struct{})
 	deliver := func(_ context.Context, _ *kv.Node, j *kvqueue.Job[Mail]) error {
@@ -62,7 +64,9 @@ func Example_retries() {
 	ctx := context.Background()
 	n, stop := start(kvqueue.Worker(flaky, 1, deliver))
 	defer stop()
-	check(n.Transact(ctx, func(tx *kv.Tx) error { return flaky.Put(tx, Mail{To: "ann@example.com"}) }))
+	check(n.Transact(ctx, func(tx *kv.Tx) error {
+		return flaky.Put(tx, Mail{To: "ann@example.com"})
+	}))
 	<-sent
 	// Output:
 	// attempt 1
@@ -79,7 +83,9 @@ func ExampleQueue_Dead() {
 	ctx := context.Background()
 	n, stop := start(kvqueue.Worker(mails, 1, deliver))
 	defer stop()
-	check(n.Transact(ctx, func(tx *kv.Tx) error { return mails.Put(tx, Mail{To: "ann@example.com"}) }))
+	check(n.Transact(ctx, func(tx *kv.Tx) error {
+		return mails.Put(tx, Mail{To: "ann@example.com"})
+	}))
 
 	var dead []kvqueue.DeadJob[Mail]
 	for len(dead) == 0 { // until the attempt has failed
@@ -107,7 +113,9 @@ func ExampleJob_Done() {
 	ctx := context.Background()
 	n, stop := start(kvqueue.Worker(mails, 8, count))
 	defer stop()
-	check(n.Transact(ctx, func(tx *kv.Tx) error { return mails.Put(tx, Mail{To: "ann@example.com"}) }))
+	check(n.Transact(ctx, func(tx *kv.Tx) error {
+		return mails.Put(tx, Mail{To: "ann@example.com"})
+	}))
 
 	for e, err := range n.Follow(ctx, []byte("mails-to/")) {
 		if check(err); e.Key != nil {
@@ -263,7 +271,9 @@ func ExampleQueue_List() {
 	ctx := context.Background()
 	n, stop := start(kvqueue.Worker(receipts, 1, deliver))
 	defer stop()
-	check(n.Transact(ctx, func(tx *kv.Tx) error { return receipts.Put(tx, Mail{To: "ann@example.com"}) }))
+	check(n.Transact(ctx, func(tx *kv.Tx) error {
+		return receipts.Put(tx, Mail{To: "ann@example.com"})
+	}))
 
 	for range time.Tick(time.Millisecond) {
 		done, err := kv.Collect(receipts.List(n.Reader(ctx), kvqueue.Filter{State: kvqueue.Done}))
@@ -290,7 +300,9 @@ func ExampleQueue_Work() {
 			return send(ctx, j.ID, j.Value)
 		})
 	})
-	check(n.Transact(ctx, func(tx *kv.Tx) error { return mails.Put(tx, Mail{To: "ann@example.com"}) }))
+	check(n.Transact(ctx, func(tx *kv.Tx) error {
+		return mails.Put(tx, Mail{To: "ann@example.com"})
+	}))
 	fmt.Println(<-sent)
 	// Output: ann@example.com
 }

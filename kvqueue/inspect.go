@@ -25,17 +25,18 @@ func Names(r kv.Reader) iter.Seq2[string, error] {
 // Stats describe a queue in the whole cluster.
 type Stats struct {
 	Due       int           // jobs that wait for a worker
-	Scheduled int           // jobs that wait for their time, or for their next try
+	Scheduled int           // jobs that wait for their time, or for their next attempt
 	Running   int           // jobs that a consumer has claimed
 	Dead      int           // jobs that wait for an operator
 	Consumers int           // calls of Work; one that has died counts for up to five minutes
 	OldestDue time.Duration // how long the first due job has been due
-	// Failures and Losses count the tries that have failed, and those whose lease was lost, since
-	// the queue's first job.
+	// Failures and Losses count the attempts that have failed, and those whose lease was lost,
+	// since the queue's first job.
 	Failures, Losses int64
-	// Failing counts the jobs that wait or run, and have had a failed try since their last Retry.
+	// Failing counts the jobs that wait or run, and have had a failed attempt since their last
+	// Retry.
 	Failing int
-	Overdue int  // tries that still run after Options.Timeout, or without one after an hour
+	Overdue int  // attempts that still run after Options.Timeout, or without one after an hour
 	Capped  bool // a count has stopped at 100,000
 	Paused  bool
 }

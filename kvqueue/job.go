@@ -9,20 +9,20 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
-// ErrLeaseLost means that a job is no longer this try's: another consumer has it, it waits for one,
-// or it is done or cancelled. It is the error of Done, and the cause with which a try's context
-// ends. Return it from the transaction, so that nothing is written.
+// ErrLeaseLost means that a job is no longer this attempt's: another consumer has it, it waits for
+// one, or it is done or cancelled. It is the error of Done, and the cause with which an attempt's
+// context ends. Return it from the transaction, so that nothing is written.
 var ErrLeaseLost = errors.New("kvqueue: the job's lease is lost")
 
-// ErrCancelled is the cause with which a try's context ends when Cancel has removed its job.
+// ErrCancelled is the cause with which an attempt's context ends when Cancel has removed its job.
 var ErrCancelled = errors.New("kvqueue: the job is cancelled")
 
 // Job is one attempt (a try) of a job, as its handler gets it.
 type Job[T any] struct {
-	ID    string // the same in all tries, so it suits as an idempotency key
+	ID    string // the same in all attempts, so it suits as an idempotency key
 	Value T
 	Try   int  // the attempt, from 1; a lost lease or an orderly stop does not raise it
-	Last  bool // the job is dead if this try fails
+	Last  bool // the job is dead if this attempt fails
 	// Period is when the period began for which a job of Repeat runs, in the zone of its schedule.
 	// It is zero for other jobs.
 	Period time.Time
@@ -34,10 +34,10 @@ type Job[T any] struct {
 }
 
 // Done finishes the job when tx commits. So whatever else tx writes happens exactly once. Done
-// fails with ErrLeaseLost if the job is no longer this try's; it checks a token, and no clock.
+// fails with ErrLeaseLost if the job is no longer this attempt's; it checks a token, and no clock.
 //
 // Once Done was called, only the commit counts. If that has happened, the job is finished even if
-// the function returns an error. If not, the try has failed even if the function returns nil.
+// the function returns an error. If not, the attempt has failed even if the function returns nil.
 func (j *Job[T]) Done(tx *kv.Tx) error {
 	if j.queue == nil {
 		return nil // a test has made this Job, to call a function of Work by itself
@@ -60,7 +60,7 @@ type permanent struct{ error }
 func (p permanent) Unwrap() error { return p.error }
 
 // Snooze returns an error with which a handler asks for the same job again after d. That counts as
-// no failed try. The run of a periodic job waits only until the next period begins.
+// no failed attempt. The run of a periodic job waits only until the next period begins.
 func Snooze(d time.Duration) error { return snooze(max(d, 0)) }
 
 type snooze time.Duration

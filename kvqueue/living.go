@@ -15,7 +15,7 @@ type State int
 
 // The states of a job. One that is done or cancelled is gone, unless Options.KeepDone keeps it.
 const (
-	Waiting   = State(rawqueue.IsWaiting) // for a worker, for its time, or for its next try
+	Waiting   = State(rawqueue.IsWaiting) // for a worker, for its time, or for its next attempt
 	Running   = State(rawqueue.IsRunning) // a consumer has claimed it
 	Dead      = State(rawqueue.IsDead)    // it waits for an operator
 	Done      = State(rawqueue.IsDone)
@@ -36,7 +36,7 @@ type Info[T any] struct {
 	Tries int       // that have failed, also before a Retry
 	Error string    // of the last one, up to 2 KiB
 	// Created is when the job was put, if its producer had Options.KeepDone. Started is when the
-	// last try of a done job began, and Finished when the job was done or cancelled.
+	// last attempt of a done job began, and Finished when the job was done or cancelled.
 	Created, Started, Finished time.Time
 	// Schedule is the name that was given to Repeat, as text, if the job is a run of a periodic
 	// job.
@@ -74,7 +74,7 @@ func (q *Queue[T]) Get(r kv.Reader, id string) (Info[T], error) {
 // Filter selects the jobs of List. The zero Filter selects all.
 type Filter struct {
 	State   State  // 0 means any
-	Failing bool   // only jobs with a failed try since their last Retry; List reads the others too
+	Failing bool   // only jobs that have failed since their last Retry; List reads the others too
 	Lane    any    // only the jobs of that lane, unless it is nil
 	After   string // the Cursor of a job; List goes on behind it
 }
@@ -83,7 +83,7 @@ type Filter struct {
 // then those with Coalesce or Cron, and then lane after lane. In each of these, waiting jobs are in
 // the order in which they are due. The cancelled and the done jobs that Options.KeepDone keeps come
 // last, each with the newest first. That goes by when a job has ended, or, if it has succeeded at
-// its first try, by when it was due.
+// its first attempt, by when it was due.
 //
 // Unless r is a transaction or a snapshot, a job that changes meanwhile may come twice, or not at
 // all. An error is the last thing that List yields.

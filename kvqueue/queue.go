@@ -31,14 +31,15 @@ type Options struct {
 	// Backoff returns the delay before a retry. It gets the number of the failed attempt, from 1.
 	// Default: a second, doubled each time up to an hour, and up to a quarter more at random.
 	Backoff func(try int) time.Duration
-	// Timeout ends the context of a try after that long. A try that goes on all the same counts in
-	// Stats.Overdue. Default: no try is ended, and one counts as overdue after an hour.
+	// Timeout ends the context of an attempt after that long. An attempt that goes on all the same
+	// counts in Stats.Overdue. Default: no attempt is ended, and one counts as overdue after an
+	// hour.
 	Timeout time.Duration
 	// Remember is how long after the end of a job its Unique key stays taken. Default one hour. If
 	// it is negative, the key is free at once.
 	Remember time.Duration
 	// KeepDone is how long a job that is done or cancelled stays for Get and List, with its value,
-	// its times, its tries and its last error. A job that an operator cancels goes by its
+	// its times, its attempts and its last error. A job that an operator cancels goes by its
 	// producer's KeepDone, and one that finishes in a full store is not kept. Default: it is gone
 	// at once.
 	KeepDone time.Duration
@@ -49,11 +50,11 @@ type Options struct {
 	// Grace is how long running handlers may go on after Work's context has ended. Default: their
 	// contexts end at once.
 	Grace time.Duration
-	// Logger receives failed tries, lost leases and errors of the store. Default: no such log.
+	// Logger receives failed attempts, lost leases and errors of the store. Default: no such log.
 	// Jobs that die, panic or are overdue are in the node's log in any case, without their errors.
 	// After the first eight of a kind in an hour, that log has only the 16th, the 32nd and so on.
 	Logger *slog.Logger
-	// Tracer carries the trace of a call of Put to the tries of its job. Default: none.
+	// Tracer carries the trace of a call of Put to the attempts of its job. Default: none.
 	Tracer Tracer
 }
 
@@ -130,10 +131,10 @@ func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 func Unique(key string) PutOption { return func(c *putConfig) { c.unique, c.InLane = &key, false } }
 
 // Coalesce makes Put add no job if one with the same key waits. That one keeps its value. It is due
-// no later than the new job would have been, unless it is in the pause after a failed try. If a job
-// with the key is running, Put adds one more, which starts after that try. It suits work such as
-// "bring this account up to date", whose handler reads the present state from the store. It cannot
-// be combined with Unique.
+// no later than the new job would have been, unless it is in the pause after a failed attempt. If a
+// job with the key is running, Put adds one more, which starts after that attempt. It suits work
+// such as "bring this account up to date", whose handler reads the present state from the store. It
+// cannot be combined with Unique.
 //
 // With Lane, the key belongs to that lane, as for Unique.
 func Coalesce(key string) PutOption {
@@ -166,7 +167,7 @@ func (q *Queue[T]) Put(tx *kv.Tx, v T, opts ...PutOption) error {
 // Added is the answer of Add. It holds once Transact has returned nil.
 type Added struct {
 	// ID is that of the new job, or of the one that has the key of Unique or Coalesce. A job keeps
-	// its ID through all tries, and through Snooze and Retry.
+	// its ID through all attempts, and through Snooze and Retry.
 	ID        string
 	Duplicate bool // no job was added, because another has the key
 }

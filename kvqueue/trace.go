@@ -11,13 +11,13 @@ import (
 // MaxTraceSize limits the bytes of what Tracer.Inject returns. A job goes without a longer text.
 const MaxTraceSize = 1 << 10
 
-// Tracer connects the tries of a job with the trace of the call that has put it. Package
+// Tracer connects the attempts of a job with the trace of the call that has put it. Package
 // contrib/kvotel has one for OpenTelemetry. It must be quick, and safe for concurrent use.
 type Tracer interface {
 	// Inject returns a text that stands for the trace in the context of Transact, or "". The queue
 	// stores it with the job.
 	Inject(ctx context.Context) string
-	// Start is called before each try. The handler gets the context that it returns, which must
+	// Start is called before each attempt. The handler gets the context that it returns, which must
 	// derive from ctx. end gets the handler's error, or nil if it has succeeded or snoozed.
 	Start(ctx context.Context, t Try) (_ context.Context, end func(error))
 }

@@ -19,12 +19,12 @@ import (
 // closed. Any number of calls may work on one queue, on any nodes, and each gets its share. Jobs
 // start roughly in the order in which they are due.
 //
-// If f returns nil, the job is done. An error or a panic means another try after Options.Backoff.
-// An error that matches kv.ErrFull or kv.ErrOverloaded counts as no try: the job runs again after
-// ten seconds, or after one to three.
-// f's context ends Options.Grace after ctx, after Options.Timeout, with the cause ErrCancelled, and
-// with the cause ErrLeaseLost when another host may have the job. It also ends when the job is
-// over. Work waits through every outage of the store.
+// If f returns nil, the job is done. An error or a panic means another attempt after
+// Options.Backoff. An error that matches kv.ErrFull or kv.ErrOverloaded counts as no attempt: the
+// job runs again after ten seconds, or after one to three. f's context ends Options.Grace after
+// ctx, after Options.Timeout, with the cause ErrCancelled, and with the cause ErrLeaseLost when
+// another host may have the job. It also ends when the job is over. Work waits through every outage
+// of the store.
 //
 // A job with data in a field that T lacks is offered to another consumer, for as long as one knows
 // the field. That uses up no attempt. It goes to a random consumer about once a second, so it waits
@@ -38,8 +38,8 @@ import (
 // short jobs.
 //
 // When ctx ends, Work waits for the running calls of f. The jobs of those that return an error
-// after their context has ended go back to the queue at once, and that counts as no try. So for a
-// planned stop, end ctx and wait for Work before the node is closed, or start Work with Node.Go.
+// after their context has ended go back to the queue at once, and that counts as no attempt. So for
+// a planned stop, end ctx and wait for Work before the node is closed, or start Work with Node.Go.
 // Work returns ctx's error, kv.ErrClosed, or kv.ErrInvalid for wrong arguments.
 func (q *Queue[T]) Work(
 	ctx context.Context, n *kv.Node, workers int, f func(context.Context, *Job[T]) error,

@@ -159,7 +159,8 @@ func ExampleTable_Sum() {
 func ExampleRefer() {
 	type Project struct{ Org, ID string }
 	type Task struct{ Org, ID, Project string }
-	projects := kvtable.New("projects", func(p Project) kvtable.Key { return kvtable.K(p.Org, p.ID) },
+	projects := kvtable.New("projects",
+		func(p Project) kvtable.Key { return kvtable.K(p.Org, p.ID) },
 		kvtable.Options[Project]{Partitioned: true})
 	tasks := kvtable.New("tasks", func(t Task) kvtable.Key { return kvtable.K(t.Org, t.ID) },
 		kvtable.Options[Task]{Partitioned: true})
@@ -225,7 +226,8 @@ func ExampleNewSequence() {
 		Shop string
 		No   int64
 	}
-	invoices := kvtable.New("invoices", func(i Invoice) kvtable.Key { return kvtable.K(i.Shop, i.No) })
+	invoices := kvtable.New("invoices",
+		func(i Invoice) kvtable.Key { return kvtable.K(i.Shop, i.No) })
 	numbers := kvtable.NewSequence("invoice-numbers", invoices)
 
 	ctx := context.Background()
@@ -277,7 +279,8 @@ func ExampleQuery() {
 		Room string
 		No   int
 	}
-	messages := kvtable.New("messages", func(m Message) kvtable.Key { return kvtable.K(m.Room, m.No) })
+	messages := kvtable.New("messages",
+		func(m Message) kvtable.Key { return kvtable.K(m.Room, m.No) })
 
 	ctx := context.Background()
 	n, stop := start(messages)

@@ -258,7 +258,7 @@ func (c *Hosts) takeOut(m *machine) (end transport.Transport) {
 
 // Stop closes a host in order, as a deployment does: its primaries hand over first. The test fails
 // if Close returns an error, or takes a minute longer than the Grace of its workers. If Close gives
-// up on a disk that a test has made sick, that is no failure: the process then ends, as it would in
+// up on a disk that a test has degraded, that is no failure: the process then ends, as it would in
 // production, and the writes that hang are lost. Stop does nothing if the host does not run.
 func (c *Hosts) Stop(i int) {
 	c.t.Helper()

@@ -27,8 +27,8 @@ const (
 //   - Each group has a primary that runs, and its copies on running hosts are well and in sync.
 //   - No failover, hand-over, move or split is under way or about to begin.
 //
-// Requests and jobs may go on meanwhile. Hosts may be down, but heal sick links and disks first.
-// The test fails after three minutes, and says what was not at rest.
+// Requests and jobs may go on meanwhile. Hosts may be down, but heal degraded links and disks
+// first. The test fails after three minutes, and says what was not at rest.
 func (c *Hosts) Settle() {
 	c.t.Helper()
 	var version uint64
