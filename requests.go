@@ -8,8 +8,10 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 )
 
-// RequestStats counts the requests of one sort. docs/reference/metrics.md lists the calls of each sort
-// and the kinds of errors. Later releases may add to both.
+// RequestStats counts the requests of one sort. The [metrics] list the calls of each sort and the
+// kinds of errors. Later releases may add to both.
+//
+// [metrics]: https://github.com/hessonite/kv/blob/main/docs/reference/metrics.md
 type RequestStats struct {
 	Op     string            // "read", "write" or "scan"
 	Count  uint64            // requests that have begun

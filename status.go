@@ -84,9 +84,8 @@ type Status struct {
 	// of a host share. It is 0 without Dir.
 	CacheBytes int64
 	// DiskFree is the number of free bytes on the disk of Dir, and DiskBytes the number that Dir
-	// takes. Both are 0 in memory. DiskFull says that so little is free that writes are refused:
-	// see docs/tasks/troubleshooting.md. DiskLow warns of that: less is free than 1 GiB plus a
-	// quarter of DiskBytes.
+	// takes. Both are 0 in memory. DiskFull says that so little is free that writes are refused.
+	// DiskLow warns of that: less is free than 1 GiB plus a quarter of DiskBytes.
 	DiskFree, DiskBytes int64
 	DiskFull, DiskLow   bool
 	// Damage is what the node has found wrong with its store and gone on from, or nil. It matches
@@ -101,13 +100,14 @@ type Status struct {
 	WriteRate int64
 	// SchedulingDelay is how long goroutines of this process have lately waited for a processor. It
 	// is 0 below 10 ms, and at most 2 s. Starved warns that it is 100 ms or more. The node still
-	// serves then, but slowly: see "A busy service" in docs/tasks/deploy.md.
+	// serves then, but slowly: see
+	// https://github.com/hessonite/kv/blob/main/docs/tasks/deploy.md#a-busy-service
 	SchedulingDelay time.Duration
 	Starved         bool
 	// Trouble is what this node finds wrong with itself, such as a disk that hangs.
 	Trouble cluster.Ailment
-	// Sick lists the degraded primaries and replicas of all groups, ordered by ID. See "Sick hosts"
-	// in docs/tasks/troubleshooting.md.
+	// Sick lists the degraded primaries and replicas of all groups, ordered by ID. See
+	// https://github.com/hessonite/kv/blob/main/docs/tasks/troubleshooting.md#degraded-hosts
 	Sick []SickMember
 	// Renewal is how long a renewal of this node's lease usually takes: the way to the voters, and
 	// their flushes. 0 means that it is not known.

@@ -18,13 +18,14 @@ var (
 	// ErrExists means that Insert has found a record with the same ID, or Load one with another
 	// value. For Load, errors.As finds an *ExistsError.
 	ErrExists = kverr.ErrRecordExists
-	// ErrTaken means that another record has the same key in a unique index. errors.As finds a
-	// *TakenError.
+	// ErrTaken is a unique violation: another record has the same key in a unique index. errors.As
+	// finds a *TakenError.
 	ErrTaken = kverr.ErrKeyTaken
-	// ErrDangling means that a write would make a record refer to one that does not exist.
+	// ErrDangling is a foreign key violation: a write would make a record refer to one that does
+	// not exist.
 	ErrDangling = kverr.ErrDangling
-	// ErrReferenced means that a record cannot be deleted, because another one refers to it with
-	// Restrict, or to a record in its cascade.
+	// ErrReferenced is a foreign key violation by a deletion: another record refers with Restrict
+	// to this one, or to a record in its cascade.
 	ErrReferenced = kverr.ErrReferenced
 	// ErrSchema means that this program does not fit what is stored. It lacks a unique index, would
 	// erase a part of a record that it does not know, cannot decode a record, has renamed a field or
