@@ -88,11 +88,12 @@ func ExampleQueue_Dead() {
 	}))
 
 	var dead []kvqueue.DeadJob[Mail]
-	for len(dead) == 0 { // until the attempt has failed
-		time.Sleep(time.Millisecond)
+	for range time.Tick(time.Millisecond) { // until the attempt has failed
 		var err error
 		dead, err = kv.Collect(mails.Dead(n.Reader(ctx), ""))
-		check(err)
+		if check(err); len(dead) > 0 {
+			break
+		}
 	}
 	for _, j := range dead {
 		fmt.Println(j.Value.To, "has failed:", j.Error)
