@@ -8,9 +8,10 @@ import (
 	"strings"
 )
 
-// Decoding takes most of the time of a page of records. encoding/json is built on json/v2, but reads
-// the data twice, so that it can report errors as it always has. So json/v2 is called directly, for
-// the types for which its options make it read the same.
+// Decoding takes most of the time of a page of records, so the usual text goes to a reader for the
+// form of its type. encoding/json is built on json/v2, but reads the data twice, so that it can
+// report errors as it always has. So the second choice is json/v2 itself, for the types for which
+// its options make it read the same.
 
 // likeV1 leaves out only the way in which encoding/json reports errors, which takes a second pass.
 var likeV1 = jsonv2.JoinOptions(json.DefaultOptionsV1(),
@@ -21,6 +22,12 @@ func (all *Types) Unmarshal(data []byte, p any) error {
 	v := reflect.ValueOf(p).Elem()
 	t := all.of(v.Type())
 	v.SetZero()
+	if t.form != nil {
+		if t.form.read(data, v) {
+			return nil
+		}
+		v.SetZero()
+	}
 	if t.quick {
 		if jsonv2.Unmarshal(data, p, likeV1) == nil {
 			return nil

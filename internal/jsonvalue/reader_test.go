@@ -1,0 +1,107 @@
+package jsonvalue
+
+import (
+	"encoding/json"
+	"math"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+)
+
+type (
+	label   string
+	octet   uint8
+	readRow struct {
+		A string
+		B *int `json:",omitempty"`
+	}
+	// everyForm has a field of each kind that the reader takes.
+	everyForm struct {
+		embeddedPart
+		S      string `json:"s,omitempty"`
+		Upper  label  `json:"S"`
+		B      []byte
+		Octets []octet
+		A      [2]uint8
+		I      int64
+		U      uint16
+		F      float32
+		G      float64
+		Ok     bool
+		T      time.Time `json:"früh,omitzero"`
+		D      time.Duration
+		P      **int
+		L      []readRow
+		M      map[label]readRow
+		Empty  struct{}
+		Skip   int `json:"-"`
+	}
+)
+
+func writtenForms(t testing.TB) (texts [][]byte) {
+	for _, v := range []everyForm{
+		{},
+		{B: []byte{}, L: []readRow{}, M: map[label]readRow{}, T: time.Unix(1, 0).UTC()},
+		{embeddedPart: embeddedPart{-128}, S: "<Łódź>\n\"😀\\", Upper: "plain", B: []byte("abcd"),
+			Octets: []octet{1}, A: [2]uint8{0, 255}, I: math.MinInt64, U: 65535, F: 0.1, G: -1e-300,
+			Ok: true, T: time.Date(2027, 1, 4, 3, 4, 5, 6, time.FixedZone("", 5400)), D: 10,
+			P: new(new(7)), L: []readRow{{"a", new(1)}, {}},
+			M: map[label]readRow{"": {"a", new(1)}, "é": {}}},
+	} {
+		text, err := json.Marshal(v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		texts = append(texts, text)
+	}
+	return texts
+}
+
+func TestReaderTakesWhatMarshalWrites(t *testing.T) {
+	f := new(Types).of(reflect.TypeFor[everyForm]()).form
+	for _, text := range writtenForms(t) {
+		var got, want everyForm
+		if err := json.Unmarshal(text, &want); err != nil {
+			t.Fatal(err)
+		}
+		if !f.read(text, reflect.ValueOf(&got).Elem()) {
+			t.Errorf("it has refused %s", text)
+		}
+		clear(text)
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("got %#v, want %#v", got, want)
+		}
+	}
+}
+
+// Each text that is one byte away from a written one gets the result of encoding/json.
+func TestReaderAgreesOnChangedTexts(t *testing.T) {
+	var types Types
+	text := writtenForms(t)[2]
+	for i := range text {
+		decodesAlike[everyForm](t, &types, text[:i])
+		decodesAlike[everyForm](t, &types, slices.Concat(text[:i], text[i+1:]))
+		for _, c := range []byte("0-.\"\\,\n\xff") {
+			decodesAlike[everyForm](t, &types, slices.Concat(text[:i], []byte{c}, text[i:]))
+		}
+	}
+}
+
+func FuzzReader(f *testing.F) {
+	for _, text := range writtenForms(f) {
+		f.Add(text)
+	}
+	for _, text := range []string{
+		`null`, `{}x`, `{"E":128}`, `{"s":"\ud800"}`, `{"S":"a","s":"b"}`, `{"ok":true}`,
+		`{"B":[1]}`, `{"B":"YQ"}`, `{"B":"YR=="}`, `{"A":[1]}`, `{"A":[1,2,3]}`, `{"A":"YQ=="}`,
+		`{"I":-0,"U":-0}`, `{"I":1e2}`, `{"I":9223372036854775808}`, `{"U":65536}`, `{"F":1e39}`,
+		`{"F":1e-50,"G":-0}`, `{"G":+1}`, `{"G":1.}`, `{"früh":"2027-01-04T3:04:05,6Z"}`,
+		`{"früh":null,"P":null,"L":[null]}`, `{"L":[{"A":"a"}],"L":[{"B":1}]}`, `{"Skip":1}`,
+		`{"M":{"a":{"A":"a"},"a":{"B":1},"b":null}}`, `{"Empty":{"a":1}}`,
+	} {
+		f.Add([]byte(text))
+	}
+	var types Types
+	f.Fuzz(func(t *testing.T, data []byte) { decodesAlike[everyForm](t, &types, data) })
+}
