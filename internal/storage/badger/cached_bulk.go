@@ -13,10 +13,6 @@ var (
 	_ storage.Cache = (*Reopener)(nil)
 )
 
-func hasExpired(en *storage.Entry, now int64) bool {
-	return en.ExpiresAt != 0 && en.ExpiresAt <= now
-}
-
 // AppendKeys implements storage.Cache.
 func (e *Engine) AppendKeys(to *storage.List, q storage.Query, cut int, now int64) (ended bool) {
 	c, err := e.use()
@@ -29,25 +25,13 @@ func (e *Engine) AppendKeys(to *storage.List, q storage.Query, cut int, now int6
 	}
 	v := e.view(c)
 	defer v.Close()
-	left, stopped := q.Limit, false
-	_, ended = v.Walk(q.Range, q.Reverse, cache.Header, func(en storage.Entry) bool {
-		if stopped = hasExpired(&en, now); !stopped {
-			to.Add(en.Key[cut:], en.ExpiresAt)
-			left--
-			stopped = left == 0
-		}
-		return !stopped
-	})
-	return ended && !stopped
+	return v.AppendKeys(to, &q, cut, now)
 }
 
 // AppendValues implements storage.Cache.
 func (e *Engine) AppendValues(
 	to *storage.List, keys []storage.Key, now int64,
 ) (last cluster.LSN, lacking int) {
-	if len(keys) > cache.MaxRead { // commits wait meanwhile
-		return 0, len(keys)
-	}
 	c, err := e.use()
 	if err != nil {
 		return 0, len(keys) // GetMany reports it
@@ -55,33 +39,24 @@ func (e *Engine) AppendValues(
 	defer c.release()
 	v := e.view(c)
 	defer v.Close()
-	for _, k := range keys {
-		en, known := v.Get(k.Slot, k.Key, cache.Value)
-		if known != cache.Value || hasExpired(&en, now) {
-			lacking++
-		} else if lacking == 0 {
-			to.Add(en.Value, en.ExpiresAt)
-			last = max(last, en.LSN)
-		}
-	}
-	return last, lacking
+	return v.AppendValues(to, keys, now)
 }
 
-// walkCached calls f with the entries of a range, without their values, as far as the cache has
-// them. Commits go on after every thousand. For the results, see cache.View.Walk.
-func (e *Engine) walkCached(
-	c *content, keys storage.Range, f func(storage.Entry) bool,
-) (rest storage.Range, ended bool, stamp cache.Stamp) {
-	for !keys.IsEmpty() {
+// tallyCached counts a range as far as the cache has it. Commits go on between its steps. For rest
+// and ended, see cache.View.Walk.
+func (e *Engine) tallyCached(
+	c *content, slot cluster.Slot, q storage.TallyQuery,
+) (t storage.Tally, rest storage.Range, ended bool, stamp cache.Stamp) {
+	for !q.IsEmpty() {
 		v := e.view(c)
-		rest, ended = v.Walk(keys, false, cache.Header, f)
+		rest, ended = v.Tally(&t, &q, slot)
 		v.Close()
-		if ended || string(rest.From) == string(keys.From) {
-			return rest, ended, v.Stamp
+		if ended || string(rest.From) == string(q.From) {
+			return t, rest, ended, v.Stamp
 		}
-		keys = rest
+		q.Range = rest
 	}
-	return keys, true, stamp
+	return t, q.Range, true, stamp
 }
 
 // tallyTagged is Tally for a range within a {tag}, which the cache can know.
@@ -91,10 +66,7 @@ func (e *Engine) tallyTagged(slot cluster.Slot, q storage.TallyQuery) (storage.T
 		return storage.Tally{}, err
 	}
 	defer c.release()
-	var t storage.Tally
-	rest, ended, stamp := e.walkCached(c, q.Range, func(en storage.Entry) bool {
-		return t.Add(&q, slot, en.Key, en.ExpiresAt)
-	})
+	t, rest, ended, stamp := e.tallyCached(c, slot, q)
 	if ended {
 		return t, nil
 	}
@@ -110,12 +82,9 @@ func (e *Engine) tallyTagged(slot cluster.Slot, q storage.TallyQuery) (storage.T
 // keep brings about the first n entries of a range into the cache, without their values.
 func (e *Engine) keep(c *content, slot cluster.Slot, keys storage.Range, n int) {
 	for filled := false; ; filled = true {
-		before := n
-		rest, ended, stamp := e.walkCached(c, keys, func(storage.Entry) bool {
-			n--
-			return n > 0
-		})
-		if ended || filled && n == before { // the cache has not taken the last page
+		passed, rest, ended, stamp := e.tallyCached(c, slot, storage.TallyQuery{Range: keys, Limit: n})
+		n -= passed.Count
+		if ended || filled && passed.Count == 0 { // the cache has not taken the last page
 			return
 		}
 		keys = rest

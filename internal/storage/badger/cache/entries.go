@@ -145,7 +145,7 @@ func (c *Entries) apply(ch *layout.Change) {
 	}
 	switch whole := known.mark().whole(); {
 	case !holds(layout.SlotOf(ch.Key), e.Key):
-		known.mark().setWhole(false)
+		known.setWhole(false)
 	case !e.Tombstone:
 		c.put(p, found, e.Key, &e, Value, whole)
 	case p.before().mark().whole() == whole:

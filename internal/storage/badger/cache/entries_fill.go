@@ -177,7 +177,7 @@ func (c *Entries) makeWhole(r storage.Range) {
 	if key, ok := bytes.CutSuffix(r.From, []byte{0}); ok { // no key lies between the two
 		if p, found := c.tree.find(key, nil); found && p.mark().detail().lives() &&
 			!record.LooksHidden(key) {
-			p.mark().setWhole(true)
+			p.setWhole(true)
 		}
 	}
 	left := maxWalk
@@ -185,7 +185,7 @@ func (c *Entries) makeWhole(r storage.Range) {
 		left--
 		m := p.mark()
 		if more = r.Has(m.key()); more {
-			m.setWhole(true)
+			p.setWhole(true)
 		}
 		if m.detail() == Nothing && m.whole() && len(m.key()) > 0 && p.before().mark().whole() {
 			edges = append(edges, bytes.Clone(m.key()))

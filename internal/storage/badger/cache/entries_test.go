@@ -192,6 +192,7 @@ func TestEntriesAreExact(t *testing.T) {
 				m.c.Resume()
 			}
 		}
+		now := func() int64 { return r.Int64N(2) * r.Int64N(int64(m.lsn)+1) }
 		hits := 0
 		for range testsize.Pick(200, 2000, 20_000) {
 			meanwhile()
@@ -202,7 +203,13 @@ func TestEntriesAreExact(t *testing.T) {
 				} else {
 					m.fill(in, reverse, d, n, meanwhile)
 				}
+				m.checkTally(storage.TallyQuery{Range: in, Now: now(), Limit: 1 + r.IntN(200)})
 			}
+			some := make([]string, r.IntN(2*findAtOnce))
+			for i := range some {
+				some[i] = key()
+			}
+			m.checkValues(some, now())
 			if k, d := key(), Header+Detail(r.IntN(2)); !m.checkGet(k, d) {
 				m.read(k, d, meanwhile)
 			}

@@ -72,31 +72,37 @@ const maxWalk = MaxRead + 16
 func (v *View) Walk(
 	r storage.Range, reverse bool, want Detail, f func(storage.Entry) bool,
 ) (rest storage.Range, ended bool) {
-	if v.tree == nil {
-		return r, false
+	w := walk{want: want, f: func(m mark) bool { return f(m.entry(want)) }}
+	return w.run(v.tree, r, reverse)
+}
+
+type walk struct {
+	want Detail
+	f    func(mark) bool
+	// takes, if set, is offered each leaf within the range. f gets no entry of one that it takes.
+	takes  func(*leaf) bool
+	passed place // the last that f or takes has had
+	ended  bool  // f has returned false
+	marks  int   // that it has visited; a leaf that was taken counts as one
+}
+
+func (w *walk) run(t *tree, r storage.Range, reverse bool) (rest storage.Range, ended bool) {
+	switch {
+	case t == nil:
+	case reverse:
+		ended = w.descend(t, &r)
+	default:
+		ended = w.ascend(t, &r)
 	}
-	w := walk{want: want, f: f}
-	if reverse {
-		ended = w.descend(v.tree, &r)
-	} else {
-		ended = w.ascend(v.tree, &r)
-	}
-	if !ended {
-		r = r.After(bytes.Clone(w.passed), reverse)
+	if !ended && w.passed.leaf != nil {
+		r = r.After(bytes.Clone(w.passed.mark().key()), reverse)
 	}
 	return r, ended
 }
 
-type walk struct {
-	want   Detail
-	f      func(storage.Entry) bool
-	passed []byte // the last key that f has had
-	ended  bool   // f has returned false
-	marks  int    // that it has visited
-}
-
 // visit passes a mark of the range, and reports whether the walk goes on.
-func (w *walk) visit(m mark) bool {
+func (w *walk) visit(p place) bool {
+	m := p.mark()
 	w.marks++
 	switch d := m.detail(); {
 	case w.marks > maxWalk:
@@ -106,14 +112,24 @@ func (w *walk) visit(m mark) bool {
 	case d < w.want:
 		return false
 	}
-	w.passed, w.ended = m.key(), !w.f(m.entry(w.want))
+	w.passed, w.ended = p, !w.f(m)
 	return !w.ended
+}
+
+func (w *walk) takeLeaf(l *leaf) bool {
+	if w.takes == nil || w.marks >= maxWalk || !w.takes(l) {
+		return false
+	}
+	w.marks++
+	w.passed = place{l, len(l.ends) - 1}
+	l.touch(1<<len(l.ends) - 1)
+	return true
 }
 
 func (w *walk) ascend(t *tree, r *storage.Range) (ended bool) {
 	p := t.floor(r.From)
 	p.touch()
-	if m := p.mark(); bytes.Equal(m.key(), r.From) && !w.visit(m) {
+	if bytes.Equal(p.mark().key(), r.From) && !w.visit(p) {
 		return w.ended
 	}
 	var within *leaf // all its keys are below the end of the range
@@ -123,14 +139,18 @@ func (w *walk) ascend(t *tree, r *storage.Range) (ended bool) {
 			return true
 		}
 		p = next
-		p.touch()
-		if p.i == 0 && p.next != nil && bytes.Compare(p.next.from, r.To) <= 0 {
+		for p.i == 0 && p.next != nil && bytes.Compare(p.next.from, r.To) <= 0 {
 			within = p.leaf
+			if !w.takeLeaf(p.leaf) {
+				break
+			}
+			p.leaf = p.next
 		}
+		p.touch()
 		if p.leaf != within && r.To != nil && bytes.Compare(p.mark().key(), r.To) >= 0 {
 			return true
 		}
-		if !w.visit(p.mark()) {
+		if !w.visit(p) {
 			break
 		}
 	}
@@ -149,7 +169,7 @@ func (w *walk) descend(t *tree, r *storage.Range) (ended bool) {
 	for ; p.mark().whole(); p = p.before() {
 		p.touch()
 		order := bytes.Compare(p.mark().key(), r.From)
-		if order >= 0 && !w.visit(p.mark()) {
+		if order >= 0 && !w.visit(p) {
 			break
 		}
 		if order <= 0 {

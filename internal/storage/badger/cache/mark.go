@@ -80,20 +80,34 @@ func (m mark) setWhole(whole bool) {
 
 func (m mark) key() []byte { return m[keyAt:][:binary.LittleEndian.Uint16(m[1:])] }
 
+// header returns the LSN, and all that follows it. The detail must be Header or Value.
+func (m mark) header() []byte { return m[keyAt+len(m.key()):] }
+
+func (m mark) lsn() cluster.LSN { return cluster.LSN(binary.LittleEndian.Uint64(m.header())) }
+
+func (m mark) expiresAt() int64 {
+	if m[0]&flagExpires == 0 {
+		return 0
+	}
+	return int64(binary.LittleEndian.Uint64(m.header()[8:]))
+}
+
+func (m mark) value() []byte {
+	if m[0]&flagExpires == 0 {
+		return m.header()[8:]
+	}
+	return m.header()[16:]
+}
+
 // entry returns what is known of the entry, up to a detail. It shares the mark's memory.
 func (m mark) entry(want Detail) storage.Entry {
 	e := storage.Entry{Key: m.key()}
 	if d := m.detail(); want < Header || d != Header && d != Value {
 		return e
 	}
-	rest := m[keyAt+len(e.Key):]
-	e.LSN, rest = cluster.LSN(binary.LittleEndian.Uint64(rest)), rest[8:]
-	e.Evictable = m[0]&flagEvictable != 0
-	if m[0]&flagExpires != 0 {
-		e.ExpiresAt, rest = int64(binary.LittleEndian.Uint64(rest)), rest[8:]
-	}
+	e.LSN, e.ExpiresAt, e.Evictable = m.lsn(), m.expiresAt(), m[0]&flagEvictable != 0
 	if want == Value {
-		e.Value = rest
+		e.Value = m.value()
 	}
 	return e
 }

@@ -3,10 +3,13 @@ package cache
 import (
 	"bytes"
 	"hash/maphash"
+	"iter"
 	"slices"
 	"sync/atomic"
 
 	"github.com/tidwall/btree"
+
+	"github.com/hessonite/kv/internal/storage"
 )
 
 // tree holds marks in the order of their keys. They are packed into leaves, so the garbage collector
@@ -31,9 +34,10 @@ type leaf struct {
 	ends       []uint16 // of each mark in data; there is at least one
 	prev, next *leaf
 	number     uint32 // see hints
-	// read has a bit for each mark that was read since the last sweep. Only this changes under the
-	// shared lock.
-	read atomic.Uint64
+
+	// Only these change under the shared lock.
+	read  atomic.Uint64 // has a bit for each mark that was read since the last sweep
+	lasts atomic.Int64  // the result of countsUntil, or 0 after a change
 }
 
 const (
@@ -76,6 +80,19 @@ type place struct {
 
 func (p place) mark() mark { return p.data[p.start(p.i):p.ends[p.i]] }
 
+// markIfAny takes the place of a hint.
+func (p place) markIfAny() mark {
+	if p.leaf == nil || p.i >= len(p.ends) {
+		return nil
+	}
+	return p.mark()
+}
+
+func (p place) setWhole(whole bool) {
+	p.mark().setWhole(whole)
+	p.lasts.Store(0)
+}
+
 // before returns the mark before a place, which must not be the first.
 func (p place) before() place {
 	if p.i == 0 {
@@ -93,9 +110,12 @@ func (p place) after() (place, bool) {
 }
 
 // touch saves a mark from the next sweep.
-func (p place) touch() {
-	if bit := uint64(1) << p.i; p.read.Load()&bit == 0 {
-		p.read.Or(bit)
+func (p place) touch() { p.leaf.touch(1 << p.i) }
+
+// touch takes a bit for each of some marks.
+func (l *leaf) touch(marks uint64) {
+	if l.read.Load()&marks != marks {
+		l.read.Or(marks)
 	}
 }
 
@@ -104,7 +124,7 @@ func (p place) touch() {
 func (t *tree) find(key []byte, near *leaf) (place, bool) {
 	hint := t.hints.of(key)
 	if p := t.hints.place(hint); p.leaf != nil {
-		if p.i < len(p.ends) && bytes.Equal(p.mark().key(), key) {
+		if m := p.markIfAny(); m != nil && bytes.Equal(m.key(), key) {
 			return p, true
 		}
 		near = p.leaf
@@ -112,6 +132,47 @@ func (t *tree) find(key []byte, near *leaf) (place, bool) {
 	p, found := t.search(key, near)
 	hint.set(p) // also without a mark: a key that is not found is mostly added next
 	return p, found
+}
+
+// findAtOnce is for how many keys findEach waits together.
+const findAtOnce = 32
+
+// findEach yields the keys that have a mark, with its place. A hint leads through the table, the
+// leaf and its ends to the mark, and each step may miss the processor's cache. So it takes one step
+// for several keys before the next, which lets the processor wait for all of them together.
+func (t *tree) findEach(keys []storage.Key) iter.Seq2[*storage.Key, place] {
+	return func(yield func(*storage.Key, place) bool) {
+		var hints [findAtOnce]hint
+		var places [findAtOnce]place
+		var marks [findAtOnce]mark
+		var hinted [findAtOnce][]byte
+		var near *leaf
+		for some := range slices.Chunk(keys, findAtOnce) {
+			for i := range some {
+				hints[i] = t.hints.of(some[i].Key)
+			}
+			for i := range some {
+				places[i] = t.hints.place(hints[i])
+			}
+			for i := range some {
+				marks[i] = places[i].markIfAny()
+			}
+			for i := range some {
+				if marks[i] != nil {
+					hinted[i] = marks[i].key()
+				}
+			}
+			for i := range some {
+				p, found := places[i], marks[i] != nil && bytes.Equal(hinted[i], some[i].Key)
+				if !found {
+					p, found = t.find(some[i].Key, near)
+				}
+				if near = p.leaf; found && !yield(&some[i], p) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // search is find without a hint.
@@ -173,6 +234,7 @@ func (p place) replace(m mark) {
 		p.data = append(slices.Grow([]byte(nil), need+need/8), p.data...)
 	}
 	p.data = slices.Replace(p.data, from, to, m...)
+	p.lasts.Store(0)
 	for i := p.i; i < len(p.ends); i++ {
 		p.ends[i] = uint16(int(p.ends[i]) + more)
 	}
@@ -249,7 +311,7 @@ func (t *tree) sweep(all bool) {
 	for i := len(l.ends) - 1; i >= 0 && (i > 0 || l != t.first); i-- {
 		p := (place{l, i})
 		if all || read&(1<<i) == 0 {
-			p.before().mark().setWhole(false)
+			p.before().setWhole(false)
 			if last := len(l.ends) == 1; last {
 				t.unlink(l)
 				return
@@ -269,6 +331,7 @@ func (t *tree) compact(l *leaf) {
 			to.ends = append(to.ends, uint16(len(to.data))+end)
 		}
 		to.data = slices.Concat(to.data, l.data)
+		to.lasts.Store(0)
 		t.bytes += to.size()
 		t.unlink(l)
 	} else if len(l.data) < cap(l.data)*3/4 {
