@@ -146,7 +146,7 @@ func (p *plan) stillHas(rec *fetched, at *ranked) (bool, error) {
 			func(has []byte) bool { return string(has) == key }), nil
 	}
 	ranks, err := p.ranksOf(rec)
-	if o.kind == byWord && len(ranks) > 0 && len(rec.raw.Data) > largeRecord {
+	if o.kind == byWord && len(ranks) > 0 && len(rec.raw) > largeRecord {
 		p.noteOnlyRank(at.id, ranks[0])
 	}
 	return slices.Contains(ranks, at.rank), err

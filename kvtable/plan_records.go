@@ -51,7 +51,7 @@ func (p *plan) fetch(
 		func(i int, value []byte, _ int64) (more bool) {
 			if value == nil {
 				more, failed = f(i, nil)
-			} else if failed = p.split(&rec, id(i), value); failed == nil {
+			} else if failed = p.take(&rec, id(i), value); failed == nil {
 				more, failed = f(i, &rec)
 			}
 			return more && failed == nil
@@ -77,7 +77,7 @@ func (p *plan) scan(s span, limit int, f func(rec *fetched) (more bool, _ error)
 		id := p.untagged(stored)
 		if !p.admitsID(id) {
 			continue
-		} else if err := p.split(&rec, id, it.Value); err != nil {
+		} else if err := p.take(&rec, id, it.Value); err != nil {
 			return err
 		}
 		rec.owned = true
@@ -88,12 +88,13 @@ func (p *plan) scan(s span, limit int, f func(rec *fetched) (more bool, _ error)
 	return nil
 }
 
-func (p *plan) split(into *fetched, id, value []byte) error {
-	raw, err := p.table.keys.Split(value)
+func (p *plan) take(into *fetched, id, value []byte) error {
+	raw, err := p.table.keys.Raw(value)
 	if err != nil {
 		return noRecord(p.table.keys.AppendRecord(nil, id))
 	}
-	*into = fetched{id: id, raw: raw}
+	into.id, into.raw = id, raw
+	into.owned, into.decoded = false, false
 	p.reads.Records++
 	return nil
 }
@@ -103,21 +104,18 @@ func (p *plan) decode(rec *fetched) error {
 	if rec.decoded {
 		return nil
 	}
-	rec.own() // the value may keep a part of the bytes
+	version, data, err := rec.raw.Value()
+	if err != nil {
+		return noRecord(p.table.keys.AppendRecord(nil, rec.id))
+	} else if !rec.owned {
+		data = bytes.Clone(data) // the value may keep a part of the bytes
+	}
 	p.reads.Decoded++
-	if rec.decoded = p.table.convert(p.value, rec.raw.Version, rec.raw.Data) == nil; rec.decoded {
+	if rec.decoded = p.table.convert(p.value, version, data) == nil; rec.decoded {
 		return nil
 	}
 	// Only the error needs a copy of the ID.
-	return p.table.decodeInto(p.value,
-		&record{ID: string(rec.id), Version: rec.raw.Version, Data: rec.raw.Data})
-}
-
-// own copies the encoded value. The listings stay where they are.
-func (rec *fetched) own() {
-	if !rec.owned {
-		rec.raw.Data, rec.owned = bytes.Clone(rec.raw.Data), true
-	}
+	return p.table.decodeInto(p.value, &record{ID: string(rec.id), Version: version, Data: data})
 }
 
 // keysOf is index.presentKeys for a plan. The next call overwrites the result.

@@ -54,11 +54,13 @@ func (l *shortlist) forget(from int) {
 // keep returns a copy of a record, or nil if there are too many.
 func (l *shortlist) keep(rec *fetched) *keptRecord {
 	// A loop may change the records that are yet to come.
-	if l.kept += len(rec.raw.Data); l.isCut || l.kept > maxKept || !l.looksAhead {
+	if l.kept += len(rec.raw); l.isCut || l.kept > maxKept || !l.looksAhead {
 		return nil
 	}
-	rec.own()
 	kept := &keptRecord{raw: rec.raw}
+	if !rec.owned {
+		kept.raw = slices.Clone(rec.raw)
+	}
 	if rec.decoded {
 		kept.value = l.table.newValue()
 		assign(kept.value, l.value)

@@ -6,40 +6,36 @@ import (
 	"strconv"
 )
 
-// Raw is a record whose listings are parsed only when they are asked for. Parsing all of them takes
-// a fifth of a scan, and most readers need one or none. It shares the memory of the stored value.
-type Raw struct {
-	Version  int
-	Data     []byte // the encoded value
-	listings []byte // each begins with beginOfListing
-}
+// Raw is a record of which only the parts are parsed that are asked for. Most readers need one
+// listing or only the value. It is the stored text behind the format, and shares its memory.
+type Raw []byte
 
 const beginOfListing = " $"
 
-// Split is DecodeInto without an allocation. It does not notice listings that are malformed.
-func (l Layout) Split(value []byte) (Raw, error) {
-	value, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
-	head, data, whole := cutHead(value)
-	word := head
-	if end := bytes.IndexByte(head, ' '); end >= 0 {
-		word = head[:end]
+// Raw checks only the format of a record.
+func (l Layout) Raw(value []byte) (Raw, error) {
+	rest, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
+	if !known {
+		return nil, ErrFormat
 	}
-	version, err := strconv.Atoi(string(word))
-	if !known || !whole || err != nil {
-		return Raw{}, ErrFormat
-	}
-	return Raw{Version: version, Data: data, listings: head[len(word):]}, nil
+	return rest, nil
 }
 
-// cutHead is bytes.Cut at endOfHead. It looks for the rarest of the three bytes.
-func cutHead(b []byte) (head, data []byte, found bool) {
-	for rest, more := b, true; more; {
-		if _, rest, more = cutListing(rest); more && len(rest) > 0 && rest[0] == ' ' {
-			return b[:len(b)-len(rest)-len(beginOfListing)], rest[1:], true
-		}
+// Value returns the encoded value and its version. It does not notice listings that are malformed.
+func (r Raw) Value() (version int, data []byte, _ error) {
+	word, rest, more := cutListing(r)
+	for more && !endsHead(rest) {
+		_, rest, more = cutListing(rest)
 	}
-	return b, nil, false
+	version, err := strconv.Atoi(string(word))
+	if !more || err != nil {
+		return 0, nil, ErrFormat
+	}
+	return version, rest[1:], nil
 }
+
+// endsHead takes what follows a beginOfListing, and reports whether that was part of endOfHead.
+func endsHead(rest []byte) bool { return len(rest) > 0 && rest[0] == ' ' }
 
 // RawListing is what a Raw has in one index.
 type RawListing struct {
@@ -52,7 +48,7 @@ type RawListing struct {
 func (r Raw) In(number int) RawListing {
 	var buf [20]byte
 	digits := strconv.AppendInt(buf[:0], int64(number), 10)
-	for rest, more := bytes.CutPrefix(r.listings, []byte(beginOfListing)); more; {
+	for _, rest, more := cutListing(r); more && !endsHead(rest); {
 		var listing []byte
 		// Most are ruled out by their first digit. One that begins with none is for Atoi to judge.
 		if listing, rest, more = cutListing(rest); len(listing) > 0 && listing[0] != digits[0] &&
@@ -92,26 +88,6 @@ func (x RawListing) Keys() iter.Seq[[]byte] {
 			}
 		}
 	}
-}
-
-// Has reports whether the record has a key in the index.
-func (x RawListing) Has(key string) bool {
-	for k := range x.Keys() {
-		if string(k) == key {
-			return true
-		}
-	}
-	return false
-}
-
-// HasPrefix reports whether one of the keys begins with a prefix.
-func (x RawListing) HasPrefix(prefix string) bool {
-	for k := range x.Keys() {
-		if len(k) >= len(prefix) && string(k[:len(prefix)]) == prefix {
-			return true
-		}
-	}
-	return false
 }
 
 // AppendRecord appends the key of a record, as Record returns it.

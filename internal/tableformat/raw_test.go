@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Whatever DecodeInto accepts, Split reads in the same way.
+// Whatever DecodeInto accepts, Raw reads in the same way.
 func FuzzRaw(f *testing.F) {
 	f.Add([]byte(`1 2 $1u a# $2m !b42# b# $12um c$d# $3 $ {"ID":"a $ b $4 c#"}`))
 	f.Add([]byte(`1 0 $ {}`))
@@ -14,8 +14,9 @@ func FuzzRaw(f *testing.F) {
 	f.Add([]byte(`1 0 $1 a#`))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		var r Record
-		raw, err := Layout{}.Split(value)
-		raw.In(1).Has("")
+		raw, _ := Layout{}.Raw(value)
+		version, data, err := raw.Value()
+		raw.In(1)
 		if (Layout{}).DecodeInto(&r, value) != nil {
 			whole := bytes.HasPrefix(value, []byte("1 ")) && bytes.Contains(value, []byte(" $ "))
 			if err == nil && !whole {
@@ -23,8 +24,8 @@ func FuzzRaw(f *testing.F) {
 			}
 			return
 		}
-		if err != nil || raw.Version != r.Version || !bytes.Equal(raw.Data, r.Data) {
-			t.Fatalf("%q is split into %+v, %v; want %+v", value, raw, err, r)
+		if err != nil || version != r.Version || !bytes.Equal(data, r.Data) {
+			t.Fatalf("%q has the value %d %q, %v; want %+v", value, version, data, err, r)
 		}
 		for number := range 14 {
 			got, want := raw.In(number), r.In(number)
@@ -37,9 +38,7 @@ func FuzzRaw(f *testing.F) {
 			for key := range got.Keys() {
 				keys = append(keys, string(key))
 			}
-			lacks := func(key string) bool { return !got.Has(key) || !got.HasPrefix(key[:1]) }
-			if got.Marked != want.Marked || !slices.Equal(keys, want.Keys) ||
-				slices.ContainsFunc(keys, lacks) || got.Has("") || got.HasPrefix(" ") {
+			if got.Marked != want.Marked || !slices.Equal(keys, want.Keys) {
 				t.Fatalf("%q has %+v in index %d, want %+v", value, got, number, want)
 			}
 		}
