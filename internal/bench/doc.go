@@ -8,4 +8,26 @@
 // A work is done by lanes: this library, and its peers. A lane is three processes of package
 // member, and several works share them. Within a run the lanes take turns, so that what else the
 // machine does hits all of them alike. What is compared is the median of the runs' ratios.
+//
+// # Before you optimize
+//
+// On two full cores, the rate follows the processor time of all three hosts. To see a small
+// difference in the noise, keep both clusters running, and let them take short turns. Profiles led
+// to each of the following choices, so measure before you change one.
+//
+//   - Goroutines that are about to send, append or commit get their turn first (internal/yield). So
+//     one frame or commit carries the work of many.
+//   - Readers do not poll their socket before they sleep. While a goroutine polls, Go does not look
+//     at the service's own sockets on that processor.
+//   - Memtables have at most 12 MiB, so that nine copies fit on a small host. The price is more
+//     compactions.
+//   - Only values from 1 KiB on go to the value log. A lower threshold would spare compactions, but
+//     changes what is stored.
+//   - Only the journal is flushed. It is filled with zeros ahead of its frames, so that a flush
+//     seldom has to note a new length of the file.
+//   - A store in memory tolerates 40 % of dead bytes while it is written. A lower limit would move
+//     more bytes for each write.
+//   - A sync cannot reuse the memory of the old data, which the replica keeps until the install. It
+//     is not slowed down much for the sake of writers, because the group lacks a copy meanwhile.
+//   - One goroutine applies the log on a replica, so that readers always see a prefix.
 package main

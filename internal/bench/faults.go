@@ -10,6 +10,33 @@ import (
 	"time"
 )
 
+// These works make one of three hosts sick for a minute, in this library and in etcd. They need
+// Linux 5.19 or later, and "-what all" leaves them out. Proxies slow down or cut the links, a
+// seccomp filter delays or blocks the flushes, and a tmpfs fills up. The last needs mount
+// namespaces.
+//
+//   - A sick replica leads nothing. A sick primary also leads the voters, as etcd's leader does.
+//     The sick voter is not the primary, but in etcd it is the leader.
+//   - Four writers run on one healthy host: the leader, unless that gets sick. Each rests for 10 ms
+//     after a write. They first write for a quarter of the time without the fault.
+//   - All connections lead through proxies in the benchmark's process, also the healthy ones.
+//   - Works that run at the same time share the disk. Measure those that flush alone if p99
+//     matters.
+//
+// The figures are:
+//
+//   - p50 and p99, of the writes that begin after a tenth of the time. One that fails counts as 10
+//     s.
+//   - stood still: the share of the time in gaps of more than 100 ms between successful writes.
+//   - pauses, longest pause: the number of gaps of more than 250 ms, and the longest gap.
+//   - writes go on after: the time from the fault to the first 5 s without a pause.
+//
+// While the writers stand still, another write begins every 50 ms. It counts only for the gaps.
+// Without it, a write that etcd loses in an election would make the pause as long as its timeout.
+//
+// healthy is the load of hosts-overwrite, on this library alone. It counts failovers, hand-overs,
+// sidelinings and changes of the voters' leader, and lists each with its time and cause.
+
 // measureFaults runs works with faults, several at a time if that was asked for. They mostly wait.
 // A work that fails does not stop the others.
 func (o *options) measureFaults(ctx context.Context, list []faultWork, kept *results) (err error) {
@@ -22,6 +49,7 @@ func (o *options) measureFaults(ctx context.Context, list []faultWork, kept *res
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
+	s.peers = o.peers
 	if slices.Contains(stores, laneEtcd) &&
 		slices.ContainsFunc(list, func(w faultWork) bool { return len(w.stores) > 1 }) {
 		if _, err := s.program(ctx, laneEtcd); err != nil { // not beside a measurement

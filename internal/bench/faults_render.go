@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// faultsBegin stands before the table of the works with faults, in a page that wants it.
-const faultsBegin = "<!-- internal/bench -render writes this table of faults -->\n"
-
 // faultsTable has a row for each figure by which a work with a fault is judged.
 func (r *results) faultsTable() string {
 	rows := [][]string{{"Fault", "Figure", "Hessonite", "etcd", "Target", "Reached"}}

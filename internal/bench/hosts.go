@@ -34,6 +34,7 @@ func (o *options) measureHosts(ctx context.Context, list []hostWork, kept *resul
 		return err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
+	s.peers = o.peers
 	for run := range o.runs {
 		first := run % len(stores) // another one begins in each run
 		order := slices.Concat(stores[first:], stores[:first])
@@ -79,7 +80,7 @@ func (o *options) round(
 		samples[h.name] = map[string][]figures{}
 	}
 	for _, store := range stores {
-		t := turn{options: o, store: store, run: run + 1}
+		t := turn{options: o, store: store, run: run + 1, filled: map[member.Kind]*process{}}
 		got, err := t.take(ctx, s, group)
 		if err != nil {
 			return fmt.Errorf("%s, run %d: %w", store, t.run, err)
@@ -89,7 +90,9 @@ func (o *options) round(
 		}
 	}
 	for _, h := range group {
-		kept.merge(h.name, newMeasured(h.work(), samples[h.name], o, began), o.add || run > 0)
+		m := newMeasured(h.work(), samples[h.name], o, began)
+		m.Method = fmt.Sprintf("`-seconds %g`, after the same warm-up for every store", o.seconds)
+		kept.merge(h.name, m, o.add || run > 0)
 	}
 	return kept.save(o.results)
 }
@@ -101,6 +104,7 @@ type turn struct {
 	run     int
 	entries int
 	hosts   *trio
+	filled  map[member.Kind]*process // the host that led when a kind last read all data
 }
 
 // take loads the store, and returns the figures of each work that the store can do.
@@ -176,12 +180,7 @@ func (t *turn) do(ctx context.Context, h *hostWork) (figures, error) {
 	if h.do == member.Outlast {
 		return t.failover(ctx, h)
 	}
-	if h.warms {
-		if _, err := askAll(h.at.of(members), t.order(h)); err != nil {
-			return nil, err
-		}
-	}
-	f, err := t.calls(h, members)
+	f, err := t.warmCalls(ctx, h, members)
 	if err == nil && h.do == member.Trade {
 		_, err = askAll(members[:1], member.Order{Do: member.CheckBooks})
 	}
@@ -256,7 +255,7 @@ func (t *turn) failover(ctx context.Context, h *hostWork) (figures, error) {
 // brief is one line with the chief figures.
 func (f figures) brief() string {
 	var parts []string
-	chief := []string{rateFigure, pauseFigure, "p50 µs", "p99 µs", cpuFigure, "errors"}
+	chief := []string{rateFigure, pauseFigure, "p50 µs", "p99 µs", cpuFigure, "errors", repeatsFigure}
 	for _, name := range chief {
 		if v, ok := f[name]; ok {
 			parts = append(parts, fmt.Sprintf(" %9s %s", number(v), name))

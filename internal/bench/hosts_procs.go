@@ -29,6 +29,7 @@ type scratch struct {
 	dir     string
 	pipe    *os.File
 	janitor *exec.Cmd
+	peers   string // the program of the peers, if it was built beforehand
 }
 
 func newScratch() (*scratch, error) {
@@ -46,7 +47,7 @@ func newScratch() (*scratch, error) {
 	if err := janitor.Start(); err != nil {
 		return nil, errors.Join(err, w.Close(), os.Remove(dir))
 	}
-	return &scratch{dir, w, janitor}, nil
+	return &scratch{dir: dir, pipe: w, janitor: janitor}, nil
 }
 
 // close must follow the end of all members.
@@ -56,6 +57,9 @@ func (s *scratch) close() error { return errors.Join(s.pipe.Close(), s.janitor.W
 func (s *scratch) program(ctx context.Context, store string) (string, error) {
 	if store == laneKV {
 		return os.Executable()
+	}
+	if s.peers != "" {
+		return s.peers, nil
 	}
 	path := filepath.Join(s.dir, "peers")
 	if _, err := os.Stat(path); err == nil {

@@ -1,14 +1,9 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
-	"os"
-	"slices"
 	"strconv"
-	"strings"
 )
 
 // lead says how many times better a lane is than the better peer: the median of the runs' ratios.
@@ -51,44 +46,6 @@ func rounded(v float64, digits int) string {
 	return number(v)
 }
 
-// hostsTable is the table of the works on three hosts, with a line about their runs.
-func (r *results) hostsTable() string {
-	rows := [][]string{{"Work", "Hessonite", "etcd", "NATS", "Lead"}}
-	var runs []int
-	scale := 1.0
-	for _, h := range hostWorks() {
-		m := r.Works[h.name]
-		if m == nil || h.peers != nil {
-			continue
-		}
-		runs, scale = append(runs, m.Runs), min(scale, m.Scale)
-		row := []string{sentence(h.title)}
-		for _, store := range []string{laneKV, laneEtcd, laneNATS} {
-			row = append(row, r.hostsCell(&h, store))
-		}
-		lead := ""
-		if v, ok := r.lead(ref{h.name, laneKV, h.figure()}); ok && v < 1 {
-			lead = "**" + rounded(v, 2) + "**"
-		} else if ok {
-			lead = rounded(v, 2)
-		}
-		rows = append(rows, append(row, lead))
-	}
-	if len(runs) == 0 {
-		return ""
-	}
-	var b strings.Builder
-	table(&b, rows)
-	slices.Sort(runs)
-	count := fmt.Sprint(runs[0])
-	if most := runs[len(runs)-1]; most > runs[0] {
-		count += fmt.Sprint(" to ", most)
-	}
-	fmt.Fprintf(&b, "\nNumber of runs behind each figure: %s.%s\n", count, scaleNote(scale))
-	const plain, numbersRight = "| --- | --- | --- | --- | --- |", "|---|---:|---:|---:|---:|"
-	return strings.Replace(b.String(), plain, numbersRight, 1)
-}
-
 // scaleNote keeps a trial from passing for a measurement.
 func scaleNote(scale float64) string {
 	if scale == 1 {
@@ -110,6 +67,9 @@ func (r *results) hostsCell(h *hostWork, store string) string {
 	if errs, _ := r.of(ref{h.name, store, "errors"}); errs.median > 0 {
 		note += ", errors: " + number(math.Ceil(errs.median))
 	}
+	if repeats, _ := r.of(ref{h.name, store, repeatsFigure}); repeats.max > 0 {
+		note += ", repeated after a change of leader"
+	}
 	return fmt.Sprintf("%s (%s)", rate(s.median), note)
 }
 
@@ -120,36 +80,14 @@ func rate(v float64) string {
 	return rounded(v, 3)
 }
 
-// The table of the works on three hosts stands between these lines.
-const (
-	tableBegins = "<!-- internal/bench -render writes this table -->\n"
-	tableEnds   = "<!-- end of the table -->\n"
-)
-
-// renderPage replaces the tables in a page, if there is such a page.
-func (r *results) renderPage(file string) error {
-	page, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	before, rest, _ := strings.Cut(string(page), tableBegins)
-	_, after, ok := strings.Cut(rest, tableEnds)
+// serviceCell has the median of the runs, and their range.
+func (r *results) serviceCell(h *hostWork, store string) string {
+	s, ok := r.of(ref{h.name, store, h.figure()})
 	if !ok {
-		return fmt.Errorf("%s lacks the lines %q and %q", file, tableBegins, tableEnds)
+		return "–"
 	}
-	text := before + tableBegins + r.hostsTable() + tableEnds + after
-	for begin, table := range map[string]func() string{
-		faultsBegin: r.faultsTable, servicesBegin: r.servicesTable,
-	} {
-		if before, rest, wanted := strings.Cut(text, begin); wanted {
-			if _, after, ok = strings.Cut(rest, tableEnds); !ok {
-				return fmt.Errorf("%s lacks the line %q after %q", file, tableEnds, begin)
-			}
-			text = before + begin + table() + tableEnds + after
-		}
+	if h.figure() != rateFigure { // a time in microseconds
+		return fmt.Sprintf("%s ms (%s–%s)", rate(s.median/1e3), rate(s.min/1e3), rate(s.max/1e3))
 	}
-	return os.WriteFile(file, []byte(text), 0o644)
+	return fmt.Sprintf("%s (%s–%s)", rate(s.median), rate(s.min), rate(s.max))
 }

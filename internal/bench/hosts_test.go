@@ -94,7 +94,7 @@ func TestMembersEndWithTheirParent(t *testing.T) {
 func TestChosenWorks(t *testing.T) {
 	for what, want := range map[string]string{
 		"flushed,hosts-load": "hosts-load flushed-overwrite flushed-single",
-		"list":               "list list-sorted",
+		"list":               "list-cold list list-sorted",
 		"list.":              "list",
 	} {
 		list, _, err := (&options{what: what}).chosen()
@@ -144,17 +144,22 @@ func TestLead(t *testing.T) {
 func TestMergeKeepsOtherLanes(t *testing.T) {
 	type lanes = map[string][]float64
 	for name, c := range map[string]struct {
-		add   bool
-		scale float64
-		want  lanes
+		add    bool
+		origin origin
+		want   lanes
 	}{
-		"replace":       {false, 1, lanes{"a": {3}, "b": {2}}},
-		"add":           {true, 1, lanes{"a": {1, 3}, "b": {2}}},
-		"another scale": {true, 0.5, lanes{"a": {3}}},
+		"replace":        {false, origin{scale: 1}, lanes{"a": {3}, "b": {2}}},
+		"add":            {true, origin{scale: 1}, lanes{"a": {1, 3}, "b": {2}}},
+		"another scale":  {true, origin{scale: 0.5}, lanes{"a": {3}}},
+		"another commit": {true, origin{scale: 1, commit: "c"}, lanes{"a": {3}}},
+		"another method": {false, origin{scale: 1, method: "m"}, lanes{"a": {3}}},
 	} {
 		r := &results{Works: map[string]*measured{"w": runsOf("x", lanes{"a": {1}, "b": {2}})}}
 		m, want := runsOf("x", lanes{"a": {3}}), runsOf("x", c.want)
-		m.Scale, want.Scale, want.Runs = c.scale, c.scale, 1
+		for _, each := range []*measured{m, want} {
+			each.Scale, each.Commit, each.Method = c.origin.scale, c.origin.commit, c.origin.method
+		}
+		want.Runs = 1
 		if r.merge("w", m, c.add); !reflect.DeepEqual(r.Works["w"], want) {
 			t.Errorf("%s: got %+v, want %+v", name, r.Works["w"], want)
 		}
@@ -180,9 +185,8 @@ func TestPagesShowTheStoredResults(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "performance")
 	page, err := os.ReadFile(stored + ".md")
 	must(t, err)
-	before, rest, _ := strings.Cut(string(page), tableBegins)
-	_, after, _ := strings.Cut(rest, tableEnds)
-	must(t, os.WriteFile(dir+".md", []byte(before+tableBegins+tableEnds+after), 0o600))
+	emptied := generatedTable.ReplaceAll(page, []byte("$1$3"))
+	must(t, os.WriteFile(dir+".md", emptied, 0o600))
 	must(t, r.render(dir))
 	for _, file := range []string{".md", "/hosts.svg"} {
 		got, err := os.ReadFile(stored + file)

@@ -46,10 +46,9 @@ type hostWork struct {
 	do          member.Kind // member.Outlast kills the leader first
 	clients     int         // on each host; 0: clientsPerHost
 	at          where
-	keys        int  // how many keys the clients choose from; 0: all entries
-	screen      int  // for member.ListScreen
-	longer      int  // a multiple of -seconds, if that is too short for this work
-	warms       bool // it runs for as long again before it is measured
+	keys        int // how many keys the clients choose from; 0: all entries
+	screen      int // for member.ListScreen
+	longer      int // a multiple of -seconds, if that is too short for this work
 	busy        burden
 	paced       bool     // the clients rest, and the figure is the median latency
 	peers       []string // that have this work; nil: etcd and NATS
@@ -81,20 +80,22 @@ func hostWorks() []hostWork {
 		{name: "hosts-load", title: "load 300,000 entries of 100 bytes", setup: plain,
 			do: member.Load, want: 2},
 		{name: "hosts-overwrite", title: "overwrite 300,000 entries of 100 bytes", setup: plain,
-			do: member.Overwrite, want: 3.5, chart: panel{"Write a key", 5}},
+			do: member.Overwrite, want: 3.5, chart: panel{"Write a key", 7}},
 		{name: "hosts-single", title: "the same, one writer at a follower", setup: plain,
 			do: member.Overwrite, clients: 1, at: atFollower, want: 1.2},
 		{name: "hosts-counter", title: "add to one of 1,000 counters", setup: plain,
 			do: member.Count, keys: 1000, want: 3},
-		{name: "hosts-read", title: "linearizable read", setup: plain,
-			do: member.Read, noNATS: true, warms: true, chart: panel{"Linearizable read", 7}},
-		{name: "local-read", title: "read of any copy", setup: plain, do: member.ReadLocal,
-			warms: true},
-		{name: "list", title: "list ten entries by their prefix", setup: plain,
-			do: member.List, warms: true, chart: panel{"List by prefix", 9}},
+		// This is the first work that reads the entries, so it finds none of them in a cache.
+		{name: "list-cold", title: "list ten entries by their prefix, each for the first time",
+			setup: plain, do: member.ListAll, chart: panel{"List by prefix, cold", 12}},
+		{name: "list", title: "the same after all entries were read once", setup: plain,
+			do: member.List, chart: panel{"List by prefix, warm", 11}},
 		{name: "list-sorted", title: "the same in key order", setup: plain, do: member.ListSorted},
+		{name: "hosts-read", title: "linearizable read", setup: plain,
+			do: member.Read, noNATS: true, chart: panel{"Linearizable read", 10}},
+		{name: "local-read", title: "read of any copy", setup: plain, do: member.ReadLocal},
 		{name: "flushed-overwrite", title: "overwrite 60,000 entries, each write flushed",
-			setup: flushed, do: member.Overwrite, want: 1.5, chart: panel{"Write a key, flushed", 6}},
+			setup: flushed, do: member.Overwrite, want: 1.5, chart: panel{"Write a key, flushed", 8}},
 		{name: "flushed-single", title: "the same, one writer at a follower", setup: flushed,
 			do: member.Overwrite, clients: 1, at: atFollower, want: 1},
 		{name: "large", title: "overwrite 1.5 million entries of 1 KB", setup: large,
@@ -108,7 +109,7 @@ func transferWorks() []hostWork {
 	spread := setup{entries: 10_000, size: 100, spread: true}
 	all := []hostWork{
 		{name: "transfer", title: "transfer between two of 10,000 accounts", setup: one,
-			chart: panel{"Transaction", 8}},
+			chart: panel{"Transaction", 9}},
 		{name: "transfer-hot", title: "the same with ten accounts", setup: one, keys: 10},
 		{name: "transfer-spread", title: "transfer with 10,000 accounts in three groups",
 			setup: spread},

@@ -56,6 +56,8 @@ func main() {
 	flag.IntVar(&o.parallel, "parallel", 1, "with faults: how many works run at a time")
 	flag.StringVar(&o.profiles, "profiles", "",
 		"write profiles of kv's members into this directory")
+	flag.StringVar(&o.peers, "peers", "",
+		"the program of the other stores, built from ./peers (default: build it when it is needed)")
 	flag.StringVar(&o.render, "render", "",
 		"measure nothing: write plots and tables into this directory, from its results.json")
 	flag.BoolVar(&o.list, "list", false, "list the works and their lanes")
@@ -72,6 +74,7 @@ func main() {
 type options struct {
 	what, results, render   string
 	merge, stores, profiles string
+	peers                   string
 	runs, parallel          int
 	lasting                 time.Duration
 	scale, seconds          float64

@@ -80,8 +80,6 @@ func (r *results) drawPanels(title, subtitle string, panels []bars) []byte {
 }
 
 func (r *results) drawPanel(s *sketch, p bars, x, y float64) {
-	names := map[string]string{laneKV: "Hessonite", laneEtcd: "etcd", laneNATS: "NATS",
-		lanePostgres: "PostgreSQL"}
 	most := 1e-9 // all figures may be zero
 	for _, store := range p.stores {
 		v, _ := r.of(ref{p.work, store, p.figure})
@@ -90,7 +88,7 @@ func (r *results) drawPanel(s *sketch, p bars, x, y float64) {
 	s.text(x, y, "start", p.name, `font-weight="600"`)
 	for i, store := range p.stores {
 		top, left := y+9+float64(i*panelRow), x+panelNames
-		s.text(x, top+12, "start", names[store], `font-size="12"`)
+		s.text(x, top+12, "start", storeNames[store], `font-size="12"`)
 		v, ok := r.of(ref{p.work, store, p.figure})
 		switch {
 		case store == p.lacks:

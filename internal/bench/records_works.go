@@ -5,9 +5,8 @@ import "github.com/hessonite/kv/internal/bench/member"
 // tenthOfTable is a tenth of what 100,000 records and their index entries take in the cache.
 const tenthOfTable = 4 << 20
 
-// recordWorks measure a table with two indexes, in one process. Each work runs for a while before
-// it is measured, so that caches are filled, and purges and compactions have begun. ChangeText comes
-// before the other writes, because it needs the index keys as they were loaded.
+// recordWorks measure a table with two indexes, in one process. ChangeText comes before the other
+// writes, because it needs the index keys as they were loaded.
 func recordWorks() []hostWork {
 	plain := setup{entries: 100_000, size: 100, records: true, alone: true}
 	uncached, flushed := plain, plain
@@ -35,7 +34,6 @@ func recordWorks() []hostWork {
 	for i := range all {
 		all[i].at = atLeader
 		all[i].peers = []string{lanePostgres}
-		all[i].warms = true
 	}
 	return all
 }

@@ -21,7 +21,7 @@ func plots() []plot {
 	}
 }
 
-// render writes plots and tables into a directory, and one table into the page of the same name.
+// render writes plots and tables into a directory, and tables into the page of the same name.
 func (r *results) render(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

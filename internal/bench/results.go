@@ -31,10 +31,19 @@ type measured struct {
 	Scale   float64              `json:"scale"`
 	Machine string               `json:"machine"`
 	Commit  string               `json:"commit"`
+	Method  string               `json:"method,omitempty"` // how long it ran, and how it was warmed
 	Order   []string             `json:"order"`
 	Samples map[string][]figures `json:"samples"`
 	Notes   []string             `json:"notes,omitempty"` // each begins with its lane and a comma
 }
+
+// origin is what all runs of a work have in common.
+type origin struct {
+	commit, machine, method string
+	scale                   float64
+}
+
+func (m *measured) origin() origin { return origin{m.Commit, m.Machine, m.Method, m.Scale} }
 
 func readResults(file string) (*results, error) {
 	r := &results{Works: map[string]*measured{}}
@@ -80,12 +89,13 @@ func newMeasured(w *work, samples map[string][]figures, o *options, when time.Ti
 }
 
 // merge keeps the lanes of m. Their runs replace the earlier ones, or with add follow them. Other
-// lanes of the work stay, unless they have another scale and so cannot be compared.
+// lanes of the work stay, unless they are of another scale, commit, machine or method. A work
+// names only one of each, so they would pass for figures that they are not.
 func (r *results) merge(name string, m *measured, add bool) {
 	if len(m.Order) == 0 {
 		return
 	}
-	if old := r.Works[name]; old != nil && old.Scale == m.Scale {
+	if old := r.Works[name]; old != nil && old.origin() == m.origin() {
 		order := slices.Clone(old.Order)
 		for _, l := range m.Order {
 			if !slices.Contains(order, l) {

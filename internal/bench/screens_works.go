@@ -16,7 +16,7 @@ func screenWorks() []hostWork {
 	shape := func(prefix, note string, u setup, at where) (all []hostWork) {
 		for i, s := range screens.All() {
 			w := hostWork{name: prefix + s.Name, title: "screen" + note + ": " + s.Title, setup: u,
-				do: member.ListScreen, screen: i, clients: 2, at: at, warms: true,
+				do: member.ListScreen, screen: i, clients: 2, at: at,
 				peers: []string{lanePostgres}}
 			if u == plain {
 				w.want = 1 / s.Share

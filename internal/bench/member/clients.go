@@ -58,8 +58,10 @@ type client struct {
 	report Report
 }
 
+// newClient seeds the client anew for each order. Otherwise a measurement would repeat the calls of
+// its warm-up: it would read what was just read, and write the values that are stored already.
 func (s *service) newClient(i int, do Kind) *client {
-	source := rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, s.Host, i, do)))
+	source := rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, s.Host, i, do, s.done)))
 	return &client{service: s, source: source, rnd: rand.New(source), buf: make([]byte, 2*s.Size),
 		report: Report{Latencies: map[time.Duration]int{}}}
 }
@@ -74,15 +76,11 @@ func (s *service) drive(o Order) (Report, error) {
 		c := s.newClient(i, o.Do)
 		clients[i] = c
 		all.Go(func() {
-			if o.Do == Load {
-				errs[i] = c.load(&next)
-				return
-			}
-			for more := true; more; more = time.Since(began) < o.Lasting {
-				if err := c.timed(o, c.rnd.IntN(o.Keys)); errors.Is(err, errors.ErrUnsupported) {
-					errs[i] = err
-					return
-				}
+			switch o.Do {
+			case Load, ListAll, ReadAllLocal:
+				errs[i] = c.callOnceEach(o.Do, &next)
+			default:
+				errs[i] = c.callAtRandom(o, began)
 			}
 		})
 	}
@@ -94,19 +92,49 @@ func (s *service) drive(o Order) (Report, error) {
 	return sum, cmp.Or(errs...)
 }
 
-// load writes this host's share of the entries. It repeats a write that fails, because later works
-// need every entry.
-func (c *client) load(next *atomic.Int64) error {
-	for {
-		i := int(next.Add(1)-1)*Hosts + c.Host
-		if c.Alone {
-			i /= Hosts
+// callAtRandom makes calls for random keys until the order's time is over, and at least one.
+func (c *client) callAtRandom(o Order, began time.Time) error {
+	for more := true; more; more = time.Since(began) < o.Lasting {
+		if err := c.timed(o, c.rnd.IntN(o.Keys)); errors.Is(err, errors.ErrUnsupported) {
+			return err
 		}
-		if i >= c.Entries || c.Alone && c.Host > 0 {
+	}
+	return nil
+}
+
+// nthEntry returns the entry for this host's n-th call of a kind that covers all data once. It
+// returns false when the host has done its share.
+func (c Config) nthEntry(do Kind, n int) (int, bool) {
+	switch {
+	case c.Alone && c.Host > 0:
+		return 0, false
+	case !c.Alone && do != ReadAllLocal:
+		n = n*Hosts + c.Host
+	}
+	if do != ListAll {
+		return n, n < c.Entries
+	}
+	perList := 10
+	if c.Records {
+		perList = perTenant
+	}
+	// Steps of a large prime visit each list once. In key order, neighbours would share their
+	// blocks.
+	const prime = 1_000_003
+	lists := (c.Entries + perList - 1) / perList
+	return n * prime % lists * perList, n < lists
+}
+
+// callOnceEach does this host's share of a kind that covers all data once. It repeats a call that
+// fails, because later works need every entry.
+func (c *client) callOnceEach(do Kind, next *atomic.Int64) error {
+	for {
+		i, ok := c.nthEntry(do, int(next.Add(1)-1))
+		if !ok {
 			return nil
 		}
 		for began := time.Now(); ; {
-			err := c.timed(Order{Do: Load}, i)
+			err := c.timed(Order{Do: do}, i)
 			if err == nil {
 				break
 			}
@@ -148,9 +176,13 @@ func (c *client) call(ctx context.Context, o Order, i int) error {
 			return c.table.PutRecord(ctx, c.record(i, o.Do))
 		}
 		return c.store.Set(ctx, key(i), c.value())
-	case Read, ReadLocal:
-		return c.store.Get(ctx, key(i), o.Do == ReadLocal)
-	case List, ListSorted:
+	case Read, ReadLocal, ReadAllLocal:
+		return c.store.Get(ctx, key(i), o.Do != Read)
+	case List, ListSorted, ListAll:
+		if c.Records {
+			_, err := c.table.ListRecords(ctx, tenant(i), 0, perTenant)
+			return err
+		}
 		found, err := c.store.List(ctx, prefix(i), o.Do == ListSorted)
 		if err == nil && found != 10 {
 			err = fmt.Errorf("%s has %d items instead of 10", prefix(i), found)

@@ -96,6 +96,15 @@ const (
 	ChangeText       Kind = "change text"  // none does
 )
 
+// These kinds read all data once, however long that takes. So they fill every cache, which random
+// calls would need several times as long for.
+const (
+	// ListAll lists each prefix, or with Config.Records each tenant. The hosts share that work.
+	ListAll Kind = "list all"
+	// ReadAllLocal reads each key from this host's own copy.
+	ReadAllLocal Kind = "read all local"
+)
+
 // The other kinds.
 const (
 	Settle   Kind = "settle"
@@ -192,6 +201,7 @@ func obey(
 		if err != nil {
 			return fmt.Errorf("%s: %w", o.Do, err)
 		}
+		s.done++
 		if err := out.Encode(r); err != nil {
 			return err
 		}
@@ -203,6 +213,7 @@ type service struct {
 	Config
 	store Store
 	jobs  jobs
+	done  int // orders so far
 
 	table   Table           // nil unless the store is one
 	checked []checkedScreen // once the screens are loaded

@@ -23,14 +23,15 @@ type Table interface {
 }
 
 const (
-	pageSize = 20
-	maxScore = 1e9
+	pageSize  = 20
+	perTenant = 100
+	maxScore  = 1e9
 	// pagesPerWrite is how many pages ListBesideWrites reads for each record that it writes.
 	pagesPerWrite = 9
 )
 
 // tenant returns the tenant of the i-th record.
-func tenant(i int) int { return i / 100 }
+func tenant(i int) int { return i / perTenant }
 
 // record returns a new value of the i-th record. The index keys that a kind of write leaves alone
 // are as Load has written them.

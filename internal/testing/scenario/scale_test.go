@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-// scaleNodes is the number of nodes in the simulations that internal/bench/README.md describes. By
+// scaleNodes is the number of nodes in the simulations that internal/bench/README.md lists. By
 // default there are 10, and few of them die.
 var scaleNodes = flag.Int("scale", 10, "the number of nodes of the simulated clusters")
 
