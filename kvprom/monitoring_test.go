@@ -207,9 +207,9 @@ func TestMonitoringAsksForWhatThereIs(t *testing.T) {
 	}
 }
 
-// An alert says what to do, and the page beside it why it waits as long as it does.
+// An alert says what to do, and a comment why it waits as long as it does.
 func TestAlertsExplainThemselves(t *testing.T) {
-	page := string(read(t, "README.md"))
+	rules := string(read(t, "alerts.yml"))
 	tests := string(read(t, "alerts_test.yml"))
 	for _, r := range alerts(t) {
 		severity := r.Labels["severity"]
@@ -218,8 +218,10 @@ func TestAlertsExplainThemselves(t *testing.T) {
 			len(r.Annotations) != 2 || severity != "critical" && severity != "warning" {
 			t.Errorf("%+v", r)
 		}
-		if row := strings.Join(strings.Fields(fmt.Sprintf("| %s | %s | %s |", r.Alert, r.For, severity)), " "); !strings.Contains(page, row) {
-			t.Errorf("README.md has no row %s", row)
+		_, rule, _ := strings.Cut(rules, "- alert: "+r.Alert+"\n")
+		rule, _, _ = strings.Cut(rule, "- alert: ")
+		if !strings.Contains(rule, "# Why ") {
+			t.Errorf("alerts.yml does not say why %s waits as long as it does", r.Alert)
 		}
 		if _, err := time.ParseDuration(r.For); r.For != "" && err != nil {
 			t.Error(err)
@@ -227,9 +229,6 @@ func TestAlertsExplainThemselves(t *testing.T) {
 		if !strings.Contains(tests, r.Alert) {
 			t.Errorf("alerts_test.yml does not test %s", r.Alert)
 		}
-	}
-	if rows := strings.Count(page, "\n| Hessonite"); rows != len(alerts(t)) {
-		t.Errorf("README.md has rows for %d alerts of %d", rows, len(alerts(t)))
 	}
 }
 

@@ -1,4 +1,4 @@
-# Alert rules for nodes that kvprom shows. How long each waits, and why, is in README.md.
+# Alert rules for nodes that kvprom shows. A comment says why each waits as long as it does.
 # A window has at least three minutes, so that it holds two samples with a scrape each minute. An
 # alert waits longer than its window, or a single moment would raise it.
 groups:
@@ -9,6 +9,7 @@ groups:
         expr: >-
           up{job=~".*hessonite.*"} == 0
           or up == 0 and on (job) last_over_time(hessonite_view_version[1d])
+        # Why this long: A restart takes less.
         for: 2m
         labels:
           severity: warning
@@ -23,6 +24,7 @@ groups:
         expr: >-
           max by (job) (up{job=~".*hessonite.*"}) == 0
           or max by (job) (up) == 0 and on (job) last_over_time(hessonite_view_version[1d])
+        # Why this long: One scrape may fail.
         for: 1m
         labels:
           severity: critical
@@ -36,6 +38,8 @@ groups:
       - alert: HessoniteTargetsGone
         expr: >-
           max by (job) (last_over_time(hessonite_view_version[1d])) unless on (job) up
+        # Why this long: A service discovery that restarts finds them again sooner. It covers a job
+        # that has shown a node within a day.
         for: 2m
         labels:
           severity: critical
@@ -48,6 +52,7 @@ groups:
 
       - alert: HessoniteNoQuorum
         expr: max by (job) (hessonite_quorum) == 0
+        # Why this long: An election takes some seconds.
         for: 30s
         labels:
           severity: critical
@@ -62,6 +67,7 @@ groups:
         expr: >-
           max by (job, voter) (hessonite_voter_up and on (job, instance, node) hessonite_quorum == 1)
           == 0
+        # Why this long: A reboot takes less.
         for: 5m
         labels:
           severity: warning
@@ -73,6 +79,8 @@ groups:
 
       - alert: HessoniteOneVoterShort
         expr: max by (job) (hessonite_voters_up) == floor(max by (job) (hessonite_voters > 1) / 2) + 1
+        # Why this long: Hosts replace a vote by themselves after GoneAfter. A cluster with a single
+        # voter does not count.
         for: 15m
         labels:
           severity: critical
@@ -84,6 +92,8 @@ groups:
 
       - alert: HessoniteLeaderFlaps
         expr: max by (job) (increase(hessonite_leader_changes_total[15m])) > 6
+        # Why this long: More than six changes in a quarter of an hour. A rolling restart of five
+        # voters causes up to five.
         for: 1m
         labels:
           severity: warning
@@ -98,6 +108,8 @@ groups:
           sum by (job, instance, node, op) (rate(hessonite_request_errors_total{
             kind!~"not_found|conflict|moved|invalid|version_gone|canceled"}[3m]))
           / sum by (job, instance, node, op) (rate(hessonite_requests_total[3m])) > 0.05
+        # Why this long: More than 5 % within three minutes. The errors of one failover are
+        # forgotten sooner.
         for: 4m
         labels:
           severity: critical
@@ -119,6 +131,7 @@ groups:
             and rate(hessonite_request_duration_seconds_count[3m]) == 0)
           or hessonite_lsn > hessonite_commit_lsn and changes(hessonite_commit_lsn[3m]) == 0
             and on (job, instance, node) hessonite_state{state="primary"} == 1
+        # Why this long: Writes go on without a slow replica within seconds.
         for: 4m
         labels:
           severity: critical
@@ -131,6 +144,7 @@ groups:
 
       - alert: HessoniteOverloaded
         expr: rate(hessonite_overload_refusals_total[3m]) > 0
+        # Why this long: A burst is over sooner.
         for: 5m
         labels:
           severity: warning
@@ -144,6 +158,7 @@ groups:
       # A sick member comes back for a try now and then.
       - alert: HessoniteMemberSick
         expr: max by (job, member, cause) (max_over_time(hessonite_member_sick[3m]))
+        # Why this long: A reboot takes less, and so do most peaks of load.
         for: 7m
         labels:
           severity: warning
@@ -156,6 +171,7 @@ groups:
 
       - alert: HessoniteNodeFailed
         expr: hessonite_state{state="failed"} == 1
+        # Why at once: The disk needs an operator, also where kvhost then reopens the node.
         labels:
           severity: critical
         annotations:
@@ -168,6 +184,7 @@ groups:
       # The nodes of a host share a disk and a certificate, so these alerts are for the process.
       - alert: HessoniteDiskFull
         expr: max without (node) (hessonite_disk_full) == 1
+        # Why at once: Writes are refused until there is space.
         labels:
           severity: critical
         annotations:
@@ -181,6 +198,7 @@ groups:
         expr: >-
           min without (node) (
             hessonite_disk_free_bytes and hessonite_disk_low == 1 and hessonite_disk_full == 0)
+        # Why this long: A compaction takes space for a moment.
         for: 5m
         labels:
           severity: warning
@@ -195,6 +213,7 @@ groups:
           min without (node) (
             predict_linear(hessonite_disk_free_bytes[6h], 24 * 3600) < 0
             and hessonite_disk_full == 0)
+        # Why this long: Six hours of data tell a trend from a burst.
         for: 1h
         labels:
           severity: warning
@@ -208,6 +227,8 @@ groups:
         expr: >-
           min without (node) (hessonite_certificate_expiry_timestamp_seconds) - time()
           < 14 * 86400 >= 86400
+        # Why this long: Two weeks ahead. Lower this limit and the next for short-lived
+        # certificates.
         for: 1h
         labels:
           severity: warning
@@ -223,6 +244,7 @@ groups:
         expr: >-
           min without (node) (hessonite_certificate_expiry_timestamp_seconds) - time()
           < 86400
+        # Why this long: One day ahead.
         for: 1m
         labels:
           severity: critical
@@ -236,6 +258,7 @@ groups:
         expr: >-
           max without (node) (
             abs(hessonite_clock_offset_seconds) >= 1 and hessonite_clock_dispute_seconds == 0)
+        # Why this long: A time service corrects a clock sooner after a start.
         for: 1m
         labels:
           severity: warning
@@ -247,6 +270,7 @@ groups:
 
       - alert: HessoniteClocksDisagree
         expr: max without (node, instance) (hessonite_clock_dispute_seconds) > 0
+        # Why this long: The third voter of a cluster that starts is up by then.
         for: 1m
         labels:
           severity: critical
@@ -259,6 +283,7 @@ groups:
 
       - alert: HessoniteFencedPrimary
         expr: hessonite_state{state="fenced"} == 1
+        # Why this long: A failover, an election or a hand-over takes seconds.
         for: 30s
         labels:
           severity: critical
@@ -276,6 +301,7 @@ groups:
             * on (job, instance, node) group_left ()
             sum by (job, instance, node) (hessonite_state{state=~"primary|draining"})
           ) == 0
+        # Why this long: A failover takes seconds, also if the primary's process is gone.
         for: 1m
         labels:
           severity: critical
@@ -293,6 +319,7 @@ groups:
           hessonite_replicas == 0 and hessonite_slots > 0
           and on (job) hessonite_voters
           unless hessonite_placement_copies == 1
+        # Why this long: The replicas of a new group need time to start.
         for: 10m
         labels:
           severity: warning
@@ -306,6 +333,8 @@ groups:
         expr: >-
           hessonite_replicas > 0 and hessonite_replicas_in_sync == 0
           unless hessonite_placement_copies == 1
+        # Why this long: A replica on disk is back seconds after a restart. A replica in memory
+        # copies everything: with much data, let this alert wait longer.
         for: 1m
         labels:
           severity: critical
@@ -322,6 +351,7 @@ groups:
           hessonite_replica_in_sync == 0
           unless on (job, instance, node) hessonite_placement_groups_lacking_copies == 0
           unless on (job, instance, node, replica) hessonite_replica_sidelined{cause="far"}
+        # Why this long: A full sync of much data takes that long.
         for: 15m
         labels:
           severity: warning
@@ -336,6 +366,7 @@ groups:
 
       - alert: HessoniteCopiesLacking
         expr: min by (job) (hessonite_placement_groups_lacking_copies) > 0
+        # Why this long: GoneAfter, and the time for a new copy.
         for: 30m
         labels:
           severity: warning
@@ -349,6 +380,8 @@ groups:
         expr: >-
           hessonite_master_sync_in_progress == 1
           and increase(hessonite_master_sync_perc[5m]) < 0.1
+        # Why this long: Less than 0.1 per cent in five minutes. An install shows no progress, but
+        # ends or fails within a minute.
         for: 2m
         labels:
           severity: warning
@@ -363,6 +396,8 @@ groups:
         expr: >-
           increase(hessonite_sync_attempts_total{outcome="failed"}[10m]) > 20
           unless on (job, instance, node) hessonite_state{state=~"following|primary|unassigned"} == 1
+        # Why this long: More than twenty attempts in ten minutes, and the node still attempts. A
+        # primary that is gone causes twelve a minute.
         for: 1m
         labels:
           severity: warning
@@ -381,6 +416,7 @@ groups:
             increase(hessonite_sync_attempts_total{outcome="failed"}[30m]) > 0
           unless on (job, instance, node)
             (hessonite_master_sync_perc == 100 or hessonite_placement_copies)
+        # Why this long: SyncPatience has already passed.
         for: 1m
         labels:
           severity: warning
@@ -392,6 +428,7 @@ groups:
 
       - alert: HessoniteLinkDown
         expr: hessonite_link_up == 0
+        # Why this long: LinkTimeout, and a few attempts with pauses of RetryMax.
         for: 1m
         labels:
           severity: warning
@@ -407,6 +444,8 @@ groups:
           (hessonite_replica_lag_seconds > 10 or hessonite_replica_lag_bytes > 8388608)
           unless on (job, replica)
             label_replace(hessonite_master_sync_in_progress == 1, "replica", "$1", "node", "(.*)")
+        # Why this long: More than twice LagTimeout, or half of the default of LogBytes. Syncing
+        # replicas do not count.
         for: 1m
         labels:
           severity: warning
@@ -420,6 +459,7 @@ groups:
 
       - alert: HessoniteWritersSlowed
         expr: hessonite_write_limit_bytes_per_second > 0
+        # Why this long: A sync that needs it should have ended by then.
         for: 15m
         labels:
           severity: warning
@@ -433,6 +473,8 @@ groups:
 
       - alert: HessoniteStateFlaps
         expr: increase(hessonite_flaps_total[15m]) > 8
+        # Why this long: More than eight losses of a link or a lease in a quarter of an hour.
+        # Hand-overs and restarts do not count.
         for: 1m
         labels:
           severity: warning
@@ -445,6 +487,7 @@ groups:
 
       - alert: HessoniteDroppedTail
         expr: increase(hessonite_dropped_tail_records_total[15m]) > 0
+        # Why at once: It has already happened.
         labels:
           severity: warning
         annotations:
@@ -457,6 +500,7 @@ groups:
 
       - alert: HessoniteStuckIntent
         expr: hessonite_transaction_oldest_intent_seconds > 10
+        # Why this long: Even a failover beside a busy host takes less.
         for: 1m
         labels:
           severity: critical
@@ -472,6 +516,7 @@ groups:
         expr: >-
           min by (job) (hessonite_archive_age_seconds)
           > max by (job) (hessonite_archive_warn_after_seconds)
+        # Why this long: The archive's own WarnAfter has already passed.
         for: 1m
         labels:
           severity: warning
@@ -485,6 +530,7 @@ groups:
 
       - alert: HessoniteArchiveTrouble
         expr: max by (job) (hessonite_archive_trouble) == 1
+        # Why this long: It has already happened. Repaired damage counts for an hour.
         for: 1m
         labels:
           severity: warning
@@ -497,6 +543,8 @@ groups:
       # Every host shows the same figures of a queue.
       - alert: HessoniteJobsFail
         expr: max by (job, queue) (hessonite_queue_failing_jobs) > 0
+        # Why this long: About ten attempts with the default backoff. Raise the limit for a busy
+        # queue in which some job is always being retried.
         for: 15m
         labels:
           severity: warning
@@ -509,6 +557,8 @@ groups:
 
       - alert: HessoniteJobsOverdue
         expr: max by (job, queue) (hessonite_queue_overdue_jobs) > 0
+        # Why this long: A call without a context may still return. A queue whose jobs need over an
+        # hour sets its own Timeout.
         for: 5m
         labels:
           severity: warning
@@ -521,6 +571,7 @@ groups:
 
       - alert: HessoniteQueuePaused
         expr: max by (job, queue) (hessonite_queue_paused) == 1
+        # Why this long: An operator has paused it on purpose, and may have forgotten it.
         for: 1h
         labels:
           severity: warning
@@ -533,6 +584,8 @@ groups:
           max by (job, queue) (hessonite_queue_oldest_due_seconds) > 0
           and max by (job, queue) (hessonite_queue_consumers) == 0
           and max by (job, queue) (hessonite_queue_paused) == 0
+        # Why this long: A deployment takes less. A consumer that was killed while idle counts for
+        # up to five more minutes.
         for: 5m
         labels:
           severity: critical
@@ -546,6 +599,7 @@ groups:
 
       - alert: HessoniteMigrationFails
         expr: max by (job, table, migration) (hessonite_migration_failing) == 1
+        # Why this long: About ten attempts. The service keeps running meanwhile.
         for: 5m
         labels:
           severity: warning
@@ -557,6 +611,7 @@ groups:
 
       - alert: HessoniteMigrationWaits
         expr: max by (job, table, migration) (hessonite_migration_waiting{reason!="migration"}) == 1
+        # Why this long: A rolling update, and the hour until the feature level rises, take less.
         for: 3h
         labels:
           severity: warning
@@ -567,6 +622,7 @@ groups:
 
       - alert: HessoniteExpiryLag
         expr: hessonite_expiry_lag_seconds > 300 and hessonite_can_write == 1
+        # Why this long: Five minutes late. Purges are spread over time.
         for: 10m
         labels:
           severity: warning
@@ -579,6 +635,8 @@ groups:
 
       - alert: HessoniteViewBehind
         expr: hessonite_view_version < on (job) group_left () max by (job) (hessonite_view_version)
+        # Why this long: Voters announce a new view within a heartbeat. Two scrapes may see it
+        # change.
         for: 2m
         labels:
           severity: warning

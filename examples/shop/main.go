@@ -3,7 +3,7 @@
 //
 //	shop -id n1 -peers n1=10.0.0.1:7001,n2=10.0.0.2:7001,n3=10.0.0.3:7001 -dir data
 //
-// Package store has all its transactions, and README.md lists its requests.
+// Package store has all its transactions, and README.md shows its requests.
 package main
 
 import (

@@ -11,7 +11,7 @@ const lanePostgres = "postgres"
 
 // screenPanels are the list screens that the chart shows: a typical one, and one without an index.
 var screenPanels = map[string]panel{
-	"screens-status": {"List screen with a filter and a total", 4},
+	"screens-status": {"List screen with a total", 4},
 	"screens-city":   {"The same without an index", 5},
 }
 

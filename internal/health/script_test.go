@@ -15,9 +15,36 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
+// Each paragraph of a .txt file in testdata drives Judge on three hosts, through the model in
+// world_test.go. At first a leads, b and c are in sync, and one caller writes about 35 times a
+// second. A script lists everything that happens, as expect: lines. go test -run 'Scripts|Hours'
+// -update rewrites those, so read its changes.
+//
+// These may follow "at TIME":
+//
+//   - "HOST FAULT", "all FAULT": The fault begins, and stays until "HOST heals" or "HOST restarts".
+//   - "… for 1s": It lasts that long. "1s..3s" is drawn at random.
+//   - "… for 1s after 5s": It comes again and again. "~5s" is a second plus a random time with that
+//     mean.
+//   - "set FLAG", "unset FLAG": An option or a circumstance.
+//   - "seed N": Other random numbers.
+//   - "check": Fails if the primary has moved, or a copy was out for more than 1 % of the time.
+//   - "end": Only lets time pass.
+//
+// These are the faults and flags:
+//
+//   - Disks: "commits in 20ms", "hangs", "is full", "fails".
+//   - Links: "is delayed by 20ms", "loses 1%", "breaks every 2s", "is cut off", "is cut from HOST",
+//     "closes its port".
+//   - Processes: "is starved by 200ms", "stops", "dies".
+//   - Places: "is away by 150ms", "is in the primary zone".
+//   - Flags: "KeepSlowReplicas", "SidelineFar", "manual-failover", "paused", "bare" (without
+//     kvhost), "idle", "large-values", "no-lease", "operator-busy", "hand-overs-fail",
+//     "failovers-fail" (each promotes the old primary).
+
 var update = flag.Bool("update", false, "rewrite the scripts' expectations")
 
-// TestScripts replays testdata/*.txt, whose format testdata/README.md describes.
+// TestScripts replays testdata/*.txt.
 func TestScripts(t *testing.T) {
 	for _, file := range scriptFiles(t) {
 		t.Run(file, func(t *testing.T) { replayFile(t, file) })

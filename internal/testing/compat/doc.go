@@ -8,6 +8,7 @@
 // table and of a queue, and hosts that run alone. Its cluster has data from both sides of the rise
 // to level 9. In 80734032-unraised it has stayed at level 8.
 //
-// Each folder in testdata is from one release. The script generate there adds the next ones. The
-// tests that open the data are here, in kvhost, in internal/kvctl and in internal/storage/badger.
+// Each folder in testdata is from one release: 532478a is v0.2, and the commits above are v0.3 to
+// v0.7. The script generate there adds the next ones. The tests that open the data are here, in
+// kvhost, in internal/kvctl and in internal/storage/badger.
 package compat

@@ -181,24 +181,6 @@ func TestDocumentsAreCompiled(t *testing.T) {
 	}
 }
 
-// rows returns the table cells of a page, row by row, without the rulers.
-func rows(t *testing.T, page string) (out [][]string) {
-	t.Helper()
-	b, err := os.ReadFile(page)
-	must(t, err)
-	for line := range strings.Lines(string(b)) {
-		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "|") || strings.HasPrefix(line, "|---") {
-			continue
-		}
-		cells := strings.Split(strings.Trim(line, "|"), "|")
-		for i := range cells {
-			cells[i] = strings.TrimSpace(cells[i])
-		}
-		out = append(out, cells)
-	}
-	return out
-}
-
 // docs/tasks/troubleshooting.md quotes messages word for word as the program prints them, because
 // people search for them.
 func TestDocumentsQuoteTheProgram(t *testing.T) {

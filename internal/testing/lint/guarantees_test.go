@@ -104,14 +104,12 @@ func TestDocumentsExplainNumbers(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
 	const defects, rules = "internal/testing/sim/testdata/defects", "docs/internals/protocol.md"
-	const scenarios = "internal/testing/scenario/README.md"
-	listed := map[string][]string{}
-	for _, cells := range rows(t, scenarios) {
-		listed[strings.Trim(cells[0], "`")] = cells
-	}
+	const scenarios = "internal/testing/scenario/doc.go"
+	listed, err := os.ReadFile(scenarios)
+	must(t, err)
 	for n := 1; n <= lintScenarios; n++ {
-		if number := fmt.Sprintf("%02d", n); listed[number] == nil {
-			t.Errorf("%s has no row for scenario %s", scenarios, number)
+		if !strings.Contains(string(listed), fmt.Sprintf("\n//   - %02d: ", n)) {
+			t.Errorf("%s has no item for scenario %02d", scenarios, n)
 		}
 	}
 	page, err := os.ReadFile(rules)
