@@ -25,7 +25,8 @@ func smokeFaults(t *testing.T, store string) {
 	must(t, err)
 	kept := &results{Works: map[string]*measured{}}
 	must(t, o.measureFaults(t.Context(), list, kept))
-	empty := tableBegins + tableEnds + faultsBegin + tableEnds
+	empty := "<!-- internal/bench -render writes this table of faults -->\n" +
+		"<!-- end of the table -->\n"
 	must(t, os.WriteFile(dir+".md", []byte(empty), 0o600))
 	must(t, kept.render(dir))
 	page, err := os.ReadFile(dir + ".md")
