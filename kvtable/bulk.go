@@ -115,10 +115,10 @@ func (t *table) rewriteAll(ctx context.Context, n *kv.Node) (rewritten int, err 
 	p := t.progress(n, "Rewrite")
 	defer p.end()
 	err = eachID(ctx, n, t.keys.Records(), func(ids []Key) (int, error) {
-		passed, count, err := t.step(ctx, n, ids, t.rewrite)
-		rewritten += count
-		p.add(passed)
-		return passed, err
+		done, err := t.step(ctx, n, ids, t.rewrite)
+		rewritten += done.changed
+		p.add(done.passed)
+		return done.passed, err
 	})
 	return rewritten, kverr.AfterCount(rewritten, err)
 }

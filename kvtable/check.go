@@ -145,10 +145,10 @@ func (r *repairs) repairRecords(ctx context.Context, a *audit) error {
 	p := t.progress(r.n, "repair")
 	defer p.end()
 	step := paced(ctx, r.pace, func(ids []Key) (int, error) {
-		passed, repaired, err := t.step(ctx, r.n, ids, r.repairRecord)
-		p.add(passed)
-		r.Repaired += repaired
-		return passed, err
+		done, err := t.step(ctx, r.n, ids, r.repairRecord)
+		p.add(done.passed)
+		r.note(done)
+		return done.passed, err
 	})
 	if all {
 		defer func() { r.Records = p.count }()
@@ -168,14 +168,21 @@ func (r *repairs) repairRecords(ctx context.Context, a *audit) error {
 // repairRecord lets no record hold up the others.
 func (r *repairs) repairRecord(tx *kv.Tx, s schema, rec *record) (bool, error) {
 	repaired, err := r.table.repair(tx, s, rec)
-	if e, ok := errors.AsType[*TakenError](err); ok {
-		r.duplicate, r.taken = cmp.Or(r.duplicate, err), union(r.taken, e.Index)
-	} else if isFinal(err) {
-		r.unfit = cmp.Or(r.unfit, err)
-	} else {
-		return repaired, err
+	if isFinal(err) {
+		return false, passedOver{err}
 	}
-	return false, nil
+	return repaired, err
+}
+
+func (r *repairs) note(done stepResult) {
+	r.Repaired += done.changed
+	for _, err := range done.unfit {
+		if e, ok := errors.AsType[*TakenError](err); ok {
+			r.duplicate, r.taken = cmp.Or(r.duplicate, err), union(r.taken, e.Index)
+		} else {
+			r.unfit = cmp.Or(r.unfit, err)
+		}
+	}
 }
 
 // repair reindexes a record, unless it has the right keys, and each has its entry and claim.

@@ -210,26 +210,39 @@ func hasWrittenMuch(tx *kv.Tx, had kv.Room, keys int) bool {
 		had.Keys-room.Keys > keys
 }
 
-// step is visit in a transaction of its own. It also returns for how many records f has said that
-// it has changed them.
+// passedOver is the error of a record that must not hold up the others of its step.
+type passedOver struct{ error }
+
+// stepResult is what the last run of a step has done. A lost run leaves nothing in it, because that
+// may have seen an outdated record, or one that was never committed.
+type stepResult struct {
+	passed, changed int
+	unfit           []error // of the records that were passed over
+}
+
+// step is visit in a transaction of its own. f says whether it has changed a record.
 func (t *table) step(
 	ctx context.Context, n *kv.Node, ids []Key, f func(*kv.Tx, schema, *record) (bool, error),
-) (passed, changed int, err error) {
-	err = transact(ctx, n, func(tx *kv.Tx) (err error) {
-		changed = 0
-		passed, err = t.visit(tx, ids, func(s schema, rec *record) error {
-			did, err := f(tx, s, rec)
-			if did {
-				changed++
+) (stepResult, error) {
+	var done stepResult
+	err := transact(ctx, n, func(tx *kv.Tx) (err error) {
+		done = stepResult{}
+		done.passed, err = t.visit(tx, ids, func(s schema, rec *record) error {
+			changed, err := f(tx, s, rec)
+			if e, ok := errors.AsType[passedOver](err); ok {
+				done.unfit = append(done.unfit, e.error)
+				return nil
+			} else if changed {
+				done.changed++
 			}
 			return err
 		})
 		return err
 	})
 	if err != nil {
-		return 0, 0, err
+		return stepResult{}, err
 	}
-	return passed, changed, nil
+	return done, nil
 }
 
 // reindex brings the entries of a record up to date, in all indexes that this program knows. The

@@ -113,39 +113,41 @@ func (t *table) clearFlags(ctx context.Context, n *kv.Node) error {
 func (x *index) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 	t := x.table
 	err := eachID(ctx, n, t.keys.Marks(x.name), func(ids []Key) (int, error) {
-		reindex := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
-			defer func() { // it would end the process, and again at each start
-				if p := recover(); p != nil {
-					unfit = fmt.Errorf("%w: record %q: panic: %v", ErrSchema, rec.ID, p)
-				}
-			}()
-			stored := s.Named(x.name)
-			if in := rec.In(stored.Number); in != nil && in.Marked && x.isKindOf(stored) {
-				if err := t.reindex(tx, s, rec, x.name); err != nil {
-					unfit = err // an error of the store fails the transaction by itself
-				}
-			}
-			return false, nil
-		}
-		passed, _, err := t.step(ctx, n, ids, reindex)
+		done, err := t.step(ctx, n, ids, x.reindexMarked)
 		if errors.Is(err, kv.ErrOverflow) { // only the commit shows it, and names no record
-			if passed, _, err = t.step(ctx, n, ids[:1], reindex); errors.Is(err, kv.ErrOverflow) {
-				passed = 1
-				unfit = err
-				err = nil
+			if done, err = t.step(ctx, n, ids[:1], x.reindexMarked); errors.Is(err, kv.ErrOverflow) {
+				done, err = stepResult{passed: 1, unfit: []error{err}}, nil
 			}
 		}
 		if err != nil {
 			return 0, err
+		} else if len(done.unfit) > 0 {
+			unfit = done.unfit[0]
 		}
-		ids = ids[:passed]
+		var passed int
 		err = transact(ctx, n, func(tx *kv.Tx) (err error) {
-			passed, err = x.unmark(tx, ids)
+			passed, err = x.unmark(tx, ids[:done.passed])
 			return err
 		})
 		return passed, err
 	})
 	return errors.Join(err, unfit)
+}
+
+// reindexMarked gives a record its keys, if it is marked in the index.
+func (x *index) reindexMarked(tx *kv.Tx, s schema, rec *record) (changed bool, err error) {
+	defer func() { // it would end the process, and again at each start
+		if p := recover(); p != nil {
+			err = passedOver{fmt.Errorf("%w: record %q: panic: %v", ErrSchema, rec.ID, p)}
+		}
+	}()
+	stored := s.Named(x.name)
+	if in := rec.In(stored.Number); in == nil || !in.Marked || !x.isKindOf(stored) {
+		return false, nil
+	} else if err := x.table.reindex(tx, s, rec, x.name); err != nil {
+		return false, passedOver{err} // an error of the store fails the transaction by itself
+	}
+	return true, nil
 }
 
 // unmark deletes the marks of records that have their entries. It is a transaction of its own, and
