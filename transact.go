@@ -56,12 +56,22 @@ func (n *Node) Transact(ctx context.Context, f func(*Tx) error, opts ...WriteOpt
 		return err
 	}
 	var own ownError
+	var tx *Tx
+	var lost []*Tx
 	v, err := n.n.Transactions.Transact(ctx, false, func(t *txn.Tx) error {
 		c.trace.runs()
-		tx := &Tx{writer: hook.NewWriter(t), ctx: callers}
+		if tx != nil {
+			lost = append(lost, tx)
+		}
+		tx = &Tx{writer: hook.NewWriter(t), ctx: callers}
 		tx.bind(n, t, c.trace)
 		return own.note(f(tx))
 	})
+	if err == nil {
+		for _, run := range lost {
+			hook.MarkReplaced(run)
+		}
+	}
 	return own.or(err, func(err error) error {
 		_, err = c.ends(v, err)
 		return err

@@ -30,7 +30,7 @@ type Job[T any] struct {
 	queue   *queue
 	token   string // the queue key where it runs
 	success rawqueue.Outcome
-	done    atomic.Bool
+	doneIn  atomic.Pointer[kv.Tx] // the last run that has called Done
 }
 
 // Done finishes the job when tx commits. So whatever else tx writes happens exactly once. Done
@@ -38,11 +38,12 @@ type Job[T any] struct {
 //
 // Once Done was called, only the commit counts. If that has happened, the job is finished even if
 // the function returns an error. If not, the attempt has failed even if the function returns nil.
+// But if Transact returns nil, a call in one of its earlier runs does not count.
 func (j *Job[T]) Done(tx *kv.Tx) error {
 	if j.queue == nil {
 		return nil // a test has made this Job, to call a function of Work by itself
 	}
-	j.done.Store(true)
+	j.doneIn.Store(tx)
 	_, err := j.queue.settle(tx, j.token, j.success)
 	return err
 }

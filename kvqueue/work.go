@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
@@ -79,7 +80,7 @@ func (q *Queue[T]) try(
 			end.panicAt = placeOfPanic()
 		}
 		endTrace(end.err)
-		if j.done.Load() && end.err == nil {
+		if tx := j.doneIn.Load(); tx != nil && !hook.WasReplaced(tx) && end.err == nil {
 			end.err = errNotCommitted // if it has, settling finds no job
 		}
 	}()
