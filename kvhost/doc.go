@@ -4,7 +4,8 @@
 //	h, err := kvhost.Start(ctx, kvhost.Options{Dir: "data"},
 //		users,                              // a table
 //		kvqueue.Worker(mails, 8, sendMail), // the workers of a job queue
-//		kvhost.Serve(":8080", kvhttp.AdminOptions{}, routes))
+//		kvhost.Serve(":8080", kvhttp.AdminOptions{}, routes),
+//		kvarchive.Part(kvarchive.Dir("/mnt/archive"), kvarchive.Options{}))
 //	if err != nil {
 //		return err
 //	}

@@ -20,7 +20,7 @@ func health(t *testing.T, h http.Handler, path string, code int) HealthReport {
 	return r
 }
 
-// The table of docs/reference/status.md: what each row of the table of states means to the probes.
+// What each row of the table of states means to the probes.
 func TestProbesOfEveryState(t *testing.T) {
 	const y, n = 200, 503
 	for _, row := range replica.Rows() {

@@ -6,5 +6,5 @@
 // after 30 seconds at the latest. Once an outage is known, calls fail at once until it is over.
 //
 // Fiber's keys are session IDs and CSRF tokens, so they are not stored. A value is stored under
-// "fiber/NAME#/", a hash tag, and the SHA-256 of its key. docs/reference/formats.md has the details.
+// "fiber/NAME#/", a hash tag, and the SHA-256 of its key.
 package kvfiber

@@ -8,5 +8,5 @@
 // Once an outage is known, calls fail at once until it is over.
 //
 // Tokens are not stored. A session is stored under "scs/NAME#/", a hash tag, and the SHA-256 of its
-// token. docs/reference/formats.md has the details.
+// token.
 package kvscs

@@ -1,5 +1,5 @@
 // Package kvbalance decides which host holds and leads which group, and carries that out. Package
-// kvhost runs it. Use it directly only if you put hosts together yourself.
+// kvhost runs it.
 //
 // [Plan] is a pure function that returns the next steps. Every host calls [Run], which plans on
 // each view and takes the steps that fall to this host. What is intended stands in the view
