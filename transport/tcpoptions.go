@@ -51,7 +51,8 @@ type TCPOptions struct {
 	TLSFiles TLSFiles
 
 	// MaxFrame is the size limit, in bytes, of a frame that is sent or accepted, head and body
-	// together. The smaller limit of the two ends applies. Default: 65 MiB.
+	// together. The smaller limit of the two ends applies. Keep it 1 MiB above your largest write.
+	// Default: 65 MiB.
 	MaxFrame int
 	// QueueBytes and QueueFrames limit what each direction of a stream holds in memory at this end,
 	// not counting one frame that is on its way to or from the socket. Defaults: 1 MiB and 1024.
@@ -74,8 +75,8 @@ type TCPOptions struct {
 	// Heartbeat is how long this end sends nothing before it sends a heartbeat. It sends at least
 	// three within the peer's IdleTimeout. Default: 1 s, but at most a third of IdleTimeout.
 	Heartbeat time.Duration
-	// IdleTimeout is how long the peer may be silent before the stream breaks. Default:
-	// DefaultIdleTimeout.
+	// IdleTimeout is how long the peer may be silent before the stream breaks. Keep it above the
+	// node's LinkTimeout. Default: DefaultIdleTimeout.
 	IdleTimeout time.Duration
 
 	// Logger receives messages about refused connections (one line for each reason in ten seconds,

@@ -29,7 +29,7 @@ type Options struct {
 	// the voter's ID too.
 	ID string
 	// Dir is the directory of a voter's log and snapshots. Nothing else may be stored there. It may
-	// lie beside the node's directory, but not inside it.
+	// lie beside the node's directory, but not inside it. Use a fast disk.
 	Dir string
 	// Volatile allows a voter without Dir, for tests. Everything that such a voter has promised is
 	// lost with its process. If a majority restarts at the same time, it may decide differently
