@@ -124,10 +124,25 @@ func TestThePageSaysWhereItHasStopped(t *testing.T) {
 			p.add(1, mail{To: strings.Repeat("x", 1<<20-100)})
 		}
 		p.add(1, mail{To: "last"})
-		v.open(mails).sees("Waiting 67", "65+ waiting jobs", "its counts are lower bounds")
+		v.open(mails).sees("Waiting 67", "1 to 50 of 67 waiting jobs",
+			"had read 65 jobs, so counts with + are lower bounds")
 		v.click("Cancel").sees("Cancel 65 waiting jobs?", "These are only the first")
 		v.click("Back").click("Look further").sees("2 waiting jobs", "Back to the first jobs")
 		v.click("Cancel").press("Cancel 2 waiting jobs").sees("Waiting 65")
+	})
+}
+
+// A view reads only so many bytes, which stops it as surely here as its time does on a slow disk.
+func TestThePageFindsFailingJobsBehindAShortBacklog(t *testing.T) {
+	testsize.Slow(t)
+	atPostOffice(t, 0, func(p postOffice, v *visitor) {
+		p.put(60, failing("503"))
+		p.pause()
+		for range 66 {
+			p.add(1, mail{To: strings.Repeat("x", 1<<20-100)})
+		}
+		p.add(1000, mail{}, kvqueue.Lane("acme"))
+		v.open(mails).sees("Failing 60", "1 to 50 of 60 failing jobs", "!lower bounds")
 	})
 }
 

@@ -53,6 +53,7 @@ func (v *visitor) send(r *http.Request) *visitor {
 }
 
 func (v *visitor) open(query string) *visitor {
+	query, _, _ = strings.Cut(query, "#") // a browser keeps the fragment to itself
 	return v.send(httptest.NewRequest("GET", "/jobs"+query, nil))
 }
 

@@ -93,7 +93,7 @@ func (c *consumer) beginClaim(o claimPlan) bool {
 	if !s.hold(o.size()) {
 		return false
 	}
-	c.claiming, c.sequence = true, c.sequence+1
+	c.claiming, c.sequence = true, rawqueue.NextClaimNumber(c.sequence, c.node.Now())
 	claim := rawqueue.Claim{Consumer: s.id, Number: c.sequence}
 	c.tasks.Go(func() { c.claimed <- c.claim(s, claim, o) })
 	return true

@@ -91,12 +91,18 @@ func (q Queue) mergeCoalesced(tx *kv.Tx, j Job) (twin Job, _ error) {
 	if len(j.Coalesce) == 0 {
 		return twin, nil
 	}
-	others, err := q.coalesced(tx, j.Coalesce, j.ID())
-	if twin = firstIn(standingFor(j.Lane(), others), IsWaiting); twin.State() != 0 {
+	twin, err := q.waitingTwin(tx, j)
+	if twin.State() != 0 {
 		q.remove(tx, j)
 		q.hasten(tx, twin, tx.Now(), reserve)
 	}
 	return twin, err
+}
+
+// waitingTwin returns the zero Job if no job waits that could stand for j.
+func (q Queue) waitingTwin(tx *kv.Tx, j Job) (Job, error) {
+	others, err := q.coalesced(tx, j.Coalesce, j.ID())
+	return firstIn(standingFor(j.Lane(), others), IsWaiting), err
 }
 
 // wakeCoalesced makes the jobs due that wait for a try of j. If j has ended, it leaves the list.

@@ -172,6 +172,22 @@ type Claim struct {
 	Number   uint64
 }
 
+// NextClaimNumber returns the number of a consumer's claim, given that of its last one. It is the
+// time in microseconds, unless the time has not advanced. So the key of a running job tells when
+// its try began, and a claim need not encode the job anew.
+func NextClaimNumber(last uint64, now time.Time) uint64 {
+	return max(last+1, uint64(max(now.UnixMicro(), 0)))
+}
+
+// began undoes NextClaimNumber. It is zero for the claims of v0.7, which count from 1.
+func (c Claim) began() time.Time {
+	const beyondCounts = 1e12
+	if c.Number < beyondCounts || c.Number > maxDue {
+		return time.Time{}
+	}
+	return time.UnixMicro(int64(c.Number))
+}
+
 // QueueKey returns where a job of the claim runs. No other claim has that queue key, so it serves
 // as the token of a try.
 func (c Claim) QueueKey(id string) string {

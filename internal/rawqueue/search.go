@@ -15,8 +15,9 @@ import (
 // which an accent is encoded, the amount of white space, and the escapes of JSON. An ellipsis
 // stands for any text, because the page shortens with it.
 //
-// A match is exact if the text is the job's ID or its lane's name, or stands by itself in its value
-// or in one of its errors. ann@example.com is only a part of joann@example.com.
+// A match is exact if the text is the job's ID, the name of its lane or its schedule, or its key of
+// Unique or Coalesce. So it is if it stands by itself in the value or in one of the errors.
+// ann@example.com is only a part of joann@example.com.
 
 // search has the ways to read a text. Each is a list of pieces, with an ellipsis between them.
 type search [][]string
@@ -43,41 +44,61 @@ func newSearch(text string) (s search) {
 // Hit is where a job has a text.
 type Hit struct {
 	Match    Match
-	Field    string // "ID", "lane", "value" or "error"
+	Field    string // "ID", "lane", "schedule", "key", "value" or "error"
 	Text     string // all of that field
 	From, To int    // bytes of Text
 }
 
 // in returns the best hit in a job. Its From and To count bytes of the folded text.
 func (s search) in(j Job) (best Hit) {
-	// In a name, only the whole is exact.
-	look := func(field, text string, isName bool) {
-		if best.Match == ExactMatch || text == "" {
-			return
-		}
-		text = norm.NFC.String(text)
-		folded := fold(text, nil)
-		for _, pieces := range s {
-			m, from, to := locatePieces(folded, pieces)
-			if isName && to-from < len(folded) {
-				m = min(m, PartialMatch)
-			}
-			if m > best.Match {
-				best = Hit{m, field, text, from, to}
-			}
-		}
-	}
 	for _, id := range []string{j.ID(), ShortID(j.ID())} {
 		if len(s) > 0 && len(s[0]) == 1 && strings.EqualFold(s[0][0], id) {
 			return Hit{ExactMatch, "ID", id, 0, len(id)}
 		}
 	}
-	look("lane", j.Lane().Text(), true)
-	look("value", string(jsonescape.Undo(j.Data)), false)
+	s.inName(&best, "lane", j.Lane().Text())
+	if j.Schedule != "" {
+		s.inName(&best, "schedule", j.Schedule.Text())
+	}
+	if len(j.Unique)+len(j.Coalesce) > 0 {
+		s.inName(&best, "key", j.UniqueKey())
+		s.inName(&best, "key", j.CoalesceKey())
+	}
+	s.inText(&best, "value", string(jsonescape.Undo(j.Data)), false)
 	for _, setback := range slices.Backward(j.Setbacks()) {
-		look("error", setback.Error, false)
+		s.inText(&best, "error", setback.Error, false)
 	}
 	return best
+}
+
+// inSeries is in for a periodic job.
+func (s search) inSeries(p Series) (best Hit) {
+	s.inName(&best, "schedule", p.Name.Text())
+	s.inName(&best, "lane", p.Name.Lane().Text())
+	s.inText(&best, "schedule", p.Given().String(), false)
+	s.inText(&best, "value", string(jsonescape.Undo(p.Value)), false)
+	return best
+}
+
+// inName is inText for a name, of which only the whole is exact.
+func (s search) inName(best *Hit, field, name string) { s.inText(best, field, name, true) }
+
+// inText replaces best if a field has a better hit.
+func (s search) inText(best *Hit, field, text string, isName bool) {
+	if best.Match == ExactMatch || text == "" {
+		return
+	}
+	text = norm.NFC.String(text)
+	folded := fold(text, nil)
+	for _, pieces := range s {
+		m, from, to := locatePieces(folded, pieces)
+		if isName && to-from < len(folded) {
+			m = min(m, PartialMatch)
+		}
+		if m > best.Match {
+			*best = Hit{m, field, text, from, to}
+		}
+	}
 }
 
 // located turns the offsets in the folded text into those in Text.
@@ -110,13 +131,17 @@ func locatePieces(text string, pieces []string) (m Match, from, to int) {
 		}
 		return PartialMatch, from, to
 	}
+	leading := joiners
+	if strings.Contains(pieces[0], "@") {
+		leading = addressJoiners
+	}
 	for at, places := 0, 0; places < maxPlaces; places++ {
 		i := strings.Index(text[at:], pieces[0])
 		if i < 0 {
 			break
 		}
 		begin, end := at+i, at+i+len(pieces[0])
-		if isBreak(text, begin) && isBreak(text, end) {
+		if isBreak(text, begin, leading) && isBreak(text, end, joiners) {
 			return ExactMatch, begin, end
 		} else if m == NoMatch {
 			m = PartialMatch
@@ -130,8 +155,12 @@ func locatePieces(text string, pieces []string) (m Match, from, to int) {
 // joiners are part of a word if they stand between its letters, as in an address or a number.
 const joiners = ".-_+@'"
 
+// addressJoiners also has what else may stand before the @ of an address. It leaves out the
+// characters that more often begin a field or a part of a path.
+const addressJoiners = joiners + "&!#$%*^`|~"
+
 // isBreak reports whether an offset is not within a word.
-func isBreak(text string, at int) bool {
+func isBreak(text string, at int, joiners string) bool {
 	before, _ := utf8.DecodeLastRuneInString(strings.TrimRight(text[max(0, at-8):at], joiners))
 	after, _ := utf8.DecodeRuneInString(strings.TrimLeft(text[at:min(len(text), at+8)], joiners))
 	inWord := func(r rune) bool { return unicode.In(r, unicode.L, unicode.N, unicode.M) }
@@ -155,6 +184,9 @@ func fold(text string, origins *[]int) string {
 			out = append(out, ' ')
 		}
 		blank = false
+		if r >= utf8.RuneSelf { // a capital may have several small letters, as Σ has σ and ς
+			r = unicode.ToUpper(r)
+		}
 		out = utf8.AppendRune(out, unicode.ToLower(r))
 		for origins != nil && len(*origins) < len(out) {
 			*origins = append(*origins, i)

@@ -59,6 +59,11 @@ func (s Selection) hasLane(id string) bool {
 	return s.lanes == nil || slices.Contains(s.lanes, laneOfID(id))
 }
 
+// HasSeries reports whether a periodic job has the text of the selection, if that has one.
+func (s Selection) HasSeries(p Series) bool {
+	return s.f.Text == "" || s.search.inSeries(p).Match != NoMatch
+}
+
 // Hit returns where a job has the text of the selection.
 func (s Selection) Hit(j Job) Hit { return s.search.in(j).located() }
 

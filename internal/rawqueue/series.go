@@ -106,8 +106,8 @@ func (p Series) hasValue(data []byte) bool {
 }
 
 // series reads a series. If both kinds have the name, v0.4 has stored its own since.
-func (q Queue) series(tx *kv.Tx, name SeriesName) (Series, error) {
-	items, err := tx.GetMany(q.keys([]string{schedules + string(name), crons + string(name)}))
+func (q Queue) series(r kv.Reader, name SeriesName) (Series, error) {
+	items, err := r.GetMany(q.keys([]string{schedules + string(name), crons + string(name)}))
 	items = slices.DeleteFunc(items, func(it kv.Item) bool { return !it.Exists() })
 	if len(items) == 0 {
 		return decodeSeries(name, nil, nil), err

@@ -38,7 +38,7 @@ func (q Queue) Retry(tx *kv.Tx, id string, keep time.Duration) error {
 	if err != nil {
 		return err
 	} else if twin.isAlive() {
-		j.Error = errorText("merged into the job " + twin.ID() + ", after: " + j.Error)
+		j.Error = errorText(mergedInto + twin.ID() + mergedAfter + j.Error)
 		q.record(tx, cancelled, j, keep)
 		return nil
 	} else if twin, err = q.overtake(tx, j); err != nil {

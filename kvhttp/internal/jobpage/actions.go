@@ -26,13 +26,19 @@ type action struct {
 	IsFinal     bool // it cannot be undone
 	does        admin.Action
 	outcome     string // "" if it is for the whole queue
+	sequel      string // follows the outcome in a notice
 }
 
 var actions = map[string]action{
 	"run": {Name: "run", Verb: "Run", After: " now", does: admin.RunNow, outcome: "made due",
 		Effect: "They become due, and do not wait for the end of their backoff."},
 	"retry": {Name: "retry", Verb: "Retry", does: admin.Retry, outcome: "retried",
-		Effect: "They become due, and each gets all its tries back."},
+		Effect: "They become due, and each gets all its tries back. One with the Coalesce key of a " +
+			"waiting job is merged into that."},
+	"merge": {Name: "merge", does: admin.Retry, outcome: "merged",
+		sequel: "This job has the same Coalesce key, and runs in its place."},
+	"skip": {Name: "skip", IsFinal: true, does: admin.Cancel, outcome: "cancelled",
+		sequel: "Its schedule skips that run, and goes on with the next."},
 	"cancel": {Name: "cancel", Verb: "Cancel", IsFinal: true, does: admin.Cancel,
 		outcome: "cancelled", Effect: "They will never run. This cannot be undone."},
 	"delete": {Name: "delete", Verb: "Delete", IsFinal: true, does: admin.DeleteJob,
@@ -84,6 +90,7 @@ type question struct {
 	extent
 	Partial int // jobs that have the text only as a part of something else
 	Spared  int // jobs of the address that the action leaves alone
+	Runs    int // of periodic jobs, among the IDs
 	Cause   string
 	Lanes   laneList
 	Rows    []row // the first few
@@ -107,6 +114,9 @@ func readQuestion(ctx context.Context, n *kv.Node, a address, what action) (*que
 		if m == rawqueue.PartialMatch {
 			q.Partial++
 		}
+		if j.Schedule != "" && j.State() < rawqueue.IsDead {
+			q.Runs++
+		}
 		q.IDs = append(q.IDs, j.ID())
 		lanes[j.Lane()]++
 		size += len(j.ID()) + len(" ")
@@ -114,7 +124,7 @@ func readQuestion(ctx context.Context, n *kv.Node, a address, what action) (*que
 	}
 	var err error
 	q.extent, err = walk(ctx, n, a, time.Now().Add(questionTime), take)
-	q.Lanes = lanes.list(a, maxLanes)
+	q.Lanes = lanes.list(a, maxLanes, false) // they count the jobs of the form
 	if len(q.Rows) > 0 && a.ErrorGroup != "" {
 		q.Cause = rawqueue.Cause(q.Rows[0].Error)
 	}
@@ -153,6 +163,10 @@ func (h *Handler) act(ctx context.Context, w http.ResponseWriter, r *http.Reques
 		h.fail(w, r, http.StatusBadRequest, "That is no form of this page. Nothing was changed.")
 		return
 	}
+	twin := ""
+	if job := r.URL.Query().Get("job"); job != "" && what.does == admin.Retry {
+		twin = h.twinOf(ctx, a, job)
+	}
 	changed, err := data.Steer(ctx, h.node, order)
 	hook.NodeOf(h.node).Logger().Info("an operator has steered jobs", "queue", a.Queue,
 		"action", what.Name, "keys", changed, "failed", err != nil)
@@ -162,9 +176,13 @@ func (h *Handler) act(ctx context.Context, w http.ResponseWriter, r *http.Reques
 		return
 	}
 	back := a.After("").Link()
-	if job := r.URL.Query().Get("job"); job != "" && what.IsFinal && changed > 0 {
+	switch job := r.URL.Query().Get("job"); {
+	case job == "":
+	case changed > 0 && twin != "" && h.wasMerged(ctx, a, job):
+		what, back = actions["merge"], a.Job(twin)
+	case changed > 0 && what.IsFinal:
 		back = a.Home("").Link()
-	} else if job != "" {
+	default:
 		back = a.Job(job)
 	}
 	if what.outcome != "" {
@@ -175,30 +193,19 @@ func (h *Handler) act(ctx context.Context, w http.ResponseWriter, r *http.Reques
 	w.WriteHeader(http.StatusSeeOther)
 }
 
-// notice says what an action has done. Tone is a class of the style.
-type notice struct{ Tone, Text string }
-
-// toldCookie names the last order whose notice a browser has got, so that a reload does not look as
-// if the action had happened again.
-const toldCookie = "hessonite-jobs-told"
-
-// takeNotice words what act has put into a query, once. No other text of a query gets into it.
-func takeNotice(w http.ResponseWriter, r *http.Request) *notice {
-	query := r.URL.Query()
-	outcome, order := actions[query.Get("did")].outcome, query.Get("order")
-	done, err := strconv.ParseUint(query.Get("done"), 10, 16)
-	if outcome == "" || err != nil || !rawqueue.IsName(order) {
-		return nil
-	} else if told, err := r.Cookie(toldCookie); err == nil && told.Value == order {
-		return nil
+// twinOf returns the ID of the job into which a retry would merge a dead one. After an error it
+// returns "", which costs the operator only a link.
+func (h *Handler) twinOf(ctx context.Context, a address, id string) string {
+	j, err := a.queue().Get(h.node.Reader(ctx), id)
+	if err != nil {
+		return ""
 	}
-	http.SetCookie(w, &http.Cookie{Name: toldCookie, Value: order, HttpOnly: true,
-		SameSite: http.SameSiteLaxMode})
-	n := &notice{"ok", words.Count(int(done), "job") + " " + outcome + "."}
-	if of, _ := strconv.ParseUint(query.Get("of"), 10, 16); of > done {
-		n.Tone = "watch"
-		n.Text += " " + words.Count(int(of-done), "job") + " left alone, because of a change " +
-			"since the page was shown: another state, or another error."
-	}
-	return n
+	twin, _ := a.queue().WaitingTwin(ctx, h.node, j)
+	return twin
+}
+
+// wasMerged reports whether a job has ended by its retry. Without KeepDone it leaves no record.
+func (h *Handler) wasMerged(ctx context.Context, a address, id string) bool {
+	j, err := a.queue().Find(h.node.Reader(ctx), id)
+	return err == nil && (j.State() == 0 || j.MergedInto() != "")
 }

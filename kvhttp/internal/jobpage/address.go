@@ -34,13 +34,19 @@ func addressIn(query url.Values) (a address, err error) {
 	return a, err
 }
 
-// Link returns the address as a query, with further names and values.
-func (a address) Link(pairs ...string) string {
+// Fields returns the queue and the filter, as a search form has to keep them.
+func (a address) Fields() url.Values {
 	query := a.Query()
 	query.Set("queue", a.Queue)
 	if a.AnyTab {
 		query.Del("tab")
 	}
+	return query
+}
+
+// Link returns the address as a query, with further names and values.
+func (a address) Link(pairs ...string) string {
+	query := a.Fields()
 	if a.From != "" {
 		query.Set("from", a.From)
 	}
@@ -65,6 +71,20 @@ func (a address) Home(lane string) address {
 
 // Card returns all jobs of the address's lane in a tab.
 func (a address) Card(tab string) address { return a.Home(a.LaneName).inTab(tab) }
+
+// isCard reports whether the address has all jobs that a card counts, and no others.
+func (a address) isCard() bool { return a.From == "" && a.After("") == a.Card(a.Tab()) }
+
+// InAllStates widens a search.
+func (a address) InAllStates() address { return a.inTab(rawqueue.TabAll).After("") }
+
+// WithoutSearch returns to the view in which a search began.
+func (a address) WithoutSearch() address {
+	if a.Tab() == rawqueue.TabAll && a.ErrorGroup == "" {
+		return a.Home(a.LaneName)
+	}
+	return a.WithText("")
+}
 
 func (a address) inTab(tab string) address {
 	a.Filter, _ = a.InTab(tab)

@@ -59,7 +59,8 @@ func New(n *kv.Node, admit func(*http.Request) bool, readOnly bool) *Handler {
 	sum := sha256.Sum256([]byte(style))
 	t := template.New("").Funcs(template.FuncMap{
 		"style": func() template.CSS { return template.CSS(style) },
-		"count": capped, "counted": words.Count, "span": words.Duration, "period": period,
+		"count": capped, "ofWaiting": ofWaiting,
+		"counted": words.Count, "span": words.Duration, "period": period,
 		"visible": visible, "shortened": shortened, "short": rawqueue.ShortID,
 		"condition": conditionOf, "tone": toneOf, "form": newForm,
 		"home":     func(queue string) address { return address{Queue: queue}.Home("") },
@@ -123,6 +124,31 @@ type view struct {
 	Question  *question
 	Schedules *scheduleList
 	Job       *jobView
+	Gone      bool // an action has led to a job that has finished since
+}
+
+// Title names the view in the browser's tab and history.
+func (v view) Title() string {
+	what := "job queues"
+	switch {
+	case v.Failure != "":
+		what = "error"
+	case v.Gone:
+		what = "finished job"
+	case v.Job != nil:
+		what = "job " + rawqueue.ShortID(v.Job.ID())
+	case v.Queue != nil:
+		what = v.Queue.Title()
+	case v.Question != nil:
+		what = v.Question.Label() + "?"
+	case v.Schedules != nil:
+		what = "periodic jobs"
+	}
+	what = strings.ToUpper(what[:1]) + what[1:]
+	if v.Name == "" {
+		return what
+	}
+	return what + " – " + v.Name
 }
 
 var (
@@ -137,6 +163,8 @@ func (h *Handler) show(ctx context.Context, w http.ResponseWriter, r *http.Reque
 		h.fail(w, r, http.StatusNotFound, noQueue)
 	case errors.Is(err, errNoAction):
 		h.fail(w, r, http.StatusBadRequest, "That cannot be done to these jobs.")
+	case errors.Is(err, kv.ErrNotFound) && r.URL.Query().Has("did"):
+		h.send(w, r, http.StatusOK, view{Gone: true})
 	case errors.Is(err, kv.ErrNotFound):
 		h.fail(w, r, http.StatusNotFound, "No job has that ID. It may be done, or cancelled.")
 	case err != nil:
@@ -157,14 +185,11 @@ func (h *Handler) read(ctx context.Context, a address, query url.Values) (v view
 	} else if keys == 0 && !query.Has("job") {
 		return v, errNoQueue
 	}
-	r := h.node.Reader(ctx)
 	switch {
 	case query.Has("job"):
-		v.Job = &jobView{job{Address: a.Home("")}}
-		v.Job.Job, err = a.queue().Get(r, query.Get("job"))
+		v.Job, err = readJob(ctx, h.node, a, query.Get("job"))
 	case query.Has("periodic"):
-		v.Schedules = new(scheduleList)
-		*v.Schedules, err = readSchedules(r, a, a.Page*rowsPerPage, rowsPerPage)
+		v.Schedules, err = h.readAllSchedules(ctx, a)
 	case !query.Has("ask"):
 		v.Queue, err = readQueue(ctx, h.node, a)
 	case slices.Contains(a.Actions(), actions[query.Get("ask")]):
@@ -173,6 +198,15 @@ func (h *Handler) read(ctx context.Context, a address, query url.Values) (v view
 		err = errNoAction
 	}
 	return v, err
+}
+
+func (h *Handler) readAllSchedules(ctx context.Context, a address) (*scheduleList, error) {
+	in, err := a.queue().Intake(ctx, h.node)
+	if err != nil {
+		return nil, err
+	}
+	l, err := readSchedules(h.node.Reader(ctx), a, in, h.node.Now(), rowsPerPage)
+	return &l, err
 }
 
 func (h *Handler) fail(w http.ResponseWriter, r *http.Request, code int, text string) {

@@ -3,10 +3,13 @@ package jobpage
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonescape"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
@@ -15,6 +18,7 @@ import (
 type job struct {
 	rawqueue.Job
 	Address address
+	Overdue bool // it runs past its time limit
 }
 
 // Event returns the word for Time.
@@ -25,6 +29,9 @@ func (j job) Event() string {
 
 // Tone returns a class of the style.
 func (j job) Tone() string {
+	if j.Overdue {
+		return "act"
+	}
 	if j.Failed > 0 && j.State() < rawqueue.IsDead {
 		return toneOf(rawqueue.TabFailing)
 	}
@@ -51,17 +58,74 @@ type row struct {
 }
 
 func rowOf(a address, j rawqueue.Job, hit rawqueue.Hit) row {
-	r := row{job: job{j, a}, Value: beginning(string(jsonescape.Readable(j.Data))),
+	r := row{job: job{Job: j, Address: a}, Value: beginning(string(jsonescape.Readable(j.Data))),
 		Cause: shortened(rawqueue.Cause(j.Error)), Partial: hit.Match == rawqueue.PartialMatch}
-	isShown := hit.Field == "ID" || hit.Field == "lane" || hit.Text == r.Value || hit.Text == r.Cause
+	isShown := hit.Field == "ID" || hit.Field == "lane" || hit.Field == "schedule" ||
+		hit.Text == r.Value || hit.Text == r.Cause
 	if r.Partial || hit.Match == rawqueue.ExactMatch && !isShown {
 		r.Hit = excerptOf(hit)
 	}
 	return r
 }
 
+// markOverdue sets Overdue in some rows.
+func markOverdue(r kv.Reader, q rawqueue.Queue, rows []row) error {
+	var jobs []rawqueue.Job
+	for _, row := range rows {
+		jobs = append(jobs, row.Job)
+	}
+	overdue, err := q.Overdue(r, jobs...)
+	for i := range rows {
+		rows[i].Overdue = overdue[rows[i].ID()]
+	}
+	return err
+}
+
 // jobView is the page of one job.
-type jobView struct{ job }
+type jobView struct {
+	job
+	Holdup string    // why it does not start, if it waits
+	Series *schedule // nil unless it belongs to one that goes on
+	IsRun  bool      // it is the present run of Series
+	Twin   string    // the ID of the job into which a retry would merge it
+}
+
+// readJob fails with kv.ErrNotFound if no job has the ID.
+func readJob(ctx context.Context, n *kv.Node, a address, id string) (*jobView, error) {
+	q, r := a.queue(), n.Reader(ctx)
+	j, err := q.Get(r, id)
+	if err != nil {
+		return nil, err
+	}
+	in, err := q.Intake(ctx, n)
+	if err != nil {
+		return nil, err
+	}
+	overdue, err := q.Overdue(r, j)
+	if err != nil {
+		return nil, err
+	}
+	v := &jobView{job: job{j, a.Home(""), overdue[j.ID()]}}
+	if j.State() == rawqueue.IsWaiting {
+		v.Holdup = holdup(j, in, n.Now())
+	}
+	if j.Schedule != "" {
+		return v, v.readSeries(r, in, n.Now())
+	}
+	v.Twin, err = q.WaitingTwin(ctx, n, j)
+	return v, err
+}
+
+func (v *jobView) readSeries(r kv.Reader, in rawqueue.Intake, now time.Time) error {
+	q := v.Address.queue()
+	p, isRun, err := q.SeriesOf(r, v.Job)
+	if err != nil || p.Stopped {
+		return err
+	}
+	s, err := readSchedule(r, q, p, in, now)
+	v.Series, v.IsRun = &s, isRun
+	return err
+}
 
 // Value leaves a long value in one line, because deep nesting would make it far longer.
 func (v jobView) Value() string {

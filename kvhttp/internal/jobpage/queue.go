@@ -2,6 +2,8 @@ package jobpage
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -11,17 +13,20 @@ import (
 )
 
 // viewTime is how long after its request a view stops to read jobs.
-const viewTime = 800 * time.Millisecond
+// It leaves room to answer within a second.
+const viewTime = 600 * time.Millisecond
 
 // queueView shows the jobs of an address.
 type queueView struct {
 	Address address
+	Scope   address // what a search keeps: the lane, and a state or an error that was chosen
 	admin.QueueReport
 	Cards   map[string]number // by the tab; in the address's lane
 	KeptFor time.Duration     // 0 if that is not known
 
 	extent
 	Count, Exact number
+	Found        int // the jobs that the survey has read, and that its pages list
 	Batches      []batch
 	Groups       []group
 	MoreGroups   int
@@ -34,14 +39,17 @@ type queueView struct {
 
 func readQueue(ctx context.Context, n *kv.Node, a address) (v *queueView, err error) {
 	until := time.Now().Add(viewTime)
-	v = &queueView{Address: a}
+	v = &queueView{Address: a, Scope: a.WithText("")}
 	if v.QueueReport, err = data.Queue(ctx, n, a.queue()); err != nil {
 		return nil, err
 	} else if err := v.readCards(ctx, n); err != nil {
 		return nil, err
 	} else if v.KeptFor, err = a.queue().KeptFor(n.Reader(ctx)); err != nil {
 		return nil, err
-	} else if v.Schedules, err = readSchedules(n.Reader(ctx), a, 0, fewSchedules); err != nil {
+	}
+	in := rawqueue.Intake{Paused: v.Paused, Consumers: v.Consumers}
+	v.Schedules, err = readSchedules(n.Reader(ctx), a.Home(a.LaneName), in, n.Now(), fewSchedules)
+	if err != nil {
 		return nil, err
 	}
 	if a.AnyTab {
@@ -53,7 +61,7 @@ func readQueue(ctx context.Context, n *kv.Node, a address) (v *queueView, err er
 		return nil, err
 	}
 	v.show(s)
-	return v, nil
+	return v, markOverdue(n.Reader(ctx), a.queue(), v.Rows)
 }
 
 func (v *queueView) readCards(ctx context.Context, n *kv.Node) error {
@@ -68,7 +76,7 @@ func (v *queueView) readCards(ctx context.Context, n *kv.Node) error {
 			if err != nil {
 				return err
 			}
-			v.Cards[tab] = number{count, more}
+			v.Cards[tab] = number{N: count, AtLeast: more}
 		}
 	}
 	return nil
@@ -94,14 +102,15 @@ func (v *queueView) show(s *survey) {
 	for _, j := range jobs {
 		v.Rows = append(v.Rows, rowOf(a, j, selection.Hit(j)))
 	}
-	v.Count, v.Exact = v.Counted(s.count(a)), v.Counted(s.count(a.Exactly()))
-	if a.After("") == a.Card(a.Tab()) && a.From == "" && v.Next == "" {
+	v.Found = s.count(a)
+	v.Count, v.Exact = v.total(a, v.Found), v.Counted(s.count(a.Exactly()))
+	if a.isCard() && v.Next == "" {
 		v.Cards[a.Tab()] = v.Count // the card was counted a moment earlier
 	}
 	v.Batches = v.batches(s)
-	v.Lanes = s.lanes.list(a, maxLanes)
+	v.Lanes = s.lanes.list(a, maxLanes, v.Next != "")
 	if a.ErrorGroup == "" {
-		v.Groups = s.commonGroups()
+		v.Groups = s.commonGroups(v.Next != "")
 		v.MoreGroups = len(s.groups) - len(v.Groups)
 	} else if len(jobs) > 0 {
 		v.Cause = rawqueue.Cause(jobs[0].Error)
@@ -109,7 +118,31 @@ func (v *queueView) show(s *survey) {
 }
 
 // Counted returns a count of the survey, which is a lower bound unless that has read all jobs.
-func (v *queueView) Counted(n int) number { return number{n, v.Next != ""} }
+func (v *queueView) Counted(n int) number { return number{N: n, AtLeast: v.Next != ""} }
+
+// total is Counted, but takes the count of the card if the survey has stopped within that.
+func (v *queueView) total(a address, counted int) number {
+	if card, known := v.Cards[a.Tab()]; known && a.isCard() && v.Next != "" && card.N >= counted {
+		return card
+	}
+	return v.Counted(counted)
+}
+
+// Title names the view in the browser's tab.
+func (v *queueView) Title() string {
+	a := v.Address
+	title := strings.TrimSpace(a.Kind() + " jobs")
+	if a.Text != "" {
+		title = "search for " + shortened(a.Text)
+	}
+	if a.LaneName != "" {
+		title += " in the lane " + a.LaneName
+	}
+	if a.Page > 0 {
+		title += fmt.Sprint(", page ", a.Page+1)
+	}
+	return title
+}
 
 // FirstRow and LastRow are the numbers of the page's rows among all.
 func (v *queueView) FirstRow() int { return v.Address.Page*rowsPerPage + 1 }
@@ -121,7 +154,8 @@ type batch struct {
 	Count   number
 }
 
-// batches divides the jobs by their state, and those of a search by how well they match.
+// batches divides the jobs by their state, and those of a search by how well they match. Exact
+// matches come first.
 func (v *queueView) batches(s *survey) (all []batch) {
 	a := v.Address.OnPage(-v.Address.Page)
 	failing := a.inTab(rawqueue.TabFailing)
@@ -139,6 +173,7 @@ func (v *queueView) batches(s *survey) (all []batch) {
 			parts = append(parts, part)
 		}
 	}
+	var others []batch
 	for _, part := range parts {
 		exact := 0
 		if a.Text != "" {
@@ -148,10 +183,10 @@ func (v *queueView) batches(s *survey) (all []batch) {
 			all = append(all, batch{part.Exactly(), v.Counted(exact)})
 		}
 		if count := s.count(part); count > exact {
-			all = append(all, batch{part, v.Counted(count)})
+			others = append(others, batch{part, v.total(part, count)})
 		}
 	}
-	return all
+	return append(all, others...)
 }
 
 // condition is what an operator wants to know first of a queue. Tone is a class of the style.
@@ -173,35 +208,4 @@ func conditionOf(q admin.QueueReport) condition {
 		return condition{"busy", "At work"}
 	}
 	return condition{"ok", "All right"}
-}
-
-// A view has a few periodic jobs beside its rows. It counts up to maxSchedules more.
-const fewSchedules, maxSchedules = 10, 1000
-
-// scheduleList has some of the periodic jobs of a queue, or of a lane.
-type scheduleList struct {
-	Address address
-	List    []rawqueue.Series
-	More    number // behind these
-}
-
-func readSchedules(r kv.Reader, a address, skip, limit int) (scheduleList, error) {
-	l := scheduleList{Address: a.Home(a.LaneName).OnPage(skip / limit)}
-	for p, err := range a.selection().Schedules(r) {
-		switch {
-		case err != nil:
-			return l, err
-		case skip > 0:
-			skip--
-		case len(l.List) < limit:
-			p.Value = nil
-			l.List = append(l.List, p)
-		case l.More.N < maxSchedules:
-			l.More.N++
-		default:
-			l.More.AtLeast = true
-			return l, nil
-		}
-	}
-	return l, nil
 }

@@ -95,8 +95,8 @@ type group struct {
 	Lanes   laneList
 }
 
-// commonGroups returns the largest error groups.
-func (s *survey) commonGroups() (groups []group) {
+// commonGroups returns the largest error groups. cut says that the walk has stopped early.
+func (s *survey) commonGroups(cut bool) (groups []group) {
 	causes := largest(s.groups, maxGroups)
 	lanes, alike := map[string]laneCounts{}, map[string]int{}
 	for _, cause := range causes {
@@ -114,7 +114,7 @@ func (s *survey) commonGroups() (groups []group) {
 		if alike[g.Text] > 1 {
 			g.Text = cause
 		}
-		g.Lanes = lanes[cause].list(g.Address, 3)
+		g.Lanes = lanes[cause].list(g.Address, 3, cut)
 		groups = append(groups, g)
 	}
 	return groups
@@ -141,6 +141,7 @@ type laneList struct {
 	Largest []laneShare
 	Count   int // of all lanes
 	Without int // jobs that have no lane
+	cut     bool
 }
 
 type laneShare struct {
@@ -148,17 +149,20 @@ type laneShare struct {
 	Count   int
 }
 
+// Counted returns one of the list's counts, which is a lower bound if not all jobs were read.
+func (l laneList) Counted(n int) number { return number{N: n, AtLeast: l.cut} }
+
 // More counts the lanes that are not among the largest.
 func (l laneList) More() int { return l.Count - len(l.Largest) }
 
-func (c laneCounts) list(a address, limit int) laneList {
+func (c laneCounts) list(a address, limit int, cut bool) laneList {
 	byName := map[string]int{}
 	for lane, n := range c {
 		if lane != "" {
 			byName[lane.Name()] += n
 		}
 	}
-	l := laneList{Count: len(byName), Without: c[""]}
+	l := laneList{Count: len(byName), Without: c[""], cut: cut}
 	for _, name := range largest(byName, limit) {
 		l.Largest = append(l.Largest, laneShare{a.InLane(name), byName[name]})
 	}

@@ -2,10 +2,13 @@ package jobpage
 
 import (
 	"fmt"
+	"math"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 )
@@ -64,20 +67,15 @@ func visible(text string) string {
 func isBlank(text string) bool { return strings.TrimSpace(text) == "" }
 
 // number is a count, or a lower bound of one.
-type number struct {
-	N       int
-	AtLeast bool
-}
-
-func (n number) String() string {
-	if n.AtLeast {
-		return words.Number(int64(n.N)) + "+"
-	}
-	return words.Number(int64(n.N))
-}
+type number = words.Bound
 
 // capped is for a count that stops at rawqueue.MaxCount.
-func capped(n int) number { return number{n, n >= rawqueue.MaxCount} }
+func capped(n int) number { return words.UpTo(n, rawqueue.MaxCount) }
+
+// ofWaiting is for a part of the waiting jobs. Their count may have stopped before that part's end.
+func ofWaiting(q admin.QueueReport, n int) number {
+	return number{N: n, AtLeast: capped(q.Due + q.Scheduled).AtLeast}
+}
 
 func relative(t, now time.Time) string {
 	if t.After(now) {
@@ -86,8 +84,24 @@ func relative(t, now time.Time) string {
 	return words.Age(now, t) + " ago"
 }
 
-// period words a KeepDone, which is usually a round time.
+// period words a time that a program has chosen, without rounding it: "24 h", "1 h 30 min".
 func period(d time.Duration) string {
-	text, _, _ := strings.Cut(words.Duration(d.Seconds()), " 0 ")
-	return text
+	const day = 24 * time.Hour
+	if d < 0 {
+		return "-" + period(-max(d, -math.MaxInt64))
+	}
+	var parts []string
+	for _, unit := range []struct {
+		size, from time.Duration
+		name       string
+	}{{day, 2 * day, "d"}, {time.Hour, time.Hour, "h"}, {time.Minute, time.Minute, "min"}} {
+		if d >= unit.from {
+			parts = append(parts, fmt.Sprintf("%d %s", d/unit.size, unit.name))
+			d %= unit.size
+		}
+	}
+	if d > 0 || parts == nil {
+		parts = append(parts, strconv.FormatFloat(d.Seconds(), 'f', -1, 64)+" s")
+	}
+	return strings.Join(parts, " ")
 }

@@ -61,10 +61,6 @@ func walk(
 	return e, nil
 }
 
-// Failing jobs are found by their marks if they are few in a backlog of at least this length. To
-// follow a mark costs as much as to read markCost jobs.
-const backlog, markCost = maxRead / 5, 20
-
 // candidates returns the jobs that a walk has to read, and what gives the cursor behind one.
 func candidates(
 	ctx context.Context, n *kv.Node, a address,
@@ -87,7 +83,9 @@ func candidates(
 		if err != nil {
 			return nil, nil, err
 		}
-		byMarks = alive >= backlog && alive >= failing*markCost
+		// To follow a mark costs far more than to read a job in a scan. But failing jobs stand
+		// behind all that are due, so a scan that stops early might find none.
+		byMarks = alive-failing >= minRead
 	}
 	if byMarks {
 		return s.FailingCandidates(r, a.From), rawqueue.Job.ID, nil

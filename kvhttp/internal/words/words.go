@@ -19,6 +19,14 @@ func Count(n int, what string) string {
 	return Number(int64(n)) + " " + what + "s"
 }
 
+// Small spells out a number from two to five.
+func Small(n int) string {
+	if n < 2 || n > 5 {
+		return Number(int64(n))
+	}
+	return [...]string{"two", "three", "four", "five"}[n-2]
+}
+
 // Number returns a number with its thousands separated, or a dash if it is not known.
 func Number(n int64) string {
 	if n < 0 {
@@ -136,6 +144,15 @@ func OfError(err error) string {
 	return err.Error()
 }
 
+// RootCause returns the end of an error's first line, where a chain of errors names its cause.
+func RootCause(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	if _, cause, found := strings.CutLast(line, ": "); found {
+		line = cause
+	}
+	return strings.TrimSuffix(WithUnits(line), ".")
+}
+
 // Delay returns a delay in milliseconds, because Duration would round 1.9 s down to 1 s.
 func Delay(seconds float64) string { return fmt.Sprintf("%.0f ms", seconds*1000) }
 
@@ -149,4 +166,21 @@ func SlotRanges(s string) string {
 		return strings.ReplaceAll(s, ",", ", ")
 	}
 	return strings.ReplaceAll(s[:strings.LastIndexByte(s[:most], ',')], ",", ", ") + ", …"
+}
+
+// Bound is a count, or a lower bound of one.
+type Bound struct {
+	N       int
+	AtLeast bool
+}
+
+// UpTo returns a count that stops at a limit.
+func UpTo(n, limit int) Bound { return Bound{n, n >= limit} }
+
+// String marks a lower bound with a plus.
+func (b Bound) String() string {
+	if b.AtLeast {
+		return Number(int64(b.N)) + "+"
+	}
+	return Number(int64(b.N))
 }
