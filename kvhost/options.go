@@ -252,6 +252,7 @@ func newConfig(o Options) (c settings, err error) {
 	err = errors.Join(checkName("Cluster", c.Cluster), checkName("ID", c.ID), err, c.checkNode(),
 		c.checkGrowth(), c.checkTransport(), c.checkHealth(), c.checkParts())
 
+	c.findStatusURL()
 	c.GoneAfter = cmp.Or(c.GoneAfter, defaultGoneAfter)
 	c.Listen = cmp.Or(c.Listen, listenFor(c.Advertise))
 	c.Node.Patience = cmp.Or(c.Node.Patience, defaultRequestTimeout)

@@ -30,6 +30,7 @@ const (
 // only into programs that have one.
 type listener interface {
 	listen(*Host) (server, error)
+	statusURL(advertise string) string
 }
 
 // server is a listener on one host.
@@ -82,6 +83,17 @@ func (c *settings) checkParts() error {
 		}
 	}
 	return nil
+}
+
+// findStatusURL lets the other hosts link to the status pages that a part serves.
+func (c *settings) findStatusURL() {
+	for _, p := range c.Parts {
+		if l, listens := p.(listener); listens && c.Node.StatusURL == "" {
+			if url := l.statusURL(c.Advertise); survey.IsLink(url) {
+				c.Node.StatusURL = url
+			}
+		}
+	}
 }
 
 // expect marks the parts as pending. It precedes the first node, which may be surveyed at once.

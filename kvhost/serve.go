@@ -37,7 +37,8 @@ const (
 // Serve returns a part that answers plain HTTP at an address, such as ":8080". From Open on, it
 // serves the probes /livez and /readyz, and the requests of kvctl, which lie below /admin/v1/.
 // All other requests, also those below /admin/, go to the handler that routes returns. They get
-// 503 until all parts are prepared. routes is called once, at that time.
+// 503 until all parts are prepared. routes is called once, at that time. For the status pages, use
+// [ServeOperators], which answers them before that too.
 //
 // Customers reach this address. So the probes show no error messages there, and kvctl needs a token
 // of admin. Without one it is refused, even if it has the cluster's secret. admin.ClientCertificate
@@ -62,6 +63,12 @@ const (
 // for TLS, put a proxy before it. An idle connection stays open for 620 s, which is longer than
 // Google's load balancers keep theirs. A handler's panic goes to the host's log.
 func Serve(addr string, admin kvhttp.AdminOptions, routes func(*kv.Node) http.Handler) kv.Part {
+	return newServePart(addr, admin, routes)
+}
+
+func newServePart(
+	addr string, admin kvhttp.AdminOptions, routes func(*kv.Node) http.Handler,
+) *servePart {
 	p := &servePart{addr: addr, admin: admin, routes: routes}
 	private.Of(p).Listens = true
 	return p
@@ -75,6 +82,7 @@ type servePart struct {
 	addr   string
 	admin  kvhttp.AdminOptions
 	routes func(*kv.Node) http.Handler
+	status func(*kv.Node) http.Handler // nil unless ServeOperators has made the part
 }
 
 // Prepare implements kv.Part. A host does not call it.
@@ -94,6 +102,7 @@ type httpServer struct {
 	endStreams context.CancelFunc
 
 	health, admin http.Handler
+	status        http.Handler // may be nil
 	isOrder       func(path string) bool
 	routes        http.Handler // set before open
 	open          atomic.Bool
@@ -113,6 +122,9 @@ func (p *servePart) listen(h *Host) (server, error) {
 	orders := kvhttp.Admin(h.node, p.admin) // without the host's secrets
 	s := &httpServer{part: p, host: h, handlers: wait.NewTasks(), health: public(h.Health()),
 		admin: h.asHost(orders), isOrder: orders.(admin.Router).Serves}
+	if p.status != nil {
+		s.status = p.status(h.node)
+	}
 	streams, endStreams := context.WithCancel(s.handlers.Context())
 	s.http.Handler, s.endStreams = endingStreams(streams, s), endStreams
 	s.conns = newConnSet(l)
@@ -194,6 +206,8 @@ func (s *httpServer) handlerFor(r *http.Request) http.Handler {
 		return s.health
 	case s.isForKvctl(r):
 		return s.admin
+	case s.status != nil && isStatusPath(path):
+		return s.status
 	case strings.HasSuffix(path, "/debug/vars"): // routes may lead to http.DefaultServeMux
 		return http.HandlerFunc(notPublished)
 	case s.open.Load():

@@ -100,6 +100,9 @@ func TestAdvice(t *testing.T) {
 				adviceChanges[name](n)
 			}
 			got, page := fetch(t, newStatus(n)).Summary, pageWords(t, n, "/")
+			if c.verdict == report.VerdictOK { // the page leaves out advice to do nothing
+				page += got.Advice + got.Command
+			}
 			if got.Verdict != c.verdict || got.Command != c.command ||
 				!strings.Contains(page, c.says) || !strings.Contains(page, c.command) {
 				t.Errorf("%+v", got)

@@ -90,7 +90,7 @@ func (f *fake) picture() diagnose.Snapshot {
 
 func (f *fake) examine(context.Context) diagnose.Snapshot            { return f.picture() }
 func (f *fake) survey(context.Context) (report.ClusterReport, error) { return f.found, nil }
-func (f *fake) tables(report.ClusterReport) census.Figures           { return census.Figures{} }
+func (f *fake) figures(report.ClusterReport) census.Figures          { return census.Figures{} }
 func (f *fake) siblings() []subject                                  { return f.others }
 
 // get asks a handler, and wants an answer of that code.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -29,6 +30,8 @@ func TestNamesStandApart(t *testing.T) {
 			return strings.Compare(string(a.Node), string(b.Node))
 		})
 		f.v.Groups[testGroup] = g
+		f.found.Nodes = []report.ClusterNode{{ID: id}}
+		f.found.Groups = []report.ClusterGroup{{Members: []string{id}}}
 		body := get(t, newStatus(f), "/", http.StatusOK).Body.String()
 		if n := strings.Count(body, want.page); n < 2 ||
 			strings.Count(body, ">"+id+"<") != strings.Count(body, "<bdi>"+id+"</bdi>") {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -16,10 +18,12 @@ func TestMovesAreShown(t *testing.T) {
 		Reason: "<too large>"}
 	n.v.Groups[g.ID], n.v.Placement = g, cluster.Placement{Copies: 2, Paused: true}
 	n.v.Hosts = map[string]cluster.HostInfo{n.s.ID: {ID: n.s.ID, Draining: true}}
+	n.found = diagnose.ClusterReport(survey.Result{View: n.v})
 	for path, words := range map[string][]string{
-		"/": {"64 slots", "d#2", "1 of 2 in sync", "&lt;too large&gt;", "paused",
-			"draining"},
-		"/status.json": {`"copied": 1`, `"draining": true`, `"copies": 1`},
+		"/":        {"Work in progress", "&lt;too large&gt;", "Moves are paused", "n2 drains"},
+		"/cluster": {"&lt;too large&gt;", "Moves are paused", "draining"},
+		"/status.json": {`"slots": 64`, `"d#2"`, `"copied": 1`,
+			`"draining": true`, `"copies": 1`},
 	} {
 		w := httptest.NewRecorder()
 		newStatus(n).ServeHTTP(w, httptest.NewRequest("GET", path, nil))

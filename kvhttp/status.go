@@ -1,6 +1,7 @@
 package kvhttp
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"path"
@@ -44,6 +45,11 @@ func (h *statusHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusMovedPermanently)
 		return
 	}
+	if hasSlashAfterCluster(r) {
+		w.Header().Set("Location", "../cluster")
+		w.WriteHeader(http.StatusFound)
+		return
+	}
 	switch _, name := path.Split(r.URL.Path); name {
 	case "", "status.json":
 		h.serveNode(w, r, name != "")
@@ -63,27 +69,43 @@ func (h *statusHandler) serveNode(w http.ResponseWriter, r *http.Request, asJSON
 			http.StatusNotFound)
 		return
 	}
-	seen := n.examine(r.Context())
 	if asJSON {
-		reply.JSON(w, r, http.StatusOK, diagnose.Report(seen, n.history))
+		reply.JSON(w, r, http.StatusOK, diagnose.Report(n.examine(r.Context()), n.history))
 		return
 	}
-	h.renderer.Node(w, r, seen, n.history, id)
+	service := h.service(r.Context()) // first, because it may take seconds
+	h.renderer.Node(w, r, service, n.examine(r.Context()), n.history, id)
 }
 
 func (h *statusHandler) serveOverview(w http.ResponseWriter, r *http.Request, asJSON bool) {
-	found, err := h.own.survey(r.Context())
-	switch {
-	case err != nil && asJSON:
+	if !asJSON {
+		h.renderer.Cluster(w, r, h.service(r.Context()))
+	} else if found, err := h.own.survey(r.Context()); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	case err != nil:
-		// The page refreshes, so it shows the cluster as soon as the service is back.
-		h.renderer.Unavailable(w, r, diagnose.TakeSnapshot(h.own), err)
-	case asJSON:
+	} else {
 		reply.JSON(w, r, http.StatusOK, found)
-	default:
-		h.renderer.Cluster(w, r, found, h.own.tables(found))
 	}
+}
+
+// service returns what both pages begin with.
+func (h *statusHandler) service(ctx context.Context) pages.Service {
+	found, err := h.own.survey(ctx)
+	if err != nil {
+		return pages.Service{Report: diagnose.Unanswered(diagnose.TakeSnapshot(h.own), err),
+			Unanswered: true}
+	}
+	return pages.Service{Report: found, Figures: h.own.figures(found)}
+}
+
+// hasSlashAfterCluster reports whether a request asks for "cluster/" below the handler. The handler
+// itself may be mounted at such a path, and that is then the page of the node.
+func hasSlashAfterCluster(r *http.Request) bool {
+	const name = "/cluster/"
+	if !strings.HasSuffix("/"+r.URL.Path, name) || strings.HasSuffix(r.Pattern, name) {
+		return false
+	}
+	isStripped := !strings.HasPrefix(r.RequestURI, r.URL.EscapedPath())
+	return isStripped || r.Pattern != ""
 }
 
 // lastOf returns the last part of a path as it was requested, before a prefix was stripped. It

@@ -20,6 +20,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
@@ -175,7 +176,7 @@ func TestEveryState(t *testing.T) {
 			s := diagnose.Summarize(n.picture())
 			texts[s.Text+string(s.Verdict)] = true
 			if !strings.HasPrefix(s.Text, "n2 ") || !strings.Contains(text, s.Text) ||
-				!strings.Contains(text, s.Advice) || s.Advice == "" {
+				strings.Contains(text, s.Advice) == (s.Verdict == report.VerdictOK) || s.Advice == "" {
 				t.Errorf("%+v", s)
 			}
 			if (s.Verdict == report.VerdictOK) != (s.Heals == report.HealsNothing) {
@@ -217,6 +218,7 @@ func TestEscaping(t *testing.T) {
 		g.Name, g.Primary.Node = evil, evil
 		g.Members = append(g.Members, cluster.Member{MemberID: cluster.MemberID{Node: evil}})
 		n.v.Groups[testGroup] = g
+		n.found = diagnose.ClusterReport(survey.Result{By: evil, View: n.v})
 		h := newStatus(n)
 		n.watch(replica.Transition{To: replica.Machine{State: row.State, Phase: row.Phase},
 			Cause: errors.New(evil)})
@@ -355,17 +357,51 @@ func TestPageShowsTransactions(t *testing.T) {
 
 func TestPageShowsTheArchive(t *testing.T) {
 	n := in(replica.Row{State: replica.Primary})
-	for want, a := range map[string]kv.ArchiveStatus{
-		"17 s ago":         {Name: "main", LastCut: time.Unix(1, 0), Age: 17 * time.Second},
-		"lost moments: 11": {Name: "main", Oldest: time.Unix(1, 0), Lost: 11},
-		"none in 17 s <small>disk full": {
-			Name: "main", Age: 17 * time.Second, Failure: "disk full"},
+	once := new(time.Unix(1, 0))
+	for want, a := range map[string]report.ArchiveReport{
+		"Last good backup17 s ago": {LastCut: once, AgeSeconds: 17},
+		"lost restore points: 11":  {Oldest: once, Lost: 11},
+		"none in 17 s disk full":   {AgeSeconds: 17, Failure: "put data/1: disk full"},
 	} {
-		n.s.Archive = a
-		if page := get(t, newStatus(n), "/", 200).Body.String(); !strings.Contains(page, want) {
+		n.found.Archive = &a
+		if page := pageWords(t, n, "/"); !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
 	}
+}
+
+func TestPageOfAHealthySyncShowsNoEarlierError(t *testing.T) {
+	n := in(replica.Row{State: replica.Joining, Phase: replica.Receiving})
+	refused, pause := errors.New("refused the offer"), errors.New("no progress for 50ms")
+	n.s.Reason, n.s.Sync.Err = pause, refused
+	h := newStatus(n)
+	waiting := replica.Machine{State: replica.Joining, Phase: replica.Waiting}
+	n.watch(replica.Transition{To: waiting, Event: replica.Event{Kind: replica.AttemptFailed},
+		Cause: refused})
+	n.watch(replica.Transition{From: waiting, Event: replica.Event{Kind: replica.Deadline},
+		Cause: pause})
+	page := get(t, h, "/", 200).Body.String()
+	if strings.Contains(page, refused.Error()) || strings.Contains(page, pause.Error()) {
+		t.Errorf("got %s", wellFormed(t, page))
+	}
+	n.s.Phase = replica.Waiting
+	if page := get(t, h, "/", 200).Body.String(); !strings.Contains(page, refused.Error()) {
+		t.Errorf("a sync that waits does not say why: %s", wellFormed(t, page))
+	}
+}
+
+func TestSlashAfterCluster(t *testing.T) {
+	h, mux := newStatus(in(replica.Row{State: replica.Primary})), http.NewServeMux()
+	mux.Handle("/status/", http.StripPrefix("/status", h))
+	mux.Handle("/plain/", h)
+	mux.Handle("/cluster/", h)
+	for _, path := range []string{"/status/cluster/", "/plain/cluster/"} {
+		if to := get(t, mux, path, 302).Header().Get("Location"); to != "../cluster" {
+			t.Errorf("%s leads to %q", path, to)
+		}
+	}
+	get(t, http.StripPrefix("/status", h), "/status/cluster/", 302)
+	get(t, mux, "/cluster/", 200) // the handler is mounted there
 }
 
 func TestPageTellsOfStarvation(t *testing.T) {
@@ -391,8 +427,7 @@ func TestManyNodes(t *testing.T) {
 	n.v.Nodes["zzz"] = cluster.NodeInfo{ID: "zzz"}
 	h := newStatus(n)
 	html := get(t, h, "/", 200).Body.String()
-	if len(html) > 100<<10 || !strings.Contains(html, "<strong><bdi>zzz</bdi></strong>") ||
-		!strings.Contains(html, "902 more") {
+	if len(html) > 100<<10 || !strings.Contains(html, "<bdi>zzz</bdi>") {
 		t.Errorf("%d bytes", len(html))
 	}
 	var r report.Report

@@ -10,6 +10,8 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -23,7 +25,7 @@ type subject interface {
 	diagnose.Node
 	examine(context.Context) diagnose.Snapshot
 	survey(context.Context) (report.ClusterReport, error)
-	tables(report.ClusterReport) census.Figures
+	figures(report.ClusterReport) census.Figures
 	siblings() []subject // the nodes of its host
 }
 
@@ -50,13 +52,15 @@ func (n liveNode) survey(ctx context.Context) (report.ClusterReport, error) {
 	return diagnose.SurveyWithQueues(ctx, n.Node)
 }
 
-// tables measures only while all groups can be read, and no key index has to be built for that.
-func (n liveNode) tables(r report.ClusterReport) census.Figures {
+// figures measures only while all groups can be read, and no key index has to be built for that in
+// a program that uses neither tables nor queues.
+func (n liveNode) figures(r report.ClusterReport) census.Figures {
 	unindexed := func(n report.ClusterNode) bool {
 		return n.Role == "primary" && n.Index != kv.IndexReady.String()
 	}
-	return census.Recent(n.Node,
-		r.Slots.Dead+r.Slots.Unowned == 0 && !slices.ContainsFunc(r.Nodes, unindexed))
+	inUse := tableformat.UseOf(n.Node).Load() || rawqueue.UseOf(n.Node).Load()
+	return census.Recent(n.Node, r.Slots.Dead+r.Slots.Unowned == 0 &&
+		(inUse || !slices.ContainsFunc(r.Nodes, unindexed)))
 }
 
 func (n liveNode) siblings() (all []subject) {

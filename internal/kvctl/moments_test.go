@@ -41,7 +41,7 @@ func TestRestoreToAMoment(t *testing.T) {
 			time.Sleep(9 * time.Second)
 		}
 		time.Sleep(7 * time.Second)
-		d.kvctl("status", 4, "Archive: the last good cut is 7s old")
+		d.kvctl("status", 4, "Archive: the last good backup is 7s old")
 		stop()
 		d.kvctl("moments archive", 0, "cuts: 4", "first: 2000-01-01T00:00:45.000Z",
 			"last: 2000-01-01T00:01:15.000Z", "longest gap: 10s")
@@ -70,7 +70,7 @@ func TestRestoreToAMoment(t *testing.T) {
 			d.Errorf("want two timelines:\n%s", text)
 		}
 		// The first timeline has later cuts than the restored one, and the restore explains that.
-		if text := d.kvctl("status", 4, "last good cut"); strings.Contains(text, "timeline") {
+		if text := d.kvctl("status", 4, "last good backup"); strings.Contains(text, "timeline") {
 			d.Errorf("the status has a problem about timelines:\n%s", text)
 		}
 		d.kvctl("verify -at latest archive", 0, "intact")
@@ -103,7 +103,7 @@ func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
 func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {
 	text := statusText(kvhttp.ClusterReport{
 		Archive: &report.ArchiveReport{AgeSeconds: 61, Holder: "n2", Failure: "no space"}})
-	if !strings.Contains(text, "no cut in 1m1s\n  The last attempt, by n2, has failed: no space") {
+	if !strings.Contains(text, "no backup in 1m1s\n  The last attempt, by n2, has failed: no space") {
 		t.Error(text)
 	}
 }
@@ -134,7 +134,7 @@ func TestRestoreOfATimelineThatIsAhead(t *testing.T) {
 		d.kvctl(restore+" -timeline "+timeline, 0, "has the data")
 		run("restored", func(n *kv.Node) {
 			d.reads(n, "a", nil)
-			d.kvctl("status", 0, "last good cut")
+			d.kvctl("status", 0, "last good backup")
 			d.kvctl("verify -at latest archive", 0, "intact")
 		})
 	})

@@ -28,8 +28,9 @@ const (
 	statusTimeout = 3 * time.Second
 )
 
-const statusAbout = `Shows the whole cluster, by the answers of its nodes and voters: problems and
-their remedies, work in progress, groups and voters. It needs no quorum.
+const statusAbout = `Says whether reads and writes work, how many copies the data has, and how old
+the last good backup is. Then it shows problems and their remedies, work in
+progress, groups and voters. It needs no quorum.
 Addresses that belong to different clusters are a problem, and no wait succeeds.
 
 -wait waits for one of these. Each includes the one before it.

@@ -24,14 +24,16 @@ import (
 func TestStatusExits(t *testing.T) {
 	testsize.Slow(t)
 	atDesk(t, kvtest.NewGroup, 3, func(d *desk, c *kvtest.Cluster) {
-		d.kvctl("status -wait settled", 0, "OK: All 16,384 slots", "n2 replica in sync 0")
+		d.kvctl("status -wait settled", 0, "OK: Reads and writes work. Copies: 3, all in sync. "+
+			"Backup: none.", "n2 replica in sync 0")
 		var r kvhttp.ClusterReport
 		if d.must(json.Unmarshal([]byte(d.kvctl("status -json", 0)), &r)); len(r.Nodes) != 3 {
 			d.Errorf("got %+v", r)
 		}
 		d.kvctl("status -wait soon", 2, "choose serving")
 		c.Kill(0)
-		d.kvctl("status", 1, "ACT NOW: No slot is served", "as n2 finds it")
+		d.kvctl("status", 1, "ACT NOW: Reads and writes fail, because n1 is down.",
+			"as n2 finds it")
 		d.kvctl("status -wait serving", 0, "n1 died")
 		d.kvctl("status", 4, "No answer from n1", "kvctl status -wait healthy")
 		time.Sleep(10 * time.Minute)

@@ -23,6 +23,10 @@ const (
 func statusText(r kvhttp.ClusterReport) string {
 	p := statusPage{ClusterReport: r}
 	p.paragraph(statusWord(r.Verdict)+": ", r.Text)
+	if r.CopiesText != "" { // hosts of v0.7 send neither
+		p.paragraph("Copies: ", r.CopiesText)
+		p.paragraph("Backup: ", r.BackupText)
+	}
 	view := fmt.Sprintf("view %d, feature level %d", r.View, r.Level)
 	if r.View == 0 {
 		view = "its groups are not known without a quorum"
@@ -209,9 +213,9 @@ func (p *statusPage) archive() {
 	}
 	age := time.Duration(a.AgeSeconds * float64(time.Second)).Round(time.Second)
 	if a.LastCut == nil {
-		p.heading("Archive: no cut in %v", age)
+		p.heading("Archive: no backup in %v", age)
 	} else {
-		p.heading("Archive: the last good cut is %v old", age)
+		p.heading("Archive: the last good backup is %v old", age)
 	}
 	if a.Failure != a.Trouble {
 		p.paragraph("  ",
@@ -221,7 +225,7 @@ func (p *statusPage) archive() {
 		p.paragraph("  ", "Trouble: "+a.Trouble)
 	}
 	if a.Oldest != nil {
-		p.paragraph("  ", "The oldest moment that can be restored is "+
+		p.paragraph("  ", "The oldest restore point is "+
 			a.Oldest.UTC().Format(time.RFC3339Nano)+".")
 	}
 	if a.Checked != nil {

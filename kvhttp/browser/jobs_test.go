@@ -86,6 +86,20 @@ func (o *operator) load(script string) {
 	}
 }
 
+// back presses the browser's button Back. The page before may return with all that it held.
+func (o *operator) back() {
+	o.Helper()
+	from := eval[string](o.T, o.tab, `setTimeout(() => history.back()), location.href`)
+	for poll := time.Tick(20 * time.Millisecond); ; <-poll {
+		must(o.T, o.tab.Err())
+		loaded, _ := chromedp.Run(o.tab, chromedp.Evaluate[bool](
+			fmt.Sprintf(`location.href != %q && document.readyState == "complete"`, from)))
+		if loaded {
+			return
+		}
+	}
+}
+
 // click clicks the first link or button within a selector whose text begins with label.
 func (o *operator) click(within, label string) {
 	o.Helper()
@@ -131,6 +145,8 @@ func TestJobsAreSteeredInABrowser(t *testing.T) {
 	if s := o.await(1, 0); s.Failures != 2 {
 		t.Errorf("got %+v", s)
 	}
+	eval[bool](t, o.tab, `$("summary").click(), true`)
+	o.sees("No job of any lane starts")
 	o.click("main", "Pause")
 	o.sees("Resume the queue")
 	o.click("#list", "")
@@ -177,8 +193,17 @@ func TestJobsOfThreeTenantsInOneErrorGroup(t *testing.T) {
 	o.click("#selection", "Cancel")
 	o.click("main", "Cancel 200 failing jobs of acme")
 	o.sees("200 jobs cancelled.")
-	o.open(o.url + "?queue=mails")
+	o.click("#selection", "All lanes")
+	o.click("#selection", "All errors")
 	o.sees("8 jobs 503 globex5 acme-eu3", "4 jobs 429 acme4")
+
+	o.click("#selection", "Cancel")
+	o.click("main", "Cancel 12 failing jobs")
+	o.sees("12 jobs cancelled.")
+	for range 4 {
+		o.back()
+	}
+	o.sees("in the lane acme", "!jobs cancelled")
 }
 
 func TestJobsThatChangeBetweenTheViewAndTheClick(t *testing.T) {

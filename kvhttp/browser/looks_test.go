@@ -40,7 +40,7 @@ var looks = []look{{1200, "light"}, {1200, "dark"}, {390, "dark"}, {390, "light"
 var documented = map[string]look{
 	"status-syncing": looks[0], "status-stale": looks[0], "cluster-failover": looks[0],
 	"cluster-healthy": looks[2], "cluster-growing": looks[0], "cluster-no-quorum": looks[1],
-	"jobs": looks[0], "jobs-question": looks[0],
+	"status-lone": looks[0], "jobs": looks[0], "jobs-question": looks[0],
 }
 
 // audit shows the page in a look, and returns what is wrong with it.
@@ -72,35 +72,53 @@ func shoot(t *testing.T, tab context.Context, name string) {
 	must(t, os.WriteFile(filepath.Join(dir, name+".png"), png, 0o644))
 }
 
-// In no state and no look does text overlap, leave its box, or lack contrast.
-func TestEveryState(t *testing.T) {
-	a := play(t)
-	if t.Failed() {
-		return
-	}
-	tab, mux := tab(t), http.NewServeMux()
-	url := serve(t, mux)
-	for _, name := range slices.Sorted(maps.Keys(a)) {
-		mux.Handle("/"+name, a[name])
-		must(t, chromedp.Do(tab, chromedp.Navigate(url+"/"+name)))
-		// Painting takes most of the time, and the audit needs only the layout. A page that takes
-		// itself for hidden does not refresh.
-		eval[int](t, tab, `Object.defineProperty(document, "hidden", {value: true});
-			document.body.style.opacity = 0`)
-		for i, l := range looks {
-			if faults := l.audit(t, tab); len(faults) > 0 {
-				t.Errorf("%s, %v: %q", name, l, faults)
-			}
-			if *allShots && i < 4 {
-				shoot(t, tab, fmt.Sprintf("%s-%d-%s", name, l.width, l.scheme))
-			} else if documented[name] == l {
-				shoot(t, tab, name)
-			}
+// holdStill keeps the open page from refreshing: it takes itself for hidden, and no time passes.
+func holdStill(t *testing.T, tab context.Context) {
+	t.Helper()
+	eval[bool](t, tab, `Object.defineProperty(document, "hidden", {value: true});
+		Date.now = () => 0; true`)
+}
+
+// review audits the open page in each look, and takes the pictures that are asked for.
+func review(t *testing.T, tab context.Context, name string) {
+	t.Helper()
+	// Painting takes most of the time, and the audit needs only the layout.
+	eval[int](t, tab, `document.body.style.opacity = 0`)
+	for i, l := range looks {
+		if faults := l.audit(t, tab); len(faults) > 0 {
+			t.Errorf("%s, %v: %q", name, l, faults)
+		}
+		if *allShots && i < 4 {
+			shoot(t, tab, fmt.Sprintf("%s-%d-%s", name, l.width, l.scheme))
+		} else if documented[name] == l {
+			shoot(t, tab, name)
 		}
 	}
-	t.Logf("%d pages in %d looks", len(a), len(looks))
+	reviewed[name] = true
+}
+
+// reviewed has the names of the pages that any test has reviewed.
+var reviewed = map[string]bool{}
+
+// In no state and no look does text overlap, leave its box, or lack contrast.
+func TestEveryState(t *testing.T) {
+	t.Run("lone host", loneHost)
+	t.Run("three hosts", threeHosts)
+	t.Run("scenes", func(t *testing.T) {
+		a := play(t)
+		tab, mux := tab(t), http.NewServeMux()
+		url := serve(t, mux)
+		for _, name := range slices.Sorted(maps.Keys(a)) {
+			mux.Handle("/"+name, a[name])
+			must(t, chromedp.Do(tab, chromedp.Navigate(url+"/"+name)))
+			holdStill(t, tab)
+			review(t, tab, name)
+		}
+	})
+	t.Logf("%d pages in %d looks", len(reviewed), len(looks))
+	isPartial := t.Failed() || strings.Contains(flag.Lookup("test.run").Value.String(), "/")
 	for name := range documented {
-		if _, ok := a[name]; !ok && !*allShots {
+		if !reviewed[name] && !isPartial {
 			t.Errorf("no scene has shown %s", name)
 		}
 	}

@@ -3,6 +3,7 @@ package browser
 import (
 	"context"
 	"fmt"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -26,6 +27,12 @@ import (
 var chromium context.Context
 
 func TestMain(m *testing.M) {
+	if arguments := os.Getenv(programVariable); arguments != "" {
+		if err := runProgram(arguments); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	first, end, err := Chromium(context.Background())
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -36,7 +43,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +137,7 @@ func TestPageWatchesASyncReach100(t *testing.T) {
 		until(t, tab, `$("#progress").value >= `+tens+"0")
 	}
 	p.show(a["done"])
-	until(t, tab, `document.title == "n2: Following" && document.body.className == "ok"`)
+	until(t, tab, `document.title == "All right: node n2" && document.body.className == "ok"`)
 	holds(t, tab, `$("#sync").textContent.includes("100 %")`, `$("#progress") === null`,
 		`$(".machine .lit").dataset.state == "Following"`)
 }
@@ -155,8 +162,8 @@ func TestRefreshEqualsReload(t *testing.T) {
 func TestRefreshLeavesTheReaderAlone(t *testing.T) {
 	n, h := standalone(t, "n1")
 	tab := visit(t, h, "/")
-	eval[bool](t, tab, `$("summary").focus(), getSelection().selectAllChildren($("#facts dt")),
-		$("details").open = true`)
+	eval[bool](t, tab, `$("details").open = true, $("summary").focus(),
+		getSelection().selectAllChildren($("#facts dt")), true`)
 	must(t, n.Set(t.Context(), []byte("k"), nil))
 	until(t, tab, `$("#facts").textContent.includes("Keys1")`)
 	holds(t, tab, `$("details").open`, `document.activeElement == $("summary")`,
@@ -167,14 +174,16 @@ func TestRefreshLeavesTheReaderAlone(t *testing.T) {
 		setTimeout = (f, ms) => (rounds += f.name == "refresh", later(f, ms)); window.rounds = 0`)
 	must(t, n.Close())
 	until(t, tab, `rounds > 2`)
-	holds(t, tab, `document.title == "n1: Primary"`, `pause.click(), pause.textContent == "Pause"`)
-	until(t, tab, `document.title == "n1: Closed" && document.body.className == "act"`)
+	holds(t, tab, `document.title == "All right: node n1"`,
+		`pause.click(), pause.textContent == "Pause"`)
+	until(t, tab, `document.title == "Act now: node n1" && document.body.className == "act"`)
 }
 
 func TestPagesLinkToEachOther(t *testing.T) {
 	_, h := standalone(t, "n1")
 	tab := visit(t, http.StripPrefix("/some/where", h), "/some/where")
-	for _, step := range [][2]string{{"nav a", "All right: cluster"}, {"#nodes a", "n1: Primary"}} {
+	for _, step := range [][2]string{{"nav a", "All right: cluster"},
+		{"#nodes a", "All right: node n1"}} {
 		url := eval[string](t, tab, fmt.Sprintf(`$(%q).href`, step[0]))
 		must(t, chromedp.Do(tab, chromedp.Navigate(url)))
 		holds(t, tab, fmt.Sprintf(`document.title == %q`, step[1]))
@@ -197,7 +206,8 @@ func TestPageWorksWithoutJavaScript(t *testing.T) {
 	must(t, chromedp.Do(tab, chromedp.Navigate(url)))
 	text, err := chromedp.Run(tab, chromedp.Text("main"))
 	must(t, err)
-	if !strings.Contains(text, "n1 is primary") || slices.Contains(strings.Fields(text), "Pause") {
+	if !strings.Contains(text, "Reads and writes work") ||
+		slices.Contains(strings.Fields(text), "Pause") {
 		t.Errorf("the page says %s", text)
 	}
 	for range 2 {
@@ -215,9 +225,11 @@ func TestPageSaysThatItIsOld(t *testing.T) {
 	p := new(projector).show(h)
 	tab := visit(t, p, "/cluster")
 	until(t, tab, `lost.hidden`)
-	p.show(http.NotFoundHandler())
-	until(t, tab, `!lost.hidden && /No answer since \d\d:/.test(lost.textContent)`)
-	holds(t, tab, `$("h1").textContent.includes("slots are served")`,
+	p.show(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "the service is not ready", http.StatusServiceUnavailable)
+	}))
+	until(t, tab, `!lost.hidden && /No answer since \d\d:.* not ready/.test(lost.textContent)`)
+	holds(t, tab, `$("h1").textContent.includes("writes work")`,
 		`getComputedStyle($("main")).filter != "none"`)
 	for _, l := range looks {
 		if faults := l.audit(t, tab); len(faults) > 0 {
@@ -226,6 +238,7 @@ func TestPageSaysThatItIsOld(t *testing.T) {
 	}
 	p.show(h)
 	until(t, tab, `lost.hidden && getComputedStyle($("main")).filter == "none"`)
+	holds(t, tab, `document.title == "All right: cluster"`, `$(".pill").innerText == "All right"`)
 }
 
 // Nothing that a node is called, or that an error says, does anything; and nothing of the page

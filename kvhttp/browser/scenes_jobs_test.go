@@ -112,7 +112,8 @@ func jobs(t *testing.T, a album) {
 	keep("jobs-found", "?queue=mails&find=elm", "Found jobs")
 	keep("jobs-found-partly", "?queue=mails&find=body@cedar.example", "Partial match")
 	keep("jobs-found-none", "?queue=mails&find=zoe", "No job has that text")
-	keep("jobs-periodic", "?queue=mails&periodic=all", "hourly-digest")
+	keep("jobs-periodic", "?queue=mails&periodic=all", "0 9 * * * in Europe/Berlin")
+	keep("jobs-one-periodic", link("jobs-periodic", `<td><a href="(.*?)"`), "Skip this run")
 	for _, tab := range []string{"running", "dead", "done"} {
 		keep("jobs-"+tab, "?queue=mails&tab="+tab, fmt.Sprint(tab, " jobs"))
 	}

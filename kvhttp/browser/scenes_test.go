@@ -60,7 +60,7 @@ func first(t *testing.T, a album) {
 		}
 	}
 	n1 := s.start("n1")
-	s.keep("status-opening", n1, "At work", "State Opening")
+	s.keep("status-opening", n1, "is opening its store", "State Opening")
 	s.group("orders", cluster.AllSlots(), n1)
 	s.keep("status-too-few", n1, "Act now", "need 2 members", "Writes refused")
 	s.keep("cluster-read-only", n1, "Act now", "16,384 read-only")
@@ -88,13 +88,14 @@ func syncs(t *testing.T, a album) {
 	s.group("orders", cluster.AllSlots(), n1)
 	testcluster.Fill(t, n1.Node, "order", 500, 8<<10)
 	s.keep("status-no-replica", n1, "Needs a look", "kvctl replicate NODE n1")
-	s.keep("status-forwarding", n2, "All right", "forwards")
+	s.keep("status-forwarding", n2, "Needs a look", "It forwards requests")
 
 	must(t, n2.Replicate(s.ctx, "n1", kv.Async()))
 	s.keep("status-connecting", n2, "State Joining / Connecting")
 	s.keep("status-syncing", n2, "At work", `from n1: [3-6]\d %`)
-	s.keep("status-first-copy", n1, "At work", "first copy to n2")
+	s.keep("status-first-copy", n1, "At work", "first copy to n2", `n2 no up has copied \d+ %`)
 	s.keep("cluster-syncing", n1, "At work", `Work in progress n2 .* \d+ %`)
+	s.never("cluster-syncing", `\d records?`)
 	for _, phase := range []string{"CatchingUp", "Installing"} {
 		s.keep("status-joining-"+phase, n2, "State Joining / "+phase)
 	}
@@ -152,16 +153,16 @@ func voters(t *testing.T, a album) {
 	s.group("carts", cluster.Slots(8192, 16383), n4, n2, n6)
 	testcluster.Fill(t, n3.Node, "order", 300, 4<<10)
 	time.Sleep(3 * time.Second)
-	s.keep("cluster-healthy", n1, "All right", "3 of 3 leader: n")
+	s.keep("cluster-two-groups", n1, "All right", "3 of 3 leader: n")
 	s.keep("status-idle", n3, "All right", "3 of 3 vote")
 
 	n3.kill()
 	time.Sleep(12 * time.Second)
-	s.keep("cluster-failover", n1, "Needs a look", `n3 died, n\d took over in \d`)
+	s.keep("cluster-two-groups-failover", n1, "Needs a look", `n3 died, n\d took over in \d`)
 	n2.kill()
 	s.keep("status-fenced", n4, "Act now", "no quorum", "State Fenced")
-	s.keep("status-no-quorum", n6, "Act now", "no quorum")
-	s.keep("cluster-no-quorum", n1, "Act now", "No leader", "16,384 dead")
+	s.keep("status-two-groups-no-quorum", n6, "Act now", "no quorum")
+	s.keep("cluster-two-groups-no-quorum", n1, "Act now", "No leader", "16,384 dead")
 	s.start("n2")
 	s.start("n3")
 	s.keep("status-majority-lost", n1, "Act now", "lost its majority")

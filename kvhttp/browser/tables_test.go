@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -30,17 +29,10 @@ func TestTablesFitEveryLook(t *testing.T) {
 				return err
 			}))
 		}
-		a.keep(t, "cluster-tables", h, "210 about", `\(unique\): ready`, "2 more")
+		a.keep(t, "cluster-tables", h, "210 about", `\(unique\): ready`, "5 more")
 	})
 	tab := tab(t)
 	must(t, chromedp.Do(tab, chromedp.Navigate(serve(t, a["cluster-tables"]))))
-	eval[bool](t, tab, `Object.defineProperty(document, "hidden", {value: true}), true`)
-	for _, l := range looks {
-		if faults := l.audit(t, tab); len(faults) > 0 {
-			t.Errorf("%v: %q", l, faults)
-		}
-		if *allShots {
-			shoot(t, tab, fmt.Sprintf("cluster-tables-%d-%s", l.width, l.scheme))
-		}
-	}
+	holdStill(t, tab)
+	review(t, tab, "cluster-tables")
 }

@@ -11,7 +11,7 @@ type ClusterReport struct {
 	By      string    `json:"by"`      // the node that has asked the others
 	// Verdict is that of the worst problem. Without one it is VerdictBusy while there is work.
 	Verdict Verdict `json:"verdict"`
-	Text    string  `json:"text"` // one sentence for people
+	Text    string  `json:"text"` // for people: whether reads and writes work
 
 	// Serving means that all slots take reads and writes. Each of the next three includes the one
 	// before it.
@@ -48,6 +48,13 @@ type ClusterReport struct {
 	// Migrations has those that a running program declares, or that have begun and are not done. It
 	// is missing if there are none.
 	Migrations []Migration `json:"migrations,omitempty"`
+
+	// CopiesText and BackupText go with Text. They tell people how many copies the data has, and how
+	// old the last good backup is, or that there is none. Hosts of v0.7 send neither.
+	CopiesText string `json:"copies_text"`
+	BackupText string `json:"backup_text"`
+	// Standalone means that the only node can have no replica, as on a host that runs alone.
+	Standalone bool `json:"standalone"`
 }
 
 // Migration is a data migration of a table: see kvtable.NewMigration.
@@ -145,7 +152,7 @@ type ClusterNode struct {
 	Holds      string  `json:"holds"`
 	Epoch      int64   `json:"epoch"`
 	LSN        int64   `json:"lsn"`
-	LagRecords int64   `json:"lag_records"` // of a replica, as its primary sees it
+	LagRecords int64   `json:"lag_records"` // of a replica that is not syncing, as its primary sees it
 	LagBytes   int64   `json:"lag_bytes"`
 	LagSeconds float64 `json:"lag_seconds"`
 

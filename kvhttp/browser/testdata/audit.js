@@ -7,7 +7,7 @@ function audit(width) {
     const all = [], walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
     while (walker.nextNode()) {
       const node = walker.currentNode, parent = node.parentElement;
-      if (node.data.trim() && !parent.closest(".hidden") && parent.checkVisibility()) {
+      if (node.data.trim() && !parent.closest(".hidden, .skip:not(:focus)") && parent.checkVisibility()) {
         all.push(node);
       }
     }
@@ -36,7 +36,7 @@ function audit(width) {
         if (Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1) { fault("overlap", a.node); }
       }
     });
-    const first = document.querySelector(".say dd, .problem");
+    const first = document.querySelector(".problem");
     if (first && first.getBoundingClientRect().top > 700) { fault("below the fold", first); }
   }
 

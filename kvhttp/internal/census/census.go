@@ -104,8 +104,11 @@ func (t *table) measure() (exists bool, _ error) {
 	}
 	t.schema, err = tableformat.DecodeSchema(stored)
 	t.report.Unreadable = err != nil
+	if some, err := firstKey(t.ctx, t.n, t.keys.Prefix); some == "" {
+		return false, err
+	}
 	first, err := firstKey(t.ctx, t.n, t.keys.Records())
-	if err != nil || first == "" && stored == nil {
+	if err != nil {
 		return false, err
 	}
 	t.keys.Partitioned = t.schema.Partitioned ||

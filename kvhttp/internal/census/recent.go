@@ -8,19 +8,23 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/kvhttp/internal/data"
 )
 
 const (
-	// freshFor is how long figures serve before a page has them measured again. It also bounds a
-	// measurement.
-	freshFor = time.Minute
-	// firstWait lets the first page show the tables of a small store, also without JavaScript.
-	firstWait = 100 * time.Millisecond
+	// After a measurement, the node rests for restFactor times as long, within these bounds. So the
+	// figures of a small store are fresh, and those of a large one cost little. longestRest also
+	// bounds a measurement.
+	restFactor                = 100
+	shortestRest, longestRest = 5 * time.Second, time.Minute
+	// pageWait lets a page show fresh figures of a small store, also without JavaScript.
+	pageWait = 100 * time.Millisecond
 )
 
-// Figures are those of all tables.
+// Figures are those of all tables and queues.
 type Figures struct {
 	Tables []admin.TableReport
+	Queues []admin.QueueReport
 	At     time.Time // when they were measured
 	Failed bool      // a later measurement has failed
 }
@@ -39,18 +43,17 @@ func Recent(n *kv.Node, mayScan bool) Figures {
 		measured := make(chan struct{})
 		n.Go(func(ctx context.Context) {
 			defer r.busy.Store(false)
+			began := time.Now()
 			r.measure(ctx, n)
 			close(measured)
 			select {
 			case <-ctx.Done():
-			case <-time.After(freshFor):
+			case <-time.After(min(max(restFactor*time.Since(began), shortestRest), longestRest)):
 			}
 		})
-		if r.last.Load() == nil {
-			select {
-			case <-measured:
-			case <-time.After(firstWait):
-			}
+		select {
+		case <-measured:
+		case <-time.After(pageWait):
 		}
 	}
 	return r.figures()
@@ -65,12 +68,19 @@ func (r *recent) figures() Figures {
 
 // measure keeps no error, because its text may name a key.
 func (r *recent) measure(ctx context.Context, n *kv.Node) {
-	ctx, cancel := context.WithTimeout(ctx, freshFor)
+	ctx, cancel := context.WithTimeout(ctx, longestRest)
 	defer cancel()
 	f := r.figures()
 	tables, err := Tables(ctx, n, Light(), nil)
+	var queues []admin.QueueReport
+	if err == nil {
+		queues, err = data.Queues(ctx, n)
+	}
+	for i := range queues {
+		queues[i].LongestLanes = nil // their names are the users' data
+	}
 	if f.Failed = err != nil; !f.Failed {
-		f.Tables, f.At = tables, time.Now()
+		f.Tables, f.Queues, f.At = tables, queues, time.Now()
 	}
 	r.last.Store(&f)
 }

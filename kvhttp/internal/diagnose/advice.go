@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -111,7 +112,7 @@ func withVoters(p Snapshot, out summary) summary {
 	case q.Leader == "" && voting <= all/2:
 		out = says(report.VerdictAct, "%s finds no quorum, with %d of %s voting.",
 			p.Status.ID, voting, words.Count(all, "voter")).advise(report.HealsMaybe,
-			"Start the missing voters, or repair the network between them and this node. "+
+			"Start "+missingVoters(q)+", or repair the network. "+
 				"Without a quorum, primaries stop serving and no failover happens.")
 	case out.Verdict != report.VerdictOK:
 		return out
@@ -121,11 +122,16 @@ func withVoters(p Snapshot, out summary) summary {
 				"Wait for the election. If it lasts, check that the voters reach each other.")
 	case voting < all:
 		out = says(report.VerdictWatch, "%s Only %d of %d voters vote.", out.Text, voting, all).
-			advise(report.HealsMaybe, "Bring the missing voters back before you stop another one.")
+			advise(report.HealsMaybe, "Bring "+missingVoters(q)+" back before you stop another.")
 	default:
 		return out
 	}
 	return out.run("status")
+}
+
+// missingVoters names the voters that are down.
+func missingVoters(q *cluster.Quorum) string {
+	return cmp.Or(listNames(votersThat(q, isDown)), "the missing voters")
 }
 
 // causes says what to do about errors for which the advice of the state is not enough. The first

@@ -1,6 +1,8 @@
 package diagnose
 
 import (
+	"strings"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp/internal/words"
@@ -40,34 +42,70 @@ func (c *reportBuilder) archive() (worst survey.Archive, by cluster.NodeID) {
 // isLater does not go by the smaller age. A node that has just started knows of no cut, and counts
 // from its start. Of a cluster that has no room for the news, only the holder knows the failure.
 func isLater(a, b survey.Archive) bool {
-	if a.LastCut.Equal(b.LastCut) && !a.LastCut.IsZero() &&
-		(a.Failure == a.Trouble) != (b.Failure == b.Trouble) {
-		return a.Failure != a.Trouble
+	if a.LastCut.Equal(b.LastCut) && lastAttemptFailed(a) != lastAttemptFailed(b) {
+		return lastAttemptFailed(a)
 	}
 	return a.LastCut.After(b.LastCut) || a.LastCut.Equal(b.LastCut) && a.Age > b.Age
 }
 
 // checkArchive only warns, so that a store that is away holds up no rolling restart.
 func (c *reportBuilder) checkArchive() {
+	const advice = "See that the archive's storage is there, has space, and lets the hosts write."
 	a, by := c.archive()
-	if a.Overdue() <= 0 && a.Trouble != "" && a.Ahead == "" { // archive_ahead shows all trouble
-		c.problem(report.VerdictWatch, "archive_trouble", by).
-			says("The archive %s cannot be relied on.", a.Name).because(a.Trouble).
-			advises("Correct what the cause names. After damage, the archive saves anew what the " +
-				"next cut needs. Lost moments show until their files are back, or they expire. " +
-				"To check one:").
-			run("verify -at TIME ARCHIVE")
-	}
-	if a.Overdue() <= 0 {
+	if a.Overdue() > 0 {
+		text := "The last good backup in the archive %s is %s old."
+		if a.LastCut.IsZero() {
+			text = "The archive %s has got no backup in %s."
+		}
+		c.problem(report.VerdictWatch, "archive_late", by).
+			says(text, a.Name, words.Duration(a.Age.Seconds())).because(a.Failure).
+			advises("%s The cluster must take writes, and a host must run the archive. If it is "+
+				"no longer wanted, call kvarchive.Retire. To watch the next attempts:", advice).
+			run("status -watch")
 		return
 	}
-	text := "The last good cut of the archive %s is %s old."
-	if a.LastCut.IsZero() {
-		text = "The archive %s has made no cut in %s."
+	if failsForGood(a) {
+		c.problem(report.VerdictWatch, "archive_failing", by).
+			says("The backup to the archive %s fails.", a.Name).because(a.Failure).
+			advises("%s To watch the next attempts:", advice).run("status -watch")
 	}
-	c.problem(report.VerdictWatch, "archive_late", by).
-		says(text, a.Name, words.Duration(a.Age.Seconds())).because(a.Failure).
-		advises("See that its store is there and has space, that all groups take writes, and " +
-			"that a host calls kvarchive.Run. If it is no longer wanted, call kvarchive.Retire:").
-		run("status -watch")
+	if a.Trouble != "" && a.Ahead == "" { // archive_ahead shows all trouble
+		c.problem(report.VerdictWatch, "archive_trouble", by).
+			says("The backup in the archive %s cannot be relied on.", a.Name).because(a.Trouble).
+			advises("Correct what the cause names. After damage, the archive saves anew what the " +
+				"next backup needs. Lost restore points show until their files are back, or " +
+				"they expire. To check one:").
+			run("verify -at TIME ARCHIVE")
+	}
+}
+
+// lastAttemptFailed tells a failure from trouble, which Failure repeats if there is no failure.
+func lastAttemptFailed(a survey.Archive) bool { return a.Failure != a.Trouble }
+
+// failsForGood reports whether it is pointless to wait for WarnAfter: the archive has never worked,
+// or its storage denies access. The failure may come from another host, so only its text is known.
+func failsForGood(a survey.Archive) bool {
+	return lastAttemptFailed(a) &&
+		(a.LastCut.IsZero() || strings.Contains(strings.ToLower(a.Failure), "denied"))
+}
+
+// backupText says how old the last good backup is. A host learns of its archive only once its parts
+// run, so until then the lack of one proves nothing.
+func (c *reportBuilder) backupText() string {
+	a, by := c.archive()
+	var text string
+	switch {
+	case by == "" && c.out.Serving && c.someHostServes():
+		return "none. No host keeps a continuous backup."
+	case by == "":
+		return "not known until the service is up."
+	case a.LastCut.IsZero():
+		text = "none yet."
+	default:
+		text = "the last good one is " + words.Duration(max(a.Age.Seconds(), 1)) + " old."
+	}
+	if lastAttemptFailed(a) {
+		text += " The last attempt has failed: " + words.RootCause(a.Failure) + "."
+	}
+	return text
 }

@@ -3,7 +3,6 @@ package diagnose
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -39,7 +38,8 @@ type reportBuilder struct {
 	out     report.ClusterReport
 
 	longTexts []longTexts
-	showsData bool // the report may have keys, and texts that may hold values
+	ownLoad   kv.OverloadStatus // of a worker that reports, because no survey asks workers
+	showsData bool              // the report may have keys, and texts that may hold values
 }
 
 // ClusterReport judges the answers of a survey.
@@ -106,8 +106,9 @@ func (c *reportBuilder) hosted() bool { return c.View.Placement.Copies > 0 }
 
 // standalone reports whether the only node can have no replica, as on a host that runs alone.
 func (c *reportBuilder) standalone() bool {
-	addr := c.View.Nodes[c.By].Addr
-	return len(c.ids) == 1 && c.ids[0] == c.By && (addr == "" || addr == survey.LoneAddr)
+	me, listed := c.View.Nodes[c.By] // a peer that waits for a quorum is not
+	return listed && len(c.ids) == 1 && c.ids[0] == c.By &&
+		(me.Addr == "" || me.Addr == survey.LoneAddr)
 }
 
 func (c *reportBuilder) leaderless() bool { return c.Quorum != nil && c.Quorum.Leader == "" }
@@ -238,21 +239,8 @@ func (c *reportBuilder) conclude() {
 		!c.has("unknown_node") && !slices.ContainsFunc(c.ids, c.partsAreDown)
 	plan := c.plan()
 	r.Settled = r.Healthy && len(r.Work) == 0 && plan.Next == "" && plan.Stranded == ""
-	all, sick := words.Count(r.Slots.Total, "slot"), c.sickHosts()
-	switch down := r.Slots.Dead + r.Slots.Unowned; {
-	case down == r.Slots.Total:
-		r.Text = "No slot is served."
-	case down > 0:
-		r.Text = fmt.Sprintf("%s of %s are not served.", words.Number(int64(down)), all)
-	case !r.Serving:
-		r.Text = fmt.Sprintf("%s of %s take no writes.", words.Number(int64(r.Slots.ReadOnly)), all)
-	case len(sick) == 1:
-		r.Text = fmt.Sprintf("All %s are served, but %s is sick.", all, sick[0])
-	case len(sick) > 1:
-		r.Text = fmt.Sprintf("All %s are served, but %s are sick.", all, c.list(sick))
-	default:
-		r.Text = fmt.Sprintf("All %s are served.", all)
-	}
+	r.Standalone = c.standalone()
+	r.Text, r.CopiesText, r.BackupText = c.headline(), c.copiesText(), c.backupText()
 }
 
 // name returns what people call a group.

@@ -160,10 +160,12 @@ func (c *reportBuilder) node(id cluster.NodeID) report.ClusterNode {
 		if m.MemberID == g.Primary {
 			out.Role = "primary"
 		} else if r := c.link(g, m); r.Linked {
-			out.LagRecords = r.Lag
-			out.LagBytes = r.LagBytes
-			out.LagSeconds = r.LagTime.Seconds()
 			out.DistanceSeconds = secondsIfKnown(r.Distance)
+			if !c.syncs(id) { // the lag counts only the log, and not what is left to copy
+				out.LagRecords = r.Lag
+				out.LagBytes = r.LagBytes
+				out.LagSeconds = r.LagTime.Seconds()
+			}
 		}
 	}
 	if a.Err == nil {

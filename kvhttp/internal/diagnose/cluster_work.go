@@ -142,6 +142,9 @@ func (c *reportBuilder) plan() (p survey.Plan) {
 
 // listEvents makes one event of what all members remember of a change. The new primary knows most.
 func (c *reportBuilder) listEvents() {
+	if c.standalone() { // its restarts are no failovers
+		return
+	}
 	changes := map[cluster.On]survey.Change{}
 	for _, id := range c.ids {
 		for _, e := range c.Answers[id].Changes {

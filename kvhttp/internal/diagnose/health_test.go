@@ -30,7 +30,7 @@ func TestReportNamesTheSickHost(t *testing.T) {
 	}
 	out := func(cause cluster.Ailment) func(c) { return func(c c) { c.addThird(cause) } }
 	for want, spoil := range map[string]func(c){
-		"Verdict:watch Text:All.* served, but c is sick.*InSync:false.*" +
+		"Verdict:watch Text:Reads and writes work, but c is sick.*InSync:false.*" +
 			"Text:sidelined, slow disk": out(cluster.SlowDisk),
 		only("sick_disk", "disk hangs. It is sidelined"): out(cluster.HungDisk),
 		only("sick_link", "its link is slow"):            out(cluster.SlowLink),
@@ -59,7 +59,7 @@ func TestReportNamesTheSickHost(t *testing.T) {
 			c.Answers["c"] = survey.Answer{Node: survey.Node{State: "Failed"}}
 			c.View.Placement.Copies = 3
 		},
-		"Verdict:act Text:16,384 of.*" + only("sick_disk", "hangs. It still leads"): func(c c) {
+		"Verdict:act Text:Reads work, but writes fail, because a is sick.*" + only("sick_disk", "hangs. It still leads"): func(c c) {
 			c.a.Trouble = cluster.HungDisk
 		},
 		"primary_declines.*failover b.*dead_slots.*given up its role.*kvctl failover b": func(c c) {

@@ -34,9 +34,16 @@ type Snapshot struct {
 	Quorum    *cluster.Quorum // nil: there are no voters, or nothing is known of them
 }
 
+// SyncAdvances reports whether a sync runs that the primary has accepted.
+func (p Snapshot) SyncAdvances() bool {
+	phase := p.Status.Phase
+	return phase == replica.Receiving || phase == replica.CatchingUp || phase == replica.Installing
+}
+
 // SyncError returns the error of the last sync, unless the node has got past it.
 func (p Snapshot) SyncError() error {
-	if p.Status.Role == replica.RolePrimary || p.Status.State == replica.Following {
+	if p.Status.Role == replica.RolePrimary || p.Status.State == replica.Following ||
+		p.SyncAdvances() {
 		return nil
 	}
 	return p.Status.Sync.Err

@@ -36,8 +36,9 @@ func (c *reportBuilder) findProblems() {
 		c.checkSpace(id)
 		c.checkCertificate(id)
 		c.checkIntent(id)
-		c.checkOverload(id)
+		c.checkOverload(id, c.Answers[id].Overload, c.Answers[id].OverloadPeer)
 	}
+	c.checkOverload(c.By, c.ownLoad.Cause, c.ownLoad.Peer)
 	for _, g := range c.groups {
 		c.checkCopies(g)
 	}
@@ -147,11 +148,15 @@ func hostsOf(ids []cluster.NodeID) (hosts []cluster.NodeID) {
 }
 
 // voters returns the voters for which ok is true.
-func (c *reportBuilder) voters(ok func(cluster.Voter) bool) (ids []cluster.NodeID) {
-	if c.Quorum == nil {
+func (c *reportBuilder) voters(ok func(cluster.Voter) bool) []cluster.NodeID {
+	return votersThat(c.Quorum, ok)
+}
+
+func votersThat(q *cluster.Quorum, ok func(cluster.Voter) bool) (ids []cluster.NodeID) {
+	if q == nil {
 		return nil
 	}
-	for _, v := range c.Quorum.Voters {
+	for _, v := range q.Voters {
 		if ok(v) {
 			ids = append(ids, cluster.NodeID(v.ID))
 		}
@@ -159,8 +164,10 @@ func (c *reportBuilder) voters(ok func(cluster.Voter) bool) (ids []cluster.NodeI
 	return ids
 }
 
-// list returns names for a sentence: "a, b and c".
-func (*reportBuilder) list(ids []cluster.NodeID) string {
+func (*reportBuilder) list(ids []cluster.NodeID) string { return listNames(ids) }
+
+// listNames returns names for a sentence: "a, b and c".
+func listNames(ids []cluster.NodeID) string {
 	var words []string
 	for _, id := range ids[:min(len(ids), problemNames)] {
 		words = append(words, fmt.Sprint(id))

@@ -44,6 +44,9 @@ func surveyAll(ctx context.Context, n *kv.Node, showsData bool) (report.ClusterR
 	}
 	c := newReportBuilder(found)
 	c.showsData = showsData
+	if s := n.Status(); s.Worker {
+		c.ownLoad = s.Overload
+	}
 	c.longTexts = readLongTexts(ctx, n, found)
 	if mayScan(found, rawqueue.UseOf(n).Load()) {
 		c.queues = readQueues(ctx, n)

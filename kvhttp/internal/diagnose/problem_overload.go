@@ -34,9 +34,9 @@ func withOverload(s kv.Status, out summary) summary {
 	return explainOverload(s.ID, admit.Cause(s.Overload.Cause), s.Overload.Peer)
 }
 
-func (c *reportBuilder) checkOverload(id cluster.NodeID) {
-	if a := c.Answers[id]; a.Overload != "" {
-		s := explainOverload(string(id), admit.Cause(a.Overload), a.OverloadPeer)
+func (c *reportBuilder) checkOverload(id cluster.NodeID, cause, peer string) {
+	if cause != "" {
+		s := explainOverload(string(id), admit.Cause(cause), peer)
 		p := c.problem(s.Verdict, "overloaded", id)
 		p.Text, p.Remedy = s.Text, s.Advice
 	}

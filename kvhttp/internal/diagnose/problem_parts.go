@@ -16,6 +16,14 @@ func (c *reportBuilder) partsAreDown(id cluster.NodeID) bool {
 	return plan.PartFailed != "" || plan.PartPending != "" || plan.Stopping
 }
 
+// someHostServes reports whether a host answers, and its parts run.
+func (c *reportBuilder) someHostServes() bool {
+	return slices.ContainsFunc(hostsOf(c.ids), func(host cluster.NodeID) bool {
+		a, asked := c.Answers[host]
+		return asked && a.Err == nil && !c.partsAreDown(host)
+	})
+}
+
 // listParts lists the hosts that start or stop. That is part of each deployment, and no problem.
 func (c *reportBuilder) listParts() {
 	for _, id := range c.ids {
@@ -31,10 +39,6 @@ func (c *reportBuilder) listParts() {
 // checkParts rates a failed part as it would a host that is down: the others carry the load, if
 // there are any.
 func (c *reportBuilder) checkParts() {
-	serves := func(host cluster.NodeID) bool {
-		a, asked := c.Answers[host]
-		return asked && a.Err == nil && !c.partsAreDown(host)
-	}
 	for _, id := range c.ids {
 		why := c.Answers[id].Plan.PartFailed
 		if why == "" {
@@ -44,7 +48,7 @@ func (c *reportBuilder) checkParts() {
 			says("A part of the service has failed on host %s.", id).because(why).
 			advises("Its log has the error. Remove the cause, and restart that host. Then:")
 		p.run("status -wait healthy")
-		if !slices.ContainsFunc(hostsOf(c.ids), serves) {
+		if !c.someHostServes() {
 			p.Verdict = report.VerdictAct
 			p.Text += " No other host is ready."
 		}

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"fmt"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
@@ -50,13 +51,18 @@ func (c *reportBuilder) checkLongTexts() {
 		if len(t.keys) == countedTexts {
 			count = "at least " + count
 		}
-		c.problem(report.VerdictWatch, "texts_too_long").
-			says("The table %s has %s with too many words for its search %s. The first is %.300q.",
-				t.Table.Name(), count, t.Name, t.keys[0]).
+		p := c.problem(report.VerdictWatch, "texts_too_long").
+			says("The table %s has %s with too many words for its search %s.",
+				t.Table.Name(), count, t.Name).
 			advises("Such a record is found, but each search in its scope has to read it. Shorten "+
 				"the text to %d different words, in the record or in the search's function. If it "+
 				"is that short, call the table's method Check. To see the record:",
-				tableformat.MaxWords).
-			run("get -record", cluster.NodeID(t.keys[0]))
+				tableformat.MaxWords)
+		if c.showsData {
+			p.Text += fmt.Sprintf(" The first is %.300q.", t.keys[0])
+			p.run("get -record", cluster.NodeID(t.keys[0]))
+		} else {
+			p.run("status")
+		}
 	}
 }

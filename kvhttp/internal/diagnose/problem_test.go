@@ -37,10 +37,12 @@ func newClusterCase() *clusterCase {
 	return c
 }
 
-func (c *clusterCase) report() report.ClusterReport {
+func (c *clusterCase) report() report.ClusterReport { return c.builder().build() }
+
+func (c *clusterCase) builder() *reportBuilder {
 	c.Answers["a"], c.Answers["b"] = c.a, c.b
 	c.View.Groups = map[cluster.GroupID]cluster.Group{c.g.ID: c.g}
-	return ClusterReport(c.Result)
+	return newReportBuilder(c.Result)
 }
 
 // losePower has both members come back unsure of their last writes. b has more of them.
@@ -121,7 +123,7 @@ func TestProblemsOfRareStates(t *testing.T) {
 		"b builds its key index; a hand-over or split to it waits": func(c c) {
 			c.b.Index, c.a.Replicas[0].IndexAwaited = "none", true
 		},
-		"archive_late.*cut of the archive main is 11 min.* old.*disk full": func(c c) {
+		"archive_late.*backup in the archive main is 11 min.* old.*disk full": func(c c) {
 			c.a.Archive = &survey.Archive{Name: "main", Age: time.Second, WarnAfter: time.Minute}
 			c.b.Archive = &survey.Archive{Name: "main", LastCut: time.Unix(1, 0),
 				Age: 11 * time.Minute, WarnAfter: time.Minute, Failure: "disk full"}
@@ -137,7 +139,7 @@ func TestProblemsOfRareStates(t *testing.T) {
 			a.Age, a.Failure = time.Minute, "no room"
 			c.b.Archive = &a
 		},
-		"archive_late.*archive far has made no cut in": func(c c) {
+		"archive_late.*archive far has got no backup in": func(c c) {
 			c.a.Archive = &survey.Archive{Name: "main", Age: time.Second, WarnAfter: time.Minute}
 			c.b.Archive = &survey.Archive{Name: "far", Age: time.Hour, WarnAfter: time.Minute}
 		},

@@ -66,6 +66,12 @@ func (c *reportBuilder) checkQuorum() {
 				`lost. Follow "Disaster recovery" in docs/tasks/operate.md, which has this step:`,
 				c.recovery()).
 			run("recover -dir DIR")
+	case c.awaitedFounders() != nil:
+		c.problem(report.VerdictAct, "no_quorum", c.awaitedFounders()...).
+			says("The cluster has not begun, so reads and writes fail.").
+			advises("Start %s, or see that %s reaches the addresses in Peers. If the cluster is "+
+				"not new, %s has an empty directory, and copies the data once the others are "+
+				"back.", c.list(c.awaitedFounders()), c.By, c.By).run("status -wait serving")
 	case voting > all/2:
 		c.problem(report.VerdictAct, "no_leader").
 			says("The voters have no leader, although %d of %d run.", voting, all).
@@ -74,6 +80,17 @@ func (c *reportBuilder) checkQuorum() {
 	default:
 		c.noQuorum(voting, all)
 	}
+}
+
+func isDown(v cluster.Voter) bool { return !v.Answers }
+
+// awaitedFounders returns the voters that are down, if no other knows of a cluster.
+func (c *reportBuilder) awaitedFounders() []cluster.NodeID {
+	knows := func(v cluster.Voter) bool { return v.Answers && (!hasNoLog(v) || v.Emptied) }
+	if !c.leaderless() || c.Quorum.Lost != nil || c.View.Version > 0 || c.voters(knows) != nil {
+		return nil
+	}
+	return c.voters(isDown)
 }
 
 func hasNoLog(v cluster.Voter) bool { return v.Answers && !v.Foreign && v.Last == 0 }
@@ -87,6 +104,7 @@ func (c *reportBuilder) allLogsLost() bool {
 
 func (c *reportBuilder) noQuorum(voting, all int) {
 	missing := c.voters(func(v cluster.Voter) bool { return !v.Votes && !v.Joining })
+	start := c.list(c.voters(isDown)) // not those that run and wait for the others
 	cause := c.Quorum.Err
 	for _, v := range c.Quorum.Voters {
 		cause = cmp.Or(cause, v.Err)
@@ -97,7 +115,7 @@ func (c *reportBuilder) noQuorum(voting, all int) {
 		because(survey.Text(cause)).
 		advises("Start %s, or repair the network. The cluster then goes on by itself, and "+
 			`nothing is lost. Only if their disks are gone for good, see "kvctl help recover".`,
-			cmp.Or(c.list(missing), "the voters")).run("status -wait serving")
+			cmp.Or(start, "the voters")).run("status -wait serving")
 }
 
 // recovery says which voter to recover from. If several have a log, the answers do not tell:

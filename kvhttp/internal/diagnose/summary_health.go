@@ -33,7 +33,7 @@ func withSick(p Snapshot, out summary) summary {
 	}
 	if Severity(out.Verdict) < Severity(report.VerdictWatch) {
 		advice := diagnosisOf(sick[0].Ailment).advice
-		if sick[0].Sidelined {
+		if isKeptOut(sick[0]) {
 			advice += " It returns by itself once it keeps pace. " + weaker
 		}
 		out.Verdict = report.VerdictWatch
@@ -42,7 +42,9 @@ func withSick(p Snapshot, out summary) summary {
 	}
 	for _, m := range sick[:min(len(sick), problemsOfAKind)] {
 		is := "is sick"
-		if m.Sidelined {
+		if m.Ailment == cluster.Unreachable {
+			is = "is down or cut off"
+		} else if m.Sidelined {
 			is = "is sidelined"
 		}
 		out.Text += fmt.Sprintf(" %s %s: %s.", m.ID, is, diagnosisOf(m.Ailment).says)
@@ -52,6 +54,9 @@ func withSick(p Snapshot, out summary) summary {
 	}
 	return out
 }
+
+// isKeptOut reports whether a member is sidelined for its pace, and not because it may be dead.
+func isKeptOut(m kv.SickMember) bool { return m.Sidelined && m.Ailment != cluster.Unreachable }
 
 // worstOfHosts returns the sickest member of each host, under the host's ID. The worst is first.
 func worstOfHosts(sick []kv.SickMember) (hosts []kv.SickMember) {

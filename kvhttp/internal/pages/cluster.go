@@ -17,13 +17,16 @@ import (
 // overviewRows bounds each list of the cluster's page. The JSON has all rows.
 const overviewRows = 500
 
+// mostOthers bounds the links to other hosts that a page offers when its own host is gone.
+const mostOthers = 6
+
 // overviewRecent is how long the last change of primary is shown at the top.
 const overviewRecent = 15 * time.Minute
 
-// overview is the data of cluster.html.
+// overview is the data of cluster.html, and of service.html on both pages.
 type overview struct {
-	Frame  frame
-	Report report.ClusterReport
+	Service
+	Frame frame
 
 	Problems folded[overviewProblem]
 	Work     folded[report.ClusterWork]
@@ -32,7 +35,8 @@ type overview struct {
 	Nodes    folded[overviewNode]
 	Bar      []overviewGroup // all groups
 	Recent   *overviewEvent
-	Tables   overviewTables
+	Others   []overviewNode // the other hosts that have a page
+	Cards    serviceCards
 
 	Answering   int
 	Expected    int // nodes that answer or should: a drained one need not
@@ -59,6 +63,12 @@ type overviewProblem struct {
 	report.Problem
 	Cause string
 }
+
+// shortCause is the length up to which a problem shows its cause without a fold.
+const shortCause = 120
+
+// HasLongCause reports whether the cause would push the remedy off a small screen.
+func (p overviewProblem) HasLongCause() bool { return len(p.Cause) > shortCause }
 
 // overviewProblems sets the text of an error apart. It leaves out a command that was just shown,
 // unless the remedy announces it.
@@ -94,8 +104,9 @@ type overviewNode struct {
 	GroupName string
 }
 
-func makeOverview(r report.ClusterReport) overview {
-	o := overview{Frame: overviewFrame(r), Report: r,
+func makeOverview(s Service) overview {
+	r := s.Report
+	o := overview{Service: s, Cards: makeCards(s),
 		Problems: foldAt(4, overviewProblems(r.Problems)), Work: foldAt(5, r.Work)}
 	names := map[string]string{}
 	for _, g := range r.Groups {
@@ -108,22 +119,13 @@ func makeOverview(r report.ClusterReport) overview {
 			overviewEvent{e, r.At, cmp.Or(names[e.Group], words.ShortID(e.Group))})
 	}
 	o.Events = foldAt(3, events)
-	if len(events) > 0 && r.At.Sub(events[0].At) < overviewRecent {
+	// Above an outage, an earlier failover would read as its end.
+	if len(events) > 0 && r.Serving && r.At.Sub(events[0].At) < overviewRecent {
 		o.Recent = &events[0]
 	}
+	o.Frame = frame{Verdict: r.Verdict, At: r.At, Node: r.By, Overview: true, Cluster: r.Cluster,
+		Others: o.Others}
 	return o
-}
-
-// overviewWithout is the page of a node that could not ask the cluster.
-func overviewWithout(p diagnose.Snapshot, err error) overview {
-	r := report.ClusterReport{At: p.Now, By: p.Status.ID, Verdict: report.VerdictWatch,
-		Text: err.Error()}
-	return overview{Frame: overviewFrame(r), Report: r}
-}
-
-func overviewFrame(r report.ClusterReport) frame {
-	return frame{Title: badge(r.Verdict) + ": " + words.IsolatedName(cmp.Or(r.Cluster, "cluster")),
-		Verdict: r.Verdict, At: r.At, Node: r.By, Overview: true, Cluster: r.Cluster}
 }
 
 func (o *overview) addNodes(groupNames map[string]string) map[string]overviewNode {
@@ -144,6 +146,12 @@ func (o *overview) addNodes(groupNames map[string]string) map[string]overviewNod
 		return cmp.Or(overviewOrder(a.Verdict, b.Verdict), byNumber(a.Host, b.Host),
 			byNumber(a.ID, b.ID))
 	})
+	for _, row := range rows {
+		isOwn := row.Host == cluster.NodeID(o.Report.By).Host()
+		if row.ID == row.Host && row.Link != "" && !isOwn && len(o.Others) < mostOthers {
+			o.Others = append(o.Others, row)
+		}
+	}
 	o.Nodes = foldAt(12, rows)
 	return byID
 }

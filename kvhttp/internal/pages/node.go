@@ -1,6 +1,8 @@
 package pages
 
 import (
+	"slices"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/words"
@@ -8,23 +10,18 @@ import (
 	"github.com/hessonite/kv/replica"
 )
 
-// mostRows bounds the tables of groups and of nodes, because the page is for people. The JSON has
-// all rows.
-const mostRows = 100
-
 // page is the data of node.html.
 type page struct {
 	report.Report
+	Service   overview
 	Frame     frame
 	Diagram   diagram
 	Nexts     []next
 	Phases    []phaseStep
 	Shown     []report.TransitionReport
-	Groups    []groupRow
-	Nodes     []nodeRow
-	Hidden    int  // number of groups and nodes that are not shown
 	Progress  bool // the page is mainly about the sync now
 	Refuses   bool // the node has its lease, but takes no writes
+	Reason    string
 	SyncError string
 	Voters    *pageVoters
 }
@@ -41,24 +38,12 @@ type phaseStep struct {
 	Done bool
 }
 
-type groupRow struct {
-	report.ViewGroupReport
-	Mine  bool
-	Spans []slotSpan
-}
-
 // slotSpan is a range of slots, drawn as a bar.
 type slotSpan struct{ First, Count int }
 
-type nodeRow struct {
-	report.ViewNodeReport
-	Me        bool
-	GroupName string
-}
-
 // makePage combines a report with what the page shows beside it.
-func makePage(p diagnose.Snapshot, h *diagnose.History) page {
-	out := page{Report: diagnose.Report(p, h)}
+func makePage(service overview, p diagnose.Snapshot, h *diagnose.History) page {
+	out := page{Report: diagnose.Report(p, h), Service: service}
 	list, _ := h.Last()
 	var came *replica.Transition
 	for i := range list {
@@ -74,49 +59,58 @@ func makePage(p diagnose.Snapshot, h *diagnose.History) page {
 	out.Nexts = nexts(replica.Row{State: p.Status.State, Phase: p.Status.Phase})
 	out.Phases = steps(p.Status.State, p.Status.Phase)
 	out.Progress = out.Sync != nil && p.Status.Phase != replica.NoPhase
-	out.Shown = out.Transitions[:min(len(out.Transitions), 16)]
-	out.groups(p.View)
+	out.Shown = lastSteps(out.Transitions, p.SyncError() == nil)
 	out.Refuses = p.Status.CanWrite && (p.Status.DiskFull || p.LacksMembers())
-	if err := words.OfError(p.SyncError()); err != out.State.Reason {
+	if p.Status.Phase == replica.NoPhase || p.Status.Phase == replica.Waiting {
+		out.Reason = out.State.Reason // in another phase, it tells of an earlier attempt
+	}
+	if err := words.OfError(p.SyncError()); err != out.Reason {
 		out.SyncError = err
 	}
 	if p.Quorum != nil {
 		voting, all := p.Quorum.Count()
 		out.Voters = &pageVoters{voting, all, p.Quorum.Leader}
 	}
-	out.Frame = frame{Title: words.IsolatedName(p.Status.ID) + ": " + out.State.State,
-		Node: p.Status.ID, At: p.Now,
-		Verdict: out.Summary.Verdict, Fast: out.Progress}
+	out.Frame = service.Frame
+	out.Frame.Node, out.Frame.Overview, out.Frame.Fast = p.Status.ID, false, out.Progress
 	return out
 }
 
-func (p *page) groups(v cluster.View) {
-	own, name := "", map[string]string{}
-	if p.Group != nil {
-		own = p.Group.ID
+// lastSteps returns the transitions that the page shows. It leaves out causes that would make a
+// healthy sync look broken: the end of a pause, and the failures of attempts that a later one has
+// made good. The JSON has all.
+func lastSteps(all []report.TransitionReport, syncIsWell bool) []report.TransitionReport {
+	shown := slices.Clone(all[:min(len(all), 16)])
+	for i, t := range shown {
+		paused := t.FromPhase == replica.Waiting.String() || t.From == replica.Stale.String()
+		if paused && t.Event == replica.Deadline.String() ||
+			syncIsWell && t.Event == replica.AttemptFailed.String() {
+			shown[i].Cause = ""
+		}
 	}
-	for _, g := range p.View.Groups {
-		name[g.ID] = g.Name
-		if g.Name == "" {
-			name[g.ID] = words.ShortID(g.ID)
+	return shown
+}
+
+// ReadsFail reports whether it is in vain that the node forwards reads.
+func (p page) ReadsFail() bool {
+	slots := p.Service.Report.Slots
+	return slots.Total > 0 && slots.Served+slots.ReadOnly == 0
+}
+
+// WritesFail is ReadsFail for writes.
+func (p page) WritesFail() bool {
+	slots := p.Service.Report.Slots
+	return slots.Total > 0 && slots.Served == 0
+}
+
+// SyncOf returns the sync of a replica, or nil if none runs.
+func (p page) SyncOf(id string) *report.ClusterWork {
+	for _, w := range p.Service.Report.Work {
+		if w.Kind == "sync" && w.Node == id {
+			return &w
 		}
-		if len(p.Groups) >= mostRows && g.ID != own {
-			p.Hidden++
-			continue
-		}
-		row := groupRow{ViewGroupReport: g, Mine: g.ID == own}
-		if id, err := cluster.ParseID(g.ID); err == nil {
-			row.Spans = spans(v.Groups[cluster.GroupID(id)].Slots)
-		}
-		p.Groups = append(p.Groups, row)
 	}
-	for _, n := range p.View.Nodes {
-		if len(p.Nodes) >= mostRows && n.ID != p.Node.ID {
-			p.Hidden++
-			continue
-		}
-		p.Nodes = append(p.Nodes, nodeRow{n, n.ID == p.Node.ID, name[n.Group]})
-	}
+	return nil
 }
 
 // spans returns the ranges of a set for its bar. They are exact if they are few. Otherwise they are

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/report"
 )
 
 func TestOverviewLinks(t *testing.T) {
-	o := overview{Report: report.ClusterReport{By: "a", Placement: &report.PlacementReport{}}}
+	o := makeOverview(Service{
+		Report: report.ClusterReport{By: "a", Placement: &report.PlacementReport{}}})
 	for _, c := range []struct{ id, url, want string }{
 		{"a", "http://a/s/", "./"},
 		{"a#2", "", "./?node=a%232"},
@@ -56,13 +56,12 @@ func TestOverviewShowsTheWorstFirst(t *testing.T) {
 	}
 	found.Nodes[1].Verdict = report.VerdictAct
 	for i, want := range []string{"kv-999", "kv-1", "kv-2"} {
-		if got := makeOverview(found).Nodes.First[i].ID; got != want {
+		if got := makeOverview(Service{Report: found}).Nodes.First[i].ID; got != want {
 			t.Errorf("row %d is %s, not %s", i, got, want)
 		}
 	}
 	w := httptest.NewRecorder()
-	NewRenderer().Cluster(w, httptest.NewRequest("GET", "/cluster", nil), found,
-		census.Figures{})
+	NewRenderer().Cluster(w, httptest.NewRequest("GET", "/cluster", nil), Service{Report: found})
 	if !strings.Contains(w.Body.String(), "500 more are in cluster.json") {
 		t.Error("the page is not bounded")
 	}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/reply"
 	"github.com/hessonite/kv/kvhttp/internal/words"
@@ -31,7 +30,6 @@ func Style() string { return pageStyle }
 
 // frame is the data of what surrounds both pages.
 type frame struct {
-	Title    string
 	Verdict  report.Verdict
 	At       time.Time
 	Node     string
@@ -39,6 +37,17 @@ type frame struct {
 	Overview bool   // this is the page of the cluster
 	Cluster  string
 	Fast     bool // the page refreshes more often
+	Others   []overviewNode
+}
+
+// Title begins with the verdict, which is all that a narrow tab shows.
+func (f frame) Title() string {
+	if !f.Overview {
+		return badge(f.Verdict) + ": node " + words.IsolatedName(f.Node)
+	} else if f.Cluster != "" {
+		return badge(f.Verdict) + ": cluster " + words.IsolatedName(f.Cluster)
+	}
+	return badge(f.Verdict) + ": cluster"
 }
 
 // Renderer sends the pages, with the policy under which a browser shows them. It is safe for
@@ -62,6 +71,7 @@ func NewRenderer() *Renderer {
 		"delay":         words.Delay,
 		"starvedAdvice": func() string { return diagnose.StarvedAdvice },
 		"badge":         badge,
+		"rootCause":     words.RootCause,
 		"readable":      func(s string) string { return words.Visible(words.WithUnits(s)) },
 		"count":         func(n int) string { return words.Number(int64(n)) },
 		"total":         func(n uint64) string { return words.Number(int64(n)) },
@@ -90,29 +100,29 @@ func source256(text string) string {
 // Node sends the page of a node. sibling is the ID by which the request has selected the node among
 // those of its host, or "".
 func (p *Renderer) Node(
-	w http.ResponseWriter, r *http.Request, s diagnose.Snapshot, h *diagnose.History,
-	sibling string,
+	w http.ResponseWriter, r *http.Request, service Service, s diagnose.Snapshot,
+	h *diagnose.History, sibling string,
 ) {
-	data := makePage(s, h)
+	data := makePage(p.overview(service), s, h)
 	data.Frame.Sibling = sibling
 	p.send(w, r, http.StatusOK, "node.html", data)
 }
 
-// Cluster sends the page of the cluster. It fills in the last known URLs of silent nodes.
-func (p *Renderer) Cluster(
-	w http.ResponseWriter, r *http.Request, found report.ClusterReport, tables census.Figures,
-) {
-	p.urls.complete(found.Nodes)
-	data := makeOverview(found)
-	data.Tables = makeTables(tables)
-	p.send(w, r, http.StatusOK, "cluster.html", data)
+// Cluster sends the page of the cluster.
+func (p *Renderer) Cluster(w http.ResponseWriter, r *http.Request, service Service) {
+	code := http.StatusOK
+	if service.Unanswered { // the page refreshes, so it shows the cluster as soon as it can
+		code = http.StatusServiceUnavailable
+	}
+	p.send(w, r, code, "cluster.html", p.overview(service))
 }
 
-// Unavailable sends the page that says why a node could not ask the cluster.
-func (p *Renderer) Unavailable(
-	w http.ResponseWriter, r *http.Request, s diagnose.Snapshot, err error,
-) {
-	p.send(w, r, http.StatusServiceUnavailable, "unavailable", overviewWithout(s, err))
+// overview fills in the last known URLs of silent nodes.
+func (p *Renderer) overview(service Service) overview {
+	if !service.Unanswered {
+		p.urls.complete(service.Report.Nodes)
+	}
+	return makeOverview(service)
 }
 
 func (p *Renderer) send(w http.ResponseWriter, r *http.Request, code int, name string, data any) {

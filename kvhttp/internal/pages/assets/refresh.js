@@ -2,8 +2,8 @@
   "use strict";
   const lost = document.getElementById("lost"), pause = document.getElementById("pause");
   const body = document.body;
-  const oldAfter = 8000, giveUpAfter = 15000;
-  let since = Date.now(), failed = 0;
+  const oldAfter = 8000, giveUpAfter = 15000, hiddenEvery = 10000;
+  let since = Date.now(), asked = since, failed = 0;
 
   // A command that the reader has selected must not turn into another one before it is copied.
   const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id &&
@@ -49,24 +49,35 @@
   }
 
   // The text names a moment and stays as it is, so that a screen reader says it once.
-  function warn() {
+  function warn(isRefused) {
     if (!lost.hidden) { return; }
     lost.hidden = false;
     lost.textContent = "No answer since " + new Date(since).toISOString().slice(11, 19) +
-      " UTC. What you see is old: the process may have ended, or the network is cut.";
+      " UTC. What you see is old: " + (isRefused ? "the host is not ready, or is stopping." :
+      "the process may have ended, or the network is cut.");
+    const others = Array.from(document.querySelectorAll("#others a"), a => a.cloneNode(true));
+    if (others.length > 0) { lost.append(" Ask another host:", ...others); }
+    // The old verdict must not stand as if it were true now.
+    document.title = document.title.replace(/^[^:]*/, "No answer");
+    document.querySelector(".pill").textContent = "No answer";
     body.dataset.lost = "";
   }
 
   async function refresh() {
-    if (document.hidden || paused()) { setTimeout(refresh, 250); return; }
+    // A tab in the background asks seldom, but it asks: its title shows the verdict.
+    const rests = document.hidden && Date.now() - asked < hiddenEvery;
+    if (rests || paused()) { setTimeout(refresh, 250); return; }
+    asked = Date.now();
     const late = setTimeout(warn, oldAfter);
+    let isRefused = false;
     try {
       // The address may hold a user and a password, which fetch refuses.
       const answer = await fetch(location.origin + location.pathname + location.search,
         {cache: "no-store", signal: AbortSignal.timeout(giveUpAfter)});
+      isRefused = answer.status === 503;
       show(new DOMParser().parseFromString(await answer.text(), "text/html"));
     } catch {
-      if (++failed >= 2) { warn(); }
+      if (++failed >= 2) { warn(isRefused); }
     }
     clearTimeout(late);
     setTimeout(refresh, body.classList.contains("syncing") ? 500 : 1500);
