@@ -106,6 +106,6 @@ func aheadTrouble(timelines string) string {
 	if timelines == "" {
 		return ""
 	}
-	return fmt.Sprintf("this cluster has started without the last cuts of timeline %s, as after "+
-		"its disks were put back to a snapshot, or lost", timelines)
+	return fmt.Sprintf("this cluster has started without the last backups of timeline %s, as "+
+		"after its disks were put back to a snapshot, or lost", timelines)
 }

@@ -104,7 +104,7 @@ func TestNoReadableArchiveOfEncryptedDataBegins(t *testing.T) {
 		for node := range 2 {
 			stop := r.run(node)
 			r.work(0, 2)
-			r.awaitTrouble(node, every, "no cut is made", "kvctl keygen", "Options.Unencrypted")
+			r.awaitTrouble(node, every, "no backup is made", "kvctl keygen", "Options.Unencrypted")
 			stop()
 		}
 		if len(r.store.objects) > 0 {
@@ -136,7 +136,7 @@ func TestAReadableArchiveThatExistsGoesOn(t *testing.T) {
 
 		r.store = newStore(r.T) // in another store, it would be a new archive
 		r.run(0)
-		r.awaitTrouble(0, 3*every, "no cut is made")
+		r.awaitTrouble(0, 3*every, "no backup is made")
 		if len(r.store.objects) > 0 {
 			r.Errorf("the other store has %q", r.store.names(""))
 		}

@@ -38,13 +38,14 @@
 //
 // The problem archive_trouble has one of these messages:
 //
-//   - "moments cannot be restored": put the files back, or wait until those cuts expire.
+//   - "restore points are lost": put the files back, or wait until those points expire.
 //   - "damage was found": inspect the storage.
 //   - "the store had lost all": mount the volume. First copy the new cuts to it, or they count as
 //     lost. The problem shows for the time Options.Keep.
 //   - "set up wrongly": change the bucket's rule that expires files, or keeps deleted ones for
 //     ever.
-//   - "no cut is made", "anybody can read it": the hosts encrypt their data, so set Options.Cipher.
+//   - "no backup is made", "anybody can read it": the hosts encrypt their data, so set
+//     Options.Cipher.
 //   - "read back": repair the storage, or raise Options.CheckBytesPerSecond or the interval.
 //   - "cannot be merged", "not removed": raise Options.Timeout, free space, or allow deletions.
 //     Cuts continue meanwhile.

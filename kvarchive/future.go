@@ -30,8 +30,8 @@ func (h *holder) forgetFuture(ctx context.Context) error {
 	set(&s.DamageUntil, now.Add(max(h.Keep, h.damageShown)), now.Add(h.damageShown))
 	set(&h.news.LastCut, now, time.Time{})
 	if node.InFuture(h.last.Time, now) && len(s.Broken) == 0 && !now.Before(s.DamageUntil) {
-		s.Damage = fmt.Sprintf("a clock was ahead, so cuts up to number %d have dates up to %s; "+
-			"they are intact, but a restore by time passes over them",
+		s.Damage = fmt.Sprintf("a clock was ahead, so backups up to number %d have dates up to "+
+			"%s; they are intact, but a restore by time passes over them",
 			h.last.Number, h.last.Time.UTC().Format(time.RFC3339))
 		s.DamageUntil, changed = now.Add(h.damageShown), true
 		h.log.Warn("the last cut of the archive is dated in the future", "time", h.last.Time)

@@ -171,7 +171,7 @@ func (l *losses) String() string {
 	if l.lost == 0 {
 		return ""
 	}
-	text := fmt.Sprintf("%d of its %d moments cannot be restored", l.lost, l.all)
+	text := fmt.Sprintf("%d of its %d restore points are lost", l.lost, l.all)
 	if l.lost == l.all {
 		return fmt.Sprintf("%s (%s)", text, l.cause)
 	}

@@ -32,7 +32,8 @@ type Options struct {
 	// MiB that is saved.
 	Timeout time.Duration
 	// WarnAfter is the age of the last good cut from which the status reports a problem. Default 10
-	// minutes, or three times Every if that is longer.
+	// minutes, or three times Every if that is longer. A first cut that fails, and a store that
+	// denies access, are reported at once.
 	WarnAfter time.Duration
 
 	// CheckEvery is how often the holder reads back all files that the latest cut needs. If that

@@ -21,7 +21,7 @@ var (
 	errEncryptedData = errors.New("the hosts encrypt their data, and the archive has no Cipher; " +
 		"make keys with `kvctl keygen`, and give all hosts the public one in Options.Cipher, or " +
 		"choose a readable archive with Options.Unencrypted")
-	errNotBegun = fmt.Errorf("no cut is made: %w", errEncryptedData)
+	errNotBegun = fmt.Errorf("no backup is made: %w", errEncryptedData)
 )
 
 // isReadableByDefault reports whether the archive is readable although nobody has chosen that.

@@ -68,7 +68,7 @@ func (h *holder) keepReviewing(ctx context.Context) {
 			continue
 		}
 		err := r.advance(ctx, p)
-		h.findings.report("its earlier cuts cannot be read back", err)
+		h.findings.report("its earlier backups cannot be read back", err)
 		soon := min(h.CheckEvery, h.CheckAllEvery) / 8
 		pause = max(h.Every, min(soon, time.Minute))
 		if err != nil {
@@ -230,6 +230,6 @@ func (h *holder) lateReview(now time.Time) string {
 	if covers == nil || now.Sub(*covers)/2 <= h.CheckAllEvery {
 		return ""
 	}
-	return fmt.Sprintf("its earlier cuts were not all read back since %s; if it is large, raise "+
-		"CheckBytesPerSecond or CheckAllEvery", covers.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("its earlier backups were not all read back since %s; if it is large, "+
+		"raise CheckBytesPerSecond or CheckAllEvery", covers.UTC().Format(time.RFC3339))
 }

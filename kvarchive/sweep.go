@@ -32,7 +32,7 @@ func (h *holder) keepSweeping(ctx context.Context) {
 			h.foreign.Store(new(foreignTimeline(p.timeline)))
 			h.end(err) // the next holder begins anew
 		}
-		h.findings.report("old cuts are not removed", err)
+		h.findings.report("old backups are not removed", err)
 		if err != nil && ctx.Err() == nil {
 			h.log.Warn("old cuts of the archive were not removed", "error", err)
 			signal(h.untidy)

@@ -26,6 +26,7 @@
 //   - [github.com/hessonite/kv/kvqueue.Worker] runs the jobs of a queue, and
 //     [github.com/hessonite/kv/kvqueue.Periodic] stores a cron schedule.
 //   - [Serve] answers HTTP: your routes, the health probes, and kvctl.
+//   - [ServeOperators] adds the status pages, for an address that only operators reach.
 //   - [github.com/hessonite/kv/kvarchive.Part] keeps a continuous backup.
 //   - [kv.PartFunc] calls a function at each start of each host, and a [kv.Runner] is a background
 //     task of your own.
@@ -73,8 +74,10 @@
 //
 // # An HTTP server of your own
 //
-// [Serve] speaks plain HTTP. For TLS, or to show the status pages while the host is not ready, call
-// [Open], which returns at once, and mount [Host.Health] and [Host.Admin] yourself. The example of
-// Host.Admin shows how. Only operators may reach such a server. Set Options.Log, and finish your
+// [Serve] speaks plain HTTP. For TLS, or for a login before the status pages of a host that is not
+// ready, call [Open], which returns at once, and mount [Host.Health] and [Host.Admin] yourself. The
+// example of Host.Admin shows how.
+//
+// Only operators may reach such a server. Set Options.Log, and finish your
 // clients' requests before Close.
 package kvhost

@@ -36,7 +36,7 @@ func runHost(ctx context.Context, id, dir, operators string, peers []string) err
 		Cluster: "orders", ID: id, Dir: dir, Peers: peers, Log: slog.Default(), Parts: parts,
 	},
 		kvhost.Serve(":8080", kvhttp.AdminOptions{}, routes),
-		kvhost.Serve(operators, kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, pages),
+		kvhost.ServeOperators(operators, kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, nil),
 		kvarchive.Part(kvarchive.Dir("/mnt/archive"), kvarchive.Options{})) // shared by all hosts
 	if err != nil {
 		return err
@@ -44,8 +44,6 @@ func runHost(ctx context.Context, id, dir, operators string, peers []string) err
 	<-ctx.Done()
 	return h.Close() // requests and jobs end, and a primary hands over
 }
-
-func pages(n *kv.Node) http.Handler { return http.StripPrefix("/status", kvhttp.Status(n)) }
 
 // parts are the tables, workers and periodic jobs of the service.
 var parts []kv.Part

@@ -29,7 +29,9 @@ func ServeOperators(
 		routes = leadToStatus
 	}
 	p := newServePart(addr, admin, routes)
-	p.status = func(n *kv.Node) http.Handler { return http.StripPrefix(statusPath, kvhttp.Status(n)) }
+	p.status = func(n *kv.Node) http.Handler {
+		return http.StripPrefix(statusPath, kvhttp.Status(n))
+	}
 	return p
 }
 

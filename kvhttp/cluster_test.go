@@ -117,7 +117,8 @@ func TestSurveyOfFailovers(t *testing.T) {
 		killed := time.Now()
 		c.Kill(2)
 		surveyShows(t, surveyed(t, c.Node(0), "dead_slots", "no_answer"),
-			"Verdict:act Text:Reads and writes fail, because n3 is down. Serving:false", "Dead:16384")
+			"Verdict:act Text:Reads and writes fail, because n3 is down. Serving:false",
+			"Dead:16384")
 		heir := c.Primary()
 		took := time.Since(killed).Seconds()
 		r := surveyed(t, c.Node(1-heir), "no_answer")
@@ -170,8 +171,8 @@ func TestSurveyOfAGroupThatGrowsAndShrinks(t *testing.T) {
 		tc.Fill(t, p, "k", 3000, 1000)
 		tc.Must(t, c.Node(1).Replicate(t.Context(), "n1", kv.Async()))
 		c.WaitStatus(1, "a part is there", func(s kv.Status) bool { return s.Sync.Percent > 10 })
-		surveyShows(t, surveyed(t, p, "sync"), "Verdict:busy Text:Reads and writes work", "InSync:false Healthy",
-			`Percent:\d\d[. ]`)
+		surveyShows(t, surveyed(t, p, "sync"), "Verdict:busy Text:Reads and writes work",
+			"InSync:false Healthy", `Percent:\d\d[. ]`)
 		surveyed(t, p)
 		tc.Must(t, c.Node(1).Detach(t.Context()))
 		surveyShows(t, surveyed(t, p, "left_group", "no_replica"), "kvctl replicate n2 n1")

@@ -1,30 +1,26 @@
-// Package kvhttp shows a node to people and to probes over HTTP. It serves a status page, the same
-// content as JSON, and health checks.
+// Package kvhttp shows a service's store to people and to probes over HTTP. It serves status pages,
+// the same content as JSON, and health checks.
 //
 //	mux.Handle("/debug/kv/", http.StripPrefix("/debug/kv", kvhttp.Status(node)))
 //	mux.Handle("/livez", kvhttp.Health(node))
 //	mux.Handle("/readyz", kvhttp.Health(node))
 //
-// [Status] serves the page. Its first sentence says what the node is doing. The next ones say
-// whether that is all right, whether it passes by itself, and what to do. Below them the page
-// shows:
+// On a host of package kvhost, the part ServeOperators serves all three.
 //
-//   - the states of the node's machine, drawn from the table of package replica, with the present
-//     state lit;
-//   - the last transitions with their causes;
-//   - the progress of the sync;
-//   - the link, the replicas with their lag, and the slots;
-//   - the cluster's view.
+// [Status] serves two pages. Both begin with the verdict of a [ClusterReport], as kvctl status
+// does: whether reads and writes work, how many copies the data has, how old the last good backup
+// is, and what to do about each problem. Then they show the tables, the queues, the migrations, the
+// backup and the disks. Below that they differ:
 //
-// The page is one file without outside assets. It refreshes in place, or as a whole where there is
-// no JavaScript. It says so when the node does not answer any more. Beside the page is status.json,
-// a [Report].
+//   - The page of the node shows its state in a diagram, its last transitions, its sync and its
+//     replicas. Beside it is status.json, a [Report], which judges only that node. On a host,
+//     "?node=ID" selects another node of the host.
+//   - The page at "cluster" shows the groups, the voters, the last failovers and all nodes. Beside
+//     it is cluster.json, the ClusterReport.
 //
-// The same handler serves the page of the whole cluster at "cluster", and a [ClusterReport] at
-// cluster.json. That page begins with the problems and their remedies. It then shows the work in
-// progress, the voters, the last failovers, the groups, all nodes, and the sizes of the tables. It
-// links to each node that has Options.StatusURL. On a host of package kvhost, "?node=ID" selects
-// another node of the host.
+// Each page is one file without outside assets. It refreshes in place, or as a whole where there is
+// no JavaScript. If its node stops answering, it says so, and links to the other hosts that have
+// Options.StatusURL.
 //
 // [Health] answers two probes. livez says whether the process is of any use. readyz says whether
 // the node will answer a request that is sent to it now, by itself or by forwarding. The body of
@@ -40,6 +36,6 @@
 //
 // [Admin] serves kvctl, and [Jobs] a page for job queues. These two show data, and change it.
 //
-// Only Status starts goroutines, to observe the node and to measure its tables. They end with
-// Node.Close. The handlers can be asked before the node is ready, and after it is closed.
+// Only Status starts goroutines, to observe the node and to measure its tables and queues. They
+// end with Node.Close. The handlers can be asked before the node is ready, and after it is closed.
 package kvhttp

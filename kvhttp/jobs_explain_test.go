@@ -28,7 +28,8 @@ func TestThePageSaysWhyAScheduleIsOverdue(t *testing.T) {
 		p.repeat("purge", kvqueue.Schedule{Every: 24 * time.Hour, Offset: 90 * time.Minute}, mail{})
 		time.Sleep(84 * time.Second)
 		v.open(periodic).sees("digest every 1 min 24 s ago 2000-01-01 00:01:00 UTC in 36 s",
-			"sync every 1 min none yet overdue by 24 s: it has failed 1 time, and is tried again in",
+			"sync every 1 min none yet overdue by 24 s: it has failed 1 time,",
+			"and is tried again in",
 			"purge every 24 h, plus 1 h 30 min none yet in 1 h 28 min")
 		p.pause()
 		time.Sleep(time.Minute)
@@ -94,7 +95,8 @@ func TestThePageLeadsToTheTwinOfARetriedJob(t *testing.T) {
 			v.follow(`id="twin"`, "").sees(`"To": "twin"`)
 			v.open(dead).press("Retry").sees("1 job merged.", `"To": "twin"`, "!cancelled")
 			if keep > 0 {
-				v.open(dead).sees("has merged this job").follow(`id="twin"`, "").sees(`"To": "twin"`)
+				v.open(dead).sees("has merged this job")
+				v.follow(`id="twin"`, "").sees(`"To": "twin"`)
 			}
 		})
 	}
@@ -136,7 +138,8 @@ func TestASearchKeepsWhatWasChosen(t *testing.T) {
 		p.put(1, mail{"ann", []string{"!550"}})
 		p.put(2, mail{"ann", []string{"!410"}})
 		v.open(mails).submit("ann").sees("4 jobs: 3 exact")
-		if text := v.text(); strings.Index(text, "exact match") > strings.Index(text, "partial matches") {
+		text := v.text()
+		if strings.Index(text, "exact match") > strings.Index(text, "partial matches") {
 			t.Errorf("partial matches stand above the exact ones: %s", text)
 		}
 		v.click("Dead").follow(`id="groups"`, "550").submit("ann").sees("1 dead job", "Error 550")

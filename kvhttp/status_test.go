@@ -176,7 +176,8 @@ func TestEveryState(t *testing.T) {
 			s := diagnose.Summarize(n.picture())
 			texts[s.Text+string(s.Verdict)] = true
 			if !strings.HasPrefix(s.Text, "n2 ") || !strings.Contains(text, s.Text) ||
-				strings.Contains(text, s.Advice) == (s.Verdict == report.VerdictOK) || s.Advice == "" {
+				s.Advice == "" ||
+				strings.Contains(text, s.Advice) == (s.Verdict == report.VerdictOK) {
 				t.Errorf("%+v", s)
 			}
 			if (s.Verdict == report.VerdictOK) != (s.Heals == report.HealsNothing) {

@@ -103,7 +103,8 @@ func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
 func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {
 	text := statusText(kvhttp.ClusterReport{
 		Archive: &report.ArchiveReport{AgeSeconds: 61, Holder: "n2", Failure: "no space"}})
-	if !strings.Contains(text, "no backup in 1m1s\n  The last attempt, by n2, has failed: no space") {
+	if !strings.Contains(text,
+		"no backup in 1m1s\n  The last attempt, by n2, has failed: no space") {
 		t.Error(text)
 	}
 }

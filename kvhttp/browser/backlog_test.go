@@ -31,7 +31,8 @@ func newBacklog(t testing.TB) *backlog {
 	h, err := kvhost.Start(t.Context(), kvhost.Options{Dir: t.TempDir()})
 	must(t, err)
 	t.Cleanup(func() { must(t, h.Close()) })
-	b := &backlog{TB: t, n: h.Node(), page: kvhttp.Jobs(h.Node(), kvhttp.JobsOptions{Admit: anybody}),
+	b := &backlog{TB: t, n: h.Node(),
+		page: kvhttp.Jobs(h.Node(), kvhttp.JobsOptions{Admit: anybody}),
 		q: kvqueue.New[mail]("mails", kvqueue.Options{
 			Backoff: func(int) time.Duration { return 24 * time.Hour }})}
 	b.n.Go(func(ctx context.Context) {
@@ -95,11 +96,13 @@ func BenchmarkJobsAtABacklog(b *testing.B) {
 	for _, size := range backlogs {
 		queue.growTo(size)
 		for _, view := range []string{"", "queue=mails", "queue=mails&tab=waiting",
-			"queue=mails&lane=tenant-7", "queue=mails&find=nobody", "queue=mails&tab=failing&ask=run"} {
+			"queue=mails&lane=tenant-7", "queue=mails&find=nobody",
+			"queue=mails&tab=failing&ask=run"} {
 			b.Run(fmt.Sprint(size, "/", view), func(b *testing.B) {
 				for b.Loop() {
 					w := httptest.NewRecorder()
-					if queue.page.ServeHTTP(w, httptest.NewRequest("GET", "/?"+view, nil)); w.Code != 200 {
+					queue.page.ServeHTTP(w, httptest.NewRequest("GET", "/?"+view, nil))
+					if w.Code != http.StatusOK {
 						b.Fatal(w.Body)
 					}
 				}

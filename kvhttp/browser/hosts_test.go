@@ -117,6 +117,6 @@ func threeHosts(t *testing.T) {
 	first.end(syscall.SIGTERM)
 	first.Dir = t.TempDir()
 	first.start()
-	first.shows("empty-disk", "At work", `Reads and writes work.*`, "Copies: 2 of 3",
-		`syncing [1-9]\d? %`, `!no progress for|refused the offer|\d records?\b`)
+	first.shows("empty-disk", "At work", "Reads and writes work, but "+first.ID+` is not ready\.`,
+		"Copies: 2 of 3", `syncing [1-9]\d? %`, `!no progress for|refused the offer|\d records?\b`)
 }

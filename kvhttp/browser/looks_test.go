@@ -38,9 +38,9 @@ var looks = []look{{1200, "light"}, {1200, "dark"}, {390, "dark"}, {390, "light"
 
 // documented are the pictures in docs/images.
 var documented = map[string]look{
-	"status-syncing": looks[0], "status-stale": looks[0], "cluster-failover": looks[0],
-	"cluster-healthy": looks[2], "cluster-growing": looks[0], "cluster-no-quorum": looks[1],
-	"status-lone": looks[0], "jobs": looks[0], "jobs-question": looks[0],
+	"status-lone": looks[0], "status-empty-disk": looks[0],
+	"cluster-healthy": looks[2], "cluster-no-quorum": looks[1],
+	"jobs": looks[0], "jobs-question": looks[0],
 }
 
 // audit shows the page in a look, and returns what is wrong with it.

@@ -68,7 +68,8 @@ func runProgram(arguments string) error {
 	}
 	h, err := kvhost.Start(ctx, o,
 		kvhost.Serve(p.Clients, kvhttp.AdminOptions{}, routes),
-		kvhost.ServeOperators(p.Operators, kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, nil))
+		kvhost.ServeOperators(p.Operators,
+			kvhttp.AdminOptions{Token: os.Getenv("KVCTL_TOKEN")}, nil))
 	if err != nil {
 		return err
 	}

@@ -49,8 +49,8 @@ type ClusterReport struct {
 	// is missing if there are none.
 	Migrations []Migration `json:"migrations,omitempty"`
 
-	// CopiesText and BackupText go with Text. They tell people how many copies the data has, and how
-	// old the last good backup is, or that there is none. Hosts of v0.7 send neither.
+	// CopiesText and BackupText go with Text. They tell people how many copies the data has, and
+	// how old the last good backup is, or that there is none. Hosts of v0.7 send neither.
 	CopiesText string `json:"copies_text"`
 	BackupText string `json:"backup_text"`
 	// Standalone means that the only node can have no replica, as on a host that runs alone.
@@ -152,7 +152,7 @@ type ClusterNode struct {
 	Holds      string  `json:"holds"`
 	Epoch      int64   `json:"epoch"`
 	LSN        int64   `json:"lsn"`
-	LagRecords int64   `json:"lag_records"` // of a replica that is not syncing, as its primary sees it
+	LagRecords int64   `json:"lag_records"` // of a replica, as its primary sees it; -1 in a sync
 	LagBytes   int64   `json:"lag_bytes"`
 	LagSeconds float64 `json:"lag_seconds"`
 

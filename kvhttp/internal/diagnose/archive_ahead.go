@@ -13,7 +13,7 @@ func (c *reportBuilder) checkArchiveAhead() {
 		says("The archive %s has writes that this cluster lacks.", a.Name).because(a.Trouble).
 		advises("To get them back, restore the cluster with `-timeline`; that loses what was "+
 			"written since it started without them. To accept the loss, wait: this ends after "+
-			"the time Keep. Moving %s out of the archive's folder `cuts` ends it at once, but takes "+
-			"all restore points of that timeline away. To list the timelines:", a.Ahead).
+			"the time Keep. Moving %s out of the archive's folder `cuts` ends it at once, but "+
+			"takes all restore points of that timeline away. To list the timelines:", a.Ahead).
 		run("moments ARCHIVE")
 }

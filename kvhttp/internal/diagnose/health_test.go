@@ -59,7 +59,8 @@ func TestReportNamesTheSickHost(t *testing.T) {
 			c.Answers["c"] = survey.Answer{Node: survey.Node{State: "Failed"}}
 			c.View.Placement.Copies = 3
 		},
-		"Verdict:act Text:Reads work, but writes fail, because a is sick.*" + only("sick_disk", "hangs. It still leads"): func(c c) {
+		"Verdict:act Text:Reads work, but writes fail, because a is sick.*" +
+			only("sick_disk", "hangs. It still leads"): func(c c) {
 			c.a.Trouble = cluster.HungDisk
 		},
 		"primary_declines.*failover b.*dead_slots.*given up its role.*kvctl failover b": func(c c) {

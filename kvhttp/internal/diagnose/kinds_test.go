@@ -90,10 +90,12 @@ func faultsOfClusters() map[string]func(*clusterCase) {
 		"two_clusters":     func(c c) { c.Quorum.Voters[2].Foreign = true },
 		"unknown_node":     func(c c) { c.b.Incarnation++ },
 		"unowned_slots":    func(c c) { c.g.Slots = half },
-		"voter_lost":       func(c c) { c.Quorum.Voters[2] = cluster.Voter{ID: "c", Emptied: true} },
-		"voter_short":      func(c c) { c.Quorum.Voters[2].Votes = false },
-		"writes_held":      func(c c) { c.a.Writes = half },
-		"wrong_clock":      func(c c) { c.b.ClockOffset = time.Hour },
+		"voter_lost": func(c c) {
+			c.Quorum.Voters[2] = cluster.Voter{ID: "c", Emptied: true}
+		},
+		"voter_short": func(c c) { c.Quorum.Voters[2].Votes = false },
+		"writes_held": func(c c) { c.a.Writes = half },
+		"wrong_clock": func(c c) { c.b.ClockOffset = time.Hour },
 	}
 }
 

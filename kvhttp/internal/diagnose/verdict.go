@@ -189,5 +189,6 @@ func (c *reportBuilder) copiesText() string {
 
 // copiesInSync returns the hosts that run a member in sync.
 func (c *reportBuilder) copiesInSync(g cluster.Group) []cluster.NodeID {
-	return hostsOf(membersThat(g, func(m cluster.Member) bool { return m.InSync && c.runs(m.Node) }))
+	counts := func(m cluster.Member) bool { return m.InSync && c.runs(m.Node) }
+	return hostsOf(membersThat(g, counts))
 }

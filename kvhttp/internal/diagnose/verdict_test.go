@@ -23,9 +23,11 @@ func TestVerdictInAUsersWords(t *testing.T) {
 	for want, spoil := range map[string]func(c){
 		`^ok Reads and writes work\. 2, all in sync\. none\. No host`: func(c) {},
 		`^ok .* the last good one is 7 s old\.$`:                      backup("", time.Now()),
-		`^ok .* 7 s old\. The last attempt has failed: no quorum\.$`:  backup("cut: no quorum", time.Now()),
-		`^watch .*but the backup fails\..* none yet\..*: no space\.$`: backup("no space", time.Time{}),
-		`^watch .*but the backup fails\..*: permission denied\.$`:     backup(denied, time.Now()),
+		`^ok .* 7 s old\. The last attempt has failed: no quorum\.$`: backup("cut: no quorum",
+			time.Now()),
+		`^watch .*but the backup fails\..* none yet\..*: no space\.$`: backup("no space",
+			time.Time{}),
+		`^watch .*but the backup fails\..*: permission denied\.$`: backup(denied, time.Now()),
 		`^act Reads and writes fail, because b and c are down\. 1 of 2 is up.* not known`: c.
 			loseQuorum,
 		`^watch .*work, but b is down\. 1 of 2 is up and in sync\.`: func(c c) {

@@ -33,8 +33,8 @@ var actions = map[string]action{
 	"run": {Name: "run", Verb: "Run", After: " now", does: admin.RunNow, outcome: "made due",
 		Effect: "They become due, and do not wait for the end of their backoff."},
 	"retry": {Name: "retry", Verb: "Retry", does: admin.Retry, outcome: "retried",
-		Effect: "They become due, and each gets all its tries back. One with the Coalesce key of a " +
-			"waiting job is merged into that."},
+		Effect: "They become due, and each gets all its tries back. One with the Coalesce key of " +
+			"a waiting job is merged into that."},
 	"merge": {Name: "merge", does: admin.Retry, outcome: "merged",
 		sequel: "This job has the same Coalesce key, and runs in its place."},
 	"skip": {Name: "skip", IsFinal: true, does: admin.Cancel, outcome: "cancelled",

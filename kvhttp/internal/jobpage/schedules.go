@@ -31,7 +31,8 @@ type schedule struct {
 func readSchedules(
 	r kv.Reader, a address, in rawqueue.Intake, now time.Time, pageSize int,
 ) (scheduleList, error) {
-	l := scheduleList{Address: a.Home(a.LaneName).WithText(a.Text).OnPage(a.Page), Paused: in.Paused}
+	l := scheduleList{Address: a.Home(a.LaneName).WithText(a.Text).OnPage(a.Page),
+		Paused: in.Paused}
 	skip, selection := a.Page*pageSize, a.selection()
 	for p, err := range selection.Schedules(r) {
 		switch {
