@@ -134,6 +134,7 @@ func TestDocsHaveNoOtherPictures(t *testing.T) {
 			names = append(names, strings.TrimSuffix(f.Name(), ".png"))
 		}
 	}
+	slices.Sort(names)
 	if want := slices.Sorted(maps.Keys(documented)); !slices.Equal(names, want) {
 		t.Errorf("the docs have %q, and TestEveryState takes %q", names, want)
 	}
@@ -143,7 +144,7 @@ func TestAuditFindsFaults(t *testing.T) {
 	_, h := standalone(t, "n1")
 	tab, url := tab(t), serve(t, h)
 	for want, style := range map[string]string{
-		"overlap": "margin-bottom: -40px", "overflow": "white-space: nowrap; letter-spacing: 1em",
+		"overlap": "margin-bottom: -40px", "overflow": "white-space: nowrap; letter-spacing: 3em",
 		"contrast": "color: #888",
 	} {
 		must(t, chromedp.Do(tab, chromedp.Navigate(url)))

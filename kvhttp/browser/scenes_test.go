@@ -118,19 +118,20 @@ func syncs(t *testing.T, a album) {
 // manual is a group in which an operator changes the primary.
 func manual(t *testing.T, a album) {
 	s := newStage(t, a)
+	s.adjust = func(o *kv.Options) {
+		testcluster.Hooks(o).Node.Event = func(m replica.Machine, _ replica.Event) {
+			if m.State == replica.Draining { // it must outlast the survey of a page
+				time.Sleep(400 * time.Millisecond)
+			}
+		}
+	}
 	n1, n2 := s.start("n1"), s.start("n2")
 	s.group("orders", cluster.AllSlots(), n2, n1)
 	testcluster.Fill(t, n2.Node, "order", 200, 1<<10)
-	s.net.Delay("n1", "n2", 20*time.Millisecond)
-	done := make(chan error, 2)
-	go func() { done <- n2.Set(s.ctx, []byte("slow"), nil) }() // the hand-over waits for it
-	time.Sleep(time.Millisecond)
+	done := make(chan error, 1)
 	go func() { done <- n2.HandOver(s.ctx, "n1") }()
-	time.Sleep(time.Millisecond)
 	s.keep("status-draining", n2, "State Draining")
 	must(t, <-done)
-	must(t, <-done)
-	s.net.Heal()
 	s.keep("cluster-handover", n1, "All right", "n2 handed over to n1")
 
 	time.Sleep(75 * time.Second)

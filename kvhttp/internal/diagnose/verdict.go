@@ -141,12 +141,19 @@ func (c *reportBuilder) downHosts() []cluster.NodeID {
 	return hostsOf(append(c.nodes(c.silent), c.voters(isDown)...))
 }
 
-// are returns "a is down", or "a and b are down".
-func (c *reportBuilder) are(ids []cluster.NodeID, state string) string {
-	if len(ids) == 1 {
-		return c.list(ids) + " is " + state
+// longestNames keeps a headline to a few lines on a phone. The problems name the hosts anyway.
+const longestNames = 60
+
+// are returns "a is down", "a and b are down", or "9 hosts are down".
+func (c *reportBuilder) are(hosts []cluster.NodeID, state string) string {
+	names := c.list(hosts)
+	if len(names) > longestNames {
+		names = words.Count(len(hosts), "host")
 	}
-	return c.list(ids) + " are " + state
+	if len(hosts) == 1 {
+		return names + " is " + state
+	}
+	return names + " are " + state
 }
 
 // copiesText tells of the group that has the fewest copies in sync.
