@@ -32,6 +32,10 @@
 // split. A commit may be sent twice. A run that fails before its adoption may have seen any
 // committed state, also one from before its call.
 //
+// In some worlds the runs read early, at the replica and at the primary. A run that fails may then
+// have seen what a failover has dropped, unless it has also read another group. Without a failover
+// it is judged as any other, so it sees one prefix of the log.
+//
 // Ranges are left out, because a replica registers them as a primary does. So are the rules that
 // only save runs or time: which replicas are used, how long a read waits for its copy, and what
 // follows a lost run. A peek, also one at the copy, is no read of the run.

@@ -67,7 +67,8 @@ func TestFaultsTogether(t *testing.T) {
 	const few = "scan:xz w:yz, r:z d:x"
 	all := mixes(parse(testsize.Pick(few, few, rangeCalls+","+tokenCalls)), 2)
 	for _, absent := range testsize.Pick([]keys{x}, []keys{x}, []keys{0, x, z, allKeys}) {
-		holds(t, world{absent, failovers | forgetting | splits, 2, true}, all)
+		holds(t, world{absent: absent, faults: failovers | forgetting | splits, maxFaults: 2,
+			slowWrites: true}, all)
 	}
 }
 

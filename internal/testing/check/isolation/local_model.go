@@ -101,7 +101,11 @@ func (m *localModel) broken(s *localState) string {
 		if s.runs[i].phase != ended || s.commit != s.end {
 			return ""
 		}
-		o.histories[i] = s.runs[i].history
+		h := s.runs[i].history
+		if h.early && !h.succeeded && s.faults > 0 && m.faults&failovers != 0 {
+			h.saw, h.got = 0, values{} // the worlds without a failover judge what such runs see
+		}
+		o.histories[i] = h
 	}
 	m.allSucceed = m.allSucceed || o.allSucceeded()
 	if !o.serial(0, m.start) {
@@ -221,9 +225,11 @@ func (m *localModel) failOver(t *localState) {
 	clear(t.log[t.commit+1:])
 	t.end, t.copy.orphan = t.commit, true
 	for i := range m.calls {
-		if r := &t.runs[i]; r.awaits > t.end {
+		r := &t.runs[i]
+		if r.awaits > t.end {
 			r.awaits, r.dropped = 0, true
 		}
+		r.termEnded = r.owes > 0 && !m.planted("a debt is paid in a later term")
 	}
 	t.forgetRuns()
 }

@@ -30,6 +30,9 @@ type localRun struct {
 	adopted keys // what its tokens stand for
 	broken  bool
 
+	owes      uint8 // the last entry that it has read early at the primary, or 0
+	termEnded bool  // since that read
+
 	awaits  uint8 // the entry that it waits for
 	dropped bool  // a failover has dropped that
 	refused bool  // what the answer will be
@@ -116,6 +119,9 @@ func (m *localModel) runSteps() {
 	if r.pending() != 0 {
 		m.adopt()
 	}
+	if r.owes > 0 {
+		m.pay()
+	}
 	switch {
 	case int(r.at) < len(m.call.reads):
 		k := m.call.reads[r.at].keys
@@ -126,9 +132,11 @@ func (m *localModel) runSteps() {
 			m.readPrimary(k)
 		}
 	case m.call.writes() != 0:
-		if r.pending() == 0 || m.call.writes()&^s.logged() == 0 {
+		paid := r.owes == 0 || m.planted("a run commits in another group with a debt")
+		if (r.pending() == 0 && paid) || m.call.writes()&^s.logged() == 0 {
 			m.step("sends its commit", func(_ *localState, r *localRun) { r.phase = sending })
 		}
+	case r.owes > 0 && !m.planted("a run that writes nothing does not pay"):
 	case r.pending() == 0 || m.planted("a run that writes nothing is not adopted"):
 		m.step("returns", func(_ *localState, r *localRun) { r.end(true) })
 	}
@@ -136,12 +144,12 @@ func (m *localModel) runSteps() {
 
 func (m *localModel) readCopy(k keys) {
 	r, c := m.run, &m.from.copy
+	unsettled := false
 	for n := range numKeys {
-		if k.has(n) && c.changedAt[n] > c.known && !m.planted("a read passes the commit point") {
-			return
-		}
+		unsettled = unsettled || (k.has(n) && c.changedAt[n] > c.known)
 	}
 	switch {
+	case unsettled && !m.early && !m.planted("a read passes the commit point"):
 	case k&y != 0 || k&z != 0 && c.split || c.doubts || r.outdated:
 	case c.intents&k != 0 && !m.planted("a local read passes an intent"):
 	case r.brokenHere:
@@ -154,6 +162,7 @@ func (m *localModel) readCopy(k keys) {
 	default:
 		m.step("reads the copy", func(t *localState, r *localRun) {
 			r.got.copyFrom(&t.copy.values, k)
+			r.early = r.early || (unsettled && m.early)
 			m.deliver(t, r)
 		})
 	}
@@ -168,13 +177,23 @@ func (m *localModel) deliver(_ *localState, r *localRun) {
 }
 
 // readPrimary is a read as the first model has it: it waits for intents and for the commit point,
-// and checks all earlier reads.
+// and checks all earlier reads. An early one need not wait for the commit point, as long as the run
+// stays in the first group.
 func (m *localModel) readPrimary(k keys) {
-	switch s := m.from; {
+	s := m.from
+	spans := (m.run.saw|k)&^s.logged() != 0
+	uncommitted := s.uncommitted()&k != 0
+	switch {
 	case m.run.broken:
 		m.fail("reads at a primary, and is broken")
-	case (s.intents|s.uncommitted())&k == 0:
+	case s.intents&k != 0, uncommitted && (spans || !m.early):
+	case spans && m.run.owes > 0 && !m.planted("a run reads a second group with a debt"):
+	default:
 		m.step("reads at a primary", func(t *localState, r *localRun) {
+			if uncommitted {
+				r.owes = t.end
+			}
+			r.early = (r.early || uncommitted) && !spans
 			r.got.copyFrom(&t.values, k)
 			r.at++
 			r.left = true
@@ -184,6 +203,16 @@ func (m *localModel) readPrimary(k keys) {
 			r.brokenHere = false
 			r.outdated = false
 		})
+	}
+}
+
+// pay is the wait for what a run has read early at the primary.
+func (m *localModel) pay() {
+	switch r := m.run; {
+	case r.termEnded:
+		m.fail("finds that the term of its debt has ended")
+	case r.owes <= m.from.commit:
+		m.step("has paid", func(_ *localState, r *localRun) { r.owes = 0 })
 	}
 }
 

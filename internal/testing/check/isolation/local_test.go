@@ -10,6 +10,12 @@ var (
 	lossy      = world{faults: resending, absent: x}
 	failingNoX = world{faults: failovers, maxFaults: 1, absent: x}
 	failsTwice = world{faults: failovers, maxFaults: 2}
+
+	early        = world{early: true}
+	earlyFailing = world{early: true, faults: failovers, maxFaults: 1}
+	earlyNoX     = world{early: true, faults: failovers, maxFaults: 1, absent: x}
+	earlySplit   = world{early: true, faults: splits, maxFaults: 1}
+	earlyLossy   = world{early: true, faults: resending | failovers, maxFaults: 1, absent: x}
 )
 
 // Calls that read are local runs. The others go to the primaries.
@@ -30,6 +36,11 @@ func TestEveryMixWithLocalRunsIsSerializable(t *testing.T) {
 		{"a failover without x", failingNoX, localCalls},
 		{"a split", splitting, localCalls},
 		{"resent commits", lossy, resentCalls},
+		{"early reads", early, localCalls},
+		{"early reads and a failover", earlyFailing, localCalls},
+		{"early reads and a failover without x", earlyNoX, localCalls},
+		{"early reads and a split", earlySplit, localCalls},
+		{"early reads and resent commits", earlyLossy, resentCalls},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			holdsIn(t, searchLocal, c.in, mixes(parse(c.menu), testsize.Pick(2, 2, 3)))
@@ -65,6 +76,11 @@ func TestPlantedDefectsOfLocalRuns(t *testing.T) {
 		{"an adoption does not wait for the commit point", failingNoX, "w:x, d:x, r:x"},
 		{"a failed comparison skips the receipt", lossy, "r:x w:x"},
 		{"a failed comparison stores no refusal", lossy, "w:x, d:x, r:x w:z"},
+
+		{"a run that writes nothing does not pay", earlyFailing, "w:x, r:x"},
+		{"a debt is paid in a later term", earlyFailing, "w:x, w:z, r:x"},
+		{"a run reads a second group with a debt", earlyFailing, "w:x, r:x r:y"},
+		{"a run commits in another group with a debt", earlyFailing, "w:x, r:x w:y"},
 	} {
 		t.Run(d.name, func(t *testing.T) {
 			calls := parse(d.calls)

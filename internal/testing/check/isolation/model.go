@@ -10,6 +10,7 @@ type world struct {
 	// slowWrites lets others act after a write has passed the table, and before it is applied.
 	// Only pages and linearizable Gets can tell, because other reads take the shard's lock.
 	slowWrites bool
+	early      bool // local runs may read what is not committed
 }
 
 // model yields the steps from one state at a time.

@@ -56,6 +56,7 @@ const (
 // history is what counts of a call once it has ended.
 type history struct {
 	begun, succeeded bool
+	early            bool  // it has read what a failover may drop, and nothing of another group
 	after            uint8 // the calls that had ended when it began
 	saw              keys  // what the function has got
 	got              values
