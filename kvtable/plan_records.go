@@ -66,7 +66,7 @@ func (p *plan) fetch(
 func (p *plan) scan(s span, limit int, f func(rec *fetched) (more bool, _ error)) error {
 	var rec fetched
 	base := p.table.keys.Records()
-	for it, err := range s.scan(p.r, base, kv.Limit(limit)) {
+	for it, err := range s.scanToEnd(p.r, base, limit) {
 		if err != nil {
 			return err
 		}
@@ -257,10 +257,6 @@ func (p *plan) accept(rank string, rec *fetched) error {
 
 // walkRecords is the walk of one range of IDs whose records are all needed.
 func (p *plan) walkRecords(s span) error {
-	s, err := s.ending(p.r, p.table.keys.Records())
-	if err != nil {
-		return err
-	}
 	limit := 0
 	if p.filters == nil && p.others == nil && p.left < maxSkip {
 		limit = p.wanted()

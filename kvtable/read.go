@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
 )
 
 // This file reads records by their IDs.
@@ -124,9 +125,11 @@ const largeRecord = 2 << 10
 // readMany returns the record for each ID, or nil.
 func (t *table) readMany(r kv.Reader, ids []Key) ([]*record, error) {
 	records := make([]*record, 0, len(ids))
-	for some := range slices.Chunk(ids, readAtOnce) {
-		keys := t.keys.RecordKeys(len(some), func(i int) string { return some[i].text })
-		items, err := r.GetMany(keys)
+	for requests := bulkread.NewRequests(r); len(records) < len(ids); {
+		some := ids[len(records):]
+		count := min(len(some), requests.Size())
+		items, err := requests.Next(
+			t.keys.RecordKeys(count, func(i int) string { return some[i].text }))
 		if err != nil {
 			return nil, err
 		}

@@ -1,20 +1,10 @@
 package bulkread
 
 import (
-	"errors"
 	"slices"
 	"sync"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
-)
-
-const (
-	// manyAtOnce is how many values one request asks for, if it can be repeated with fewer. The
-	// cache of a primary answers that many.
-	manyAtOnce = 1000
-	// fewAtOnce is how many of the largest records fit into one answer.
-	fewAtOnce = kv.MaxValueSize/tableformat.MaxRecordSize - 4
 )
 
 // batch is the memory for one request.
@@ -40,14 +30,10 @@ func Values(
 ) (cached, fromDisk int, _ error) {
 	b := batches.Get().(*batch)
 	defer batches.Put(b)
-	// An answer that is too large would spoil a transaction, which has no direct door.
 	here, _ := doorOf(r).(direct)
-	size := fewAtOnce
-	if here != nil {
-		size = manyAtOnce
-	}
+	requests := NewRequests(r)
 	for first := 0; first < n; {
-		b.begin(first, min(first+size, n), key)
+		b.begin(first, min(first+requests.Size(), n), key)
 		done, lacking := false, 0
 		if here != nil {
 			done, lacking = here.CachedValues(&b.values, b.keys)
@@ -55,13 +41,11 @@ func Values(
 		var items []kv.Item
 		if !done {
 			var err error
-			if items, err = r.GetMany(b.keys); errors.Is(err, kv.ErrTooLarge) && size > fewAtOnce {
-				size = fewAtOnce
-				continue
-			} else if err != nil {
+			if items, err = requests.Next(b.keys); err != nil {
 				return cached, fromDisk, err
 			}
-			fromDisk += lacking
+			b.keys = b.keys[:len(items)]
+			fromDisk += min(lacking, len(items))
 		}
 		for i := range b.keys {
 			var goOn bool
