@@ -14,11 +14,11 @@ import (
 // Transact runs f as a transaction over any keys, on any node. Its writes happen all or not at all,
 // and only if nothing that f has read was changed meanwhile. Transactions are strictly serializable
 // with each other, with default writes and with Linearizable reads. Even a run of f that fails sees
-// only a state that has existed.
+// one consistent state.
 //
 // After a conflict or a failover, f runs again. So it must have no effect except on tx, and on
-// variables that it sets anew each time. Above all, it must not write through the node. After two
-// lost runs its reads take locks, so every call gets its turn. A plain write breaks such locks
+// variables that it sets anew each time. Above all, it must not write through the node. After one or
+// two lost runs its reads take locks, so every call gets its turn. A plain write breaks such locks
 // after a second. Another transaction does so only if f takes time of its own, besides that of its
 // reads. A call whose locks are broken in this way twice fails with ErrConflict.
 //
@@ -28,6 +28,11 @@ import (
 // On a host with a copy of the data, f reads that copy, and the whole call takes one round trip to
 // the primary. A run may then see a state from before the call. If it has, f runs again, even if it
 // has returned an error or panicked. If the primary cannot be asked, the call returns that error.
+//
+// f may see writes that are ordered but not yet committed, so that the calls on a busy key need not
+// wait for each other's commits. The call returns only once those writes are committed. If a
+// failover or a crash drops them, f runs again in the same way. ReadTransact, Begin, Snapshot and
+// Peek show only what is committed.
 //
 // When ctx ends, the call returns at once, and the node frees its keys within a few round trips. If
 // the cluster fails during the commit, the call asks for the outcome until the deadline of ctx, or

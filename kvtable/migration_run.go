@@ -155,10 +155,10 @@ func (m *migrator) count(ctx context.Context) {
 	}
 }
 
-// succeed lets the batches grow back slowly. But from its third run on, a batch has taken locks
-// for which writers have waited, and so the next one is smaller.
+// succeed lets the batches grow back slowly. But a batch that was repeated may have taken locks for
+// which writers have waited, and so the next one is smaller.
 func (m *migrator) succeed(b migrationBatch) {
-	if b.runs > 2 {
+	if b.runs > 1 {
 		m.size = max(b.offered/2, 1)
 	} else {
 		m.size = min(m.size+m.size/8+1, stepSize)

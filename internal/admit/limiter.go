@@ -204,6 +204,17 @@ func (lim *Limiter) Advance(position uint64) {
 	})
 }
 
+// Age returns about how long the oldest bytes have been under way. The caller knows that there are
+// some. If they have no mark, they came before the last mark was done.
+func (lim *Limiter) Age() time.Duration {
+	lim.mu.Lock()
+	defer lim.mu.Unlock()
+	if marks := lim.window.marks; len(marks) > 0 {
+		return time.Since(marks[0].at)
+	}
+	return time.Since(lim.window.doneAt)
+}
+
 // Limit keeps the window at or below that many bytes.
 func (lim *Limiter) Limit(bytes int64) {
 	lim.change(func(w *window) { w.limit = max(bytes, minWindow) })

@@ -25,3 +25,7 @@ const (
 // TableRosters says that each program which uses a table is in that table's roster. Only then may a
 // new Options.Expires shorten the expiries of stored records, or a migration run on a cluster.
 const TableRosters Gate = 10
+
+// EarlyReads lets a run of Transact read writes that are ordered and not yet committed. An earlier
+// primary would not make default reads keep up with such a run.
+const EarlyReads Gate = 10

@@ -316,10 +316,14 @@ type Durable interface {
 	// Applied returns the LSN of the last record that was applied to a shard, or 0. Once that is
 	// committed, readers see all that the shard had at the call. It needs no lock.
 	Applied(cluster.Shard) cluster.LSN
-	// AppliedToKeys and AppliedInRange are Applied for some keys, and for a part of a shard.
-	// They may return 0 for a record that is committed already.
-	AppliedToKeys([]Key) cluster.LSN
+	// AppliedInRange is Applied for a part of a shard. It may return 0 for a record that is
+	// committed already.
 	AppliedInRange(cluster.Shard, Range) cluster.LSN
+	// Pending returns the newest record of a key, if Get does not show that yet. It needs no lock,
+	// and reads no disk. The caller must not change the value.
+	Pending(Key) (Entry, bool)
+	// Accepted returns an LSN up to which Apply has succeeded for every entry.
+	Accepted() cluster.LSN
 	// OnCommit sets a function that is called after each committed run. It gets the LSN that the
 	// base has now, or the fault that ended all committing. The engine calls it from a goroutine of
 	// its own, one call at a time, and without holding a lock. OnCommit is called once, before the

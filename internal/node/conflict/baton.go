@@ -21,7 +21,7 @@ const (
 	batonLimit = 25 * time.Millisecond
 	// Such holders may waste one part in wasteShare of the time. If they are ahead of that by more
 	// than maxDebt, the key does without its baton until the share is right again.
-	wasteShare = 10
+	wasteShare = 16
 	maxDebt    = 200 * time.Millisecond
 	// Calls that only read the key could run side by side. Nobody waits behind them for longer than
 	// maxBehind, or one part in behindShare of its time. Then too the key does without its baton.

@@ -1,6 +1,8 @@
 package local
 
 import (
+	"time"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/scan"
@@ -17,6 +19,7 @@ const (
 type change struct {
 	key  []byte // part of the frame that has brought it
 	lsn  cluster.LSN
+	came time.Duration // counted from the beginning of the copy
 	size int32
 	slot cluster.Slot
 }
@@ -34,9 +37,10 @@ type changes struct {
 	indexed int
 }
 
-func (c *changes) add(r *record.Record) {
+func (c *changes) add(r *record.Record, now time.Duration) {
 	size := r.Size()
-	c.list, c.bytes = append(c.list, change{r.Key, r.LSN, int32(size), r.Slot}), c.bytes+size
+	c.list = append(c.list, change{r.Key, r.LSN, now, int32(size), r.Slot})
+	c.bytes += size
 	if len(c.list)-c.first > maxChanges || c.bytes > maxChangeBytes {
 		c.forget(r.LSN)
 	}
@@ -61,6 +65,14 @@ func (c *changes) settle(lsn cluster.LSN) {
 		c.indexed = max(0, c.indexed-c.first)
 		c.first = 0
 	}
+}
+
+// age returns for how long the oldest change has waited to be settled, or 0 if there is none.
+func (c *changes) age(now time.Duration) time.Duration {
+	if c.first == len(c.list) {
+		return 0
+	}
+	return now - c.list[c.first].came
 }
 
 // lastOf returns the LSN of the last change to one of the keys, or 0.

@@ -84,6 +84,7 @@ type Copy struct {
 	*Copies
 	link   *uplink.Link
 	onDisk bool
+	began  time.Time
 	table  *conflict.Table
 	moved  wait.Event // more may be settled
 
@@ -106,7 +107,7 @@ type Copy struct {
 // The caller reports that with Heard, Arrive and Applied, and calls End before anything else may
 // change the store.
 func (cs *Copies) Follow(link *uplink.Link, at cluster.LSN) *Copy {
-	c := &Copy{Copies: cs, link: link, applied: at}
+	c := &Copy{Copies: cs, link: link, began: time.Now(), applied: at}
 	c.table = conflict.New(conflict.Options{Busy: cs.env.Busy})
 	c.changes.forget(at) // a sync does not tell what is committed
 	engine := cs.env.Config.Engine
@@ -148,12 +149,13 @@ func (c *Copy) Heard(m *wire.Beat) {
 // It notes the changes first, and breaks the readers second. A read is registered first, and looks
 // for changes second. So the read meets the record in one way or the other.
 func (c *Copy) Arrive(recs []record.Record) {
+	now := time.Since(c.began)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range recs {
 		switch r := &recs[i]; {
 		case !record.Hidden(r.Slot, r.Key):
-			c.changes.add(r)
+			c.changes.add(r, now)
 		case r.Empties():
 			c.emptied++
 			c.changes.forget(r.LSN)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
@@ -40,10 +41,12 @@ type Reader struct {
 	run     *conflict.Run
 	place   *place
 	emptied int
+	early   bool        // it may show changes that are not settled
+	owed    cluster.LSN // the last of them that it has shown
 }
 
 // Begin returns a Reader of the copy that has a slot, or nil if none is fit. The caller calls End.
-func (cs *Copies) Begin(id request.RunID, slot cluster.Slot) *Reader {
+func (cs *Copies) Begin(id request.RunID, slot cluster.Slot, early bool) *Reader {
 	for c := range cs.each {
 		p := c.placeNow()
 		if !p.slots.Has(slot) || !c.isFit() {
@@ -52,7 +55,7 @@ func (cs *Copies) Begin(id request.RunID, slot cluster.Slot) *Reader {
 		c.mu.Lock()
 		emptied := c.emptied
 		c.mu.Unlock()
-		return &Reader{c: c, id: id, place: p, emptied: emptied,
+		return &Reader{c: c, id: id, place: p, emptied: emptied, early: early,
 			run: c.table.Begin(id, conflict.Optimistic, 0, nil)}
 	}
 	return nil
@@ -73,15 +76,39 @@ func (r *Reader) Check() error {
 	return err
 }
 
-// inspect calls f, which may be nil, while the copy stands still. It returns the LSN up to which
-// the log is settled, or ErrElsewhere if the copy is not what it was at the run's first read.
+// Owes reports whether the Reader has shown a change that the copy does not know to be committed.
+func (r *Reader) Owes() bool {
+	if r.owed == 0 {
+		return false
+	}
+	r.c.mu.Lock()
+	defer r.c.mu.Unlock()
+	return r.owed > r.c.committed
+}
+
+// reach says up to which LSN a Reader may show changes, in a read of keys and in a page. A page
+// comes from the store alone, so it needs the flush.
+type reach struct {
+	keys, page cluster.LSN
+	early      bool // they do not depend on the commit point
+}
+
+func (at reach) of(isPage bool) cluster.LSN {
+	if isPage {
+		return at.page
+	}
+	return at.keys
+}
+
+// inspect calls f, which may be nil, while the copy stands still. It returns how far the Reader may
+// read, or ErrElsewhere if the copy is not what it was at the run's first read.
 //
 // A slot that has left the group stays in the store as it was, while the others go on. This node's
 // view may show that late. But the primary has stopped serving the slot before anybody else could
 // write to it, and says so with each record that it has sent since.
 //
 // The error is errUnsettled if the copy only has to hear more from its primary.
-func (r *Reader) inspect(f func()) (cluster.LSN, error) {
+func (r *Reader) inspect(f func()) (reach, error) {
 	c, sh := r.c, r.c.env.State
 	shown := c.shown()
 	c.mu.Lock()
@@ -91,29 +118,32 @@ func (r *Reader) inspect(f func()) (cluster.LSN, error) {
 	case c.ended, c.emptied != r.emptied,
 		c.heard && !c.servesAll, c.servedBy > r.place.routes.Version,
 		sh.Routes.Load() != r.place.routes, len(sh.BarredSlots()) > 0:
-		return 0, ErrElsewhere
+		return reach{}, ErrElsewhere
 	case !c.heard, settled < c.changes.unknown:
-		return 0, errUnsettled
+		return reach{}, errUnsettled
 	case f != nil:
 		f()
 	}
-	return settled, nil
+	if r.early && c.changes.age(time.Since(c.began)) <= read.MaxEarlyAge {
+		return reach{keys: c.applied, page: min(c.applied, shown), early: true}, nil
+	}
+	return reach{keys: settled, page: settled}, nil
 }
 
-// awaited returns the LSN that has to be settled before some keys can be read, or 0.
-func (r *Reader) awaited(keys []storage.Key) (lsn cluster.LSN, err error) {
-	_, err = r.inspect(func() {
+// lastChange returns the LSN of the last change to some keys that is not settled, or 0.
+func (r *Reader) lastChange(keys []storage.Key) (lsn cluster.LSN, at reach, err error) {
+	at, err = r.inspect(func() {
 		lsn = r.c.changes.lastOf(keys)
 		if r.c.intents.hasAny(keys) {
 			lsn = never
 		}
 	})
-	return lsn, err
+	return lsn, at, err
 }
 
 // IsBusy reports whether one of the keys is being written.
 func (r *Reader) IsBusy(keys []storage.Key) bool {
-	lsn, _ := r.awaited(keys)
+	lsn, _, _ := r.lastChange(keys)
 	return lsn > 0
 }
 
@@ -141,10 +171,12 @@ func (r *Reader) fetchKeys(ctx context.Context, keys []storage.Key) (page, error
 // Keys reads keys, as read.Server.ReadKeys does. It may keep them after it has returned.
 func (r *Reader) Keys(ctx context.Context, keys []storage.Key) ([]request.Item, error) {
 	p, err := r.read(ctx, r.c.table.ReadKeys(r.run, keys), func() (p page, _ cluster.LSN, _ error) {
-		if lsn, err := r.awaited(keys); lsn > 0 || err != nil {
+		lsn, at, err := r.lastChange(keys)
+		if lsn > at.keys || err != nil {
 			return p, lsn, err
 		}
-		p, err := r.fetchKeys(ctx, keys)
+		r.owed = max(r.owed, lsn)
+		p, err = r.fetchKeys(ctx, keys)
 		return p, 0, err
 	})
 	return p.items, err
@@ -162,7 +194,7 @@ func (r *Reader) Page(
 	p, err := r.read(ctx, rd, func() (p page, lsn cluster.LSN, err error) {
 		// Only the page tells which changes matter, and by then they may have settled.
 		var open []change
-		_, err = r.inspect(func() { open = append(c.changes.in(&q), c.intents.in(&q)...) })
+		at, err := r.inspect(func() { open = append(c.changes.in(&q), c.intents.in(&q)...) })
 		if err != nil {
 			return p, 0, err
 		}
@@ -180,7 +212,11 @@ func (r *Reader) Page(
 				lsn = max(lsn, ch.lsn)
 			}
 		}
-		return p, lsn, err
+		if lsn > at.page {
+			return p, lsn, err
+		}
+		r.owed = max(r.owed, lsn)
+		return p, 0, err
 	})
 	return p.items, p.cursor, err
 }
@@ -206,7 +242,8 @@ func (r *Reader) read(
 			if deadline.IsZero() {
 				deadline = r.patience(ctx)
 			}
-			err = r.await(ctx, awaited, deadline)
+			keys, _ := rd.Scope()
+			err = r.await(ctx, awaited, keys == nil, deadline)
 		} else if err == nil {
 			err = r.vouchFor(p.items)
 		}
@@ -238,13 +275,15 @@ func (r *Reader) vouchFor(items []request.Item) error {
 	return err
 }
 
-// Await waits until the copy has a version that is committed.
+// Await waits until the Reader can read keys as of a version that read.Server.Lock has returned.
 func (r *Reader) Await(ctx context.Context, v cluster.Version) error {
 	if !r.c.isOf(v) {
 		return ErrElsewhere
 	}
-	r.c.Committed(v)
-	return r.await(ctx, v.LSN(), r.patience(ctx))
+	if !r.early { // otherwise the version need not be committed
+		r.c.Committed(v)
+	}
+	return r.await(ctx, v.LSN(), false, r.patience(ctx))
 }
 
 // patience returns until when a read waits for changes to settle. The primary would wait for the
@@ -258,8 +297,10 @@ func (r *Reader) patience(ctx context.Context) time.Time {
 	return time.Now().Add(longest)
 }
 
-// await waits until the log is settled up to an LSN.
-func (r *Reader) await(ctx context.Context, lsn cluster.LSN, deadline time.Time) error {
+// await waits until a read of keys, or else a page, may show the log up to an LSN.
+func (r *Reader) await(
+	ctx context.Context, lsn cluster.LSN, isPage bool, deadline time.Time,
+) error {
 	if lsn == never {
 		return ErrElsewhere
 	}
@@ -268,8 +309,8 @@ func (r *Reader) await(ctx context.Context, lsn cluster.LSN, deadline time.Time)
 	var tick *time.Timer
 	for {
 		moved, shown := c.moved.Wait(), c.env.Link.Applied.Wait()
-		settled, err := r.inspect(nil)
-		if !errors.Is(err, errUnsettled) && (err != nil || settled >= lsn) {
+		at, err := r.inspect(nil)
+		if !errors.Is(err, errUnsettled) && (err != nil || at.of(isPage) >= lsn) {
 			return err
 		}
 		if tick == nil {
@@ -277,7 +318,9 @@ func (r *Reader) await(ctx context.Context, lsn cluster.LSN, deadline time.Time)
 			began = time.Now()
 			tick = time.NewTimer(minPause)
 			defer tick.Stop()
-			c.link.Prompt()
+			if !at.early {
+				c.link.Prompt()
+			}
 		}
 		select {
 		case <-moved:

@@ -101,10 +101,10 @@ type Locks struct {
 	SharedKeys, SharedSpans int
 }
 
-// Lock takes locks for a run. It returns a version that is committed, and that no write to the
-// locked keys is later than.
+// Lock takes locks for a run. It returns a version that no write to the locked keys is later than.
+// That version is committed, unless the run reads early.
 func (srv *Server) Lock(
-	ctx context.Context, s *state.Ownership, run *conflict.Run, l *Locks,
+	ctx context.Context, s *state.Ownership, run *conflict.Run, l *Locks, early bool,
 ) (v cluster.Version, err error) {
 	if !servesKeys(s, l.Keys) ||
 		slices.ContainsFunc(l.Spans, func(span request.Span) bool { return !servesSpan(s, span) }) {
@@ -126,10 +126,17 @@ func (srv *Server) Lock(
 	}
 	// To wait for the end of the log would take one more commit under load, with the locks held.
 	seen := srv.ring.LastChange(s.Term.Committed(), srv.ring.Last(), l.covers())
-	if err := srv.ConfirmRead(ctx, s, seen); err != nil {
+	if v, err = srv.ConfirmEarly(ctx, s, seen, early); err != nil {
 		return v, err
 	}
-	return s.Term.Version(s.Term.Committed()), nil
+	if v.IsZero() {
+		return s.Term.Version(s.Term.Committed()), nil
+	}
+	// The run's copy waits for that entry, which would otherwise leave only with the next flush.
+	if srv.disk != nil && srv.lease.SendEarly.Load() {
+		srv.ring.ShipEarly(min(seen, srv.disk.Accepted()))
+	}
+	return v, nil
 }
 
 // covers returns a function that reports whether a key is among the locked ones.
@@ -144,13 +151,13 @@ func (l *Locks) covers() func(cluster.Slot, []byte) bool {
 	}
 }
 
-// StoredKeys returns what the store of a replica shows, as ReadKeys would. It checks nothing.
+// StoredKeys returns what a replica has applied, as ReadKeys would. It checks nothing.
 func (srv *Server) StoredKeys(keys []storage.Key) ([]request.Item, error) {
-	entries, err := srv.readEntries(keys)
+	entries, err := srv.newestEntries(keys)
 	return srv.itemsOf(nil, entries), err
 }
 
-// StoredPage is StoredKeys for a page in key order.
+// StoredPage returns a page in key order, as the store of a replica shows it.
 func (srv *Server) StoredPage(
 	ctx context.Context, q scan.KeyQuery,
 ) (items []request.Item, cursor []byte, err error) {

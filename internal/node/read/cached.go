@@ -101,6 +101,9 @@ func (srv *Server) CachedValues(
 		}
 		placed[i] = storage.Key{Slot: slot, Key: key}
 	}
+	if srv.exposedAmong(s.Term, placed...) > 0 {
+		return false, 0
+	}
 	seen, lacking := srv.cache.AppendValues(to, placed, srv.cfg.Earliest())
 	after, _ := srv.table.Intents()
 	done = lacking == 0 && after == before && s.Term.HasCommitted(seen) && srv.stillServes(s)

@@ -58,7 +58,11 @@ func (srv *Server) entitled(s *state.Ownership, o request.ReadOptions) error {
 func awaitCommit(ctx context.Context, r *insync.Term, lsn cluster.LSN) error {
 	seat, _ := admit.Sit(ctx)
 	defer seat.Leave()
-	err := r.Wait(ctx, lsn)
+	return errorOfWait(r.Wait(ctx, lsn))
+}
+
+// errorOfWait turns the error of a wait in a term into that of a read.
+func errorOfWait(err error) error {
 	if errors.Is(err, kverr.ErrFenced) {
 		return kverr.ErrFenced
 	}

@@ -12,4 +12,6 @@
 //	touch.go         a read that prolongs its entry
 //	forward files    both ends of a forwarded read
 //	run.go           where reads meet the conflict table
+//	early.go         reads of a run that do not wait for the commit
+//	keep_up.go       what other reads wait for, so that they do not fall behind such a run
 package read

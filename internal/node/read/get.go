@@ -29,7 +29,8 @@ func (srv *Server) Value(
 	if len(key) > 0 && len(key) <= record.MaxKey && !o.AfterIntents &&
 		!o.Linearizable && o.Stale == 0 && o.AtLeast.IsZero() && !o.Clash {
 		slot := cluster.KeySlot(key)
-		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) {
+		if s := srv.state.Serving.Load(); s != nil && s.Slots.Has(slot) &&
+			srv.exposedAmong(s.Term, storage.Key{Slot: slot, Key: key}) == 0 {
 			switch e, ok, err := srv.engine.Get(slot, key, dst); {
 			case err != nil || !s.Term.HasCommitted(e.LSN) || !srv.stillServes(s):
 			case !ok || e.Tombstone:
@@ -111,6 +112,10 @@ func (srv *Server) getHere(
 		if err := srv.servesVersion(ctx, s, o.AtLeast); err != nil {
 			return request.Item{}, err
 		}
+	}
+	exposed := srv.exposedAmong(s.Term, storage.Key{Slot: slot, Key: key})
+	if err := keepUp(ctx, s.Term, exposed, o); err != nil {
+		return request.Item{}, err
 	}
 	e, err := srv.getUnexpired(ctx, s.Term, slot, key, dst, o)
 	if err != nil {

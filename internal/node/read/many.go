@@ -164,6 +164,9 @@ func (srv *Server) getManyHere(
 			return nil, err
 		}
 	}
+	if err := keepUp(ctx, s.Term, srv.exposedAmong(s.Term, keys...), o); err != nil {
+		return nil, err
+	}
 	before, some := srv.table.Intents()
 	if o.Linearizable && some {
 		return srv.getManyAmongIntents(ctx, s, keys)

@@ -74,8 +74,11 @@ func (srv *Server) getManyAmongIntents(
 	now := srv.cfg.Time.Latest().UnixNano()
 	id := request.RunID{Age: request.Age{Time: now, Random: rand.Uint64()}}
 	for mode := conflict.Optimistic; ctx.Err() == nil; mode, id.N = conflict.Shared, id.N+1 {
-		items, err := srv.ReadKeys(ctx, s, srv.table.Begin(id, mode, 0, s), keys, 0)
+		items, seen, err := srv.ReadKeys(ctx, s, srv.table.Begin(id, mode, 0, s), keys, 0)
 		srv.table.End(id)
+		if err == nil {
+			err = srv.ConfirmRead(ctx, s, seen)
+		}
 		if !errors.Is(err, conflict.ErrBroken) {
 			return items, err
 		}
@@ -86,19 +89,18 @@ func (srv *Server) getManyAmongIntents(
 	return nil, ctx.Err()
 }
 
-// ReadKeys reads keys for a run, as a linearizable GetMany does. From then on a write to one of
+// ReadKeys reads keys for a run, as they are at the end of the log. From then on a write to one of
 // them breaks the run, or waits for it. For shared, see conflict.Read.Share.
+//
+// seen is the highest LSN that the items depend on. The caller passes it to ConfirmRead or to
+// ConfirmEarly before it hands them on.
 func (srv *Server) ReadKeys(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, keys []storage.Key, shared int,
-) ([]request.Item, error) {
-	items, seen, err := srv.keysInTable(ctx, s, srv.table.ReadKeys(run, keys).Share(shared), keys)
-	if err != nil {
-		return nil, err
-	}
-	return items, srv.ConfirmRead(ctx, s, seen)
+) (_ []request.Item, seen cluster.LSN, _ error) {
+	return srv.keysInTable(ctx, s, srv.table.ReadKeys(run, keys).Share(shared), keys)
 }
 
-// keysInTable carries out a read of keys. seen is the highest LSN that the items depend on.
+// keysInTable carries out a read of keys.
 func (srv *Server) keysInTable(
 	ctx context.Context, s *state.Ownership, rd *conflict.Read, keys []storage.Key,
 ) (_ []request.Item, seen cluster.LSN, err error) {
@@ -106,7 +108,7 @@ func (srv *Server) keysInTable(
 	now := notYet
 	err = srv.readInTable(ctx, s, rd, shardsOfKeys(keys),
 		func() (_ []byte, again bool, err error) {
-			if entries, err = srv.readEntries(keys); err == nil && mayExpire(entries) {
+			if entries, err = srv.newestEntries(keys); err == nil && mayExpire(entries) {
 				now = min(now, srv.cfg.Earliest())
 				again, err = srv.expireAmong(ctx, s.Term, keys, entries, now)
 			}
@@ -121,18 +123,18 @@ func (srv *Server) keysInTable(
 // ReadPage is ReadKeys for a page in key order, of slots that the node serves.
 func (srv *Server) ReadPage(
 	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, shared int,
-) (items []request.Item, cursor []byte, err error) {
+) (items []request.Item, cursor []byte, seen cluster.LSN, err error) {
 	for asked := q; ; {
 		part := q
 		end, err := srv.likelyEnd(ctx, run, q)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, 0, err
 		} else if end != nil {
 			part.Range = q.Through(end, q.Reverse)
 		}
 		page, err := srv.pageInTable(ctx, s, srv.rangeOf(run, part).Share(shared), part)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, 0, err
 		}
 		if page.Cursor == nil {
 			page.Cursor = end
@@ -141,8 +143,8 @@ func (srv *Server) ReadPage(
 			q.Range = q.After(page.Cursor, q.Reverse)
 			continue
 		}
-		err = srv.ConfirmRead(ctx, s, srv.seenBy(s.Term, page, asked))
-		return srv.pageItems(s.Term, page), bytes.Clone(page.Cursor), err
+		seen = srv.seenBy(s.Term, page, asked)
+		return srv.pageItems(s.Term, page), bytes.Clone(page.Cursor), seen, nil
 	}
 }
 
@@ -238,17 +240,15 @@ func (srv *Server) readInTable(
 	return unconfirmedRead(err)
 }
 
-// awaitDisk waits until the store shows all that the log has for the keys or the range of a read.
-// It waits for no other write: under load a busy shard always has one that is not flushed.
+// awaitDisk waits until the store shows all that the log has for the range of a read. It waits for
+// no other write: under load a busy shard always has one that is not flushed. A read of keys need
+// not wait, because it takes their pending changes from memory.
 func (srv *Server) awaitDisk(
 	ctx context.Context, s *state.Ownership, rd *conflict.Read, shards *routing.ShardMask,
 ) error {
-	if srv.disk == nil {
-		return ctx.Err()
-	}
 	keys, span := rd.Scope()
-	if keys != nil {
-		return s.Term.WaitHere(ctx, srv.disk.AppliedToKeys(keys))
+	if srv.disk == nil || keys != nil {
+		return ctx.Err()
 	}
 	last, shown := cluster.LSN(0), srv.engine.Base().LSN
 	shards.Each(func(shard cluster.Shard) {

@@ -146,20 +146,7 @@ func (srv *Server) scanHere(
 			return pageResult{}, err
 		}
 	}
-	var p pageResult
-	var err error
-	look := func() (err error) {
-		p, err = srv.page(ctx, s.Term, s.Set, q)
-		return err
-	}
-	if q.read.AfterIntents {
-		p, err = srv.pageAfterIntents(ctx, s, q)
-	} else if waitsForIntents(q.read) {
-		err = srv.afterIntents(ctx,
-			func() *conflict.Read { return srv.table.ReadRange(nil, q.keys(), false) }, look)
-	} else {
-		err = look()
-	}
+	p, err := srv.pageKeptUp(ctx, s, q)
 	if err != nil {
 		return pageResult{}, err
 	}
@@ -167,15 +154,37 @@ func (srv *Server) scanHere(
 	if q.read.Linearizable {
 		seen = srv.shownEnd()
 	} else if q.read.NeedsCommit() {
-		keys := q.keys()
-		seen = srv.lastChange(s.Term, func(_ cluster.Slot, key []byte) bool {
-			return keys.Has(key) && q.covers(&p, key)
-		})
+		seen = srv.lastChange(s.Term, q.coverage(&p))
 	}
 	if err := srv.answers(ctx, s, seen, q.read); err != nil {
 		return pageResult{}, err
 	}
 	return p, nil
+}
+
+// primaryPage reads a page of the store, after the intents that its options wait for.
+func (srv *Server) primaryPage(
+	ctx context.Context, s *state.Ownership, q *pageQuery,
+) (p pageResult, err error) {
+	if q.read.AfterIntents {
+		return srv.pageAfterIntents(ctx, s, q)
+	}
+	if !waitsForIntents(q.read) {
+		return srv.page(ctx, s.Term, s.Set, q)
+	}
+	err = srv.afterIntents(ctx,
+		func() *conflict.Read { return srv.table.ReadRange(nil, q.keys(), false) },
+		func() (err error) {
+			p, err = srv.page(ctx, s.Term, s.Set, q)
+			return err
+		})
+	return p, err
+}
+
+// coverage returns a function that reports whether a page would show a key, if the key existed.
+func (q *pageQuery) coverage(p *pageResult) func(cluster.Slot, []byte) bool {
+	keys := q.keys()
+	return func(_ cluster.Slot, key []byte) bool { return keys.Has(key) && q.covers(p, key) }
 }
 
 // pager makes one page from this node's store.

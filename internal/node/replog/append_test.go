@@ -15,7 +15,7 @@ import (
 func TestRingFillsLinesOfTheCache(t *testing.T) {
 	var r Log
 	size, second := unsafe.Sizeof(r), unsafe.Offsetof(r.chunks)
-	if unsafe.Sizeof(uintptr(0)) == 8 && (size != 3*64 || second != 64) {
+	if unsafe.Sizeof(uintptr(0)) == 8 && (size != 4*64 || second != 64) {
 		t.Errorf("a Log has %d bytes, and what appends change ends at %d", size, second)
 	}
 }

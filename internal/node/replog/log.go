@@ -3,6 +3,7 @@ package replog
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -75,6 +76,10 @@ type Log struct {
 
 	Commits wait.Event // for watches: the commit point has moved; has a lock of its own
 	tail    *tail      // may be nil; with it, Go puts the log at the start of a cache line
+
+	// Every read loads this, so it has a cache line that appends do not change.
+	exposed atomic.Uint64 // see Expose
+	_       [56]byte
 }
 
 // New returns an empty log of about limit bytes, whose first entry will come after end. With held,
@@ -99,9 +104,22 @@ func (r *Log) Ship(lsn cluster.LSN) {
 func (r *Log) ShipEarly(lsn cluster.LSN) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.early = min(lsn, r.end)
-	r.wake(true, false)
+	if lsn = min(lsn, r.end); lsn > r.early {
+		r.early = lsn
+		r.wake(true, false)
+	}
 }
+
+// Expose notes that a run of a transaction may have seen the entry at lsn, although this node's
+// store may not show it yet. Read does the same for the entries that a replica gets early.
+func (r *Log) Expose(lsn cluster.LSN) {
+	for old := r.exposed.Load(); old < uint64(lsn); old = r.exposed.Load() {
+		r.exposed.CompareAndSwap(old, uint64(lsn))
+	}
+}
+
+// Exposed returns the highest LSN that Expose has got. It takes no lock.
+func (r *Log) Exposed() cluster.LSN { return cluster.LSN(r.exposed.Load()) }
 
 // grown records the new end of the log. The caller holds mu.
 func (r *Log) grown(end cluster.LSN) {
@@ -152,6 +170,7 @@ func (r *Log) Restart(end cluster.LSN) {
 	r.floor = end
 	r.shipped = end
 	r.early = 0
+	r.exposed.Store(0)
 	r.wake(true, true)
 }
 

@@ -95,6 +95,9 @@ func (r *Log) Read(after cluster.LSN, size int, reader *Reader) ([]byte, cluster
 	c.lent = true
 	b, last := c.cut(c.seek(after), size, limit)
 	fills := c.fills
+	if last > r.shipped {
+		r.Expose(last)
+	}
 	r.mu.Unlock()
 	fills.wait(after, last)
 	return b, last, nil

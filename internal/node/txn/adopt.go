@@ -2,8 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/hessonite/kv/internal/node/request"
@@ -29,6 +27,9 @@ func (tx *Tx) makeRoom(keys, pages, bytes int) error {
 	l.bytes += bytes
 	if !l.used.Swap(true) {
 		tx.svc.localRuns.Add(1)
+	}
+	if l.reader.Owes() {
+		tx.svc.earlyReads.Add(1)
 	}
 	return nil
 }
@@ -93,50 +94,6 @@ func (tx *Tx) commitCanCarry(ops []request.Op) bool {
 	l := &tx.local
 	return l.pending.IsEmpty() || l.bytes+tx.writes.size.Bytes() <= MaxSpanBytes &&
 		!slices.ContainsFunc(ops, func(op request.Op) bool { return !l.reader.Has(op.Slot) })
-}
-
-// checkOutcome is the gate that each run passes on its way out. Until the primary has adopted its
-// reads, a run may have seen an outdated state, and so neither its success nor its error nor its
-// panic may reach the caller. If checkOutcome returns an error, that is the outcome instead.
-func (tx *Tx) checkOutcome() error {
-	l, spoiled := &tx.local, tx.spoiled()
-	switch {
-	case !l.used.Load() || isLoss(spoiled):
-		return nil
-	case errors.Is(spoiled, errShared): // another goroutine may still be reading
-		return spoiled
-	case l.only && spoiled != nil: // nobody will hear of this run
-		return spoiled
-	}
-	err := tx.adopt(true)
-	if err != nil {
-		tx.turns.err.Store(&err)
-	}
-	return err
-}
-
-// callChecked calls the function of a run. A panic goes on only if it passes checkOutcome. That of
-// a run that has lost does not, because nobody can tell any more whether its reads were current.
-func (tx *Tx) callChecked(f func(*Tx) error) (err error) {
-	returned := false
-	defer func() {
-		if returned || !tx.local.used.Load() {
-			return
-		}
-		tx.endFunction()
-		tx.finished = tx.spoiled() == nil
-		if tx.checkOutcome() == nil && !isLoss(tx.spoiled()) {
-			return
-		}
-		p := recover()
-		if err = tx.spoiled(); !isLoss(err) {
-			err = fmt.Errorf("%w; the function has panicked, perhaps over outdated values: %v", err, p)
-			tx.turns.err.Store(&err)
-		}
-	}()
-	err = f(tx)
-	returned = true
-	return err
 }
 
 // ReadLocally tries f once, as a run that reads only a copy on this host. It promises what reads

@@ -23,6 +23,8 @@ func (svc *Service) answer(ctx context.Context, s *state.Ownership, m *message) 
 		return svc.answerAdopt(ctx, s, m)
 	case msgLockAhead:
 		return svc.answerLockAhead(ctx, s, m)
+	case msgAwait:
+		return svc.answerAwait(ctx, s, m)
 	case msgCheck:
 		run, err := svc.Table.Check(m.run.ID, m.run.Tokens, s)
 		if err != nil {
@@ -89,10 +91,14 @@ func (svc *Service) answerRead(
 		svc.Table.KeepLocks(run)
 	}
 	a.token = run.Token
+	var seen cluster.LSN
 	if m.kind == msgRead {
-		a.items, err = svc.Reads.ReadKeys(ctx, s, run, m.keys, m.shared)
+		a.items, seen, err = svc.Reads.ReadKeys(ctx, s, run, m.keys, m.shared)
 	} else {
-		a.items, a.cursor, err = svc.Reads.ReadPage(ctx, s, run, m.query, m.shared)
+		a.items, a.cursor, seen, err = svc.Reads.ReadPage(ctx, s, run, m.query, m.shared)
+	}
+	if err == nil {
+		a.version, err = svc.Reads.ConfirmEarly(ctx, s, seen, m.early)
 	}
 	if err == nil && !m.goesOn { // the run may have been broken while the read waited
 		_, err = svc.Table.Check(m.run.ID, []uint64{a.token}, s)

@@ -84,15 +84,21 @@ func raiseBusy(tx *kv.Tx) error {
 	return err
 }
 
+// On the primary's host the calls pass a baton, and wait for no commit but their own. On another
+// host each loses one run and then locks, which keeps the key for one round trip.
 func TestCallsOnABusyKeyLoseFewRuns(t *testing.T) {
 	onHosts(t, 0, func(t *testing.T, primary, other *kv.Node) {
-		for name, n := range map[string]*kv.Node{"the primary's host": primary, "another": other} {
-			writers := (&crowd{t: t}).add(n, 32, raiseBusy)
+		for _, c := range []struct {
+			name          string
+			n             *kv.Node
+			least, perTen int64 // calls, and runs for ten of them
+		}{{"the primary's host", primary, 2500, 11}, {"another", other, 90, 21}} {
+			writers := (&crowd{t: t}).add(c.n, 32, raiseBusy)
 			time.Sleep(500 * time.Millisecond)
 			calls, runs := writers.during(200 * time.Millisecond)
 			writers.stop()
-			if calls < 45 || runs > calls*11/10 {
-				t.Errorf("on %s, %d calls have taken %d runs", name, calls, runs)
+			if calls < c.least || runs > calls*c.perTen/10 {
+				t.Errorf("on %s, %d calls have taken %d runs", c.name, calls, runs)
 			}
 		}
 	})

@@ -5,13 +5,15 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
 )
 
 const (
-	// optimisticRuns is how many runs a call loses before it takes locks.
+	// optimisticRuns is how many runs a call loses before it takes locks. A run that has read a
+	// copy counts for all of them: the next one would again be a round trip behind the primary.
 	optimisticRuns = 2
 	// aheadRuns is how many runs a call loses that have locked ahead. Each run may read other keys,
 	// so only locks that it takes as it reads guarantee its turn.
@@ -59,6 +61,7 @@ func (c *call) next(ctx context.Context) *Tx {
 	default:
 		tx.mode = conflict.Exclusive
 	}
+	tx.early = !c.readOnly && feature.EarlyReads.OpenAt(c.svc.State.Routes.Load().Level)
 	tx.hold = c.holdFor(tx.mode)
 	switch tx.local.mayLockAhead = c.svc.MayReadLocally(); {
 	case !tx.local.mayLockAhead:
@@ -97,6 +100,9 @@ func (c *call) lose(tx *Tx) error {
 		return nil
 	}
 	c.lost++
+	if l.used.Load() {
+		c.lost = max(c.lost, optimisticRuns)
+	}
 	if errors.Is(tx.spoiled(), kverr.ErrConflict) {
 		c.svc.conflicts.Add(1)
 	}

@@ -27,7 +27,7 @@ const (
 )
 
 // commit makes the run's writes happen. Without writes there is nothing to do: each read at a
-// primary has checked the earlier ones, and checkOutcome sees to those of a copy.
+// primary has checked the earlier ones, and checkOutcome sees to those of a copy, and to a debt.
 func (tx *Tx) commit() (cluster.Version, error) {
 	tx.hold.Waits()
 	switch {
@@ -61,6 +61,10 @@ func (tx *Tx) commitOps(ops []request.Op) (cluster.Version, error) {
 	}
 	tx.hold.Pass()
 	if err := tx.adopt(false); err != nil {
+		return cluster.Version{}, err
+	}
+	// The entry that commits it may be in another log, and would pay for nothing in this one.
+	if err := tx.pay(false); err != nil {
 		return cluster.Version{}, err
 	}
 	if size := tx.writes.size.Bytes(); size > MaxSpanBytes {
@@ -101,6 +105,9 @@ func (tx *Tx) commitInOne(ops []request.Op) (cluster.Version, error) {
 	}
 	if err == nil {
 		tx.svc.Copies.Committed(v)
+	}
+	if err == nil || errors.Is(err, kverr.ErrUnconfirmed) {
+		tx.paidByCommit()
 	}
 	// Any other answer has either checked the reads, or does not depend on them.
 	if !errors.Is(err, kverr.ErrCrossGroup) || errors.Is(err, kverr.ErrUnconfirmed) {

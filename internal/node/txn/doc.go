@@ -10,7 +10,9 @@
 //	read.go       reads, and checks that all reads are of one state
 //	scan.go       the same for scans
 //	local.go      reads a copy on this host instead
-//	adopt.go      has the primary check those reads, on every way out of a run
+//	adopt.go      has the primary check those reads
+//	debt.go       waits for the commit of what a run has read early
+//	outcome.go    lets no outcome leave before these two are done
 //	lock_ahead.go locks what earlier runs have read, with one request
 //	writes.go     collects the writes, and shows them to the run's reads
 //	commit.go     commits in one group, or in two phases across groups

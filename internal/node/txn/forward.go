@@ -116,7 +116,7 @@ func (svc *Service) forward(
 // isRead reports whether a forwarded message reads data. Its kind follows the hops and the slot.
 func isRead(body []byte) bool {
 	return len(body) > 3 &&
-		slices.Contains([]kind{msgRead, msgPage, msgAdopt, msgLockAhead}, kind(body[3]))
+		slices.Contains([]kind{msgRead, msgPage, msgAdopt, msgLockAhead, msgAwait}, kind(body[3]))
 }
 
 // answerForwarded answers a message of another node.

@@ -46,6 +46,17 @@ func (l *localRun) isContested(k storage.Key) bool {
 	return l.contested != nil && l.contested.hasKey(k.Key)
 }
 
+// needsLock reports whether a run that takes locks should lock keys before it reads them from its
+// copy. Those that it has locked ahead look busy until their last writes are settled, and locking
+// them again would cost a round trip.
+func (l *localRun) needsLock(keys []storage.Key) bool {
+	if slices.ContainsFunc(keys, l.isContested) {
+		return true
+	}
+	_, open := divide(keys, func(k storage.Key) bool { return l.ahead.hasKey(k.Key) })
+	return l.reader.IsBusy(open)
+}
+
 // writesOf returns what an intent will write, for package local.
 func writesOf(slot cluster.Slot, value []byte) (writes []record.Record, err error) {
 	_, recs, err := decodeIntent(slot, value)
@@ -69,7 +80,7 @@ func (tx *Tx) readerFor(slot cluster.Slot) *local.Reader {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	if tx.turns.state.Load() != over { // otherwise nobody would end it
-		l.reader, l.token = tx.svc.Copies.Begin(tx.id, slot), &token{slot: slot}
+		l.reader, l.token = tx.svc.Copies.Begin(tx.id, slot, tx.early), &token{slot: slot}
 	}
 	return l.reader
 }
@@ -133,7 +144,7 @@ func (tx *Tx) getLocal(wanted []wantedKey, items []request.Item) (done bool, err
 		return false, tx.leaveCopy()
 	}
 	keys, size := copyKeys(wanted)
-	if tx.locks() && (slices.ContainsFunc(keys, l.isContested) || r.IsBusy(keys)) {
+	if tx.locks() && l.needsLock(keys) {
 		if err := tx.lockAtOnce(keys, nil); err != nil || !l.on {
 			return false, err
 		}

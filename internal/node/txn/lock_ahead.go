@@ -147,6 +147,7 @@ func (tx *Tx) lockAtOnce(keys []storage.Key, spans []request.Span) error {
 	m := &message{kind: msgLockAhead, run: request.Run{ID: tx.id}, mode: tx.mode, yes: tx.isQuick(),
 		locks: &read.Locks{Keys: slices.Concat(ownKeys, sharedKeys), SharedKeys: len(sharedKeys),
 			Spans: slices.Concat(ownSpans, sharedSpans), SharedSpans: len(sharedSpans)}}
+	m.early = tx.early
 	if l.token.value != 0 {
 		m.run.Tokens = []uint64{l.token.value}
 	}
@@ -183,7 +184,7 @@ func (svc *Service) answerLockAhead(
 	if m.yes {
 		svc.Table.KeepLocks(run)
 	}
-	if a.version, err = svc.Reads.Lock(ctx, s, run, m.locks); err == nil {
+	if a.version, err = svc.Reads.Lock(ctx, s, run, m.locks, m.early); err == nil {
 		_, err = svc.Table.Check(m.run.ID, append(slices.Clip(m.run.Tokens), a.token), s)
 	}
 	if err != nil {

@@ -33,7 +33,11 @@ const (
 	msgCapture                   // the second round of a cut for a backup
 	msgAdopt                     // take over what a run has read from a copy
 	msgLockAhead                 // lock keys and ranges without reading them
+	msgAwait                     // answer once a version that the run has read early is committed
 )
+
+// earlyBit stands for message.early in the byte of the mode. A primary of v0.7 refuses it.
+const earlyBit = 0x80
 
 // pageItems is how many items a page has at most.
 const pageItems = request.MaxPageItems
@@ -52,7 +56,9 @@ type message struct {
 	// goesOn asks for the answer even if the run is broken after its read, while that waits for the
 	// commit point. It is not forwarded.
 	goesOn bool
-	hold   time.Duration // for how long a cut holds off writes
+	early  bool            // a read, or a run that locks ahead, need not wait for the commit point
+	owed   cluster.Version // of msgAwait
+	hold   time.Duration   // for how long a cut holds off writes
 	locks  *read.Locks
 	plain  bool  // a primary of v0.6 then waits for no replica; this release ignores it
 	since  Since // of a backup; query.Slots are all that it has locked
@@ -66,7 +72,7 @@ type message struct {
 	// yes means: pin at once (msgLock), it has committed (msgResolve), abort it even if the caller
 	// is alive (msgAsk), the function has been quick so far (msgRead, msgPage, msgCheck), a request
 	// of the run may be under way (msgEnd).
-	// msgLockAhead uses it as msgRead does, and for msgAdopt it means that the run ends.
+	// msgLockAhead uses it as msgRead does, and for msgAdopt and msgAwait it means that the run ends.
 	yes bool
 }
 
@@ -93,8 +99,10 @@ type answer struct {
 
 	wanted  int64 // of the home: it wants an ID with this time
 	outcome outcome
-	version cluster.Version // of a commit without intents left, a capture, or msgLockAhead
-	left    []cluster.Slot  // whose intents a commit has not resolved
+	left    []cluster.Slot // whose intents a commit has not resolved
+	// version is that of a commit without intents left, of a capture, or of msgLockAhead. After an
+	// early read it is what the run owes.
+	version cluster.Version
 }
 
 // size is about how many bytes put needs.
@@ -109,7 +117,11 @@ func (m *message) size() int {
 func (m *message) put(e *codec.Encoder) {
 	e.U8(uint8(m.kind))
 	request.PutRun(e, &m.run)
-	e.U8(uint8(m.mode))
+	if m.early {
+		e.U8(uint8(m.mode) | earlyBit)
+	} else {
+		e.U8(uint8(m.mode))
+	}
 	e.Bool(m.yes)
 	switch m.kind {
 	case msgRead:
@@ -124,6 +136,8 @@ func (m *message) put(e *codec.Encoder) {
 		e.Bool(m.plain)
 	case msgLockAhead:
 		putLocks(e, m.locks)
+	case msgAwait:
+		wire.PutVersion(e, m.owed)
 	case msgForget:
 		putFinished(e, m.done)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:
@@ -140,8 +154,10 @@ func (m *message) put(e *codec.Encoder) {
 // decodeMessage decodes a message. Keys and values are parts of b.
 func decodeMessage(b []byte) (*message, error) {
 	d := codec.Decoder{B: b}
-	m := &message{kind: kind(d.U8()), run: request.ReadRun(&d), mode: conflict.Mode(d.U8()),
-		yes: d.Bool()}
+	m := &message{kind: kind(d.U8()), run: request.ReadRun(&d)}
+	mode := d.U8()
+	m.mode, m.early = conflict.Mode(mode&^earlyBit), mode&earlyBit != 0
+	m.yes = d.Bool()
 	switch m.kind {
 	case msgRead:
 		m.keys = request.ReadKeys(&d)
@@ -153,6 +169,8 @@ func decodeMessage(b []byte) (*message, error) {
 		m.plain = d.Bool()
 	case msgLockAhead:
 		m.locks = readLocks(&d)
+	case msgAwait:
+		m.owed = wire.ReadVersion(&d)
 	case msgForget:
 		m.done = readFinished(&d)
 	case msgPrepare, msgCommit, msgResolve, msgAsk:

@@ -144,6 +144,19 @@ func localMessages() (list []sample) {
 	return list
 }
 
+// earlyMessages are those that feature level 10 adds.
+func earlyMessages() (list []sample) {
+	add := func(name string, m *message) { list = append(list, sample{name, m, m.encode()}) }
+	run, keys := request.Run{ID: sampleRun}, []storage.Key{{Slot: sampleSlot, Key: sampleKey}}
+	add("early read",
+		&message{kind: msgRead, run: run, mode: conflict.Exclusive, keys: keys, early: true})
+	add("early lock ahead", &message{kind: msgLockAhead, run: run, mode: conflict.Exclusive,
+		locks: &read.Locks{Keys: keys}, early: true})
+	add("await", &message{kind: msgAwait, run: run, yes: true,
+		owed: cluster.NewVersion(cluster.GroupID{1, 2}, 3, 4)})
+	return list
+}
+
 func sampleAnswers() (list []sample) {
 	add := func(name string, a answer) { list = append(list, sample{name, a, a.encode()}) }
 	v, none := cluster.NewVersion(cluster.GroupID{1, 2}, 3, 4), []request.Item{}
@@ -183,13 +196,14 @@ func TestGoldenMessages(t *testing.T) {
 	checkGolden(t, "testdata/wire1-level5-messages.txt", messageFormat, sampleMessages())
 	checkGolden(t, "testdata/wire1-level6-messages.txt", messageFormat, sharingMessages())
 	checkGolden(t, "testdata/wire1-level8-messages.txt", messageFormat, localMessages())
+	checkGolden(t, "testdata/wire1-level10-messages.txt", messageFormat, earlyMessages())
 	checkGolden(t, "testdata/wire1-level5-answers.txt", answerFormat, sampleAnswers())
 }
 
 func TestIncompleteMessagesAreRefused(t *testing.T) {
 	keys := []storage.Key{{Key: sampleKey}}
 	for _, m := range []*message{
-		{}, {kind: msgLockAhead + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
+		{}, {kind: msgAwait + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
 		{kind: msgResolve}, {kind: msgPin}, {kind: msgCheck, mode: conflict.Cut + 1},
 		{kind: msgAsk, home: cluster.NumSlots}, {kind: msgCapture},
 		{kind: msgCommit, slots: []cluster.Slot{cluster.NumSlots}},
@@ -203,7 +217,7 @@ func TestIncompleteMessagesAreRefused(t *testing.T) {
 			t.Errorf("%.200s: %v", fmt.Sprintf("%+v", m), err)
 		}
 	}
-	for _, s := range append(sampleMessages(), localMessages()...) {
+	for _, s := range slices.Concat(sampleMessages(), localMessages(), earlyMessages()) {
 		for n := range len(s.code) {
 			if _, err := decodeMessage(s.code[:n]); err == nil {
 				t.Errorf("%s is accepted with %d of %d bytes", s.name, n, len(s.code))

@@ -29,10 +29,10 @@ func (tx *Tx) Get(keys [][]byte, peek bool) (items []request.Item, err error) {
 	}
 	defer tx.leave()
 	written := len(tx.writes.ops) > 0
-	if tx.turns.peeks = peek && !tx.isSnapshot(); tx.turns.peeks {
-		items, err = tx.svc.Reads.GetMany(tx.ctx, keys, request.ReadOptions{})
-	} else {
+	if !peek || tx.isSnapshot() {
 		items, written, err = tx.get(keys, false)
+	} else if err = tx.beginPeek(); err == nil {
+		items, err = tx.svc.Reads.GetMany(tx.ctx, keys, request.ReadOptions{})
 	}
 	for i := 0; err == nil && written && i < len(keys); i++ {
 		items[i], err = tx.upTo(len(tx.writes.ops), keys[i], items[i])
@@ -226,6 +226,7 @@ func (tx *Tx) read(slot cluster.Slot, m *message) (answer, *token, error) {
 	// A run that writes nothing is done with its last read. It should not come to lock a busy key
 	// only because the next writer has woken before it.
 	m.goesOn = tx.id.N > 0 && !tx.locks() && len(tx.wrote) == 0
+	m.early = tx.readsEarlyAt(slot)
 	tx.passBatonUnlessHere(slot)
 	a, err := tx.send(slot, m)
 	if err != nil || a.moved {
@@ -234,6 +235,10 @@ func (tx *Tx) read(slot cluster.Slot, m *message) (answer, *token, error) {
 	tx.mu.Lock()
 	defer tx.mu.Unlock()
 	t := tx.tokenFor(a.token, slot)
+	if a.version.LSN() > t.owed.LSN() {
+		t.owed = a.version
+		tx.svc.earlyReads.Add(1)
+	}
 	t.ranges, tx.unchecked = t.ranges || m.kind == msgPage, append(tx.unchecked, t)
 	return a, t, nil
 }
@@ -255,6 +260,10 @@ func (tx *Tx) verify() error {
 	tx.unchecked = fresh[:0]
 	if len(fresh) == 0 || len(tx.tokens) == 1 {
 		return nil
+	}
+	// Each group's log has its own fate, so only what is committed fits the reads of another group.
+	if err := tx.pay(false); err != nil {
+		return err
 	}
 	return tx.checkAll(func(t *token) bool { return len(fresh) > 1 || t != fresh[0] })
 }

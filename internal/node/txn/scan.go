@@ -26,10 +26,12 @@ func (tx *Tx) Scan(
 	}
 	peek = peek && !tx.isSnapshot()
 	s, err := tx.newScan(prefix, &o, peek)
+	if err == nil && peek {
+		err = tx.beginPeek()
+	}
 	if err == nil {
 		s.yield = yield
 		s.peeks = peek
-		tx.turns.peeks = peek
 		if peek {
 			err = s.run(s.peekPages(bytes.Clone(prefix), o))
 		} else {

@@ -32,7 +32,6 @@ func (tx *Tx) ScanMany(
 		return nil, err
 	}
 	peek = peek && !tx.isSnapshot()
-	tx.turns.peeks = peek
 	found, away, err := tx.scanMany(prefixes, opts, series, peek)
 	if !away {
 		tx.leave()
@@ -54,6 +53,11 @@ type prefetched struct {
 func (tx *Tx) scanMany(
 	prefixes [][]byte, opts []request.ScanOptions, series *int, peek bool,
 ) (found [][]request.Item, away bool, _ error) {
+	if peek {
+		if err := tx.beginPeek(); err != nil {
+			return nil, false, err
+		}
+	}
 	continues := *series > 0
 	if !continues {
 		*series = 1 + len(tx.writes.ops)

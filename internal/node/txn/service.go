@@ -45,7 +45,7 @@ type Service struct {
 
 	lastAge                   atomic.Int64
 	calls, conflicts, retries atomic.Uint64
-	localRuns                 atomic.Uint64
+	localRuns, earlyReads     atomic.Uint64
 }
 
 // New returns a service, and registers it for the messages of other nodes. It starts no goroutine;
@@ -63,10 +63,11 @@ func New(env Env) *Service {
 // Stats are the stats of a node's transactions.
 type Stats struct {
 	// These count on the node that has the calls.
-	Calls     uint64 // of Transact and ReadTransact
-	Conflicts uint64 // runs that have lost to another writer, or whose primary has changed
-	Retries   uint64 // runs after the first one of a call
-	LocalRuns uint64 // runs that have read a copy on this host
+	Calls      uint64 // of Transact and ReadTransact
+	Conflicts  uint64 // runs that have lost to another writer, or whose primary has changed
+	Retries    uint64 // runs after the first one of a call
+	LocalRuns  uint64 // runs that have read a copy on this host
+	EarlyReads uint64 // reads that have shown what was not known to be committed
 
 	// These are of the node as a primary, now.
 	Runs       int // open runs and snapshots
@@ -80,7 +81,8 @@ type Stats struct {
 // Stats returns the stats.
 func (svc *Service) Stats() Stats {
 	s := Stats{Calls: svc.calls.Load(), Conflicts: svc.conflicts.Load(),
-		Retries: svc.retries.Load(), LocalRuns: svc.localRuns.Load()}
+		Retries: svc.retries.Load(), LocalRuns: svc.localRuns.Load(),
+		EarlyReads: svc.earlyReads.Load()}
 	s.Runs, s.Entries = svc.Table.Size()
 	svc.ledger.count(&s)
 	return s

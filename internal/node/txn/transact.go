@@ -52,6 +52,7 @@ type Tx struct {
 	// these, so it shares its locks on all others.
 	wrote   map[string]bool
 	refused bool // the commit of an earlier run has not met a condition: see commitGuarded
+	early   bool // it may read writes that are not committed: see debt.go
 
 	hold   *conflict.Hold // nil if the run takes no batons
 	turns  turns
@@ -77,6 +78,7 @@ type token struct {
 	pinned bool            // likewise: its lock has pinned it
 	ranges bool            // it stands for a scan too
 	ends   bool            // a commit or a resolve ends the run there
+	owed   cluster.Version // what the run has read there, and not seen committed; Tx.mu guards it
 }
 
 // Transact runs f until a run commits, or fails for another reason than a conflict.

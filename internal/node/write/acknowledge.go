@@ -77,6 +77,11 @@ func (srv *Server) answerUnchanged(
 	if seen > 0 {
 		v = insync.VersionAt(srv.engine, r, seen)
 	}
+	// No entry of its own follows what a run has read early. Its caller must not be left to wait for
+	// that: it cannot tell this answer from one that has written, and so could not run again.
+	if o.Run != nil && o.Run.Reads {
+		seen = max(seen, srv.ring.Last())
+	}
 	defer stepAside(ctx).Leave()
 	if err := srv.lease.Confirm(ctx, r, seen); err != nil ||
 		!o.Request.HasID() && !o.Try.Repeated() {

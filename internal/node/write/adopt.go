@@ -44,7 +44,8 @@ func (srv *Server) appendAdopted(
 	}
 	srv.table.End(run.ID) // the caller has no token that would lead it here
 	// No entry follows what the adoption has read, and yet the answer may end the call.
-	if err == nil || request.IsRefusal(err) && !errors.Is(err, kverr.ErrConflict) {
+	refused := request.IsRefusal(err) && !errors.Is(err, kverr.ErrConflict)
+	if err == nil || refused || errors.Is(err, kverr.ErrFull) {
 		if why := r.Wait(ctx, read); why != nil {
 			return 0, 0, why
 		}

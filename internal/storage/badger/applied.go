@@ -8,20 +8,25 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
-// AppliedToKeys implements storage.Durable.
-func (e *Engine) AppliedToKeys(keys []storage.Key) (last cluster.LSN) {
-	buf := make([]byte, 0, keptKey)
-	for _, k := range keys {
-		p := &e.shards[k.Slot.Shard()].pends
-		buf = layout.Key(buf[:0], k.Slot, k.Key)
-		if ch := p.get(buf); ch != nil {
-			last = max(last, ch.LSN)
-		} else if ch := p.emptying.Load(); ch != nil {
-			last = max(last, ch.LSN)
-		}
+// Pending implements storage.Durable.
+func (e *Engine) Pending(k storage.Key) (storage.Entry, bool) {
+	shard, committed := k.Slot.Shard(), cluster.LSN(e.cur.Load().head.Load())
+	if e.Applied(shard) <= committed {
+		return storage.Entry{}, false
 	}
-	return last
+	var buf [keptKey]byte
+	p := &e.shards[shard].pends
+	if ch := p.get(layout.Key(buf[:0], k.Slot, k.Key)); ch != nil {
+		return ch.Entry(), ch.LSN > committed
+	}
+	if ch := p.emptying.Load(); ch != nil {
+		return storage.Entry{LSN: ch.LSN, Tombstone: true}, ch.LSN > committed
+	}
+	return storage.Entry{}, false
 }
+
+// Accepted implements storage.Durable.
+func (e *Engine) Accepted() cluster.LSN { return e.queue.Unbroken() }
 
 // maxSearched is how many pending changes AppliedInRange looks at. The shard's writers wait for it.
 const maxSearched = 1024
@@ -47,12 +52,13 @@ func (e *Engine) AppliedInRange(s cluster.Shard, r storage.Range) cluster.LSN {
 	return 0
 }
 
-// AppliedToKeys calls Engine.AppliedToKeys.
-func (r *Reopener) AppliedToKeys(keys []storage.Key) cluster.LSN {
-	return r.cur.Load().AppliedToKeys(keys)
-}
-
 // AppliedInRange calls Engine.AppliedInRange.
 func (r *Reopener) AppliedInRange(s cluster.Shard, keys storage.Range) cluster.LSN {
 	return r.cur.Load().AppliedInRange(s, keys)
 }
+
+// Pending calls Engine.Pending.
+func (r *Reopener) Pending(k storage.Key) (storage.Entry, bool) { return r.cur.Load().Pending(k) }
+
+// Accepted calls Engine.Accepted.
+func (r *Reopener) Accepted() cluster.LSN { return r.cur.Load().Accepted() }

@@ -113,8 +113,10 @@ func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	drawn := row{oldRow{r.IntN(teams * teamSize), r.IntN(20), r.IntN(6), r.IntN(150), r.Uint64()},
 		r.Perm(5)[:r.IntN(3)]}
 	program, deletes := r.IntN(4), r.IntN(6) == 0
+	var read []row // by the last run
 	err := n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		v := drawn
+		read = nil
 		tx.Add(writesKey(v.team()), 1)
 		tx.Set(receiptKey(v.Write), nil)
 		switch {
@@ -125,7 +127,7 @@ func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
 			var before row
 			raw, _ := tx.Get(modelKey(v.ID))
 			if json.Unmarshal(raw, &before) == nil {
-				w.saw(before)
+				read = []row{before}
 			}
 			v.Tags, err = before.Tags, w.olds[program].Put(tx, v.oldRow)
 		default:
@@ -139,6 +141,9 @@ func (w *world) write(ctx context.Context, n *kv.Node, r *rand.Rand) {
 		return err
 	})
 	w.trace.Add("program %d writes %v (deletes: %v): %v", program, drawn, deletes, err)
+	if err == nil || errors.Is(err, kvtable.ErrTaken) {
+		w.saw(read...)
+	}
 	if err == nil {
 		w.confirmed.Store(drawn.Write, nil)
 	} else if errors.Is(err, kvtable.ErrSchema) && program > 0 {
@@ -245,9 +250,10 @@ func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
 	q := question{index: rig.Pick(r, "email", "nick", "age", "tags", "team", "team"),
 		from: r.IntN(3), to: 3 + r.IntN(150), limit: 3 + r.IntN(12), reverse: r.IntN(2) == 0,
 		teams: r.Perm(teams)[:1+r.IntN(teams)], oddNicks: r.IntN(3) == 0}
+	saw := w.saw
 	compare := func(tx *kv.ReadTx) error {
 		before := localRuns(n)
-		err := w.compare(tx, q)
+		err := w.compare(tx, q, saw)
 		if err == nil && localRuns(n) > before {
 			w.count(localQueries)
 		}
@@ -263,10 +269,14 @@ func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
 		_ = n.ReadTransact(ctx, compare)
 		return
 	case how == 3:
-		_ = n.Transact(ctx, func(tx *kv.Tx) error {
+		var read []row // by the last run
+		saw = func(rows ...row) { read = rows }
+		if n.Transact(ctx, func(tx *kv.Tx) error {
 			tx.Set([]byte("queried"), nil)
 			return compare(&tx.ReadTx)
-		})
+		}) == nil {
+			w.saw(read...)
+		}
 		return
 	}
 	// Outside a transaction, a query must show what nobody has changed meanwhile.
@@ -292,10 +302,10 @@ func (w *world) query(ctx context.Context, n *kv.Node, r *rand.Rand) {
 }
 
 // compare checks a query against the model. That holds even in a run that is repeated.
-func (w *world) compare(tx *kv.ReadTx, q question) error {
+func (w *world) compare(tx *kv.ReadTx, q question, saw func(...row)) error {
 	rows, err := readModel(tx)
 	got, askErr := w.ask(tx, q)
-	w.saw(slices.Concat(rows, got)...)
+	saw(slices.Concat(rows, got)...)
 	from, query := w.queryFor(q)
 	query.Limit = 0
 	count, countErr := from.Count(tx, query)
@@ -376,7 +386,7 @@ func (w *world) checkTable(n *kv.Node) {
 	}
 	for index := range w.indexes {
 		if err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
-			return w.compare(tx, question{index: index, to: 1000, teams: []int{0, 2}})
+			return w.compare(tx, question{index: index, to: 1000, teams: []int{0, 2}}, w.saw)
 		}); err != nil {
 			w.t.Error(err)
 		}

@@ -50,6 +50,12 @@ var madeHistories = []struct {
 		made(2, 4, done, "a:=!2", "b:=!3")}},
 	{"a blind write is overwritten", "cycle", []*op{made(1, 4, done, "a=", "a:=1"),
 		made(2, 3, done, "a:=!2"), made(5, 6, done, "a=1")}},
+	{"a run that has seen a dropped write", "<nil>", []*op{
+		made(1, 3, refused, "a=", "b=", "a:=1", "b:=2"), made(2, 4, tentative, "a=1", "b=2")}},
+	{"half of a dropped write", "a part of a log", []*op{
+		made(1, 3, refused, "a=", "b=", "a:=1", "b:=2"), made(2, 4, tentative, "a=1", "b=")}},
+	{"a dropped write without its cause", "a part of a log", []*op{made(1, 4, refused, "b:=!1"),
+		made(2, 5, refused, "a=", "b=!1", "a:=2"), made(3, 6, tentative, "a=2", "b=")}},
 	{"long fork", "cycle", []*op{made(1, 5, done, "a=", "a:=1"), made(2, 6, done, "b=", "b:=2"),
 		made(3, 7, done, "a=1", "b="), made(4, 8, done, "a=", "b=2")}},
 }

@@ -6,7 +6,8 @@
 //   - Lists, as in Elle. Calls read lists and append unique numbers, by transactions, snapshots,
 //     plain writes and Linearizable reads. Their dependencies and their order in time form no
 //     cycle. Failed runs count as readers: each has seen one committed state, which may be an
-//     old one only if it has read a copy. Nothing appears twice, or after a refusal.
+//     old one only if it has read a copy. One that has read early has seen a prefix of some log.
+//     Nothing appears twice, or after a refusal.
 //   - A bank whose accounts open and close. The sum is right in every run and in every snapshot.
 //   - Phantoms. A call inserts a key only if its scan finds too few, and otherwise deletes one.
 //   - Counters. Each call adds a bit of its own, some under the guard of a key that changes hands.

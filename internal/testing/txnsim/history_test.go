@@ -42,6 +42,8 @@ const (
 	done outcome = iota
 	refused
 	unknown
+	// tentative is for the reads of a run that may have seen writes which a failover has dropped.
+	tentative
 )
 
 // access is a key with one of its lists.
@@ -58,7 +60,7 @@ type op struct {
 
 func (o *op) String() string {
 	return fmt.Sprintf("%s [%d, %d] %s, read %q, wrote %q", o.what, o.begin, o.end,
-		[]string{"done", "refused", "unknown"}[o.outcome], o.reads, o.writes)
+		[]string{"done", "refused", "unknown", "tentative"}[o.outcome], o.reads, o.writes)
 }
 
 // history collects the ops of a seed.
@@ -83,6 +85,9 @@ func check(all []*op) error {
 	if err != nil {
 		return err
 	}
+	if err := checkTentative(all); err != nil {
+		return err
+	}
 	next, err := successors(ops)
 	if err != nil {
 		return err
@@ -93,13 +98,47 @@ func check(all []*op) error {
 	return nil
 }
 
-// happened returns the ops that are done, and the unknown ones whose writes were seen.
-func happened(all []*op) (ops []*op, err error) {
+// checkTentative returns an error unless each tentative op has seen a prefix of some log. With a
+// write, that has the other writes of the same op, and all that this op has read.
+func checkTentative(all []*op) error {
+	writer := writersOf(all)
+	for _, o := range all {
+		if o.outcome != tentative {
+			continue
+		}
+		for prefix, i := []*op{o}, 0; i < len(prefix); i++ {
+			for _, a := range prefix[i].reads {
+				if w := writer[a]; w == nil && a.list != "" {
+					return fmt.Errorf("nobody wrote %q: %v", a, prefix[i])
+				} else if w != nil && !slices.Contains(prefix, w) {
+					prefix = append(prefix, w)
+				}
+			}
+			for _, w := range prefix[i].writes {
+				misses := func(a access) bool { return a.key == w.key && !follows(a.list, w.list) }
+				if slices.ContainsFunc(o.reads, misses) {
+					return fmt.Errorf("a run sees a part of a log:\n%v\n%v", o, prefix[i])
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func writersOf(all []*op) map[access]*op {
 	writer := map[access]*op{}
 	for _, o := range all {
 		for _, a := range o.writes {
 			writer[a] = o
 		}
+	}
+	return writer
+}
+
+// happened returns the ops that are done, and the unknown ones whose writes were seen.
+func happened(all []*op) (ops []*op, err error) {
+	writer := writersOf(all)
+	for _, o := range all {
 		if o.outcome == done {
 			ops = append(ops, o)
 		}

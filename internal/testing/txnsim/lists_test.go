@@ -56,17 +56,22 @@ func (l *lists) end(o op, out outcome) {
 
 // read adds what some keys hold to o. It also records these reads by themselves: even a run that
 // fails sees only a state that has existed. If it has read a copy, that state may be from before
-// its call, so the caller records the reads again once they have decided the call's outcome.
+// its call. If it has read early, a failover may drop that state. So the caller records the reads
+// again once they have decided the call's outcome.
 func (l *lists) read(c *client, tx *kv.ReadTx, keys []string, o *op) error {
 	found := func(key, list string) { o.reads = append(o.reads, access{key, list}) }
-	before := localRuns(c.p.Node)
+	before, earlyBefore := localRuns(c.p.Node), earlyReads(c.p.Node)
 	defer func() {
-		alone := *o
+		alone, out := *o, done
+		if strings.HasPrefix(o.what, "Transact") && earlyReads(c.p.Node) > earlyBefore {
+			out = tentative
+			c.w.total.add(earlyRuns)
+		}
 		if localRuns(c.p.Node) > before {
 			alone.begin = 0
 		}
 		if !c.p.dead.Load() {
-			l.end(alone, done)
+			l.end(alone, out)
 		}
 	}()
 	if c.r.IntN(5) > 0 {

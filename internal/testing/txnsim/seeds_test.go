@@ -36,12 +36,13 @@ const (
 	localCommits = "commits of runs that have read a copy"
 	adoptions    = "adoptions without a commit"
 	locksAhead   = "requests that lock ahead"
+	earlyRuns    = "runs that may have read early"
 )
 
 // mustReach says from how many seeds on a batch must have something at least once.
 var mustReach = map[string]int{crossCommits: 5, lostRuns: 5, splits: 5, failovers: 12,
 	timerSettles: 50, lastCommits: 5, preparedCommits: 5, localCommits: 5, adoptions: 5,
-	locksAhead: 12}
+	locksAhead: 12, earlyRuns: 50}
 
 func TestMain(m *testing.M) {
 	testsetup.ManyStores()

@@ -32,6 +32,7 @@ const (
 	_ // stepCapture
 	stepAdopt
 	stepLockAhead
+	stepAwait
 )
 
 // The layout of forwarded requests, as package forward sends them.

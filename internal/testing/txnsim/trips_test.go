@@ -12,12 +12,15 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
+	"github.com/hessonite/kv/transport"
 )
 
 type member struct {
@@ -136,6 +139,58 @@ func TestBusyKeyServesAllHosts(t *testing.T) {
 		got, _ := c.Node(0).Get(ctx, key)
 		if string(got) != fmt.Sprint(counts[0]+counts[1]+counts[2]) || slices.Min(counts) < 30 {
 			t.Errorf("the hosts have had %v calls, and the counter is %s", counts, got)
+		}
+	})
+}
+
+// A short loop takes one request, and so do hundreds of small records.
+func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
+	testsize.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		const count = 600
+		c, ctx := withWorker(t, 1), t.Context()
+		members := kvtable.New("members",
+			func(m member) kvtable.Key { return kvtable.K(m.Tenant, m.ID) },
+			kvtable.Options[member]{Partitioned: true})
+		testcluster.Must(t, members.Prepare(ctx, c.Node(leader)))
+		var ids []kvtable.Key
+		testcluster.Must(t, c.Node(leader).Transact(ctx, func(tx *kv.Tx) (err error) {
+			ids = nil
+			for id := range count {
+				ids = append(ids, kvtable.K(1, id))
+				err = errors.Join(err, members.Put(tx, member{Tenant: 1, ID: id}))
+			}
+			return err
+		}))
+		var requests atomic.Int32
+		c.Network.Intercept(
+			func(from, _ cluster.NodeID, _ transport.Protocol, f *transport.Frame) transport.Verdict {
+				if from == nodeID(1) && len(f.Head) == requestHead && f.Head[0] <= reqOnce {
+					requests.Add(1)
+				}
+				return transport.Pass
+			})
+		from := c.Node(1).Reader(ctx)
+		_, err := members.Count(from, kvtable.Query{Prefix: kvtable.K(1), Until: kvtable.K(1)})
+		testcluster.Must(t, err) // the first query with a bound looks at the types of stored keys
+		requests.Store(0)
+		found, err := members.GetMany(from, ids...)
+		if sent := requests.Swap(0); err != nil || len(found) != count || sent != 1 {
+			t.Errorf("GetMany finds %d records with %d requests: %v", len(found), sent, err)
+		}
+		// A full page is followed by a look for the last key, and by the other pages.
+		for until, want := range map[int]int32{200: 1, count: 4} {
+			seen := 0
+			for m, err := range members.All(from,
+				kvtable.Query{Prefix: kvtable.K(1), Until: kvtable.K(until)}) {
+				if err != nil || m.ID != seen {
+					t.Fatalf("record %d is %v: %v", seen, m, err)
+				}
+				seen++
+			}
+			if sent := requests.Swap(0); seen != until || sent != want {
+				t.Errorf("All finds %d of %d records with %d requests", seen, until, sent)
+			}
 		}
 	})
 }

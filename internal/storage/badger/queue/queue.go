@@ -142,6 +142,17 @@ func (q *Queue) IdleAt(base cluster.LSN) bool {
 	return len(q.waiting) == 0 && q.skipped <= base && q.next == base+1
 }
 
+// Unbroken returns an LSN up to which every entry has been pushed. While a writer has yet to push
+// one in between, it counts none of those that wait.
+func (q *Queue) Unbroken() cluster.LSN {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.highest == q.next-1+cluster.LSN(len(q.waiting)) {
+		return q.highest
+	}
+	return q.next - 1
+}
+
 // Take returns the next entry, if it is there and fit accepts it for the run. Otherwise it returns
 // nil.
 func (q *Queue) Take(fit func(*Entry) bool) *Entry {

@@ -1,0 +1,67 @@
+package read
+
+import (
+	"context"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/node/insync"
+	"github.com/hessonite/kv/internal/node/request"
+	"github.com/hessonite/kv/internal/node/state"
+	"github.com/hessonite/kv/internal/storage"
+)
+
+// A store on disk shows a write only after its flush, but a run may have read it early. If its
+// function reads a pointer through the transaction and the target through the node, it must find
+// the target. So a read waits for the flush of those changes to its keys that the log has exposed.
+// It waits for no other flush, and for none while nobody can have seen the change.
+
+// exposedAmong returns the LSN that has to be flushed before some keys are read, or 0.
+func (srv *Server) exposedAmong(r *insync.Term, keys ...storage.Key) (lsn cluster.LSN) {
+	exposed := srv.ring.Exposed()
+	if srv.disk == nil || r.HasCommitted(exposed) {
+		return 0
+	}
+	for _, k := range keys {
+		if e, pending := srv.disk.Pending(k); pending {
+			lsn = max(lsn, e.LSN)
+		}
+	}
+	return min(lsn, exposed) // an older change of the same key may be exposed
+}
+
+// keepUp waits until this node's store shows an LSN, unless the read accepts an old answer.
+func keepUp(ctx context.Context, r *insync.Term, lsn cluster.LSN, o request.ReadOptions) error {
+	if lsn == 0 || o.Stale > 0 {
+		return nil
+	}
+	seat, _ := admit.Sit(ctx)
+	defer seat.Leave()
+	return errorOfWait(r.WaitHere(ctx, lsn))
+}
+
+// pageKeptUp reads a page as primary. Only the page tells which keys it covers. So it is read
+// first, and once more if it has missed an exposed change. Otherwise the readers of a queue's head
+// would wait for each flush of its tail.
+func (srv *Server) pageKeptUp(
+	ctx context.Context, s *state.Ownership, q *pageQuery,
+) (pageResult, error) {
+	exposed := srv.ring.Exposed()
+	if srv.disk == nil || q.read.Stale > 0 || s.Term.HasCommitted(exposed) {
+		return srv.primaryPage(ctx, s, q)
+	}
+	_, flushed := srv.ring.Bounds()
+	keys := q.keys()
+	inRange := func(_ cluster.Slot, key []byte) bool { return keys.Has(key) }
+	last := srv.ring.LastChange(flushed, exposed, inRange)
+	if last > 0 && !q.count { // a count covers its whole range, and costs too much to repeat
+		p, err := srv.primaryPage(ctx, s, q)
+		if err != nil || srv.ring.LastChange(flushed, last, q.coverage(&p)) == 0 {
+			return p, err
+		}
+	}
+	if err := keepUp(ctx, s.Term, last, q.read); err != nil {
+		return pageResult{}, err
+	}
+	return srv.primaryPage(ctx, s, q)
+}
