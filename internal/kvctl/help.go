@@ -17,7 +17,7 @@ token may also be in KVCTL_TOKEN. Without a token, kvctl derives one from the
 cluster's HESSONITE_SECRET, which kvhost.Serve does not accept.
 
 Examples:
-  export KVCTL_ADDR=127.0.0.1:8001,127.0.0.1:8002 HESSONITE_SECRET=$(cat secret)
+  export KVCTL_ADDR=127.0.0.1:8001,127.0.0.1:8002 KVCTL_TOKEN=$(cat token)
   kvctl status
   kvctl help failover
 
