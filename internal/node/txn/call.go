@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// optimisticRuns is how many runs a call loses before it takes locks. A run that has read a
-	// copy counts for all of them: the next one would again be a round trip behind the primary.
+	// optimisticRuns is how many runs a call loses before it takes locks. A quick run that has
+	// read a copy counts for all of them: the next one would again be a round trip behind the
+	// primary. A slow one would keep the key idle for longer than a further loss does.
 	optimisticRuns = 2
 	// aheadRuns is how many runs a call loses that have locked ahead. Each run may read other keys,
 	// so only locks that it takes as it reads guarantee its turn.
@@ -73,6 +74,7 @@ func (c *call) next(ctx context.Context) *Tx {
 			tx.local.contested = &c.changed
 		}
 	}
+	tx.turns.timed = tx.id.N > 0 || tx.local.on
 	c.id.N++
 	if tx.id.N > 0 {
 		c.svc.retries.Add(1)
@@ -100,7 +102,7 @@ func (c *call) lose(tx *Tx) error {
 		return nil
 	}
 	c.lost++
-	if l.used.Load() {
+	if l.used.Load() && !c.works {
 		c.lost = max(c.lost, optimisticRuns)
 	}
 	if errors.Is(tx.spoiled(), kverr.ErrConflict) {

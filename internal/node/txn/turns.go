@@ -31,14 +31,14 @@ type turns struct {
 	// writing is set throughout a write of a table or a queue, which calls several methods.
 	writing atomic.Bool
 
-	// The first run of a call does not read the clock.
+	timed bool          // a first run at the primaries does not read the clock
 	own   time.Duration // that the function has taken before its present turn
 	since time.Time     // when that turn began
 	peeks bool          // the method peeks; no primary hears of that, so it is own time
 }
 
 func (tx *Tx) beginFunction() {
-	if tx.id.N > 0 {
+	if tx.turns.timed {
 		tx.turns.since = time.Now()
 	}
 }
@@ -61,7 +61,7 @@ func (tx *Tx) takeTurn(next uint32) error {
 	if !t.state.CompareAndSwap(inFunction, next) {
 		return t.refuse()
 	}
-	if tx.id.N > 0 {
+	if tx.turns.timed {
 		now := time.Now()
 		t.own, t.since = t.own+now.Sub(t.since), now
 	}
