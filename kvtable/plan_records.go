@@ -144,7 +144,9 @@ func (p *plan) batchSize() int {
 	if p.wanted() > 2*MaxLimit {
 		return min(max(readAtOnce, (p.accepted+p.rejected)/2), loopAhead)
 	}
-	return min(p.wanted()+min(p.rejected, max(readAtOnce, p.rejected/8)), keysAtOnce)
+	// A transaction asks for readAtOnce at a time, so a few more would cost a request of their own.
+	spare := max(readAtOnce-p.wanted()%readAtOnce, p.rejected/8)
+	return min(p.wanted()+min(p.rejected, spare), keysAtOnce)
 }
 
 // deliver passes some records in their order, until the plan has enough.
