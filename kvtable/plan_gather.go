@@ -310,6 +310,9 @@ func (p *plan) countCandidates() error {
 
 // test removes those of some candidates that do not qualify.
 func (p *plan) test(batch []int) (fromDisk int, isLocal bool, _ error) {
+	if p.passAsExisting(batch) {
+		return 0, true, nil
+	}
 	return p.fetch(len(batch), func(i int) []byte { return p.found.ids.At(batch[i]) },
 		func(i int, rec *fetched) (_ bool, err error) {
 			isListed, conditions := rec != nil, p.open
@@ -324,6 +327,24 @@ func (p *plan) test(batch []int) (fromDisk int, isLocal bool, _ error) {
 			}
 			return true, err
 		})
+}
+
+// passAsExisting is test for candidates that only have to exist, such as those of a Via. It does
+// nothing and returns false unless the store's cache shows that they all do.
+func (p *plan) passAsExisting(batch []int) bool {
+	isDoubtful := func(i int) bool { return p.found.flags[i]&doubtful != 0 }
+	key := func(dst []byte, i int) []byte {
+		return p.table.keys.AppendRecord(dst, p.found.ids.At(batch[i]))
+	}
+	if len(p.open) > 0 || slices.ContainsFunc(batch, isDoubtful) ||
+		!bulkread.AllExist(p.r, len(batch), key) {
+		return false
+	}
+	for _, i := range batch {
+		p.found.flags[i] |= tested
+	}
+	p.reads.Records += len(batch)
+	return true
 }
 
 // readOn reads up to so many more keys of each unread term.

@@ -285,6 +285,34 @@ func TestScreenPassesOverRecordsThatHaveExpired(t *testing.T) {
 	})
 }
 
+// The second count finds all records in the store's cache.
+func TestViaCountsOnlyRecordsThatExistAndMatch(t *testing.T) {
+	testsize.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		n := kvtest.NewGroup(t, 1, kvtest.OnDisk()).Node(0)
+		d := newDirectory(true).prepare(t, n).fillRed(t, n, 400)
+		for no := range 20 {
+			must(t, put(t, n, d.members, listMember{"red", 1, no, false}))
+		}
+		list := Via(d.byList.In(K(red, 1)), d.contacts, red)
+		counts := func(sel Selection[contact], want int) {
+			t.Helper()
+			for range 2 {
+				_, total, err := sel.ListWithTotal(n.Reader(t.Context()), Query{Limit: 1})
+				if total != want {
+					t.Errorf("got the total %d, %v; want %d", total, err, want)
+				}
+			}
+		}
+		counts(d.byNames().And(list), 20)
+		counts(d.with("on").And(list), 18)
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
+			return d.contacts.DeleteMany(tx, K(red, 7))
+		}))
+		counts(d.byNames().And(list), 19)
+	})
+}
+
 func TestCountAndSkipReadOnlyTheRecordsInDoubt(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		began := time.Now()

@@ -64,6 +64,19 @@ func Values(
 	return cached, fromDisk, nil
 }
 
+// AllExist reports whether the cache of this host shows that each of n keys holds something. It
+// copies no value. False means only that the caller has to use Values.
+func AllExist(r kv.Reader, n int, key func(dst []byte, i int) []byte) bool {
+	here, ok := doorOf(r).(direct)
+	b := batches.Get().(*batch)
+	defer batches.Put(b)
+	for first := 0; ok && first < n; first += manyAtOnce {
+		b.begin(first, min(first+manyAtOnce, n), key)
+		ok, _ = here.CachedValues(nil, b.keys)
+	}
+	return ok
+}
+
 // begin empties the batch, and gives it the keys from one number up to another.
 func (b *batch) begin(from, to int, key func(dst []byte, i int) []byte) {
 	b.keys, b.buf = b.keys[:0], b.buf[:0]

@@ -11,6 +11,7 @@ type Direct[Option any] interface {
 	AppendKeys(to *storage.List, prefix []byte, opts []Option, cut int) (done bool, _ error)
 	// CachedValues adds the values of keys that all exist to a list. If it returns false, the
 	// caller drops what was added, and calls GetMany. lacking counts those that the cache lacked.
+	// The list may be nil, as for storage.Cache.
 	CachedValues(to *storage.List, keys [][]byte) (done bool, lacking int)
 }
 

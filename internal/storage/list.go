@@ -61,6 +61,7 @@ type Cache interface {
 	// are. If it returns false and has added nothing, the caller has to use Select.
 	AppendKeys(to *List, q Query, cut int, now int64) (ended bool)
 	// AppendValues adds what some keys hold at one moment, and returns the highest LSN among them.
-	// If it lacks a value for some, the caller drops what was added, and uses GetMany.
+	// If it lacks a value for some, the caller drops what was added, and uses GetMany. The list may
+	// be nil, to learn only whether all keys hold something.
 	AppendValues(to *List, keys []Key, now int64) (last cluster.LSN, lacking int)
 }

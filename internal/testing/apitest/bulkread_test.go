@@ -21,7 +21,7 @@ import (
 // Each test of this file has one rule of reads, and shows that package bulkread keeps it although
 // the cache has all that is asked for.
 
-// bulkReads are the three ways to read a prefix, as a text. Values reads its key "a".
+// bulkReads are the ways to read a prefix, as a text. The last two read its key "a".
 var bulkReads = map[string]func(r kv.Reader, prefix string) (string, error){
 	"Keys": func(r kv.Reader, prefix string) (text string, _ error) {
 		rg := &bulkread.Range{Prefix: []byte(prefix), Cut: len(prefix), Limit: 10}
@@ -39,12 +39,19 @@ var bulkReads = map[string]func(r kv.Reader, prefix string) (string, error){
 		text, _, err := valueOfA(r, prefix)
 		return text, err
 	},
+	"AllExist": func(r kv.Reader, prefix string) (string, error) {
+		if bulkread.AllExist(r, 1, keyUnder(prefix)) {
+			return "true", nil
+		}
+		text, _, err := valueOfA(r, prefix)
+		return fmt.Sprint(text != ""), err
+	},
 }
 
 // What bulkReads return after setTwo, and for an empty prefix.
 var (
-	bulkFindsBoth = map[string]string{"Keys": "ab", "Count": "2", "Values": "2"}
-	bulkFindsNone = map[string]string{"Keys": "", "Count": "0", "Values": ""}
+	bulkFindsBoth = map[string]string{"Keys": "ab", "Count": "2", "Values": "2", "AllExist": "true"}
+	bulkFindsNone = map[string]string{"Keys": "", "Count": "0", "Values": "", "AllExist": "false"}
 )
 
 func setTwo(prefix string, opts ...kv.WriteOption) func(*kv.Tx) error {
@@ -55,9 +62,12 @@ func setTwo(prefix string, opts ...kv.WriteOption) func(*kv.Tx) error {
 	}
 }
 
+func keyUnder(prefix string) func([]byte, int) []byte {
+	return func(dst []byte, _ int) []byte { return append(dst, prefix+"a"...) }
+}
+
 func valueOfA(r kv.Reader, prefix string) (text string, cached int, err error) {
-	cached, _, err = bulkread.Values(r, 1,
-		func(dst []byte, _ int) []byte { return append(dst, prefix+"a"...) },
+	cached, _, err = bulkread.Values(r, 1, keyUnder(prefix),
 		func(_ int, value []byte, _ int64) bool {
 			text = string(value)
 			return true
@@ -103,7 +113,7 @@ func TestBulkReadsWaitForTheCommit(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		for prefix := range waits {
 			for how, read := range bulkReads {
-				want := waits[prefix] && (prefix != "{made}" || how != "Values")
+				want := waits[prefix] && (prefix != "{made}" || how == "Keys" || how == "Count")
 				if readWaits(t, func(ctx context.Context) error {
 					return errorOf(read(p.Reader(ctx), prefix))
 				}) != want {

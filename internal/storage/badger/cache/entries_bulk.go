@@ -38,11 +38,13 @@ func (v *View) AppendValues(
 	lacking = len(keys)
 	for k, p := range v.tree.findEach(keys) {
 		m := p.mark()
-		if m.detail() != Value || !holds(k.Slot, k.Key) || hasExpired(m, now) {
+		isKnown := m.detail() == Value || m.detail() == Header && to == nil
+		if !isKnown || !holds(k.Slot, k.Key) || hasExpired(m, now) {
 			continue
+		} else if to != nil {
+			to.Add(m.value(), m.expiresAt())
 		}
 		p.touch()
-		to.Add(m.value(), m.expiresAt())
 		last = max(last, m.lsn())
 		lacking--
 	}

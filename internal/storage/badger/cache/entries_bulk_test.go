@@ -40,14 +40,20 @@ func (m *model) checkValues(names []string, now int64) {
 	var keys []storage.Key
 	var want [][]byte
 	var wantLast cluster.LSN
+	unknown := 0
 	for _, name := range names {
 		k := storage.Key{Slot: cluster.KeySlot([]byte(name)), Key: []byte(name)}
 		keys = append(keys, k)
-		e, known := v.Get(k.Slot, k.Key, Value)
-		if known == Value && (e.ExpiresAt == 0 || e.ExpiresAt > now) {
+		e, known := v.Get(k.Slot, k.Key, Header)
+		if known != Header || e.ExpiresAt != 0 && e.ExpiresAt <= now {
+			unknown++
+		} else if e, known = v.Get(k.Slot, k.Key, Value); known == Value {
 			want = append(want, e.Value)
 			wantLast = max(wantLast, e.LSN)
 		}
+	}
+	if _, lacking := v.AppendValues(nil, keys, now); lacking != unknown {
+		m.t.Fatalf("without values it lacks %d of %d, want %d", lacking, len(keys), unknown)
 	}
 	var got storage.List
 	last, lacking := v.AppendValues(&got, keys, now)
