@@ -12,9 +12,10 @@ import (
 )
 
 // Jobs have no index of their values or errors, so a view reads them. It reads only so much, however
-// long its queue is. It reads minRead jobs even if its time is up.
+// long its queue is. Even if its time is up, it reads minRead jobs, or follows minMarks marks.
 const (
 	minRead, maxRead = 1000, rawqueue.MaxCount
+	minMarks         = 2 * rowsPerPage
 	maxBytes         = 64 << 20
 )
 
@@ -30,7 +31,7 @@ func walk(
 	ctx context.Context, n *kv.Node, a address, until time.Time,
 	visit func(rawqueue.Job, rawqueue.Match) bool,
 ) (e extent, _ error) {
-	jobs, cursor, err := candidates(ctx, n, a)
+	from, err := candidates(ctx, n, a)
 	if err != nil {
 		return e, err
 	}
@@ -38,13 +39,13 @@ func walk(
 	seen := map[string]bool{} // a job that moves meanwhile may come twice
 	size, more := 0, true
 	var last rawqueue.Job
-	for j, err := range jobs {
+	for j, err := range from.jobs {
 		if err != nil {
 			return e, err
 		}
-		late := e.Read >= minRead && e.Read%64 == 0 && time.Now().After(until)
+		late := e.Read >= from.least && e.Read%64 == 0 && time.Now().After(until)
 		if !more || late || e.Read == maxRead || size > maxBytes {
-			e.Next = cursor(last)
+			e.Next = from.cursor(last)
 			break
 		}
 		if m := s.Match(j); m != rawqueue.NoMatch && !seen[j.ID()] {
@@ -61,15 +62,20 @@ func walk(
 	return e, nil
 }
 
-// candidates returns the jobs that a walk has to read, and what gives the cursor behind one.
-func candidates(
-	ctx context.Context, n *kv.Node, a address,
-) (jobs iter.Seq2[rawqueue.Job, error], cursor func(rawqueue.Job) string, _ error) {
+// source has the jobs that a walk has to read.
+type source struct {
+	jobs   iter.Seq2[rawqueue.Job, error]
+	cursor func(rawqueue.Job) string // returns the cursor behind a job
+	least  int                       // that the walk reads, however late it is
+}
+
+func candidates(ctx context.Context, n *kv.Node, a address) (source, error) {
 	r, s := n.Reader(ctx), a.selection()
 	if id := strings.TrimSpace(a.Text); id != "" {
 		j, err := a.queue().Get(r, id)
 		if !errors.Is(err, kv.ErrNotFound) {
-			return func(yield func(rawqueue.Job, error) bool) { yield(j, err) }, nil, nil
+			only := func(yield func(rawqueue.Job, error) bool) { yield(j, err) }
+			return source{jobs: only, least: 1}, nil
 		}
 	}
 	// Each way has its own cursor: a queue key has a slash, and an ID has none.
@@ -77,18 +83,19 @@ func candidates(
 	if a.From == "" && a.Failing && !a.HasState(rawqueue.IsDead) {
 		alive, _, err := a.Card(rawqueue.TabAlive).selection().Count(ctx, n)
 		if err != nil {
-			return nil, nil, err
+			return source{}, err
 		}
 		failing, _, err := a.Card(rawqueue.TabFailing).selection().Count(ctx, n)
 		if err != nil {
-			return nil, nil, err
+			return source{}, err
 		}
 		// To follow a mark costs far more than to read a job in a scan. But failing jobs stand
 		// behind all that are due, so a scan that stops early might find none.
 		byMarks = alive-failing >= minRead
 	}
 	if byMarks {
-		return s.FailingCandidates(r, a.From), rawqueue.Job.ID, nil
+		return source{s.FailingCandidates(r, a.From), rawqueue.Job.ID, minMarks}, nil
 	}
-	return s.Candidates(r, a.From), func(j rawqueue.Job) string { return j.QueueKey }, nil
+	queueKey := func(j rawqueue.Job) string { return j.QueueKey }
+	return source{s.Candidates(r, a.From), queueKey, minRead}, nil
 }
