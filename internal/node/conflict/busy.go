@@ -20,6 +20,8 @@ const (
 	// With fewer, it is better that its readers run side by side, and sometimes lose.
 	minWriters = 0.25
 	lastCalls  = 16
+	// From mostWriters on, a reader whose own writes are unknown is taken for a writer.
+	mostWriters = 0.75
 )
 
 // BusyKeys are the keys over which runs have lost lately, in the tables of one node. It finds out
@@ -136,4 +138,20 @@ func (h *Hold) Committed(wrote func(key string) bool) {
 	for i, k := range h.seen {
 		k.writers += (share[i] - k.writers) / lastCalls
 	}
+}
+
+// MostlyWritten returns the busy keys that the call has read, and that most of their readers on
+// this node go on to write.
+func (h *Hold) MostlyWritten() (keys []string) {
+	if h == nil {
+		return nil
+	}
+	h.of.mu.Lock()
+	defer h.of.mu.Unlock()
+	for _, k := range h.seen {
+		if k.writers >= mostWriters {
+			keys = append(keys, k.name)
+		}
+	}
+	return keys
 }

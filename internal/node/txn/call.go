@@ -86,6 +86,13 @@ func (c *call) next(ctx context.Context) *Tx {
 func (c *call) lose(tx *Tx) error {
 	l := &tx.local
 	c.shift, c.wrote = tx.shift, tx.writes.addKeysTo(c.wrote)
+	if !tx.finished {
+		// It was broken before it could show what it writes. If such calls shared their lock on a
+		// key that they all go on to write, all but one would lose again.
+		for _, key := range c.hold.MostlyWritten() {
+			c.wrote[key] = true
+		}
+	}
 	c.refused = c.refused || namesAKey(tx.spoiled())
 	c.works = c.works || tx.turns.own > aheadWork
 	c.noRoom = conflict.FoundNoRoom(tx.spoiled())

@@ -33,7 +33,6 @@ type unflushed struct {
 }
 
 func onSlowDisk(t *testing.T, members int, f func(s *unflushed)) {
-	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &unflushed{t: t, ctx: testcluster.Within(t, time.Minute)}
 		s.Cluster = withWorker(t, members, kvtest.OnDisk(),
@@ -131,6 +130,7 @@ func lastRound(
 }
 
 func TestOtherReadsKeepUpWithARun(t *testing.T) {
+	testsize.Slow(t)
 	for name, c := range map[string]struct{ members, node int }{
 		"a lone primary": {1, leader}, "a copy": {3, near},
 	} {
@@ -172,6 +172,7 @@ func followPointers(s *unflushed, n *kv.Node) {
 
 // The key of Unique points to a job. If its Put missed that job, it would put a second one.
 func TestUniqueFindsAJobThatIsNotFlushed(t *testing.T) {
+	testsize.Slow(t)
 	onSlowDisk(t, 3, func(s *unflushed) {
 		jobs := kvqueue.New[int]("jobs", kvqueue.Options{})
 		for _, node := range []int{leader, near} {

@@ -129,11 +129,9 @@ func (d *doomedCall) run(ctx context.Context, c *kvtest.Cluster, begin <-chan st
 // The primary is cut off together with one replica, and the other replica takes over. Whatever the
 // functions have done with the writes that it lacks, no caller hears of it.
 func TestNoOutcomeRestsOnADroppedWrite(t *testing.T) {
+	testsize.Slow(t)
 	t.Run("in memory", func(t *testing.T) { dropWhatRunsHaveRead(t) })
-	t.Run("on disk", func(t *testing.T) {
-		testsize.Slow(t)
-		dropWhatRunsHaveRead(t, kvtest.OnDisk())
-	})
+	t.Run("on disk", func(t *testing.T) { dropWhatRunsHaveRead(t, kvtest.OnDisk()) })
 }
 
 func dropWhatRunsHaveRead(t *testing.T, opts ...kvtest.Option) {
