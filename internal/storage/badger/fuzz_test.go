@@ -22,10 +22,12 @@ import (
 // multiple of itself, and what does decode is encoded as it was.
 
 // bounded runs a decoder, and fails if it allocates more than so many bytes beside a multiple of
-// what it was given.
+// what it was given. A measurement also counts other goroutines, but the decoder's own share is the
+// same each time. So the lower of two counts.
 func bounded(t *testing.T, given, beside int, f func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(f), uint64(64*given+beside+alloc.Slack); got > limit {
+	got := min(alloc.Bytes(f), alloc.Bytes(f))
+	if limit := uint64(64*given + beside + alloc.Slack); got > limit {
 		t.Fatalf("%d bytes allocated for %d, at most %d", got, given, limit)
 	}
 }
