@@ -10,8 +10,6 @@ import (
 // listing or only the value. It is the stored text behind the format, and shares its memory.
 type Raw []byte
 
-const beginOfListing = " $"
-
 // Raw checks only the format of a record.
 func (l Layout) Raw(value []byte) (Raw, error) {
 	rest, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
@@ -34,7 +32,7 @@ func (r Raw) Value() (version int, data []byte, _ error) {
 	return version, rest[1:], nil
 }
 
-// endsHead takes what follows a beginOfListing, and reports whether that was part of endOfHead.
+// endsHead takes what follows a " $", and reports whether that was part of endOfHead.
 func endsHead(rest []byte) bool { return len(rest) > 0 && rest[0] == ' ' }
 
 // RawListing is what a Raw has in one index.
@@ -65,7 +63,7 @@ func (r Raw) In(number int) RawListing {
 	return RawListing{}
 }
 
-// cutListing is bytes.Cut at beginOfListing. It looks for the rarer of the two bytes.
+// cutListing is bytes.Cut at the " $" that begins a listing. It looks for the rarer of the two.
 func cutListing(b []byte) (before, after []byte, found bool) {
 	for from := 0; ; {
 		i := bytes.IndexByte(b[from:], '$')
