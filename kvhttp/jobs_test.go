@@ -66,7 +66,9 @@ func TestThePageLinksEachLaneAndSchedule(t *testing.T) {
 		v.open(mails+"&lane=tenant-60").sees("1 waiting job", "!tenant-1")
 		v.open(mails + "&lane=nobody").sees("No job is waiting in that lane.")
 
-		for name, lane := range map[string]any{"7": 7, `""`: "", "a}b &c": "a}b &c"} {
+		// The number is longer than a job's short ID, so that no random ID begins with it.
+		lanes := map[string]any{"123456789": 123456789, `""`: "", "a}b &c": "a}b &c"}
+		for name, lane := range lanes {
 			p.put(1, mail{"to " + name, []string{"503"}}, kvqueue.Lane(lane))
 			v.open(mails).follow(`id="list"`, name).sees("in the lane "+name, "1 failing job")
 			v.follow(`id="list"`, "").follow("<dt>Lane", name).sees("in the lane " + name)
