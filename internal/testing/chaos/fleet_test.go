@@ -132,7 +132,10 @@ func (p *proc) start() error {
 	if p.raceLog != "" {
 		race += " exitcode=0 log_path=" + p.raceLog
 	}
-	cmd.Env = append(os.Environ(), childEnv+"="+string(arg), "GORACE="+race)
+	// Hosts that know each other by name refuse to start without a secret.
+	const secret = "ec4befc18bbbdc99237da41c7c780401a2ae4d29a7f1f600aed9683582171e7c"
+	cmd.Env = append(os.Environ(), childEnv+"="+string(arg), "GORACE="+race,
+		"HESSONITE_SECRET="+secret)
 	cmd.Stderr = os.Stderr
 	if _, err := cmd.StdinPipe(); err != nil { // see endWithParent; Wait closes it
 		return err
