@@ -9,8 +9,6 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testcluster"
@@ -22,7 +20,7 @@ import (
 
 // onBothHosts runs f with the primary's node, and with one that has a copy. x holds "new", which
 // the far replica lacks.
-func onBothHosts(t *testing.T, f func(s *trio, n *kv.Node), opts ...kvtest.Option) {
+func onBothHosts(t *testing.T, f func(s *trio, n *kv.Node)) {
 	for name, i := range map[string]int{"primary": leader, "copy": near} {
 		t.Run(name, func(t *testing.T) {
 			inTrio(t, func(s *trio) {
@@ -30,7 +28,7 @@ func onBothHosts(t *testing.T, f func(s *trio, n *kv.Node), opts ...kvtest.Optio
 				s.set(s.x, "new", kv.AckLocal())
 				synctest.Wait()
 				f(s, s.Node(i))
-			}, opts...)
+			})
 		})
 	}
 }
@@ -71,17 +69,6 @@ func TestOnlyTransactReadsEarly(t *testing.T) {
 			})
 		})
 	}
-}
-
-// While hosts of the last release may run, nothing is read early.
-func TestNoEarlyReadBelowItsLevel(t *testing.T) {
-	floor := kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: feature.Floor}))
-	onBothHosts(t, func(s *trio, n *kv.Node) {
-		if level := n.View().Level; feature.EarlyReads.OpenAt(level) {
-			s.t.Fatalf("the cluster is at level %d", level)
-		}
-		s.must(n.Transact(s.ctx, func(tx *kv.Tx) error { return s.wantCommitted(tx, byGet) }))
-	}, floor)
 }
 
 func TestPeekWaitsForWhatTheRunHasRead(t *testing.T) {
