@@ -23,10 +23,6 @@ const (
 	checkAfter = 10 * time.Minute
 	// restFactor times as long as a check has taken lies between it and the next of the same build.
 	restFactor = 10
-
-	// v0.7 has no roster. Its builds renew their places in the checks this often while there are
-	// several, and take out those that are silent for this long.
-	v07RenewEvery, v07GoneAfter = 30 * time.Second, 3 * time.Minute
 )
 
 type (
@@ -39,17 +35,9 @@ type (
 func (all *notes) attendChecks(own build) *build {
 	c := &all.checks
 	if !slices.ContainsFunc(c.Builds, own.Is) {
-		if len(c.Builds) == 1 { // it needs time to notice that it is no longer alone
-			c.Builds[0].Seen = all.now
-		}
-		own.Seen = all.now
 		c.Builds = append(c.Builds, own)
-		c.Programs = remember(c.Programs, own.Program, maxRemembered)
 	}
-	isGone := func(b build) bool {
-		return !b.Is(own) && !all.isInRoster(b) &&
-			(!all.besideV07 || all.now.Sub(b.Seen) > v07GoneAfter)
-	}
+	isGone := func(b build) bool { return !b.Is(own) && !all.isInRoster(b) }
 	for _, gone := range c.Builds {
 		for i, b := range c.Builds {
 			if isGone(gone) && slices.ContainsFunc(b.Indexes, gone.Declares) {
@@ -58,11 +46,7 @@ func (all *notes) attendChecks(own build) *build {
 		}
 	}
 	c.Builds = slices.DeleteFunc(c.Builds, isGone)
-	place := &c.Builds[slices.IndexFunc(c.Builds, own.Is)]
-	if all.besideV07 && len(c.Builds) > 1 && all.now.Sub(place.Seen) >= v07RenewEvery {
-		place.Seen = all.now
-	}
-	return place
+	return &c.Builds[slices.IndexFunc(c.Builds, own.Is)]
 }
 
 // isDue reports whether a build should check the table.

@@ -70,7 +70,7 @@ func (o *recordOrder) serve(ctx context.Context) {
 	if !o.knowsAll(ctx) {
 		o.giveWay(ctx)
 	}
-	err := o.checkReferences(ctx)
+	err := o.checkReferences()
 	if err == nil && o.Action == tableformat.Edit {
 		err = o.edit(ctx)
 	} else if err == nil {

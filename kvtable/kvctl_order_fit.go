@@ -4,11 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -46,42 +43,11 @@ func (o *recordOrder) knowsAll(ctx context.Context) bool {
 }
 
 // checkReferences fails if this program lacks a reference that its own writes would not notice.
-func (o *recordOrder) checkReferences(ctx context.Context) error {
+func (o *recordOrder) checkReferences() error {
 	for _, index := range o.References {
 		if !o.table.declaresReference(o.table.name, index) {
-			return undeclaredReference(o.table.name, index, "end it with DropReference")
-		}
-	}
-	if hook.Has(o.n, feature.TableRosters) {
-		return nil
-	}
-	for _, t := range o.tables() {
-		if err := t.checkReferencesOfV07(o.n.Reader(ctx, kv.Linearizable())); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkReferencesOfV07 is for a tool beside a service of v0.7, whose references are in no schema.
-// That has only left a note in both tables.
-func (t *table) checkReferencesOfV07(r kv.Reader) error {
-	base := t.keys.OldReferences()
-	for note, err := range r.Scan([]byte(base), kv.KeysOnly()) {
-		if err != nil {
-			return err
-		}
-		name, index, _ := strings.Cut(string(note.Key[len(base):]), "/")
-		if t.declaresReference(name, index) {
-			continue
-		}
-		it, err := lookUp(r, tableformat.Layout{Prefix: tableformat.Root + name + "/"}.AnySchema())
-		if err != nil {
-			return err
-		}
-		if s, err := tableformat.DecodeSchema(it.Value); err != nil || s.Named(index).Kept() {
-			return undeclaredReference(name, index,
-				fmt.Sprintf("delete the key %s if no program has it any more", note.Key))
+			return fmt.Errorf("%w: it does not declare the reference %q of table %q; run a program "+
+				"that does, or end it with DropReference", ErrSchema, index, o.table.name)
 		}
 	}
 	return nil
@@ -91,9 +57,4 @@ func (t *table) checkReferencesOfV07(r kv.Reader) error {
 func (t *table) declaresReference(child, index string) bool {
 	return slices.ContainsFunc(slices.Concat(t.refers, t.referrers),
 		func(ref *reference) bool { return ref.table.name == child && ref.name == index })
-}
-
-func undeclaredReference(child, index, remedy string) error {
-	return fmt.Errorf("%w: it does not declare the reference %q of table %q; run a program that "+
-		"does, or %s", ErrSchema, index, child, remedy)
 }

@@ -9,10 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/tableformat"
-	"github.com/hessonite/kv/kvtest"
 )
 
 // placeOrder stores an order about the user ann, as kvctl does, and returns its name.
@@ -99,27 +96,6 @@ func TestAToolLeavesAnEditToTheService(t *testing.T) {
 				t.Fatalf("got %+v, and an expiry %v h later; want %d h", a, later, hours)
 			}
 		}
-	})
-}
-
-func TestAToolBesideV07KeepsItsReferences(t *testing.T) {
-	kvtest.Bubble(t, func(t *testing.T) {
-		unraised := cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})
-		n := kvtest.NewGroup(t, 1, kvtest.WithCoordinator(unraised)).Node(0)
-		users, posts := New("users", userID), New("posts", userID)
-		posts.Index("author", email)
-		must(t, users.Prepare(t.Context(), n))
-		must(t, posts.Prepare(t.Context(), n))
-		must(t, put(t, n, users, user{ID: "ann"}))
-		must(t, n.Set(t.Context(), []byte(users.core.keys.OldReferences()+"posts/author"), nil))
-		deletion := tableformat.Order{Action: tableformat.Delete}
-		if a := orderAnswer(t, n, users.core, deletion); !strings.Contains(a.Refusal, `"author"`) {
-			t.Fatalf("got %+v, want a refusal that names the reference", a)
-		}
-		lists(t, n, users, Query{}, "ann")
-		must(t, posts.DropIndex(t.Context(), n, "author"))
-		orderAnswer(t, n, users.core, deletion)
-		lists(t, n, users, Query{})
 	})
 }
 

@@ -25,8 +25,7 @@ import (
 //     thereby withdraws it. An edit is part of that transaction, and compares a hash of the old
 //     value. A deletion runs afterwards as DeleteAll, and renews the answer meanwhile. A program
 //     that lacks an index, a reference or Expires waits 2 s before it begins, and any program
-//     before it refuses with ErrSchema. Below level 10, the notes f/ keep a tool from passing a
-//     reference of v0.7.
+//     before it refuses with ErrSchema.
 //   - A check comes after a rewind or an import. The request stays until a program has run Check.
 //     Prepare waits up to 10 s for that, and to the end if a record would refuse it.
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
@@ -290,24 +289,6 @@ func TestASecondServiceAllowsAMigration(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAMigrationWaitsForTheLevel(t *testing.T) {
-	var log migrationLog
-	inService(t, func(s service) {
-		fillPurses(s.T, s.group.Node(1), oldPurses(), 3)
-		table := oldPurses()
-		m := withBonus(table, 0)
-		n := s.restart(1, table)
-		time.Sleep(10 * time.Second)
-		holdCents(s.T, n, table, map[int]int{0: 3})
-		hasTexts(s.T, migrationTexts(s.T, n), "waits for feature level 10", "is at level 9")
-		_, err := n.Coordinator().Propose(s.Context(), cluster.SetLevel{Level: cluster.MaxLevel})
-		must(s, err)
-		awaitDone(s.T, n, m, 3*time.Second)
-	}, log.option(),
-		kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})))
-	hasTexts(t, log.String(), "a migration waits for the feature level")
 }
 
 func TestAFailingMigrationNamesItsRecordAndGoesOnWhenThatIsMended(t *testing.T) {

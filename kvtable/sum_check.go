@@ -74,7 +74,7 @@ func (all *notes) isTidyDue() bool {
 
 // tidySums tidies all stored sums, also those that the program lacks. After an error it stays due.
 func (t *table) tidySums(ctx context.Context, n *kv.Node) {
-	before, _, err := t.readNotes(n.Reader(ctx), n)
+	before, _, err := t.readNotes(n.Reader(ctx))
 	if err != nil {
 		return
 	}

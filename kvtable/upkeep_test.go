@@ -100,7 +100,7 @@ func (s service) list() checks {
 }
 
 func notesOf(t testing.TB, n *kv.Node, of *table) *notes {
-	all, _, err := of.readNotes(n.Reader(t.Context(), kv.Linearizable()), n)
+	all, _, err := of.readNotes(n.Reader(t.Context(), kv.Linearizable()))
 	must(t, err)
 	return all
 }

@@ -43,7 +43,7 @@ func (r Referrer) Child(from kv.Reader, beside []byte) (child Layout, holds bool
 }
 
 // OldReferences returns the prefix of the keys in which v0.7 names a table's references. Stores
-// and exports still have them. Only the orders of kvctl obey them, while v0.7 may run.
+// and exports still have them. Nothing obeys them, and an import leaves them out.
 func (l Layout) OldReferences() string { return l.Prefix + "f/" }
 
 // Orphans returns the key of the Orphans that a program has found for a Request.

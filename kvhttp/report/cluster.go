@@ -62,7 +62,7 @@ type Migration struct {
 	Table string `json:"table"`
 	Name  string `json:"name"`
 	State string `json:"state"` // "waiting", "running", "failing", "stalled" or "done"
-	// WaitsFor is "level", "program", "migration" or "declaration" while it is waiting.
+	// WaitsFor is "program", "migration" or "declaration" while it is waiting.
 	WaitsFor string `json:"waits_for"`
 	// Hosts run the programs that it waits for. In other states it has the host that has last worked
 	// on it, if that is known.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -124,10 +123,6 @@ func (c *reportBuilder) migrationNotice(m tableformat.MigrationState) string {
 
 func (c *reportBuilder) waitOf(w tableformat.Wait) string {
 	switch w.For {
-	case tableformat.WaitsForLevel:
-		return fmt.Sprintf("waits for feature level %d, at which no program of %s can run any "+
-			"more. The cluster is at level %d.", feature.TableRosters, feature.FloorRelease,
-			c.View.Level)
 	case tableformat.WaitsForMigration:
 		return "waits for the migration " + w.Migration + "."
 	case tableformat.WaitsForDeclaration:
