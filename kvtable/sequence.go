@@ -19,7 +19,8 @@ type Sequence struct {
 	last *table // of lastNumber
 }
 
-// lastNumber is a record, and no plain key, so that it goes back with its tenant in a rewind.
+// lastNumber is a record, and no plain key, so that it comes back with its tenant in a rewind.
+// tableformat.LastNumber knows it by its fields.
 type lastNumber struct {
 	Scope Key
 	Table string // two tables may give their sequences one name
@@ -33,9 +34,9 @@ func (l *lastNumber) id() Key { return K(l.Scope, l.Table) }
 // too. Declare it before that call. It panics if the name is invalid, or that of the table or its
 // other sequences.
 //
-// The last numbers go back with their tenant in a rewind. They stay when you delete the tenant, so
-// a new tenant with the same ID continues from them. This command deletes them; leave out the
-// braces if the table is not partitioned:
+// No rewind or import lowers the last numbers. They also stay when you delete the tenant, so a new
+// tenant with the same ID continues from them. This command deletes them; leave out the braces if
+// the table is not partitioned:
 //
 //	kvctl delete -prefix 'kvtable/NAME/r/{acme#}'
 func NewSequence[T any](name string, of *Table[T]) *Sequence { return of.core.newSequence(name) }

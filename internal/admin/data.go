@@ -149,6 +149,8 @@ const (
 	DropIndex Action = "drop-index"
 	// Revive takes schedules as a backup has them, and begins those anew that have ended.
 	Revive Action = "revive"
+	// RestoreTimer takes jobs of lanes as a backup has them, and puts back those that are missing.
+	RestoreTimer Action = "restore-timer"
 )
 
 // Write changes keys.
@@ -168,7 +170,7 @@ type Write struct {
 // Outcome is the answer to a Write.
 type Outcome struct {
 	Done    int        `json:"done"`
-	Same    int        `json:"same,omitempty"` // entries of Import that were there already
+	Same    int        `json:"same,omitempty"` // entries that were there already
 	Version kv.Version `json:"version,omitzero"`
 	// Unindexed counts imported records that no program has put into all indexes yet.
 	Unindexed int       `json:"unindexed,omitempty"`

@@ -20,6 +20,8 @@ const (
 	DeleteJob Action = "delete-job" // likewise; they are dead or have finished
 	Pause     Action = "pause"      // the keys are any of a queue
 	Resume    Action = "resume"     // likewise
+	// CancelTimer is Cancel for the jobs that are not due yet, and have had no attempt.
+	CancelTimer Action = "cancel-timer"
 )
 
 // QueueReport has the figures of kvqueue.Stats.

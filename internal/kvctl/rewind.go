@@ -27,11 +27,16 @@ interrupted, repeat it with the same absolute time. In the end, the service
 checks each table. kvctl needs about 100 MiB of memory, and space in TMPDIR for
 the selection, and for the tables to which its cascades lead.
 
-Jobs and locks stay as they are. A key whose expiry in the backup has passed
-does not return. -tenant restarts the schedules of the tenant's lane that have
-ended since, with their next period. It also restores the missing records whose
-cascading foreign keys lead to a missing record of the tenant, whatever their
-IDs are. It does not undo a detach.
+A key whose expiry in the backup has passed does not return. A sequence keeps
+its last number. -tenant also restores the missing records whose cascading
+foreign keys lead to a missing record of the tenant, whatever their IDs are. It
+does not undo a detach.
+
+-tenant covers the future jobs of the tenant's lane: those that are not due yet,
+and have had no attempt. It restores them, and cancels those that were enqueued
+since. A job that has run ahead of its time comes back too, unless KeepDone or
+Unique still tells of that. The lane's schedules that have ended since begin
+anew with their next period. All other jobs, and locks, stay as they are.
 
 Nothing is changed if
   - the service cannot read one of the records (see -no-review). While it is
@@ -48,8 +53,10 @@ kvctl names what it leaves out, and exits with 4, for
   - a cascading record in another partition, or whose ID or whose parent's ID
     now belongs to a record that leads elsewhere.
   - a key that has expired in the backup, and was renewed with another value.
-  - keys {TENANT}… that differ from the backup, and a schedule that stays ended
-    with -table or a number. These need the -prefix that kvctl prints.`,
+  - a missing job that has fallen due since the backup, and so may have run.
+  - a future job whose key of Unique or Coalesce another job has by now.
+  - keys {TENANT}… that differ from the backup. With -table or a number, also
+    future jobs and schedules. These need the -prefix that kvctl prints.`,
 		examples: `kvctl rewind -tenant acme -prefix files/acme/ -at "2h ago" /mnt/archive
 kvctl rewind -table users -at latest -decrypt backup.key s3://backups/shop
 kvctl rewind -prefix config/ -dry-run monday`,
@@ -107,6 +114,9 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err != nil {
 		return err
 	}
+	if r.lanes != nil {
+		further = append(further, r.jobs)
+	}
 	r.source = offline.Select(append(further, r.query, allMigrations())...)
 	defer r.source.Close()
 	defer r.cascade.close()
@@ -128,8 +138,13 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if r.dryRun {
 		return nil
 	}
-	if r.plan.total() != (changes{}) || r.plan.schedules.toBegin() > 0 {
+	if r.plan.total() != (changes{}) || r.plan.schedules.toBegin() > 0 || r.plan.changesTimers() {
 		if err := c.confirm(ctx); err != nil {
+			return err
+		}
+	}
+	if r.plan.changesTimers() {
+		if err := r.chooseHostForTimers(ctx); err != nil {
 			return err
 		}
 	}

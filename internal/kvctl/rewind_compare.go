@@ -10,6 +10,7 @@ import (
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/tableformat"
 )
 
 // pair is what a key holds in the backup and in the cluster. One of the two may be nil.
@@ -42,13 +43,26 @@ func (r *rewindJob) difference(p pair) changes {
 	case p.expired || p.then == nil && p.now == nil:
 	case p.now == nil:
 		return changes{add: 1}
-	case r.onlyAdd:
+	case r.onlyAdd || p.keepsSequence():
 	case p.then == nil:
 		return changes{delete: 1}
 	case p.then.Expires != p.now.Expires || !sameValue(*p.then, *p.now):
 		return changes{change: 1}
 	}
 	return changes{}
+}
+
+// keepsSequence reports whether the cluster has a sequence that has gone on since the backup.
+func (p pair) keepsSequence() bool {
+	if p.now == nil {
+		return false
+	}
+	var earlier []byte
+	if p.then != nil {
+		earlier = p.then.Value
+	}
+	return !bytes.Equal(p.now.Value, earlier) &&
+		tableformat.CoversSequence(p.key, p.now.Value, earlier)
 }
 
 // sameValue ignores the index keys of records, because the table may have other indexes by now.
@@ -61,9 +75,9 @@ func sameValue(a, b admin.Entry) bool {
 	return errX == nil && errY == nil && x.Version == y.Version && bytes.Equal(x.Data, y.Data)
 }
 
-// compare calls f for each selected key of the backup or the cluster, in their order.
-func (r *rewindJob) compare(ctx context.Context, f func(pair) error) error {
-	next, stop := iter.Pull2(r.liveEntries(ctx))
+// compare calls f for each key of a query in the backup or the cluster, in their order.
+func (r *rewindJob) compare(ctx context.Context, q admin.Query, f func(pair) error) error {
+	next, stop := iter.Pull2(r.liveEntries(ctx, q))
 	defer stop()
 	now, failure, more := next()
 	// upTo passes the cluster's keys before a key. With nil, it passes all.
@@ -77,7 +91,7 @@ func (r *rewindJob) compare(ctx context.Context, f func(pair) error) error {
 		}
 		return failure
 	}
-	err := r.source.Pages(ctx, r.query, time.UnixMilli(0), func(page admin.Page) error {
+	err := r.source.Pages(ctx, q, time.UnixMilli(0), func(page admin.Page) error {
 		for _, then := range page.List {
 			if err := upTo(then.Key); err != nil {
 				return err
@@ -102,11 +116,11 @@ func (r *rewindJob) compare(ctx context.Context, f func(pair) error) error {
 
 var errStopped = errors.New("the reader has stopped")
 
-// liveEntries yields the selected entries of the cluster. After a failover, it goes on behind the
-// last one. An error is the last thing that it yields.
-func (r *rewindJob) liveEntries(ctx context.Context) iter.Seq2[*admin.Entry, error] {
+// liveEntries yields the entries of a query in the cluster. After a failover, it goes on behind
+// the last one. An error is the last thing that it yields.
+func (r *rewindJob) liveEntries(ctx context.Context, of admin.Query) iter.Seq2[*admin.Entry, error] {
 	return func(yield func(*admin.Entry, error) bool) {
-		q := admin.Query{Prefixes: r.query.Prefixes}
+		q := admin.Query{Prefixes: of.Prefixes}
 		err := r.client.persist(ctx, r.console, func(progress func()) error {
 			return r.client.pages(ctx, "read", q, func(p admin.Page) error {
 				for _, e := range p.List {

@@ -21,10 +21,12 @@ type rewindPlan struct {
 	plain  tablePlan    // the keys of no table
 
 	schedules schedulePlan
+	timers    timerPlan
 	tags      []string // of the keys that differ, and that no flag selects
 
 	found, expired    int // keys of the backup
-	jobsThen, jobsNow int
+	jobsThen, jobsNow int // outside the tenants' lanes
+	sequences         int // that stay ahead of the backup
 	// renewed are the expired keys that the cluster still has, with another value.
 	renewed      int
 	firstRenewed []byte
@@ -52,6 +54,8 @@ func (p *rewindPlan) total() changes {
 	return total
 }
 
+func (p *rewindPlan) changesTimers() bool { return p.timers.restore+p.timers.cancel > 0 }
+
 // rowOf returns the table of a key.
 func (p *rewindPlan) rowOf(key []byte) *tablePlan {
 	layout, _ := tableformat.Locate(key)
@@ -72,13 +76,13 @@ func (r *rewindJob) makePlan(ctx context.Context, backup backupset.Set) error {
 	plan := &r.plan
 	compared := 0
 	due := everyFewSeconds()
-	err := r.compare(ctx, func(p pair) error {
+	err := r.compare(ctx, r.query, func(p pair) error {
 		compared++
 		if due() {
 			fmt.Fprintf(r.errs, "Keys compared: %d\n", compared)
 		}
 		switch {
-		case r.isJob(p.key):
+		case r.isOtherJob(p.key):
 			plan.jobsThen += oneIf(p.then != nil && !p.expired)
 			plan.jobsNow += oneIf(p.now != nil)
 		case r.selects(p.key):
@@ -93,8 +97,11 @@ func (r *rewindJob) makePlan(ctx context.Context, backup backupset.Set) error {
 	if err != nil {
 		return err
 	}
+	if err := r.planTimers(ctx); err != nil {
+		return err
+	}
 	// A slip in a name or a time must not delete what is there.
-	if plan.found+plan.schedules.found == 0 {
+	if plan.found+plan.schedules.found+plan.timers.found == 0 {
 		printParagraphs(r.out, r.describeRest())
 		r.complain("nothing was changed: the backup has no record or key of what you have " +
 			"selected; check the names, or give an earlier time")
@@ -137,6 +144,7 @@ func (r *rewindJob) planKey(p pair) {
 		r.cascade.noteParent(p.key)
 	}
 	plan.found += oneIf(p.then != nil)
+	plan.sequences += oneIf(p.keepsSequence())
 	plan.expired += oneIf(p.expired && p.now == nil)
 	if p.expired && p.now != nil && !r.onlyAdd && !sameValue(*p.then, *p.now) {
 		plan.renewed++
@@ -146,7 +154,7 @@ func (r *rewindJob) planKey(p pair) {
 	}
 	for _, s := range r.named {
 		if !s.found && s.keys.Covers(p.key) {
-			s.found, s.deletes = p.then != nil, effect.delete > 0
+			s.note(p.then != nil, effect.delete > 0)
 		}
 	}
 }
@@ -176,7 +184,8 @@ func (r *rewindJob) describeRest() (text []string) {
 		text = append(text, "Schedules of the tenant's lane have ended since. If they are the "+
 			"tenant's, and shall begin anew, add:", "  "+r.prefixFlags(prefixes))
 	}
-	return slices.Concat(text, r.describeTaken(), r.describeForeign())
+	return slices.Concat(text, r.describeUnselectedTimers(), r.plan.timers.describeMissed(),
+		r.describeTaken(), r.describeForeign())
 }
 
 // prefixFlags returns flags that can be pasted into the same command line.
@@ -212,6 +221,9 @@ func (r *rewindJob) describePlan() []string {
 	if r.prefixArgs != nil {
 		row("other keys", &r.plan.plain)
 	}
+	if timers, shown := r.plan.timers.row(); shown {
+		row("future jobs", timers)
+	}
 	_ = w.Flush() // a Builder does not fail
 	text := strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n")
 	for _, name := range r.missingTables() {
@@ -226,6 +238,10 @@ func (r *rewindJob) describePlan() []string {
 			text = append(text, "Table "+t.layout.Name()+" lacks its indexes. The service will "+
 				"build them.")
 		}
+	}
+	if r.plan.sequences > 0 {
+		text = append(text, fmt.Sprintf("Sequences that keep their last number, so that they give "+
+			"none twice: %d.", r.plan.sequences))
 	}
 	if r.plan.expired > 0 {
 		text = append(text, fmt.Sprintf("Keys of the backup that have expired by now, and do not "+
@@ -250,19 +266,14 @@ func (r *rewindJob) missingTables() []string {
 }
 
 func (r *rewindJob) describeJobs() []string {
-	text := []string{"Jobs and locks stay as they are."}
-	which, flag := "Selected jobs", ""
-	if r.tenants != nil {
-		which, flag = "Jobs of the tenant's lane", " -lane TENANT"
+	text := r.plan.timers.describeOthers()
+	if r.lanes == nil {
+		text = append(text, "Jobs and locks stay as they are.")
 	}
-	if r.plan.jobsThen > 0 {
-		text = append(text, fmt.Sprintf("%s in the backup: %d. They do not come back, because "+
-			"they may have run since. `kvctl jobs list%s -backup BACKUP` shows them.",
-			which, r.plan.jobsThen, flag))
-	}
-	if r.plan.jobsNow > 0 {
-		text = append(text, fmt.Sprintf("%s in the cluster: %d. They will find the earlier data. "+
-			"If one would delete it again, first use `kvctl jobs cancel`.", which, r.plan.jobsNow))
+	if r.plan.jobsThen+r.plan.jobsNow > 0 {
+		text = append(text, fmt.Sprintf("Selected jobs in the backup: %d, and in the cluster: %d. "+
+			"Only -tenant rewinds jobs, and only the future ones of its lane.",
+			r.plan.jobsThen, r.plan.jobsNow))
 	}
 	return text
 }

@@ -22,7 +22,8 @@ type scope struct {
 	data  admin.Query       // what the flags select
 	lanes []rawqueue.Lane   // of the tenants
 	tags  []admin.KeyPrefix // of plain keys that may be the tenants'
-	query admin.Query       // the data, the tagged keys, and the jobs and schedules in the lanes
+	query admin.Query       // the data, the tagged keys, and the schedules in the lanes
+	jobs  admin.Query       // those in the lanes that have not finished, and all dead ones
 	slots cluster.SlotSet   // that the backup has
 	named []*selector
 }
@@ -31,12 +32,20 @@ type scope struct {
 type selector struct {
 	flag           string
 	keys           admin.Query // of these, it selects those that the scope does
+	lanes          []rawqueue.Lane
 	found, deletes bool
 }
 
-func (s *scope) name(flag, arg string, prefixes ...admin.KeyPrefix) {
-	s.named = append(s.named,
-		&selector{flag: flag + " " + admin.Quote(arg), keys: admin.Query{Prefixes: prefixes}})
+// note takes in whether the backup has one of the selector's keys, and whether the plan deletes it.
+func (s *selector) note(found, deletes bool) {
+	s.found = s.found || found
+	s.deletes = s.deletes || deletes
+}
+
+func (s *scope) name(flag, arg string, prefixes ...admin.KeyPrefix) *selector {
+	named := &selector{flag: flag + " " + admin.Quote(arg), keys: admin.Query{Prefixes: prefixes}}
+	s.named = append(s.named, named)
+	return named
 }
 
 func (s *scope) define(f *flag.FlagSet) {
@@ -62,12 +71,13 @@ func (s *scope) load() error {
 		s.name("-prefix", arg, prefixes...)
 	}
 	for _, t := range s.tenants {
-		s.name("-tenant", t.arg, t.records.Prefixes...)
+		named := s.name("-tenant", t.arg, t.records.Prefixes...)
 		s.tags = append(s.tags, []byte("{"+t.text+"}"))
 		for _, part := range t.parts {
 			s.tags = append(s.tags, []byte(keypart.Tag(part)))
-			s.lanes = append(s.lanes, rawqueue.Lane(keypart.Tag(part)))
+			named.lanes = append(named.lanes, rawqueue.Lane(keypart.Tag(part)))
 		}
+		s.lanes = append(s.lanes, named.lanes...)
 	}
 	for _, name := range s.tables {
 		s.name("-table", name, recordsOf(name, ""))
@@ -78,8 +88,11 @@ func (s *scope) load() error {
 	}
 	s.query = admin.Query{Prefixes: slices.Concat(s.data.Prefixes, s.tags), Export: true}
 	for _, lane := range s.lanes {
-		for _, kind := range slices.Concat(rawqueue.Filter{Lane: lane}.Kinds(), lane.SeriesKinds()) {
+		for _, kind := range lane.SeriesKinds() {
 			s.query.Prefixes = append(s.query.Prefixes, []byte(rawqueue.Root+"*/"+kind))
+		}
+		for _, kind := range (rawqueue.Filter{Lane: lane}).Kinds() {
+			s.jobs.Prefixes = append(s.jobs.Prefixes, []byte(rawqueue.Root+"*/"+kind))
 		}
 	}
 	return nil
@@ -94,7 +107,7 @@ func (s *scope) isAsked(key []byte) bool {
 func (s *scope) isKnown(key []byte) bool { return s.slots.Has(cluster.KeySlot(key)) }
 
 // selects reports whether a key is part of the plan. Index entries follow from the records. Jobs
-// may have run, and locks have other holders.
+// and schedules have rules of their own, and locks have other holders.
 func (s *scope) selects(key []byte) bool {
 	table, id := tableformat.Locate(key)
 	return s.data.Covers(key) && (table.Prefix == "" || id != "") && !ofArchive(key) &&
@@ -109,9 +122,8 @@ func (s *scope) rewinds(key []byte) bool {
 	return s.selects(key) && (tenant == nil || belongs || s.isAsked(key))
 }
 
-// isJob reports whether a key holds a job in a tenant's lane, or one that a prefix selects.
-func (s *scope) isJob(key []byte) bool {
+// isOtherJob reports whether a key holds a job that a prefix selects outside the tenants' lanes.
+func (s *scope) isOtherJob(key []byte) bool {
 	_, place := rawqueue.Locate(key)
-	return rawqueue.StateOf(place) != 0 &&
-		(s.isAsked(key) || slices.Contains(s.lanes, rawqueue.LaneAt(place)))
+	return rawqueue.StateOf(place) != 0 && !slices.Contains(s.lanes, rawqueue.LaneAt(place))
 }

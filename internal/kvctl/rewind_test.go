@@ -73,7 +73,7 @@ func TestRewindOfATenant(t *testing.T) {
 		const rewind = "rewind -tenant red -table staff -table parted -prefix files/red/ monday"
 		before := d.results("export")
 		d.kvctl(rewind, 1, "add change delete stay table parted 4 0 0 0 table staff 2 1 1 1 "+
-			"other keys 0 0 1 1", "lane in the backup: 1.", "lane in the cluster: 1.",
+			"other keys 0 0 1 1", "belong to a schedule: 1.",
 			"nothing was changed")
 		d.kvctl(rewind+" -dry-run -only-add", 0, "staff 2 0 0 3 other keys 0 0 0 2")
 		d.kvctl("rewind -dry-run -tenant red -table staff -table stuff monday", 0,

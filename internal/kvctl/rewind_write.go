@@ -31,8 +31,11 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	total := r.plan.total()
 	w := rewindWriter{rewindJob: r, due: everyFewSeconds(),
 		planned: total.add + total.change + total.delete}
-	err := w.change(ctx, total)
+	err := w.changeAll(ctx, total)
 	fmt.Fprintf(r.out, "Written: %d\nDeleted: %d\n", w.written, w.deleted)
+	if w.restored+w.cancelled > 0 {
+		fmt.Fprintf(r.out, "Jobs restored: %d\nJobs cancelled: %d\n", w.restored, w.cancelled)
+	}
 	if err == nil && r.plan.schedules.toBegin() > 0 {
 		err = w.beginSchedules(ctx)
 	}
@@ -42,7 +45,7 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	if err == nil {
 		err = r.loader.releaseMigrations(ctx, r.console, r.client)
 	}
-	lacking := r.loader.reportCauses()
+	lacking := r.loader.reportCauses() || w.missesTimers
 	if w.taken {
 		printParagraphs(r.out, []string{"If records have swapped their keys in a unique index, " +
 			"delete them with `kvctl delete -record`, and repeat the rewind."})
@@ -129,7 +132,7 @@ func (r *rewindJob) eachOlder(ctx context.Context, passed func(), f func(admin.E
 	if err := r.cascade.eachMissing(ctx, f); err != nil {
 		return err
 	}
-	return r.compare(ctx, func(p pair) error {
+	return r.compare(ctx, r.query, func(p pair) error {
 		passed()
 		if effect := r.effect(p); effect.add+effect.change > 0 {
 			return f(*p.then)
@@ -162,6 +165,9 @@ type rewindWriter struct {
 	due                                  func() bool
 	planned, written, deleted, unindexed int
 
+	restored, cancelled int  // timers
+	missesTimers        bool // that have fallen due since the plan
+
 	taken bool // a record was left out because of a unique index
 	// undeleted has the causes for which the last pass has not deleted records.
 	undeleted loader
@@ -175,6 +181,21 @@ type rewindWriter struct {
 type refusal struct {
 	admin.Entry
 	why string
+}
+
+// changeAll changes the keys, and around them the timers. Those are compared anew, because the
+// service may have put some for the records that it has written since the plan.
+func (w *rewindWriter) changeAll(ctx context.Context, total changes) error {
+	if total == (changes{}) && !w.plan.changesTimers() {
+		return nil
+	}
+	if err := w.cancelTimers(ctx); err != nil {
+		return err
+	}
+	if err := w.change(ctx, total); err != nil {
+		return err
+	}
+	return w.restoreTimers(ctx)
 }
 
 // change deletes first, because those records may hold keys of a unique index. It deletes again
@@ -225,7 +246,7 @@ func (w *rewindWriter) deleteOnce(ctx context.Context) error {
 		}
 		return err
 	}
-	err := w.compare(ctx, func(p pair) error {
+	err := w.compare(ctx, w.query, func(p pair) error {
 		w.progress()
 		if w.effect(p).delete == 0 {
 			return nil

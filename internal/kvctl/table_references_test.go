@@ -80,8 +80,8 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 
 		d.prints("delete -record kvtable/tickets/r/{red#}!a1#", "1\n")
 		d.kvctl("rewind -yes -tenant red monday", 0, orphans+"0")
-		if no := d.openTicket(n, h, "red", 1); no != 2 {
-			t.Errorf("got the number %d after the rewind, want 2", no)
+		if no := d.openTicket(n, h, "red", 1); no != 3 {
+			t.Errorf("got the number %d after the rewind, want 3", no)
 		}
 
 		// Now the only program that answers knows no reference.

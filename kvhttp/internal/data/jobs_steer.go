@@ -21,6 +21,7 @@ var jobActions = map[admin.Action]jobAction{
 	admin.Retry: rawqueue.Selection.Retry, admin.DeleteJob: rawqueue.Selection.Delete,
 	admin.Cancel: rawqueue.Selection.Cancel, admin.RunNow: rawqueue.Selection.RunNow,
 	admin.Pause: pausing(true), admin.Resume: pausing(false),
+	admin.CancelTimer: rawqueue.Selection.CancelTimer,
 }
 
 // pausing takes any ID.

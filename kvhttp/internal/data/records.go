@@ -32,6 +32,8 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 	}
 	switch {
 	case err != nil:
+	case tableformat.CoversSequence(e.Key, p.Item.Value, e.Value):
+		s.Same++
 	case w.Overwrite || !p.Item.Exists():
 		r.Expires = expiry(e)
 		if r, err = p.Put(*r, e.Indexes); err == nil {

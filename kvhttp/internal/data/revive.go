@@ -1,6 +1,7 @@
 package data
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/hessonite/kv"
@@ -20,4 +21,26 @@ func revive(tx *kv.Tx, e admin.Entry, s *step) error {
 		s.Done++
 	}
 	return err
+}
+
+// restoreTimer carries out admin.RestoreTimer for one job.
+func restoreTimer(tx *kv.Tx, e admin.Entry, s *step) error {
+	q, qkey := rawqueue.Locate(e.Key)
+	j := rawqueue.JobAt(qkey, e.Value)
+	if !j.IsTimer() || j.Lane() == "" {
+		return fmt.Errorf("%w: %.200q holds no future job of a lane", kv.ErrInvalid, e.Key)
+	}
+	restored, err := q.Restore(tx, j)
+	switch {
+	case errors.Is(err, rawqueue.ErrFellDue), errors.Is(err, rawqueue.ErrAttempted),
+		errors.Is(err, rawqueue.ErrKeyTaken):
+		s.LeftOut = append(s.LeftOut, admin.LeftOut{Key: e.Key, Why: err.Error()})
+	case err != nil:
+		return err
+	case restored:
+		s.Done++
+	default:
+		s.Same++
+	}
+	return nil
 }

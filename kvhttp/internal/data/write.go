@@ -36,6 +36,8 @@ func Write(ctx context.Context, n *kv.Node, request admin.Write) (admin.Outcome,
 		err = w.dropIndex(ctx, w.List[0])
 	case w.Action == admin.Revive:
 		err = w.inSteps(ctx, w.List, revive)
+	case w.Action == admin.RestoreTimer:
+		err = w.inSteps(ctx, w.List, restoreTimer)
 	case w.Action == admin.Import:
 		err = w.load(ctx)
 	default:
@@ -202,7 +204,7 @@ func (w *writing) load(ctx context.Context) error {
 	var records []admin.Entry
 	groups := make([][]admin.Entry, len(view.Groups)+1)
 	for _, e := range w.List {
-		if _, id := tableformat.Locate(e.Key); w.Records && id != "" {
+		if w.loadsAsRecord(e) {
 			records = append(records, e)
 		} else {
 			i := owners[cluster.KeySlot(e.Key)]
@@ -218,6 +220,17 @@ func (w *writing) load(ctx context.Context) error {
 		return err
 	}
 	return w.swapRefused(ctx, records)
+}
+
+// loadsAsRecord reports whether an entry needs a transaction. That of a sequence does so even in a
+// raw import, because the stored number may be higher.
+func (w *writing) loadsAsRecord(e admin.Entry) bool {
+	if w.Records {
+		_, id := tableformat.Locate(e.Key)
+		return id != ""
+	}
+	_, isSequence := tableformat.LastNumber(e.Key, e.Value)
+	return isSequence
 }
 
 const otherValue = "the key holds something else, which -overwrite would replace"
