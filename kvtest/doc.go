@@ -22,7 +22,4 @@
 // heartbeat is sent. An idle hour takes about half a minute with three hosts, and about a second
 // with a group of three bare nodes. So shorten long periods in a test, such as that of a nightly
 // job.
-//
-// Begin a bubble with [Bubble] instead of synctest.Test. The race detector of Go 1.26 can crash in
-// a bubble that runs on several processors, and Bubble prevents that. So does go test -race -cpu 1.
 package kvtest
