@@ -27,11 +27,11 @@ jobs:
       names: ${{ steps.list.outputs.names }}
     steps:
       - &checkout
-        uses: actions/checkout@v5
+        uses: actions/checkout@v7
         with:
           fetch-depth: 0 # for the earlier releases, and the commits that the modules require
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
           cache: false
@@ -61,15 +61,15 @@ jobs:
       - *checkout
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: matrix.step == 'examples'
-        uses: actions/setup-node@v5
+        uses: actions/setup-node@v7
         with:
           node-version: 26
       - if: matrix.step == 'deployment'
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           generate-run-shell: false
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: |
             /go/pkg/mod
