@@ -51,27 +51,36 @@ func (t *table) dropIndex(ctx context.Context, n *kv.Node, name string) error {
 	if !tableformat.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
-	// The old index of a search goes first, because a move would bring the new one back beside it.
+	// A search may have two indexes. The old one goes first, or v0.8 would build the other again.
 	steps := 0
-	for names := []string{name, tableformat.NewWordsIndex(name)}; len(names) > 0; {
-		x, err := t.lookUp(ctx, n, names[0])
-		switch {
-		case err != nil:
-		case x.Kept():
-			if err = t.advance(ctx, n, x, x.AsDropped()); err == nil {
-				steps++
-			}
-		case x.Dropped:
-			steps++
-			names, err = names[1:], t.clear(ctx, n, x)
-		default:
-			names = names[1:]
-		}
+	for _, stored := range []string{name, tableformat.NewWordsIndex(name)} {
+		taken, err := t.dropStored(ctx, n, stored)
+		steps += taken
 		if err != nil {
 			return kverr.AfterCount(steps, err)
 		}
 	}
 	return nil
+}
+
+// dropStored drops the stored index with a name, if there is one, and deletes its keys. It returns
+// how many steps may have changed the store.
+func (t *table) dropStored(ctx context.Context, n *kv.Node, name string) (steps int, _ error) {
+	for ; ; steps++ {
+		x, err := t.lookUp(ctx, n, name)
+		if err != nil {
+			return steps, err
+		}
+		if x.Dropped {
+			return steps + 1, t.clear(ctx, n, x)
+		}
+		if !x.Kept() {
+			return steps, nil
+		}
+		if err := t.advance(ctx, n, x, x.AsDropped()); err != nil {
+			return steps, err
+		}
+	}
 }
 
 // clear deletes the keys of a dropped index. Each step reads the schema, because another process

@@ -2,7 +2,6 @@ package kvtable
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -171,19 +170,6 @@ func TestErrorTellsOfEarlierSteps(t *testing.T) {
 				t.Errorf("after %d rows: got %v", before, err)
 			}
 		}
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		must(t, put(t, n, users, manyUsers(stepSize+1)...))
-		next := New("users", userID, Options[user]{Version: 1,
-			Upgrade: func(_ int, data []byte) (u user, _ error) {
-				err := json.Unmarshal(data, &u)
-				if u.ID == fmt.Sprintf("u%05d", stepSize) {
-					cancel()
-				}
-				return u, err
-			}})
-		_, err := next.Rewrite(ctx, n)
-		is(t, err, kverr.ErrAfterSteps)
 
 		failures := []error{kv.ErrUnconfirmed, kv.ErrClosed}
 		is(t, persist(t.Context(), func() error {

@@ -18,9 +18,9 @@ import (
 // idleTime is how long the writer is measured by itself.
 const idleTime = 5 * time.Second
 
-// BenchmarkMigration compares Rewrite with a migration that does the same, on records of 250 bytes
-// with an index. It reports the processor time of each for a record. Then it repeats both beside a
-// writer that updates random records as fast as it can, and reports the writer's rate and p99.
+// BenchmarkMigration reports the processor time with which a migration rewrites a record of 250
+// bytes with an index. Then it repeats that beside a writer that updates random records as fast as
+// it can, and reports the writer's rate and p99.
 func BenchmarkMigration(b *testing.B) {
 	ctx, n, version := b.Context(), openOnDisk(b), 0
 	nextVersion := func() *Table[order] {
@@ -39,11 +39,6 @@ func BenchmarkMigration(b *testing.B) {
 	})
 	must(b, err)
 
-	rewrite := func() {
-		must(b, orders.Prepare(ctx, n))
-		_, err := orders.Rewrite(ctx, n)
-		must(b, err)
-	}
 	migrate := func() {
 		m := NewMigration(fmt.Sprint("to-", version), orders, orders.Put)
 		must(b, orders.Prepare(ctx, n))
@@ -62,12 +57,9 @@ func BenchmarkMigration(b *testing.B) {
 			"µs/"+name)
 		b.ReportMetric(time.Since(began).Seconds(), "s/"+name)
 	}
-	measure("rewrite", rewrite)
 	measure("migration", migrate)
 
 	besideWriter(b, n, orders, "idle", func() { <-time.After(idleTime) })
-	orders = nextVersion()
-	besideWriter(b, n, orders, "rewrite", rewrite)
 	orders = nextVersion()
 	besideWriter(b, n, orders, "migration", migrate)
 }

@@ -142,8 +142,6 @@ func TestATableKeepsItsLayout(t *testing.T) {
 		is(t, err, ErrSchema)
 		_, err = flat.DeleteAll(t.Context(), n, Query{Prefix: K("red")})
 		is(t, err, ErrSchema)
-		_, err = flat.Rewrite(t.Context(), n)
-		is(t, err, ErrSchema)
 	})
 	for _, tenant := range []string{"red", "~sorts after a brace"} {
 		bubble(t, func(t *testing.T, n *kv.Node) {

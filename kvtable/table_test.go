@@ -143,6 +143,22 @@ func (textCodec) Decode(b []byte) (u user, err error) {
 	return u, err
 }
 
+// rewriteAll stores all records in the table's version, as the manual says.
+func rewriteAll[T any](t *testing.T, n *kv.Node, table *Table[T]) {
+	t.Helper()
+	m := NewMigration("rewrite", table, table.Put)
+	must(t, table.Prepare(t.Context(), n))
+	for range 600 {
+		done, err := m.Done(n.Reader(t.Context()))
+		must(t, err)
+		if done {
+			return
+		}
+		time.Sleep(time.Second)
+	}
+	t.Fatal("the migration is not done")
+}
+
 func TestVersions(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		ctx := t.Context()
@@ -155,11 +171,7 @@ func TestVersions(t *testing.T) {
 		if u, err := users.Get(n.Reader(ctx), K("u00007")); u.Age != 7 {
 			t.Fatal(u, err)
 		}
-		for _, want := range []int{300, 0} {
-			if count, err := users.Rewrite(ctx, n); count != want || err != nil {
-				t.Fatal(count, err)
-			}
-		}
+		rewriteAll(t, n, users)
 		if u, err := New("users", userID).Get(n.Reader(ctx), K("u00007")); u.Age != 7 {
 			t.Fatal(u, err)
 		}

@@ -56,10 +56,9 @@ func TestPrepareRefusesARenamedFieldAndAChangedType(t *testing.T) {
 		doesNotFit(t, shop[cents](1, false).PrepareInBackground(ctx, n), renamed)
 		doesNotFit(t, shop[worded](0, false).Prepare(ctx, n), `type of the fields ["items[].price"]`)
 		must(t, shop[cents](1, true).PrepareInBackground(ctx, n))
-		doesNotFit(t, shop[cents](1, false).Prepare(ctx, n), "keep Options.Upgrade until Rewrite")
+		doesNotFit(t, shop[cents](1, false).Prepare(ctx, n), "keep Options.Upgrade until a migration")
 		must(t, first.Prepare(ctx, n))
-		_, err := shop[cents](1, true).Rewrite(ctx, n)
-		must(t, err)
+		rewriteAll(t, n, shop[cents](1, true))
 		must(t, shop[cents](1, false).Prepare(ctx, n))
 		if types, err := readTypes(n.Reader(ctx), first.core.keys); types.Version() != 1 {
 			t.Errorf("got the highest version %d, %v; want 1", types.Version(), err)

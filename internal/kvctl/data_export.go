@@ -34,7 +34,7 @@ With the records of a table comes the list of the migrations that have run.` +
 TABLE.jsonl into the new or empty directory of -out, with the JSON of one record
 on each line. A table whose records are no JSON is named and left out, and the
 exit status is then 4. So it is if records need Upgrade. Those are written as
-they are stored, so call Rewrite in the service, and export again. A table
+they are stored, so rewrite them with a migration, and export again. A table
 without records gets an empty file if it has an index, and otherwise none.` +
 			aboutTenants + aboutOrigins,
 		examples: `kvctl export -out all.jsonl

@@ -223,11 +223,21 @@ func TestRecordsThatNeedUpgradeAreNamed(t *testing.T) {
 			d.kvctl("get -record kvtable/products/r/acme#hat#"+from, status, says...)
 		}
 		const old = "table products has version 1, but records of version 0"
-		check("", 4, old, "Rewrite")
+		check("", 4, old, "migration")
 		check(" -backup tuesday", 4, old)
 		check(" -backup monday", 0)
-		_, err := products.Rewrite(d.Context(), n)
-		d.must(err)
+		rewrite := kvtable.NewMigration("rewrite", products, products.Put)
+		d.must(products.Prepare(d.Context(), n))
+		for began := time.Now(); ; time.Sleep(time.Second) {
+			done, err := rewrite.Done(n.Reader(d.Context()))
+			d.must(err)
+			if done {
+				break
+			}
+			if time.Since(began) > time.Hour {
+				d.Fatal("the migration is not done")
+			}
+		}
 		check("", 0)
 	})
 }

@@ -75,7 +75,7 @@ func (v versions) report(c *console) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(v.lowest)) {
 		if v.lowest[name] < v.highest[name] {
 			c.complain(fmt.Sprintf("table %s has version %d, but records of version %d; they are "+
-				"shown as stored, without Upgrade, until the service has called Rewrite", name,
+				"shown as stored, without Upgrade, until a migration has rewritten them", name,
 				v.highest[name], v.lowest[name]))
 			err = exitLacking
 		}

@@ -36,7 +36,7 @@ func Searches(n *kv.Node) (all []Search) {
 
 // LongTexts returns the keys of the first records whose words the index does not list.
 func (s Search) LongTexts(ctx context.Context, n *kv.Node, limit int) (keys [][]byte, _ error) {
-	base := s.Table.Entry(s.Name, tableformat.LongText, "")
+	base := s.Table.Entry(tableformat.NewWordsIndex(s.Name), tableformat.LongText, "")
 	for it, err := range n.Reader(ctx).Scan(base, kv.KeysOnly(), kv.Limit(limit)) {
 		if err != nil {
 			return nil, err

@@ -54,9 +54,6 @@ type Change struct {
 	Anew bool
 	// Reserved is for a change that belongs to a deletion, which a full store must still take.
 	Reserved bool
-	// Postponed is the number of an index that no query uses, or 0. While the record is marked in
-	// it, its entries keep their expiry. Whoever takes the mark off writes them all.
-	Postponed int
 }
 
 // Write adds the change to a transaction. If it fails, it has written nothing. Its own errors are
@@ -160,8 +157,7 @@ func (c Change) keysToSet(x Index) []string {
 	switch {
 	case now == nil:
 		return nil
-	case c.Anew || had == nil,
-		!c.Old.Expires.Equal(c.Next.Expires) && (!now.Marked || x.Number != c.Postponed),
+	case c.Anew || had == nil, !c.Old.Expires.Equal(c.Next.Expires),
 		!now.Marked && (had.Marked || had.Claimed != now.Claimed):
 		return now.Keys
 	case slices.Equal(had.Keys, now.Keys):

@@ -155,9 +155,6 @@ func (l Layout) Progress(x Index) []byte {
 	return fmt.Appendf(nil, "%sb/%s/%d/%t", l.Prefix, x.Name, x.Number, x.Unique)
 }
 
-// Rest exists while no process may register an index, because its build has filled the store.
-func (l Layout) Rest(index string) []byte { return []byte(l.Prefix + "b/" + index + "/rest") }
-
 // Request asks the programs that use the table to build and check its indexes. It is empty until
 // one has failed to, and then holds the error. It lies among the marks, which they watch.
 func (l Layout) Request() []byte { return []byte(l.AllMarks()) }

@@ -17,7 +17,7 @@ const (
 // Words returns the words of a text in their order. None is empty, and none has other ASCII than
 // small letters and digits. Bytes that are not UTF-8 end a word.
 func Words(text string) []string {
-	if IsASCII(text) {
+	if isASCII(text) {
 		return asciiWords(text)
 	}
 	var s splitter
@@ -35,8 +35,8 @@ func Words(text string) []string {
 	return s.words
 }
 
-// IsASCII reports whether a text has only the characters that no version of Unicode changes.
-func IsASCII(text string) bool {
+// isASCII reports whether a text has only the characters that no version of Unicode changes.
+func isASCII(text string) bool {
 	for i := range len(text) {
 		if text[i] >= utf8.RuneSelf {
 			return false

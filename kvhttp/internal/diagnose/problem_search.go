@@ -31,11 +31,7 @@ func readLongTexts(ctx context.Context, n *kv.Node, found survey.Result) (all []
 	ctx, cancel := WithTimeout(ctx, n, queuesTimeout)
 	defer cancel()
 	for _, s := range searches {
-		index, err := s.Answering(ctx, n)
-		if err != nil {
-			break
-		}
-		keys, err := index.LongTexts(ctx, n, countedTexts)
+		keys, err := s.LongTexts(ctx, n, countedTexts)
 		if err != nil {
 			break
 		} else if keys != nil {
