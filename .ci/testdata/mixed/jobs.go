@@ -142,7 +142,7 @@ func put(ctx context.Context, n *kv.Node, phase string) (err error) {
 		err = n.Transact(ctx, func(tx *kv.Tx) error {
 			return errors.Join(putOne(tx, v, delay), putOne(tx, v+"-lane", lane, delay),
 				putOne(tx, v+"-coalesced", kvqueue.Coalesce(v), delay),
-				putOne(tx, v+"-own", lane, kvqueue.CoalesceInLane(v), delay))
+				putOne(tx, v+"-own", lane, kvqueue.Coalesce(v), delay))
 		})
 	}
 	return err
@@ -155,7 +155,7 @@ func putShared(ctx context.Context, n *kv.Node, phase string) (err error) {
 		err = n.Transact(ctx, func(tx *kv.Tx) error {
 			return errors.Join(putOne(tx, v, kvqueue.Unique(v)),
 				putOne(tx, v+"-lane", lane, kvqueue.Unique(v+"-lane")),
-				putOne(tx, v+"-own", lane, kvqueue.UniqueInLane(v+"-own")))
+				putOne(tx, v+"-own", lane, kvqueue.Unique(v+"-own")))
 		})
 	}
 	return err

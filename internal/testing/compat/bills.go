@@ -35,15 +35,11 @@ func (b Bill) inUTC() Bill {
 
 // keyOptions returns the options with which the job was put, or nil if it has no key.
 func (b Bill) keyOptions() (opts []kvqueue.PutOption) {
-	unique, coalesce := kvqueue.Unique, kvqueue.Coalesce
-	if strings.HasSuffix(b.Value, "in a lane") {
-		unique, coalesce = kvqueue.UniqueInLane, kvqueue.CoalesceInLane
-	}
 	switch {
 	case strings.Contains(b.Value, "unique"):
-		opts = append(opts, unique(b.Value))
+		opts = append(opts, kvqueue.Unique(b.Value))
 	case strings.Contains(b.Value, "coalesced"):
-		opts = append(opts, coalesce(b.Value))
+		opts = append(opts, kvqueue.Coalesce(b.Value))
 	default:
 		return nil
 	}
