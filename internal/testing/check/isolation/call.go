@@ -64,6 +64,7 @@ type read struct {
 	keys  keys
 	scan  bool
 	limit bool // the scan ends after the first page of each group
+	plain bool // the function reads through its node, and not through the run
 }
 
 // call is what one caller does.

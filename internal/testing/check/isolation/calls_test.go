@@ -11,6 +11,7 @@ import (
 //	scan:KEYS   a scan of these keys            d:KEYS   a Delete of each key
 //	head:KEYS   its first page in each group    if:KEYS  conditions of a batch
 //	get:KEY     a linearizable Get              cut:xyz  a snapshot
+//	plain:KEY   a default Get in a function
 func parse(list string) (calls []call) {
 	for name := range strings.SplitSeq(list, ",") {
 		c := call{name: strings.TrimSpace(name)}
@@ -31,6 +32,8 @@ func (c *call) add(verb string, k keys) {
 	switch verb {
 	case "r", "scan", "head":
 		c.reads = append(c.reads, read{keys: k, scan: verb != "r", limit: verb == "head"})
+	case "plain":
+		c.reads = append(c.reads, read{keys: k, plain: true})
 	case "get":
 		c.kind, c.reads = get, []read{{keys: k}}
 	case "cut":

@@ -34,7 +34,8 @@
 //
 // In some worlds the runs read early, at the replica and at the primary. A run that fails may then
 // have seen what a failover has dropped, unless it has also read another group. Without a failover
-// it is judged as any other, so it sees one prefix of the log.
+// it is judged as any other, so it sees one prefix of the log. Its function may also make a plain
+// read that lags behind the log. No run succeeds after that has shown less than the run had seen.
 //
 // Ranges are left out, because a replica registers them as a primary does. So are the rules that
 // only save runs or time: which replicas are used, how long a read waits for its copy, and what

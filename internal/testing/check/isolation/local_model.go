@@ -5,6 +5,8 @@ import "github.com/hessonite/kv/internal/testing/check/explore"
 // maxLog is enough for three calls, each with two entries.
 const maxLog = 7
 
+const fellBehind = "an outcome rests on a plain read that has shown less than the run had seen"
+
 // logEntry is an entry of the first group's log, with the state that it leaves.
 type logEntry struct {
 	values  values
@@ -102,6 +104,9 @@ func (m *localModel) broken(s *localState) string {
 			return ""
 		}
 		h := s.runs[i].history
+		if h.behind && h.succeeded {
+			return fellBehind
+		}
 		if h.early && !h.succeeded && s.faults > 0 && m.faults&failovers != 0 {
 			h.saw, h.got = 0, values{} // the worlds without a failover judge what such runs see
 		}

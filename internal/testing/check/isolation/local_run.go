@@ -32,6 +32,8 @@ type localRun struct {
 
 	owes      uint8 // the last entry that it has read early at the primary, or 0
 	termEnded bool  // since that read
+	shown     uint8 // the last entry that it has read early anywhere, also if it has paid since
+	lagged    bool  // its node has noted a read that lags
 
 	awaits  uint8 // the entry that it waits for
 	dropped bool  // a failover has dropped that
@@ -123,6 +125,8 @@ func (m *localModel) runSteps() {
 		m.pay()
 	}
 	switch {
+	case int(r.at) < len(m.call.reads) && m.call.reads[r.at].plain:
+		m.readPlain(m.call.reads[r.at].keys)
 	case int(r.at) < len(m.call.reads):
 		k := m.call.reads[r.at].keys
 		if !r.left {
@@ -131,6 +135,8 @@ func (m *localModel) runSteps() {
 		if r.pending() == 0 || m.planted("a run reads at a primary without an adoption") {
 			m.readPrimary(k)
 		}
+	case r.lagged && m.hasReadEarly():
+		m.fail("has read early, and finds that a read has lagged")
 	case m.call.writes() != 0:
 		paid := r.owes == 0 || m.planted("a run commits in another group with a debt")
 		if (r.pending() == 0 && paid) || m.call.writes()&^s.logged() == 0 {
@@ -163,6 +169,9 @@ func (m *localModel) readCopy(k keys) {
 		m.step("reads the copy", func(t *localState, r *localRun) {
 			r.got.copyFrom(&t.copy.values, k)
 			r.early = r.early || (unsettled && m.early)
+			if unsettled {
+				r.shown = t.copy.at
+			}
 			m.deliver(t, r)
 		})
 	}
@@ -191,7 +200,7 @@ func (m *localModel) readPrimary(k keys) {
 	default:
 		m.step("reads at a primary", func(t *localState, r *localRun) {
 			if uncommitted {
-				r.owes = t.end
+				r.owes, r.shown = t.end, t.end
 			}
 			r.early = (r.early || uncommitted) && !spans
 			r.got.copyFrom(&t.values, k)
@@ -204,6 +213,36 @@ func (m *localModel) readPrimary(k keys) {
 			r.outdated = false
 		})
 	}
+}
+
+// readPlain is a default read of the function. It waits for the changes to its keys, or else it
+// lags: the disk takes too long, and the read shows what is committed.
+func (m *localModel) readPlain(k keys) {
+	if m.from.uncommitted()&k == 0 {
+		m.step("reads through its node", func(_ *localState, r *localRun) { r.at++ })
+		return
+	}
+	m.step("reads through its node, and lags", func(t *localState, r *localRun) {
+		r.at++
+		for lsn := t.commit + 1; lsn <= r.shown; lsn++ {
+			r.behind = r.behind || t.log[lsn].changed&k != 0
+		}
+		switch {
+		case m.planted("a read that lags breaks no run"):
+		case m.planted("a read that lags breaks only the runs at the primary"):
+			r.broken = r.broken || r.adopted != 0
+		default:
+			r.lagged = true
+		}
+	})
+}
+
+// hasReadEarly reports whether a read that lags may have shown the function less than its run has.
+func (m *localModel) hasReadEarly() bool {
+	if m.planted("a run that has paid ignores a read that has lagged") {
+		return m.run.owes > 0 || m.run.pending() != 0
+	}
+	return m.run.shown > 0
 }
 
 // pay is the wait for what a run has read early at the primary.

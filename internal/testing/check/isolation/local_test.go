@@ -23,6 +23,7 @@ const (
 	localCalls = `w:x, d:x, w:xz, w:xy, if:y w:z, if:z w:x, r:x, r:x r:z, r:z r:x, r:x r:y, r:y r:x,
 		r:x w:x, r:x w:z, r:z d:x, r:x w:y`
 	resentCalls = `w:x, d:x, r:x, r:x w:x, r:x w:z, r:z d:x`
+	plainCalls  = `w:xz, d:xz, w:z, r:x plain:z, r:x plain:z w:x, r:x plain:z w:y, r:x plain:z r:y`
 )
 
 // Each mix of two calls is serializable, and at the long size each mix of three.
@@ -41,6 +42,8 @@ func TestEveryMixWithLocalRunsIsSerializable(t *testing.T) {
 		{"early reads and a failover without x", earlyNoX, localCalls},
 		{"early reads and a split", earlySplit, localCalls},
 		{"early reads and resent commits", earlyLossy, resentCalls},
+		{"reads that lag", early, plainCalls},
+		{"reads that lag and a failover", earlyFailing, plainCalls},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			holdsIn(t, searchLocal, c.in, mixes(parse(c.menu), testsize.Pick(2, 2, 3)))
@@ -81,12 +84,16 @@ func TestPlantedDefectsOfLocalRuns(t *testing.T) {
 		{"a debt is paid in a later term", earlyFailing, "w:x, w:z, r:x"},
 		{"a run reads a second group with a debt", earlyFailing, "w:x, r:x r:y"},
 		{"a run commits in another group with a debt", earlyFailing, "w:x, r:x w:y"},
+
+		{"a read that lags breaks no run", early, "w:xz, r:x plain:z"},
+		{"a read that lags breaks only the runs at the primary", early, "w:xz, r:x plain:z w:x"},
+		{"a run that has paid ignores a read that has lagged", early, "w:xz, r:x plain:z r:y"},
 	} {
 		t.Run(d.name, func(t *testing.T) {
 			calls := parse(d.calls)
 			holdsIn(t, searchLocal, d.in, [][]call{calls})
 			r := searchLocal(d.in, calls, d.name)
-			if t.Log(r); r.Broken != notSerial {
+			if t.Log(r); r.Broken != notSerial && r.Broken != fellBehind {
 				t.Error("the defect was not found")
 			}
 		})

@@ -57,6 +57,7 @@ const (
 type history struct {
 	begun, succeeded bool
 	early            bool  // it has read what a failover may drop, and nothing of another group
+	behind           bool  // a plain read has shown its function less than it had read early
 	after            uint8 // the calls that had ended when it began
 	saw              keys  // what the function has got
 	got              values
