@@ -25,9 +25,11 @@ func (srv *Server) forwardGet(
 	d, err := srv.peers.Call(ctx, t, forward.Get, e)
 	defer d.Release()
 	if err != nil {
+		srv.noteLag(&d.Decoder) // a key that is not found may be the one that the read has missed
 		return request.Item{}, err
 	}
 	it := request.ReadItem(&d.Decoder)
+	srv.noteLag(&d.Decoder)
 	if err := d.End(); err != nil {
 		return request.Item{}, err
 	}

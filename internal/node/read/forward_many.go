@@ -31,6 +31,7 @@ func (srv *Server) forwardGetMany(
 	if len(items) != len(keys) {
 		d.Fail("fewer items than keys")
 	}
+	srv.noteLag(&d.Decoder)
 	return items, d.End()
 }
 

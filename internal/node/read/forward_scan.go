@@ -33,6 +33,7 @@ func (srv *Server) forwardScan(ctx context.Context, asked *pageQuery) (pageResul
 		return pageResult{}, err
 	}
 	p := readPage(&d.Decoder, &q)
+	srv.noteLag(&d.Decoder)
 	if err := d.End(); err != nil {
 		return pageResult{}, err
 	}

@@ -1,6 +1,8 @@
 package read
 
 import (
+	"sync/atomic"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/node/config"
@@ -48,6 +50,7 @@ type Server struct {
 
 	indexUse  indexUse
 	unindexed *admit.Limiter // lets one page at a time be read without the key index
+	lags      atomic.Uint64  // see Lags
 }
 
 // New returns a server, and registers it for the reads of other nodes. It starts no goroutine.
@@ -65,9 +68,9 @@ func New(env Env) *Server {
 	if srv.disk == nil {
 		get.AtOnce = func() forward.AtOnce { return (&atOnce{srv: srv}).get }
 	}
-	srv.peers.Register(get, forward.Get)
-	srv.peers.Register(forward.Handler{Answer: srv.answerGetMany}, forward.GetMany)
-	srv.peers.Register(forward.Handler{Answer: srv.answerScan},
+	srv.peers.Register(srv.reportingLags(get), forward.Get)
+	srv.peers.Register(srv.reportingLags(forward.Handler{Answer: srv.answerGetMany}), forward.GetMany)
+	srv.peers.Register(srv.reportingLags(forward.Handler{Answer: srv.answerScan}),
 		forward.Scan, forward.Select, forward.Sorted)
 	return srv
 }

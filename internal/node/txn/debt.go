@@ -2,8 +2,10 @@ package txn
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 )
@@ -20,6 +22,26 @@ import (
 func (tx *Tx) readsEarlyAt(slot cluster.Slot) bool {
 	return tx.early && (tx.locks() || tx.svc.isHere(slot) || tx.svc.isNear(slot)) &&
 		len(tx.known()) <= 1
+}
+
+// noteEarlyRead notes that a read has shown what is not known to be committed.
+func (tx *Tx) noteEarlyRead() {
+	tx.readEarly.Store(true)
+	tx.svc.earlyReads.Add(1)
+}
+
+// errLagged is the loss of a run whose function may have missed, in a read through the node, what
+// the run had read early.
+var errLagged = fmt.Errorf("%w: a disk has been slow to show what it has read", conflict.ErrBroken)
+
+// loseIfLagged makes the run lose if it has read early, and a read of its node has lagged while its
+// function ran. Paying does not help then: the function has already acted on that read.
+func (tx *Tx) loseIfLagged() bool {
+	if !tx.readEarly.Load() || tx.svc.Reads.Lags() == tx.lags || tx.turns.shared.Load() {
+		return false
+	}
+	tx.turns.err.Store(&errLagged) // an earlier error may rest on that read too
+	return true
 }
 
 // debt is a version that the run owes at the primary of a token.

@@ -34,25 +34,32 @@ func (tx *Tx) checkOutcome() error {
 }
 
 // callChecked calls the function of a run. A panic goes on only if it passes checkOutcome. That of
-// a run that has lost does not, because nobody can tell any more whether its reads were right.
+// a run that has lost does not, because nobody can tell any more whether its reads were right. It
+// is kept in tx.panicked, and the error says why it has not passed.
 func (tx *Tx) callChecked(f func(*Tx) error) (err error) {
 	returned := false
 	defer func() {
-		if returned || !tx.isUnconfirmed() {
+		tx.endFunction()
+		lagged := tx.loseIfLagged()
+		if returned || (!lagged && !tx.isUnconfirmed()) {
 			return
 		}
-		tx.endFunction()
 		tx.finished = tx.spoiled() == nil
 		if tx.checkOutcome() == nil && !isLoss(tx.spoiled()) {
 			return
 		}
-		p := recover()
-		if err = tx.spoiled(); !isLoss(err) {
-			err = fmt.Errorf("%w; the function has panicked, perhaps over outdated values: %v", err, p)
-			tx.turns.err.Store(&err)
-		}
+		tx.panicked = recover()
+		err = tx.spoiled()
 	}()
 	err = f(tx)
 	returned = true
 	return err
+}
+
+// withPanic adds to the error of a call that its last run has panicked, unless p is nil.
+func withPanic(err error, p any) error {
+	if p == nil {
+		return err
+	}
+	return fmt.Errorf("%w; the function has panicked, perhaps over outdated values: %v", err, p)
 }

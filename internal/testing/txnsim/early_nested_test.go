@@ -29,21 +29,22 @@ type unflushed struct {
 	t       *testing.T
 	ctx     context.Context
 	slow    atomic.Bool
+	flush   time.Duration // how long a slow one takes
 	writers sync.WaitGroup
 }
 
-func onSlowDisk(t *testing.T, members int, f func(s *unflushed)) {
+func onSlowDisk(t *testing.T, members int, f func(s *unflushed), opts ...kvtest.Option) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &unflushed{t: t, ctx: testcluster.Within(t, time.Minute)}
-		s.Cluster = withWorker(t, members, kvtest.OnDisk(),
+		s := &unflushed{t: t, ctx: testcluster.Within(t, time.Minute), flush: slowFlush}
+		s.Cluster = withWorker(t, members, append(opts, kvtest.OnDisk(),
 			kvtest.WithOptions(func(i int, o *kv.Options) {
 				testcluster.SetCommit(o, func() error {
 					if i == leader && s.slow.Load() {
-						time.Sleep(slowFlush)
+						time.Sleep(s.flush)
 					}
 					return nil
 				})
-			}))
+			}))...)
 		defer s.writers.Wait()
 		f(s)
 	})
