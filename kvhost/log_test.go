@@ -202,8 +202,9 @@ func TestAStartThatWaitsSaysForWhat(t *testing.T) {
 		_, err := Start(c.within(80*time.Second), c.loneOptions(),
 			kv.PartFunc(func(ctx context.Context, _ *kv.Node) error { <-ctx.Done(); return nil }))
 		fails(c.T, err, context.DeadlineExceeded)
-		if text := out.take(); strings.Count(text, "is being prepared") != 2 {
-			c.Errorf("want two lines about the part, got:\n%s", text)
+		text := out.take()
+		if strings.Count(text, "is being prepared") != 2 || strings.Contains(text, "recovering") {
+			c.Errorf("want two lines about the part, and none about a replica, got:\n%s", text)
 		}
 	})
 }

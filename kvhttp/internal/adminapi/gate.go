@@ -39,18 +39,15 @@ func (a Access) faults() (all []string) {
 	return all
 }
 
-// Log tells what an operator may not expect of a new handler.
+// Log tells what an operator may not expect of a new handler. One that admits nobody is usual at the
+// clients' address, and each of its refusals says why.
 func (a Access) Log(to hclog.Logger) {
 	for _, fault := range a.faults() {
 		to.Error("an admin token is unfit", "error", fault)
 	}
-	switch {
-	case a.hasOwn():
-	case len(a.Secrets.Keys) > 0:
+	if !a.hasOwn() && len(a.Secrets.Keys) > 0 {
 		to.Info("the admin handler admits whoever has the cluster's secret",
 			"fingerprints", a.Secrets.Fingerprints())
-	default:
-		to.Info("the admin handler refuses all, because it has neither a token nor a secret")
 	}
 }
 

@@ -2,11 +2,8 @@ package budget
 
 import (
 	"cmp"
-	"math"
 	"runtime/debug"
 	"sync"
-
-	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 )
@@ -51,24 +48,10 @@ type Host struct {
 // size of the cache of entries: 0 means its share, and a negative number that there is none.
 func New(bytes, cached int64) *Host {
 	if bytes == 0 {
-		bytes = allowed(debug.SetMemoryLimit(-1), memlimit.FromCgroup)
+		bytes = allowed(debug.SetMemoryLimit(-1), processMemory())
 	}
 	cached = cmp.Or(cached, min(cache.DefaultBytes, bytes/8), -1)
 	return &Host{bytes: bytes, Cache: cache.NewBudget(cached)}
-}
-
-// allowed returns Go's memory limit if that is set, and otherwise half of the cgroup's. Without a
-// limit of its own, the garbage collector lets the heap grow to twice what is in use. The store does
-// not set that limit, because the process belongs to the service.
-func allowed(goLimit int64, cgroupLimit func() (uint64, error)) int64 {
-	if goLimit != math.MaxInt64 {
-		return goLimit
-	}
-	limit, err := cgroupLimit()
-	if err != nil { // there is no limit, no cgroup, or no way to read it
-		return math.MaxInt64
-	}
-	return int64(limit / 2)
 }
 
 // Join returns the largest shape that is left for a further engine, or else the smallest. The

@@ -5,30 +5,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"testing"
-
-	"github.com/KimMachineGun/automemlimit/memlimit"
 )
-
-func TestDefaultBudgetFitsTheContainer(t *testing.T) {
-	const mib, none = 1 << 20, math.MaxInt64
-	for name, c := range map[string]struct {
-		goLimit int64
-		cgroup  uint64
-		err     error
-		want    int64
-	}{
-		"only the container has a limit": {none, 256 * mib, nil, 128 * mib},
-		"GOMEMLIMIT is set too":          {160 * mib, 256 * mib, nil, 160 * mib},
-		"only GOMEMLIMIT is set":         {160 * mib, 0, memlimit.ErrNoLimit, 160 * mib},
-		"nothing has a limit":            {none, 0, memlimit.ErrNoLimit, none},
-		"the system has no cgroups":      {none, 0, memlimit.ErrCgroupsNotSupported, none},
-	} {
-		got := allowed(c.goLimit, func() (uint64, error) { return c.cgroup, c.err })
-		if got != c.want {
-			t.Errorf("%s: got %d bytes, want %d", name, got, c.want)
-		}
-	}
-}
 
 func TestDefaultBudgetFollowsTheLimitAndLeavesItAlone(t *testing.T) {
 	before := debug.SetMemoryLimit(300 << 20)
@@ -39,7 +16,6 @@ func TestDefaultBudgetFollowsTheLimitAndLeavesItAlone(t *testing.T) {
 }
 
 func TestEnginesShareTheBudget(t *testing.T) {
-	const mib = 1 << 20
 	small := Shape{3 * mib, 2 * mib}
 	normal := Shape{6 * mib, 4 * mib}
 	large := Shape{12 * mib, 8 * mib}
