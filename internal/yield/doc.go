@@ -1,5 +1,5 @@
 // Package yield lets a goroutine give up its processor, but not more often than it can afford.
-// [Reading] is for callers whose reads never wait. A [Turn] is for a goroutine that collects work of
+// [Readers] is for callers whose reads never wait. A [Turn] is for a goroutine that collects work of
 // other goroutines, to do it all at once. It lets the others run first, so that work which is nearly
 // ready is included.
 //

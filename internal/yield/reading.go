@@ -29,48 +29,54 @@ const (
 // slice is the time that the readers on one processor have left until one of them yields.
 type slice struct {
 	left time.Duration
-	seen time.Duration // since origin, when left was last updated
+	seen time.Duration // since Readers.origin, when left was last updated
 }
 
-var (
-	origin = time.Now() // time.Since costs half of time.Now
-	// slices has one for each processor. It owns nothing, and may forget at any time.
-	slices = sync.Pool{New: func() any { return &slice{left: minSlice} }}
-	yields atomic.Int64 // of all readers
-)
+// Readers makes the callers of one node take turns. It is safe for concurrent use.
+type Readers struct {
+	origin time.Time // time.Since costs half of time.Now
+	slices sync.Pool // one for each processor; it owns nothing, and may forget at any time
+	yields atomic.Int64
+}
 
-// Reading notes that the caller reads so many entries, and yields about once in 100 µs of reading.
-// The caller holds no lock.
-func Reading(entries int) {
+// NewReaders returns Readers that have read nothing yet.
+func NewReaders() *Readers {
+	r := &Readers{origin: time.Now()}
+	r.slices.New = func() any { return &slice{left: minSlice} }
+	return r
+}
+
+// Read notes that the caller reads so many entries, and yields about once in 100 µs of reading. The
+// caller holds no lock.
+func (r *Readers) Read(entries int) {
 	if int(rand.Uint32()%clockEvery) < entries {
-		count(max(entries, clockEvery))
+		r.count(max(entries, clockEvery))
 	}
 }
 
-func count(entries int) {
-	began := time.Since(origin)
-	s := slices.Get().(*slice)
+func (r *Readers) count(entries int) {
+	began := time.Since(r.origin)
+	s := r.slices.Get().(*slice)
 	due := s.spend(began, entries)
-	slices.Put(s)
+	r.slices.Put(s)
 	if !due {
 		return
 	}
 
-	before := yields.Add(1)
+	before := r.yields.Add(1)
 	runtime.Gosched()
-	turns := yields.Load() - before + 1
+	turns := r.yields.Load() - before + 1
 
-	s = slices.Get().(*slice) // the goroutine may be on another processor now
-	s.seen = time.Since(origin)
+	s = r.slices.Get().(*slice) // the goroutine may be on another processor now
+	s.seen = time.Since(r.origin)
 	s.left = sliceAfter((s.seen-began)*time.Duration(runtime.GOMAXPROCS(0)), turns)
-	slices.Put(s)
+	r.slices.Put(s)
 }
 
 // spend counts the time since the last call, in which some entries were read. If the slice is used
 // up, it begins the next one, and returns true.
 func (s *slice) spend(now time.Duration, entries int) bool {
-	// The time goes back when the caller is in a bubble of testing/synctest.
-	s.left -= min(max(now-s.seen, 0), maxPerEntry*time.Duration(entries))
+	s.left -= min(now-s.seen, maxPerEntry*time.Duration(entries))
 	s.seen = now
 	if s.left > 0 {
 		return false

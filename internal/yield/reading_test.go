@@ -52,7 +52,8 @@ func TestSliceFollowsTheOtherGoroutines(t *testing.T) {
 }
 
 func BenchmarkReading(b *testing.B) {
+	r := NewReaders()
 	for b.Loop() {
-		Reading(1)
+		r.Read(1)
 	}
 }

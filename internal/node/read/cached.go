@@ -84,7 +84,7 @@ func (p *pager) packCached() bool {
 func (srv *Server) CachedValues(
 	ctx context.Context, to *storage.List, keys [][]byte, o request.ReadOptions,
 ) (done bool, lacking int) {
-	giveTurn(o, len(keys))
+	srv.giveTurn(o, len(keys))
 	s := srv.state.Serving.Load()
 	before, intents := srv.table.Intents()
 	isDefault := o == request.ReadOptions{AfterIntents: o.AfterIntents, LocalOnly: o.LocalOnly}

@@ -87,7 +87,7 @@ func (p *pager) countSlots(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		giveTurn(q.read, pageCost*len(round))
+		p.srv.giveTurn(q.read, pageCost*len(round))
 	}
 	p.Count = min(p.Count, q.limit)
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/node/write"
 	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/yield"
 )
 
 // Env is what a server needs of its node.
@@ -33,6 +34,9 @@ type Env struct {
 
 // Server carries out the reads of one node, or forwards them to the primary of their slots.
 type Server struct {
+	// Readers makes callers yield whose reads never wait.
+	Readers *yield.Readers
+
 	env     Env
 	cfg     *config.Config
 	state   *state.Shared
@@ -60,6 +64,7 @@ func New(env Env) *Server {
 		env: env, cfg: cfg, state: env.State, engine: cfg.Engine, ring: env.Log,
 		coord: cfg.Coordinator, lease: env.Lease, link: env.Link, table: env.Table,
 		peers: env.Peers, writes: env.Writes, unindexed: admit.NewFixedLimiter(1),
+		Readers: yield.NewReaders(),
 	}
 	srv.disk, _ = cfg.Engine.(storage.Durable)
 	srv.cache, _ = cfg.Engine.(storage.Cache)
