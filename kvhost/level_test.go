@@ -89,7 +89,7 @@ func (c *hosts) levelAfter(d time.Duration, level uint32, state string) {
 func TestLevelRisesAfterAnUnbrokenTime(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		const s, was, counts = time.Second, feature.Floor, "hosts can run v0.7, but no release before"
+		const s, was, counts = time.Second, feature.Floor, "hosts can run v0.8, but no release before"
 		old := c.pretend("b")
 		c.upgraded("97ee58f1", 10*s)
 		c.levelAfter(12*s, was, `"b" runs an older release`)
@@ -163,13 +163,13 @@ func TestOldProgramsAreRefused(t *testing.T) {
 	})
 }
 
-// v0.7 refuses a directory whose format is above its own, and would misread one of level 10.
-func TestDirectoryLetsV07InOnlyAtTheFloor(t *testing.T) {
+// v0.8 refuses a directory whose format is above its own, and would misread one of level 11.
+func TestDirectoryLetsV08InOnlyAtTheFloor(t *testing.T) {
 	testsize.Slow(t)
 	withHosts(t, func(c *hosts) {
-		const lastOfV07 = 5
+		const lastOfV08 = 6
 		c.upgraded("28c69b64", 0)
-		for _, want := range []int{lastOfV07, lastOfV07 + 1} {
+		for _, want := range []int{lastOfV08, lastOfV08 + 1} {
 			time.Sleep(6 * time.Second) // until all have told their levels
 			if o, err := readOwner(c.options("b").Dir); err != nil || o.Format != want {
 				c.Errorf("got the format %d, want %d: %v", o.Format, want, err)

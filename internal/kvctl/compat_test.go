@@ -104,6 +104,9 @@ func TestCompatExport(t *testing.T) {
 				if len(was.Tickets) > 0 {
 					d.prints("delete -yes kvtable/tickets/m/", "1\n")
 				}
+				if was.Memos > 0 {
+					d.prints("delete -yes kvtable/memos/m/", "1\n")
+				}
 				was.CheckScan(d.Context(), d.T, c.Node(0))
 				was.CheckTables(d.Context(), d.T, c.Node(0))
 			})

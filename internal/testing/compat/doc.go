@@ -6,9 +6,12 @@
 // coalesced job and a cron job. 5349075d adds a MultiSum, kept jobs, keys and schedules within
 // lanes, sessions, and time marks. 80734032 adds a reference, a sequence, a search, the types of a
 // table and of a queue, and hosts that run alone. Its cluster has data from both sides of the rise
-// to level 9. In 80734032-unraised it has stayed at level 8.
+// to level 9. In 80734032-unraised it has stayed at level 8. 3797848a adds rosters, accepted
+// declarations, records that expire, a periodic job, migrations that are done, half done and
+// waiting, and two searches: one has moved to the new rules for words, and the other was killed
+// while it moved. In 3797848a-unraised the cluster has stayed at level 9.
 //
 // Each folder in testdata is from one release: 532478a is v0.2, and the commits above are v0.3 to
-// v0.7. The script generate there adds the next ones. The tests that open the data are here, in
+// v0.8. The script generate there adds the next ones. The tests that open the data are here, in
 // kvhost, in internal/kvctl and in internal/storage/badger.
 package compat

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Level 9 has changed the form of some keys. The tests that open the stores of v0.7 prove that both
-// forms are read only if those stores have them.
+// Levels 9 and 10 have changed the form of some keys. The tests that open the stores of v0.7 and
+// v0.8 prove that both forms are read only if those stores have them.
 func TestCompatStoresHaveBothFormsOfKeys(t *testing.T) {
 	earlier := []string{
 		"scs/shop/earlier-token",
@@ -32,6 +32,17 @@ func TestCompatStoresHaveBothFormsOfKeys(t *testing.T) {
 	}{
 		"80734032-unraised": {8, earlier},
 		"80734032":          {9, slices.Concat(earlier, later)},
+		"3797848a-unraised": {9, []string{"kvtable/memos/i/words/"}},
+		"3797848a": {10, []string{
+			"kvtable/tickets/i/words.rules-2/",
+			"kvtable/memos/i/words/",
+			"kvtable/memos/i/words.rules-2/",
+			"kvtable/memos/m/words.rules-2/!", // a mark
+			"kvtable/posts/g/done",
+			"kvtable/posts/g/begun",
+			"kvtable/drafts/a",
+			"kvtable/drafts/p",
+		}},
 	} {
 		for _, name := range []string{"closed", "killed"} {
 			was := release.State(t, name)

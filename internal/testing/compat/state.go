@@ -38,15 +38,18 @@ type State struct {
 	Decided, Undecided int
 
 	// CheckTables and CheckServices say what to expect of these.
-	Users    []User
-	Orders   []Order
-	Articles []Article
-	Tickets  []Ticket
-	Jobs     bool
-	Lanes    bool
-	Notices  bool
-	Bills    []Bill
-	Sessions []string // tokens of the kvscs store "shop"; each is also the data of its session
+	Users      []User
+	Orders     []Order
+	Articles   []Article
+	Tickets    []Ticket
+	Memos      int
+	Migrations bool
+	Digests    bool
+	Jobs       bool
+	Lanes      bool
+	Notices    bool
+	Bills      []Bill
+	Sessions   []string // tokens of the kvscs store "shop"; each is also the data of its session
 
 	Export bool     // "export" has all.jsonl, with the state "closed"
 	AgeKey string   // decrypts the archive and the set in "sealed", which have that state too
@@ -127,7 +130,7 @@ func (s *State) Restored() {
 }
 
 // tableNote matches the keys of a table that an import leaves out, because Prepare writes them.
-var tableNote = regexp.MustCompile(`^kvtable/[^/]+/(t|k|b/checks|f/.*)$`)
+var tableNote = regexp.MustCompile(`^kvtable/[^/]+/(t|k|a|p|b/checks|f/.*)$`)
 
 // Imported makes the checks ignore versions, which an export lacks, and the notes of tables.
 func (s *State) Imported() {
@@ -195,6 +198,8 @@ func (s *State) CheckTables(ctx context.Context, t testing.TB, n *kv.Node) {
 	s.checkOrders(ctx, t, n)
 	s.checkArticles(ctx, t, n)
 	s.checkTickets(ctx, t, n)
+	s.checkMemos(ctx, t, n)
+	s.checkMigrations(ctx, t, n)
 }
 
 // CheckServices works on each queue, and on the sessions. The clock must be past Written. It
@@ -205,6 +210,7 @@ func (s *State) CheckServices(ctx context.Context, t testing.TB, n *kv.Node) {
 	s.checkLanes(ctx, t, n)
 	s.checkBills(ctx, t, n)
 	s.checkNotices(ctx, t, n)
+	s.checkDigests(ctx, t, n)
 	s.checkSessions(ctx, t, n)
 }
 

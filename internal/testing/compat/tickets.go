@@ -5,16 +5,14 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/kvtable"
 )
 
 // Ticket is a record of the table "tickets", which has a reference, a sequence and a search. Each
-// organization has the numbers 1 to 3, and has had a 4. The first organization was written below
-// level 9, where the text of number 3 has too many words for a record to list.
+// organization has the numbers 1 to 3, and has had a 4. Below level 9, the text of number 3 has too
+// many words for a record to list. At level 10, the search has only its new index.
 type Ticket struct {
 	Org  string
 	No   int64
@@ -72,21 +70,21 @@ func (s *State) checkTickets(ctx context.Context, t testing.TB, n *kv.Node) {
 		return
 	}
 	d, r := newDesk[ownedTicket](), n.Reader(ctx, kv.Linearizable())
-	s.findsTickets(t, d, r) // before Prepare, which would build what was lost
+	s.listsTickets(t, d, r) // before Prepare, which would build what was lost
+	if s.Level >= 10 {
+		s.findsTickets(t, d, r)
+	}
 	if !s.imported {
 		knowsTypes(ctx, t, n)
 	}
 	must(t, d.orgs.Prepare(ctx, n))
 	must(t, d.tickets.Prepare(ctx, n))
-
-	report, err := d.tickets.Check(ctx, n) // it lists the words of the first long text
-	if err != nil || report != (kvtable.Report{Records: len(s.Tickets), Repaired: 1}) {
-		t.Errorf("the check of the tickets reports %+v, %v", report, err)
-	}
+	s.listsTickets(t, d, r)
 	s.findsTickets(t, d, r)
-	if feature.WordRules.OpenAt(n.View().Level) {
-		s.awaitNewWords(t, d, r)
-		s.findsTickets(t, d, r)
+	hasNoOldWords(ctx, t, n, "tickets")
+	report, err := d.tickets.Check(ctx, n)
+	if err != nil || report != (kvtable.Report{Records: len(s.Tickets)}) {
+		t.Errorf("the check of the tickets reports %+v, %v", report, err)
 	}
 
 	for own := range slices.Chunk(s.Tickets, 3) {
@@ -108,17 +106,6 @@ func (s *State) checkTickets(ctx context.Context, t testing.TB, n *kv.Node) {
 	}
 }
 
-// awaitNewWords waits until the search has moved. To the release, a soft hyphen ends a word.
-func (s *State) awaitNewWords(t testing.TB, d desk[ownedTicket], r kv.Reader) {
-	t.Helper()
-	for ; ; time.Sleep(100 * time.Millisecond) {
-		page, err := d.words.Find(r, kvtable.K(s.Tickets[0].Org), "ca\u00adfe", kvtable.Query{})
-		if must(t, err); len(page.Items) > 0 {
-			return
-		}
-	}
-}
-
 // knowsTypes prepares two types that each drop a field and add one. Only the stored history tells
 // that the first is a renaming, and the second a rollback.
 func knowsTypes(ctx context.Context, t testing.TB, n *kv.Node) {
@@ -130,15 +117,24 @@ func knowsTypes(ctx context.Context, t testing.TB, n *kv.Node) {
 	must(t, newDesk[urgentTicket]().tickets.Prepare(ctx, n))
 }
 
-// findsTickets finds each ticket by its organization, and by its words.
-func (s *State) findsTickets(t testing.TB, d desk[ownedTicket], r kv.Reader) {
+// listsTickets finds each ticket by its organization.
+func (s *State) listsTickets(t testing.TB, d desk[ownedTicket], r kv.Reader) {
 	t.Helper()
 	for own := range slices.Chunk(s.Tickets, 3) {
 		key := kvtable.K(own[0].Org)
 		yields(t, d.byOrg.All(r, kvtable.Query{Prefix: key}),
 			ownedTicket{own[0], "eve"}, ownedTicket{own[1], "eve"}, ownedTicket{own[2], "eve"})
+	}
+}
+
+// findsTickets finds each ticket by its words. To v0.7, a soft hyphen ends a word.
+func (s *State) findsTickets(t testing.TB, d desk[ownedTicket], r kv.Reader) {
+	t.Helper()
+	for own := range slices.Chunk(s.Tickets, 3) {
+		key := kvtable.K(own[0].Org)
 		for words, want := range map[string][]int64{
 			"cafe": {1, 2}, "print": {1, 3}, "cafe print": {1}, "w0 w259": {3}, "deleted": nil,
+			"ca\u00adfe": {1, 2},
 		} {
 			page, err := d.words.Find(r, key, words, kvtable.Query{})
 			must(t, err)
