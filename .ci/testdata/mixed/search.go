@@ -1,4 +1,4 @@
-// A search that the last release has stored, through a rolling update, a rollback and level 10.
+// A search that the last release has stored, through a rolling update, a rollback and the next level.
 
 package main
 
@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvhost"
@@ -17,7 +16,7 @@ func init() {
 	story("search", deployWithSearch)
 	orders["browse"] = startBrowsing
 	orders["finds"] = countFound
-	orders["moved"] = awaitNewWords
+	orders["last-note"] = lastNote
 	orders["check-notes"] = checkNotes
 }
 
@@ -30,16 +29,15 @@ func deployWithSearch(s *site) {
 	for _, program := range []string{today, old, today} {
 		for _, id := range peerIDs {
 			s.number(id, "unload")
+			acknowledged := s.ask(id, "last-note")
 			s.replace(id, program)
+			s.expect(id, "finds "+acknowledged, 1)
 			s.do(id, "browse")
-			s.expect(id, "finds lodz", 0)
+			s.expect(id, "finds soren lodz", len(peerIDs)*notesPerHost)
 		}
 		s.do("a", "check-notes")
 	}
 	s.raise()
-	for _, id := range peerIDs {
-		s.do(id, "moved")
-	}
 	s.number("a", "unload")
 	s.replace("a", today)
 	s.do("a", "browse")
@@ -67,6 +65,13 @@ func newNote(no int, word string) note {
 	return note{self, no, "Søren of Łódź asks " + word}
 }
 
+func wordOfStep(step int64) string { return fmt.Sprintf("%s%dx", self, step) }
+
+// lastNote answers with the word of the last write that was acknowledged to this process.
+func lastNote(context.Context, *kvhost.Host, string) (any, error) {
+	return wordOfStep(steps.Load() - 1), nil
+}
+
 func startBrowsing(ctx context.Context, h *kvhost.Host, _ string) (any, error) {
 	n := h.Node()
 	if err := notes.Prepare(ctx, n); err != nil {
@@ -79,7 +84,7 @@ func startBrowsing(ctx context.Context, h *kvhost.Host, _ string) (any, error) {
 		return nil, err
 	}
 	return nil, repeat(func(ctx context.Context) error {
-		word := fmt.Sprintf("%s%dx", self, steps.Load())
+		word := wordOfStep(steps.Load())
 		v := newNote(int(steps.Load())%notesPerHost, word)
 		if err := n.Transact(ctx, func(tx *kv.Tx) error { return notes.Put(tx, v) }); err != nil {
 			return err
@@ -95,15 +100,6 @@ func startBrowsing(ctx context.Context, h *kvhost.Host, _ string) (any, error) {
 func countFound(ctx context.Context, h *kvhost.Host, words string) (any, error) {
 	page, err := noteWords.Find(h.Node().Reader(ctx), k(), words, kvtable.Query{Limit: 1000})
 	return len(page.Items), err
-}
-
-// awaitNewWords waits until the search takes l for ł, which the last release does not.
-func awaitNewWords(ctx context.Context, h *kvhost.Host, _ string) (any, error) {
-	for ; ; time.Sleep(100 * time.Millisecond) {
-		if found, err := countFound(ctx, h, "lodz"); err != nil || found != 0 {
-			return nil, err
-		}
-	}
 }
 
 func checkNotes(ctx context.Context, h *kvhost.Host, _ string) (any, error) {
