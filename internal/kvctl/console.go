@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/term"
 )
 
 const columns = 80
@@ -29,6 +32,11 @@ type console struct {
 	answers *bufio.Scanner // of in
 	// inputTaken says that in carries data, and so no answers.
 	inputTaken bool
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 var errDeclined = errors.New("nothing was changed; to go on, type yes or give -yes")

@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/kvhttp"
@@ -23,10 +25,8 @@ const (
 func statusText(r kvhttp.ClusterReport) string {
 	p := statusPage{ClusterReport: r}
 	p.paragraph(statusWord(r.Verdict)+": ", r.Text)
-	if r.CopiesText != "" { // hosts of v0.7 send neither
-		p.paragraph("Copies: ", r.CopiesText)
-		p.paragraph("Backup: ", r.BackupText)
-	}
+	p.paragraph("Copies: ", r.CopiesText)
+	p.paragraph("Backup: ", r.BackupText)
 	view := fmt.Sprintf("view %d, feature level %d", r.View, r.Level)
 	if r.View == 0 {
 		view = "its groups are not known without a quorum"
@@ -290,13 +290,4 @@ func statusTable(rows [][]string) []string {
 	return lines
 }
 
-func statusSize(bytes int64) string {
-	size, unit := float64(bytes), -1
-	for ; size >= 1000; unit++ {
-		size /= 1024
-	}
-	if unit < 0 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
-}
+func statusSize(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }

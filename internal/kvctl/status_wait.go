@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -124,12 +123,8 @@ func statusObstacle(r kvhttp.ClusterReport) string {
 }
 
 func (s *statusRun) onTerminal() bool {
-	f, ok := s.out.(*os.File)
-	if term := s.getenv("TERM"); !ok || term == "" || term == "dumb" {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	kind := s.getenv("TERM")
+	return kind != "" && kind != "dumb" && isTerminal(s.out)
 }
 
 // statusRedraw returns what replaces the content of a terminal by a text. It moves the cursor down

@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"golang.org/x/term"
+
 	"github.com/hessonite/kv"
 )
 
@@ -37,8 +39,7 @@ func New(w io.Writer, terminal bool) *Bar { return &Bar{w: w, terminal: terminal
 // ForFile makes a bar that writes to a file, such as os.Stdout, and finds out whether that is a
 // terminal.
 func ForFile(f *os.File) *Bar {
-	info, err := f.Stat()
-	return New(f, err == nil && info.Mode()&os.ModeCharDevice != 0)
+	return New(f, term.IsTerminal(int(f.Fd())))
 }
 
 // Show shows the state of a sync, unless it has just shown one. The first and the last state of a

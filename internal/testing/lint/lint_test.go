@@ -42,6 +42,8 @@ var lintDirect = map[string]string{
 	"github.com/KimMachineGun/automemlimit": "the memory limit of the cgroup",
 	"golang.org/x/sync":                     "errgroup, semaphore",
 	"golang.org/x/sys":                      "a clock that runs through suspend",
+	"golang.org/x/term":                     "kvctl: is the output a terminal?",
+	"github.com/dustin/go-humanize":         "sizes for people",
 	"golang.org/x/text":                     "byte-order marks and UTF-16; accents in a search",
 	"github.com/anishathalye/porcupine":     "tests: linearizability",
 	"pgregory.net/rapid":                    "tests: properties",

@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Count returns a number and what it counts: "1 slot", "16,384 slots".
@@ -44,17 +46,7 @@ func Bytes(n int64) string {
 	if n < 0 {
 		return "–"
 	}
-	if n < 1<<10 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, unit := float64(n)/(1<<10), 0
-	for ; f >= 1023.95 && unit < 4; unit++ {
-		f /= 1 << 10
-	}
-	if f >= 99.95 {
-		return fmt.Sprintf("%.0f %ciB", f, "KMGTP"[unit])
-	}
-	return fmt.Sprintf("%.1f %ciB", f, "KMGTP"[unit])
+	return humanize.IBytes(uint64(n))
 }
 
 // byteCount finds the numbers of bytes in an error of the storage. Only the first number in such a

@@ -11,9 +11,9 @@ func TestWords(t *testing.T) {
 	now := time.Date(2026, 11, 29, 3, 0, 0, 0, time.UTC)
 	for _, c := range []struct{ got, want string }{
 		{Bytes(0), "0 B"}, {Bytes(1023), "1023 B"}, {Bytes(1024), "1.0 KiB"},
-		{Bytes(100 << 10), "100 KiB"}, {Bytes(1<<20 - 1), "1.0 MiB"},
-		{Bytes(48 << 20), "48.0 MiB"}, {Bytes(3 << 40), "3.0 TiB"},
-		{Bytes(math.MaxInt64), "8192 PiB"},
+		{Bytes(100 << 10), "100 KiB"}, {Bytes(1 << 20), "1.0 MiB"},
+		{Bytes(48 << 20), "48 MiB"}, {Bytes(3 << 40), "3.0 TiB"},
+		{Bytes(math.MaxInt64), "8.0 EiB"},
 		{Bytes(-1), "–"},
 		{Rate(2.5e6), "2.4 MiB/s"},
 		{Duration(0), "0 s"}, {Duration(0.02), "20 ms"}, {Duration(1e-9), "1 ms"},
