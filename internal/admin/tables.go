@@ -31,7 +31,7 @@ type TableReport struct {
 // IndexReport is an index or a sum of a TableReport.
 type IndexReport struct {
 	Name string `json:"name"`
-	Kind string `json:"kind"` // "index", "unique" or "sum"
+	Kind string `json:"kind"` // "index", "unique", "sum" or "search"
 	// State is "ready", "building", "becoming unique" or "being dropped".
 	State string `json:"state"`
 	// Waiting counts the records that a program has yet to index, up to MaxWaiting.

@@ -12,7 +12,7 @@ func dropIndexCommand() command {
 	return command{
 		name: "drop-index", args: "TABLE INDEX", min: 2, max: 2,
 		online: true, asks: true, onKeys: true,
-		summary: "remove an index or a sum that no program declares any more",
+		summary: "remove an index, a sum or a search that no program declares",
 		about: `It does what DropIndex of package kvtable does. Writers stop keeping the index,
 and its entries are deleted. The records stay. kvctl cannot see what your
 programs declare, so it asks first. If the command is interrupted, repeat it.
@@ -71,9 +71,13 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 }
 
 func dropWarning(table string, x tableformat.Index) []string {
+	name := x.Name
+	if search, ok := x.Search(); ok {
+		name = "the search " + search
+	}
 	text := []string{fmt.Sprintf("This removes %s from table %s. kvctl cannot see what your "+
 		"programs declare. If one still declares it, its queries of it fail, and its next Prepare "+
-		"builds it again from all records.", x.Name, table)}
+		"builds it again from all records.", name, table)}
 	if x.Unique {
 		text = append(text, "The index is unique. Nothing keeps two records from having the same "+
 			"key any more, and a program that declares it may be unable to write.")

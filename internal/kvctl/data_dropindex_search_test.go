@@ -1,6 +1,7 @@
 package kvctl
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/hessonite/kv"
@@ -10,7 +11,11 @@ func TestDropIndexTakesTheNameOfASearch(t *testing.T) {
 	alone(t, func(d *desk, n *kv.Node) {
 		d.openTicket(n, d.helpDesk(n, true), "red", 3)
 		d.prints("count kvtable/tickets/i/words", "3\n")
-		d.kvctl("drop-index -yes tickets words", 0, "This removes words.rules-2 from")
+		d.kvctl("tables tickets", 0, "tickets words search ready")
+		d.kvctl("drop-index -yes tickets words", 0, "This removes the search words from")
+		if out := d.kvctl("tables tickets", 0); strings.Contains(out, "words") {
+			t.Error("the dropped search is still listed")
+		}
 		d.prints("count kvtable/tickets/i/words", "0\n")
 	})
 }

@@ -122,7 +122,29 @@ func (t *table) measure() (exists bool, _ error) {
 	return true, t.addSizes()
 }
 
+// isListed reports whether an operator is to see an index. The schema keeps a dropped one for good,
+// so only its keys tell whether the drop is complete.
+func (t *table) isListed(x tableformat.Index) (bool, error) {
+	if !x.Dropped {
+		return true, nil
+	}
+	if t.schema.Named(tableformat.NewWordsIndex(x.Name)).Kept() {
+		return false, nil // it is the search's index of v0.7, and drop-index would take both
+	}
+	for _, prefix := range t.keys.PrefixesOf(x.Name) {
+		key, err := firstKey(t.ctx, t.n, prefix)
+		if err != nil || key != "" {
+			return key != "", err
+		}
+	}
+	return false, nil
+}
+
 func (t *table) addIndex(x tableformat.Index) error {
+	listed, err := t.isListed(x)
+	if err != nil || !listed {
+		return err
+	}
 	marks := []byte(t.keys.Marks(x.Name))
 	waiting, err := t.n.Count(t.ctx, marks, kv.Between(append(marks, 0), nil),
 		kv.Limit(admin.MaxWaiting))
@@ -132,10 +154,14 @@ func (t *table) addIndex(x tableformat.Index) error {
 		}
 	}
 	r := admin.IndexReport{Name: x.Name, Kind: "index", State: "ready", Waiting: waiting}
-	if x.Sum {
+	search, isSearch := x.Search()
+	switch {
+	case x.Sum:
 		r.Kind = "sum"
-	} else if x.Unique {
+	case x.Unique:
 		r.Kind = "unique"
+	case isSearch:
+		r.Name, r.Kind = search, "search"
 	}
 	switch {
 	case x.Dropped:

@@ -75,13 +75,16 @@ func TestTheStatesOfIndexes(t *testing.T) {
 			keys.WriteSchema(tx, tableformat.Schema{Indexes: []tableformat.Index{
 				{Name: "a", Number: 1}, {Name: "b", Number: 2, Built: true, Unique: true},
 				{Name: "c", Number: 3, Dropped: true}, {Name: "d", Number: 4, Sum: true, Built: true},
-				{Name: "e", Number: 5, Built: true}}})
+				{Name: "e", Number: 5, Built: true}, {Name: "gone", Number: 6, Dropped: true},
+				{Name: "f", Number: 7, Dropped: true}, {Name: "f.rules-2", Number: 8, Built: true}}})
+			tx.Set(keys.Entry("c", "k#", "1#"), nil)
+			tx.Set(keys.Entry("f", "k#", "1#"), nil)
 			tx.Set(keys.Mark("b", "1#"), nil)
 			tx.Delete(keys.Built("e"))
 			return nil
 		}))
 		const want = "[{a index building 0} {b unique becoming unique 1} " +
-			"{c index being dropped 0} {d sum ready 0} {e index building 0}]"
+			"{c index being dropped 0} {d sum ready 0} {e index building 0} {f search ready 0}]"
 		if got := fmt.Sprint(measured(t, n, census.Light()).Indexes); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
