@@ -9,24 +9,49 @@ import (
 	"strings"
 )
 
-// commands is the table from which kvctl parses, helps and completes.
-func commands() []command {
-	return slices.Concat([]command{
-		statusCommand(),
-		joinCommand(), replicateCommand(), detachCommand(), forgetCommand(), resetCommand(),
-		handoverCommand(), failoverCommand(),
-		assignCommand(), releaseCommand(), splitCommand(),
-		votersCommand(), addVoterCommand(), removeVoterCommand(), levelCommand(),
-		planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
-		copiesCommand(), spreadCommand(),
-		getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
-		tablesCommand(), dropIndexCommand(),
-	}, recordCommands(), jobCommands(), []command{
-		exportCommand(), importCommand(), rewindCommand(),
-		backupCommand(), verifyCommand(), restoreCommand(), momentsCommand(), keygenCommand(),
-		recoverCommand(), standaloneCommand(),
-		helpCommand(), completionCommand(), versionCommand(),
-	})
+// section is a part of the list that help shows.
+type section struct {
+	title    string
+	commands []command
+}
+
+// sections is the table from which kvctl parses, helps and completes. It begins with what an
+// operator needs in an ordinary month, and ends with what a cluster of kvhost does by itself.
+func sections() []section {
+	return []section{
+		{"Everyday commands", []command{
+			statusCommand(), tablesCommand(),
+			recordGetCommand(), recordEditCommand(), recordDeleteCommand(),
+			queuesCommand(), listJobsCommand(), retryJobsCommand(),
+			exportCommand(), backupCommand(), momentsCommand(), rewindCommand(),
+		}},
+		{"More on data", []command{
+			recordListCommand(), dropIndexCommand(), importCommand(),
+			getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
+		}},
+		{"More on jobs", append([]command{jobsCommand(), showJobCommand()}, steeringCommands()...)},
+		{"Backups and repairs", []command{
+			verifyCommand(), restoreCommand(), keygenCommand(), recoverCommand(), standaloneCommand(),
+		}},
+		{"About kvctl", []command{helpCommand(), completionCommand(), versionCommand()}},
+		{"Hosts of a cluster", []command{
+			planCommand(), drainCommand(), undrainCommand(), pauseCommand(), resumeCommand(),
+			copiesCommand(), spreadCommand(), levelCommand(),
+			votersCommand(), addVoterCommand(), removeVoterCommand(),
+		}},
+		{"Manual steps in a cluster", []command{
+			handoverCommand(), failoverCommand(),
+			joinCommand(), replicateCommand(), detachCommand(), forgetCommand(), resetCommand(),
+			assignCommand(), releaseCommand(), splitCommand(),
+		}},
+	}
+}
+
+func commands() (all []command) {
+	for _, s := range sections() {
+		all = append(all, s.commands...)
+	}
+	return all
 }
 
 type command struct {

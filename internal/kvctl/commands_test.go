@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -28,7 +30,7 @@ func TestWrongCommandLines(t *testing.T) {
 
 func TestEveryCommandIsExplained(t *testing.T) {
 	d := newDesk(t)
-	all := d.kvctl("--help", 0, "Commands:")
+	all := d.kvctl("--help", 0, "[FLAGS] Everyday commands: status")
 	list := all
 	for _, cmd := range commands() {
 		if !strings.Contains(list, "\n  "+cmd.name+" ") {
@@ -48,6 +50,19 @@ func TestEveryCommandIsExplained(t *testing.T) {
 			flags, _ := separate(strings.Fields(example), set)
 			d.must(set.Parse(flags))
 		}
+	}
+}
+
+func TestHelpBeginsWithTheEverydayCommands(t *testing.T) {
+	parts := strings.Split(newDesk(t).kvctl("help", 0), "\n\n")
+	connection := slices.IndexFunc(parts,
+		func(part string) bool { return strings.HasPrefix(part, "Connection:") })
+	rows := regexp.MustCompile(`\n  \S`).FindAllString(parts[1], -1)
+	if len(rows) != 12 || !strings.Contains(parts[1], "\n  rewind ") {
+		t.Errorf("the help begins with\n%s", parts[1])
+	}
+	if last := parts[connection-1]; !strings.Contains(last, "\n  join ") {
+		t.Errorf("the commands end with\n%s", last)
 	}
 }
 

@@ -20,11 +20,6 @@ import (
 
 // This file has the commands that look at jobs. data_jobs_write.go has those that change them.
 
-func jobCommands() []command {
-	return append([]command{queuesCommand(), jobsCommand(), listJobsCommand(), showJobCommand()},
-		steeringCommands()...)
-}
-
 // queueIn returns the queue that the first argument names. Without one, it stands for all queues.
 func queueIn(args []string) (rawqueue.Queue, error) {
 	if len(args) == 0 {

@@ -15,6 +15,13 @@ import (
 
 const exampleJobID = "19b7a3c55e1000001QX4ZLH2M7KPAn"
 
+func retryJobsCommand() command {
+	return changingJobs(jobChange{admin.Retry, "dead job", rawqueue.IsDead}, command{
+		name: "jobs retry", summary: "retry dead jobs",
+		about: "Each gets all its attempts back. ",
+	})
+}
+
 func steeringCommands() []command {
 	const sparesPeriodic = "\n-all leaves out the runs of periodic jobs, unless they have failed.\n"
 	return []command{
@@ -26,10 +33,6 @@ func steeringCommands() []command {
 			name: "jobs cancel", summary: "remove jobs in any state",
 			about: "The handler of a running job is told to stop.\n" +
 				"A periodic job only leaves out one period." + sparesPeriodic,
-		}),
-		changingJobs(jobChange{admin.Retry, "dead job", rawqueue.IsDead}, command{
-			name: "jobs retry", summary: "retry dead jobs",
-			about: "Each gets all its attempts back. ",
 		}),
 		changingJobs(jobChange{admin.DeleteJob, "dead or finished job", rawqueue.IsDead}, command{
 			name: "jobs delete", summary: "delete dead or finished jobs",

@@ -41,9 +41,12 @@ func showHelp(_ context.Context, c *console, args []string) error {
 		}
 		return err
 	}
-	fmt.Fprint(c.out, "Usage: kvctl COMMAND [ARGUMENTS] [FLAGS]\n\nCommands:\n")
-	for _, cmd := range commands() {
-		helpRow(c.out, cmd.name+" "+cmd.args, cmd.summary)
+	fmt.Fprint(c.out, "Usage: kvctl COMMAND [ARGUMENTS] [FLAGS]\n")
+	for _, s := range sections() {
+		fmt.Fprintf(c.out, "\n%s:\n", s.title)
+		for _, cmd := range s.commands {
+			helpRow(c.out, cmd.name+" "+cmd.args, cmd.summary)
+		}
 	}
 	listFlags(c.out, "Connection", connectionFlags())
 	fmt.Fprint(c.out, helpFooter)

@@ -13,11 +13,6 @@ import (
 	"github.com/hessonite/kv/internal/rawtable"
 )
 
-func recordCommands() []command {
-	return []command{recordGetCommand(), recordListCommand(), recordEditCommand(),
-		recordDeleteCommand()}
-}
-
 func recordGetCommand() command {
 	return command{
 		name: "record get", args: "TABLE PART...", min: 2, max: -1, online: true, asks: true,

@@ -90,7 +90,7 @@ func TestRecordCommandsSayWhyTheyFindNothing(t *testing.T) {
 		d.kvctl("record list tikets", 4, "there is no table tikets")
 		d.kvctl("record list tickets re", 4, "no ID in table tickets begins with re")
 		d.kvctl("record list tickets -contains blue", 4, "no record with that text")
-		d.kvctl("record show tickets", 2, "get, list, edit, delete")
+		d.kvctl("record show tickets", 2, "get, edit, delete, list")
 		d.prints("scan kvtable/*/r/", before)
 	})
 }
