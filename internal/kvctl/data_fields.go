@@ -14,31 +14,37 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// confirmFields asks before a new value erases fields of a record, or adds some that the service may
-// never read. It does not refuse, because the operator may mean to remove an optional field or an
-// entry of a map, and kvctl may not know the type.
-func (s *setJob) confirmFields(ctx context.Context, c *console, e admin.Entry) error {
+// recordValue returns what to store for the new value of a record. It asks before that erases or
+// damages fields, or adds some that the service may never read. It does not refuse, because the
+// operator may mean to remove an optional field or an entry of a map, and kvctl may not know the type.
+func (s *setJob) recordValue(ctx context.Context, c *console, e admin.Entry) ([]byte, error) {
 	if _, err := s.warnings(e.Key); err != nil {
-		return err
+		return nil, err
 	}
 	table, _ := tableformat.Locate(e.Key)
 	var stored, accepted []admin.Entry
-	if err := new(origin).readAll(ctx, c, collect(admin.Query{Key: e.Key}, &stored),
-		collect(admin.Query{Key: table.Accepted()}, &accepted)); err != nil || len(stored) == 0 {
-		return err
+	err := new(origin).readAll(ctx, c, collect(admin.Query{Key: e.Key}, &stored),
+		collect(admin.Query{Key: table.Accepted()}, &accepted))
+	if err != nil || len(stored) == 0 {
+		return e.Value, err
 	}
 	old, err := rawtable.Decode(e.Key, stored[0].Value)
-	if err != nil {
-		return nil // the write reports this, and all other faults
+	if err != nil || !json.Valid(old.Data) {
+		return e.Value, nil // the write reports the fault, or takes the bytes of another codec
 	}
-	lost, added := compareFields(old.Data, e.Value)
-	if len(accepted) > 0 && knowsAdded(accepted[0].Value, old, e.Value) {
+	value, err := recordIn(e.Value)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was changed: %w", err)
+	}
+	lost, added := compareFields(old.Data, value)
+	if len(accepted) > 0 && knowsAdded(accepted[0].Value, old, value) {
 		added = nil
 	}
-	if lost == nil && added == nil {
-		return nil
+	text := append(describeFields(lost, added), describeDamage(old.Data, value)...)
+	if text == nil {
+		return value, nil
 	}
-	return c.confirm(ctx, describeFields(lost, added)...)
+	return value, c.confirm(ctx, text...)
 }
 
 // knowsAdded reports whether a type that is in use has all fields that a value adds to a record.
@@ -85,7 +91,7 @@ func someFields(paths []string) string {
 }
 
 // lostFields returns the paths of the fields that one JSON value has, and the next one lacks. A
-// null counts as meant.
+// null is for nulledFields.
 func lostFields(path string, before, after any) (lost []string) {
 	switch after := after.(type) {
 	case map[string]any:

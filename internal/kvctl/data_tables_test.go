@@ -89,7 +89,7 @@ func TestARecordIsCorrectedWithItsIndexes(t *testing.T) {
 			value("1", "2@red", "31"):                     "taken back",
 			value("1", "x", "1.5"):                        "taken back",
 			value("7", "x", "31"):                         `lacks "1"`,
-			"{":                                           "the new value is not",
+			"{":                                           "no valid JSON",
 		} {
 			d.kvctl(set+line, 1, says)
 			d.prints("get -record "+key, value("1", "new", "31")+"\n")

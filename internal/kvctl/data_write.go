@@ -102,8 +102,9 @@ record of a table, prefer record edit.
 
 -record takes the whole value, keeps the expiry, and checks no foreign keys. It
 refuses invalid JSON, a field that changes its JSON type, and a value that loses
-a part of the ID. It asks before it erases a field, or adds one that the table's
-type may lack. If the table has no indexes, nothing else checks the value.
+a part of the ID. It asks before it erases a field, sets one to null, rounds a
+number, or adds a field that the table's type may lack. If the table has no
+indexes, nothing else checks the value.
 
 Otherwise the running service must index the record within 5 s, or the change is
 rolled back, as for a unique violation. Readers see the new value until then. If
@@ -159,7 +160,8 @@ func (s *setJob) run(ctx context.Context, c *console, args []string) (err error)
 		return err
 	}
 	if s.Records {
-		if err := s.confirmFields(ctx, c, e); err != nil {
+		e.Value, err = s.recordValue(ctx, c, e)
+		if err != nil {
 			return err
 		}
 	}

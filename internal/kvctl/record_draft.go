@@ -80,10 +80,12 @@ func editorCommand(editor, path string) *exec.Cmd {
 	return exec.Command(editor, path)
 }
 
-// value returns the text as minimal JSON.
-func (d *draft) value() ([]byte, error) {
-	text := []byte(textfile.Text(d.content))
-	isWide := len(d.content) > 0 && d.content[0] >= 0xfe
+func (d *draft) value() ([]byte, error) { return recordIn(d.content) }
+
+// recordIn returns the record in a file as minimal JSON.
+func recordIn(content []byte) ([]byte, error) {
+	text := []byte(textfile.Text(content))
+	isWide := len(content) > 0 && content[0] >= 0xfe
 	switch {
 	case len(bytes.TrimSpace(text)) == 0:
 		return nil, errors.New("the text is empty")

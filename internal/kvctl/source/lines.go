@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -116,25 +118,61 @@ func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
 var errNoObject = errors.New(`it is not one whole JSON object, such as {"key":"a","value":"b"}; ` +
 	"`jq -c` puts each object on a line, and -from reads other formats")
 
+var errBareRecord = errors.New(`it has no "key" and no "value", like a line of ` +
+	"`kvctl export -records`, and " + recordsAdvice)
+
+func decodeLine(b []byte) (l line, _ error) {
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	err := d.Decode(&l)
+	if b[0] != '{' || err == io.ErrUnexpectedEOF || (err == nil && d.InputOffset() < int64(len(b))) {
+		return l, errNoObject
+	}
+	return l, err
+}
+
+// decodeLoosely is for a line that decodeLine has refused with a fault. It tries again without the
+// fields that are null, because a tool such as DuckDB writes each column into each line.
+func decodeLoosely(b []byte, fault error) (line, error) {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(b, &fields) != nil {
+		return line{}, fault
+	}
+	maps.DeleteFunc(fields, func(_ string, v json.RawMessage) bool { return string(v) == "null" })
+	rest, err := json.Marshal(fields)
+	if err != nil {
+		return line{}, fault
+	}
+	l, err := decodeLine(rest)
+	isEntry := slices.ContainsFunc([]string{"key", "key_base64", "value", "value_base64"},
+		func(name string) bool { return fields[name] != nil })
+	if err != nil && !isEntry {
+		return l, errBareRecord
+	}
+	return l, err
+}
+
 func parseLine(b []byte) (e admin.Entry, err error) {
 	if !utf8.Valid(b) { // the decoder would replace those bytes
 		return e, errors.New("it is not UTF-8; save the file as that, or give -from for " +
 			"another format")
 	}
-	var l line
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	err = d.Decode(&l)
+	l, err := decodeLine(b)
+	if err != nil && !errors.Is(err, errNoObject) {
+		l, err = decodeLoosely(b, err)
+	}
 	wrong, isWrong := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
-	case b[0] != '{' || err == io.ErrUnexpectedEOF || err == nil && d.InputOffset() < int64(len(b)):
-		return e, errNoObject
+	case errors.Is(err, errNoObject):
+		return e, err
 	case isWrong:
 		return e, fmt.Errorf("the field %q cannot be a JSON %.40s; keys, values and times "+
 			"are strings",
 			wrong.Field, wrong.Value)
 	case err != nil && bytes.HasPrefix(b, []byte(`{"header"`)):
 		return e, errors.New("this looks like the JSON of etcdctl; give -from etcd")
+	case errors.Is(err, errBareRecord):
+		return e, err
 	case err != nil:
 		return e, fmt.Errorf("%.200s", strings.TrimPrefix(err.Error(), "json: "))
 	case l.Deleted || l.Expired:

@@ -32,3 +32,35 @@ func TestTheZeroTimeOfGoIsNoExpiry(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
+
+// DuckDB writes each column into each line.
+func TestFieldsWithNullAreIgnored(t *testing.T) {
+	const file = `{"export":"begin","key":null,"value":null,"indexes":null,"entries":null}
+{"export":null,"key":"a","value":"<null>","value_base64":null,"indexes":null,"entries":null}
+{"export":"end","key":null,"value":null,"indexes":null,"entries":1}
+`
+	var got collected
+	err := Lines(strings.NewReader(file), &got)
+	if err != nil || len(got.entries) != 1 || string(got.entries[0].Value) != "<null>" {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestOtherFilesOfKvctlAreNamed(t *testing.T) {
+	for file, want := range map[string]string{
+		"\ufeff(key),ID\r\nkvtable/t/r/a#,a\r\n": "scan -csv",
+		"(key);ID\n":                             "scan -csv",
+		`"(key)","ID"` + "\n":                    "scan -csv",
+		`{"ID":"s","City":null}`:                 "export -records",
+		`{"Key":7,"Name":"a"}`:                   "export -records",
+		"hessckpt\x00\x00":                       "-backup",
+		"age-encryption.org/v1\n":                "-decrypt",
+		`{"key":"a","value":"b","ttl":1}`:        `unknown field "ttl"`,
+		`{"key":"a","value":null,"other":null}`:  `needs either "value"`,
+	} {
+		err := Lines(strings.NewReader(file), new(collected))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", file, err, want)
+		}
+	}
+}
