@@ -1,7 +1,6 @@
 package kvctl
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -59,15 +58,8 @@ func (c *console) measureTables(
 	}
 	ctx, cancel := context.WithTimeout(ctx, writeWait)
 	defer cancel()
-	// During an upgrade, the first host that answers may not know the route.
-	for _, addr := range slices.Concat([]string{d.addr}, d.addrs) {
-		failure := d.post(ctx, addr, "tables", names, &all)
-		if failure == nil {
-			return all, nil
-		}
-		err = cmp.Or(err, failure)
-	}
-	return nil, err
+	err = d.post(ctx, d.addr, "tables", names, &all)
+	return all, err
 }
 
 func (c *console) missTables(names []string, found []admin.TableReport) (err error) {

@@ -13,10 +13,10 @@ import (
 const aboutOrders = `
 
 One running program that has prepared the table does the work, at most once.
-Programs of v0.7 do not. One that lacks an index or a field first leaves it to
-the others for 2 s. If none takes it within 10 s, nothing changes, and the exit
-status is 1. It is 3 if one has taken it, and has not finished. The others are
-those of record get. If kvctl is killed, its request expires after 30 s.`
+One that lacks an index or a field first leaves it to the others for 2 s. If
+none takes it within 10 s, nothing changes, and the exit status is 1. It is 3 if
+one has taken it, and has not finished. The others are those of record get. If
+kvctl is killed, its request expires after 30 s.`
 
 func recordDeleteCommand() command {
 	return command{

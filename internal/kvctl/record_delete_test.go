@@ -136,12 +136,11 @@ func TestAFullStoreDeletesARecord(t *testing.T) {
 	})
 }
 
-// A service of v0.7 ignores orders, and so is like none.
 func TestAnOrderWithoutAServiceIsWithdrawn(t *testing.T) {
 	alone(t, func(d *desk, n *kv.Node) {
 		things := d.things(n, map[string]kvtable.Key{"a": kvtable.K("a")})
 		const nobody, text = "nothing was changed: no running program", `{"Name":"b"}`
-		d.kvctl("record delete -yes things a", 1, nobody, "after v0.7")
+		d.kvctl("record delete -yes things a", 1, nobody, "has prepared table things")
 		if kept := d.keptText(d.edits("things a", text, 1, nobody)); kept != text {
 			t.Errorf("%q was kept", kept)
 		}

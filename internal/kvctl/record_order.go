@@ -84,8 +84,7 @@ func (o *recordOrder) await(ctx context.Context) error {
 			return errors.New("the program has fallen silent; it may have been stopped")
 		case time.Now().After(giveUp):
 			return fmt.Errorf("no running program has taken the order within %v\n"+
-				"it needs one that has prepared table %s, with a release after v0.7\n"+
-				"for a service of v0.7, use `kvctl set -record` or `kvctl delete -record`",
+				"it needs one that has prepared table %s",
 				orderPatience, o.table.Name())
 		}
 		select {

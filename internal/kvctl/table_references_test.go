@@ -291,18 +291,6 @@ func TestRewindFollowsWhatAnEarlierRunHasBroughtBack(t *testing.T) {
 	})
 }
 
-// The kvctl of v0.7 does not look for records that a deletion has left out.
-func TestAnEarlierKvctlLearnsOfARefusedDeletion(t *testing.T) {
-	alone(t, func(d *desk, n *kv.Node) {
-		f := d.forest(n)
-		d.plant(n, f.orgs, node{Org: "red"}, node{Org: "blue"})
-		d.plant(n, f.keys, node{Org: "red", ID: "k"})
-		d.through(n, func(r *http.Request) { r.Header.Del("Hessonite-Reads-Left-Out") })
-		d.kvctl("delete -record kvtable/orgs/r/{red#}", 1, "table keys refer")
-		d.prints("delete -record kvtable/orgs/r/{blue#}", "1\n")
-	})
-}
-
 func TestDeleteSaysWhatToDoAboutRings(t *testing.T) {
 	testsize.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
