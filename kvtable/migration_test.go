@@ -89,7 +89,7 @@ func migrationTexts(t *testing.T, n *kv.Node) string {
 	must(t, err)
 	text := fmt.Sprintf("%+v\n", report.Migrations)
 	for _, p := range report.Problems {
-		text += fmt.Sprintln(p.Kind, p.Verdict, p.Text, p.Command)
+		text += fmt.Sprintln(p.Kind, p.Verdict, p.Text, p.Remedy, p.Command)
 	}
 	for _, notice := range report.Notices {
 		text += fmt.Sprintln(notice.Kind, notice.Text)
@@ -245,8 +245,8 @@ func TestAMigrationWaitsForOldProgramsAndPausesInARollback(t *testing.T) {
 		canary := s.restart(1, table)
 		time.Sleep(3 * silenceLimit)
 		holdCents(t, n, table, map[int]int{0: 100})
-		hasTexts(t, migrationTexts(t, canary), "State:waiting WaitsFor:program Hosts:[n3]",
-			"bonus of the table purses waits while a program that does not know it runs on n3")
+		hasTexts(t, migrationTexts(t, canary), "State:waiting WaitsFor:program Behind: Hosts:[n3]",
+			"migration_held The migration bonus of the table purses waits while a program that does not know it runs on n3")
 
 		s.restart(2, table)
 		time.Sleep(15 * time.Second)
@@ -314,7 +314,8 @@ func TestAFailingMigrationNamesItsRecordAndGoesOnWhenThatIsMended(t *testing.T) 
 			must(t, table.Prepare(t.Context(), n))
 			time.Sleep(5 * time.Minute)
 			holdCents(t, n, table, map[int]int{30: 25, -1: 1, 0: 14})
-			hasTexts(t, migrationTexts(t, n), "migration_fails watch", "25 records (62 %)")
+			hasTexts(t, migrationTexts(t, n), "migration_fails watch", "25 records (62 %)",
+				"Correct or delete the record")
 			all, _, err := table.core.readMigrations(n.Reader(t.Context()))
 			must(t, err)
 			hasTexts(t, all.Named("bonus").Error, says)
@@ -380,6 +381,61 @@ func TestOversizedBatchesAreHalved(t *testing.T) {
 		awaitDone(t, n, m, time.Second)
 		holdCents(t, n, table, map[int]int{30: 60})
 	})
+}
+
+func TestABatchFetchesLittleMoreThanTheLastOneHasPassed(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		fillPurses(t, n, oldPurses(), 100)
+		table := oldPurses()
+		var room []int // for further keys, in each batch
+		m := NewMigration("slow", table, func(tx *kv.Tx, _ purse) error {
+			room = append(room, tx.Room().Keys)
+			time.Sleep(batchTime)
+			return nil
+		})
+		must(t, table.Prepare(t.Context(), n))
+		awaitDone(t, n, m, time.Minute)
+		// The last batch has fetched one record.
+		if further := room[99] - slices.Min(room[1:]); further > 1 {
+			t.Errorf("a batch has fetched %d records in vain", further)
+		}
+	})
+}
+
+func TestAMigrationInsertsNoRecordThatItWouldMeet(t *testing.T) {
+	for _, partitioned := range []bool{false, true} {
+		for _, shift := range []int{-1000, 0, 1, 1000} {
+			bubble(t, func(t *testing.T, n *kv.Node) {
+				o := Options[purse]{Partitioned: partitioned}
+				old, table := purses(o), purses(o)
+				must(t, old.Prepare(t.Context(), n))
+				for id := 0; id < 40; id += 2 {
+					must(t, put(t, n, old, purse{ID: id}))
+				}
+				m := NewMigration("move", table, func(tx *kv.Tx, p purse) error {
+					if err := table.Delete(tx, K(p.ID)); err != nil {
+						return err
+					}
+					return table.Insert(tx, purse{p.ID + shift, p.Cents + 30})
+				})
+				must(t, table.Prepare(t.Context(), n))
+				time.Sleep(time.Minute)
+				counts := countCents(t, n, table)
+				if counts[0]+counts[30] != 20 {
+					t.Fatalf("with the shift %d, the purses hold %v", shift, counts)
+				}
+				switch {
+				case partitioned && shift != 0: // the order is that of the partitions' hashes
+				case shift == 1:
+					all, _, err := table.core.readMigrations(n.Reader(t.Context()))
+					must(t, err)
+					hasTexts(t, all.Named("move").Error, "inserts (1), which it has yet to pass")
+				default:
+					awaitDone(t, n, m, 0)
+				}
+			})
+		}
+	}
 }
 
 func TestAMigrationLeavesHalfOfTheTimeToTheService(t *testing.T) {
@@ -460,6 +516,7 @@ func TestSlipsInTheDeclarationOfAMigrationPanic(t *testing.T) {
 		},
 		"function": func(table *Table[purse]) { NewMigration("m", table, nil) },
 		"name":     func(table *Table[purse]) { NewMigration("a b", table, nothing) },
+		"Expires":  func(table *Table[purse]) { NewMigration("Expires.1", table, nothing) },
 		"Requires": func(*Table[purse]) { purses(Options[purse]{Requires: []string{"a,b"}}) },
 	} {
 		func() {

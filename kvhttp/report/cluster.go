@@ -45,8 +45,8 @@ type ClusterReport struct {
 	Archive *ArchiveReport `json:"archive"`
 	// Notices is missing if there are none.
 	Notices []Notice `json:"notices,omitempty"`
-	// Migrations has those that a running program declares, or that have begun and are not done. It
-	// is missing if there are none.
+	// Migrations has those that a running program declares, that are under way, or that a running
+	// program has outdated. It is missing if there are none.
 	Migrations []Migration `json:"migrations,omitempty"`
 
 	// CopiesText and BackupText go with Text. They tell people how many copies the data has, and
@@ -60,10 +60,14 @@ type ClusterReport struct {
 // Migration is a data migration of a table: see kvtable.NewMigration.
 type Migration struct {
 	Table string `json:"table"`
-	Name  string `json:"name"`
-	State string `json:"state"` // "waiting", "running", "failing", "stalled" or "done"
+	// Name is "Expires.N" for the one that applies the table's Options.ExpiresVersion N.
+	Name string `json:"name"`
+	// State is "waiting", "running", "failing", "stalled", "outdated" or "done".
+	State string `json:"state"`
 	// WaitsFor is "program", "migration" or "declaration" while it is waiting.
 	WaitsFor string `json:"waits_for"`
+	// Behind is the migration that it waits for, as TABLE/NAME.
+	Behind string `json:"behind"`
 	// Hosts run the programs that it waits for. In other states it has the host that has last worked
 	// on it, if that is known.
 	Hosts []string `json:"hosts"`
@@ -81,8 +85,8 @@ type Migration struct {
 // changes no verdict.
 type Notice struct {
 	// Kind is "unprotected" (see transport.Stats.Unprotected), "starved" (see kv.Status.Starved),
-	// "distance", "far", "declines", "table_check", "table_repaired" or "migration".
-	// docs/tasks/troubleshooting.md explains them.
+	// "distance", "far", "declines", "table_check", "table_repaired", "migration" or
+	// "migration_held". docs/tasks/troubleshooting.md explains them.
 	Kind  string   `json:"kind"`
 	Text  string   `json:"text"`
 	Nodes []string `json:"nodes"` // that it is about

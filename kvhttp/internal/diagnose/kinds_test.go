@@ -122,18 +122,20 @@ func faultsOfServices() map[string]func(*reportBuilder) {
 		return func(b b) { b.tables = []tableChecks{{migrations: []tableformat.MigrationState{m}}} }
 	}
 	return map[string]func(b){
-		"jobs_dead":         queue(rawqueue.Trouble{Died: 1}),
-		"jobs_failing":      queue(rawqueue.Trouble{Tries: triesToWorry}),
-		"jobs_overdue":      queue(rawqueue.Trouble{Overdue: 1}),
-		"jobs_panicked":     queue(rawqueue.Trouble{Panicked: 1}),
-		"queue_paused":      queue(rawqueue.Trouble{Paused: true}),
-		"queue_stalled":     queue(rawqueue.Trouble{Stall: rawqueue.Stall{Free: 1}}),
-		"queue_unserved":    queue(rawqueue.Trouble{OldestDue: time.Hour}),
-		"table_differs":     table(tableformat.Outcome{Waiting: []string{"email"}}),
-		"table_duplicate":   table(tableformat.Outcome{Duplicates: []string{"email"}}),
-		"table_unfit":       table(tableformat.Outcome{Unfit: true}),
-		"migration_fails":   migration(tableformat.MigrationFailing),
-		"migration_stalled": migration(tableformat.MigrationStalled),
+		"jobs_dead":          queue(rawqueue.Trouble{Died: 1}),
+		"jobs_failing":       queue(rawqueue.Trouble{Tries: triesToWorry}),
+		"jobs_overdue":       queue(rawqueue.Trouble{Overdue: 1}),
+		"jobs_panicked":      queue(rawqueue.Trouble{Panicked: 1}),
+		"queue_paused":       queue(rawqueue.Trouble{Paused: true}),
+		"queue_stalled":      queue(rawqueue.Trouble{Stall: rawqueue.Stall{Free: 1}}),
+		"queue_unserved":     queue(rawqueue.Trouble{OldestDue: time.Hour}),
+		"table_differs":      table(tableformat.Outcome{Waiting: []string{"email"}}),
+		"table_duplicate":    table(tableformat.Outcome{Duplicates: []string{"email"}}),
+		"table_unfit":        table(tableformat.Outcome{Unfit: true}),
+		"migration_fails":    migration(tableformat.MigrationFailing),
+		"migration_stalled":  migration(tableformat.MigrationStalled),
+		"migration_outdated": migration(tableformat.MigrationOutdated),
+		"table_expiries":     table(tableformat.Outcome{Expiries: 3}),
 		"texts_too_long": func(b b) {
 			users := tableformat.Layout{Prefix: tableformat.Root + "users/"}
 			b.longTexts = []longTexts{{rawtable.Search{Table: users}, [][]byte{[]byte(UsersData)}}}

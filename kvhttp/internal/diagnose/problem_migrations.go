@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -12,6 +13,17 @@ import (
 
 // doneShown is how long a notice says that a migration is done.
 const doneShown = 24 * time.Hour
+
+// These texts go with more than one state of a migration.
+const (
+	mendRecord = "It is tried again within a minute. Correct or delete the record, or deploy a " +
+		"release that mends the migration."
+	mendCause = "It is tried again within a minute. Remove the cause, or deploy a release that " +
+		"mends the migration."
+	whyOutdated = "is outdated: a release from before it has written to the table since it began."
+	renameIt    = "Under a new name, its function gets all records again, also those that it has " +
+		"changed."
+)
 
 // checkMigrations only warns, so that it holds up no rolling restart, which may be the remedy.
 func (c *reportBuilder) checkMigrations() {
@@ -33,27 +45,32 @@ func (c *reportBuilder) checkMigrations() {
 func (c *reportBuilder) checkMigration(m tableformat.MigrationState) {
 	host := cluster.NodeID(m.Host)
 	switch {
+	case m.State == tableformat.MigrationOutdated && m.Wait.For == "":
+		c.problem(report.VerdictWatch, "migration_outdated").
+			says("%s %s", titleOf(m), whyOutdated).
+			advises("The migrations of its program wait, and no program that requires it can "+
+				"start. Deploy a release that gives it a new name, also in Options.Requires and "+
+				"Options.Allows. %s", renameIt)
 	case m.State == tableformat.MigrationFailing && !c.showsData:
-		where := ""
+		where, remedy := "", mendCause
 		if m.Record != nil {
-			where = " at a record"
+			where, remedy = " at a record", mendRecord
 		}
 		c.problem(report.VerdictWatch, "migration_fails", host).
 			says("%s fails on %s%s. %s", titleOf(m), host, where, passedBy(m)).
-			advises("It is tried again within a minute. The details may hold users' data, so they "+
-				"are only in the log of %s, and in the output of:", host).
+			advises("%s The details may hold users' data, so they are only in the log of %s, and "+
+				"in the output of:", remedy, host).
 			run("status")
 	case m.State == tableformat.MigrationFailing && m.Record != nil:
 		c.problem(report.VerdictWatch, "migration_fails", host).
 			says("%s fails on %s at the record %.300q. %s", titleOf(m), host, m.Record, passedBy(m)).
 			because(m.Error).
-			advises("It is tried again within a minute. Correct or delete the record, or deploy "+
-				"a release that mends the migration. To see the record:").
+			advises("%s To see the record:", mendRecord).
 			run("get -record", cluster.NodeID(m.Record))
 	case m.State == tableformat.MigrationFailing:
 		c.problem(report.VerdictWatch, "migration_fails", host).
 			says("%s fails on %s. %s", titleOf(m), host, passedBy(m)).because(m.Error).
-			advises("It is tried again within a minute. Remove the cause.")
+			advises(mendCause)
 	case m.State == tableformat.MigrationStalled:
 		c.problem(report.VerdictWatch, "migration_stalled", host).
 			says("%s has made no progress for %s. %s", titleOf(m), words.Age(c.At, m.At),
@@ -75,17 +92,29 @@ func (c *reportBuilder) listMigrations() {
 			c.out.Migrations = append(c.out.Migrations, entry)
 			if text := c.migrationNotice(m); text != "" {
 				c.out.Notices = append(c.out.Notices,
-					report.Notice{Kind: "migration", Text: text, Nodes: entry.Hosts})
+					report.Notice{Kind: noticeKind(m), Text: text, Nodes: entry.Hosts})
 			}
 		}
 	}
 }
 
+// noticeKind sets a migration apart that does not go on until somebody deploys. The pages show that
+// at their top. It is no problem, because it is so in the middle of each deployment and rollback.
+func noticeKind(m tableformat.MigrationState) string {
+	if m.Wait.For == tableformat.WaitsForProgram || m.Wait.For == tableformat.WaitsForDeclaration {
+		return "migration_held"
+	}
+	return "migration"
+}
+
 func migrationEntry(m tableformat.MigrationState) report.Migration {
-	entry := report.Migration{Table: m.Table, Name: m.Name, State: m.State, WaitsFor: m.Wait.For,
-		Hosts: append([]string{}, m.Wait.Hosts...), Records: m.Records, Percent: percentOf(m),
-		LeftSeconds: -1}
-	if m.Host != "" && m.State != tableformat.MigrationWaiting {
+	entry := report.Migration{Table: m.Table, Name: m.Name, State: m.State, Hosts: []string{},
+		Records: m.Records, Percent: percentOf(m), LeftSeconds: -1}
+	switch {
+	case m.State == tableformat.MigrationWaiting:
+		entry.WaitsFor, entry.Behind = m.Wait.For, m.Wait.Migration
+		entry.Hosts = append(entry.Hosts, m.Wait.Hosts...)
+	case m.Host != "":
 		entry.Hosts = []string{m.Host}
 	}
 	if left := m.Left(); left >= 0 {
@@ -98,11 +127,16 @@ func migrationEntry(m tableformat.MigrationState) report.Migration {
 func (c *reportBuilder) migrationNotice(m tableformat.MigrationState) string {
 	switch m.State {
 	case tableformat.MigrationWaiting:
-		text := titleOf(m) + " " + c.waitOf(m.Wait)
+		text := titleOf(m) + " " + c.waitOf(m)
 		if m.Records > 0 {
 			text += " " + passedBy(m)
 		}
 		return text
+	case tableformat.MigrationOutdated:
+		if m.Wait.For != "" {
+			return fmt.Sprintf("%s %s If you still need it, give it a new name in the next "+
+				"deployment. %s", titleOf(m), whyOutdated, renameIt)
+		}
 	case tableformat.MigrationRunning:
 		if m.Host == "" {
 			return titleOf(m) + " begins as soon as a program that declares it has started."
@@ -121,24 +155,31 @@ func (c *reportBuilder) migrationNotice(m tableformat.MigrationState) string {
 	return ""
 }
 
-func (c *reportBuilder) waitOf(w tableformat.Wait) string {
-	switch w.For {
+func (c *reportBuilder) waitOf(m tableformat.MigrationState) string {
+	switch m.Wait.For {
 	case tableformat.WaitsForMigration:
-		return "waits for the migration " + w.Migration + "."
+		table, name, _ := strings.Cut(m.Wait.Migration, "/")
+		return fmt.Sprintf("waits for the migration %s of the table %s.", name, table)
 	case tableformat.WaitsForDeclaration:
 		return "waits for a program that declares it."
 	}
 	var hosts []cluster.NodeID
-	for _, host := range w.Hosts {
+	for _, host := range m.Wait.Hosts {
 		hosts = append(hosts, cluster.NodeID(host))
 	}
 	where := "a worker"
 	if hosts != nil {
 		where = c.list(hosts)
 	}
-	return "waits while a program that does not know it runs on " + where + ". Finish the " +
-		"deployment, or name the migration in that program's Options.Allows. A program counts as " +
-		"running for a minute after its end."
+	const counts = "A program counts as running for a minute after its end."
+	if tableformat.IsExpires(m.Name) {
+		return fmt.Sprintf("waits while a program without Options.ExpiresVersion %s runs on %s. "+
+			"Finish the deployment. A program that only reads can name the migration in its "+
+			"Options.Allows. %s",
+			strings.TrimPrefix(m.Name, tableformat.ExpiresMigration), where, counts)
+	}
+	return fmt.Sprintf("waits while a program that does not know it runs on %s. Finish the "+
+		"deployment, or name the migration in that program's Options.Allows. %s", where, counts)
 }
 
 func titleOf(m tableformat.MigrationState) string {

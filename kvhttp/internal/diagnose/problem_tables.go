@@ -89,9 +89,16 @@ func (c *reportBuilder) checkOutcome(table string, o tableformat.Outcome) {
 		c.problem(report.VerdictWatch, "table_differs", host).
 			says("The table %s does not fit the program on %s in the %s, so queries may miss "+
 				"records.", table, host, c.indexes(o.Waiting)).
-			advises("The repair waits until no other build that declares the index runs. Finish " +
+			advises("The repair waits while a build runs that gives the index other keys. Finish " +
 				"the deployment, or roll it back. If several programs share the table for good, " +
-				"give them the same function, and call Check in one.")
+				"give them the same function.")
+	}
+	if o.Expiries > 0 {
+		c.problem(report.VerdictWatch, "table_expiries", host).
+			says("The table %s keeps %s more than a day longer than Options.Expires of the "+
+				"program on %s says.", table, words.Count(o.Expiries, "record"), host).
+			advises("If they should go, raise the table's Options.ExpiresVersion, and finish " +
+				"that deployment. If they should stay, let the function return their stored time.")
 	}
 }
 
