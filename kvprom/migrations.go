@@ -33,11 +33,14 @@ func MigrationDefinitions() []Definition {
 		{topic, "hessonite_migration_done", Gauge, labels(),
 			"1 if the migration has passed all records.", known},
 		{topic, "hessonite_migration_failing", Gauge, labels(),
-			"1 if its last try has failed, or if it has stalled for two minutes.", known},
+			"1 if its last try has failed, if it has stalled for two minutes, or if it is outdated " +
+				"and all running programs name it.", known},
+		{topic, "hessonite_migration_outdated", Gauge, labels(),
+			"1 if a release from before it has written since it began.", known},
 		{topic, "hessonite_migration_records", Gauge, labels(),
 			"Records that the migration has passed.", known},
 		{topic, "hessonite_migration_waiting", Gauge, labels("reason", "host"),
-			"1, with the reason level, migration or declaration, or with program and each host " +
+			"1, with the reason migration or declaration, or with program and each host " +
 				"of that program.", "while a migration waits"},
 		{topic, "hessonite_migration_expected_records", Gauge, labels(),
 			"Records that the table had when the migration began.", estimated},
@@ -60,16 +63,22 @@ func (c *Collector) collectMigrations(ch chan<- prometheus.Metric) {
 	for _, d := range MigrationDefinitions() {
 		to = append(to, c.to(ch, d))
 	}
-	done, failing, records, waiting, expected, left := to[0], to[1], to[2], to[3], to[4], to[5]
+	done, failing, outdated, records := to[0], to[1], to[2], to[3]
+	waiting, expected, left := to[4], to[5], to[6]
 	for _, m := range (*read)(ctx) {
+		// During a rollback, an outdated migration needs nobody yet.
+		holdsUp := m.State == "outdated" && m.WaitsFor == ""
 		done(bit(m.State == "done"), m.Table, m.Name)
-		failing(bit(m.State == "failing" || m.State == "stalled"), m.Table, m.Name)
+		failing(bit(m.State == "failing" || m.State == "stalled" || holdsUp), m.Table, m.Name)
+		outdated(bit(m.State == "outdated"), m.Table, m.Name)
 		records(float64(m.Records), m.Table, m.Name)
-		for _, host := range m.Hosts {
-			waiting(1, m.Table, m.Name, m.WaitsFor, host)
-		}
-		if m.WaitsFor != "" && len(m.Hosts) == 0 {
-			waiting(1, m.Table, m.Name, m.WaitsFor, "")
+		if m.State == "waiting" {
+			for _, host := range m.Hosts {
+				waiting(1, m.Table, m.Name, m.WaitsFor, host)
+			}
+			if len(m.Hosts) == 0 {
+				waiting(1, m.Table, m.Name, m.WaitsFor, "")
+			}
 		}
 		if m.Left >= 0 {
 			expected(float64(m.Expected), m.Table, m.Name)

@@ -67,6 +67,17 @@ func TestMigrations(t *testing.T) {
 
 		must(n.Transact(ctx, func(tx *kv.Tx) error { return numbers.Delete(tx, id(2)) }))
 		time.Sleep(time.Minute)
-		showsLines(t, host, "done"+of+"1", "failing"+of+"0")
+		showsLines(t, host, "done"+of+"1", "failing"+of+"0", "outdated"+of+"0")
+
+		must(old.Prepare(ctx, n), n.Transact(ctx, func(tx *kv.Tx) error { return old.Put(tx, 3) }))
+		showsLines(t, host, "done"+of+"0", "failing"+of+"0", "outdated"+of+"1")
+
+		later := kvtable.New("u", id, kvtable.Options[int]{ExpiresVersion: 1})
+		kvtable.NewMigration("next", later, func(*kv.Tx, int) error { return nil })
+		must(numbers.Prepare(ctx, n), later.Prepare(ctx, n))
+		time.Sleep(2 * time.Second)
+		showsLines(t, host, "failing"+of+"1", "outdated"+of+"1",
+			`waiting{host="",migration="next",node="n1",reason="migration",table="u"} 1`,
+			`waiting{host="",migration="Expires.1",node="n1",reason="migration",table="u"} 1`)
 	})
 }

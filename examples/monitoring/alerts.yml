@@ -607,11 +607,12 @@ groups:
           summary: The migration {{ $labels.migration }} of the table {{ $labels.table }} fails.
           description: >-
             `kvctl status` shows the error and the record. Correct the record, or deploy a release
-            that mends the migration. It then goes on by itself.
+            that mends the migration. It then goes on by itself. If the status says that it is
+            outdated, deploy it under a new name.
 
       - alert: HessoniteMigrationWaits
         expr: max by (job, table, migration) (hessonite_migration_waiting{reason!="migration"}) == 1
-        # Why this long: A rolling update, and the hour until the feature level rises, take less.
+        # Why this long: A rolling update takes less.
         for: 3h
         labels:
           severity: warning

@@ -19,6 +19,11 @@ import (
 // This file keeps records together with the migrations that have changed them. Records from before
 // a migration would stay as they are for good in a table where it is done. Records from after it
 // would be changed twice in a table where it is not.
+//
+// So kvctl compares the lists of a source with those of the cluster before it writes a table's
+// records, and again afterwards. Two positions of one migration count as different. Nobody knows
+// which other tables a function has written, so a rewind of those only says that migrations differ.
+// The migrations for expiries are not compared: they run again after the last record.
 
 const otherMigrationsFlag = "other-migrations"
 
@@ -65,15 +70,28 @@ func (d *dataClient) readMigrations(
 
 // stateOfMigration says how far a migration has changed the records.
 func stateOfMigration(all tableformat.Migrations, name string) string {
-	if all.IsDone(name) {
+	switch all.StageOf(name) {
+	case tableformat.StageDone:
 		return "is done"
-	} else if all.HasBegun(name) {
+	case tableformat.StageBegun:
 		return "is under way"
+	case tableformat.StageOutdated:
+		return "is outdated"
 	}
 	return "has not run"
 }
 
-// differences names the migrations that have got further in one place than in the other.
+// withoutExpires returns the migrations that users have declared.
+func withoutExpires(all tableformat.Migrations) tableformat.Migrations {
+	isExpires := func(m tableformat.Migration) bool { return tableformat.IsExpires(m.Name) }
+	return tableformat.Migrations{
+		Begun: slices.DeleteFunc(slices.Clone(all.Begun), isExpires),
+		Done:  slices.DeleteFunc(slices.Clone(all.Done), isExpires),
+	}
+}
+
+// differences names the migrations that have got further in one place than in the other. One that is
+// outdated in the cluster fits all records, because nobody relies on it, and it never runs again.
 func differences(source, cluster tableformat.Migrations, sourceName string) (all []string) {
 	names := map[string]bool{}
 	for _, m := range slices.Concat(source.Done, source.Begun, cluster.Done, cluster.Begun) {
@@ -81,10 +99,12 @@ func differences(source, cluster tableformat.Migrations, sourceName string) (all
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		there, here := stateOfMigration(source, name), stateOfMigration(cluster, name)
-		if there != here {
+		switch {
+		case tableformat.IsExpires(name) || cluster.IsOutdated(name):
+		case there != here:
 			all = append(all, fmt.Sprintf("%s %s in the cluster, and %s in the %s", name, here,
 				there, sourceName))
-		} else if !source.Named(name).HasRangeOf(cluster.Named(name)) {
+		case !source.Named(name).HasRangeOf(cluster.Named(name)):
 			all = append(all, fmt.Sprintf("%s is under way, and at another record in the %s", name,
 				sourceName))
 		}
@@ -140,8 +160,9 @@ func (g *migrationGuard) compare(
 	}
 	source, cluster := g.source[table], lists[table]
 	verdict := strings.Join(differences(source, cluster, sourceName), "; ")
-	isAhead := slices.ContainsFunc(cluster.Done,
-		func(m tableformat.Migration) bool { return !source.IsDone(m.Name) })
+	isAhead := slices.ContainsFunc(withoutExpires(cluster).Done, func(m tableformat.Migration) bool {
+		return cluster.IsDone(m.Name) && !source.IsDone(m.Name)
+	})
 	if verdict != "" && !isAhead {
 		first, err := d.readAll(ctx, c,
 			admin.Query{Prefixes: []admin.KeyPrefix{recordsOf(table, "")}, Limit: 1, KeysOnly: true})
@@ -165,7 +186,7 @@ func (g *migrationGuard) compare(
 // with the source.
 func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range g.toBring {
-		table, source := tableNamed(name), g.source[name]
+		table, source := tableNamed(name), withoutExpires(g.source[name])
 		begun := withoutHosts(source.Begun)
 		w := admin.Write{Action: admin.Import, Overwrite: true}
 		w.Add(admin.Entry{Key: table.BegunMigrations(), Value: tableformat.EncodeMigrations(begun)})
@@ -179,7 +200,7 @@ func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClie
 		}
 	}
 	for _, name := range g.toAdopt {
-		if err := d.adoptMigrations(ctx, c, name, g.source[name]); err != nil {
+		if err := d.adoptMigrations(ctx, c, name, withoutExpires(g.source[name])); err != nil {
 			return fmt.Errorf("the migrations of table %s cannot be stored: %w", name, err)
 		}
 	}
@@ -202,27 +223,15 @@ func (d *dataClient) adoptMigrations(
 	ctx context.Context, c *console, name string, source tableformat.Migrations,
 ) error {
 	table := tableNamed(name)
-	entries, err := d.readAll(ctx, c,
-		admin.Query{Prefixes: []admin.KeyPrefix{table.AllMigrations()}})
-	lists := migrationLists{}
-	if err = errors.Join(err, lists.add(entries...)); err != nil {
+	here, entries, err := d.readMigrationsToChange(ctx, c, table)
+	if err != nil {
 		return err
 	}
 	extend := func(key []byte, list, further []tableformat.Migration) error {
 		if len(further) == 0 {
 			return nil
 		}
-		w := admin.Write{Action: admin.Set, IfVersion: new(kv.Version)}
-		for _, e := range entries {
-			if !bytes.Equal(e.Key, key) {
-				continue
-			} else if err := w.IfVersion.UnmarshalText([]byte(e.Version)); err != nil {
-				return err
-			}
-		}
-		w.Add(admin.Entry{Key: key,
-			Value: tableformat.EncodeMigrations(slices.Concat(list, further))})
-		if _, err := d.writeAgain(ctx, c, w); err != nil {
+		if err := d.replaceList(ctx, c, key, entries, slices.Concat(list, further)); err != nil {
 			return err
 		}
 		for _, m := range further {
@@ -232,16 +241,71 @@ func (d *dataClient) adoptMigrations(
 		}
 		return nil
 	}
-	here := lists[name]
-	done := slices.DeleteFunc(slices.Clone(source.Done),
-		func(m tableformat.Migration) bool { return here.IsDone(m.Name) })
+	done := slices.DeleteFunc(slices.Clone(source.Done), func(m tableformat.Migration) bool {
+		return here.IsDone(m.Name) || here.IsOutdated(m.Name)
+	})
 	begun := slices.DeleteFunc(withoutHosts(source.Begun), func(m tableformat.Migration) bool {
-		return here.IsDone(m.Name) || here.HasBegun(m.Name) || source.IsDone(m.Name)
+		return here.StageOf(m.Name) != tableformat.StageNew || source.IsDone(m.Name)
 	})
 	if err := extend(table.DoneMigrations(), here.Done, done); err != nil {
 		return err
 	}
 	return extend(table.BegunMigrations(), here.Begun, begun)
+}
+
+// readMigrationsToChange also returns the entries, for replaceList.
+func (d *dataClient) readMigrationsToChange(
+	ctx context.Context, c *console, table tableformat.Layout,
+) (tableformat.Migrations, []admin.Entry, error) {
+	entries, err := d.readAll(ctx, c,
+		admin.Query{Prefixes: []admin.KeyPrefix{table.AllMigrations()}})
+	if err != nil {
+		return tableformat.Migrations{}, nil, err
+	}
+	lists := migrationLists{}
+	err = lists.add(entries...)
+	return lists[table.Name()], entries, err
+}
+
+// replaceList writes a list of migrations, and fails if its key has changed since it was read.
+func (d *dataClient) replaceList(
+	ctx context.Context, c *console, key []byte, read []admin.Entry, list []tableformat.Migration,
+) error {
+	w := admin.Write{Action: admin.Set, IfVersion: new(kv.Version)}
+	for _, e := range read {
+		if !bytes.Equal(e.Key, key) {
+			continue
+		}
+		if err := w.IfVersion.UnmarshalText([]byte(e.Version)); err != nil {
+			return err
+		}
+	}
+	w.Add(admin.Entry{Key: key, Value: tableformat.EncodeMigrations(list)})
+	_, err := d.writeAgain(ctx, c, w)
+	return err
+}
+
+// outdateExpires has the migrations for a table's expiries run again, because the records may have
+// come with those of another Options.ExpiresVersion. It writes only the list of those that are done,
+// which overrides the other. Each batch changes that other one, so a write to it might never succeed.
+func (d *dataClient) outdateExpires(ctx context.Context, c *console, table tableformat.Layout) error {
+	all, entries, err := d.readMigrationsToChange(ctx, c, table)
+	if err != nil {
+		return err
+	}
+	var outdated []tableformat.Migration
+	for _, m := range slices.Concat(all.Done, all.Begun) {
+		isListed := slices.ContainsFunc(outdated,
+			func(other tableformat.Migration) bool { return other.Name == m.Name })
+		if tableformat.IsExpires(m.Name) && !isListed {
+			outdated = append(outdated, tableformat.Migration{Name: m.Name, Outdated: true})
+		}
+	}
+	if outdated == nil {
+		return nil
+	}
+	done := append(withoutExpires(all).Done, outdated...)
+	return d.replaceList(ctx, c, table.DoneMigrations(), entries, done)
 }
 
 // dueFor is how long the running programs have to notice Layout.MigrationsDue.
@@ -252,7 +316,14 @@ const dueFor = 10 * time.Minute
 func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range slices.Sorted(maps.Keys(l.migrations.filled)) {
 		table := tableNamed(name)
-		if t := l.tables[table.Prefix]; t != nil && t.copied || l.reviewer.table(table).silent {
+		err := d.outdateExpires(ctx, c, table)
+		if err != nil { // a migration may just have ended
+			err = d.outdateExpires(ctx, c, table)
+		}
+		if err != nil {
+			return fmt.Errorf("the expiries of table %s cannot be made due: %w", name, err)
+		}
+		if t := l.tables[table.Prefix]; (t != nil && t.copied) || l.reviewer.table(table).silent {
 			continue // no program runs, and the next start takes them up
 		}
 		roster, err := d.readAll(ctx, c, admin.Query{Key: table.Roster()})
