@@ -12,6 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/kvtest"
 )
 
 // These tests are about the keys of Unique and Coalesce.
@@ -62,8 +63,7 @@ func TestRetriedJobsWithOneCoalesceKeyMerge(t *testing.T) {
 }
 
 func TestKeysThatBelongToALane(t *testing.T) {
-	for name, option := range map[string]func(string) PutOption{"Unique": UniqueInLane,
-		"Coalesce": CoalesceInLane} {
+	for name, option := range map[string]func(string) PutOption{"Unique": Unique, "Coalesce": Coalesce} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, n *kv.Node) {
 				q, d := New[string]("q", Options{}), newDiary()
@@ -83,12 +83,6 @@ func TestKeysThatBelongToALane(t *testing.T) {
 				})
 				time.Sleep(3 * time.Second)
 				d.has(t, "0s acme", "1s zeta", "2s all")
-				err := n.Transact(t.Context(), func(tx *kv.Tx) error {
-					return q.Put(tx, "", option("sync"))
-				})
-				if !errors.Is(err, kv.ErrInvalid) {
-					t.Errorf("got %v without a lane, want ErrInvalid", err)
-				}
 			})
 		})
 	}
@@ -99,6 +93,32 @@ func withEachKey(t *testing.T, f func(t *testing.T, n *kv.Node, key func(string)
 	for name, key := range map[string]func(string) PutOption{"Unique": Unique, "Coalesce": Coalesce} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, n *kv.Node) { f(t, n, key) })
+		})
+	}
+}
+
+// The key of the whole queue may be in another group. If the transaction had read it, it would
+// conflict with a write there, and commit in both groups.
+func TestAKeyInALaneDependsOnNoKeyOutsideIt(t *testing.T) {
+	for name, key := range map[string]func(string) PutOption{"Unique": Unique, "Coalesce": Coalesce} {
+		t.Run(name, func(t *testing.T) {
+			kvtest.Bubble(t, func(t *testing.T) {
+				c, q := kvtest.NewGroup(t, 2, kvtest.Split(2)), New[int]("q", Options{})
+				for i := range c.Len() {
+					runs := 0
+					transact(t, c.Node(i), func(tx *kv.Tx) error {
+						runs++
+						err := q.Put(tx, 0, key(kvtest.ID(i)), Lane("acme"))
+						if runs == 1 {
+							put(t, c.Node(0), q, 0, key(kvtest.ID(i)))
+						}
+						return err
+					})
+					if runs != 1 {
+						t.Errorf("the transaction has run %d times on node %d", runs, i)
+					}
+				}
+			})
 		})
 	}
 }

@@ -128,7 +128,7 @@ func At(t time.Time) PutOption { return func(c *putConfig) { c.At = &t } }
 //
 // With Lane, the key belongs to that lane, so other lanes may have the same. Without Lane, the
 // key belongs to the whole queue.
-func Unique(key string) PutOption { return func(c *putConfig) { c.unique, c.InLane = &key, false } }
+func Unique(key string) PutOption { return func(c *putConfig) { c.unique = &key } }
 
 // Coalesce makes Put add no job if one with the same key waits. That one keeps its value. It is due
 // no later than the new job would have been, unless it is in the pause after a failed attempt. If a
@@ -137,21 +137,7 @@ func Unique(key string) PutOption { return func(c *putConfig) { c.unique, c.InLa
 // cannot be combined with Unique.
 //
 // With Lane, the key belongs to that lane, as for Unique.
-func Coalesce(key string) PutOption {
-	return func(c *putConfig) { c.coalesce, c.InLane = &key, false }
-}
-
-// UniqueInLane is Unique for a job that must have a Lane, or Put fails with kv.ErrInvalid. It does
-// not look for a key that was stored for the whole queue below feature level 9, which may be in
-// another group. So the transaction stays in the lane's group.
-func UniqueInLane(key string) PutOption {
-	return func(c *putConfig) { c.unique, c.InLane = &key, true }
-}
-
-// CoalesceInLane is to Coalesce what UniqueInLane is to Unique.
-func CoalesceInLane(key string) PutOption {
-	return func(c *putConfig) { c.coalesce, c.InLane = &key, true }
-}
+func Coalesce(key string) PutOption { return func(c *putConfig) { c.coalesce = &key } }
 
 // Put enqueues a job, which exists once tx has committed. Without Unique and Coalesce it reads
 // nothing, so it never conflicts with another producer, and never waits for a consumer. If it
@@ -192,8 +178,6 @@ func (q *queue) add(tx *kv.Tx, v any, opts []PutOption) (a Added, _ error) {
 		err = c.fault
 	case c.unique != nil && c.coalesce != nil:
 		err = fmt.Errorf("%w: a job has either Unique or Coalesce", kv.ErrInvalid)
-	case c.InLane && c.Lane == "":
-		err = fmt.Errorf("%w: UniqueInLane and CoalesceInLane need the option Lane", kv.ErrInvalid)
 	case c.unique != nil:
 		c.Unique, err = *c.unique, checkKey("Unique", *c.unique)
 	case c.coalesce != nil:

@@ -92,7 +92,7 @@ func TestFinishedJobsAndShortIDs(t *testing.T) {
 		var ann, bob kvqueue.Added
 		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
 			var errs [2]error
-			ann, errs[0] = q.Add(tx, "ann", kvqueue.Lane("acme"), kvqueue.UniqueInLane("hello"))
+			ann, errs[0] = q.Add(tx, "ann", kvqueue.Lane("acme"), kvqueue.Unique("hello"))
 			bob, errs[1] = q.Add(tx, "bob", kvqueue.Delay(time.Hour))
 			return errors.Join(errs[0], errs[1], q.RepeatTx(tx, 7,
 				kvqueue.Schedule{Cron: "@yearly"}, "periodic", kvqueue.Lane("acme")))

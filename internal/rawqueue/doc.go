@@ -109,5 +109,5 @@
 // level. .ci/promises rollback runs both releases together.
 //
 // Below level 9, the key of Unique or Coalesce was stored for the whole queue, also for a job in a
-// lane. So Put reads both forms, and goes by the old one if a job of its own lane holds that.
+// lane. Put goes by that form for as long as a job of its own lane holds it: see lanekey.go.
 package rawqueue

@@ -13,8 +13,8 @@ type Entry struct {
 	Data []byte // the value, as JSON
 }
 
-// History is what the queue knows of a job. A consumer of v0.6 drops the fields after Coalesce, so
-// a job must run correctly without them.
+// History is what the queue knows of a job. One that v0.6 has stored lacks the fields after
+// Coalesce.
 type History struct {
 	Failed   int        `json:"failed,omitempty"` // tries, since the last Retry
 	Lost     int        `json:"lost,omitempty"`   // leases, since its handler last returned

@@ -48,8 +48,7 @@ func (q Queue) read(r kv.Reader, qkey string) (Job, error) {
 }
 
 // locate returns the queue key of a job that waits or runs, or "". It scans the slot of the ID,
-// which has one in 16,384 of the jobs. An index would be faster, but consumers of v0.6 would not
-// keep it. A lane has one, because all its jobs share a slot.
+// which has one in 16,384 of the jobs. A lane has an index, because all its jobs share a slot.
 func (q Queue) locate(r kv.Reader, id string) (string, error) {
 	prefix, tag := Watched, "{"+id+"}"
 	if l := laneOfID(id); l != "" {

@@ -1,10 +1,12 @@
 package rawqueue
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 )
 
 // In a lane, the key of Unique or Coalesce belongs to that lane, and is stored with Lane.scope.
@@ -17,15 +19,42 @@ func (q Queue) keyInLane(tx *kv.Tx, kind string, l Lane, key string) (string, er
 		return key, nil
 	}
 	inLane := l.scope() + key
+	hasOld, err := mayHaveOldKey(tx, q.Key(kind+key), l)
+	if err != nil || !hasOld {
+		return inLane, err
+	}
 	items, err := tx.GetMany(q.keys([]string{kind + inLane, kind + key}))
 	if err != nil {
 		return "", err
 	}
-	isOurs := func(id string) bool { return laneOfID(id) == l }
-	if !items[0].Exists() && slices.ContainsFunc(strings.Fields(string(items[1].Value)), isOurs) {
+	if !items[0].Exists() && namesJobOf(items[1].Value, l) {
 		return key, nil
 	}
 	return inLane, nil
+}
+
+// mayHaveOldKey reports whether a key of the whole queue seems to be held by a job of a lane.
+//
+// That key may be in another group than the lane, so the transaction must not depend on it. It need
+// not: no lane takes such a key any more, so even an outdated copy is right if it says no.
+func mayHaveOldKey(tx *kv.Tx, key []byte, l Lane) (bool, error) {
+	var holders []byte
+	err := errors.ErrUnsupported // on a host without a copy
+	hook.DoorOf[door](tx).Glance(func(r kv.Reader) { holders, err = r.Get(key) })
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		holders, err = tx.Peek().Get(key)
+	}
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return false, err
+	}
+	return namesJobOf(holders, l), nil
+}
+
+// namesJobOf reports whether the value of a key has the ID of a job of a lane.
+func namesJobOf(holders []byte, l Lane) bool {
+	return slices.ContainsFunc(strings.Fields(string(holders)), func(id string) bool {
+		return laneOfID(id) == l
+	})
 }
 
 // rekey gives a dead job that has a key of the whole queue the one that Put would give it now.

@@ -24,7 +24,7 @@ const LongWait = time.Minute
 type Capacity struct {
 	Workers int
 	PerLane int    // 0 means no limit
-	Type    string // the TypeID of the values that it knows; "" for a consumer of v0.6
+	Type    string // the TypeID of the values that it knows
 }
 
 // NewConsumerID returns an ID that no other consumer has.

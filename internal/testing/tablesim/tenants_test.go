@@ -204,8 +204,7 @@ func (h *house) deleteAll() {
 
 // job puts a job with a key that all tenants use. At times it cancels the jobs of the lane.
 func (h *house) job() {
-	keys := []func(string) kvqueue.PutOption{kvqueue.Unique, kvqueue.Coalesce,
-		kvqueue.UniqueInLane, kvqueue.CoalesceInLane}
+	keys := []func(string) kvqueue.PutOption{kvqueue.Unique, kvqueue.Coalesce}
 	key := keys[h.rand.IntN(len(keys))](tenantNames[h.rand.IntN(2)])
 	delay := kvqueue.Delay(time.Duration(1+h.rand.IntN(9)) * time.Hour)
 	h.call = "a job"
