@@ -27,14 +27,14 @@ func TestThePageSaysWhyAScheduleIsOverdue(t *testing.T) {
 		p.repeat("sync", minutely, failing("503"))
 		p.repeat("purge", kvqueue.Schedule{Every: 24 * time.Hour, Offset: 90 * time.Minute}, mail{})
 		time.Sleep(84 * time.Second)
-		v.open(periodic).sees("digest every 1 min 24 s ago 2000-01-01 00:01:00 UTC in 36 s",
+		v.open(periodic).sees("digest every 1 min done 24 s ago 2000-01-01 00:01:00 UTC in 36 s",
 			"sync every 1 min none yet overdue by 24 s: it has failed 1 time,",
-			"and is tried again in",
+			"and its next attempt is in",
 			"purge every 24 h, plus 1 h 30 min none yet in 1 h 28 min")
 		p.pause()
 		time.Sleep(time.Minute)
 		const paused = "overdue by 24 s: the queue is paused"
-		v.open(mails).sees("Last run: 1 min 24 s ago Next run: " + paused)
+		v.open(mails).sees("Last run: done 1 min 24 s ago Next run: " + paused)
 		v.open(periodic).sees("Paused", paused, "in 1 h 27 min, but the queue is paused")
 		v.click("digest").sees("It does not start now: the queue is paused.", paused)
 
@@ -115,7 +115,7 @@ func TestThePageMarksOverdueJobs(t *testing.T) {
 		s.put(1)
 		time.Sleep(time.Second)
 		v := visit(t, s.n).open(mails).sees("overdue began 6 s ago", "running began 1 s ago")
-		v.follow(`<li class="act">`, "").sees("running, and overdue", "This try began 6 s ago")
+		v.follow(`<li class="act">`, "").sees("running, and overdue", "This attempt began 6 s ago")
 	})
 }
 

@@ -153,13 +153,13 @@ func TestThePageTellsAJobsStory(t *testing.T) {
 			"!550 mailbox full", ""}})
 		time.Sleep(4 * time.Minute)
 		v.open(mails).sees("Ann <ann@example.com> Q&A").follow(`id="list"`, "")
-		v.sees("Ann <ann@example.com> Q&A \u200f \\u202e", "Try 4 failed", "The job died.")
+		v.sees("Ann <ann@example.com> Q&A \u200f \\u202e", "Attempt 4 failed", "The job died.")
 		v.press("Retry").sees("1 job retried.", "This job is")
 		time.Sleep(time.Second)
-		v.open(v.query).sees("This job is done", "Failed tries 4", "Dead and retried 1 time",
-			"The last try succeeded.", "The job died, and was retried. 550 mailbox full",
-			"Try 3 failed", "Tries 1 to 2 failed")
-		v.open(mails+"&tab=done").sees("Earlier error: 550 mailbox full", "4 failed tries")
+		v.open(v.query).sees("This job is done", "Failed attempts 4", "Dead and retried 1 time",
+			"The last attempt succeeded.", "The job died, and was retried. 550 mailbox full",
+			"Attempt 3 failed", "Attempts 1 to 2 failed")
+		v.open(mails+"&tab=done").sees("Earlier error: 550 mailbox full", "4 failed attempts")
 		v.follow(`id="list"`, "").press("Delete the job").sees("1 job deleted.", "!Done")
 	})
 }

@@ -28,13 +28,14 @@ type Job[T any] struct {
 	Period time.Time
 
 	queue   *queue
-	token   string // the queue key where it runs
+	stored  rawqueue.Job // its queue key is the token of the attempt
 	success rawqueue.Outcome
 	doneIn  atomic.Pointer[kv.Tx] // the last run that has called Done
 }
 
 // Done finishes the job when tx commits. So whatever else tx writes happens exactly once. Done
-// fails with ErrLeaseLost if the job is no longer this attempt's; it checks a token, and no clock.
+// fails with ErrLeaseLost if the job is no longer this attempt's; it checks a token, and no clock. It
+// also finishes a job that tx itself has cancelled, as code that the handler shares with others may.
 //
 // Once Done was called, only the commit counts. If that has happened, the job is finished even if
 // the function returns an error. If not, the attempt has failed even if the function returns nil.
@@ -44,7 +45,14 @@ func (j *Job[T]) Done(tx *kv.Tx) error {
 		return nil // a test has made this Job, to call a function of Work by itself
 	}
 	j.doneIn.Store(tx)
-	_, err := j.queue.settle(tx, j.token, j.success)
+	_, err := j.queue.settle(tx, j.stored.QueueKey, j.success)
+	if !errors.Is(err, ErrLeaseLost) {
+		return err
+	}
+	finished, err := j.queue.store.FinishCancelled(tx, j.stored, j.success)
+	if err == nil && !finished {
+		return ErrLeaseLost
+	}
 	return err
 }
 

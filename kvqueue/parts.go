@@ -2,7 +2,6 @@ package kvqueue
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/hessonite/kv"
@@ -51,38 +50,4 @@ func (w *worker) Run(ctx context.Context, n *kv.Node) error {
 		return err
 	}
 	return w.work(ctx, n)
-}
-
-// Periodic declares a cron job: it returns a component for kvhost.Start that stores a schedule, as
-// [Queue.Repeat] does. The queue also needs a Worker, on any host. The schedule stays when the part
-// is removed: see StopRepeating.
-//
-// A full store does not keep the host from starting. The schedule is stored once there is room.
-func Periodic[T any](q *Queue[T], name string, s Schedule, v T) kv.Part {
-	return kv.PartFunc(func(ctx context.Context, n *kv.Node) error {
-		if q == nil {
-			return fmt.Errorf("%w: Periodic needs a queue", kv.ErrInvalid)
-		}
-		repeat := func(ctx context.Context) error { return q.Repeat(ctx, n, name, s, v) }
-		switch err := repeat(ctx); {
-		case errors.Is(err, kv.ErrFull): // the program must start, to delete something
-			q.repeatLater(n, name, repeat)
-		case err != nil:
-			return fmt.Errorf("the periodic job %q of queue %q: %w", name, q.name, err)
-		}
-		return nil
-	})
-}
-
-// repeatLater calls repeat until it succeeds, or the node closes.
-func (q *queue) repeatLater(n *kv.Node, name string, repeat func(context.Context) error) {
-	hook.NodeOf(n).Logger().Warn("a schedule waits until the store has room",
-		"queue", q.name, "schedule", name)
-	n.Go(func(ctx context.Context) {
-		for sleep(ctx, fullPause) {
-			if repeat(ctx) == nil {
-				return
-			}
-		}
-	})
 }

@@ -51,13 +51,16 @@ type Schedule struct {
 // A run is a job like any other. It is tried again if its host dies, and after an error, at the
 // latest when the next period begins. The next run is put when it is done or dead. So runs never
 // overlap, and periods that pass meanwhile are left out. No period runs twice, even if the time
-// steps back. The name is any text of 1 to about 1,000 bytes.
+// steps back. The name is any text of 1 to about 1,000 bytes. A schedule of [Periodic] with that name
+// then stays for good.
 func (q *Queue[T]) Repeat(ctx context.Context, n *kv.Node, name string, s Schedule, v T) error {
 	if name == "" {
-		return fmt.Errorf("%w: the name of a periodic job is empty", kv.ErrInvalid)
+		return errEmptyName
 	}
 	return n.Transact(ctx, func(tx *kv.Tx) error { return q.RepeatTx(tx, name, s, v) })
 }
+
+var errEmptyName = fmt.Errorf("%w: the name of a periodic job is empty", kv.ErrInvalid)
 
 // RepeatTx is Repeat as a part of a transaction, such as the one that creates a tenant. The name is
 // one part of a key, as for kvtable.K. If RepeatTx fails, return its error from the transaction.
@@ -71,17 +74,27 @@ func (q *Queue[T]) RepeatTx(tx *kv.Tx, name any, s Schedule, v T, opts ...PutOpt
 }
 
 func (q *queue) repeat(tx *kv.Tx, name any, s Schedule, v any, opts []PutOption) error {
-	stored, err := seriesName(name, opts)
+	series, data, err := q.checkSchedule(name, s, v, opts)
 	if err != nil {
 		return err
-	} else if err := rawqueue.Schedule(s).Check(); err != nil {
-		return fmt.Errorf("%w: %w", kv.ErrInvalid, err)
+	}
+	return q.store.Repeat(tx, series, rawqueue.Schedule(s), data, q.options.KeepDone)
+}
+
+// checkSchedule returns the name and the value of a periodic job as they are stored.
+func (q *queue) checkSchedule(
+	name any, s Schedule, v any, opts []PutOption,
+) (rawqueue.SeriesName, []byte, error) {
+	series, err := seriesName(name, opts)
+	if err != nil {
+		return "", nil, err
+	}
+	err = rawqueue.Schedule(s).Check()
+	if err != nil {
+		return "", nil, fmt.Errorf("%w: %w", kv.ErrInvalid, err)
 	}
 	data, err := q.encode(v)
-	if err != nil {
-		return err
-	}
-	return q.store.Repeat(tx, stored, rawqueue.Schedule(s), data, q.options.KeepDone)
+	return series, data, err
 }
 
 // StopRepeating ends what Repeat has begun. A run that has begun goes on to its end. It is no error
@@ -134,14 +147,22 @@ type Repeating[T any] struct {
 	// Key and Lane are the name and the lane for StopRepeatingTx. Texts come back as string, and
 	// integers as int64 or uint64. Lane is nil for a periodic job without one.
 	Key, Lane any
+	// Held says that a release has removed the schedule: see Periodic. JobID may then be empty.
+	Held bool
 }
 
 // Schedules yields the periodic jobs of the queue. An error is the last thing that it yields.
 func (q *Queue[T]) Schedules(r kv.Reader) iter.Seq2[Repeating[T], error] {
 	return func(yield func(Repeating[T], error) bool) {
+		dropped, err := q.store.Dropped(r)
+		if err != nil {
+			yield(Repeating[T]{}, err)
+			return
+		}
 		for p, err := range q.store.AllSeries(r) {
 			out := Repeating[T]{Name: p.Name.Text(), Schedule: Schedule(p.Given()), JobID: p.Job,
 				Period: p.Period, Key: p.Name.Part(), Lane: p.Name.Lane().Part()}
+			out.Held = rawqueue.IsHeld(r, dropped[p.Name])
 			if json.Unmarshal(p.Value, &out.Value) != nil {
 				out.Value = *new(T)
 			}

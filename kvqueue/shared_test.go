@@ -12,7 +12,7 @@ import (
 func TestWriteBesideAnotherOneFailsTheTransaction(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[int]("q", Options{})
-		job := &Job[int]{queue: q.queue, token: "none"}
+		job := &Job[int]{queue: q.queue}
 		hourly := Schedule{Every: time.Hour}
 		for name, write := range map[string]func(*kv.Tx) error{
 			"Put":             func(tx *kv.Tx) error { return q.Put(tx, 1, Unique("key")) },

@@ -52,6 +52,8 @@
 // A schedule, called a series in the code, has one job at a time. The transaction that ends this
 // run puts the next. So a schedule needs no timer, and between its runs it is one waiting job.
 //
+// A schedule that its program no longer declares is held: see held.go, and package periodic.
+//
 // When only the zone changes, each stored period keeps its local time and gets a new instant. To
 // the west, that keeps those from running again which the clock now repeats. To the east, the
 // series notes the time that its clock has jumped over, and runs those periods one after the other.

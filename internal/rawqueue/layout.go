@@ -69,6 +69,7 @@ const (
 	coalescing    = "k/"   // then the key of Coalesce
 	schedules     = "p/"   // then the name of a periodic job
 	crons         = "c/"   // likewise, with Cron
+	declarations  = "h/"   // likewise, of Periodic: see held.go
 	failing       = "f/"   // then the job's ID
 	died          = "m/d/" // likewise, of a job that has died lately
 	panicked      = "m/p/" // likewise

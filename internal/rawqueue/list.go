@@ -187,20 +187,39 @@ func (s Selection) Count(ctx context.Context, n *kv.Node) (count int, more bool,
 	return count, false, nil
 }
 
-// Schedules yields the periodic jobs in the selection's lanes.
+// Schedules yields the periodic jobs in the selection's lanes that are not stopped.
 func (s Selection) Schedules(r kv.Reader) iter.Seq2[Series, error] {
-	if s.lanes == nil {
-		return s.q.AllSeries(r)
+	return func(yield func(Series, error) bool) {
+		for p, err := range s.SchedulesAndStopped(r) {
+			if !p.Stopped && !yield(p, err) {
+				return
+			}
+		}
 	}
-	var tags []Lane // those of the series' names, which differ for a lane that is not UTF-8
-	for _, l := range s.lanes {
-		tags = append(tags, l, Lane(forJSON(string(l))))
+}
+
+// SchedulesAndStopped also yields the stopped ones that the store still has.
+func (s Selection) SchedulesAndStopped(r kv.Reader) iter.Seq2[Series, error] {
+	scans := [][]kv.ScanOption{nil}
+	if s.lanes != nil {
+		var tags []Lane // those of the series' names, which differ for a lane that is not UTF-8
+		for _, l := range s.lanes {
+			tags = append(tags, l, Lane(forJSON(string(l))))
+		}
+		scans = nil
+		for _, slot := range slotsOf(tags) {
+			scans = append(scans, []kv.ScanOption{kv.InSlot(slot)})
+		}
 	}
 	return func(yield func(Series, error) bool) {
-		for _, slot := range slotsOf(tags) {
-			for p, err := range s.q.seriesAfter(r, "", kv.InSlot(slot)) {
-				ours := err == nil && !p.Stopped && slices.Contains(s.lanes, p.Name.Lane())
-				if (err != nil || ours) && !yield(p, err) || err != nil {
+		for _, opts := range scans {
+			for p, err := range s.q.seriesAfter(r, "", opts...) {
+				if err != nil {
+					yield(Series{}, err)
+					return
+				}
+				isOurs := s.lanes == nil || slices.Contains(s.lanes, p.Name.Lane())
+				if isOurs && p.Exists() && !yield(p, nil) {
 					return
 				}
 			}

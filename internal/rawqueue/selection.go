@@ -59,9 +59,12 @@ func (s Selection) hasLane(id string) bool {
 	return s.lanes == nil || slices.Contains(s.lanes, laneOfID(id))
 }
 
-// HasSeries reports whether a periodic job has the text of the selection, if that has one.
-func (s Selection) HasSeries(p Series) bool {
-	return s.f.Text == "" || s.search.inSeries(p).Match != NoMatch
+// MatchSeries says how well a periodic job has the text of the selection, if that has one.
+func (s Selection) MatchSeries(p Series) Match {
+	if s.f.Text == "" {
+		return ExactMatch
+	}
+	return s.search.inSeries(p).Match
 }
 
 // Hit returns where a job has the text of the selection.

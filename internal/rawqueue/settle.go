@@ -2,6 +2,7 @@ package rawqueue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -59,7 +60,7 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 		q.discard(tx, j)
 		j.Started = o.Started.UTC()
 		q.record(tx, done, j, o.Keep)
-		return IsDone, q.end(tx, j, o.Remember)
+		return IsDone, q.end(tx, j, IsDone, o.Remember)
 	}
 	now := tx.Now()
 	due, s := now, reserve
@@ -96,7 +97,7 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 		j.Died, j.Since = now.UTC(), 0
 		tx.Set(q.Key(deadKey(j.ID())), j.encode(), s...)
 		tx.Set(q.Key(markKey(died, j.ID())), nil, append(slices.Clip(s), kv.TTL(DiedFor))...)
-		return IsDead, q.end(tx, j, o.Remember)
+		return IsDead, q.end(tx, j, IsDead, o.Remember)
 	} else if j.Schedule != "" {
 		return IsWaiting, q.rerun(tx, j, due, s)
 	}
@@ -105,6 +106,45 @@ func (q Queue) Settle(tx *kv.Tx, qkey string, o Outcome) (State, error) {
 		return IsWaiting, q.wakeCoalesced(tx, j, false)
 	}
 	return IsWaiting, nil
+}
+
+// FinishCancelled turns a running job that this very transaction has cancelled into one that is
+// done. It reports false, and writes nothing, for any other job.
+func (q Queue) FinishCancelled(tx *kv.Tx, j Job, o Outcome) (bool, error) {
+	if err := hook.BeginWrite(tx); err != nil {
+		return false, err
+	}
+	defer hook.EndWrite(tx)
+	notice, err := tx.Lookup(q.Key(Cancelled + j.QueueKey))
+	if err != nil && !errors.Is(err, kv.ErrNotFound) {
+		return false, err
+	}
+	if !isOwnWrite(notice) {
+		return false, nil
+	}
+	tx.Delete(q.Key(Cancelled + j.QueueKey)) // or the handler's context would end
+	record, err := q.finished(tx, j.ID())
+	if err != nil {
+		return false, err
+	}
+	if record.State() != 0 {
+		q.remove(tx, record)
+		tx.Delete(q.Key(markKey(recordPointers, j.ID())))
+	}
+	j.Started = o.Started.UTC()
+	q.record(tx, done, j, o.Keep)
+	if j.Schedule == "" {
+		return true, nil
+	}
+	p, err := q.series(tx, j.Schedule)
+	if err != nil {
+		return false, err
+	}
+	if p.Last.State() != IsCancelled || !p.Last.Began.Equal(j.Began().Truncate(time.Millisecond)) {
+		return true, nil // the job was not the run of its series
+	}
+	p.Last.Outcome = IsDone.String()
+	return true, q.writeSeries(tx, p)
 }
 
 // EndsSimply reports whether EndSimply does all that Finished needs for a running job, if it
@@ -122,9 +162,9 @@ func (q Queue) EndSimply(ctx context.Context, n *kv.Node, j Job) error {
 }
 
 // end does what follows from the end of a job, done, dead or cancelled.
-func (q Queue) end(tx *kv.Tx, j Job, remember time.Duration) error {
+func (q Queue) end(tx *kv.Tx, j Job, outcome State, remember time.Duration) error {
 	if j.Schedule != "" {
-		return q.repeatAfter(tx, j)
+		return q.repeatAfter(tx, j, outcome)
 	} else if len(j.Unique) > 0 {
 		return q.endUnique(tx, j, remember)
 	} else if len(j.Coalesce) > 0 {

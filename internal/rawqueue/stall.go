@@ -45,11 +45,11 @@ type Stall struct {
 	Waited time.Duration
 
 	qkey  string
-	usage usage
+	usage Usage
 }
 
-// usage is what the consumers were doing in one look, or in several.
-type usage struct {
+// Usage is what the consumers were doing in one look, or in several.
+type Usage struct {
 	renewed map[string]time.Duration // by consumer: how long ago it has renewed its lease
 	running map[string]bool          // queue keys
 	// These count the running jobs.
@@ -57,13 +57,19 @@ type usage struct {
 	ofLane     map[Lane]int
 }
 
+// leaseIn returns the length of the lease at a consumer's key, and when it was last renewed.
+func leaseIn(it kv.Item) (ttl time.Duration, renewed time.Time) {
+	millis, _ := strconv.ParseInt(string(it.Value), 10, 64)
+	ttl = time.Duration(millis) * time.Millisecond
+	return ttl, it.ExpiresAt.Add(-ttl)
+}
+
 // readUsage adds the present running jobs to those that were seen before.
-func (f *figures) readUsage(before map[string]bool) usage {
-	u := usage{map[string]time.Duration{}, map[string]bool{}, map[string]int{}, map[Lane]int{}}
+func (f *figures) readUsage(before map[string]bool) Usage {
+	u := Usage{map[string]time.Duration{}, map[string]bool{}, map[string]int{}, map[Lane]int{}}
 	maps.Copy(u.running, before)
 	f.each(Consumers, func(it kv.Item) bool {
-		millis, _ := strconv.ParseInt(string(it.Value), 10, 64)
-		renewed := it.ExpiresAt.Add(-time.Duration(millis) * time.Millisecond)
+		_, renewed := leaseIn(it)
 		u.renewed[f.q.QueueKey(it.Key)[len(Consumers):]] = f.now.Sub(renewed)
 		return true
 	}, kv.Limit(sample))
@@ -84,7 +90,7 @@ func (f *figures) readUsage(before map[string]bool) usage {
 //
 // The lease of an idle consumer outlasts its death by minutes. So while others work, a consumer
 // counts only if it has renewed its lease since the job became due.
-func (u usage) freeFor(l Lane, waited time.Duration) (free int) {
+func (u Usage) freeFor(l Lane, waited time.Duration) (free int) {
 	for id, renewed := range u.renewed {
 		c := CapacityOf(id)
 		hasRoom := l == "" || c.PerLane == 0 || u.ofLane[l] < c.PerLane

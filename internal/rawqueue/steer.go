@@ -100,7 +100,7 @@ func (q Queue) cancel(tx *kv.Tx, j Job, keep time.Duration) error {
 		tx.Set(q.Key(Cancelled+j.QueueKey), nil, kv.TTL(cancelledFor), kv.Reserved())
 	}
 	q.record(tx, cancelled, j, keep)
-	return q.end(tx, j, -1)
+	return q.end(tx, j, IsCancelled, -1)
 }
 
 // RunNow makes a waiting job due.

@@ -54,7 +54,8 @@ type Trouble struct {
 	// Died counts the dead jobs that have died within DiedFor, and Panicked the jobs whose handlers
 	// have panicked within PanickedFor.
 	Died, Panicked int
-	Stall          Stall // it counts only after ConfirmStall
+	Stall          Stall    // it counts only after ConfirmStall
+	Held           []Series // see LatelyHeld
 }
 
 // lanesTimeout keeps a queue with very many lanes from hiding its other trouble, or that of others.
@@ -74,12 +75,16 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	var deaths, panics int
 	f.count(&panics, panicked)
 	f.count(&deaths, died)
-	if deaths > 0 { // v0.6 leaves the mark of a job that it retries or deletes
+	if deaths > 0 { // the mark outlives a dead job that somebody deletes by its key
 		f.count(&f.Dead, dead)
 		f.count(&f.Dead, newDead)
 	}
 	if f.err != nil {
 		return Trouble{}, f.err
+	}
+	held, err := q.LatelyHeld(n.Reader(ctx), f.now)
+	if err != nil {
+		return Trouble{}, err
 	}
 	var cancel func()
 	f.ctx, cancel = context.WithTimeout(ctx, lanesTimeout)
@@ -87,5 +92,5 @@ func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	f.walkLanes(0)
 	f.ctx, f.err = ctx, nil // what it has seen by then is true
 	stall := f.findStall()
-	return Trouble{q, f.Stats, most, min(deaths, f.Dead), panics, stall}, f.err
+	return Trouble{q, f.Stats, most, min(deaths, f.Dead), panics, stall, held}, f.err
 }

@@ -50,8 +50,15 @@ func (q Queue) overtakeRun(tx *kv.Tx, j Job) (twin Job, _ error) {
 	return Job{}, q.writeSeries(tx, p)
 }
 
-// mayStart reports whether a claim may take a waiting job. If not, the job waits a little longer.
+// mayStart reports whether a claim may take a waiting job. If not, the job waits a little longer,
+// or is gone because its series is held.
 func (q Queue) mayStart(tx *kv.Tx, j *Job) (bool, error) {
+	if j.Schedule != "" {
+		held, err := q.holdBack(tx, *j)
+		if err != nil || held {
+			return false, err
+		}
+	}
 	if !j.Blocked && len(j.Coalesce) == 0 {
 		return true, nil
 	}

@@ -32,9 +32,13 @@ func (q Queue) unique(tx *kv.Tx, name string) (uniqueKey, error) {
 	}
 	holder, millis, _ := strings.Cut(string(it.Value), " ")
 	ttl, _ := strconv.ParseInt(millis, 10, 64)
-	ours := it.Exists() && it.Version.Group() == cluster.GroupID{} // no entry has such a version
-	return uniqueKey{key, holder, it.ExpiresAt, time.Duration(ttl) * time.Millisecond, ours}, err
+	return uniqueKey{key, holder, it.ExpiresAt, time.Duration(ttl) * time.Millisecond,
+		isOwnWrite(it)}, err
 }
+
+// isOwnWrite reports whether the transaction that has read an item has itself written it. No stored
+// entry has such a version.
+func isOwnWrite(it kv.Item) bool { return it.Exists() && it.Version.Group() == cluster.GroupID{} }
 
 // remember keeps the key taken for ttl after the end of its job.
 func (u uniqueKey) remember(tx *kv.Tx, ttl time.Duration) {

@@ -150,7 +150,7 @@ func TestJobsAreSteeredInABrowser(t *testing.T) {
 	o.click("main", "Pause")
 	o.sees("Resume the queue")
 	o.click("#list", "")
-	o.sees("This job is waiting", "Tries 1 to 2 failed")
+	o.sees("This job is waiting", "Attempts 1 to 2 failed")
 	eval[bool](t, o.tab, `$("summary").click(), true`)
 	o.click("main", "Cancel the job")
 	o.sees("1 job cancelled.")

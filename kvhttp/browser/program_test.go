@@ -33,6 +33,8 @@ type program struct {
 	Peers                       []string
 	Archive                     string // a directory, or ""
 	Migrates                    bool   // it is the release whose migration fails
+	Schedule                    string // the name of its periodic chore; "" for no chores
+	Spreads                     bool
 }
 
 type user struct{ Email, Name, Note string }
@@ -66,6 +68,9 @@ func runProgram(arguments string) error {
 		o.Cluster, o.ID, o.Peers = "orders", p.ID, p.Peers
 		o.Node.SyncBytesPerSecond = 32 << 10 // so that a full copy outlasts the test
 	}
+	if p.Spreads {
+		o.Spread, o.SplitFloor, o.Node.SyncBytesPerSecond = true, 64<<10, 0
+	}
 	h, err := kvhost.Start(ctx, o,
 		kvhost.Serve(p.Clients, kvhttp.AdminOptions{}, routes),
 		kvhost.ServeOperators(p.Operators,
@@ -90,6 +95,9 @@ func (p program) parts() []kv.Part {
 		kvqueue.Worker(letters, 2, func(context.Context, *kv.Node, *kvqueue.Job[string]) error {
 			panic("no printer")
 		})}
+	if p.Schedule != "" {
+		parts = append(parts, choreParts(p.Schedule)...)
+	}
 	if p.Archive != "" {
 		parts = append(parts, kvarchive.Part(kvarchive.Dir(p.Archive), kvarchive.Options{}))
 	}
@@ -124,5 +132,6 @@ func routes(n *kv.Node) http.Handler {
 			}
 		})
 	}
+	addChoreRoutes(mux, n)
 	return mux
 }

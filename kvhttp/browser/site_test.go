@@ -27,9 +27,14 @@ type site struct {
 	kvctl string
 }
 
-func newSite(t *testing.T) *site {
+// setSecrets gives them to the hosts and to kvctl.
+func setSecrets(t *testing.T) {
 	t.Setenv("KVCTL_TOKEN", "the token of an operator")
 	t.Setenv("HESSONITE_SECRET", "3f9c1d7e5b2a48609d8e7f6a5b4c3d2e1f0a9b8c7d6e5f4a3b2c1d0e9f8a7b6c")
+}
+
+func newSite(t *testing.T) *site {
+	setSecrets(t)
 	s := &site{t, tab(t), filepath.Join(t.TempDir(), "kvctl")}
 	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", s.kvctl,
 		"./cmd/kvctl")

@@ -58,10 +58,14 @@ const longestLanes = 5
 // Queue returns the figures of one queue.
 func Queue(ctx context.Context, n *kv.Node, q rawqueue.Queue) (admin.QueueReport, error) {
 	s, lanes, err := q.Stats(ctx, n)
+	if err != nil {
+		return admin.QueueReport{}, err
+	}
+	held, err := q.LatelyHeld(n.Reader(ctx), n.Now())
 	report := admin.QueueReport{Name: q.Name(), Due: s.Due, Scheduled: s.Scheduled,
 		Running: s.Running, Failing: s.Failing, Overdue: s.Overdue, Dead: s.Dead,
 		Consumers: s.Consumers, OldestDueSeconds: s.OldestDue.Seconds(), Paused: s.Paused,
-		Capped: s.Capped}
+		Capped: s.Capped, HeldSchedules: len(held)}
 	sorted := slices.SortedFunc(maps.Keys(lanes), func(a, b rawqueue.Lane) int {
 		return cmp.Or(lanes[b]-lanes[a], cmp.Compare(a, b))
 	})

@@ -129,6 +129,7 @@ func faultsOfServices() map[string]func(*reportBuilder) {
 		"queue_paused":       queue(rawqueue.Trouble{Paused: true}),
 		"queue_stalled":      queue(rawqueue.Trouble{Stall: rawqueue.Stall{Free: 1}}),
 		"queue_unserved":     queue(rawqueue.Trouble{OldestDue: time.Hour}),
+		"schedule_held":      queue(rawqueue.Trouble{Held: []rawqueue.Series{{Name: "invoices"}}}),
 		"table_differs":      table(tableformat.Outcome{Waiting: []string{"email"}}),
 		"table_duplicate":    table(tableformat.Outcome{Duplicates: []string{"email"}}),
 		"table_unfit":        table(tableformat.Outcome{Unfit: true}),

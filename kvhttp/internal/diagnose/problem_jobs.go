@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -113,7 +114,7 @@ func (c *reportBuilder) checkQueues() {
 		arg := cluster.NodeID(name)
 		if t.Tries >= triesToWorry || t.Failing >= jobsToWorry {
 			c.problem(report.VerdictWatch, "jobs_failing").
-				says("The queue %s has %s, with %d failed tries for the worst.", name,
+				says("The queue %s has %s, with %d failed attempts for the worst.", name,
 					words.Count(t.Failing, "failing job"), t.Tries).
 				advises("The queue goes on trying. Look at the errors:").
 				run("jobs list -failing", arg)
@@ -142,6 +143,9 @@ func (c *reportBuilder) checkQueues() {
 					"needs that long, set a longer Timeout. To see the running jobs:").
 				run("jobs list -state running", arg)
 		}
+		if len(t.Held) > 0 {
+			c.tellHeld(name, t.Held)
+		}
 		if t.Paused {
 			c.problem(report.VerdictWatch, "queue_paused").
 				says("The queue %s is paused, so none of its jobs starts.", name).
@@ -162,4 +166,18 @@ func (c *reportBuilder) checkQueues() {
 				run("jobs list -state waiting -limit 10", arg)
 		}
 	}
+}
+
+// tellHeld names one of the schedules. Those of Periodic have their names from the program.
+func (c *reportBuilder) tellHeld(queue string, held []rawqueue.Series) {
+	others := ""
+	if len(held) > 1 {
+		others = fmt.Sprintf(" The queue has %s in all.", words.Count(len(held), "held schedule"))
+	}
+	c.problem(report.VerdictWatch, "schedule_held").
+		says("The schedule %.100q of the queue %s is held: a later start of %s lacks it, and no "+
+			"running process declares it.%s", held[0].Name.Text(), queue,
+			held[0].Declaration.Program, others).
+		advises("If a release has removed or renamed it, do nothing: this warning ends after a " +
+			"day. Otherwise deploy a release that declares it, which resumes it.")
 }

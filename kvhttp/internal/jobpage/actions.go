@@ -33,8 +33,8 @@ var actions = map[string]action{
 	"run": {Name: "run", Verb: "Run", After: " now", does: admin.RunNow, outcome: "made due",
 		Effect: "They become due, and do not wait for the end of their backoff."},
 	"retry": {Name: "retry", Verb: "Retry", does: admin.Retry, outcome: "retried",
-		Effect: "They become due, and each gets all its tries back. One with the Coalesce key of " +
-			"a waiting job is merged into that."},
+		Effect: "They become due, and each gets all its attempts back. One with the Coalesce key " +
+			"of a waiting job is merged into that."},
 	"merge": {Name: "merge", does: admin.Retry, outcome: "merged",
 		sequel: "This job has the same Coalesce key, and runs in its place."},
 	"skip": {Name: "skip", IsFinal: true, does: admin.Cancel, outcome: "cancelled",
@@ -61,6 +61,12 @@ func (a address) Actions() []action {
 		return []action{actions["run"], actions["cancel"]}
 	}
 	return []action{actions["cancel"]}
+}
+
+// spares reports whether the action leaves jobs of a kind alone when it is done in bulk. Whoever
+// cancels a flood does not mean the lane's periodic jobs.
+func (what action) spares(k kind) bool {
+	return k.routine || (what.does == admin.RunNow && k.state != rawqueue.IsWaiting)
 }
 
 // form is the data of a button. It names its jobs by their IDs, so it changes none that the
@@ -103,8 +109,7 @@ func readQuestion(ctx context.Context, n *kv.Node, a address, what action) (*que
 	lanes, selection := laneCounts{}, a.selection()
 	size := 0
 	take := func(j rawqueue.Job, m rawqueue.Match) bool {
-		// Whoever cancels a flood does not mean the lane's periodic jobs.
-		if j.IsRoutine() || what.does == admin.RunNow && j.State() != rawqueue.IsWaiting {
+		if what.spares(kindOf(j, m)) {
 			q.Spared++
 			return true
 		}
@@ -124,11 +129,18 @@ func readQuestion(ctx context.Context, n *kv.Node, a address, what action) (*que
 	}
 	var err error
 	q.extent, err = walk(ctx, n, a, time.Now().Add(questionTime), take)
+	if err != nil {
+		return nil, err
+	}
+	e, err := newExplainer(ctx, n, a.queue())
+	if err != nil {
+		return nil, err
+	}
 	q.Lanes = lanes.list(a, maxLanes, false) // they count the jobs of the form
 	if len(q.Rows) > 0 && a.ErrorGroup != "" {
 		q.Cause = rawqueue.Cause(q.Rows[0].Error)
 	}
-	return q, err
+	return q, e.markAttempts(q.Rows)
 }
 
 // Label says what the button does, and to whose jobs.

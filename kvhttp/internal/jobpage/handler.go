@@ -7,6 +7,7 @@ import (
 	"embed"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"html/template"
 	"net/http"
 	"net/url"
@@ -65,7 +66,7 @@ func New(n *kv.Node, admit func(*http.Request) bool, readOnly bool) *Handler {
 		"condition": conditionOf, "tone": toneOf, "form": newForm,
 		"home":     func(queue string) address { return address{Queue: queue}.Home("") },
 		"writable": func() bool { return !readOnly },
-		"stamp":    func(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" },
+		"stamp":    stamp,
 		"relative": func(t time.Time) string { return relative(t, n.Now()) },
 	})
 	return &Handler{node: n, admit: admit, readOnly: readOnly,
@@ -98,8 +99,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case h.readOnly && (!reads || r.URL.Query().Has("ask")):
 		h.fail(w, r, http.StatusForbidden, "This page only reads.")
 	case h.origins.Check(r) != nil:
-		h.fail(w, r, http.StatusForbidden,
-			"The request comes from another site. Nothing was changed.")
+		h.fail(w, r, http.StatusForbidden, refusalOf(r))
 	case (a.Queue != "" || !reads) && !rawqueue.IsName(a.Queue):
 		h.fail(w, r, http.StatusNotFound, noQueue)
 	case err != nil:
@@ -109,6 +109,18 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		h.show(ctx, w, r, a)
 	}
+}
+
+// refusalOf words why a request has failed the check of its origin. Over plain HTTP a browser sends
+// no Sec-Fetch-Site, so the check compares Origin with Host, which a proxy may have replaced.
+func refusalOf(r *http.Request) string {
+	if r.Header.Get("Sec-Fetch-Site") != "" {
+		return "The request comes from another site. Nothing was changed."
+	}
+	return fmt.Sprintf("The request comes from another site, or a proxy has replaced its Host: its "+
+		"Origin is %.100q, and its Host %.100q. Nothing was changed. Serve the page over HTTPS, or "+
+		"let the proxy pass Host on. In nginx, that is: proxy_set_header Host $http_host;",
+		r.Header.Get("Origin"), r.Host)
 }
 
 // view is the data of the templates. At most one of the fields after Notice is set. If none is, it
@@ -201,11 +213,11 @@ func (h *Handler) read(ctx context.Context, a address, query url.Values) (v view
 }
 
 func (h *Handler) readAllSchedules(ctx context.Context, a address) (*scheduleList, error) {
-	in, err := a.queue().Intake(ctx, h.node)
+	e, err := newExplainer(ctx, h.node, a.queue())
 	if err != nil {
 		return nil, err
 	}
-	l, err := readSchedules(h.node.Reader(ctx), a, in, h.node.Now(), rowsPerPage)
+	l, err := e.readSchedules(a, rowsPerPage)
 	return &l, err
 }
 

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonescape"
@@ -18,7 +17,7 @@ import (
 type job struct {
 	rawqueue.Job
 	Address address
-	Overdue bool // it runs past its time limit
+	Attempt attempt // if it runs
 }
 
 // Event returns the word for Time.
@@ -29,7 +28,7 @@ func (j job) Event() string {
 
 // Tone returns a class of the style.
 func (j job) Tone() string {
-	if j.Overdue {
+	if j.Attempt.Trouble() != "" {
 		return "act"
 	}
 	if j.Failed > 0 && j.State() < rawqueue.IsDead {
@@ -68,63 +67,54 @@ func rowOf(a address, j rawqueue.Job, hit rawqueue.Hit) row {
 	return r
 }
 
-// markOverdue sets Overdue in some rows.
-func markOverdue(r kv.Reader, q rawqueue.Queue, rows []row) error {
-	var jobs []rawqueue.Job
-	for _, row := range rows {
-		jobs = append(jobs, row.Job)
-	}
-	overdue, err := q.Overdue(r, jobs...)
-	for i := range rows {
-		rows[i].Overdue = overdue[rows[i].ID()]
-	}
-	return err
-}
-
 // jobView is the page of one job.
 type jobView struct {
 	job
 	Holdup string    // why it does not start, if it waits
-	Series *schedule // nil unless it belongs to one that goes on
-	IsRun  bool      // it is the present run of Series
+	Series *schedule // nil unless it belongs to one that the store still has
+	IsRun  bool      // it is the present run of Series, which goes on
 	Twin   string    // the ID of the job into which a retry would merge it
 }
 
 // readJob fails with kv.ErrNotFound if no job has the ID.
 func readJob(ctx context.Context, n *kv.Node, a address, id string) (*jobView, error) {
-	q, r := a.queue(), n.Reader(ctx)
-	j, err := q.Get(r, id)
+	q := a.queue()
+	j, err := q.Get(n.Reader(ctx), id)
 	if err != nil {
 		return nil, err
 	}
-	in, err := q.Intake(ctx, n)
+	e, err := newExplainer(ctx, n, q)
 	if err != nil {
 		return nil, err
 	}
-	overdue, err := q.Overdue(r, j)
+	v := &jobView{job: job{Job: j, Address: a.Home("")}}
+	v.Attempt, err = e.attempt(j)
 	if err != nil {
 		return nil, err
 	}
-	v := &jobView{job: job{j, a.Home(""), overdue[j.ID()]}}
 	if j.State() == rawqueue.IsWaiting {
-		v.Holdup = holdup(j, in, n.Now())
+		v.Holdup, err = e.holdup(j)
+		if err != nil {
+			return nil, err
+		}
 	}
 	if j.Schedule != "" {
-		return v, v.readSeries(r, in, n.Now())
+		return v, v.readSeries(e)
 	}
 	v.Twin, err = q.WaitingTwin(ctx, n, j)
 	return v, err
 }
 
-func (v *jobView) readSeries(r kv.Reader, in rawqueue.Intake, now time.Time) error {
-	q := v.Address.queue()
-	p, isRun, err := q.SeriesOf(r, v.Job)
-	if err != nil || p.Stopped {
+func (v *jobView) readSeries(e *explainer) error {
+	s, err := e.readSchedule(v.Address, v.Schedule)
+	if err != nil || !s.Exists() {
 		return err
 	}
-	s, err := readSchedule(r, q, p, in, now)
-	v.Series, v.IsRun = &s, isRun
-	return err
+	v.Series, v.IsRun = &s, s.Job == v.ID() && !s.IsOff && !s.Stopped
+	if s.Job == v.ID() && s.IsOff {
+		v.Holdup = "its schedule is held"
+	}
+	return nil
 }
 
 // Value leaves a long value in one line, because deep nesting would make it far longer.
@@ -151,15 +141,15 @@ type setback struct {
 	Retried bool // after it has died
 }
 
-// Tries names the tries that have had the error.
-func (s setback) Tries() string {
+// Attempts names the attempts that have had the error.
+func (s setback) Attempts() string {
 	switch s.Times {
 	case 0:
 		return "It failed"
 	case 1:
-		return fmt.Sprintf("Try %d failed", s.Try)
+		return fmt.Sprintf("Attempt %d failed", s.Try)
 	}
-	return fmt.Sprintf("Tries %d to %d failed", s.Try-s.Times+1, s.Try)
+	return fmt.Sprintf("Attempts %d to %d failed", s.Try-s.Times+1, s.Try)
 }
 
 // Story returns the job's setbacks, the latest first.
@@ -171,7 +161,7 @@ func (v jobView) Story() (story []setback) {
 	return story
 }
 
-// Forgotten counts the failed tries before those of Story.
+// Forgotten counts the failed attempts before those of Story.
 func (v jobView) Forgotten() int {
 	setbacks := v.Setbacks()
 	if len(setbacks) == 0 {

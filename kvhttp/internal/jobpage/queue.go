@@ -19,6 +19,7 @@ const viewTime = 600 * time.Millisecond
 // queueView shows the jobs of an address.
 type queueView struct {
 	Address address
+	Asked   address // as the request has it, without a state that the page has chosen
 	Scope   address // what a search keeps: the lane, and a state or an error that was chosen
 	admin.QueueReport
 	Cards   map[string]number // by the tab; in the address's lane
@@ -39,7 +40,7 @@ type queueView struct {
 
 func readQueue(ctx context.Context, n *kv.Node, a address) (v *queueView, err error) {
 	until := time.Now().Add(viewTime)
-	v = &queueView{Address: a, Scope: a.WithText("")}
+	v = &queueView{Address: a, Asked: a, Scope: a.WithText("")}
 	if v.QueueReport, err = data.Queue(ctx, n, a.queue()); err != nil {
 		return nil, err
 	} else if err := v.readCards(ctx, n); err != nil {
@@ -47,8 +48,11 @@ func readQueue(ctx context.Context, n *kv.Node, a address) (v *queueView, err er
 	} else if v.KeptFor, err = a.queue().KeptFor(n.Reader(ctx)); err != nil {
 		return nil, err
 	}
-	in := rawqueue.Intake{Paused: v.Paused, Consumers: v.Consumers}
-	v.Schedules, err = readSchedules(n.Reader(ctx), a.Home(a.LaneName), in, n.Now(), fewSchedules)
+	e, err := newExplainer(ctx, n, a.queue())
+	if err != nil {
+		return nil, err
+	}
+	v.Schedules, err = e.readSchedules(a.Home(a.LaneName).WithText(a.Text), fewSchedules)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +65,7 @@ func readQueue(ctx context.Context, n *kv.Node, a address) (v *queueView, err er
 		return nil, err
 	}
 	v.show(s)
-	return v, markOverdue(n.Reader(ctx), a.queue(), v.Rows)
+	return v, e.markAttempts(v.Rows)
 }
 
 func (v *queueView) readCards(ctx context.Context, n *kv.Node) error {
@@ -152,6 +156,17 @@ func (v *queueView) LastRow() int  { return v.Address.Page*rowsPerPage + len(v.R
 type batch struct {
 	Address address
 	Count   number
+	Actions []action // those that would find a job
+}
+
+func (v *queueView) batch(s *survey, a address, count number) batch {
+	b := batch{Address: a, Count: count}
+	for _, what := range a.Actions() {
+		if v.Next != "" || s.hasJobFor(a, what) {
+			b.Actions = append(b.Actions, what)
+		}
+	}
+	return b
 }
 
 // batches divides the jobs by their state, and those of a search by how well they match. Exact
@@ -180,10 +195,10 @@ func (v *queueView) batches(s *survey) (all []batch) {
 			exact = s.count(part.Exactly())
 		}
 		if exact > 0 {
-			all = append(all, batch{part.Exactly(), v.Counted(exact)})
+			all = append(all, v.batch(s, part.Exactly(), v.Counted(exact)))
 		}
 		if count := s.count(part); count > exact {
-			others = append(others, batch{part, v.total(part, count)})
+			others = append(others, v.batch(s, part, v.total(part, count)))
 		}
 	}
 	return append(all, others...)
@@ -196,7 +211,7 @@ func conditionOf(q admin.QueueReport) condition {
 	switch {
 	case q.Paused:
 		return condition{"watch", "Paused"}
-	case q.Consumers == 0 && q.Due > 0:
+	case q.Consumers == 0 && q.Due+q.Running > 0:
 		return condition{"act", "No consumer"}
 	case q.Overdue > 0:
 		return condition{"act", "Overdue jobs"}
@@ -204,6 +219,10 @@ func conditionOf(q admin.QueueReport) condition {
 		return condition{"watch", "Failing jobs"}
 	case q.Dead > 0:
 		return condition{"watch", "Dead jobs"}
+	case q.Consumers == 0 && q.Scheduled > 0:
+		return condition{"watch", "No consumer"}
+	case q.HeldSchedules > 0:
+		return condition{"watch", "Held schedules"}
 	case q.Due+q.Running > 0:
 		return condition{"busy", "At work"}
 	}

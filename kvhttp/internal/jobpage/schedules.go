@@ -2,9 +2,8 @@ package jobpage
 
 import (
 	"fmt"
-	"time"
+	"slices"
 
-	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 )
@@ -20,92 +19,154 @@ type scheduleList struct {
 	More    number // behind these
 }
 
-// schedule is a periodic job, with what an operator wants to know of its next run.
+// schedule is a periodic job, with what an operator wants to know of its last and its next run.
 type schedule struct {
 	rawqueue.Series
-	Next    string // "in 26 d", "running", or "overdue by 24 s: the queue is paused"
+	Link    string // to its run, or else to a search for its jobs
+	Partial bool   // it has the text of a search only as a part of something else
+	LastRun lastRun
+	Next    string // "in 26 d", "running for 3 s", or "overdue by 24 s: the queue is paused"
 	Trouble bool   // Next is no good news
+	IsOff   bool   // it is stopped or held, so Period will have no run
+}
+
+// The ranks of periodic jobs in a list.
+const exactRank, exactStoppedRank, partialRank, partialStoppedRank, ranks = 0, 1, 2, 3, 4
+
+func rankOf(p rawqueue.Series, m rawqueue.Match) int {
+	switch {
+	case m == rawqueue.ExactMatch && !p.Stopped:
+		return exactRank
+	case m == rawqueue.ExactMatch:
+		return exactStoppedRank
+	case !p.Stopped:
+		return partialRank
+	}
+	return partialStoppedRank
 }
 
 // readSchedules returns a page of the periodic jobs that have the lane and the text of an address.
-func readSchedules(
-	r kv.Reader, a address, in rawqueue.Intake, now time.Time, pageSize int,
-) (scheduleList, error) {
-	l := scheduleList{Address: a.Home(a.LaneName).WithText(a.Text).OnPage(a.Page),
-		Paused: in.Paused}
-	skip, selection := a.Page*pageSize, a.selection()
-	for p, err := range selection.Schedules(r) {
-		switch {
-		case err != nil:
+// Exact matches come first, and within each kind of match the stopped ones come last.
+func (e *explainer) readSchedules(a address, pageSize int) (scheduleList, error) {
+	l := scheduleList{Address: a.Home(a.LaneName).WithText(a.Text).OnPage(a.Page), Paused: e.Paused}
+	selection, end := a.selection(), (a.Page+1)*pageSize
+	var first [ranks][]rawqueue.SeriesName // of each rank, up to the end of the page
+	var counts [ranks]int
+	found := 0
+	for p, err := range selection.SchedulesAndStopped(e.reader) {
+		if err != nil {
 			return l, err
-		case !selection.HasSeries(p):
-		case skip > 0:
-			skip--
-		case len(l.List) < pageSize:
-			s, err := readSchedule(r, a.queue(), p, in, now)
-			if err != nil {
-				return l, err
-			}
-			l.List = append(l.List, s)
-		case l.More.N < maxSchedules:
-			l.More.N++
-		default:
-			l.More.AtLeast = true
-			return l, nil
 		}
+		if counts[exactRank] == end+maxSchedules {
+			l.More.AtLeast = true
+			break
+		}
+		m := selection.MatchSeries(p)
+		if m == rawqueue.NoMatch {
+			continue
+		}
+		rank := rankOf(p, m)
+		found++
+		counts[rank]++
+		if len(first[rank]) < end {
+			first[rank] = append(first[rank], p.Name)
+		}
+	}
+	l.More.N = max(found-end, 0)
+	all := slices.Concat(first[:]...)
+	for i := end - pageSize; i < min(end, len(all)); i++ {
+		s, err := e.readSchedule(a, all[i])
+		if err != nil {
+			return l, err
+		}
+		s.Partial = i >= counts[exactRank]+counts[exactStoppedRank]
+		l.List = append(l.List, s)
 	}
 	return l, nil
 }
 
-// dueGrace is how long a consumer may take to start a run before that counts as overdue.
-const dueGrace = 5 * time.Second
-
-// readSchedule looks at the run only if its period has begun.
-func readSchedule(
-	r kv.Reader, q rawqueue.Queue, p rawqueue.Series, in rawqueue.Intake, now time.Time,
-) (schedule, error) {
-	p.Value = nil
-	s := schedule{Series: p, Next: relative(p.Period, now)}
-	if p.Period.After(now) {
-		if s.Trouble = in.Paused; in.Paused {
-			s.Next += ", but the queue is paused"
-		}
-		return s, nil
+// readSchedule reads a periodic job anew, with its declaration. It looks at the run only if its
+// period has begun.
+func (e *explainer) readSchedule(a address, name rawqueue.SeriesName) (schedule, error) {
+	p, run, err := e.queue.DueRun(e.reader, name, e.now)
+	if err != nil {
+		return schedule{}, err
 	}
-	run, err := q.Find(r, p.Job)
-	why := holdup(run, in, now)
+	p.Value = nil
+	s := schedule{Series: p, Link: a.Job(p.Job)}
+	if p.Job == "" {
+		s.Link = a.Home(name.Lane().Name()).WithText(name.Text()).InAllStates().Link()
+	}
+	s.LastRun, err = e.lastRun(a, p)
+	if err != nil {
+		return s, err
+	}
 	switch {
+	case p.Stopped && run.State() == 0:
+		s.Next, s.IsOff = "none: the schedule is stopped", true
+		return s, nil
+	case p.IsHeld(run, e.now):
+		s.Next = fmt.Sprintf("none: the schedule is held, because a start of %s lacked it %s",
+			p.Declaration.Program, relative(p.Declaration.Dropped, e.now))
+		s.IsOff, s.Trouble = true, true
+		return s, nil
 	case run.State() == rawqueue.IsRunning:
-		s.Next = "running"
-	case why == "" && now.Sub(p.Period) < dueGrace:
-		s.Next = "now"
-	case why == "":
-		why = "it waits for a free worker"
-		fallthrough
+		s.Next, s.Trouble, err = e.describeRunning(p, run)
 	default:
-		s.Next, s.Trouble = fmt.Sprintf("overdue by %s: %s", words.Age(now, p.Period), why), true
+		s.Next, s.Trouble, err = e.describeWaiting(p, run)
+	}
+	switch {
+	case p.Stopped:
+		s.Next += "; the schedule is stopped, so no run follows"
+	case p.Declaration.IsDropped():
+		s.Next += "; a later start lacks the schedule, so it goes on only while a process declares it"
 	}
 	return s, err
 }
 
-// holdup says why a job that waits does not start. It returns "" if only its turn is missing.
-func holdup(j rawqueue.Job, in rawqueue.Intake, now time.Time) string {
-	switch {
-	case in.Paused:
-		return "the queue is paused"
-	case in.Consumers == 0:
-		return "the queue has no consumer"
-	case j.State() != rawqueue.IsWaiting:
-		return ""
-	case j.Blocked:
-		return "another job has to end first"
-	case j.Snoozed && j.Due().After(now):
-		return "its handler has put it off, and it goes on " + relative(j.Due(), now)
-	case j.Failed > 0 && j.Due().After(now):
-		return fmt.Sprintf("it has failed %s, and is tried again %s",
-			words.Count(j.Failed, "time"), relative(j.Due(), now))
+func (e *explainer) describeRunning(
+	p rawqueue.Series, run rawqueue.Job,
+) (text string, isTrouble bool, _ error) {
+	attempt, err := e.attempt(run)
+	if err != nil {
+		return "", false, err
 	}
-	return ""
+	if trouble := attempt.Trouble(); trouble != "" {
+		return attempt.Word() + ": " + trouble, true, nil
+	}
+	text = "running"
+	if !run.Began().IsZero() {
+		text += " for " + words.Age(e.now, run.Began())
+	}
+	if p.SkipsPeriod(run, e.now) {
+		return text + ", so a later period is skipped", true, nil
+	}
+	return text, false, nil
+}
+
+// describeWaiting takes the zero Job for a run that has not been read, or is missing.
+func (e *explainer) describeWaiting(
+	p rawqueue.Series, run rawqueue.Job,
+) (text string, isTrouble bool, err error) {
+	if p.Period.After(e.now) {
+		if why := e.standstill(); why != "" {
+			return relative(p.Period, e.now) + ", but " + why, true, nil
+		}
+		return relative(p.Period, e.now), false, nil
+	}
+	why := ""
+	if run.State() == rawqueue.IsWaiting {
+		why, err = e.holdup(run)
+		if err != nil {
+			return "", false, err
+		}
+	} else if e.now.Sub(p.Period) >= dueGrace {
+		why = "its job is missing"
+	}
+	if why == "" {
+		return "now", false, nil
+	}
+	return fmt.Sprintf("overdue by %s: %s", words.Age(e.now, p.Period), why), true, nil
 }
 
 // Rule returns the cron expression with its zone, or the period.

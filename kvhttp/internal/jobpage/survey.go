@@ -30,7 +30,18 @@ type survey struct {
 type kind struct {
 	state   rawqueue.State
 	failing bool
+	routine bool // see rawqueue.Job.IsRoutine
 	exact   bool
+}
+
+func kindOf(j rawqueue.Job, m rawqueue.Match) kind {
+	return kind{j.State(), j.Failed > 0, j.IsRoutine(), m == rawqueue.ExactMatch}
+}
+
+// isIn reports whether an address has the jobs of the kind, as far as its states and its way to
+// match go.
+func (k kind) isIn(a address) bool {
+	return a.HasState(k.state) && (k.failing || !a.Failing) && (k.exact || !a.IsExact())
 }
 
 type groupLane struct {
@@ -52,7 +63,7 @@ func (s *survey) add(j rawqueue.Job, m rawqueue.Match) bool {
 	if len(*first) < (s.address.Page+1)*rowsPerPage {
 		*first = append(*first, j)
 	}
-	s.kinds[kind{j.State(), j.Failed > 0, m == rawqueue.ExactMatch}]++
+	s.kinds[kindOf(j, m)]++
 	lane := j.Lane()
 	s.lanes[lane]++
 	if s.address.Failing || s.address.State == rawqueue.IsDead {
@@ -71,11 +82,21 @@ func (s *survey) add(j rawqueue.Job, m rawqueue.Match) bool {
 // for exact matches.
 func (s *survey) count(a address) (count int) {
 	for k, n := range s.kinds {
-		if a.HasState(k.state) && (k.failing || !a.Failing) && (k.exact || !a.IsExact()) {
+		if k.isIn(a) {
 			count += n
 		}
 	}
 	return count
+}
+
+// hasJobFor reports whether an action would take one of the jobs that count counts.
+func (s *survey) hasJobFor(a address, what action) bool {
+	for k := range s.kinds {
+		if k.isIn(a) && !what.spares(k) {
+			return true
+		}
+	}
+	return false
 }
 
 // page returns the jobs of the address's page, exact matches first. If the jobs end before that, it
@@ -94,6 +115,9 @@ type group struct {
 	Text    string
 	Lanes   laneList
 }
+
+// Actions returns those that fit the jobs of the group.
+func (g group) Actions() []action { return g.Address.Actions() }
 
 // commonGroups returns the largest error groups. cut says that the walk has stopped early.
 func (s *survey) commonGroups(cut bool) (groups []group) {
