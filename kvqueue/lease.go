@@ -24,12 +24,12 @@ type session struct {
 
 	mu      sync.Mutex
 	holding int       // jobs, and claims that are under way
-	used    time.Time // when it last held any
+	used    time.Time // when it last held any; zero if it never has
 	short   bool      // the key has the short lease, and will keep it while holding > 0
 }
 
 func newSession(ctx context.Context, c rawqueue.Capacity) *session {
-	s := &session{id: c.NewConsumerID(), wake: make(chan struct{}, 1), used: time.Now()}
+	s := &session{id: c.NewConsumerID(), wake: make(chan struct{}, 1)}
 	s.jobs, s.lose = context.WithCancelCause(ctx)
 	return s
 }
@@ -80,7 +80,10 @@ func (c *consumer) keepLease(ctx context.Context, s *session) {
 	key := c.store.Key(rawqueue.Consumers + s.id)
 	var version kv.Version // zero: the key must not exist yet
 	for until := time.Now().Add(c.options.Lease); ; {
-		busy, lease := s.isBusy(c.options.Lease), c.options.Lease
+		// The first lease is short, so that a process that keeps failing at its start leaves no
+		// crowd of dead consumers, for which the others would wait.
+		busy := s.isBusy(c.options.Lease) || version.IsZero()
+		lease := c.options.Lease
 		if !busy {
 			lease = max(lease, idleLease)
 		}

@@ -95,13 +95,12 @@ const minPage, maxPage, maxSkips = 8, 1024, 1000
 // holds just the due ones. It reads the first exact keys without a gap. Then it skips the rest of a
 // lane at the end of each scan, so that the many jobs of one lane hide no other's.
 func (f *figures) walkLanes(exact int) {
-	after := laneWaiting
+	after := ""
 	size := maxPage
 	skips := 0
 	for read := 0; f.err == nil && skips < maxSkips && read < exact+MaxCount; {
 		var page []string
-		page, f.err = f.q.queueKeys(f.n.Reader(f.ctx), laneWaiting, kv.After(f.q.Key(after)),
-			kv.Limit(size))
+		page, f.err = f.lanePage(after, size, exact == 0)
 		lanes, lane := 0, ""
 		for _, qkey := range page {
 			if prefix := lanePrefix(qkey); prefix != lane {
@@ -119,15 +118,34 @@ func (f *figures) walkLanes(exact int) {
 		f.Capped = f.Capped || max(read, f.Due, f.Scheduled) >= MaxCount
 		if len(page) < size {
 			return
-		} else {
-			after = page[size-1]
-			if read >= exact {
-				after = max(after, lane+"\xff")
-				size = min(minPage*lanes, maxPage)
-				skips++
-			}
+		}
+		after = page[size-1]
+		if read >= exact {
+			after = max(after, lane+"\xff")
+			size = min(minPage*lanes, maxPage)
+			skips++
 		}
 	}
+}
+
+// lanePage returns the queue keys of the next waiting jobs in lanes. Those of one lane come together
+// in either order. A sorted scan finds the next lane at once, but looks up each key of a short lane
+// by itself. That takes seconds for the schedules of 100,000 tenants.
+func (f *figures) lanePage(after string, size int, sorted bool) (page []string, _ error) {
+	opts := []kv.ScanOption{kv.KeysOnly(), kv.Limit(size)}
+	if after != "" {
+		opts = append(opts, kv.After(f.q.Key(after)))
+	}
+	if sorted {
+		opts = append(opts, kv.Sorted())
+	}
+	for it, err := range f.n.Scan(f.ctx, f.q.Key(laneWaiting), opts...) {
+		if err != nil {
+			return nil, err
+		}
+		page = append(page, f.q.QueueKey(it.Key))
+	}
+	return page, nil
 }
 
 // lanePrefix returns what the queue keys of a lane's waiting jobs begin with, given one of them.
