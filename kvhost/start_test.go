@@ -1,0 +1,43 @@
+package kvhost
+
+import (
+	"log/slog"
+	"math"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvhttp"
+)
+
+func TestOnlyStartSetsGosMemoryLimit(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(math.MaxInt64))
+	withHosts(t, func(c *hosts) {
+		h, err := Open(c.within(time.Minute), c.loneOptions())
+		must(c.T, err)
+		must(c.T, h.Close())
+		if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
+			c.Errorf("Open has set a limit of %d bytes", limit)
+		}
+
+		h, err = Start(c.within(time.Minute), c.loneOptions())
+		must(c.T, err)
+		must(c.T, h.Close())
+		if debug.SetMemoryLimit(-1) == math.MaxInt64 {
+			c.Error("Start has set no limit")
+		}
+	})
+}
+
+func TestAddressWithoutATokenIsWorthNoLine(t *testing.T) {
+	testsize.RealTime(t)
+	s, out := newSite(t), new(printout)
+	s.o.Log = slog.New(slog.NewTextHandler(out, nil))
+	s.start(Serve(s.addr, kvhttp.AdminOptions{}, nil))
+	if text := out.take(); text == "" || strings.Contains(text, "admin handler") {
+		t.Errorf("the start has logged:\n%s", text)
+	}
+}
