@@ -45,18 +45,23 @@ func Example_helpDesk() {
 		log.Fatal(err)
 	}
 
-	open := func(t Ticket) error {
-		return n.Transact(ctx, func(tx *kv.Tx) (err error) {
-			if t.No, err = numbers.Next(tx, kvtable.K(t.Org)); err != nil {
-				return err
+	open := func(org, text string) (int64, error) {
+		return kv.TransactValue(ctx, n, func(tx *kv.Tx) (int64, error) {
+			no, err := numbers.Next(tx, kvtable.K(org))
+			if err != nil {
+				return 0, err
 			}
-			return tickets.Insert(tx, t)
+			return no, tickets.Insert(tx, Ticket{Org: org, No: no, Text: text})
 		})
 	}
-	ticket := Ticket{Org: "acme", Text: "The printer in the Café is on fire"}
-	fmt.Println(errors.Is(open(ticket), kvtable.ErrDangling))
+	const text = "The printer in the Café is on fire"
+	_, err = open("acme", text)
+	fmt.Println(errors.Is(err, kvtable.ErrDangling))
 	err = n.Transact(ctx, func(tx *kv.Tx) error { return orgs.Insert(tx, Org{"acme"}) })
-	fmt.Println(err, open(ticket))
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(open("acme", text))
 
 	page, err := words.Find(n.Reader(ctx), kvtable.K("acme"), "cafe print", kvtable.Query{Limit: 20})
 	fmt.Println(page.Items, err)
@@ -65,7 +70,7 @@ func Example_helpDesk() {
 	fmt.Println(byOrg.Count(n.Reader(ctx), kvtable.Query{Prefix: kvtable.K("acme")}))
 	// Output:
 	// true
-	// <nil> <nil>
+	// 1 <nil>
 	// [{acme 1 The printer in the Café is on fire}] <nil>
 	// 1 <nil>
 	// 0 <nil>

@@ -51,6 +51,7 @@ func (s Service) PutEndpoint(ctx context.Context, tenant string, e Endpoint) err
 			kv.ErrInvalid)
 	}
 	return s.ofTenant(ctx, tenant, func(tx *kv.Tx, t Tenant) error {
+		e := e // each run changes a copy of its own
 		e.Tenant = t.ID
 		if err := endpoints.Put(tx, e); err != nil {
 			return err
@@ -67,6 +68,7 @@ func (s Service) PutEndpoint(ctx context.Context, tenant string, e Endpoint) err
 // the event's ID does nothing, so a client may repeat it after any error.
 func (s Service) Publish(ctx context.Context, tenant string, e Event) error {
 	return s.ofTenant(ctx, tenant, func(tx *kv.Tx, t Tenant) error {
+		e := e // each run changes a copy of its own
 		e.Tenant, e.Made = t.ID, tx.Now()
 		if err := events.Insert(tx, e); errors.Is(err, kvtable.ErrExists) {
 			return nil
