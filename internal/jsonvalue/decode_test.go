@@ -54,7 +54,7 @@ func FuzzUnmarshal(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	var types Types
-	if !types.of(reflect.TypeFor[everyKind]()).quick {
+	if !types.of(reflect.TypeFor[everyKind]()).plain {
 		f.Fatal("json/v2 does not get the type")
 	}
 	f.Fuzz(func(t *testing.T, data []byte) { decodesAlike[everyKind](t, &types, data) })
@@ -73,12 +73,11 @@ func TestUnmarshalLeavesOddTypesToEncodingJSON(t *testing.T) {
 	decodesAlike[map[string]json.Number](t, &types, []byte(`{"a":"no number"}`))
 }
 
-// ownWay has a method that only json/v2 calls.
+// ownWay ignores its JSON.
 type ownWay struct{ X int }
 
 func (*ownWay) UnmarshalJSONFrom(d *jsontext.Decoder) error { return d.SkipValue() }
 
-// encoding/json has written such a value without the type's methods for json/v2.
-func TestUnmarshalIgnoresMethodsForV2(t *testing.T) {
+func TestUnmarshalCallsTheMethodsForV2(t *testing.T) {
 	decodesAlike[[]ownWay](t, new(Types), []byte(`[{"X":1}]`))
 }

@@ -13,6 +13,8 @@ type Doubt struct {
 	// Difference has Dropped and Added only if it looks like a renaming.
 	Difference
 	Swapped []string // those of Changed in which bytes and text are swapped
+	// Narrowed has the new kinds of those of Changed whose values may decode to something else.
+	Narrowed Fields
 }
 
 // Doubts returns why a program of some type may misread stored values: a field has another kind that
@@ -22,7 +24,7 @@ func (h History) Doubts(next Type) (doubts []Doubt) {
 		return nil
 	}
 	nearest := h.nearest(next)
-	renamings := h.renamings(nearest, next)
+	renamings := h.renamings(h.previous(next), next)
 	for place, old := range h.Types {
 		if !old.isComparedWith(next) {
 			continue
@@ -41,6 +43,12 @@ func (h History) Doubts(next Type) (doubts []Doubt) {
 			if fields[path].swaps(old.Fields[path]) {
 				d.Swapped = append(d.Swapped, path)
 			}
+			if fields[path].narrows() {
+				if d.Narrowed == nil {
+					d.Narrowed = Fields{}
+				}
+				d.Narrowed[path] = fields[path]
+			}
 		}
 		if d.Changed != nil || d.Dropped != nil {
 			doubts = append(doubts, d)
@@ -49,15 +57,15 @@ func (h History) Doubts(next Type) (doubts []Doubt) {
 	return doubts
 }
 
-// renamings returns, by their places, how a type differs from its nearest ones. It returns nil
+// renamings returns, by their places, how a type differs from the previous ones. It returns nil
 // unless, against each of them, the type drops a path and adds one that no type has had.
-func (h History) renamings(nearest []int, next Type) map[int]Difference {
+func (h History) renamings(previous []int, next Type) map[int]Difference {
 	isOld := func(path string) bool {
 		return slices.ContainsFunc(h.Types,
 			func(t Type) bool { return t.Version <= next.Version && t.Fields[path] != "" })
 	}
 	found := map[int]Difference{}
-	for _, place := range nearest {
+	for _, place := range previous {
 		old := h.Types[place]
 		fields := next.fieldsBeside(old)
 		d := Difference{Dropped: old.Fields.without(fields),
@@ -70,12 +78,26 @@ func (h History) renamings(nearest []int, next Type) map[int]Difference {
 	return found
 }
 
+// previous returns the places of the types that a new one may replace. Those of other programs count
+// only if its own has none, so that a tool with fewer fields hides no renaming.
+func (h History) previous(next Type) []int {
+	own := h.nearestOf(next, func(old Type) bool { return old.Programs[next.program] })
+	if own == nil {
+		return h.nearest(next)
+	}
+	return own
+}
+
 // nearest returns the places of the current types on which a new one may build. Of those with the
 // highest version, they share the most paths with it.
-func (h History) nearest(next Type) (places []int) {
+func (h History) nearest(next Type) []int {
+	return h.nearestOf(next, func(Type) bool { return true })
+}
+
+func (h History) nearestOf(next Type, counts func(Type) bool) (places []int) {
 	var best []int
 	for place, old := range h.Types {
-		if !old.isComparedWith(next) {
+		if !old.isComparedWith(next) || !counts(old) {
 			continue
 		}
 		shared := 0
@@ -94,7 +116,9 @@ func (h History) nearest(next Type) (places []int) {
 	return places
 }
 
-func (t Type) isComparedWith(next Type) bool { return t.Current && t.Fields != nil && next.reads(t) }
+func (t Type) isComparedWith(next Type) bool {
+	return (t.Current || t.Programs[next.program]) && t.Fields != nil && next.reads(t)
+}
 
 // reads reports whether a program of this type decodes the values of another without a conversion.
 func (t Type) reads(old Type) bool {

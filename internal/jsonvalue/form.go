@@ -11,8 +11,8 @@ import (
 // This file finds the form of a type, and tells which of its values come back exactly.
 
 // form says how encoding/json writes a type that is made of bools, numbers, strings, times, structs,
-// pointers, lists, and maps with string keys. Only a quick type has one, and none that contains
-// itself.
+// pointers, lists, and maps with string keys. Only a plain type has one, and none that contains
+// itself or has the option string.
 type form struct {
 	kind    formKind
 	elem    *form       // of a pointer, a list or a map
@@ -60,7 +60,7 @@ func (f *formField) omits(v reflect.Value) bool {
 // forms has the forms of the types that were met. It has nil for one that is still being described.
 type forms map[reflect.Type]*form
 
-// of returns the form of a quick type, or nil.
+// of returns the form of a plain type, or nil.
 func (all forms) of(t reflect.Type) *form {
 	if _, met := all[t]; !met {
 		all[t] = nil
@@ -121,7 +121,7 @@ func (all forms) addFields(to *form, t reflect.Type, at []int) bool {
 			continue
 		}
 		inner := all.of(f.Type)
-		if inner == nil || f.hasOption("omitzero") && hasOwnZero(f.Type) {
+		if inner == nil || f.hasOption("string") || (f.hasOption("omitzero") && hasOwnZero(f.Type)) {
 			return false
 		}
 		canBeEmpty := f.Type.Kind() != reflect.Struct && f.Type.Kind() != reflect.Array

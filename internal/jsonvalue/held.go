@@ -3,7 +3,6 @@ package jsonvalue
 import (
 	"bytes"
 	"encoding/json"
-	"strings"
 )
 
 // Held returns the paths that a JSON text has, and for each whether it holds more than zero. Below
@@ -20,23 +19,16 @@ func (f Fields) Held(data []byte) map[string]bool {
 
 func (f Fields) noteHeld(held map[string]bool, path string, value any) {
 	held[path] = held[path] || !isZero(value)
-	if outer, repeats := strings.CutPrefix(string(f[path]), repeated); repeats {
-		path = outer
-	}
-	list, _ := value.([]any)
-	object, _ := value.(map[string]any)
-	switch f[path] {
+	switch f[f.unrepeated(path)].family() {
 	case kindList:
+		list, _ := value.([]any)
 		for _, element := range list {
-			f.noteHeld(held, path+inList, element)
+			f.noteHeld(held, f.Element(path), element)
 		}
-	case kindMap:
-		for _, element := range object {
-			f.noteHeld(held, path+inMap, element)
-		}
-	case kindStruct:
+	case kindMap, kindStruct:
+		object, _ := value.(map[string]any)
 		for name, inner := range object {
-			f.noteHeld(held, child(path, name), inner)
+			f.noteHeld(held, f.Member(path, name), inner)
 		}
 	}
 }

@@ -6,8 +6,14 @@ import (
 )
 
 // typeOf reads a type such as "aB1^": each letter is a field, which is a string if it is a capital.
-// A digit is the version, and ^ says that the program upgrades.
+// A digit is the version, and ^ says that the program upgrades. A prefix such as "tool:" names
+// another program.
 func typeOf(text string) Type {
+	if name, rest, found := strings.Cut(text, ":"); found {
+		t := typeOf(rest)
+		t.program = name
+		return t
+	}
 	fields, version := Fields{"": kindStruct}, 0
 	for _, c := range strings.TrimSuffix(text, "^") {
 		switch {
@@ -39,6 +45,12 @@ func TestHistory(t *testing.T) {
 		"ab a1 ac1 ab abd",
 		"a ab1^ ab1 !ac1",         // an older version hides no renaming
 		"abx ab1^ abx abxy bxy1^", // a version comes again after a rollback
+		"abc ab abc !abd",         // a restart puts a type back in the place of another
+		"abc tool:ab !abd",
+		"abc tool:ab abc tool:abe", // a tool that runs each night adds a field
+		"ab worker:ab abc worker:abd",
+		"other:abcx ab abc !abd",
+		"abc !next:abd", // the main package has moved
 	} {
 		var h History
 		for i, text := range strings.Fields(starts) {

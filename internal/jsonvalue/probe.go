@@ -14,13 +14,14 @@ type Probe struct {
 	leads   map[string]bool // the doubted paths, and those around them
 	watched map[string]bool // the doubted paths
 	held    map[string]bool // those that the text has, and whether they hold more than zero
+	loss    Evidence        // of a narrowed path
 	text    bytes.Buffer
 	decoder jsontext.Decoder
 }
 
 // NewProbe returns nil for a doubt that decoding alone confirms or clears.
 func NewProbe(d Doubt) *Probe {
-	if d.Dropped == nil && d.Swapped == nil {
+	if d.Dropped == nil && d.Swapped == nil && d.Narrowed == nil {
 		return nil
 	}
 	p := &Probe{Doubt: d, leads: map[string]bool{"": true}, watched: map[string]bool{},
@@ -34,6 +35,9 @@ func NewProbe(d Doubt) *Probe {
 		p.watched[path] = true
 		lead(path)
 	}
+	for path := range d.Narrowed {
+		lead(path)
+	}
 	for path, kind := range d.Of.Fields {
 		if strings.HasPrefix(string(kind), repeated) {
 			lead(path)
@@ -44,22 +48,33 @@ func NewProbe(d Doubt) *Probe {
 
 // Evidence is how a text confirms a Doubt.
 type Evidence struct {
-	Holds string // the path of a swapped or a dropped field that holds something
-	Lacks string // the path of an added field; empty if Holds is a swapped one
+	Holds string // the path of a dropped, swapped or narrowed field that holds something
+	Lacks string // the path of an added field, if Holds is a dropped one
+	// Change says otherwise what the program does to the field, such as "rounds to a float32".
+	Change string
 }
 
-// Examine reports whether a text holds something where bytes and text are swapped, or holds
-// something in a dropped field and lacks an added one. What is no JSON has no fields.
+// Examine reports whether a text holds something that a narrower kind would change, or where bytes
+// and text are swapped, or holds something in a dropped field and lacks an added one. What is no
+// JSON has no fields.
 func (p *Probe) Examine(data []byte) (_ Evidence, confirms bool) {
-	clear(p.held)
-	p.text = *bytes.NewBuffer(data)
-	p.decoder.Reset(&p.text, likeV1)
+	if p.Narrowed != nil {
+		p.begin(data)
+		err := p.seekLoss("", "")
+		if err == nil && p.loss.Change != "" {
+			return p.loss, true
+		}
+	}
+	if len(p.watched) == 0 {
+		return Evidence{}, false
+	}
+	p.begin(data)
 	if p.visit("") != nil {
 		return Evidence{}, false
 	}
 	holds := func(path string) bool { return p.held[path] }
 	if i := slices.IndexFunc(p.Swapped, holds); i >= 0 {
-		return Evidence{Holds: p.Swapped[i]}, true
+		return Evidence{Holds: p.Swapped[i], Change: "changes between bytes and text"}, true
 	}
 	if i := slices.IndexFunc(p.Dropped, holds); i >= 0 {
 		for _, path := range p.Added {
@@ -69,6 +84,13 @@ func (p *Probe) Examine(data []byte) (_ Evidence, confirms bool) {
 		}
 	}
 	return Evidence{}, false
+}
+
+func (p *Probe) begin(data []byte) {
+	clear(p.held)
+	p.loss = Evidence{}
+	p.text = *bytes.NewBuffer(data)
+	p.decoder.Reset(&p.text, likeV1)
 }
 
 // visit reads the value at a path.
@@ -81,20 +103,19 @@ func (p *Probe) visit(path string) error {
 	if !p.leads[path] {
 		return p.decoder.SkipValue()
 	}
-	if outer, repeats := strings.CutPrefix(string(p.Of.Fields[path]), repeated); repeats {
-		path = outer
-	}
-	isMap := p.Of.Fields[path].family() == kindMap
 	return p.eachPart(func(name string, isElement bool) error {
-		switch {
-		case isElement:
-			return p.visit(path + inList)
-		case isMap:
-			return p.visit(path + inMap)
-		case name == "":
+		if isElement {
+			return p.visit(p.Of.Fields.Element(path))
+		}
+		at := p.Of.Fields.Member(path, name)
+		if at == path { // the name is empty
 			return p.decoder.SkipValue()
 		}
-		return p.visit(child(path, name))
+		// An embedded map of the old type may have an entry for a field that the new one adds.
+		if added := child(path, name); name != "" && p.watched[added] {
+			at = added
+		}
+		return p.visit(at)
 	})
 }
 

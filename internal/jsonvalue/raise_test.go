@@ -1,0 +1,47 @@
+package jsonvalue
+
+import (
+	"strings"
+	"testing"
+)
+
+// The last type of each history writes a value of version 0 that holds something in the field x.
+func TestRaisingTheVersion(t *testing.T) {
+	const erases, keeps, fails = "erases", "keeps", "fails"
+	for starts, want := range map[string]string{
+		"a1":                                  erases, // nobody knows the field
+		"ax a1":                               erases,
+		"ax a a1":                             erases,
+		"ax tool:ax a1":                       erases, // its own program has removed it
+		"ax ax1 a1":                           keeps,
+		"ax other:ax2 a1":                     keeps,
+		"a other:ax a1":                       keeps, // the other service is deployed later
+		"a other:ax ab1^":                     keeps,
+		"ax ay1^":                             erases,
+		"ax ay1^ ayz1^ ay1^":                  erases, // a rollback
+		"ax worker:ax ay1^ worker:ay1^":       erases,
+		"ax worker:ax ay1^ ayz1^ worker:ay1^": erases,
+		"ax ay1^ az2^":                        erases,
+		"ax ay1^ ay1 a1":                      erases, // the conversion has gone
+		"ax ay1^ tool:a1":                     fails,
+		"ax ay1^ tool:a1^":                    fails,
+		"ax tool:ax ay1^ tool:a1^":            fails,
+		"ax tool:a1^ ay1^ tool:a1^":           fails,
+	} {
+		var h History
+		var own Type
+		for text := range strings.FieldsSeq(starts) {
+			own = typeOf(text)
+			h.Start(own, nil)
+		}
+		got := erases
+		if h.Unconverted(own, 0, []string{"x"}) != nil {
+			got = fails
+		} else if h.Keeps(own, "x") {
+			got = keeps
+		}
+		if got != want {
+			t.Errorf("%q: the write %s, want that it %s", starts, got, want)
+		}
+	}
+}
