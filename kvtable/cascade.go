@@ -14,7 +14,7 @@ import (
 //
 // A write reads its parent, and a deletion scans its children, both in the transaction. So if they
 // race, one of them runs again. A record is only ever deleted together with all children that it
-// has then.
+// has then, unless it is in a ring that no transaction can hold.
 //
 // The schema of the parents lists each reference, and a deletion reads that schema anyway. For a
 // reference that the program does not declare, it goes by the index entries alone, and refuses if
@@ -28,6 +28,7 @@ import (
 // parents of its records up to a selected one, so a record that has moved stays. A child by
 // Restrict goes along only if its own Cascade references lead to a selected record. A record in a
 // ring is passed over, and goes with the ring's first record once their other children are gone.
+// For a ring that is still too large, see ring.go.
 //
 // DeleteMany is one cascade too. Where a range for each record would leave fewer than 16 scans, it
 // scans a reference's index once for each tenant, from the least ID to the greatest, and fetches
@@ -49,6 +50,8 @@ type cascade struct {
 	parts   []*cascadePart // the first is that of the table where it began
 	picked  int            // how many records it began with
 	updates []update       // of the children that are detached
+	// deadEnds has records of a ring whose every way to a root leads through this cascade.
+	deadEnds map[recordID]bool
 
 	room, used cost
 	levels     int    // how often it has turned to the children of what it had found
@@ -132,7 +135,7 @@ func (c *cascade) carryOut() error {
 	for _, part := range c.parts {
 		part.table.keys.DeleteMany(c.tx, part.schema, part.records)
 	}
-	return nil
+	return c.outdateMigrations()
 }
 
 // gather adds children until there are no more. It turns to Restrict only when Cascade yields
@@ -199,6 +202,9 @@ func (c *cascade) childrenOf(l *link, parents []Key) (children, error) {
 }
 
 func (c *cascade) follow(l *link, found children) error {
+	if c.roots.opens(l) {
+		return c.followInRing(l, found)
+	}
 	for h, err := range found(c.roomFor(l.child) + 1) {
 		if err == nil {
 			err = c.add(l.child, h.record)
@@ -250,7 +256,11 @@ func (c *cascade) restrict(l *link, found children) error {
 	for i, rec := range outsiders {
 		if !doomed[recordID{t.name, rec.ID}] {
 			return l.refusal(parents[i])
-		} else if err := c.add(t, rec); err != nil {
+		}
+		if c.roots.opens(l) {
+			continue // if its way to a root leads through this cascade, follow takes it
+		}
+		if err := c.add(t, rec); err != nil {
 			return err
 		}
 	}
@@ -353,7 +363,7 @@ func (c *cascade) tooLarge() error {
 			"need more writes or scans than this transaction has left; give it fewer, or those of one "+
 			"tenant, or call DeleteAll, which works in steps", kv.ErrTooLarge, first.table.title())
 	} else if c.roots != nil {
-		advice = "if records refer to each other in a ring, open that first"
+		advice = "delete some of the records that refer to it first"
 	}
 	return fmt.Errorf("%w: the deletion of record %.200s of %s has more references to follow than "+
 		"this transaction has room for; %s", kv.ErrTooLarge,

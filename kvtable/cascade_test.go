@@ -213,7 +213,8 @@ func TestDeleteAllOfRings(t *testing.T) {
 		}
 		must(t, second(d.orgs.DeleteAll(t.Context(), n, Query{Prefix: K("small")})))
 		d.has("small", 0, 0, 0, 0, 0)
-		is(t, second(d.orgs.DeleteAll(t.Context(), n, Query{Prefix: K("large")})), kv.ErrTooLarge)
+		must(t, second(d.orgs.DeleteAll(t.Context(), n, Query{Prefix: K("large")})))
+		d.has("large", 0, 0, 0, 0, 0)
 		d.isSound()
 	})
 }

@@ -101,8 +101,11 @@ func (d *deletion) drain(ctx context.Context, g *target) error {
 		tooLarge := errors.Is(a.err, kv.ErrTooLarge) && !errors.Is(a.err, errTooDeep)
 		switch {
 		case a.err == nil:
-			if err := d.tidy(ctx, tidyAfter); err != nil || !a.cut && a.passed < size {
+			if err := d.tidy(ctx, tidyAfter); err != nil {
 				return err
+			}
+			if !a.cut && a.passed < size {
+				return d.drainAgain(ctx, g)
 			}
 			g.left = g.left.after(a.last)
 			size = min(g.largestStep(), a.nextSize())

@@ -23,6 +23,8 @@ type descent struct {
 	// drained has the records whose children the walk has turned to. It does so once for each, which
 	// ends it in a ring. It forgets them when it goes through the root again.
 	drained map[recordID]bool
+	// above has the records whose children are being drained, the innermost last.
+	above []recordID
 	// progressed says that a step has changed something since then.
 	progressed bool
 	// passedOver counts the records that it has given up on since a step has changed something.
@@ -39,10 +41,10 @@ func (d *deletion) makeWay(ctx context.Context, g *target, a attempt) error {
 	} else if isProtected(a.err) {
 		return a.err
 	}
-	candidates := []member{{g.table, a.records[0].ID}}
-	if c := a.cascade; c != nil && c.levels >= deepCascade {
-		candidates = slices.Insert(candidates, 0, c.newest)
+	if d.isInLongRing(g, a) {
+		return d.openRings(ctx, a.err)
 	}
+	candidates := append(d.endsOfChains(a.cascade), member{g.table, a.records[0].ID})
 	for _, m := range candidates {
 		if id := (recordID{m.table.name, m.id}); !d.drained[id] {
 			d.drained[id] = true
@@ -55,11 +57,26 @@ func (d *deletion) makeWay(ctx context.Context, g *target, a attempt) error {
 		return nil
 	}
 	// The record is in a ring with one further up, and goes with that once the rest is drained.
-	if d.passedOver++; g.isRoots || d.passedOver > stepParents {
-		return a.err
+	d.passedOver++
+	if !g.isRoots && d.passedOver <= stepParents {
+		g.left = g.left.after(a.last)
+		return nil
 	}
-	g.left = g.left.after(a.last)
-	return nil
+	return d.openRings(ctx, a.err)
+}
+
+// endsOfChains returns the last records that a deep cascade has found in the tables that can form a
+// chain. c may be nil.
+func (d *deletion) endsOfChains(c *cascade) (ends []member) {
+	if c == nil || c.levels < deepCascade {
+		return nil
+	}
+	for _, part := range c.parts {
+		if slices.ContainsFunc(part.links, d.isCircular) {
+			ends = append(ends, member{part.table, part.records[len(part.records)-1].ID})
+		}
+	}
+	return ends
 }
 
 // noteProgress is called after a step of a target has changed something.
@@ -96,6 +113,8 @@ func (d *deletion) vet(ctx context.Context, g *target, a attempt) error {
 
 // drainChildren detaches last, because the other steps may delete those children.
 func (d *deletion) drainChildren(ctx context.Context, parent member) error {
+	d.above = append(d.above, recordID{parent.table.name, parent.id})
+	defer func() { d.above = d.above[:len(d.above)-1] }()
 	for _, which := range []func(*link) bool{(*link).cascades, (*link).restricts, (*link).detaches} {
 		for _, l := range d.links[parent.table.name] {
 			if !which(l) {

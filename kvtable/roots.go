@@ -31,7 +31,17 @@ type roots struct {
 
 	tables map[string]*table       // in which the deletion may delete
 	upward map[string][]*reference // their Cascade references to each other, by the child's name
+
+	// rings has the references that lead in a circle, once a ring has been too large for one step.
+	// A step then leaves the children by these that a later step will delete.
+	rings map[linkID]bool
 }
+
+// linkID names a reference by the table of its children.
+type linkID struct{ table, name string }
+
+// opens reports whether a step may leave doomed children by a link. r may be nil.
+func (r *roots) opens(l *link) bool { return r != nil && r.rings[linkID{l.child.name, l.name}] }
 
 func newRoots(t *table, from source, matches matchFunc, whole span) *roots {
 	r := &roots{table: t, from: from, matches: matches, whole: whole,
@@ -76,6 +86,8 @@ type ancestry struct {
 	tx       *kv.Tx
 	marked   map[recordID]bool       // those that are known to be doomed
 	children map[recordID][]recordID // of each parent that it has met
+	// avoids tells the records through which no way may lead. It may be nil.
+	avoids func(recordID) bool
 }
 
 // generation has records of one table.
@@ -87,25 +99,35 @@ type generation struct {
 // doomed tells which of some records are doomed. The transaction has then read the way from each of
 // those to a root, so it conflicts with a write that would save one.
 func (r *roots) doomed(tx *kv.Tx, t *table, records []*record) (map[recordID]bool, error) {
-	a := ancestry{roots: r, tx: tx, marked: make(map[recordID]bool, len(records)),
+	a := r.newAncestry(tx)
+	err := a.search(t, records)
+	return a.marked, err
+}
+
+func (r *roots) newAncestry(tx *kv.Tx) *ancestry {
+	return &ancestry{roots: r, tx: tx, marked: map[recordID]bool{},
 		children: map[recordID][]recordID{}}
+}
+
+// search climbs from some records until all of them are marked, or no parent is left.
+func (a *ancestry) search(t *table, records []*record) error {
 	isOpen := func(rec *record) bool { return !a.marked[recordID{t.name, rec.ID}] }
 	level := []generation{{t, records}}
 	for depth := 0; len(level) > 0 && slices.ContainsFunc(records, isOpen); depth++ {
 		if depth > maxLevels {
-			return nil, errTooDeep
+			return errTooDeep
 		}
 		var next []generation
 		for _, g := range level {
 			parents, err := a.climb(g)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			next = append(next, parents...)
 		}
 		level = next
 	}
-	return a.marked, nil
+	return nil
 }
 
 // climb marks the roots among some records, and returns the parents of the others that are new.
@@ -146,6 +168,9 @@ func (a *ancestry) relate(unread []Key, ref *reference, s schema, rec *record) [
 	}
 	for _, id := range ref.parentsOf(s, rec) {
 		parent := recordID{ref.to.name, id}
+		if a.avoids != nil && a.avoids(parent) {
+			continue
+		}
 		if a.marked[parent] {
 			a.mark(child)
 			continue

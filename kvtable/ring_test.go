@@ -1,0 +1,108 @@
+package kvtable
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+)
+
+// linkedDesk has tickets that refer to the next one, and to the one before unless they form a circle.
+// Each has a comment.
+func linkedDesk(t *testing.T, n *kv.Node, on OnDelete, isCircle bool) *helpDesk {
+	d := plainDesk(t, n, true)
+	Refer(d.tickets, "org", d.orgs, deskRow.org, Cascade)
+	Refer(d.tickets, "next", d.tickets, deskRow.parent, on)
+	if !isCircle {
+		Refer(d.tickets, "before", d.tickets, func(r deskRow) Key { return K(r.Org, max(r.No-1, 0)) }, on)
+	}
+	Refer(d.comments, "ticket", d.tickets, deskRow.id, Cascade)
+	Refer(d.invoices, "ticket", d.tickets, deskRow.id, Restrict)
+	return d.prepared()
+}
+
+func (d *helpDesk) link(org string, count int, isCircle bool) {
+	must(d, put(d, d.n, d.orgs, deskRow{Org: org}))
+	rows := make([]deskRow, count)
+	for i := range rows {
+		rows[i] = deskRow{Org: org, No: int64(i)}
+	}
+	must(d, put(d, d.n, d.tickets, rows...))
+	must(d, put(d, d.n, d.comments, rows...))
+	for i := range rows {
+		if isCircle || i+1 < count {
+			rows[i].Parent = new(int64((i + 1) % count))
+		}
+	}
+	must(d, put(d, d.n, d.tickets, rows...))
+}
+
+func TestDeleteAllOfALargeRing(t *testing.T) {
+	testsize.Slow(t)
+	const count = 300
+	for name, c := range map[string]struct {
+		on                OnDelete
+		isCircle, byRoots bool
+	}{
+		"a list":           {on: Restrict},
+		"a list of roots":  {on: Restrict, byRoots: true},
+		"a cascading list": {on: Cascade},
+		"cascading roots":  {on: Cascade, byRoots: true},
+		"a circle":         {on: Restrict, isCircle: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			watched(t, func(t *testing.T, n *kv.Node) {
+				d, red := linkedDesk(t, n, c.on, c.isCircle), Query{Prefix: K("red")}
+				d.link("red", count, c.isCircle)
+				d.link("blue", 3, c.isCircle)
+				from, orgsLeft := d.orgs, 0
+				if c.byRoots {
+					from, orgsLeft = d.tickets, 1
+				}
+
+				invoice := deskRow{Org: "red", No: count - 7}
+				must(t, put(t, n, d.invoices, invoice))
+				is(t, second(from.DeleteAll(t.Context(), n, red)), ErrReferenced)
+				d.has("red", 1, 0, count, count, 1)
+				must(t, d.delete(d.invoices, invoice.id()))
+
+				ctx := stopAfter(t, "Transact", func() bool { return d.counts("red")[2] < count-5 })
+				is(t, second(from.DeleteAll(ctx, n, red)), context.Canceled)
+				orphans, err := d.comments.core.findOrphans(t.Context(), n, fullSpeed)
+				if orphans.Count != 0 || err != nil {
+					t.Errorf("outside of the ring there are the orphans %v, %v", orphans, err)
+				}
+
+				must(t, second(from.DeleteAll(t.Context(), n, red)))
+				d.has("red", orgsLeft, 0, 0, 0, 0)
+				d.has("blue", 1, 0, 3, 3, 0)
+			})
+		})
+	}
+}
+
+func TestTheStepsForARingAreFew(t *testing.T) {
+	testsize.Slow(t)
+	within := func(t *testing.T, most int64) context.Context {
+		var steps atomic.Int64
+		t.Cleanup(func() { t.Log("steps:", steps.Load()) })
+		return stopAfter(t, "Transact", func() bool { return steps.Add(1) > most })
+	}
+	for _, isCircle := range []bool{false, true} {
+		watched(t, func(t *testing.T, n *kv.Node) {
+			d, count := linkedDesk(t, n, Restrict, isCircle), testsize.Pick(1000, 20_000, 20_000)
+			d.link("red", count, isCircle)
+			must(t, second(d.orgs.DeleteAll(within(t, int64(count/5)), n, Query{Prefix: K("red")})))
+			d.has("red", 0, 0, 0, 0, 0)
+		})
+	}
+	// Only the ring itself leads from its records to the one that is selected.
+	watched(t, func(t *testing.T, n *kv.Node) {
+		d := linkedDesk(t, n, Cascade, false)
+		d.link("red", 200, false)
+		must(t, second(d.tickets.DeleteAll(within(t, 200), n, Query{Prefix: K("red", 0)})))
+		d.has("red", 1, 0, 0, 0, 0)
+	})
+}
