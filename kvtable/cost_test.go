@@ -43,7 +43,7 @@ func pour(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
 	for i := from; i < to; i++ {
 		d, err := users.core.encode(new(numbered(i)))
 		must(b, err)
-		rec, err := users.core.successor(s, nil, d)
+		rec, err := users.core.successor(nil, s, nil, d)
 		must(b, err)
 		batch.Set(users.core.keys.Record(rec.ID), users.core.keys.Encode(&rec))
 		for _, x := range s.Indexes {

@@ -56,7 +56,7 @@ func (c *cascade) detach(t *table, old *record, goes func(recordID) bool) error 
 	if err != nil {
 		return err
 	}
-	next, err := t.successor(s, old, d)
+	next, err := t.successor(c.tx, s, old, d)
 	if err != nil {
 		return err
 	} else if err := t.checkParents(c.tx, s, old, d); err != nil {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
+	"uuid"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/keypart"
@@ -31,12 +33,17 @@ func (k Key) Parts() (parts []any) {
 	return parts
 }
 
-// quoted returns the key for a message, such as ("rock night", 12).
+// quoted returns the key for a message, such as ("rock night", 12). Each part is as kvctl takes it.
 func (k Key) quoted() string {
 	var words []string
 	for _, part := range k.Parts() {
-		if text, is := part.(string); is {
-			part = strconv.Quote(text)
+		switch v := part.(type) {
+		case string:
+			part = strconv.Quote(v)
+		case [16]byte:
+			part = uuid.UUID(v)
+		case time.Time:
+			part = v.Format(time.RFC3339Nano)
 		}
 		words = append(words, fmt.Sprint(part))
 	}

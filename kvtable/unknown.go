@@ -20,11 +20,10 @@ import (
 // unrelated: the new field came without an Upgrade, or after the old one had gone.
 
 // keepUnknown adds to data the fields of the old record that T does not have, at any depth. It
-// fails if such a field holds something, and has no certain place in data.
+// fails if such a field holds something, and has no certain place in data. For a record of a lower
+// version, see keepFields.
 func (t *table) keepUnknown(old *record, data []byte) ([]byte, error) {
 	switch {
-	case old == nil || old.Version < t.options.Version:
-		return data, nil
 	case old.Version > t.options.Version:
 		return nil, fmt.Errorf("%w: record %q of table %q has version %d, and this program %d",
 			ErrSchema, old.ID, t.name, old.Version, t.options.Version)
