@@ -12,10 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/tableformat"
 )
@@ -96,6 +96,15 @@ func (j *recordsJob) report(c *console, n notation, files *recordFiles) (err err
 			continue
 		}
 		fmt.Fprintf(c.errs, "%s.jsonl: %d\n", t.name, t.count)
+		for _, record := range t.flawed {
+			c.complain(fmt.Sprintf("the record %s is left out, because %s", n.brief(record.key),
+				plain(record.flaw.Error())))
+		}
+		if t.flawedCount > 0 {
+			c.complain(fmt.Sprintf("%s.jsonl lacks such records: %d; correct them with "+
+				"`kvctl record edit`", t.name, t.flawedCount))
+			err = exitLacking
+		}
 	}
 	for _, name := range j.tables {
 		if !slices.ContainsFunc(files.tables, func(t *recordFile) bool { return t.name == name }) {
@@ -128,6 +137,17 @@ type recordFile struct {
 	count   int
 	leftOut string
 	culprit []byte // the key that leftOut speaks of
+
+	// These are of the single records that are left out, since a reader would refuse the whole file.
+	flawed      []flawedRecord // the first namedFlaws
+	flawedCount int
+}
+
+const namedFlaws = 100
+
+type flawedRecord struct {
+	key  []byte
+	flaw error
 }
 
 func (f *recordFiles) total() (n int) {
@@ -157,8 +177,15 @@ func (f *recordFiles) add(e admin.Entry) error {
 	}
 	// This checks the text, and drops only the white space that a codec may have put in.
 	f.line.Reset()
-	if !utf8.Valid(r.Data) || json.Compact(&f.line, r.Data) != nil {
+	if json.Compact(&f.line, r.Data) != nil {
 		return f.leaveOut(t, e.Key, "is no JSON; does the table have its own codec?")
+	}
+	if flaw := jsonvalue.AddedFlaw(r.Data); flaw != nil {
+		t.flawedCount++
+		if len(t.flawed) < namedFlaws {
+			t.flawed = append(t.flawed, flawedRecord{bytes.Clone(e.Key), flaw})
+		}
+		return nil
 	}
 	t.count++
 	f.line.WriteByte('\n')

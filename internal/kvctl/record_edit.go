@@ -14,6 +14,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/jsonvalue"
+	"github.com/hessonite/kv/internal/kvctl/source"
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
@@ -80,7 +82,7 @@ func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) e
 		return fmt.Errorf("nothing was changed: the record is at version %s", versionOf(r.entry))
 	}
 	before := jsontext.Value(r.Data).Clone()
-	if before.Format() != nil {
+	if before.Format(jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)) != nil {
 		return errors.New("nothing was changed: the record is no JSON. If the table has its own " +
 			"codec, give the encoded value to `kvctl set -record -file`")
 	}
@@ -88,7 +90,7 @@ func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) e
 	if err := confirmOldVersion(ctx, c, r); err != nil {
 		return err
 	} else if j.file == "" {
-		if err := j.draft.edit(c, showValue(before)); err != nil {
+		if err := j.draft.edit(c, string(source.JSON(before))); err != nil {
 			return err
 		}
 	}
@@ -97,6 +99,11 @@ func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) e
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	changed := changedFields(before, after)
+	// The comparison does not see a flaw. But an editor that was closed unused must change nothing.
+	isMeant := j.file != "" || !slices.Equal(before, after)
+	if changed == nil && isMeant && !jsonvalue.IsSound(r.Data) {
+		changed = []string{"its value"}
+	}
 	if changed == nil {
 		c.complain("nothing was changed: the text is what the record has")
 		return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -187,6 +188,9 @@ func checkValue(id string, old, next []byte) error {
 	}
 	if !json.Valid(next) {
 		return errors.New("nothing was changed: the record is JSON, and the new value is not")
+	}
+	if err := jsonvalue.AddedFlaw(next, old); err != nil {
+		return fmt.Errorf("nothing was changed, because %w", err)
 	}
 	var before, after any
 	_, _ = json.Unmarshal(old, &before), json.Unmarshal(next, &after) // both are valid
