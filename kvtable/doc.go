@@ -42,15 +42,18 @@
 //
 // # What a query shows and costs
 //
-// In a transaction or a snapshot, a query shows exactly the records that match at one moment.
-// Through [kv.Node.Reader] it costs less: every record that it shows did match when it was read,
-// and it misses none that nobody changes meanwhile. Once you have seen one effect of a transaction,
-// such as its job, a later read finds the others, unless it has an option such as [kv.Stale].
+// Each call sees one moment, also through [kv.Node.Reader]. [Selection.All] says what that means
+// for a loop. Once you have seen one effect of a transaction, such as its job, a later read finds
+// the others. Only [kv.Stale], [kv.AtLeast], [kv.EarlierData] and a Reader of your own promise
+// less: every record that a query shows did match when it was read, and it misses none that nobody
+// changes meanwhile. Their loops stop at the last key that there was at their start.
 //
 // On a host with a replica, a page takes one round trip to the primary, and none with [kv.Stale].
-// On a host without one, a page of an index takes four, and each record that you write at least
-// one. With a total, [Selection.SortBy] or [Via], a page takes up to about eight on either, and one
-// more for each 1,000 keys or records that it reads.
+// On a host without one, a page of an index takes three, and each record that you write at least
+// one. With a total, [Selection.SortBy], [Selection.AndAny] or [Via], a page takes up to about
+// eight on either, and one more for each 1,000 keys or records that it reads. Such a page takes a
+// snapshot there, as a count and a loop over more than 100 records do. If a query spans groups, its
+// snapshot holds the table's writers for a round trip. The queries of a host share such snapshots.
 //
 // # Rolling updates
 //

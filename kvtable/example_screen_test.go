@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"strings"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/kvtable"
@@ -15,6 +16,7 @@ type Person struct {
 	Org                string
 	No                 int
 	Name, Status, City string
+	Joined             time.Time
 }
 
 // Member says that a person is on a list.
@@ -32,6 +34,9 @@ var (
 	byStatus = people.Index("status", func(p Person) kvtable.Key {
 		return kvtable.K(p.Org, p.Status)
 	})
+	byDate = people.Index("date", func(p Person) kvtable.Key {
+		return kvtable.K(p.Org, p.Joined)
+	})
 	names = kvtable.NewSearch("names", people, func(p Person) (kvtable.Key, string) {
 		return kvtable.K(p.Org), p.Name
 	})
@@ -44,6 +49,7 @@ var (
 type Form struct {
 	Org, Words, Status, City string
 	List, Page               int
+	Since, Until             time.Time
 	Desc                     bool
 }
 
@@ -59,14 +65,16 @@ func Example_listScreen() {
 	}
 	if err := n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		for no, name := range []string{"Mary Major", "Ann Marsh", "Bob Brown", "Mark Minor"} {
-			err = errors.Join(err, people.Put(tx, Person{"acme", no, name, "active", "Oslo"}),
+			joined := time.Date(2020+no, time.March, 1, 0, 0, 0, 0, time.UTC)
+			err = errors.Join(err, people.Put(tx, Person{"acme", no, name, "active", "Oslo", joined}),
 				members.Put(tx, Member{"acme", 1 + no/3, no}))
 		}
 		return err
 	}); err != nil {
 		log.Fatal(err)
 	}
-	f := Form{Org: "acme", Words: "mar", Status: "active", List: 1}
+	f := Form{Org: "acme", Words: "mar", Status: "active", List: 1,
+		Until: time.Date(2022, time.January, 1, 0, 0, 0, 0, time.UTC)}
 
 	org := kvtable.K(f.Org)
 	sel := people.In(org).OrderBy(byName, org)
@@ -75,6 +83,9 @@ func Example_listScreen() {
 	}
 	if f.Status != "" {
 		sel = sel.And(byStatus.In(kvtable.K(org, f.Status)))
+	}
+	if !f.Until.IsZero() {
+		sel = sel.And(byDate.Range(org, kvtable.K(f.Since), kvtable.K(f.Until)))
 	}
 	if f.List != 0 {
 		sel = sel.And(kvtable.Via(members.In(kvtable.K(org, f.List)), people, org))
@@ -85,7 +96,12 @@ func Example_listScreen() {
 	page, total, err := sel.ListWithTotal(n.Reader(ctx),
 		kvtable.Query{Skip: 20 * f.Page, Limit: 20, Reverse: f.Desc})
 
-	fmt.Println(page.Items, total, err)
+	for _, p := range page.Items {
+		fmt.Println(p.Name, p.Joined.Year())
+	}
+	fmt.Println(total, err)
 	// Output:
-	// [{acme 1 Ann Marsh active Oslo} {acme 0 Mary Major active Oslo}] 2 <nil>
+	// Ann Marsh 2021
+	// Mary Major 2020
+	// 2 <nil>
 }

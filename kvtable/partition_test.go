@@ -169,7 +169,7 @@ func TestPartitionsSortAsTheirParts(t *testing.T) {
 			ids = append(ids, fmt.Sprint(i))
 			must(t, put(t, n, users, user{ID: ids[i], Email: tenant, Age: i}))
 		}
-		forged := base64.RawURLEncoding.EncodeToString([]byte("{a|5"))
+		forged := base64.RawURLEncoding.EncodeToString([]byte("{a|5#"))
 		for _, l := range []lister{users, byAge} {
 			lists(t, n, l, Query{Limit: 3}, ids...)
 			lists(t, n, l, Query{Prefix: K("")}, "0")

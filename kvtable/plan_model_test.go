@@ -109,8 +109,8 @@ func randomContact(r *rand.Rand, org string, no int) contact {
 	return c
 }
 
-// criterion is a selection, and the same in plain Go. It returns a text to sort by for each time
-// that a record of ownOrg comes.
+// criterion is a selection, and the same in plain Go. It returns a text to sort by for each key
+// with which a record of ownOrg matches.
 type criterion struct {
 	Selection[contact]
 	title  string
@@ -134,7 +134,7 @@ type screens struct {
 // criterion sets bounds in the query, unless that is nil.
 func (s *screens) criterion(q *Query) criterion {
 	org, isBounded := K(ownOrg), q != nil && s.IntN(3) == 0
-	switch s.IntN(8) {
+	switch s.IntN(10) {
 	case 0, 1:
 		from, to := 0, mostContacts
 		if isBounded {
@@ -161,16 +161,88 @@ func (s *screens) criterion(q *Query) criterion {
 	case 4:
 		among := []string{"b", oneOf(s.Rand, []string{"a", "b", "c"})}
 		return criterion{s.byTag.In(K(org, among[0]), K(org, among[1])), fmt.Sprint("tags ", among),
-			func(c contact) (places []string) {
-				for _, tag := range slices.Compact(slices.Sorted(slices.Values(c.Tags))) {
-					places = append(places, onceIf(slices.Contains(among, tag), "")...)
-				}
-				return places
+			func(c contact) []string {
+				return onceIf(slices.Contains(c.Tags, among[0]) || slices.Contains(c.Tags, among[1]), "")
 			}}
 	case 5:
 		return s.members()
+	case 6, 7:
+		return s.between()
 	}
 	return s.match()
+}
+
+// between is a Range of IDs, of scores or of tags. One of its bounds may be missing.
+func (s *screens) between() criterion {
+	org := K(ownOrg)
+	if s.IntN(4) == 0 {
+		return criterion{s.byTag.Range(org, K("b"), Key{}), "tags from b", func(c contact) []string {
+			return slices.DeleteFunc(slices.Clone(c.Tags), func(tag string) bool { return tag < "b" })
+		}}
+	}
+	onIDs, size := s.IntN(3) == 0, 40
+	if onIDs {
+		size = mostContacts
+	}
+	from, to := s.IntN(size/2), size/3+s.IntN(size/2)
+	since, until := K(from), K(to)
+	switch s.IntN(4) {
+	case 0:
+		from, since = 0, Key{}
+	case 1:
+		to, until = size, Key{}
+	}
+	if onIDs {
+		return criterion{s.contacts.Range(org, since, until), fmt.Sprint("IDs ", from, to),
+			func(c contact) []string { return onceIf(from <= c.No && c.No < to, "") }}
+	}
+	return criterion{s.byScore.Range(org, since, until), fmt.Sprint("scores ", from, to),
+		func(c contact) []string {
+			if c.Score == nil {
+				return nil
+			}
+			return onceIf(from <= *c.Score && *c.Score < to, fmt.Sprintf("%03d", *c.Score))
+		}}
+}
+
+// narrowed returns a criterion with up to so many further ones, which may have their own.
+func (s *screens) narrowed(all criterion, count int) criterion {
+	for range count {
+		if s.IntN(4) > 0 {
+			other := s.criterion(nil)
+			all = all.keeping(all.And(other.Selection), other)
+			continue
+		}
+		var others []criterion
+		var arguments []Selection[contact]
+		for range 1 + s.IntN(3) {
+			other := s.narrowed(s.criterion(nil), s.IntN(4)/3)
+			others, arguments = append(others, other), append(arguments, other.Selection)
+		}
+		all = all.keeping(all.AndAny(arguments...), others...)
+	}
+	if every := oneOf(s.Rand, []int{0, 0, 0, 2, 31}); every > 0 {
+		keep := func(c contact) bool { return c.No%every == 1 }
+		all = all.keeping(all.Where(keep), criterion{title: fmt.Sprint("every ", every),
+			places: func(c contact) []string { return onceIf(keep(c), "") }})
+	}
+	return all
+}
+
+// keeping returns the criterion of a selection that keeps what one of some others has too.
+func (c criterion) keeping(sel Selection[contact], others ...criterion) criterion {
+	var titles []string
+	for _, other := range others {
+		titles = append(titles, other.title)
+	}
+	title := fmt.Sprintf("%s, (%s)", c.title, strings.Join(titles, " or "))
+	return criterion{sel, title, func(record contact) []string {
+		has := func(other criterion) bool { return len(other.places(record)) > 0 }
+		if !slices.ContainsFunc(others, has) {
+			return nil
+		}
+		return c.places(record)
+	}}
 }
 
 func (s *screens) members() criterion {
@@ -216,29 +288,10 @@ const noKey = "none"
 func (s *screens) screen() (criterion, Query) {
 	q := Query{Reverse: s.IntN(2) == 0, Limit: oneOf(s.Rand, []int{1, 3, 10, 40, 700}),
 		Skip: oneOf(s.Rand, []int{0, 0, 0, 1, 7, 90, 430})}
-	all := s.criterion(&q)
-	narrow := func(other criterion) {
-		before := all.places
-		all.title += ", " + other.title
-		all.places = func(c contact) []string {
-			if len(other.places(c)) == 0 {
-				return nil
-			}
-			return before(c)
-		}
+	all := s.narrowed(s.criterion(&q), oneOf(s.Rand, []int{0, 0, 1, 1, 1, 2, 3}))
+	if !q.hasBounds() { // those are for the key that sorts
+		s.sort(&all)
 	}
-	for range oneOf(s.Rand, []int{0, 0, 1, 1, 1, 2, 3}) {
-		other := s.criterion(nil)
-		all.Selection = all.And(other.Selection)
-		narrow(other)
-	}
-	if every := oneOf(s.Rand, []int{0, 0, 0, 2, 31}); every > 0 {
-		keep := func(c contact) bool { return c.No%every == 1 }
-		all.Selection = all.Where(keep)
-		narrow(criterion{title: fmt.Sprint("every ", every),
-			places: func(c contact) []string { return onceIf(keep(c), "") }})
-	}
-	s.sort(&all)
 	return all, q
 }
 
@@ -278,10 +331,13 @@ func (c criterion) shown(all map[Key]contact, reverse bool) (shown []contact) {
 	}
 	var list []placed
 	for _, record := range all {
-		if record.Org == ownOrg {
-			for _, place := range c.places(record) {
-				list = append(list, placed{place, record})
-			}
+		places := c.places(record)
+		switch {
+		case record.Org != ownOrg || len(places) == 0:
+		case reverse:
+			list = append(list, placed{slices.Max(places), record})
+		default:
+			list = append(list, placed{slices.Min(places), record})
 		}
 	}
 	slices.SortFunc(list, func(a, b placed) int {

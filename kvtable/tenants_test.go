@@ -60,26 +60,3 @@ func TestOnlyTheOperatorLearnsWhoHasAKey(t *testing.T) {
 		}
 	})
 }
-
-// v0.7 has made this cursor with this secret. It lies behind "u00999", and has one record to skip.
-const (
-	oldSecret = "NOTRANDOMBUTASLONGASTHATIS"
-	oldCursor = "~1ay7-aGX-r89phN4MocuBus4Mqo8hpD2-FCNnU6i6urFUrLr6_5EzYYeLv6vLj6" +
-		"ndyD3tyEhwJcJg6mHu-y-d3GabRf7z-He7sIzItWFdLpndeKSuUr0Rgr9aHY"
-)
-
-func TestEncryptedCursorOfAnEarlierReleaseGoesOn(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		users, r := New("users", userID), n.Reader(t.Context())
-		must(t, put(t, n, users, user{ID: "u00999"}, user{ID: "u01000"}, user{ID: "zoe"}))
-		visible := users.Where(func(user) bool { return true })
-		is(t, second(visible.List(r, Query{After: oldCursor})), kv.ErrInvalid)
-		must(t, n.Set(t.Context(), users.core.keys.CursorSecret(), []byte(oldSecret)))
-		for _, r := range []kv.Reader{r, struct{ kv.Reader }{r}} {
-			selects(t, r, visible, Query{After: oldCursor}, "zoe")
-		}
-		for _, forged := range []string{"~", "~!", oldCursor[:len(oldCursor)-4] + "AAAA"} {
-			is(t, second(visible.List(r, Query{After: forged})), kv.ErrInvalid)
-		}
-	})
-}

@@ -17,7 +17,8 @@
 //     deleted first, as in any count.
 //
 // A read of more than 128 keys fills the cache only when it is repeated, so that one pass over all
-// data displaces nothing. A repeated count fills up to a quarter of it. Transactions, snapshots and
+// data displaces nothing. A repeated count fills up to a quarter of it. A snapshot keeps what
+// comes from the cache unless one of those keys has changed since its moment. Transactions and
 // reads of a host's copy always take the usual way, because their reads must be noted or checked.
 package bulkread
 

@@ -105,8 +105,8 @@ func scanMany(r kv.Reader, ranges []*Range, series *int) ([][]kv.Item, error) {
 	for i, rg := range ranges {
 		prefixes[i], opts[i] = rg.Prefix, rg.options(d)
 	}
-	// A transaction counts its ranges. For a node, one of them is not worth a goroutine.
-	if _, isNode := d.(direct); d != nil && (!isNode || len(ranges) > 1) {
+	// A transaction counts its ranges. Elsewhere, one of them is not worth a goroutine.
+	if _, isDirect := d.(direct); d != nil && (!isDirect || len(ranges) > 1) {
 		return d.ScanMany(prefixes, opts, series)
 	}
 	found := make([][]kv.Item, len(ranges))

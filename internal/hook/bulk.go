@@ -4,7 +4,8 @@ import "github.com/hessonite/kv/internal/storage"
 
 // The doors of package kv have these methods too. Package bulkread is their one caller.
 
-// Direct is the door of Node.Reader. Where this node is the primary, it reads into one buffer.
+// Direct is the door of Node.Reader or of a snapshot. Where this node is the primary, it reads into
+// one buffer.
 type Direct[Option any] interface {
 	// AppendKeys adds the keys of a scan to a list, each without its first cut bytes. If it returns
 	// false, it has done nothing, and the caller scans.

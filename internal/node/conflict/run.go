@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 )
@@ -32,6 +33,10 @@ type Run struct {
 	owner any
 	heard time.Time
 	view  *view // of a snapshot
+
+	// These are of the snapshot of a query: see MarkQuery.
+	ofQuery  bool
+	pinnedAt cluster.LSN
 }
 
 // Begin returns a run, which it creates if need be. owner stands for the slots and the term that

@@ -9,6 +9,8 @@
 //	committed.go     what a read waits for, so that no failover takes its answer back
 //	scan files       pages, counts, and DeletePrefix, which deletes what a scan yields
 //	cached.go        reads of many keys or values into one buffer
+//	look.go          tells whether ordinary reads were of one moment
+//	snapshot.go      waits and counts for the snapshots of queries
 //	touch.go         a read that prolongs its entry
 //	forward files    both ends of a forwarded read
 //	run.go           where reads meet the conflict table

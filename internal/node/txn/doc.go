@@ -18,7 +18,9 @@
 //	commit.go     commits in one group, or in two phases across groups
 //	last_agent.go lets the home's group commit without a prepare
 //	guard.go      keeps the key of a lock as it is until all writes show
-//	snapshot.go   makes a cut of all groups
+//	snapshot.go   makes a cut of all groups, and snapshot_read.go reads it
+//	query.go      lets a query of a table see one moment
+//	shared_cut.go lets the queries of a node share their cuts
 //	keylock.go    lends the lock of a run to an Update that has lost
 //
 // The primary's side answers its messages (message.go, forward.go):

@@ -157,6 +157,26 @@ func earlyMessages() (list []sample) {
 	return list
 }
 
+// queryMessages are those that feature level 11 adds.
+func queryMessages() (list []sample) {
+	add := func(name string, m *message) { list = append(list, sample{name, m, m.encode()}) }
+	withToken := request.Run{ID: sampleRun, Tokens: []uint64{SampleToken}}
+	q := scan.KeyQuery{Slots: cluster.AllSlots()}
+	q.Range, q.Limit, q.Bytes = storage.PrefixRange([]byte("{g}")), 1, read.PageBytes
+	add("lock for a query", &message{kind: msgLock, run: request.Run{ID: sampleRun},
+		mode: conflict.Cut, query: q, hold: 100 * time.Millisecond, ofQuery: true})
+	add("pin for a query", &message{kind: msgPin, run: withToken, ofQuery: true})
+	q.KeysOnly, q.Limit = true, 1_000_000
+	add("count", &message{kind: msgCount, run: withToken, mode: conflict.Cut, query: q, yes: true})
+	return list
+}
+
+// queryAnswers are those that feature level 11 adds.
+func queryAnswers() []sample {
+	a := answer{served: cluster.AllSlots(), cursor: sampleKey, count: 300, items: []request.Item{}}
+	return []sample{{"answer: count", a, a.encode()}}
+}
+
 func sampleAnswers() (list []sample) {
 	add := func(name string, a answer) { list = append(list, sample{name, a, a.encode()}) }
 	v, none := cluster.NewVersion(cluster.GroupID{1, 2}, 3, 4), []request.Item{}
@@ -197,13 +217,15 @@ func TestGoldenMessages(t *testing.T) {
 	checkGolden(t, "testdata/wire1-level6-messages.txt", messageFormat, sharingMessages())
 	checkGolden(t, "testdata/wire1-level8-messages.txt", messageFormat, localMessages())
 	checkGolden(t, "testdata/wire1-level10-messages.txt", messageFormat, earlyMessages())
+	checkGolden(t, "testdata/wire1-level11-messages.txt", messageFormat, queryMessages())
 	checkGolden(t, "testdata/wire1-level5-answers.txt", answerFormat, sampleAnswers())
+	checkGolden(t, "testdata/wire1-level11-answers.txt", answerFormat, queryAnswers())
 }
 
 func TestIncompleteMessagesAreRefused(t *testing.T) {
 	keys := []storage.Key{{Key: sampleKey}}
 	for _, m := range []*message{
-		{}, {kind: msgAwait + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
+		{}, {kind: msgCount + 1}, {kind: msgRead}, {kind: msgPrepare}, {kind: msgCommit},
 		{kind: msgResolve}, {kind: msgPin}, {kind: msgCheck, mode: conflict.Cut + 1},
 		{kind: msgAsk, home: cluster.NumSlots}, {kind: msgCapture},
 		{kind: msgCommit, slots: []cluster.Slot{cluster.NumSlots}},
@@ -211,13 +233,15 @@ func TestIncompleteMessagesAreRefused(t *testing.T) {
 		{kind: msgAdopt}, {kind: msgCheck, run: request.Run{Local: &request.ReadSet{}}},
 		{kind: msgLockAhead, locks: &read.Locks{SharedKeys: 1}},
 		{kind: msgLockAhead, locks: &read.Locks{Spans: make([]request.Span, 1)}},
+		{kind: msgCount, query: scan.KeyQuery{Slots: cluster.AllSlots()}},
 		{kind: msgRead, keys: keys, mode: conflict.Cut}, // only a lock begins a cut
 	} {
 		if _, err := decodeMessage(m.encode()); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%.200s: %v", fmt.Sprintf("%+v", m), err)
 		}
 	}
-	for _, s := range slices.Concat(sampleMessages(), localMessages(), earlyMessages()) {
+	for _, s := range slices.Concat(sampleMessages(), localMessages(), earlyMessages(),
+		queryMessages()) {
 		for n := range len(s.code) {
 			if _, err := decodeMessage(s.code[:n]); err == nil {
 				t.Errorf("%s is accepted with %d of %d bytes", s.name, n, len(s.code))
@@ -252,10 +276,13 @@ func fuzzFormat(f *testing.F, decode format, samples []sample) {
 }
 
 func FuzzMessage(f *testing.F) {
-	fuzzFormat(f, messageFormat, slices.Concat(sampleMessages(), sharingMessages(), localMessages()))
+	fuzzFormat(f, messageFormat,
+		slices.Concat(sampleMessages(), sharingMessages(), localMessages(), queryMessages()))
 }
 
-func FuzzAnswer(f *testing.F) { fuzzFormat(f, answerFormat, sampleAnswers()) }
+func FuzzAnswer(f *testing.F) {
+	fuzzFormat(f, answerFormat, slices.Concat(sampleAnswers(), queryAnswers()))
+}
 
 func FuzzRun(f *testing.F) {
 	var e codec.Encoder

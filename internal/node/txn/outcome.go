@@ -20,7 +20,7 @@ func (tx *Tx) checkOutcome() error {
 		return nil
 	case errors.Is(spoiled, errShared): // another goroutine may still be reading
 		return spoiled
-	case tx.local.only && spoiled != nil: // nobody will hear of this run
+	case tx.query.isTry && spoiled != nil: // nobody will hear of this run
 		return spoiled
 	}
 	err := tx.adopt(true)

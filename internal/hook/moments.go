@@ -1,0 +1,24 @@
+package hook
+
+// Scope is what a call of a table may read.
+type Scope struct {
+	Prefix string // of all keys
+	// Home begins with the {tag} of the partition in which the call will probably stay. It is empty
+	// if there is no such partition.
+	Home string
+}
+
+// Moments are the ways in which several reads through Node.Reader can see one moment, from the
+// cheapest to the dearest. Reader is kv.Reader. Each method calls f with a Reader that is good
+// until f returns. If a try returns false, the caller drops all that f has found, and its error.
+type Moments[Reader any] interface {
+	// TryHere calls f at most once, with ordinary reads on the primary. It succeeds if nobody has
+	// written to the scope meanwhile, in the shards that f has read.
+	TryHere(in Scope, f func(Reader)) (done bool)
+	// TryTransaction calls f once, with an optimistic transaction that takes no locks. It reads this
+	// host's copy if there is one. An error means that the primary could not be asked.
+	TryTransaction(f func(Reader)) (done bool, _ error)
+	// Snapshot calls f with a snapshot of the scope. If a read of f fails because it has left the
+	// home, Snapshot calls f again, with a later one.
+	Snapshot(in Scope, f func(Reader) error) error
+}

@@ -1,0 +1,77 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/node/request"
+)
+
+// This file has the runs with which a query of a table sees one moment, although its caller has
+// asked for no transaction.
+
+// queryRun is the part of a Tx that concerns such a query. It is zero in every other run.
+type queryRun struct {
+	isTry   bool        // its reads count only at its end, so only then are they verified
+	pins    bool        // it is a snapshot, and tells its primaries that it is a query's
+	hasLeft atomic.Bool // it has tried to read a slot that it has not pinned
+}
+
+// Try calls f once, as an optimistic run that only reads. It reads the copy on this host if there
+// is one, and takes no locks. If it returns false, the reads may not have been of one moment, and
+// the caller drops what f has found.
+func (svc *Service) Try(ctx context.Context, f func(*Tx)) (done bool, _ error) {
+	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}}
+	tx.memory = memories.Get().(*memory)
+	tx.local.on = svc.MayReadLocally()
+	tx.query.isTry = true
+	_, err := tx.run(func(tx *Tx) error {
+		f(tx)
+		if tx.spoiled() != nil || len(tx.known()) < 2 { // a lone primary has checked each read
+			return nil
+		}
+		return tx.checkAll(func(*token) bool { return true })
+	})
+	tx.recycle()
+	if err == nil {
+		return true, nil
+	}
+	// Another way of reading would wait for the same primary.
+	hasWaited := tx.local.unadopted != nil || errors.Is(err, kverr.ErrNoOwner)
+	if hasWaited && !isLoss(err) {
+		return true, withPanic(err, tx.panicked)
+	}
+	return false, nil
+}
+
+// IsLimited reports whether the run fails for good once it has asked for too much. A snapshot goes
+// on, and the caller of Try reads in another way.
+func (tx *Tx) IsLimited() bool { return !tx.isSnapshot() && !tx.query.isTry }
+
+// SnapshotForQuery is Snapshot for a caller that can begin again. A primary that lacks memory ends
+// such snapshots before all others.
+//
+// If home has a {tag}, f probably reads only that partition, and gets a snapshot of its group
+// alone. If it then reads another shard, that read fails, and f is called again with all groups.
+// It goes by the shard so that a loop over many partitions finds out at its first records.
+func (svc *Service) SnapshotForQuery(
+	ctx context.Context, prefix, home []byte, f func(*Tx) error,
+) error {
+	if len(svc.ownedParts(cluster.AllSlots())) == 1 {
+		return svc.readCut(ctx, cutRequest{prefix: prefix, slots: cluster.AllSlots(), ofQuery: true}, f)
+	}
+	if slot, tagged := cluster.PrefixSlot(home); tagged {
+		tx, err := svc.cut(ctx, cutRequest{prefix: prefix, slots: slot.Shard().Slots(), ofQuery: true})
+		if err != nil {
+			return err
+		}
+		_, err = tx.run(f)
+		if !tx.query.hasLeft.Load() {
+			return err
+		}
+	}
+	return svc.readSharedCut(ctx, prefix, f)
+}

@@ -1,0 +1,93 @@
+package kvtable
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file refuses the chains that would mean something else than they say, and tells which
+// partition a chain stays in.
+
+// check comes before anything is read, and before Count drops the order.
+func (sel *selection) check(q Query) error {
+	if sel.err != nil {
+		return sel.err
+	}
+	if sel.isRange && (q.hasBounds() || !q.Prefix.IsZero()) {
+		return fmt.Errorf("%w: after Range, a query takes no Prefix, bound or StartsWith; give the "+
+			"prefix and the bounds to Range", kv.ErrInvalid)
+	}
+	sortsByOwnKey := sel.order.isOwn() ||
+		(sel.order.index != nil && sel.from == source(sel.order.index))
+	if q.hasBounds() && !sortsByOwnKey {
+		return fmt.Errorf("%w: with OrderBy or SortBy, it is unclear which key the bounds or "+
+			"StartsWith of a query are for; give the bounds to Range of that index or table, and "+
+			"add it with And", kv.ErrInvalid)
+	}
+	for _, tenant := range sel.tenants {
+		if !sel.isWithin(tenant, q) {
+			return fmt.Errorf("%w: OrderBy only sorts, so the query would also list records outside "+
+				"%.200s; begin the chain with In of that prefix, or give OrderBy the zero Key",
+				kv.ErrInvalid, Key{tenant}.quoted())
+		}
+	}
+	return nil
+}
+
+// isWithin reports whether some filter of the chain selects only keys with a first part.
+func (sel *selection) isWithin(tenant string, q Query) bool {
+	has := func(k Key) bool { return strings.HasPrefix(k.text, tenant) }
+	isWithin := func(other *selection) bool { return other.isWithin(tenant, Query{}) }
+	switch {
+	case has(q.Prefix), has(sel.scope), has(q.From) && has(q.To):
+		return true
+	case sel.merges && every(sel.prefixes, has):
+		return true
+	case !sel.merges && has(sel.since) && has(sel.until):
+		return true
+	case sel.anyOf != nil && every(sel.anyOf, isWithin):
+		return true
+	}
+	return slices.ContainsFunc(sel.others, isWithin)
+}
+
+func every[E any](list []E, holds func(E) bool) bool {
+	return !slices.ContainsFunc(list, func(e E) bool { return !holds(e) })
+}
+
+// firstPart returns the text of a key's first part, or "".
+func firstPart(k Key) string { return k.text[:strings.IndexByte(k.text, '#')+1] }
+
+// reach returns what a query may read. The caller says whether it wants only a page of the result.
+func (sel *selection) reach(q Query, wantsPage bool) reach {
+	home := cmp.Or(q.Prefix, q.From, sel.scope, sel.since)
+	if len(sel.prefixes) > 0 {
+		home = sel.prefixes[0]
+	}
+	if sel.table.keys.Partitioned && !sel.isWithin(firstPart(home), q) {
+		home = Key{}
+	}
+	in := sel.table.reachOf(home, wantsPage && sel.order.key == nil && !sel.gathersFirst())
+	if sel.hasVia() {
+		in.Prefix = tableformat.Root
+	}
+	return in
+}
+
+// hasVia reports whether the chain may read another table.
+func (sel *selection) hasVia() bool {
+	return sel.via != nil || slices.ContainsFunc(sel.others, (*selection).hasVia) ||
+		slices.ContainsFunc(sel.anyOf, (*selection).hasVia)
+}
+
+// gathersFirst reports whether the chain has a Via or an AndAny, whose IDs are all read before any
+// record.
+func (sel *selection) gathersFirst() bool {
+	return sel.via != nil || sel.anyOf != nil ||
+		slices.ContainsFunc(sel.others, (*selection).gathersFirst)
+}

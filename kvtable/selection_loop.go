@@ -1,0 +1,160 @@
+package kvtable
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
+)
+
+// This file turns All into runs of a plan.
+
+// shortLoop is up to how many records a loop through Node.Reader reads before it yields the first,
+// in the hope that it needs no snapshot.
+const shortLoop = 100
+
+// loop is one call of All.
+type loop struct {
+	*selection
+	call  bulkread.Call
+	query Query
+	value any         // a *T, into which each record is decoded
+	yield func() bool // takes value
+
+	// How far it has come, in case it loses its snapshot.
+	yielded     int
+	first, last string // the ranks of the records that it has yielded
+	given       givenIDs
+	span        span // of the order, at its start
+}
+
+// all calls yield when it has decoded a value into v, or has failed.
+func (sel *selection) all(r kv.Reader, q *Query, v any, yield func(error) bool) {
+	r, call := bulkread.Begin(r)
+	l := &loop{selection: sel, call: call, query: *q, value: v,
+		yield: func() bool { return yield(nil) }}
+	if err := l.run(r); err != nil {
+		setZero(v)
+		yield(err)
+	}
+}
+
+func (l *loop) run(r kv.Reader) (err error) {
+	defer func() { l.call.End(err) }()
+	if err := l.check(l.query); err != nil {
+		return err
+	}
+	ways := doorOf(r).Moments()
+	if ways == nil {
+		return l.runOnce(r)
+	}
+	in := l.reach(l.query, true)
+	if l.order.key == nil { // SortBy would sort all records twice
+		if done, err := l.runShort(ways, in); done {
+			return err
+		}
+	}
+	return in.inSnapshots(ways, l.runInSnapshot, &l.yielded)
+}
+
+// limit returns how many records the loop yields at most.
+func (l *loop) limit() int { return min(cmp.Or(l.query.Limit, maxSkip), maxSkip) }
+
+// runShort runs the loop if its whole result is one page of one moment. Otherwise it yields nothing
+// and returns false.
+func (l *loop) runShort(ways moments, in reach) (done bool, _ error) {
+	value := reflect.ValueOf(l.value).Elem()
+	items := reflect.New(reflect.SliceOf(value.Type())).Elem()
+	var isLong bool
+	done, err := in.try(ways, func(r kv.Reader) error {
+		items.SetZero()
+		isLong = false
+		p := newPlan(l.selection, r, l.call, l.value)
+		defer p.close()
+		p.left, p.looksAhead = min(l.limit(), shortLoop), l.limit() > shortLoop
+		p.give = func() bool {
+			appendValue(items, value)
+			return true
+		}
+		if err := p.prepare(l.query); err != nil {
+			return err
+		}
+		err := p.run()
+		isLong = p.hasMore
+		return err
+	})
+	switch {
+	case !done || isLong:
+		return false, nil
+	case err != nil && (items.Len() == 0 || kv.Retryable(err)):
+		return true, err
+	case err != nil: // a snapshot yields the records that come before the error
+		return false, nil
+	}
+	for i := range items.Len() {
+		value.Set(items.Index(i))
+		if !l.yield() {
+			break
+		}
+	}
+	return true, nil
+}
+
+// runOnce runs the loop through a transaction, a snapshot of the user's, or a Reader that promises
+// no moment.
+func (l *loop) runOnce(r kv.Reader) error {
+	p := newPlan(l.selection, r, l.call, l.value)
+	defer p.close()
+	if err := p.prepare(l.query); err != nil {
+		return err
+	}
+	// The body may write records ahead of the loop. A transaction's scan does not show those.
+	_, inTx := r.(transaction)
+	p.stopsAtLastKey = !inTx
+	if p.mayMeetAgain() {
+		p.given = &l.given
+	}
+	p.left, p.give = l.limit(), l.yield
+	return p.run()
+}
+
+// runInSnapshot runs the loop, or what an earlier snapshot has left of it.
+//
+// If records keep their ranks, it goes on behind the last one. Otherwise a record may have moved
+// behind the loop, so it passes over the whole order again for the IDs that it has not yielded.
+func (l *loop) runInSnapshot(r kv.Reader) error {
+	p := newPlan(l.selection, r, l.call, l.value)
+	defer p.close()
+	if err := p.prepare(l.query); err != nil {
+		return err
+	}
+	ranksChange := p.order.ranksChange()
+	if ranksChange {
+		p.given = &l.given
+	}
+	switch {
+	case l.yielded == 0:
+		// Otherwise a body that inserts records, and so loses snapshots, could go on for ever.
+		p.stopsAtLastKey = p.order.index == nil
+	case !ranksChange:
+		p.position, p.skip, p.order.span = l.last, 0, l.span
+	case l.given.isFull():
+		return fmt.Errorf("%w: a loop over %s has lost its snapshot, and has had too many records "+
+			"to remember them; loop over the table in the order of its IDs, or raise "+
+			"Options.SnapshotBytes", kv.ErrTooLarge, p.sourceOf(p.order.index).title())
+	case p.skip > 0: // the records that it has skipped lie before its first
+		p.position, p.skip = l.first, 0
+	}
+	p.left = l.limit() - l.yielded
+	p.give = func() bool {
+		if l.yielded == 0 {
+			l.first, l.span = p.position, p.order.span
+		}
+		l.last = p.position
+		l.yielded++
+		return l.yield()
+	}
+	return p.run()
+}
