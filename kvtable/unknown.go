@@ -101,6 +101,10 @@ func (m *merger) mergeObject(old, known, next jsonNode) []byte {
 		if isKnown {
 			knownPart = known.parts[i]
 		}
+		isUnread := !part.is('{') && !part.isZero() && (!isKnown || knownPart.isZero())
+		if name != part.name && isUnread {
+			m.lost = true // the program reads the field only in its own spelling
+		}
 		if i, found := inNext[name]; found {
 			parts[i].text = m.merge(part, knownPart, next.parts[i])
 			continue

@@ -22,6 +22,7 @@ type (
 		Raw    json.RawMessage       `json:",omitempty"`
 		At     time.Time             `json:",omitzero"`
 		Legacy legacyPart            `json:",omitzero"`
+		Strict string                `json:",omitempty,case:strict"`
 	}
 	// legacyPart decodes itself, and also accepts an earlier name of its field.
 	legacyPart struct{ Name string }
@@ -64,6 +65,7 @@ func TestUnknownFieldsAreKeptAtAnyDepth(t *testing.T) {
 		{"other case", `{"in":{"a":"a","X":1}}`, `{"In":{"A":"b"}}`, `{"In":{"A":"b","X":1}}`},
 		{"other case, empty", `{"In":{"a":""}}`, `{"In":{"A":"b"}}`, `{"In":{"A":"b"}}`},
 		{"both cases", `{"In":{"A":"a","a":"b"}}`, `{"In":{"A":"b"}}`, refused},
+		{"strict case", `{"strict":"a"}`, `{"Strict":"b"}`, refused},
 		{"newly omitted", `{"At":"0001-01-01T00:00:00Z"}`, `{"At":"2020-01-01T00:00:00Z"}`,
 			`{"At":"2020-01-01T00:00:00Z"}`},
 		{"raw", ` { "Raw" : {"b": 1, "a": 2}, "X" : 1 } `, `{"Raw":{"z":1,"a":2}}`,

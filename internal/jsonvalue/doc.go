@@ -1,7 +1,7 @@
 // Package jsonvalue encodes the records of tables and the values of jobs. It produces the same
 // bytes as encoding/json, but refuses a value that would come back changed. It also tells in which
 // fields two types differ (Compare), or a type and a text (Misfit), and which values a new type may
-// misread (History.Doubts).
+// misread (History.Doubts). It finds the flaws for which other readers refuse a text (AddedFlaw).
 //
 // These differences do not count as a change, because programs rely on them:
 //
