@@ -1,13 +1,10 @@
 package kvtable
 
 import (
-	"bytes"
 	"errors"
-	"strconv"
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/self"
 )
 
 // writeAgain reads the record "a" and puts it, as a migration would. It returns what is stored then.
@@ -27,11 +24,14 @@ func startAsOther(t *testing.T, n *kv.Node, releases ...*table) {
 	for _, release := range releases {
 		must(t, release.prepare(t.Context(), n))
 	}
-	key := releases[0].keys.Accepted()
-	stored, err := n.Get(t.Context(), key)
+	accepted, _, err := releases[0].readAccepted(n.Reader(t.Context()))
 	must(t, err)
-	must(t, n.Set(t.Context(), key,
-		bytes.ReplaceAll(stored, []byte(strconv.Quote(self.Program())), []byte(`"other"`))))
+	for i, known := range accepted.Types {
+		for _, isOwn := range known.Programs {
+			accepted.Types[i].Programs = map[string]bool{"other": isOwn}
+		}
+	}
+	must(t, n.Set(t.Context(), releases[0].keys.Accepted(), accepted.Encode()))
 }
 
 func TestAToolCannotSkipTheConversionOfARecord(t *testing.T) {

@@ -5,15 +5,18 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"sync"
 )
 
 // Name returns the import path of the main package. A program that was built from a list of files
 // has none, and goes by the name of its executable.
-func Name() string {
+func Name() string { return name() }
+
+var name = sync.OnceValue(func() string {
 	info, ok := debug.ReadBuildInfo()
 	if ok && info.Path != "" && info.Path != "command-line-arguments" {
 		return info.Path
 	}
 	path, _ := os.Executable() // on a system that cannot tell, all such programs share a name
 	return filepath.Base(path)
-}
+})
