@@ -13,7 +13,9 @@ import (
 // short.
 
 const (
-	// minSlice is how long a processor reads before it yields, while the other goroutines are brief.
+	// The readers that wait for one processor share round, but each gets at least minSlice. So a
+	// lone reader seldom yields. That would wake an idle processor, and take several microseconds.
+	round    = time.Millisecond
 	minSlice = 100 * time.Microsecond
 	// Beside goroutines that compute, readers would get next to no time with such a slice. So it is
 	// at least one part in sliceShare of the turns of the others, up to maxSlice. That share must be
@@ -46,7 +48,7 @@ func NewReaders() *Readers {
 	return r
 }
 
-// Read notes that the caller reads so many entries, and yields about once in 100 µs of reading. The
+// Read notes that the caller reads so many entries, and yields when its slice is used up. The
 // caller holds no lock.
 func (r *Readers) Read(entries int) {
 	if int(rand.Uint32()%clockEvery) < entries {
@@ -69,7 +71,7 @@ func (r *Readers) count(entries int) {
 
 	s = r.slices.Get().(*slice) // the goroutine may be on another processor now
 	s.seen = time.Since(r.origin)
-	s.left = sliceAfter((s.seen-began)*time.Duration(runtime.GOMAXPROCS(0)), turns)
+	s.left = sliceAfter(s.seen-began, float64(turns)/float64(runtime.GOMAXPROCS(0)))
 	r.slices.Put(s)
 }
 
@@ -85,8 +87,10 @@ func (s *slice) spend(now time.Duration, entries int) bool {
 	return true
 }
 
-// sliceAfter returns the slice after a yield in which all processors together have spent some time,
-// and readers have had so many turns.
-func sliceAfter(spent time.Duration, turns int64) time.Duration {
-	return min(max(spent/time.Duration(turns*sliceShare), minSlice), maxSlice)
+// sliceAfter returns the slice after a yield that took some time, in which readers have had so many
+// turns on each processor.
+func sliceAfter(took time.Duration, turns float64) time.Duration {
+	amongReaders := time.Duration(float64(round) / max(turns, 1))
+	besideOthers := time.Duration(float64(took) / turns / sliceShare)
+	return min(max(minSlice, amongReaders, besideOthers), maxSlice)
 }

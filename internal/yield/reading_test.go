@@ -33,6 +33,7 @@ func TestSliceFollowsTheOtherGoroutines(t *testing.T) {
 		readers, computers, slowdown time.Duration
 		least, most                  time.Duration
 	}{
+		"a lone reader":                 {1, 0, 1, round, round},
 		"only readers":                  {16, 0, 1, minSlice, minSlice},
 		"a thousand readers":            {1000, 0, 1, minSlice, minSlice},
 		"a quarter of the processor":    {16, 0, 4, minSlice, minSlice},
@@ -42,8 +43,8 @@ func TestSliceFollowsTheOtherGoroutines(t *testing.T) {
 	} {
 		length := maxSlice
 		for range 20 {
-			round := (c.readers-1)*min(length, computing) + c.computers*computing
-			length = sliceAfter(round*c.slowdown, int64(c.readers))
+			others := (c.readers-1)*min(length, computing) + c.computers*computing
+			length = sliceAfter(others*c.slowdown, float64(c.readers))
 		}
 		if length < c.least || length > c.most {
 			t.Errorf("%s: a slice of %v, want %v to %v", name, length, c.least, c.most)
