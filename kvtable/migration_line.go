@@ -14,9 +14,9 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// This file puts the migrations of all of a node's tables into one line, of which only the first may
-// run. Outdated ones are at its head, and hold it up. Then come those that have begun, and then the
-// rest, each in the order in which they are written. The migrations for expiries are not in it.
+// This file puts the migrations of all of a node's tables into one line, of which only the first
+// may run. Outdated ones are at its head, and hold it up. Then come those that have begun, and then
+// the rest, each in the order in which they are written. The migrations for expiries are not in it.
 
 // place says where a migration is declared.
 type place struct {
@@ -27,8 +27,8 @@ type place struct {
 
 var migrationCalls atomic.Int64
 
-// placeOfCall goes by the source during initialization, because Go initializes a variable only after
-// those that it uses. It takes the outermost frame, because a helper may make the call.
+// placeOfCall goes by the source during initialization, because Go initializes a variable only
+// after those that it uses. It takes the outermost frame, because a helper may make the call.
 func placeOfCall() place {
 	p := place{call: migrationCalls.Add(1)}
 	stack := make([]uintptr, 256)
@@ -213,7 +213,9 @@ func (m *migrator) behind(r kv.Reader) (string, error) {
 
 // noteBehind tells the status what the migration waits for, because only a program knows its line.
 func (m *migrator) noteBehind(ctx context.Context, b migrationBatch) error {
-	if !b.isFirst || b.wait.For == tableformat.WaitsForProgram || b.wait.Migration == b.noted {
+	// One that is done takes its note away, which would otherwise count for the next.
+	isConcerned := b.isFirst || b.stage == tableformat.StageDone
+	if !isConcerned || b.wait.For == tableformat.WaitsForProgram || b.wait.Migration == b.noted {
 		return nil
 	}
 	return m.start.editNotes(ctx, m.n, func(_ *kv.Tx, all *notes) {

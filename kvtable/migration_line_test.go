@@ -1,7 +1,6 @@
 package kvtable
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -254,7 +253,7 @@ func TestTheStatusSaysWhichProgramLacksAnExpiresVersion(t *testing.T) {
 func TestAHostRefusesTwoDeclarationsOfOneTable(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		table := oldPurses()
-		again := kv.PartFunc(func(ctx context.Context, n *kv.Node) error { return table.Prepare(ctx, n) })
+		again := kv.PartFunc(table.Prepare)
 		parts := []kv.Part{table, again}
 		c := kvtest.NewHosts(t, 1,
 			kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.Parts = parts }))

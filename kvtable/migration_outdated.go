@@ -12,12 +12,12 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// This file lets a build from before a migration mark that as outdated, in the transaction that first
-// changes one of the table's records.
+// This file lets a build from before a migration mark that as outdated, in the transaction that
+// first changes one of the table's records.
 //
 // A build predates a migration if some build of its program has named that, it does not name it
-// itself, and it is older than the first start that has required it. So rollbacks and reverts count.
-// Tools do not, and neither do the releases that follow Options.Requires.
+// itself, and it is older than the first start that has required it. So rollbacks and reverts
+// count. Tools do not, and neither do the releases that follow Options.Requires.
 
 // predated has the migrations that a build's next write to a table outdates.
 type predated struct {
@@ -74,8 +74,9 @@ func (s *startup) acceptMigrations(tx *kv.Tx, a *tableformat.Accepted) error {
 	return nil
 }
 
-// findPredated finds the migrations that the build's writes outdate. The build must be in the roster,
-// so that no further one begins. It cannot wait until the start is accepted: a later part may write.
+// findPredated finds the migrations that the build's writes outdate. The build must be in the
+// roster, so that no further one begins. It cannot wait until the start is accepted: a later part
+// may write.
 func (s *startup) findPredated(ctx context.Context) error {
 	return persist(ctx, func() error {
 		r := s.n.Reader(ctx)
@@ -143,8 +144,8 @@ func (t *table) noteWrite(tx *kv.Tx, old, next *record) error {
 	return t.outdateMigrations(tx)
 }
 
-// outdateMigrations belongs to each transaction that changes or deletes a record. An error is one of
-// the store, and so fails the transaction by itself.
+// outdateMigrations belongs to each transaction that changes or deletes a record. An error is one
+// of the store, and so fails the transaction by itself.
 func (t *table) outdateMigrations(tx *kv.Tx) error {
 	d := doorOf(tx)
 	p := t.predatedOn(d.Node())

@@ -165,6 +165,13 @@ func TestEachKindOfWriteOutdatesAMigration(t *testing.T) {
 			})
 			return err
 		},
+		"Delete": func(t *testing.T, n *kv.Node, table *Table[purse]) error {
+			return n.Transact(t.Context(), func(tx *kv.Tx) error { return table.Delete(tx, K(1)) })
+		},
+		"DeleteAll": func(t *testing.T, n *kv.Node, table *Table[purse]) error {
+			_, err := table.DeleteAll(t.Context(), n, Query{Prefix: K(1)})
+			return err
+		},
 		"after a while": func(t *testing.T, n *kv.Node, table *Table[purse]) error {
 			time.Sleep(3 * lookEvery)
 			return put(t, n, table, purse{ID: 7})

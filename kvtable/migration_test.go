@@ -246,7 +246,8 @@ func TestAMigrationWaitsForOldProgramsAndPausesInARollback(t *testing.T) {
 		time.Sleep(3 * silenceLimit)
 		holdCents(t, n, table, map[int]int{0: 100})
 		hasTexts(t, migrationTexts(t, canary), "State:waiting WaitsFor:program Behind: Hosts:[n3]",
-			"migration_held The migration bonus of the table purses waits while a program that does not know it runs on n3")
+			"migration_held The migration bonus of the table purses waits while a program that "+
+				"does not know it runs on n3")
 
 		s.restart(2, table)
 		time.Sleep(15 * time.Second)

@@ -90,8 +90,9 @@ func withoutExpires(all tableformat.Migrations) tableformat.Migrations {
 	}
 }
 
-// differences names the migrations that have got further in one place than in the other. One that is
-// outdated in the cluster fits all records, because nobody relies on it, and it never runs again.
+// differences names the migrations that have got further in one place than in the other. One that
+// is outdated in the cluster fits all records, because nobody relies on it, and it never runs
+// again.
 func differences(source, cluster tableformat.Migrations, sourceName string) (all []string) {
 	names := map[string]bool{}
 	for _, m := range slices.Concat(source.Done, source.Begun, cluster.Done, cluster.Begun) {
@@ -286,9 +287,12 @@ func (d *dataClient) replaceList(
 }
 
 // outdateExpires has the migrations for a table's expiries run again, because the records may have
-// come with those of another Options.ExpiresVersion. It writes only the list of those that are done,
-// which overrides the other. Each batch changes that other one, so a write to it might never succeed.
-func (d *dataClient) outdateExpires(ctx context.Context, c *console, table tableformat.Layout) error {
+// come with those of another Options.ExpiresVersion. It writes only the list of those that are
+// done, which overrides the other. Each batch changes that other one, so a write to it might never
+// succeed.
+func (d *dataClient) outdateExpires(
+	ctx context.Context, c *console, table tableformat.Layout,
+) error {
 	all, entries, err := d.readMigrationsToChange(ctx, c, table)
 	if err != nil {
 		return err
@@ -311,8 +315,8 @@ func (d *dataClient) outdateExpires(ctx context.Context, c *console, table table
 // dueFor is how long the running programs have to notice Layout.MigrationsDue.
 const dueFor = 10 * time.Minute
 
-// releaseMigrations follows the last record. It has the running programs take up the migrations that
-// the records still need. A table that was deleted under them has no roster for a while.
+// releaseMigrations follows the last record. It has the running programs take up the migrations
+// that the records still need. A table that was deleted under them has no roster for a while.
 func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range slices.Sorted(maps.Keys(l.migrations.filled)) {
 		table := tableNamed(name)

@@ -2,12 +2,14 @@ package kvctl
 
 import (
 	"errors"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -70,6 +72,28 @@ func TestAnOutdatedMigrationTravelsWithItsRecords(t *testing.T) {
 	}
 }
 
+func TestThePagesShowAMigrationThatNeedsAPersonAtTheirTop(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		showsAtTop := func(want string) {
+			d.Helper()
+			time.Sleep(time.Minute) // a page may use an earlier report
+			page := httptest.NewRecorder()
+			kvhttp.Status(n).ServeHTTP(page, httptest.NewRequest("GET", "/cluster", nil))
+			top, _, found := strings.Cut(page.Body.String(), `id="migrations"`)
+			if !found || !strings.Contains(top, want) {
+				d.Errorf("%q is not above the card of the migrations:\n%s", want, top)
+			}
+		}
+		d.openBalances(n, 10)
+		d.failAt(n, 4)
+		showsAtTop("deploy a release that mends the migration")
+		d.must(balances().Prepare(d.Context(), n))
+		showsAtTop("waits while a program that does not know it runs")
+		d.rollBackAndWrite(n)
+		showsAtTop("give it a new name in the next deployment")
+	})
+}
+
 func TestAMigrationThatIsOutdatedInTheClusterStaysSo(t *testing.T) {
 	testsize.Slow(t)
 	afterBonus(t, func(d *desk, n *kv.Node) {
@@ -111,7 +135,8 @@ func TestRecordsThatComeBackGetTheExpiriesOfTheService(t *testing.T) {
 		release(2, 30*day)
 		lives(30 * day)
 		d.kvctl("export -out short.jsonl", 0)
-		for _, line := range []string{"rewind -yes -table balances long", "import -overwrite long.jsonl"} {
+		for _, line := range []string{"rewind -yes -table balances long",
+			"import -overwrite long.jsonl"} {
 			if out := d.kvctl(line, 0); strings.Contains(out, "Expires.") {
 				d.Errorf("%s compares the versions:\n%s", line, out)
 			}
