@@ -8,8 +8,8 @@ import (
 
 // Decoding takes most of the time of a page of records, so the usual text goes to a reader for the
 // form of its type. encoding/json is built on json/v2, but reads the data twice, so that it can
-// report errors as it always has. So the second choice is json/v2 itself, for the plain types, which it
-// reads in the same way.
+// report errors as it always has. So the second choice is json/v2 itself, for plain types, which
+// it reads in the same way.
 
 // likeV1 leaves out only the way in which encoding/json reports errors, which takes a second pass.
 var likeV1 = jsonv2.JoinOptions(json.DefaultOptionsV1(),
