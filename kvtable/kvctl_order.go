@@ -27,6 +27,7 @@ var (
 	errOrderGone = errors.New("the order is withdrawn, or another process has taken it")
 	errNoRecord  = errors.New("the record has been deleted meanwhile")
 	errOutdated  = errors.New("the record has changed meanwhile")
+	errShortens  = errors.New("the record would expire earlier")
 )
 
 // recordOrder is an order of kvctl in the hands of one process.
@@ -123,7 +124,8 @@ func (o *recordOrder) answer(tx *kv.Tx, a tableformat.Answer) {
 
 func refusingAnswer(err error) tableformat.Answer {
 	return tableformat.Answer{Refusal: fmt.Sprintf("%.2000v", err),
-		Missing: errors.Is(err, errNoRecord), Changed: errors.Is(err, errOutdated)}
+		Missing: errors.Is(err, errNoRecord), Changed: errors.Is(err, errOutdated),
+		Shortens: errors.Is(err, errShortens)}
 }
 
 // takeAndWork is for an action that may take many transactions. It fails only if it has not taken

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
@@ -38,12 +39,40 @@ func (o *recordOrder) edit(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		if err := o.checkExpiry(old, v, tx.Now()); err != nil {
+			return err
+		}
 		return namingRecords(o.table.put(tx, v, true))
 	})
 	if err == nil {
 		o.log()
 	}
 	return err
+}
+
+// checkExpiry keeps an edit from deleting its record, as a slip in a year would.
+func (o *recordOrder) checkExpiry(old *record, v any, now time.Time) error {
+	if o.table.options.Expires == nil {
+		return nil
+	}
+	expires := o.table.expiryOf(v)
+	if expires.IsZero() {
+		return nil
+	}
+	when := expires.UTC().Format(time.RFC3339)
+	if !expires.After(now) {
+		return fmt.Errorf("the record would expire at %s, which is past; to delete it, use "+
+			"`kvctl record delete`", when)
+	}
+	switch {
+	case o.Shorten:
+	case old.Expires.IsZero():
+		return fmt.Errorf("%w: at %s in place of never", errShortens, when)
+	case expires.Before(old.Expires):
+		return fmt.Errorf("%w: at %s in place of %s", errShortens, when,
+			old.Expires.UTC().Format(time.RFC3339))
+	}
+	return nil
 }
 
 // edited returns the value of a text that has the version of the record which it replaces.

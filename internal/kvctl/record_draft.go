@@ -80,8 +80,6 @@ func editorCommand(editor, path string) *exec.Cmd {
 	return exec.Command(editor, path)
 }
 
-func (d *draft) value() ([]byte, error) { return recordIn(d.content) }
-
 // recordIn returns the record in a file as minimal JSON.
 func recordIn(content []byte) ([]byte, error) {
 	text := []byte(textfile.Text(content))

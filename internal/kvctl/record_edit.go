@@ -26,10 +26,13 @@ func recordEditCommand() command {
 		summary: "change a record, through the service",
 		about: `It opens the record's JSON in $VISUAL or $EDITOR, or takes the whole new value
 from -file. The service stores that with Put, so indexes, sums and foreign keys
-hold. It refuses if the record has changed meanwhile, if the ID would change, or
-for a field that its type lacks. kvctl then names the file that has your text.
-Delete its directory when you are done. If the record needs Upgrade, write the
-text for its old version.
+hold. It refuses if the record has changed meanwhile, if the ID would change, if
+its expiry would be past, or for a field that its type lacks. kvctl then names
+the file that has your text. Delete its directory when you are done. If the
+record needs Upgrade, write the text for its old version.
+
+kvctl asks before it erases a field, sets one to null, rounds a number, or lets
+the record expire earlier.
 
 A file may be older than the record. To be safe, give -if-version with what
 ` + "`kvctl record get -long`" + ` has shown.` + aboutOrders + aboutParts,
@@ -94,7 +97,7 @@ func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) e
 			return err
 		}
 	}
-	after, err := j.draft.value()
+	after, err := recordIn(j.draft.content)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -108,8 +111,12 @@ func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) e
 		c.complain("nothing was changed: the text is what the record has")
 		return nil
 	}
+	doubts := describeDamage(before, after)
 	if lost, added := compareFields(before, after); lost != nil {
-		if err := c.confirm(ctx, describeFields(lost, added)...); err != nil {
+		doubts = append(doubts, describeFields(lost, added)...)
+	}
+	if doubts != nil {
+		if err := c.confirm(ctx, doubts...); err != nil {
 			return err
 		}
 	}
@@ -148,6 +155,13 @@ func (j *recordEditJob) send(ctx context.Context, c *console, value []byte) erro
 		}
 	}
 	answer, err := d.order(ctx, c, r, order)
+	if answer.Shortens { // only the service can tell, because it has Options.Expires
+		if err := c.confirm(ctx, "With this text, "+answer.Refusal+"."); err != nil {
+			return err
+		}
+		order.Shorten = true
+		answer, err = d.order(ctx, c, r, order)
+	}
 	if answer.Changed || answer.Missing {
 		j.record = nil
 	}

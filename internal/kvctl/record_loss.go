@@ -58,7 +58,8 @@ const maxNumber = 400
 // their exponents.
 func numbersIn(value []byte) map[string]int {
 	counts := map[string]int{}
-	d := jsontext.NewDecoder(bytes.NewReader(value))
+	d := jsontext.NewDecoder(bytes.NewReader(value),
+		jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
 	for {
 		token, err := d.ReadToken()
 		if err != nil {

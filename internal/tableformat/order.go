@@ -58,6 +58,9 @@ type Order struct {
 	Value string `json:"value,omitempty"` // JSON, for the version of that record
 	// References names the table's own references. Only the schemas of their parents list them.
 	References []string `json:"references,omitempty"`
+	// Shorten lets the record expire earlier than it does now. A program of v0.8 leaves such an order
+	// to others, so kvctl sets it only after Answer.Shortens.
+	Shorten bool `json:"shorten,omitempty"`
 }
 
 // Encode returns the value of Layout.Order.
@@ -90,6 +93,8 @@ type Answer struct {
 	Missing bool   `json:"missing,omitempty"` // the refusal is that there is no such record
 	Changed bool   `json:"changed,omitempty"` // it is that the record does not fit Order.Was
 	Partly  bool   `json:"partly,omitempty"`  // a part of the cascade may be deleted despite it
+	// Shortens says that the refusal is only for the lack of Order.Shorten.
+	Shortens bool `json:"shortens,omitempty"`
 
 	// Effects answer Preview. The table of the record comes first.
 	Effects []Effect `json:"effects,omitempty"`
