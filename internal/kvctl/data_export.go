@@ -32,10 +32,10 @@ With the records of a table comes the list of the migrations that have run.` +
 
 -records is for other programs, such as DuckDB, jq and PostgreSQL. It writes
 TABLE.jsonl into the new or empty directory of -out, with the JSON of one record
-on each line. A table whose records are no JSON is named and left out, and the
-exit status is then 4. So it is if records need Upgrade. Those are written as
-they are stored, so rewrite them with a migration, and export again. A table
-without records gets an empty file if it has an index, and otherwise none.` +
+on each line. A table whose records are no JSON is named and left out, and so is
+a single record with bad UTF-8 or a repeated name. The exit status is then 4. So
+it is if records need Upgrade. Those are written as they are stored, so rewrite
+them with a migration, and export again. An empty table gets an empty file.` +
 			aboutTenants + aboutOrigins,
 		examples: `kvctl export -out all.jsonl
 kvctl export -backup monday -out red.jsonl 'kvtable/*/r/red#' files/red/

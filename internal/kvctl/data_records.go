@@ -34,12 +34,12 @@ func (j *recordsJob) define(f *flag.FlagSet) {
 
 func (j *recordsJob) wanted() bool { return j.on || j.given() }
 
-// query selects the records. It also selects one copy of each table's list of indexes, so that a
-// table without records gets its file.
+// query selects the records. It also selects each table's list of types, which Prepare writes, and
+// one copy of its list of indexes, which an import copies. So a table without records gets its file.
 func (j *recordsJob) query() admin.Query {
 	q := admin.Query{Export: true, Prefixes: j.records()}
 	for _, name := range j.searched() {
-		q.Prefixes = append(q.Prefixes, tableNamed(name).AnySchema())
+		q.Prefixes = append(q.Prefixes, tableNamed(name).AnySchema(), tableNamed(name).Types())
 	}
 	return q
 }
@@ -108,7 +108,7 @@ func (j *recordsJob) report(c *console, n notation, files *recordFiles) (err err
 	}
 	for _, name := range j.tables {
 		if !slices.ContainsFunc(files.tables, func(t *recordFile) bool { return t.name == name }) {
-			c.complain("no record of table " + name + " was found; `kvctl tables` lists the tables")
+			c.complain("there is no table " + name + "; `kvctl tables` lists the tables")
 			err = exitLacking
 		}
 	}

@@ -148,7 +148,7 @@ func TestExportedRecordsLoadAsTheyWere(t *testing.T) {
 		d.kvctl("export -records -table sales -tenant zed -tenant acme -out empty/", 0)
 		d.hasLines("empty", "sales.jsonl:20")
 		d.kvctl("export -records -out empty", 1, "overwrites nothing")
-		d.kvctl("export -records -table sails -out a", 4, "no record of table sails")
+		d.kvctl("export -records -table sails -out a", 4, "no table sails")
 		d.kvctl("export -records -tenant acne -out b", 4, "such a tenant")
 		d.kvctl("export -records -backup nowhere -out c", 1)
 		for _, line := range []string{"-records", "-table sales -out c", "-records -out c kvtable/",
@@ -164,6 +164,18 @@ func TestExportedRecordsLoadAsTheyWere(t *testing.T) {
 		other := d.elsewhere()
 		for _, dir := range []string{"live", "backup", "cut"} {
 			loadsAs(d, other, d.sales(other, dir, false), dir+"/sales.jsonl", want)
+		}
+	})
+}
+
+// A nightly copy must lose the rows of a table that has been emptied.
+func TestAnEmptyTableWithoutAnIndexGetsItsFile(t *testing.T) {
+	alone(t, func(d *desk, n *kv.Node) {
+		d.staff(n, "plain")
+		d.kvctl("backup monday", 0)
+		for i, flags := range []string{"", " -table plain", " -table plain -backup monday"} {
+			d.kvctl(fmt.Sprint("export -records -out ", i, flags), 0)
+			d.hasLines(fmt.Sprint(i), "plain.jsonl:0")
 		}
 	})
 }
