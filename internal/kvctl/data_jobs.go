@@ -341,7 +341,7 @@ func jobText(j rawqueue.Job) string {
 	var text strings.Builder
 	line := func(name, value string) {
 		if value != "" {
-			fmt.Fprintf(&text, "%-14s%s\n", name, notation{}.show([]byte(value)))
+			fmt.Fprintf(&text, "%-17s%s\n", name, notation{}.show([]byte(value)))
 		}
 	}
 	line("id", j.ID())
@@ -352,7 +352,7 @@ func jobText(j rawqueue.Job) string {
 				source.FormatTime(t.UnixMilli()))
 		}
 	}
-	line("failed tries", strconv.Itoa(j.AllFailed()))
+	line("failed attempts", strconv.Itoa(j.AllFailed()))
 	if j.Revivals() > 0 {
 		line("retries", strconv.Itoa(j.Revivals()))
 	}

@@ -63,7 +63,7 @@ func TestAnIncidentInAQueue(t *testing.T) {
 		if len(bob) != 8 || bob[3] != "waiting" || bob[6] != "503 from the provider" {
 			t.Fatalf("got %q", bob)
 		}
-		d.kvctl("jobs show mails "+bob[1], 0, "state waiting", "failed tries 3", "coalesce bob")
+		d.kvctl("jobs show mails "+bob[1], 0, "state waiting", "failed attempts 3", "coalesce bob")
 		d.kvctl("jobs cancel -failing mails "+bob[1], 2, "need -all")
 		d.kvctl("jobs list -contains <spam>", 0, " 7 waiting ")
 		for _, unset := range []string{"-lane=", "-contains="} {
