@@ -222,11 +222,11 @@ func TestTheStatusKnowsOfParts(t *testing.T) {
 		c.open(c.options("c"))
 		c.start("a", "b")
 		c.finds("a", `Verdict:busy.*InSync:true Healthy:false Settled:false Problems:\[\].*`+
-			`c is not ready: part 1 of 2 \S+ is being prepared`)
+			`c is not ready: part 1 of 2 is being prepared`)
 		close(prepared)
 		c.finds("a", allIsWell)
 		close(broken)
-		c.finds("a", `Verdict:watch.*Healthy:false.*part_failed.*part 2 of 2 \S+ has ended\. `)
+		c.finds("a", `Verdict:watch.*Healthy:false.*part_failed.*part 2 of 2 has ended\. `)
 	})
 }
 

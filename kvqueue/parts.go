@@ -20,6 +20,7 @@ func Worker[T any](
 	if q == nil || workers < 1 || f == nil {
 		return w
 	}
+	private.Of(w).Name = "the worker of the queue " + q.name
 	private.Of(w).Grace = q.options.Grace
 	w.work = func(ctx context.Context, n *kv.Node) error {
 		return q.Work(ctx, n, workers,
