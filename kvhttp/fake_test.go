@@ -11,8 +11,8 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/internal/pages"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
 )
@@ -90,8 +90,11 @@ func (f *fake) picture() diagnose.Snapshot {
 
 func (f *fake) examine(context.Context) diagnose.Snapshot            { return f.picture() }
 func (f *fake) survey(context.Context) (report.ClusterReport, error) { return f.found, nil }
-func (f *fake) figures(report.ClusterReport) census.Figures          { return census.Figures{} }
 func (f *fake) siblings() []subject                                  { return f.others }
+
+func (f *fake) service(context.Context) (pages.Service, error) {
+	return pages.Service{Report: f.found}, nil
+}
 
 // get asks a handler, and wants an answer of that code.
 func get(t *testing.T, h http.Handler, url string, code int) *httptest.ResponseRecorder {

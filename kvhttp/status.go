@@ -89,12 +89,12 @@ func (h *statusHandler) serveOverview(w http.ResponseWriter, r *http.Request, as
 
 // service returns what both pages begin with.
 func (h *statusHandler) service(ctx context.Context) pages.Service {
-	found, err := h.own.survey(ctx)
+	service, err := h.own.service(ctx)
 	if err != nil {
 		return pages.Service{Report: diagnose.Unanswered(diagnose.TakeSnapshot(h.own), err),
 			Unanswered: true}
 	}
-	return pages.Service{Report: found, Figures: h.own.figures(found)}
+	return service
 }
 
 // hasSlashAfterCluster reports whether a request asks for "cluster/" below the handler. The handler

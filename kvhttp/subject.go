@@ -14,6 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
+	"github.com/hessonite/kv/kvhttp/internal/pages"
 	"github.com/hessonite/kv/kvhttp/report"
 )
 
@@ -25,7 +26,7 @@ type subject interface {
 	diagnose.Node
 	examine(context.Context) diagnose.Snapshot
 	survey(context.Context) (report.ClusterReport, error)
-	figures(report.ClusterReport) census.Figures
+	service(context.Context) (pages.Service, error)
 	siblings() []subject // the nodes of its host
 }
 
@@ -50,6 +51,16 @@ func (n liveNode) survey(ctx context.Context) (report.ClusterReport, error) {
 	ctx, cancel := diagnose.WithTimeout(ctx, n.Node, pageTimeout)
 	defer cancel()
 	return diagnose.SurveyWithQueues(ctx, n.Node)
+}
+
+func (n liveNode) service(ctx context.Context) (pages.Service, error) {
+	ctx, cancel := diagnose.WithTimeout(ctx, n.Node, pageTimeout)
+	defer cancel()
+	found, queues, err := diagnose.SurveyForPage(ctx, n.Node)
+	if err != nil {
+		return pages.Service{}, err
+	}
+	return pages.Service{Report: found, Figures: n.figures(found), Queues: queues}, nil
 }
 
 // figures measures only while all groups can be read, and no key index has to be built for that in

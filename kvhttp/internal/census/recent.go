@@ -19,14 +19,17 @@ const (
 	shortestRest, longestRest = 5 * time.Second, time.Minute
 	// pageWait lets a page show fresh figures of a small store, also without JavaScript.
 	pageWait = 100 * time.Millisecond
+	// firstWait replaces pageWait if the page would have no figures, or some of an earlier visit.
+	firstWait = time.Second
 )
 
 // Figures are those of all tables and queues.
 type Figures struct {
-	Tables []admin.TableReport
-	Queues []admin.QueueReport
-	At     time.Time // when they were measured
-	Failed bool      // a later measurement has failed
+	Tables  []admin.TableReport
+	Queues  []admin.QueueReport
+	At      time.Time // when they were measured
+	Failed  bool      // a later measurement has failed
+	Pending bool      // the first measurement is under way
 }
 
 // recent belongs to a node, so that all its pages share one measurement.
@@ -40,6 +43,10 @@ type recent struct {
 func Recent(n *kv.Node, mayScan bool) Figures {
 	r := hook.Attached[recent](n)
 	if mayScan && r.busy.CompareAndSwap(false, true) {
+		wait := pageWait
+		if time.Since(r.figures().At) > 2*longestRest {
+			wait = firstWait
+		}
 		measured := make(chan struct{})
 		n.Go(func(ctx context.Context) {
 			defer r.busy.Store(false)
@@ -53,7 +60,7 @@ func Recent(n *kv.Node, mayScan bool) Figures {
 		})
 		select {
 		case <-measured:
-		case <-time.After(pageWait):
+		case <-time.After(wait):
 		}
 	}
 	return r.figures()
@@ -63,7 +70,7 @@ func (r *recent) figures() Figures {
 	if last := r.last.Load(); last != nil {
 		return *last
 	}
-	return Figures{}
+	return Figures{Pending: r.busy.Load()}
 }
 
 // measure keeps no error, because its text may name a key.
@@ -71,6 +78,7 @@ func (r *recent) measure(ctx context.Context, n *kv.Node) {
 	ctx, cancel := context.WithTimeout(ctx, longestRest)
 	defer cancel()
 	f := r.figures()
+	f.Pending = false
 	tables, err := Tables(ctx, n, Light(), nil)
 	var queues []admin.QueueReport
 	if err == nil {

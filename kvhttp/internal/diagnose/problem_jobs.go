@@ -30,18 +30,29 @@ const (
 // SurveyWithQueues is Survey, and also tells of job queues that are in trouble, and of the checks
 // of tables.
 func SurveyWithQueues(ctx context.Context, n *kv.Node) (report.ClusterReport, error) {
+	r, _, err := SurveyForPage(ctx, n)
+	return r, err
+}
+
+// SurveyForPage is SurveyWithQueues, and also returns what it has read of the queues.
+func SurveyForPage(
+	ctx context.Context, n *kv.Node,
+) (report.ClusterReport, []rawqueue.Trouble, error) {
 	return surveyAll(ctx, n, false)
 }
 
 // SurveyForOperator is SurveyWithQueues for a caller who may read all keys and values.
 func SurveyForOperator(ctx context.Context, n *kv.Node) (report.ClusterReport, error) {
-	return surveyAll(ctx, n, true)
+	r, _, err := surveyAll(ctx, n, true)
+	return r, err
 }
 
-func surveyAll(ctx context.Context, n *kv.Node, showsData bool) (report.ClusterReport, error) {
+func surveyAll(
+	ctx context.Context, n *kv.Node, showsData bool,
+) (report.ClusterReport, []rawqueue.Trouble, error) {
 	found, err := hook.NodeOf(n).Survey(ctx)
 	if err != nil {
-		return report.ClusterReport{}, err
+		return report.ClusterReport{}, nil, err
 	}
 	c := newReportBuilder(found)
 	c.showsData = showsData
@@ -56,7 +67,7 @@ func surveyAll(ctx context.Context, n *kv.Node, showsData bool) (report.ClusterR
 	if mayScan(found, tableformat.UseOf(n).Load()) {
 		c.tables = readTables(ctx, n)
 	}
-	return c.build(), nil
+	return c.build(), c.queues, nil
 }
 
 // mayScan reports whether all groups can be read, and that builds no index only for the status.

@@ -95,6 +95,14 @@ func (c *reportBuilder) awaitedFounders() []cluster.NodeID {
 
 func hasNoLog(v cluster.Voter) bool { return v.Answers && !v.Foreign && v.Last == 0 }
 
+// isEmptied reports whether a voter has lost its disk. Without a leader it cannot learn that itself,
+// but no cluster begins without all its voters.
+func (c *reportBuilder) isEmptied(v cluster.Voter) bool {
+	hasBegun := c.View.Version > 0 ||
+		slices.ContainsFunc(c.Quorum.Voters, func(other cluster.Voter) bool { return other.Last > 1 })
+	return v.Emptied || (c.leaderless() && hasBegun && hasNoLog(v) && !v.Votes && !v.Joining)
+}
+
 // allLogsLost reports whether a host that is no voter remembers a cluster that no voter does.
 func (c *reportBuilder) allLogsLost() bool {
 	q := c.Quorum
@@ -109,10 +117,14 @@ func (c *reportBuilder) noQuorum(voting, all int) {
 	for _, v := range c.Quorum.Voters {
 		cause = cmp.Or(cause, v.Err)
 	}
-	c.problem(report.VerdictAct, "no_quorum", missing...).
+	p := c.problem(report.VerdictAct, "no_quorum", missing...).
 		says("There is no quorum: %s finds %d of %s, and a majority is %d. Primaries get no "+
-			"lease, and nothing fails over.", c.By, voting, words.Count(all, "voter"), all/2+1).
-		because(survey.Text(cause)).
+			"lease, and nothing fails over.", c.By, voting, words.Count(all, "voter"), all/2+1)
+	for _, id := range c.voters(c.isEmptied) {
+		p.Text += fmt.Sprintf(" %s has an empty directory, and can vote again only once the others "+
+			"have a quorum.", id)
+	}
+	p.because(survey.Text(cause)).
 		advises("Start %s, or repair the network. The cluster then goes on by itself, and "+
 			`nothing is lost. Only if their disks are gone for good, see "kvctl help recover".`,
 			cmp.Or(start, "the voters")).run("status -wait serving")
@@ -153,12 +165,19 @@ func (c *reportBuilder) checkVoters() {
 		}
 	}
 	hosts := c.nodes(func(id cluster.NodeID) bool { return id.Host() == string(id) })
-	if all < 3 && len(hosts) > 1 {
-		c.problem(report.VerdictWatch, "few_voters").
-			says("The cluster has only %s, and stops if a voter fails.", words.Count(all, "voter")).
-			advises("Start more voters, until there are three. Add those that do not come in by " +
-				"themselves:").run("voters add ID HOST:PORT")
+	// One that is joining, as after the loss of its disk, gets its vote by itself.
+	if len(c.Quorum.Voters) >= 3 || len(hosts) <= 1 {
+		return
 	}
+	p := c.problem(report.VerdictWatch, "few_voters").
+		says("The cluster has only %s, and stops if a voter fails.", words.Count(all, "voter"))
+	if c.hosted() {
+		p.advises("A peer that has started with an empty directory comes in by itself. If this " +
+			"lasts, see that Peers lists three hosts, and that they run:").run("status -wait settled")
+		return
+	}
+	p.advises("Start more voters, until there are three. Add those that do not come in by " +
+		"themselves:").run("voters add ID HOST:PORT")
 }
 
 func (c *reportBuilder) voterShort(v cluster.Voter, margin string) {

@@ -102,6 +102,7 @@ var gists = map[string]string{
 	"jobs_dead":          "jobs have died",
 	"jobs_panicked":      "a job has panicked",
 	"jobs_overdue":       "jobs hang",
+	"schedule_held":      "a schedule is held",
 	"queue_paused":       "a queue is paused",
 	"queue_unserved":     "a queue has no consumer",
 	"queue_stalled":      "a queue is stalled",
@@ -118,7 +119,11 @@ func (c *reportBuilder) gist(p report.Problem) string {
 	}
 	down := c.downHosts()
 	switch p.Kind {
-	case "no_answer", "no_quorum", "too_few_in_sync":
+	case "no_quorum":
+		if causes := c.causesOfNoQuorum(); causes != nil {
+			return strings.Join(causes, ", and ")
+		}
+	case "no_answer", "too_few_in_sync":
 		if len(down) > 0 {
 			return c.are(down, "down")
 		}
@@ -135,6 +140,16 @@ func (c *reportBuilder) gist(p report.Problem) string {
 		return gist
 	}
 	return "there is a problem"
+}
+
+func (c *reportBuilder) causesOfNoQuorum() (causes []string) {
+	if down := c.downHosts(); len(down) > 0 {
+		causes = append(causes, c.are(down, "down"))
+	}
+	if emptied := c.voters(c.isEmptied); len(emptied) > 0 {
+		causes = append(causes, c.are(emptied, "emptied"))
+	}
+	return causes
 }
 
 // downHosts includes voters, because without a quorum a host may know of no node.

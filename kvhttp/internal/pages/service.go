@@ -13,8 +13,10 @@ import (
 
 // Service is what both pages begin with. They show the verdict of its report, and no other.
 type Service struct {
-	Report     report.ClusterReport
-	Figures    census.Figures
+	Report  report.ClusterReport
+	Figures census.Figures
+	// Queues are what the problems of the report rest on. The figures may be a minute older.
+	Queues     []rawqueue.Trouble
 	Unanswered bool // the node could not ask its cluster, and Report says only that
 }
 
@@ -33,7 +35,7 @@ func makeCards(s Service) serviceCards {
 	return serviceCards{
 		Tables:     foldAt(5, tableRows(s.Figures.Tables)),
 		Estimated:  slices.ContainsFunc(s.Figures.Tables, isEstimated),
-		Queues:     foldAt(5, queueRows(s.Figures.Queues)),
+		Queues:     foldAt(5, queueRows(s.Figures.Queues, s.Queues)),
 		Migrations: foldAt(3, migrationRows(s.Report.Migrations)),
 		Disks:      foldAt(3, diskRows(s.Report.Nodes)),
 	}
@@ -63,12 +65,29 @@ type queueRow struct {
 	Paused, Unserved                bool
 }
 
-// queueRows puts the queues with the most failing and dead jobs first, and then the longest.
-func queueRows(queues []admin.QueueReport) (rows []queueRow) {
+// queueRows puts the queues with the most failing and dead jobs first, and then the longest. It takes
+// what it can from the troubles, so that no row contradicts a problem.
+func queueRows(queues []admin.QueueReport, troubles []rawqueue.Trouble) (rows []queueRow) {
 	count := func(n int) words.Bound { return words.UpTo(n, rawqueue.MaxCount) }
-	for _, q := range queues {
+	unknown := words.Bound{N: -1}
+	at := map[string]int{}
+	for i, q := range queues {
+		at[q.Name] = i
 		rows = append(rows, queueRow{q.Name, count(q.Due + q.Scheduled), count(q.Running),
 			count(q.Failing), count(q.Dead), q.Paused, q.Consumers == 0 && q.Due > 0})
+	}
+	for _, t := range troubles {
+		name := t.Queue.Name()
+		if _, isMeasured := at[name]; !isMeasured {
+			at[name] = len(rows)
+			rows = append(rows, queueRow{Name: name, Waiting: unknown, Running: unknown, Dead: unknown})
+		}
+		row := &rows[at[name]]
+		row.Failing, row.Paused = count(t.Failing), t.Paused
+		row.Unserved = t.Consumers == 0 && (row.Unserved || t.OldestDue > 0)
+		if t.Died > 0 { // otherwise the dead ones were not counted
+			row.Dead = count(t.Dead)
+		}
 	}
 	slices.SortStableFunc(rows, func(a, b queueRow) int {
 		return cmp.Or(b.Failing.N+b.Dead.N-a.Failing.N-a.Dead.N, b.Waiting.N-a.Waiting.N)

@@ -51,7 +51,7 @@ func NewSpace(
 const (
 	// SpaceEvery is how often the engine looks at the free bytes, even if nobody writes.
 	SpaceEvery = time.Second
-	// takenEvery is the number of such looks from one measurement of the directory to the next.
+	// takenEvery is the number of such looks between two measurements of the directory, at most.
 	takenEvery = 30
 )
 
@@ -59,12 +59,17 @@ const (
 func (s *Space) Run(quit <-chan struct{}) {
 	t := time.NewTicker(SpaceEvery)
 	defer t.Stop()
+	var freeThen int64 // at the last measurement
 	for n := 0; ; n++ {
-		if n%takenEvery == 0 {
-			s.measure()
-		}
 		if free, err := s.ReadFree(); err == nil {
 			s.noteFree(free)
+		}
+		// A directory that may have changed by a tenth does not wait for its turn.
+		free := s.Free.Load()
+		change := max(free-freeThen, freeThen-free)
+		if n%takenEvery == 0 || change > s.Taken.Load()/10 {
+			s.measure()
+			freeThen = free
 		}
 		select {
 		case <-t.C:

@@ -60,6 +60,8 @@
     // The old verdict must not stand as if it were true now.
     document.title = document.title.replace(/^[^:]*/, "No answer");
     document.querySelector(".pill").textContent = "No answer";
+    document.querySelector("h1").textContent = "This host does not answer.";
+    document.querySelector(".safety")?.remove();
     body.dataset.lost = "";
   }
 
