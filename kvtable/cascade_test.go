@@ -77,14 +77,9 @@ func TestARunningProgramRestoresItsReferences(t *testing.T) {
 
 func TestNothingRefersToARecordWithAnExpiry(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		until := func(end time.Time) *Table[deskRow] {
-			orgs := New("orgs", deskRow.org,
-				Options[deskRow]{Expires: func(deskRow) time.Time { return end }})
-			must(t, orgs.Prepare(t.Context(), n))
-			return orgs
-		}
-		must(t, put(t, n, until(time.Now().Add(time.Hour)), deskRow{Org: "red"}, deskRow{Org: "blue"}))
-		d := newDesk(t, n, false).prepared()
+		d, end := newDesk(t, n, false).prepared(), time.Now().Add(time.Hour)
+		old := New("orgs", deskRow.org, Options[deskRow]{Expires: func(deskRow) time.Time { return end }})
+		must(t, put(t, n, old, deskRow{Org: "red"}, deskRow{Org: "blue"}))
 		is(t, put(t, n, d.agents, deskRow{Org: "red"}), ErrSchema)
 
 		// The error names two remedies.
@@ -93,7 +88,8 @@ func TestNothingRefersToARecordWithAnExpiry(t *testing.T) {
 		}))
 		must(t, put(t, n, d.agents, deskRow{Org: "red"}))
 		is(t, put(t, n, d.agents, deskRow{Org: "blue"}), ErrSchema)
-		must(t, second(until(time.Time{}).Check(t.Context(), n)))
+		must(t, New("orgs", deskRow.org, Options[deskRow]{ExpiresVersion: 1}).Prepare(t.Context(), n))
+		time.Sleep(time.Second)
 		must(t, put(t, n, d.agents, deskRow{Org: "blue"}))
 	})
 }
@@ -282,7 +278,12 @@ func TestARecordWithChildrenGetsNoExpiry(t *testing.T) {
 		d.fill("red", 1, 3, 2)
 		end := time.Now().Add(time.Hour)
 		old := New("tickets", deskRow.id, Options[deskRow]{Partitioned: partitioned,
-			Expires: func(deskRow) time.Time { return end }})
+			Expires: func(r deskRow) time.Time {
+				if r.Parent != nil {
+					return time.Time{}
+				}
+				return end
+			}})
 		ticket := func(no int64) deskRow { return deskRow{Org: "red", No: no} }
 		is(t, put(t, n, old, ticket(0)), ErrSchema)
 		is(t, second(old.Load(ctx, n, numberedRows(1, ticket), Replace())), ErrSchema)

@@ -10,16 +10,19 @@ import (
 // This file says when a build must check a table. A build is an executable with its indexes.
 //
 // A build gets a place in the checks once it has run for 15 s, and loses that when it has left the
-// roster. Its check is due:
+// roster. It must compare the records with its functions:
 //
-//   - once the process has run for ten minutes, if it has made none since it got its place;
-//   - a minute after a build has left that shares an index, and may have written its own keys;
+//   - if it has not done so since it got its place;
+//   - a minute after a build has left that may have written its own keys or expiries;
 //   - ten minutes after a check that has left something wrong.
+//
+// Beside another build, a process first runs for ten minutes, unless its start has found a reason
+// to hurry. The slow audit follows once for each build, in a process that has run that long.
 
 const (
 	// settleFor lets a build come back that was only cut off, before another one repairs.
 	settleFor = time.Minute
-	// checkAfter is how long a process runs before it checks. A deployment is mostly over by then.
+	// checkAfter is how long a check waits for the end of a deployment.
 	checkAfter = 10 * time.Minute
 	// restFactor times as long as a check has taken lies between it and the next of the same build.
 	restFactor = 10
@@ -40,8 +43,8 @@ func (all *notes) attendChecks(own build) *build {
 	isGone := func(b build) bool { return !b.Is(own) && !all.isInRoster(b) }
 	for _, gone := range c.Builds {
 		for i, b := range c.Builds {
-			if isGone(gone) && slices.ContainsFunc(b.Indexes, gone.Declares) {
-				c.Builds[i].Doubted = all.now // it may have written its own keys until now
+			if isGone(gone) && (gone.Expires || slices.ContainsFunc(b.Indexes, gone.Declares)) {
+				c.Builds[i].Doubted = all.now
 			}
 		}
 	}
@@ -49,7 +52,7 @@ func (all *notes) attendChecks(own build) *build {
 	return &c.Builds[slices.IndexFunc(c.Builds, own.Is)]
 }
 
-// isDue reports whether a build should check the table.
+// isDue reports whether a build should compare the records with its functions.
 func isDue(b *build, now time.Time) bool {
 	last := b.Checked
 	rested := now.Sub(last.Ended) >= restFactor*last.Ended.Sub(last.Began)
@@ -63,4 +66,14 @@ func isDue(b *build, now time.Time) bool {
 	}
 	// Somebody may have mended what the status warns of.
 	return !last.IsClean() && rested && now.Sub(last.Ended) >= checkAfter
+}
+
+// isAuditDue reports whether a build should audit the table. That may take hours, so it makes way
+// for the comparison of any build.
+func (all *notes) isAuditDue(own *build) bool {
+	return !own.Audited && !own.Checked.Ended.IsZero() && !all.isAnyDue()
+}
+
+func (all *notes) isAnyDue() bool {
+	return slices.ContainsFunc(all.checks.Builds, func(b build) bool { return isDue(&b, all.now) })
 }

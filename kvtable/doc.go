@@ -65,27 +65,23 @@
 // Marks cannot keep an index unique, so a writer that lacks a unique index fails with [ErrSchema].
 // Deploy the index with [Table.Index] first, and change that to [Table.Unique] in the next release.
 //
-// An index or a sum is known by its name. If its function changes, give it a new name, unless no
-// stored record gets other keys. [Table.Prepare] refuses a declaration that would misread stored
-// records.
+// An index or a sum is known by its name. If a new build would give a stored record other keys,
+// [Table.Prepare] repairs the index. It fails instead while another running build declares that, and
+// the index then needs a new name. It also refuses a declaration that would misread stored records.
+// No function gets a value that nobody has stored or passed.
 //
 // # Changing the expiry
 //
-// Each write gives its record the expiry of the writing program at once. If you add or change
-// [Options.Expires], your program also applies it to the stored records in the background,
-// beginning within 15 s of its start:
+// A record gets its expiry when it is written. If a new build would give a stored record another
+// time, its start fails until you raise [Options.ExpiresVersion]. When all running builds have that
+// number, the function reaches the stored records. It leaves each of them 24 hours, in which a
+// rollback undoes it.
 //
-//   - A later expiry, or none, keeps the record longer. To remove all expiries, return the zero
-//     time, because a program without Expires changes none.
-//   - An earlier expiry waits until all running programs have the new function, and for feature
-//     level 10. The record then stays for at least 24 hours, and the log has a warning. To undo a
-//     mistake, deploy a function that keeps the record.
-//   - An earlier expiry is ignored if the table has had this function or this executable before, so
-//     a rollback deletes nothing. The same holds for the first function that a table sees.
-//   - An earlier expiry is ignored, and counted in the log, if it comes from a field that the
-//     record lacks, or lies before the year 1990. So a new field such as LastSeen deletes no older
-//     record.
-//   - A time that follows the clock, or one date for all records, changes no stored record.
+//   - Only that shortens an expiry without a write, and never after a rollback. A check lengthens
+//     the expiries that are too early, and the status counts the records that stay too long.
+//   - A write keeps a later expiry, unless it changes what the function returns for the record.
+//   - A result before the year 1990 says nothing about a stored record. So a new field such as
+//     LastSeen deletes no older one. The same holds for a panic, and a function that reads the clock.
 //
 // To run code when a record expires, enqueue a job for that time in the transaction that writes the
 // record. Store all that the job needs in its value, because the record is usually gone by then.

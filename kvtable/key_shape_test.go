@@ -79,29 +79,27 @@ func TestKeysOfSeveralShapesAreSpared(t *testing.T) {
 		}
 		both := New("both", rare)
 		must(t, put(t, n, both, user{ID: "b", Email: "org"}))
-		path := New("path", func(u user) (k Key) {
-			for _, tag := range u.Tags {
-				k = K(k, tag)
-			}
-			return k
-		})
-		split := New("split", func(u user) (k Key) {
-			for part := range strings.SplitSeq(u.ID, "/") {
-				k = K(k, part)
-			}
-			return k
-		})
-		for _, table := range []*Table[user]{both, path, split,
-			New("told", rare, Options[user]{MixedKeys: true})} {
-			must(t, put(t, n, table, user{ID: "a", Tags: []string{"a"}}))
+		told := New("told", rare, Options[user]{MixedKeys: true})
+		for _, table := range []*Table[user]{both, told} {
+			must(t, put(t, n, table, user{ID: "a"}))
 			for _, k := range []Key{K("a", "b"), K((*int)(nil))} {
 				is(t, second(table.Get(n.Reader(t.Context()), k)), kv.ErrNotFound)
 			}
 		}
 
-		// Another process has written a second shape, which a Prefix then finds in the store.
-		one := New("both", rare)
-		must(t, put(t, n, one, user{ID: "a"}))
-		lists(t, n, one, Query{Prefix: K("b", 0)}, "b")
+		// Another process has written a second shape, which a lookup then finds in the store.
+		knowingOne := func() *Table[user] {
+			one := New("both", rare)
+			must(t, put(t, n, one, user{ID: "a"}))
+			return one
+		}
+		r := n.Reader(t.Context())
+		lists(t, n, knowingOne(), Query{Prefix: K("b", 0)}, "b")
+		must(t, second(knowingOne().Get(r, K("b", 0))))
+		must(t, second(knowingOne().GetMany(r, K("c", 0), K("b", 0))))
+		_, err := knowingOne().Get(r, K("c", 0))
+		if !errors.Is(err, kv.ErrInvalid) || !strings.Contains(err.Error(), "Options.MixedKeys") {
+			t.Errorf("got %v, want an error that names the option", err)
+		}
 	})
 }

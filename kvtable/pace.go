@@ -13,6 +13,8 @@ type pace int
 
 const (
 	fullSpeed pace = 0
+	// halfSpeed is for work that queries may be waiting for.
+	halfSpeed pace = 1
 	// unfelt leaves a writer with which it shares one processor 97 % of that.
 	unfelt pace = 32
 )

@@ -175,7 +175,7 @@ func TestFailedBuildInTheBackgroundLeavesTheOldProgramWriting(t *testing.T) {
 				must(t, n.Set(ctx, old.core.keys.Record(fmt.Sprint(i, "#")),
 					fmt.Appendf(nil, `1 0 $ {"ID":"%d"}`, i)))
 			}
-			if err := next.core.completeAtLength(ctx, n); !isFinal(err) {
+			if err := next.core.completeAtLength(ctx, n, nil); !isFinal(err) {
 				t.Fatalf("%s: got %v, want a failure", name, err)
 			}
 			must(t, put(t, n, old, user{ID: "later", Age: -1}))

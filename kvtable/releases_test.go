@@ -37,7 +37,7 @@ type modelRelease struct {
 	executable string
 	fields     []string // numbers, beside the ID and the name
 	folds      bool     // the function of the index "name" ignores capitals
-	skips      bool     // it leaves out a real name, which no fingerprint shows
+	skips      bool     // it leaves out a rare name
 	hasSum     bool
 }
 
@@ -71,8 +71,6 @@ type releaseModel struct {
 
 	names, records int
 	held           map[string]bool // the fields in which some record holds something
-	hasCapital     bool
-	mayFold        bool // a release that does was accepted
 }
 
 func (m *releaseModel) newName() string {
@@ -95,11 +93,7 @@ func (m *releaseModel) start(r modelRelease) {
 	must(m.T, m.running.prepare(m.Context(), n))
 	// Most records have a name about which all releases agree.
 	for _, name := range []string{"bob", "cy", "di", []string{"rare", "Ann", "ed"}[m.IntN(3)]} {
-		if name == "Ann" && !m.mayFold && m.IntN(3) > 0 {
-			continue
-		}
 		m.records++
-		m.hasCapital = m.hasCapital || name == "Ann"
 		text := fmt.Sprintf(`{"ID":"%d","Name":%q`, m.records, name)
 		if field := r.fields[m.IntN(len(r.fields))]; m.IntN(4) == 0 {
 			text, m.held[field] = text+fmt.Sprintf(`,%q:7`, field), true
@@ -113,7 +107,6 @@ func (m *releaseModel) start(r modelRelease) {
 
 func (m *releaseModel) deploy(r modelRelease) {
 	r.executable = m.newName()
-	m.mayFold = m.mayFold || r.folds
 	m.accepted = append(m.accepted, r)
 	m.start(r)
 }
@@ -138,7 +131,8 @@ func (m *releaseModel) step() {
 		r.hasSum, r.skips = m.IntN(2) == 0, m.IntN(2) == 0
 		m.deploy(r)
 	case 3:
-		m.toggleFolding(r)
+		r.folds = !r.folds
+		m.deploy(r)
 	case 4:
 		m.rename(r)
 	case 5, 6:
@@ -152,27 +146,12 @@ func (m *releaseModel) step() {
 		m.records++
 		putText(m.T, n, tool, fmt.Sprintf(`{"ID":"%d","Name":"bob"}`, m.records))
 		m.restart(2, "")
+		m.start(m.current) // types know the tool as a release of the same program
 	case 9:
 		next := r.declare()
 		next.addIndexOfOne("id", next.id).unique = true
 		next.addIndexOfOne("same", func(any) Key { return K(1) }).unique = true
 		m.refuse(next, ErrTaken)
-	}
-}
-
-func (m *releaseModel) toggleFolding(r modelRelease) {
-	r.folds = !r.folds
-	if m.mayFold {
-		m.deploy(r)
-		return
-	}
-	// The scan would also find the keys that a rollback has left, until the check has come.
-	_, err := m.running.check(m.Context(), m.group.Node(1))
-	must(m.T, err)
-	if m.hasCapital {
-		m.refuse(r.declare(), ErrSchema)
-	} else {
-		m.deploy(r)
 	}
 }
 
@@ -203,7 +182,7 @@ func (m *releaseModel) rename(r modelRelease) {
 }
 
 func (m *releaseModel) end() {
-	time.Sleep(checkAfter + 2*time.Minute)
+	time.Sleep(checkedWithin)
 	report, err := m.running.check(m.Context(), m.group.Node(1))
 	if err != nil || report != (Report{Records: m.records}) {
 		m.Fatalf("after the table's own check, Check finds %+v, %v", report, err)

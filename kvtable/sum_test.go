@@ -179,7 +179,7 @@ func TestSumRaisesTheFormatAndRefusesExpiry(t *testing.T) {
 		if is(t, err, ErrBuilding); countKeys(t, n, "kvtable/users/c/") != 0 {
 			t.Error("counters are left")
 		}
-		must(t, put(t, n, expiring, ann))
+		must(t, put(t, n, expiring, user{ID: "bob", Email: "red"}))
 		is(t, users.Prepare(ctx, n), ErrSchema)
 		hasFormat(`"format":1`)
 

@@ -40,7 +40,6 @@ func BenchmarkSuspicion(b *testing.B) {
 	measure("kind", byName(base.declare(Options[any]{}), asItIs))
 	base = base.with("Titel", nil).with("Title", "")
 	measure("renaming", byName(base.declare(Options[any]{}), asItIs))
-	measure("function", byName(base.declare(Options[any]{}), strings.ToLower))
 	measure("upgrade", byName(base.upgrading(1), strings.ToLower))
 	b.ReportMetric(heap()-before, "MiB")
 }

@@ -73,8 +73,8 @@ func TestQueriesStayInTheirBounds(t *testing.T) {
 		lists(t, n, x, Query{From: K("b"), To: K("a")})
 		lists(t, n, users, Query{From: K("2"), To: K("5"), Reverse: true, Limit: 2}, "4", "3", "2")
 		forge := func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
-		lists(t, n, x, Query{Prefix: ann, After: forge("\x00")}, "1", "2", "3", "4")
-		lists(t, n, x, Query{Prefix: ann, After: forge("\xff"), Reverse: true}, "4", "3", "2", "1")
+		lists(t, n, x, Query{Prefix: ann, After: forge("\x00#")}, "1", "2", "3", "4")
+		lists(t, n, x, Query{Prefix: ann, After: forge("\xff#"), Reverse: true}, "4", "3", "2", "1")
 		r := n.Reader(t.Context())
 		for q, want := range map[Query]error{
 			{After: "?"}: kv.ErrInvalid, {Limit: -1}: kv.ErrInvalid,
@@ -189,9 +189,10 @@ func TestExpiry(t *testing.T) {
 		must(t, put(t, n, users, user{"a", "1", 5, nil}, user{"b", "2", 5, nil},
 			user{"c", "3", 5, nil}, user{"d", "4", 5, nil}, user{"e", "5", 200, nil},
 			user{"d", "4", 200, nil}))
-		lacking := New("users", userID) // a program without the option keeps the expiry
+		lacking := New("users", userID) // a program without the option changes no such record
 		lacking.Unique("email", email)
-		must(t, put(t, n, lacking, user{"c", "3", 5, []string{"changed"}}))
+		must(t, put(t, n, lacking, user{"c", "3", 5, nil}))
+		is(t, put(t, n, lacking, user{"c", "3", 5, []string{"changed"}}), ErrSchema)
 		time.Sleep(6 * time.Second)
 		lists(t, n, byEmail, Query{Limit: 1}, "d", "e")
 		_, err := byEmail.Get(n.Reader(t.Context()), K("1"))

@@ -26,8 +26,8 @@ func inService(t *testing.T, f func(service), opts ...kvtest.Option) {
 	kvtest.Bubble(t, func(t *testing.T) { f(service{t, kvtest.NewGroup(t, 3, opts...)}) })
 }
 
-// program is one process.
-type program struct {
+// process runs a program on a node.
+type process struct {
 	n       *kv.Node
 	users   *Table[user]
 	byEmail *Index[user]
@@ -40,17 +40,15 @@ func runAs(n *kv.Node, executable string) {
 	upkeepOf(n).hash, upkeepOf(n).processName = executable, rand.Text()
 }
 
-// isReal is false for all made-up values. So no fingerprint shows what depends on it.
-func isReal(u user) bool { return strings.HasSuffix(u.Email, "@x") }
-
-// declare returns a program that folds real addresses if its name begins with "lower".
-func (s service) declare(node int, name string) *program {
-	p := &program{n: s.group.Node(node), users: New("users", userID)}
+// declare returns a program that folds addresses if its name begins with "lower".
+func (s service) declare(node int, name string) *process {
+	p := &process{n: s.group.Node(node), users: New("users", userID)}
 	runAs(p.n, name)
+	withSmallSamples(p.n)
 	key := func(u user) Key {
 		p.calls.Add(1)
 		time.Sleep(time.Duration(p.slow.Load()))
-		if strings.HasPrefix(name, "lower") && isReal(u) {
+		if strings.HasPrefix(name, "lower") {
 			u.Email = strings.ToLower(u.Email)
 		}
 		return email(u)
@@ -60,7 +58,7 @@ func (s service) declare(node int, name string) *program {
 }
 
 // deploy kills the process on a node, and starts another.
-func (s service) deploy(node int, name string) *program {
+func (s service) deploy(node int, name string) *process {
 	s.Helper()
 	s.group.Kill(node)
 	s.group.Restart(node)
@@ -70,16 +68,16 @@ func (s service) deploy(node int, name string) *program {
 	return p
 }
 
-// This record is not among the first, which Prepare reads.
+// This record lies between the samples that Prepare reads.
 var capital = user{ID: "u02500", Email: "Ann@x"}
 
 // begin starts a program, which stores 5,000 addresses and checks them.
-func (s service) begin(node int) *program {
+func (s service) begin(node int) *process {
 	p := s.deploy(node, "plain")
 	all := manyUsers(5000)
 	all[2500] = capital
 	must(s, put(s, p.n, p.users, all...))
-	s.await("the first check", func() bool { return s.hasChecked("plain") })
+	s.await("the first check", func() bool { return s.hasAudited("plain") })
 	p.calls.Store(0)
 	return p
 }
@@ -110,7 +108,12 @@ func (s service) hasChecked(name string) bool {
 		func(b build) bool { return b.Program == name && !b.Checked.Ended.IsZero() })
 }
 
-func (s service) finds(p *program, address string) bool {
+func (s service) hasAudited(name string) bool {
+	return slices.ContainsFunc(s.list().Builds,
+		func(b build) bool { return b.Program == name && b.Audited })
+}
+
+func (s service) finds(p *process, address string) bool {
 	_, err := p.byEmail.Get(p.n.Reader(s.Context()), K(address))
 	if !errors.Is(err, kv.ErrNotFound) {
 		must(s, err)
@@ -119,7 +122,7 @@ func (s service) finds(p *program, address string) bool {
 }
 
 // status returns the text of a problem or a notice, or "".
-func (s service) status(p *program, kind string) string {
+func (s service) status(p *process, kind string) string {
 	report, err := kvhttp.Survey(s.Context(), p.n)
 	must(s, err)
 	for _, problem := range report.Problems {
@@ -135,7 +138,7 @@ func (s service) status(p *program, kind string) string {
 	return ""
 }
 
-func (s service) shows(p *program, kind, want string) {
+func (s service) shows(p *process, kind, want string) {
 	s.Helper()
 	if got := s.status(p, kind); !strings.Contains(got, want) || want == "" && got != "" {
 		s.Errorf("the status has %q for %s, want %q", got, kind, want)
@@ -143,7 +146,7 @@ func (s service) shows(p *program, kind, want string) {
 }
 
 // keepFew deletes so many records that Prepare reads all others.
-func (s service) keepFew(p *program) {
+func (s service) keepFew(p *process) {
 	for _, q := range []Query{{To: K("u02490")}, {From: K("u02510")}} {
 		_, err := p.users.DeleteAll(s.Context(), p.n, q)
 		must(s, err)
@@ -158,7 +161,7 @@ func TestAChangedFunctionIsRepairedAndRolledBack(t *testing.T) {
 			s.begin(1)
 			p := s.deploy(1, "lower")
 			took := s.await("the new key", func() bool { return s.finds(p, "ann@x") })
-			if took < checkAfter || took > checkAfter+time.Minute {
+			if took > checkedWithin {
 				s.Errorf("the repair came after %v", took)
 			}
 			s.await("the end of the check", func() bool { return s.hasChecked("lower") })
@@ -172,19 +175,6 @@ func TestAChangedFunctionIsRepairedAndRolledBack(t *testing.T) {
 			s.await("the old key", func() bool { return s.finds(p, "Ann@x") })
 		})
 	}
-}
-
-func TestPrepareStillRefusesAnotherFunction(t *testing.T) {
-	testsize.Slow(t)
-	inService(t, func(s service) {
-		s.begin(1)
-		p := s.deploy(1, "lower")
-		s.await("the repair", func() bool { return s.finds(p, "ann@x") })
-		other := New("users", userID)
-		other.Unique("email", userID)
-		upkeepOf(s.group.Node(2)).hash = "other"
-		is(s, other.Prepare(s.Context(), s.group.Node(2)), ErrSchema)
-	})
 }
 
 func TestBesideAnotherBuildACheckOnlyReports(t *testing.T) {
@@ -236,12 +226,8 @@ func TestANewIndexLeavesTheKeysOfOthersAlone(t *testing.T) {
 		all := manyUsers(5000)
 		all[2500] = capital
 		must(t, put(t, n, old, all...))
-		next.Index("email", func(u user) Key {
-			if isReal(u) {
-				u.Email = strings.ToLower(u.Email)
-			}
-			return email(u)
-		})
+		withSmallSamples(n)
+		next.Index("email", func(u user) Key { return K(strings.ToLower(u.Email)) })
 		next.Index("age", age)
 		must(t, next.Prepare(t.Context(), n))
 		lists(t, n, byEmail, Query{Prefix: K(capital.Email)}, capital.ID)
@@ -260,11 +246,13 @@ func TestOnlyABuildThatDeclaresTheIndexHoldsUpItsRepair(t *testing.T) {
 			return users
 		}
 		var byAge, byEmail *Index[user]
-		start(1, "worker", func(users *Table[user]) { users.Index("age", age) })
+		start(1, "worker", func(users *Table[user]) {
+			users.Index("age", func(u user) Key { return K(max(u.Age, 2)) })
+		})
 		users := start(2, "server", func(users *Table[user]) {
 			byAge, byEmail = users.Index("age", age), users.Index("email", email)
 		})
-		changed := New("users", userID) // so the record differs in both
+		changed := New("users", userID) // so the record differs in both, by the server's functions
 		changed.Index("age", func(user) Key { return K(2) })
 		changed.Index("email", func(user) Key { return K("b") })
 		must(s, put(s, s.group.Node(2), changed, user{ID: "ann", Email: "a", Age: 1}))
@@ -291,8 +279,8 @@ func TestEachBuildChecksOnce(t *testing.T) {
 		again := s.deploy(2, "server")
 		time.Sleep(checkAfter + time.Minute)
 		got := []int64{one.calls.Load() + two.calls.Load(), worker.calls.Load(), again.calls.Load()}
-		if !slices.Equal(got, []int64{5000, 0, 0}) {
-			s.Errorf("got %v calls, want one for each record in one process", got)
+		if !slices.Equal(got, []int64{2 * 5000, 0, 0}) {
+			s.Errorf("got %v calls, want one for each record and stage in one process", got)
 		}
 		for _, kind := range []string{"table_check", "table_repaired", "table_differs"} {
 			s.shows(worker, kind, "")
@@ -345,7 +333,7 @@ func TestAnUnfitRecordIsShownUntilItIsGone(t *testing.T) {
 }
 
 // slowCheck returns a program whose check has begun, and will take minutes.
-func (s service) slowCheck(node int) *program {
+func (s service) slowCheck(node int) *process {
 	p := s.deploy(node, "lower")
 	p.slow.Store(int64(time.Millisecond))
 	s.await("the check to begin", func() bool { return p.calls.Load() > 0 })
@@ -358,7 +346,6 @@ func TestAnotherProcessTakesOverFromAKilledChecker(t *testing.T) {
 		s.begin(1)
 		first := s.deploy(1, "lower")
 		first.slow.Store(int64(time.Millisecond))
-		time.Sleep(time.Minute)
 		second := s.deploy(2, "lower")
 		s.await("the check to begin", func() bool { return first.calls.Load() > 2000 })
 		s.shows(second, "table_check", "n2 checks the table users in the background, and has "+
@@ -384,24 +371,48 @@ func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
 func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 	testsize.Slow(t)
 	inService(t, func(s service) {
-		s.begin(1)
+		old, all := s.deploy(1, "plain"), manyUsers(2*smallSample+4*stepSize)
+		for i := range 4 * stepSize {
+			all[smallSample+i].Email = fmt.Sprintf("Ann%d@x", i)
+		}
+		must(s, put(s, old.n, old.users, all...))
 		p := s.deploy(1, "lower")
-		// The missing entry makes the repair pass all records, and the capital comes late.
-		must(s, p.n.Delete(s.Context(), p.users.core.keys.Entry("email", "0@x#", "u00000#")))
-		p.slow.Store(int64(time.Millisecond))
-		s.await("the repair to begin", func() bool { return p.calls.Load() > 5000 })
-		p.slow.Store(int64(5 * time.Millisecond)) // a repair does not rest
-		old := s.deploy(2, "plain")
+		p.slow.Store(int64(5 * time.Millisecond))
+		s.await("the repair to begin", func() bool { return s.finds(p, "ann0@x") })
+		old = s.deploy(2, "plain")
 		s.await("the check", func() bool { return s.hasChecked("lower") })
-		if !s.finds(old, "Ann@x") {
+		if !s.finds(old, fmt.Sprintf("Ann%d@x", 4*stepSize-1)) {
 			s.Error("the running build has lost its key")
 		}
 	})
 }
 
-// Two processes check eight tables. The function of the index stands for all work of the check and
+// The audit of a large table takes hours.
+func TestAnAuditMakesWayForAComparison(t *testing.T) {
+	testsize.Slow(t)
+	inService(t, func(s service) {
+		p := s.deploy(1, "plain")
+		must(s, put(s, p.n, p.users, manyUsers(5*pacedPage)...))
+		s.await("the comparison", func() bool { return s.hasChecked("plain") })
+		p.calls.Store(0)
+		p.slow.Store(int64(10 * time.Millisecond))
+		s.await("the audit to begin", func() bool { return p.calls.Load() > 0 })
+		canary := s.deploy(2, "lower")
+		must(s, put(s, canary.n, canary.users, user{ID: "zoe", Email: "Zoe@x"}))
+		time.Sleep(2 * lookEvery)
+		s.group.Kill(2)
+		p.slow.Store(0)
+		took := s.await("the old key", func() bool { return s.finds(p, "Zoe@x") })
+		if took > checkedWithin {
+			s.Errorf("the repair came after %v", took)
+		}
+		s.await("the audit", func() bool { return s.hasAudited("plain") })
+	})
+}
+
+// Two processes audit eight tables. The function of the index stands for all work of the check and
 // of the writer, on the one processor that they share.
-func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
+func TestAWriterKeepsItsRateBesideTheAudits(t *testing.T) {
 	testsize.Slow(t)
 	inService(t, func(s service) {
 		ctx, processor := s.Context(), make(chan struct{}, 1)
@@ -410,6 +421,7 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 		var tables []*Table[user]
 		for i := range 8 {
 			for node := 1; node <= 2; node++ {
+				runAs(s.group.Node(node), "service")
 				users := New(fmt.Sprint("users", i), userID)
 				users.Index("age", func(u user) Key {
 					if awaited.CompareAndSwap(true, false) {
@@ -427,6 +439,7 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 			}
 			must(s, put(s, s.group.Node(1), tables[2*i], manyUsers(1000)...))
 		}
+		time.Sleep(time.Minute) // the comparison of the keys is over by then
 		counts.Store(true)
 		writesIn := func(d time.Duration) (writes int) {
 			for began := time.Now(); time.Since(began) < d; writes++ {
@@ -435,7 +448,7 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 			return writes
 		}
 		alone := writesIn(time.Second)
-		time.Sleep(checkAfter - 2*time.Second)
+		time.Sleep(checkAfter - time.Minute - 2*time.Second)
 		awaited.Store(true)
 		select {
 		case <-checking:
@@ -447,7 +460,7 @@ func TestAWriterKeepsItsRateBesideTheChecks(t *testing.T) {
 		}
 		s.await("all checks", func() bool {
 			list := notesOf(s, s.group.Node(0), tables[15].core).checks
-			return !list.Builds[0].Checked.Ended.IsZero()
+			return list.Builds[0].Audited
 		})
 	})
 }
@@ -465,9 +478,9 @@ func TestShortProgramsAndIdleOnesWriteNothing(t *testing.T) {
 			}
 		}
 		staysQuiet(lookEvery - time.Second)
-		time.Sleep(checkAfter)
+		time.Sleep(checkAfter + lookEvery)
 		list := notesOf(t, n, users.core).checks
-		if len(list.Builds) != 1 || list.Builds[0].Checked.Ended.IsZero() ||
+		if len(list.Builds) != 1 || !list.Builds[0].Audited ||
 			len(list.Builds[0].Program) != 16 {
 			t.Fatalf("got %s, want a check by this executable", list.Encode())
 		}

@@ -78,7 +78,14 @@ func appendPart(b []byte, part any) []byte {
 		b = appendInteger(append(b, tagged, tagTime), year < 0, uint64(max(year, -year)))
 		return t.AppendFormat(b, timeOfYear)
 	}
-	panic(fmt.Sprintf("kvtable: a key cannot have a part of type %T", part))
+	panic(UnsupportedError{fmt.Sprintf("%T", part)})
+}
+
+// UnsupportedError is the value of the panic for a part that no key can have.
+type UnsupportedError struct{ Type string }
+
+func (e UnsupportedError) Error() string {
+	return "kvtable: a key cannot have a part of type " + e.Type
 }
 
 func appendText(b []byte, text string) []byte {

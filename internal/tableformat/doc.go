@@ -45,9 +45,7 @@
 //
 // The key a holds [Accepted]. Its types have exact kinds, such as integer:u32, bytes,
 // string:time.Time or codec:main.Proto, and their hash in "exact". A type without that was taken
-// over from t. It keeps the last 64 executables, and the last 64 fingerprints of each function,
-// which are hashes of its results for ten made-up values. The fingerprint "clock" stands for an
-// Expires that rounds the clock.
+// over from t. It keeps the 64 executables that have started last, and the history of [Expiry].
 //
 // The key p holds the [Roster].
 //
@@ -55,5 +53,6 @@
 // "records" it has passed, and the time "at" which it last stored anything. One that has begun also
 // has the last ID that it has passed ("after") and the one with which it ends ("last"), both in
 // base64; the records of the table at its beginning ("expected"); the nanoseconds that it has
-// "worked"; and the "host", the "error" and the "record" (a key in base64) of its last attempt.
+// "worked"; and the "host", the "error" and the "record" (a key in base64) of its last attempt. An
+// entry in either list may be "outdated", by the build "outdatedBy". Expires.N then runs again.
 package tableformat
