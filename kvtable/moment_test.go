@@ -241,24 +241,18 @@ func TestEveryCallSeesOneMoment(t *testing.T) {
 	}
 }
 
-// A filter that writes puts a transfer into the middle of each way in which a call reads.
+// The filter of the first half swaps the halves, before the second is read.
 func TestWriteInTheMiddleOfACall(t *testing.T) {
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
-		y, seen := newTreasury(t, n, partitioned), 0
-		random := rand.New(rand.NewPCG(testseed.For(t), 0))
-		sel := y.byBalance.In(K("large")).Where(func(wallet) bool {
-			if seen++; seen%10 == 1 {
-				must(t, y.transfer(t.Context(), n, "large", random))
-			}
+		y, org, count := newTreasury(t, n, partitioned), K("small"), walletsOf["small"]
+		swap := sync.OnceFunc(func() { y.turnAround(t, n, "small") })
+		first := y.bySeat.Range(org, Key{}, K(count/2)).Where(func(wallet) bool {
+			swap()
 			return true
 		})
-		page, err := sel.List(n.Reader(t.Context()), Query{Limit: 1000})
-		total := 0
-		for _, p := range page.Items {
-			total += p.Balance
-		}
-		if len(page.Items) != walletsOf["large"] || total != 0 {
-			t.Errorf("got %d wallets with the total %d, and %v", len(page.Items), total, err)
+		both := y.wallets.In(org).AndAny(first, y.bySeat.Range(org, K(count/2), Key{}))
+		if got, err := both.Count(n.Reader(t.Context()), Query{}); got != count {
+			t.Errorf("got %d wallets, %v; want %d", got, err, count)
 		}
 	})
 }

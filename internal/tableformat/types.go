@@ -18,7 +18,8 @@ var ErrTypesFormat = errors.New("the table's list of types is in no format that 
 // Types returns the key of the table's Types.
 func (l Layout) Types() []byte { return []byte(l.Prefix + "t") }
 
-// CursorSecret returns the key of the random bytes with which cursors are encrypted.
+// CursorSecret returns the key of the random bytes with which v0.7 encrypted cursors. A table
+// may still have it.
 func (l Layout) CursorSecret() []byte { return []byte(l.Prefix + "k") }
 
 // WriteTypes replaces the table's Types.
