@@ -299,7 +299,7 @@ func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
 		}
 
 		start(s.n, "sync", 1)
-		s.at(200).handlerSaw("01:00-01:00").pagesSay("in 40 s",
+		s.at(250).handlerSaw("01:00-01:00", "04:00-04:00").pagesSay("done 10 s ago",
 			"has skipped its periods from 2000-01-01 00:02:00 UTC until 2000-01-01 00:03:10 UTC")
 	})
 }

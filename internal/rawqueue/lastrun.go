@@ -40,7 +40,8 @@ func (p *Series) noteEnd(run Job, outcome State, now time.Time) {
 		p.Missed = Missed{First: p.Period.UTC()}
 		return
 	}
-	if p.Period.After(p.Missed.First) {
+	// A skip is of no interest after a later run. A hold may have cost many, so it is kept.
+	if p.Missed.Resumed.IsZero() && p.Period.After(p.Missed.First) {
 		p.Missed = Missed{}
 	}
 	p.Last = LastRun{

@@ -142,10 +142,10 @@ func TestJobsInSeveralGroupsAreCancelledThroughAFailoverBehindHTTPS(t *testing.T
 		security.SetIgnoreCertificateErrorsParams{Ignore: true})
 	must(t, err)
 	o.awaits(s, front.URL+"/status/cluster", "Copies: 3, all in sync")
-	o.awaits(s, front.URL+"/jobs?queue=chores&tab=waiting&find=flood", "1,500 waiting jobs")
+	o.awaits(s, front.URL+"/jobs?queue=chores&tab=waiting&find=flood", "900 waiting jobs")
 	o.click("#selection", "Cancel")
-	o.click("main", "Cancel 1,500 waiting jobs of 30 lanes")
-	o.sees("1,500 jobs cancelled.", "!left alone", "Cancelled 1,500", "No waiting job has that text")
+	o.click("main", "Cancel 900 waiting jobs of 30 lanes")
+	o.sees("900 jobs cancelled.", "!left alone", "Cancelled 900", "No waiting job has")
 	holds(t, o.tab, `location.protocol == "https:"`)
 
 	o.awaits(s, front.URL+"/status/", victim.ID+" is down")

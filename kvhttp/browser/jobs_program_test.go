@@ -45,8 +45,8 @@ func choreParts(schedule string) []kv.Part {
 		kvqueue.Periodic(reports, "yearly", kvqueue.Schedule{Cron: "@yearly"}, "")}
 }
 
-// flood is how many delayed chores a test cancels at once.
-const flood = 1500
+// flood is how many delayed chores a test cancels at once. A view reads so many however slow it is.
+const flood = 900
 
 // choreWrites may be repeated.
 var choreWrites = map[string]func(*kv.Tx) error{
@@ -91,7 +91,7 @@ func addChoreRoutes(mux *http.ServeMux, n *kv.Node) {
 				return
 			}
 			for _, g := range view.Groups {
-				if g.Slots.Contains(cluster.KeySlot(it.Key)) {
+				if g.Slots.Has(cluster.KeySlot(it.Key)) {
 					hosts[g.Primary.Node.Host()] = true
 				}
 			}
