@@ -87,17 +87,22 @@ func TestJobsOfARealHostThroughARenamingAndARollback(t *testing.T) {
 	o.click("main", "Pause")
 	o.sees("Nothing was changed", "proxy_set_header Host")
 
-	h.end(syscall.SIGKILL)
+	h.end(syscall.SIGTERM)
 	h.Schedule = "billing"
 	h.start()
 	o.awaits(s, list, `billing every 1 s died`, `invoices .*none: the schedule is held`)
-	o.awaits(s, queue+"&tab=running", `(silent|abandoned) began`)
 	o.awaits(s, h.page("cluster"), `The schedule "invoices" of the queue chores is held`)
 	h.end(syscall.SIGTERM)
 	h.Schedule = "invoices"
 	h.start()
 	o.awaits(s, list, `billing .*none: the schedule is held.* invoices .*has skipped its periods`)
 	review(t, o.tab, "jobs-periodic-held")
+
+	o.awaits(s, queue+"&tab=running", `"hang" running began`)
+	h.end(syscall.SIGKILL)
+	h.Schedule = "" // so that no consumer takes the job back
+	h.start()
+	o.awaits(s, queue+"&tab=running", `"hang" (silent|abandoned) began`)
 }
 
 func TestJobsInSeveralGroupsAreCancelledThroughAFailoverBehindHTTPS(t *testing.T) {
