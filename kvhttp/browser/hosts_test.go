@@ -94,9 +94,10 @@ func threeHosts(t *testing.T) {
 	eval[bool](t, s.tab, `Object.defineProperty(document, "hidden", {value: true}), true`)
 	first.end(syscall.SIGKILL)
 	until(t, s.tab, `document.title.startsWith("No answer: ")`)
-	holds(t, s.tab, `$(".pill").innerText == "No answer"`, fmt.Sprintf(
-		`[...lost.querySelectorAll("a")].map(a => a.href).sort().join() == [%q, %q].sort().join()`,
-		second.page(""), last.page("")))
+	holds(t, s.tab, `$(".pill").innerText == "No answer"`,
+		`$("h1").innerText == "This host does not answer."`, `!$(".safety")`, fmt.Sprintf(
+			`[...lost.querySelectorAll("a")].map(a => a.href).sort().join() == [%q, %q].sort().join()`,
+			second.page(""), last.page("")))
 	review(t, s.tab, "status-lost")
 	last.shows("failover", "Needs a look", "Reads and writes work, but "+first.ID+` is down\.`,
 		"Copies: 2 of 3", "!sidelined|keeps pace")
@@ -118,5 +119,14 @@ func threeHosts(t *testing.T) {
 	first.Dir = t.TempDir()
 	first.start()
 	first.shows("empty-disk", "At work", "Reads and writes work, but "+first.ID+` is not ready\.`,
-		"Copies: 2 of 3", `syncing [1-9]\d? %`, `!no progress for|refused the offer|\d records?\b`)
+		"Copies: 2 of 3", `syncing [1-9]\d? %`, `!no progress for|refused the offer|\d records?\b`,
+		"!kvctl voters")
+
+	second.end(syscall.SIGKILL)
+	first.end(syscall.SIGKILL)
+	first.Dir = t.TempDir()
+	first.start()
+	last.shows("empty-beside-dead", "Act now", "Reads and writes fail, because "+second.ID+
+		" is down, and "+first.ID+` is emptied\.`, first.ID+" has an empty directory",
+		"Start "+second.ID+",", "!kvctl voters")
 }

@@ -103,6 +103,8 @@ var reviewed = map[string]bool{}
 // In no state and no look does text overlap, leave its box, or lack contrast.
 func TestEveryState(t *testing.T) {
 	t.Run("lone host", loneHost)
+	t.Run("cards", cardsOfAHost)
+	t.Run("plain keys", hostWithPlainKeys)
 	t.Run("three hosts", threeHosts)
 	t.Run("scenes", func(t *testing.T) {
 		a := play(t)

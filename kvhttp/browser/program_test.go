@@ -35,6 +35,8 @@ type program struct {
 	Migrates                    bool   // it is the release whose migration fails
 	Schedule                    string // the name of its periodic chore; "" for no chores
 	Spreads                     bool
+	Plain                       bool // it has neither tables nor queues
+	Hangs                       bool // its first table is never prepared
 }
 
 type user struct{ Email, Name, Note string }
@@ -82,7 +84,21 @@ func runProgram(arguments string) error {
 	return h.Close()
 }
 
+// hangingTable stands for one whose index takes long to build.
+type hangingTable struct{ *kvtable.Table[user] }
+
+func (hangingTable) Prepare(ctx context.Context, _ *kv.Node) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
 func (p program) parts() []kv.Part {
+	if p.Plain {
+		return nil
+	}
+	if p.Hangs {
+		return []kv.Part{hangingTable{users}}
+	}
 	if p.Migrates {
 		kvtable.NewMigration("plan", users, func(_ *kv.Tx, u user) error {
 			if u.Email == stuckUser {
@@ -122,6 +138,12 @@ func routes(n *kv.Node) http.Handler {
 					kvqueue.Coalesce(fmt.Sprint(i))))
 			}
 			return err
+		},
+		"/plain": func(tx *kv.Tx) error {
+			for i := range 300 {
+				tx.Set(fmt.Append(nil, "key/", i), []byte("value"))
+			}
+			return nil
 		},
 		"/grow":  func(tx *kv.Tx) error { return putUsers(tx, 240, strings.Repeat("x", 16<<10)) },
 		"/panic": func(tx *kv.Tx) error { return letters.Put(tx, "now") },
