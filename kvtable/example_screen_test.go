@@ -49,7 +49,7 @@ var (
 type Form struct {
 	Org, Words, Status, City string
 	List, Page               int
-	Since, Until             time.Time
+	Month                    time.Time // its first moment
 	Desc                     bool
 }
 
@@ -65,7 +65,7 @@ func Example_listScreen() {
 	}
 	if err := n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		for no, name := range []string{"Mary Major", "Ann Marsh", "Bob Brown", "Mark Minor"} {
-			joined := time.Date(2020+no, time.March, 1, 0, 0, 0, 0, time.UTC)
+			joined := time.Date(2026, time.March, 1+no, 0, 0, 0, 0, time.UTC)
 			err = errors.Join(err, people.Put(tx, Person{"acme", no, name, "active", "Oslo", joined}),
 				members.Put(tx, Member{"acme", 1 + no/3, no}))
 		}
@@ -74,7 +74,7 @@ func Example_listScreen() {
 		log.Fatal(err)
 	}
 	f := Form{Org: "acme", Words: "mar", Status: "active", List: 1,
-		Until: time.Date(2022, time.January, 1, 0, 0, 0, 0, time.UTC)}
+		Month: time.Date(2026, time.March, 1, 0, 0, 0, 0, time.UTC)}
 
 	org := kvtable.K(f.Org)
 	sel := people.In(org).OrderBy(byName, org)
@@ -84,8 +84,8 @@ func Example_listScreen() {
 	if f.Status != "" {
 		sel = sel.And(byStatus.In(kvtable.K(org, f.Status)))
 	}
-	if !f.Until.IsZero() {
-		sel = sel.And(byDate.Range(org, kvtable.K(f.Since), kvtable.K(f.Until)))
+	if !f.Month.IsZero() {
+		sel = sel.And(byDate.Range(org, kvtable.K(f.Month), kvtable.K(f.Month.AddDate(0, 1, 0))))
 	}
 	if f.List != 0 {
 		sel = sel.And(kvtable.Via(members.In(kvtable.K(org, f.List)), people, org))
@@ -97,11 +97,11 @@ func Example_listScreen() {
 		kvtable.Query{Skip: 20 * f.Page, Limit: 20, Reverse: f.Desc})
 
 	for _, p := range page.Items {
-		fmt.Println(p.Name, p.Joined.Year())
+		fmt.Println(p.Name, p.Joined.Format(time.DateOnly))
 	}
 	fmt.Println(total, err)
 	// Output:
-	// Ann Marsh 2021
-	// Mary Major 2020
+	// Ann Marsh 2026-03-02
+	// Mary Major 2026-03-01
 	// 2 <nil>
 }
