@@ -53,10 +53,10 @@ func (s *startup) namedMigrations() []string {
 }
 
 // acceptMigrations adds the build's migrations to those that its program has named.
-func (s *startup) acceptMigrations(tx *kv.Tx, a *tableformat.Accepted) error {
+func (s *startup) acceptMigrations(tx *kv.Tx, a *tableformat.Accepted) {
 	named := s.namedMigrations()
 	if len(named) == 0 {
-		return nil
+		return
 	}
 	if a.Named == nil {
 		a.Named = map[string][]string{}
@@ -71,7 +71,6 @@ func (s *startup) acceptMigrations(tx *kv.Tx, a *tableformat.Accepted) error {
 			a.Required[name] = tx.Now().UTC()
 		}
 	}
-	return nil
 }
 
 // findPredated finds the migrations that the build's writes outdate. The build must be in the
