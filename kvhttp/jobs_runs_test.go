@@ -294,7 +294,8 @@ func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
 		s.at(190).handlerSaw("01:00-01:00").pagesSay("done 2 min 10 s ago",
 			"none: the schedule is held, because a start of example.com/shop lacked it 3 min 0 s ago")
 		s.open("").sees("mails Held schedules")
-		if got := warning(); !strings.HasPrefix(got, `The schedule "sync" of the queue mails is held`) {
+		got := warning()
+		if !strings.HasPrefix(got, `The schedule "sync" of the queue mails is held`) {
 			t.Errorf("got the warning %q", got)
 		}
 

@@ -63,7 +63,8 @@ func TestRetriedJobsWithOneCoalesceKeyMerge(t *testing.T) {
 }
 
 func TestKeysThatBelongToALane(t *testing.T) {
-	for name, option := range map[string]func(string) PutOption{"Unique": Unique, "Coalesce": Coalesce} {
+	for name, option := range map[string]func(string) PutOption{"Unique": Unique,
+		"Coalesce": Coalesce} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, n *kv.Node) {
 				q, d := New[string]("q", Options{}), newDiary()

@@ -311,8 +311,8 @@ func TestAFailedStartLeavesTheSchedulesOfTheReleaseBefore(t *testing.T) {
 func TestAScheduleIsHeldOnlyFromItsLevelOn(t *testing.T) {
 	testsize.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
-		floor := kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: feature.Floor}))
-		c, b := kvtest.NewGroup(t, 2, floor), newBilling(t)
+		floor := cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})
+		c, b := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(floor)), newBilling(t)
 		n := c.Node(0)
 		b.startProgram(c.Node(1), "shop", "invoices")
 		c.Kill(1)

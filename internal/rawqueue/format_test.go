@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/periodic"
 )
 
 func TestStoredFormat(t *testing.T) {
@@ -72,6 +74,7 @@ func TestKeysOfRecordsByTheirEnd(t *testing.T) {
 func FuzzEntry(f *testing.F) {
 	f.Add([]byte(`1 {"failed":1,"unique":"aw=="} {"A":1}`))
 	f.Add([]byte(`{"every":1000000,"offset":-5}`))
+	f.Add([]byte(`{"program":"shop","unanswered":"2000-01-01T00:00:00Z"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, _ := Decode(b)
 		if back, known := Decode(e.encode()); !known || string(back.Data) != string(e.Data) {
@@ -81,6 +84,9 @@ func FuzzEntry(f *testing.F) {
 		_, _, _ = ClaimOf(string(b)), laneOfID(string(b)).Text(), pastDue(string(b), time.Time{})
 		_, _ = SeriesName(b).Lane(), SeriesName(b).Text()
 		now := time.Unix(1e9, 0)
+		if d := periodic.Decode(b); !d.IsDropped() && (d.IsHeld(now) || !d.Allows(now, now)) {
+			t.Fatalf("%q holds a schedule that is not dropped", b)
+		}
 		if p := decodeSeries("p", b, nil); p.isActive() && !p.after(now).After(now) {
 			t.Fatalf("%q has the wrong next period %v", b, p.after(now))
 		}

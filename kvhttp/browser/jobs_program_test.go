@@ -54,8 +54,10 @@ var choreWrites = map[string]func(*kv.Tx) error{
 		return errors.Join(chores.Put(tx, "greet ann", kvqueue.Unique("1")),
 			chores.Put(tx, "fail joann", kvqueue.Unique("2")),
 			chores.Put(tx, "hang", kvqueue.Unique("3"), kvqueue.Lane("acme")),
-			chores.RepeatTx(tx, "usage", kvqueue.Schedule{Every: time.Second}, "", kvqueue.Lane("acme")),
-			chores.RepeatTx(tx, "bill", kvqueue.Schedule{Cron: "@yearly"}, "", kvqueue.Lane("acme-eu")))
+			chores.RepeatTx(tx, "usage", kvqueue.Schedule{Every: time.Second}, "",
+				kvqueue.Lane("acme")),
+			chores.RepeatTx(tx, "bill", kvqueue.Schedule{Cron: "@yearly"}, "",
+				kvqueue.Lane("acme-eu")))
 	},
 	"/flood": func(tx *kv.Tx) error {
 		_, err := tx.Get([]byte("flooded"))
