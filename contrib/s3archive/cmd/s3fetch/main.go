@@ -5,8 +5,8 @@
 //	s3fetch -endpoint https://s3.example.com -at latest -id a -peers … -dir data backups/shop
 //	s3fetch -endpoint https://s3.example.com -at 2027-01-31T14:05:00Z backups/shop before-deploy
 //
-// It takes its credentials from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, and
-// from nowhere else.
+// It takes its credentials from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or
+// from the profile AWS_PROFILE, or else from the role of the pod or the machine.
 package main
 
 import (
@@ -29,7 +29,7 @@ const usage = `usage: s3fetch -endpoint URL BUCKET/PREFIX                list th
        s3fetch -endpoint URL -at TIME BUCKET/PREFIX DIR   download one into a new directory
        s3fetch -endpoint URL -at TIME -id ID -peers LIST -dir DIR BUCKET/PREFIX
                                                           restore one into a host's directory
-It needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.`
+It needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or a role.`
 
 type job struct {
 	endpoint, region, at, timeline, keyFile string

@@ -1,11 +1,12 @@
 package bucket
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -21,15 +22,36 @@ func Open(archive, setting, endpoint, region string) (kvarchive.Store, error) {
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("%s needs a URL without a path: https://s3.example.com", setting)
 	}
-	id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
-	if id == "" || secret == "" {
-		return nil, errors.New("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+	creds, err := findCredentials()
+	if err != nil {
+		return nil, err
 	}
-	client, err := minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: region,
-		Creds: credentials.NewStaticV4(id, secret, os.Getenv("AWS_SESSION_TOKEN"))})
+	client, err := minio.New(u.Host,
+		&minio.Options{Secure: u.Scheme == "https", Region: region, Creds: creds})
 	if err != nil {
 		return nil, err
 	}
 	bucket, prefix, _ := strings.Cut(strings.TrimPrefix(archive, "s3://"), "/")
 	return s3archive.New(client, s3archive.Options{Bucket: bucket, Prefix: prefix})
+}
+
+// credentialsWait bounds the search. Outside a cloud, the address of a machine's role may be silent.
+const credentialsWait = 10 * time.Second
+
+// findCredentials fails if there are none, because the chain would go on without a signature.
+func findCredentials() (*credentials.Credentials, error) {
+	creds := credentials.NewChainCredentials([]credentials.Provider{
+		&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), credentialsWait)
+	defer cancel()
+	found, err := creds.GetWithContext(&credentials.CredContext{Context: ctx})
+	if err != nil {
+		return nil, err
+	}
+	if found.SignerType.IsAnonymous() {
+		return nil, errors.New("no credentials for S3 were found; set AWS_ACCESS_KEY_ID and " +
+			"AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the pod or the machine a role")
+	}
+	return creds, nil
 }
