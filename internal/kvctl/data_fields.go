@@ -16,7 +16,8 @@ import (
 
 // recordValue returns what to store for the new value of a record. It asks before that erases or
 // damages fields, or adds some that the service may never read. It does not refuse, because the
-// operator may mean to remove an optional field or an entry of a map, and kvctl may not know the type.
+// operator may mean to remove an optional field or an entry of a map, and kvctl may not know the
+// type.
 func (s *setJob) recordValue(ctx context.Context, c *console, e admin.Entry) ([]byte, error) {
 	if _, err := s.warnings(e.Key); err != nil {
 		return nil, err

@@ -35,7 +35,8 @@ func (j *recordsJob) define(f *flag.FlagSet) {
 func (j *recordsJob) wanted() bool { return j.on || j.given() }
 
 // query selects the records. It also selects each table's list of types, which Prepare writes, and
-// one copy of its list of indexes, which an import copies. So a table without records gets its file.
+// one copy of its list of indexes, which an import copies. So a table without records gets its
+// file.
 func (j *recordsJob) query() admin.Query {
 	q := admin.Query{Export: true, Prefixes: j.records()}
 	for _, name := range j.searched() {

@@ -83,8 +83,8 @@ func floatOf(number string) float64 {
 	return f
 }
 
-// losesDigits takes two numbers with the same float64. A fraction that only gets longer, as 0.1 does
-// in some tools, is a float in both.
+// losesDigits takes two numbers with the same float64. A fraction that only gets longer, as 0.1
+// does in some tools, is a float in both.
 func losesDigits(old, next string) bool {
 	if strings.ContainsAny(old, ".eE") && len(next) > len(old) {
 		return false

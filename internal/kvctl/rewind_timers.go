@@ -236,8 +236,8 @@ func (w *rewindWriter) cancelTimers(ctx context.Context) error {
 	return flush()
 }
 
-// restoreTimers comes after the records, so that a job finds its data. It also names the timers that
-// have fallen due since the plan, which may be long ago.
+// restoreTimers comes after the records, so that a job finds its data. It also names the timers
+// that have fallen due since the plan, which may be long ago.
 func (w *rewindWriter) restoreTimers(ctx context.Context) error {
 	flush := func() error {
 		o, err := w.send(ctx, admin.Write{Action: admin.RestoreTimer})

@@ -29,8 +29,8 @@ var (
 const etcdAdvice = "which only etcd reads. Start one on what `etcdutl snapshot restore` makes of " +
 	`it. Then import -from etcd the output of: etcdctl get --prefix "" -w json`
 
-const recordsAdvice = "an import takes only what a plain `kvctl export` writes. Give bare records " +
-	"to Load of their table, in your program"
+const recordsAdvice = "an import takes only what a plain `kvctl export` writes. Give bare " +
+	"records to Load of their table, in your program"
 
 // startBytes is how much of a file tells its kind.
 const startBytes = 20

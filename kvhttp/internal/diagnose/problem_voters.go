@@ -95,8 +95,8 @@ func (c *reportBuilder) awaitedFounders() []cluster.NodeID {
 
 func hasNoLog(v cluster.Voter) bool { return v.Answers && !v.Foreign && v.Last == 0 }
 
-// isEmptied reports whether a voter has lost its disk. Without a leader it cannot learn that itself,
-// but no cluster begins without all its voters.
+// isEmptied reports whether a voter has lost its disk. Without a leader it cannot learn that
+// itself, but no cluster begins without all its voters.
 func (c *reportBuilder) isEmptied(v cluster.Voter) bool {
 	hasBegun := c.View.Version > 0 ||
 		slices.ContainsFunc(c.Quorum.Voters, func(other cluster.Voter) bool { return other.Last > 1 })

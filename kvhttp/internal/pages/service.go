@@ -65,8 +65,8 @@ type queueRow struct {
 	Paused, Unserved                bool
 }
 
-// queueRows puts the queues with the most failing and dead jobs first, and then the longest. It takes
-// what it can from the troubles, so that no row contradicts a problem.
+// queueRows puts the queues with the most failing and dead jobs first, and then the longest. It
+// takes what it can from the troubles, so that no row contradicts a problem.
 func queueRows(queues []admin.QueueReport, troubles []rawqueue.Trouble) (rows []queueRow) {
 	count := func(n int) words.Bound { return words.UpTo(n, rawqueue.MaxCount) }
 	unknown := words.Bound{N: -1}

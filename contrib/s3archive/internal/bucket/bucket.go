@@ -35,7 +35,8 @@ func Open(archive, setting, endpoint, region string) (kvarchive.Store, error) {
 	return s3archive.New(client, s3archive.Options{Bucket: bucket, Prefix: prefix})
 }
 
-// credentialsWait bounds the search. Outside a cloud, the address of a machine's role may be silent.
+// credentialsWait bounds the search. Outside a cloud, the address of a machine's role may be
+// silent.
 const credentialsWait = 10 * time.Second
 
 // findCredentials fails if there are none, because the chain would go on without a signature.

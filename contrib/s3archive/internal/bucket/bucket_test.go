@@ -12,8 +12,9 @@ import (
 	"github.com/hessonite/kv/kvarchive"
 )
 
-// isolate hides the settings of the machine. Without keys, the client would ask the cloud's metadata
-// address, so it gets a role's address on loopback instead. That has the key ID role, or none.
+// isolate hides the settings of the machine. Without keys, the client would ask the cloud's
+// metadata address, so it gets a role's address on loopback instead. That has the key ID role, or
+// none.
 func isolate(t *testing.T, role string) (home string) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
