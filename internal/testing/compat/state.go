@@ -138,6 +138,9 @@ func (s *State) Imported() {
 	maps.DeleteFunc(s.entries, func(key, _ string) bool { return tableNote.MatchString(key) })
 	for key, what := range s.entries {
 		s.entries[key] = what[max(strings.Index(what, "\t"), 0):]
+		if strings.HasSuffix(key, "/g/begun") { // it loses its host and its error
+			s.entries[key] = ""
+		}
 	}
 }
 
