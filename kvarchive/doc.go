@@ -84,7 +84,8 @@
 // before their files.
 //
 // The holder notes in the cluster which cuts the store should have. So a manifest that was removed
-// does not pass for one that has expired.
+// does not pass for one that has expired. A manifest that is missing or cannot be read may only be
+// a wrong answer of the store, so all files that its cut could need stay until that cut expires.
 //
 // A cluster begins a new timeline if the store has a cut that the cluster does not know. That
 // happens to a copy of a cluster, and after a forced failover. Unless a restore is the cause, the

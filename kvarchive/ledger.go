@@ -1,8 +1,10 @@
 package kvarchive
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 )
@@ -19,6 +21,8 @@ type ledger struct {
 	Next     uint64 `json:"next"` // all cuts from this number on should be there
 	// The cuts below these numbers have been thinned to one an hour, and to one a day.
 	Thinned [2]uint64 `json:"thinned"`
+	// The cuts below this number have expired. One that is still there may have lost its files.
+	Expired uint64 `json:"expired,omitempty"`
 }
 
 // span is a row of cuts, by their numbers.
@@ -46,35 +50,47 @@ func (o Options) thinAges() [2]time.Duration {
 	return [2]time.Duration{o.ThinAfter, 7 * o.ThinAfter}
 }
 
-// expected returns the cuts before the last one that the store should have. A timeline without a
-// ledger should have what it has, and no gap among the cuts that were not thinned.
-func (s *sweep) expected(listed []cutName) (spans []span) {
+// expectsAny reports whether the store should have a cut with one of these numbers. Without a
+// ledger, that cannot be ruled out.
+func (s *sweep) expectsAny(from, to uint64) bool {
+	return s.ledger.Timeline != s.timeline || to >= s.ledger.Next ||
+		overlapsAny(s.ledger.Kept, from, to)
+}
+
+// overlapsAny reports whether ordered spans have one of these numbers.
+func overlapsAny(spans []span, from, to uint64) bool {
+	i := sort.Search(len(spans), func(i int) bool { return spans[i].To >= from })
+	return i < len(spans) && spans[i].From <= to
+}
+
+// expected returns the cuts before the last one that the store should have: those of the ledger,
+// and any other that is kept. A timeline without a ledger should have no gap among the cuts that
+// were not thinned.
+func (s *sweep) expected(listed, kept []cutName) []span {
+	if s.ledger.Timeline != s.timeline {
+		s.ledger = ledger{Next: max(s.thinned[0], listed[0].Number)}
+	}
 	// Rough times let neighbours join, so Keep makes about a hundred spans.
 	like := span{By: s.last.Time.Truncate(s.Keep / 100).Add(s.Keep / 100)}
-	spans, like.From = s.ledger.Kept, s.ledger.Next
-	if s.ledger.Timeline != s.timeline {
-		s.ledger = ledger{}
-		spans = nil
-		like.From = max(s.thinned[0], listed[0].Number)
-		for _, c := range listed {
-			if c.Number < like.From {
-				spans = withCut(spans, c.Number, like)
-			}
+	var spans []span
+	for _, c := range kept {
+		if c.Number < s.ledger.Next && !overlapsAny(s.ledger.Kept, c.Number, c.Number) {
+			spans = withCut(spans, c.Number, like)
 		}
 	}
-	like.To = s.last.Number - 1
-	return append(slices.Clip(spans), like)
+	spans = append(spans, s.ledger.Kept...)
+	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.From, b.From) })
+	like.From, like.To = s.ledger.Next, s.last.Number-1
+	return append(spans, like)
 }
 
 // reconcile compares the ledger with the store, and renews it. listed and kept end with the last
 // cut. broken are cuts whose files are damaged or missing.
 func (s *sweep) reconcile(listed, kept []cutName, broken []span) {
-	expected := s.expected(listed)
-	listed = slices.DeleteFunc(backdated(listed, s.clock), func(c cutName) bool {
-		m, read := s.manifests[c.Number]
-		return read && m.Number == 0
-	})
-	next, thinnable := ledger{Timeline: s.timeline, Next: s.last.Number}, [2]uint64{}
+	expected := s.expected(listed, kept)
+	listed = slices.DeleteFunc(backdated(listed, s.clock), s.isUnreadable)
+	next := ledger{Timeline: s.timeline, Next: s.last.Number, Expired: s.expired}
+	var thinnable [2]uint64
 	for i, age := range s.thinAges() {
 		next.Thinned[i] = max(s.ledger.Thinned[i], s.thinned[i])
 		for _, c := range listed {
@@ -98,17 +114,16 @@ func (s *sweep) reconcile(listed, kept []cutName, broken []span) {
 			for listed[0].Number < n {
 				listed = listed[1:]
 			}
-			switch c := listed[0]; {
-			case c.Number == n:
-				i, stays := slices.BinarySearchFunc(kept, n, byNumber)
-				if !stays {
-					continue
-				}
-				note(kept[i])
-			case !c.Time.After(cutoff), !sp.By.After(cutoff),
-				s.ledger.Thinned[0] <= n && n < thinnable[0],
-				s.ledger.Thinned[1] <= n && n < thinnable[1]:
+			c := listed[0]
+			i, stays := slices.BinarySearchFunc(kept, n, byNumber)
+			mayBeSwept := !c.Time.After(cutoff) || !sp.By.After(cutoff) ||
+				(s.ledger.Thinned[0] <= n && n < thinnable[0]) ||
+				(s.ledger.Thinned[1] <= n && n < thinnable[1])
+			switch {
+			case !stays && (c.Number == n || mayBeSwept):
 				continue
+			case c.Number == n:
+				note(kept[i])
 			case s.clock.Sub(c.Time).Abs() >= s.listLag():
 				count.noteLost(fmt.Sprintf("the manifest of cut %d is missing or damaged", n))
 			}

@@ -2,6 +2,8 @@ package kvarchive
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,6 +19,7 @@ type timeline struct {
 	ahead   []string // see manifest
 	marker  marker
 	known   bool // a manifest could be read
+	marked  bool // the list has shown a marker
 }
 
 // began returns a time by which the timeline had begun. Its first cuts may have expired.
@@ -49,6 +52,7 @@ func listTimelines(ctx context.Context, s Store, prefix string) (map[string]*tim
 // groupCuts is listTimelines with only the names and the cuts.
 func groupCuts(ctx context.Context, s Store, prefix string) (map[string]*timeline, error) {
 	all := map[string]*timeline{}
+	others := map[string]bool{}
 	for o, err := range s.List(ctx, cutsFolder+prefix) {
 		if err != nil {
 			return nil, err
@@ -58,9 +62,12 @@ func groupCuts(ctx context.Context, s Store, prefix string) (map[string]*timelin
 				all[c.Timeline] = &timeline{name: c.Timeline}
 			}
 			all[c.Timeline].cuts = append(all[c.Timeline].cuts, c)
+		} else {
+			others[o.Name] = true
 		}
 	}
 	for _, t := range all {
+		t.marked = others[markerObject(t.name)]
 		slices.SortFunc(t.cuts, cutName.compare)
 	}
 	return all, nil
@@ -115,31 +122,48 @@ func (s *sweep) removeTimelines(ctx context.Context, own []cutName) error {
 	cutoff := overGaps(times, s.now.Add(-s.Keep), s.maxGap(s.Keep))
 	isReplaced := func(old *timeline) bool {
 		for _, t := range all {
-			if t.cluster == old.cluster && t.began().Before(cutoff) &&
+			began, ok := begunBy(t.name) // a manifest confirms that name, but not those of all cuts
+			if ok && t.known && t.cluster == old.cluster && began.Before(cutoff) &&
 				t.ended().After(old.ended()) {
 				return true
 			}
 		}
 		return s.since.Before(cutoff)
 	}
+	var failures []error
 	for _, t := range all {
 		if t.name != s.timeline && t.known && t.cluster == s.last.Cluster &&
 			t.ended().Before(cutoff) && isReplaced(t) {
-			if err := t.remove(ctx, s.store); err != nil {
-				return err
-			}
+			failures = append(failures, t.remove(ctx, s.store))
 		}
 	}
-	return nil
+	return errors.Join(failures...)
 }
 
 // remove deletes one manifest last, so that the next sweep finds what a failure leaves.
 func (t *timeline) remove(ctx context.Context, s Store) error {
-	var names []string
-	for _, c := range t.cuts {
-		names = append(names, c.object())
+	// Only its marker shows that a cluster without writes still lives on its old cuts.
+	if t.marked && t.marker.Number == 0 {
+		return fmt.Errorf("%s cannot be read; delete it if no cluster uses that timeline any more",
+			markerObject(t.name))
 	}
-	last, names := names[len(names)-1], names[:len(names)-1]
+	last := t.cuts[len(t.cuts)-1]
+	for _, c := range t.cuts[:len(t.cuts)-1] {
+		if err := s.Delete(ctx, c.object()); err != nil {
+			return err
+		}
+	}
+	for range 2 { // nothing would ever find a file that the only list has lacked
+		if err := t.removeFiles(ctx, s); err != nil {
+			return err
+		}
+	}
+	return s.Delete(ctx, last.object())
+}
+
+// removeFiles deletes all of the timeline but its manifests.
+func (t *timeline) removeFiles(ctx context.Context, s Store) error {
+	var names []string
 	for o, err := range s.List(ctx, filePrefix(t.name)) {
 		if err != nil {
 			return err
@@ -149,7 +173,7 @@ func (t *timeline) remove(ctx context.Context, s Store) error {
 			names = append(names, o.Name)
 		}
 	}
-	for _, name := range append(names, markerObject(t.name), last) {
+	for _, name := range append(names, markerObject(t.name)) {
 		if err := s.Delete(ctx, name); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package s3archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -79,11 +80,21 @@ func (s *store) explain(name string, err error) error {
 	}
 	if isMissing(err) {
 		err = fs.ErrNotExist
+	} else if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		err = errBare404
 	}
 	return fmt.Errorf("s3://%s/%s%s: %w", s.Bucket, s.Prefix, name, err)
 }
 
-func isMissing(err error) bool { return minio.ToErrorResponse(err).Code == minio.NoSuchKey }
+var errBare404 = errors.New("404 Not Found without an answer of S3, " +
+	"as from a gateway that has lost its route")
+
+// isMissing reports whether the service itself has said that there is no such object. The library
+// makes up that code for any 404, and then has decoded no XML.
+func isMissing(err error) bool {
+	answer := minio.ToErrorResponse(err)
+	return answer.Code == minio.NoSuchKey && answer.XMLName.Local != ""
+}
 
 // Get uses Core, because Client.GetObject sends its request only at the first read.
 func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {

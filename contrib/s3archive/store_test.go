@@ -3,8 +3,12 @@ package s3archive
 import (
 	"crypto/fips140"
 	"errors"
+	"io"
+	"io/fs"
+	"net/http"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -41,5 +45,38 @@ func TestChecksumInFIPSOnlyMode(t *testing.T) {
 	cmd.Env = append(os.Environ(), "GODEBUG=fips140=only")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// notFound is a transport that answers each request with 404 and this body.
+type notFound string
+
+func (body notFound) RoundTrip(r *http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusNotFound, Request: r, Header: http.Header{},
+		Body: io.NopCloser(strings.NewReader(string(body)))}, nil
+}
+
+func TestOnlyTheServiceCanSayThatAnObjectIsMissing(t *testing.T) {
+	for body, missing := range map[notFound]bool{
+		"<Error><Code>NoSuchKey</Code></Error>":    true,
+		"<Error><Code>NoSuchBucket</Code></Error>": false,
+		"<html><body>Not Found</body></html>":      false,
+		"404 page not found":                       false,
+		"":                                         false,
+	} {
+		client, err := minio.New("127.0.0.1:1", &minio.Options{Region: "here", Transport: body})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := New(client, Options{Bucket: "backups", Prefix: "shop"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Get(t.Context(), "a"); err == nil || errors.Is(err, fs.ErrNotExist) != missing {
+			t.Errorf("%q: Get: %v", body, err)
+		}
+		if err := s.Delete(t.Context(), "a"); (err == nil) != missing {
+			t.Errorf("%q: Delete: %v", body, err)
+		}
 	}
 }
