@@ -97,8 +97,8 @@ func (c *settings) checkStandalone(ctx context.Context) error {
 
 // moveDown leaves the store in nodeDir under this host's ID, and no voter.
 func (c *settings) moveDown() error {
-	if badger.Exists(c.Dir) && badger.Exists(c.dirOf(1)) ||
-		holds(c.Dir, voterDir) && !holds(c.Dir, adoptingDir) {
+	if (badger.Exists(c.Dir) && mayHold(c.dirOf(1), datadir.MetaFile)) ||
+		(mayHold(c.Dir, voterDir) && !holds(c.Dir, adoptingDir)) {
 		return fmt.Errorf("%w: it holds a standalone node and a host; move one away", kv.ErrForeign)
 	}
 	for _, name := range []string{adoptingDir, nodeDir} {
@@ -118,6 +118,12 @@ func (c *settings) moveDown() error {
 		return err
 	}
 	return errors.Join(c.fs.RemoveAll(filepath.Join(c.Dir, voterDir)), c.fs.Sync(c.Dir))
+}
+
+// mayHold is holds for a caller that replaces what is not there. A failed look proves no absence.
+func mayHold(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, name))
+	return !errors.Is(err, os.ErrNotExist)
 }
 
 func (h *Host) adoptNode(ctx context.Context, p cluster.Placement) error {

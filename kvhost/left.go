@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
 )
@@ -49,7 +50,10 @@ func (c *settings) dropFormerVote() error {
 		return voterError(err)
 	}
 	// An earlier release ignores the note, and may have made the host a peer again since.
-	o, _ := readOwner(c.Dir) // checkDir reports its faults
+	o, err := readOwner(c.Dir)
+	if err != nil && !errors.Is(err, kv.ErrDamaged) { // checkDir has warned of damage
+		return err
+	}
 	last := strings.Split(cmp.Or(o.Tried, o.Settled), ",")
 	if !slices.Contains(last, c.ID) && holds(c.Dir, voterDir) {
 		err := errors.Join(c.fs.RemoveAll(aside), c.fs.Rename(dir, aside), c.fs.Sync(c.Dir))

@@ -90,7 +90,10 @@ func Restore(ctx context.Context, o Options, groups ...GroupBackup) error {
 
 // beginRestore leaves an empty restoringDir in dir, which must hold nothing else.
 func beginRestore(dir string) error {
-	files, _ := os.ReadDir(dir) // MkdirAll reports a faulty disk
+	files, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return diskError(err)
+	}
 	for _, f := range files {
 		if name := f.Name(); name != restoringDir && name != "lost+found" {
 			return invalid("%s holds %q, and a restore overwrites nothing; "+

@@ -112,3 +112,14 @@ func bounded(t *testing.T, given int, f func()) {
 		t.Fatalf("%d bytes allocated for %d, at most %d", got, given, limit)
 	}
 }
+
+// A directory whose META cannot be opened must not pass for a new one, whose databases go.
+func TestMetaThatIsListedButNotFound(t *testing.T) {
+	dir := t.TempDir()
+	check(t, os.Mkdir(filepath.Join(dir, "store-1"), 0o700))
+	check(t, os.Symlink("elsewhere", filepath.Join(dir, MetaFile)))
+	if d, err := Open(&Options{Dir: dir}); err == nil {
+		check(t, Unlock(d.Lock))
+		t.Errorf("it has opened, as %+v", d.Meta)
+	}
+}

@@ -112,12 +112,13 @@ func Open(o *Options) (d *Dir, err error) {
 
 // mine verifies that nobody else keeps anything in the directory.
 func (d *Dir) mine(list []fs.DirEntry) error {
-	meta, others := false, ""
+	d.listsMeta = false
+	others := ""
 	for _, f := range list {
 		known, n := ParseName(f.Name())
 		switch {
 		case f.Name() == MetaFile:
-			meta = true
+			d.listsMeta = true
 		case f.Name() == "lost+found", strings.HasPrefix(f.Name(), AsidePrefix),
 			strings.HasPrefix(f.Name(), FormerHostPrefix):
 		case !known && isOfHost(list):
@@ -130,7 +131,7 @@ func (d *Dir) mine(list []fs.DirEntry) error {
 		}
 		d.next = max(d.next, n)
 	}
-	if !meta && others != "" {
+	if !d.listsMeta && others != "" {
 		return diskerr.Damaged("%s holds %s, but no %s", d.Path, others, MetaFile)
 	}
 	return nil
@@ -153,7 +154,8 @@ func newMeta(o *Options) Meta {
 // ReadMeta reads META, or writes the first one.
 func (d *Dir) ReadMeta(o *Options) error {
 	b, err := os.ReadFile(d.File(MetaFile))
-	if errors.Is(err, fs.ErrNotExist) {
+	// Open removes all databases of a new directory, so one that lists META is none.
+	if errors.Is(err, fs.ErrNotExist) && !d.listsMeta {
 		d.Meta = newMeta(o)
 		d.Left = d.howLeft(d.Meta)
 		return d.WriteMeta(d.Meta)
