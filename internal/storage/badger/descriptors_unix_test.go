@@ -16,6 +16,9 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
+// noFiles is for fewFiles. It also takes away the free numbers between those in use.
+const noFiles = -1 << 20
+
 // fewFiles leaves this process so many file descriptors, until more is called.
 func fewFiles(t testing.TB, n int) (more func()) {
 	t.Helper()
@@ -24,7 +27,7 @@ func fewFiles(t testing.TB, n int) (more func()) {
 	var was unix.Rlimit
 	check(t, unix.Getrlimit(unix.RLIMIT_NOFILE, &was))
 	check(t, unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{
-		Cur: uint64(len(list) + n), Max: was.Max,
+		Cur: uint64(max(len(list)+n, 0)), Max: was.Max,
 	}))
 	more = func() { _ = unix.Setrlimit(unix.RLIMIT_NOFILE, &was) }
 	t.Cleanup(more)
@@ -114,4 +117,23 @@ func TestOpenWithoutFiles(t *testing.T) {
 			t.Errorf("%d left: open: %v", 2*n, err)
 		}
 	}
+}
+
+// A read that cannot be verified fails. One of a table that the checks know needs no descriptor.
+func TestReadWithoutFiles(t *testing.T) {
+	eachRead(t, func(t *testing.T, read func(*Engine) error) {
+		e := withYoungTable(t)
+		flip := balanceFlip(t, e.o.Dir)
+		flip()
+		more := fewFiles(t, noFiles)
+		err := read(e)
+		more()
+		if !errors.Is(err, storage.ErrDisk) || !errors.Is(err, unix.EMFILE) {
+			t.Errorf("got %v", err)
+		}
+		flip()
+		check(t, read(e))
+		defer fewFiles(t, noFiles)()
+		check(t, read(e))
+	})
 }

@@ -59,8 +59,9 @@
 // A wrong read can feed a write, which all copies then store. So each lookup and scan verifies the
 // blocks, index entries and bytes of Bloom filters on which it depends, through a second map of
 // each table. That map has no read-ahead, so it also keeps a lookup beyond memory down to a few
-// pages. Damage before the safe position cannot be repaired: the engine keeps what it can read, but
-// the store no longer counts as complete.
+// pages. A read of a compaction's result waits until the inputs are verified. Damage before
+// the safe position cannot be repaired: the engine keeps what it can read, but the store no longer
+// counts as complete.
 //
 // Three empty files beside the tables tell the next Open to check more:
 //

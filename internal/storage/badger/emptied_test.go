@@ -229,7 +229,7 @@ func wantFormat(t *testing.T, e *Engine, want byte) {
 	t.Helper()
 	txn := e.cur.Load().read(latest)
 	defer txn.Discard()
-	check(t, get(txn, layout.ContentKey, func(v []byte) error {
+	check(t, e.cur.Load().getOwn(txn, layout.ContentKey, func(v []byte) error {
 		if v[0] != want {
 			return fmt.Errorf("format %d, want %d", v[0], want)
 		}

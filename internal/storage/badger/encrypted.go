@@ -7,11 +7,13 @@ import (
 	"github.com/hessonite/kv/internal/storage/crypt"
 )
 
-// Badger reads a plain table where it is mapped. An encrypted one needs two caches of what was
-// decrypted: blocks, and the indexes of whole tables.
+// Badger reads a plain table where it is mapped. For an encrypted one it caches the index that it
+// has decrypted.
 
 const (
-	blockCache = 16 << 20
+	// noBlockCache is too small for a block, and Badger refuses zero. A cached block would keep its
+	// flipped bit after the file is corrected.
+	noBlockCache = 1
 	// A read of a table whose index is not cached decrypts all of that index. So this cache follows
 	// the tables, between these bounds. It cannot simply be large: Badger leaves the indexes of
 	// removed tables in it.
@@ -25,8 +27,7 @@ func withKey(o badger.Options, key *crypt.Key) badger.Options {
 	if key == nil {
 		return o
 	}
-	blocks := min(blockCache, 3*o.MemTableSize) // so it follows the budget, too
-	return guard.WithKey(o, key).WithBlockCacheSize(blocks).WithIndexCacheSize(firstIndexCache)
+	return guard.WithKey(o, key).WithBlockCacheSize(noBlockCache).WithIndexCacheSize(firstIndexCache)
 }
 
 // openDatabase opens a database that has passed the checks of package guard, or creates one.

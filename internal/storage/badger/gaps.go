@@ -112,6 +112,10 @@ type passing struct {
 	since time.Time // when it began
 	dead  int
 	total int // dead keys that the scan has passed
+
+	scan    scanCheck
+	reverse bool
+	edge    []byte // the scan has verified all that it has read before it came to this key
 }
 
 // pass begins a scan of a slot at the key start.
@@ -189,6 +193,9 @@ func (p *passing) note(from, to string) {
 		p.c.watchSlot(p.slot)
 		return
 	}
+	if p.verifyGap([]byte(from), []byte(to)) != nil { // the scan's own check reports it
+		return
+	}
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
 	n := cache.Gap{From: from, To: to}
@@ -203,18 +210,27 @@ func (p *passing) note(from, to string) {
 	}
 }
 
+// verifyGap verifies the part of a gap that the scan has read last. Other scans skip a gap at once,
+// so this cannot wait.
+func (p *passing) verifyGap(from, to []byte) error {
+	reached, isNew := to, bytes.Compare(to, p.edge) > 0
+	if p.reverse {
+		reached, isNew = from, bytes.Compare(from, p.edge) < 0
+	}
+	if !isNew {
+		return nil
+	}
+	if err := p.scan.verify(p.edge, reached); err != nil {
+		return err
+	}
+	p.edge = reached
+	return nil
+}
+
 // end ends the scan.
 func (p *passing) end() {
 	p.c.visited.Add(int64(p.total))
 	if p.g != nil {
 		p.g.Scans.Add(-1)
 	}
-}
-
-// dropGaps forgets all gaps, because a scan may have missed keys.
-func (c *content) dropGaps() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.gaps = nil
-	c.watches.Store(false)
 }

@@ -311,6 +311,7 @@ func TestWriteFromBeforeTheWatchEndsAllGaps(t *testing.T) {
 	c := &content{}
 	c.watchSlot(gapSlot)
 	early, late := c.pass(gapSlot, nil), c.pass(gapSlot, nil)
+	early.edge, late.edge = []byte("z"), []byte("z") // there is nothing to verify
 	if early.note("a", "m"); c.gaps[gapSlot].List.End([]byte("b")) == nil {
 		t.Fatal("no gap was noted")
 	}

@@ -108,13 +108,13 @@ func (e *Engine) loadIndex(c *content) (err error) {
 	defer c.guard(faults(), &err)
 	txn := c.read(c.seq)
 	defer txn.Discard()
-	run, err := txn.Get(layout.RingKey(c.run))
+	run, err := c.lookup(txn, layout.RingKey(c.run))
 	if err != nil {
 		return fmt.Errorf("read the last run: %w", err)
 	}
 	switch run.UserMeta() {
 	case layout.RunIndexing, layout.RunIndexingKeys:
-		return c.index.loadCursor(txn)
+		return c.loadIndexCursor(txn)
 	case layout.RunIndexed, layout.RunIndexedKeys:
 		if !c.uncounted {
 			if sound, err := e.checkIndex(c); !sound {
@@ -126,15 +126,16 @@ func (e *Engine) loadIndex(c *content) (err error) {
 	return nil
 }
 
-// loadCursor lets the build go on where it was. Without a cursor it begins anew.
-func (x *keyIndex) loadCursor(txn *badger.Txn) error {
-	it, err := txn.Get(layout.CursorKey)
+// loadIndexCursor lets the build go on where it was. Without a cursor it begins anew.
+func (c *content) loadIndexCursor(txn *badger.Txn) error {
+	x := &c.index
+	it, err := c.lookup(txn, layout.CursorKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil
 	}
 	var v []byte
 	if err == nil {
-		v, err = ownValue(txn, it)
+		v, err = c.ownValue(txn, it)
 	}
 	if len(v) > 8 && (v[8] == layout.IndexPrefix || bytes.Equal(v[8:], layout.IndexEnd)) {
 		x.flag, x.cursor = layout.RunIndexing, v[8:]

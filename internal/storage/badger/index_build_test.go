@@ -281,7 +281,7 @@ func TestMergeReadsEachKeyOnce(t *testing.T) {
 	var got []string
 	for s := (indexmerge.Step{}); !bytes.Equal(s.Cursor, layout.IndexEnd); {
 		var err error
-		s, err = m.Next(r.txn, source)
+		s, err = m.Next(r.txn, source, func(_, _ []byte) error { return nil })
 		check(t, err)
 		for _, fix := range s.Fixes {
 			got = append(got, string(fix.Key[1:]))

@@ -56,7 +56,12 @@ func (e *Engine) checkIndex(c *content) (sound bool, err error) {
 
 // entries counts the entries that lie under no cover.
 func (n *indexCount) entries() error {
-	it := n.data.txn.NewIterator(badger.IteratorOptions{Prefix: []byte{layout.IndexPrefix}})
+	prefix := []byte{layout.IndexPrefix}
+	scan, err := n.data.c.beginScan(prefix, false)
+	if err != nil {
+		return err
+	}
+	it := n.data.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
 	defer it.Close()
 	var part []byte
 	entries, covered := 0, false // of part
@@ -85,7 +90,7 @@ func (n *indexCount) entries() error {
 			n.lacks[slot.Shard()]--
 		}
 	}
-	return nil
+	return scan.verify(prefix, layout.IndexEnd)
 }
 
 func (n *indexCount) suspectIfEmpty(slot cluster.Slot, cover []byte) error {

@@ -31,7 +31,11 @@ func (c *content) mergeSome(m *indexmerge.Merge) (_ *indexmerge.Step, err error)
 	if !m.Opened() {
 		return nil, m.Open(r.read)
 	}
-	s, err := m.Next(r.txn, r.read)
+	scan, err := c.beginScan(m.From(), false)
+	if err != nil {
+		return nil, err
+	}
+	s, err := m.Next(r.txn, r.read, scan.verify)
 	return &s, err
 }
 
@@ -40,6 +44,7 @@ type slotReader struct {
 	c      *content
 	txn    *badger.Txn
 	it     *badger.Iterator // nil before the first read
+	scan   scanCheck        // of it
 	passed int
 	others yield.Turn
 }
@@ -47,16 +52,18 @@ type slotReader struct {
 // read implements indexmerge.Source.
 func (r *slotReader) read(slot cluster.Slot, from []byte, f func(key []byte) bool) error {
 	first, end := layout.Key(nil, slot, from), layout.Key(nil, slot+1, nil)
-	if err := r.c.verifySeek(first, false); err != nil {
+	scan, err := r.c.beginScan(first, false)
+	if err != nil {
 		return err
 	}
 	if r.it == nil {
+		r.scan = scan
 		r.it = r.txn.NewIterator(badger.IteratorOptions{})
 	}
 	for r.it.Seek(first); r.it.Valid() && layout.SlotOf(r.it.Item().Key()) == slot; {
 		x := r.it.Item()
 		if layout.IsHidden(x.Key()) {
-			if err := r.c.verifyScanned(first, x.Key()); err != nil {
+			if err := r.scan.verify(first, x.Key()); err != nil {
 				return err
 			}
 			first = layout.PrefixEnd(layout.HiddenPrefix(slot))
@@ -65,7 +72,7 @@ func (r *slotReader) read(slot cluster.Slot, from []byte, f func(key []byte) boo
 		}
 		if x.UserMeta()&layout.FlagTombstone == 0 && !r.c.leftOver(r.txn, x) &&
 			!f(x.Key()[layout.SlotSize:]) {
-			return r.c.verifyScanned(first, x.Key())
+			return r.scan.verify(first, x.Key())
 		}
 		r.passed++
 		if r.passed%(8*politeKeys) == 0 {
@@ -73,7 +80,7 @@ func (r *slotReader) read(slot cluster.Slot, from []byte, f func(key []byte) boo
 		}
 		r.it.Next()
 	}
-	return r.c.verifyScanned(first, end)
+	return r.scan.verify(first, end)
 }
 
 func (r *slotReader) close() {

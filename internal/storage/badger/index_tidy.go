@@ -143,7 +143,8 @@ func (b *batch) cover(txn *badger.Txn, part, from []byte) (passed int, err error
 func (c *content) entriesUnder(
 	txn *badger.Txn, part, from []byte,
 ) (entries [][]byte, next []byte, passed int, err error) {
-	if err := c.verifySeek(from, false); err != nil {
+	scan, err := c.beginScan(from, false)
+	if err != nil {
 		return nil, nil, 0, err
 	}
 	end := layout.PrefixEnd(layout.IndexKey(part))
@@ -151,7 +152,7 @@ func (c *content) entriesUnder(
 	defer w.Close()
 	for w.Next() {
 		if w.Disordered {
-			return nil, nil, 0, errors.Join(c.verifyScanned(from, end), errMended)
+			return nil, nil, 0, errors.Join(scan.verify(from, end), errMended)
 		}
 		if passed >= lookKeys {
 			next = bytes.Clone(w.Key)
@@ -163,7 +164,7 @@ func (c *content) entriesUnder(
 			entries = append(entries, bytes.Clone(w.Key))
 		}
 	}
-	return entries, next, passed, c.verifyScanned(from, end)
+	return entries, next, passed, scan.verify(from, end)
 }
 
 // findEmptyPartitions tells the writer which covers it may remove. It reads beside the writer,

@@ -1,6 +1,8 @@
 package badger
 
 import (
+	"bytes"
+
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
@@ -52,33 +54,62 @@ func (e *Engine) eachKnown(f func(key []byte, st layout.State)) error {
 	}
 	defer c.release()
 	var others yield.Turn
+	var part statePart
+	for s := range cluster.NumShards {
+		for from := layout.ShardFirst(cluster.Shard(s)); from != nil; {
+			if e.closed.Load() {
+				return errQuit
+			}
+			if from, err = part.read(c, cluster.Shard(s), from, &others); err != nil {
+				return err
+			}
+			for i, key := range part.keys {
+				f(key, part.states[i])
+			}
+		}
+	}
+	return nil
+}
+
+// statePartKeys is how many keys a pass reads before it verifies them.
+const statePartKeys = 4096
+
+// statePart holds states back until their blocks are verified, because the cache answers with them
+// at once.
+type statePart struct {
+	keys   [][]byte // they share text, as far as it has had room
+	states []layout.State
+	text   []byte
+}
+
+// read reads the next keys of a shard. It returns the key at which the next part begins, or nil.
+func (p *statePart) read(
+	c *content, s cluster.Shard, from []byte, others *yield.Turn,
+) (next []byte, err error) {
+	defer c.pins.End(c.pins.Begin())
+	p.keys = p.keys[:0]
+	p.states = p.states[:0]
+	p.text = p.text[:0]
 	n, damaged := 0, false
-	visit := func(key []byte, st layout.State) bool {
-		if damaged = st.Damaged; damaged { // the cache cannot say that
+	err = c.eachUntil(s, from, c.readSeq.Load(), func(key []byte, st layout.State) bool {
+		if n == statePartKeys {
+			next = bytes.Clone(key)
 			return false
 		}
 		if !isSwept(key) {
-			f(key, st)
+			p.text = append(p.text, key...)
+			p.keys = append(p.keys, p.text[len(p.text)-len(key):])
+			p.states = append(p.states, st)
 		}
 		n++
 		if n%politeKeys == 0 {
 			others.Give()
 		}
-		return !e.closed.Load()
+		damaged = st.Damaged // the cache cannot say that
+		return !damaged
+	})
+	if err == nil && damaged {
+		return nil, storage.ErrDamaged
 	}
-	for s := range cluster.NumShards {
-		pin := c.pins.Begin()
-		err := c.eachUntil(cluster.Shard(s), nil, c.readSeq.Load(), visit)
-		c.pins.End(pin)
-		if err != nil {
-			return err
-		}
-		if damaged {
-			return storage.ErrDamaged
-		}
-		if e.closed.Load() {
-			return errQuit
-		}
-	}
-	return nil
+	return next, err
 }

@@ -50,7 +50,7 @@ func (c *content) loadFacts(upTo uint64, gaps bool) (base layout.RingEntry, err 
 		return base, err
 	}
 	c.readSeq.Store(base.Seq)
-	if err := get(txn, layout.HistoryKey, func(v []byte) error {
+	if err := c.getOwn(txn, layout.HistoryKey, func(v []byte) error {
 		h, rest, err := cluster.DecodeHistory(v)
 		if err == nil && len(rest) > 0 {
 			err = fmt.Errorf("%d bytes too many", len(rest))
@@ -60,10 +60,10 @@ func (c *content) loadFacts(upTo uint64, gaps bool) (base layout.RingEntry, err 
 	}); err != nil {
 		return base, diskerr.Damaged("history: %w", err)
 	}
-	if err := get(txn, layout.HorizonsKey, c.stats.DecodeHorizons); err != nil {
+	if err := c.getOwn(txn, layout.HorizonsKey, c.stats.DecodeHorizons); err != nil {
 		return base, err
 	}
-	if err := get(txn, layout.WatermarksKey, func(v []byte) (err error) {
+	if err := c.getOwn(txn, layout.WatermarksKey, func(v []byte) (err error) {
 		c.watermarks, err = layout.DecodeWatermarks(v)
 		return err
 	}); err != nil {
@@ -75,16 +75,16 @@ func (c *content) loadFacts(upTo uint64, gaps bool) (base layout.RingEntry, err 
 	return base, nil
 }
 
-// get reads one of the engine's own keys.
-func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
-	it, err := txn.Get(key)
+// getOwn reads one of the engine's own keys.
+func (s *store) getOwn(txn *badger.Txn, key []byte, f func([]byte) error) error {
+	it, err := s.lookup(txn, key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return diskerr.Damaged("%q is missing", key[1:])
 	}
 	if err != nil {
 		return fmt.Errorf("read %q: %w", key[1:], err)
 	}
-	v, err := ownValue(txn, it)
+	v, err := s.ownValue(txn, it)
 	if err != nil {
 		return fmt.Errorf("read %q: %w", key[1:], err)
 	}
@@ -92,7 +92,7 @@ func get(txn *badger.Txn, key []byte, f func([]byte) error) error {
 }
 
 func (c *content) loadID(txn *badger.Txn) error {
-	return get(txn, layout.ContentKey, func(v []byte) error {
+	return c.getOwn(txn, layout.ContentKey, func(v []byte) error {
 		if len(v) != 9 || v[0] < layout.MetaFormat || v[0] > txnFormat {
 			return diskerr.Damaged("content of format %x, this release knows up to %d",
 				v[:min(len(v), 1)], txnFormat)
@@ -107,14 +107,14 @@ func (c *content) loadID(txn *badger.Txn) error {
 func (c *content) loadRing(txn *badger.Txn, gaps bool) (last layout.RingEntry, err error) {
 	var all [layout.RingSize]layout.RingEntry
 	for i := range uint64(layout.RingSize) {
-		it, err := txn.Get(layout.RingKey(i))
+		it, err := c.lookup(txn, layout.RingKey(i))
 		if errors.Is(err, badger.ErrKeyNotFound) {
 			continue // the database is new
 		}
 		if err != nil {
 			return last, fmt.Errorf("read run %d: %w", i, err)
 		}
-		v, err := ownValue(txn, it)
+		v, err := c.ownValue(txn, it)
 		if err == nil {
 			all[i], err = layout.DecodeRing(v)
 		}
@@ -269,7 +269,8 @@ func (c *content) eachWith(
 	if from == nil {
 		from = layout.ShardFirst(s)
 	}
-	if err := c.verifySeek(from, false); err != nil {
+	scan, err := c.beginScan(from, false)
+	if err != nil {
 		return err
 	}
 	it := txn.NewIterator(c.within(txn, s, prefix))
@@ -284,12 +285,12 @@ func (c *content) eachWith(
 			return fmt.Errorf("read shard %d: %w", s, err)
 		}
 		if !f(key, st) {
-			return c.verifyScanned(from, key)
+			return scan.verify(from, key)
 		}
 	}
 	end := shardKeys(s).To
 	if len(prefix) >= layout.SlotSize {
 		end = layout.PrefixEnd(prefix)
 	}
-	return c.verifyScanned(from, end)
+	return scan.verify(from, end)
 }

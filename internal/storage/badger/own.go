@@ -1,6 +1,8 @@
 package badger
 
 import (
+	"errors"
+
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/storage/badger/layout"
@@ -37,15 +39,21 @@ func (b *batch) setFlagged(key, value []byte, meta byte) error {
 }
 
 // ownValue returns the value of one of the engine's own keys. It is empty if it was lost.
-func ownValue(txn *badger.Txn, it *badger.Item) ([]byte, error) {
+func (s *store) ownValue(txn *badger.Txn, it *badger.Item) ([]byte, error) {
 	v, err := it.ValueCopy(nil)
 	if err != nil || len(v) > 0 { // Badger returns an empty value if it cannot find the value
 		return v, err
 	}
 	for n := byte(0); ; n++ {
-		part, err := txn.Get(partKey(it.Key(), n))
-		if err != nil || part.Version() != it.Version() { // no more parts, or only older ones
-			return v, nil //nolint:nilerr // the caller decodes the value, and finds out
+		part, err := s.lookup(txn, partKey(it.Key(), n))
+		if errors.Is(err, badger.ErrKeyNotFound) {
+			return v, nil // the caller decodes the value, and finds out
+		}
+		if err != nil {
+			return nil, err
+		}
+		if part.Version() != it.Version() { // it is of an older value
+			return v, nil
 		}
 		b, err := part.ValueCopy(nil)
 		if err != nil {

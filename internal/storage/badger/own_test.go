@@ -82,7 +82,7 @@ func TestPartsOfAShorterValue(t *testing.T) {
 	defer txn.Discard()
 	it, err := txn.Get(key)
 	check(t, err)
-	if got, err := ownValue(txn, it); err != nil || !bytes.Equal(got, want) {
+	if got, err := e.cur.Load().ownValue(txn, it); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%d bytes are left of %d: %v", len(got), len(want), err)
 	}
 }

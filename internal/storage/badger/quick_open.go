@@ -37,7 +37,7 @@ func (e *Engine) planCheck(dir string) *datadir.Check {
 	safe := progress.ReadSafe(dir)
 	readsAll := e.needsRekey() || progress.ReadCounts(dir, safe) == nil ||
 		exists(filepath.Join(dir, guard.RecountFile))
-	if verifiesReads && !doubt && !readsAll {
+	if !doubt && !readsAll {
 		check.QuickAbove, check.Safe = cmp.Or(e.o.Hooks.QuickTables, quickTables), safe.Seq
 	}
 	return check

@@ -143,6 +143,10 @@ func (e *Engine) eachEntry(
 	defer c.guard(faults(), &err)
 	txn := c.read(c.seq)
 	defer txn.Discard()
+	scan, err := c.beginScan(layout.DataStart, false)
+	if err != nil {
+		return 0, err
+	}
 	it := txn.NewIterator(badger.IteratorOptions{})
 	defer it.Close()
 	var h maphash.Hash
@@ -171,7 +175,7 @@ func (e *Engine) eachEntry(
 			return 0, err
 		}
 	}
-	return h.Sum64(), nil
+	return h.Sum64(), scan.verifyAll()
 }
 
 // takeJournal makes the state of a copy safe. Its journal gets the tail of the original's, so that

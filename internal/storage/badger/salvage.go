@@ -128,7 +128,7 @@ func (b *batch) dropHoles(holes [][]byte) error {
 func (c *content) installing() (bool, error) {
 	txn := c.read(c.seq)
 	defer txn.Discard()
-	_, err := txn.Get(layout.InstallKey)
+	_, err := c.lookup(txn, layout.InstallKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return false, nil
 	}

@@ -56,7 +56,7 @@ func (s *store) dropCounts() {
 
 // savedCounts returns the stats that were saved for the state that is being loaded, or nil.
 func (c *content) savedCounts() *stats.Store {
-	if c.inMemory || c.monitor.Unchecked() || c.safeFile.Found.Seq != c.readSeq.Load() {
+	if c.inMemory || c.safeFile.Found.Seq != c.readSeq.Load() {
 		return nil
 	}
 	b, err := c.countsKey().Open(progress.ReadCounts(c.dir, c.safeFile.Found), nil)

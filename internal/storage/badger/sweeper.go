@@ -29,7 +29,7 @@ func (e *Engine) sweeper() {
 		}
 		e.learnIfDue()
 		e.withBase(func(c *content) {
-			c.followFlushes()
+			_ = c.followTables() // the monitor has heard of a fault
 			e.heedCopies(c)
 			if n%emptyEvery == 0 {
 				e.findEmptyPartitions(c)

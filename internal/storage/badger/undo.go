@@ -33,6 +33,11 @@ func (c *content) undo(ctx context.Context, l *loss) (err error) {
 	}
 	now := c.read(c.seq)
 	defer now.Discard()
+	scan, err := c.beginScan(layout.DataStart, false)
+	if err != nil {
+		return err
+	}
+	scan.tables.Since = safe.ReadTs()
 	it := now.NewIterator(badger.IteratorOptions{AllVersions: true, SinceTs: safe.ReadTs()})
 	defer it.Close()
 	b := c.begin()
@@ -61,6 +66,9 @@ func (c *content) undo(ctx context.Context, l *loss) (err error) {
 		if err != nil {
 			return fmt.Errorf("undo what follows the safe position: %w", err)
 		}
+	}
+	if err := scan.verifyAll(); err != nil {
+		return err
 	}
 	if countsAnew {
 		return b.flush()
@@ -104,11 +112,7 @@ func (c *content) doomed(l *loss) (func(key []byte) bool, error) {
 // restore gives a key what an earlier read has found there. The stats are those of that read. If
 // doomed is set, it removes that entry instead.
 func (b *batch) restore(earlier *badger.Txn, key []byte, doomed bool) error {
-	// Open may not have verified the table of that entry.
-	if err := b.c.verifyLookup(key, earlier.ReadTs()); err != nil {
-		return err
-	}
-	it, err := earlier.Get(key)
+	it, err := b.c.lookup(earlier, key)
 	switch {
 	case errors.Is(err, badger.ErrKeyNotFound):
 		return b.erase(key)
@@ -139,7 +143,7 @@ func (c *content) itemAgain(txn *badger.Txn, it *badger.Item) (*badger.Entry, er
 	switch {
 	case err != nil:
 	case entry.Key[0] == layout.MetaPrefix:
-		entry.Value, err = ownValue(txn, it)
+		entry.Value, err = c.ownValue(txn, it)
 	case entry.Key[0] != layout.IndexPrefix && len(entry.Value) >= layout.ValueThreshold:
 		entry.UserMeta |= layout.FlagLong // earlier releases kept longer values in their tables
 	}

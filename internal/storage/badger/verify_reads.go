@@ -5,57 +5,111 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // A read that misses an entry, or finds an older version, may feed a write. Sound replicas would
-// then store the wrong result. So reads verify the blocks on which they depend: a lookup before
-// Badger reads them, and a scan afterwards, when it knows how far it has come.
+// then store the wrong result. So each read verifies the blocks on which it depends, after Badger
+// has read them: use lookup in place of Txn.Get, and a scanCheck with each iterator.
+//
+// They also check beforehand what Badger reads first. Badger ends the process on some damage to an
+// index. And a short read then finds its pages, and causes no read-ahead.
 
-// verifiesReads is false where a second map of each table would halve the size of a store.
-const verifiesReads = bits.UintSize == 64
+const (
+	// mapsTables is false where a second map of each table would halve the size of a store.
+	mapsTables = bits.UintSize == 64
+	// maxSuspicions is how often a lookup begins again because of a suspect table.
+	maxSuspicions = 4
+)
 
 // errMended is the error of a scan that has read a table before a flipped bit was corrected.
 var errMended = fmt.Errorf("%w: a flipped bit was corrected during this read; read again",
 	storage.ErrDamaged)
 
-// followTables lets reads verify the tables that there are now.
-func (s *store) followTables() {
-	if s.reads == nil {
-		return
-	}
+// refreshTables lets reads verify the tables that there are now.
+func (s *store) refreshTables() {
 	var err error // the monitor hears of a fault
 	defer s.guard(faults(), &err)
 	s.reads.Refresh(s.db)
 }
 
-// followFlushes calls followTables if Badger has made a table of a memtable, which it does not
-// report. The sweeper calls it. It must not list the tables in each turn: see hasTable.
-func (s *store) followFlushes() {
-	if s.reads != nil && s.db.Levels()[0].NumTables != s.reads.LevelZero() {
-		s.followTables()
-	}
-}
-
-// verifyLookup verifies what a lookup of a key at a sequence number is going to read.
-func (s *store) verifyLookup(key []byte, seq uint64) error {
+// followTables returns once the checks know all tables that a read can have met so far, and the
+// inputs of the compactions that have made them are verified. It costs nothing unless Badger is
+// about to add tables.
+func (s *store) followTables() error {
 	if s.reads == nil {
 		return nil
 	}
-	return s.verifySuspects(s.reads.CheckKey(key, seq))
+	if s.monitor.MayHaveNewTables(s.reads.Highest()) {
+		if err := s.followNewTables(); err != nil {
+			return err
+		}
+	}
+	if err := s.unsound.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
-// verifySeek verifies what an iterator that begins at a key reads first. Badger ends the process on
-// some damage to an index. Also, a short scan then finds its pages, and causes no read-ahead.
-func (s *store) verifySeek(key []byte, reverse bool) error {
+func (s *store) followNewTables() (err error) {
+	defer s.guard(faults(), &err)
+	s.reads.Follow(s.db)
+	return nil
+}
+
+// lookup is txn.Get from verified blocks.
+func (s *store) lookup(txn *badger.Txn, key []byte) (item *badger.Item, err error) {
+	get := func() { item, err = txn.Get(key) }
+	if damage := s.verifyLookup(key, txn.ReadTs(), get); damage != nil {
+		return nil, damage
+	}
+	return item, err
+}
+
+// verifyLookup calls get, which looks a key up at a sequence number, until it has read only sound
+// blocks.
+func (s *store) verifyLookup(key []byte, seq uint64, get func()) error {
 	if s.reads == nil {
+		get()
 		return nil
 	}
-	return s.verifySuspects(s.reads.CheckSeek(key, reverse))
+	for suspicions := 0; suspicions < maxSuspicions; {
+		if err := s.followTables(); err != nil {
+			return err
+		}
+		tables := s.reads.View()
+		suspects, err := tables.CheckKey(key, seq)
+		if err == nil && len(suspects) == 0 {
+			get()
+			if err := s.followTables(); err != nil {
+				return err
+			}
+			suspects, err = tables.CheckKey(key, seq)
+			if _, changed := s.reads.Renew(tables); changed { // Badger may have read other files
+				continue
+			}
+			if err == nil && len(suspects) == 0 {
+				return nil
+			}
+		}
+		if err := s.verifySuspects(suspects, err); err != nil {
+			return err
+		}
+		suspicions++
+	}
+	return errMended
 }
 
-func (s *store) verifySuspects(ids []uint64) error {
+// verifySuspects takes the results of a check. It mends the tables if it may.
+func (s *store) verifySuspects(ids []uint64, checkErr error) error {
+	if checkErr != nil {
+		return fmt.Errorf("verify a read: %w", diskerr.Explain(s.dir, checkErr))
+	}
 	for _, id := range ids {
 		if err := s.verifyTable(id, guard.Keys{}); err != nil {
 			return err
@@ -64,15 +118,57 @@ func (s *store) verifySuspects(ids []uint64) error {
 	return nil
 }
 
-// verifyScanned verifies what an iterator has read between two keys, both of which count.
-func (c *content) verifyScanned(first, last []byte) error {
-	if c.reads == nil {
-		return nil
-	}
-	suspects := c.reads.CheckRange(first, last)
-	if err := c.verifySuspects(suspects); err != nil || !slices.ContainsFunc(suspects, c.hasTable) {
+// verifySeek verifies what an iterator that begins at a key reads first.
+func (s *store) verifySeek(key []byte, reverse bool) error {
+	if err := s.followTables(); err != nil || s.reads == nil {
 		return err
 	}
-	c.dropGaps()
-	return errMended
+	return s.verifySuspects(s.reads.View().CheckSeek(key, reverse))
+}
+
+// scanCheck verifies what one iterator reads. It knows the tables that the iterator keeps, even
+// after a compaction has replaced them.
+type scanCheck struct {
+	c      *content
+	tables guard.View
+}
+
+// beginScan is called just before an iterator is made, whose first seek goes to a key.
+func (c *content) beginScan(key []byte, reverse bool) (scanCheck, error) {
+	if err := c.verifySeek(key, reverse); err != nil || c.reads == nil {
+		return scanCheck{c: c}, err
+	}
+	return scanCheck{c, c.reads.View()}, nil
+}
+
+// verify verifies what the iterator has read between two keys, both of which count. The iterator
+// must still be open.
+func (k scanCheck) verify(first, last []byte) error {
+	c := k.c
+	if err := c.followTables(); err != nil || c.reads == nil {
+		return err
+	}
+	if err := c.verifyRange(k.tables, first, last); err != nil {
+		return err
+	}
+	if now, changed := c.reads.Renew(k.tables); changed { // the iterator may have newer ones
+		return c.verifyRange(now, first, last)
+	}
+	return nil
+}
+
+// verifyAll is verify for an iterator that has gone through all keys.
+func (k scanCheck) verifyAll() error {
+	return k.verify([]byte{0}, []byte{layout.MetaPrefix, 0xff})
+}
+
+func (c *content) verifyRange(tables guard.View, first, last []byte) error {
+	suspects, err := tables.CheckRange(first, last)
+	if err := c.verifySuspects(suspects, err); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(suspects, c.hasTableFile) {
+		return errMended
+	}
+	return nil
 }

@@ -82,27 +82,42 @@ func TestNoReadIsWrongAfterAFlippedBit(t *testing.T) {
 			return found, err
 		},
 	}
-	reads["encrypted"] = reads["lookup"]
+	reads["count"] = func(e *Engine) ([]string, error) {
+		n, _, err := e.tallyStored(storage.TallyQuery{Range: storage.PrefixRange([]byte("{x}0")),
+			Shard: slot.Shard(), Mask: 1 << (slot % cluster.SlotsPerShard), Limit: 1000})
+		if n.Count != len(keys) {
+			return make([]string, n.Count), err
+		}
+		return slices.Clone(keys), err
+	}
+	for _, name := range []string{"lookup", "scan"} {
+		reads[name+", encrypted"] = reads[name]
+		reads[name+", unmapped"] = reads[name]
+	}
 	for name, read := range reads {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // so that the scrub does not interfere
-				o := Options{MinFree: -1}
-				if name == "encrypted" {
+				o, flips := Options{MinFree: -1}, testsize.Pick(150, 1000, 5000)
+				o.Hooks.Unmapped = strings.HasSuffix(name, "unmapped")
+				if strings.HasSuffix(name, "encrypted") {
 					o.Keys = keysOf(1)
+				}
+				if strings.Contains(name, ",") { // these take a new Open, or many system calls
+					flips /= 10
 				}
 				e, table := withTwoTables(t, o, keys, value)
 				defer func() { _ = e.Close() }()
 				info, err := os.Stat(table)
 				check(t, err)
 				rnd, size := rand.New(rand.NewPCG(testseed.For(t), 0)), int(info.Size())
-				for i := range testsize.Pick(150, 1000, 5000) {
+				for i := range flips {
 					at := rnd.IntN(size)
 					if i%2 == 0 {
 						at = size - 1 - at%600 // the index, with the Bloom filter
 					}
 					flipBit(t, table, at)
 					found, err := read(e)
-					if e.Fault() != nil { // Badger has panicked in a scan
+					if e.Fault() != nil { // Badger has panicked, or may have cached the index
 						_ = e.Close()
 						e, err = openCheap(t.Context(), e.o)
 						check(t, err)
@@ -190,13 +205,13 @@ func BenchmarkVerifiedReads(b *testing.B) {
 	}
 	setAll(b, e, keys, strings.Repeat("v", 250))
 	c := e.cur.Load()
-	c.followTables()
+	c.refreshTables()
 	ops := []struct {
 		name string
 		do   func(slot cluster.Slot, key []byte) error
 	}{
 		{"check", func(slot cluster.Slot, key []byte) error {
-			return c.verifyLookup(layout.Key(nil, slot, key), latest)
+			return c.verifySuspects(c.reads.View().CheckKey(layout.Key(nil, slot, key), latest))
 		}},
 		{"get", func(slot cluster.Slot, key []byte) error {
 			_, _, err := c.get(layout.Key(nil, slot, key), nil)
@@ -205,7 +220,8 @@ func BenchmarkVerifiedReads(b *testing.B) {
 		{"check-scan", func(slot cluster.Slot, key []byte) error {
 			first := layout.Key(nil, slot, key)
 			last := append(first[:len(first)-5:len(first)-5], 0xff)
-			return errors.Join(c.verifySeek(first, false), c.verifyScanned(first, last))
+			scan, err := c.beginScan(first, false)
+			return errors.Join(err, scan.verify(first, last))
 		}},
 		{"scan", func(slot cluster.Slot, key []byte) error {
 			_, _, err := e.Scan(slot, nil, key, 10, 1<<20)

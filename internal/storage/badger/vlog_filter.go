@@ -42,6 +42,10 @@ func (c *content) newLiveFilter(lookups int64, quit <-chan struct{}) (_ *liveFil
 	defer c.pins.End(c.pins.Begin())
 	txn := c.read(c.readSeq.Load())
 	defer txn.Discard()
+	scan, err := c.beginScan(layout.DataStart, false)
+	if err != nil {
+		return nil, err
+	}
 	it := txn.NewIterator(badger.IteratorOptions{})
 	defer it.Close()
 	f := &liveFilter{maphash.MakeSeed(), make([]uint32, keys+layout.RingSize)}
@@ -58,5 +62,5 @@ func (c *content) newLiveFilter(lookups int64, quit <-chan struct{}) (_ *liveFil
 		word, bit := f.place(it.Item().Key(), it.Item().Version())
 		*word |= bit
 	}
-	return f, nil
+	return f, scan.verifyAll()
 }

@@ -176,7 +176,7 @@ func (b *batch) renewNow(key []byte, seq uint64) error {
 		return nil
 	}
 	if key[0] == layout.MetaPrefix {
-		value, err := ownValue(b.txn, it)
+		value, err := b.c.ownValue(b.txn, it)
 		if err != nil {
 			return err
 		}

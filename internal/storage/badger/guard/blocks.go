@@ -43,6 +43,14 @@ type badPart struct {
 
 func (p *badPart) Error() string { return p.what }
 
+const badIndex = "the index is damaged, or the file was cut short"
+
+// IsBadIndex reports whether an error of [Tables.Verify] is about the table's index.
+func IsBadIndex(err error) bool {
+	part, ok := errors.AsType[*badPart](err)
+	return ok && part.what == badIndex
+}
+
 // cutLast takes a length from the end of data, and then as many bytes.
 func cutLast(data []byte) (rest, last []byte) {
 	end := len(data) - 4
@@ -91,7 +99,7 @@ func decrypt(data []byte, dk *pb.DataKey) []byte {
 func verifyBlocks(table []byte, dk *pb.DataKey, keys Keys) (highest uint64, err error) {
 	stored := readIndex(table)
 	if !stored.sound() {
-		return 0, &badPart{"the index is damaged, or the file was cut short", len(table), readIndex}
+		return 0, &badPart{badIndex, len(table), readIndex}
 	}
 	defer func() {
 		if r := recover(); r != nil {

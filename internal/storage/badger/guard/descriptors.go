@@ -72,9 +72,14 @@ func (f *Descriptors) ForCommit() error {
 		return nil
 	}
 	f.looked.Store(now)
-	for {
+	return f.Await()
+}
+
+// Await waits until enough are free, for filesTimeout at most.
+func (f *Descriptors) Await() error {
+	for began := time.Now(); ; {
 		err := f.left(SpareFiles)
-		if err == nil || time.Since(now) > filesTimeout {
+		if err == nil || time.Since(began) > filesTimeout {
 			return err
 		}
 		time.Sleep(filesPause)

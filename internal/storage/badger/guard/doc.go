@@ -49,11 +49,12 @@
 //   - value.go, valueLog.Read: after damage to the header of an encrypted log it returns noise.
 //   - discard.go, InitDiscardStats: it takes the length and the numbers of DISCARD as they are.
 //
-// [Reads] verifies what a single read depends on:
+// [Reads] and its [View] verify what a single read depends on:
 //
 //   - level_handler.go, levelHandler.get, and table/iterator.go: a block that fails its checksum
 //     counts as absent keys, and nobody is told. So Badger's own verification is switched off.
-//   - table/table.go, fetchIndex: it verifies an index and its Bloom filter only when it opens them.
+//   - table/table.go, fetchIndex: it verifies an index and its Bloom filter only when it opens them,
+//     though it reads those of an encrypted table again whenever its cache lacks them.
 //
 // [MakeDataKey] and [WithKey] keep Badger from making data keys:
 //

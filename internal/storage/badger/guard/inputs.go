@@ -2,7 +2,7 @@ package guard
 
 import (
 	"math"
-	"slices"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -10,52 +10,71 @@ import (
 // A compaction verifies nothing that it reads, and gives what it writes fresh checksums. Afterwards
 // no block would show the damage. Badger does not say which tables it merges. So while a compaction
 // runs, the monitor holds an iterator, which keeps the files of all tables. Those that the database
-// no longer lists in the end were the inputs, and are verified before they go.
+// no longer lists in the end were the inputs. Reads has them verified before they go, and before a
+// read of the new tables counts.
+//
+// Badger gives no iterator while it opens or closes. So a compaction waits for the end of Open, and
+// Close holds the tables beforehand. One that still has inputs which nobody holds calls
+// Monitor.Unheld before it replaces them.
 
-// heldTables are the tables that a database had when a compaction made its first table.
+// heldTables keeps the files of the tables that a database had.
 type heldTables struct {
-	list []badger.TableInfo
-	txn  *badger.Txn
-	it   *badger.Iterator
+	txn *badger.Txn
+	it  *badger.Iterator
 }
 
-// holdTables returns nil if the database is being opened or closed.
+// holdTables returns nil if the database is not open.
 func holdTables(db *badger.DB) *heldTables {
 	if db == nil {
 		return nil
 	}
 	defer func() { _ = recover() }() // Badger panics if Close has begun
-	before := db.Tables()
 	txn := db.NewTransactionAt(math.MaxUint64, false)
-	it := txn.NewIterator(badger.IteratorOptions{})
-	// Another compaction may end meanwhile. The iterator has all that are listed before and after.
-	listed := idsOf(db.Tables())
-	held := slices.DeleteFunc(before, func(t badger.TableInfo) bool { return !listed[t.ID] })
-	return &heldTables{held, txn, it}
+	return &heldTables{txn, txn.NewIterator(badger.IteratorOptions{})}
 }
 
-func idsOf(list []badger.TableInfo) map[uint64]bool {
-	ids := make(map[uint64]bool, len(list))
-	for _, t := range list {
-		ids[t.ID] = true
+// release lets the files go. It accepts nil.
+func (h *heldTables) release() {
+	if h != nil {
+		h.it.Close()
+		h.txn.Discard()
 	}
-	return ids
 }
 
-// release calls merged with each held table that is not among the present ones, unless merged is
-// nil. Then it lets the files go. It accepts nil.
-func (h *heldTables) release(present []badger.TableInfo, merged func(id uint64)) {
-	if h == nil {
-		return
+// HoldForClose keeps the files of the present tables until Close has ended all compactions.
+func (w *Monitor) HoldForClose() {
+	w.heldForClose = holdTables(w.db.Load())
+	w.shut.Store(true)
+}
+
+// hasRead is called when a part of a compaction has read all its input. The new tables may then
+// appear at any moment.
+func (w *Monitor) hasRead() {
+	w.mu.Lock()
+	w.installing.Store(true)
+	unknown := len(w.running) == 0 // it has found no key, which only damage explains
+	w.mu.Unlock()
+	if w.Unheld != nil && (unknown || w.shut.Load() || w.db.Load() == nil) {
+		w.Unheld()
 	}
-	listed := idsOf(present)
-	for _, t := range h.list {
-		if merged != nil && !listed[t.ID] {
-			merged(t.ID)
+}
+
+// MayHaveNewTables reports whether Badger may have tables that Changed has not told of. highest is
+// the highest version in those that the caller knows.
+func (w *Monitor) MayHaveNewTables(highest uint64) bool {
+	return w.installing.Load() || w.flushed.Load() > highest
+}
+
+// CompactsSince reports whether a compaction is under way that may have begun by a time.
+func (w *Monitor) CompactsSince(t time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.running {
+		if !c.began.After(t) {
+			return true
 		}
 	}
-	h.it.Close()
-	h.txn.Discard()
+	return false
 }
 
 // DiscardLimit returns the version up to which Badger may discard deletions. An iterator also keeps

@@ -26,11 +26,12 @@ import (
 type Monitor struct {
 	dir     string
 	Files   *Descriptors
-	Space   func() error       // returns an error if a compaction has no space
-	Merged  func(table uint64) // gets each input of a compaction before its file goes; may be nil
-	Changed func()             // is called when a compaction has replaced tables; may be nil
-	report  func(error)        // reports a fault: nothing may be committed or answered any more
-	stuck   func(error)        // reports what keeps the database from being closed
+	Space   func() error // returns an error if a compaction has no space
+	Changed func()       // is called before and after a compaction replaces tables; may be nil
+	Unheld  func()       // see inputs.go; may be nil
+	report  func(error)  // reports a fault: nothing may be committed or answered any more
+	stuck   func(error)  // reports what keeps the database from being closed
+	opened  chan struct{}
 	closing chan struct{}
 	closed  sync.Once
 	db      atomic.Pointer[badger.DB] // nil while it is being opened
@@ -39,21 +40,29 @@ type Monitor struct {
 	// Committed is the version of the last transaction. The engine sets it.
 	Committed atomic.Uint64
 
-	unchecked atomic.Bool
-	lockedLog atomic.Bool // see Panicked
+	flushed      atomic.Uint64 // the memtables up to this version are tables, or on their way
+	installing   atomic.Bool   // a running compaction has read its input, or a part; set under mu
+	shut         atomic.Bool   // HoldForClose was called
+	heldForClose *heldTables   // only the goroutine that closes the database uses it
+
+	checked   atomic.Int64 // number of compactions
+	lockedLog atomic.Bool  // see Panicked
 
 	flattening atomic.Pointer[flattening] // nil: none is under way
 	flattener  sync.WaitGroup
 
 	mu      sync.Mutex // not held while anything waits
 	running map[int]*compaction
-	checked int // number of compactions
 }
+
+// compactionSlack is for how long a compaction may have read before the time that it logs.
+const compactionSlack = time.Second
 
 // compaction is a compaction that runs, with the number of keys of each table that it makes.
 type compaction struct {
 	above uint64 // the IDs of its tables are above this
 	keys  []uint64
+	began time.Time
 	held  *heldTables
 	since uint64 // Committed before the tables were held
 	// seen holds the number of keys of the tables above that, which there were when any compaction
@@ -97,30 +106,29 @@ func NewMonitor(
 		Space:   space,
 		report:  report,
 		stuck:   func(err error) { stalls.inspect(msgStall + err.Error()) },
+		opened:  make(chan struct{}),
 		closing: make(chan struct{}),
 		running: map[int]*compaction{},
 	}
 }
 
 // Opened gives the monitor its database, once that is open.
-func (w *Monitor) Opened(db *badger.DB) { w.db.Store(db) }
-
-// Unchecked reports whether a compaction has ended while the database was being opened. Only a
-// count of the keys can tell whether it has lost a table.
-func (w *Monitor) Unchecked() bool { return w.unchecked.Load() }
+func (w *Monitor) Opened(db *badger.DB) {
+	w.flushed.Store(db.MaxVersion()) // Badger makes tables of all write-ahead logs that it finds
+	w.db.Store(db)
+	close(w.opened)
+}
 
 // Compactions returns how many compactions have ended.
-func (w *Monitor) Compactions() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.checked
-}
+func (w *Monitor) Compactions() int { return int(w.checked.Load()) }
 
 // Format strings of messages that Badger logs. TestBadgerSays fails if a later release changes
 // them.
 const (
 	MsgAdded   = "[%d] LOG Compact. Added %d keys. Skipped %d keys. Iteration took: %v"
 	MsgDone    = "[Compactor: %d] Compaction for level: %d DONE"
+	MsgHasRead = "Discard stats: %v"
+	msgFlushes = "Flushing memtable, mt.size=%d size of flushChan: %d\n"
 	msgFailed  = "[Compactor: %d] LOG Compact FAILED with error: %+v: %+v"
 	msgNotOpen = "Received err: %v. Cleaning up..."
 )
@@ -132,17 +140,15 @@ func (w *Monitor) observe(format string, args []any) {
 	}
 	switch format {
 	case MsgAdded:
-		w.builds(args[0].(int), args[1].(uint64))
+		w.builds(args[0].(int), args[1].(uint64), args[3].(time.Duration))
+	case MsgHasRead:
+		w.hasRead()
+	case msgFlushes:
+		w.flushed.Store(w.Committed.Load())
 	case MsgDone:
 		w.done(args[0].(int))
 	case msgFailed: // the compaction has removed its new tables, and nothing else
-		w.mu.Lock()
-		c := w.running[args[0].(int)]
-		delete(w.running, args[0].(int))
-		w.mu.Unlock()
-		if c != nil {
-			c.held.release(nil, nil)
-		}
+		w.end(args[0].(int), nil)
 		if err, ok := args[1].(error); ok &&
 			strings.Contains(err.Error(), filepath.Join(w.dir, ManifestFile)) {
 			w.Fail(fmt.Errorf("%w: the list of tables in %s could not be written, and may name "+
@@ -150,6 +156,7 @@ func (w *Monitor) observe(format string, args []any) {
 				storage.ErrDisk, w.dir, err))
 		}
 	case msgClosesLogs:
+		w.heldForClose.release()
 		w.beforeLogsClose()
 	case msgFlattens:
 		w.beforeStep()
@@ -158,62 +165,85 @@ func (w *Monitor) observe(format string, args []any) {
 	}
 }
 
-// builds notes a table that a compaction is about to make, and waits until it can be made.
-func (w *Monitor) builds(compactor int, keys uint64) {
-	var list []badger.TableInfo
-	if db := w.db.Load(); db != nil {
-		list = db.Tables()
+// builds notes a table that a compaction is about to make, and waits until it can be made. took is
+// for how long the compaction has read its keys.
+func (w *Monitor) builds(compactor int, keys uint64, took time.Duration) {
+	began := time.Now().Add(-took - compactionSlack)
+	select {
+	case <-w.opened:
+	case <-w.closing:
 	}
-	w.mu.Lock()
-	for _, c := range w.running {
-		c.see(list)
-	}
-	if keys == 0 {
-		w.mu.Unlock()
-		return
-	}
-	c := w.running[compactor]
-	first := c == nil
-	if first {
-		c = &compaction{seen: map[uint64]uint32{}, since: w.Committed.Load()}
-		for _, t := range list {
-			c.above = max(c.above, t.ID)
-		}
-		w.running[compactor] = c
-	}
-	c.keys = append(c.keys, keys)
-	w.mu.Unlock()
-	if first { // the compaction cannot end before this returns
-		c.held = holdTables(w.db.Load())
-	}
-	w.Files.forTable(w.dir, w.Space, w.closing, w.stuck)
-}
-
-// done verifies that a compaction has made all its tables.
-func (w *Monitor) done(compactor int) {
 	var list []badger.TableInfo
 	db := w.db.Load()
 	if db != nil {
 		list = db.Tables()
 	}
 	w.mu.Lock()
+	for _, c := range w.running {
+		c.see(list)
+	}
+	c := w.running[compactor]
+	first := c == nil
+	if first {
+		c = &compaction{seen: map[uint64]uint32{}, since: w.Committed.Load(), began: began}
+		for _, t := range list {
+			c.above = max(c.above, t.ID)
+		}
+		w.running[compactor] = c
+	}
+	if keys > 0 {
+		c.keys = append(c.keys, keys)
+	}
+	w.mu.Unlock()
+	if first && db != nil { // the compaction cannot end before this returns
+		c.held = holdTables(db)
+		w.tellOfChange()
+	}
+	if keys > 0 {
+		w.Files.forTable(w.dir, w.Space, w.closing, w.stuck)
+	}
+}
+
+func (w *Monitor) tellOfChange() {
+	if w.Changed != nil {
+		w.Changed()
+	}
+}
+
+// end forgets a compaction, and returns it or nil. list is the tables that there are now.
+func (w *Monitor) end(compactor int, list []badger.TableInfo) *compaction {
+	w.mu.Lock()
 	c := w.running[compactor]
 	if c != nil { // as long as it is running, it sees what other compactions are about to replace
 		c.see(list)
 	}
 	delete(w.running, compactor)
-	w.checked++
-	w.mu.Unlock()
-	if c != nil && db == nil {
-		w.unchecked.Store(true)
+	if len(w.running) == 0 {
+		w.installing.Store(false)
 	}
-	if c == nil || db == nil {
+	w.mu.Unlock()
+	if c != nil {
+		c.held.release()
+	}
+	return c
+}
+
+// done verifies that a compaction has made all its tables.
+func (w *Monitor) done(compactor int) {
+	db := w.db.Load()
+	if db == nil { // Open has failed
+		w.end(compactor, nil)
 		return
 	}
-	if w.Changed != nil {
-		w.Changed()
+	list := db.Tables()
+	w.tellOfChange()
+	c := w.end(compactor, list)
+	w.checked.Add(1)
+	if c == nil {
+		w.Fail(fmt.Errorf("%w: a compaction in %s could read nothing of its tables; check the disk, "+
+			"remove the directory and let the node sync anew", storage.ErrDisk, w.dir))
+		return
 	}
-	c.held.release(list, w.Merged)
 	if lost := c.lost(); lost > 0 {
 		w.Fail(fmt.Errorf("%w: %s did not take a table of a compaction: %d entries or older "+
 			"versions are gone; repair the disk, remove the directory and let the node sync anew",

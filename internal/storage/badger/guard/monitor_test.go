@@ -41,7 +41,8 @@ func TestBadgerSays(t *testing.T) {
 		check(t, err)
 		source = append(source, b...)
 	}
-	for _, says := range []string{MsgAdded, MsgDone, msgFailed, msgNotOpen, msgStall, msgFlattens} {
+	for _, says := range []string{MsgAdded, MsgDone, MsgHasRead, msgFlushes, msgFailed, msgNotOpen,
+		msgStall, msgFlattens, msgClosesLogs} {
 		if !bytes.Contains(source, []byte(strings.TrimSuffix(strconv.Quote(says), `"`))) {
 			t.Errorf("Badger does not say %q any more", says)
 		}
@@ -88,7 +89,8 @@ func check(t testing.TB, err error) {
 func TestRunningCompactionLimitsDiscards(t *testing.T) {
 	w := NewMonitor("", &Descriptors{}, nil, func() error { return nil }, nil)
 	w.Committed.Store(5)
-	w.builds(0, 1)
+	w.Close() // or the compaction waits for a database
+	w.builds(0, 1, 0)
 	w.Committed.Store(9)
 	during := w.DiscardLimit()
 	if w.done(0); during != 5 || w.DiscardLimit() < 9 {

@@ -45,14 +45,15 @@ func TestRangeIncludesTheKeysBesideIt(t *testing.T) {
 		{23, 27, 32, false}, {23, 27, 18, false}, {23, 27, 40, false},
 	} {
 		dir := t.TempDir()
-		r := NewReads(dir, nil)
-		r.replace(writeLevel(t, dir))
+		r := NewReads(dir, nil, true, nil)
+		r.replace(r.newList(writeLevel(t, dir)))
 		id := uint64(c.damaged / 20)
 		content, err := os.ReadFile(table.NewFilename(id, dir))
 		check(t, err)
 		content[bytes.Index(content, numberedKey(c.damaged))] ^= 1
 		check(t, os.WriteFile(table.NewFilename(id, dir), content, 0o600))
-		got := r.CheckRange(numberedKey(c.first), numberedKey(c.last))
+		got, err := r.View().CheckRange(numberedKey(c.first), numberedKey(c.last))
+		check(t, err)
 		if slices.Equal(got, []uint64{id}) != c.suspect {
 			t.Errorf("%+v: the suspects are %v", c, got)
 		}

@@ -152,8 +152,14 @@ func (s *Step) fix(key []byte, lives bool) {
 	s.Fixes, s.size = append(s.Fixes, Fix{layout.IndexKey(key), lives}), s.size+len(key)
 }
 
-// Next returns the next differences between the slots and the index that txn shows.
-func (m *Merge) Next(txn *badger.Txn, read Source) (s Step, err error) {
+// From returns the key of the index at which the next step begins.
+func (m *Merge) From() []byte { return m.from }
+
+// Next returns the next differences between the slots and the index that txn shows. verify gets the
+// range of the index that it has read.
+func (m *Merge) Next(
+	txn *badger.Txn, read Source, verify func(first, last []byte) error,
+) (s Step, err error) {
 	w := NewWalk(txn, m.from, layout.IndexEnd, false)
 	defer w.Close()
 	next := layout.IndexEnd
@@ -191,6 +197,9 @@ func (m *Merge) Next(txn *badger.Txn, read Source) (s Step, err error) {
 		if met {
 			more = w.Next()
 		}
+	}
+	if err := verify(m.from, next); err != nil {
+		return s, err
 	}
 	s.Cursor = m.moveTo(next)
 	return s, nil
