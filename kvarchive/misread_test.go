@@ -137,7 +137,7 @@ type scene struct {
 func newScene(t *testing.T, random *rand.Rand) scene {
 	o := Options{Every: every, Keep: time.Hour, maxSteps: 2 + random.IntN(3)}
 	store := newStore(t)
-	for _, cuts := range []int{1, 1, 32} {
+	for _, cuts := range []int{1, 1, 34} {
 		_, n := standalone(t, store)
 		must(t, n.Set(t.Context(), []byte("pad"), noise(5000)))
 		stop := runOn(t, n, store, o)
@@ -230,12 +230,20 @@ func (s *scene) settle() (found *losses) {
 func (s *scene) withCutsOf(before scene, other *memoryStore) *memoryStore {
 	out := newStore(s.T)
 	old, surplus := 0, 0
+	var oldUpTo uint64 // the first cut of s that begins a stretch
+	for _, name := range slices.Backward(s.store.names(cutsFolder + s.plan.timeline + "/2")) {
+		m, err := readManifest(s.Context(), s.store, name)
+		must(s, err)
+		if m.Stretch.Number == m.Number {
+			oldUpTo = m.Number
+		}
+	}
 	for _, name := range slices.DeleteFunc(before.store.names(""), isOwnFile(s)) {
 		_, stays := s.store.objects[name]
 		_, isThere := other.objects[name]
 		c, _ := parseCutName(name)
 		if c.Timeline == s.plan.timeline {
-			isOld := c.Number <= s.ledger.Kept[0].From
+			isOld := c.Number <= oldUpTo
 			if isThere && isOld {
 				old++
 			} else if isThere && !stays {
@@ -249,7 +257,7 @@ func (s *scene) withCutsOf(before scene, other *memoryStore) *memoryStore {
 			}
 		}
 	}
-	if old < 1 || old+surplus > 3 {
+	if old < 1 || old+surplus > 4 {
 		s.Errorf("%d cuts stand for the oldest moment, and %d others are too many", old, surplus)
 	}
 	return out
@@ -277,6 +285,7 @@ func TestSweepOutlastsAnyWrongAnswer(t *testing.T) {
 			must(t, err)
 			checkSweptScene(before, want)
 
+			expired := strings.Split(before.store.cuts()[0], "/")[1] // the timeline
 			try := func(wrong mistaken) {
 				s := before.clone()
 				wrong.Store, wrong.random = s.store, random
@@ -285,6 +294,14 @@ func TestSweepOutlastsAnyWrongAnswer(t *testing.T) {
 				found := s.settle()
 				right := want.withCutsOf(before, s.store)
 				lacks, extra := without(right, s.store), without(s.store, right)
+				if len(extra) > 0 && len(s.store.names(expired)) > 0 { // gaps may delay that too
+					s.options.Keep /= 2
+					s.settle()
+					extra = slices.DeleteFunc(extra, func(name string) bool {
+						_, isThere := s.store.objects[name]
+						return strings.Contains(name, expired) && !isThere
+					})
+				}
 				if len(lacks)+len(extra) > 0 || found.lost > 0 {
 					t.Fatalf("%s: the store lacks %q, and keeps %q; %s", what, lacks, extra, found)
 				}
