@@ -117,7 +117,7 @@ func (h *holder) heed(ctx context.Context) error {
 		text, shown := "damage was found at %s: %s", h.damageShown
 		if d.allLost {
 			text, shown = "at %s the store had lost all earlier backups, as if its volume were "+
-				"not mounted: %s", h.Keep
+				"not mounted, or not shared by all hosts: %s", h.Keep
 		}
 		s.Damage = fmt.Sprintf(text, now.UTC().Format(time.RFC3339), survey.Text(d.err))
 		s.DamageUntil, changed = now.Add(shown), true

@@ -40,8 +40,8 @@
 //
 //   - "restore points are lost": put the files back, or wait until those points expire.
 //   - "damage was found": inspect the storage.
-//   - "the store had lost all": mount the volume. First copy the new cuts to it, or they count as
-//     lost. The problem shows for the time Options.Keep.
+//   - "the store had lost all": mount the same volume on all hosts. First copy the new cuts to it,
+//     or they count as lost. The problem shows for the time Options.Keep.
 //   - "set up wrongly": change the bucket's rule that expires files, or keeps deleted ones for
 //     ever.
 //   - "no backup is made", "anybody can read it": the hosts encrypt their data, so set
