@@ -225,8 +225,8 @@ func (s *scene) settle() (found *losses) {
 }
 
 // withCutsOf returns the names that another store should have, if its sweeps were as good as those
-// of s. Gaps count for less than their time, so the order of the sweeps decides which cut stands for
-// the oldest moment, and whether one at the border of two ages stays a little longer.
+// of s. Gaps count for less than their time, so the order of the sweeps decides which cut stands
+// for the oldest moment, and whether one at the border of two ages stays a little longer.
 func (s *scene) withCutsOf(before scene, other *memoryStore) *memoryStore {
 	out := newStore(s.T)
 	old, surplus := 0, 0

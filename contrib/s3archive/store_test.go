@@ -72,7 +72,8 @@ func TestOnlyTheServiceCanSayThatAnObjectIsMissing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.Get(t.Context(), "a"); err == nil || errors.Is(err, fs.ErrNotExist) != missing {
+		_, err = s.Get(t.Context(), "a")
+		if err == nil || errors.Is(err, fs.ErrNotExist) != missing {
 			t.Errorf("%q: Get: %v", body, err)
 		}
 		if err := s.Delete(t.Context(), "a"); (err == nil) != missing {

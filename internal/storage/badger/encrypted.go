@@ -27,7 +27,8 @@ func withKey(o badger.Options, key *crypt.Key) badger.Options {
 	if key == nil {
 		return o
 	}
-	return guard.WithKey(o, key).WithBlockCacheSize(noBlockCache).WithIndexCacheSize(firstIndexCache)
+	return guard.WithKey(o, key).WithBlockCacheSize(noBlockCache).
+		WithIndexCacheSize(firstIndexCache)
 }
 
 // openDatabase opens a database that has passed the checks of package guard, or creates one.

@@ -62,5 +62,5 @@ func (c *content) newLiveFilter(lookups int64, quit <-chan struct{}) (_ *liveFil
 		word, bit := f.place(it.Item().Key(), it.Item().Version())
 		*word |= bit
 	}
-	return f, scan.verifyAll()
+	return f, scan.verify(layout.DataStart, []byte{layout.MetaPrefix, 0xff})
 }

@@ -67,7 +67,8 @@ func (c *reportBuilder) checkArchive() {
 		c.problem(report.VerdictWatch, "archive_late", by).
 			says(text, a.Name, words.Duration(a.Age.Seconds()), lastFailure(a)).because(a.Failure).
 			advises("%s%s The cluster must take writes, and a host must run the archive. If it is "+
-				"no longer wanted, call kvarchive.Retire. To watch the next attempts:", advice, shared).
+				"no longer wanted, call kvarchive.Retire. To watch the next attempts:",
+				advice, shared).
 			run("status -watch")
 		return
 	}
@@ -83,8 +84,8 @@ func (c *reportBuilder) checkArchive() {
 		c.problem(report.VerdictWatch, "archive_trouble", by).
 			says("The backup in the archive %s cannot be relied on: %s.", a.Name, gist).
 			because(a.Trouble).
-			advises("Correct what the cause names.%s After damage, the archive saves anew what the "+
-				"next backup needs. Lost restore points show until their files are back, or "+
+			advises("Correct what the cause names.%s After damage, the archive saves anew what "+
+				"the next backup needs. Lost restore points show until their files are back, or "+
 				"they expire. To check one:", shared).
 			run("verify -at TIME ARCHIVE")
 	}
@@ -101,7 +102,8 @@ func lastFailure(a survey.Archive) string {
 // lastAttemptFailed tells a failure from trouble, which Failure repeats if there is no failure.
 func lastAttemptFailed(a survey.Archive) bool { return a.Failure != a.Trouble }
 
-// passingFailure is for how long a failover or a hiccup of the storage may keep backups from working.
+// passingFailure is for how long a failover or a hiccup of the storage may keep backups from
+// working.
 const passingFailure = time.Minute
 
 // lastingCauses are in the errors of a storage that only an operator can mend. The failure may come

@@ -53,8 +53,8 @@
 //
 //   - level_handler.go, levelHandler.get, and table/iterator.go: a block that fails its checksum
 //     counts as absent keys, and nobody is told. So Badger's own verification is switched off.
-//   - table/table.go, fetchIndex: it verifies an index and its Bloom filter only when it opens them,
-//     though it reads those of an encrypted table again whenever its cache lacks them.
+//   - table/table.go, fetchIndex: it verifies an index and its Bloom filter only when it opens
+//     them, though it reads those of an encrypted table again whenever its cache lacks them.
 //
 // [MakeDataKey] and [WithKey] keep Badger from making data keys:
 //

@@ -240,8 +240,8 @@ func (w *Monitor) done(compactor int) {
 	c := w.end(compactor, list)
 	w.checked.Add(1)
 	if c == nil {
-		w.Fail(fmt.Errorf("%w: a compaction in %s could read nothing of its tables; check the disk, "+
-			"remove the directory and let the node sync anew", storage.ErrDisk, w.dir))
+		w.Fail(fmt.Errorf("%w: a compaction in %s could read nothing of its tables; check the "+
+			"disk, remove the directory and let the node sync anew", storage.ErrDisk, w.dir))
 		return
 	}
 	if lost := c.lost(); lost > 0 {

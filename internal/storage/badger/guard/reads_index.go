@@ -47,8 +47,8 @@ type tableIndex struct {
 	filterAt int
 	placesAt int
 	blocks   int
-	// sealedSums has the checksum of each encrypted block that has been found sound, as it is stored.
-	// That spares decrypting it again.
+	// sealedSums has the checksum of each encrypted block that has been found sound, as it is
+	// stored. That spares decrypting it again.
 	sealedSums []atomic.Uint32
 }
 

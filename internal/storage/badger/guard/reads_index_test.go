@@ -28,7 +28,8 @@ func TestLookupThatPassesDependsOnNoDamagedByteOfTheIndex(t *testing.T) {
 			tbl := writeTable(t, filepath.Join(dir, table.IDToFilename(1)), keys, c.key)
 			r := NewReads(dir, c.key, c.maps, nil)
 			defer r.Close()
-			r.replace(r.newList([]badger.TableInfo{{ID: 1, Left: tbl.Smallest(), Right: tbl.Biggest()}}))
+			info := badger.TableInfo{ID: 1, Left: tbl.Smallest(), Right: tbl.Biggest()}
+			r.replace(r.newList([]badger.TableInfo{info}))
 			passes := func(key []byte) bool {
 				suspects, err := r.View().CheckKey(key, newest)
 				check(t, err)

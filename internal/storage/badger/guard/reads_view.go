@@ -41,8 +41,8 @@ func (v View) CheckRange(first, last []byte) (suspects []uint64, _ error) {
 		first, last = last, first
 	}
 	from, to := y.KeyWithTs(first, newest), y.KeyWithTs(last, 0)
-	return v.check(func(run []*readTable) []*readTable { return overlapping(run, first, last, true) },
-		func(x *tableIndex) bool { return x.checkRange(from, to) })
+	pick := func(run []*readTable) []*readTable { return overlapping(run, first, last, true) }
+	return v.check(pick, func(x *tableIndex) bool { return x.checkRange(from, to) })
 }
 
 // CheckSeek checks what an iterator reads first if it begins at a key.
