@@ -6,15 +6,39 @@ import "slices"
 // writer's own type is in each case the parameter own, and paths are of fields that it lacks.
 
 // Keeps reports whether such a write must keep a field. It erases only what no type of its version
-// or a higher one has, and what its own program has removed or nobody knows.
+// or a higher one has, and what its own program has removed or no other needs.
 func (h History) Keeps(own Type, path string) bool {
 	for _, t := range h.Types {
 		if t.Version >= own.Version && t.Fields.Knows(path) {
 			return true
 		}
 	}
+	return len(h.othersThatNeed(own, path)) > 0
+}
+
+// othersThatNeed returns the programs that have had a field, unless own's is among them. It leaves
+// out those that have given it up in a type which own includes. So a worker that was added after a
+// conversion writes as its service does.
+func (h History) othersThatNeed(own Type, path string) map[string]bool {
 	knew := h.programsThatKnew(path)
-	return len(knew) > 0 && !knew[own.program]
+	if knew[own.program] {
+		return nil
+	}
+	for _, t := range h.Types {
+		if !own.includes(t) {
+			continue
+		}
+		for name := range t.Programs {
+			delete(knew, name)
+		}
+	}
+	return knew
+}
+
+// includes reports whether a type differs from another at most by further fields.
+func (t Type) includes(other Type) bool {
+	isAlike := t.Version == other.Version && t.Upgrades == other.Upgrades
+	return isAlike && other.Fields != nil && other.Fields.without(t.Fields) == nil
 }
 
 func (h History) programsThatKnew(path string) map[string]bool {
@@ -62,11 +86,11 @@ func (h History) Unconverted(own Type, version int, unknown []string) []string {
 	return nil
 }
 
-// belongsTo reports whether a program of the other type has had a field, and that of own never.
+// belongsTo reports whether a program of the other type needs a field.
 func (h History) belongsTo(other, own Type, path string) bool {
-	knew := h.programsThatKnew(path)
+	need := h.othersThatNeed(own, path)
 	for name := range other.Programs {
-		if knew[name] && !knew[own.program] {
+		if need[name] {
 			return true
 		}
 	}

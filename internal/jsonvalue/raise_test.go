@@ -23,6 +23,14 @@ func TestRaisingTheVersion(t *testing.T) {
 		"ax worker:ax ay1^ ayz1^ worker:ay1^": erases,
 		"ax ay1^ az2^":                        erases,
 		"ax ay1^ ay1 a1":                      erases, // the conversion has gone
+		"ax a1 worker:a1":                     erases, // a program that is younger than the change
+		"ax ay1^ worker:ay1^":                 erases,
+		"ax ay1^ worker:ayz1^":                erases,
+		"ax ay1^ ayz1^ worker:ay1^":           erases,
+		"ax ay1^ az2^ worker:az2^":            erases,
+		"ax other:ax a1 worker:a1":            keeps,
+		"ax ay1^ tool:ay1":                    keeps, // it has not converted the field
+		"ax ay1^ az2^ tool:ay2^":              fails,
 		"ax ay1^ tool:a1":                     fails,
 		"ax ay1^ tool:a1^":                    fails,
 		"ax tool:ax ay1^ tool:a1^":            fails,
