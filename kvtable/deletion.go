@@ -93,11 +93,14 @@ func (d *deletion) drain(ctx context.Context, g *target) error {
 	if !g.isRoots && g.table.referrers != nil {
 		size = 1 // their cascades have just been too large together, and halving wastes reads
 	}
-	for !g.isRoots || d.deleted < d.limit {
+	hasFailed := false
+	// The limit does not stop it within an open ring, whose rest would refer to deleted records.
+	for !g.isRoots || d.deleted < d.limit || (hasFailed && d.roots.rings != nil) {
 		if g.isRoots {
-			size = min(size, d.limit-d.deleted)
+			size = min(size, max(d.limit-d.deleted, 1))
 		}
 		a := d.step(ctx, g, size)
+		hasFailed = a.err != nil
 		tooLarge := errors.Is(a.err, kv.ErrTooLarge) && !errors.Is(a.err, errTooDeep)
 		switch {
 		case a.err == nil:

@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 
@@ -104,5 +105,85 @@ func TestTheStepsForARingAreFew(t *testing.T) {
 		d.link("red", 200, false)
 		must(t, second(d.tickets.DeleteAll(within(t, 200), n, Query{Prefix: K("red", 0)})))
 		d.has("red", 1, 0, 0, 0, 0)
+	})
+}
+
+// Between the steps, a writer adds tickets that refer into the ring, and comments on them. Their IDs
+// come before all others, where the walk has been already.
+func TestARingIsDeletedBesideAWriter(t *testing.T) {
+	testsize.Slow(t)
+	const count = 300
+	for _, on := range []OnDelete{Restrict, Cascade} {
+		for _, byRoots := range []bool{false, true} {
+			watched(t, func(t *testing.T, n *kv.Node) {
+				d := linkedDesk(t, n, on, true)
+				d.link("red", count, true)
+				from := d.orgs
+				if byRoots {
+					from = d.tickets
+				}
+				var added int64
+				ctx := stopAfter(t, "Transact", func() bool {
+					if added == 20 || d.counts("red")[2] >= count {
+						return false
+					}
+					parents, err := d.tickets.List(n.Reader(t.Context()), Query{Prefix: K("red")})
+					must(t, err)
+					if len(parents.Items) == 0 {
+						return false
+					}
+					added++
+					parent := parents.Items[len(parents.Items)/2]
+					row := deskRow{Org: "red", No: -added, Parent: &parent.No}
+					must(t, errors.Join(put(t, n, d.tickets, row), put(t, n, d.comments, row)))
+					return false
+				})
+				must(t, second(from.DeleteAll(ctx, n, Query{Prefix: K("red")})))
+				if added == 0 {
+					t.Error("the writer has had no turn")
+				}
+				d.isSound()
+			})
+		}
+	}
+}
+
+func TestARecordThatIsProtectedMeanwhileStaysInItsRing(t *testing.T) {
+	testsize.Slow(t)
+	watched(t, func(t *testing.T, n *kv.Node) {
+		const count = 600
+		d, red := linkedDesk(t, n, Restrict, false), Query{Prefix: K("red")}
+		d.link("red", count, false)
+		var invoice deskRow
+		ctx := stopAfter(t, "Transact", func() bool {
+			if invoice.Org != "" || d.counts("red")[2] == count {
+				return false
+			}
+			left, err := d.tickets.List(n.Reader(t.Context()), red)
+			must(t, err)
+			invoice = deskRow{Org: "red", No: left.Items[len(left.Items)/2].No}
+			must(t, put(t, n, d.invoices, invoice))
+			return false
+		})
+		is(t, second(d.orgs.DeleteAll(ctx, n, red)), ErrReferenced)
+		must(t, second(d.tickets.Get(n.Reader(t.Context()), invoice.id())))
+		must(t, d.delete(d.invoices, invoice.id()))
+		must(t, second(d.orgs.DeleteAll(t.Context(), n, red)))
+		d.has("red", 0, 0, 0, 0, 0)
+	})
+}
+
+// The rest of the ring counts towards the limit, and goes before the record that was selected.
+func TestALimitLeavesNoRingHalfDeleted(t *testing.T) {
+	testsize.Slow(t)
+	watched(t, func(t *testing.T, n *kv.Node) {
+		d := linkedDesk(t, n, Cascade, false)
+		d.link("red", 200, false)
+		must(t, put(t, n, d.orgs, deskRow{Org: "white"}))
+		must(t, put(t, n, d.tickets, deskRow{Org: "white"}))
+		must(t, second(d.tickets.DeleteAll(t.Context(), n, Query{From: K("red"), Limit: 1})))
+		d.has("red", 1, 0, 0, 0, 0)
+		d.has("white", 1, 0, 1, 0, 0)
+		d.isSound()
 	})
 }
