@@ -114,8 +114,9 @@ func (q *Queue[T]) List(r kv.Reader, f Filter) iter.Seq2[Info[T], error] {
 // Cancel removes a job that waits, runs or is dead, and frees its Unique key at once. It fails with
 // kv.ErrNotFound if no such job has the ID.
 //
-// If the job is running, its handler's context ends with the cause ErrCancelled, and Done fails.
-// Cancelling the run of a periodic job leaves out that period, and the schedule goes on.
+// If the job is running, its handler's context ends with the cause ErrCancelled, and Done fails,
+// except in tx itself. Cancelling the run of a periodic job leaves out that period, and the schedule
+// goes on.
 //
 // With Options.KeepDone, Cancel and CancelLane fail in a full store. kvctl and the dashboard still
 // cancel jobs then.

@@ -180,6 +180,41 @@ func TestAScheduleStopsWithTheLastPartOfItsProgram(t *testing.T) {
 	}
 }
 
+func TestAQueueThatIsRemovedWithItsWorkerHasNothingDue(t *testing.T) {
+	testsize.Slow(t)
+	withBilling(t, 1, func(b *billing) {
+		b.parts = func(int) []kv.Part { return nil }
+		b.hosts.Restart(0)
+		n := b.hosts.Node(0)
+		hasDue := func(count int, oldest time.Duration) {
+			b.Helper()
+			s, err := b.q.Stats(b.Context(), n)
+			must(b, err)
+			trouble, err := b.q.store.Trouble(b.Context(), n)
+			must(b, err)
+			if s.Due != count || s.Scheduled != 0 || s.OldestDue.Round(time.Minute) != oldest ||
+				trouble.OldestDue.Round(time.Minute) != oldest {
+				b.Errorf("got %+v, and %v for the status; want %d due for %v", s, trouble.OldestDue,
+					count, oldest)
+			}
+		}
+		b.until(0.5)
+		hasDue(0, 0)
+		b.until(10)
+		hasDue(0, 0)
+
+		// Other jobs still lack their consumer.
+		transact(b.T, n, func(tx *kv.Tx) error { return b.q.Put(tx, "first", Lane("acme")) })
+		b.until(12)
+		hasDue(1, 2*time.Minute)
+		transact(b.T, n, func(tx *kv.Tx) error { return b.q.Put(tx, "second") })
+		_, err := b.q.CancelLane(b.Context(), n, "acme")
+		must(b, err)
+		b.until(15)
+		hasDue(1, 3*time.Minute)
+	})
+}
+
 func TestAPeriodFromBeforeTheRemovalStillRuns(t *testing.T) {
 	testsize.Slow(t)
 	withBilling(t, 1, func(b *billing) {

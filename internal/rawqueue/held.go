@@ -90,6 +90,37 @@ func (q Queue) LatelyHeld(r kv.Reader, now time.Time) ([]Series, error) {
 	return held, nil
 }
 
+// leaveOutHeld takes the runs of held series out of the figures of a queue without a consumer. Only
+// a claim removes such a run, so a queue that a release has removed with its worker would seem
+// unserved for good. It looks no further than the first other job, and ignores the lanes.
+func (f *figures) leaveOutHeld() {
+	if f.err != nil || f.Consumers > 0 {
+		return
+	}
+	dropped, err := f.q.Dropped(f.n.Reader(f.ctx))
+	f.err = err
+	if len(dropped) == 0 {
+		return
+	}
+	f.OldestDue = 0
+	for _, line := range TimeOrdered {
+		f.each(line, func(it kv.Item) bool {
+			j := JobAt(f.q.QueueKey(it.Key), it.Value)
+			d := dropped[j.Schedule]
+			if !d.IsHeld(f.now) || d.Allows(j.Period, f.now) || j.HasMoved() {
+				f.noteWaiting(j.QueueKey)
+				return false
+			}
+			if j.Due().After(f.now) {
+				f.Scheduled = max(f.Scheduled-1, 0)
+			} else {
+				f.Due = max(f.Due-1, 0)
+			}
+			return true
+		}, kv.Limit(sample))
+	}
+}
+
 // Declare is Repeat for a schedule of a program's start. If that ends a hold, it returns the periods
 // that are left out.
 func (q Queue) Declare(

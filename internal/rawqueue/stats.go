@@ -219,13 +219,13 @@ func (q Queue) countSteps(now time.Time) (steps []step) {
 // Stats reads the figures of the queue, all at once. It also returns how many of the due jobs each
 // lane has.
 func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, error) {
-	now := n.Now()
-	steps := append(q.countSteps(now), troubleSteps()...)
+	all := q.newFigures(ctx, n)
+	steps := append(q.countSteps(all.now), troubleSteps()...)
 	parts := make([]*figures, len(steps))
 	reading, ctx := errgroup.WithContext(ctx)
 	for i, read := range steps {
 		f := q.newFigures(ctx, n)
-		f.now = now
+		f.now = all.now
 		parts[i] = f
 		reading.Go(func() error {
 			read(f)
@@ -235,13 +235,20 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, erro
 	if err := reading.Wait(); err != nil {
 		return Stats{}, nil, err
 	}
-	var all Stats
-	lanes := map[Lane]int{}
+	var oldestInLanes time.Duration
 	for _, f := range parts {
 		all.add(f.Stats)
-		maps.Copy(lanes, f.lanes)
+		maps.Copy(all.lanes, f.lanes)
+		if len(f.lanes) > 0 {
+			oldestInLanes = f.OldestDue
+		}
 	}
-	return all, lanes, nil
+	all.leaveOutHeld()
+	if all.err != nil {
+		return Stats{}, nil, all.err
+	}
+	all.OldestDue = max(all.OldestDue, oldestInLanes)
+	return all.Stats, all.lanes, nil
 }
 
 func (s *Stats) add(part Stats) {
