@@ -55,9 +55,9 @@ func (o *recordOrder) checkExpiry(old *record, v any, now time.Time) error {
 	if o.table.options.Expires == nil {
 		return nil
 	}
-	expires := o.table.expiryOf(v)
-	if expires.IsZero() {
-		return nil
+	expires, err := o.table.nextExpiry(old, &record{Expires: o.table.expiryOf(v)})
+	if err != nil || expires.IsZero() {
+		return err
 	}
 	when := expires.UTC().Format(time.RFC3339)
 	if !expires.After(now) {

@@ -88,6 +88,7 @@ func TestAnEditOfAnExpiry(t *testing.T) {
 	type subscription struct {
 		ID    string
 		Until time.Time
+		Note  string
 	}
 	alone(t, func(d *desk, n *kv.Node) {
 		table := kvtable.New("plans", func(s subscription) kvtable.Key { return kvtable.K(s.ID) },
@@ -96,7 +97,8 @@ func TestAnEditOfAnExpiry(t *testing.T) {
 		loadAll(d, n, table, subscription{ID: "ann"})
 		edit := func(year int, flags string, status int, says ...string) {
 			d.Helper()
-			d.write("ann.json", fmt.Sprintf(`{"ID":"ann","Until":"%04d-01-01T00:00:00Z"}`, year))
+			d.write("ann.json", fmt.Sprintf(`{"ID":"ann","Until":"%04d-01-01T00:00:00Z","Note":""}`,
+				year))
 			d.kvctl("record edit -file ann.json plans ann"+flags, status, says...)
 		}
 		lasts := func(year int) {
@@ -116,6 +118,17 @@ func TestAnEditOfAnExpiry(t *testing.T) {
 		d.typing(strings.NewReader("yes\n"), "record edit -file ann.json plans ann", 0, "Changed")
 		lasts(2029)
 		edit(1, "", 0)
+
+		// An earlier release has given the record more time, which an edit of another field keeps.
+		const key, text = "kvtable/plans/r/ann#", `{"ID":"ann","Until":"1999-01-01T00:00:00Z","Note":`
+		later := time.Now().Add(24 * time.Hour).Truncate(time.Second)
+		d.must(n.Set(d.Context(), []byte(key), []byte("1 0 $ "+text+`"a"}`), kv.ExpireAt(later)))
+		d.write("ann.json", text+`"b"}`)
+		d.kvctl("record edit -file ann.json plans ann", 0, "Changed")
+		it, err := n.Lookup(d.Context(), []byte(key))
+		if err != nil || !it.ExpiresAt.Equal(later) {
+			d.Fatalf("got the expiry %v, %v; want %v", it.ExpiresAt, err, later)
+		}
 		d.hasNoOrders()
 	})
 }
