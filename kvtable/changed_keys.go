@@ -34,9 +34,10 @@ func (s *startup) judgeKeys(ctx context.Context, found *sample) error {
 		case len(rivals) == 0:
 			s.toRepair = append(s.toRepair, x)
 		case s.isNew:
-			return fmt.Errorf("%w; another build that declares it runs on %q, so give it a new name "+
-				"if its function has changed, or else call Check in that build; to go back to an "+
-				"earlier function, deploy the executable that had it", contradiction, rivals[0].Nodes)
+			return fmt.Errorf("%w; another build that declares it runs on %q, so give it a new "+
+				"name if its function has changed, or else call Check in that build; to go back "+
+				"to an earlier function, deploy the executable that had it",
+				contradiction, rivals[0].Nodes)
 		default:
 			s.isCheckUrgent = true
 		}
@@ -68,8 +69,8 @@ func (s *startup) liveRivals(ctx context.Context, x *index) ([]rosterEntry, erro
 			return live, nil
 		}
 	}
-	return nil, fmt.Errorf("%s has other keys, and another build that declares it may still run on "+
-		"%q: %w", x.title(), before[0].Nodes, ctx.Err())
+	return nil, fmt.Errorf("%s has other keys, and another build that declares it may still run "+
+		"on %q: %w", x.title(), before[0].Nodes, ctx.Err())
 }
 
 // readRivals takes those that have timed out from the roster, and returns the others. A restart

@@ -39,7 +39,7 @@ func TestALoneStartRepairsAnIndexAndASumAndSoDoesARollback(t *testing.T) {
 				t.Fatalf("got the totals %v, %v", totals, err)
 			}
 		}
-		next, byAge, count := renumbered(func(i int) int { return i + i/2 }) // a constant comes before 2
+		next, byAge, count := renumbered(func(i int) int { return i + i/2 })
 		must(t, next.Prepare(t.Context(), n))
 		hasB(byAge, count, 3, 2)
 		must(t, old.Prepare(t.Context(), n))
@@ -60,7 +60,8 @@ func TestOneContradictionIsEnough(t *testing.T) {
 			if s.finds(p, "ann@x") != isSampled {
 				s.Fatalf("record %d: the start has repaired it: %t", at, !isSampled)
 			}
-			if took := s.await("the key", func() bool { return s.finds(p, "ann@x") }); took > time.Minute {
+			took := s.await("the key", func() bool { return s.finds(p, "ann@x") })
+			if took > time.Minute {
 				s.Errorf("record %d: the repair came after %v", at, took)
 			}
 		})
@@ -118,8 +119,8 @@ func TestANewBuildIsRefusedBesideALiveRivalAndWaitsForADeadOne(t *testing.T) {
 			s.Fatalf("the rollback has taken %v, or the key of the running build", took)
 		}
 		s.group.Kill(2)
-		if took := s.await("the old key", func() bool { return s.finds(old, "Ann@x") }); took >
-			checkedWithin {
+		took := s.await("the old key", func() bool { return s.finds(old, "Ann@x") })
+		if took > checkedWithin {
 			s.Errorf("the repair came %v after the other build's end", took)
 		}
 	})
@@ -182,7 +183,8 @@ func TestUniqueKeysMayShiftOntoEachOthers(t *testing.T) {
 					t.Fatalf("%s: got %+v, %v for the key of %s", name, got, err, u.ID)
 				}
 			}
-			if report, err := next.Check(t.Context(), n); err != nil || report != (Report{Records: count}) {
+			report, err := next.Check(t.Context(), n)
+			if err != nil || report != (Report{Records: count}) {
 				t.Errorf("%s: afterwards Check finds %+v, %v", name, report, err)
 			}
 		})
@@ -192,7 +194,7 @@ func TestUniqueKeysMayShiftOntoEachOthers(t *testing.T) {
 func TestDuplicatesFailOnlyANewBuild(t *testing.T) {
 	inService(t, func(s service) {
 		old := s.deploy(1, "plain")
-		must(s, put(s, old.n, old.users, user{ID: "a", Email: "Ann@x"}, user{ID: "b", Email: "ANN@x"}))
+		must(s, put(s, old.n, old.users, capital, user{ID: "b", Email: "ANN@x"}))
 		s.group.Kill(1)
 		s.group.Restart(1)
 		p := s.declare(1, "lower")
@@ -202,7 +204,9 @@ func TestDuplicatesFailOnlyANewBuild(t *testing.T) {
 			s.Fatal("the build before has not got its keys back")
 		}
 
-		must(s, old.n.Transact(s.Context(), func(tx *kv.Tx) error { return old.users.Delete(tx, K("b")) }))
+		must(s, old.n.Transact(s.Context(), func(tx *kv.Tx) error {
+			return old.users.Delete(tx, K("b"))
+		}))
 		s.deploy(1, "lower")
 		old = s.deploy(1, "plain")
 		must(s, put(s, old.n, old.users, user{ID: "b", Email: "ANN@x"}))

@@ -14,7 +14,7 @@ import (
 // declareOrders returns a table for records of 250 bytes, with an index and an expiry.
 func declareOrders(name string) *Table[order] {
 	orders := New(name, func(o order) Key { return K(o.ID) }, Options[order]{
-		Expires: func(o order) time.Time { return time.Date(2100+o.Tenant, 1, 1, 0, 0, 0, 0, time.UTC) }})
+		Expires: func(o order) time.Time { return time.Unix(1<<32+int64(o.ID), 0) }})
 	orders.Index("state", func(o order) Key { return K(o.State) })
 	return orders
 }

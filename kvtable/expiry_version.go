@@ -108,7 +108,7 @@ func (s *startup) judgeExpiries(ctx context.Context, e tableformat.Expiry, found
 	}
 	own, what := s.options.ExpiresVersion, found.expiries.describe(s.table, found.read)
 	isApplied := own == 0
-	if own > 0 && own == e.LastVersion {
+	if own > 0 && own == e.Version {
 		isApplied, err = s.isExpiresApplied(ctx, s.n)
 		if err != nil {
 			return err
@@ -116,8 +116,8 @@ func (s *startup) judgeExpiries(ctx context.Context, e tableformat.Expiry, found
 	}
 	if isApplied {
 		return fmt.Errorf("%w: %s; to apply the function to the stored records, set "+
-			"Options.ExpiresVersion to %d, but not in the deployment that leaves v0.8; to leave them "+
-			"as they are, let it return their stored times", ErrSchema, what, own+1)
+			"Options.ExpiresVersion to %d, but not in the deployment that leaves v0.8; to leave "+
+			"them as they are, let it return their stored times", ErrSchema, what, own+1)
 	}
 	log.Warn("Options.ExpiresVersion will change the expiries of stored records", "example", what)
 	return nil
@@ -126,8 +126,8 @@ func (s *startup) judgeExpiries(ctx context.Context, e tableformat.Expiry, found
 // revertError refuses a new build with a lower version, which might as well be an outdated branch.
 func (s *startup) revertError(e tableformat.Expiry) error {
 	err := fmt.Errorf("%w: table %q has had Options.ExpiresVersion %d, and this new build has %d; "+
-		"declare that version with its Expires; to undo it, deploy the executable that ran before, "+
-		"or the old function with the version %d", ErrSchema, s.name, e.Version,
+		"declare that version with its Expires; to undo it, deploy the executable that ran "+
+		"before, or the old function with the version %d", ErrSchema, s.name, e.Version,
 		s.options.ExpiresVersion, e.Version+1)
 	deadline := e.Raised.Add(expiryGrace)
 	if s.n.Now().Before(deadline) {

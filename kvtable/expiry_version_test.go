@@ -76,9 +76,9 @@ func TestAChangedExpiresNeedsAHigherVersion(t *testing.T) {
 			expires func(visit) time.Time
 			says    string
 		}{
-			"longer":  {keepFor(aYear), "2 of the 2 records read differ, and 0 would be deleted"},
+			"longer":  {keepFor(aYear), "2 of the 2 records read differ, and 0 would have only"},
 			"shorter": {keepFor(9 * aDay), `record "!a1#" of table "visits" expires 2000-01-31`},
-			"a slip":  {keepFor(time.Minute), "and 2 would be deleted"},
+			"a slip":  {keepFor(time.Minute), "and 2 would have only 24 hours left"},
 			"removed": {nil, "Options.Expires never"},
 			"a field that the records lack": {func(v visit) time.Time { return v.LastSeen },
 				"set Options.ExpiresVersion to 1"},
@@ -149,6 +149,14 @@ func TestACanaryShortensNothing(t *testing.T) {
 	}
 }
 
+func TestTheEndOfABuildWithExpiresMakesOthersCheckAgain(t *testing.T) {
+	own, canary := build{Program: "own"}, build{Program: "canary", Expires: true}
+	all := notes{now: time.Now(), checks: checks{Builds: []build{own, canary}}}
+	if got := all.attendChecks(own); !got.Doubted.Equal(all.now) {
+		t.Errorf("got %+v, although the two share no index", got)
+	}
+}
+
 // The other build holds up the migration and the repair of keys, but not this.
 func TestARollbackLengthensBesideAnotherBuild(t *testing.T) {
 	withRetention(t, func(r retention) {
@@ -204,14 +212,15 @@ func TestACorrectionWithTheSameVersionSavesWhatASlipHasReached(t *testing.T) {
 		}
 
 		corrected := visitsWith(1, keepFor(90*aDay))
-		NewMigration("slow", corrected, func(*kv.Tx, visit) error { // the first check comes meanwhile
-			if time.Since(now) < checkedWithin {
+		// The check and the audit come while this holds up the migration for the expiries.
+		NewMigration("slow", corrected, func(*kv.Tx, visit) error {
+			if time.Since(now) < checkAfter+lookEvery*3 {
 				return errors.New("not yet")
 			}
 			return nil
 		})
 		must(t, corrected.Prepare(t.Context(), n))
-		time.Sleep(checkAfter + 2*checkedWithin)
+		time.Sleep(2*checkAfter + checkedWithin)
 		for id := range all {
 			expiresAt(t, n, id, now.Add(90*aDay))
 		}

@@ -65,7 +65,7 @@ func TestAWebServerAndAWorkerShareATable(t *testing.T) {
 		web.start(r)
 		s.add(web)
 		r.Program = "work"
-		worker.start(r) // each of its processes has a new ID, so the earlier ones stay in the roster
+		worker.start(r) // it has a new ID, so its earlier processes stay in the roster
 		s.add(worker)
 		s.expireAs(t, first, s.add(web))
 	}
@@ -81,7 +81,8 @@ func TestAToolWithTwoFieldsReadsATableThatExpires(t *testing.T) {
 		s.add(service)
 		s.expireAs(t, first, tool.start(release{Program: "tool", Build: r.Build}))
 		s.expireAs(t, first, tool.do(request{Check: true}))
-		if a := tool.ask(request{Put: &Session{ID: 1}}); !strings.Contains(a.Error, "Options.Expires") {
+		a := tool.ask(request{Put: &Session{ID: 1}})
+		if !strings.Contains(a.Error, "Options.Expires") {
 			t.Errorf("the tool's write got %q, want a refusal", a.Error)
 		}
 		s.expireAs(t, first, s.add(service))

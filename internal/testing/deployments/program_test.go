@@ -120,7 +120,8 @@ func declare[T record](r release) *program[T] {
 		o.Expires = func(v T) time.Time { return v.session().At.AddDate(0, 0, r.Days) }
 	}
 	p := &program[T]{release: r}
-	p.sessions = kvtable.New("sessions", func(v T) kvtable.Key { return kvtable.K(v.session().ID) }, o)
+	id := func(v T) kvtable.Key { return kvtable.K(v.session().ID) }
+	p.sessions = kvtable.New("sessions", id, o)
 	if r.Program == "tool" {
 		return p
 	}
