@@ -9,10 +9,12 @@ import (
 	"github.com/hessonite/kv/internal/keypart"
 )
 
-// checkZeroTime refuses a DeleteAll that has only an upper bound on a time, if its span has a
-// record with the zero time there. That sorts before all others, but mostly means that the record
-// has no time: it is still open, or is older than the field.
-func (t *table) checkZeroTime(from keyed, r kv.Reader, q Query, whole span) error {
+// This file keeps a DeleteAll that has only an upper bound on a time from the records with the zero
+// time. That sorts before all others, but mostly means that the record has no time: it is still
+// open, or is older than the field.
+
+// openTimes returns, for each time that a query bounds only from above, the parts before it.
+func (q Query) openTimes() (heads []string) {
 	uppers := []string{q.To.text}
 	if !q.Until.IsZero() {
 		uppers = append(uppers, q.Prefix.text+q.Until.text)
@@ -21,14 +23,12 @@ func (t *table) checkZeroTime(from keyed, r kv.Reader, q Query, whole span) erro
 		head := "" // the parts before the one in hand
 		for _, part := range keypart.Split(upper) {
 			if keypart.TypeOf(part) == keypart.Time && !q.boundsFromBelow(head) {
-				if err := t.refuseZeroTime(from, r, q, whole, head); err != nil {
-					return err
-				}
+				heads = append(heads, head)
 			}
 			head += part
 		}
 	}
-	return nil
+	return heads
 }
 
 // boundsFromBelow reports whether a query gives a least value to the part that follows some others.
@@ -37,9 +37,37 @@ func (q Query) boundsFromBelow(head string) bool {
 	return reaches(q.From.text) || reaches(q.Prefix.text+q.Since.text)
 }
 
+// zeroTimeAfter returns the prefix of the places in which the zero time follows head.
+func (t *table) zeroTimeAfter(head string) string {
+	return t.keys.Stored(head + K(time.Time{}).text)
+}
+
+// checkZeroTime refuses the query if its span has such a record.
+func (t *table) checkZeroTime(from keyed, r kv.Reader, q Query, whole span) error {
+	for _, head := range q.openTimes() {
+		if err := t.refuseZeroTime(from, r, q, whole, head); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sparingZeroTime narrows matches, so that such a record stays if it is written after the check.
+func (t *table) sparingZeroTime(q Query, matches matchFunc) matchFunc {
+	for _, head := range q.openTimes() {
+		zero, inSpan := t.zeroTimeAfter(head), matches
+		behind := []byte(zero)
+		behind[len(behind)-1]++ // that is the end of a part, or of a hash tag
+		matches = func(s schema, in span, rec *record) bool {
+			return inSpan(s, in.notBelow(string(behind)), rec) || inSpan(s, in.below(zero), rec)
+		}
+	}
+	return matches
+}
+
 // refuseZeroTime fails if a span has a key in which the zero time follows head.
 func (t *table) refuseZeroTime(from keyed, r kv.Reader, q Query, in span, head string) error {
-	zero := t.keys.Stored(head + K(time.Time{}).text)
+	zero := t.zeroTimeAfter(head)
 	if !strings.HasPrefix(zero, in.prefix) {
 		return nil
 	}
