@@ -311,3 +311,27 @@ func TestCompactionDuringCloseIsVerified(t *testing.T) {
 		})
 	}
 }
+
+// A scan decrypts the damaged block before its check. No cache may keep that after the correction.
+func TestCorrectionOfAnEncryptedBlockCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keys := numbered("{x}%03d", 0, 400)
+		o := Options{MinFree: -1, Keys: keysOf(1)}
+		o.Hooks.QuickKeys = 1 // so that Open reads no entry, and caches no block
+		e, table := withTwoTables(t, o, keys, strings.Repeat("v", 100))
+		defer e.Close()
+		info, err := os.Stat(table)
+		check(t, err)
+		flipBit(t, table, int(info.Size()*3/4))
+		scan := func() ([]storage.Entry, error) {
+			page, _, err := e.Scan(cluster.KeySlot([]byte("x")), nil, nil, 1000, 1<<20)
+			return page, err
+		}
+		_, err = scan()
+		wantDamage(t, err, "")
+		synctest.Wait() // Badger fills its caches in the background
+		if page, err := scan(); err != nil || len(page) != len(keys) {
+			t.Errorf("got %d of %d keys, %v", len(page), len(keys), err)
+		}
+	})
+}
