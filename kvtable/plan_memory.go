@@ -75,8 +75,10 @@ func (b *buffers) untagged(stored []byte) []byte {
 type idSet struct {
 	ids   *bulkread.List
 	flags []idFlags // for each of the list
-	slots []int32   // a place in the list plus one, or 0
-	left  int       // how many are not removed
+	// A slot is 0, or has a place in the list plus one. The bits that no place needs are those of the
+	// ID's hash. So a lookup seldom compares with another ID, which would miss the processor's cache.
+	slots []uint32
+	left  int // how many are not removed
 }
 
 type idFlags uint8
@@ -96,14 +98,14 @@ func (b *buffers) newSet(ids *bulkread.List) *idSet {
 	*s = idSet{ids: ids, flags: zeroed(s.flags, count),
 		slots: zeroed(s.slots, 1<<bits.Len(uint(2*count)))}
 	for i := range count {
-		slot := s.slot(ids.At(i))
+		slot, tag := s.slot(ids.At(i))
 		if *slot == 0 {
-			*slot = int32(i + 1)
+			*slot = tag | uint32(i+1)
 			s.left++
 		} else {
 			s.flags[i] = removed
 		}
-		s.flags[*slot-1] |= idFlags(ids.ExpiresAt(i))
+		s.flags[s.placeIn(*slot)] |= idFlags(ids.ExpiresAt(i))
 	}
 	return s
 }
@@ -114,19 +116,26 @@ func zeroed[E any](old []E, size int) []E {
 	return fresh
 }
 
-// slot returns the one that has an ID, or would get it.
-func (s *idSet) slot(id []byte) *int32 {
-	for hash := maphash.Bytes(idSeed, id); ; hash++ {
-		slot := &s.slots[hash&uint64(len(s.slots)-1)]
-		if *slot == 0 || bytes.Equal(s.ids.At(int(*slot-1)), id) {
-			return slot
+// slot returns the one that has an ID, or would get it, and the bits of the hash for that slot.
+func (s *idSet) slot(id []byte) (_ *uint32, tag uint32) {
+	hash, mask := uint32(maphash.Bytes(idSeed, id)), uint32(len(s.slots)-1)
+	tag = hash &^ mask
+	for ; ; hash++ {
+		slot := &s.slots[hash&mask]
+		if *slot == 0 || (*slot&^mask == tag && bytes.Equal(s.ids.At(s.placeIn(*slot)), id)) {
+			return slot, tag
 		}
 	}
 }
 
+// placeIn returns -1 for an empty slot.
+func (s *idSet) placeIn(slot uint32) int { return int(slot&uint32(len(s.slots)-1)) - 1 }
+
 // find returns the place of an ID in the list, or -1 if the set lacks it.
 func (s *idSet) find(id []byte) int {
-	if i := int(*s.slot(id)) - 1; i >= 0 && s.has(i) {
+	slot, _ := s.slot(id)
+	i := s.placeIn(*slot)
+	if i >= 0 && s.has(i) {
 		return i
 	}
 	return -1

@@ -33,8 +33,11 @@ type loop struct {
 // all calls yield when it has decoded a value into v, or has failed.
 func (sel *selection) all(r kv.Reader, q *Query, v any, yield func(error) bool) {
 	r, call := bulkread.Begin(r)
-	l := &loop{selection: sel, call: call, query: *q, value: v,
-		yield: func() bool { return yield(nil) }}
+	l := &loop{selection: sel, call: call, query: *q, value: v}
+	l.yield = func() bool {
+		call.Pause()
+		return yield(nil)
+	}
 	if err := l.run(r); err != nil {
 		setZero(v)
 		yield(err)
@@ -46,6 +49,10 @@ func (l *loop) run(r kv.Reader) (err error) {
 	if err := l.check(l.query); err != nil {
 		return err
 	}
+	return runGated(r, l.call, func() error { return l.runAtOneMoment(r) })
+}
+
+func (l *loop) runAtOneMoment(r kv.Reader) error {
 	ways := doorOf(r).Moments()
 	if ways == nil {
 		return l.runOnce(r)
@@ -62,8 +69,8 @@ func (l *loop) run(r kv.Reader) (err error) {
 // limit returns how many records the loop yields at most.
 func (l *loop) limit() int { return min(cmp.Or(l.query.Limit, maxSkip), maxSkip) }
 
-// runShort runs the loop if its whole result is one page of one moment. Otherwise it yields nothing
-// and returns false.
+// runShort runs the loop if its whole result is one small page of one moment. Otherwise it yields
+// nothing and returns false.
 func (l *loop) runShort(ways moments, in reach) (done bool, _ error) {
 	value := reflect.ValueOf(l.value).Elem()
 	items := reflect.New(reflect.SliceOf(value.Type())).Elem()
@@ -74,15 +81,16 @@ func (l *loop) runShort(ways moments, in reach) (done bool, _ error) {
 		p := newPlan(l.selection, r, l.call, l.value)
 		defer p.close()
 		p.left, p.looksAhead = min(l.limit(), shortLoop), l.limit() > shortLoop
+		p.keepsRecords = true
 		p.give = func() bool {
 			appendValue(items, value)
-			return true
+			return p.pageBytes <= bulkread.SmallBytes
 		}
 		if err := p.prepare(l.query); err != nil {
 			return err
 		}
 		err := p.run()
-		isLong = p.hasMore
+		isLong = p.hasMore || p.stopped
 		return err
 	})
 	switch {

@@ -104,7 +104,11 @@ func TestPageOfTheLargestRecords(t *testing.T) {
 		is(t, put(t, n, users, user{ID: "a", Email: large + large}), kv.ErrTooLarge)
 		byAge := users.Index("age", age)
 		must(t, users.Prepare(t.Context(), n))
-		lists(t, n, byAge, Query{}, want...)
+		lists(t, n, byAge, Query{Limit: 63}, want...)
+		all, err := kv.Collect(byAge.All(n.Reader(t.Context()), Query{}))
+		if err != nil || len(all) != len(want) {
+			t.Errorf("All yields %d records and %v, want %d", len(all), err, len(want))
+		}
 	})
 }
 

@@ -1,5 +1,5 @@
 // Package bulkread reads the thousands of index entries and records that a query of package kvtable
-// passes, and makes the query one call for kv.Options.Trace.
+// passes, makes the query one call for kv.Options.Trace, and lets large queries take turns.
 //
 // Its functions take any kv.Reader, and show exactly what its Scan and GetMany show. On a primary,
 // outside a transaction, they go from the store's cache into one buffer. Everywhere else they are

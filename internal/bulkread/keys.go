@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/storage"
@@ -123,6 +124,16 @@ func scanMany(r kv.Reader, ranges []*Range, series *int) ([][]kv.Item, error) {
 
 // countedAtOnce is how many keys a count holds at a time, if it has to read them.
 const countedAtOnce = 4096
+
+// CountLasting is Count for a range in which no key expires up to some time. It returns false if
+// one does, or if the keys cannot be counted where they are stored.
+func CountLasting(r kv.Reader, of Range, until time.Time) (count int, can bool, _ error) {
+	d, ok := doorOf(r).(direct)
+	if !ok {
+		return 0, false, nil
+	}
+	return d.CountLasting(of.Prefix, of.options(nil), until.UnixMilli())
+}
 
 // Count returns how many keys a range has, but at most its Limit. 0 means no limit. It ignores
 // Candidates, Cut, Keys and Ended. In a transaction it costs a quarter of a scan.

@@ -14,6 +14,19 @@ type Direct[Option any] interface {
 	// caller drops what was added, and calls GetMany. lacking counts those that the cache lacked.
 	// The list may be nil, as for storage.Cache.
 	CachedValues(to *storage.List, keys [][]byte) (done bool, lacking int)
+	// CountLasting counts the keys of a scan where they are stored. It returns false if it cannot,
+	// or if one of them expires up to a time, in Unix milliseconds.
+	CountLasting(prefix []byte, opts []Option, until int64) (_ int, can bool, _ error)
+}
+
+// Gated is any door of package kv. The large queries of its host share a few places.
+type Gated interface {
+	// TryEnter takes a place if one is free, and nobody waits.
+	TryEnter() bool
+	// Enter waits for a place, by the context of the Reader. It may fail with kv.ErrOverloaded.
+	Enter() error
+	// Leave gives a place back.
+	Leave()
 }
 
 // Traced is any door of package kv. Read is kv.TableRead.

@@ -3,6 +3,7 @@ package read
 import (
 	"cmp"
 	"context"
+	"errors"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,9 @@ const (
 	roundShards  = 32
 	roundWorkers = 4
 )
+
+// ErrExpiring ends a count that meets an entry which does not last as long as its caller has asked.
+var ErrExpiring = errors.New("an entry of the range is about to expire")
 
 // Count returns how many entries Scan would yield.
 func (srv *Server) Count(ctx context.Context, prefix []byte, o request.ScanOptions) (int, error) {
@@ -95,7 +99,7 @@ func (p *pager) countSlots(ctx context.Context) error {
 
 // nextShard moves Next over slots of one shard, and returns the query that counts them.
 func (p *pager) nextShard(keys storage.Range, after []byte) storage.TallyQuery {
-	t := storage.TallyQuery{Range: keys.After(after, p.q.reverse), Now: p.now,
+	t := storage.TallyQuery{Range: keys.After(after, p.q.reverse), Now: max(p.now, p.q.lastsUntil),
 		Shard: cluster.Slot(p.Next).Shard(), Limit: p.q.limit - p.Count}
 	for p.goesOn() && cluster.Slot(p.Next).Shard() == t.Shard {
 		t.Mask |= 1 << (p.Next % cluster.SlotsPerShard)
@@ -130,6 +134,9 @@ func (srv *Server) tally(ctx context.Context, round []storage.TallyQuery) ([]sto
 
 // addTally adds the result of a query to the page, and deals with what has expired.
 func (p *pager) addTally(ctx context.Context, q storage.TallyQuery, t storage.Tally) error {
+	if p.q.lastsUntil != 0 && (t.GaveUp || len(t.Expired) > 0) {
+		return ErrExpiring
+	}
 	if t.GaveUp {
 		for slot := range q.Slots() {
 			if err := p.countKeys(ctx, slot, q.Range); err != nil {
@@ -185,6 +192,9 @@ func (p *pager) countPages(
 }
 
 func (p *pager) countOne(ctx context.Context, e storage.Entry) error {
+	if e.ExpiresAt != 0 && e.ExpiresAt <= p.q.lastsUntil {
+		return ErrExpiring
+	}
 	shown, err := p.shows(ctx, &e)
 	if shown {
 		p.Count++

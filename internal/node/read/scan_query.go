@@ -19,6 +19,7 @@ type pageQuery struct {
 	slot, last       int    // the first and the last slot, in the scan's direction
 	after            []byte // cursor in the first slot
 	limit            int
+	lastsUntil       int64 // see request.ScanOptions
 
 	reverse, keysOnly, candidates, count bool
 	// sorted: the page is in key order, and of these slots. slot is the first of them. The cursor
@@ -40,7 +41,7 @@ func firstPage(o *request.ScanOptions, prefix []byte) (pageQuery, error) {
 	q := pageQuery{
 		read: o.ReadOptions, last: cluster.NumSlots - 1, after: o.After,
 		reverse: o.Reverse, keysOnly: o.KeysOnly, count: o.Count,
-		candidates: o.Candidates,
+		candidates: o.Candidates, lastsUntil: o.LastsUntil,
 		// The caller may use its buffers again while it reads the entries.
 		prefix: bytes.Clone(prefix), from: bytes.Clone(o.From), to: bytes.Clone(o.To),
 	}

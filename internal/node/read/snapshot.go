@@ -62,12 +62,13 @@ func (srv *Server) AwaitPinned(
 }
 
 // SnapshotCount counts up to q.Limit keys of a snapshot, in slots that the node serves. If it
-// returns a cursor, the caller asks again for the keys behind it. isFirst is false then.
+// returns a cursor, the caller asks again for the keys behind it. isFirst is false then. It
+// fails with ErrExpiring if a key expires up to lastsUntil, which may be 0.
 func (srv *Server) SnapshotCount(
-	ctx context.Context, s *state.Ownership, run *conflict.Run, q scan.KeyQuery, isFirst bool,
+	ctx context.Context, run *conflict.Run, q scan.KeyQuery, isFirst bool, lastsUntil int64,
 ) (count int, cursor []byte, _ error) {
 	if isFirst && srv.table.IsRangeUnwritten(run, q.Range) {
-		stored, err := srv.countStored(ctx, q, min(q.Limit, maxTallied))
+		stored, err := srv.countStored(ctx, q, min(q.Limit, maxTallied), lastsUntil)
 		if err != nil {
 			return 0, nil, err
 		}
@@ -88,6 +89,12 @@ func (srv *Server) SnapshotCount(
 		if err != nil {
 			return 0, nil, err
 		}
+		for i := range page.Entries {
+			at := page.Entries[i].ExpiresAt
+			if at != 0 && at <= lastsUntil {
+				return 0, nil, ErrExpiring
+			}
+		}
 		count += len(page.Entries)
 		if page.Cursor == nil || count == limit {
 			return count, nil, nil
@@ -98,12 +105,14 @@ func (srv *Server) SnapshotCount(
 }
 
 // countStored is Count for the range and the slots of a query.
-func (srv *Server) countStored(ctx context.Context, q scan.KeyQuery, limit int) (int, error) {
+func (srv *Server) countStored(
+	ctx context.Context, q scan.KeyQuery, limit int, lastsUntil int64,
+) (int, error) {
 	count := 0
 	var failed error
 	for first, last := range q.Slots.Ranges() {
 		part := pageQuery{prefix: q.Prefix, from: q.From, to: q.To, slot: int(first),
-			last: int(last), count: true}
+			last: int(last), count: true, lastsUntil: lastsUntil}
 		srv.pagesFrom(ctx, part, limit-count, func(p pageResult, err error) bool {
 			count, failed = count+p.Count, err
 			return true

@@ -167,14 +167,16 @@ func queryMessages() (list []sample) {
 		mode: conflict.Cut, query: q, hold: 100 * time.Millisecond, ofQuery: true})
 	add("pin for a query", &message{kind: msgPin, run: withToken, ofQuery: true})
 	q.KeysOnly, q.Limit = true, 1_000_000
-	add("count", &message{kind: msgCount, run: withToken, mode: conflict.Cut, query: q, yes: true})
+	add("count", &message{kind: msgCount, run: withToken, mode: conflict.Cut, query: q, yes: true,
+		lastsUntil: 300})
 	return list
 }
 
 // queryAnswers are those that feature level 11 adds.
 func queryAnswers() []sample {
 	a := answer{served: cluster.AllSlots(), cursor: sampleKey, count: 300, items: []request.Item{}}
-	return []sample{{"answer: count", a, a.encode()}}
+	b := answer{served: cluster.AllSlots(), expiring: true, items: []request.Item{}}
+	return []sample{{"answer: count", a, a.encode()}, {"answer: expiring", b, b.encode()}}
 }
 
 func sampleAnswers() (list []sample) {

@@ -47,6 +47,9 @@ func (svc *Service) Try(ctx context.Context, f func(*Tx)) (done bool, _ error) {
 	return false, nil
 }
 
+// Context returns that of the run's caller.
+func (tx *Tx) Context() context.Context { return tx.ctx }
+
 // IsLimited reports whether the run fails for good once it has asked for too much. A snapshot goes
 // on, and the caller of Try reads in another way.
 func (tx *Tx) IsLimited() bool { return !tx.isSnapshot() && !tx.query.isTry }

@@ -55,7 +55,8 @@ func (tx *Tx) readSnapshot(slot cluster.Slot, m *message) (answer, error) {
 }
 
 // Count returns how many entries Scan would yield in a snapshot. The primaries count them. If can
-// is false, one of them may not know how to, and the caller has to scan.
+// is false, the caller has to scan: one of them may not know how to, or a key expires up to
+// o.LastsUntil.
 func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, _ error) {
 	if err := tx.enter(); err != nil {
 		return 0, true, err
@@ -85,10 +86,13 @@ func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, 
 	}
 	var total atomic.Int64
 	err = inParallel(parts, func(slots cluster.SlotSet) error {
-		count, err := tx.countIn(slots, s.q)
+		count, err := tx.countIn(slots, s.q, o.LastsUntil)
 		total.Add(int64(count))
 		return err
 	})
+	if errors.Is(err, read.ErrExpiring) {
+		return 0, false, nil
+	}
 	if err != nil {
 		return 0, true, tx.Spoil(err)
 	}
@@ -101,14 +105,19 @@ func (svc *Service) hasQuerySnapshots() bool {
 }
 
 // countIn counts in slots that were pinned at one primary.
-func (tx *Tx) countIn(slots cluster.SlotSet, q scan.KeyQuery) (count int, _ error) {
-	m := &message{kind: msgCount, query: q, yes: true}
+func (tx *Tx) countIn(
+	slots cluster.SlotSet, q scan.KeyQuery, lastsUntil int64,
+) (count int, _ error) {
+	m := &message{kind: msgCount, query: q, yes: true, lastsUntil: lastsUntil}
 	m.query.Slots, m.query.Bytes = slots, read.PageBytes
 	for count < q.Limit {
 		m.query.Limit = q.Limit - count
 		a, _, err := tx.read(firstOf(slots), m)
 		if err != nil {
 			return 0, err
+		}
+		if a.expiring {
+			return 0, read.ErrExpiring
 		}
 		if !a.served.Equal(slots) || (a.cursor != nil && !m.query.Has(a.cursor)) {
 			return 0, fmt.Errorf("%w: a count that makes no progress", codec.ErrMalformed)

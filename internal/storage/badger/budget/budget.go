@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 )
 
@@ -14,6 +16,10 @@ const (
 	tight = 1 << 30
 	// The databases together plan with at most mostPlanned bytes.
 	mostPlanned = 512 << 20
+	// One large query may run for each bytesPerQuery, which is twice what it may hold. With fewer
+	// than leastQueries, a slow one would stop all others.
+	bytesPerQuery = 128 << 20
+	leastQueries  = 2
 )
 
 // Sizes of a memtable. With a larger one, compactions write less.
@@ -36,8 +42,9 @@ func (s Shape) planned() int64 { return 12 * s.Memtable * 4 / 3 }
 
 // Host is the budget of a host, or of a node without one. It is safe for concurrent use.
 type Host struct {
-	Cache *cache.Budget
-	bytes int64
+	Cache   *cache.Budget
+	Queries *semaphore.Weighted // has a place for each large query of a table that may run
+	bytes   int64
 
 	mu      sync.Mutex // taken alone
 	engines int64
@@ -51,7 +58,8 @@ func New(bytes, cached int64) *Host {
 		bytes = allowed(debug.SetMemoryLimit(-1), processMemory())
 	}
 	cached = cmp.Or(cached, min(cache.DefaultBytes, bytes/8), -1)
-	return &Host{bytes: bytes, Cache: cache.NewBudget(cached)}
+	return &Host{bytes: bytes, Cache: cache.NewBudget(cached),
+		Queries: semaphore.NewWeighted(max(bytes/bytesPerQuery, leastQueries))}
 }
 
 // Join returns the largest shape that is left for a further engine, or else the smallest. The

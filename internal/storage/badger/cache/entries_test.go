@@ -308,3 +308,16 @@ func TestWalkIsShort(t *testing.T) {
 		}
 	}
 }
+
+func TestFullCacheAdmitsALongReadThatHasComeBefore(t *testing.T) {
+	b := NewBudget(1 << 20)
+	m := newModel(t, b)
+	b.used.Add(b.limit - 1) // as if another cache had it all
+	for i := range 100 {
+		key := []byte(fmt.Sprint("long", i))
+		first, second := m.stamp().AdmitsMany(MaxRead, key), m.stamp().AdmitsMany(MaxRead, key)
+		if first || !second {
+			t.Fatalf("read %d is admitted the first time: %v, and the second: %v", i, first, second)
+		}
+	}
+}

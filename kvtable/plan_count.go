@@ -1,0 +1,86 @@
+package kvtable
+
+import (
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/bulkread"
+)
+
+// This file counts the keys of a range where they are stored, so that the plan need not read them.
+
+// countRecords skips the records in one range of IDs.
+func (p *plan) countRecords(s span) (err error) {
+	if s.isEmpty() {
+		return nil
+	}
+	of := p.toSkip(s)
+	count := 0
+	if doorOf(p.r).IsLimited() { // a transaction has to see each key, and a scan holds none of them
+		for _, err = range s.scan(p.r, p.table.keys.Records(), kv.KeysOnly(), kv.Limit(of.Limit)) {
+			count++
+		}
+	} else {
+		count, err = bulkread.Count(p.r, of)
+	}
+	p.skip -= count
+	p.reads.Entries += count
+	return err
+}
+
+// countEntries skips the records in the walk's range of an index, if that is all that the plan has
+// to do, and each entry stands for one record. Otherwise it does nothing, and returns false.
+//
+// An entry that is about to expire may have outlived its record. Only the entries can tell whether
+// there is one: another program may have written it, whatever this one's Options.Expires is.
+func (p *plan) countEntries() (done bool, _ error) {
+	o := &p.order
+	onlySkips := p.left == 0 && p.skip > 0 && p.skipped == nil
+	if !onlySkips || p.others != nil || p.filters != nil || o.takesFirst || o.index.marked != nil {
+		return false, nil
+	}
+	s, isOne := o.ahead(p.position).asOneRange()
+	if !isOne || s.isEmpty() {
+		return false, nil
+	}
+	count, can, err := bulkread.CountLasting(p.r, p.toSkip(s), expiringBefore(p.r))
+	if err != nil || !can {
+		return false, err
+	}
+	p.skip -= count
+	p.accepted += count
+	p.sawEnd = p.skip > 0
+	p.noteEntries(o.index, count)
+	return true, nil
+}
+
+// toSkip returns as much of a span of the order as the plan has to skip.
+func (p *plan) toSkip(s span) bulkread.Range {
+	var of bulkread.Range
+	s.asRange(&of, p.baseOf(p.order.index))
+	if p.skip < maxSkip {
+		of.Limit = p.skip
+	}
+	return of
+}
+
+// fewRanges is up to how many ranges of a term are worth a count each.
+const fewRanges = 8
+
+// endsWithin reports whether a term is known to have fewer keys left than limit.
+func (p *plan) endsWithin(t *term, limit int) (bool, error) {
+	if len(t.ranges) > fewRanges {
+		return false, nil
+	}
+	for _, of := range t.ranges {
+		if of.Ended || limit <= 0 {
+			continue
+		}
+		rest := *of
+		rest.Limit = limit
+		count, err := bulkread.Count(p.r, rest)
+		if err != nil {
+			return false, err
+		}
+		limit -= count
+	}
+	return limit > 0, nil
+}
