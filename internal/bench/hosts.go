@@ -128,7 +128,7 @@ func (t *turn) take(
 	}
 	t.hosts, err = s.startBehind(ctx, member.Config{
 		Store: t.store, Flush: u.flush, Spread: u.spread, Entries: t.entries, Size: u.size,
-		Warehouses: u.warehouses, Screens: u.screens,
+		Warehouses: u.warehouses, Screens: u.screens, Bookings: u.bookings,
 		Records: u.records, Alone: u.alone, CacheBytes: int(float64(u.cache) * t.scale)}, through)
 	if err != nil {
 		return nil, err

@@ -49,6 +49,8 @@ func openMember(ctx context.Context, c member.Config) (member.Store, error) {
 	m := kvMember{h, c.Spread, s}
 	if err == nil && c.Warehouses > 0 {
 		return openOrders(ctx, m, h.Node())
+	} else if err == nil && c.Bookings {
+		return openBookings(ctx, m, h.Node())
 	} else if err == nil && c.Screens {
 		return openScreens(ctx, m, h.Node())
 	}

@@ -39,7 +39,7 @@ func smokeHosts(t *testing.T, store string) {
 	o := options{what: "hosts,local,list,transfer.,failover.", stores: store, runs: 1, scale: 0.001,
 		seconds: 0.02, results: filepath.Join(t.TempDir(), "results.json")}
 	o.what, o.seconds = o.what+",records-write.,records-list,jobs-rate.,jobs-lanes.,orders-one", 0.1
-	o.what += ",orders-alone-one,orders-far-one,screens"
+	o.what += ",orders-alone-one,orders-far-one,screens,bookings"
 	long := testsize.Pick(false, false, true)
 	if long {
 		o.what, o.profiles = o.what+",flushed,large,transfer,busy-light", t.TempDir()

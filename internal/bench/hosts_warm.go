@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/hessonite/kv/internal/bench/member"
 )
@@ -11,6 +12,8 @@ const (
 	// repeatsFigure counts how often a work was repeated because another host had taken the lead.
 	repeatsFigure = "repeats"
 	maxRepeats    = 2
+	// firstCalls is how many calls of a screen of bookings are not measured.
+	firstCalls = 3
 )
 
 // warmCalls warms the store up, and measures a work. It does the same for every store.
@@ -47,6 +50,9 @@ func (t *turn) warmCalls(ctx context.Context, h *hostWork, members []*process) (
 // store's cache less than a fast one's. Then the work runs for half its time, so that connections
 // are open, and purges and compactions have begun.
 func (t *turn) warmUp(h *hostWork, members []*process) error {
+	if h.setup.bookings {
+		return t.makeFirstCalls(h, members)
+	}
 	if fill, reads := h.fillsCacheBy(); reads && t.filled[fill] != members[0] {
 		if _, err := askAll(members, member.Order{Do: fill, Clients: clientsPerHost}); err != nil {
 			return err
@@ -57,6 +63,27 @@ func (t *turn) warmUp(h *hostWork, members []*process) error {
 	o.Lasting /= 2
 	_, err := askAll(h.at.of(members), o)
 	return err
+}
+
+// makeFirstCalls is the warm-up of a work that is measured from its fourth call on. That is over too
+// soon for the compactions after a load, so it waits up to a minute for the store to be idle.
+func (t *turn) makeFirstCalls(h *hostWork, members []*process) error {
+	const step, idleShare = 250 * time.Millisecond, 0.05
+	for range time.Minute / step {
+		before := t.hosts.cpuSeconds()
+		time.Sleep(time.Duration(float64(step) * min(t.seconds, 1)))
+		if t.hosts.cpuSeconds()-before < idleShare*step.Seconds() {
+			break
+		}
+	}
+	o := t.order(h)
+	o.Lasting = 0 // one call
+	for range firstCalls {
+		if _, err := askAll(h.at.of(members), o); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // fillsCacheBy returns the kind that reads all the data of a work once, if the work needs that. A

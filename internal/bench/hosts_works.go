@@ -27,6 +27,7 @@ type setup struct {
 	flush, spread  bool
 	records, alone bool   // as in member.Config
 	screens        bool   // likewise
+	bookings       bool   // likewise; the screens are then those of bookings
 	only           string // the name of a work that leaves the cluster unfit for others
 }
 

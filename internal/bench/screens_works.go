@@ -27,5 +27,16 @@ func screenWorks() []hostWork {
 	}
 	return slices.Concat(shape("screens-", "", plain, atLeader),
 		shape("uncached-", ", with 1 MiB of cache", uncached, atLeader),
-		shape("copy-", ", on a host with a copy", replicated, atFollower))
+		shape("copy-", ", on a host with a copy", replicated, atFollower), bookingWorks())
+}
+
+// bookingWorks have default options, and begin with a cache that other work has filled.
+func bookingWorks() (all []hostWork) {
+	u := setup{entries: 40_000, screens: true, bookings: true, alone: true}
+	for i, s := range screens.BookingScreens() {
+		all = append(all, hostWork{name: "bookings-" + s.Name, title: "bookings: " + s.Title,
+			setup: u, do: member.ListScreen, screen: i, clients: 1, at: atLeader,
+			peers: []string{lanePostgres}, want: 1})
+	}
+	return all
 }

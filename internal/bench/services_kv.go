@@ -84,6 +84,8 @@ func openStandalone(ctx context.Context, c member.Config, o kv.Options) (member.
 	m := aloneMember{member.NoKeys{Host: c.Host}, s}
 	if err == nil && c.Warehouses > 0 {
 		return openOrders(ctx, m, n)
+	} else if err == nil && c.Bookings {
+		return openBookings(ctx, m, n)
 	} else if err == nil && c.Screens {
 		return openScreens(ctx, m, n)
 	}

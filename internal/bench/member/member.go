@@ -32,6 +32,7 @@ type Config struct {
 	Alone      bool // only host 0 has clients, and the store is not replicated
 	Warehouses int  // if not 0, the store has the tables of package orders, with Entries items
 	Screens    bool // the entries are the people of package screens
+	Bookings   bool // with Screens: they are its bookings instead
 	CacheBytes int  // only for kv; 0: its default
 
 	OwnDisk     bool // Dir is a file system of its own, in memory; the process needs OwnMounts
@@ -131,7 +132,7 @@ type Order struct {
 	Paced   bool   // the clients rest between calls, and the Report has Each
 	Probes  bool   // with Paced: other calls are made while the clients stand still
 	Watch   bool   // the Report has a History; needs a Watchable
-	Screen  int    // for ListScreen: its place in screens.All
+	Screen  int    // for ListScreen: its place in screens.All or BookingScreens
 	To      int    // the host that shall lead
 }
 
@@ -217,6 +218,7 @@ type service struct {
 
 	table   Table           // nil unless the store is one
 	checked []checkedScreen // once the screens are loaded
+	pages   []checkedPage   // likewise, with Config.Bookings
 }
 
 func (s *service) profiled(o Order) (Report, error) {
@@ -267,6 +269,8 @@ func (s *service) do(o Order) (Report, error) {
 	switch {
 	case o.Do == Load && s.Warehouses > 0:
 		return s.loadOrders()
+	case o.Do == Load && s.Bookings:
+		return s.loadBookings()
 	case o.Do == Load && s.Screens:
 		return s.loadScreens()
 	case o.Do == PutJobs:
