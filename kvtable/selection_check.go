@@ -39,6 +39,26 @@ func (sel *selection) check(q Query) error {
 	return nil
 }
 
+// checkOrderKeys lets Count, which drops the order, refuse an index of OrderBy whose keys lack the
+// tenant. One entry of the tenant mostly settles that. Without any, it takes a selected record.
+func (sel *selection) checkOrderKeys(r kv.Reader, q Query) error {
+	x, tenant := sel.order.index, firstPart(sel.order.prefix)
+	if x == nil || tenant == "" {
+		return nil
+	}
+	keys := sel.table.keys
+	place, err := span{prefix: keys.Stored(tenant)}.first(peek(r), keys.Entries(x.name))
+	if err != nil || place != "" {
+		return err
+	}
+	q.Skip, q.Limit = 0, 1
+	sel.all(r, &q, sel.table.newValue(), func(failed error) bool {
+		err = failed
+		return false
+	})
+	return err
+}
+
 // isWithin reports whether some filter of the chain selects only keys with a first part.
 func (sel *selection) isWithin(tenant string, q Query) bool {
 	has := func(k Key) bool { return strings.HasPrefix(k.text, tenant) }

@@ -75,9 +75,16 @@ func TestOrderByRefusesAnIndexWithoutTheTenant(t *testing.T) {
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		users, r := tenants(partitioned), n.Reader(t.Context())
 		byName := users.Index("name", userID)
+		byTag := users.Index("tag", func(user) Key { return Key{} })
 		must(t, users.Prepare(t.Context(), n))
 		must(t, put(t, n, users, user{ID: "bob", Email: "red"}, user{ID: "ann", Email: "red"}))
 		is(t, second(users.In(red).OrderBy(byName, red).List(r, Query{})), kv.ErrInvalid)
+		is(t, second(users.In(red).OrderBy(byName, red).Count(r, Query{})), kv.ErrInvalid)
+
+		// An index that merely has no key of the tenant is no mistake.
+		if count, err := users.In(red).OrderBy(byTag, red).Count(r, Query{}); count != 2 {
+			t.Errorf("got the count %d, %v; want 2", count, err)
+		}
 		selects(t, r, users.In(red).OrderBy(byName, Key{}), Query{Limit: 1}, "ann", "bob")
 	})
 }
