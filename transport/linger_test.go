@@ -10,6 +10,25 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
+// A caller may send and close between the writer's look at the queue and its look at the stream.
+func TestTCPWriterGoesOnWhileAClosedStreamHasFrames(t *testing.T) {
+	conn, peer := net.Pipe()
+	defer conn.Close()
+	defer peer.Close()
+	s := new(tcpTransport).newStream(conn, conn, "test")
+	if err := s.CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	s.Close()
+	if s.finished() {
+		t.Fatal("the writer ends before it has sent what is queued")
+	}
+	s.out.pop()
+	if !s.finished() {
+		t.Error("the writer goes on after it has sent everything")
+	}
+}
+
 // What was sent before Close arrives at a peer that goes on receiving, however long that takes.
 func TestTCPClosedInPeaceOnASlowLink(t *testing.T) {
 	testsize.Slow(t)

@@ -260,11 +260,15 @@ func (s *tcpStream) finished() bool {
 	err := s.err
 	linger := s.linger
 	left := s.sendErr != nil
+	hasQueued := !s.out.empty()
 	s.mu.Unlock()
 	switch {
 	case left:
 		return true
 	case err == nil:
+		return false
+	case linger && hasQueued:
+		// The last frames and Close have both come since gather found the queue empty.
 		return false
 	case linger:
 		// Everything was sent. The peer closes its side when it has read this.
