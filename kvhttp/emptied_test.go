@@ -3,6 +3,8 @@ package kvhttp_test
 import (
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,24 +22,39 @@ func TestAnEmptiedHostNeedsNoCommand(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		c.Settle()
 		c.LoseDisk(0)
-		c.SlowDisk(1, 50*time.Millisecond) // so that each step takes its time
+		c.SlowDisk(1, 100*time.Millisecond) // so that each step lasts for several surveys
 		c.Start(0)
-		sawJoining := false
-		for isBack := false; !isBack; time.Sleep(40 * time.Millisecond) {
-			for _, n := range []*kv.Node{c.Node(0), c.Node(2)} {
-				r, err := kvhttp.Survey(t.Context(), n)
-				if err != nil {
-					t.Fatal(err)
-				}
-				said := fmt.Sprint(r.Text, r.Problems)
-				if strings.Contains(said, "kvctl voters") || strings.Contains(said, "kvctl recover") {
-					t.Fatalf("%s says: %s", r.By, said)
-				}
-				sawJoining = sawJoining || strings.Contains(fmt.Sprint(r.Quorum), "joining")
-				isBack = r.InSync && r.Quorum.Voting == 3
+		var sawJoining, isBack atomic.Bool
+		look := func(n *kv.Node) {
+			r, err := kvhttp.Survey(t.Context(), n)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			said := fmt.Sprint(r.Text, r.Problems)
+			if strings.Contains(said, "kvctl voters") || strings.Contains(said, "kvctl recover") {
+				t.Errorf("%s says: %s", r.By, said)
+			}
+			if strings.Contains(fmt.Sprint(r.Quorum), "joining") {
+				sawJoining.Store(true)
+			}
+			if r.InSync && r.Quorum.Voting == 3 {
+				isBack.Store(true)
 			}
 		}
-		if !sawJoining {
+		// A survey can last longer than a step, so none waits for the one before.
+		var surveys sync.WaitGroup
+		deadline := time.Now().Add(time.Minute)
+		for !isBack.Load() && !t.Failed() && time.Now().Before(deadline) {
+			surveys.Go(func() { look(c.Node(0)) })
+			surveys.Go(func() { look(c.Node(2)) })
+			time.Sleep(40 * time.Millisecond)
+		}
+		surveys.Wait()
+		if !isBack.Load() {
+			t.Error("the host is not back")
+		}
+		if !sawJoining.Load() {
 			t.Error("no report has shown the host on its way")
 		}
 	})
