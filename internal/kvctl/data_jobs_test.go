@@ -50,7 +50,7 @@ func TestAnIncidentInAQueue(t *testing.T) {
 			})
 		})
 		time.Sleep(5 * time.Second)
-		status := d.kvctl("status", 4, "has 3 failing jobs, with 3 failed tries",
+		status := d.kvctl("status", 4, "has 3 failing jobs, with 3 failed attempts",
 			"has 1 overdue job", "kvctl jobs list -failing mails")
 		if strings.Contains(status, "provider") {
 			t.Error("got an error of a job in the status")
