@@ -7,8 +7,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/tableformat"
@@ -22,15 +20,13 @@ import (
 type place struct {
 	file string // empty unless that is during the initialization of a package
 	line int
-	call int64 // counts the calls of NewMigration
+	call int64 // rises with each call of NewMigration
 }
-
-var migrationCalls atomic.Int64
 
 // placeOfCall goes by the source during initialization, because Go initializes a variable only
 // after those that it uses. It takes the outermost frame, because a helper may make the call.
 func placeOfCall() place {
-	p := place{call: migrationCalls.Add(1)}
+	p := place{call: nextDeclaration()}
 	stack := make([]uintptr, 256)
 	frames := runtime.CallersFrames(stack[:runtime.Callers(1, stack)])
 	var inner runtime.Frame
@@ -52,30 +48,6 @@ func (p place) compare(other place) int {
 	}
 	return cmp.Or(cmp.Compare(p.file, other.file), cmp.Compare(p.line, other.line),
 		cmp.Compare(p.call, other.call))
-}
-
-// migrationFiles has the migrations that were declared during initialization, by their files.
-var migrationFiles struct {
-	sync.Mutex
-	byName map[string][]*Migration
-}
-
-func (m *Migration) addToItsFile() {
-	if m.place.file == "" {
-		return
-	}
-	migrationFiles.Lock()
-	defer migrationFiles.Unlock()
-	if migrationFiles.byName == nil {
-		migrationFiles.byName = map[string][]*Migration{}
-	}
-	migrationFiles.byName[m.place.file] = append(migrationFiles.byName[m.place.file], m)
-}
-
-func migrationsInFile(name string) []*Migration {
-	migrationFiles.Lock()
-	defer migrationFiles.Unlock()
-	return migrationFiles.byName[name]
 }
 
 // queued is a migration in the line.

@@ -159,6 +159,15 @@ func lintExportedParts(e ast.Expr) []ast.Node {
 	return parts
 }
 
+// lintProcessWide lists the variables that must belong to the process, each with its reason.
+var lintProcessWide = map[string]string{
+	"kvtable.declarations": "migrations run as they are written, and are declared before any node",
+}
+
+func (s *lintSource) isProcessWide(variable string) bool {
+	return lintProcessWide[s.name()+"."+variable] != ""
+}
+
 // Two nodes in one process share nothing. So no package has an init function, writes to a
 // package-level variable, or keeps a lock, a channel or an atomic value in one. Tables that are
 // only read are fine, and so are pools.
@@ -205,7 +214,8 @@ func (s *lintSource) checkWrite(t *testing.T, e ast.Expr) {
 		case *ast.ParenExpr:
 			e = x.X
 		case *ast.Ident:
-			if v, ok := s.info.Uses[x].(*types.Var); ok && v.Parent() == s.types.Scope() {
+			if v, ok := s.info.Uses[x].(*types.Var); ok && v.Parent() == s.types.Scope() &&
+				!s.isProcessWide(x.Name) {
 				t.Errorf("%s: writes to %s, a package-level variable", s.at(e), x.Name)
 			}
 			return
@@ -223,6 +233,10 @@ func (s *lintSource) checkGlobals(t *testing.T, f *ast.File) {
 			continue
 		}
 		for _, spec := range g.Specs {
+			names := spec.(*ast.ValueSpec).Names
+			if len(names) == 1 && s.isProcessWide(names[0].Name) {
+				continue
+			}
 			ast.Inspect(spec, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.FuncLit:
