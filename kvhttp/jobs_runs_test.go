@@ -36,11 +36,13 @@ type runScene struct {
 
 type runHandler = func(context.Context, *kvqueue.Job[int]) error
 
-func inRunScene(t *testing.T, o kvqueue.Options, f func(*runScene)) {
-	inQueueScene(t, o, func(q queueScene) {
-		s := &runScene{queueScene: q, visitor: visit(q.T, q.n), TB: q.T}
-		s.must(s.q.Repeat(s.Context(), s.n, "sync", everyMinute, 1))
-		f(s)
+func inRunScene(t *testing.T, name string, o kvqueue.Options, f func(*runScene)) {
+	t.Run(name, func(t *testing.T) {
+		inQueueScene(t, o, func(q queueScene) {
+			s := &runScene{queueScene: q, visitor: visit(q.T, q.n), TB: q.T}
+			s.must(s.q.Repeat(s.Context(), s.n, "sync", everyMinute, 1))
+			f(s)
+		})
 	})
 }
 
@@ -103,136 +105,126 @@ func (s *runScene) steerRun(button string) { s.open(periodic).click("sync").pres
 func TestThePageTellsHowTheLastRunHasEnded(t *testing.T) {
 	testsize.Slow(t)
 	pause := func(int) time.Duration { return 10 * time.Second }
-	for name, scene := range map[string]func(*runScene){
-		"done": func(s *runScene) {
-			s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
-				time.Sleep(20 * time.Second)
-				return nil
-			})
-			s.at(70).handlerSaw("01:00-").pagesSay("none yet", "running for 10 s")
-			s.at(90).handlerSaw("01:00-01:20").pagesSay("done 10 s ago", "attempt lasted 20 s",
-				"!after the run was due")
-			s.sees("2000-01-01 00:01:20 UTC")
-		},
-		"late": func(s *runScene) {
-			s.at(30).handlerSaw().pagesSay("in 30 s, but the queue has no consumer")
-			s.open("").sees("mails No consumer", "!All right")
-			s.at(150).handlerSaw().pagesSay("overdue by 1 min 30 s: the queue has no consumer")
-			s.consume(s.n, 1, succeed)
-			s.at(155).handlerSaw("02:30-02:30").pagesSay("done 5 s ago",
-				"Its last attempt began 1 min 30 s after the run was due.")
-		},
-		"dead and retried": func(s *runScene) {
-			s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
-				if time.Now().Second() < 15 {
-					return errors.New("550 gone")
-				}
-				return nil
-			})
-			s.at(62).handlerSaw("01:00-01:00").pagesSay("none yet",
-				"it has failed 1 time, and its next attempt is in 8 s")
-			s.at(80).handlerSaw("01:00-01:00", "01:10-01:10").pagesSay("died 10 s ago",
-				"It had 2 failed attempts.")
-			s.click("died").sees("This job is dead", "550 gone").press("Retry")
-			s.at(85).handlerSaw("01:00-01:00", "01:10-01:10", "01:20-01:20")
-			s.pagesSay("done 5 s ago", "!died 1", "!extra")
-		},
-		"dead and deleted": func(s *runScene) {
-			s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
-				return kvqueue.Permanent(errors.New("550 gone"))
-			})
-			s.at(65).open(mails).click("died").press("Delete the job")
-			s.handlerSaw("01:00-01:00").pagesSay("died 5 s ago", "has since been retried or removed")
-		},
-		"skipped": func(s *runScene) {
-			s.consume(s.n, 1, succeed)
-			s.at(70).steerRun("Skip this run")
-			s.at(130).handlerSaw("01:00-01:00").pagesSay("done 1 min 10 s ago",
-				"The run of 2000-01-01 00:02:00 UTC was cancelled while it waited.")
-			s.at(190).handlerSaw("01:00-01:00", "03:00-03:00").pagesSay("done 10 s ago", "!waited")
-		},
-		"skipped when it was due": func(s *runScene) {
-			s.at(70).steerRun("Skip this run")
-			s.handlerSaw().pagesSay("none recorded", "00:01:00 UTC was cancelled while it waited")
-		},
-		"cancelled while it ran": func(s *runScene) {
-			s.consume(s.n, 1, untilStopped)
-			s.at(70).steerRun("Skip this run")
-			s.at(75).handlerSaw("01:00-01:10").pagesSay("cancelled 5 s ago", "!while it waited")
-		},
-		"cancelled and done by its handler": func(s *runScene) {
-			s.consume(s.n, 1, func(ctx context.Context, j *kvqueue.Job[int]) error {
-				return s.n.Transact(ctx, func(tx *kv.Tx) error {
-					return errors.Join(s.q.Cancel(tx, j.ID), j.Done(tx))
-				})
-			})
-			s.at(65).handlerSaw("01:00-01:00").pagesSay("done 5 s ago")
-		},
-		"run now": func(s *runScene) {
-			s.consume(s.n, 1, succeed)
-			s.at(20).steerRun("Run now")
-			s.at(30).handlerSaw("00:20-00:20").pagesSay("done 10 s ago", "extra run", "in 30 s")
-		},
-		"stopped": func(s *runScene) {
-			s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
-				time.Sleep(20 * time.Second)
-				return nil
-			})
-			s.at(70).must(s.q.StopRepeating(s.Context(), s.n, "sync"))
-			s.pagesSay("running for 10 s; the schedule is stopped", "!Skip this run")
-			s.at(130).handlerSaw("01:00-01:20").pagesSay("done 50 s ago",
-				"none: the schedule is stopped")
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inRunScene(t, kvqueue.Options{Tries: 2, Backoff: pause}, scene)
+	o := kvqueue.Options{Tries: 2, Backoff: pause}
+	inRunScene(t, "done", o, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			time.Sleep(20 * time.Second)
+			return nil
 		})
-	}
+		s.at(70).handlerSaw("01:00-").pagesSay("none yet", "running for 10 s")
+		s.at(90).handlerSaw("01:00-01:20").pagesSay("done 10 s ago", "attempt lasted 20 s",
+			"!after the run was due")
+		s.sees("2000-01-01 00:01:20 UTC")
+	})
+	inRunScene(t, "late", o, func(s *runScene) {
+		s.at(30).handlerSaw().pagesSay("in 30 s, but the queue has no consumer")
+		s.open("").sees("mails No consumer", "!All right")
+		s.at(150).handlerSaw().pagesSay("overdue by 1 min 30 s: the queue has no consumer")
+		s.consume(s.n, 1, succeed)
+		s.at(155).handlerSaw("02:30-02:30").pagesSay("done 5 s ago",
+			"Its last attempt began 1 min 30 s after the run was due.")
+	})
+	inRunScene(t, "dead and retried", o, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			if time.Now().Second() < 15 {
+				return errors.New("550 gone")
+			}
+			return nil
+		})
+		s.at(62).handlerSaw("01:00-01:00").pagesSay("none yet",
+			"it has failed 1 time, and its next attempt is in 8 s")
+		s.at(80).handlerSaw("01:00-01:00", "01:10-01:10").pagesSay("died 10 s ago",
+			"It had 2 failed attempts.")
+		s.click("died").sees("This job is dead", "550 gone").press("Retry")
+		s.at(85).handlerSaw("01:00-01:00", "01:10-01:10", "01:20-01:20")
+		s.pagesSay("done 5 s ago", "!died 1", "!extra")
+	})
+	inRunScene(t, "dead and deleted", o, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			return kvqueue.Permanent(errors.New("550 gone"))
+		})
+		s.at(65).open(mails).click("died").press("Delete the job")
+		s.handlerSaw("01:00-01:00").pagesSay("died 5 s ago", "has since been retried or removed")
+	})
+	inRunScene(t, "skipped", o, func(s *runScene) {
+		s.consume(s.n, 1, succeed)
+		s.at(70).steerRun("Skip this run")
+		s.at(130).handlerSaw("01:00-01:00").pagesSay("done 1 min 10 s ago",
+			"The run of 2000-01-01 00:02:00 UTC was cancelled while it waited.")
+		s.at(190).handlerSaw("01:00-01:00", "03:00-03:00").pagesSay("done 10 s ago", "!waited")
+	})
+	inRunScene(t, "skipped when it was due", o, func(s *runScene) {
+		s.at(70).steerRun("Skip this run")
+		s.handlerSaw().pagesSay("none recorded", "00:01:00 UTC was cancelled while it waited")
+	})
+	inRunScene(t, "cancelled while it ran", o, func(s *runScene) {
+		s.consume(s.n, 1, untilStopped)
+		s.at(70).steerRun("Skip this run")
+		s.at(75).handlerSaw("01:00-01:10").pagesSay("cancelled 5 s ago", "!while it waited")
+	})
+	inRunScene(t, "cancelled and done by its handler", o, func(s *runScene) {
+		s.consume(s.n, 1, func(ctx context.Context, j *kvqueue.Job[int]) error {
+			return s.n.Transact(ctx, func(tx *kv.Tx) error {
+				return errors.Join(s.q.Cancel(tx, j.ID), j.Done(tx))
+			})
+		})
+		s.at(65).handlerSaw("01:00-01:00").pagesSay("done 5 s ago")
+	})
+	inRunScene(t, "run now", o, func(s *runScene) {
+		s.consume(s.n, 1, succeed)
+		s.at(20).steerRun("Run now")
+		s.at(30).handlerSaw("00:20-00:20").pagesSay("done 10 s ago", "extra run", "in 30 s")
+	})
+	inRunScene(t, "stopped", o, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			time.Sleep(20 * time.Second)
+			return nil
+		})
+		s.at(70).must(s.q.StopRepeating(s.Context(), s.n, "sync"))
+		s.pagesSay("running for 10 s; the schedule is stopped", "!Skip this run")
+		s.at(130).handlerSaw("01:00-01:20").pagesSay("done 50 s ago",
+			"none: the schedule is stopped")
+	})
 }
 
 func TestThePageTellsWhatHoldsARunUp(t *testing.T) {
 	testsize.Slow(t)
-	for name, scene := range map[string]func(*runScene){
-		"its lane": func(s *runScene) {
-			s.must(s.n.Transact(s.Context(), func(tx *kv.Tx) error {
-				return errors.Join(s.q.StopRepeatingTx(tx, "sync"),
-					s.q.RepeatTx(tx, "sync", everyMinute, 1, kvqueue.Lane("acme")))
-			}))
-			s.put(1, kvqueue.Lane("acme"))
-			s.consume(s.n, 8, succeed)
-			s.at(70).handlerSaw().pagesSay("!worker",
-				"overdue by 10 s: its lane has reached PerLane, with 1 running job")
-		},
-		"busy workers": func(s *runScene) {
-			s.put(1)
-			s.put(1)
-			s.consume(s.n, 2, succeed)
-			s.at(70).handlerSaw().pagesSay("overdue by 10 s: all 2 workers are busy")
-		},
-		"a snooze": func(s *runScene) {
-			s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
-				return kvqueue.Snooze(30 * time.Second)
-			})
-			s.at(70).handlerSaw("01:00-01:00").pagesSay("has put it off, and it goes on in 20 s")
-		},
-		"a full store": func(s *runScene) {
-			s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error { return kv.ErrFull })
-			s.at(66).handlerSaw("01:00-01:00").pagesSay("has put it back, and it goes on in 4 s")
-		},
-		"a handler that hangs": func(s *runScene) {
-			s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
-				time.Sleep(100 * time.Second)
-				return nil
-			})
-			s.at(125).handlerSaw("01:00-").pagesSay("for 1 min 5 s, so a later period is skipped")
-			s.at(155).handlerSaw("01:00-").pagesSay("overdue: its handler still runs after")
-			s.at(165)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inRunScene(t, kvqueue.Options{PerLane: 1, Timeout: 80 * time.Second}, scene)
+	o := kvqueue.Options{PerLane: 1, Timeout: 80 * time.Second}
+	inRunScene(t, "its lane", o, func(s *runScene) {
+		s.must(s.n.Transact(s.Context(), func(tx *kv.Tx) error {
+			return errors.Join(s.q.StopRepeatingTx(tx, "sync"),
+				s.q.RepeatTx(tx, "sync", everyMinute, 1, kvqueue.Lane("acme")))
+		}))
+		s.put(1, kvqueue.Lane("acme"))
+		s.consume(s.n, 8, succeed)
+		s.at(70).handlerSaw().pagesSay("!worker",
+			"overdue by 10 s: its lane has reached PerLane, with 1 running job")
+	})
+	inRunScene(t, "busy workers", o, func(s *runScene) {
+		s.put(1)
+		s.put(1)
+		s.consume(s.n, 2, succeed)
+		s.at(70).handlerSaw().pagesSay("overdue by 10 s: all 2 workers are busy")
+	})
+	inRunScene(t, "a snooze", o, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			return kvqueue.Snooze(30 * time.Second)
 		})
-	}
+		s.at(70).handlerSaw("01:00-01:00").pagesSay("has put it off, and it goes on in 20 s")
+	})
+	inRunScene(t, "a full store", o, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error { return kv.ErrFull })
+		s.at(66).handlerSaw("01:00-01:00").pagesSay("has put it back, and it goes on in 4 s")
+	})
+	inRunScene(t, "a handler that hangs", o, func(s *runScene) {
+		s.consume(s.n, 1, func(context.Context, *kvqueue.Job[int]) error {
+			time.Sleep(100 * time.Second)
+			return nil
+		})
+		s.at(125).handlerSaw("01:00-").pagesSay("for 1 min 5 s, so a later period is skipped")
+		s.at(155).handlerSaw("01:00-").pagesSay("overdue: its handler still runs after")
+		s.at(165)
+	})
 }
 
 func TestThePageTellsThatTheProcessOfARunIsGone(t *testing.T) {

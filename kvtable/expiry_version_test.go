@@ -25,7 +25,6 @@ type retention struct {
 }
 
 func withRetention(t *testing.T, f func(retention)) {
-	testsize.Slow(t)
 	inService(t, func(s service) { f(retention{s, s.group.Node(0).Now().Truncate(time.Second)}) })
 }
 
@@ -70,6 +69,7 @@ func (r retention) keeps(id int, want time.Duration) {
 }
 
 func TestAChangedExpiresNeedsAHigherVersion(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, 30*aDay), 1, 2)
 		for name, c := range map[string]struct {
@@ -99,6 +99,7 @@ func TestAChangedExpiresNeedsAHigherVersion(t *testing.T) {
 }
 
 func TestARollbackUndoesASlipBesideABackfill(t *testing.T) {
+	testsize.Slow(t)
 	for _, before := range []time.Duration{90 * aDay, 0} {
 		withRetention(t, func(r retention) {
 			r.insert(r.keep(1, 0, before), 1, 2)
@@ -129,6 +130,7 @@ func TestARollbackUndoesASlipBesideABackfill(t *testing.T) {
 }
 
 func TestACanaryShortensNothing(t *testing.T) {
+	testsize.Slow(t)
 	for _, before := range []time.Duration{aYear, 0} {
 		withRetention(t, func(r retention) {
 			r.insert(r.keep(1, 0, before), 1)
@@ -159,6 +161,7 @@ func TestTheEndOfABuildWithExpiresMakesOthersCheckAgain(t *testing.T) {
 
 // The other build holds up the migration and the repair of keys, but not this.
 func TestARollbackLengthensBesideAnotherBuild(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 1, aYear), 1)
 		r.keep(1, 2, time.Hour)
@@ -172,6 +175,7 @@ func TestARollbackLengthensBesideAnotherBuild(t *testing.T) {
 }
 
 func TestARollbackSavesRecordsOfAHigherVersion(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, aYear), 1)
 		slip := visitsWith(1, keepFor(time.Hour))
@@ -246,6 +250,7 @@ func TestALongRollbackShortensNothing(t *testing.T) {
 }
 
 func TestTheSecondTryOfAVersionAppliesAgain(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, 0), 1)
 		r.keep(1, 1, 30*aDay)
@@ -261,6 +266,7 @@ func TestTheSecondTryOfAVersionAppliesAgain(t *testing.T) {
 }
 
 func TestARetentionFromASettingOnlyLengthens(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		visits := visitsWith(0, keepFor(30*aDay))
 		must(r, r.try(1, "service", "the same", visits))
@@ -275,6 +281,7 @@ func TestARetentionFromASettingOnlyLengthens(t *testing.T) {
 }
 
 func TestAToolWithoutExpiresOnlyReadsAndDeletes(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 1, aYear), 1, 2)
 		for range 2 { // a new build, and its restart
@@ -295,6 +302,7 @@ func TestAToolWithoutExpiresOnlyReadsAndDeletes(t *testing.T) {
 }
 
 func TestAProgramFromBeforeExpiresClearsOnlyWhatItChanges(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		must(r, r.try(2, "worker", "worker", visitsWith(0, nil)))
 		r.insert(r.keep(1, 1, aYear), 1, 2)
@@ -311,6 +319,7 @@ func TestAProgramFromBeforeExpiresClearsOnlyWhatItChanges(t *testing.T) {
 
 // v0.8 has no history of expiries, and only a hash of its function in the roster.
 func TestAToolStartsBesideAServiceOfV08(t *testing.T) {
+	testsize.Slow(t)
 	withRetention(t, func(r retention) {
 		visits, n := r.keep(1, 0, aYear), r.group.Node(0)
 		r.insert(visits, 1)

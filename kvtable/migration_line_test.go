@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,7 +32,9 @@ func copyFrom(name string, to, from *Table[purse]) *Migration {
 // Go initializes these from the bottom up, because each uses a table that comes later.
 var (
 	lineAdd = NewMigration("add", lineTills, func(tx *kv.Tx, p purse) error {
-		time.Sleep(time.Second)
+		if pause := linePause.Load(); pause != nil {
+			(*pause)()
+		}
 		_ = lineLast
 		return lineTills.Put(tx, purse{p.ID, p.Cents + 30})
 	})
@@ -45,6 +48,16 @@ var (
 	lineMiddle           = pursesNamed("middle")
 	lineLast             = pursesNamed("last")
 )
+
+// linePause is what lineAdd does before each record. It belongs to the bubble of the running test.
+var linePause atomic.Pointer[func()]
+
+// slowDownTheLine makes lineAdd take a second for each record, so that others could overtake it.
+func slowDownTheLine(t *testing.T) {
+	pause := func() { time.Sleep(time.Second) }
+	linePause.Store(&pause)
+	t.Cleanup(func() { linePause.Store(nil) })
+}
 
 // startTogether prepares some tables as a host does.
 func startTogether(t *testing.T, n *kv.Node, parts ...kv.Part) error {
@@ -70,6 +83,7 @@ func TestMigrationsOfAPackageRunAsTheyAreWritten(t *testing.T) {
 		t.Fatal("they are initialized in the order in which they are written")
 	}
 	bubble(t, func(t *testing.T, n *kv.Node) {
+		slowDownTheLine(t)
 		fillPurses(t, n, pursesNamed("tills"), 3)
 		fillPurses(t, n, pursesNamed("safes"), 3)
 		must(t, startTogether(t, n, lineSafes, lineTills))
@@ -85,6 +99,7 @@ func TestMigrationsOfAPackageRunAsTheyAreWritten(t *testing.T) {
 func TestAProgramWithOnlyALaterTableWaitsForTheMigrationsOfItsFile(t *testing.T) {
 	inService(t, func(s service) {
 		t, worker := s.T, s.group.Node(1)
+		slowDownTheLine(t)
 		fillPurses(t, s.group.Node(2), pursesNamed("tills"), 3)
 		fillPurses(t, worker, pursesNamed("safes"), 3)
 		must(t, lineSafes.Prepare(t.Context(), worker))
@@ -98,6 +113,7 @@ func TestAProgramWithOnlyALaterTableWaitsForTheMigrationsOfItsFile(t *testing.T)
 
 func TestMigrationsInTwoFilesAreRefusedWhileBothHaveYetToBegin(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
+		slowDownTheLine(t)
 		fillPurses(t, n, pursesNamed("tills"), 3)
 		fillPurses(t, n, pursesNamed("jars"), 3)
 		err := startTogether(t, n, lineTills, otherFileJars)
@@ -139,13 +155,14 @@ type callLog struct {
 }
 
 func (l *callLog) declare(name string, table *Table[purse]) *Migration {
-	return NewMigration(name, table, func(*kv.Tx, purse) error {
+	note := func(*kv.Tx, purse) error {
 		time.Sleep(time.Second)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.names = slices.Compact(append(l.names, name))
 		return nil
-	})
+	}
+	return NewMigration(name, table, note)
 }
 
 func (l *callLog) is(t *testing.T, want string) {

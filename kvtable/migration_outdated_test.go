@@ -14,7 +14,9 @@ import (
 // These are for the tests of the line, which need a migration in another file than theirs.
 var (
 	otherFileJars  = pursesNamed("jars")
-	otherFileBonus = withBonus(otherFileJars, 0)
+	otherFileBonus = NewMigration("bonus", otherFileJars, func(tx *kv.Tx, p purse) error {
+		return otherFileJars.Put(tx, purse{p.ID, p.Cents + 30})
+	})
 )
 
 // split plays the releases that move the cents of purses into the table "wallets". Each is an
@@ -54,10 +56,11 @@ func (s *split) deploy(executable string, table *Table[purse], more ...kv.Part) 
 // copying returns release 2.
 func (s *split) copying(name string) (*Table[purse], *Migration) {
 	table, takes := oldPurses(), s.takes
-	return table, NewMigration(name, table, func(tx *kv.Tx, p purse) error {
+	copyPurse := func(tx *kv.Tx, p purse) error {
 		time.Sleep(takes)
 		return s.wallets.Put(tx, p)
-	})
+	}
+	return table, NewMigration(name, table, copyPurse)
 }
 
 // clearing returns release 3.
@@ -173,7 +176,6 @@ func TestEachKindOfWriteOutdatesAMigration(t *testing.T) {
 			return err
 		},
 		"after a while": func(t *testing.T, n *kv.Node, table *Table[purse]) error {
-			time.Sleep(3 * lookEvery)
 			return put(t, n, table, purse{ID: 7})
 		},
 	} {
@@ -184,6 +186,9 @@ func TestEachKindOfWriteOutdatesAMigration(t *testing.T) {
 			must(t, table.Prepare(t.Context(), n))
 			awaitDone(t, n, m, time.Second)
 			must(t, old.Prepare(t.Context(), n))
+			if name == "after a while" {
+				time.Sleep(3 * lookEvery)
+			}
 			must(t, write(t, n, old))
 			if isDone(t, n, m) {
 				t.Errorf("%s outdates nothing", name)

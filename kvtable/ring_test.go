@@ -86,16 +86,12 @@ func TestDeleteAllOfALargeRing(t *testing.T) {
 
 func TestTheStepsForARingAreFew(t *testing.T) {
 	testsize.Slow(t)
-	within := func(t *testing.T, most int64) context.Context {
-		var steps atomic.Int64
-		t.Cleanup(func() { t.Log("steps:", steps.Load()) })
-		return stopAfter(t, "Transact", func() bool { return steps.Add(1) > most })
-	}
 	for _, isCircle := range []bool{false, true} {
 		watched(t, func(t *testing.T, n *kv.Node) {
 			d, count := linkedDesk(t, n, Restrict, isCircle), testsize.Pick(1000, 20_000, 20_000)
 			d.link("red", count, isCircle)
-			must(t, second(d.orgs.DeleteAll(within(t, int64(count/5)), n, Query{Prefix: K("red")})))
+			ctx := withinSteps(t, int64(count/5))
+			must(t, second(d.orgs.DeleteAll(ctx, n, Query{Prefix: K("red")})))
 			d.has("red", 0, 0, 0, 0, 0)
 		})
 	}
@@ -103,7 +99,7 @@ func TestTheStepsForARingAreFew(t *testing.T) {
 	watched(t, func(t *testing.T, n *kv.Node) {
 		d := linkedDesk(t, n, Cascade, false)
 		d.link("red", 200, false)
-		must(t, second(d.tickets.DeleteAll(within(t, 200), n, Query{Prefix: K("red", 0)})))
+		must(t, second(d.tickets.DeleteAll(withinSteps(t, 200), n, Query{Prefix: K("red", 0)})))
 		d.has("red", 1, 0, 0, 0, 0)
 	})
 }
@@ -186,4 +182,11 @@ func TestALimitLeavesNoRingHalfDeleted(t *testing.T) {
 		d.has("white", 1, 0, 1, 0, 0)
 		d.isSound()
 	})
+}
+
+// withinSteps returns a context that ends after more than that many transactions.
+func withinSteps(t *testing.T, most int64) context.Context {
+	var steps atomic.Int64
+	t.Cleanup(func() { t.Log("steps:", steps.Load()) })
+	return stopAfter(t, "Transact", func() bool { return steps.Add(1) > most })
 }

@@ -18,6 +18,7 @@ import (
 var first = release{Program: "serv", Build: "first", Days: 30}
 
 func TestFiftyRebuildsOnALaptop(t *testing.T) {
+	testsize.RealTime(t)
 	laptop, s, r := newLaptop(t), newSessions(), first
 	for i := range 50 {
 		r.Build = fmt.Sprint(i)
@@ -27,6 +28,7 @@ func TestFiftyRebuildsOnALaptop(t *testing.T) {
 }
 
 func TestRollingDeploymentsAndRollbacksThatOnlyAdd(t *testing.T) {
+	testsize.RealTime(t)
 	peers, s := newCluster(t), newSessions()
 	hosts := []*machine{newHost(t, "a", peers), newHost(t, "b", peers)}
 	roll := func(r release) {
@@ -57,6 +59,7 @@ func TestRollingDeploymentsAndRollbacksThatOnlyAdd(t *testing.T) {
 }
 
 func TestAWebServerAndAWorkerShareATable(t *testing.T) {
+	testsize.RealTime(t)
 	peers, s := newCluster(t), newSessions()
 	web, worker := newHost(t, "web", peers), newMachine(t, place{Peers: peers})
 	for i := range 3 {
@@ -72,6 +75,7 @@ func TestAWebServerAndAWorkerShareATable(t *testing.T) {
 }
 
 func TestAToolWithTwoFieldsReadsATableThatExpires(t *testing.T) {
+	testsize.RealTime(t)
 	peers, s := newCluster(t), newSessions()
 	service, tool := newHost(t, "a", peers), newMachine(t, place{Peers: peers})
 	for i := range 2 {
@@ -92,6 +96,7 @@ func TestAToolWithTwoFieldsReadsATableThatExpires(t *testing.T) {
 // TestRandomReleases deploys changed functions, slips, tools, rollbacks and reverts. No rollback is
 // refused or shortens anything, and after each start the index and the expiries are right.
 func TestRandomReleases(t *testing.T) {
+	testsize.RealTime(t)
 	m := &model{machine: newLaptop(t), sessions: newSessions(),
 		Rand: rand.New(rand.NewPCG(testseed.For(t), 0))}
 	m.deploy(release{Program: "serv", Days: 30 * m.IntN(2)})

@@ -181,11 +181,16 @@ func (p *program[T]) handle(ctx context.Context, r request, a *answer) (err erro
 	if err != nil {
 		return err
 	}
+	poll := time.Tick(10 * time.Millisecond)
 	for {
 		if err := p.describe(ctx, a); err != nil || r.Await == "" || a.Done[r.Await] {
 			return err
 		}
-		time.Sleep(10 * time.Millisecond)
+		select {
+		case <-poll:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 )
 
@@ -47,13 +46,11 @@ func newMachine(t *testing.T, p place) *machine {
 
 // newLaptop returns a machine whose process has the store to itself.
 func newLaptop(t *testing.T) *machine {
-	testsize.RealTime(t)
 	return newMachine(t, place{Dir: t.TempDir()})
 }
 
 // newCluster starts a peer that only stores, and returns the list of the peers.
 func newCluster(t *testing.T) []string {
-	testsize.RealTime(t)
 	peers := []string{"store=" + testport.Addr(t)}
 	h, err := kvhost.Start(t.Context(), kvhost.Options{Cluster: clusterName, ID: "store",
 		Dir: t.TempDir(), Peers: peers, Log: slog.New(slog.DiscardHandler)})
