@@ -101,7 +101,7 @@ func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, 
 
 // hasQuerySnapshots reports whether all primaries know msgCount and message.ofQuery.
 func (svc *Service) hasQuerySnapshots() bool {
-	return feature.RemoteCounts.OpenAt(svc.State.Routes.Load().Level)
+	return feature.QuerySnapshots.OpenAt(svc.State.Routes.Load().Level)
 }
 
 // countIn counts in slots that were pinned at one primary.
