@@ -78,12 +78,21 @@ func (h History) renamings(previous []int, next Type) map[int]Difference {
 	return found
 }
 
-// previous returns the places of the types that a new one may replace. Those of other programs count
-// only if its own has none, so that a tool with fewer fields hides no renaming.
+// previous returns the places of the types that a new one may replace: the nearest of its own
+// program, if that has any. So a tool with fewer fields hides no renaming. Of several, those count
+// that the program has not left behind.
 func (h History) previous(next Type) []int {
-	own := h.nearestOf(next, func(old Type) bool { return old.Programs[next.program] })
-	if own == nil {
+	places := h.nearestOf(next, func(old Type) bool {
+		_, hasStarted := old.Programs[next.program]
+		return hasStarted
+	})
+	if places == nil {
 		return h.nearest(next)
+	}
+	isLeft := func(place int) bool { return !h.Types[place].Programs[next.program] }
+	own := slices.DeleteFunc(slices.Clone(places), isLeft)
+	if len(own) == 0 {
+		return places
 	}
 	return own
 }

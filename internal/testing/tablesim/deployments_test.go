@@ -110,6 +110,11 @@ func (s *service) step() {
 	r := s.line[len(s.line)-1]
 	switch s.rand.IntN(7) {
 	case 0, 1:
+		if s.hosts[lateWorker].fields&^r.fields != 0 {
+			// The worker is the same program, so its last start counts as a rollback. From there,
+			// this release would remove a field and add another.
+			s.roll()
+		}
 		r.fields |= s.pick(^r.fields)
 		s.deploy(r)
 	case 2:
