@@ -93,13 +93,8 @@ func (q Queue) LatelyHeld(r kv.Reader, now time.Time) ([]Series, error) {
 // leaveOutHeld takes the runs of held series out of the figures of a queue without a consumer. Only
 // a claim removes such a run, so a queue that a release has removed with its worker would seem
 // unserved for good. It looks no further than the first other job, and ignores the lanes.
-func (f *figures) leaveOutHeld() {
-	if f.err != nil || f.Consumers > 0 {
-		return
-	}
-	dropped, err := f.q.Dropped(f.n.Reader(f.ctx))
-	f.err = err
-	if len(dropped) == 0 {
+func (f *figures) leaveOutHeld(dropped map[SeriesName]periodic.Declaration) {
+	if f.err != nil || f.Consumers > 0 || len(dropped) == 0 {
 		return
 	}
 	f.OldestDue = 0

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/periodic"
 )
 
 // MaxCount is where Stats stops counting, so that a long queue does not make it slow.
@@ -232,6 +233,11 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, erro
 			return f.err
 		})
 	}
+	var dropped map[SeriesName]periodic.Declaration
+	reading.Go(func() (err error) {
+		dropped, err = q.Dropped(n.Reader(ctx))
+		return err
+	})
 	if err := reading.Wait(); err != nil {
 		return Stats{}, nil, err
 	}
@@ -243,7 +249,7 @@ func (q Queue) Stats(ctx context.Context, n *kv.Node) (Stats, map[Lane]int, erro
 			oldestInLanes = f.OldestDue
 		}
 	}
-	all.leaveOutHeld()
+	all.leaveOutHeld(dropped)
 	if all.err != nil {
 		return Stats{}, nil, all.err
 	}

@@ -65,7 +65,11 @@ const lanesTimeout = 250 * time.Millisecond
 func (q Queue) Trouble(ctx context.Context, n *kv.Node) (Trouble, error) {
 	f, most := q.newFigures(ctx, n), 0
 	f.readTrouble()
-	f.leaveOutHeld()
+	if f.err == nil && f.Consumers == 0 {
+		dropped, err := q.Dropped(n.Reader(ctx))
+		f.err = err
+		f.leaveOutHeld(dropped)
+	}
 	if f.Failing > 0 {
 		f.each(failing, func(it kv.Item) bool {
 			tries, _ := strconv.Atoi(string(it.Value))
