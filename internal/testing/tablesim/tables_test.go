@@ -191,9 +191,13 @@ type question struct {
 }
 
 func (q question) ofModel(rows []row) (answer []row) {
+	// Where makes a selection, which has each record once.
+	isNew := func(v row) bool {
+		return !slices.ContainsFunc(answer, func(other row) bool { return same(v, other) })
+	}
 	for key := q.from; key < q.to; key++ {
 		for _, v := range rows {
-			if slices.Contains(v.keys(q.index), key) && (!q.oddNicks || hasOddNick(v)) &&
+			if slices.Contains(v.keys(q.index), key) && (!q.oddNicks || (hasOddNick(v) && isNew(v))) &&
 				(q.index != "team" || slices.Contains(q.teams, v.team())) {
 				answer = append(answer, v)
 			}

@@ -143,7 +143,7 @@ func TestBusyKeyServesAllHosts(t *testing.T) {
 	})
 }
 
-// A short loop takes one request, and so do hundreds of small records.
+// A short loop takes one request. Hundreds of small records take a few more, for their snapshot.
 func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
 	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -175,11 +175,11 @@ func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
 		testcluster.Must(t, err) // the first query with a bound looks at the types of stored keys
 		requests.Store(0)
 		found, err := members.GetMany(from, ids...)
-		if sent := requests.Swap(0); err != nil || len(found) != count || sent != 1 {
+		if sent := requests.Swap(0); err != nil || len(found) != count || sent != 3 {
 			t.Errorf("GetMany finds %d records with %d requests: %v", len(found), sent, err)
 		}
 		// A full page is followed by a look for the last key, and by the other pages.
-		for until, want := range map[int]int32{200: 1, count: 4} {
+		for until, want := range map[int]int32{50: 1, 200: 4, count: 7} {
 			seen := 0
 			for m, err := range members.All(from,
 				kvtable.Query{Prefix: kvtable.K(1), Until: kvtable.K(until)}) {
