@@ -3,9 +3,8 @@ package kv
 import (
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Slow requests come in a fixed rhythm here, which a sample of every 64th would miss or exaggerate.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // node is a member of a cluster as its coordinator sees it.

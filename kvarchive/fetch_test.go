@@ -12,9 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/backupset"

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"

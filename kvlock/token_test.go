@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvtest"
 )
 

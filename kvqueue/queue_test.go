@@ -295,7 +295,7 @@ func TestReleasedJobKeepsItsDueTime(t *testing.T) {
 	})
 }
 
-// Under the race detector a bubble has one processor, and its goroutines mostly take turns. So the
+// The goroutines of a bubble may happen to take turns, which hides a race from the detector. So the
 // producers meet within their transactions, where nothing orders their calls of Put.
 func TestProducersShareAQueue(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {

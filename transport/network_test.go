@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // pair dials from a to b and returns both ends. The handler at b waits for the test's end.

@@ -2,9 +2,8 @@ package transport
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // arrived checks how much of what was sent has arrived by now.

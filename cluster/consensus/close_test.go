@@ -2,9 +2,9 @@ package consensus_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 

@@ -3,11 +3,11 @@ package consensus_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // A voter that cannot read an entry of the log stops, says so, and lives on; the others decide

@@ -3,12 +3,12 @@ package consensus_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func previousRelease(o *consensus.Options) { consensus.KnowsLevel(o, feature.Floor) }

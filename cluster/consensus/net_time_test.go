@@ -3,12 +3,12 @@ package consensus_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/clustertime"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestVotersOutvoteAClockThatJumps(t *testing.T) {

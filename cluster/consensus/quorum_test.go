@@ -3,11 +3,11 @@ package consensus_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // finds waits until a coordinator finds that many votes, and a leader if they are a majority.

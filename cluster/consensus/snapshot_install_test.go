@@ -3,11 +3,11 @@ package consensus_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // backForASnapshot restarts v3 on a slow link, after the others have dropped what it lacks.

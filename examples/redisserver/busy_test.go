@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/resp"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // watchedClient is a client whose other end is returned, with a watchdog that looks at it until the

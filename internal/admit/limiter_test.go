@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // pipe is a link behind a limiter. It takes bytes at a rate, and they are done a latency later.

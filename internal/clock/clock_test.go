@@ -3,9 +3,8 @@ package clock
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // TestVirtual: in a bubble the clock runs in the bubble's time, to the nanosecond.

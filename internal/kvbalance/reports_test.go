@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // silentHosts is a cluster in which no host answers, and host "starved" has a long delay.

@@ -2,9 +2,8 @@ package kvbalance
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestRollCallsComeFasterAfterAStall(t *testing.T) {

@@ -2,12 +2,12 @@ package node
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/replica"
 )
 

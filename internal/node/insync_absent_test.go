@@ -3,10 +3,10 @@ package node
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // deaf is a coordinator that has heard of no member for long.

@@ -3,11 +3,11 @@ package node
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func encoded(waits ...Wait) []byte {

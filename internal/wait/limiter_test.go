@@ -6,9 +6,8 @@ import (
 	"math"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestLimiterPaces(t *testing.T) {

@@ -4,9 +4,8 @@ import (
 	"context"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestTimeoutIsNeverShortAndHardlyLonger(t *testing.T) {

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestPausesDoubleUpToTheLimit(t *testing.T) {

@@ -3,9 +3,8 @@ package wait
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestSleepOrWake(t *testing.T) {

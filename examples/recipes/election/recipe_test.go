@@ -5,11 +5,11 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/examples/recipes/internal/failover"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvtest"
 )
 

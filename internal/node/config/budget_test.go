@@ -2,9 +2,9 @@ package config
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/wait"
 )
 

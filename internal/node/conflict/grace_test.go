@@ -2,10 +2,10 @@ package conflict
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestOlderRunLetsOneFinishThatHasLockedAhead(t *testing.T) {

@@ -3,9 +3,8 @@ package conn
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Who hands over answers what was on its way to it too: it is idle when nothing has come for a

@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
 
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/transport"
 )
 

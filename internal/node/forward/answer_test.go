@@ -4,12 +4,12 @@ import (
 	"context"
 	"io"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/routing"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testnode"
 	"github.com/hessonite/kv/transport"
 )

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 var (

@@ -2,6 +2,7 @@ package insync
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"pgregory.net/rapid"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/testing/property"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Rule 1.5: a member is required before its entry is proposed, and proposed only when it has what

@@ -3,6 +3,7 @@ package read_test
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
@@ -13,7 +14,6 @@ import (
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testnode"
 	"github.com/hessonite/kv/transport"
 )

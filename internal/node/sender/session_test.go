@@ -2,6 +2,7 @@ package sender
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
@@ -11,7 +12,6 @@ import (
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 var primaryID, replicaID = cluster.MemberID{Node: "n1"}, cluster.MemberID{Node: "n2"}

@@ -5,13 +5,13 @@ import (
 	"context"
 	"encoding/binary"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/txn"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // FuzzService: whatever messages a primary gets, it goes on taking writes, and in the end nothing

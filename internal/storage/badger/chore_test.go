@@ -3,13 +3,13 @@ package badger
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/sched"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // slowFlushes is a disk on which each flush takes some time.

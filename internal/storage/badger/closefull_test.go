@@ -5,12 +5,12 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Badger would end the process if it wrote its memtable to a full disk. Close returns an error

@@ -6,10 +6,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/budget"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // UpgradeWithKills opens the directory of an earlier release, and kills the engine after each step

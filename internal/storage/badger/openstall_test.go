@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // noTables makes a killed process's store, and options with which Badger can make no table in it

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // A disk that takes nothing holds the writer up in the middle of a write, for ever. That is told

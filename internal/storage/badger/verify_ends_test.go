@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -15,7 +16,6 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // A table has even keys, a few to a block, and the memtable has the others. A bit flips in one

@@ -6,13 +6,13 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/storage/crypt"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // After a restart, the value logs can still be renewed one after the other. So it takes little

@@ -3,11 +3,11 @@ package apitest
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // The group that commits without a prepare is the only one with reads that no intent covers.

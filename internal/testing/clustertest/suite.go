@@ -4,10 +4,10 @@ import (
 	"context"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Factory opens the coordinators that Run tests.

@@ -3,9 +3,9 @@ package compat
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvhost"
 )
 

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // A standalone node of an earlier release was closed or killed, and may be encrypted. This release

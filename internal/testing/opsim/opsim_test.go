@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsetup"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"

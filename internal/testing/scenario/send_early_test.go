@@ -4,11 +4,11 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"

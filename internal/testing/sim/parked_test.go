@@ -5,9 +5,9 @@ import (
 	"os"
 	"runtime/pprof"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 

@@ -2,13 +2,13 @@ package sim
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvtest"
 )
 

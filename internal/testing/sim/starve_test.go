@@ -6,11 +6,11 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -6,11 +6,11 @@ import (
 	"flag"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"

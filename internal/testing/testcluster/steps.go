@@ -4,13 +4,13 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/replica"
 )
 

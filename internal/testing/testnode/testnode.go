@@ -3,6 +3,7 @@ package testnode
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,7 +24,6 @@ import (
 	"github.com/hessonite/kv/internal/node/write"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/memory"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"

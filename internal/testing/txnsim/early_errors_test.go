@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // In these tests the context ends before anybody has confirmed what a run has read.

@@ -2,10 +2,10 @@ package raftnode
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // A voter that has handed the lead over may lead again later, and then needs a new head start.

@@ -3,11 +3,10 @@ package raftnode
 import (
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Nobody grants this voter a pre-vote, so only a request to take the lead can raise its term.

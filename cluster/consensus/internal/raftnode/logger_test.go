@@ -4,11 +4,10 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 // Raft's log is for who looks for a fault in it, but for what nobody else tells.

@@ -6,11 +6,10 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"github.com/hessonite/kv/internal/testing/synctest"
 )
 
 func TestDirectoryBehindALinkIsMeasured(t *testing.T) {

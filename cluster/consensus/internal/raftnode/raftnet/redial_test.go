@@ -4,13 +4,13 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
-	"github.com/hessonite/kv/internal/testing/synctest"
 	"github.com/hessonite/kv/transport"
 )
 

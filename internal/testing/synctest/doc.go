@@ -1,2 +1,0 @@
-// Package synctest passes on testing/synctest.
-package synctest
