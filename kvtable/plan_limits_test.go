@@ -88,12 +88,13 @@ func atTheGate(t *testing.T, f func(t *testing.T, n *kv.Node, l *library)) {
 
 // slowly is the large query, and calls wait at its last record, when it has its place.
 func (l *library) slowly(r kv.Reader, wait func()) error {
-	page, err := l.byShelf.In(K("a")).Where(func(doc string) bool {
+	filter := func(doc string) bool {
 		if doc[1] == '3' {
 			wait()
 		}
 		return true
-	}).List(r, Query{})
+	}
+	page, err := l.byShelf.In(K("a")).Where(filter).List(r, Query{})
 	if err == nil && len(page.Items) < 4 {
 		return errors.New("the page is incomplete")
 	}

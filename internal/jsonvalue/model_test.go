@@ -138,6 +138,7 @@ func TestOnlyWellKnownTypesSkipTheRoundTrip(t *testing.T) {
 		N int `json:"n,omitempty,string"`
 	}
 	type unusual struct {
+		//lint:ignore SA5008 the option stands for one of a later Go
 		N int `json:"n,later"`
 	}
 	for v, want := range map[any]bool{usual{}: true, unusual{}: false, one[foreseen]{}: false} {

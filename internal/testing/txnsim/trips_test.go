@@ -143,7 +143,8 @@ func TestBusyKeyServesAllHosts(t *testing.T) {
 	})
 }
 
-// A short loop takes one request. Hundreds of small records take a few more, for their snapshot.
+// A short loop takes two requests, and so do hundreds of small records. A longer loop starts again
+// in a snapshot.
 func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
 	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -173,13 +174,16 @@ func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
 		from := c.Node(1).Reader(ctx)
 		_, err := members.Count(from, kvtable.Query{Prefix: kvtable.K(1), Until: kvtable.K(1)})
 		testcluster.Must(t, err) // the first query with a bound looks at the types of stored keys
-		requests.Store(0)
+		takeRequests := func() int32 {
+			synctest.Wait() // a snapshot is released in the background
+			return requests.Swap(0)
+		}
+		takeRequests()
 		found, err := members.GetMany(from, ids...)
-		if sent := requests.Swap(0); err != nil || len(found) != count || sent != 3 {
+		if sent := takeRequests(); err != nil || len(found) != count || sent != 2 {
 			t.Errorf("GetMany finds %d records with %d requests: %v", len(found), sent, err)
 		}
-		// A full page is followed by a look for the last key, and by the other pages.
-		for until, want := range map[int]int32{50: 1, 200: 4, count: 7} {
+		for until, want := range map[int]int32{50: 2, 200: 6, count: 8} {
 			seen := 0
 			for m, err := range members.All(from,
 				kvtable.Query{Prefix: kvtable.K(1), Until: kvtable.K(until)}) {
@@ -188,7 +192,7 @@ func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
 				}
 				seen++
 			}
-			if sent := requests.Swap(0); seen != until || sent != want {
+			if sent := takeRequests(); seen != until || sent != want {
 				t.Errorf("All finds %d of %d records with %d requests", seen, until, sent)
 			}
 		}
