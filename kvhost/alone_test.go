@@ -11,15 +11,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/testing/compat"
+	"github.com/hessonite/kv/internal/testing/dircopy"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/transport"
 )
@@ -47,14 +48,8 @@ func (c *hosts) startAlone(parts ...kv.Part) *Host {
 func (c *hosts) crash(id string) {
 	c.Helper()
 	dir, left := c.up[id].cfg.Dir, filepath.Join(c.TempDir(), "left")
-	meta := filepath.Join(nodeDir, "META")
-	must(c.T, os.CopyFS(left, os.DirFS(dir)))
-	text, err := os.ReadFile(filepath.Join(left, meta))
-	must(c.T, err)
-	if was := disk.FileID(filepath.Join(dir, meta)); was != "" {
-		text = bytes.Replace(text, []byte(was), []byte(disk.FileID(filepath.Join(left, meta))), 1)
-		must(c.T, os.WriteFile(filepath.Join(left, meta), text, 0o600))
-	}
+	synctest.Wait() // a kill stops all writes at once, whereas a copy takes a while
+	must(c.T, dircopy.Copy(dir, left))
 	c.kill(id)
 	must(c.T, os.RemoveAll(dir))
 	must(c.T, os.Rename(left, dir))
