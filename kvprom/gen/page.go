@@ -28,7 +28,7 @@ func page() string {
 // writeTopic writes one table. Metrics that are always shown come first. The others follow below a
 // row that states their condition once.
 func writeTopic(b *strings.Builder, topic []kvprom.Definition) {
-	b.WriteString("\n| Metric | Type | What it is |\n|---|---|---|\n")
+	b.WriteString("\n| Metric | What it is |\n|---|---|\n")
 	groups := groupBy(topic, func(d kvprom.Definition) string { return d.Only })
 	for _, conditional := range []bool{false, true} {
 		for _, group := range groups {
@@ -36,14 +36,14 @@ func writeTopic(b *strings.Builder, topic []kvprom.Definition) {
 				continue
 			}
 			if conditional {
-				fmt.Fprintf(b, "| **Only %s:** |||\n", group[0].Only)
+				fmt.Fprintf(b, "| **Only %s:** ||\n", group[0].Only)
 			}
 			for _, d := range group {
 				name := d.Name
 				if len(d.Labels) > 0 {
 					name += "{" + strings.Join(d.Labels, ",") + "}"
 				}
-				fmt.Fprintf(b, "| `%s` | %s | %s |\n", name, d.Type, summary(d.Help))
+				fmt.Fprintf(b, "| `%s` | %s |\n", name, summary(d.Help))
 			}
 		}
 	}

@@ -33,3 +33,20 @@ func TestPageHasEveryMetric(t *testing.T) {
 		}
 	}
 }
+
+// The page has no column of types, because its introduction tells them by the names.
+func TestNamesTellTheTypes(t *testing.T) {
+	for _, d := range slices.Concat(kvprom.Definitions(), kvprom.QueueDefinitions(),
+		kvprom.MigrationDefinitions()) {
+		want := kvprom.Gauge
+		switch {
+		case strings.HasSuffix(d.Name, "_total"):
+			want = kvprom.Counter
+		case d.Name == "hessonite_request_duration_seconds":
+			want = kvprom.Histogram
+		}
+		if d.Type != want {
+			t.Errorf("%s is a %s, but the page says that it is a %s", d.Name, d.Type, want)
+		}
+	}
+}
