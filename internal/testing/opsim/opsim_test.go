@@ -3,7 +3,6 @@ package opsim
 import (
 	"context"
 	"flag"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -22,9 +21,7 @@ import (
 )
 
 var (
-	seeds = flag.Int("seeds", testsize.Pick(1, 4, 200), "how many seeds to run, from -first on")
-	first = flag.Uint64("first", 1, "the first seed")
-	only  = flag.Uint64("seed", 0, "the one seed to run; 0: all")
+	seeds = rig.SeedFlags(testsize.Pick(1, 4, 200))
 	logs  = flag.Bool("logs", false, "add the logs of the hosts to the story of a failure")
 )
 
@@ -33,42 +30,36 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestSeeds(t *testing.T) {
-	from, count := *first, uint64(*seeds)
-	if *only != 0 {
-		from, count = *only, 1
-	}
-	for seed := from; seed < from+count; seed++ {
-		runSeed(t, seed)
-	}
-}
+func TestSeeds(t *testing.T) { seeds.Run(t, runSeed) }
 
 // These seeds have failed once.
 func TestRegressions(t *testing.T) {
 	testsize.Slow(t)
-	runSeed(t, 198)  // the planner removed the only member with later writes before it could say so
-	runSeed(t, 241)  // hosts that had only watched a lost cluster waited without a word
-	runSeed(t, 297)  // an empty host kept the view of a cluster that it never joined
-	runSeed(t, 439)  // a host that had begun to found a cluster followed no other as a spare
-	runSeed(t, 924)  // the only voter was put back, and only a spare knew better
-	runSeed(t, 927)  // a host that had watched a lost cluster helped to found the next one
-	runSeed(t, 2106) // and such a host took the log of the next one
-	runSeed(t, 1505) // a new host took a cluster for lost, of which it knew no voter
+	for _, seed := range []uint64{
+		198,  // the planner removed the only member with later writes before it could say so
+		241,  // hosts that had only watched a lost cluster waited without a word
+		297,  // an empty host kept the view of a cluster that it never joined
+		439,  // a host that had begun to found a cluster followed no other as a spare
+		924,  // the only voter was put back, and only a spare knew better
+		927,  // a host that had watched a lost cluster helped to found the next one
+		2106, // and such a host took the log of the next one
+		1505, // a new host took a cluster for lost, of which it knew no voter
 
-	runSeed(t, 100280) // a voter that was put back advised to recover from its own, older log
-	runSeed(t, 100454) // hosts advised to recover on one whose directory had been replaced since
-	runSeed(t, 100813) // a founder that never got the log did not count as lost
-	runSeed(t, 102443) // nor did an old directory whose vote had gone to another disk
-	runSeed(t, 101902) // a host that was admitted still stood by, and so did not report the loss
-	runSeed(t, 200851) // a host that listed only spares of its cluster waited without a word
-	runSeed(t, 202129) // and so did one that had begun to found a cluster with them
-	runSeed(t, 202161) // two founders refused each other, after each had lost its companion
+		100280, // a voter that was put back advised to recover from its own, older log
+		100454, // hosts advised to recover on one whose directory had been replaced since
+		100813, // a founder that never got the log did not count as lost
+		102443, // nor did an old directory whose vote had gone to another disk
+		101902, // a host that was admitted still stood by, and so did not report the loss
+		200851, // a host that listed only spares of its cluster waited without a word
+		202129, // and so did one that had begun to found a cluster with them
+		202161, // two founders refused each other, after each had lost its companion
+	} {
+		rig.RunSeed(t, seed, runSeed)
+	}
 }
 
 func runSeed(t *testing.T, seed uint64) {
-	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { run(t, seed) })
-	})
+	synctest.Test(t, func(t *testing.T) { run(t, seed) })
 }
 
 // talk is how long hosts get to find each other, and a lease to end.
@@ -82,9 +73,7 @@ func run(t *testing.T, seed uint64) {
 	}
 	s.trace.Begin(nil)
 	defer func() {
-		if t.Failed() {
-			s.trace.Print(t)
-		}
+		s.trace.PrintIfFailed(t)
 		for _, h := range s.hosts {
 			s.close(h)
 		}

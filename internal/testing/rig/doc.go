@@ -9,5 +9,6 @@
 //   - HarmLink, the faults of a link, and Schedule, which ends faults after a while.
 //   - Decisions, the check that all voters show the same views.
 //   - History and Register, which check that calls on a key are linearizable.
+//   - Seeds, with the flags that all simulations share, and Tally, which counts what they reach.
 //   - Trace, the story that a failed seed prints.
 package rig

@@ -37,6 +37,13 @@ func (t *Trace) Add(format string, args ...any) {
 	t.lines = append(t.lines, line)
 }
 
+// PrintIfFailed calls Print if the test has failed.
+func (t *Trace) PrintIfFailed(to testing.TB) {
+	if to.Failed() {
+		t.Print(to)
+	}
+}
+
 // Print writes the lines to the log of a test.
 func (t *Trace) Print(to testing.TB) {
 	t.mu.Lock()

@@ -95,7 +95,7 @@ func (w *trial) tryInBurst(n *kv.Node, b burst) error {
 	key := fmt.Sprintf("burst-{burst}-%d", l.next.Add(1))
 	err := n.Set(ctx, []byte(key), make([]byte, b.size))
 	if errors.Is(err, kv.ErrOverloaded) {
-		w.tally("overloaded in a burst")
+		total.events.Add("overloaded in a burst")
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +115,7 @@ func (w *trial) burstCalmly() {
 	r := w.rng(14999)
 	b := drawBurst(r)
 	w.trace.add("a calm burst %+v", b)
-	w.tally("calm burst")
+	total.events.Add("calm burst")
 	w.limitLinks(b.rate)
 	defer w.limitLinks(0)
 	before, began := w.newest(), time.Now()

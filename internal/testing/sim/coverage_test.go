@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testsetup"
 	"github.com/hessonite/kv/replica"
 )
@@ -39,10 +39,11 @@ func (c *coverage) add(r replica.Row, e replica.EventKind) {
 var total totals
 
 type totals struct {
+	events rig.Tally // faults, and what has come of them
+
 	mu      sync.Mutex
 	seeds   int
 	virtual time.Duration
-	faults  map[string]int
 	ops     map[outcome]int
 	reigns  int
 	open    int // registers of which porcupine could not tell
@@ -58,7 +59,7 @@ func (t *totals) add(w *trial) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.pairs == nil {
-		t.pairs, t.faults, t.ops = map[pair]int{}, map[string]int{}, map[outcome]int{}
+		t.pairs, t.ops = map[pair]int{}, map[outcome]int{}
 	}
 	t.seeds++
 	t.virtual += w.lasted
@@ -66,9 +67,6 @@ func (t *totals) add(w *trial) {
 	t.open += w.undecided
 	for p, n := range w.covered.pairs {
 		t.pairs[p] += n
-	}
-	for f, n := range w.did {
-		t.faults[f] += n
 	}
 	for out, n := range w.history.Outcomes() {
 		t.ops[out] += n
@@ -91,17 +89,14 @@ func (t *totals) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d seeds, %v of virtual time, %d reigns, register operations: %d done, %d conflicts, %d unknown, histories without a verdict: %d; faults:",
+	fmt.Fprintf(&b, "%d seeds, %v of virtual time, %d reigns, register operations: %d done, %d conflicts, %d unknown, histories without a verdict: %d",
 		t.seeds, t.virtual.Round(time.Second), t.reigns, t.ops[done], t.ops[conflict], t.ops[unknown], t.open)
-	for _, f := range slices.Sorted(maps.Keys(t.faults)) {
-		fmt.Fprintf(&b, " %s %d", f, t.faults[f])
-	}
 	fmt.Fprintf(&b, "; counter calls: %d done, %d unknown; locks: %d checked, %d lost",
 		t.counts[done], t.counts[unknown], t.locks, t.lost)
 	fmt.Fprintf(&b, "; guarded batches: %d done, %d refused, %d unknown",
 		t.guarded[done], t.guarded[conflict], t.guarded[unknown])
 	fmt.Fprintf(&b, "; %d splits, %d moves, %d pages of scans", t.splits, t.moves, t.pages)
-	return b.String()
+	return b.String() + t.events.String()
 }
 
 // unreached are the pairs of the table of events that nobody reached, one a line: those in which

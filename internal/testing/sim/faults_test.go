@@ -31,16 +31,7 @@ func (w *trial) torment() {
 // does notes what the nemesis does.
 func (w *trial) does(n int, what, format string, args ...any) {
 	w.trace.add("fault %d: %s%s", n, what, fmt.Sprintf(format, args...))
-	w.tally(what)
-}
-
-func (w *trial) tally(what string) {
-	w.counting.Lock()
-	defer w.counting.Unlock()
-	if w.did == nil {
-		w.did = map[string]int{}
-	}
-	w.did[what]++
+	total.events.Add(what)
 }
 
 // fault does one thing to the cluster.

@@ -70,7 +70,7 @@ func (w *trial) openFleet() {
 	}
 	w.fleet = rig.NewFleet(w.t, w.plan.fleet, rig.Simulation{
 		Network: w.net, Trace: &w.trace.Trace, Schedule: &w.schedule, HealLinks: w.net.Heal,
-		Count: w.tally, Clocks: clocks,
+		Count: total.events.Add, Clocks: clocks,
 		Configure: func(i int, o *kvhost.Options) {
 			h := w.hosts[i]
 			if w.plan.leases {

@@ -42,7 +42,7 @@ func (s *sickness) loseEachOther() error {
 			continue
 		}
 		w.trace.add("%s dies beside the slow disk; %s", nodeID(victim), w.roles(left))
-		w.tally("death beside a slow disk")
+		total.events.Add("death beside a slow disk")
 		w.fleet.Bury(victim)
 		err := s.servesAgain(left, grace+flushesToRecover*slow.flush)
 		if w.fleet.Cure(victim); err != nil {

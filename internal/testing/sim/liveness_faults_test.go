@@ -64,7 +64,7 @@ func (w *trial) fallSick(i int, names []string, core rig.Core) *sickHost {
 	for _, name := range names {
 		details, harms := p.begin(name)
 		all, p.harms = append(all, name+details), p.harms || harms
-		w.tally(name)
+		total.events.Add(name)
 	}
 	// A host that does not reach the voters' leader cannot say that its disk is full.
 	p.harms = p.harms && !slices.Contains(names, "dead-pair")

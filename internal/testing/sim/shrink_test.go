@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testing/rig"
 )
 
 var simTries = flag.Int("tries", 10, "how often TestShrink runs a seed before it believes that it passes")
@@ -16,16 +18,17 @@ var simTries = flag.Int("tries", 10, "how often TestShrink runs a seed before it
 // TestShrink looks for the faults of a seed which it takes to fail. Each try is a process of its
 // own: a run that fails ends there.
 func TestShrink(t *testing.T) {
-	if *simSeed == 0 {
+	if !rig.FlagGiven("seed") {
 		return // there is nothing to shrink
 	}
+	seed := simSeeds.First
 	var all []int
-	for _, f := range newPlan(*simSeed).faults {
+	for _, f := range newPlan(seed).faults {
 		all = append(all, f.n)
 	}
 	fails := func(faults []int) bool {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.failfast", fmt.Sprint("-test.count=", *simTries),
-			fmt.Sprint("-seed=", *simSeed), "-only="+list(faults))
+			fmt.Sprint("-seed=", seed), "-only="+list(faults))
 		out, err := cmd.CombinedOutput()
 		var exit *exec.ExitError
 		if err != nil && !errors.As(err, &exit) {
@@ -35,11 +38,11 @@ func TestShrink(t *testing.T) {
 		return err != nil
 	}
 	if !fails(all) {
-		t.Logf("seed %d passes %d times; try a greater -tries", *simSeed, *simTries)
+		t.Logf("seed %d passes %d times; try a greater -tries", seed, *simTries)
 		return
 	}
 	few := shrink(all, fails)
-	t.Logf("go test -run 'TestSeeds$' -count %d ./internal/testing/sim -seed %d -only %s", *simTries, *simSeed, list(few))
+	t.Logf("go test -run 'TestSeeds$' -count %d ./internal/testing/sim -seed %d -only %s", *simTries, seed, list(few))
 }
 
 // list is what -only takes.

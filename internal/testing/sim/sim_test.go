@@ -1,34 +1,23 @@
 package sim
 
 import (
-	"context"
 	"flag"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
+	"github.com/hessonite/kv/internal/testing/rig"
+	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-// Unless flags select the seeds, TestSeeds runs so many of each range. The first twenty on bare
-// nodes have every kind of plan.
-var (
-	defaultSeeds   = testsize.Pick(1, 20, 200)
-	defaultSplits  = testsize.Pick(1, 2, 12)
-	defaultStarved = testsize.Pick(1, 1, 24)
-	defaultHosts   = testsize.Pick(1, 8, 200)
-)
-
-const defaultFirst = 1
+// Unless flags select the seeds, TestSeeds runs some of each range. The first twenty on bare nodes
+// have every kind of plan.
+var simSeeds = rig.SeedFlags(testsize.Pick(1, 20, 200))
 
 var (
-	simSeeds = flag.Int("seeds", defaultSeeds, "how many seeds TestSeeds runs, from -first on")
-	simFirst = flag.Uint64("first", defaultFirst, "the first seed that TestSeeds runs")
-	simSeed  = flag.Uint64("seed", 0, "the one seed that TestSeeds runs, for instance one that failed; 0: all")
 	simOnly  = flag.String("only", "", "with -seed: run only these of its faults, as 3,7,12; none: -")
 	simTrace = flag.Bool("trace", false, "print to stderr what happens as it happens, as for a run that does not end")
 	simPairs = flag.Bool("pairs", false, "say at the end which pairs of the table of states and events no run reached")
@@ -44,35 +33,29 @@ var (
 // what must hold.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	if *simSeed != 0 {
-		runSeed(t, *simSeed)
+	if rig.FlagGiven("seed") {
+		simSeeds.Run(t, runSeed)
 		return
 	}
-	runSeeds(t, firstOf(*simPlan, *simFirst), *simSeeds)
-	if !seedsAreSelected() {
-		runSeeds(t, firstOf("hosts", defaultFirst), defaultHosts)
-		runSeeds(t, firstOf("one-voter", defaultFirst), testsize.Pick(1, 2, 24))
-		runSeeds(t, firstOf("liveness", defaultFirst), testsize.Pick(1, 2, 2))
-		runSeeds(t, firstOf("split", defaultFirst), defaultSplits)
-		runSeeds(t, firstOf("starved", defaultFirst), defaultStarved)
+	runSeeds(t, firstOf(*simPlan, simSeeds.First), simSeeds.Count)
+	if rig.FlagGiven("plan", "first", "seeds") {
+		return
 	}
+	runSeeds(t, firstOf("hosts", 1), testsize.Pick(1, 8, 200))
+	runSeeds(t, firstOf("one-voter", 1), testsize.Pick(1, 2, 24))
+	runSeeds(t, firstOf("liveness", 1), testsize.Pick(1, 2, 2))
+	runSeeds(t, firstOf("split", 1), testsize.Pick(1, 2, 12))
+	runSeeds(t, firstOf("starved", 1), testsize.Pick(1, 1, 24))
 }
 
-// seedsAreSelected reports whether a flag says which seeds to run.
-func seedsAreSelected() (selected bool) {
-	flag.Visit(func(f *flag.Flag) {
-		selected = selected || f.Name == "plan" || f.Name == "first" || f.Name == "seeds"
-	})
-	return selected
-}
-
+// runSeeds runs the first count seeds whose plans have the properties of -plan, side by side.
 func runSeeds(t *testing.T, first uint64, count int) {
 	for seed, left := first, count; left > 0; seed++ {
 		if !newPlan(seed).has(*simPlan) {
 			continue
 		}
 		left--
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+		rig.RunSeed(t, seed, func(t *testing.T, seed uint64) {
 			t.Parallel()
 			runSeed(t, seed)
 		})
@@ -92,7 +75,7 @@ func runSeed(t *testing.T, seed uint64) {
 			if w.plan.live != nil {
 				t.Logf("and for good: %+v", *w.plan.live)
 			}
-			t.Logf("to run this seed again: go test -run 'TestSeeds$' -count 20 ./internal/testing/sim -seed %d; with fewer faults: -run TestShrink -v", seed)
+			t.Logf("to find the faults that it needs: -run TestShrink -v -seed %d", seed)
 		}
 	}()
 	if w.plan.needsDir() {
@@ -105,12 +88,7 @@ func runSeed(t *testing.T, seed uint64) {
 	total.add(w)
 }
 
-// within is a context that ends after d.
-func within(t testing.TB, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
+var within = testcluster.Within
 
 func must(t testing.TB, err error) {
 	t.Helper()

@@ -84,9 +84,7 @@ type trial struct {
 	clients   sync.WaitGroup
 	operators sync.WaitGroup
 	reporters sync.WaitGroup
-	counting  sync.Mutex
-	did       map[string]int // faults, by kind; under counting
-	reigns    int            // of the main group
+	reigns    int // of the main group
 	began     time.Time
 	lasted    time.Duration // in virtual time
 	undecided int           // registers of which porcupine could not tell

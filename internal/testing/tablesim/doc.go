@@ -29,7 +29,7 @@
 //
 //	go test                                            a few seeds of both kinds
 //	go test -first 1 -seeds 3000 -cpu 1 -timeout 0 -v  many
-//	go test -first 17 -seeds 1 -count 20               one of them
+//	go test -seed 17 -count 20                         one of them
 //
 // A seed fixes what everybody draws, but not how goroutines take turns. So repeat a failed seed.
 package tablesim

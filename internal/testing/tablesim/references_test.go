@@ -43,7 +43,7 @@ func (v item) parent() kvtable.Key { return kvtable.K(v.Org, v.Parent) }
 
 type office struct {
 	*testing.T
-	tally
+	events                          rig.Tally
 	hosts                           *kvtest.Hosts
 	orgs, agents, tickets, comments *kvtable.Table[item]
 	numbers                         *kvtable.Sequence
@@ -130,22 +130,15 @@ func (o *office) run(seed uint64) {
 	o.hosts.Settle()
 	o.check(o.compareReferences(o.Context(), o.hosts.Node(0)))
 	o.compareNumbers()
-	o.Log(len(o.hosts.Node(0).View().Groups), "groups:", o.counts)
+	o.Log(len(o.hosts.Node(0).View().Groups), "groups:", &o.events)
 	if missed := o.missed(); missed != nil {
 		o.Errorf("the run had no %s", missed)
 	}
 }
 
 // missed returns the events that a run needs, and has not had yet.
-func (o *office) missed() (events []string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, what := range []string{"tickets", "dangling", "referenced", "snapshots"} {
-		if o.counts[what] == 0 {
-			events = append(events, what)
-		}
-	}
-	return events
+func (o *office) missed() []string {
+	return o.events.Missing("tickets", "dangling", "referenced", "snapshots")
 }
 
 func (o *office) hostOf(node cluster.NodeID) int {
@@ -191,9 +184,9 @@ func (o *office) step(ctx context.Context, n *kv.Node, r *rand.Rand) {
 		err = o.compareReferences(ctx, n)
 	}
 	if errors.Is(err, kvtable.ErrDangling) {
-		o.count("dangling")
+		o.events.Add("dangling")
 	} else if errors.Is(err, kvtable.ErrReferenced) {
-		o.count("referenced")
+		o.events.Add("referenced")
 	}
 }
 
@@ -207,7 +200,7 @@ func (o *office) open(ctx context.Context, n *kv.Node, v item) error {
 		return o.tickets.Put(tx, v)
 	})
 	if err == nil {
-		o.count("tickets")
+		o.events.Add("tickets")
 		if _, twice := o.acknowledged.LoadOrStore([2]int64{v.Org, v.No}, nil); twice {
 			o.Errorf("%+v was acknowledged twice", v)
 		}
@@ -254,7 +247,7 @@ func (o *office) compareReferences(ctx context.Context, n *kv.Node) error {
 				}
 			}
 		}
-		o.count("snapshots")
+		o.events.Add("snapshots")
 		return nil
 	})
 }

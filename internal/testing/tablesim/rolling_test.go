@@ -28,16 +28,13 @@ const (
 // its lane has room.
 func TestRollingRestarts(t *testing.T) {
 	testsize.Slow(t)
-	for i := range uint64(*seedCount) {
-		seed := max(*firstSeed, 1) + i
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			kvtest.Bubble(t, func(t *testing.T) {
-				r := &rolling{t: t, r: rand.New(rand.NewPCG(seed, 0)),
-					tries: map[*try]bool{}, live: map[int]*kv.Node{}}
-				r.run(seed >= rig.FirstHostSeed)
-			})
+	seeds.Run(t, func(t *testing.T, seed uint64) {
+		kvtest.Bubble(t, func(t *testing.T) {
+			r := &rolling{t: t, r: rand.New(rand.NewPCG(seed, 0)),
+				tries: map[*try]bool{}, live: map[int]*kv.Node{}}
+			r.run(seed >= rig.FirstHostSeed)
 		})
-	}
+	})
 }
 
 // rolling is one seed of TestRollingRestarts.

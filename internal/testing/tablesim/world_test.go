@@ -2,8 +2,6 @@ package tablesim
 
 import (
 	"context"
-	"flag"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"sync"
@@ -21,64 +19,40 @@ import (
 	"github.com/hessonite/kv/transport"
 )
 
-var (
-	firstSeed = flag.Uint64("first", 0, "the first seed; 0: some of both kinds")
-	seedCount = flag.Int("seeds", testsize.Pick(1, 4, 100), "how many seeds TestSeeds runs")
-)
+var seeds = rig.SeedFlags(testsize.Pick(1, 4, 100))
 
 func TestMain(m *testing.M) {
 	testsetup.ManyStores()
 	os.Exit(m.Run())
 }
 
+// TestSeeds runs the seeds that the flags select. Unless they say where to begin, it adds a quarter
+// as many on kvhost.
 func TestSeeds(t *testing.T) {
-	var total tally
-	run := func(first uint64, count int) {
-		for seed := first; seed < first+uint64(count); seed++ {
-			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-				w := &world{seed: seed, r: rand.New(rand.NewPCG(seed, 0)), tally: &total}
-				defer func() {
-					if t.Failed() {
-						w.trace.Print(t)
-					}
-				}()
-				kvtest.Bubble(t, w.run)
-			})
-		}
+	var total rig.Tally
+	run := func(t *testing.T, seed uint64) {
+		w := &world{seed: seed, r: rand.New(rand.NewPCG(seed, 0)), count: total.Add}
+		defer w.trace.PrintIfFailed(t)
+		kvtest.Bubble(t, w.run)
 	}
-	if run(max(*firstSeed, 1), *seedCount); *firstSeed == 0 {
-		run(rig.FirstHostSeed, (*seedCount+3)/4)
+	seeds.Run(t, run)
+	if !rig.FlagGiven("seed", "first") {
+		rig.Seeds{First: rig.FirstHostSeed, Count: (seeds.Count + 3) / 4}.Run(t, run)
 	}
-	t.Log(total.counts)
-	for _, what := range []string{exactQueries, looseQueries, exactSums, looseSums, jobsDone,
-		fullLanes, refusedAsTaken, mergedQueries, multiSums, localQueries} {
-		if *seedCount > 1 && total.counts[what] == 0 {
-			t.Errorf("the seeds had no %s", what)
-		}
+	t.Log(&total)
+	missing := total.Missing(exactQueries, looseQueries, exactSums, looseSums, jobsDone,
+		fullLanes, refusedAsTaken, mergedQueries, multiSums, localQueries)
+	if seeds.Count > 1 && missing != nil {
+		t.Errorf("the seeds had no %q", missing)
 	}
-}
-
-// tally counts what seeds have reached.
-type tally struct {
-	mu     sync.Mutex
-	counts map[string]int
-}
-
-func (c *tally) count(what string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.counts == nil {
-		c.counts = map[string]int{}
-	}
-	c.counts[what]++
 }
 
 // world is one seed: a cluster, its clients and its faults.
 type world struct {
-	*tally
-	seed uint64
-	t    *testing.T
-	r    *rand.Rand // only for the test's goroutine
+	seed  uint64
+	t     *testing.T
+	r     *rand.Rand         // only for the test's goroutine
+	count func(event string) // adds to the tally of all seeds
 
 	net      *transport.Network
 	bare     *kvtest.Cluster // nil on kvhost

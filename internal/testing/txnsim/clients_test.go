@@ -83,17 +83,17 @@ func (c *client) ended(what string, err error) outcome {
 	case c.p.dead.Load():
 		return unknown
 	case err == nil:
-		c.w.total.add("calls that succeeded")
+		c.w.total.Add("calls that succeeded")
 		return done
 	case c.w.fleet != nil && slices.ContainsFunc(excusedOnHosts, is):
 	case !slices.ContainsFunc(excused, is):
 		c.w.fail("%s on %s: %v", what, c.p.id, err)
 	}
 	if c.w.note("%s on %s: %v", what, c.p.id, err); errors.Is(err, kv.ErrUnconfirmed) {
-		c.w.total.add("calls that are unconfirmed")
+		c.w.total.Add("calls that are unconfirmed")
 		return unknown
 	}
-	c.w.total.add("calls that failed")
+	c.w.total.Add("calls that failed")
 	return refused
 }
 
@@ -104,7 +104,7 @@ func (c *client) transact(f func(*kv.Tx) error) outcome {
 	err := c.p.Transact(c.ctx, func(tx *kv.Tx) error {
 		before = localRuns(c.p.Node)
 		if runs++; runs > 1 {
-			c.w.total.add(lostRuns)
+			c.w.total.Add(lostRuns)
 		}
 		if err := f(tx); err != nil || c.r.IntN(30) > 0 {
 			return err
@@ -112,9 +112,9 @@ func (c *client) transact(f func(*kv.Tx) error) outcome {
 		return errGivenUp
 	}, kv.WriteVersion(&v))
 	if err == nil && v.IsZero() {
-		c.w.total.add(crossCommits)
+		c.w.total.Add(crossCommits)
 	} else if err == nil && localRuns(c.p.Node) > before {
-		c.w.total.add(localCommits)
+		c.w.total.Add(localCommits)
 	}
 	c.gaveUp = errors.Is(err, errGivenUp)
 	return c.ended("Transact", err)
@@ -132,7 +132,7 @@ func (c *client) view(prefix string, f func(what string, tx *kv.ReadTx) error) o
 	})
 	out := c.ended("Snapshot", err)
 	if out == done {
-		c.w.total.add("snapshots")
+		c.w.total.Add("snapshots")
 	}
 	return out
 }

@@ -80,7 +80,7 @@ func (w *world) lasts(what string, nodes []int, end func()) {
 }
 
 func (w *world) does(what string, nodes ...int) {
-	w.total.add("faults: " + what)
+	w.total.Add("faults: " + what)
 	for _, i := range nodes {
 		what += " " + kvtest.ID(i)
 	}

@@ -27,7 +27,7 @@ func (w *world) openFleet() {
 		Configure: func(i int, o *kvhost.Options) { w.disturb(i, &o.Node) },
 		Started:   func(i int) { w.hosts[i].Store(newProcess(i, w.fleet.Node(i))) },
 		Ending:    func(i int) { w.hosts[i].Load().dead.Store(true) },
-		Count:     w.total.add,
+		Count:     w.total.Add,
 		Clocks:    clocks,
 	})
 	w.fleet.Open()

@@ -32,7 +32,7 @@ func (w *world) order(s sighting, what string, plan func(cluster.Group, *process
 		defer cancel()
 		err := do(ctx)
 		if w.note("%s: %v", what, err); err == nil {
-			w.total.add("orders carried out: " + what)
+			w.total.Add("orders carried out: " + what)
 		}
 	})
 }

@@ -25,15 +25,9 @@ const (
 // TestProgress checks what impatient callers cost the others, in a cluster without faults.
 func TestProgress(t *testing.T) {
 	testsize.Slow(t)
-	first, count := *firstSeed, *seedCount
-	if *onlySeed != 0 {
-		first, count = *onlySeed, 1
-	}
-	for seed := first; seed < first+uint64(count); seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			onStage(t, func(s *stage) { (&crowd{stage: s, seed: seed}).run() })
-		})
-	}
+	seeds.Run(t, func(t *testing.T, seed uint64) {
+		onStage(t, func(s *stage) { (&crowd{stage: s, seed: seed}).run() })
+	})
 }
 
 // crowd has many callers on the keys a and b of a stage.

@@ -2,12 +2,9 @@ package txnsim
 
 import (
 	"flag"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -17,10 +14,8 @@ import (
 )
 
 var (
-	seedCount = flag.Int("seeds", testsize.Pick(1, 12, 200), "how many seeds TestSeeds runs")
-	firstSeed = flag.Uint64("first", 1, "the first of these seeds")
-	onHosts   = flag.Bool("hosts", false, "the seeds count from the first one on kvhost")
-	onlySeed  = flag.Uint64("seed", 0, "the one seed that TestSeeds runs; 0: see -seeds")
+	seeds   = rig.SeedFlags(testsize.Pick(1, 12, 200))
+	onHosts = flag.Bool("hosts", false, "the seeds count from the first one on kvhost")
 )
 
 const (
@@ -52,68 +47,37 @@ func TestMain(m *testing.M) {
 // TestSeeds runs the seeds that the flags select. Without flags it runs some on bare nodes, and
 // some on kvhost.
 func TestSeeds(t *testing.T) {
-	selected := false
-	flag.Visit(func(f *flag.Flag) { selected = selected || f.Name == "seeds" || f.Name == "first" })
-	switch {
-	case *onlySeed != 0:
-		runSeeds(t, *onlySeed, 1)
-	case *onHosts:
-		runSeeds(t, rig.FirstHostSeed+*firstSeed, *seedCount)
-	case selected:
-		runSeeds(t, *firstSeed, *seedCount)
-	default:
-		runSeeds(t, *firstSeed, *seedCount)
-		runSeeds(t, rig.FirstHostSeed+*firstSeed, testsize.Pick(1, 6, 200))
+	hosted := rig.Seeds{First: rig.FirstHostSeed + seeds.First, Count: seeds.Count}
+	if *onHosts && !rig.FlagGiven("seed") {
+		runSeeds(t, hosted)
+		return
+	}
+	runSeeds(t, *seeds)
+	if !rig.FlagGiven("seed", "seeds", "first") {
+		hosted.Count = testsize.Pick(1, 6, 200)
+		runSeeds(t, hosted)
 	}
 }
 
-// runSeeds runs one seed after the other, so that -failfast ends it at the first failure.
-func runSeeds(t *testing.T, first uint64, count int) {
-	var total tally
-	for seed := first; seed < first+uint64(count); seed++ {
-		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) { runSeed(t, seed, &total) })
+// runSeeds runs a batch of seeds, and checks that it has reached what one of its size must.
+func runSeeds(t *testing.T, batch rig.Seeds) {
+	var total rig.Tally
+	batch.Run(t, func(t *testing.T, seed uint64) {
+		w := newWorld(seed, &total)
+		defer w.trace.PrintIfFailed(t)
+		synctest.Test(t, w.run)
+	})
+	t.Logf("%d seeds from %d: %v", batch.Count, batch.First, &total)
+	if t.Failed() {
+		return
 	}
-	t.Logf("%d seeds from %d: %v", count, first, &total)
-	for what, least := range mustReach {
-		if first >= rig.FirstHostSeed && what == splits {
+	for _, what := range total.Missing(slices.Sorted(maps.Keys(mustReach))...) {
+		least := mustReach[what]
+		if batch.First >= rig.FirstHostSeed && what == splits {
 			least = 50 // hosts split only when one is added, and not always then
 		}
-		if count >= least && total.counts[what] == 0 && !t.Failed() {
+		if batch.Count >= least {
 			t.Errorf("the seeds had no %s", what)
 		}
 	}
-}
-
-func runSeed(t *testing.T, seed uint64, total *tally) {
-	w := newWorld(seed, total)
-	defer func() {
-		if t.Failed() {
-			w.trace.Print(t)
-			t.Logf("again: go test ./internal/testing/txnsim -run Seeds -count 20 -seed %d", seed)
-		}
-	}()
-	synctest.Test(t, w.run)
-}
-
-// tally counts what seeds have reached.
-type tally struct {
-	mu     sync.Mutex
-	counts map[string]int
-}
-
-func (c *tally) add(what string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.counts == nil {
-		c.counts = map[string]int{}
-	}
-	c.counts[what]++
-}
-
-func (c *tally) String() string {
-	var b strings.Builder
-	for _, what := range slices.Sorted(maps.Keys(c.counts)) {
-		fmt.Fprintf(&b, "\n%9d %s", c.counts[what], what)
-	}
-	return b.String()
 }

@@ -40,7 +40,7 @@ type world struct {
 	disk  bool
 	whole bool // it begins with one group, and is in no hurry to split, so most runs are local
 	load  workload
-	total *tally
+	total *rig.Tally
 
 	t      *testing.T
 	c      *kvtest.Cluster // of bare nodes; nil on kvhost
@@ -79,7 +79,7 @@ func newProcess(i int, n *kv.Node) *process {
 	return p
 }
 
-func newWorld(seed uint64, total *tally) *world {
+func newWorld(seed uint64, total *rig.Tally) *world {
 	return &world{seed: seed, disk: seed%8 == 0, whole: seed%11 > 6, total: total,
 		r: rand.New(rand.NewPCG(seed, 0))}
 }
@@ -161,7 +161,7 @@ func (w *world) prepare() {
 		}
 	}
 	w.healLinks()
-	w.tap = newTap(w.net, w.total.add)
+	w.tap = newTap(w.net, w.total.Add)
 }
 
 // configure makes the options of a bare node.
@@ -214,10 +214,10 @@ func (w *world) countViews() (stop func()) {
 			for id, g := range v.Groups {
 				old, known := last.Groups[id]
 				if !known {
-					w.total.add(splits)
+					w.total.Add(splits)
 				} else if old.Transition.Kind == cluster.Failover && old.Epoch != old.Birth.Epoch &&
 					g.Epoch > old.Epoch {
-					w.total.add(failovers)
+					w.total.Add(failovers)
 				}
 				if g.Version != old.Version {
 					w.note("%v", g)
