@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -47,7 +48,7 @@ func busyCases() []busyCase {
 		{"allocating-64", Burden{Goroutines: 64, Allocate: true}, "other", ""},
 		{"one-processor-16", Burden{Goroutines: 16, Procs: 1}, "other", ""},
 	}
-	if given("busy") {
+	if rig.FlagGiven("busy") {
 		return cases
 	}
 	return cases[:testsize.Pick(1, 1, len(cases))]

@@ -22,7 +22,6 @@ var (
 	duration = flag.Duration("duration", testsize.Pick(4*time.Second, 6*time.Second, time.Minute),
 		"how long TestFaults disturbs")
 	seedFlag  = flag.Uint64("seed", 0, "of what is drawn at random (0: from TEST_SEED)")
-	firstPort = flag.Int("port", 0, "the first port to look at for processes (0: at random)")
 	failovers = flag.Int("failovers", 0, "how many failovers of each kind TestFailoverTime measures")
 )
 
@@ -49,13 +48,6 @@ func seed(t *testing.T) uint64 {
 	}
 	t.Logf("seed %d", s)
 	return s
-}
-
-// given reports whether the command line sets one of these flags. A measurement with flags leaves
-// out none of its cases, whatever the size of the tests.
-func given(names ...string) (is bool) {
-	flag.Visit(func(f *flag.Flag) { is = is || slices.Contains(names, f.Name) })
-	return is
 }
 
 // witness looks at all processes all along: never do two serve.

@@ -1,16 +1,11 @@
 package chaos
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -19,16 +14,14 @@ import (
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-var (
-	fills   = flag.Int("fills", testsize.Pick(5, 10, 100), "how often TestSuddenlyFull fills the disk")
-	fillDir = flag.String("fill.dir", "", "not for users") // of the node of TestSuddenlyFull
-)
+var fills = flag.Int("fills", testsize.Pick(5, 10, 100),
+	"how often TestSuddenlyFull fills the disk")
 
 // Another program takes all free blocks at once, while Badger writes to its mapped logs. The node's
 // process gets an error, and no signal.
 func TestSuddenlyFull(t *testing.T) {
-	if *fillDir != "" {
-		err := writeUntilFull(*fillDir)
+	if *nodeDir != "" {
+		err := writeUntilFull(*nodeDir)
 		if err != nil && !errors.Is(err, kv.ErrDisk) && !errors.Is(err, kv.ErrFull) {
 			fail(err)
 		}
@@ -49,19 +42,14 @@ func TestSuddenlyFull(t *testing.T) {
 func fillDuringWrites(t *testing.T, v *volume, name string, after time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	node := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestSuddenlyFull$",
-		"-fill.dir", filepath.Join(v.dir, name))
-	var said bytes.Buffer
-	node.Stderr = &said
-	out, err := node.StdoutPipe()
-	must(t, err)
-	must(t, v.inside(node.Start))
-	bufio.NewScanner(out).Scan()
+	node := v.startNode(ctx, t, name)
+	node.lines.Scan()
 	time.Sleep(after)
 	full := v.fill()
-	_, _ = io.Copy(io.Discard, out)
+	for node.lines.Scan() { // until the node ends
+	}
 	if err := node.Wait(); err != nil {
-		t.Errorf("the node has ended with %v: %.300s", err, &said)
+		t.Errorf("the node has ended with %v: %.300s", err, &node.said)
 	}
 	must(t, errors.Join(full, v.free()))
 }

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/rpc"
 	"os"
 	"os/exec"
@@ -19,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testport"
 )
 
 // fleet is a cluster of processes.
@@ -53,15 +52,14 @@ func newFleet(t testing.TB, n int) *fleet {
 	t.Helper()
 	f := &fleet{t: t, links: map[[2]int]*proxy{}}
 	dir := t.TempDir()
-	addrs := freeAddrs(t, 2*n)
 	var peers []consensus.Peer
 	for i := range n {
-		peers = append(peers, consensus.Peer{ID: fmt.Sprint("n", i+1), Addr: addrs[i]})
+		peers = append(peers, consensus.Peer{ID: procID(i), Addr: testport.Addr(t)})
 	}
 	t.Cleanup(f.close)
 	for i, p := range peers {
-		a := childArg{ID: p.ID, Addr: p.Addr, Control: addrs[n+i], Dir: filepath.Join(dir, p.ID), Peers: peers, Via: map[string]string{}}
-		must(t, os.MkdirAll(a.Dir, 0o700))
+		a := &f.addProc(dir).arg
+		a.Addr, a.Peers, a.Via = p.Addr, peers, map[string]string{}
 		for j, q := range peers {
 			if i == j {
 				continue
@@ -71,12 +69,23 @@ func newFleet(t testing.TB, n int) *fleet {
 			f.links[[2]int{i, j}] = l
 			a.Via[q.Addr] = l.l.Addr().String()
 		}
-		f.procs = append(f.procs, &proc{arg: a})
 	}
 	for _, p := range f.procs {
 		must(t, p.start())
 	}
 	return f
+}
+
+// procID returns the ID with which the i-th process begins.
+func procID(i int) string { return fmt.Sprint("n", i+1) }
+
+// addProc prepares another process, with a directory of its own in dir. It does not start it.
+func (f *fleet) addProc(dir string) *proc {
+	id := procID(len(f.procs))
+	p := &proc{arg: childArg{ID: id, Control: testport.Addr(f.t), Dir: filepath.Join(dir, id)}}
+	must(f.t, os.MkdirAll(p.arg.Dir, 0o700))
+	f.procs = append(f.procs, p)
+	return p
 }
 
 // id is the process's present ID.
@@ -91,32 +100,6 @@ func must(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// ports holds the next port to look at. Tests that run in parallel never get the same one.
-var ports struct {
-	sync.Mutex
-	next int
-}
-
-// freeAddrs are addresses that nobody listens on at the moment, and that the system gives to nobody
-// who does not ask for them by number: the process of one may be away for a while.
-func freeAddrs(t testing.TB, n int) (out []string) {
-	t.Helper()
-	ports.Lock()
-	defer ports.Unlock()
-	if ports.next == 0 {
-		ports.next = cmp.Or(*firstPort, 10_000+rand.IntN(15_000))
-	}
-	for ; len(out) < n; ports.next++ {
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", ports.next))
-		if err != nil {
-			continue
-		}
-		defer l.Close()
-		out = append(out, l.Addr().String())
-	}
-	return out
 }
 
 // start begins a life of the process, and waits until it can be asked.

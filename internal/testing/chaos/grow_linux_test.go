@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -46,7 +47,7 @@ func growthPhases() (phases []growthPhase, hosts int) {
 		{"back to four", 4, 60},
 		{"back to three", 3, 50},
 	}
-	if testsize.Pick(false, false, true) || given("entries", "kills") {
+	if testsize.Pick(false, false, true) || rig.FlagGiven("entries", "kills") {
 		return phases, 5
 	}
 	return []growthPhase{phases[0], phases[3]}, 4

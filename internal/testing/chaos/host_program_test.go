@@ -61,7 +61,8 @@ func hostProgram(a childArg, log hclog.Logger) error {
 		store := kvarchive.Dir(a.Host.Archive)
 		archive.Go(func() { _ = kvarchive.Run(ctx, h.Node(), store, kvarchive.Options{}) })
 	}
-	work(ctx, h, a.Control)
+	parts := &child{node: h.Node(), coord: h.Coordinator()}
+	work(ctx, &hostService{service: service{parts}, host: h}, a.Control)
 	archive.Wait()
 	return h.Close()
 }
@@ -72,10 +73,7 @@ func standaloneProgram(ctx context.Context, a childArg, log hclog.Logger) error 
 	if err != nil {
 		return err
 	}
-	s := &hostService{service: service{&child{node: n}}}
-	defer offer(a.Control, s).Close()
-	<-ctx.Done()
-	s.open.Lock()
+	work(ctx, &hostService{service: service{&child{node: n}}}, a.Control)
 	return n.Close()
 }
 
@@ -94,8 +92,7 @@ func runHost(a childArg, log hclog.Logger) {
 
 // work takes requests until ctx ends, and finishes those that it has, as http.Server.Shutdown does.
 // It does not wait for Ready.
-func work(ctx context.Context, h *kvhost.Host, addr string) {
-	s := &hostService{service: service{&child{node: h.Node(), coord: h.Coordinator()}}, host: h}
+func work(ctx context.Context, s *hostService, addr string) {
 	defer offer(addr, s).Close()
 	<-ctx.Done()
 	s.open.Lock()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -119,7 +120,7 @@ func (r *rounds) drawKinds() (drawn []string) {
 		kinds = strings.Split(*hostKinds, ",")
 	}
 	n := *hostRounds
-	if n <= 0 || given("kinds") && !given("rounds") {
+	if n <= 0 || (rig.FlagGiven("kinds") && !rig.FlagGiven("rounds")) {
 		n = len(kinds)
 	}
 	for len(drawn) < n {

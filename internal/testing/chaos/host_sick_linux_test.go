@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -38,7 +39,7 @@ func TestSickDisk(t *testing.T) {
 		{frozen: true, primary: true}, {}, {frozen: true}, {primary: true},
 		{true, true, true}, {false, false, true}, {true, false, true}, {false, true, true},
 	}
-	if !given("sick") {
+	if !rig.FlagGiven("sick") {
 		cases = cases[:testsize.Pick(2, 4, len(cases))]
 	}
 	for _, c := range cases {

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hessonite/kv/internal/testing/testport"
 )
 
 // site is a fleet that runs hostProgram. As with real machines, all hosts use one port, and each
@@ -42,13 +44,11 @@ func newSite(t testing.TB, n int, arg hostArg) *site {
 	s := &site{fleet: &fleet{t: t}, arg: arg, dns: newNameServer(t), peers: n}
 	s.arg.NameServer = s.dns.conn.LocalAddr().String()
 	s.last = netip.AddrFrom4([4]byte{127, byte(1 + rand.IntN(200)), byte(rand.IntN(256)), 0})
-	dir, free := t.ArtifactDir(), freeAddrs(t, n+1)
-	_, s.port, _ = net.SplitHostPort(free[n])
-	for i := range n {
-		id := fmt.Sprint("n", i+1)
-		a := childArg{ID: id, Control: free[i], Dir: filepath.Join(dir, id), Host: &s.arg}
-		must(t, os.MkdirAll(a.Dir, 0o700))
-		s.procs = append(s.procs, &proc{arg: a, raceLog: raceLog})
+	_, s.port, _ = net.SplitHostPort(testport.Addr(t))
+	dir := t.ArtifactDir()
+	for range n {
+		p := s.addProc(dir)
+		p.arg.Host, p.raceLog = &s.arg, raceLog
 	}
 	s.newNames()
 	s.newAddrs()

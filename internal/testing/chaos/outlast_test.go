@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -231,7 +232,7 @@ func outlastCases(t *testing.T) (cases []outlastCase) {
 		}
 	}
 	n := testsize.Pick(1, 1, len(cases))
-	if n == len(cases) || given("outlast", "targets") {
+	if n == len(cases) || rig.FlagGiven("outlast", "targets") {
 		return cases
 	}
 	rnd := rand.New(rand.NewPCG(seed(t), 3))

@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -24,8 +22,7 @@ import (
 
 var (
 	outages = flag.Int("outages", testsize.Pick(3, 3, 30), "how often TestPowerLoss cuts the power")
-	// TestPowerLoss starts its node with these.
-	powerDir    = flag.String("power.dir", "", "not for users")
+	// TestPowerLoss starts its node with this.
 	powerPolicy = flag.Int("power.policy", 0, "not for users")
 )
 
@@ -42,8 +39,8 @@ var policies = [...]kv.SyncPolicy{kv.SyncNever, kv.SyncEvery(50 * time.Milliseco
 // batches: with SyncAlways the last acknowledged one or a later one, and never an earlier one than
 // it found before.
 func TestPowerLoss(t *testing.T) {
-	if *powerDir != "" {
-		fail(writeUntilKilled(*powerDir, policies[*powerPolicy]))
+	if *nodeDir != "" {
+		fail(writeUntilKilled(*nodeDir, policies[*powerPolicy]))
 	}
 	seed := seed(t)
 	rnd, dir := rand.New(rand.NewPCG(seed, 0)), filepath.Join(t.TempDir(), "disk")
@@ -82,34 +79,27 @@ func liveOnce(
 ) (found, acked [powerWriters]int) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	node := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestPowerLoss$",
-		"-power.dir", filepath.Join(v.dir, "node"), "-power.policy", strconv.Itoa(policy))
-	var said bytes.Buffer
-	node.Stderr = &said
-	out, err := node.StdoutPipe()
-	must(t, err)
-	must(t, v.inside(node.Start))
-	lines := bufio.NewScanner(out)
+	node := v.startNode(ctx, t, "node", "-power.policy", strconv.Itoa(policy))
 	next := func() bool {
 		var w, n int
-		if !lines.Scan() {
+		if !node.lines.Scan() {
 			return false
 		}
-		if _, err := fmt.Sscan(lines.Text(), &w, &n); err == nil {
+		if _, err := fmt.Sscan(node.lines.Text(), &w, &n); err == nil {
 			acked[w] = n
 		}
 		return true
 	}
 	for range powerWriters {
 		if !next() {
-			t.Fatalf("the node has ended with %v: %s", node.Wait(), &said)
+			t.Fatalf("the node has ended with %v: %s", node.Wait(), &node.said)
 		}
 	}
 	found = acked
 	end := time.Now().Add(time.Duration(rnd.IntN(3000)) * time.Millisecond)
 	for time.Now().Before(end) {
 		if !next() {
-			t.Fatalf("the node has ended with %v: %s", node.Wait(), &said)
+			t.Fatalf("the node has ended with %v: %s", node.Wait(), &node.said)
 		}
 	}
 	var rest sync.WaitGroup
@@ -117,7 +107,7 @@ func liveOnce(
 		for next() {
 		}
 	})
-	err = v.inside(func() error { return writeSomeBack(v.dir, rnd) })
+	err := v.inside(func() error { return writeSomeBack(v.dir, rnd) })
 	// The process must not outlive its disk: a flush that the shutdown cuts short may succeed.
 	err = errors.Join(err, node.Process.Kill(), v.cutPower())
 	rest.Wait()

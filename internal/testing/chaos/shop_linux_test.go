@@ -11,6 +11,7 @@ import (
 	"time"
 
 	shop "github.com/hessonite/kv/examples/shop/store"
+	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -33,7 +34,7 @@ func TestShopGrows(t *testing.T) {
 		return
 	}
 	arg := hostArg{Spread: true, SplitFloor: customers * entryBytes / 20}
-	if !given("shop") {
+	if !rig.FlagGiven("shop") {
 		arg.Patience = time.Minute // the default run has to pass on an overloaded machine
 	}
 	seed, program := seed(t), hostBinary(t)

@@ -1,7 +1,11 @@
 package chaos
 
 import (
+	"bufio"
+	"bytes"
+	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -53,6 +57,31 @@ func (v *volume) inside(f func() error) error {
 	done := make(chan error)
 	v.jobs <- func() { done <- f() }
 	return <-done
+}
+
+// nodeDir tells a test that it runs in the process that startNode has started.
+var nodeDir = flag.String("node.dir", "", "not for users")
+
+// loneNode is a process with a node that has no cluster, and that reports on its standard output.
+type loneNode struct {
+	*exec.Cmd
+	lines *bufio.Scanner
+	said  bytes.Buffer // on standard error
+}
+
+// startNode runs the calling test in a process that sees the file system, with nodeDir set to a
+// directory in it. The process is killed when ctx ends.
+func (v *volume) startNode(
+	ctx context.Context, t *testing.T, dir string, flags ...string,
+) *loneNode {
+	args := []string{"-test.run=^" + t.Name() + "$", "-node.dir", filepath.Join(v.dir, dir)}
+	node := &loneNode{Cmd: exec.CommandContext(ctx, os.Args[0], append(args, flags...)...)}
+	node.Stderr = &node.said
+	out, err := node.StdoutPipe()
+	must(t, err)
+	must(t, v.inside(node.Start))
+	node.lines = bufio.NewScanner(out)
+	return node
 }
 
 func (v *volume) mount(t *testing.T) (err error) {
