@@ -50,22 +50,28 @@ func (r Release) Unpack(t testing.TB, name, dir string) {
 	z, err := gzip.NewReader(bytes.NewReader(r.read(t, "files.tar.gz")))
 	must(t, err)
 	contents := map[string][]byte{}
+	found := false
 	for in := tar.NewReader(z); ; {
 		h, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			return
 		}
 		must(t, err)
-		b, err := io.ReadAll(in)
+		b := make([]byte, h.Size)
+		_, err = io.ReadFull(in, b)
 		must(t, err)
 		if h.Typeflag == tar.TypeLink {
 			b = contents[h.Linkname]
 		}
 		contents[h.Name] = b
 		file, ok := strings.CutPrefix(h.Name, name+"/")
+		if !ok && found { // the files of a folder follow each other
+			return
+		}
 		if !ok {
 			continue
 		}
+		found = true
 		file = filepath.Join(dir, filepath.FromSlash(file))
 		must(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		must(t, os.WriteFile(file, b, 0o600))

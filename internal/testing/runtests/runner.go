@@ -54,7 +54,12 @@ func (r *runner) skipped(flags []string) error {
 	results := make([][]*result, len(skipped))
 	var commands errgroup.Group
 	commands.SetLimit(runtime.GOMAXPROCS(0)) // as go test does with packages
-	for i, pkg := range slices.Sorted(maps.Keys(skipped)) {
+	// Those with the most tests start first, so that no long one is left to run alone at the end.
+	packages := slices.Sorted(maps.Keys(skipped))
+	slices.SortStableFunc(packages, func(a, b string) int {
+		return len(skipped[b]) - len(skipped[a])
+	})
+	for i, pkg := range packages {
 		commands.Go(func() (err error) {
 			results[i], err = goTest(only(flags, pkg, 1, skipped[pkg])...)
 			return err
