@@ -34,6 +34,7 @@ type access struct {
 	timeout                  time.Duration
 }
 
+// define adds the flags of a connection to f.
 func (a *access) define(f *flag.FlagSet) {
 	f.Func("addr", "`ADDRESSES` of the services, with commas (KVCTL_ADDR)", func(s string) error {
 		a.addrs = append(a.addrs, s)
@@ -46,6 +47,7 @@ func (a *access) define(f *flag.FlagSet) {
 	timeflag.Var(f, &a.timeout, "timeout", 0, "stop waiting after this `TIME`, such as 90s")
 }
 
+// addresses returns those of -addr, or else those of the environment.
 func (c *console) addresses() []string {
 	list := strings.Join(c.access.addrs, ",")
 	if c.access.addrs == nil { // an empty -addr must not lead to the environment's cluster
@@ -54,11 +56,15 @@ func (c *console) addresses() []string {
 	return strings.Fields(strings.ReplaceAll(list, ",", " "))
 }
 
-func (c *console) hasAddress() bool { return len(c.addresses()) > 0 }
+// hasAddrFlag reports whether the command line has -addr, even an empty one.
+func (c *console) hasAddrFlag() bool { return c.access.addrs != nil }
+
+// timeLimit returns the value of -timeout, or zero.
+func (c *console) timeLimit() time.Duration { return c.access.timeout }
 
 // connect returns a client by the flags and the environment. It dials nothing yet.
 func (c *console) connect() (*client, error) {
-	if !c.hasAddress() {
+	if len(c.addresses()) == 0 {
 		return nil, usagef("no address: give -addr, or set KVCTL_ADDR")
 	}
 	config, err := c.tlsConfig()
@@ -70,11 +76,12 @@ func (c *console) connect() (*client, error) {
 	for _, addr := range c.addresses() {
 		base, err := adminURL(addr, hasCert || config.RootCAs != nil)
 		if err != nil {
-			return nil, usageError{err}
+			return nil, usagef("%w", err)
 		}
 		cl.addrs = append(cl.addrs, base)
 	}
-	if cl.token, err = c.token(hasCert); err != nil {
+	cl.token, err = c.token(hasCert)
+	if err != nil {
 		return nil, err
 	}
 	dial := c.dial
@@ -93,12 +100,13 @@ func adminURL(addr string, useTLS bool) (string, error) {
 	if strings.ContainsAny(addr, "@?#") { // not printed: it may hold a secret
 		return "", errors.New("an address takes no user, query or fragment")
 	}
-	full, bare := addr, !strings.Contains(addr, "://")
+	full := addr
+	bare := !strings.Contains(addr, "://")
 	if bare {
 		full = "https://" + addr
 	}
 	u, err := url.Parse(full)
-	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return "", fmt.Errorf("the address %q is neither HOST:PORT nor an HTTP URL", addr)
 	}
 	if bare && !useTLS && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
@@ -111,8 +119,9 @@ func adminURL(addr string, useTLS bool) (string, error) {
 }
 
 // token returns what to send. The cluster's secret counts only if nothing else says who calls.
-func (c *console) token(hasCert bool) (token string, err error) {
-	content, name := c.getenv("KVCTL_TOKEN"), c.access.tokenFile
+func (c *console) token(hasCert bool) (string, error) {
+	content := c.getenv("KVCTL_TOKEN")
+	name := c.access.tokenFile
 	if content == "" && name == "" {
 		name = c.getenv("KVCTL_TOKEN_FILE")
 	}
@@ -120,10 +129,12 @@ func (c *console) token(hasCert bool) (token string, err error) {
 		return c.tokenOfSecret()
 	}
 	if name != "" {
-		if content, err = readTokenFile(name); err != nil {
-			if e, ok := errors.AsType[*fs.PathError](err); ok {
-				err = e.Err // without the name, which may be the token itself
-			}
+		var err error
+		content, err = readTokenFile(name)
+		if e, ok := errors.AsType[*fs.PathError](err); ok {
+			err = e.Err // without the name, which may be the token itself
+		}
+		if err != nil {
 			return "", fmt.Errorf("-token-file and KVCTL_TOKEN_FILE take the name of a file, "+
 				"and this one cannot be read: %w", err)
 		}
@@ -131,7 +142,7 @@ func (c *console) token(hasCert bool) (token string, err error) {
 	if len(content) > maxToken {
 		return "", fmt.Errorf("the token must be one line of at most %d bytes", maxToken)
 	}
-	token = admin.TokenIn(content)
+	token := admin.TokenIn(content)
 	if err := admin.CheckTokenText(token); err != nil {
 		return "", fmt.Errorf("the token: %w", err)
 	}
@@ -157,6 +168,8 @@ func (c *console) tokenOfSecret() (string, error) {
 		secret.Variable)
 }
 
+// readTokenFile reads at most one byte more than maxToken, so that the caller can tell a file that
+// is too long.
 func readTokenFile(name string) (string, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -167,6 +180,7 @@ func readTokenFile(name string) (string, error) {
 	return string(b), err
 }
 
+// tlsConfig loads the authority and the client certificate that the flags or the environment name.
 func (c *console) tlsConfig() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if ca := cmp.Or(c.access.ca, c.getenv("KVCTL_CA")); ca != "" {

@@ -32,7 +32,7 @@ func TestAddressesAreCompleted(t *testing.T) {
 		":8":                "", "ftp://n1": "", "me:secret@n1": "", "n1:port": "", "n1?secret": "",
 	} {
 		got, err := adminURL(addr, false)
-		if got != want || err != nil && strings.Contains(err.Error(), "secret") {
+		if got != want || (err != nil && strings.Contains(err.Error(), "secret")) {
 			t.Errorf("%s: %q, %v", addr, got, err)
 		}
 	}

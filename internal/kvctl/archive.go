@@ -23,6 +23,7 @@ type choice struct {
 	cipher    kvarchive.Cipher
 }
 
+// define adds the flags to f. atUsage is the help of -at.
 func (ch *choice) define(f *flag.FlagSet, atUsage string) {
 	ch.defineSource(f, atUsage)
 	ch.dirKeys.define(f)
@@ -35,25 +36,29 @@ func (ch *choice) defineSource(f *flag.FlagSet, atUsage string) {
 	f.StringVar(&ch.keyFile, "decrypt", "", privateKeyUsage)
 }
 
+// load parses -at, and reads the key of -decrypt.
 func (ch *choice) load() (err error) {
-	if ch.time, err = kvarchive.ParseTime(cmp.Or(ch.at, "latest")); err != nil {
+	ch.time, err = kvarchive.ParseTime(cmp.Or(ch.at, "latest"))
+	if err != nil {
 		return usagef("-at: %v", err)
 	}
 	ch.cipher, err = privateKeys(ch.keyFile)
 	return err
 }
 
+// find returns the cut of a timeline that -at chooses, and what it holds.
 func (ch *choice) find(
 	ctx context.Context, store kvarchive.Store, timeline string,
-) (m kvarchive.Moment, content kvarchive.Content, err error) {
-	m, err = kvarchive.Find(ctx, store, ch.time, timeline)
+) (kvarchive.Moment, kvarchive.Content, error) {
+	m, err := kvarchive.Find(ctx, store, ch.time, timeline)
 	if errors.Is(err, kvarchive.ErrAmbiguous) {
 		err = fmt.Errorf("%w; give -timeline, as `kvctl moments` shows it", err)
 	}
-	m = m.WithCipher(ch.cipher)
-	if err == nil {
-		content, err = kvarchive.Describe(ctx, store, m)
+	if err != nil {
+		return m, kvarchive.Content{}, err
 	}
+	m = m.WithCipher(ch.cipher)
+	content, err := kvarchive.Describe(ctx, store, m)
 	return m, content, err
 }
 
@@ -89,10 +94,13 @@ func (ch *choice) readBackup(
 		return ch.readMoment(ctx, c, args[0])
 	}
 	s, err := backupset.ReadWith(ctx, ch.cipher, args...)
-	if err == nil && s.Sealed {
-		err = errNeedsKey
+	if err != nil {
+		return s, err
 	}
-	return s, err
+	if s.Sealed {
+		return s, errNeedsKey
+	}
+	return s, nil
 }
 
 // staleAfter is how much older than the time of -at a cut may be before kvctl asks.
@@ -113,7 +121,8 @@ func (ch *choice) readMoment(ctx context.Context, c *console, dir string) (backu
 	if content.Encrypted && ch.cipher == nil {
 		return backupset.Set{}, errNeedsKey
 	}
-	if gap := ch.time.Sub(m.Until); gap > staleAfter && ch.time.Before(time.Now()) {
+	gap := ch.time.Sub(m.Until)
+	if gap > staleAfter && ch.time.Before(time.Now()) {
 		err := c.confirm(ctx, fmt.Sprintf("The archive has nothing of the %v before the time that "+
 			"you gave. What was written in them is missing.", gap.Round(time.Second)))
 		if err != nil {
@@ -123,6 +132,7 @@ func (ch *choice) readMoment(ctx context.Context, c *console, dir string) (backu
 	return scanCut(ctx, c, store, content)
 }
 
+// scanCut reads all files of a cut, and describes them as a backup.
 func scanCut(
 	ctx context.Context, c *console, store kvarchive.Store, content kvarchive.Content,
 ) (backupset.Set, error) {
@@ -140,7 +150,8 @@ func scanCut(
 			f, err := backupset.Scan(g.Objects[j], r)
 			if errors.Is(err, kvarchive.ErrKey) {
 				return s, kvarchive.ErrKey
-			} else if err != nil {
+			}
+			if err != nil {
 				return s, fmt.Errorf("%s: %w", g.Objects[j], err)
 			}
 			chain.Files = append(chain.Files, f)

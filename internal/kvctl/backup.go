@@ -64,6 +64,7 @@ that builds on a readable backup is made without them, with a warning.`,
 	}
 }
 
+// backupJob is one run of the command backup.
 type backupJob struct {
 	since, encrypt               string
 	stale, compress, unencrypted bool
@@ -82,14 +83,17 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 	if b.encrypt != "" && b.unencrypted {
 		return usagef("give either -encrypt or -unencrypted")
 	}
-	if b.cipher, err = publicKeys(b.encrypt); err != nil {
+	b.cipher, err = publicKeys(b.encrypt)
+	if err != nil {
 		return err
 	}
-	if b.cl, err = c.connect(); err != nil {
+	b.cl, err = c.connect()
+	if err != nil {
 		return err
 	}
 	if b.since != "" {
-		if b.earlier, err = backupset.Read(ctx, b.since); err != nil {
+		b.earlier, err = backupset.Read(ctx, b.since)
+		if err != nil {
 			return fmt.Errorf("-since: %w", err)
 		}
 		if b.earlier.Key != "" && b.cipher == nil {
@@ -116,17 +120,16 @@ func (b *backupJob) checkReadable(ctx context.Context, c *console) error {
 	if b.cipher != nil || b.unencrypted {
 		return nil
 	}
-	status := (&statusRun{client: b.cl}).fetchReport(ctx)
+	status := b.cl.fetchReport(ctx)
 	if status.err != nil {
 		return status.err
 	}
-	if !slices.ContainsFunc(status.Nodes, func(n report.ClusterNode) bool {
-		return n.KeyID != "" && n.KeyID != survey.NoKey
-	}) {
+	encrypts := func(n report.ClusterNode) bool { return n.KeyID != "" && n.KeyID != survey.NoKey }
+	if !slices.ContainsFunc(status.Nodes, encrypts) {
 		return nil
 	}
-	const advice = "the hosts encrypt their data, and anybody can read a backup without -encrypt; " +
-		"make keys with `kvctl keygen`, or choose a readable backup with -unencrypted"
+	const advice = "the hosts encrypt their data, and anybody can read a backup without " +
+		"-encrypt; make keys with `kvctl keygen`, or choose a readable backup with -unencrypted"
 	if b.since == "" {
 		return errors.New(advice)
 	}
@@ -149,9 +152,10 @@ func (b *backupJob) write(ctx context.Context, c *console, target string) (backu
 		case err == nil || ctx.Err() != nil:
 			return s, err
 		case inCut && (try == backupTries || !errors.As(err, new(brokenOff))):
-			whyNoCut, try = fmt.Sprintf("%.500s", err), 0
+			whyNoCut = fmt.Sprintf("%.500s", err)
+			try = 0
 			c.complain("no cut was made: " + whyNoCut + "; saving each group by itself")
-		case inCut || errors.Is(err, backupset.ErrMisfit) && try < backupTries:
+		case inCut || (errors.Is(err, backupset.ErrMisfit) && try < backupTries):
 			c.complain(err.Error() + "; starting again")
 		default:
 			return s, err
@@ -164,6 +168,7 @@ type cutError struct{ error }
 
 func (e cutError) Unwrap() error { return e.error }
 
+// fetch fills a draft with all groups. It makes a cut unless whyNoCut gives a reason.
 func (b *backupJob) fetch(ctx context.Context, d *backupset.Draft, whyNoCut string) error {
 	d.Stale = b.stale
 	d.Cut = whyNoCut == ""
@@ -188,6 +193,7 @@ func (b *backupJob) fetch(ctx context.Context, d *backupset.Draft, whyNoCut stri
 	return nil
 }
 
+// route returns the path of a request, with -stale in its query.
 func (b *backupJob) route(name string, q url.Values) string {
 	if b.stale {
 		q.Set("stale", "")
@@ -204,23 +210,29 @@ func (b *backupJob) fetchCut(ctx context.Context, d *backupset.Draft, addr strin
 	return b.download(ctx, http.MethodPost, addr, "cut", since,
 		func(h http.Header, body io.Reader) error {
 			_, params, err := mime.ParseMediaType(h.Get("Content-Type"))
+			if err != nil {
+				return err
+			}
 			parts := multipart.NewReader(body, params["boundary"])
-			for err == nil {
-				var part *multipart.Part
-				if part, err = parts.NextRawPart(); err == io.EOF { // the last boundary
+			for {
+				part, err := parts.NextRawPart()
+				if err == io.EOF { // the last boundary
 					return nil
-				} else if err == nil {
-					err = savePart(d, part)
+				}
+				if err != nil {
+					return err
+				}
+				if err := savePart(d, part); err != nil {
+					return err
 				}
 			}
-			return err
 		})
 }
 
 func savePart(d *backupset.Draft, part *multipart.Part) error {
 	id, badID := cluster.ParseID(part.Header.Get(admin.GroupHeader))
-	name, err := url.QueryUnescape(part.Header.Get(admin.NameHeader))
-	if err = errors.Join(badID, err); err != nil {
+	name, badName := url.QueryUnescape(part.Header.Get(admin.NameHeader))
+	if err := errors.Join(badID, badName); err != nil {
 		return err
 	}
 	return d.Save(cluster.GroupID(id), name, part)
@@ -275,9 +287,14 @@ func untilStalled(
 ) (_ context.Context, progress io.Writer, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	t := time.AfterFunc(d, func() { cancel(fmt.Errorf("the transfer has stood still for %v", d)) })
-	return ctx, stallTimer{t, d}, func() { t.Stop(); cancel(nil) }
+	stop = func() {
+		t.Stop()
+		cancel(nil)
+	}
+	return ctx, stallTimer{t, d}, stop
 }
 
+// stallTimer is a writer that restarts a timer with each write.
 type stallTimer struct {
 	*time.Timer
 	d time.Duration

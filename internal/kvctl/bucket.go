@@ -25,7 +25,8 @@ func isArchive(path string) bool { return isBucket(path) || isDir(filepath.Join(
 func (c *console) openArchive(path string) (kvarchive.Store, error) {
 	if isBucket(path) && c.buckets == nil {
 		return nil, errNoBuckets
-	} else if isBucket(path) {
+	}
+	if isBucket(path) {
 		return c.buckets(path)
 	}
 	if _, err := os.Stat(path); err != nil {

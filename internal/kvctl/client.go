@@ -75,6 +75,7 @@ func (cl *client) send(
 	return nil, refusalIn(answer)
 }
 
+// refusalIn returns the handler's error in an answer, or says that something else has answered.
 func refusalIn(answer *http.Response) error {
 	var e admin.Error
 	marked := answer.Header.Get(admin.Header) != ""
@@ -85,6 +86,7 @@ func refusalIn(answer *http.Response) error {
 		answer.Status)
 }
 
+// decodeAnswer decodes JSON of at most maxAnswer bytes.
 func decodeAnswer(r io.Reader, into any) error {
 	if err := json.NewDecoder(io.LimitReader(r, maxAnswer)).Decode(into); err != nil {
 		return fmt.Errorf("cannot read the answer: %w", err)
@@ -92,6 +94,7 @@ func decodeAnswer(r io.Reader, into any) error {
 	return nil
 }
 
+// call sends a request to one address, and decodes the answer.
 func (cl *client) call(
 	ctx context.Context, method, addr, route string, body []byte, into any,
 ) error {
@@ -103,12 +106,14 @@ func (cl *client) call(
 	return decodeAnswer(answer.Body, into)
 }
 
+// get asks one address, and waits at most getTimeout.
 func (cl *client) get(ctx context.Context, addr, route string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, getTimeout)
 	defer cancel()
 	return cl.call(ctx, http.MethodGet, addr, route, nil, into)
 }
 
+// post sends body as JSON to one address. Only ctx limits the wait.
 func (cl *client) post(ctx context.Context, addr, route string, body, into any) error {
 	b, err := json.Marshal(body)
 	if err != nil {

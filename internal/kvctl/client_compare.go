@@ -43,16 +43,20 @@ func (cl *client) clusters(ctx context.Context) (found addrGroups) {
 		cl.lastGood.Store(int64(answered))
 	}
 	for i, id := range ids {
+		if id == nil {
+			continue
+		}
 		// Without a generation, it may be of any cluster that has its name.
-		if id == nil || id.Generation.IsZero() && slices.ContainsFunc(ids,
-			func(o *admin.Identity) bool {
-				return o != nil && o.Cluster == id.Cluster && !o.Generation.IsZero()
-			}) {
+		hasNameAndGeneration := func(other *admin.Identity) bool {
+			return other != nil && other.Cluster == id.Cluster && !other.Generation.IsZero()
+		}
+		if id.Generation.IsZero() && slices.ContainsFunc(ids, hasNameAndGeneration) {
 			continue
 		}
 		at := slices.IndexFunc(found, func(g addrGroup) bool { return g.Identity == *id })
 		if at < 0 {
-			at, found = len(found), append(found, addrGroup{Identity: *id})
+			at = len(found)
+			found = append(found, addrGroup{Identity: *id})
 		}
 		found[at].addrs = append(found[at].addrs, cl.addrs[i])
 	}

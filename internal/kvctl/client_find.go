@@ -28,7 +28,8 @@ func firstAnswer[T any](
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	n, start := len(cl.addrs), int(cl.lastGood.Load())
+	n := len(cl.addrs)
+	start := int(cl.lastGood.Load())
 	answers := make([]T, n)
 	errs := make([]error, n)
 	ended := make(chan int, n)
@@ -54,7 +55,8 @@ func firstAnswer[T any](
 			failed++
 			if admin.KindOf(errs[i]) == admin.Passing && enough == nil {
 				// This process may be the only one that is cut off.
-				err, enough = errs[i], time.After(secondOpinion)
+				err = errs[i]
+				enough = time.After(secondOpinion)
 			}
 			errs[i] = fmt.Errorf("%s: %w", cl.addrs[i], errs[i])
 		}
@@ -100,8 +102,11 @@ func (cl *client) find(ctx context.Context, node string) (string, error) {
 	var others atomic.Bool
 	addr, _, err := firstAnswer(ctx, cl, func(ctx context.Context, addr string) ([]string, error) {
 		var ids []string
-		if err := cl.get(ctx, addr, "nodes", &ids); err != nil || slices.Contains(ids, node) {
-			return ids, err
+		if err := cl.get(ctx, addr, "nodes", &ids); err != nil {
+			return nil, err
+		}
+		if slices.Contains(ids, node) {
+			return ids, nil
 		}
 		others.Store(true)
 		return nil, fmt.Errorf("it runs %s", plain(strings.Join(ids, ", ")))

@@ -27,11 +27,13 @@ func sections() []section {
 		}},
 		{"More on data", []command{
 			recordListCommand(), dropIndexCommand(), importCommand(),
-			getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(), watchCommand(),
+			getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(),
+			watchCommand(),
 		}},
 		{"More on jobs", append([]command{jobsCommand(), showJobCommand()}, steeringCommands()...)},
 		{"Backups and repairs", []command{
-			verifyCommand(), restoreCommand(), keygenCommand(), recoverCommand(), standaloneCommand(),
+			verifyCommand(), restoreCommand(), keygenCommand(), recoverCommand(),
+			standaloneCommand(),
 		}},
 		{"About kvctl", []command{helpCommand(), completionCommand(), versionCommand()}},
 		{"Hosts of a cluster", []command{
@@ -54,6 +56,7 @@ func commands() (all []command) {
 	return all
 }
 
+// command is what kvctl knows of one command: how to parse it, explain it and run it.
 type command struct {
 	name     string // one word or two
 	args     string // as help shows them; completion offers those of the form "a|b"
@@ -69,6 +72,7 @@ type command struct {
 	setup func(*flag.FlagSet) action
 }
 
+// action runs a command, with the words that follow its name.
 type action func(ctx context.Context, c *console, args []string) error
 
 // only returns the setup of a command without flags.
@@ -115,7 +119,8 @@ func findCommand(args []string) (found command, err error) {
 			found = cmd
 		}
 	}
-	switch flags, words := separate(args, connectionFlags()); {
+	flags, words := separate(args, connectionFlags())
+	switch {
 	case found.name != "":
 		return found, nil
 	case len(words) > 0:
@@ -160,7 +165,8 @@ func unknownCommand(args []string, word string) error {
 // first other word.
 func separate(args []string, sets ...*flag.FlagSet) (flags, words []string) {
 	for i := 0; i < len(args); i++ {
-		switch arg := args[i]; {
+		arg := args[i]
+		switch {
 		case arg == "--":
 			return flags, append(words, args[i+1:]...)
 		case len(arg) < 2 || arg[0] != '-':
@@ -190,28 +196,34 @@ func valueName(arg string, sets ...*flag.FlagSet) string {
 	return ""
 }
 
-func (c *console) execute(ctx context.Context, cmd command, line []string) error {
+// execute parses the flags and checks the arguments of a command, and then runs it.
+func execute(ctx context.Context, c *console, cmd command, line []string) error {
 	f, act := cmd.flags(c)
 	flags, words := separate(line, f)
 	args, _ := cmd.argsIn(words)
-	switch err := f.Parse(flags); {
-	case errors.Is(err, flag.ErrHelp):
+	err := f.Parse(flags)
+	if errors.Is(err, flag.ErrHelp) {
 		return showHelp(ctx, c, words)
-	case err != nil:
-		return usageError{err}
-	case dirKeysError(f) != nil:
-		return dirKeysError(f)
+	}
+	if err != nil {
+		return usagef("%w", err)
+	}
+	if err := dirKeysError(f); err != nil {
+		return err
+	}
+	switch {
 	case len(args) < cmd.min:
 		return usagef("%s needs %s", cmd.name, cmd.args)
 	case cmd.max >= 0 && len(args) > cmd.max:
 		return usagef("%s does not expect %q", cmd.name, args[cmd.max])
 	case slices.Contains(args, ""): // a variable of a script that was not set
 		return usagef("an argument is empty")
-	case c.access.timeout < 0:
+	case c.timeLimit() < 0:
 		return usagef("-timeout is negative")
-	case c.access.timeout > 0:
+	}
+	if c.timeLimit() > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.access.timeout)
+		ctx, cancel = context.WithTimeout(ctx, c.timeLimit())
 		defer cancel()
 	}
 	return act(ctx, c, args)

@@ -81,13 +81,15 @@ func complete(line []string) []string {
 	if len(line) == 0 {
 		return nil
 	}
-	before, last := line[:len(line)-1], line[len(line)-1]
+	before := line[:len(line)-1]
+	last := line[len(line)-1]
 	found := slices.DeleteFunc(completions(before, strings.HasPrefix(last, "-")),
 		func(word string) bool { return word != completeFiles && !strings.HasPrefix(word, last) })
 	slices.Sort(found)
 	return slices.Compact(found)
 }
 
+// completions returns all that may follow some words of a command line.
 func completions(before []string, wantsFlag bool) (found []string) {
 	set := connectionFlags()
 	cmd, err := findCommand(before)
@@ -100,7 +102,8 @@ func completions(before []string, wantsFlag bool) (found []string) {
 		}
 	}
 	_, words := separate(before, set)
-	switch args, _ := cmd.argsIn(words); {
+	args, _ := cmd.argsIn(words)
+	switch {
 	case wantsFlag:
 		set.VisitAll(func(f *flag.Flag) { found = append(found, "-"+f.Name) })
 		return found

@@ -14,8 +14,11 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/hessonite/kv/kvarchive"
 )
 
+// columns is the width for which kvctl wraps its text.
 const columns = 80
 
 // console is the world of one command. Results go to out, and all else to errs.
@@ -25,7 +28,7 @@ type console struct {
 	getenv    func(string) string
 	dial      func(ctx context.Context, network, addr string) (net.Conn, error) // nil: TCP
 	// buckets is nil in a kvctl without an S3 client.
-	buckets Buckets
+	buckets func(address string) (kvarchive.Store, error)
 
 	access  access
 	yes     bool
@@ -34,6 +37,7 @@ type console struct {
 	inputTaken bool
 }
 
+// isTerminal reports whether w is a terminal, and not a file, a pipe or the null device.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

@@ -17,7 +17,7 @@ func TestTheNullDeviceIsNoTerminal(t *testing.T) {
 		d.hire(n, d.staff(n, "staff"), "red", 1)
 		var errs strings.Builder
 		line := strings.Fields("scan -csv -exact kvtable/staff/")
-		if status := d.console(nil, null, &errs).run(d.Context(), line); status != 0 {
+		if status := runLine(d.Context(), d.console(nil, null, &errs), line); status != 0 {
 			t.Errorf("exit status %d: %s", status, &errs)
 		}
 	})

@@ -29,6 +29,8 @@ type dataClient struct {
 	addr string
 }
 
+// connectData returns a client for a process that serves keys. It refuses addresses that belong to
+// different clusters.
 func (c *console) connectData(ctx context.Context) (*dataClient, error) {
 	cl, err := c.connect()
 	if err != nil {
@@ -67,25 +69,30 @@ func (d *dataClient) pages(
 	answer, err := d.send(ctx, http.MethodPost, d.addr, route, bytes.NewReader(body))
 	if admin.KindOf(err) != "" {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		return broken(err)
 	}
 	defer answer.Body.Close()
 	limit := &io.LimitedReader{R: io.TeeReader(answer.Body, stallTimer{stall, pageStall})}
-	for pages := json.NewDecoder(limit); ; stall.Reset(pageStall) {
+	pages := json.NewDecoder(limit)
+	for {
 		var p admin.Page
 		limit.N = admin.MaxWrite
 		if err := pages.Decode(&p); err != nil {
 			return broken(err)
-		} else if p.Error != nil {
+		}
+		if p.Error != nil {
 			return p.Error
-		} else if p.End {
+		}
+		if p.End {
 			return nil
 		}
 		stall.Stop() // a pager may take its time
 		if err := f(p); err != nil {
 			return err
 		}
+		stall.Reset(pageStall)
 	}
 }
 
@@ -103,9 +110,7 @@ func (d *dataClient) persist(ctx context.Context, c *console, f func(progress fu
 	var giveUp time.Time
 	for {
 		err := f(func() { giveUp = time.Time{} })
-		kind := admin.KindOf(err)
-		if ctx.Err() != nil || kind != admin.Passing && kind != admin.Unknown &&
-			!errors.As(err, new(unsent)) && !errors.As(err, new(brokenOff)) {
+		if ctx.Err() != nil || !mayPass(err) {
 			return err
 		}
 		if giveUp.IsZero() {
@@ -123,4 +128,11 @@ func (d *dataClient) persist(ctx context.Context, c *console, f func(progress fu
 			return err
 		}
 	}
+}
+
+// mayPass reports whether a request that has failed may succeed later, or at another address.
+func mayPass(err error) bool {
+	kind := admin.KindOf(err)
+	return kind == admin.Passing || kind == admin.Unknown ||
+		errors.As(err, new(unsent)) || errors.As(err, new(brokenOff))
 }

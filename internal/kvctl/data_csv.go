@@ -25,6 +25,7 @@ func (j *csvJob) define(f *flag.FlagSet) {
 	f.StringVar(&j.separator, "separator", ",", "the `CHARACTER` between the cells of -csv: , or ;")
 }
 
+// wanted reports whether one of the flags was given.
 func (j *csvJob) wanted() bool { return j.on || j.exact || j.separator != "," }
 
 func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admin.Query) error {
@@ -33,14 +34,15 @@ func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admi
 		return usagef("-exact needs -csv")
 	case j.exact && isTerminal(c.out):
 		return usagef("-exact writes control characters as they are; send it to a file or a pipe")
-	case !j.on || j.separator != "," && j.separator != ";":
+	case !j.on || (j.separator != "," && j.separator != ";"):
 		return usagef("-separator is a comma or a semicolon, for -csv")
 	case l.json || l.keysOnly:
 		return usagef("-csv goes with neither -json nor -keys")
 	case !onlyRecords(q.Prefixes):
 		return usagef("-csv is for the records of a table; give a PREFIX like kvtable/NAME/r/")
 	}
-	out, found := sheet.NewWriter(c.out, rune(j.separator[0])), 0
+	out := sheet.NewWriter(c.out, rune(j.separator[0]))
+	found := 0
 	out.Exact = j.exact
 	versions, err := o.readRecords(ctx, c, q, func(p admin.Page) error {
 		for _, e := range p.List {
@@ -53,7 +55,8 @@ func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admi
 	})
 	if err != nil {
 		return err
-	} else if found == 0 {
+	}
+	if found == 0 {
 		c.complain("no record was found; `kvctl tables` lists the tables")
 	}
 	return cmp.Or(out.Close(), versions.report(c))

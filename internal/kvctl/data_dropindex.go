@@ -28,7 +28,8 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 			return usagef("%.100q is no name of a table or an index", name)
 		}
 	}
-	table, name := tableformat.Layout{Prefix: tableformat.Root + args[0] + "/"}, args[1]
+	table := tableNamed(args[0])
+	name := args[1]
 	d, err := c.connectData(ctx)
 	if err != nil {
 		return err
@@ -39,7 +40,8 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 	}
 	var schema tableformat.Schema
 	if len(found) > 0 {
-		if schema, err = tableformat.DecodeSchema(found[0].Value); err != nil {
+		schema, err = tableformat.DecodeSchema(found[0].Value)
+		if err != nil {
 			return fmt.Errorf("cannot read the list of the indexes of table %s: %w", args[0], err)
 		}
 	}
@@ -60,9 +62,11 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 	w := admin.Write{Action: admin.DropIndex}
 	w.Add(admin.Entry{Key: []byte(table.Prefix), Value: []byte(name)})
 	for {
-		if o, err := d.writeAgain(ctx, c, w); err != nil {
+		o, err := d.writeAgain(ctx, c, w)
+		if err != nil {
 			return err
-		} else if o.Done > 0 {
+		}
+		if o.Done > 0 {
 			_, err = fmt.Fprintf(c.errs, "Dropped: %s of table %s\n", name, args[0])
 			return err
 		}

@@ -53,6 +53,7 @@ kvctl export -records -tenant acme -out acme`,
 	}
 }
 
+// exportJob is one run of the command export.
 type exportJob struct {
 	origin
 	notation
@@ -71,7 +72,8 @@ func (e *exportJob) run(ctx context.Context, c *console, args []string) error {
 		return err
 	}
 	write := func(w io.Writer) error {
-		out, due := bufio.NewWriterSize(w, 64<<10), everyFewSeconds()
+		out := bufio.NewWriterSize(w, 64<<10)
+		due := everyFewSeconds()
 		q := admin.Query{Prefixes: withMigrations(prefixes), Export: true}
 		_, _ = out.WriteString(source.FirstLine) // it goes out with the first page
 		err := e.read(ctx, c, q, func(p admin.Page) error {
@@ -119,13 +121,14 @@ func createWhole(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	if err = write(f); err == nil {
+	err = write(f)
+	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), name)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
 	}
-	if err != nil {
+	if err := os.Rename(f.Name(), name); err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return disk.OS{}.Sync(filepath.Dir(name))

@@ -31,7 +31,8 @@ func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
 	table, id := tableformat.Locate(e.Key)
 	if table.Prefix == "" || id != "" {
 		return e, true
-	} else if !bytes.Equal(e.Key, table.BegunMigrations()) {
+	}
+	if !bytes.Equal(e.Key, table.BegunMigrations()) {
 		return e, !bytes.Equal(e.Key, table.MigrationsDue())
 	}
 	isAskedFor := admin.Query{Prefixes: prefixes}.Covers(e.Key)
@@ -44,9 +45,11 @@ func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
 	}
 	for i := range all.Begun {
 		m := &all.Begun[i]
-		m.Error, m.Record = "", nil
+		m.Error = ""
+		m.Record = nil
 		if !isAskedFor {
-			m.After, m.Last = within(prefixes, table, m.After), within(prefixes, table, m.Last)
+			m.After = within(prefixes, table, m.After)
+			m.Last = within(prefixes, table, m.Last)
 		}
 	}
 	e.Value = tableformat.EncodeMigrations(all.Begun)

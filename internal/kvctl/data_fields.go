@@ -26,8 +26,11 @@ func (s *setJob) recordValue(ctx context.Context, c *console, e admin.Entry) ([]
 	var stored, accepted []admin.Entry
 	err := new(origin).readAll(ctx, c, collect(admin.Query{Key: e.Key}, &stored),
 		collect(admin.Query{Key: table.Accepted()}, &accepted))
-	if err != nil || len(stored) == 0 {
-		return e.Value, err
+	if err != nil {
+		return nil, err
+	}
+	if len(stored) == 0 {
+		return e.Value, nil
 	}
 	old, err := rawtable.Decode(e.Key, stored[0].Value)
 	if err != nil || !json.Valid(old.Data) {
@@ -71,6 +74,7 @@ func compareFields(old, next []byte) (lost, added []string) {
 	return lostFields("", before, after), lostFields("", after, before)
 }
 
+// describeFields returns a paragraph about the lost fields, and one about the added ones.
 func describeFields(lost, added []string) (text []string) {
 	if lost != nil {
 		text = append(text, "The new value lacks fields that the record has, and so erases them: "+
@@ -83,6 +87,7 @@ func describeFields(lost, added []string) (text []string) {
 	return text
 }
 
+// someFields joins the first paths, and counts the rest.
 func someFields(paths []string) string {
 	const most = 10
 	if len(paths) > most {

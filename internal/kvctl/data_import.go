@@ -85,6 +85,7 @@ const rawWarning = "-raw writes the keys of queues and locks as they are, and th
 	"that no program uses. That is right for a whole export into an empty cluster. Elsewhere, " +
 	"jobs may run twice."
 
+// importJob is one run of the command import.
 type importJob struct {
 	loader
 	from, separator string
@@ -103,11 +104,14 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 	j.migrations.mends = j.raw && j.overwrite
 	j.due = everyFewSeconds()
 	if !j.dryRun {
-		if j.client, err = c.connectData(ctx); err == nil && j.raw {
-			err = c.confirm(ctx, rawWarning)
-		}
+		j.client, err = c.connectData(ctx)
 		if err != nil {
 			return err
+		}
+		if j.raw {
+			if err := c.confirm(ctx, rawWarning); err != nil {
+				return err
+			}
 		}
 	}
 	// What stands before a bad line is imported, so that the line's number tells what is done.
@@ -116,15 +120,17 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 		err = errors.Join(err, j.flush())
 	}
 	if !j.failed && ctx.Err() == nil {
-		err = errors.Join(err, j.settleRemainingMigrations(), j.checkTables(), j.recheckMigrations())
+		err = errors.Join(err, j.settleRemainingMigrations(), j.checkTables(),
+			j.recheckMigrations())
 	}
 	if err == nil && ctx.Err() == nil {
 		err = j.releaseMigrations(ctx, c, j.client)
 	}
 	lacking := j.report()
+	canResume := !j.dryRun && j.settled > 0 && j.from != "redis" &&
+		!errors.Is(err, source.ErrBrokenOff)
 	switch {
-	case err != nil && !j.dryRun && j.settled > 0 && j.from != "redis" &&
-		!errors.Is(err, source.ErrBrokenOff):
+	case err != nil && canResume:
 		// Not %w: an import may be repeated, so an unknown outcome is a failure like any other.
 		return fmt.Errorf("%v\nto go on, repeat the command; -skip %d passes over what is done",
 			err, j.settled)
@@ -147,7 +153,7 @@ func (j *importJob) open(
 ) (read func() error, closeSource func(), _ error) {
 	closeSource = func() {}
 	switch {
-	case j.leaseTTL < 0 || j.leaseTTL > 0 && j.from != "etcd":
+	case j.leaseTTL < 0 || (j.leaseTTL > 0 && j.from != "etcd"):
 		return nil, nil, usagef("-lease-ttl is a time above zero, for -from etcd")
 	case j.separator != "/" && j.from != "bbolt":
 		return nil, nil, usagef("-separator is for -from bbolt")
@@ -175,7 +181,8 @@ func (j *importJob) open(
 		return nil, nil, err
 	}
 	file := &countedFile{r: f}
-	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+	info, err := os.Stat(name)
+	if err == nil && info.Mode().IsRegular() && info.Size() > 0 {
 		j.percent = func() int64 { return 100 * file.read / info.Size() }
 	}
 	read = func() error { return source.Lines(file, j) }
@@ -185,6 +192,7 @@ func (j *importJob) open(
 	return read, func() { _ = f.Close() }, nil
 }
 
+// countedFile counts the bytes that were read, for the progress of an import.
 type countedFile struct {
 	r    io.Reader
 	read int64

@@ -116,7 +116,7 @@ func TestAnExportIsOfOneMoment(t *testing.T) {
 			}
 			return out.Write(b)
 		})
-		status := d.console(nil, change, io.Discard).run(d.Context(), []string{"export"})
+		status := runLine(d.Context(), d.console(nil, change, io.Discard), []string{"export"})
 		if status != 0 || out.String() != want {
 			t.Errorf("exit status %d with %d bytes, want %d", status, out.Len(), len(want))
 		}

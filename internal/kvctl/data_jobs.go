@@ -24,18 +24,21 @@ import (
 func queueIn(args []string) (rawqueue.Queue, error) {
 	if len(args) == 0 {
 		return rawqueue.Root + "*/", nil
-	} else if !rawqueue.IsName(args[0]) {
+	}
+	if !rawqueue.IsName(args[0]) {
 		return "", usagef("%.100q is no name of a queue", args[0])
 	}
 	return rawqueue.Named(args[0]), nil
 }
 
 // connectQueue connects to the cluster for a command on the queue that the first argument names.
-func (c *console) connectQueue(ctx context.Context, args []string) (d queueClient, err error) {
-	if d.queue, err = queueIn(args); err == nil {
-		d.dataClient, err = c.connectData(ctx)
+func connectQueue(ctx context.Context, c *console, args []string) (queueClient, error) {
+	queue, err := queueIn(args)
+	if err != nil {
+		return queueClient{}, err
 	}
-	return d, err
+	d, err := c.connectData(ctx)
+	return queueClient{dataClient: d, queue: queue}, err
 }
 
 // queueClient reads and steers one queue.
@@ -45,16 +48,23 @@ type queueClient struct {
 }
 
 // countKeys counts the keys with a prefix, up to limit.
-func (d *dataClient) countKeys(ctx context.Context, prefix []byte, limit int) (n int, err error) {
+func (d queueClient) countKeys(ctx context.Context, prefix []byte, limit int) (n int, err error) {
 	q := admin.Query{Prefixes: []admin.KeyPrefix{prefix}, Count: true, Limit: limit}
-	err = d.pages(ctx, "read", q, func(p admin.Page) error { n += p.Count; return nil })
+	err = d.pages(ctx, "read", q, func(p admin.Page) error {
+		n += p.Count
+		return nil
+	})
 	return n, err
 }
 
 // needQueue fails if the queue has no keys, because its name is most likely a slip.
 func (d queueClient) needQueue(ctx context.Context, c *console) error {
-	if n, err := d.countKeys(ctx, d.queue.Key(""), 1); err != nil || n > 0 {
+	n, err := d.countKeys(ctx, d.queue.Key(""), 1)
+	if err != nil {
 		return err
+	}
+	if n > 0 {
+		return nil
 	}
 	c.complain("there is no queue " + d.queue.Name() + ", or it is empty and has no consumer; " +
 		"`kvctl queues` lists them")
@@ -94,9 +104,11 @@ func (d queueClient) fullIDs(
 		for _, e := range p.List {
 			_, qkey := rawqueue.Locate(e.Key)
 			id := rawqueue.IDOf(qkey)
-			if other, wanted := full[rawqueue.ShortID(id)]; other != "" && other != id {
+			other, wanted := full[rawqueue.ShortID(id)]
+			if other != "" && other != id {
 				return fmt.Errorf("%q and %q have the same short ID; give the whole one", other, id)
-			} else if wanted {
+			}
+			if wanted {
 				full[rawqueue.ShortID(id)] = id
 			}
 		}
@@ -154,7 +166,7 @@ func jobsQuery(q rawqueue.Queue, f rawqueue.Filter) (query admin.Query) {
 	return query
 }
 
-// jobIn decodes an entry of that query.
+// jobIn decodes an entry that holds a job.
 func jobIn(e admin.Entry) (rawqueue.Queue, rawqueue.Job) {
 	q, qkey := rawqueue.Locate(e.Key)
 	return q, rawqueue.JobAt(qkey, e.Value)
@@ -200,7 +212,8 @@ func listingJobs(only rawqueue.State, cmd command) command {
 			if err != nil {
 				return err
 			}
-			jf.Finished, jf.Alive = !jf.Failing, jf.Failing
+			jf.Finished = !jf.Failing
+			jf.Alive = jf.Failing
 			selection := queue.Select(jf)
 			lines := jobLines{out: bufio.NewWriter(c.out), limit: int(min(*limit, math.MaxInt))}
 			err = o.read(ctx, c, jobsQuery(queue, jf), func(p admin.Page) error {
@@ -217,8 +230,12 @@ func listingJobs(only rawqueue.State, cmd command) command {
 			})
 			if err != nil && !errors.Is(err, errEnoughJobs) {
 				return err
-			} else if err := lines.end(); err != nil || lines.printed > 0 || o.dir+o.backup != "" {
+			}
+			if err := lines.end(); err != nil {
 				return err
+			}
+			if lines.printed > 0 || o.readsFiles() {
+				return nil
 			}
 			return explainNoJobs(ctx, c, args, only == rawqueue.IsDead)
 		}
@@ -235,6 +252,7 @@ type jobLines struct {
 	heldKind       string
 }
 
+// add prints the line of a job, or holds it back.
 func (l *jobLines) add(q rawqueue.Queue, j rawqueue.Job, line string) {
 	kind := ""
 	if rawqueue.IsListedBackwards(j.QueueKey) {
@@ -243,7 +261,8 @@ func (l *jobLines) add(q rawqueue.Queue, j rawqueue.Job, line string) {
 	if kind == "" || kind != l.heldKind {
 		l.release()
 	}
-	l.held, l.heldKind = append(l.held, line), kind
+	l.held = append(l.held, line)
+	l.heldKind = kind
 	if kind == "" {
 		l.release()
 	} else if l.limit > 0 && len(l.held) > l.limit {
@@ -251,6 +270,7 @@ func (l *jobLines) add(q rawqueue.Queue, j rawqueue.Job, line string) {
 	}
 }
 
+// release prints the lines that were held back, the last one first.
 func (l *jobLines) release() {
 	for _, line := range slices.Backward(l.held) {
 		if !l.isFull() {
@@ -270,12 +290,17 @@ func (l *jobLines) end() error {
 
 // explainNoJobs keeps an empty list from looking as if all were well.
 func explainNoJobs(ctx context.Context, c *console, args []string, onlyDead bool) error {
-	d, err := c.connectQueue(ctx, args)
-	if err == nil && len(args) > 0 {
-		err = d.needQueue(ctx, c)
-	}
-	if err != nil || !onlyDead {
+	d, err := connectQueue(ctx, c, args)
+	if err != nil {
 		return err
+	}
+	if len(args) > 0 {
+		if err := d.needQueue(ctx, c); err != nil {
+			return err
+		}
+	}
+	if !onlyDead {
+		return nil
 	}
 	failing, err := d.countKeys(ctx, d.queue.FailingPrefix(), 1)
 	if failing > 0 {
@@ -310,7 +335,7 @@ func showJobCommand() command {
 			"done, unless the option KeepDone keeps it.",
 		examples: "kvctl jobs show mails " + exampleJobID,
 		setup: only(func(ctx context.Context, c *console, args []string) error {
-			d, err := c.connectQueue(ctx, args)
+			d, err := connectQueue(ctx, c, args)
 			if err != nil {
 				return err
 			}
@@ -326,11 +351,13 @@ func showJobCommand() command {
 				}
 				return nil
 			})
-			if err == nil && j.State() == 0 {
-				return d.lacksJobs(ctx, c, "no job of "+args[0]+" has that ID; it may be done")
-			} else if err == nil {
-				_, err = fmt.Fprint(c.out, jobText(j))
+			if err != nil {
+				return err
 			}
+			if j.State() == 0 {
+				return d.lacksJobs(ctx, c, "no job of "+args[0]+" has that ID; it may be done")
+			}
+			_, err = fmt.Fprint(c.out, jobText(j))
 			return err
 		}),
 	}
@@ -346,12 +373,16 @@ func jobText(j rawqueue.Job) string {
 	}
 	line("id", j.ID())
 	line("state", j.State().String())
-	for i, t := range []time.Time{j.Created, j.Due(), j.Started, j.Died, j.Finished} {
+	timeLine := func(name string, t time.Time) {
 		if !t.IsZero() {
-			line([]string{"created", "due", "started", "died", "finished"}[i],
-				source.FormatTime(t.UnixMilli()))
+			line(name, source.FormatTime(t.UnixMilli()))
 		}
 	}
+	timeLine("created", j.Created)
+	timeLine("due", j.Due())
+	timeLine("started", j.Started)
+	timeLine("died", j.Died)
+	timeLine("finished", j.Finished)
 	line("failed attempts", strconv.Itoa(j.AllFailed()))
 	if j.Revivals() > 0 {
 		line("retries", strconv.Itoa(j.Revivals()))

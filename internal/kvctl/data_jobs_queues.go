@@ -30,9 +30,11 @@ long the oldest due job has waited. Counts stop at 100,000.`,
 				var all []admin.QueueReport
 				if err := d.get(ctx, d.addr, "queues", &all); err != nil {
 					return err
-				} else if *asJSON {
+				}
+				if *asJSON {
 					return json.NewEncoder(c.out).Encode(all)
-				} else if len(all) == 0 {
+				}
+				if len(all) == 0 {
 					c.complain("there is no queue")
 					return nil
 				}

@@ -173,7 +173,8 @@ func TestKvctlSparesJobsThatHaveChanged(t *testing.T) {
 			_ = q.Work(ctx, n, 3, func(_ context.Context, j *kvqueue.Job[string]) error {
 				if j.Try == 1 {
 					return errors.New("503")
-				} else if j.Value == "dies" {
+				}
+				if j.Value == "dies" {
 					return kvqueue.Permanent(errors.New("503"))
 				}
 				return errors.New(j.Value)

@@ -22,6 +22,7 @@ func retryJobsCommand() command {
 	})
 }
 
+// steeringCommands returns the commands that change jobs or queues, but for jobs retry.
 func steeringCommands() []command {
 	const sparesPeriodic = "\n-all leaves out the runs of periodic jobs, unless they have failed.\n"
 	return []command{
@@ -50,6 +51,7 @@ func steeringCommands() []command {
 	}
 }
 
+// changingQueue completes a command that pauses or resumes a queue.
 func changingQueue(what admin.Action, cmd command) command {
 	cmd.name = "jobs " + string(what)
 	cmd.args = "QUEUE"
@@ -59,10 +61,11 @@ func changingQueue(what admin.Action, cmd command) command {
 	cmd.onKeys = true
 	cmd.examples = "kvctl " + cmd.name + " mails"
 	cmd.setup = only(func(ctx context.Context, c *console, args []string) error {
-		d, err := c.connectQueue(ctx, args)
+		d, err := connectQueue(ctx, c, args)
 		if err != nil {
 			return err
-		} else if err := d.needQueue(ctx, c); err != nil {
+		}
+		if err := d.needQueue(ctx, c); err != nil {
 			return err
 		}
 		w := admin.Write{Action: what}
@@ -76,8 +79,9 @@ func changingQueue(what admin.Action, cmd command) command {
 // jobChange is what a command does to jobs.
 type jobChange struct {
 	action admin.Action
-	takes  string         // which jobs, in words
-	state  rawqueue.State // of the jobs that -all takes without -state; 0: any that has not finished
+	takes  string // which jobs, in words
+	// state is that of the jobs that -all takes without -state. 0 is any that has not finished.
+	state rawqueue.State
 }
 
 // allows reports whether the change fits the jobs in a state.
@@ -91,7 +95,8 @@ func (ch jobChange) allows(s rawqueue.State) bool {
 // changingJobs completes a command that does something to jobs.
 func changingJobs(ch jobChange, cmd command) command {
 	cmd.args = "QUEUE [ID...]"
-	cmd.min, cmd.max = 1, admin.MaxEntries
+	cmd.min = 1
+	cmd.max = admin.MaxEntries
 	cmd.online = true
 	cmd.asks = true
 	cmd.onKeys = true
@@ -116,14 +121,16 @@ func changingJobs(ch jobChange, cmd command) command {
 			case jf.State != 0 && !ch.allows(jf.State):
 				return usagef("%s takes only a %s", cmd.name, ch.takes)
 			}
-			d, err := c.connectQueue(ctx, args)
+			d, err := connectQueue(ctx, c, args)
 			if err != nil {
 				return err
 			}
-			jf.State, jf.Alive = cmp.Or(jf.State, ch.state), jf.Failing
+			jf.State = cmp.Or(jf.State, ch.state)
+			jf.Alive = jf.Failing
 			if *all {
 				return d.changeAllJobs(ctx, c, ch, strings.TrimPrefix(cmd.name, "jobs "), jf)
-			} else if ch.action == admin.DeleteJob {
+			}
+			if ch.action == admin.DeleteJob {
 				jf = rawqueue.Filter{Finished: true}
 			}
 			ids, err := d.fullIDs(ctx, args[1:], jf)
@@ -132,11 +139,14 @@ func changingJobs(ch jobChange, cmd command) command {
 			}
 			ids = distinct(ids)
 			done, err := d.changeJobs(ctx, c, ch.action, jf, ids)
-			if err == nil && done < len(ids) {
+			if err != nil {
+				return err
+			}
+			if done < len(ids) {
 				return d.lacksJobs(ctx, c,
 					fmt.Sprintf("IDs that no %s of %s has: %d", ch.takes, args[0], len(ids)-done))
 			}
-			return err
+			return nil
 		}
 	}
 	return cmd
@@ -151,12 +161,14 @@ func (d queueClient) changeAllJobs(
 		return usagef("%v", err)
 	}
 	var ids []string
-	selection, query := d.queue.Select(jf), jobsQuery(d.queue, jf)
+	selection := d.queue.Select(jf)
+	query := jobsQuery(d.queue, jf)
 	// Only its value tells whether a living job is a periodic run.
 	query.KeysOnly = jf.Text+jf.ErrorGroup == "" && !jf.Failing && jf.State >= rawqueue.IsDead
 	err := d.pages(ctx, "read", query, func(p admin.Page) error {
 		for _, e := range p.List {
-			if _, j := jobIn(e); selection.Match(j) != rawqueue.NoMatch && !j.IsRoutine() {
+			_, j := jobIn(e)
+			if selection.Match(j) != rawqueue.NoMatch && !j.IsRoutine() {
 				ids = append(ids, j.ID())
 			}
 		}
@@ -180,14 +192,16 @@ func (d queueClient) changeAllJobs(
 		return err
 	}
 	done, err := d.changeJobs(ctx, c, ch.action, jf, ids)
-	if err == nil && done < len(ids) {
+	if err != nil {
+		return err
+	}
+	if done < len(ids) {
 		c.complain(fmt.Sprintf("jobs that have changed meanwhile, and were left alone: %d",
 			len(ids)-done))
-	} else if err == nil && ch.action == admin.DeleteJob && jf.State == rawqueue.IsDead &&
-		jf.Text != "" {
+	} else if ch.action == admin.DeleteJob && jf.State == rawqueue.IsDead && jf.Text != "" {
 		c.complain("finished jobs stay; to delete those, add -state done or -state cancelled")
 	}
-	return err
+	return nil
 }
 
 func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slices.Values(ids))) }
@@ -195,8 +209,9 @@ func distinct(ids []string) []string { return slices.Compact(slices.Sorted(slice
 // changeJobs changes the jobs with some IDs that still meet a filter, and prints their number.
 func (d queueClient) changeJobs(
 	ctx context.Context, c *console, what admin.Action, jf rawqueue.Filter, ids []string,
-) (done int, err error) {
-	for len(ids) > 0 && err == nil {
+) (int, error) {
+	done := 0
+	for len(ids) > 0 {
 		w := admin.Write{Action: what}
 		for full := false; len(ids) > 0 && !full; ids = ids[1:] {
 			full = w.Add(admin.Entry{Key: d.queue.DeadKey(ids[0])})
@@ -204,17 +219,16 @@ func (d queueClient) changeJobs(
 		order := jf.Query()
 		order.Set(admin.OrderName, rand.Text())
 		w.List[0].Value = []byte(order.Encode())
-		var o admin.Outcome
-		err = d.persist(ctx, c, func(func()) (err error) {
-			o, err = d.write(ctx, w)
-			return err
-		})
+		o, err := d.writeAgain(ctx, c, w)
 		done += o.Done
+		if err != nil && done > 0 {
+			return done, fmt.Errorf("%w\nat least %d are done; repeat the command for the rest",
+				err, done)
+		}
+		if err != nil {
+			return done, err
+		}
 	}
-	if err != nil && done > 0 {
-		err = fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err, done)
-	} else if err == nil {
-		_, err = fmt.Fprintln(c.out, done)
-	}
+	_, err := fmt.Fprintln(c.out, done)
 	return done, err
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -37,9 +38,15 @@ type loader struct {
 	read, settled uint          // entries; the settled ones are not waiting in the batch
 	failed        bool          // a batch
 
+	omissions
+	// These count entries by what has become of them. report names them.
 	done, same, expired, derived, notes, ofArchive, unindexed int
-	causes                                                    []*cause
-	lacks                                                     []string
+}
+
+// omissions is the account of what a command has left out. Its zero value is empty.
+type omissions struct {
+	causes []*cause
+	lacks  []string // what is missing, beside entries
 }
 
 // cause is why some entries were left out.
@@ -64,25 +71,32 @@ func isNoteOfPrepare(key []byte) bool {
 
 const maxExamples, maxCauses = 3, 100
 
-func (l *loader) Lacks(what string) {
-	if len(l.lacks) < maxCauses {
-		l.lacks = append(l.lacks, what)
+// Lacks notes something that is missing, and is no entry.
+func (o *omissions) Lacks(what string) {
+	if len(o.lacks) < maxCauses {
+		o.lacks = append(o.lacks, what)
 	}
 }
 
-func (l *loader) LeaveOut(key []byte, why string) {
-	i := slices.IndexFunc(l.causes, func(c *cause) bool { return c.why == why })
-	if i < 0 && len(l.causes) > maxCauses {
-		i, l.causes[maxCauses].why = maxCauses, "other causes"
+// LeaveOut counts an entry under its cause, and keeps the first keys as examples.
+func (o *omissions) LeaveOut(key []byte, why string) {
+	i := slices.IndexFunc(o.causes, func(c *cause) bool { return c.why == why })
+	if i < 0 && len(o.causes) > maxCauses {
+		i = maxCauses
+		o.causes[i].why = "other causes"
 	} else if i < 0 {
-		i, l.causes = len(l.causes), append(l.causes, &cause{why: why})
+		i = len(o.causes)
+		o.causes = append(o.causes, &cause{why: why})
 	}
-	l.causes[i].count++
-	if l.causes[i].count <= maxExamples {
-		l.causes[i].examples = append(l.causes[i].examples, notation{}.brief(key))
+	c := o.causes[i]
+	c.count++
+	if c.count <= maxExamples {
+		c.examples = append(c.examples, notation{}.brief(key))
 	}
 }
 
+// Put adds an entry of the source to the batch, or counts why it is not imported. It writes the
+// batch when that is full.
 func (l *loader) Put(e admin.Entry) error {
 	l.read++
 	if l.prefix != "" {
@@ -90,7 +104,8 @@ func (l *loader) Put(e admin.Entry) error {
 	}
 	if isOfMigrations(e.Key) { // also with -skip, because the records that follow need it
 		return l.migrations.noteSource(e)
-	} else if l.read <= l.skip {
+	}
+	if l.read <= l.skip {
 		return l.ctx.Err()
 	}
 	e.Version = ""
@@ -98,15 +113,18 @@ func (l *loader) Put(e admin.Entry) error {
 		l.notes++
 		return l.ctx.Err()
 	}
-	if admitted, err := l.admitRecord(e.Key); !admitted {
+	admitted, err := l.admitRecord(e.Key)
+	if !admitted {
 		l.failed = err != nil
 		return cmp.Or(err, l.ctx.Err())
 	}
 	copied, err := l.meetTable(e)
-	if l.failed = err != nil; l.failed {
+	l.failed = err != nil
+	if err != nil {
 		return err
 	}
-	switch table, id := tableformat.Locate(e.Key); {
+	table, id := tableformat.Locate(e.Key)
+	switch {
 	case len(e.Key) == 0 || len(e.Key) > kv.MaxKeySize:
 		l.LeaveOut(e.Key, "the key is empty, or has more than 32 KiB")
 	case len(e.Value) > kv.MaxValueSize:
@@ -139,7 +157,8 @@ func (l *loader) write(entries admin.Entries, records bool) (err error) {
 	o := admin.Outcome{Done: len(w.List)}
 	if !l.dryRun && len(w.List) > 0 {
 		o, err = l.client.writeAgain(l.ctx, l.console, w)
-		if l.failed = err != nil; l.failed {
+		l.failed = err != nil
+		if err != nil {
 			return err
 		}
 	}
@@ -156,17 +175,21 @@ func (l *loader) write(entries admin.Entries, records bool) (err error) {
 func (l *loader) flush() error {
 	if err := l.write(l.copies, false); err != nil {
 		return err
-	} else if err := l.reviewBatch(); err != nil {
+	}
+	if err := l.reviewBatch(); err != nil {
 		l.failed = true
 		return err
-	} else if err := l.write(l.batch, true); err != nil {
+	}
+	if err := l.write(l.batch, true); err != nil {
 		return err
 	}
-	l.batch, l.copies = admin.Entries{}, admin.Entries{}
+	l.batch = admin.Entries{}
+	l.copies = admin.Entries{}
 	l.settled = l.read
 	if !l.due() {
 		return l.ctx.Err()
-	} else if l.percent != nil {
+	}
+	if l.percent != nil {
 		fmt.Fprintf(l.errs, "Entries so far: %d (%d %%)\n", l.settled, l.percent())
 	} else {
 		fmt.Fprintf(l.errs, "Entries so far: %d\n", l.settled)
@@ -196,23 +219,22 @@ func (l *loader) report() (lacking bool) {
 			fmt.Fprintf(l.out, "%s: %d\n", line.text, line.count)
 		}
 	}
-	lacking = l.reportCauses()
+	lacking = l.printOmissions(l.out, "Left out")
 	return l.reportTables() || lacking || l.unindexed > 0
 }
 
-// reportCauses prints what was not carried over, and returns whether there is any.
-func (l *loader) reportCauses() bool { return l.reportCausesAs("Left out") }
-
-func (l *loader) reportCausesAs(fate string) bool {
-	for _, c := range l.causes {
+// printOmissions prints each cause after the word for its fate, and reports whether anything was
+// left out or is lacking.
+func (o *omissions) printOmissions(w io.Writer, fate string) bool {
+	for _, c := range o.causes {
 		if c.count > maxExamples {
 			c.examples = append(c.examples, "…")
 		}
-		fmt.Fprintf(l.out, "%s: %d, because %s\n  %s\n", fate, c.count, plain(c.why),
+		fmt.Fprintf(w, "%s: %d, because %s\n  %s\n", fate, c.count, plain(c.why),
 			strings.Join(c.examples, "\n  "))
 	}
-	for _, what := range l.lacks {
-		fmt.Fprintf(l.out, "Not carried over: %s\n", plain(what))
+	for _, what := range o.lacks {
+		fmt.Fprintf(w, "Not carried over: %s\n", plain(what))
 	}
-	return len(l.causes)+len(l.lacks) > 0
+	return len(o.causes)+len(o.lacks) > 0
 }

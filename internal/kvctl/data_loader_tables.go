@@ -32,14 +32,17 @@ func (l *loader) meetTable(e admin.Entry) (copied bool, err error) {
 	layout, id := tableformat.Locate(e.Key)
 	if layout.Prefix == "" {
 		return false, nil
-	} else if l.dryRun {
+	}
+	if l.dryRun {
 		return l.raw, nil
 	}
 	t := l.tables[layout.Prefix]
 	if t == nil {
-		if t, err = l.readyTable(layout, id == "", showsIndexes(e)); err != nil {
+		t, err = l.readyTable(layout, id == "", showsIndexes(e))
+		if err != nil {
 			return false, err
-		} else if l.tables == nil {
+		}
+		if l.tables == nil {
 			l.tables = map[string]*importedTable{}
 		}
 		l.tables[layout.Prefix] = t
@@ -69,10 +72,14 @@ func (l *loader) readyTable(
 	t := &importedTable{layout: layout, indexed: whole || indexed || state.schema.Last > 0,
 		lacksSchema: state.schema.Format == 0}
 	continues := l.raw && l.skip > 0 && state.asked // a copy that has stopped
-	if err != nil || !continues && !state.lacksIndexes(whole || indexed) {
+	if err != nil {
 		return t, err
 	}
-	if t.request, err = l.client.requestCheck(l.ctx, l.console, layout); err != nil {
+	if !continues && !state.lacksIndexes(whole || indexed) {
+		return t, nil
+	}
+	t.request, err = l.client.requestCheck(l.ctx, l.console, layout)
+	if err != nil {
 		return t, err
 	}
 	for _, other := range l.tables {
@@ -80,14 +87,19 @@ func (l *loader) readyTable(
 			t.request.giveUp = time.Now().Add(shortPatience)
 		}
 	}
-	err = l.client.awaitCheck(l.ctx, l.console, t.request)
+	if err := l.client.awaitCheck(l.ctx, l.console, t.request); err != nil {
+		return t, err
+	}
+	if t.request.answered {
+		return t, nil
+	}
 	// Copied keys fit neither other indexes nor other counters, and records alone would list
 	// entries that do not exist. So only a whole table is copied, which no program uses.
-	t.copied = l.raw && !t.request.answered && (whole && state.schema.Format == 0 || continues)
-	if err == nil && !t.request.answered && !t.copied && !l.reviewer.off {
-		err = l.reviewer.table(layout).fallSilent(l.ctx, l.console, l.client)
+	t.copied = l.raw && ((whole && state.schema.Format == 0) || continues)
+	if t.copied || l.reviewer.off {
+		return t, nil
 	}
-	return t, err
+	return t, l.reviewer.table(layout).fallSilent(l.ctx, l.console, l.client)
 }
 
 // reviewBatch leaves out the records that the service cannot read. One that lists other index keys
@@ -106,7 +118,8 @@ func (l *loader) reviewBatch() error {
 		if refusal != "" {
 			l.LeaveOut(e.Key, refusal)
 			continue
-		} else if wrong {
+		}
+		if wrong {
 			e.Indexes = nil
 		}
 		accepted.Add(e)
@@ -115,7 +128,8 @@ func (l *loader) reviewBatch() error {
 	// Records that nobody has reviewed need their check even if the import is interrupted.
 	for _, t := range l.tables {
 		if t.indexed && t.request == nil && !l.isReviewed(t) {
-			if t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout); err != nil {
+			t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout)
+			if err != nil {
 				return err
 			}
 		}
@@ -123,6 +137,7 @@ func (l *loader) reviewBatch() error {
 	return nil
 }
 
+// isReviewed reports whether a program reads the records of a table before they are written.
 func (l *loader) isReviewed(t *importedTable) bool {
 	return !l.reviewer.off && !t.copied && !l.reviewer.table(t.layout).silent
 }
@@ -134,22 +149,24 @@ func (l *loader) checkTables() (err error) {
 		if !t.indexed {
 			continue
 		}
-		if t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout); err != nil {
+		t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout)
+		if err != nil {
 			return err
-		} else if t.copied || l.reviewer.table(t.layout).silent {
+		}
+		if t.copied || l.reviewer.table(t.layout).silent {
 			t.request.giveUp = time.Now().Add(shortPatience)
 		}
 	}
 	changed := map[string]*checkRequest{}
 	for _, t := range l.tables {
-		if t.indexed && err == nil {
-			err = l.client.awaitCheck(l.ctx, l.console, t.request)
+		if t.indexed {
+			if err := l.client.awaitCheck(l.ctx, l.console, t.request); err != nil {
+				return err
+			}
 		}
 		changed[t.layout.Name()] = t.request
 	}
-	if err == nil {
-		l.orphans, err = l.client.checkReferences(l.ctx, l.console, changed)
-	}
+	l.orphans, err = l.client.checkReferences(l.ctx, l.console, changed)
 	return err
 }
 

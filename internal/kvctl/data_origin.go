@@ -19,6 +19,7 @@ type origin struct {
 	choice
 }
 
+// define adds the flags to f.
 func (o *origin) define(f *flag.FlagSet) {
 	// An empty name, from a variable that was not set, must not lead to the running cluster.
 	f.Func("dir", "read the `DIR` of a stopped host or node", nonEmpty(&o.dir))
@@ -26,6 +27,10 @@ func (o *origin) define(f *flag.FlagSet) {
 	o.choice.define(f, "read the archive as it was at `TIME`")
 }
 
+// readsFiles reports whether the flags name a directory or a backup, and so not the cluster.
+func (o *origin) readsFiles() bool { return o.dir != "" || o.backup != "" }
+
+// nonEmpty returns the function of a flag that refuses an empty value.
 func nonEmpty(into *string) func(string) error {
 	return func(s string) error {
 		*into = s
@@ -52,19 +57,29 @@ type reading struct {
 // readAll answers one query after the other. It reads files once for all of them.
 func (o *origin) readAll(ctx context.Context, c *console, readings ...reading) error {
 	switch {
-	case o.dir != "" && o.backup != "" || o.dir+o.backup != "" && c.access.addrs != nil:
+	case (o.dir != "" && o.backup != "") || (o.readsFiles() && c.hasAddrFlag()):
 		return usagef("give only one of -addr, -dir and -backup")
 	case o.backup == "" && o.at+o.timeline+o.keyFile != "":
 		return usagef("-at, -timeline and -decrypt need -backup")
 	case o.dir == "" && o.dirKeys != nil:
 		return usagef("-%s needs -dir; for a backup, give -decrypt", dirKeyFlag)
-	case o.dir+o.backup == "":
-		d, err := c.connectData(ctx)
-		for i := 0; err == nil && i < len(readings); i++ {
-			err = d.pages(ctx, "read", readings[i].query, readings[i].take)
-		}
+	case o.readsFiles():
+		return o.readOffline(ctx, c, readings)
+	}
+	d, err := c.connectData(ctx)
+	if err != nil {
 		return err
 	}
+	for _, r := range readings {
+		if err := d.pages(ctx, "read", r.query, r.take); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readOffline answers the queries from a directory or a backup.
+func (o *origin) readOffline(ctx context.Context, c *console, readings []reading) error {
 	var queries []admin.Query
 	for _, r := range readings {
 		queries = append(queries, r.query)
@@ -72,10 +87,15 @@ func (o *origin) readAll(ctx context.Context, c *console, readings ...reading) e
 	s := offline.Select(queries...)
 	defer s.Close()
 	at, err := o.readFiles(ctx, c, s)
-	for i := 0; err == nil && i < len(readings); i++ {
-		err = s.Pages(ctx, readings[i].query, at, readings[i].take)
+	if err != nil {
+		return err
 	}
-	return err
+	for _, r := range readings {
+		if err := s.Pages(ctx, r.query, at, r.take); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readFiles fills a selection, and returns the time at which its entries expire or not.
@@ -93,15 +113,17 @@ func (o *origin) readFiles(
 	if o.at == "" {
 		printParagraphs(c.errs, describeBackup(set)[:1])
 	}
-	c.warnOfSlots("the backup", set.Slots)
+	warnOfSlots(c, "the backup", set.Slots)
 	return cmp.Or(set.Made, time.Now()), s.ReadBackup(ctx, set)
 }
 
+// readDir fills a selection from all nodes in -dir, and says what they may lack.
 func (o *origin) readDir(ctx context.Context, c *console, s *offline.Selection) error {
 	voters, nodes, err := storesIn(o.dir)
 	if err != nil {
 		return err
-	} else if len(nodes) == 0 {
+	}
+	if len(nodes) == 0 {
 		return fmt.Errorf("%s holds no data of a node; for a backup or an archive, give -backup",
 			o.dir)
 	}
@@ -127,11 +149,12 @@ func (o *origin) readDir(ctx context.Context, c *console, s *offline.Selection) 
 				"may show only in part")
 		}
 	}
-	c.warnOfSlots(o.dir, slots)
+	warnOfSlots(c, o.dir, slots)
 	return nil
 }
 
-func (c *console) warnOfSlots(what string, slots cluster.SlotSet) {
+// warnOfSlots names the slots that a source lacks. slots are those that it has.
+func warnOfSlots(c *console, what string, slots cluster.SlotSet) {
 	if lacks := cluster.AllSlots().Minus(slots); !lacks.IsEmpty() {
 		c.complain(fmt.Sprintf("%s lacks the keys of slots %.200s", what, lacks))
 	}

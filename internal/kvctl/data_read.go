@@ -16,6 +16,7 @@ import (
 // left entries out.
 const exitLacking exitStatus = 4
 
+// aboutOrigins ends the help of each command that has the flags of an origin.
 const aboutOrigins = `
 
 It reads the running cluster, or what -dir or -backup names, and changes nothing
@@ -50,6 +51,7 @@ kvctl get -backup monday config/mail`,
 	}
 }
 
+// getJob is one run of the command get.
 type getJob struct {
 	origin
 	layout
@@ -60,7 +62,8 @@ func (g *getJob) run(ctx context.Context, c *console, args []string) error {
 	key, err := g.key(args[0])
 	if err != nil {
 		return err
-	} else if g.raw && (g.json || g.long) || g.json && g.record {
+	}
+	if (g.raw && (g.json || g.long)) || (g.json && g.record) {
 		return usagef("-raw goes with neither -json nor -long, and -record not with -json")
 	}
 	var found []admin.Entry
@@ -76,7 +79,8 @@ func (g *getJob) run(ctx context.Context, c *console, args []string) error {
 	}
 	if err != nil {
 		return err
-	} else if len(found) == 0 {
+	}
+	if len(found) == 0 {
 		c.complain(g.brief(key) + " holds nothing")
 		g.hintAtQuotes(c, args)
 		return exitLacking
@@ -100,7 +104,8 @@ func (g *getJob) run(ctx context.Context, c *console, args []string) error {
 // hintAtQuotes explains why arguments may have found nothing.
 func (n notation) hintAtQuotes(c *console, args []string) {
 	for _, arg := range args {
-		switch b := []byte(arg); {
+		b := []byte(arg)
+		switch {
 		case n.hex || n.quoted:
 		case b[0] == '"' || bytes.Contains(b, []byte(`\x`)):
 			c.complain(`quotes and backslashes count as they are; escapes need -quoted '"a\x00"'`)
@@ -123,11 +128,19 @@ func (s *search) define(f *flag.FlagSet) {
 	f.StringVar(&s.after, "after", "", "begin behind this `KEY`")
 }
 
+// query returns the query for the flags, and for the prefixes in args.
 func (s *search) query(n notation, args []string) (q admin.Query, err error) {
-	if q.Prefixes, err = n.prefixes(args); err == nil && s.contains != "" {
-		q.Contains, err = n.key(s.contains)
+	q.Prefixes, err = n.prefixes(args)
+	if err != nil {
+		return q, err
 	}
-	if err == nil && s.after != "" {
+	if s.contains != "" {
+		q.Contains, err = n.key(s.contains)
+		if err != nil {
+			return q, err
+		}
+	}
+	if s.after != "" {
 		q.After, err = n.key(s.after)
 	}
 	return q, err
@@ -166,11 +179,13 @@ kvctl scan -backup /mnt/archive -at 2027-01-31T14:05Z session/`,
 				if err != nil {
 					return err
 				}
-				q.Limit, q.KeysOnly = int(min(*limit, 1<<31-1)), l.keysOnly
+				q.Limit = int(min(*limit, 1<<31-1))
+				q.KeysOnly = l.keysOnly
 				if sheet.wanted() {
 					return sheet.run(ctx, c, s.origin, l, q)
 				}
-				out, found := bufio.NewWriter(c.out), 0
+				out := bufio.NewWriter(c.out)
+				found := 0
 				err = s.read(ctx, c, q, func(p admin.Page) error {
 					for _, e := range p.List {
 						_ = l.print(out, e, l.show(e.Key)) // Flush has the error
@@ -178,10 +193,13 @@ kvctl scan -backup /mnt/archive -at 2027-01-31T14:05Z session/`,
 					found += len(p.List)
 					return out.Flush()
 				})
-				if err == nil && found == 0 {
+				if err != nil {
+					return err
+				}
+				if found == 0 {
 					l.hintAtQuotes(c, args)
 				}
-				return err
+				return nil
 			}
 		},
 	}
@@ -200,20 +218,22 @@ func countCommand() command {
 			n.define(f)
 			return func(ctx context.Context, c *console, args []string) error {
 				q, err := s.query(n, args)
-				count := 0
-				q.Count = true
-				if err == nil {
-					err = s.read(ctx, c, q, func(p admin.Page) error {
-						count += p.Count
-						return nil
-					})
+				if err != nil {
+					return err
 				}
-				if err == nil && count == 0 {
+				q.Count = true
+				count := 0
+				err = s.read(ctx, c, q, func(p admin.Page) error {
+					count += p.Count
+					return nil
+				})
+				if err != nil {
+					return err
+				}
+				if count == 0 {
 					n.hintAtQuotes(c, args)
 				}
-				if err == nil {
-					_, err = fmt.Fprintln(c.out, count)
-				}
+				_, err = fmt.Fprintln(c.out, count)
 				return err
 			}
 		},

@@ -32,6 +32,7 @@ func (j *recordsJob) define(f *flag.FlagSet) {
 		"with -records: only the table `NAME`")
 }
 
+// wanted reports whether one of the flags was given.
 func (j *recordsJob) wanted() bool { return j.on || j.given() }
 
 // query selects the records. It also selects each table's list of types, which Prepare writes, and
@@ -81,7 +82,8 @@ func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []s
 	})
 	if errors.As(err, new(usageError)) {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("the export has failed: %w", err)
 	}
 	return cmp.Or(j.report(c, e.notation, &files), found.report(c))
@@ -139,11 +141,13 @@ type recordFile struct {
 	leftOut string
 	culprit []byte // the key that leftOut speaks of
 
-	// These are of the single records that are left out, since a reader would refuse the whole file.
+	// These are of the single records that are left out, since a reader would refuse the whole
+	// file.
 	flawed      []flawedRecord // the first namedFlaws
 	flawedCount int
 }
 
+// namedFlaws is how many flawed records of a table an export names.
 const namedFlaws = 100
 
 type flawedRecord struct {
@@ -158,6 +162,7 @@ func (f *recordFiles) total() (n int) {
 	return n
 }
 
+// add writes the record in an entry to the file of its table, or notes why it cannot.
 func (f *recordFiles) add(e admin.Entry) error {
 	layout, id := tableformat.Locate(e.Key)
 	if layout.Prefix == "" || !tableformat.IsName(layout.Name()) {
@@ -194,6 +199,7 @@ func (f *recordFiles) add(e admin.Entry) error {
 	return err
 }
 
+// begin closes the file of the last table, and creates that of the next one.
 func (f *recordFiles) begin(name string) (err error) {
 	if err := f.closeLast(); err != nil {
 		return err
@@ -201,11 +207,12 @@ func (f *recordFiles) begin(name string) (err error) {
 	// Two names may be the same to a file system that ignores case.
 	f.file, err = os.OpenFile(filepath.Join(f.dir, name+".jsonl"),
 		os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err == nil {
-		f.out = bufio.NewWriterSize(f.file, 64<<10)
-		f.tables = append(f.tables, &recordFile{name: name})
+	if err != nil {
+		return err
 	}
-	return err
+	f.out = bufio.NewWriterSize(f.file, 64<<10)
+	f.tables = append(f.tables, &recordFile{name: name})
+	return nil
 }
 
 // leaveOut removes the file of the last table. With a part of its records, it would pass for whole.
@@ -236,10 +243,12 @@ func createWholeDir(name string, write func(dir string) error) error {
 	parent := filepath.Dir(name)
 	prefix := filepath.Base(name)
 	if exists {
-		if list, err := os.ReadDir(name); err != nil || len(list) > 0 {
+		list, err := os.ReadDir(name)
+		if err != nil || len(list) > 0 {
 			return fmt.Errorf("%s is no empty directory, and an export overwrites nothing", name)
 		}
-		parent, prefix = name, ""
+		parent = name
+		prefix = ""
 	}
 	temp, err := os.MkdirTemp(parent, prefix+".partial-")
 	if err != nil {
@@ -251,8 +260,8 @@ func createWholeDir(name string, write func(dir string) error) error {
 	}
 	if exists {
 		err = moveFiles(temp, name)
-	} else if err = (disk.OS{}).Sync(temp); err == nil {
-		err = os.Rename(temp, name)
+	} else {
+		err = moveDir(temp, name)
 	}
 	if err != nil {
 		return err
@@ -260,10 +269,25 @@ func createWholeDir(name string, write func(dir string) error) error {
 	return disk.OS{}.Sync(parent)
 }
 
+// moveDir flushes a directory, and renames it.
+func moveDir(from, to string) error {
+	if err := (disk.OS{}).Sync(from); err != nil {
+		return err
+	}
+	return os.Rename(from, to)
+}
+
+// moveFiles moves all files of one directory into another.
 func moveFiles(from, to string) error {
 	list, err := os.ReadDir(from)
-	for i := 0; err == nil && i < len(list); i++ {
-		err = os.Rename(filepath.Join(from, list[i].Name()), filepath.Join(to, list[i].Name()))
+	if err != nil {
+		return err
 	}
-	return err
+	for _, f := range list {
+		if err := os.Rename(filepath.Join(from, f.Name()),
+			filepath.Join(to, f.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }

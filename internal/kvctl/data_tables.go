@@ -25,9 +25,11 @@ The exit status is 4 if a TABLE has no keys.`,
 		setup: func(f *flag.FlagSet) action {
 			asJSON := f.Bool("json", false, "print JSON")
 			return func(ctx context.Context, c *console, names []string) error {
-				all, err := c.measureTables(ctx, names)
+				all, err := measureTables(ctx, c, names)
+				if err != nil {
+					return err
+				}
 				switch {
-				case err != nil:
 				case *asJSON:
 					_, err = fmt.Fprintf(c.out, "%s\n", source.JSON(all))
 				case len(all) > 0:
@@ -38,14 +40,15 @@ The exit status is 4 if a TABLE has no keys.`,
 				if err != nil {
 					return err
 				}
-				return c.missTables(names, all)
+				return reportMissingTables(c, names, all)
 			}
 		},
 	}
 }
 
-func (c *console) measureTables(
-	ctx context.Context, names []string,
+// measureTables has a host measure the named tables, or all.
+func measureTables(
+	ctx context.Context, c *console, names []string,
 ) (all []admin.TableReport, _ error) {
 	for _, name := range names {
 		if !tableformat.IsName(name) {
@@ -62,7 +65,8 @@ func (c *console) measureTables(
 	return all, err
 }
 
-func (c *console) missTables(names []string, found []admin.TableReport) (err error) {
+// reportMissingTables names each table that was asked for and not found.
+func reportMissingTables(c *console, names []string, found []admin.TableReport) (err error) {
 	for _, name := range names {
 		if !slices.ContainsFunc(found, func(t admin.TableReport) bool { return t.Name == name }) {
 			c.complain("there is no table " + name + ", or it has neither records nor indexes")
@@ -78,10 +82,14 @@ func tablesText(all []admin.TableReport) string {
 	partitions := [][]string{{"TABLE", "LARGEST PARTITIONS", "RECORDS", "SIZE"}}
 	var notes string
 	for _, t := range all {
+		layout := ""
+		if t.Partitioned {
+			layout = "partitioned"
+		}
 		tables = append(tables, []string{t.Name,
 			admin.Figure(statusNumber(t.Records), t.RecordsEstimated, t.Capped),
 			admin.Figure(statusSize(t.Bytes), t.BytesEstimated, t.Capped),
-			map[bool]string{true: "partitioned"}[t.Partitioned]})
+			layout})
 		for _, x := range t.Indexes {
 			state := strings.TrimSuffix(x.State+", "+x.Backlog(), ", ")
 			indexes = append(indexes, []string{t.Name, x.Name, x.Kind, state})

@@ -309,7 +309,7 @@ func TestRecordsThatWouldHarmTheirTableAreRefused(t *testing.T) {
 		n, ctx := c.Node(1), d.Context()
 		want := func(status int, line, text string) {
 			var b strings.Builder
-			got := d.console(strings.NewReader(""), &b, &b).run(ctx, strings.Split(line, " "))
+			got := runLine(ctx, d.console(strings.NewReader(""), &b, &b), strings.Split(line, " "))
 			if got != status || !strings.Contains(b.String(), text) {
 				t.Errorf("%s: exit status %d, and\n%s", line, got, &b)
 			}

@@ -24,7 +24,8 @@ import (
 func (d *desk) results(args ...string) string {
 	d.Helper()
 	var out, errs strings.Builder
-	if status := d.console(strings.NewReader(""), &out, &errs).run(d.Context(), args); status != 0 {
+	if status := runLine(d.Context(), d.console(strings.NewReader(""), &out, &errs),
+		args); status != 0 {
 		d.Fatalf("kvctl %.200q: exit status %d\n%.2000s%s", args, status, &out, &errs)
 	}
 	return out.String()
@@ -184,7 +185,8 @@ func TestAWatchOutlivesItsHost(t *testing.T) {
 		ctx, stop := context.WithCancel(d.Context())
 		defer stop()
 		watching.Go(func() {
-			if d.console(io.MultiReader(), &out, &errs).run(ctx, []string{"watch", "a", "b"}) != 0 {
+			if runLine(ctx, d.console(io.MultiReader(), &out, &errs),
+				[]string{"watch", "a", "b"}) != 0 {
 				t.Error(errs.String())
 			}
 		})

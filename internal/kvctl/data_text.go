@@ -18,6 +18,7 @@ import (
 // notation has the flags that say how keys and values are typed and shown.
 type notation struct{ quoted, hex bool }
 
+// define adds -quoted and -hex to f.
 func (n *notation) define(f *flag.FlagSet) {
 	f.BoolVar(&n.quoted, "quoted", false, `read arguments in double quotes as shown: '"a\x00"'`)
 	f.BoolVar(&n.hex, "hex", false, "type and show keys and values in hexadecimal")
@@ -47,12 +48,16 @@ func (n notation) parse(arg string) ([]byte, error) {
 // key is parse for a key or a prefix. An empty one would stand for all keys.
 func (n notation) key(arg string) ([]byte, error) {
 	b, err := n.parse(arg)
-	if err == nil && len(b) == 0 {
+	if err != nil {
+		return nil, err
+	}
+	if len(b) == 0 {
 		return nil, usagef("a key is empty")
 	}
-	return b, err
+	return b, nil
 }
 
+// prefixes parses arguments that are prefixes of keys.
 func (n notation) prefixes(args []string) (all []admin.KeyPrefix, _ error) {
 	for _, arg := range args {
 		p, err := n.key(arg)
@@ -69,7 +74,8 @@ func (n notation) prefixes(args []string) (all []admin.KeyPrefix, _ error) {
 func inBothLayouts(p admin.KeyPrefix) []admin.KeyPrefix {
 	const records = admin.TableRoot + "*/r/"
 	id, ok := strings.CutPrefix(string(p), records)
-	if id = keypart.Untagged(id); !ok || id == "" {
+	id = keypart.Untagged(id)
+	if !ok || id == "" {
 		return []admin.KeyPrefix{p}
 	}
 	return []admin.KeyPrefix{[]byte(records + id), []byte(records + keypart.Tagged(id))}

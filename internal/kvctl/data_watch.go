@@ -29,6 +29,7 @@ If its host fails, it goes on at another address, and misses nothing. Ctrl-C and
 	}
 }
 
+// watchJob is one run of the command watch.
 type watchJob struct {
 	layout
 	from        string
@@ -67,6 +68,7 @@ func (w *watchJob) run(ctx context.Context, c *console, args []string) error {
 	return err
 }
 
+// take prints the changes in a page, and notes its position.
 func (w *watchJob) take(c *console, p admin.Page) error {
 	if p.Position == "" {
 		return nil
@@ -75,7 +77,8 @@ func (w *watchJob) take(c *console, p admin.Page) error {
 		fmt.Fprintln(c.errs, "Watching. Ctrl-C ends it.")
 	}
 	if len(p.List) == 0 && p.CutOff != w.cutOff {
-		if w.cutOff = p.CutOff; w.cutOff {
+		w.cutOff = p.CutOff
+		if w.cutOff {
 			c.complain("no contact with a group; its changes will come later")
 		} else {
 			c.complain("the contact is back")
@@ -93,7 +96,8 @@ func (w *watchJob) take(c *console, p admin.Page) error {
 		}
 		w.seen++
 	}
-	w.from, w.begun = string(p.Position), true
+	w.from = string(p.Position)
+	w.begun = true
 	if w.limit > 0 && w.seen >= w.limit {
 		return errWatched
 	}

@@ -31,6 +31,7 @@ func (ch *change) define(f *flag.FlagSet, recordUsage string) {
 	defineIfVersion(f, &ch.IfVersion)
 }
 
+// defineIfVersion adds the flag -if-version to f. *into stays nil unless it is given.
 func defineIfVersion(f *flag.FlagSet, into **kv.Version) {
 	f.Func("if-version", "only if the key is at this `VERSION`", func(s string) error {
 		v, err := cluster.ParseVersion(s)
@@ -73,7 +74,7 @@ func (ch *change) warnings(keys ...[]byte) (text []string, _ error) {
 	return text, nil
 }
 
-// connect asks if the write is a raw one.
+// connect connects to the cluster. It asks first if the write goes past a package that owns a key.
 func (ch *change) connect(ctx context.Context, c *console) (*dataClient, error) {
 	var keys [][]byte
 	for _, e := range ch.List {
@@ -84,10 +85,13 @@ func (ch *change) connect(ctx context.Context, c *console) (*dataClient, error) 
 		return nil, err
 	}
 	d, err := c.connectData(ctx)
-	if err == nil && warnings != nil {
-		err = c.confirm(ctx, warnings...)
+	if err != nil {
+		return nil, err
 	}
-	return d, err
+	if warnings == nil {
+		return d, nil
+	}
+	return d, c.confirm(ctx, warnings...)
 }
 
 func setCommand() command {
@@ -128,6 +132,7 @@ kvctl set -record -file ann.json 'kvtable/users/r/red#ann#'`,
 	}
 }
 
+// setJob is one run of the command set.
 type setJob struct {
 	change
 	file             string
@@ -149,9 +154,11 @@ func (s *setJob) run(ctx context.Context, c *console, args []string) (err error)
 		s.IfVersion = &kv.Version{}
 	}
 	var e admin.Entry
-	if e.Key, err = s.key(args[0]); err != nil {
+	e.Key, err = s.key(args[0])
+	if err != nil {
 		return err
-	} else if s.file == "" {
+	}
+	if s.file == "" {
 		e.Value, err = s.parse(args[1])
 	} else {
 		e.Value, err = c.readValue(ctx, s.file)
@@ -173,9 +180,10 @@ func (s *setJob) run(ctx context.Context, c *console, args []string) (err error)
 		return err
 	}
 	o, err := d.write(ctx, s.Write)
-	if err == nil {
-		_, err = fmt.Fprintln(c.out, o.Version)
+	if err != nil {
+		return err
 	}
+	_, err = fmt.Fprintln(c.out, o.Version)
 	return err
 }
 
@@ -195,6 +203,7 @@ func (c *console) open(ctx context.Context, name string) (io.ReadCloser, error) 
 	return r, nil
 }
 
+// readValue reads a file, or the standard input for "-". It refuses more than a value can hold.
 func (c *console) readValue(ctx context.Context, name string) ([]byte, error) {
 	f, err := c.open(ctx, name)
 	if err != nil {
@@ -233,6 +242,7 @@ kvctl delete -record -prefix 'kvtable/*/r/red#'`,
 	}
 }
 
+// deleteJob is one run of the command delete.
 type deleteJob struct {
 	change
 	prefix bool
@@ -241,10 +251,11 @@ type deleteJob struct {
 
 func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
 	keys, err := d.prefixes(args)
+	if err != nil {
+		return err
+	}
 	d.Action = admin.Delete
 	switch {
-	case err != nil:
-		return err
 	case d.IfVersion != nil && (d.prefix || len(keys) > 1):
 		return usagef("-if-version is for one key")
 	case d.prefix:
@@ -256,11 +267,11 @@ func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
 		d.Add(admin.Entry{Key: key})
 	}
 	d.named = len(slices.Compact(slices.Sorted(slices.Values(args))))
-	client, err := d.connect(ctx, c)
+	cl, err := d.connect(ctx, c)
 	if err != nil {
 		return err
 	}
-	return d.inPasses(ctx, c, client, func(send func(admin.Entries) error) error {
+	return d.inPasses(ctx, c, cl, func(send func(admin.Entries) error) error {
 		return send(d.Entries)
 	})
 }
@@ -269,19 +280,20 @@ func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
 func (d *deleteJob) deletePrefixes(
 	ctx context.Context, c *console, prefixes []admin.KeyPrefix,
 ) error {
-	client, err := c.connectData(ctx)
+	cl, err := c.connectData(ctx)
 	if err != nil {
 		return err
 	}
 	q := admin.Query{Prefixes: prefixes, KeysOnly: true}
 	count := 0
 	text := []string{}
-	err = client.pages(ctx, "read", q, func(p admin.Page) error {
+	err = cl.pages(ctx, "read", q, func(p admin.Page) error {
 		for _, e := range p.List {
 			warnings, err := d.warnings(e.Key)
 			if err != nil {
 				return err
-			} else if len(warnings) > 0 && !slices.Contains(text, warnings[0]) {
+			}
+			if len(warnings) > 0 && !slices.Contains(text, warnings[0]) {
 				text = append(text, warnings...)
 			}
 		}
@@ -290,34 +302,38 @@ func (d *deleteJob) deletePrefixes(
 	})
 	if err != nil {
 		return err
-	} else if count == 0 {
+	}
+	if count == 0 {
 		d.warnOfMissing(c, "no record has such a key")
 		_, err = fmt.Fprintln(c.out, 0)
 		return err
 	}
-	if err := c.confirm(ctx, append(text, fmt.Sprintf("Keys to delete: %d.", count))...); err != nil {
+	text = append(text, fmt.Sprintf("Keys to delete: %d.", count))
+	if err := c.confirm(ctx, text...); err != nil {
 		return err
 	}
-	return d.inPasses(ctx, c, client, func(send func(admin.Entries) error) error {
-		return client.pages(ctx, "read", q, func(p admin.Page) error { return send(p.Entries) })
+	return d.inPasses(ctx, c, cl, func(send func(admin.Entries) error) error {
+		return cl.pages(ctx, "read", q, func(p admin.Page) error { return send(p.Entries) })
 	})
 }
 
 // inPasses deletes the keys that pass sends. A record may come before those that refer to it, so it
 // repeats that while some records are left out and others go.
 func (d *deleteJob) inPasses(
-	ctx context.Context, c *console, client *dataClient, pass func(func(admin.Entries) error) error,
+	ctx context.Context, c *console, cl *dataClient, pass func(func(admin.Entries) error) error,
 ) error {
-	done, left := 0, loader{}
-	for before := -1; before < 0 || (done > before && left.causes != nil); {
-		before, left = done, loader{}
+	done := 0
+	var left omissions
+	for {
+		before := done
+		left = omissions{}
 		err := pass(func(entries admin.Entries) error {
 			if len(entries.List) == 0 {
 				return nil
 			}
 			w := d.Write
 			w.Entries = entries
-			o, err := client.write(ctx, w)
+			o, err := cl.write(ctx, w)
 			done += o.Done
 			for _, l := range o.LeftOut {
 				left.LeaveOut(l.Key, l.Why)
@@ -325,9 +341,14 @@ func (d *deleteJob) inPasses(
 			return err
 		})
 		if err != nil && done > 0 {
-			return fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err, done)
-		} else if err != nil {
+			return fmt.Errorf("%w\nat least %d are done; repeat the command for the rest", err,
+				done)
+		}
+		if err != nil {
 			return err
+		}
+		if done == before || left.causes == nil {
+			break
 		}
 	}
 	missing := d.named - done
@@ -337,8 +358,11 @@ func (d *deleteJob) inPasses(
 	if missing > 0 {
 		d.warnOfMissing(c, fmt.Sprintf("keys that hold no record: %d of %d", missing, d.named))
 	}
-	if _, err := fmt.Fprintln(c.out, done); err != nil || left.causes == nil {
+	if _, err := fmt.Fprintln(c.out, done); err != nil {
 		return err
+	}
+	if left.causes == nil {
+		return nil
 	}
 	for _, cause := range left.causes {
 		c.complain(fmt.Sprintf("not deleted, because %s: %d, such as %s", plain(cause.why),
@@ -346,8 +370,9 @@ func (d *deleteJob) inPasses(
 	}
 	c.complain("delete the referring records too, or use `kvctl record delete`, which follows " +
 		"the cascade")
-	c.complain("records that refer to each other in a ring go only in one step; among many others, " +
-		"give the keys of each ring in a command of its own")
+	c.complain(
+		"records that refer to each other in a ring go only in one step; among many others, " +
+			"give the keys of each ring in a command of its own")
 	return exitLacking
 }
 

@@ -19,7 +19,7 @@ import (
 
 // run carries out a command line in the real environment.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	return (&console{in: in, out: out, errs: errs, getenv: os.Getenv}).run(ctx, args)
+	return runLine(ctx, &console{in: in, out: out, errs: errs, getenv: os.Getenv}, args)
 }
 
 // deskToken admits to the servers of a desk.
@@ -114,7 +114,7 @@ func (d *desk) kvctl(line string, status int, says ...string) string {
 func (d *desk) typing(in io.Reader, line string, status int, says ...string) string {
 	d.Helper()
 	var out strings.Builder
-	got := d.console(in, &out, &out).run(d.Context(), strings.Split(line, " "))
+	got := runLine(d.Context(), d.console(in, &out, &out), strings.Split(line, " "))
 	d.Logf("$ kvctl %s\n%s", line, &out)
 	if got != status {
 		d.Fatalf("exit status %d, want %d", got, status)

@@ -12,21 +12,25 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 )
 
+// dirKeyFlag is the name of the flag that gives dirKeys.
 const dirKeyFlag = "encryption-key-file"
 
 // dirKeys are the keys of encrypted data directories, as in kv.Options. The first one is for a new
 // directory. A host that has stopped during a change of its key needs two.
 type dirKeys [][]byte
 
+// define adds the flag to f.
 func (k *dirKeys) define(f *flag.FlagSet) {
 	k.defineWith(f, parseDirKeys)
 }
 
+// defineWith is define for a file that parse understands.
 func (k *dirKeys) defineWith(f *flag.FlagSet, parse func(string) (dirKeys, error)) {
 	f.Var(dirKeysValue{k, parse, new(error)}, dirKeyFlag,
 		"`FILE` with the key of an encrypted directory")
 }
 
+// first returns the key for a new directory, or nil.
 func (k dirKeys) first() []byte {
 	if len(k) == 0 {
 		return nil
@@ -52,14 +56,18 @@ func (v dirKeysValue) Set(name string) (err error) {
 
 // ReadDirKeys returns the keys in a file of -encryption-key-file, which are at least one. Its error
 // does not repeat the name, because that may be the key itself.
-func ReadDirKeys(name string) ([][]byte, error) { return readKeys(name, parseDirKeys) }
+func ReadDirKeys(name string) ([][]byte, error) { return readDirKeys(name) }
+
+// readDirKeys reads a file as the flag does.
+func readDirKeys(name string) (dirKeys, error) { return readKeys(name, parseDirKeys) }
 
 func readKeys(name string, parse func(string) (dirKeys, error)) (dirKeys, error) {
 	content, err := readTokenFile(name)
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, fmt.Errorf("it takes the name of a file, and this one cannot be read: %w",
 			e.Err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	return parse(content)
@@ -67,12 +75,17 @@ func readKeys(name string, parse func(string) (dirKeys, error)) (dirKeys, error)
 
 // dirKeysError returns why the file of the flag could not be read, if the command has that flag.
 func dirKeysError(f *flag.FlagSet) error {
-	if given := f.Lookup(dirKeyFlag); given != nil && *given.Value.(dirKeysValue).err != nil {
-		return fmt.Errorf("-%s: %w", dirKeyFlag, *given.Value.(dirKeysValue).err)
+	given := f.Lookup(dirKeyFlag)
+	if given == nil {
+		return nil
+	}
+	if err := *given.Value.(dirKeysValue).err; err != nil {
+		return fmt.Errorf("-%s: %w", dirKeyFlag, err)
 	}
 	return nil
 }
 
+// parseDirKeys takes the 32 bytes of one key, or words in hexadecimal or base64.
 func parseDirKeys(content string) (keys dirKeys, _ error) {
 	if len(content) == 32 {
 		return dirKeys{[]byte(content)}, nil
@@ -99,7 +112,8 @@ func parseDirKeys(content string) (keys dirKeys, _ error) {
 // does not tell: 32 characters are a key themselves, or 16 bytes in hexadecimal, or 24 in base64.
 func parseBadgerKey(content string) (keys dirKeys, _ error) {
 	add := func(key []byte, err error) {
-		if size := len(key); err == nil && (size == 16 || size == 24 || size == 32) {
+		size := len(key)
+		if err == nil && (size == 16 || size == 24 || size == 32) {
 			keys = append(keys, key)
 		}
 	}

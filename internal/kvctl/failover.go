@@ -54,14 +54,15 @@ kvctl failover -force -all`,
 // forceAll forces the best copy of each group in which no member in sync runs. The operator reads
 // what each group may lose, and agrees once. A group that fails does not hold up the others.
 func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
-	if e.client, err = c.connect(); err != nil {
+	e.client, err = c.connect()
+	if err != nil {
 		return err
 	}
 	e.console = c
 	if err := e.client.oneCluster(ctx); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	status := (&statusRun{console: c, client: e.client}).fetchReport(ctx)
+	status := e.client.fetchReport(ctx)
 	if status.err != nil {
 		return status.err
 	}
@@ -78,7 +79,8 @@ func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
 		if err := e.confirm(ctx, text...); err != nil {
 			return err
 		}
-		for _, e.order = range orders {
+		for _, order := range orders {
+			e.order = order
 			if err := e.forceAgreed(ctx); err != nil {
 				left = append(left, fmt.Errorf("%s: %w", e.order.Node, err))
 			}
@@ -103,12 +105,14 @@ func (e *errand) checkAll(
 		}
 		if err != nil {
 			err = fmt.Errorf("the group of slots %s is left out: %w", g.SlotRanges, err)
-			text, left = append(text, "WARNING: "+err.Error()), append(left, err)
+			text = append(text, "WARNING: "+err.Error())
+			left = append(left, err)
 			continue
 		}
 		order := e.order
 		order.Basis = check.Basis
-		orders, text = append(orders, order), append(text, check.Text...)
+		orders = append(orders, order)
+		text = append(text, check.Text...)
 	}
 	return orders, text, left
 }

@@ -36,10 +36,11 @@ func helpCommand() command {
 func showHelp(_ context.Context, c *console, args []string) error {
 	if len(args) > 0 {
 		cmd, err := findCommand(args)
-		if err == nil {
-			cmd.explain(c.out)
+		if err != nil {
+			return err
 		}
-		return err
+		explain(c.out, cmd)
+		return nil
 	}
 	fmt.Fprint(c.out, "Usage: kvctl COMMAND [ARGUMENTS] [FLAGS]\n")
 	for _, s := range sections() {
@@ -53,11 +54,13 @@ func showHelp(_ context.Context, c *console, args []string) error {
 	return nil
 }
 
+// usage returns the line that shows the command's arguments.
 func (cmd command) usage() string {
 	return strings.TrimSpace("Usage: kvctl " + cmd.name + " " + cmd.args)
 }
 
-func (cmd command) explain(w io.Writer) {
+// explain prints the help of one command.
+func explain(w io.Writer, cmd command) {
 	fmt.Fprintf(w, "%s\n\n%s%s.\n\n%s\n", cmd.usage(),
 		strings.ToUpper(cmd.summary[:1]), cmd.summary[1:], strings.TrimSpace(cmd.about))
 	own, _ := command{asks: cmd.asks, setup: cmd.setup}.flags(&console{})
@@ -86,7 +89,8 @@ func listFlags(w io.Writer, title string, set *flag.FlagSet) {
 // helpRow prints a term, and its meaning in a second column.
 func helpRow(w io.Writer, term, meaning string) {
 	const column = 27
-	term, meaning = "  "+term, wrap(meaning, strings.Repeat(" ", column))
+	term = "  " + term
+	meaning = wrap(meaning, strings.Repeat(" ", column))
 	if len(term) >= column {
 		fmt.Fprint(w, term, "\n", meaning)
 	} else {

@@ -27,11 +27,11 @@ func Main(buckets Buckets) {
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	c := &console{in: os.Stdin, out: os.Stdout, errs: os.Stderr, getenv: os.Getenv,
 		buckets: buckets}
-	os.Exit(c.run(ctx, os.Args[1:]))
+	os.Exit(runLine(ctx, c, os.Args[1:]))
 }
 
-// run carries out a command line, and returns the exit status.
-func (c *console) run(ctx context.Context, args []string) int {
+// runLine carries out a command line, and returns the exit status.
+func runLine(ctx context.Context, c *console, args []string) int {
 	if len(args) > 0 && args[0] == completeWord {
 		for _, word := range complete(args[1:]) {
 			fmt.Fprintln(c.out, word)
@@ -39,10 +39,10 @@ func (c *console) run(ctx context.Context, args []string) int {
 		return 0
 	}
 	cmd, err := findCommand(args)
-	if err == nil {
-		err = c.execute(ctx, cmd, args)
+	if err != nil {
+		return c.exit(cmd, err)
 	}
-	return c.exit(cmd, err)
+	return c.exit(cmd, execute(ctx, c, cmd, args))
 }
 
 // exitStatus is the error of a command that has said all there is to say.
@@ -53,11 +53,15 @@ func (s exitStatus) Error() string { return fmt.Sprint("exit status ", int(s)) }
 // usageError is a fault of the command line.
 type usageError struct{ error }
 
+// usagef returns a usageError, for which kvctl shows the command's usage and exits with 2.
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 // exit prints the error of a command, and returns its exit status.
 func (c *console) exit(cmd command, err error) int {
-	if status, ok := errors.AsType[exitStatus](err); ok || err == nil {
+	if err == nil {
+		return 0
+	}
+	if status, ok := errors.AsType[exitStatus](err); ok {
 		return int(status)
 	}
 	c.complain(err.Error())

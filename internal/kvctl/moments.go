@@ -30,6 +30,7 @@ For point-in-time recovery, give -at to kvctl restore or kvctl rewind.`,
 	}
 }
 
+// listMoments describes each timeline of an archive, or with each, prints all restore points.
 func listMoments(ctx context.Context, c *console, dir string, each bool) error {
 	store, err := c.openArchive(dir)
 	if err != nil {
@@ -61,7 +62,8 @@ func listMoments(ctx context.Context, c *console, dir string, each bool) error {
 }
 
 func describeTimeline(cuts []kvarchive.Moment) []string {
-	first, of := cuts[0], "a standalone node"
+	first := cuts[0]
+	of := "a standalone node"
 	if first.Cluster != "" {
 		of = fmt.Sprintf("cluster %q", first.Cluster)
 	}
@@ -73,7 +75,8 @@ func describeTimeline(cuts []kvarchive.Moment) []string {
 	var after time.Time
 	for i, m := range cuts[1:] {
 		if d := m.Time.Sub(cuts[i].Time); d > gap {
-			gap, after = d, cuts[i].Time
+			gap = d
+			after = cuts[i].Time
 		}
 	}
 	if gap > 0 {

@@ -44,7 +44,8 @@ func newErrand(name string, f *flag.FlagSet) *errand {
 func ordering(
 	cmd command, fill func(*admin.Order, []string) error, flags func(*admin.Order, *flag.FlagSet),
 ) command {
-	cmd.online, cmd.asks = true, true
+	cmd.online = true
+	cmd.asks = true
 	cmd.setup = func(f *flag.FlagSet) action {
 		e := newErrand(cmd.name, f)
 		if flags != nil {
@@ -73,14 +74,18 @@ func asking(cmd command) command {
 
 // run repeats the order only while the handler says that it has not happened.
 func (e *errand) run(ctx context.Context, c *console) (err error) {
-	if e.client, err = c.connect(); err != nil {
+	e.client, err = c.connect()
+	if err != nil {
 		return err
 	}
-	e.console, e.giveUp = c, time.Now().Add(e.patience)
-	for told := ""; ; {
+	e.console = c
+	e.giveUp = time.Now().Add(e.patience)
+	told := ""
+	for {
 		err := e.attempt(ctx)
 		kind := admin.KindOf(err)
-		if kind != admin.Passing && kind != admin.Changed || !time.Now().Before(e.giveUp) {
+		hasNotHappened := kind == admin.Passing || kind == admin.Changed
+		if !hasNotHappened || !time.Now().Before(e.giveUp) {
 			return err
 		}
 		if err.Error() != told {
@@ -96,11 +101,13 @@ func (e *errand) run(ctx context.Context, c *console) (err error) {
 	}
 }
 
+// attempt checks the order, asks the operator if it is dangerous, and carries it out.
 func (e *errand) attempt(ctx context.Context) error {
-	if err := e.client.oneCluster(ctx); err != nil && e.readOnly {
+	if err := e.client.oneCluster(ctx); err != nil {
+		if !e.readOnly {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
 		e.complain(err.Error())
-	} else if err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	addr, check, err := e.check(ctx)
 	switch {
@@ -129,10 +136,11 @@ func (e *errand) attempt(ctx context.Context) error {
 func (e *errand) finish(ctx context.Context, addr string, check admin.Check) error {
 	e.order.Basis = check.Basis
 	result, err := e.carryOut(ctx, addr, check.Limit+2*checkTimeout)
-	if err == nil {
-		fmt.Fprint(e.out, wrap(result.Text, ""))
+	if err != nil {
+		return err
 	}
-	return err
+	fmt.Fprint(e.out, wrap(result.Text, ""))
+	return nil
 }
 
 // check finds a process that takes the order, and asks it what would happen.
@@ -162,6 +170,7 @@ func (e *errand) check(ctx context.Context) (string, admin.Check, error) {
 	return addr, v.check, cmp.Or(err, v.refusal)
 }
 
+// carryOut sends the order once, and shows progress until the answer comes or limit has passed.
 func (e *errand) carryOut(
 	ctx context.Context, addr string, limit time.Duration,
 ) (result admin.Result, err error) {
@@ -179,7 +188,8 @@ func (e *errand) carryOut(
 
 // showProgress prints what the cluster is doing, whenever that has changed, until ctx ends.
 func (e *errand) showProgress(ctx context.Context, addr string) {
-	for last := ""; ; {
+	last := ""
+	for {
 		select {
 		case <-time.After(progressEvery):
 		case <-ctx.Done():
@@ -196,7 +206,8 @@ func (e *errand) showProgress(ctx context.Context, addr string) {
 			}
 			now += wrap(w.Text, "  ")
 		}
-		if now = cmp.Or(now, wrap(report.Text, "  ")); now != last && ctx.Err() == nil {
+		now = cmp.Or(now, wrap(report.Text, "  "))
+		if now != last && ctx.Err() == nil {
 			fmt.Fprint(e.errs, now)
 			last = now
 		}

@@ -47,13 +47,16 @@ and you will not roll back. "max" is the highest level of the service.`,
 		if len(args) == 0 {
 			return nil
 		}
-		if o.Name, o.Value = "level raise", args[0]; o.Value == "max" {
+		o.Name = "level raise"
+		o.Value = args[0]
+		if o.Value == "max" {
 			return nil
 		}
 		return numberValue(o, args)
 	}, nil)
 }
 
+// numberValue takes a number as the order's value.
 func numberValue(o *admin.Order, args []string) error {
 	o.Value = args[0]
 	if _, err := strconv.ParseUint(o.Value, 10, 31); err != nil {
@@ -124,7 +127,8 @@ func spreadCommand() command {
 		about:    "Groups split and move as needed. The keys of a batch then need one {tag}.",
 		examples: "kvctl spread on",
 	}, func(o *admin.Order, args []string) error {
-		if o.Value = args[0]; o.Value != "on" && o.Value != "off" {
+		o.Value = args[0]
+		if o.Value != "on" && o.Value != "off" {
 			return usagef("spread is on or off")
 		}
 		return nil

@@ -20,10 +20,12 @@ func atNode(o *admin.Order, args []string) error {
 // anywhere takes the target and the value, as far as there are any.
 func anywhere(o *admin.Order, args []string) error {
 	args = append(args, "", "")
-	o.Target, o.Value = args[0], args[1]
+	o.Target = args[0]
+	o.Value = args[1]
 	return nil
 }
 
+// nodeAndSlots takes the node that acts, and slots as the value.
 func nodeAndSlots(o *admin.Order, args []string) (err error) {
 	o.Node = args[0]
 	o.Value, err = typedSlots(args[1])

@@ -1,7 +1,6 @@
 package kvctl
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -46,21 +45,28 @@ func deleteRecord(ctx context.Context, c *console, args []string) error {
 	if err != nil {
 		return err
 	}
-	preview, err := d.order(ctx, c, r, tableformat.Order{Action: tableformat.Preview})
-	if err := cmp.Or(err, c.refusalIn(preview)); err != nil {
+	preview, err := sendOrder(ctx, c, d, r, tableformat.Order{Action: tableformat.Preview})
+	if err != nil {
+		return err
+	}
+	if err := errorOfAnswer(c, preview); err != nil {
 		return err
 	}
 	if err := c.confirm(ctx, describeDeletion(r, preview)...); err != nil {
 		return err
 	}
-	answer, err := d.order(ctx, c, r, tableformat.Order{Action: tableformat.Delete})
-	if err := cmp.Or(err, c.refusalIn(answer)); err != nil {
+	answer, err := sendOrder(ctx, c, d, r, tableformat.Order{Action: tableformat.Delete})
+	if err != nil {
+		return err
+	}
+	if err := errorOfAnswer(c, answer); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintln(c.errs, "Deleted:", r)
 	return err
 }
 
+// describeDeletion returns what the operator reads before a record and its cascade go.
 func describeDeletion(r *foundRecord, preview tableformat.Answer) []string {
 	value := showValue(r.Data)
 	if short := fmt.Sprintf("%.300s", value); short != value {
@@ -70,14 +76,17 @@ func describeDeletion(r *foundRecord, preview tableformat.Answer) []string {
 	if e := preview.Effects; len(e) == 1 && e[0].Deleted == 1 && e[0].Detached == 0 {
 		return append(text, "No other record refers to it.")
 	}
-	rows, detaches := [][]string{{"TABLE", "DELETED", "DETACHED"}}, false
+	rows := [][]string{{"TABLE", "DELETED", "DETACHED"}}
+	detaches := false
 	for _, e := range preview.Effects {
-		deleted, detached := strconv.Itoa(e.Deleted), ""
+		deleted := strconv.Itoa(e.Deleted)
+		detached := ""
 		if preview.Capped {
 			deleted = "at least " + deleted
 		}
 		if e.Detached > 0 {
-			detached, detaches = strconv.Itoa(e.Detached), true
+			detached = strconv.Itoa(e.Detached)
+			detaches = true
 		}
 		rows = append(rows, []string{e.Table, deleted, detached})
 	}

@@ -26,11 +26,15 @@ type draft struct {
 	dir string
 }
 
-func (c *console) editor() string { return cmp.Or(c.getenv("VISUAL"), c.getenv("EDITOR")) }
+// editorOf returns the operator's editor, or "".
+func editorOf(c *console) string { return cmp.Or(c.getenv("VISUAL"), c.getenv("EDITOR")) }
 
-func (d *draft) read(ctx context.Context, c *console, name string) (err error) {
-	d.content, err = c.readValue(ctx, name)
-	if info, err := os.Stat(name); name != "-" && err == nil && info.Mode().IsRegular() {
+// read takes the text from a file, or from the standard input for "-".
+func (d *draft) read(ctx context.Context, c *console, name string) error {
+	content, err := c.readValue(ctx, name)
+	d.content = content
+	info, statErr := os.Stat(name)
+	if name != "-" && statErr == nil && info.Mode().IsRegular() {
 		d.path = name
 	}
 	return err
@@ -38,7 +42,8 @@ func (d *draft) read(ctx context.Context, c *console, name string) (err error) {
 
 // save writes a file that only its owner can read.
 func (d *draft) save(c *console, content []byte) (err error) {
-	if d.dir, err = os.MkdirTemp(c.getenv("TMPDIR"), "kvctl-"); err != nil {
+	d.dir, err = os.MkdirTemp(c.getenv("TMPDIR"), "kvctl-")
+	if err != nil {
 		return err
 	}
 	d.path = filepath.Join(d.dir, "record.json")
@@ -56,8 +61,9 @@ func (d *draft) edit(c *console, value string) error {
 	if err := d.save(c, text); err != nil {
 		return err
 	}
-	cmd := editorCommand(c.editor(), d.path)
-	cmd.Stdout, cmd.Stderr = c.errs, c.errs
+	cmd := editorCommand(editorOf(c), d.path)
+	cmd.Stdout = c.errs
+	cmd.Stderr = c.errs
 	if in, ok := c.in.(*os.File); ok {
 		cmd.Stdin = in
 	}
@@ -67,7 +73,7 @@ func (d *draft) edit(c *console, value string) error {
 		d.content = content
 	}
 	if err := cmp.Or(failure, err); err != nil {
-		return fmt.Errorf("nothing was changed: the editor %s has failed: %w", c.editor(), err)
+		return fmt.Errorf("nothing was changed: the editor %s has failed: %w", editorOf(c), err)
 	}
 	return nil
 }
@@ -88,8 +94,9 @@ func recordIn(content []byte) ([]byte, error) {
 	case len(bytes.TrimSpace(text)) == 0:
 		return nil, errors.New("the text is empty")
 	case bytes.IndexByte(text, 0) >= 0:
-		return nil, errors.New("the text has zero bytes, as UTF-16 without a byte-order mark has; " +
-			"save it as UTF-8")
+		return nil, errors.New(
+			"the text has zero bytes, as UTF-16 without a byte-order mark has; " +
+				"save it as UTF-8")
 	case !utf8.Valid(text):
 		return nil, errors.New("the text is neither UTF-8, nor UTF-16 with a byte-order mark; " +
 			"save it as UTF-8")
@@ -102,9 +109,11 @@ func recordIn(content []byte) ([]byte, error) {
 	if fault, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		line := 1 + bytes.Count(text[:min(int(fault.ByteOffset), len(text))], []byte("\n"))
 		return nil, fmt.Errorf("the text is no valid JSON, in line %d: %.200v", line, fault.Err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
-	} else if len(value) > tableformat.MaxRecordSize {
+	}
+	if len(value) > tableformat.MaxRecordSize {
 		return nil, fmt.Errorf("a record has at most %d MiB", tableformat.MaxRecordSize>>20)
 	}
 	return value, nil

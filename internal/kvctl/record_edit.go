@@ -1,7 +1,6 @@
 package kvctl
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"encoding/json/jsontext"
@@ -47,6 +46,7 @@ kvctl record edit -file ann.json users red ann`,
 	}
 }
 
+// recordEditJob is one run of the command record edit.
 type recordEditJob struct {
 	file      string
 	ifVersion *kv.Version
@@ -59,9 +59,11 @@ func (j *recordEditJob) run(ctx context.Context, c *console, args []string) erro
 	name, err := parseRecordName(args)
 	if err != nil {
 		return err
-	} else if j.file == "" && c.editor() == "" {
+	}
+	if j.file == "" && editorOf(c) == "" {
 		return usagef("set EDITOR, or give -file")
-	} else if j.file != "" {
+	}
+	if j.file != "" {
 		if err := j.draft.read(ctx, c, j.file); err != nil {
 			return err
 		}
@@ -76,12 +78,14 @@ func (j *recordEditJob) run(ctx context.Context, c *console, args []string) erro
 	return exitStatus(status)
 }
 
+// edit gets the new text of a record, asks about doubtful changes, and sends it.
 func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) error {
 	r, err := new(origin).find(ctx, c, name)
 	if err != nil {
 		return err
 	}
-	if now, _ := cluster.ParseVersion(r.entry.Version); j.ifVersion != nil && *j.ifVersion != now {
+	now, _ := cluster.ParseVersion(r.entry.Version)
+	if j.ifVersion != nil && *j.ifVersion != now {
 		return fmt.Errorf("nothing was changed: the record is at version %s", versionOf(r.entry))
 	}
 	before := jsontext.Value(r.Data).Clone()
@@ -92,7 +96,8 @@ func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) e
 	j.record = r
 	if err := confirmOldVersion(ctx, c, r); err != nil {
 		return err
-	} else if j.file == "" {
+	}
+	if j.file == "" {
 		if err := j.draft.edit(c, string(source.JSON(before))); err != nil {
 			return err
 		}
@@ -138,6 +143,7 @@ func confirmOldVersion(ctx context.Context, c *console, r *foundRecord) error {
 		"units of version %[1]d.", r.Version, highest))
 }
 
+// send has the service store the value, unless the record has changed since it was read.
 func (j *recordEditJob) send(ctx context.Context, c *console, value []byte) error {
 	d, err := c.connectData(ctx)
 	if err != nil {
@@ -154,18 +160,24 @@ func (j *recordEditJob) send(ctx context.Context, c *console, value []byte) erro
 			order.References = append(order.References, ref.Index)
 		}
 	}
-	answer, err := d.order(ctx, c, r, order)
+	answer, err := sendOrder(ctx, c, d, r, order)
+	if err != nil {
+		return err
+	}
 	if answer.Shortens { // only the service can tell, because it has Options.Expires
 		if err := c.confirm(ctx, "With this text, "+answer.Refusal+"."); err != nil {
 			return err
 		}
 		order.Shorten = true
-		answer, err = d.order(ctx, c, r, order)
+		answer, err = sendOrder(ctx, c, d, r, order)
+		if err != nil {
+			return err
+		}
 	}
 	if answer.Changed || answer.Missing {
 		j.record = nil
 	}
-	return cmp.Or(err, c.refusalIn(answer))
+	return errorOfAnswer(c, answer)
 }
 
 // keepDraft says where the operator's text is. It offers to send that again only to the same
@@ -190,9 +202,10 @@ func (j *recordEditJob) keepDraft(c *console) string {
 // changedFields returns the outermost fields in which two JSON values differ. Both are minimal.
 func changedFields(before, after []byte) (names []string) {
 	var a, b map[string]jsontext.Value
-	if json.Unmarshal(before, &a) != nil || json.Unmarshal(after, &b) != nil || a == nil || b == nil {
-		a, b = map[string]jsontext.Value{"its value": before},
-			map[string]jsontext.Value{"its value": after}
+	if json.Unmarshal(before, &a) != nil || json.Unmarshal(after, &b) != nil || a == nil ||
+		b == nil {
+		a = map[string]jsontext.Value{"its value": before}
+		b = map[string]jsontext.Value{"its value": after}
 	}
 	both := maps.Clone(a)
 	maps.Copy(both, b)

@@ -2,7 +2,6 @@ package kvctl
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,8 +33,10 @@ type foundRecord struct {
 	versions versions
 }
 
+// parseRecordName takes a table, and then the parts of an ID.
 func parseRecordName(args []string) (name recordName, err error) {
-	name.table, name.words = args[0], args[1:]
+	name.table = args[0]
+	name.words = args[1:]
 	if !tableformat.IsName(name.table) {
 		return name, usagef("%.100q is no name of a table; give the name, and then each part of "+
 			"the ID as a word of its own", name.table)
@@ -61,6 +62,7 @@ func (name recordName) prefixes() (all []admin.KeyPrefix) {
 	return all
 }
 
+// collect returns the reading that appends the entries of a query to a list.
 func collect(q admin.Query, into *[]admin.Entry) reading {
 	return reading{q, func(p admin.Page) error {
 		*into = append(*into, p.List...)
@@ -78,15 +80,18 @@ func (o *origin) find(ctx context.Context, c *console, name recordName) (*foundR
 	readings = append(readings, collect(admin.Query{Key: tableNamed(name.table).Types()}, &types))
 	if err := o.readAll(ctx, c, readings...); err != nil {
 		return nil, err
-	} else if len(entries) == 0 {
+	}
+	if len(entries) == 0 {
 		return nil, o.explainMiss(ctx, c, name, true)
-	} else if len(entries) > 1 {
+	}
+	if len(entries) > 1 {
 		return nil, ambiguity(name, entries)
 	}
 	found := &foundRecord{entry: entries[0], versions: newVersions()}
 	found.table, _ = tableformat.Locate(found.entry.Key)
 	var err error
-	if found.Record, err = rawtable.Decode(found.entry.Key, found.entry.Value); err != nil {
+	found.Record, err = rawtable.Decode(found.entry.Key, found.entry.Value)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", notation{}.brief(found.entry.Key), err)
 	}
 	found.versions.noteRecords(entries)
@@ -97,6 +102,7 @@ func (r *foundRecord) String() string {
 	return fmt.Sprintf("record %.300s of table %s", typedID(r.ID, false), r.table.Name())
 }
 
+// ambiguity returns the error for a name that fits several records.
 func ambiguity(name recordName, entries []admin.Entry) error {
 	text := fmt.Sprintf("%d records of table %s fit %s; name one of them:", len(entries),
 		name.table, name)
@@ -104,21 +110,23 @@ func ambiguity(name recordName, entries []admin.Entry) error {
 		_, id := tableformat.Locate(e.Key)
 		text += "\n" + typedID(id, true)
 	}
-	return usageError{errors.New(text)}
+	return usagef("%s", text)
 }
 
-// explainMiss returns the error for a name that no record has. A wrong number of parts is a fault of
-// the command line, so that a script does not take the record for erased. Unless the ID is whole,
-// fewer parts are no fault.
+// explainMiss returns the error for a name that no record has. A wrong number of parts is a fault
+// of the command line, so that a script does not take the record for erased. Unless the ID is
+// whole, fewer parts are no fault.
 func (o *origin) explainMiss(ctx context.Context, c *console, name recordName, whole bool) error {
 	table := tableNamed(name.table)
 	first := func(limit int, prefixes ...admin.KeyPrefix) admin.Query {
 		return admin.Query{Prefixes: prefixes, Limit: limit, KeysOnly: true}
 	}
 	var anyKey, sample []admin.Entry
-	if err := o.readAll(ctx, c, collect(first(1, []byte(table.Prefix)), &anyKey),
+	err := o.readAll(ctx, c,
+		collect(first(1, []byte(table.Prefix)), &anyKey),
 		collect(first(1, name.prefixes()...), &sample),
-		collect(first(sampleSize, []byte(table.Records())), &sample)); err != nil {
+		collect(first(sampleSize, []byte(table.Records())), &sample))
+	if err != nil {
 		return err
 	}
 	idOf := func(e admin.Entry) string {
@@ -127,7 +135,7 @@ func (o *origin) explainMiss(ctx context.Context, c *console, name recordName, w
 	}
 	fits := func(e admin.Entry) bool {
 		parts := len(keypart.Split(idOf(e)))
-		return parts == len(name.words) || !whole && parts > len(name.words)
+		return parts == len(name.words) || (!whole && parts > len(name.words))
 	}
 	switch {
 	case len(anyKey) == 0:
@@ -135,7 +143,8 @@ func (o *origin) explainMiss(ctx context.Context, c *console, name recordName, w
 	case len(sample) == 0:
 		c.complain("table " + name.table + " has no records")
 	case !slices.ContainsFunc(sample, fits):
-		id, fault := idOf(sample[0]), "few"
+		id := idOf(sample[0])
+		fault := "few"
 		if len(keypart.Split(id)) < len(name.words) {
 			fault = "many"
 		}

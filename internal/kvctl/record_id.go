@@ -47,7 +47,8 @@ func idsFor(words []string) ([]string, error) {
 				longer = append(longer, id+part)
 			}
 		}
-		if ids = longer; len(ids) > maxReadings {
+		ids = longer
+		if len(ids) > maxReadings {
 			return nil, usagef("the parts can be read in too many ways; give some with their " +
 				`type, such as int:1603 or '"1603"'`)
 		}
@@ -119,6 +120,7 @@ func typedID(id string, exact bool) string {
 	return strings.Join(words, " ")
 }
 
+// wordFor returns the word that names one encoded part. For exact, see typedID.
 func wordFor(part string, exact bool) string {
 	var word string
 	switch v := keypart.Parse(part).(type) {
@@ -145,7 +147,7 @@ func wordForText(text, part string, exact bool) string {
 		return strconv.Quote(text)
 	}
 	readings := partsFor(text)
-	if readings[0] != part || len(readings) > 1 && (exact || plainFloat.MatchString(text)) {
+	if readings[0] != part || (len(readings) > 1 && (exact || plainFloat.MatchString(text))) {
 		return strconv.Quote(text)
 	}
 	return text

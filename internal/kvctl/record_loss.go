@@ -111,7 +111,8 @@ func nulledFields(path string, before, after any) (nulled []string) {
 		}
 	case []any:
 		for i := range min(len(list), len(after)) {
-			nulled = append(nulled, nulledFields(fmt.Sprintf("%s[%d]", path, i), list[i], after[i])...)
+			nulled = append(nulled,
+				nulledFields(fmt.Sprintf("%s[%d]", path, i), list[i], after[i])...)
 		}
 	}
 	return nulled

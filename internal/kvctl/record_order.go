@@ -16,9 +16,15 @@ import (
 // This file has a running program change a record. Package tableformat says why an order runs at
 // most once, and never after kvctl has withdrawn it.
 
-// orderPatience is how long an order waits for a program to take it, and how long kvctl then tries
-// to withdraw it. Both together are shorter than tableformat.OrderTTL.
-const orderPatience = 10 * time.Second
+const (
+	// orderPatience is how long an order waits for a program to take it, and how long kvctl then
+	// tries to withdraw it. Both together are shorter than tableformat.OrderTTL.
+	orderPatience = 10 * time.Second
+
+	// The pause between two looks for the answer doubles from the first to the longest.
+	firstOrderPause   = 6250 * time.Microsecond
+	longestOrderPause = 500 * time.Millisecond
+)
 
 // recordOrder is one order, from its sending to its outcome.
 type recordOrder struct {
@@ -30,17 +36,18 @@ type recordOrder struct {
 	answer *tableformat.Answer
 }
 
-// order returns the final answer of a program, which may be a refusal. Its error is of the kind
+// sendOrder returns the final answer of a program, which may be a refusal. Its error is of the kind
 // admin.Unknown if the order may have run.
-func (d *dataClient) order(
-	ctx context.Context, c *console, r *foundRecord, order tableformat.Order,
+func sendOrder(
+	ctx context.Context, c *console, d *dataClient, r *foundRecord, order tableformat.Order,
 ) (tableformat.Answer, error) {
 	o := &recordOrder{dataClient: d, c: c, table: r.table, name: rand.Text()}
 	order.ID = string(keypart.ASCII(r.ID))
 	w := admin.Write{Action: admin.Set, TTL: tableformat.OrderTTL.Milliseconds()}
 	w.Add(admin.Entry{Key: o.table.Order(o.name), Value: order.Encode()})
 	// It is sent only once. A second copy could arrive when the first has been taken.
-	if _, err := d.write(ctx, w); err != nil && admin.KindOf(err) != admin.Unknown {
+	_, err := d.write(ctx, w)
+	if err != nil && admin.KindOf(err) != admin.Unknown {
 		return tableformat.Answer{}, fmt.Errorf("nothing was changed: %w", err)
 	}
 	stopped := o.await(ctx)
@@ -60,7 +67,8 @@ func (d *dataClient) order(
 	}
 	if order.Action == tableformat.Preview {
 		return tableformat.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
-	} else if o.answer == nil {
+	}
+	if o.answer == nil {
 		return tableformat.Answer{}, admin.Errorf(admin.Unknown,
 			"the order has no answer, and could not be withdrawn")
 	}
@@ -72,11 +80,16 @@ func (o *recordOrder) isFinal() bool { return o.answer != nil && o.answer.Taker 
 
 // await returns nil when there is a final answer, and otherwise why it waits no longer.
 func (o *recordOrder) await(ctx context.Context) error {
-	giveUp, due := time.Now().Add(orderPatience), everyFewSeconds()
-	for pause := checkPoll / 16; ; pause = min(2*pause, 5*checkPoll) {
-		switch answered, err := o.look(ctx); {
-		case err != nil || o.isFinal():
+	giveUp := time.Now().Add(orderPatience)
+	due := everyFewSeconds()
+	for pause := firstOrderPause; ; pause = min(2*pause, longestOrderPause) {
+		answered, err := o.look(ctx)
+		if err != nil {
 			return err
+		}
+		switch {
+		case o.isFinal():
+			return nil
 		case answered && due():
 			fmt.Fprintln(o.c.errs, "The service is following the cascade.")
 		case answered:
@@ -98,8 +111,11 @@ func (o *recordOrder) await(ctx context.Context) error {
 // look reports whether the store has an answer now.
 func (o *recordOrder) look(ctx context.Context) (answered bool, _ error) {
 	found, err := o.readAll(ctx, o.c, admin.Query{Key: o.table.Answer(o.name)})
-	if err != nil || len(found) == 0 {
+	if err != nil {
 		return false, err
+	}
+	if len(found) == 0 {
+		return false, nil
 	}
 	var a tableformat.Answer
 	if json.Unmarshal(found[0].Value, &a) != nil {
@@ -117,14 +133,15 @@ func (o *recordOrder) remove(ctx context.Context, key []byte) bool {
 	return err == nil && outcome.Done == 1
 }
 
-// refusalIn returns the error of a command that has got an answer, or nil.
-func (c *console) refusalIn(a tableformat.Answer) error {
+// errorOfAnswer returns the error of a command that has got an answer, or nil.
+func errorOfAnswer(c *console, a tableformat.Answer) error {
 	switch {
 	case a.Refusal == "":
 		return nil
 	case a.Partly:
-		return admin.Errorf(admin.Unknown, "the deletion has stopped half-way: %s\nthe record goes "+
-			"last, so while it is there, the same command deletes the rest", a.Refusal)
+		return admin.Errorf(admin.Unknown,
+			"the deletion has stopped half-way: %s\nthe record goes "+
+				"last, so while it is there, the same command deletes the rest", a.Refusal)
 	case a.Missing:
 		c.complain("nothing was changed: " + a.Refusal)
 		return exitLacking

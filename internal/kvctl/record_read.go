@@ -71,6 +71,7 @@ kvctl record list users -contains ann@example.com`,
 	}
 }
 
+// recordListJob is one run of the command record list.
 type recordListJob struct {
 	origin
 	contains string
@@ -86,16 +87,18 @@ func (j *recordListJob) run(ctx context.Context, c *console, args []string) erro
 	if j.contains != "" {
 		q.Contains = []byte(j.contains)
 	}
-	out, found := bufio.NewWriter(c.out), 0
+	out := bufio.NewWriter(c.out)
+	found := 0
 	var leftOut error
 	old, err := j.readRecords(ctx, c, q, func(p admin.Page) error {
 		for _, e := range p.List {
-			if r, err := rawtable.Decode(e.Key, e.Value); err != nil {
+			r, err := rawtable.Decode(e.Key, e.Value)
+			if err != nil {
 				c.complain(fmt.Sprintf("%s is left out: %v", notation{}.brief(e.Key), err))
 				leftOut = exitLacking
-			} else {
-				fmt.Fprintf(out, "%s\t%s\n", typedID(r.ID, false), showValue(r.Data))
+				continue
 			}
+			fmt.Fprintf(out, "%s\t%s\n", typedID(r.ID, false), showValue(r.Data))
 		}
 		found += len(p.List)
 		return out.Flush()

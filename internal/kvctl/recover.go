@@ -36,6 +36,7 @@ DIR is the directory of a kvhost host, of a redisserver, or of a voter alone.`,
 	}
 }
 
+// recovery is one run of the command recover.
 type recovery struct {
 	dir, id string
 	keys    dirKeys
@@ -75,12 +76,14 @@ func (r *recovery) run(ctx context.Context, c *console, args []string) error {
 	if r.ofHost() {
 		err = kvhost.RecoverEncrypted(ctx, r.dir, r.keys...)
 	} else {
-		next, err = voterRecovered, r.recoverVoter(ctx)
+		next = voterRecovered
+		err = r.recoverVoter(ctx)
 	}
-	if err == nil {
-		fmt.Fprint(c.out, next)
+	if err != nil {
+		return err
 	}
-	return err
+	fmt.Fprint(c.out, next)
+	return nil
 }
 
 func (r *recovery) ofHost() bool { return pathExists(r.dir, "host.json") }
@@ -95,13 +98,15 @@ func (r *recovery) inspect(ctx context.Context) (text []string, err error) {
 		return nil, fmt.Errorf("%q is not the directory of a host or of one voter", r.dir)
 	}
 	r.voterDir = voters[0]
-	if r.stored, err = consensus.Inspect(r.voterDir); err != nil {
+	r.stored, err = consensus.Inspect(r.voterDir)
+	if err != nil {
 		return nil, err
 	}
 	r.nodes, text, err = inspectNodes(ctx, nodes, r.keys)
 	if errors.Is(err, kv.ErrEncryptionKey) { // that is no damage
 		return nil, err
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w\nrecover another survivor; if there is none, "+
 			"move that node's data away, recover, and move it back\n"+
 			"if it cannot be opened then, a host keeps it in a folder damaged-TIME and starts "+
@@ -111,7 +116,8 @@ func (r *recovery) inspect(ctx context.Context) (text []string, err error) {
 	if len(r.nodes) > 0 {
 		own = cmp.Or(own, r.nodes[0].Host())
 	}
-	switch r.id = cmp.Or(r.id, own); {
+	r.id = cmp.Or(r.id, own)
+	switch {
 	case own != "" && own != r.id:
 		return nil, fmt.Errorf("%s belongs to voter %q, not to %q", r.dir, own, r.id)
 	case r.addr() == "" && (own == "" || !r.ofHost()):
@@ -131,8 +137,10 @@ func (r *recovery) addr() string {
 	return r.stored.View.Nodes[cluster.NodeID(r.id)].Addr
 }
 
+// effects returns what the operator reads before the voter becomes the only one.
 func (r *recovery) effects() []string {
-	text, v := []string{describeVoter(r.stored)}, r.stored.View
+	text := []string{describeVoter(r.stored)}
+	v := r.stored.View
 	for _, id := range v.GroupIDs() {
 		var inSync []cluster.NodeID
 		where := "elsewhere only"
@@ -155,6 +163,7 @@ func (r *recovery) effects() []string {
 		"disks is gone for good, and do this for no second voter.", r.id))
 }
 
+// recoverVoter recovers a voter that is no part of a host.
 func (r *recovery) recoverVoter(ctx context.Context) error {
 	// The voter only needs its address. Nobody is to reach it yet.
 	t, err := transport.NewNetwork().Listen(

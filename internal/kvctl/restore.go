@@ -68,6 +68,7 @@ kvctl restore -standalone -dir data -at 2027-01-31T14:05Z /mnt/archive`,
 // restoringDir is in a directory until its restore has finished. Package kvhost uses the same name.
 const restoringDir = "restoring"
 
+// restoreJob is one run of the command restore.
 type restoreJob struct {
 	dir, id, peers, cluster, to string
 	choice
@@ -78,7 +79,8 @@ type restoreJob struct {
 
 func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err error) {
 	var restore func(context.Context, *console) error
-	switch ofHost := r.id + r.peers + r.cluster; {
+	ofHost := r.id + r.peers + r.cluster
+	switch {
 	case r.to != "" && r.dirKeys != nil:
 		return usagef("running nodes have their own keys; -%s is for -dir", dirKeyFlag)
 	case r.to != "" && ofHost+r.dir == "" && !r.standalone:
@@ -91,7 +93,8 @@ func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err er
 		return usagef("give -id, -peers and -dir; or -to; or -standalone and -dir")
 	}
 	if len(args) > 0 {
-		if r.set, err = r.readBackup(ctx, c, args); err != nil {
+		r.set, err = r.readBackup(ctx, c, args)
+		if err != nil {
 			return err
 		}
 		r.cluster = cmp.Or(r.cluster, r.set.Cluster())
@@ -104,6 +107,7 @@ func (r *restoreJob) run(ctx context.Context, c *console, args []string) (err er
 	return restore(ctx, c)
 }
 
+// firstPeer returns the ID that sorts first. That peer gets all the data.
 func (r *restoreJob) firstPeer() string {
 	var ids []string
 	for entry := range strings.SplitSeq(r.peers, ",") {
@@ -113,6 +117,7 @@ func (r *restoreJob) firstPeer() string {
 	return slices.Min(ids)
 }
 
+// intoPeer restores into the directory of one host of a cluster.
 func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 	if r.cluster == "" {
 		return usagef("the backup names no cluster; give -cluster")
@@ -142,6 +147,7 @@ func (r *restoreJob) intoPeer(ctx context.Context, c *console) error {
 	return nil
 }
 
+// intoStandalone restores into the directory of a standalone node, or of a single host.
 func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error) {
 	if len(r.set.Groups) > 1 {
 		return errors.New("a standalone node holds one group, and the backup has more")
@@ -162,14 +168,18 @@ func (r *restoreJob) intoStandalone(ctx context.Context, c *console) (err error)
 	// Open refuses a directory with this mark. Without it, an unfinished restore would leave a node
 	// that starts, and is empty.
 	mark := filepath.Join(r.dir, restoringDir)
-	if err = disk.MkdirAll(disk.OS{}, mark); err == nil {
+	err = disk.MkdirAll(disk.OS{}, mark)
+	if err == nil {
 		_, err = kv.Restore(ctx, n, files[0], later...)
 	}
-	if err = errors.Join(err, n.Close()); err == nil {
-		err = errors.Join(os.Remove(mark), disk.OS{}.Sync(r.dir))
-	}
-	if err != nil {
+	unfinished := func(err error) error {
 		return fmt.Errorf("%w; empty %s before you try again", err, r.dir)
+	}
+	if err := errors.Join(err, n.Close()); err != nil {
+		return unfinished(err)
+	}
+	if err := errors.Join(os.Remove(mark), disk.OS{}.Sync(r.dir)); err != nil {
+		return unfinished(err)
 	}
 	printParagraphs(c.out, []string{r.dir + " has the data. Start the node."})
 	return nil
@@ -183,6 +193,7 @@ type upload struct {
 
 const skipGroup = "-"
 
+// intoNodes sends each group to the running node that -to names for it.
 func (r *restoreJob) intoNodes(ctx context.Context, c *console) error {
 	nodes := strings.Split(r.to, ",")
 	if len(nodes) != len(r.set.Groups) {
@@ -197,10 +208,10 @@ func (r *restoreJob) intoNodes(ctx context.Context, c *console) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	uploads, effects, err := r.planUploads(ctx, cl, nodes)
-	if err == nil {
-		err = c.confirm(ctx, effects...)
-	}
 	if err != nil {
+		return err
+	}
+	if err := c.confirm(ctx, effects...); err != nil {
 		return err
 	}
 	for i, node := range nodes {
@@ -235,11 +246,13 @@ func (r *restoreJob) planUploads(
 		for _, f := range g.Files {
 			q.Add("size", fmt.Sprint(f.Summary.Size))
 		}
-		u, check := upload{Chain: g, route: "restore?" + q.Encode()}, admin.Result{}
-		if u.addr, err = cl.find(ctx, nodes[i]); err == nil {
-			err = cl.get(ctx, u.addr, u.route, &check)
-		}
+		u := upload{Chain: g, route: "restore?" + q.Encode()}
+		u.addr, err = cl.find(ctx, nodes[i])
 		if err != nil {
+			return nil, nil, fmt.Errorf("node %q: %w", nodes[i], err)
+		}
+		var check admin.Result
+		if err := cl.get(ctx, u.addr, u.route, &check); err != nil {
 			return nil, nil, fmt.Errorf("node %q: %w", nodes[i], err)
 		}
 		uploads[i] = u
@@ -254,14 +267,16 @@ func (r *restoreJob) planUploads(
 // restoreStall leaves the node time to install the data after the last byte.
 const restoreStall = 30 * time.Minute
 
+// send uploads all files of the group as one stream.
 func (u upload) send(ctx context.Context, cl *client) (result admin.Result, err error) {
 	ctx, progress, stop := untilStalled(ctx, restoreStall)
 	defer stop()
 	body := io.TeeReader(io.MultiReader(u.Open(ctx)...), progress)
 	answer, err := cl.send(ctx, http.MethodPut, u.addr, u.route, body)
-	if err == nil {
-		defer answer.Body.Close()
-		err = decodeAnswer(answer.Body, &result)
+	if err != nil {
+		return result, unknownUnlessRefused(err)
 	}
+	defer answer.Body.Close()
+	err = decodeAnswer(answer.Body, &result)
 	return result, unknownUnlessRefused(err)
 }

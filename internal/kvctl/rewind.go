@@ -95,7 +95,8 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err := r.scope.load(); err != nil {
 		return err
 	}
-	if r.client, err = c.connectData(ctx); err != nil {
+	r.client, err = c.connectData(ctx)
+	if err != nil {
 		return err
 	}
 	set, err := r.readBackup(ctx, c, args)
@@ -148,15 +149,19 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 			return err
 		}
 	}
-	if err = r.carryOut(ctx); err != nil && !errors.Is(err, exitLacking) {
+	err = r.carryOut(ctx)
+	if errors.Is(err, exitLacking) {
+		return err
+	}
+	if err != nil {
 		// Not %w: it may be repeated, so an unknown outcome is a failure like any other.
 		return fmt.Errorf("%v\nto go on, repeat the command%s", err, r.sameTime())
 	}
-	if err == nil && rest != nil {
+	if rest != nil {
 		c.complain("not all is as it was: see the end of the plan")
 		return exitLacking
 	}
-	return err
+	return nil
 }
 
 // checkCluster catches a wrong address or archive, which would replace one cluster's data by
@@ -167,10 +172,14 @@ func (r *rewindJob) checkCluster(ctx context.Context, c *console, backedUp strin
 		return nil
 	}
 	var id admin.Identity
-	if err := r.client.persist(ctx, c, func(func()) error {
+	err := r.client.persist(ctx, c, func(func()) error {
 		return r.client.get(ctx, r.client.addr, "identity", &id)
-	}); err != nil || id.Cluster == backedUp {
+	})
+	if err != nil {
 		return err
+	}
+	if id.Cluster == backedUp {
+		return nil
 	}
 	return fmt.Errorf("nothing was changed: the backup is of cluster %.255q, and %s is not; if "+
 		"you mean that, give -other-cluster", backedUp, r.client.addr)

@@ -41,8 +41,9 @@ type cascadePlan struct {
 
 	missing map[string]bool // the keys that are to be written
 	foreign []string        // those that are not, because they lie in another partition
-	// taken has the keys that hold records which no longer lead to a missing parent, as when another
-	// tenant has registered a login again. withheld has the missing records that lead to those.
+	// taken has the keys that hold records which no longer lead to a missing parent, as when
+	// another tenant has registered a login again. withheld has the missing records that lead to
+	// those.
 	taken, withheld []string
 }
 
@@ -73,12 +74,16 @@ func (r *rewindJob) loadCascade(ctx context.Context) ([]admin.Query, error) {
 		return nil, nil
 	}
 	all, err := r.client.references(ctx, r.console)
-	p := &r.cascade
-	p.references = slices.DeleteFunc(all, func(ref storedReference) bool { return !ref.Cascade })
-	if err != nil || len(p.references) == 0 {
+	if err != nil {
 		return nil, err
 	}
-	p.parents, p.entries.KeysOnly = map[string]bool{}, true
+	p := &r.cascade
+	p.references = slices.DeleteFunc(all, func(ref storedReference) bool { return !ref.Cascade })
+	if len(p.references) == 0 {
+		return nil, nil
+	}
+	p.parents = map[string]bool{}
+	p.entries.KeysOnly = true
 	for _, ref := range p.references {
 		for _, t := range r.tenants {
 			for _, part := range t.parts {
@@ -90,7 +95,7 @@ func (r *rewindJob) loadCascade(ctx context.Context) ([]admin.Query, error) {
 	return []admin.Query{p.entries}, nil
 }
 
-// noteParent reports whether anything can refer to the record with a key.
+// noteParent adds a record to the parents if anything can refer to it, and reports whether it has.
 func (p *cascadePlan) noteParent(key []byte) bool {
 	table, _ := tableformat.Locate(key)
 	is := slices.ContainsFunc(p.references,
@@ -107,22 +112,26 @@ func (p *cascadePlan) close() {
 	}
 }
 
-// planCascade comes when the tenants' own records are compared.
-func (r *rewindJob) planCascade(ctx context.Context, backup backupset.Set) error {
+// planCascade finds the missing records outside the selection that the rewind brings back. The
+// tenants' own records must have been compared, because that finds the missing parents.
+func (r *rewindJob) planCascade(ctx context.Context, set backupset.Set) error {
 	p := &r.cascade
 	if len(p.parents) == 0 {
 		return nil
 	}
 	tables, err := r.tablesOutside(ctx)
-	if err != nil || len(tables) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(tables) == 0 {
+		return nil
 	}
 	p.records.Export = true
 	for _, name := range tables {
 		p.records.Prefixes = append(p.records.Prefixes, recordsOf(name, ""))
 	}
 	p.source = offline.Select(p.records)
-	if err := p.source.ReadBackup(ctx, backup); err != nil {
+	if err := p.source.ReadBackup(ctx, set); err != nil {
 		return err
 	}
 	if err := r.findDescendants(ctx); err != nil {
@@ -133,14 +142,17 @@ func (r *rewindJob) planCascade(ctx context.Context, backup backupset.Set) error
 		return err
 	}
 	taken, barred := p.takenIn(live)
-	p.taken, p.missing = taken, map[string]bool{}
+	p.taken = taken
+	p.missing = map[string]bool{}
 	for _, key := range slices.Sorted(maps.Keys(p.found)) {
 		if _, exists := live[key]; exists {
 			continue
-		} else if barred[key] {
+		}
+		if barred[key] {
 			p.withheld = append(p.withheld, key)
 			continue
-		} else if r.isForeign([]byte(key)) {
+		}
+		if r.isForeign([]byte(key)) {
 			p.foreign = append(p.foreign, key)
 			continue
 		}
@@ -191,18 +203,21 @@ func (r *rewindJob) findDescendants(ctx context.Context) error {
 	isParent := func(key string) bool { return p.parents[key] }
 	for again := true; again; {
 		again = false
-		if err := eachEntry(ctx, p.source, p.records, func(e admin.Entry) error {
+		err := eachEntry(ctx, p.source, p.records, func(e admin.Entry) error {
 			if p.found[string(e.Key)] != nil || r.selects(e.Key) {
 				return nil
 			}
-			if parents, _ := p.parentsOf(e); slices.ContainsFunc(parents, isParent) {
-				p.found[string(e.Key)] = parents
-				if !r.isForeign(e.Key) && p.noteParent(e.Key) {
-					again = true
-				}
+			parents, _ := p.parentsOf(e)
+			if !slices.ContainsFunc(parents, isParent) {
+				return nil
+			}
+			p.found[string(e.Key)] = parents
+			if !r.isForeign(e.Key) && p.noteParent(e.Key) {
+				again = true
 			}
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -241,7 +256,8 @@ func (r *rewindJob) isForeign(key []byte) bool {
 // liveLineage returns those of the found records that the cluster has, with the parents that they
 // are known to have there.
 func (r *rewindJob) liveLineage(ctx context.Context) (lineage, error) {
-	p, live := &r.cascade, lineage{}
+	p := &r.cascade
+	live := lineage{}
 	note := func(page admin.Page) error {
 		for _, e := range page.List {
 			if p.found[string(e.Key)] == nil { // its ID only begins like one of them
@@ -260,9 +276,10 @@ func (r *rewindJob) liveLineage(ctx context.Context) (lineage, error) {
 		for _, key := range some {
 			q.Prefixes = append(q.Prefixes, []byte(key))
 		}
-		if err := r.client.persist(ctx, r.console, func(func()) error {
+		err := r.client.persist(ctx, r.console, func(func()) error {
 			return r.client.pages(ctx, "read", q, note)
-		}); err != nil {
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -317,7 +334,7 @@ func (p *cascadePlan) eachMissing(ctx context.Context, f func(admin.Entry) error
 	})
 }
 
-// eachEntry leaves out the entries that have expired by now.
+// eachEntry calls f with the entries of a query, but not with those that have expired by now.
 func eachEntry(
 	ctx context.Context, from *offline.Selection, q admin.Query, f func(admin.Entry) error,
 ) error {
@@ -340,8 +357,8 @@ func (r *rewindJob) describeTaken() (text []string) {
 		}
 	}
 	list(r.cascade.taken, "Records that led to the tenant's with Cascade, and stay as they are "+
-		"because they now lead elsewhere: %d. Their IDs may be another tenant's by now. To overwrite "+
-		"the first ones all the same, add:")
+		"because they now lead elsewhere: %d. Their IDs may be another tenant's by now. To "+
+		"overwrite the first ones all the same, add:")
 	list(r.cascade.withheld, "Missing records that lead to those, and so do not come back: %d. To "+
 		"bring back the first ones all the same, add:")
 	return text

@@ -40,7 +40,7 @@ func (r *rewindJob) effect(p pair) changes {
 // it existed then and exists now.
 func (r *rewindJob) difference(p pair) changes {
 	switch {
-	case p.expired || p.then == nil && p.now == nil:
+	case p.expired || (p.then == nil && p.now == nil):
 	case p.now == nil:
 		return changes{add: 1}
 	case r.onlyAdd || p.keepsSequence():
@@ -85,7 +85,8 @@ func (r *rewindJob) compare(ctx context.Context, q admin.Query, f func(pair) err
 		for ; more && failure == nil; now, failure, more = next() {
 			if key != nil && bytes.Compare(now.Key, key) >= 0 {
 				break
-			} else if err := f(pair{key: now.Key, now: now}); err != nil {
+			}
+			if err := f(pair{key: now.Key, now: now}); err != nil {
 				return err
 			}
 		}
@@ -118,7 +119,9 @@ var errStopped = errors.New("the reader has stopped")
 
 // liveEntries yields the entries of a query in the cluster. After a failover, it goes on behind
 // the last one. An error is the last thing that it yields.
-func (r *rewindJob) liveEntries(ctx context.Context, of admin.Query) iter.Seq2[*admin.Entry, error] {
+func (r *rewindJob) liveEntries(
+	ctx context.Context, of admin.Query,
+) iter.Seq2[*admin.Entry, error] {
 	return func(yield func(*admin.Entry, error) bool) {
 		q := admin.Query{Prefixes: of.Prefixes}
 		err := r.client.persist(ctx, r.console, func(progress func()) error {

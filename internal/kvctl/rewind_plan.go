@@ -32,6 +32,7 @@ type rewindPlan struct {
 	firstRenewed []byte
 }
 
+// tablePlan is one row of a plan: a table, or the keys of none.
 type tablePlan struct {
 	changes
 	same     int
@@ -72,7 +73,9 @@ func (p *rewindPlan) rowOf(key []byte) *tablePlan {
 	return t
 }
 
-func (r *rewindJob) makePlan(ctx context.Context, backup backupset.Set) error {
+// makePlan compares the backup with the cluster, and counts what the rewind would do. It refuses
+// a selection that looks like a slip.
+func (r *rewindJob) makePlan(ctx context.Context, set backupset.Set) error {
 	plan := &r.plan
 	compared := 0
 	due := everyFewSeconds()
@@ -115,14 +118,16 @@ func (r *rewindJob) makePlan(ctx context.Context, backup backupset.Set) error {
 		}
 	}
 	if r.doubted == nil { // otherwise the rewind is refused anyway
-		if err := r.planCascade(ctx, backup); err != nil {
+		if err := r.planCascade(ctx, set); err != nil {
 			return err
 		}
 	}
 	for _, t := range plan.tables {
-		if t.state, err = r.client.tableState(ctx, r.console, t.layout); err != nil {
+		t.state, err = r.client.tableState(ctx, r.console, t.layout)
+		if err != nil {
 			return err
-		} else if len(t.layouts) > 1 || t.layout.Fits(t.state.schema) != nil {
+		}
+		if len(t.layouts) > 1 || t.layout.Fits(t.state.schema) != nil {
 			return fmt.Errorf("nothing was changed: table %s is partitioned in only one of the "+
 				"backup and the cluster, so its records do not fit", t.layout.Name())
 		}
@@ -135,11 +140,12 @@ func (r *rewindJob) planKey(p pair) {
 	if !r.isAsked(p.key) {
 		r.meet(p.key)
 	}
-	plan, effect := &r.plan, r.difference(p)
+	plan := &r.plan
+	effect := r.difference(p)
 	row := plan.rowOf(p.key)
 	row.changes = row.plus(effect)
 	row.same += oneIf(p.now != nil && effect == changes{})
-	row.indexed = row.indexed || p.then != nil && !p.expired && showsIndexes(*p.then)
+	row.indexed = row.indexed || (p.then != nil && !p.expired && showsIndexes(*p.then))
 	if tenant, _ := r.match(p.key); tenant != nil && effect.add > 0 {
 		r.cascade.noteParent(p.key)
 	}
@@ -208,6 +214,7 @@ func oneIf(b bool) int {
 	return 0
 }
 
+// describePlan returns the table of the changes, and the notes below it.
 func (r *rewindJob) describePlan() []string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -231,8 +238,9 @@ func (r *rewindJob) describePlan() []string {
 	}
 	for _, t := range r.plan.tables {
 		if t.cascaded > 0 {
-			text = append(text, fmt.Sprintf("Records of table %s that are added because they refer "+
-				"to the tenant's with Cascade: %d.", plain(t.layout.Name()), t.cascaded))
+			text = append(text,
+				fmt.Sprintf("Records of table %s that are added because they refer "+
+					"to the tenant's with Cascade: %d.", plain(t.layout.Name()), t.cascaded))
 		}
 		if t.lacksIndexes() {
 			text = append(text, "Table "+t.layout.Name()+" lacks its indexes. The service will "+

@@ -49,7 +49,8 @@ func scheduleIn(e *admin.Entry) (id scheduleID, series rawqueue.Series, ok bool)
 func (r *rewindJob) planSchedule(p pair) {
 	plan := &r.plan.schedules
 	if plan.going == nil {
-		plan.going, plan.ended = map[scheduleID]bool{}, map[scheduleID]endedSchedule{}
+		plan.going = map[scheduleID]bool{}
+		plan.ended = map[scheduleID]endedSchedule{}
 	}
 	if id, _, ok := scheduleIn(p.now); ok {
 		plan.going[id] = true
@@ -110,9 +111,11 @@ func (p *schedulePlan) describe() []string {
 	return append([]string{head}, lines...)
 }
 
-// beginSchedules comes after the records, so that a run finds its data.
+// beginSchedules begins the selected schedules anew. It must follow the records, so that a run
+// finds its data.
 func (w *rewindWriter) beginSchedules(ctx context.Context) error {
 	begun := 0
+	defer func() { fmt.Fprintf(w.out, "Schedules begun anew: %d\n", begun) }()
 	flush := func() error {
 		o, err := w.send(ctx, admin.Write{Action: admin.Revive})
 		begun += o.Done
@@ -129,9 +132,8 @@ func (w *rewindWriter) beginSchedules(ctx context.Context) error {
 		}
 		return nil
 	})
-	if err == nil {
-		err = flush()
+	if err != nil {
+		return err
 	}
-	fmt.Fprintf(w.out, "Schedules begun anew: %d\n", begun)
-	return err
+	return flush()
 }

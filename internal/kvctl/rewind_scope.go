@@ -42,6 +42,7 @@ func (s *selector) note(found, deletes bool) {
 	s.deletes = s.deletes || deletes
 }
 
+// name adds the selector of one flag.
 func (s *scope) name(flag, arg string, prefixes ...admin.KeyPrefix) *selector {
 	named := &selector{flag: flag + " " + admin.Quote(arg), keys: admin.Query{Prefixes: prefixes}}
 	s.named = append(s.named, named)
@@ -55,6 +56,7 @@ func (s *scope) define(f *flag.FlagSet) {
 	f.Func("prefix", "the keys that begin with `PREFIX`", appendTo(&s.prefixArgs))
 }
 
+// load checks the flags, and derives the queries from them.
 func (s *scope) load() error {
 	if !s.given() && s.prefixArgs == nil {
 		return usagef("give -tenant, -table or -prefix")

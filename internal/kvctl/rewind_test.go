@@ -229,7 +229,8 @@ func TestRewindGoesOnAfterABreak(t *testing.T) {
 		defer interrupt()
 		var reads, writes int
 		d.serve("n1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if reads += oneIf(strings.HasSuffix(r.URL.Path, "/read")); reads == 1 {
+			reads += oneIf(strings.HasSuffix(r.URL.Path, "/read"))
+			if reads == 1 {
 				w = &breaking{w, admin.FullBytes * 2}
 			}
 			writes += oneIf(strings.HasSuffix(r.URL.Path, "/write"))
@@ -241,7 +242,7 @@ func TestRewindGoesOnAfterABreak(t *testing.T) {
 		}))
 		var out strings.Builder
 		line := strings.Fields("rewind -yes -prefix k/ -at latest archive")
-		status := d.console(nil, &out, &out).run(ctx, line)
+		status := runLine(ctx, d.console(nil, &out, &out), line)
 		_, at, _ := strings.Cut(out.String(), "repeat the command with -at ")
 		words := strings.Join(strings.Fields(out.String()), " ")
 		if status != 1 || at == "" || !strings.Contains(words, "trying again") ||
@@ -262,7 +263,8 @@ type breaking struct {
 func (b *breaking) Unwrap() http.ResponseWriter { return b.ResponseWriter }
 
 func (b *breaking) Write(p []byte) (int, error) {
-	if b.left -= len(p); b.left < 0 {
+	b.left -= len(p)
+	if b.left < 0 {
 		return 0, io.ErrClosedPipe
 	}
 	return b.ResponseWriter.Write(p)
@@ -281,7 +283,7 @@ func TestArchivesInBuckets(t *testing.T) {
 			c := d.console(strings.NewReader(""), &out, &out)
 			store := kvarchive.Dir("archive")
 			c.buckets = func(string) (kvarchive.Store, error) { return store, nil }
-			c.run(d.Context(), strings.Fields(line+" s3://b/p"))
+			runLine(d.Context(), c, strings.Fields(line+" s3://b/p"))
 			if !strings.Contains(out.String(), "imeline") {
 				d.Errorf("%s has not read the archive:\n%s", line, &out)
 			}
@@ -300,7 +302,8 @@ func TestRewindRefusesANameThatTheBackupLacks(t *testing.T) {
 		d.set(n, "files/a")
 		before := d.results("export")
 		for _, slip := range [][2]string{{"-table old", "-table new"},
-			{"-tenant red -table old", "-tenant blue"}, {"-tenant red -table old", "-prefix files/"},
+			{"-tenant red -table old", "-tenant blue"},
+			{"-tenant red -table old", "-prefix files/"},
 			{"-tenant red -table old", "-table new"}} {
 			d.kvctl("rewind -yes monday "+slip[0]+" "+slip[1], 4, "has nothing of "+slip[1])
 			d.kvctl("rewind -yes -only-add monday "+slip[0]+" "+slip[1], 0)
@@ -415,7 +418,8 @@ func TestImportOfAnEditedExport(t *testing.T) {
 		// The service is stopped, and its table has the indexes of the export.
 		for _, line := range []string{"import -overwrite edited", "import -raw -yes edited"} {
 			edit(`Age\":30`, `Age\":3`)
-			if n = d.elsewhere(); !strings.Contains(line, "-raw") {
+			n = d.elsewhere()
+			if !strings.Contains(line, "-raw") {
 				d.write("all", all)
 				d.kvctl("import -raw -yes all", 0)
 				d.kvctl("delete -yes kvtable/staff/m/", 0)

@@ -71,6 +71,7 @@ func (r *rewindJob) compareJobs(
 	})
 }
 
+// changeOfTimer decides about one key. hasMoved says that the cluster has the job under another.
 func (r *rewindJob) changeOfTimer(p pair, j rawqueue.Job, hasMoved bool) timerChange {
 	isMissing := p.now == nil && j.IsTimer() && !hasMoved
 	isAhead := j.IsAhead(time.Now())
@@ -90,6 +91,7 @@ func (r *rewindJob) selectsTimer(key []byte, j rawqueue.Job) bool {
 	return r.ownsLane(j.Lane()) || r.isAsked(key)
 }
 
+// planTimers counts what the rewind would do to the jobs in the tenants' lanes.
 func (r *rewindJob) planTimers(ctx context.Context) error {
 	plan := &r.plan.timers
 	return r.compareJobs(ctx, func(p pair, j rawqueue.Job, change timerChange) error {
@@ -151,9 +153,10 @@ func (t *timerPlan) describeOthers() (text []string) {
 			"`kvctl jobs list -lane TENANT -backup BACKUP` shows them.", t.othersThen))
 	}
 	if t.othersNow > 0 {
-		text = append(text, fmt.Sprintf("Jobs of the tenant's lane that stay because they are due, "+
-			"have had an attempt, or belong to a schedule: %d. They will find the earlier data. If "+
-			"one would delete it again, first use `kvctl jobs cancel`.", t.othersNow))
+		text = append(text,
+			fmt.Sprintf("Jobs of the tenant's lane that stay because they are "+
+				"due, have had an attempt, or belong to a schedule: %d. They will find the earlier "+
+				"data. If one would delete it again, first use `kvctl jobs cancel`.", t.othersNow))
 	}
 	return text
 }
@@ -162,9 +165,10 @@ func (t *timerPlan) describeMissed() []string {
 	if t.missed == 0 {
 		return nil
 	}
-	head := fmt.Sprintf("Missing jobs that have fallen due since the backup: %d. They may have run, "+
-		"so they do not come back, and the restored records may wait for them in vain. "+
-		"`kvctl jobs list -lane TENANT -backup BACKUP` shows them.", t.missed)
+	head := fmt.Sprintf(
+		"Missing jobs that have fallen due since the backup: %d. They may have "+
+			"run, so they do not come back, and the restored records may wait for them in vain. "+
+			"`kvctl jobs list -lane TENANT -backup BACKUP` shows them.", t.missed)
 	text := append([]string{head}, t.firstMissed...)
 	if t.missed > maxNamed {
 		text = append(text, "  …")
@@ -187,8 +191,8 @@ func (r *rewindJob) describeUnselectedTimers() []string {
 		"tenant's, add:", "  " + r.prefixFlags(prefixes)}
 }
 
-// chooseHostForTimers comes before any change. A host of v0.8 would write the records, and then
-// refuse their timers.
+// chooseHostForTimers turns the client to a host that can restore timers. It must precede any
+// change: a host of v0.8 would write the records, and then refuse their timers.
 func (r *rewindJob) chooseHostForTimers(ctx context.Context) error {
 	addr, _, err := firstAnswer(ctx, r.client.client,
 		func(ctx context.Context, addr string) (o admin.Outcome, err error) {
@@ -205,8 +209,9 @@ func (r *rewindJob) chooseHostForTimers(ctx context.Context) error {
 	return nil
 }
 
-// cancelTimers comes before the records, so that no later job finds the earlier data. It also frees
-// the keys of Unique and Coalesce for restoreTimers.
+// cancelTimers cancels the timers that were put since the backup. It must precede the records, so
+// that no later job finds the earlier data. It also frees the keys of Unique and Coalesce for
+// restoreTimers.
 func (w *rewindWriter) cancelTimers(ctx context.Context) error {
 	var queue rawqueue.Queue // a write takes the jobs of one
 	flush := func() error {
@@ -236,8 +241,8 @@ func (w *rewindWriter) cancelTimers(ctx context.Context) error {
 	return flush()
 }
 
-// restoreTimers comes after the records, so that a job finds its data. It also names the timers
-// that have fallen due since the plan, which may be long ago.
+// restoreTimers brings the missing timers back. It must follow the records, so that a job finds its
+// data. It also names the timers that have fallen due since the plan, which may be long ago.
 func (w *rewindWriter) restoreTimers(ctx context.Context) error {
 	flush := func() error {
 		o, err := w.send(ctx, admin.Write{Action: admin.RestoreTimer})

@@ -245,7 +245,8 @@ func TestARewindTakesOnlyTimersThatAreSurelyTheTenants(t *testing.T) {
 		d.kvctl("rewind -yes -prefix kv monday", 0, "in the backup: 1, and in the cluster: 2.")
 		a.waits("acme", "new")
 		a.waits(42)
-		d.kvctl("rewind -yes -tenant acme -table users monday "+strings.ReplaceAll(flag, "'", ""), 0)
+		d.kvctl("rewind -yes -tenant acme -table users monday "+strings.ReplaceAll(flag, "'", ""),
+			0)
 		d.kvctl("rewind -yes -tenant 42 -prefix kvqueue/*/l/w/{!b42#}/ monday", 0)
 		a.waits("acme")
 		a.waits(42, "numbered")
@@ -265,11 +266,13 @@ func TestARewindOfTimersBesideAnEarlierHost(t *testing.T) {
 		d.hire(n, users, "acme", 2)
 		d.through(n, func(r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
-			r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("-timer"), []byte("-x"))))
+			r.Body = io.NopCloser(
+				bytes.NewReader(bytes.ReplaceAll(body, []byte("-timer"), []byte("-x"))))
 		})
 		d.kvctl("rewind -yes -tenant acme monday", 1, "nothing was changed", "after v0.8")
 		d.sound(n, users, 2)
-		d.kvctl("rewind -yes -tenant acme monday -addr http://proxy,http://n1", 0, "Jobs restored: 1")
+		d.kvctl("rewind -yes -tenant acme monday -addr http://proxy,http://n1", 0,
+			"Jobs restored: 1")
 		d.sound(n, users, 1)
 	})
 }
@@ -350,7 +353,7 @@ func (d *desk) killAtWrite(n *kv.Node, writes int, lastArrives bool, line string
 		}
 	}))
 	d.env["KVCTL_ADDR"] = "http://doomed"
-	d.console(nil, io.Discard, io.Discard).run(ctx, strings.Fields(line))
+	runLine(ctx, d.console(nil, io.Discard, io.Discard), strings.Fields(line))
 	d.env["KVCTL_ADDR"] = addrs
 	return ctx.Err() != nil
 }

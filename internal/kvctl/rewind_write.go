@@ -36,16 +36,10 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	if w.restored+w.cancelled > 0 {
 		fmt.Fprintf(r.out, "Jobs restored: %d\nJobs cancelled: %d\n", w.restored, w.cancelled)
 	}
-	if err == nil && r.plan.schedules.toBegin() > 0 {
-		err = w.beginSchedules(ctx)
+	if err == nil { // the account below is printed after a failure too
+		err = w.finish(ctx)
 	}
-	if err == nil {
-		err = r.loader.migrations.recheck(ctx, r.console, r.client, r.loader.Lacks)
-	}
-	if err == nil {
-		err = r.loader.releaseMigrations(ctx, r.console, r.client)
-	}
-	lacking := r.loader.reportCauses() || w.missesTimers
+	lacking := r.loader.printOmissions(r.out, "Left out") || w.missesTimers
 	if w.taken {
 		printParagraphs(r.out, []string{"If records have swapped their keys in a unique index, " +
 			"delete them with `kvctl delete -record`, and repeat the rewind."})
@@ -61,21 +55,37 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 		return err
 	}
 	for _, t := range checked {
-		if trouble := t.check.trouble(); trouble == "" {
+		trouble := t.check.trouble()
+		if trouble == "" {
 			fmt.Fprintf(r.out, "The service has checked table %s.\n", plain(t.layout.Name()))
-		} else {
-			printParagraphs(r.out, []string{trouble})
-			lacking = lacking || t.check.answered || t.lacksIndexes() || w.unindexed > 0
+			continue
 		}
+		printParagraphs(r.out, []string{trouble})
+		lacking = lacking || t.check.answered || t.lacksIndexes() || w.unindexed > 0
 	}
 	if err := r.reportReferences(ctx); err != nil {
 		return err
-	} else if lacking {
+	}
+	if lacking {
 		return exitLacking
 	}
 	return nil
 }
 
+// finish does what must follow the last record: it begins the schedules, and lets migrations run.
+func (w *rewindWriter) finish(ctx context.Context) error {
+	if w.plan.schedules.toBegin() > 0 {
+		if err := w.beginSchedules(ctx); err != nil {
+			return err
+		}
+	}
+	if err := w.loader.migrations.recheck(ctx, w.console, w.client, w.loader.Lacks); err != nil {
+		return err
+	}
+	return w.loader.releaseMigrations(ctx, w.console, w.client)
+}
+
+// reportReferences prints how many records of the changed tables refer to a missing one.
 func (r *rewindJob) reportReferences(ctx context.Context) error {
 	changed := map[string]*checkRequest{}
 	for _, t := range r.plan.tables {
@@ -89,12 +99,13 @@ func (r *rewindJob) reportReferences(ctx context.Context) error {
 // review refuses the whole rewind if the service cannot read one of its records. Leaving those out
 // could mean that the rewind only deletes.
 func (r *rewindJob) review(ctx context.Context) error {
-	if !slices.ContainsFunc(r.plan.tables, func(t *tablePlan) bool { return t.add+t.change > 0 }) ||
-		r.loader.reviewer.off {
+	getsRecords := func(t *tablePlan) bool { return t.add+t.change > 0 }
+	if r.loader.reviewer.off || !slices.ContainsFunc(r.plan.tables, getsRecords) {
 		return nil
 	}
 	var batch admin.Entries
-	reviewed, due := 0, everyFewSeconds()
+	reviewed := 0
+	due := everyFewSeconds()
 	flush := func() error {
 		found, err := r.loader.reviewer.review(ctx, r.console, r.client, batch.List)
 		for i, e := range batch.List {
@@ -102,7 +113,8 @@ func (r *rewindJob) review(ctx context.Context) error {
 				r.loader.LeaveOut(e.Key, found[i])
 			}
 		}
-		reviewed, batch = reviewed+len(batch.List), (admin.Entries{})
+		reviewed += len(batch.List)
+		batch = admin.Entries{}
 		if due() {
 			fmt.Fprintf(r.errs, "Records reviewed: %d\n", reviewed)
 		}
@@ -114,11 +126,14 @@ func (r *rewindJob) review(ctx context.Context) error {
 		}
 		return nil
 	})
-	if err == nil {
-		err = flush()
-	}
-	if err != nil || !r.loader.reportCausesAs("Refused") {
+	if err != nil {
 		return err
+	}
+	if err := flush(); err != nil {
+		return err
+	}
+	if refused := r.loader.printOmissions(r.out, "Refused"); !refused {
+		return nil
 	}
 	r.complain("nothing was changed: the service cannot read these records; deploy a program " +
 		"that can, or give -no-review if you know better")
@@ -146,17 +161,21 @@ func (r *rewindJob) checkTables(
 	ctx context.Context, which func(*tablePlan) bool,
 ) (checked []*tablePlan, err error) {
 	for _, t := range r.plan.tables {
-		if which(t) && err == nil {
-			t.check, err = r.client.requestCheck(ctx, r.console, t.layout)
-			checked = append(checked, t)
+		if !which(t) {
+			continue
 		}
+		t.check, err = r.client.requestCheck(ctx, r.console, t.layout)
+		if err != nil {
+			return nil, err
+		}
+		checked = append(checked, t)
 	}
 	for _, t := range checked {
-		if err == nil {
-			err = r.client.awaitCheck(ctx, r.console, t.check)
+		if err := r.client.awaitCheck(ctx, r.console, t.check); err != nil {
+			return nil, err
 		}
 	}
-	return checked, err
+	return checked, nil
 }
 
 // rewindWriter sends the changes of a rewind in batches.
@@ -170,7 +189,7 @@ type rewindWriter struct {
 
 	taken bool // a record was left out because of a unique index
 	// undeleted has the causes for which the last pass has not deleted records.
-	undeleted loader
+	undeleted omissions
 
 	batch admin.Entries
 	// refused are records that may fit once later ones have given up their keys in unique indexes.
@@ -178,6 +197,7 @@ type rewindWriter struct {
 	refusedBytes int
 }
 
+// refusal is a record that the host has not written, with the cause.
 type refusal struct {
 	admin.Entry
 	why string
@@ -209,14 +229,20 @@ func (w *rewindWriter) change(ctx context.Context, total changes) error {
 	}
 	if total.add+total.change == 0 {
 		return nil
-	} else if err := w.writeOlder(ctx); err != nil || w.undeleted.causes == nil {
+	}
+	if err := w.writeOlder(ctx); err != nil {
 		return err
-	} else if err := w.deleteNewer(ctx); err != nil {
+	}
+	if w.undeleted.causes == nil {
+		return nil
+	}
+	if err := w.deleteNewer(ctx); err != nil {
 		return err
 	}
 	return w.retryRefused(ctx)
 }
 
+// noteLeftOut enters the records that were not written or not deleted into the account.
 func (w *rewindWriter) noteLeftOut() {
 	for _, record := range w.refused {
 		w.loader.LeaveOut(record.Key, record.why)
@@ -225,17 +251,22 @@ func (w *rewindWriter) noteLeftOut() {
 	w.loader.causes = append(w.loader.causes, w.undeleted.causes...)
 }
 
-// deleteNewer takes several passes if records come before those that refer to them.
+// deleteNewer deletes the keys that the backup lacks. That takes several passes if records come
+// before those that refer to them.
 func (w *rewindWriter) deleteNewer(ctx context.Context) error {
 	for {
 		before := w.deleted
-		w.undeleted = loader{}
-		if err := w.deleteOnce(ctx); err != nil || w.undeleted.causes == nil || w.deleted == before {
+		w.undeleted = omissions{}
+		if err := w.deleteOnce(ctx); err != nil {
 			return err
+		}
+		if w.undeleted.causes == nil || w.deleted == before {
+			return nil
 		}
 	}
 }
 
+// deleteOnce is one pass of deleteNewer.
 func (w *rewindWriter) deleteOnce(ctx context.Context) error {
 	var records bool // a write deletes either records or other keys
 	flush := func() error {
@@ -273,6 +304,7 @@ func (w *rewindWriter) deleteOnce(ctx context.Context) error {
 	return flush()
 }
 
+// writeOlder writes the entries of the backup that the cluster lacks, or has with another value.
 func (w *rewindWriter) writeOlder(ctx context.Context) error {
 	if err := w.recheckCascade(ctx); err != nil {
 		return err
@@ -285,25 +317,32 @@ func (w *rewindWriter) writeOlder(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
-	} else if err := w.flush(ctx); err != nil {
+	}
+	if err := w.flush(ctx); err != nil {
 		return err
 	}
 	return w.retryRefused(ctx)
 }
 
-func (w *rewindWriter) retryRefused(ctx context.Context) (err error) {
-	for before := -1; err == nil && len(w.refused) > 0 && len(w.refused) != before; {
+// retryRefused sends the refused records again, until a round gets no further one in.
+func (w *rewindWriter) retryRefused(ctx context.Context) error {
+	for len(w.refused) > 0 {
 		again := w.refused
-		before = len(again)
 		w.refused = nil
 		w.refusedBytes = 0
 		for i, record := range again {
-			if full := w.batch.Add(record.Entry); err == nil && (full || i == len(again)-1) {
-				err = w.flush(ctx)
+			full := w.batch.Add(record.Entry)
+			if full || i == len(again)-1 {
+				if err := w.flush(ctx); err != nil {
+					return err
+				}
 			}
 		}
+		if len(w.refused) == len(again) {
+			break
+		}
 	}
-	return err
+	return nil
 }
 
 // flush writes the batch. The cascade overwrites nothing, because the flags do not select its keys,
@@ -329,25 +368,31 @@ func (w *rewindWriter) flush(ctx context.Context) error {
 func (w *rewindWriter) importBatch(ctx context.Context, overwrite bool) error {
 	sent := w.batch.List
 	o, err := w.send(ctx, admin.Write{Action: admin.Import, Records: true, Overwrite: overwrite})
-	w.written, w.unindexed = w.written+o.Done+o.Same, w.unindexed+o.Unindexed
+	w.written += o.Done + o.Same
+	w.unindexed += o.Unindexed
 	why := map[string]string{}
 	for _, left := range o.LeftOut {
 		why[string(left.Key)] = left.Why
 	}
 	for _, e := range sent {
-		if why, refused := why[string(e.Key)]; refused && w.refusedBytes < maxRefusedBytes {
-			w.refused = append(w.refused, refusal{e, why})
-			w.refusedBytes += len(e.Key) + len(e.Value) + 200
-		} else if refused {
-			w.loader.LeaveOut(e.Key, why+"; a second run may find it free")
+		cause, refused := why[string(e.Key)]
+		if !refused {
+			continue
 		}
+		if w.refusedBytes >= maxRefusedBytes {
+			w.loader.LeaveOut(e.Key, cause+"; a second run may find it free")
+			continue
+		}
+		w.refused = append(w.refused, refusal{e, cause})
+		w.refusedBytes += len(e.Key) + len(e.Value) + 200
 	}
 	return err
 }
 
 // send sends the batch with a write, and empties it.
 func (w *rewindWriter) send(ctx context.Context, write admin.Write) (admin.Outcome, error) {
-	write.Entries, w.batch = w.batch, (admin.Entries{})
+	write.Entries = w.batch
+	w.batch = admin.Entries{}
 	if len(write.List) == 0 {
 		return admin.Outcome{}, nil
 	}

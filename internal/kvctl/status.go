@@ -18,15 +18,16 @@ import (
 	"github.com/hessonite/kv/kvhttp"
 )
 
+// These are the exit statuses that the help of status lists.
 const (
 	statusBad     exitStatus = 1
 	statusUnknown exitStatus = 3
 	statusWarns   exitStatus = 4
-
-	// statusTimeout is how long one address has before the next is asked too. A report takes two
-	// seconds while a node hangs.
-	statusTimeout = 3 * time.Second
 )
+
+// statusTimeout is how long one address has before the next is asked too. A report takes two
+// seconds while a node hangs.
+const statusTimeout = 3 * time.Second
 
 const statusAbout = `Says whether reads and writes work, how many copies the data has, and how old
 the last good backup is. Then it shows problems and their remedies, work in
@@ -76,13 +77,14 @@ type statusRun struct {
 
 func (s *statusRun) run(ctx context.Context, c *console, _ []string) (err error) {
 	s.console = c
-	if s.client, err = c.connect(); err != nil {
+	s.client, err = c.connect()
+	if err != nil {
 		return err
 	}
 	if s.watch || s.goal.name != "" {
 		return s.follow(ctx)
 	}
-	return s.finish(s.fetch(ctx))
+	return s.finish(s.client.fetchStatus(ctx))
 }
 
 // finish prints the last outcome unless -watch has, and returns its exit status.
@@ -116,6 +118,7 @@ func (s *statusRun) format(r kvhttp.ClusterReport) string {
 	return string(names.EscapeJSON(b)) + "\n"
 }
 
+// statusAnswer is the report of a cluster, or why there is none.
 type statusAnswer struct {
 	kvhttp.ClusterReport
 	err    error
@@ -124,51 +127,55 @@ type statusAnswer struct {
 	mixed  bool // the addresses belong to different clusters
 }
 
-// fetch returns a report, with a problem added if the addresses belong to different clusters. No
-// host may know of that: it sees only those that it talks to.
-func (s *statusRun) fetch(ctx context.Context) statusAnswer {
-	found := s.client.clusters(ctx)
-	a := s.fetchReport(ctx)
-	switch a.mixed = len(found) > 1; {
-	case !a.mixed:
-	case a.err != nil:
-		a.err = errors.Join(a.err, found.refusal())
-	default:
-		a.Problems = slices.Insert(a.Problems, 0, found.problem())
-		a.Verdict = kvhttp.VerdictAct
-		a.Healthy = false
-		a.Settled = false
-		a.Text = fmt.Sprintf("The addresses belong to %d clusters. This report is only of that "+
-			"at %s.", len(found), s.client.addrs[a.from])
+// fetchStatus returns a report, with a problem added if the addresses belong to different clusters.
+// No host may know of that: it sees only those that it talks to.
+func (cl *client) fetchStatus(ctx context.Context) statusAnswer {
+	found := cl.clusters(ctx)
+	a := cl.fetchReport(ctx)
+	a.mixed = len(found) > 1
+	if !a.mixed {
+		return a
 	}
+	if a.err != nil {
+		a.err = errors.Join(a.err, found.refusal())
+		return a
+	}
+	a.Problems = slices.Insert(a.Problems, 0, found.problem())
+	a.Verdict = kvhttp.VerdictAct
+	a.Healthy = false
+	a.Settled = false
+	a.Text = fmt.Sprintf("The addresses belong to %d clusters. This report is only of that at %s.",
+		len(found), cl.addrs[a.from])
 	return a
 }
 
 // fetchReport returns the first report of a node that finds a quorum, or else the one with the
 // latest view. A node that is cut off would call a cluster dead that serves.
-func (s *statusRun) fetchReport(ctx context.Context) statusAnswer {
+func (cl *client) fetchReport(ctx context.Context) statusAnswer {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	all, first := len(s.client.addrs), int(s.client.lastGood.Load())
+	all := len(cl.addrs)
+	first := int(cl.lastGood.Load())
 	answers := make(chan statusAnswer, all)
 	var got []statusAnswer
 	for asked := 0; len(got) < all; {
 		i := (first + asked) % all
 		if asked < all {
 			asked++
-			asking.Go(func() { answers <- s.ask(ctx, i) })
+			asking.Go(func() { answers <- cl.askForReport(ctx, i) })
 		}
 		select {
 		case a := <-answers:
 			if a.err == nil && (a.Quorum == nil || a.Quorum.Leader != "") {
-				s.client.lastGood.Store(int64(a.from))
+				cl.lastGood.Store(int64(a.from))
 				return a
 			}
 			got = append(got, a)
 		case <-time.After(statusTimeout):
-			if best := statusBest(got); asked == all && len(got) > 0 && best.err == nil {
+			best := statusBest(got)
+			if asked == all && len(got) > 0 && best.err == nil {
 				return best
 			}
 		}
@@ -176,9 +183,11 @@ func (s *statusRun) fetchReport(ctx context.Context) statusAnswer {
 	return statusBest(got)
 }
 
-func (s *statusRun) ask(ctx context.Context, i int) statusAnswer {
-	a, addr := statusAnswer{from: i}, s.client.addrs[i]
-	err := s.client.getReport(ctx, addr, &a.ClusterReport)
+// askForReport asks the address with an index.
+func (cl *client) askForReport(ctx context.Context, i int) statusAnswer {
+	a := statusAnswer{from: i}
+	addr := cl.addrs[i]
+	err := cl.getReport(ctx, addr, &a.ClusterReport)
 	a.denied = admin.KindOf(err) == admin.Denied
 	if err == nil && a.Format != kvhttp.Format {
 		a.denied = true
@@ -215,12 +224,15 @@ func (cl *client) getReport(ctx context.Context, addr string, into *kvhttp.Clust
 
 // statusBest returns the report with the latest view, or else all errors.
 func statusBest(answers []statusAnswer) statusAnswer {
-	best, found := statusAnswer{denied: true}, false
+	best := statusAnswer{denied: true}
+	found := false
 	for _, a := range answers {
 		if a.err == nil && (!found || a.View > best.View) {
-			best, found = a, true
+			best = a
+			found = true
 		} else if !found {
-			best.err, best.denied = errors.Join(best.err, a.err), best.denied && a.denied
+			best.err = errors.Join(best.err, a.err)
+			best.denied = best.denied && a.denied
 		}
 	}
 	return best

@@ -44,6 +44,7 @@ func statusText(r kvhttp.ClusterReport) string {
 	return p.String()
 }
 
+// statusPage collects the text of a report. Each of its methods adds one section.
 type statusPage struct {
 	strings.Builder
 	kvhttp.ClusterReport
@@ -122,7 +123,8 @@ func (p *statusPage) groups() {
 		}
 	}
 	for _, g := range p.Groups {
-		ranges, keys := cmp.Or(g.SlotRanges, "none"), ""
+		ranges := cmp.Or(g.SlotRanges, "none")
+		keys := ""
 		if n := strings.Count(ranges, ",") + 1; n > 3 {
 			ranges = fmt.Sprintf("in %d ranges", n)
 		}
@@ -163,6 +165,7 @@ func statusRow(n kvhttp.ClusterNode) []string {
 	return []string{n.ID, n.Role, n.Text, statusNumber(n.LagRecords), data, index, free, cert}
 }
 
+// statusNumber returns a number as the cell of a table. A negative one is not known, and gives "".
 func statusNumber(n int64) string {
 	if n < 0 {
 		return ""
@@ -178,11 +181,12 @@ func (p *statusPage) keys() {
 		if n.KeyID == "" || slices.Contains(hosts[n.KeyID], n.Host) {
 			continue
 		}
-		if hosts[n.KeyID] = append(hosts[n.KeyID], n.Host); len(hosts[n.KeyID]) == 1 {
+		hosts[n.KeyID] = append(hosts[n.KeyID], n.Host)
+		if len(hosts[n.KeyID]) == 1 {
 			ids = append(ids, n.KeyID)
 		}
 	}
-	if len(ids) == 0 || len(ids) == 1 && ids[0] == survey.NoKey {
+	if len(ids) == 0 || (len(ids) == 1 && ids[0] == survey.NoKey) {
 		return
 	}
 	p.heading("Encryption keys")
@@ -194,7 +198,7 @@ func (p *statusPage) keys() {
 // transactions says nothing in a cluster that has none.
 func (p *statusPage) transactions() {
 	t := p.Transactions
-	if t == nil || t.Calls == 0 && t.Intents == 0 {
+	if t == nil || (t.Calls == 0 && t.Intents == 0) {
 		return
 	}
 	p.heading("Transactions: calls %d, conflicts %d, retries %d, intents %d",
@@ -270,7 +274,7 @@ func statusTable(rows [][]string) []string {
 	for r, row := range rows {
 		for i, cell := range row {
 			widths[i] = max(widths[i], utf8.RuneCountInString(plain(cell)))
-			filled[i] = filled[i] || r > 0 && cell != ""
+			filled[i] = filled[i] || (r > 0 && cell != "")
 		}
 	}
 	lines := make([]string, len(rows))
@@ -281,7 +285,8 @@ func statusTable(rows [][]string) []string {
 				continue
 			}
 			if line != "" && utf8.RuneCountInString(line)+2+widths[i] > columns {
-				lines[r], line = lines[r]+strings.TrimRight(line, " ")+"\n", "  "
+				lines[r] = lines[r] + strings.TrimRight(line, " ") + "\n"
+				line = "  "
 			}
 			line += fmt.Sprintf("  %-*s", widths[i], cmp.Or(plain(cell), "-"))
 		}
@@ -290,4 +295,5 @@ func statusTable(rows [][]string) []string {
 	return lines
 }
 
+// statusSize returns a number of bytes as people read it, such as "1.5 MiB".
 func statusSize(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }

@@ -15,7 +15,7 @@ func TestStatusShowsKeyIndexes(t *testing.T) {
 	} {
 		nodes := []kvhttp.ClusterNode{{ID: "a", Index: state}}
 		text := statusText(kvhttp.ClusterReport{Nodes: nodes})
-		if strings.Contains(text, "INDEX") != shown || shown && !strings.Contains(text, state) {
+		if strings.Contains(text, "INDEX") != shown || (shown && !strings.Contains(text, state)) {
 			t.Errorf("an index in state %q:\n%s", state, text)
 		}
 	}

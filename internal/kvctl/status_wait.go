@@ -24,16 +24,19 @@ type statusGoal struct {
 }
 
 func (g *statusGoal) set(name string) error {
-	g.name, g.hold = name, time.Second
+	g.name = name
+	g.hold = time.Second
 	switch name {
 	case "serving":
-		g.met, g.hold = func(a statusAnswer) bool { return a.Serving }, 0
+		g.met = func(a statusAnswer) bool { return a.Serving }
+		g.hold = 0
 	case "insync":
 		g.met = func(a statusAnswer) bool { return a.InSync }
 	case "healthy":
 		g.met = func(a statusAnswer) bool { return a.Healthy }
 	case "settled":
-		g.met, g.hold = func(a statusAnswer) bool { return a.Settled }, 3*time.Second
+		g.met = func(a statusAnswer) bool { return a.Settled }
+		g.hold = 3 * time.Second
 	default:
 		return errors.New("choose serving, insync, healthy or settled")
 	}
@@ -53,7 +56,8 @@ func (g *statusGoal) reachedBy(a statusAnswer) bool {
 
 // follow asks again and again, until the goal is reached or ctx ends.
 func (s *statusRun) follow(ctx context.Context) error {
-	last, reached := s.fetch(ctx), false
+	last := s.client.fetchStatus(ctx)
+	reached := false
 	for !last.denied {
 		reached = s.goal.reachedBy(last)
 		if err := s.update(last); err != nil {
@@ -66,14 +70,15 @@ func (s *statusRun) follow(ctx context.Context) error {
 		case <-time.After(statusPause):
 		case <-ctx.Done():
 		}
-		next := s.fetch(ctx)
+		next := s.client.fetchStatus(ctx)
 		if ctx.Err() != nil {
 			break
 		}
 		last = next
 	}
 	err := s.finish(last)
-	switch judged := err == nil || errors.Is(err, statusBad) || errors.Is(err, statusWarns); {
+	judged := err == nil || errors.Is(err, statusBad) || errors.Is(err, statusWarns)
+	switch {
 	case !judged || s.goal.name == "":
 		return err
 	case !reached:
@@ -84,12 +89,14 @@ func (s *statusRun) follow(ctx context.Context) error {
 
 // update shows what has changed: with -watch the report, and otherwise what -wait waits for.
 func (s *statusRun) update(a statusAnswer) error {
-	to, text := s.errs, ""
+	to := s.errs
+	text := ""
 	switch {
 	case a.err != nil:
 		text = wrap("No report, trying again: "+a.err.Error(), "")
 	case s.watch:
-		to, text = s.out, s.format(a.ClusterReport)
+		to = s.out
+		text = s.format(a.ClusterReport)
 	case s.goal.since.IsZero():
 		text = wrap("Waiting: "+statusObstacle(a.ClusterReport), "")
 	}
@@ -100,7 +107,8 @@ func (s *statusRun) update(a statusAnswer) error {
 	switch {
 	case !s.watch || s.json:
 	case s.onTerminal():
-		to, text = s.out, statusRedraw(text)
+		to = s.out
+		text = statusRedraw(text)
 	default:
 		text = "--- " + time.Now().UTC().Format(time.RFC3339) + "\n" + text
 	}

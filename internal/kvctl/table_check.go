@@ -37,7 +37,7 @@ func (s tableState) lacksIndexes(had bool) bool {
 	unbuilt := slices.ContainsFunc(s.schema.Indexes, func(x tableformat.Index) bool {
 		return x.Kept() && (!x.Built || x.Unique != x.Claimed)
 	})
-	return s.damaged || s.asked && unbuilt || had && s.schema.Last == 0
+	return s.damaged || (s.asked && unbuilt) || (had && s.schema.Last == 0)
 }
 
 // readAll returns the answer to a small query.
@@ -65,6 +65,7 @@ func (d *dataClient) writeAgain(
 	return o, err
 }
 
+// tableState reads the copies of a table's list of indexes, and whether a check is due.
 func (d *dataClient) tableState(
 	ctx context.Context, c *console, t tableformat.Layout,
 ) (s tableState, _ error) {
@@ -73,9 +74,12 @@ func (d *dataClient) tableState(
 		return s, err
 	}
 	copies, err := d.readAll(ctx, c, admin.Query{Prefixes: []admin.KeyPrefix{t.AllSchemas()}})
-	s.asked = len(request) > 0
-	if err != nil || len(copies) == 0 {
+	if err != nil {
 		return s, err
+	}
+	s.asked = len(request) > 0
+	if len(copies) == 0 {
+		return s, nil
 	}
 	s.schema, _ = tableformat.DecodeSchema(copies[0].Value) // a write reports one that is unknown
 	s.damaged = len(copies) < len(t.Schemas()) || slices.ContainsFunc(copies,
@@ -95,7 +99,7 @@ func (d *dataClient) tableState(
 // showsIndexes reports whether an entry of a table shows that the table has had indexes.
 func showsIndexes(e admin.Entry) bool {
 	r, err := rawtable.Decode(e.Key, e.Value)
-	return len(e.Indexes) > 0 || err == nil && len(r.Indexed) > 0
+	return len(e.Indexes) > 0 || (err == nil && len(r.Indexed) > 0)
 }
 
 // checkRequest is a request to the service to check a table. It stays in the cluster until a
@@ -109,6 +113,7 @@ type checkRequest struct {
 	failure  string // the error in the answer
 }
 
+// requestCheck asks the service to check a table. awaitCheck waits for the answer.
 func (d *dataClient) requestCheck(
 	ctx context.Context, c *console, t tableformat.Layout,
 ) (*checkRequest, error) {
@@ -120,20 +125,23 @@ func (d *dataClient) requestCheck(
 
 // awaitCheck waits for the answer, as long as a process works on it.
 func (d *dataClient) awaitCheck(ctx context.Context, c *console, r *checkRequest) error {
-	for due, pause := everyFewSeconds(), checkPoll; ; pause = min(pause+checkPoll, time.Second) {
+	due := everyFewSeconds()
+	for pause := checkPoll; ; pause = min(pause+checkPoll, time.Second) {
 		checker, err := d.readAll(ctx, c, admin.Query{Key: r.table.Checker()})
 		if err != nil {
 			return err
 		}
 		request, err := d.readAll(ctx, c, admin.Query{Key: r.table.Request()})
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		switch {
 		case len(request) == 0:
 			r.answered = true
 			return nil
 		case len(request[0].Value) > 0:
-			r.answered, r.failure = true, string(request[0].Value)
+			r.answered = true
+			r.failure = string(request[0].Value)
 			return nil
 		case len(checker) > 0:
 			r.giveUp = time.Now().Add(checkPatience)

@@ -52,6 +52,7 @@ func (lists migrationLists) add(entries ...admin.Entry) error {
 	return nil
 }
 
+// readMigrations returns the cluster's lists of one table, or of all for "*".
 func (d *dataClient) readMigrations(
 	ctx context.Context, c *console, table string,
 ) (migrationLists, error) {
@@ -93,19 +94,19 @@ func withoutExpires(all tableformat.Migrations) tableformat.Migrations {
 // differences names the migrations that have got further in one place than in the other. One that
 // is outdated in the cluster fits all records, because nobody relies on it, and it never runs
 // again.
-func differences(source, cluster tableformat.Migrations, sourceName string) (all []string) {
+func differences(source, live tableformat.Migrations, sourceName string) (all []string) {
 	names := map[string]bool{}
-	for _, m := range slices.Concat(source.Done, source.Begun, cluster.Done, cluster.Begun) {
+	for _, m := range slices.Concat(source.Done, source.Begun, live.Done, live.Begun) {
 		names[m.Name] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		there, here := stateOfMigration(source, name), stateOfMigration(cluster, name)
+		there, here := stateOfMigration(source, name), stateOfMigration(live, name)
 		switch {
-		case tableformat.IsExpires(name) || cluster.IsOutdated(name):
+		case tableformat.IsExpires(name) || live.IsOutdated(name):
 		case there != here:
 			all = append(all, fmt.Sprintf("%s %s in the cluster, and %s in the %s", name, here,
 				there, sourceName))
-		case !source.Named(name).HasRangeOf(cluster.Named(name)):
+		case !source.Named(name).HasRangeOf(live.Named(name)):
 			all = append(all, fmt.Sprintf("%s is under way, and at another record in the %s", name,
 				sourceName))
 		}
@@ -128,7 +129,9 @@ type migrationGuard struct {
 }
 
 func (g *migrationGuard) define(f *flag.FlagSet) {
-	g.source, g.expected, g.verdicts = migrationLists{}, migrationLists{}, map[string]string{}
+	g.source = migrationLists{}
+	g.expected = migrationLists{}
+	g.verdicts = map[string]string{}
 	g.filled = map[string]bool{}
 	f.BoolVar(&g.off, otherMigrationsFlag, false, "also write records whose migrations differ")
 }
@@ -153,24 +156,31 @@ func (g *migrationGuard) compare(
 		return verdict, nil
 	}
 	lists, err := d.readMigrations(ctx, c, table)
-	if _, has := g.source[table]; has && g.mends && errors.Is(err, tableformat.ErrMigrationsFormat) {
-		g.verdicts[table], g.toBring = "", append(g.toBring, table)
+	_, inSource := g.source[table]
+	if inSource && g.mends && errors.Is(err, tableformat.ErrMigrationsFormat) {
+		g.verdicts[table] = ""
+		g.toBring = append(g.toBring, table)
 		return "", nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return "", err
 	}
-	source, cluster := g.source[table], lists[table]
-	verdict := strings.Join(differences(source, cluster, sourceName), "; ")
-	isAhead := slices.ContainsFunc(withoutExpires(cluster).Done, func(m tableformat.Migration) bool {
-		return cluster.IsDone(m.Name) && !source.IsDone(m.Name)
+	source := g.source[table]
+	live := lists[table]
+	verdict := strings.Join(differences(source, live, sourceName), "; ")
+	isAhead := slices.ContainsFunc(withoutExpires(live).Done, func(m tableformat.Migration) bool {
+		return live.IsDone(m.Name) && !source.IsDone(m.Name)
 	})
 	if verdict != "" && !isAhead {
 		first, err := d.readAll(ctx, c,
-			admin.Query{Prefixes: []admin.KeyPrefix{recordsOf(table, "")}, Limit: 1, KeysOnly: true})
+			admin.Query{Prefixes: []admin.KeyPrefix{recordsOf(table, "")}, Limit: 1,
+				KeysOnly: true})
 		if err != nil {
 			return "", err
-		} else if len(first) == 0 {
-			verdict, g.toBring = "", append(g.toBring, table)
+		}
+		if len(first) == 0 {
+			verdict = ""
+			g.toBring = append(g.toBring, table)
 		}
 	}
 	if verdict == "" {
@@ -183,19 +193,22 @@ func (g *migrationGuard) compare(
 	return verdict, nil
 }
 
-// bringAlong must come before the records. After a break, the tables are then still empty, or agree
-// with the source.
+// bringAlong gives the tables that compare has chosen the migrations of the source. It must precede
+// the records. After a break, the tables are then still empty, or agree with the source.
 func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range g.toBring {
-		table, source := tableNamed(name), withoutExpires(g.source[name])
+		table := tableNamed(name)
+		source := withoutExpires(g.source[name])
 		begun := withoutHosts(source.Begun)
 		w := admin.Write{Action: admin.Import, Overwrite: true}
 		w.Add(admin.Entry{Key: table.BegunMigrations(), Value: tableformat.EncodeMigrations(begun)})
 		w.Add(admin.Entry{Key: table.DoneMigrations(),
 			Value: tableformat.EncodeMigrations(source.Done)})
-		if o, err := d.writeAgain(ctx, c, w); err != nil {
+		o, err := d.writeAgain(ctx, c, w)
+		if err != nil {
 			return err
-		} else if len(o.LeftOut) > 0 {
+		}
+		if len(o.LeftOut) > 0 {
 			return fmt.Errorf("the migrations of table %s cannot be stored: %s", name,
 				o.LeftOut[0].Why)
 		}
@@ -205,14 +218,18 @@ func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClie
 			return fmt.Errorf("the migrations of table %s cannot be stored: %w", name, err)
 		}
 	}
-	g.toBring, g.toAdopt = nil, nil
+	g.toBring = nil
+	g.toAdopt = nil
 	return nil
 }
 
 // withoutHosts keeps of each migration what holds in another cluster.
 func withoutHosts(begun []tableformat.Migration) (all []tableformat.Migration) {
 	for _, m := range begun {
-		m.Host, m.At, m.Error, m.Record = "", time.Time{}, "", nil
+		m.Host = ""
+		m.At = time.Time{}
+		m.Error = ""
+		m.Record = nil
 		all = append(all, m)
 	}
 	return all
@@ -238,7 +255,8 @@ func (d *dataClient) adoptMigrations(
 		for _, m := range further {
 			printParagraphs(c.out, []string{fmt.Sprintf("The migration %s of table %s %s here too "+
 				"from now on, so that it changes no record twice. If other records of the table "+
-				"still need it, give it a new name.", m.Name, name, stateOfMigration(source, m.Name))})
+				"still need it, give it a new name.", m.Name, name,
+				stateOfMigration(source, m.Name))})
 		}
 		return nil
 	}
@@ -254,7 +272,7 @@ func (d *dataClient) adoptMigrations(
 	return extend(table.BegunMigrations(), here.Begun, begun)
 }
 
-// readMigrationsToChange also returns the entries, for replaceList.
+// readMigrationsToChange returns the migrations of a table, and their entries for replaceList.
 func (d *dataClient) readMigrationsToChange(
 	ctx context.Context, c *console, table tableformat.Layout,
 ) (tableformat.Migrations, []admin.Entry, error) {
@@ -315,8 +333,8 @@ func (d *dataClient) outdateExpires(
 // dueFor is how long the running programs have to notice Layout.MigrationsDue.
 const dueFor = 10 * time.Minute
 
-// releaseMigrations follows the last record. It has the running programs take up the migrations
-// that the records still need. A table that was deleted under them has no roster for a while.
+// releaseMigrations has the running programs take up the migrations that the records still need.
+// It must follow the last record. A table that was deleted under them has no roster for a while.
 func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range slices.Sorted(maps.Keys(l.migrations.filled)) {
 		table := tableNamed(name)
@@ -334,8 +352,10 @@ func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClien
 		if err != nil {
 			return err
 		}
-		if len(roster) > 0 && !slices.ContainsFunc(tableformat.DecodeRoster(roster[0].Value).Programs,
-			func(p tableformat.Program) bool { return len(p.Migrations) > 0 }) {
+		hasMigrations := func(p tableformat.Program) bool { return len(p.Migrations) > 0 }
+		if len(roster) > 0 &&
+			!slices.ContainsFunc(tableformat.DecodeRoster(roster[0].Value).Programs,
+				hasMigrations) {
 			continue
 		}
 		w := admin.Write{Action: admin.Set, TTL: dueFor.Milliseconds()}
@@ -347,7 +367,7 @@ func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClien
 	return nil
 }
 
-// recheck follows the records. It tells of each table in which a migration has run meanwhile.
+// recheck tells of each table in which a migration has run while its records were written.
 func (g *migrationGuard) recheck(
 	ctx context.Context, c *console, d *dataClient, lacks func(string),
 ) error {
@@ -373,16 +393,19 @@ func (l *loader) admitRecord(key []byte) (bool, error) {
 	}
 	g := &l.migrations
 	verdict, err := g.compare(l.ctx, l.console, l.client, table.Name(), "source")
-	if err == nil {
-		err = g.bringAlong(l.ctx, l.console, l.client)
+	if err != nil {
+		return false, err
 	}
-	if err == nil && verdict != "" && !g.off {
+	if err := g.bringAlong(l.ctx, l.console, l.client); err != nil {
+		return false, err
+	}
+	if verdict != "" && !g.off {
 		l.LeaveOut(key, fmt.Sprintf("the migrations of table %s differ: %s; -%s takes the "+
 			"records as they are", table.Name(), verdict, otherMigrationsFlag))
 		return false, nil
 	}
 	g.filled[table.Name()] = true
-	return err == nil, err
+	return true, nil
 }
 
 // settleRemainingMigrations handles the lists that no record has followed. The records may come
@@ -396,7 +419,8 @@ func (l *loader) settleRemainingMigrations() error {
 		verdict, err := g.compare(l.ctx, l.console, l.client, table, "source")
 		if err != nil {
 			return err
-		} else if verdict != "" && !g.off {
+		}
+		if verdict != "" && !g.off {
 			l.Lacks(fmt.Sprintf("the migrations of table %s, which differ: %s", table, verdict))
 		}
 	}
@@ -408,14 +432,17 @@ func (l *loader) BeginExport() error {
 	if l.read == 0 {
 		return nil
 	}
-	err := l.flush()
-	if err == nil {
-		err = l.settleRemainingMigrations()
+	if err := l.flush(); err != nil {
+		l.failed = true
+		return err
 	}
-	l.failed = err != nil
+	if err := l.settleRemainingMigrations(); err != nil {
+		l.failed = true
+		return err
+	}
 	clear(l.migrations.source)
 	clear(l.migrations.verdicts)
-	return err
+	return nil
 }
 
 func (l *loader) recheckMigrations() error {
@@ -426,17 +453,23 @@ func (l *loader) recheckMigrations() error {
 // other tables, because nobody knows what else their functions have written.
 func (r *rewindJob) planMigrations(ctx context.Context) error {
 	g := &r.loader.migrations
-	if err := r.source.Pages(ctx, allMigrations(), time.UnixMilli(0),
-		func(p admin.Page) error { return g.source.add(p.List...) }); err != nil {
+	err := r.source.Pages(ctx, allMigrations(), time.UnixMilli(0),
+		func(p admin.Page) error { return g.source.add(p.List...) })
+	if err != nil {
 		return fmt.Errorf("in the backup: %w", err)
 	}
-	if err := r.compareMigrations(ctx); err != nil || r.plan.total() == (changes{}) {
+	if err := r.compareMigrations(ctx); err != nil {
 		return err
+	}
+	if r.plan.total() == (changes{}) {
+		return nil
 	}
 	return r.describeOtherMigrations(ctx)
 }
 
-// settleMigrations comes right before the writes. The question and the review may have taken long.
+// settleMigrations compares the migrations again, and stores those of the backup where they are
+// needed. It comes right before the writes, because the question and the review may have taken
+// long.
 func (r *rewindJob) settleMigrations(ctx context.Context) error {
 	g := &r.loader.migrations
 	if !g.off {
@@ -452,13 +485,17 @@ func (r *rewindJob) settleMigrations(ctx context.Context) error {
 	return g.bringAlong(ctx, r.console, r.client)
 }
 
+// compareMigrations names the tables of the plan whose migrations differ, and refuses the rewind if
+// there is one.
 func (r *rewindJob) compareMigrations(ctx context.Context) error {
-	g, differ := &r.loader.migrations, false
+	g := &r.loader.migrations
+	differ := false
 	for _, t := range r.plan.tables {
 		verdict, err := g.compare(ctx, r.console, r.client, t.layout.Name(), "backup")
 		if err != nil {
 			return err
-		} else if verdict != "" {
+		}
+		if verdict != "" {
 			differ = true
 			printParagraphs(r.out, []string{fmt.Sprintf("The migrations of table %s differ: %s. "+
 				"The records would come back as they were. A migration that has run in either "+
@@ -473,9 +510,13 @@ func (r *rewindJob) compareMigrations(ctx context.Context) error {
 	return nil
 }
 
+// describeOtherMigrations names the tables outside the plan whose migrations differ.
 func (r *rewindJob) describeOtherMigrations(ctx context.Context) error {
 	g := &r.loader.migrations
 	now, err := r.client.readMigrations(ctx, r.console, "*")
+	if err != nil {
+		return err
+	}
 	for _, table := range slices.Sorted(maps.Keys(now)) {
 		_, isCompared := g.verdicts[table]
 		if all := differences(g.source[table], now[table], "backup"); all != nil && !isCompared {
@@ -484,5 +525,5 @@ func (r *rewindJob) describeOtherMigrations(ctx context.Context) error {
 				"rewind undoes that.", table, strings.Join(all, "; "))})
 		}
 	}
-	return err
+	return nil
 }

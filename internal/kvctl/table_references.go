@@ -22,7 +22,7 @@ type storedReference struct {
 	child, parent tableformat.Layout
 }
 
-// references returns those of all tables.
+// references returns the references between all tables of the cluster.
 func (d *dataClient) references(ctx context.Context, c *console) (all []storedReference, _ error) {
 	copies, err := d.readAll(ctx, c,
 		admin.Query{Prefixes: []admin.KeyPrefix{tableNamed("*").AnySchema()}})
@@ -58,9 +58,10 @@ func (d *dataClient) checkReferences(
 	if err != nil {
 		return nil, err
 	}
-	requests, silent := maps.Clone(changed), false
+	requests := maps.Clone(changed)
+	silent := false
 	for _, r := range changed {
-		silent = silent || r != nil && !r.answered
+		silent = silent || (r != nil && !r.answered)
 	}
 	var asked []*checkRequest
 	for _, name := range names {
@@ -70,7 +71,8 @@ func (d *dataClient) checkReferences(
 		r, err := d.requestCheck(ctx, c, tableNamed(name))
 		if err != nil {
 			return nil, err
-		} else if silent {
+		}
+		if silent {
 			r.giveUp = time.Now().Add(shortPatience)
 		}
 		requests[name] = r
@@ -99,6 +101,9 @@ func (d *dataClient) referringTables(
 		return nil, nil
 	}
 	references, err := d.references(ctx, c)
+	if err != nil {
+		return nil, err
+	}
 	for _, r := range references {
 		_, childChanged := changed[r.Table]
 		_, parentChanged := changed[r.parent.Name()]
@@ -107,11 +112,11 @@ func (d *dataClient) referringTables(
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), err
+	return slices.Compact(names), nil
 }
 
-// describeOrphans takes no answer to an earlier request. A program that lacks the references
-// checks the table without leaving one.
+// describeOrphans returns a sentence about the answer to a request. It takes no answer to an
+// earlier one, because a program that lacks the references checks the table without leaving one.
 func describeOrphans(r *checkRequest, answer []admin.Entry) string {
 	var found tableformat.Orphans
 	name := r.table.Name()

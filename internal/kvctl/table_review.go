@@ -26,6 +26,7 @@ type reviewer struct {
 	tables map[string]*reviewedTable // by their prefixes
 }
 
+// reviewedTable is what a command has learnt about the programs of one table.
 type reviewedTable struct {
 	layout tableformat.Layout
 	heard  bool // a program has answered
@@ -46,6 +47,7 @@ func (r *reviewer) define(f *flag.FlagSet) {
 	f.BoolVar(&r.off, "no-review", false, "also write records that the service cannot read")
 }
 
+// table returns the entry of a table, and makes one if there is none.
 func (r *reviewer) table(layout tableformat.Layout) *reviewedTable {
 	if r.tables == nil {
 		r.tables = map[string]*reviewedTable{}
@@ -70,7 +72,8 @@ func (r *reviewer) review(
 			return nil, err
 		}
 	}
-	found, giveUp := map[int]string{}, time.Now().Add(r.patience())
+	found := map[int]string{}
+	giveUp := time.Now().Add(r.patience())
 	for _, q := range questions {
 		findings, err := q.await(ctx, c, d, giveUp)
 		if err != nil {
@@ -96,12 +99,13 @@ func (r *reviewer) patience() time.Duration {
 	return checkPatience
 }
 
-// questionsAbout leaves out what is no record at all. The host refuses that.
+// questionsAbout groups the records among some entries by their tables. It leaves out what is no
+// record at all, because the host refuses that.
 func (r *reviewer) questionsAbout(entries []admin.Entry) map[string]*question {
 	questions := map[string]*question{}
 	for i, e := range entries {
-		if _, err := rawtable.Decode(e.Key, e.Value); err != nil ||
-			len(e.Value) > tableformat.MaxRecordSize {
+		_, err := rawtable.Decode(e.Key, e.Value)
+		if err != nil || len(e.Value) > tableformat.MaxRecordSize {
 			continue
 		}
 		layout, _ := tableformat.Locate(e.Key)
@@ -119,6 +123,7 @@ func (r *reviewer) questionsAbout(entries []admin.Entry) map[string]*question {
 
 func (q *question) key() []byte { return []byte(q.layout.Reviews() + q.id) }
 
+// ask stores the question, where a program of the table finds it.
 func (q *question) ask(ctx context.Context, c *console, d *dataClient) error {
 	if q.silent {
 		return nil
@@ -136,14 +141,17 @@ func (q *question) await(
 ) (findings []tableformat.Finding, err error) {
 	if q.silent {
 		return q.compareVersions(), nil
-	} else if q.heard {
+	}
+	if q.heard {
 		giveUp = giveUp.Add(reviewPatience)
 	}
 	var answer []admin.Entry
 	for pause := checkPoll / 16; ; pause = min(2*pause, checkPoll) {
-		if answer, err = d.readAll(ctx, c, admin.Query{Key: q.layout.Findings(q.id)}); err != nil {
+		answer, err = d.readAll(ctx, c, admin.Query{Key: q.layout.Findings(q.id)})
+		if err != nil {
 			return nil, err
-		} else if len(answer) > 0 || time.Now().After(giveUp) {
+		}
+		if len(answer) > 0 || time.Now().After(giveUp) {
 			break
 		}
 		select {

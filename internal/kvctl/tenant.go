@@ -41,6 +41,7 @@ type tenant struct {
 	isNumber  bool
 }
 
+// define adds the flags to f, with their help.
 func (t *tenancy) define(f *flag.FlagSet, tenantUsage, tableUsage string) {
 	f.Func("tenant", tenantUsage, appendTo(&t.tenantArgs))
 	f.Func("table", tableUsage, appendTo(&t.tables))
@@ -54,8 +55,10 @@ func appendTo(list *[]string) func(string) error {
 	}
 }
 
+// given reports whether the command line has one of the flags.
 func (t *tenancy) given() bool { return len(t.tenantArgs)+len(t.tables) > 0 }
 
+// load checks the names of the tables, and parses the tenants.
 func (t *tenancy) load(n notation) error {
 	for _, name := range t.tables {
 		if !tableformat.IsName(name) {
@@ -72,6 +75,7 @@ func (t *tenancy) load(n notation) error {
 	return nil
 }
 
+// newTenant returns the tenant of an argument. text is what the notation makes of that.
 func newTenant(arg, text string) tenant {
 	t := tenant{arg: arg, text: text}
 	t.isNumber = strings.Trim(strings.TrimPrefix(text, "-"), "0123456789") == ""
@@ -100,6 +104,7 @@ func (t tenant) in(table string) (prefixes []admin.KeyPrefix) {
 	return prefixes
 }
 
+// tableNamed returns the keys of a table. It takes the table for one without partitions.
 func tableNamed(name string) tableformat.Layout {
 	return tableformat.Layout{Prefix: tableformat.Root + name + "/"}
 }
@@ -138,7 +143,7 @@ func (t *tenancy) match(key []byte) (_ *tenant, belongs bool) {
 	}
 	table, _ := tableformat.Locate(key)
 	return &t.tenants[i], slices.Contains(t.tables, table.Name()) ||
-		table.Partitioned && !t.tenants[i].isNumber
+		(table.Partitioned && !t.tenants[i].isNumber)
 }
 
 // ownsLane reports whether the jobs of a lane belong to one of the tenants. A lane counts as a
@@ -155,7 +160,8 @@ func (t *tenancy) meet(key []byte) {
 	if tenant == nil {
 		return
 	}
-	if table, _ := tableformat.Locate(key); !slices.Contains(t.matched, table.Name()) {
+	table, _ := tableformat.Locate(key)
+	if !slices.Contains(t.matched, table.Name()) {
 		t.matched = append(t.matched, table.Name())
 	}
 	if !belongs {

@@ -1,7 +1,6 @@
 package kvctl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -42,6 +41,7 @@ shows how far the voter's log goes. It changes no data.`,
 	}
 }
 
+// verifyJob is one run of the command verify.
 type verifyJob struct{ choice }
 
 func (v *verifyJob) run(ctx context.Context, c *console, paths []string) (err error) {
@@ -87,6 +87,7 @@ func sayIntact(c *console, sealed bool) {
 	}
 }
 
+// verifyArchive checks the chosen cut, or the last one of each timeline. It joins their errors.
 func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (all error) {
 	store, err := c.openArchive(dir)
 	if err != nil {
@@ -95,8 +96,11 @@ func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (
 	timelines := []string{v.timeline}
 	if v.at == "" && v.timeline == "" {
 		moments, err := kvarchive.Moments(ctx, store)
-		if err != nil || len(moments) == 0 {
-			return cmp.Or(err, fmt.Errorf("%s has no cut", dir))
+		if err != nil {
+			return err
+		}
+		if len(moments) == 0 {
+			return fmt.Errorf("%s has no cut", dir)
 		}
 		timelines = nil
 		for _, m := range moments {
@@ -106,22 +110,31 @@ func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (
 		}
 	}
 	for _, timeline := range timelines {
-		m, content, err := v.find(ctx, store, timeline)
-		if err == nil {
-			printParagraphs(c.out, describeCut(m, content))
-			err = kvarchive.Verify(ctx, store, m)
-		}
-		all = errors.Join(all, err)
-		if err == nil {
-			sayIntact(c, content.Encrypted && v.cipher == nil)
-		}
+		all = errors.Join(all, v.verifyCut(ctx, c, store, timeline))
 	}
 	return all
 }
 
-// A part of the files is enough to tell a directory's kind, because the others may be lost.
+func (v *verifyJob) verifyCut(
+	ctx context.Context, c *console, store kvarchive.Store, timeline string,
+) error {
+	m, content, err := v.find(ctx, store, timeline)
+	if err != nil {
+		return err
+	}
+	printParagraphs(c.out, describeCut(m, content))
+	if err := kvarchive.Verify(ctx, store, m); err != nil {
+		return err
+	}
+	sayIntact(c, content.Encrypted && v.cipher == nil)
+	return nil
+}
+
+// holdsNode reports whether a directory is that of a node. A part of the files is enough to tell,
+// because the others may be lost.
 func holdsNode(dir string) bool { return badger.Exists(dir) || pathExists(dir, "CURRENT") }
 
+// holdsVoter is holdsNode for a voter.
 func holdsVoter(dir string) bool {
 	return pathExists(dir, "raft.db") || pathExists(dir, "snapshots")
 }
@@ -133,7 +146,8 @@ func storesIn(dir string) (voters, nodes []string, err error) {
 	}
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
-		switch path := filepath.Join(dir, f.Name()); {
+		path := filepath.Join(dir, f.Name())
+		switch {
 		case holdsVoter(path):
 			voters = append(voters, path)
 		case holdsNode(path) && f.Name() != "retired": // a host removes that at its start
@@ -149,6 +163,7 @@ func storesIn(dir string) (voters, nodes []string, err error) {
 	return voters, nodes, err
 }
 
+// verifyStopped checks the voters and nodes in a directory. It goes on after a fault, to name all.
 func verifyStopped(ctx context.Context, c *console, dir string, keys dirKeys) error {
 	voters, nodes, err := storesIn(dir)
 	if err == nil && len(voters)+len(nodes) == 0 {
@@ -158,7 +173,8 @@ func verifyStopped(ctx context.Context, c *console, dir string, keys dirKeys) er
 		printParagraphs(c.out, []string{dir + ": there is no voter's log."})
 	}
 	for _, path := range voters {
-		switch s, fault := consensus.Inspect(path); {
+		s, fault := consensus.Inspect(path)
+		switch {
 		case errors.Is(fault, consensus.ErrNoState):
 			printParagraphs(c.out, []string{path + ": a voter without a log."})
 		case fault != nil:
@@ -204,16 +220,19 @@ func inspectNodes(
 			line += " The directory is a copy. It counts as in sync only if it was made after " +
 				"the node's last Close."
 		}
-		ids, text = append(ids, found.Node), append(text, line)
+		ids = append(ids, found.Node)
+		text = append(text, line)
 	}
 	return ids, text, err
 }
 
+// isDir reports whether a path leads to a directory.
 func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
 }
 
+// pathExists reports whether anything has the path, even a broken link.
 func pathExists(parts ...string) bool {
 	_, err := os.Lstat(filepath.Join(parts...))
 	return err == nil

@@ -51,7 +51,8 @@ func (s *Selection) ReadNode(
 	keys = nil
 	if err != nil {
 		return found, err
-	} else if key != nil {
+	}
+	if key != nil {
 		keys = crypt.Keys{key}
 	}
 	copied, err := copyNode(ctx, dir)
@@ -70,7 +71,8 @@ func (s *Selection) ReadNode(
 	}
 	for _, g := range view.Groups {
 		if m, ok := g.Member(e.NodeID()); ok {
-			found.Slots, found.Behind = g.Slots, !m.InSync
+			found.Slots = g.Slots
+			found.Behind = !m.InSync
 		}
 	}
 	history := e.Base().History
@@ -100,24 +102,29 @@ func (s *Selection) readShard(
 		return err
 	}
 	defer c.Close()
-	for err == nil {
-		var block storage.Block
-		if block, err = c.Next(); err == io.EOF {
+	for {
+		block, err := c.Next()
+		if err == io.EOF {
 			return nil
-		} else if err == nil {
-			err = errors.Join(s.add(block.Data, slots), ctx.Err())
+		}
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(s.add(block.Data, slots), ctx.Err()); err != nil {
+			return err
 		}
 	}
-	return err
 }
 
-// copyNode holds the directory's lock meanwhile, so that no process starts to use it.
+// copyNode copies the directory of a node. It holds the directory's lock meanwhile, so that no
+// process starts to use it.
 func copyNode(ctx context.Context, dir string) (string, error) {
 	if _, err := os.Stat(filepath.Join(dir, datadir.LockFile)); !errors.Is(err, fs.ErrNotExist) {
 		lock, err := datadir.Lock(dir)
 		if errors.Is(err, storage.ErrLocked) {
 			return "", fmt.Errorf("%s is in use; ask the running process, with -addr", dir)
-		} else if err == nil { // it fails on a disk that is read-only
+		}
+		if err == nil { // it fails on a disk that is read-only
 			defer datadir.Unlock(lock)
 		}
 	}

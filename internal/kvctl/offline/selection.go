@@ -74,11 +74,10 @@ func (s *Selection) add(block []byte, slots cluster.SlotSet) error {
 				s.schemas[t.Prefix] = schemaAt{s.places, r.Slot, rawtable.IndexNames(r.Value)}
 			}
 			if slices.ContainsFunc(s.queries, func(q admin.Query) bool { return q.Covers(r.Key) }) {
-				err = s.sorter.add(s.places, block[:size])
+				if err := s.sorter.add(s.places, block[:size]); err != nil {
+					return err
+				}
 			}
-		}
-		if err != nil {
-			return err
 		}
 		block = block[size:]
 	}
@@ -100,19 +99,22 @@ func (s *Selection) ReadBackup(ctx context.Context, set backupset.Set) error {
 }
 
 func (s *Selection) readFile(ctx context.Context, file io.Reader, last checkpoint.Summary) error {
-	for r := checkpoint.NewBackupReader(file, checkpoint.Limits{}); ctx.Err() == nil; {
+	r := checkpoint.NewBackupReader(file, checkpoint.Limits{})
+	for ctx.Err() == nil {
 		section, err := r.Next()
-		switch {
-		case err == io.EOF:
+		if err == io.EOF {
 			return nil
-		case err != nil:
-		case section.Kind == checkpoint.ShardSection && section.Shard.Kind == checkpoint.Full:
-			s.replace(section.Shard.Shard.Slots().Intersect(last.Slots), &last.History)
-		case section.Kind == checkpoint.BlockSection:
-			err = s.add(section.Data, last.Slots)
 		}
 		if err != nil {
 			return err
+		}
+		switch {
+		case section.Kind == checkpoint.ShardSection && section.Shard.Kind == checkpoint.Full:
+			s.replace(section.Shard.Shard.Slots().Intersect(last.Slots), &last.History)
+		case section.Kind == checkpoint.BlockSection:
+			if err := s.add(section.Data, last.Slots); err != nil {
+				return err
+			}
 		}
 	}
 	return ctx.Err()
@@ -128,21 +130,27 @@ func (s *Selection) Pages(
 	found := 0
 	err := s.sorter.each(func(it item) error {
 		r, _, err := record.Decode(it.record())
-		if err != nil || it.place() < s.slots[r.Slot].first || r.Tombstone ||
-			r.ExpiresAt != 0 && r.ExpiresAt <= at.UnixMilli() ||
-			!q.Covers(r.Key) || !q.Accepts(r.Key, r.Value) {
+		if err != nil {
 			return err
+		}
+		replaced := it.place() < s.slots[r.Slot].first
+		expired := r.ExpiresAt != 0 && r.ExpiresAt <= at.UnixMilli()
+		if replaced || r.Tombstone || expired || !q.Covers(r.Key) || !q.Accepts(r.Key, r.Value) {
+			return nil
 		}
 		if q.Count {
 			page.Count++
 		} else if page.Add(s.entry(q, r)) {
-			err, page = errors.Join(send(page), ctx.Err()), admin.Page{}
+			if err := errors.Join(send(page), ctx.Err()); err != nil {
+				return err
+			}
+			page = admin.Page{}
 		}
 		found++
-		if err == nil && found == q.Limit {
+		if found == q.Limit {
 			return errEnough
 		}
-		return err
+		return nil
 	})
 	if err != nil && !errors.Is(err, errEnough) {
 		return err

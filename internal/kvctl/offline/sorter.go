@@ -43,20 +43,24 @@ func compareItems(a, b item) int {
 func (s *sorter) add(place uint64, encoded []byte) error {
 	it := append(binary.BigEndian.AppendUint64(make(item, 0, 8+len(encoded)), place), encoded...)
 	s.held = append(s.held, it)
-	if s.bytes += len(it) + 32; s.bytes < s.runBytes {
+	s.bytes += len(it) + 32
+	if s.bytes < s.runBytes {
 		return nil
 	}
 	return s.spill()
 }
 
+// spill sorts the held items, and appends them to the file as one run.
 func (s *sorter) spill() (err error) {
 	if s.file == nil {
 		secret := make([]byte, 32)
 		rand.Read(secret)
-		if s.key, err = aes.NewCipher(secret); err != nil {
+		s.key, err = aes.NewCipher(secret)
+		if err != nil {
 			return err
 		}
-		if s.file, err = os.CreateTemp("", "kvctl-sort-"); err != nil {
+		s.file, err = os.CreateTemp("", "kvctl-sort-")
+		if err != nil {
 			return err
 		}
 		_ = os.Remove(s.file.Name()) // where that works, not even a kill leaves the file
@@ -134,12 +138,15 @@ func (s *sorter) each(f func(item) error) error {
 	return nil
 }
 
+// merge calls f with the items of all runs, in their order.
 func (s *sorter) merge(f func(item) error) error {
 	var runs []*run // by their heads, in descending order
 	advance := func(r *run) error {
-		if err := r.advance(); err == io.EOF {
+		err := r.advance()
+		if err == io.EOF {
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		i, _ := slices.BinarySearchFunc(runs, r,
@@ -160,13 +167,13 @@ func (s *sorter) merge(f func(item) error) error {
 		r := runs[len(runs)-1]
 		runs = runs[:len(runs)-1]
 		it, err := r.take()
-		if err == nil {
-			err = f(it)
-		}
-		if err == nil {
-			err = advance(r)
-		}
 		if err != nil {
+			return err
+		}
+		if err := f(it); err != nil {
+			return err
+		}
+		if err := advance(r); err != nil {
 			return err
 		}
 	}
@@ -175,6 +182,7 @@ func (s *sorter) merge(f func(item) error) error {
 
 func (s *sorter) close() {
 	if s.file != nil {
-		_, _ = s.file.Close(), os.Remove(s.file.Name())
+		_ = s.file.Close()
+		_ = os.Remove(s.file.Name())
 	}
 }

@@ -43,8 +43,12 @@ func Copy(ctx context.Context, dir string, without ...string) (string, error) {
 
 // copyFile writes no runs of zeros. Badger's open logs are mostly holes.
 func copyFile(ctx context.Context, from, to string) (err error) {
-	if info, err := os.Stat(from); err != nil || !info.Mode().IsRegular() {
+	info, err := os.Stat(from)
+	if err != nil {
 		return err
+	}
+	if !info.Mode().IsRegular() {
+		return nil
 	}
 	in, err := os.Open(from)
 	if err != nil {
@@ -57,17 +61,21 @@ func copyFile(ctx context.Context, from, to string) (err error) {
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
 	part, zeros := make([]byte, 256<<10), make([]byte, 256<<10)
-	for at := int64(0); ctx.Err() == nil; {
+	var at int64
+	for ctx.Err() == nil {
 		n, err := in.Read(part)
 		if err == io.EOF {
 			return out.Truncate(at)
-		} else if err == nil && !bytes.Equal(part[:n], zeros[:n]) {
-			_, err = out.WriteAt(part[:n], at)
 		}
-		at += int64(n)
 		if err != nil {
 			return err
 		}
+		if !bytes.Equal(part[:n], zeros[:n]) {
+			if _, err := out.WriteAt(part[:n], at); err != nil {
+				return err
+			}
+		}
+		at += int64(n)
 	}
 	return ctx.Err()
 }

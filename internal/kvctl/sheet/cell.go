@@ -38,7 +38,8 @@ func Fields(whole string, data []byte) (cells []Cell, isJSON bool) {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
 	next := func(column string) {
-		c, from := Cell{Column: column}, d.InputOffset()
+		c := Cell{Column: column}
+		from := d.InputOffset()
 		_ = d.Decode(&c.value) // the text is valid
 		switch c.value.(type) {
 		case map[string]any, []any:
@@ -51,7 +52,8 @@ func Fields(whole string, data []byte) (cells []Cell, isJSON bool) {
 		next(whole)
 		return cells, true
 	}
-	for _, _ = d.Token(); d.More(); {
+	_, _ = d.Token() // the opening brace
+	for d.More() {
 		token, _ := d.Token()
 		name, _ := token.(string)
 		if strings.HasPrefix(name, "(") || strings.HasPrefix(name, ".") {
@@ -104,8 +106,8 @@ func (c Cell) String() string {
 	case string:
 		return asText(v)
 	case json.Number:
-		if digits := strings.TrimPrefix(string(v), "-"); len(digits) > exactDigits &&
-			!strings.ContainsAny(digits, ".eE") {
+		digits := strings.TrimPrefix(string(v), "-")
+		if len(digits) > exactDigits && !strings.ContainsAny(digits, ".eE") {
 			return "'" + string(v) // an ID must keep its last digits
 		}
 		return string(v)
@@ -131,9 +133,9 @@ func asText(text string) string {
 		text = string(source.JSON(text)) // the file may go to a terminal
 	}
 	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, unicode.IsSpace))
-	if strings.ContainsRune("=+-@'＝＋－＠", first) || strings.IndexAny(text, "\t\r\n") == 0 ||
-		truth.MatchString(text) ||
-		strings.ContainsFunc(text, unicode.IsDigit) && converted.MatchString(text) {
+	isFormula := strings.ContainsRune("=+-@'＝＋－＠", first) || strings.IndexAny(text, "\t\r\n") == 0
+	isNumberOrDate := strings.ContainsFunc(text, unicode.IsDigit) && converted.MatchString(text)
+	if isFormula || isNumberOrDate || truth.MatchString(text) {
 		return "'" + text
 	}
 	return text

@@ -24,7 +24,8 @@ import (
 func Badger(ctx context.Context, dir string, keys [][]byte, to Sink) error {
 	if err := foreignFile(dir); err != nil {
 		return err
-	} else if len(keys) == 0 {
+	}
+	if len(keys) == 0 {
 		keys = [][]byte{nil}
 	}
 	for _, key := range keys {
@@ -35,16 +36,19 @@ func Badger(ctx context.Context, dir string, keys [][]byte, to Sink) error {
 	return fmt.Errorf("%s needs another key; give its own with -encryption-key-file, or none", dir)
 }
 
+// badgerWith reads a directory with one key, which is nil for none.
 func badgerWith(ctx context.Context, dir string, key []byte, to Sink) (err error) {
 	defer func() {
 		if r := recover(); r != nil { // Badger trusts its files
 			err = fmt.Errorf("%s is damaged: %.200v", dir, r)
 		}
 	}()
-	if full, _ := filepath.Abs(dir); own.Exists(dir) || own.Exists(filepath.Dir(full)) {
+	full, _ := filepath.Abs(dir)
+	if own.Exists(dir) || own.Exists(filepath.Dir(full)) {
 		return fmt.Errorf("%s belongs to a node of this store; read it with `kvctl export -dir`",
 			dir)
-	} else if _, err := os.Stat(filepath.Join(dir, badger.ManifestFilename)); err != nil {
+	}
+	if _, err := os.Stat(filepath.Join(dir, badger.ManifestFilename)); err != nil {
 		return fmt.Errorf("%s is no directory of Badger: %w", dir, err)
 	}
 	o := badger.DefaultOptions(dir).WithLogger(nil).WithMetricsEnabled(false).WithNumCompactors(0).
@@ -53,7 +57,8 @@ func badgerWith(ctx context.Context, dir string, key []byte, to Sink) (err error
 	db, err := badger.OpenManaged(o.WithReadOnly(true))
 	// After a crash, Badger must change its logs to read them. It does not wrap that error.
 	if err != nil && strings.Contains(err.Error(), badger.ErrTruncateNeeded.Error()) {
-		if o.Dir, err = scratch.Copy(ctx, dir); err != nil {
+		o.Dir, err = scratch.Copy(ctx, dir)
+		if err != nil {
 			return err
 		}
 		defer os.RemoveAll(o.Dir)
@@ -61,7 +66,8 @@ func badgerWith(ctx context.Context, dir string, key []byte, to Sink) (err error
 	}
 	if errors.Is(err, badger.ErrEncryptionKeyMismatch) {
 		return err
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("open %s with Badger v4: %.300v", dir, err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
@@ -79,22 +85,25 @@ func copyBadger(db *badger.DB, to Sink) error {
 		if item.ValueSize() > kv.MaxValueSize+1<<10 { // it is an estimate
 			to.LeaveOut(item.Key(), TooLong)
 			continue
-		} else if unmerged(txn, item) {
+		}
+		if unmerged(txn, item) {
 			to.LeaveOut(item.Key(), "the value is in parts that only the program's MergeOperator "+
 				"can merge; let the program call Stop on that before it closes the database")
 			continue
 		}
 		value, err := item.ValueCopy(nil)
-		if err == nil && len(value) == 0 && item.ValueSize() > 0 { // Badger only logs that
-			err = fmt.Errorf("the value of %.200q cannot be read from the value log", item.Key())
-		}
-		if err == nil {
-			err = to.Put(admin.Entry{Key: item.KeyCopy(nil), Value: value,
-				Expires: int64(min(item.ExpiresAt(), lastTime/1000)) * 1000})
-		}
 		if err != nil {
 			return err
-		} else if item.UserMeta() != 0 {
+		}
+		if len(value) == 0 && item.ValueSize() > 0 { // Badger only logs that
+			return fmt.Errorf("the value of %.200q cannot be read from the value log", item.Key())
+		}
+		expires := int64(min(item.ExpiresAt(), lastTime/1000)) * 1000
+		err = to.Put(admin.Entry{Key: item.KeyCopy(nil), Value: value, Expires: expires})
+		if err != nil {
+			return err
+		}
+		if item.UserMeta() != 0 {
 			withMeta++
 		}
 	}

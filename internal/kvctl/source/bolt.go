@@ -40,7 +40,8 @@ func Bolt(path, separator string, to Sink) (err error) {
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return fmt.Errorf("%s is in use; stop its process, or import a copy", path)
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("open %s with bbolt: %w", path, err)
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
@@ -67,18 +68,21 @@ func ofEtcd(tx *bbolt.Tx) bool {
 		func(name string) bool { return tx.Bucket([]byte(name)) == nil })
 }
 
+// boltWalk passes the entries of buckets to a sink.
 type boltWalk struct {
 	separator []byte
 	to        Sink
 	sequences int
 }
 
+// bucket walks a bucket, and those in it. above is the prefix of its parent.
 func (w *boltWalk) bucket(above, name []byte, b *bbolt.Bucket) error {
 	prefix := slices.Concat(above, name, w.separator)
 	if len(prefix) > kv.MaxKeySize {
 		w.to.LeaveOut(prefix, "the names of the bucket have more than 32 KiB")
 		return nil
-	} else if b.Sequence() > 0 {
+	}
+	if b.Sequence() > 0 {
 		w.sequences++
 	}
 	return b.ForEach(func(key, value []byte) error {

@@ -16,31 +16,39 @@ func Etcd(file io.Reader, leaseTTL time.Duration, to Sink) error {
 	r, _, err := text(file) // keys and values are in base64, which U+FFFD breaks
 	if errors.Is(err, errBoltFile) {
 		return errEtcdSnapshot
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	e := etcdFile{limit: &io.LimitedReader{R: r, N: maxLine}, leaseTTL: leaseTTL, to: to}
 	e.Decoder = json.NewDecoder(e.limit)
-	for err == nil && (e.answers == 0 || e.More()) {
-		err = e.answer()
-	}
-	if err == nil {
-		if _, err = e.Token(); err == io.EOF {
-			if e.more {
-				to.Lacks("etcd has more keys than the file; run etcdctl without --limit")
-			}
-			return nil
+	for e.answers == 0 || e.More() {
+		if err := e.answer(); err != nil {
+			return e.explain(err)
 		}
 	}
+	if _, err := e.Token(); err != io.EOF {
+		return e.explain(err)
+	}
+	if e.more {
+		to.Lacks("etcd has more keys than the file; run etcdctl without --limit")
+	}
+	return nil
+}
+
+// explain returns the sink's error as it is, and otherwise says where the file is at fault.
+func (e *etcdFile) explain(err error) error {
 	if e.sinkErr != nil {
 		return e.sinkErr
-	} else if e.limit.N == 0 {
+	}
+	if e.limit.N == 0 {
 		err = fmt.Errorf("an entry has more than %d MiB", maxLine>>20)
 	}
 	return fmt.Errorf("after %d entries, at byte %d, it is not the JSON of `etcdctl get -w json`: "+
 		"%.200v", e.entries, e.InputOffset(), err)
 }
 
+// etcdFile decodes the output of etcdctl entry by entry, so that its size does not matter.
 type etcdFile struct {
 	*json.Decoder
 	limit    *io.LimitedReader // of the next value
@@ -54,19 +62,29 @@ type etcdFile struct {
 
 func (e *etcdFile) expect(want json.Delim) error {
 	got, err := e.Token()
-	if err == nil && got != want {
+	if err != nil {
+		return err
+	}
+	if got != want {
 		return fmt.Errorf("%v is missing", want)
 	}
-	return err
+	return nil
 }
 
+// answer reads one response of etcd.
 func (e *etcdFile) answer() error {
-	e.answers, e.more = e.answers+1, false
-	err, hasHeader := e.expect('{'), false
-	for err == nil && e.More() {
-		var field json.Token
-		switch field, err = e.Token(); field {
-		case nil:
+	e.answers++
+	e.more = false
+	if err := e.expect('{'); err != nil {
+		return err
+	}
+	hasHeader := false
+	for e.More() {
+		field, err := e.Token()
+		if err != nil {
+			return err
+		}
+		switch field {
 		case "kvs":
 			err = e.list()
 		case "more":
@@ -75,16 +93,20 @@ func (e *etcdFile) answer() error {
 			hasHeader = hasHeader || field == "header"
 			err = e.Decode(new(json.RawMessage))
 		}
+		if err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = e.expect('}')
+	if err := e.expect('}'); err != nil {
+		return err
 	}
-	if err == nil && !hasHeader {
+	if !hasHeader {
 		return errors.New(`"header" is missing`)
 	}
-	return err
+	return nil
 }
 
+// list passes the entries of a response to the sink.
 func (e *etcdFile) list() error {
 	if err := e.expect('['); err != nil {
 		return err
@@ -99,14 +121,17 @@ func (e *etcdFile) list() error {
 			return err
 		}
 		entry := admin.Entry{Key: pair.Key, Value: pair.Value}
-		if leased := pair.Lease != "" && pair.Lease != "0"; leased && e.leaseTTL == 0 {
+		leased := pair.Lease != "" && pair.Lease != "0"
+		if leased && e.leaseTTL == 0 {
 			e.to.LeaveOut(pair.Key, "the key has a lease, whose end the file does not tell; "+
 				"-lease-ttl gives it one")
 			continue
-		} else if leased {
+		}
+		if leased {
 			entry.Expires = time.Now().Add(e.leaseTTL).UnixMilli()
 		}
-		if e.sinkErr = e.to.Put(entry); e.sinkErr != nil {
+		e.sinkErr = e.to.Put(entry)
+		if e.sinkErr != nil {
 			return e.sinkErr
 		}
 	}

@@ -20,8 +20,9 @@ var (
 		"is a snapshot of etcd, " + etcdAdvice)
 
 	errCSV        = errors.New("this is a file of `kvctl scan -csv`, and " + recordsAdvice)
-	errBackupFile = errors.New("this is a file of a backup. Give its directory to `kvctl rewind`, " +
-		"or import the output of `kvctl export -backup DIR`")
+	errBackupFile = errors.New(
+		"this is a file of a backup. Give its directory to `kvctl rewind`, " +
+			"or import the output of `kvctl export -backup DIR`")
 	errEncrypted = errors.New("this file is encrypted with age. If it is of a backup, import the " +
 		"output of `kvctl export -backup DIR -decrypt FILE`")
 )
@@ -59,7 +60,8 @@ func foreign(start []byte) error {
 
 // foreignFile is foreign for a name, which need not be that of a file.
 func foreignFile(name string) error {
-	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+	info, err := os.Stat(name)
+	if err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
 	f, err := os.Open(name)

@@ -45,9 +45,11 @@ func Lines(file io.Reader, to Sink) error {
 	}
 	var b []byte
 	var exports frames
-	for number := 1; err == nil; number++ {
+	atEnd := false
+	for number := 1; !atEnd; number++ {
 		b, err = readLine(r, b[:0])
-		if err != nil && err != io.EOF {
+		atEnd = err == io.EOF
+		if err != nil && !atEnd {
 			return fmt.Errorf("line %d: %w", number, err)
 		}
 		// Files that were joined have a byte-order mark within, and DOS ends a file with Ctrl-Z.
@@ -61,7 +63,8 @@ func Lines(file io.Reader, to Sink) error {
 			return fmt.Errorf("line %d: %w", number, errHalfCharacter)
 		}
 		begun := exports.begun
-		switch e, fault := parseLine(content); {
+		e, fault := parseLine(content)
+		switch {
 		case fault == nil:
 			exports.entries++
 			if err := to.Put(e); err != nil {
@@ -73,7 +76,7 @@ func Lines(file io.Reader, to Sink) error {
 					return err
 				}
 			}
-		case err == io.EOF && exports.open():
+		case atEnd && exports.open():
 			return fmt.Errorf("line %d: %w", number, ErrBrokenOff)
 		default:
 			return fmt.Errorf("line %d: %w", number, fault)
@@ -98,8 +101,8 @@ func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
 		}
 		b = append(b, part...)
 		// A file of another kind may have no line end for a long time.
-		if start := bytes.TrimLeft(b, " \t"); len(b) > 1<<20 && len(start) > 0 && start[0] != '{' &&
-			start[0] != byteOrderMark[0] {
+		start := bytes.TrimLeft(b, " \t")
+		if len(b) > 1<<20 && len(start) > 0 && start[0] != '{' && start[0] != byteOrderMark[0] {
 			return b, errNoObject
 		}
 		_, _ = r.Discard(len(part))
@@ -121,11 +124,13 @@ var errNoObject = errors.New(`it is not one whole JSON object, such as {"key":"a
 var errBareRecord = errors.New(`it has no "key" and no "value", like a line of ` +
 	"`kvctl export -records`, and " + recordsAdvice)
 
+// decodeLine takes exactly one JSON object, without unknown fields.
 func decodeLine(b []byte) (l line, _ error) {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	err := d.Decode(&l)
-	if b[0] != '{' || err == io.ErrUnexpectedEOF || (err == nil && d.InputOffset() < int64(len(b))) {
+	if b[0] != '{' || err == io.ErrUnexpectedEOF ||
+		(err == nil && d.InputOffset() < int64(len(b))) {
 		return l, errNoObject
 	}
 	return l, err
@@ -152,6 +157,7 @@ func decodeLoosely(b []byte, fault error) (line, error) {
 	return l, err
 }
 
+// parseLine returns the entry in a line that is not empty, or says what is wrong with it.
 func parseLine(b []byte) (e admin.Entry, err error) {
 	if !utf8.Valid(b) { // the decoder would replace those bytes
 		return e, errors.New("it is not UTF-8; save the file as that, or give -from for " +
@@ -182,8 +188,11 @@ func parseLine(b []byte) (e admin.Entry, err error) {
 	var badKey, badValue error
 	e.Key, badKey = oneOf(b, "key", l.Key, l.KeyBase64)
 	e.Value, badValue = oneOf(b, "value", l.Value, l.ValueBase64)
-	if err := cmp.Or(badKey, badValue); err != nil || l.Expires == "" {
+	if err := cmp.Or(badKey, badValue); err != nil {
 		return e, err
+	}
+	if l.Expires == "" {
+		return e, nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
 		if t, err := time.Parse(layout, strings.Replace(l.Expires, " ", "T", 1)); err == nil {
@@ -197,6 +206,7 @@ func parseLine(b []byte) (e admin.Entry, err error) {
 		l.Expires)
 }
 
+// oneOf returns the bytes of a field that a line has either as text or in base64.
 func oneOf(whole []byte, name string, text *string, binary []byte) ([]byte, error) {
 	switch {
 	case (text == nil) == (binary == nil):

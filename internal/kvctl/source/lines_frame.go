@@ -36,7 +36,8 @@ func (f *frames) note(text []byte) bool {
 		f.begun++
 	case l.Export == "end":
 		entries, _ := l.Entries.Float64()
-		f.ended, f.promised = f.ended+1, f.promised+int(entries)
+		f.ended = f.ended + 1
+		f.promised = f.promised + int(entries)
 	default:
 		return false
 	}
@@ -49,7 +50,8 @@ func (f *frames) open() bool { return f.begun > f.ended }
 func (f *frames) check(to Sink) error {
 	if f.open() {
 		return ErrBrokenOff
-	} else if f.begun > 0 && f.entries < f.promised {
+	}
+	if f.begun > 0 && f.entries < f.promised {
 		to.Lacks(fmt.Sprintf("entries that the export had, and the file lacks: %d",
 			f.promised-f.entries))
 	}

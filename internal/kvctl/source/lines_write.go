@@ -42,21 +42,24 @@ func JSON(v any) []byte {
 	out.SetEscapeHTML(false)
 	_ = out.Encode(v)
 	var done []byte
-	for rest := bytes.TrimSpace(b.Bytes()); ; {
+	rest := bytes.TrimSpace(b.Bytes())
+	for {
 		i := bytes.IndexFunc(rest, Steers)
 		if i < 0 {
 			return append(done, rest...)
 		}
 		r, size := utf8.DecodeRune(rest[i:])
-		done, rest = fmt.Appendf(append(done, rest[:i]...), `\u%04x`, r), rest[i+size:]
+		done = append(done, rest[:i]...)
+		done = fmt.Appendf(done, `\u%04x`, r)
+		rest = rest[i+size:]
 	}
 }
 
 // Steers reports whether a terminal or an editor obeys a character, in place of showing it. All of
 // them are below U+10000.
 func Steers(r rune) bool {
-	return unicode.IsControl(r) || r > unicode.MaxLatin1 &&
-		(r == '\ufeff' || unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control))
+	return unicode.IsControl(r) || (r > unicode.MaxLatin1 &&
+		(r == '\ufeff' || unicode.In(r, unicode.Zl, unicode.Zp, unicode.Bidi_Control)))
 }
 
 // IsText reports whether a terminal shows the bytes as they are, in lines.
@@ -72,7 +75,8 @@ func textOrBytes(b []byte) (*string, []byte) {
 	if !utf8.Valid(b) {
 		return nil, b
 	}
-	text, added := string(b), 0
+	text := string(b)
+	added := 0
 	for _, r := range text {
 		switch {
 		case r == '"' || r == '\\' || r == '\n' || r == '\r' || r == '\t':

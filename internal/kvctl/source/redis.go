@@ -22,14 +22,16 @@ import (
 func Redis(ctx context.Context, address, password string, to Sink) error {
 	if err := foreignFile(address); err != nil {
 		return err
-	} else if !strings.Contains(address, "://") {
+	}
+	if !strings.Contains(address, "://") {
 		address = "redis://" + address
 	}
 	u, err := url.Parse(address) // no error shows the address: it may hold a secret
-	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Hostname() == "" ||
+	if err != nil || (u.Scheme != "redis" && u.Scheme != "rediss") || u.Hostname() == "" ||
 		u.RawQuery != "" {
 		return errors.New("write the address of Redis as redis://HOST:PORT/DB")
-	} else if _, has := u.User.Password(); has {
+	}
+	if _, has := u.User.Password(); has {
 		return errors.New("other users can read a command line; put the password " +
 			"into REDISCLI_AUTH")
 	}
@@ -45,29 +47,34 @@ func Redis(ctx context.Context, address, password string, to Sink) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	c := resp{bufio.NewReaderSize(patientConn{conn}, 64<<10), bufio.NewWriter(patientConn{conn})}
-	if err = c.logIn(u, password); err == nil {
-		err = c.copyDatabase(strings.Trim(u.Path, "/"), to)
-	}
-	if refusal, _ := errors.AsType[redisError](err); strings.HasPrefix(string(refusal), "NOAUTH") {
+	err = c.logInAndCopy(u, password, to)
+	refusal, _ := errors.AsType[redisError](err)
+	if strings.HasPrefix(string(refusal), "NOAUTH") {
 		return fmt.Errorf("%w; put the password into REDISCLI_AUTH", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
 	return nil
 }
 
+// call sends one command, and reads a string as its answer.
 func (c resp) call(words ...string) ([]byte, error) {
 	c.send(words...)
 	return c.bytes()
 }
 
-func (c resp) logIn(u *url.URL, password string) (err error) {
+// logInAndCopy copies the database of an address, as its user.
+func (c resp) logInAndCopy(u *url.URL, password string, to Sink) (err error) {
 	if user := u.User.Username(); user != "" {
 		_, err = c.call("AUTH", user, password)
 	} else if password != "" {
 		_, err = c.call("AUTH", password)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.copyDatabase(strings.Trim(u.Path, "/"), to)
 }
 
 // copyDatabase also tells what the server has beside the database, and what it has lost meanwhile.
@@ -84,7 +91,8 @@ func (c resp) copyDatabase(db string, to Sink) error {
 	before, err := c.info()
 	if err != nil {
 		return err
-	} else if before["cluster_enabled"] == "1" {
+	}
+	if before["cluster_enabled"] == "1" {
 		to.Lacks("this is one node of a Redis cluster; import each of its other masters too")
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
@@ -98,12 +106,16 @@ func (c resp) copyDatabase(db string, to Sink) error {
 		return err
 	}
 	after, err := c.info()
+	if err != nil {
+		return err
+	}
 	was, _ := strconv.Atoi(before["evicted_keys"])
-	if is, _ := strconv.Atoi(after["evicted_keys"]); is > was {
+	is, _ := strconv.Atoi(after["evicted_keys"])
+	if is > was {
 		to.Lacks(fmt.Sprintf("keys that Redis has evicted meanwhile, because it is at its "+
 			"maxmemory: up to %d", is-was))
 	}
-	return err
+	return nil
 }
 
 // info returns the server's figures by their names, or none if the user lacks the command.
@@ -112,10 +124,13 @@ func (c resp) info() (map[string]string, error) {
 	if refused(err) {
 		return nil, nil
 	}
+	if err != nil {
+		return nil, err
+	}
 	all := map[string]string{}
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		all[name] = value
 	}
-	return all, err
+	return all, nil
 }

@@ -45,45 +45,63 @@ func askFor(info map[string]string) int {
 	return int(min(max((limit-used)/64, minAsk), maxAsk))
 }
 
+// copyAll copies the keys of each step of a SCAN.
 func (c redisKeys) copyAll(to Sink) error {
-	for cursor := "0"; ; {
+	cursor := "0"
+	for {
 		next, keys, err := c.scan(cursor)
-		if err == nil {
-			err = c.copyKeys(keys, to)
-		}
-		if cursor = next; err != nil || cursor == "0" {
+		if err != nil {
 			return err
 		}
+		if err := c.copyKeys(keys, to); err != nil {
+			return err
+		}
+		if next == "0" {
+			return nil
+		}
+		cursor = next
 	}
 }
 
-func (c redisKeys) scan(cursor string) (next string, keys []string, err error) {
+// scan returns one step of a SCAN. next is "0" after the last one.
+func (c redisKeys) scan(cursor string) (next string, keys []string, _ error) {
 	c.send("SCAN", cursor, "COUNT", "100")
-	var b []byte
-	var count int64
-	if _, err = c.number("*"); err == nil {
-		b, err = c.bytes()
+	if _, err := c.number("*"); err != nil {
+		return "", nil, err
 	}
-	next = string(b)
-	if err == nil {
-		count, err = c.number("*")
+	nextCursor, err := c.bytes()
+	if err != nil {
+		return "", nil, err
 	}
-	if count > 1<<16 {
+	count, err := c.number("*")
+	if count > 1<<16 { // also if the number is out of range
 		return "", nil, errNoRedis
 	}
-	for ; err == nil && count > 0; count-- {
-		b, err = c.bytes()
-		keys = append(keys, string(b))
+	if err != nil {
+		return "", nil, err
 	}
-	return next, keys, err
+	for range count {
+		key, err := c.bytes()
+		if err != nil {
+			return "", nil, err
+		}
+		keys = append(keys, string(key))
+	}
+	return string(nextCursor), keys, nil
 }
 
+// copyKeys copies keys in portions whose values fit into c.ask together.
 func (c redisKeys) copyKeys(keys []string, to Sink) error {
 	sizes, err := c.sizes(keys)
-	for err == nil && len(keys) > 0 {
-		count, sum := 1, sizes[0]
-		for ; count < len(keys) && sum+sizes[count]+answerBytes <= c.ask; count++ {
+	if err != nil {
+		return err
+	}
+	for len(keys) > 0 {
+		count := 1
+		sum := sizes[0]
+		for count < len(keys) && sum+sizes[count]+answerBytes <= c.ask {
 			sum += sizes[count] + answerBytes
+			count++
 		}
 		switch {
 		case sum > kv.MaxValueSize:
@@ -93,9 +111,13 @@ func (c redisKeys) copyKeys(keys []string, to Sink) error {
 		default:
 			err = c.copyWhole(keys[:count], to)
 		}
-		keys, sizes = keys[count:], sizes[count:]
+		if err != nil {
+			return err
+		}
+		keys = keys[count:]
+		sizes = sizes[count:]
 	}
-	return err
+	return nil
 }
 
 // sizes returns the lengths of the keys' strings. If the user lacks the command, each counts as
@@ -134,29 +156,32 @@ func (c redisKeys) copyWhole(keys []string, to Sink) error {
 		if err != nil {
 			return err
 		}
-		switch value, fault := c.bytes(); {
-		case wrongType(fault):
+		value, err := c.bytes()
+		switch {
+		case wrongType(err):
 			to.LeaveOut([]byte(key), fmt.Sprintf("the key holds a %.20s, and only strings are "+
 				"carried over", kind))
-		case errors.Is(fault, errLongBulk):
+			continue
+		case errors.Is(err, errLongBulk):
 			to.LeaveOut([]byte(key), TooLong)
-		case fault != nil:
-			return fault
-		default:
-			err = putString(to, key, value, asked, ttl)
+			continue
+		case err != nil:
+			return err
 		}
-		if err != nil {
+		if err := putString(to, key, value, asked, ttl); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// putString passes a key to the sink. ttl is the answer to a PTTL that was sent at the time asked.
 func putString(to Sink, key string, value []byte, asked time.Time, ttl int64) error {
 	e := admin.Entry{Key: []byte(key), Value: value}
 	if value == nil || ttl == -2 { // it has gone meanwhile
 		return nil
-	} else if ttl >= 0 {
+	}
+	if ttl >= 0 {
 		e.Expires = asked.UnixMilli() + ttl
 	}
 	return to.Put(e)
@@ -164,7 +189,8 @@ func putString(to Sink, key string, value []byte, asked time.Time, ttl int64) er
 
 // copyLong copies one value in pieces.
 func (c redisKeys) copyLong(key string, to Sink) error {
-	switch value, err := c.steadyValue(key); {
+	value, err := c.steadyValue(key)
+	switch {
 	case errors.Is(err, errLongBulk), errors.Is(err, errChanging):
 		to.LeaveOut([]byte(key), err.Error())
 		return nil
@@ -172,15 +198,14 @@ func (c redisKeys) copyLong(key string, to Sink) error {
 		return c.copyWhole([]string{key}, to)
 	case err != nil:
 		return err
-	default:
-		asked := time.Now()
-		c.send("PTTL", key)
-		ttl, err := c.number(":")
-		if err != nil {
-			return err
-		}
-		return putString(to, key, value, asked, ttl)
 	}
+	asked := time.Now()
+	c.send("PTTL", key)
+	ttl, err := c.number(":")
+	if err != nil {
+		return err
+	}
+	return putString(to, key, value, asked, ttl)
 }
 
 // steadyValue reads a value until two passes agree, because a writer may replace it between two
@@ -197,6 +222,7 @@ func (c redisKeys) steadyValue(key string) ([]byte, error) {
 	return nil, errChanging
 }
 
+// pieces reads a value once, c.ask bytes at a time.
 func (c redisKeys) pieces(key string) (value []byte, _ error) {
 	for len(value) <= kv.MaxValueSize {
 		piece, err := c.call("GETRANGE", key, strconv.Itoa(len(value)),

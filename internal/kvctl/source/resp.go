@@ -23,6 +23,7 @@ type resp struct {
 	w *bufio.Writer
 }
 
+// patientConn gives each read and write redisStall.
 type patientConn struct{ net.Conn }
 
 func (c patientConn) Read(b []byte) (int, error) {
@@ -73,7 +74,8 @@ func (c resp) head(kinds string) (kind byte, rest string, err error) {
 	rest = strings.TrimRight(string(line[1:]), "\r\n")
 	if line[0] == '-' {
 		return 0, "", redisError(rest)
-	} else if strings.IndexByte(kinds, line[0]) < 0 {
+	}
+	if strings.IndexByte(kinds, line[0]) < 0 {
 		return 0, "", errNoRedis
 	}
 	return line[0], rest, nil

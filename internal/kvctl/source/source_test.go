@@ -67,7 +67,8 @@ func TestNoCharacterIsReplacedInSilence(t *testing.T) {
 	const begin, end = `{"key":"a","value":"`, `"}` + "\n"
 	wide := func(text string) string { return inUTF16(binary.LittleEndian, text) }
 	for name, c := range map[string]struct{ file, says string }{
-		"half a character":  {wide("\ufeff\n"+begin) + "\x3d\xd8" + wide(end), "line 2: it has half"},
+		"half a character": {wide("\ufeff\n"+begin) + "\x3d\xd8" + wide(end),
+			"line 2: it has half"},
 		"no mark":           {wide(begin + end), "without a byte-order mark"},
 		"Latin-1 with mark": {"\ufeff" + begin + "\xe4" + end, "not UTF-8"},
 		"U+FFFD in UTF-8":   {"\ufeff" + begin + "\ufffd" + end, ""},
@@ -75,8 +76,8 @@ func TestNoCharacterIsReplacedInSilence(t *testing.T) {
 	} {
 		var got collected
 		err := Lines(strings.NewReader(c.file), &got)
-		if c.says == "" && (err != nil || string(got.entries[0].Value) != "\ufffd") ||
-			c.says != "" && (len(got.entries) > 0 || !strings.Contains(fmt.Sprint(err), c.says)) {
+		if (c.says == "" && (err != nil || string(got.entries[0].Value) != "\ufffd")) ||
+			(c.says != "" && (len(got.entries) > 0 || !strings.Contains(fmt.Sprint(err), c.says))) {
 			t.Errorf("%s: got %v and %v, want %q", name, got.entries, err, c.says)
 		}
 	}
@@ -164,7 +165,8 @@ func FuzzRedis(f *testing.F) {
 		c := resp{bufio.NewReader(bytes.NewReader(b)), bufio.NewWriter(io.Discard)}
 		_ = redisKeys{c, minAsk}.copyAll(&got)
 		for _, e := range got.entries {
-			if !bytes.Contains(b, e.Key) || !bytes.Contains(b, e.Value[:min(len(e.Value), minAsk)]) {
+			if !bytes.Contains(b, e.Key) ||
+				!bytes.Contains(b, e.Value[:min(len(e.Value), minAsk)]) {
 				t.Fatalf("%+v was made up", e)
 			}
 		}

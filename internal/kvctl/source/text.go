@@ -36,7 +36,8 @@ func text(file io.Reader) (_ *bufio.Reader, wide bool, _ error) {
 	start, err := r.Peek(startBytes)
 	if kind := foreign(start); kind != nil {
 		return nil, false, kind
-	} else if err != nil && err != io.EOF {
+	}
+	if err != nil && err != io.EOF {
 		return nil, false, err
 	}
 	wide = len(start) > 0 && start[0] >= 0xfe
