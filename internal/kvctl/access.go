@@ -21,10 +21,10 @@ import (
 	"github.com/hessonite/kv/internal/timeflag"
 )
 
-const (
-	dialTimeout = 5 * time.Second
-	maxToken    = 4096
-)
+const dialTimeout = 5 * time.Second
+
+// maxSecret is the most bytes that a token may have.
+const maxSecret = 4096
 
 // access holds the flags that say where the cluster is, and who calls. The token is no flag,
 // because other users can read a command line.
@@ -63,7 +63,7 @@ func (c *console) hasAddrFlag() bool { return c.access.addrs != nil }
 func (c *console) timeLimit() time.Duration { return c.access.timeout }
 
 // connect returns a client by the flags and the environment. It dials nothing yet.
-func (c *console) connect() (*client, error) {
+func connect(c *console) (*client, error) {
 	if len(c.addresses()) == 0 {
 		return nil, usagef("no address: give -addr, or set KVCTL_ADDR")
 	}
@@ -130,7 +130,7 @@ func (c *console) token(hasCert bool) (string, error) {
 	}
 	if name != "" {
 		var err error
-		content, err = readTokenFile(name)
+		content, err = readSecretFile(name)
 		if e, ok := errors.AsType[*fs.PathError](err); ok {
 			err = e.Err // without the name, which may be the token itself
 		}
@@ -139,8 +139,8 @@ func (c *console) token(hasCert bool) (string, error) {
 				"and this one cannot be read: %w", err)
 		}
 	}
-	if len(content) > maxToken {
-		return "", fmt.Errorf("the token must be one line of at most %d bytes", maxToken)
+	if len(content) > maxSecret {
+		return "", fmt.Errorf("the token must be one line of at most %d bytes", maxSecret)
 	}
 	token := admin.TokenIn(content)
 	if err := admin.CheckTokenText(token); err != nil {
@@ -168,15 +168,15 @@ func (c *console) tokenOfSecret() (string, error) {
 		secret.Variable)
 }
 
-// readTokenFile reads at most one byte more than maxToken, so that the caller can tell a file that
-// is too long.
-func readTokenFile(name string) (string, error) {
+// readSecretFile reads at most one byte more than maxSecret, so that the caller can tell a file
+// that is too long.
+func readSecretFile(name string) (string, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxToken+1))
+	b, err := io.ReadAll(io.LimitReader(f, maxSecret+1))
 	return string(b), err
 }
 

@@ -108,7 +108,7 @@ const staleAfter = 15 * time.Minute
 
 // readMoment checks every byte of the chosen cut. The files stay where they are.
 func (ch *choice) readMoment(ctx context.Context, c *console, dir string) (backupset.Set, error) {
-	store, err := c.openArchive(dir)
+	store, err := openArchive(c, dir)
 	if err != nil {
 		return backupset.Set{}, err
 	}
@@ -173,9 +173,9 @@ func (c *console) progress(what string, total int64) func(read int64) {
 			return
 		}
 		if total > 0 {
-			fmt.Fprintf(c.errs, "%s: %s of %s\n", what, statusSize(read), statusSize(total))
+			fmt.Fprintf(c.errs, "%s: %s of %s\n", what, formatSize(read), formatSize(total))
 		} else {
-			fmt.Fprintf(c.errs, "%s: %s\n", what, statusSize(read))
+			fmt.Fprintf(c.errs, "%s: %s\n", what, formatSize(read))
 		}
 	}
 }

@@ -87,7 +87,7 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 	if err != nil {
 		return err
 	}
-	b.cl, err = c.connect()
+	b.cl, err = connect(c)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (b *backupJob) run(ctx context.Context, c *console, args []string) (err err
 			return usagef("-since: %v; give -encrypt", backupset.ErrPlain)
 		}
 	}
-	if err := b.cl.oneCluster(ctx); err != nil {
+	if err := b.cl.checkOneCluster(ctx); err != nil {
 		return fmt.Errorf("no backup was made: %w", err)
 	}
 	if err := b.checkReadable(ctx, c); err != nil {
@@ -151,7 +151,7 @@ func (b *backupJob) write(ctx context.Context, c *console, target string) (backu
 		switch {
 		case err == nil || ctx.Err() != nil:
 			return s, err
-		case inCut && (try == backupTries || !errors.As(err, new(brokenOff))):
+		case inCut && (try == backupTries || !errors.As(err, new(brokenOffError))):
 			whyNoCut = fmt.Sprintf("%.500s", err)
 			try = 0
 			c.complain("no cut was made: " + whyNoCut + "; saving each group by itself")
@@ -244,7 +244,7 @@ func (b *backupJob) fetchEach(ctx context.Context, d *backupset.Draft, groups []
 	for _, g := range groups {
 		q := url.Values{"group": {g.ID.String()}, "since": {since[g.ID].String()}}
 		save := func(_ http.Header, body io.Reader) error { return d.Save(g.ID, g.Name, body) }
-		_, err := b.cl.first(ctx, func(addr string) error {
+		_, err := b.cl.tryEach(ctx, func(addr string) error {
 			return b.download(ctx, http.MethodGet, addr, b.route("backup", q), nil, save)
 		})
 		if err != nil {
@@ -254,10 +254,12 @@ func (b *backupJob) fetchEach(ctx context.Context, d *backupset.Draft, groups []
 	return nil
 }
 
-// brokenOff is the error of a transfer that had begun.
-type brokenOff struct{ error }
+// brokenOffError is the error of a transfer that had begun.
+type brokenOffError struct{ err error }
 
-func (e brokenOff) Unwrap() error { return e.error }
+func (e brokenOffError) Error() string { return e.err.Error() }
+
+func (e brokenOffError) Unwrap() error { return e.err }
 
 // download gives the answer to a request to save. It gives up if the transfer stands still.
 func (b *backupJob) download(
@@ -276,7 +278,7 @@ func (b *backupJob) download(
 		err = errors.New(why)
 	}
 	if err != nil {
-		return brokenOff{cmp.Or(context.Cause(ctx), err)}
+		return brokenOffError{err: cmp.Or(context.Cause(ctx), err)}
 	}
 	return nil
 }

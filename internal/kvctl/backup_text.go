@@ -27,7 +27,7 @@ func describeBackup(s backupset.Set) []string {
 			}
 		}
 		line := fmt.Sprintf("  slots %s: LSN %d, %s, full", g.Last().Slots, g.Last().LSN,
-			statusSize(size))
+			formatSize(size))
 		if len(g.Files) > 1 {
 			line += fmt.Sprintf(" and %d incremental", len(g.Files)-1)
 		}

@@ -22,7 +22,7 @@ func isBucket(path string) bool { return strings.HasPrefix(path, "s3://") }
 func isArchive(path string) bool { return isBucket(path) || isDir(filepath.Join(path, "cuts")) }
 
 // openArchive opens the archive in a directory or a bucket.
-func (c *console) openArchive(path string) (kvarchive.Store, error) {
+func openArchive(c *console, path string) (kvarchive.Store, error) {
 	if isBucket(path) && c.buckets == nil {
 		return nil, errNoBuckets
 	}

@@ -29,14 +29,14 @@ type client struct {
 	lastGood  atomic.Int64 // index in addrs
 }
 
-// unsent is the error of a request that got no connection.
-type unsent struct{ error }
+// unsentError is the error of a request that got no connection.
+type unsentError struct{ error }
 
-func (e unsent) Unwrap() error { return e.error }
+func (e unsentError) Unwrap() error { return e.error }
 
 // unknownUnlessRefused classifies the error of a request that changes something.
 func unknownUnlessRefused(err error) error {
-	if err == nil || admin.KindOf(err) != "" || errors.As(err, new(unsent)) {
+	if err == nil || admin.KindOf(err) != "" || errors.As(err, new(unsentError)) {
 		return err
 	}
 	return admin.Errorf(admin.Unknown, "no answer: %v", err)
@@ -53,7 +53,7 @@ func (cl *client) send(
 	})
 	r, err := http.NewRequestWithContext(ctx, method, addr+admin.Prefix+route, body)
 	if err != nil {
-		return nil, unsent{err}
+		return nil, unsentError{err}
 	}
 	r.Header.Set(admin.Header, "1")
 	r.Header.Set(admin.LeftOutHeader, "1")
@@ -65,9 +65,10 @@ func (cl *client) send(
 	case err != nil && connected.Load():
 		return nil, err
 	case errors.As(err, new(tls.RecordHeaderError)):
-		return nil, unsent{errors.New("it has no TLS; if you trust the network, write http://")}
+		return nil, unsentError{errors.New(
+			"it has no TLS; if you trust the network, write http://")}
 	case err != nil:
-		return nil, unsent{err}
+		return nil, unsentError{err}
 	case answer.StatusCode == http.StatusOK && answer.Header.Get(admin.Header) != "":
 		return answer, nil
 	}
@@ -117,7 +118,7 @@ func (cl *client) get(ctx context.Context, addr, route string, into any) error {
 func (cl *client) post(ctx context.Context, addr, route string, body, into any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
-		return unsent{err}
+		return unsentError{err}
 	}
 	return cl.call(ctx, http.MethodPost, addr, route, b, into)
 }

@@ -22,9 +22,9 @@ type addrGroup struct {
 
 type addrGroups []addrGroup
 
-// oneCluster returns an error if the addresses belong to different clusters. Otherwise chance would
-// decide which of them gets an order, or is saved.
-func (cl *client) oneCluster(ctx context.Context) error {
+// checkOneCluster returns an error if the addresses belong to different clusters. Otherwise chance
+// would decide which of them gets an order, or is saved.
+func (cl *client) checkOneCluster(ctx context.Context) error {
 	if found := cl.clusters(ctx); len(found) > 1 {
 		return found.refusal()
 	}

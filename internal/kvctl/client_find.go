@@ -67,8 +67,8 @@ func firstAnswer[T any](
 	return "", answer, err
 }
 
-// first is firstAnswer for calls that must not overlap.
-func (cl *client) first(ctx context.Context, try func(addr string) error) (string, error) {
+// tryEach is firstAnswer for calls that must not overlap.
+func (cl *client) tryEach(ctx context.Context, try func(addr string) error) (string, error) {
 	var errs []error
 	start := cl.lastGood.Load()
 	for _, addr := range slices.Concat(cl.addrs[start:], cl.addrs[:start]) {
@@ -97,8 +97,8 @@ func (cl *client) getAny(ctx context.Context, route string, into any) (string, e
 	return addr, json.Unmarshal(body, into)
 }
 
-// find returns the address of the process that runs a node.
-func (cl *client) find(ctx context.Context, node string) (string, error) {
+// findNode returns the address of the process that runs a node.
+func (cl *client) findNode(ctx context.Context, node string) (string, error) {
 	var others atomic.Bool
 	addr, _, err := firstAnswer(ctx, cl, func(ctx context.Context, addr string) ([]string, error) {
 		var ids []string
@@ -109,7 +109,7 @@ func (cl *client) find(ctx context.Context, node string) (string, error) {
 			return ids, nil
 		}
 		others.Store(true)
-		return nil, fmt.Errorf("it runs %s", plain(strings.Join(ids, ", ")))
+		return nil, fmt.Errorf("it runs %s", escape(strings.Join(ids, ", ")))
 	})
 	if err != nil && others.Load() {
 		err = fmt.Errorf("this must run at node %q; check the ID and that the node runs, or add "+

@@ -22,7 +22,7 @@ func sections() []section {
 		{"Everyday commands", []command{
 			statusCommand(), tablesCommand(),
 			recordGetCommand(), recordEditCommand(), recordDeleteCommand(),
-			queuesCommand(), listJobsCommand(), retryJobsCommand(),
+			queuesCommand(), listCommand(), retryCommand(),
 			exportCommand(), backupCommand(), momentsCommand(), rewindCommand(),
 		}},
 		{"More on data", []command{
@@ -30,7 +30,7 @@ func sections() []section {
 			getCommand(), setCommand(), deleteCommand(), scanCommand(), countCommand(),
 			watchCommand(),
 		}},
-		{"More on jobs", append([]command{jobsCommand(), showJobCommand()}, steeringCommands()...)},
+		{"More on jobs", append([]command{deadCommand(), showCommand()}, steeringCommands()...)},
 		{"Backups and repairs", []command{
 			verifyCommand(), restoreCommand(), keygenCommand(), recoverCommand(),
 			standaloneCommand(),
@@ -75,8 +75,8 @@ type command struct {
 // action runs a command, with the words that follow its name.
 type action func(ctx context.Context, c *console, args []string) error
 
-// only returns the setup of a command without flags.
-func only(a action) func(*flag.FlagSet) action { return func(*flag.FlagSet) action { return a } }
+// noFlags returns the setup of a command without flags.
+func noFlags(a action) func(*flag.FlagSet) action { return func(*flag.FlagSet) action { return a } }
 
 // flags returns all flags of the command. The common ones are stored in c.
 func (cmd command) flags(c *console) (*flag.FlagSet, action) {
@@ -93,7 +93,7 @@ func (cmd command) flags(c *console) (*flag.FlagSet, action) {
 
 // connectionFlags returns the flags that all online commands have.
 func connectionFlags() *flag.FlagSet {
-	f, _ := command{online: true, setup: only(nil)}.flags(&console{})
+	f, _ := command{online: true, setup: noFlags(nil)}.flags(&console{})
 	return f
 }
 
@@ -108,18 +108,18 @@ func (cmd command) argsIn(words []string) ([]string, bool) {
 
 // findCommand returns the command with the longest name that fits a command line.
 func findCommand(args []string) (found command, err error) {
-	if flags, _ := separate(args, connectionFlags()); slices.ContainsFunc(flags, isTokenFlag) {
+	if flags, _ := splitFlags(args, connectionFlags()); slices.ContainsFunc(flags, isTokenFlag) {
 		return found, usagef("there is no -token, because other users can read a command line; " +
 			"set KVCTL_TOKEN, or give -token-file")
 	}
 	for _, cmd := range commands() {
 		f, _ := cmd.flags(&console{})
-		_, words := separate(args, f, connectionFlags())
+		_, words := splitFlags(args, f, connectionFlags())
 		if _, ok := cmd.argsIn(words); ok && len(cmd.name) > len(found.name) {
 			found = cmd
 		}
 	}
-	flags, words := separate(args, connectionFlags())
+	flags, words := splitFlags(args, connectionFlags())
 	switch {
 	case found.name != "":
 		return found, nil
@@ -161,9 +161,9 @@ func unknownCommand(args []string, word string) error {
 	return usagef("unknown command %q", word)
 }
 
-// separate takes the flags and their values out of a command line. Package flag would stop at the
+// splitFlags takes the flags and their values out of a command line. Package flag would stop at the
 // first other word.
-func separate(args []string, sets ...*flag.FlagSet) (flags, words []string) {
+func splitFlags(args []string, sets ...*flag.FlagSet) (flags, words []string) {
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
 		switch {
@@ -199,7 +199,7 @@ func valueName(arg string, sets ...*flag.FlagSet) string {
 // execute parses the flags and checks the arguments of a command, and then runs it.
 func execute(ctx context.Context, c *console, cmd command, line []string) error {
 	f, act := cmd.flags(c)
-	flags, words := separate(line, f)
+	flags, words := splitFlags(line, f)
 	args, _ := cmd.argsIn(words)
 	err := f.Parse(flags)
 	if errors.Is(err, flag.ErrHelp) {

@@ -47,7 +47,7 @@ func TestEveryCommandIsExplained(t *testing.T) {
 			cmd, err := findCommand(strings.Fields(example))
 			d.must(err)
 			set, _ := cmd.flags(&console{})
-			flags, _ := separate(strings.Fields(example), set)
+			flags, _ := splitFlags(strings.Fields(example), set)
 			d.must(set.Parse(flags))
 		}
 	}

@@ -63,7 +63,7 @@ eval "$(kvctl completion bash)"
 eval "$(kvctl completion zsh)"
 # In ~/.config/fish/config.fish:
 kvctl completion fish | source`,
-		setup: only(func(_ context.Context, c *console, args []string) error {
+		setup: noFlags(func(_ context.Context, c *console, args []string) error {
 			script, ok := map[string]string{
 				"bash": bashCompletion, "zsh": zshCompletion, "fish": fishCompletion,
 			}[args[0]]
@@ -101,7 +101,7 @@ func completions(before []string, wantsFlag bool) (found []string) {
 			return choicesIn(value)
 		}
 	}
-	_, words := separate(before, set)
+	_, words := splitFlags(before, set)
 	args, _ := cmd.argsIn(words)
 	switch {
 	case wantsFlag:

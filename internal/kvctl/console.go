@@ -76,15 +76,15 @@ func (c *console) confirm(ctx context.Context, paragraphs ...string) error {
 func printParagraphs(w io.Writer, paragraphs []string) {
 	for _, p := range paragraphs {
 		if strings.HasPrefix(p, " ") {
-			fmt.Fprintln(w, plain(p))
+			fmt.Fprintln(w, escape(p))
 		} else {
 			fmt.Fprint(w, wrap(p, ""))
 		}
 	}
 }
 
-// plain escapes the characters that a terminal would obey or hide.
-func plain(s string) string {
+// escape escapes the characters that a terminal would obey or hide.
+func escape(s string) string {
 	var b strings.Builder
 	for _, r := range s {
 		if unicode.IsPrint(r) {
@@ -102,8 +102,8 @@ func wrap(s, indent string) string {
 	var b strings.Builder
 	line := indent
 	for words := strings.Fields(s); len(words) > 0; {
-		n := unbroken(words)
-		word := plain(strings.Join(words[:n], " "))
+		n := wordsOnOneLine(words)
+		word := escape(strings.Join(words[:n], " "))
 		words = words[n:]
 		switch {
 		case line == indent:
@@ -118,8 +118,8 @@ func wrap(s, indent string) string {
 	return b.String() + line + "\n"
 }
 
-// unbroken returns how many of the first words belong on one line.
-func unbroken(words []string) int {
+// wordsOnOneLine returns how many of the first words belong on one line.
+func wordsOnOneLine(words []string) int {
 	if words[0] == "`kvctl" {
 		for i, word := range words[1:] {
 			if strings.Contains(word, "`") {

@@ -31,26 +31,27 @@ type dataClient struct {
 
 // connectData returns a client for a process that serves keys. It refuses addresses that belong to
 // different clusters.
-func (c *console) connectData(ctx context.Context) (*dataClient, error) {
-	cl, err := c.connect()
+func connectData(ctx context.Context, c *console) (*dataClient, error) {
+	cl, err := connect(c)
 	if err != nil {
 		return nil, err
 	}
-	if err := cl.oneCluster(ctx); err != nil {
+	if err := cl.checkOneCluster(ctx); err != nil {
 		return nil, err
 	}
 	d := &dataClient{client: cl}
-	return d, d.choose(ctx)
+	return d, d.chooseAddr(ctx)
 }
 
-// choose finds a process that serves keys.
-func (d *dataClient) choose(ctx context.Context) error {
+// chooseAddr finds a process that serves keys.
+func (d *dataClient) chooseAddr(ctx context.Context) error {
 	addr, err := d.getAny(ctx, "data", new(admin.Result))
 	d.addr = cmp.Or(addr, d.addr)
 	return err
 }
 
-// pages calls f with each page of the answer to a query. Errors of the connection are brokenOff.
+// pages calls f with each page of the answer to a query. Errors of the connection are
+// brokenOffError.
 func (d *dataClient) pages(
 	ctx context.Context, route string, q admin.Query, f func(admin.Page) error,
 ) error {
@@ -63,7 +64,7 @@ func (d *dataClient) pages(
 	stall := time.AfterFunc(pageStall, func() { cancel(fmt.Errorf("silence for %v", pageStall)) })
 	defer stall.Stop()
 	broken := func(err error) error {
-		return brokenOff{fmt.Errorf("the answer of %s is not complete: %w", d.addr,
+		return brokenOffError{fmt.Errorf("the answer of %s is not complete: %w", d.addr,
 			cmp.Or(context.Cause(ctx), err))}
 	}
 	answer, err := d.send(ctx, http.MethodPost, d.addr, route, bytes.NewReader(body))
@@ -104,9 +105,9 @@ func (d *dataClient) write(ctx context.Context, w admin.Write) (o admin.Outcome,
 	return o, unknownUnlessRefused(err)
 }
 
-// persist repeats f, at any address, while its error may pass. That must do no harm, even if f has
+// retry repeats f, at any address, while its error may pass. That must do no harm, even if f has
 // happened. f calls progress to get a new dataPatience.
-func (d *dataClient) persist(ctx context.Context, c *console, f func(progress func()) error) error {
+func (d *dataClient) retry(ctx context.Context, c *console, f func(progress func()) error) error {
 	var giveUp time.Time
 	for {
 		err := f(func() { giveUp = time.Time{} })
@@ -123,7 +124,7 @@ func (d *dataClient) persist(ctx context.Context, c *console, f func(progress fu
 		case <-time.After(repeatPause):
 			// The next address comes first: this one may answer, and yet be cut off.
 			d.lastGood.Store((d.lastGood.Load() + 1) % int64(len(d.addrs)))
-			_ = d.choose(ctx) // f fails if none answers
+			_ = d.chooseAddr(ctx) // f fails if none answers
 		case <-ctx.Done():
 			return err
 		}
@@ -134,5 +135,5 @@ func (d *dataClient) persist(ctx context.Context, c *console, f func(progress fu
 func mayPass(err error) bool {
 	kind := admin.KindOf(err)
 	return kind == admin.Passing || kind == admin.Unknown ||
-		errors.As(err, new(unsent)) || errors.As(err, new(brokenOff))
+		errors.As(err, new(unsentError)) || errors.As(err, new(brokenOffError))
 }

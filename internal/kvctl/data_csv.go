@@ -28,7 +28,9 @@ func (j *csvJob) define(f *flag.FlagSet) {
 // wanted reports whether one of the flags was given.
 func (j *csvJob) wanted() bool { return j.on || j.exact || j.separator != "," }
 
-func (j *csvJob) run(ctx context.Context, c *console, o origin, l layout, q admin.Query) error {
+func (j *csvJob) run(
+	ctx context.Context, c *console, o origin, l entryFormat, q admin.Query,
+) error {
 	switch {
 	case !j.on && j.exact:
 		return usagef("-exact needs -csv")
@@ -77,7 +79,7 @@ func onlyRecords(prefixes []admin.KeyPrefix) bool {
 }
 
 // row returns the cells of a record. Parentheses set the columns apart that are no fields.
-func (l layout) row(e admin.Entry) []sheet.Cell {
+func (l entryFormat) row(e admin.Entry) []sheet.Cell {
 	row := []sheet.Cell{sheet.Text("(key)", l.show(e.Key))}
 	if l.long {
 		expires := "never"

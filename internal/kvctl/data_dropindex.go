@@ -18,7 +18,7 @@ and its entries are deleted. The records stay. kvctl cannot see what your
 programs declare, so it asks first. If the command is interrupted, repeat it.
 The exit status is 4 if the table has never had such an index.`,
 		examples: "kvctl drop-index users by_age",
-		setup:    only(dropIndex),
+		setup:    noFlags(dropIndex),
 	}
 }
 
@@ -30,7 +30,7 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 	}
 	table := tableNamed(args[0])
 	name := args[1]
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func dropIndex(ctx context.Context, c *console, args []string) error {
 	w := admin.Write{Action: admin.DropIndex}
 	w.Add(admin.Entry{Key: []byte(table.Prefix), Value: []byte(name)})
 	for {
-		o, err := d.writeAgain(ctx, c, w)
+		o, err := d.writeWithRetry(ctx, c, w)
 		if err != nil {
 			return err
 		}

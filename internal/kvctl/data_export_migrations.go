@@ -48,17 +48,17 @@ func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
 		m.Error = ""
 		m.Record = nil
 		if !isAskedFor {
-			m.After = within(prefixes, table, m.After)
-			m.Last = within(prefixes, table, m.Last)
+			m.After = positionWithin(prefixes, table, m.After)
+			m.Last = positionWithin(prefixes, table, m.Last)
 		}
 	}
 	e.Value = tableformat.EncodeMigrations(all.Begun)
 	return e, true
 }
 
-// within returns a position that divides the selected records as a stored ID does, and that is the
-// ID of no other record.
-func within(prefixes []admin.KeyPrefix, table tableformat.Layout, id []byte) []byte {
+// positionWithin returns a position that divides the selected records as a stored ID does, and that
+// is the ID of no other record.
+func positionWithin(prefixes []admin.KeyPrefix, table tableformat.Layout, id []byte) []byte {
 	key := table.Records() + string(id)
 	if id == nil || (admin.Query{Prefixes: prefixes}).Covers([]byte(key)) {
 		return id

@@ -104,7 +104,7 @@ func (j *importJob) run(ctx context.Context, c *console, args []string) error {
 	j.migrations.mends = j.raw && j.overwrite
 	j.due = everyFewSeconds()
 	if !j.dryRun {
-		j.client, err = c.connectData(ctx)
+		j.client, err = connectData(ctx, c)
 		if err != nil {
 			return err
 		}

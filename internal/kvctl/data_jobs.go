@@ -37,7 +37,7 @@ func connectQueue(ctx context.Context, c *console, args []string) (queueClient, 
 	if err != nil {
 		return queueClient{}, err
 	}
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	return queueClient{dataClient: d, queue: queue}, err
 }
 
@@ -172,8 +172,8 @@ func jobIn(e admin.Entry) (rawqueue.Queue, rawqueue.Job) {
 	return q, rawqueue.JobAt(qkey, e.Value)
 }
 
-func jobsCommand() command {
-	return listingJobs(rawqueue.IsDead, command{
+func deadCommand() command {
+	return jobListCommand(rawqueue.IsDead, command{
 		name: "jobs", summary: "list the dead letters of a queue, or of all",
 		about: `It prints a line for each dead job, which has used up its attempts: the queue,
 the ID, when it died, its attempts, the last error, and its value.` + aboutOrigins,
@@ -181,8 +181,8 @@ the ID, when it died, its attempts, the last error, and its value.` + aboutOrigi
 	})
 }
 
-func listJobsCommand() command {
-	return listingJobs(0, command{
+func listCommand() command {
+	return jobListCommand(0, command{
 		name: "jobs list", summary: "list the jobs of a queue, or of all",
 		about: `It prints a line for each job: the queue, the ID, its lane, its state, when it
 is due, has died or has finished, its failed attempts, the last error, and its
@@ -195,8 +195,8 @@ option KeepDone keeps them.` + aboutOrigins,
 
 var errEnoughJobs = errors.New("the limit is reached")
 
-// listingJobs completes a command that lists the jobs in one state, or in any.
-func listingJobs(only rawqueue.State, cmd command) command {
+// jobListCommand completes a command that lists the jobs in one state, or in any.
+func jobListCommand(only rawqueue.State, cmd command) command {
 	cmd.args = "[QUEUE]"
 	cmd.max = 1
 	cmd.online = true
@@ -327,14 +327,14 @@ func jobLine(q rawqueue.Queue, j rawqueue.Job, withState bool) string {
 		show(j.Data))
 }
 
-func showJobCommand() command {
+func showCommand() command {
 	return command{
 		name: "jobs show", args: "QUEUE ID", min: 2, max: 2, online: true,
 		summary: "show one job",
 		about: aboutShortIDs + "The exit status is 4 if no job has the ID, as after the job is\n" +
 			"done, unless the option KeepDone keeps it.",
 		examples: "kvctl jobs show mails " + exampleJobID,
-		setup: only(func(ctx context.Context, c *console, args []string) error {
+		setup: noFlags(func(ctx context.Context, c *console, args []string) error {
 			d, err := connectQueue(ctx, c, args)
 			if err != nil {
 				return err

@@ -23,7 +23,7 @@ long the oldest due job has waited. Counts stop at 100,000.`,
 		setup: func(f *flag.FlagSet) action {
 			asJSON := f.Bool("json", false, "print JSON")
 			return func(ctx context.Context, c *console, _ []string) error {
-				d, err := c.connectData(ctx)
+				d, err := connectData(ctx, c)
 				if err != nil {
 					return err
 				}
@@ -62,7 +62,7 @@ func queuesText(all []admin.QueueReport) string {
 				count(l.Due)))
 		}
 		if len(lanes) > 0 {
-			notes += fmt.Sprintf("\nLanes of %s with the most due jobs: %s\n", plain(q.Name),
+			notes += fmt.Sprintf("\nLanes of %s with the most due jobs: %s\n", escape(q.Name),
 				strings.Join(lanes, ", "))
 		}
 		if q.Paused {
@@ -73,5 +73,5 @@ func queuesText(all []admin.QueueReport) string {
 			count(q.Running), count(q.Failing), count(q.Overdue), count(q.Dead),
 			count(q.Consumers)})
 	}
-	return strings.Join(statusTable(rows), "") + notes
+	return strings.Join(formatTable(rows), "") + notes
 }

@@ -15,8 +15,8 @@ import (
 
 const exampleJobID = "19b7a3c55e1000001QX4ZLH2M7KPAn"
 
-func retryJobsCommand() command {
-	return changingJobs(jobChange{admin.Retry, "dead job", rawqueue.IsDead}, command{
+func retryCommand() command {
+	return jobChangeCommand(jobChange{admin.Retry, "dead job", rawqueue.IsDead}, command{
 		name: "jobs retry", summary: "retry dead jobs",
 		about: "Each gets all its attempts back. ",
 	})
@@ -26,33 +26,34 @@ func retryJobsCommand() command {
 func steeringCommands() []command {
 	const sparesPeriodic = "\n-all leaves out the runs of periodic jobs, unless they have failed.\n"
 	return []command{
-		changingJobs(jobChange{admin.RunNow, "waiting job", rawqueue.IsWaiting}, command{
+		jobChangeCommand(jobChange{admin.RunNow, "waiting job", rawqueue.IsWaiting}, command{
 			name: "jobs run", summary: "run waiting jobs now",
 			about: "A periodic job that is not due gets an extra run." + sparesPeriodic,
 		}),
-		changingJobs(jobChange{admin.Cancel, "job", 0}, command{
+		jobChangeCommand(jobChange{admin.Cancel, "job", 0}, command{
 			name: "jobs cancel", summary: "remove jobs in any state",
 			about: "The handler of a running job is told to stop.\n" +
 				"A periodic job only leaves out one period." + sparesPeriodic,
 		}),
-		changingJobs(jobChange{admin.DeleteJob, "dead or finished job", rawqueue.IsDead}, command{
-			name: "jobs delete", summary: "delete dead or finished jobs",
-			about: "Jobs that wait or run stay as they are. -all takes only dead jobs, unless\n" +
-				"you give -state done or -state cancelled. ",
-		}),
-		changingQueue(admin.Pause, command{
+		jobChangeCommand(jobChange{admin.DeleteJob, "dead or finished job", rawqueue.IsDead},
+			command{
+				name: "jobs delete", summary: "delete dead or finished jobs",
+				about: "Jobs that wait or run stay as they are. -all takes only dead jobs, unless\n" +
+					"you give -state done or -state cancelled. ",
+			}),
+		queueChangeCommand(admin.Pause, command{
 			summary: "stop the workers of a queue from taking jobs",
 			about:   "Running jobs go on, and programs can still add jobs.",
 		}),
-		changingQueue(admin.Resume, command{
+		queueChangeCommand(admin.Resume, command{
 			summary: "end the pause of a queue",
 			about:   "Its workers take jobs again.",
 		}),
 	}
 }
 
-// changingQueue completes a command that pauses or resumes a queue.
-func changingQueue(what admin.Action, cmd command) command {
+// queueChangeCommand completes a command that pauses or resumes a queue.
+func queueChangeCommand(what admin.Action, cmd command) command {
 	cmd.name = "jobs " + string(what)
 	cmd.args = "QUEUE"
 	cmd.min = 1
@@ -60,7 +61,7 @@ func changingQueue(what admin.Action, cmd command) command {
 	cmd.online = true
 	cmd.onKeys = true
 	cmd.examples = "kvctl " + cmd.name + " mails"
-	cmd.setup = only(func(ctx context.Context, c *console, args []string) error {
+	cmd.setup = noFlags(func(ctx context.Context, c *console, args []string) error {
 		d, err := connectQueue(ctx, c, args)
 		if err != nil {
 			return err
@@ -92,8 +93,8 @@ func (ch jobChange) allows(s rawqueue.State) bool {
 	return ch.state == 0 || s == ch.state
 }
 
-// changingJobs completes a command that does something to jobs.
-func changingJobs(ch jobChange, cmd command) command {
+// jobChangeCommand completes a command that does something to jobs.
+func jobChangeCommand(ch jobChange, cmd command) command {
 	cmd.args = "QUEUE [ID...]"
 	cmd.min = 1
 	cmd.max = admin.MaxEntries
@@ -219,7 +220,7 @@ func (d queueClient) changeJobs(
 		order := jf.Query()
 		order.Set(admin.OrderName, rand.Text())
 		w.List[0].Value = []byte(order.Encode())
-		o, err := d.writeAgain(ctx, c, w)
+		o, err := d.writeWithRetry(ctx, c, w)
 		done += o.Done
 		if err != nil && done > 0 {
 			return done, fmt.Errorf("%w\nat least %d are done; repeat the command for the rest",

@@ -56,8 +56,8 @@ type cause struct {
 	examples []string
 }
 
-// ofArchive reports whether package kvarchive keeps its state in a key.
-func ofArchive(key []byte) bool {
+// isArchiveKey reports whether package kvarchive keeps its state in a key.
+func isArchiveKey(key []byte) bool {
 	return bytes.HasPrefix(key, []byte("kvarchive:")) ||
 		bytes.HasPrefix(key, []byte(admin.LockRoot+"{kvarchive}"))
 }
@@ -118,7 +118,7 @@ func (l *loader) Put(e admin.Entry) error {
 		l.failed = err != nil
 		return cmp.Or(err, l.ctx.Err())
 	}
-	copied, err := l.meetTable(e)
+	copied, err := l.prepareTable(e)
 	l.failed = err != nil
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (l *loader) Put(e admin.Entry) error {
 		l.LeaveOut(e.Key, source.TooLong)
 	case e.Expires != 0 && e.Expires <= time.Now().UnixMilli():
 		l.expired++
-	case ofArchive(e.Key):
+	case isArchiveKey(e.Key):
 		l.ofArchive++
 	case copied:
 		if l.copies.Add(e) {
@@ -156,7 +156,7 @@ func (l *loader) write(entries admin.Entries, records bool) (err error) {
 		Overwrite: l.overwrite}
 	o := admin.Outcome{Done: len(w.List)}
 	if !l.dryRun && len(w.List) > 0 {
-		o, err = l.client.writeAgain(l.ctx, l.console, w)
+		o, err = l.client.writeWithRetry(l.ctx, l.console, w)
 		l.failed = err != nil
 		if err != nil {
 			return err
@@ -219,22 +219,22 @@ func (l *loader) report() (lacking bool) {
 			fmt.Fprintf(l.out, "%s: %d\n", line.text, line.count)
 		}
 	}
-	lacking = l.printOmissions(l.out, "Left out")
+	lacking = l.print(l.out, "Left out")
 	return l.reportTables() || lacking || l.unindexed > 0
 }
 
-// printOmissions prints each cause after the word for its fate, and reports whether anything was
+// print prints each cause after the word for its fate, and reports whether anything was
 // left out or is lacking.
-func (o *omissions) printOmissions(w io.Writer, fate string) bool {
+func (o *omissions) print(w io.Writer, fate string) bool {
 	for _, c := range o.causes {
 		if c.count > maxExamples {
 			c.examples = append(c.examples, "…")
 		}
-		fmt.Fprintf(w, "%s: %d, because %s\n  %s\n", fate, c.count, plain(c.why),
+		fmt.Fprintf(w, "%s: %d, because %s\n  %s\n", fate, c.count, escape(c.why),
 			strings.Join(c.examples, "\n  "))
 	}
 	for _, what := range o.lacks {
-		fmt.Fprintf(w, "Not carried over: %s\n", plain(what))
+		fmt.Fprintf(w, "Not carried over: %s\n", escape(what))
 	}
 	return len(o.causes)+len(o.lacks) > 0
 }

@@ -26,9 +26,9 @@ type importedTable struct {
 // new one then, and each of its tables would cost the whole wait.
 const shortPatience = 2 * time.Second
 
-// meetTable makes the table of an entry ready, if that is its first one. It reports whether the
+// prepareTable makes the table of an entry ready, if that is its first one. It reports whether the
 // entry is to be copied as it is.
-func (l *loader) meetTable(e admin.Entry) (copied bool, err error) {
+func (l *loader) prepareTable(e admin.Entry) (copied bool, err error) {
 	layout, id := tableformat.Locate(e.Key)
 	if layout.Prefix == "" {
 		return false, nil
@@ -38,7 +38,7 @@ func (l *loader) meetTable(e admin.Entry) (copied bool, err error) {
 	}
 	t := l.tables[layout.Prefix]
 	if t == nil {
-		t, err = l.readyTable(layout, id == "", showsIndexes(e))
+		t, err = l.initTable(layout, id == "", showsIndexes(e))
 		if err != nil {
 			return false, err
 		}
@@ -63,12 +63,12 @@ func isSchemaWithoutIndexes(layout tableformat.Layout, e admin.Entry) bool {
 	return err == nil && !slices.ContainsFunc(schema.Indexes, tableformat.Index.Kept)
 }
 
-// readyTable has the service give a table its indexes, if it has lost them. whole says that the
+// initTable has the service give a table its indexes, if it has lost them. whole says that the
 // source has more of the table than its records.
-func (l *loader) readyTable(
+func (l *loader) initTable(
 	layout tableformat.Layout, whole, indexed bool,
 ) (_ *importedTable, err error) {
-	state, err := l.client.tableState(l.ctx, l.console, layout)
+	state, err := readTableState(l.ctx, l.console, l.client, layout)
 	t := &importedTable{layout: layout, indexed: whole || indexed || state.schema.Last > 0,
 		lacksSchema: state.schema.Format == 0}
 	continues := l.raw && l.skip > 0 && state.asked // a copy that has stopped
@@ -78,7 +78,7 @@ func (l *loader) readyTable(
 	if !continues && !state.lacksIndexes(whole || indexed) {
 		return t, nil
 	}
-	t.request, err = l.client.requestCheck(l.ctx, l.console, layout)
+	t.request, err = requestCheck(l.ctx, l.console, l.client, layout)
 	if err != nil {
 		return t, err
 	}
@@ -87,7 +87,7 @@ func (l *loader) readyTable(
 			t.request.giveUp = time.Now().Add(shortPatience)
 		}
 	}
-	if err := l.client.awaitCheck(l.ctx, l.console, t.request); err != nil {
+	if err := awaitCheck(l.ctx, l.console, l.client, t.request); err != nil {
 		return t, err
 	}
 	if t.request.answered {
@@ -99,7 +99,7 @@ func (l *loader) readyTable(
 	if t.copied || l.reviewer.off {
 		return t, nil
 	}
-	return t, l.reviewer.table(layout).fallSilent(l.ctx, l.console, l.client)
+	return t, l.reviewer.table(layout).markSilent(l.ctx, l.console, l.client)
 }
 
 // reviewBatch leaves out the records that the service cannot read. One that lists other index keys
@@ -128,7 +128,7 @@ func (l *loader) reviewBatch() error {
 	// Records that nobody has reviewed need their check even if the import is interrupted.
 	for _, t := range l.tables {
 		if t.indexed && t.request == nil && !l.isReviewed(t) {
-			t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout)
+			t.request, err = requestCheck(l.ctx, l.console, l.client, t.layout)
 			if err != nil {
 				return err
 			}
@@ -149,7 +149,7 @@ func (l *loader) checkTables() (err error) {
 		if !t.indexed {
 			continue
 		}
-		t.request, err = l.client.requestCheck(l.ctx, l.console, t.layout)
+		t.request, err = requestCheck(l.ctx, l.console, l.client, t.layout)
 		if err != nil {
 			return err
 		}
@@ -160,13 +160,13 @@ func (l *loader) checkTables() (err error) {
 	changed := map[string]*checkRequest{}
 	for _, t := range l.tables {
 		if t.indexed {
-			if err := l.client.awaitCheck(l.ctx, l.console, t.request); err != nil {
+			if err := awaitCheck(l.ctx, l.console, l.client, t.request); err != nil {
 				return err
 			}
 		}
 		changed[t.layout.Name()] = t.request
 	}
-	l.orphans, err = l.client.checkReferences(l.ctx, l.console, changed)
+	l.orphans, err = checkReferences(l.ctx, l.console, l.client, changed)
 	return err
 }
 

@@ -66,7 +66,7 @@ func (o *origin) readAll(ctx context.Context, c *console, readings ...reading) e
 	case o.readsFiles():
 		return o.readOffline(ctx, c, readings)
 	}
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ kvctl get -backup monday config/mail`,
 		setup: func(f *flag.FlagSet) action {
 			var g getJob
 			g.origin.define(f)
-			g.layout.define(f)
+			g.entryFormat.define(f)
 			f.BoolVar(&g.raw, "raw", false, "write the exact bytes, unless to a terminal")
 			f.BoolVar(&g.record, "record", false, "show only the value of a table's record")
 			return g.run
@@ -54,7 +54,7 @@ kvctl get -backup monday config/mail`,
 // getJob is one run of the command get.
 type getJob struct {
 	origin
-	layout
+	entryFormat
 	raw, record bool
 }
 
@@ -71,7 +71,7 @@ func (g *getJob) run(ctx context.Context, c *console, args []string) error {
 		found = append(found, p.List...)
 		return nil
 	}
-	var old versions
+	var old recordVersions
 	if g.record {
 		old, err = g.readRecords(ctx, c, admin.Query{Key: key}, take)
 	} else {
@@ -115,13 +115,13 @@ func (n notation) hintAtQuotes(c *console, args []string) {
 	}
 }
 
-// search has the flags that scan and count share.
-type search struct {
+// searchFlags has the flags that scan and count share.
+type searchFlags struct {
 	origin
 	contains, after string
 }
 
-func (s *search) define(f *flag.FlagSet) {
+func (s *searchFlags) define(f *flag.FlagSet) {
 	s.origin.define(f)
 	f.Func("contains", "only entries with this `TEXT` in the key or the value",
 		nonEmpty(&s.contains))
@@ -129,7 +129,7 @@ func (s *search) define(f *flag.FlagSet) {
 }
 
 // query returns the query for the flags, and for the prefixes in args.
-func (s *search) query(n notation, args []string) (q admin.Query, err error) {
+func (s *searchFlags) query(n notation, args []string) (q admin.Query, err error) {
 	q.Prefixes, err = n.prefixes(args)
 	if err != nil {
 		return q, err
@@ -166,8 +166,8 @@ kvctl scan kvtable/users/r/ -contains ann@example.com
 kvctl scan -csv kvtable/users/r/ > users.csv
 kvctl scan -backup /mnt/archive -at 2027-01-31T14:05Z session/`,
 		setup: func(f *flag.FlagSet) action {
-			var s search
-			var l layout
+			var s searchFlags
+			var l entryFormat
 			s.define(f)
 			l.define(f)
 			f.BoolVar(&l.keysOnly, "keys", false, "leave the values out")
@@ -212,7 +212,7 @@ func countCommand() command {
 		about:    "It counts what scan would list." + aboutPrefixes + aboutOrigins,
 		examples: "kvctl count\nkvctl count -dir /var/lib/orders session/",
 		setup: func(f *flag.FlagSet) action {
-			var s search
+			var s searchFlags
 			var n notation
 			s.define(f)
 			n.define(f)

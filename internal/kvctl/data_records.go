@@ -59,13 +59,13 @@ func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []s
 		return err
 	}
 	var files recordFiles
-	var found versions
+	var found recordVersions
 	err := createWholeDir(e.file, func(dir string) (err error) {
 		files.dir = dir
 		due := everyFewSeconds()
 		found, err = e.readRecords(ctx, c, j.query(), func(p admin.Page) error {
 			for _, entry := range p.List {
-				j.meet(entry.Key)
+				j.noteMatch(entry.Key)
 				if j.doubted != nil {
 					continue // only to name all tables
 				}
@@ -93,7 +93,7 @@ func (j *recordsJob) run(ctx context.Context, c *console, e *exportJob, args []s
 func (j *recordsJob) report(c *console, n notation, files *recordFiles) (err error) {
 	for _, t := range files.tables {
 		if t.leftOut != "" {
-			c.complain(fmt.Sprintf("table %s is left out, because the record %s %s", plain(t.name),
+			c.complain(fmt.Sprintf("table %s is left out, because the record %s %s", escape(t.name),
 				n.brief(t.culprit), t.leftOut))
 			err = exitLacking
 			continue
@@ -101,7 +101,7 @@ func (j *recordsJob) report(c *console, n notation, files *recordFiles) (err err
 		fmt.Fprintf(c.errs, "%s.jsonl: %d\n", t.name, t.count)
 		for _, record := range t.flawed {
 			c.complain(fmt.Sprintf("the record %s is left out, because %s", n.brief(record.key),
-				plain(record.flaw.Error())))
+				escape(record.flaw.Error())))
 		}
 		if t.flawedCount > 0 {
 			c.complain(fmt.Sprintf("%s.jsonl lacks such records: %d; correct them with "+

@@ -55,7 +55,7 @@ func measureTables(
 			return nil, usagef("%.100q is no name of a table", name)
 		}
 	}
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +87,8 @@ func tablesText(all []admin.TableReport) string {
 			layout = "partitioned"
 		}
 		tables = append(tables, []string{t.Name,
-			admin.Figure(statusNumber(t.Records), t.RecordsEstimated, t.Capped),
-			admin.Figure(statusSize(t.Bytes), t.BytesEstimated, t.Capped),
+			admin.Figure(formatNumber(t.Records), t.RecordsEstimated, t.Capped),
+			admin.Figure(formatSize(t.Bytes), t.BytesEstimated, t.Capped),
 			layout})
 		for _, x := range t.Indexes {
 			state := strings.TrimSuffix(x.State+", "+x.Backlog(), ", ")
@@ -96,8 +96,8 @@ func tablesText(all []admin.TableReport) string {
 		}
 		for _, p := range t.Largest {
 			partitions = append(partitions, []string{t.Name, notation{}.brief([]byte(p.Name)),
-				admin.Figure(statusNumber(p.Records), false, p.Capped),
-				admin.Figure(statusSize(p.Bytes), p.BytesEstimated, p.Capped)})
+				admin.Figure(formatNumber(p.Records), false, p.Capped),
+				admin.Figure(formatSize(p.Bytes), p.BytesEstimated, p.Capped)})
 		}
 		if t.Unreadable {
 			notes += wrap("The host cannot read the list of the indexes of "+t.Name+".", "")
@@ -111,7 +111,7 @@ func tablesText(all []admin.TableReport) string {
 	var parts []string
 	for _, rows := range [][][]string{tables, indexes, partitions} {
 		if len(rows) > 1 {
-			parts = append(parts, strings.Join(statusTable(rows), ""))
+			parts = append(parts, strings.Join(formatTable(rows), ""))
 		}
 	}
 	if notes != "" {

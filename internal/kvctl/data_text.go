@@ -101,20 +101,20 @@ func (n notation) brief(b []byte) string {
 	return n.show(b)
 }
 
-// layout has the flags that say how entries are printed.
-type layout struct {
+// entryFormat has the flags that say how entries are printed.
+type entryFormat struct {
 	notation
 	json, long, keysOnly bool
 }
 
-func (l *layout) define(f *flag.FlagSet) {
+func (l *entryFormat) define(f *flag.FlagSet) {
 	l.notation.define(f)
 	f.BoolVar(&l.json, "json", false, "print JSON Lines, as export does, with versions")
 	f.BoolVar(&l.long, "long", false, "also print the version and the expiry")
 }
 
 // print prints an entry as one line: the first fields, and then what the flags ask for.
-func (l layout) print(w io.Writer, e admin.Entry, fields ...string) error {
+func (l entryFormat) print(w io.Writer, e admin.Entry, fields ...string) error {
 	if l.json {
 		return source.WriteLine(w, e, !l.keysOnly)
 	}
@@ -128,7 +128,7 @@ func (l layout) print(w io.Writer, e admin.Entry, fields ...string) error {
 	return err
 }
 
-func versionOf(e admin.Entry) string { return plain(cmp.Or(e.Version, "-")) }
+func versionOf(e admin.Entry) string { return escape(cmp.Or(e.Version, "-")) }
 
 func expiryOf(e admin.Entry) string {
 	if e.Expires == 0 {

@@ -12,21 +12,23 @@ import (
 	"github.com/hessonite/kv/internal/tableformat"
 )
 
-// versions finds the records that need Upgrade. Only the service can do that, so a bare record of
-// a lower Version would pass for a current one: a price in euros for one in cents.
-type versions struct {
+// recordVersions finds the records that need Upgrade. Only the service can do that, so a bare
+// record of a lower Version would pass for a current one: a price in euros for one in cents.
+type recordVersions struct {
 	lowest  map[string]int // of the records that were read, by the name of the table
 	highest map[string]int // of those, and of the programs that have prepared the table
 }
 
-func newVersions() versions { return versions{map[string]int{}, map[string]int{}} }
+func newRecordVersions() recordVersions {
+	return recordVersions{map[string]int{}, map[string]int{}}
+}
 
 // readRecords is read for a command that shows records without their versions. If the command
 // succeeds, it ends with the result of report.
 func (o *origin) readRecords(
 	ctx context.Context, c *console, q admin.Query, f func(admin.Page) error,
-) (versions, error) {
-	v := newVersions()
+) (recordVersions, error) {
+	v := newRecordVersions()
 	types := admin.Query{Prefixes: []admin.KeyPrefix{tableNamed("*").Types()}}
 	if table, _ := tableformat.Locate(q.Key); table.Prefix != "" {
 		types = admin.Query{Key: table.Types()}
@@ -40,7 +42,7 @@ func (o *origin) readRecords(
 	return v, err
 }
 
-func (v versions) noteRecords(entries []admin.Entry) {
+func (v recordVersions) noteRecords(entries []admin.Entry) {
 	for _, e := range entries {
 		r, err := rawtable.Decode(e.Key, e.Value)
 		if err != nil {
@@ -55,7 +57,7 @@ func (v versions) noteRecords(entries []admin.Entry) {
 	}
 }
 
-func (v versions) noteTypes(p admin.Page) error {
+func (v recordVersions) noteTypes(p admin.Page) error {
 	for _, e := range p.List {
 		table, _ := tableformat.Locate(e.Key)
 		if _, seen := v.lowest[table.Name()]; !seen || !bytes.Equal(e.Key, table.Types()) {
@@ -71,7 +73,7 @@ func (v versions) noteTypes(p admin.Page) error {
 }
 
 // report names the tables of which old records were read.
-func (v versions) report(c *console) (err error) {
+func (v recordVersions) report(c *console) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(v.lowest)) {
 		if v.lowest[name] < v.highest[name] {
 			c.complain(fmt.Sprintf("table %s has version %d, but records of version %d; they are "+

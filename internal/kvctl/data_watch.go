@@ -31,7 +31,7 @@ If its host fails, it goes on at another address, and misses nothing. Ctrl-C and
 
 // watchJob is one run of the command watch.
 type watchJob struct {
-	layout
+	entryFormat
 	from        string
 	limit, seen uint
 	begun       bool
@@ -45,11 +45,11 @@ func (w *watchJob) run(ctx context.Context, c *console, args []string) error {
 	if err != nil {
 		return err
 	}
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	if err != nil {
 		return err
 	}
-	err = d.persist(ctx, c, func(progress func()) error {
+	err = d.retry(ctx, c, func(progress func()) error {
 		q := admin.Query{Prefixes: prefixes, KeysOnly: w.keysOnly, From: kv.Position(w.from)}
 		return d.pages(ctx, "watch", q, func(p admin.Page) error {
 			if p.Position != q.From {
@@ -61,7 +61,7 @@ func (w *watchJob) run(ctx context.Context, c *console, args []string) error {
 	if !w.begun || admin.KindOf(err) == admin.Failed { // such as a position that is gone
 		return err
 	}
-	fmt.Fprintln(c.errs, "To go on from here, give -from", plain(admin.Quote(w.from)))
+	fmt.Fprintln(c.errs, "To go on from here, give -from", escape(admin.Quote(w.from)))
 	if ctx.Err() != nil || errors.Is(err, errWatched) {
 		return nil
 	}

@@ -19,13 +19,13 @@ import (
 	"github.com/hessonite/kv/internal/timeflag"
 )
 
-// change has what set and delete share.
-type change struct {
+// writeFlags has what set and delete share.
+type writeFlags struct {
 	notation
 	admin.Write
 }
 
-func (ch *change) define(f *flag.FlagSet, recordUsage string) {
+func (ch *writeFlags) define(f *flag.FlagSet, recordUsage string) {
 	ch.notation.define(f)
 	f.BoolVar(&ch.Records, "record", false, recordUsage)
 	defineIfVersion(f, &ch.IfVersion)
@@ -58,7 +58,7 @@ var owners = []owner{
 
 // warnings returns those of the packages that own one of the keys. It refuses what -record cannot
 // write.
-func (ch *change) warnings(keys ...[]byte) (text []string, _ error) {
+func (ch *writeFlags) warnings(keys ...[]byte) (text []string, _ error) {
 	for _, key := range keys {
 		if _, id := tableformat.Locate(key); ch.Records && id == "" {
 			return nil, usagef("-record is for keys like kvtable/NAME/r/ID#, and not %s",
@@ -75,7 +75,7 @@ func (ch *change) warnings(keys ...[]byte) (text []string, _ error) {
 }
 
 // connect connects to the cluster. It asks first if the write goes past a package that owns a key.
-func (ch *change) connect(ctx context.Context, c *console) (*dataClient, error) {
+func (ch *writeFlags) connect(ctx context.Context, c *console) (*dataClient, error) {
 	var keys [][]byte
 	for _, e := range ch.List {
 		keys = append(keys, e.Key)
@@ -84,7 +84,7 @@ func (ch *change) connect(ctx context.Context, c *console) (*dataClient, error) 
 	if err != nil {
 		return nil, err
 	}
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ kvctl set -record -file ann.json 'kvtable/users/r/red#ann#'`,
 
 // setJob is one run of the command set.
 type setJob struct {
-	change
+	writeFlags
 	file             string
 	ifAbsent, hasTTL bool
 	ttl              time.Duration
@@ -244,7 +244,7 @@ kvctl delete -record -prefix 'kvtable/*/r/red#'`,
 
 // deleteJob is one run of the command delete.
 type deleteJob struct {
-	change
+	writeFlags
 	prefix bool
 	named  int // how many different keys the command line has, without -prefix
 }
@@ -280,7 +280,7 @@ func (d *deleteJob) run(ctx context.Context, c *console, args []string) error {
 func (d *deleteJob) deletePrefixes(
 	ctx context.Context, c *console, prefixes []admin.KeyPrefix,
 ) error {
-	cl, err := c.connectData(ctx)
+	cl, err := connectData(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -365,7 +365,7 @@ func (d *deleteJob) inPasses(
 		return nil
 	}
 	for _, cause := range left.causes {
-		c.complain(fmt.Sprintf("not deleted, because %s: %d, such as %s", plain(cause.why),
+		c.complain(fmt.Sprintf("not deleted, because %s: %d, such as %s", escape(cause.why),
 			cause.count, strings.Join(cause.examples, " ")))
 	}
 	c.complain("delete the referring records too, or use `kvctl record delete`, which follows " +

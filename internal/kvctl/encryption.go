@@ -62,7 +62,7 @@ func ReadDirKeys(name string) ([][]byte, error) { return readDirKeys(name) }
 func readDirKeys(name string) (dirKeys, error) { return readKeys(name, parseDirKeys) }
 
 func readKeys(name string, parse func(string) (dirKeys, error)) (dirKeys, error) {
-	content, err := readTokenFile(name)
+	content, err := readSecretFile(name)
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		return nil, fmt.Errorf("it takes the name of a file, and this one cannot be read: %w",
 			e.Err)

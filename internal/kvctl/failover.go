@@ -28,7 +28,7 @@ kvctl failover n3 -force -dry-run
 kvctl failover -force -all`,
 	}
 	cmd.setup = func(f *flag.FlagSet) action {
-		e := newErrand(cmd.name, f)
+		e := newOrderRun(cmd.name, f)
 		f.BoolVar(&e.order.Force, "force", false, "accept that acknowledged writes may be lost")
 		f.BoolVar(&e.order.AssertDead, "assert-dead", false,
 			"do not wait for the old primary's lease")
@@ -53,13 +53,13 @@ kvctl failover -force -all`,
 
 // forceAll forces the best copy of each group in which no member in sync runs. The operator reads
 // what each group may lose, and agrees once. A group that fails does not hold up the others.
-func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
-	e.client, err = c.connect()
+func (e *orderRun) forceAll(ctx context.Context, c *console) (err error) {
+	e.client, err = connect(c)
 	if err != nil {
 		return err
 	}
 	e.console = c
-	if err := e.client.oneCluster(ctx); err != nil {
+	if err := e.client.checkOneCluster(ctx); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	status := e.client.fetchReport(ctx)
@@ -91,7 +91,7 @@ func (e *errand) forceAll(ctx context.Context, c *console) (err error) {
 
 // checkAll returns the orders for the groups that can be forced, with what the operator is to read.
 // left says why other groups will stay dead.
-func (e *errand) checkAll(
+func (e *orderRun) checkAll(
 	ctx context.Context, groups []report.ClusterGroup,
 ) (orders []admin.Order, text []string, left []error) {
 	for _, g := range groups {
@@ -119,7 +119,7 @@ func (e *errand) checkAll(
 
 // forceAgreed carries out an order, unless its facts have changed since the operator saw them. A
 // member with later data may have come up, and it was kvctl that chose the copy.
-func (e *errand) forceAgreed(ctx context.Context) error {
+func (e *orderRun) forceAgreed(ctx context.Context) error {
 	addr, check, err := e.check(ctx)
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func helpCommand() command {
 	return command{
 		name: "help", args: "[COMMAND]", max: 2, summary: "explain a command, with examples",
 		about: "Without a command, it lists them all.", examples: "kvctl help voters add",
-		setup: only(showHelp),
+		setup: noFlags(showHelp),
 	}
 }
 
@@ -102,7 +102,7 @@ func versionCommand() command {
 	return command{
 		name: "version", summary: "show the version of kvctl",
 		about: "Use the kvctl of the newest release in the cluster.", examples: "kvctl version",
-		setup: only(func(_ context.Context, c *console, _ []string) error {
+		setup: noFlags(func(_ context.Context, c *console, _ []string) error {
 			version := "(unknown)"
 			if info, ok := debug.ReadBuildInfo(); ok {
 				version = info.Main.Version + " " + info.GoVersion

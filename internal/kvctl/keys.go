@@ -20,7 +20,7 @@ func keygenCommand() command {
 public key to kvctl backup -encrypt, or to package kvage on the hosts. Keep FILE
 elsewhere: without it, nobody can restore. Keys of age-keygen work too.`,
 		examples: "kvctl keygen backup.key",
-		setup:    only(generateKeys),
+		setup:    noFlags(generateKeys),
 	}
 }
 

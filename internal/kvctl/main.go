@@ -90,7 +90,7 @@ func (c *console) exit(cmd command, err error) int {
 func (c *console) complain(message string) {
 	lead := "kvctl: "
 	for line := range strings.SplitSeq(message, "\n") {
-		fmt.Fprintln(c.errs, lead+plain(line))
+		fmt.Fprintln(c.errs, lead+escape(line))
 		lead = "  "
 	}
 }

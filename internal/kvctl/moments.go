@@ -32,7 +32,7 @@ For point-in-time recovery, give -at to kvctl restore or kvctl rewind.`,
 
 // listMoments describes each timeline of an archive, or with each, prints all restore points.
 func listMoments(ctx context.Context, c *console, dir string, each bool) error {
-	store, err := c.openArchive(dir)
+	store, err := openArchive(c, dir)
 	if err != nil {
 		return err
 	}

@@ -15,12 +15,14 @@ import (
 
 const (
 	checkTimeout  = 30 * time.Second
-	repeatPause   = 500 * time.Millisecond
 	progressEvery = 5 * time.Second
 )
 
-// errand takes an order from its check to its outcome.
-type errand struct {
+// repeatPause is the wait before a request that has met an obstacle is sent again.
+const repeatPause = 500 * time.Millisecond
+
+// orderRun takes an order from its check to its outcome.
+type orderRun struct {
 	*console
 	client   *client
 	order    admin.Order // its Basis is what the operator has agreed to
@@ -30,24 +32,24 @@ type errand struct {
 	giveUp   time.Time
 }
 
-// newErrand returns the errand of an order, and defines the flags that all orders have.
-func newErrand(name string, f *flag.FlagSet) *errand {
-	e := &errand{order: admin.Order{Name: name}}
+// newOrderRun returns the errand of an order, and defines the flags that all orders have.
+func newOrderRun(name string, f *flag.FlagSet) *orderRun {
+	e := &orderRun{order: admin.Order{Name: name}}
 	f.BoolVar(&e.dryRun, "dry-run", false, "only check, and say what would happen")
 	timeflag.Var(f, &e.patience, "patience", 30*time.Second,
 		"`TIME` to wait for an obstacle that may pass")
 	return e
 }
 
-// ordering completes a command that sends an order. fill puts the arguments into the order, and
+// orderCommand completes a command that sends an order. fill puts the arguments into the order, and
 // flags, if not nil, binds flags to it.
-func ordering(
+func orderCommand(
 	cmd command, fill func(*admin.Order, []string) error, flags func(*admin.Order, *flag.FlagSet),
 ) command {
 	cmd.online = true
 	cmd.asks = true
 	cmd.setup = func(f *flag.FlagSet) action {
-		e := newErrand(cmd.name, f)
+		e := newOrderRun(cmd.name, f)
 		if flags != nil {
 			flags(&e.order, f)
 		}
@@ -62,19 +64,19 @@ func ordering(
 	return cmd
 }
 
-// asking completes a command that only prints the handler's answer.
-func asking(cmd command) command {
+// queryCommand completes a command that only prints the handler's answer.
+func queryCommand(cmd command) command {
 	cmd.online = true
-	cmd.setup = only(func(ctx context.Context, c *console, _ []string) error {
-		e := &errand{order: admin.Order{Name: cmd.name}, dryRun: true, readOnly: true}
+	cmd.setup = noFlags(func(ctx context.Context, c *console, _ []string) error {
+		e := &orderRun{order: admin.Order{Name: cmd.name}, dryRun: true, readOnly: true}
 		return e.run(ctx, c)
 	})
 	return cmd
 }
 
 // run repeats the order only while the handler says that it has not happened.
-func (e *errand) run(ctx context.Context, c *console) (err error) {
-	e.client, err = c.connect()
+func (e *orderRun) run(ctx context.Context, c *console) (err error) {
+	e.client, err = connect(c)
 	if err != nil {
 		return err
 	}
@@ -102,8 +104,8 @@ func (e *errand) run(ctx context.Context, c *console) (err error) {
 }
 
 // attempt checks the order, asks the operator if it is dangerous, and carries it out.
-func (e *errand) attempt(ctx context.Context) error {
-	if err := e.client.oneCluster(ctx); err != nil {
+func (e *orderRun) attempt(ctx context.Context) error {
+	if err := e.client.checkOneCluster(ctx); err != nil {
 		if !e.readOnly {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
@@ -133,7 +135,7 @@ func (e *errand) attempt(ctx context.Context) error {
 }
 
 // finish carries out an order that has passed its check, and prints the outcome.
-func (e *errand) finish(ctx context.Context, addr string, check admin.Check) error {
+func (e *orderRun) finish(ctx context.Context, addr string, check admin.Check) error {
 	e.order.Basis = check.Basis
 	result, err := e.carryOut(ctx, addr, check.Limit+2*checkTimeout)
 	if err != nil {
@@ -144,7 +146,7 @@ func (e *errand) finish(ctx context.Context, addr string, check admin.Check) err
 }
 
 // check finds a process that takes the order, and asks it what would happen.
-func (e *errand) check(ctx context.Context) (string, admin.Check, error) {
+func (e *orderRun) check(ctx context.Context) (string, admin.Check, error) {
 	type verdict struct {
 		check   admin.Check
 		refusal error
@@ -162,7 +164,7 @@ func (e *errand) check(ctx context.Context) (string, admin.Check, error) {
 		addr, v, err := firstAnswer(ctx, e.client, ask)
 		return addr, v.check, cmp.Or(err, v.refusal)
 	}
-	addr, err := e.client.find(ctx, e.order.Node)
+	addr, err := e.client.findNode(ctx, e.order.Node)
 	if err != nil {
 		return "", admin.Check{}, err
 	}
@@ -171,7 +173,7 @@ func (e *errand) check(ctx context.Context) (string, admin.Check, error) {
 }
 
 // carryOut sends the order once, and shows progress until the answer comes or limit has passed.
-func (e *errand) carryOut(
+func (e *orderRun) carryOut(
 	ctx context.Context, addr string, limit time.Duration,
 ) (result admin.Result, err error) {
 	var progress sync.WaitGroup
@@ -187,7 +189,7 @@ func (e *errand) carryOut(
 }
 
 // showProgress prints what the cluster is doing, whenever that has changed, until ctx ends.
-func (e *errand) showProgress(ctx context.Context, addr string) {
+func (e *orderRun) showProgress(ctx context.Context, addr string) {
 	last := ""
 	for {
 		select {

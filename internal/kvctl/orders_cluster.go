@@ -9,7 +9,7 @@ import (
 // This file has the commands about voters, the feature level and hosts.
 
 func votersCommand() command {
-	return asking(command{
+	return queryCommand(command{
 		name: "voters", summary: "list the Raft voters",
 		about:    "Shows who leads, who answers, and where each log ends. It needs no quorum.",
 		examples: "kvctl voters\nkvctl help voters add\nkvctl help voters remove",
@@ -17,27 +17,27 @@ func votersCommand() command {
 }
 
 func addVoterCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "voters add", args: "ID HOST:PORT", min: 2, max: 2,
 		summary: "add a voter, or correct its address",
 		about: `Start the new voter first, and give the address at which other nodes reach it.
 Returns when it has caught up. End with three or five voters.`,
 		examples: "kvctl voters add n4 n4.example.com:7000",
-	}, anywhere, nil)
+	}, targetAndValue, nil)
 }
 
 func removeVoterCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "voters remove", args: "ID", min: 1, max: 1,
 		summary: "take a voter's vote away",
 		about: `It is refused if the other voters would have no majority, so remove dead voters
 first. For a host of kvhost, use drain instead.`,
 		examples: "kvctl voters remove n3",
-	}, anywhere, nil)
+	}, targetAndValue, nil)
 }
 
 func levelCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "level", args: "[N|max]", max: 1,
 		summary: "show or raise the feature level",
 		about: `Raising it ends a rolling upgrade. Do that when every host runs the new release,
@@ -66,7 +66,7 @@ func numberValue(o *admin.Order, args []string) error {
 }
 
 func planCommand() command {
-	return asking(command{
+	return queryCommand(command{
 		name: "plan", summary: "show the hosts' shares and next moves (kvhost)",
 		about: `Gives the reason for each step and each wait. During a pause it shows the steps
 that would follow resume. It changes nothing.`,
@@ -75,43 +75,43 @@ that would follow resume. It changes nothing.`,
 }
 
 func drainCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "drain", args: "HOST", min: 1, max: 1,
 		summary: "move all replicas and the vote off a host (kvhost)",
 		about: `Returns when the host may stop for good. It may be down already. The drain goes
 on if you interrupt kvctl: repeat the command to wait for it.`,
 		examples: "kvctl drain n3",
-	}, anywhere, nil)
+	}, targetAndValue, nil)
 }
 
 func undrainCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "undrain", args: "HOST", min: 1, max: 1,
 		summary:  "let a host take replicas again (kvhost)",
 		about:    "Ends a drain. A peer also gets its vote back.",
 		examples: "kvctl undrain n3",
-	}, anywhere, nil)
+	}, targetAndValue, nil)
 }
 
 func pauseCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "pause", summary: "stop all moves and repairs (kvhost)",
 		about: `Pause before you place replicas by hand, add several hosts, or take one down for
 long. Moves that still copy are cancelled. Failovers still happen.`,
 		examples: "kvctl pause",
-	}, anywhere, nil)
+	}, targetAndValue, nil)
 }
 
 func resumeCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "resume", summary: "end a pause (kvhost)",
 		about:    "The hosts add the replicas that are missing, and drop those that are surplus.",
 		examples: "kvctl plan\nkvctl resume",
-	}, anywhere, nil)
+	}, targetAndValue, nil)
 }
 
 func copiesCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "copies", args: "N", min: 1, max: 1,
 		summary: "set the replication factor (kvhost)",
 		about: `N hosts will hold each entry. The command returns when that is decided, and the
@@ -121,7 +121,7 @@ hosts then add or drop replicas.`,
 }
 
 func spreadCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "spread", args: "on|off", min: 1, max: 1,
 		summary:  "shard the data over all hosts (kvhost)",
 		about:    "Groups split and move as needed. The keys of a batch then need one {tag}.",

@@ -8,8 +8,8 @@ import (
 
 // This file has the commands about members, primaries and slots.
 
-// atNode takes the node that acts, and the target if there is one.
-func atNode(o *admin.Order, args []string) error {
+// nodeAndTarget takes the node that acts, and the target if there is one.
+func nodeAndTarget(o *admin.Order, args []string) error {
 	o.Node = args[0]
 	if len(args) > 1 {
 		o.Target = args[1]
@@ -17,8 +17,8 @@ func atNode(o *admin.Order, args []string) error {
 	return nil
 }
 
-// anywhere takes the target and the value, as far as there are any.
-func anywhere(o *admin.Order, args []string) error {
+// targetAndValue takes the target and the value, as far as there are any.
+func targetAndValue(o *admin.Order, args []string) error {
 	args = append(args, "", "")
 	o.Target = args[0]
 	o.Value = args[1]
@@ -33,17 +33,17 @@ func nodeAndSlots(o *admin.Order, args []string) (err error) {
 }
 
 func joinCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "join", args: "NODE GROUP", min: 2, max: 2,
 		summary: "make a node a member of a named group",
 		about: `Returns when the node is in sync. The first node to join opens the group, with
 all slots that have no owner. The copy goes on if you interrupt kvctl.`,
 		examples: "kvctl join n4 orders",
-	}, atNode, nil)
+	}, nodeAndTarget, nil)
 }
 
 func replicateCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "replicate", args: "NODE PRIMARY", min: 2, max: 2,
 		summary: "make a node a replica of a primary",
 		about: `Returns when the node is in sync. Its earlier data is replaced once the copy is
@@ -51,53 +51,53 @@ complete. If you interrupt kvctl before that, the node goes back to what it was.
 		examples: `kvctl replicate n4 n1
 # Let the copy go on without kvctl:
 kvctl replicate n4 n1 -async`,
-	}, atNode, func(o *admin.Order, f *flag.FlagSet) {
+	}, nodeAndTarget, func(o *admin.Order, f *flag.FlagSet) {
 		f.BoolVar(&o.Async, "async", false, "return when the copy has begun")
 	})
 }
 
 func detachCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "detach", args: "NODE", min: 1, max: 1,
 		summary:  "take a replica out of its group",
 		about:    "The node keeps its data, and still forwards requests.",
 		examples: "kvctl detach n3",
-	}, atNode, nil)
+	}, nodeAndTarget, nil)
 }
 
 func forgetCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "forget", args: "NODE", min: 1, max: 1,
 		summary:  "remove a stopped node from the cluster",
 		about:    "Any other node can run it. For a host of kvhost, use drain instead.",
 		examples: "kvctl forget n3\nkvctl voters remove n3",
-	}, anywhere, nil)
+	}, targetAndValue, nil)
 }
 
 func resetCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "reset", args: "NODE", min: 1, max: 1,
 		summary:  "drop all data of a node",
 		about:    "The node leaves its group, and is empty. This also ends the state Failed.",
 		examples: "kvctl reset n3\nkvctl join n3 orders",
-	}, atNode, nil)
+	}, nodeAndTarget, nil)
 }
 
 func handoverCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "handover", args: "PRIMARY", min: 1, max: 1,
 		summary: "move the primary role to a replica (switchover)",
 		about: `Writes wait for a moment, and none fails. Without -to, a node that is a replica
 already has nothing to do. So you can run it before you stop any member.
 With Spread, name nodes such as n1#2, and expect the roles to be balanced again.`,
 		examples: "kvctl handover n1\nkvctl handover n1 -to n2",
-	}, atNode, func(o *admin.Order, f *flag.FlagSet) {
+	}, nodeAndTarget, func(o *admin.Order, f *flag.FlagSet) {
 		f.StringVar(&o.Target, "to", "", "the `NODE` that is to lead, instead of the best replica")
 	})
 }
 
 func assignCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "assign", args: "NODE SLOTS", min: 2, max: 2,
 		summary: "give slots without an owner to a node",
 		about: `A primary adds the slots to its group. A node without a group opens one.
@@ -112,7 +112,7 @@ kvctl assign n2 all -adopt -name orders`,
 }
 
 func releaseCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "release", args: "PRIMARY SLOTS", min: 2, max: 2,
 		summary: "stop serving slots",
 		about: `The slots have no owner until assign. Their data stays, and does not move.
@@ -122,7 +122,7 @@ SLOTS is a list such as 0-8191,9000, or "all" for those of the group.`,
 }
 
 func splitCommand() command {
-	return ordering(command{
+	return orderCommand(command{
 		name: "split", args: "SLOTS NODE...", max: -1,
 		summary: "let replicas leave their group with slots",
 		about: `The nodes form a new group, and the first is preferred to lead it. They must be

@@ -28,7 +28,7 @@ foreign keys as the service does, so Restrict stops it. A large cascade goes in
 steps, and the record itself last. If that is interrupted, repeat the command.` +
 			aboutOrders + aboutParts,
 		examples: "kvctl record delete subscribers acme 1603",
-		setup:    only(deleteRecord),
+		setup:    noFlags(deleteRecord),
 	}
 }
 
@@ -41,7 +41,7 @@ func deleteRecord(ctx context.Context, c *console, args []string) error {
 	if err != nil {
 		return err
 	}
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func describeDeletion(r *foundRecord, preview tableformat.Answer) []string {
 		rows = append(rows, []string{e.Table, deleted, detached})
 	}
 	text = append(text, "With its cascade, that is:")
-	for _, line := range statusTable(rows) {
+	for _, line := range formatTable(rows) {
 		text = append(text, "  "+strings.TrimSpace(line))
 	}
 	if detaches {

@@ -128,7 +128,7 @@ func (j *recordEditJob) edit(ctx context.Context, c *console, name recordName) e
 	if err := j.send(ctx, c, after); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.errs, "Changed in %s: %s\n", r, plain(someFields(changed)))
+	fmt.Fprintf(c.errs, "Changed in %s: %s\n", r, escape(someFields(changed)))
 	return nil
 }
 
@@ -145,11 +145,11 @@ func confirmOldVersion(ctx context.Context, c *console, r *foundRecord) error {
 
 // send has the service store the value, unless the record has changed since it was read.
 func (j *recordEditJob) send(ctx context.Context, c *console, value []byte) error {
-	d, err := c.connectData(ctx)
+	d, err := connectData(ctx, c)
 	if err != nil {
 		return err
 	}
-	references, err := d.references(ctx, c)
+	references, err := readReferences(ctx, c, d)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ type foundRecord struct {
 	entry admin.Entry
 	table tableformat.Layout
 	// versions tells whether it needs Upgrade.
-	versions versions
+	versions recordVersions
 }
 
 // parseRecordName takes a table, and then the parts of an ID.
@@ -87,7 +87,7 @@ func (o *origin) find(ctx context.Context, c *console, name recordName) (*foundR
 	if len(entries) > 1 {
 		return nil, ambiguity(name, entries)
 	}
-	found := &foundRecord{entry: entries[0], versions: newVersions()}
+	found := &foundRecord{entry: entries[0], versions: newRecordVersions()}
 	found.table, _ = tableformat.Locate(found.entry.Key)
 	var err error
 	found.Record, err = rawtable.Decode(found.entry.Key, found.entry.Value)

@@ -143,7 +143,7 @@ func wordFor(part string, exact bool) string {
 
 // wordForText leaves out the quotes if a text can be taken literally, and looks like no number.
 func wordForText(text, part string, exact bool) string {
-	if text == "" || text[0] == '-' || !source.IsText([]byte(text)) || plain(text) != text {
+	if text == "" || text[0] == '-' || !source.IsText([]byte(text)) || escape(text) != text {
 		return strconv.Quote(text)
 	}
 	readings := partsFor(text)

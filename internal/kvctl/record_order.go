@@ -59,7 +59,7 @@ func sendOrder(
 		if o.remove(ctx, o.table.Order(o.name)) {
 			return tableformat.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
 		}
-		_, _ = o.look(ctx) // a program may have taken it at the last moment
+		_, _ = o.readAnswer(ctx) // a program may have taken it at the last moment
 	}
 	if o.isFinal() {
 		o.remove(ctx, o.table.Answer(o.name)) // it expires otherwise
@@ -83,7 +83,7 @@ func (o *recordOrder) await(ctx context.Context) error {
 	giveUp := time.Now().Add(orderPatience)
 	due := everyFewSeconds()
 	for pause := firstOrderPause; ; pause = min(2*pause, longestOrderPause) {
-		answered, err := o.look(ctx)
+		answered, err := o.readAnswer(ctx)
 		if err != nil {
 			return err
 		}
@@ -108,8 +108,8 @@ func (o *recordOrder) await(ctx context.Context) error {
 	}
 }
 
-// look reports whether the store has an answer now.
-func (o *recordOrder) look(ctx context.Context) (answered bool, _ error) {
+// readAnswer reports whether the store has an answer now.
+func (o *recordOrder) readAnswer(ctx context.Context) (answered bool, _ error) {
 	found, err := o.readAll(ctx, o.c, admin.Query{Key: o.table.Answer(o.name)})
 	if err != nil {
 		return false, err
@@ -129,7 +129,7 @@ func (o *recordOrder) look(ctx context.Context) (answered bool, _ error) {
 func (o *recordOrder) remove(ctx context.Context, key []byte) bool {
 	w := admin.Write{Action: admin.Delete}
 	w.Add(admin.Entry{Key: key})
-	outcome, err := o.writeAgain(ctx, o.c, w)
+	outcome, err := o.writeWithRetry(ctx, o.c, w)
 	return err == nil && outcome.Done == 1
 }
 

@@ -200,11 +200,11 @@ func (r *restoreJob) intoNodes(ctx context.Context, c *console) error {
 		return usagef("-to needs one node for each group: %d, not %d",
 			len(r.set.Groups), len(nodes))
 	}
-	cl, err := c.connect()
+	cl, err := connect(c)
 	if err != nil {
 		return err
 	}
-	if err := cl.oneCluster(ctx); err != nil {
+	if err := cl.checkOneCluster(ctx); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	uploads, effects, err := r.planUploads(ctx, cl, nodes)
@@ -247,7 +247,7 @@ func (r *restoreJob) planUploads(
 			q.Add("size", fmt.Sprint(f.Summary.Size))
 		}
 		u := upload{Chain: g, route: "restore?" + q.Encode()}
-		u.addr, err = cl.find(ctx, nodes[i])
+		u.addr, err = cl.findNode(ctx, nodes[i])
 		if err != nil {
 			return nil, nil, fmt.Errorf("node %q: %w", nodes[i], err)
 		}

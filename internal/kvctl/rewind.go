@@ -95,7 +95,7 @@ func (r *rewindJob) run(ctx context.Context, c *console, args []string) (err err
 	if err := r.scope.load(); err != nil {
 		return err
 	}
-	r.client, err = c.connectData(ctx)
+	r.client, err = connectData(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (r *rewindJob) checkCluster(ctx context.Context, c *console, backedUp strin
 		return nil
 	}
 	var id admin.Identity
-	err := r.client.persist(ctx, c, func(func()) error {
+	err := r.client.retry(ctx, c, func(func()) error {
 		return r.client.get(ctx, r.client.addr, "identity", &id)
 	})
 	if err != nil {

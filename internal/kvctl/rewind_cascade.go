@@ -73,7 +73,7 @@ func (r *rewindJob) loadCascade(ctx context.Context) ([]admin.Query, error) {
 	if r.tenants == nil {
 		return nil, nil
 	}
-	all, err := r.client.references(ctx, r.console)
+	all, err := readReferences(ctx, r.console, r.client)
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +276,7 @@ func (r *rewindJob) liveLineage(ctx context.Context) (lineage, error) {
 		for _, key := range some {
 			q.Prefixes = append(q.Prefixes, []byte(key))
 		}
-		err := r.client.persist(ctx, r.console, func(func()) error {
+		err := r.client.retry(ctx, r.console, func(func()) error {
 			return r.client.pages(ctx, "read", q, note)
 		})
 		if err != nil {
@@ -373,7 +373,7 @@ func (r *rewindJob) describeForeign() []string {
 	var tables []string
 	for _, key := range keys {
 		table, _ := tableformat.Locate([]byte(key))
-		tables = append(tables, plain(table.Name()))
+		tables = append(tables, escape(table.Name()))
 	}
 	return []string{fmt.Sprintf("Missing records that refer to the tenant's with Cascade, and "+
 		"do not come back because they lie in other partitions: %d, in %s. To bring back the "+

@@ -124,7 +124,7 @@ func (r *rewindJob) liveEntries(
 ) iter.Seq2[*admin.Entry, error] {
 	return func(yield func(*admin.Entry, error) bool) {
 		q := admin.Query{Prefixes: of.Prefixes}
-		err := r.client.persist(ctx, r.console, func(progress func()) error {
+		err := r.client.retry(ctx, r.console, func(progress func()) error {
 			return r.client.pages(ctx, "read", q, func(p admin.Page) error {
 				for _, e := range p.List {
 					progress()

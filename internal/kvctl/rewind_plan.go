@@ -123,7 +123,7 @@ func (r *rewindJob) makePlan(ctx context.Context, set backupset.Set) error {
 		}
 	}
 	for _, t := range plan.tables {
-		t.state, err = r.client.tableState(ctx, r.console, t.layout)
+		t.state, err = readTableState(ctx, r.console, r.client, t.layout)
 		if err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func (r *rewindJob) makePlan(ctx context.Context, set backupset.Set) error {
 // planKey counts a key that the flags select.
 func (r *rewindJob) planKey(p pair) {
 	if !r.isAsked(p.key) {
-		r.meet(p.key)
+		r.noteMatch(p.key)
 	}
 	plan := &r.plan
 	effect := r.difference(p)
@@ -223,7 +223,7 @@ func (r *rewindJob) describePlan() []string {
 		fmt.Fprintf(w, "  %s\t%d\t%d\t%d\t%d\n", name, t.add, t.change, t.delete, t.same)
 	}
 	for _, t := range r.plan.tables {
-		row("table "+plain(t.layout.Name()), t)
+		row("table "+escape(t.layout.Name()), t)
 	}
 	if r.prefixArgs != nil {
 		row("other keys", &r.plan.plain)
@@ -240,7 +240,7 @@ func (r *rewindJob) describePlan() []string {
 		if t.cascaded > 0 {
 			text = append(text,
 				fmt.Sprintf("Records of table %s that are added because they refer "+
-					"to the tenant's with Cascade: %d.", plain(t.layout.Name()), t.cascaded))
+					"to the tenant's with Cascade: %d.", escape(t.layout.Name()), t.cascaded))
 		}
 		if t.lacksIndexes() {
 			text = append(text, "Table "+t.layout.Name()+" lacks its indexes. The service will "+

@@ -96,7 +96,7 @@ func (p *schedulePlan) describe() []string {
 		if lane := id.name.Lane(); lane != "" {
 			name += " of " + lane.Text()
 		}
-		lines = append(lines, plain(fmt.Sprintf("  %s, in queue %s: %s", name, id.queue.Name(),
+		lines = append(lines, escape(fmt.Sprintf("  %s, in queue %s: %s", name, id.queue.Name(),
 			s.when)))
 	}
 	if lines == nil {

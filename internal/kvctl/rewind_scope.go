@@ -112,7 +112,7 @@ func (s *scope) isKnown(key []byte) bool { return s.slots.Has(cluster.KeySlot(ke
 // and schedules have rules of their own, and locks have other holders.
 func (s *scope) selects(key []byte) bool {
 	table, id := tableformat.Locate(key)
-	return s.data.Covers(key) && (table.Prefix == "" || id != "") && !ofArchive(key) &&
+	return s.data.Covers(key) && (table.Prefix == "" || id != "") && !isArchiveKey(key) &&
 		!bytes.HasPrefix(key, []byte(admin.QueueRoot)) &&
 		!bytes.HasPrefix(key, []byte(admin.LockRoot)) && s.isKnown(key)
 }

@@ -103,7 +103,7 @@ func TestACopiedKeyDoesNotLowerASequence(t *testing.T) {
 		earlier, err := n.Get(d.Context(), key)
 		d.must(err)
 		v.issues("acme", 2)
-		client, err := d.console(nil, nil, nil).connectData(d.Context())
+		client, err := connectData(d.Context(), d.console(nil, nil, nil))
 		d.must(err)
 		w := admin.Write{Action: admin.Import, Overwrite: true}
 		w.Add(admin.Entry{Key: key, Value: earlier})

@@ -39,7 +39,7 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	if err == nil { // the account below is printed after a failure too
 		err = w.finish(ctx)
 	}
-	lacking := r.loader.printOmissions(r.out, "Left out") || w.missesTimers
+	lacking := r.loader.print(r.out, "Left out") || w.missesTimers
 	if w.taken {
 		printParagraphs(r.out, []string{"If records have swapped their keys in a unique index, " +
 			"delete them with `kvctl delete -record`, and repeat the rewind."})
@@ -57,7 +57,7 @@ func (r *rewindJob) carryOut(ctx context.Context) error {
 	for _, t := range checked {
 		trouble := t.check.trouble()
 		if trouble == "" {
-			fmt.Fprintf(r.out, "The service has checked table %s.\n", plain(t.layout.Name()))
+			fmt.Fprintf(r.out, "The service has checked table %s.\n", escape(t.layout.Name()))
 			continue
 		}
 		printParagraphs(r.out, []string{trouble})
@@ -91,7 +91,7 @@ func (r *rewindJob) reportReferences(ctx context.Context) error {
 	for _, t := range r.plan.tables {
 		changed[t.layout.Name()] = t.check
 	}
-	text, err := r.client.checkReferences(ctx, r.console, changed)
+	text, err := checkReferences(ctx, r.console, r.client, changed)
 	printParagraphs(r.out, text)
 	return err
 }
@@ -132,7 +132,7 @@ func (r *rewindJob) review(ctx context.Context) error {
 	if err := flush(); err != nil {
 		return err
 	}
-	if refused := r.loader.printOmissions(r.out, "Refused"); !refused {
+	if refused := r.loader.print(r.out, "Refused"); !refused {
 		return nil
 	}
 	r.complain("nothing was changed: the service cannot read these records; deploy a program " +
@@ -164,14 +164,14 @@ func (r *rewindJob) checkTables(
 		if !which(t) {
 			continue
 		}
-		t.check, err = r.client.requestCheck(ctx, r.console, t.layout)
+		t.check, err = requestCheck(ctx, r.console, r.client, t.layout)
 		if err != nil {
 			return nil, err
 		}
 		checked = append(checked, t)
 	}
 	for _, t := range checked {
-		if err := r.client.awaitCheck(ctx, r.console, t.check); err != nil {
+		if err := awaitCheck(ctx, r.console, r.client, t.check); err != nil {
 			return nil, err
 		}
 	}
@@ -193,12 +193,12 @@ type rewindWriter struct {
 
 	batch admin.Entries
 	// refused are records that may fit once later ones have given up their keys in unique indexes.
-	refused      []refusal
+	refused      []refusedRecord
 	refusedBytes int
 }
 
-// refusal is a record that the host has not written, with the cause.
-type refusal struct {
+// refusedRecord is a record that the host has not written, with the cause.
+type refusedRecord struct {
 	admin.Entry
 	why string
 }
@@ -383,7 +383,7 @@ func (w *rewindWriter) importBatch(ctx context.Context, overwrite bool) error {
 			w.loader.LeaveOut(e.Key, cause+"; a second run may find it free")
 			continue
 		}
-		w.refused = append(w.refused, refusal{e, cause})
+		w.refused = append(w.refused, refusedRecord{e, cause})
 		w.refusedBytes += len(e.Key) + len(e.Value) + 200
 	}
 	return err
@@ -396,7 +396,7 @@ func (w *rewindWriter) send(ctx context.Context, write admin.Write) (admin.Outco
 	if len(write.List) == 0 {
 		return admin.Outcome{}, nil
 	}
-	return w.client.writeAgain(ctx, w.console, write)
+	return w.client.writeWithRetry(ctx, w.console, write)
 }
 
 func (w *rewindWriter) progress() {

@@ -77,7 +77,7 @@ type statusRun struct {
 
 func (s *statusRun) run(ctx context.Context, c *console, _ []string) (err error) {
 	s.console = c
-	s.client, err = c.connect()
+	s.client, err = connect(c)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (s *statusRun) run(ctx context.Context, c *console, _ []string) (err error)
 }
 
 // finish prints the last outcome unless -watch has, and returns its exit status.
-func (s *statusRun) finish(a statusAnswer) error {
+func (s *statusRun) finish(a statusReport) error {
 	if a.err != nil {
 		s.complain("no report: " + a.err.Error())
 		return statusUnknown
@@ -118,8 +118,8 @@ func (s *statusRun) format(r kvhttp.ClusterReport) string {
 	return string(names.EscapeJSON(b)) + "\n"
 }
 
-// statusAnswer is the report of a cluster, or why there is none.
-type statusAnswer struct {
+// statusReport is the report of a cluster, or why there is none.
+type statusReport struct {
 	kvhttp.ClusterReport
 	err    error
 	denied bool // asking again will not help
@@ -129,7 +129,7 @@ type statusAnswer struct {
 
 // fetchStatus returns a report, with a problem added if the addresses belong to different clusters.
 // No host may know of that: it sees only those that it talks to.
-func (cl *client) fetchStatus(ctx context.Context) statusAnswer {
+func (cl *client) fetchStatus(ctx context.Context) statusReport {
 	found := cl.clusters(ctx)
 	a := cl.fetchReport(ctx)
 	a.mixed = len(found) > 1
@@ -151,15 +151,15 @@ func (cl *client) fetchStatus(ctx context.Context) statusAnswer {
 
 // fetchReport returns the first report of a node that finds a quorum, or else the one with the
 // latest view. A node that is cut off would call a cluster dead that serves.
-func (cl *client) fetchReport(ctx context.Context) statusAnswer {
+func (cl *client) fetchReport(ctx context.Context) statusReport {
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	all := len(cl.addrs)
 	first := int(cl.lastGood.Load())
-	answers := make(chan statusAnswer, all)
-	var got []statusAnswer
+	answers := make(chan statusReport, all)
+	var got []statusReport
 	for asked := 0; len(got) < all; {
 		i := (first + asked) % all
 		if asked < all {
@@ -174,18 +174,18 @@ func (cl *client) fetchReport(ctx context.Context) statusAnswer {
 			}
 			got = append(got, a)
 		case <-time.After(statusTimeout):
-			best := statusBest(got)
+			best := bestReport(got)
 			if asked == all && len(got) > 0 && best.err == nil {
 				return best
 			}
 		}
 	}
-	return statusBest(got)
+	return bestReport(got)
 }
 
 // askForReport asks the address with an index.
-func (cl *client) askForReport(ctx context.Context, i int) statusAnswer {
-	a := statusAnswer{from: i}
+func (cl *client) askForReport(ctx context.Context, i int) statusReport {
+	a := statusReport{from: i}
 	addr := cl.addrs[i]
 	err := cl.getReport(ctx, addr, &a.ClusterReport)
 	a.denied = admin.KindOf(err) == admin.Denied
@@ -222,9 +222,9 @@ func (cl *client) getReport(ctx context.Context, addr string, into *kvhttp.Clust
 	return cl.call(ctx, http.MethodGet, addr, "status", nil, into)
 }
 
-// statusBest returns the report with the latest view, or else all errors.
-func statusBest(answers []statusAnswer) statusAnswer {
-	best := statusAnswer{denied: true}
+// bestReport returns the report with the latest view, or else all errors.
+func bestReport(answers []statusReport) statusReport {
+	best := statusReport{denied: true}
 	found := false
 	for _, a := range answers {
 		if a.err == nil && (!found || a.View > best.View) {

@@ -149,7 +149,7 @@ func TestStatusFitsATerminal(t *testing.T) {
 			Events: []report.ClusterEvent{{Text: words}},
 		})
 		for line := range strings.SplitSeq(text, "\n") {
-			if utf8.RuneCountInString(line) > columns || line != plain(line) {
+			if utf8.RuneCountInString(line) > columns || line != escape(line) {
 				t.Errorf("%q", line)
 			}
 		}
@@ -167,7 +167,8 @@ func TestStatusTellsOfAnOpenPort(t *testing.T) {
 		defer tcp.Close()
 		coordinator := cluster.NewMemory()
 		defer coordinator.Close()
-		n, err := kv.Open(t.Context(), kv.Options{ID: "n1", Transport: tcp, Coordinator: coordinator})
+		n, err := kv.Open(t.Context(),
+			kv.Options{ID: "n1", Transport: tcp, Coordinator: coordinator})
 		d.must(err)
 		defer n.Close()
 		s := httptest.NewServer(deskAdmin(n))

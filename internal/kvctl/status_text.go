@@ -77,7 +77,7 @@ func (p *statusPage) problems() {
 		p.WriteString("\n")
 		p.paragraph(statusWord(problem.Verdict)+"  ", problem.Text)
 		p.paragraph(indent, problem.Remedy)
-		p.WriteString(indent + "  " + plain(problem.Command) + "\n") // one line, to be copied
+		p.WriteString(indent + "  " + escape(problem.Command) + "\n") // one line, to be copied
 	}
 }
 
@@ -113,7 +113,7 @@ func (p *statusPage) groups() {
 	for _, n := range p.Nodes {
 		rows = append(rows, statusRow(n))
 	}
-	lines := statusTable(rows)
+	lines := formatTable(rows)
 	lineOf := map[string]string{}
 	outside := ""
 	for i, n := range p.Nodes {
@@ -151,22 +151,22 @@ func (p *statusPage) groups() {
 func statusRow(n kvhttp.ClusterNode) []string {
 	var data, index, free, cert string
 	if n.Bytes >= 0 {
-		data = statusSize(n.Bytes)
+		data = formatSize(n.Bytes)
 	}
 	if n.Index != kv.IndexNone.String() { // a cluster that never scans needs no column
 		index = n.Index
 	}
 	if n.DiskFreeBytes >= 0 {
-		free = statusSize(n.DiskFreeBytes)
+		free = formatSize(n.DiskFreeBytes)
 	}
 	if n.CertExpires != nil {
 		cert = n.CertExpires.Format(time.DateOnly)
 	}
-	return []string{n.ID, n.Role, n.Text, statusNumber(n.LagRecords), data, index, free, cert}
+	return []string{n.ID, n.Role, n.Text, formatNumber(n.LagRecords), data, index, free, cert}
 }
 
-// statusNumber returns a number as the cell of a table. A negative one is not known, and gives "".
-func statusNumber(n int64) string {
+// formatNumber returns a number as the cell of a table. A negative one is not known, and gives "".
+func formatNumber(n int64) string {
 	if n < 0 {
 		return ""
 	}
@@ -253,9 +253,9 @@ func (p *statusPage) voters() {
 		q.Voting, len(q.Voters), q.Needed, leader, q.Term, q.LeaderChanges)
 	rows := [][]string{{"VOTER", "CONDITION", "LOG", "ADDRESS"}}
 	for _, v := range q.Voters {
-		rows = append(rows, []string{v.ID, v.Text, statusNumber(v.LogEnd), v.Addr})
+		rows = append(rows, []string{v.ID, v.Text, formatNumber(v.LogEnd), v.Addr})
 	}
-	p.WriteString(strings.Join(statusTable(rows), ""))
+	p.WriteString(strings.Join(formatTable(rows), ""))
 }
 
 func (p *statusPage) events() {
@@ -267,13 +267,13 @@ func (p *statusPage) events() {
 	}
 }
 
-// statusTable returns the text of each row, and leaves out columns that have only their heading.
+// formatTable returns the text of each row, and leaves out columns that have only their heading.
 // It cuts no name: a cell that does not fit goes to the next line.
-func statusTable(rows [][]string) []string {
+func formatTable(rows [][]string) []string {
 	widths, filled := make([]int, len(rows[0])), make([]bool, len(rows[0]))
 	for r, row := range rows {
 		for i, cell := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(plain(cell)))
+			widths[i] = max(widths[i], utf8.RuneCountInString(escape(cell)))
 			filled[i] = filled[i] || (r > 0 && cell != "")
 		}
 	}
@@ -288,12 +288,12 @@ func statusTable(rows [][]string) []string {
 				lines[r] = lines[r] + strings.TrimRight(line, " ") + "\n"
 				line = "  "
 			}
-			line += fmt.Sprintf("  %-*s", widths[i], cmp.Or(plain(cell), "-"))
+			line += fmt.Sprintf("  %-*s", widths[i], cmp.Or(escape(cell), "-"))
 		}
 		lines[r] += strings.TrimRight(line, " ") + "\n"
 	}
 	return lines
 }
 
-// statusSize returns a number of bytes as people read it, such as "1.5 MiB".
-func statusSize(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
+// formatSize returns a number of bytes as people read it, such as "1.5 MiB".
+func formatSize(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }

@@ -16,7 +16,7 @@ const statusPause = 500 * time.Millisecond
 // statusGoal is what -wait waits for. The zero goal is never reached.
 type statusGoal struct {
 	name string
-	met  func(statusAnswer) bool
+	met  func(statusReport) bool
 	// hold is how long it must be met. A process that was just told to stop still answers for a
 	// moment, and planners need a second or two to notice a new host.
 	hold  time.Duration
@@ -28,14 +28,14 @@ func (g *statusGoal) set(name string) error {
 	g.hold = time.Second
 	switch name {
 	case "serving":
-		g.met = func(a statusAnswer) bool { return a.Serving }
+		g.met = func(a statusReport) bool { return a.Serving }
 		g.hold = 0
 	case "insync":
-		g.met = func(a statusAnswer) bool { return a.InSync }
+		g.met = func(a statusReport) bool { return a.InSync }
 	case "healthy":
-		g.met = func(a statusAnswer) bool { return a.Healthy }
+		g.met = func(a statusReport) bool { return a.Healthy }
 	case "settled":
-		g.met = func(a statusAnswer) bool { return a.Settled }
+		g.met = func(a statusReport) bool { return a.Settled }
 		g.hold = 3 * time.Second
 	default:
 		return errors.New("choose serving, insync, healthy or settled")
@@ -43,7 +43,7 @@ func (g *statusGoal) set(name string) error {
 	return nil
 }
 
-func (g *statusGoal) reachedBy(a statusAnswer) bool {
+func (g *statusGoal) reachedBy(a statusReport) bool {
 	if g.met == nil || a.err != nil || a.mixed || !g.met(a) {
 		g.since = time.Time{}
 		return false
@@ -88,7 +88,7 @@ func (s *statusRun) follow(ctx context.Context) error {
 }
 
 // update shows what has changed: with -watch the report, and otherwise what -wait waits for.
-func (s *statusRun) update(a statusAnswer) error {
+func (s *statusRun) update(a statusReport) error {
 	to := s.errs
 	text := ""
 	switch {

@@ -44,7 +44,7 @@ func (s tableState) lacksIndexes(had bool) bool {
 func (d *dataClient) readAll(
 	ctx context.Context, c *console, q admin.Query,
 ) (all []admin.Entry, err error) {
-	err = d.persist(ctx, c, func(func()) error {
+	err = d.retry(ctx, c, func(func()) error {
 		all = nil
 		return d.pages(ctx, "read", q, func(p admin.Page) error {
 			all = append(all, p.List...)
@@ -54,20 +54,20 @@ func (d *dataClient) readAll(
 	return all, err
 }
 
-// writeAgain sends a write that may be repeated, until it has an outcome.
-func (d *dataClient) writeAgain(
+// writeWithRetry sends a write that may be repeated, until it has an outcome.
+func (d *dataClient) writeWithRetry(
 	ctx context.Context, c *console, w admin.Write,
 ) (o admin.Outcome, err error) {
-	err = d.persist(ctx, c, func(func()) (err error) {
+	err = d.retry(ctx, c, func(func()) (err error) {
 		o, err = d.write(ctx, w)
 		return err
 	})
 	return o, err
 }
 
-// tableState reads the copies of a table's list of indexes, and whether a check is due.
-func (d *dataClient) tableState(
-	ctx context.Context, c *console, t tableformat.Layout,
+// readTableState reads the copies of a table's list of indexes, and whether a check is due.
+func readTableState(
+	ctx context.Context, c *console, d *dataClient, t tableformat.Layout,
 ) (s tableState, _ error) {
 	request, err := d.readAll(ctx, c, admin.Query{Key: t.Request()})
 	if err != nil {
@@ -114,17 +114,17 @@ type checkRequest struct {
 }
 
 // requestCheck asks the service to check a table. awaitCheck waits for the answer.
-func (d *dataClient) requestCheck(
-	ctx context.Context, c *console, t tableformat.Layout,
+func requestCheck(
+	ctx context.Context, c *console, d *dataClient, t tableformat.Layout,
 ) (*checkRequest, error) {
 	w := admin.Write{Action: admin.Set}
 	w.Add(admin.Entry{Key: t.Request()})
-	o, err := d.writeAgain(ctx, c, w)
+	o, err := d.writeWithRetry(ctx, c, w)
 	return &checkRequest{table: t, version: o.Version, giveUp: time.Now().Add(checkPatience)}, err
 }
 
 // awaitCheck waits for the answer, as long as a process works on it.
-func (d *dataClient) awaitCheck(ctx context.Context, c *console, r *checkRequest) error {
+func awaitCheck(ctx context.Context, c *console, d *dataClient, r *checkRequest) error {
 	due := everyFewSeconds()
 	for pause := checkPoll; ; pause = min(pause+checkPoll, time.Second) {
 		checker, err := d.readAll(ctx, c, admin.Query{Key: r.table.Checker()})
@@ -146,7 +146,7 @@ func (d *dataClient) awaitCheck(ctx context.Context, c *console, r *checkRequest
 		case len(checker) > 0:
 			r.giveUp = time.Now().Add(checkPatience)
 			if due() {
-				fmt.Fprintf(c.errs, "The service is checking table %s.\n", plain(r.table.Name()))
+				fmt.Fprintf(c.errs, "The service is checking table %s.\n", escape(r.table.Name()))
 			}
 		case time.Now().After(r.giveUp):
 			return nil

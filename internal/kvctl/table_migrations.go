@@ -53,8 +53,8 @@ func (lists migrationLists) add(entries ...admin.Entry) error {
 }
 
 // readMigrations returns the cluster's lists of one table, or of all for "*".
-func (d *dataClient) readMigrations(
-	ctx context.Context, c *console, table string,
+func readMigrations(
+	ctx context.Context, c *console, d *dataClient, table string,
 ) (migrationLists, error) {
 	q := admin.Query{Prefixes: []admin.KeyPrefix{tableNamed(table).AllMigrations()}}
 	entries, err := d.readAll(ctx, c, q)
@@ -91,10 +91,10 @@ func withoutExpires(all tableformat.Migrations) tableformat.Migrations {
 	}
 }
 
-// differences names the migrations that have got further in one place than in the other. One that
-// is outdated in the cluster fits all records, because nobody relies on it, and it never runs
-// again.
-func differences(source, live tableformat.Migrations, sourceName string) (all []string) {
+// migrationDifferences names the migrations that have got further in one place than in the other.
+// One that is outdated in the cluster fits all records, because nobody relies on it, and it never
+// runs again.
+func migrationDifferences(source, live tableformat.Migrations, sourceName string) (all []string) {
 	names := map[string]bool{}
 	for _, m := range slices.Concat(source.Done, source.Begun, live.Done, live.Begun) {
 		names[m.Name] = true
@@ -155,7 +155,7 @@ func (g *migrationGuard) compare(
 	if verdict, known := g.verdicts[table]; known {
 		return verdict, nil
 	}
-	lists, err := d.readMigrations(ctx, c, table)
+	lists, err := readMigrations(ctx, c, d, table)
 	_, inSource := g.source[table]
 	if inSource && g.mends && errors.Is(err, tableformat.ErrMigrationsFormat) {
 		g.verdicts[table] = ""
@@ -167,7 +167,7 @@ func (g *migrationGuard) compare(
 	}
 	source := g.source[table]
 	live := lists[table]
-	verdict := strings.Join(differences(source, live, sourceName), "; ")
+	verdict := strings.Join(migrationDifferences(source, live, sourceName), "; ")
 	isAhead := slices.ContainsFunc(withoutExpires(live).Done, func(m tableformat.Migration) bool {
 		return live.IsDone(m.Name) && !source.IsDone(m.Name)
 	})
@@ -193,9 +193,9 @@ func (g *migrationGuard) compare(
 	return verdict, nil
 }
 
-// bringAlong gives the tables that compare has chosen the migrations of the source. It must precede
-// the records. After a break, the tables are then still empty, or agree with the source.
-func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClient) error {
+// storeSourceLists gives the tables that compare has chosen the migrations of the source. It must
+// precede the records. After a break, the tables are then still empty, or agree with the source.
+func (g *migrationGuard) storeSourceLists(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range g.toBring {
 		table := tableNamed(name)
 		source := withoutExpires(g.source[name])
@@ -204,7 +204,7 @@ func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClie
 		w.Add(admin.Entry{Key: table.BegunMigrations(), Value: tableformat.EncodeMigrations(begun)})
 		w.Add(admin.Entry{Key: table.DoneMigrations(),
 			Value: tableformat.EncodeMigrations(source.Done)})
-		o, err := d.writeAgain(ctx, c, w)
+		o, err := d.writeWithRetry(ctx, c, w)
 		if err != nil {
 			return err
 		}
@@ -214,7 +214,7 @@ func (g *migrationGuard) bringAlong(ctx context.Context, c *console, d *dataClie
 		}
 	}
 	for _, name := range g.toAdopt {
-		if err := d.adoptMigrations(ctx, c, name, withoutExpires(g.source[name])); err != nil {
+		if err := adoptMigrations(ctx, c, d, name, withoutExpires(g.source[name])); err != nil {
 			return fmt.Errorf("the migrations of table %s cannot be stored: %w", name, err)
 		}
 	}
@@ -237,11 +237,11 @@ func withoutHosts(begun []tableformat.Migration) (all []tableformat.Migration) {
 
 // adoptMigrations adds to the lists of a table what has run only in the source. Otherwise that
 // would change the records of the source again. The service may write the lists meanwhile.
-func (d *dataClient) adoptMigrations(
-	ctx context.Context, c *console, name string, source tableformat.Migrations,
+func adoptMigrations(
+	ctx context.Context, c *console, d *dataClient, name string, source tableformat.Migrations,
 ) error {
 	table := tableNamed(name)
-	here, entries, err := d.readMigrationsToChange(ctx, c, table)
+	here, entries, err := readMigrationsToChange(ctx, c, d, table)
 	if err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (d *dataClient) adoptMigrations(
 		if len(further) == 0 {
 			return nil
 		}
-		if err := d.replaceList(ctx, c, key, entries, slices.Concat(list, further)); err != nil {
+		if err := replaceList(ctx, c, d, key, entries, slices.Concat(list, further)); err != nil {
 			return err
 		}
 		for _, m := range further {
@@ -273,8 +273,8 @@ func (d *dataClient) adoptMigrations(
 }
 
 // readMigrationsToChange returns the migrations of a table, and their entries for replaceList.
-func (d *dataClient) readMigrationsToChange(
-	ctx context.Context, c *console, table tableformat.Layout,
+func readMigrationsToChange(
+	ctx context.Context, c *console, d *dataClient, table tableformat.Layout,
 ) (tableformat.Migrations, []admin.Entry, error) {
 	entries, err := d.readAll(ctx, c,
 		admin.Query{Prefixes: []admin.KeyPrefix{table.AllMigrations()}})
@@ -287,8 +287,9 @@ func (d *dataClient) readMigrationsToChange(
 }
 
 // replaceList writes a list of migrations, and fails if its key has changed since it was read.
-func (d *dataClient) replaceList(
-	ctx context.Context, c *console, key []byte, read []admin.Entry, list []tableformat.Migration,
+func replaceList(
+	ctx context.Context, c *console, d *dataClient, key []byte, read []admin.Entry,
+	list []tableformat.Migration,
 ) error {
 	w := admin.Write{Action: admin.Set, IfVersion: new(kv.Version)}
 	for _, e := range read {
@@ -300,7 +301,7 @@ func (d *dataClient) replaceList(
 		}
 	}
 	w.Add(admin.Entry{Key: key, Value: tableformat.EncodeMigrations(list)})
-	_, err := d.writeAgain(ctx, c, w)
+	_, err := d.writeWithRetry(ctx, c, w)
 	return err
 }
 
@@ -308,10 +309,10 @@ func (d *dataClient) replaceList(
 // come with those of another Options.ExpiresVersion. It writes only the list of those that are
 // done, which overrides the other. Each batch changes that other one, so a write to it might never
 // succeed.
-func (d *dataClient) outdateExpires(
-	ctx context.Context, c *console, table tableformat.Layout,
+func outdateExpires(
+	ctx context.Context, c *console, d *dataClient, table tableformat.Layout,
 ) error {
-	all, entries, err := d.readMigrationsToChange(ctx, c, table)
+	all, entries, err := readMigrationsToChange(ctx, c, d, table)
 	if err != nil {
 		return err
 	}
@@ -327,20 +328,20 @@ func (d *dataClient) outdateExpires(
 		return nil
 	}
 	done := append(withoutExpires(all).Done, outdated...)
-	return d.replaceList(ctx, c, table.DoneMigrations(), entries, done)
+	return replaceList(ctx, c, d, table.DoneMigrations(), entries, done)
 }
 
-// dueFor is how long the running programs have to notice Layout.MigrationsDue.
-const dueFor = 10 * time.Minute
+// migrationsDueTTL is how long the running programs have to notice Layout.MigrationsDue.
+const migrationsDueTTL = 10 * time.Minute
 
 // releaseMigrations has the running programs take up the migrations that the records still need.
 // It must follow the last record. A table that was deleted under them has no roster for a while.
 func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClient) error {
 	for _, name := range slices.Sorted(maps.Keys(l.migrations.filled)) {
 		table := tableNamed(name)
-		err := d.outdateExpires(ctx, c, table)
+		err := outdateExpires(ctx, c, d, table)
 		if err != nil { // a migration may just have ended
-			err = d.outdateExpires(ctx, c, table)
+			err = outdateExpires(ctx, c, d, table)
 		}
 		if err != nil {
 			return fmt.Errorf("the expiries of table %s cannot be made due: %w", name, err)
@@ -358,9 +359,9 @@ func (l *loader) releaseMigrations(ctx context.Context, c *console, d *dataClien
 				hasMigrations) {
 			continue
 		}
-		w := admin.Write{Action: admin.Set, TTL: dueFor.Milliseconds()}
+		w := admin.Write{Action: admin.Set, TTL: migrationsDueTTL.Milliseconds()}
 		w.Add(admin.Entry{Key: table.MigrationsDue()})
-		if _, err := d.writeAgain(ctx, c, w); err != nil {
+		if _, err := d.writeWithRetry(ctx, c, w); err != nil {
 			return err
 		}
 	}
@@ -372,11 +373,11 @@ func (g *migrationGuard) recheck(
 	ctx context.Context, c *console, d *dataClient, lacks func(string),
 ) error {
 	for _, table := range slices.Sorted(maps.Keys(g.expected)) {
-		now, err := d.readMigrations(ctx, c, table)
+		now, err := readMigrations(ctx, c, d, table)
 		if err != nil {
 			return err
 		}
-		if all := differences(g.expected[table], now[table], "source"); all != nil {
+		if all := migrationDifferences(g.expected[table], now[table], "source"); all != nil {
 			lacks(fmt.Sprintf("the migrations of table %s, which have run while its records were "+
 				"written, and may have missed some: %s", table, strings.Join(all, "; ")))
 		}
@@ -396,7 +397,7 @@ func (l *loader) admitRecord(key []byte) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if err := g.bringAlong(l.ctx, l.console, l.client); err != nil {
+	if err := g.storeSourceLists(l.ctx, l.console, l.client); err != nil {
 		return false, err
 	}
 	if verdict != "" && !g.off {
@@ -424,7 +425,7 @@ func (l *loader) settleRemainingMigrations() error {
 			l.Lacks(fmt.Sprintf("the migrations of table %s, which differ: %s", table, verdict))
 		}
 	}
-	return g.bringAlong(l.ctx, l.console, l.client)
+	return g.storeSourceLists(l.ctx, l.console, l.client)
 }
 
 // BeginExport ends the export before it, whose migrations say nothing about the next one's records.
@@ -482,7 +483,7 @@ func (r *rewindJob) settleMigrations(ctx context.Context) error {
 	for _, t := range r.plan.tables {
 		g.filled[t.layout.Name()] = true
 	}
-	return g.bringAlong(ctx, r.console, r.client)
+	return g.storeSourceLists(ctx, r.console, r.client)
 }
 
 // compareMigrations names the tables of the plan whose migrations differ, and refuses the rewind if
@@ -513,13 +514,14 @@ func (r *rewindJob) compareMigrations(ctx context.Context) error {
 // describeOtherMigrations names the tables outside the plan whose migrations differ.
 func (r *rewindJob) describeOtherMigrations(ctx context.Context) error {
 	g := &r.loader.migrations
-	now, err := r.client.readMigrations(ctx, r.console, "*")
+	now, err := readMigrations(ctx, r.console, r.client, "*")
 	if err != nil {
 		return err
 	}
 	for _, table := range slices.Sorted(maps.Keys(now)) {
 		_, isCompared := g.verdicts[table]
-		if all := differences(g.source[table], now[table], "backup"); all != nil && !isCompared {
+		if all := migrationDifferences(g.source[table], now[table], "backup"); all != nil &&
+			!isCompared {
 			printParagraphs(r.out, []string{fmt.Sprintf("The migrations of table %s differ: %s. "+
 				"If one has written to what you have selected, as in the split of a table, the "+
 				"rewind undoes that.", table, strings.Join(all, "; "))})

@@ -22,8 +22,10 @@ type storedReference struct {
 	child, parent tableformat.Layout
 }
 
-// references returns the references between all tables of the cluster.
-func (d *dataClient) references(ctx context.Context, c *console) (all []storedReference, _ error) {
+// readReferences returns the references between all tables of the cluster.
+func readReferences(
+	ctx context.Context, c *console, d *dataClient,
+) (all []storedReference, _ error) {
 	copies, err := d.readAll(ctx, c,
 		admin.Query{Prefixes: []admin.KeyPrefix{tableNamed("*").AnySchema()}})
 	if err != nil {
@@ -51,10 +53,10 @@ func (d *dataClient) references(ctx context.Context, c *console) (all []storedRe
 
 // checkReferences returns a sentence for each table with a reference from or to one of the changed
 // tables. Those have their last request for a check, or nil, by their names.
-func (d *dataClient) checkReferences(
-	ctx context.Context, c *console, changed map[string]*checkRequest,
+func checkReferences(
+	ctx context.Context, c *console, d *dataClient, changed map[string]*checkRequest,
 ) (text []string, _ error) {
-	names, err := d.referringTables(ctx, c, changed)
+	names, err := referringTables(ctx, c, d, changed)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +70,7 @@ func (d *dataClient) checkReferences(
 		if requests[name] != nil {
 			continue
 		}
-		r, err := d.requestCheck(ctx, c, tableNamed(name))
+		r, err := requestCheck(ctx, c, d, tableNamed(name))
 		if err != nil {
 			return nil, err
 		}
@@ -79,7 +81,7 @@ func (d *dataClient) checkReferences(
 		asked = append(asked, r)
 	}
 	for _, r := range asked {
-		if err := d.awaitCheck(ctx, c, r); err != nil {
+		if err := awaitCheck(ctx, c, d, r); err != nil {
 			return nil, err
 		}
 	}
@@ -94,13 +96,13 @@ func (d *dataClient) checkReferences(
 }
 
 // referringTables returns the sorted names of the tables whose references may dangle now.
-func (d *dataClient) referringTables(
-	ctx context.Context, c *console, changed map[string]*checkRequest,
+func referringTables(
+	ctx context.Context, c *console, d *dataClient, changed map[string]*checkRequest,
 ) (names []string, _ error) {
 	if len(changed) == 0 {
 		return nil, nil
 	}
-	references, err := d.references(ctx, c)
+	references, err := readReferences(ctx, c, d)
 	if err != nil {
 		return nil, err
 	}

@@ -35,8 +35,8 @@ type reviewedTable struct {
 	version int
 }
 
-// question has the records of one table.
-type question struct {
+// reviewRequest has the records of one table.
+type reviewRequest struct {
 	*reviewedTable
 	id         string
 	candidates []tableformat.Candidate
@@ -66,7 +66,7 @@ func (r *reviewer) review(
 	if r.off {
 		return nil, nil
 	}
-	questions := r.questionsAbout(entries)
+	questions := r.requestsFor(entries)
 	for _, q := range questions {
 		if err := q.ask(ctx, c, d); err != nil {
 			return nil, err
@@ -99,10 +99,10 @@ func (r *reviewer) patience() time.Duration {
 	return checkPatience
 }
 
-// questionsAbout groups the records among some entries by their tables. It leaves out what is no
+// requestsFor groups the records among some entries by their tables. It leaves out what is no
 // record at all, because the host refuses that.
-func (r *reviewer) questionsAbout(entries []admin.Entry) map[string]*question {
-	questions := map[string]*question{}
+func (r *reviewer) requestsFor(entries []admin.Entry) map[string]*reviewRequest {
+	questions := map[string]*reviewRequest{}
 	for i, e := range entries {
 		_, err := rawtable.Decode(e.Key, e.Value)
 		if err != nil || len(e.Value) > tableformat.MaxRecordSize {
@@ -111,7 +111,7 @@ func (r *reviewer) questionsAbout(entries []admin.Entry) map[string]*question {
 		layout, _ := tableformat.Locate(e.Key)
 		q := questions[layout.Prefix]
 		if q == nil {
-			q = &question{reviewedTable: r.table(layout), id: rand.Text()}
+			q = &reviewRequest{reviewedTable: r.table(layout), id: rand.Text()}
 			questions[layout.Prefix] = q
 		}
 		q.places = append(q.places, i)
@@ -121,22 +121,22 @@ func (r *reviewer) questionsAbout(entries []admin.Entry) map[string]*question {
 	return questions
 }
 
-func (q *question) key() []byte { return []byte(q.layout.Reviews() + q.id) }
+func (q *reviewRequest) key() []byte { return []byte(q.layout.Reviews() + q.id) }
 
 // ask stores the question, where a program of the table finds it.
-func (q *question) ask(ctx context.Context, c *console, d *dataClient) error {
+func (q *reviewRequest) ask(ctx context.Context, c *console, d *dataClient) error {
 	if q.silent {
 		return nil
 	}
 	value, _ := json.Marshal(q.candidates) // it has only bytes, numbers and texts
 	w := admin.Write{Action: admin.Set, TTL: tableformat.ReviewTTL.Milliseconds()}
 	w.Add(admin.Entry{Key: q.key(), Value: value})
-	_, err := d.writeAgain(ctx, c, w)
+	_, err := d.writeWithRetry(ctx, c, w)
 	return err
 }
 
 // await returns the findings of a program, or those of kvctl if none answers.
-func (q *question) await(
+func (q *reviewRequest) await(
 	ctx context.Context, c *console, d *dataClient, giveUp time.Time,
 ) (findings []tableformat.Finding, err error) {
 	if q.silent {
@@ -163,23 +163,23 @@ func (q *question) await(
 	w := admin.Write{Action: admin.Delete}
 	w.Add(admin.Entry{Key: q.key()})
 	w.Add(admin.Entry{Key: q.layout.Findings(q.id)})
-	if _, err := d.writeAgain(ctx, c, w); err != nil {
+	if _, err := d.writeWithRetry(ctx, c, w); err != nil {
 		return nil, err
 	}
 	if len(answer) == 0 {
-		err = q.fallSilent(ctx, c, d)
+		err = q.markSilent(ctx, c, d)
 		return q.compareVersions(), err
 	}
 	q.heard = true
 	if json.Unmarshal(answer[0].Value, &findings) != nil {
 		return nil, fmt.Errorf("this release cannot read the service's answer about table %s",
-			plain(q.layout.Name()))
+			escape(q.layout.Name()))
 	}
 	return findings, nil
 }
 
-// fallSilent notes that no program answers for the table.
-func (t *reviewedTable) fallSilent(ctx context.Context, c *console, d *dataClient) error {
+// markSilent notes that no program answers for the table.
+func (t *reviewedTable) markSilent(ctx context.Context, c *console, d *dataClient) error {
 	t.silent = true
 	first, err := d.readAll(ctx, c,
 		admin.Query{Prefixes: []admin.KeyPrefix{[]byte(t.layout.Records())}, Limit: 1})
@@ -192,7 +192,7 @@ func (t *reviewedTable) fallSilent(ctx context.Context, c *console, d *dataClien
 }
 
 // compareVersions is all that kvctl can tell by itself: the table has moved on to a higher version.
-func (q *question) compareVersions() (findings []tableformat.Finding) {
+func (q *reviewRequest) compareVersions() (findings []tableformat.Finding) {
 	for i, c := range q.candidates {
 		if record, _ := rawtable.Decode(c.Key, c.Value); record.Version < q.version {
 			findings = append(findings, tableformat.Finding{Candidate: i, Refusal: fmt.Sprintf(
@@ -208,7 +208,7 @@ func (r *reviewer) unreviewed() (text []string) {
 	for _, prefix := range slices.Sorted(maps.Keys(r.tables)) {
 		if t := r.tables[prefix]; t.silent {
 			text = append(text, fmt.Sprintf("No running program has said whether it can read the "+
-				"records for table %s.", plain(t.layout.Name())))
+				"records for table %s.", escape(t.layout.Name())))
 		}
 	}
 	return text

@@ -154,8 +154,8 @@ func (t *tenancy) ownsLane(lane rawqueue.Lane) bool {
 	})
 }
 
-// meet notes a key that the flags have selected, for refusal.
-func (t *tenancy) meet(key []byte) {
+// noteMatch notes a key that the flags have selected, for refusal.
+func (t *tenancy) noteMatch(key []byte) {
 	tenant, belongs := t.match(key)
 	if tenant == nil {
 		return
@@ -180,7 +180,7 @@ func (t *tenancy) refusal() error {
 	}
 	flags := ""
 	for _, name := range t.matched {
-		flags += " -table " + plain(name)
+		flags += " -table " + escape(name)
 	}
 	return usagef("nothing was written: %s may also be the ID of other tenants' records; add "+
 		"those of these flags whose tables have the tenant as the first part of the ID:%s", why,

@@ -89,7 +89,7 @@ func sayIntact(c *console, sealed bool) {
 
 // verifyArchive checks the chosen cut, or the last one of each timeline. It joins their errors.
 func (v *verifyJob) verifyArchive(ctx context.Context, c *console, dir string) (all error) {
-	store, err := c.openArchive(dir)
+	store, err := openArchive(c, dir)
 	if err != nil {
 		return err
 	}
