@@ -163,19 +163,3 @@ func scanCut(
 	}
 	return s, s.Arrange()
 }
-
-// progress returns a function that prints, every few seconds, how many bytes were read. total may
-// be zero.
-func (c *console) progress(what string, total int64) func(read int64) {
-	due := everyFewSeconds()
-	return func(read int64) {
-		if !due() {
-			return
-		}
-		if total > 0 {
-			fmt.Fprintf(c.errs, "%s: %s of %s\n", what, formatSize(read), formatSize(total))
-		} else {
-			fmt.Fprintf(c.errs, "%s: %s\n", what, formatSize(read))
-		}
-	}
-}

@@ -254,13 +254,6 @@ func (b *backupJob) fetchEach(ctx context.Context, d *backupset.Draft, groups []
 	return nil
 }
 
-// brokenOffError is the error of a transfer that had begun.
-type brokenOffError struct{ err error }
-
-func (e brokenOffError) Error() string { return e.err.Error() }
-
-func (e brokenOffError) Unwrap() error { return e.err }
-
 // download gives the answer to a request to save. It gives up if the transfer stands still.
 func (b *backupJob) download(
 	ctx context.Context, method, addr, route string, body []byte,
@@ -281,28 +274,4 @@ func (b *backupJob) download(
 		return brokenOffError{err: cmp.Or(context.Cause(ctx), err)}
 	}
 	return nil
-}
-
-// untilStalled returns a context that ends when nothing is written to progress for a while.
-func untilStalled(
-	ctx context.Context, d time.Duration,
-) (_ context.Context, progress io.Writer, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	t := time.AfterFunc(d, func() { cancel(fmt.Errorf("the transfer has stood still for %v", d)) })
-	stop = func() {
-		t.Stop()
-		cancel(nil)
-	}
-	return ctx, stallTimer{t, d}, stop
-}
-
-// stallTimer is a writer that restarts a timer with each write.
-type stallTimer struct {
-	*time.Timer
-	d time.Duration
-}
-
-func (t stallTimer) Write(b []byte) (int, error) {
-	t.Reset(t.d)
-	return len(b), nil
 }

@@ -10,10 +10,6 @@ import (
 	"github.com/hessonite/kv/kvarchive"
 )
 
-// Buckets opens the archive at an address such as s3://backups/shop. The root module has no S3
-// client, so only the kvctl of the module contrib/s3archive has this function.
-type Buckets func(address string) (kvarchive.Store, error)
-
 var errNoBuckets = errors.New(`this kvctl has no S3 client; install one that has:
 go install github.com/hessonite/kv/contrib/s3archive/cmd/kvctl@latest`)
 

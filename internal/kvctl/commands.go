@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"io"
 	"slices"
 	"strings"
 )
@@ -56,54 +55,10 @@ func commands() (all []command) {
 	return all
 }
 
-// command is what kvctl knows of one command: how to parse it, explain it and run it.
-type command struct {
-	name     string // one word or two
-	args     string // as help shows them; completion offers those of the form "a|b"
-	summary  string
-	about    string
-	examples string
-	min, max int  // arguments; a negative max allows any number
-	online   bool // it has the flags of a connection
-	asks     bool // it has -yes
-	files    bool // its arguments are files
-	onKeys   bool // it writes keys, so the status does not tell its outcome
-	// setup defines the command's own flags, and does nothing else.
-	setup func(*flag.FlagSet) action
-}
-
-// action runs a command, with the words that follow its name.
-type action func(ctx context.Context, c *console, args []string) error
-
-// noFlags returns the setup of a command without flags.
-func noFlags(a action) func(*flag.FlagSet) action { return func(*flag.FlagSet) action { return a } }
-
-// flags returns all flags of the command. The common ones are stored in c.
-func (cmd command) flags(c *console) (*flag.FlagSet, action) {
-	f := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	if cmd.online {
-		c.access.define(f)
-	}
-	if cmd.asks {
-		f.BoolVar(&c.yes, "yes", false, "do not ask")
-	}
-	return f, cmd.setup(f)
-}
-
 // connectionFlags returns the flags that all online commands have.
 func connectionFlags() *flag.FlagSet {
 	f, _ := command{online: true, setup: noFlags(nil)}.flags(&console{})
 	return f
-}
-
-// argsIn returns the words after the command's name, if they begin with that.
-func (cmd command) argsIn(words []string) ([]string, bool) {
-	name := strings.Fields(cmd.name)
-	if len(words) < len(name) || !slices.Equal(words[:len(name)], name) {
-		return nil, false
-	}
-	return words[len(name):], true
 }
 
 // findCommand returns the command with the longest name that fits a command line.

@@ -8,18 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
-	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
+	"time"
 
 	"golang.org/x/term"
 
 	"github.com/hessonite/kv/kvarchive"
 )
-
-// columns is the width for which kvctl wraps its text.
-const columns = 80
 
 // console is the world of one command. Results go to out, and all else to errs.
 type console struct {
@@ -72,60 +67,39 @@ func (c *console) confirm(ctx context.Context, paragraphs ...string) error {
 	return errDeclined
 }
 
-// printParagraphs wraps all paragraphs but the indented ones, which are tables and commands.
-func printParagraphs(w io.Writer, paragraphs []string) {
-	for _, p := range paragraphs {
-		if strings.HasPrefix(p, " ") {
-			fmt.Fprintln(w, escape(p))
+// complain prints a message. It indents further lines, so that none passes for a message.
+func (c *console) complain(message string) {
+	lead := "kvctl: "
+	for line := range strings.SplitSeq(message, "\n") {
+		fmt.Fprintln(c.errs, lead+escape(line))
+		lead = "  "
+	}
+}
+
+// progress returns a function that prints, every few seconds, how many bytes were read. total may
+// be zero.
+func (c *console) progress(what string, total int64) func(read int64) {
+	due := everyFewSeconds()
+	return func(read int64) {
+		if !due() {
+			return
+		}
+		if total > 0 {
+			fmt.Fprintf(c.errs, "%s: %s of %s\n", what, formatSize(read), formatSize(total))
 		} else {
-			fmt.Fprint(w, wrap(p, ""))
+			fmt.Fprintf(c.errs, "%s: %s\n", what, formatSize(read))
 		}
 	}
 }
 
-// escape escapes the characters that a terminal would obey or hide.
-func escape(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		if unicode.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+// everyFewSeconds returns a function that says when to print progress.
+func everyFewSeconds() (due func() bool) {
+	last := time.Now()
+	return func() bool {
+		if time.Since(last) < 5*time.Second {
+			return false
 		}
+		last = time.Now()
+		return true
 	}
-	return b.String()
-}
-
-// wrap returns a paragraph as plain lines that fit a terminal. A command in backquotes stays on one
-// line, so that it can be copied.
-func wrap(s, indent string) string {
-	var b strings.Builder
-	line := indent
-	for words := strings.Fields(s); len(words) > 0; {
-		n := wordsOnOneLine(words)
-		word := escape(strings.Join(words[:n], " "))
-		words = words[n:]
-		switch {
-		case line == indent:
-			line += word
-		case utf8.RuneCountInString(line+word) < columns:
-			line += " " + word
-		default:
-			b.WriteString(line + "\n")
-			line = indent + word
-		}
-	}
-	return b.String() + line + "\n"
-}
-
-// wordsOnOneLine returns how many of the first words belong on one line.
-func wordsOnOneLine(words []string) int {
-	if words[0] == "`kvctl" {
-		for i, word := range words[1:] {
-			if strings.Contains(word, "`") {
-				return i + 2
-			}
-		}
-	}
-	return 1
 }

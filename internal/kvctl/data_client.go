@@ -137,3 +137,31 @@ func mayPass(err error) bool {
 	return kind == admin.Passing || kind == admin.Unknown ||
 		errors.As(err, new(unsentError)) || errors.As(err, new(brokenOffError))
 }
+
+// repeatPause is the wait before a request that has met an obstacle is sent again.
+const repeatPause = 500 * time.Millisecond
+
+// readAll returns the answer to a small query.
+func (d *dataClient) readAll(
+	ctx context.Context, c *console, q admin.Query,
+) (all []admin.Entry, err error) {
+	err = d.retry(ctx, c, func(func()) error {
+		all = nil
+		return d.pages(ctx, "read", q, func(p admin.Page) error {
+			all = append(all, p.List...)
+			return nil
+		})
+	})
+	return all, err
+}
+
+// writeWithRetry sends a write that may be repeated, until it has an outcome.
+func (d *dataClient) writeWithRetry(
+	ctx context.Context, c *console, w admin.Write,
+) (o admin.Outcome, err error) {
+	err = d.retry(ctx, c, func(func()) (err error) {
+		o, err = d.write(ctx, w)
+		return err
+	})
+	return o, err
+}

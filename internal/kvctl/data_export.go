@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/disk"
@@ -132,16 +131,4 @@ func createWhole(name string, write func(io.Writer) error) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return disk.OS{}.Sync(filepath.Dir(name))
-}
-
-// everyFewSeconds returns a function that says when to print progress.
-func everyFewSeconds() (due func() bool) {
-	last := time.Now()
-	return func() bool {
-		if time.Since(last) < 5*time.Second {
-			return false
-		}
-		last = time.Now()
-		return true
-	}
 }

@@ -2,6 +2,8 @@ package kvctl
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/source"
 	"github.com/hessonite/kv/internal/timeflag"
 )
@@ -202,4 +205,27 @@ func (f *countedFile) Read(b []byte) (int, error) {
 	n, err := f.r.Read(b)
 	f.read += int64(n)
 	return n, err
+}
+
+// parseBadgerKey returns each key of another program's Badger that a file may stand for. The size
+// does not tell: 32 characters are a key themselves, or 16 bytes in hexadecimal, or 24 in base64.
+func parseBadgerKey(content string) (keys dirKeys, _ error) {
+	add := func(key []byte, err error) {
+		size := len(key)
+		if err == nil && (size == 16 || size == 24 || size == 32) {
+			keys = append(keys, key)
+		}
+	}
+	add([]byte(content), nil)
+	text := admin.TokenIn(content)
+	for _, word := range strings.Fields(text) {
+		add(hex.DecodeString(word))
+		add(base64.StdEncoding.DecodeString(word))
+	}
+	add([]byte(text), nil)
+	if keys == nil {
+		return nil, errors.New("the file must have the 16, 24 or 32 bytes of the key, or the key " +
+			"in hexadecimal or base64")
+	}
+	return keys, nil
 }

@@ -5,9 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/hessonite/kv"
@@ -43,19 +40,6 @@ type loader struct {
 	done, same, expired, derived, notes, ofArchive, unindexed int
 }
 
-// omissions is the account of what a command has left out. Its zero value is empty.
-type omissions struct {
-	causes []*cause
-	lacks  []string // what is missing, beside entries
-}
-
-// cause is why some entries were left out.
-type cause struct {
-	why      string
-	count    int
-	examples []string
-}
-
 // isArchiveKey reports whether package kvarchive keeps its state in a key.
 func isArchiveKey(key []byte) bool {
 	return bytes.HasPrefix(key, []byte("kvarchive:")) ||
@@ -67,32 +51,6 @@ func isNoteOfPrepare(key []byte) bool {
 	table, _ := tableformat.Locate(key)
 	return table.Prefix != "" &&
 		(table.IsNote(key) || bytes.HasPrefix(key, []byte(table.OldReferences())))
-}
-
-const maxExamples, maxCauses = 3, 100
-
-// Lacks notes something that is missing, and is no entry.
-func (o *omissions) Lacks(what string) {
-	if len(o.lacks) < maxCauses {
-		o.lacks = append(o.lacks, what)
-	}
-}
-
-// LeaveOut counts an entry under its cause, and keeps the first keys as examples.
-func (o *omissions) LeaveOut(key []byte, why string) {
-	i := slices.IndexFunc(o.causes, func(c *cause) bool { return c.why == why })
-	if i < 0 && len(o.causes) > maxCauses {
-		i = maxCauses
-		o.causes[i].why = "other causes"
-	} else if i < 0 {
-		i = len(o.causes)
-		o.causes = append(o.causes, &cause{why: why})
-	}
-	c := o.causes[i]
-	c.count++
-	if c.count <= maxExamples {
-		c.examples = append(c.examples, notation{}.brief(key))
-	}
 }
 
 // Put adds an entry of the source to the batch, or counts why it is not imported. It writes the
@@ -221,20 +179,4 @@ func (l *loader) report() (lacking bool) {
 	}
 	lacking = l.print(l.out, "Left out")
 	return l.reportTables() || lacking || l.unindexed > 0
-}
-
-// print prints each cause after the word for its fate, and reports whether anything was
-// left out or is lacking.
-func (o *omissions) print(w io.Writer, fate string) bool {
-	for _, c := range o.causes {
-		if c.count > maxExamples {
-			c.examples = append(c.examples, "…")
-		}
-		fmt.Fprintf(w, "%s: %d, because %s\n  %s\n", fate, c.count, escape(c.why),
-			strings.Join(c.examples, "\n  "))
-	}
-	for _, what := range o.lacks {
-		fmt.Fprintf(w, "Not carried over: %s\n", escape(what))
-	}
-	return len(o.causes)+len(o.lacks) > 0
 }

@@ -22,10 +22,6 @@ type importedTable struct {
 	lacksSchema bool
 }
 
-// shortPatience replaces checkPatience once a request has had no answer. The cluster is probably a
-// new one then, and each of its tables would cost the whole wait.
-const shortPatience = 2 * time.Second
-
 // prepareTable makes the table of an entry ready, if that is its first one. It reports whether the
 // entry is to be copied as it is.
 func (l *loader) prepareTable(e admin.Entry) (copied bool, err error) {

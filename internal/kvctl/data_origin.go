@@ -3,7 +3,6 @@ package kvctl
 import (
 	"cmp"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"time"
@@ -29,17 +28,6 @@ func (o *origin) define(f *flag.FlagSet) {
 
 // readsFiles reports whether the flags name a directory or a backup, and so not the cluster.
 func (o *origin) readsFiles() bool { return o.dir != "" || o.backup != "" }
-
-// nonEmpty returns the function of a flag that refuses an empty value.
-func nonEmpty(into *string) func(string) error {
-	return func(s string) error {
-		*into = s
-		if s == "" {
-			return errors.New("it is empty")
-		}
-		return nil
-	}
-}
 
 // read calls f with the pages of the answer to a query.
 func (o *origin) read(

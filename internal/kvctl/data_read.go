@@ -12,10 +12,6 @@ import (
 	"github.com/hessonite/kv/internal/rawtable"
 )
 
-// exitLacking is the status of a command on keys that has worked, but has not found a key, or has
-// left entries out.
-const exitLacking exitStatus = 4
-
 // aboutOrigins ends the help of each command that has the flags of an origin.
 const aboutOrigins = `
 

@@ -54,10 +54,6 @@ func (v dirKeysValue) Set(name string) (err error) {
 	return nil
 }
 
-// ReadDirKeys returns the keys in a file of -encryption-key-file, which are at least one. Its error
-// does not repeat the name, because that may be the key itself.
-func ReadDirKeys(name string) ([][]byte, error) { return readDirKeys(name) }
-
 // readDirKeys reads a file as the flag does.
 func readDirKeys(name string) (dirKeys, error) { return readKeys(name, parseDirKeys) }
 
@@ -104,29 +100,6 @@ func parseDirKeys(content string) (keys dirKeys, _ error) {
 	if keys == nil {
 		return nil, errors.New("the file must have exactly the 32 bytes of the key, or the " +
 			"key in hexadecimal or base64")
-	}
-	return keys, nil
-}
-
-// parseBadgerKey returns each key of another program's Badger that a file may stand for. The size
-// does not tell: 32 characters are a key themselves, or 16 bytes in hexadecimal, or 24 in base64.
-func parseBadgerKey(content string) (keys dirKeys, _ error) {
-	add := func(key []byte, err error) {
-		size := len(key)
-		if err == nil && (size == 16 || size == 24 || size == 32) {
-			keys = append(keys, key)
-		}
-	}
-	add([]byte(content), nil)
-	text := admin.TokenIn(content)
-	for _, word := range strings.Fields(text) {
-		add(hex.DecodeString(word))
-		add(base64.StdEncoding.DecodeString(word))
-	}
-	add([]byte(text), nil)
-	if keys == nil {
-		return nil, errors.New("the file must have the 16, 24 or 32 bytes of the key, or the key " +
-			"in hexadecimal or base64")
 	}
 	return keys, nil
 }

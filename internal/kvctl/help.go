@@ -54,11 +54,6 @@ func showHelp(_ context.Context, c *console, args []string) error {
 	return nil
 }
 
-// usage returns the line that shows the command's arguments.
-func (cmd command) usage() string {
-	return strings.TrimSpace("Usage: kvctl " + cmd.name + " " + cmd.args)
-}
-
 // explain prints the help of one command.
 func explain(w io.Writer, cmd command) {
 	fmt.Fprintf(w, "%s\n\n%s%s.\n\n%s\n", cmd.usage(),

@@ -18,9 +18,6 @@ const (
 	progressEvery = 5 * time.Second
 )
 
-// repeatPause is the wait before a request that has met an obstacle is sent again.
-const repeatPause = 500 * time.Millisecond
-
 // orderRun takes an order from its check to its outcome.
 type orderRun struct {
 	*console

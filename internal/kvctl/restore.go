@@ -65,9 +65,6 @@ kvctl restore -standalone -dir data -at 2027-01-31T14:05Z /mnt/archive`,
 	}
 }
 
-// restoringDir is in a directory until its restore has finished. Package kvhost uses the same name.
-const restoringDir = "restoring"
-
 // restoreJob is one run of the command restore.
 type restoreJob struct {
 	dir, id, peers, cluster, to string

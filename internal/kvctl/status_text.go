@@ -4,12 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
-
-	"github.com/dustin/go-humanize"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/survey"
@@ -165,14 +161,6 @@ func statusRow(n kvhttp.ClusterNode) []string {
 	return []string{n.ID, n.Role, n.Text, formatNumber(n.LagRecords), data, index, free, cert}
 }
 
-// formatNumber returns a number as the cell of a table. A negative one is not known, and gives "".
-func formatNumber(n int64) string {
-	if n < 0 {
-		return ""
-	}
-	return strconv.FormatInt(n, 10)
-}
-
 // keys says nothing in a cluster that is not encrypted.
 func (p *statusPage) keys() {
 	var ids []string
@@ -266,34 +254,3 @@ func (p *statusPage) events() {
 		p.paragraph("  "+e.At.Format(time.DateTime)+"  ", e.Text)
 	}
 }
-
-// formatTable returns the text of each row, and leaves out columns that have only their heading.
-// It cuts no name: a cell that does not fit goes to the next line.
-func formatTable(rows [][]string) []string {
-	widths, filled := make([]int, len(rows[0])), make([]bool, len(rows[0]))
-	for r, row := range rows {
-		for i, cell := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(escape(cell)))
-			filled[i] = filled[i] || (r > 0 && cell != "")
-		}
-	}
-	lines := make([]string, len(rows))
-	for r, row := range rows {
-		line := ""
-		for i, cell := range row {
-			if !filled[i] {
-				continue
-			}
-			if line != "" && utf8.RuneCountInString(line)+2+widths[i] > columns {
-				lines[r] = lines[r] + strings.TrimRight(line, " ") + "\n"
-				line = "  "
-			}
-			line += fmt.Sprintf("  %-*s", widths[i], cmp.Or(escape(cell), "-"))
-		}
-		lines[r] += strings.TrimRight(line, " ") + "\n"
-	}
-	return lines
-}
-
-// formatSize returns a number of bytes as people read it, such as "1.5 MiB".
-func formatSize(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }

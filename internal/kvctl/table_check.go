@@ -40,31 +40,6 @@ func (s tableState) lacksIndexes(had bool) bool {
 	return s.damaged || (s.asked && unbuilt) || (had && s.schema.Last == 0)
 }
 
-// readAll returns the answer to a small query.
-func (d *dataClient) readAll(
-	ctx context.Context, c *console, q admin.Query,
-) (all []admin.Entry, err error) {
-	err = d.retry(ctx, c, func(func()) error {
-		all = nil
-		return d.pages(ctx, "read", q, func(p admin.Page) error {
-			all = append(all, p.List...)
-			return nil
-		})
-	})
-	return all, err
-}
-
-// writeWithRetry sends a write that may be repeated, until it has an outcome.
-func (d *dataClient) writeWithRetry(
-	ctx context.Context, c *console, w admin.Write,
-) (o admin.Outcome, err error) {
-	err = d.retry(ctx, c, func(func()) (err error) {
-		o, err = d.write(ctx, w)
-		return err
-	})
-	return o, err
-}
-
 // readTableState reads the copies of a table's list of indexes, and whether a check is due.
 func readTableState(
 	ctx context.Context, c *console, d *dataClient, t tableformat.Layout,
@@ -170,3 +145,7 @@ func (r *checkRequest) trouble() string {
 	}
 	return ""
 }
+
+// shortPatience replaces checkPatience once a request has had no answer. The cluster is probably a
+// new one then, and each of its tables would cost the whole wait.
+const shortPatience = 2 * time.Second

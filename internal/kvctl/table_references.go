@@ -16,41 +16,6 @@ import (
 // kvctl writes a record without looking for its parents. So afterwards it asks the service how many
 // records refer to one that does not exist.
 
-// storedReference is a reference that holds, with the layouts of both its tables.
-type storedReference struct {
-	tableformat.Referrer
-	child, parent tableformat.Layout
-}
-
-// readReferences returns the references between all tables of the cluster.
-func readReferences(
-	ctx context.Context, c *console, d *dataClient,
-) (all []storedReference, _ error) {
-	copies, err := d.readAll(ctx, c,
-		admin.Query{Prefixes: []admin.KeyPrefix{tableNamed("*").AnySchema()}})
-	if err != nil {
-		return nil, err
-	}
-	schemas := map[string]tableformat.Schema{}
-	for _, e := range copies {
-		table, _ := tableformat.Locate(e.Key)
-		schemas[table.Name()], _ = tableformat.DecodeSchema(e.Value) // a damaged one has none
-	}
-	layout := func(name string) tableformat.Layout {
-		l := tableNamed(name)
-		l.Partitioned = schemas[name].Partitioned
-		return l
-	}
-	for _, name := range slices.Sorted(maps.Keys(schemas)) {
-		for _, r := range schemas[name].Referrers {
-			if r.HoldsIn(schemas[r.Table]) {
-				all = append(all, storedReference{r, layout(r.Table), layout(name)})
-			}
-		}
-	}
-	return all, nil
-}
-
 // checkReferences returns a sentence for each table with a reference from or to one of the changed
 // tables. Those have their last request for a check, or nil, by their names.
 func checkReferences(

@@ -47,14 +47,6 @@ func (t *tenancy) define(f *flag.FlagSet, tenantUsage, tableUsage string) {
 	f.Func("table", tableUsage, appendTo(&t.tables))
 }
 
-// appendTo returns the function of a flag that may be repeated.
-func appendTo(list *[]string) func(string) error {
-	return func(arg string) error {
-		*list = append(*list, arg)
-		return nonEmpty(new(string))(arg)
-	}
-}
-
 // given reports whether the command line has one of the flags.
 func (t *tenancy) given() bool { return len(t.tenantArgs)+len(t.tables) > 0 }
 

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -130,39 +128,6 @@ func (v *verifyJob) verifyCut(
 	return nil
 }
 
-// holdsNode reports whether a directory is that of a node. A part of the files is enough to tell,
-// because the others may be lost.
-func holdsNode(dir string) bool { return badger.Exists(dir) || pathExists(dir, "CURRENT") }
-
-// holdsVoter is holdsNode for a voter.
-func holdsVoter(dir string) bool {
-	return pathExists(dir, "raft.db") || pathExists(dir, "snapshots")
-}
-
-// storesIn returns the directories of voters and of nodes: dir itself, or those in it.
-func storesIn(dir string) (voters, nodes []string, err error) {
-	if pathExists(dir, restoringDir) {
-		return nil, nil, fmt.Errorf("a restore into %s has not finished; repeat it", dir)
-	}
-	files, err := os.ReadDir(dir)
-	for _, f := range files {
-		path := filepath.Join(dir, f.Name())
-		switch {
-		case holdsVoter(path):
-			voters = append(voters, path)
-		case holdsNode(path) && f.Name() != "retired": // a host removes that at its start
-			nodes = append(nodes, path)
-		}
-	}
-	switch {
-	case holdsVoter(dir):
-		return []string{dir}, nil, err
-	case holdsNode(dir):
-		return nil, []string{dir}, err
-	}
-	return voters, nodes, err
-}
-
 // verifyStopped checks the voters and nodes in a directory. It goes on after a fault, to name all.
 func verifyStopped(ctx context.Context, c *console, dir string, keys dirKeys) error {
 	voters, nodes, err := storesIn(dir)
@@ -224,16 +189,4 @@ func inspectNodes(
 		text = append(text, line)
 	}
 	return ids, text, err
-}
-
-// isDir reports whether a path leads to a directory.
-func isDir(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir()
-}
-
-// pathExists reports whether anything has the path, even a broken link.
-func pathExists(parts ...string) bool {
-	_, err := os.Lstat(filepath.Join(parts...))
-	return err == nil
 }
