@@ -1,17 +1,18 @@
 package kvctl
 
 import (
-	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -107,15 +108,17 @@ func TestInterruptedRestoreLeavesNoEmptyNode(t *testing.T) {
 	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
 		d.set(c.Node(0), "a")
 		d.kvctl("backup out", 0)
-		set, err := backupset.Read(d.Context(), "out")
-		d.must(err)
-		d.flip(d.glob("out/*.backup", 1)[0]) // after the check
-		ctx, cancel := context.WithCancel(d.Context())
-		defer cancel()
-		if err := (&restoreJob{dir: "node", set: set}).intoStandalone(ctx, nil); err == nil {
+		// kvctl describes the backup when it has checked it, and then restores it.
+		damage := sync.OnceFunc(func() { d.flip(d.glob("out/*.backup", 1)[0]) })
+		errs := writerFunc(func(b []byte) (int, error) {
+			damage()
+			return len(b), nil
+		})
+		line := strings.Fields("restore -standalone -dir node out")
+		if runLine(d.Context(), d.console(nil, io.Discard, errs), line) != 1 {
 			d.Fatal("a damaged file was restored")
 		}
-		if n, err := kv.Open(ctx, kv.Options{Dir: "node"}); err == nil {
+		if n, err := kv.Open(d.Context(), kv.Options{Dir: "node"}); err == nil {
 			d.Error("the node starts without the data")
 			d.must(n.Close())
 		}

@@ -27,10 +27,11 @@ import (
 	"github.com/hessonite/kv/kvhttp/report"
 )
 
-const (
-	backupTries = 3
-	backupStall = 5 * time.Minute // without a byte; then a transfer is given up
-)
+// backupTries is how often a backup begins before it falls back or fails.
+const backupTries = 3
+
+// backupStall is how long a transfer may go without a byte before it is given up.
+const backupStall = 5 * time.Minute
 
 func backupCommand() command {
 	return command{

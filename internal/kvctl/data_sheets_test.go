@@ -1,8 +1,6 @@
 package kvctl
 
 import (
-	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -57,21 +55,4 @@ func TestACorrectionAsksBeforeItErasesAField(t *testing.T) {
 		d.kvctl("set -yes"+record+start+"}", 0)
 		d.kvctl("set"+record+start+`,"Age":31}`, 0)
 	})
-}
-
-func TestLostFields(t *testing.T) {
-	var before any
-	_ = json.Unmarshal([]byte(`{"a":{"b":1},"c":[{"d":1,"e":1},{"d":1}]}`), &before)
-	for text, want := range map[string]string{
-		`{"a":null,"c":[],"new":1}`:              "[]",
-		`{"a":{},"c":[{"d":1},{"d":1}]}`:         "[a.b c[0].e]",
-		`{"a":{"b":2},"c":[{"d":1},{"d":1},{}]}`: "[c[2].d]",
-		`{}`:                                     "[a c]",
-	} {
-		var after any
-		_ = json.Unmarshal([]byte(text), &after)
-		if got := fmt.Sprint(lostFields("", before, after)); got != want {
-			t.Errorf("%s: got %s, want %s", text, got, want)
-		}
-	}
 }

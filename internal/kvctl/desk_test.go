@@ -140,6 +140,14 @@ type meanwhile func()
 
 func (f meanwhile) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
+// countIf returns 1 for true, and 0 for false.
+func countIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
 // yesAfter calls f while kvctl asks, and then agrees once.
 func yesAfter(f func()) io.Reader {
 	return io.MultiReader(meanwhile(f), strings.NewReader("yes\n"))

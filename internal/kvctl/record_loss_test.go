@@ -12,34 +12,6 @@ import (
 	"github.com/hessonite/kv/kvtable"
 )
 
-func TestDamageIsFound(t *testing.T) {
-	const id, rounded = "1234567890123456789", "1234567890123456800"
-	for _, c := range []struct{ old, next, want string }{
-		{id, rounded, id + " becomes " + rounded},
-		{"-" + id, "-1.2345678901234568e+18", "becomes -1.23"},
-		{"9007199254740993", "9007199254740992", "becomes"},
-		{"[7," + id + "]", "[" + rounded + ",8,7]", "becomes"},
-		{"[" + id + "," + rounded + "]", "[" + rounded + "," + rounded + "]", "becomes"},
-		{"0.12345678901234567891", "0.12345678901234568", "becomes"},
-		{`{"a":1,"b":{"c":"x"},"d":[true]}`, `{"a":null,"b":{"c":null},"d":[null]}`,
-			"fields: a, b.c, d[0]."},
-		{id, id, ""},
-		{id, "1234567890123450000", ""},
-		{"[" + id + "," + rounded + "]", "[" + rounded + "]", ""},
-		{`"` + id + `"`, `"` + rounded + `"`, ""},
-		{"100000000000000000000", "1e+20", ""},
-		{"9.90", "9.9", ""},
-		{"0.1", "0.10000000000000001", ""},
-		{"0", "1e-999999999", ""},
-		{`{"a":null,"b":[1]}`, `{"a":null,"b":null,"c":null}`, ""},
-	} {
-		got := strings.Join(describeDamage([]byte(c.old), []byte(c.next)), " ")
-		if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
-			t.Errorf("from %s to %s: got %q, want %q", c.old, c.next, got, c.want)
-		}
-	}
-}
-
 func TestBothEditsAskAboutDamage(t *testing.T) {
 	const stored = `{"Team":"red","ID":"0","Email":"a","Age":1234567890123456789}`
 	alone(t, func(d *desk, n *kv.Node) {

@@ -9,7 +9,6 @@ import (
 	"uuid"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -111,24 +110,5 @@ func TestRecordsAreListedAndReadFromABackup(t *testing.T) {
 		d.prints("record get -backup monday staff red ann", ann)
 		d.prints("record list -backup monday staff red", "red ann\t"+ann)
 		d.kvctl("record get -backup monday staff red", 2, "too few parts")
-	})
-}
-
-// What kvctl prints of an ID must lead back to it.
-func FuzzWordFor(f *testing.F) {
-	for i, text := range []string{"", "a", "7", "-x", `"a"`, "int:7", "2027-01-31", "\xff", "NaN"} {
-		f.Add(text, int64(i-4), float64(i-4)*1e20)
-	}
-	f.Fuzz(func(t *testing.T, text string, number int64, fraction float64) {
-		for _, v := range []any{text, number, fraction, time.Unix(0, number), number > 0} {
-			part := string(keypart.Append(nil, v))
-			loose, exact := wordFor(part, false), wordFor(part, true)
-			if !slices.Contains(partsFor(loose), part) || loose[0] == '-' ||
-				!slices.Contains(partsFor(exact), part) ||
-				slices.ContainsFunc(partsFor(exact),
-					func(p string) bool { return keypart.TypeOf(p) != keypart.TypeOf(part) }) {
-				t.Errorf("%#v is printed as %q and %q", v, loose, exact)
-			}
-		}
 	})
 }

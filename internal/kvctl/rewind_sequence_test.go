@@ -103,11 +103,11 @@ func TestACopiedKeyDoesNotLowerASequence(t *testing.T) {
 		earlier, err := n.Get(d.Context(), key)
 		d.must(err)
 		v.issues("acme", 2)
-		client, err := connectData(d.Context(), d.console(nil, nil, nil))
+		cl, err := connectData(d.Context(), d.console(nil, nil, nil))
 		d.must(err)
 		w := admin.Write{Action: admin.Import, Overwrite: true}
 		w.Add(admin.Entry{Key: key, Value: earlier})
-		_, err = client.write(d.Context(), w)
+		_, err = cl.write(d.Context(), w)
 		d.must(err)
 		d.kvctl("get "+string(key), 0, `"Last":2`)
 	})

@@ -229,11 +229,11 @@ func TestRewindGoesOnAfterABreak(t *testing.T) {
 		defer interrupt()
 		var reads, writes int
 		d.serve("n1", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			reads += oneIf(strings.HasSuffix(r.URL.Path, "/read"))
+			reads += countIf(strings.HasSuffix(r.URL.Path, "/read"))
 			if reads == 1 {
 				w = &breaking{w, admin.FullBytes * 2}
 			}
-			writes += oneIf(strings.HasSuffix(r.URL.Path, "/write"))
+			writes += countIf(strings.HasSuffix(r.URL.Path, "/write"))
 			if writes == 2 && ctx.Err() == nil {
 				interrupt()
 				return

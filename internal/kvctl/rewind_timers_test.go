@@ -339,7 +339,7 @@ func (d *desk) killAtWrite(n *kv.Node, writes int, lastArrives bool, line string
 		mu.Lock()
 		isWrite := r.URL.Path == "/admin"+admin.Prefix+"write"
 		isLast := isWrite && writes == 0
-		writes -= oneIf(isWrite)
+		writes -= countIf(isWrite)
 		mu.Unlock()
 		switch {
 		case ctx.Err() != nil:
