@@ -15,6 +15,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/testing/testcert"
@@ -31,7 +32,7 @@ func TestAddressesAreCompleted(t *testing.T) {
 		"https://localhost": "https://localhost/admin",
 		":8":                "", "ftp://n1": "", "me:secret@n1": "", "n1:port": "", "n1?secret": "",
 	} {
-		got, err := adminURL(addr, false)
+		got, err := client.AdminURL(addr, false)
 		if got != want || (err != nil && strings.Contains(err.Error(), "secret")) {
 			t.Errorf("%s: %q, %v", addr, got, err)
 		}

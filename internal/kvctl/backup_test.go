@@ -15,6 +15,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/backupset"
+	"github.com/hessonite/kv/internal/kvctl/backup"
 	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
@@ -160,7 +161,7 @@ func TestFailedBackupLeavesNothing(t *testing.T) {
 	atDesk(t, kvtest.NewGroup, 2, func(d *desk, c *kvtest.Cluster) {
 		d.set(c.Node(0), "a")
 		d.onBackup(c.Node(0), func(w http.ResponseWriter) http.ResponseWriter {
-			time.Sleep(backupStall + time.Second)
+			time.Sleep(backup.StallLimit + time.Second)
 			return w
 		})
 		d.kvctl("backup -addr http://n1 out", 1, "stood still")

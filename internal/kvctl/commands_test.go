@@ -10,6 +10,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -33,20 +34,20 @@ func TestEveryCommandIsExplained(t *testing.T) {
 	all := d.kvctl("--help", 0, "[FLAGS] Everyday commands: status")
 	list := all
 	for _, cmd := range commands() {
-		if !strings.Contains(list, "\n  "+cmd.name+" ") {
-			t.Errorf("the help does not list %s", cmd.name)
+		if !strings.Contains(list, "\n  "+cmd.Name+" ") {
+			t.Errorf("the help does not list %s", cmd.Name)
 		}
-		all += d.kvctl(cmd.name+" -h", 0, "Usage: kvctl "+cmd.name, "Examples:")
+		all += d.kvctl(cmd.Name+" -h", 0, "Usage: kvctl "+cmd.Name, "Examples:")
 	}
 	for line := range strings.SplitSeq(all, "\n") {
-		if utf8.RuneCountInString(line) > columns {
+		if utf8.RuneCountInString(line) > console.Columns {
 			t.Errorf("too long: %s", line)
 		}
 		if example, ok := strings.CutPrefix(line, "  kvctl "); ok {
 			example, _, _ = strings.Cut(example, "|")
 			cmd, err := findCommand(strings.Fields(example))
 			d.must(err)
-			set, _ := cmd.flags(&console{})
+			set, _ := cmd.Flags(&console.Console{})
 			flags, _ := splitFlags(strings.Fields(example), set)
 			d.must(set.Parse(flags))
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/hessonite/kv/internal/kvctl/console"
 )
 
 // The scripts pass the words up to the cursor to kvctl, after completeWord. So they never go out of
@@ -52,25 +54,25 @@ end
 complete -c kvctl -f -a '(__kvctl_complete)'
 `
 
-func completionCommand() command {
-	return command{
-		name: "completion", args: "bash|zsh|fish", min: 1, max: 1,
-		summary: "print the script that completes kvctl in a shell",
-		about:   "It completes commands, flags, their values and files.",
-		examples: `# In ~/.bashrc:
+func completionCommand() console.Command {
+	return console.Command{
+		Name: "completion", Args: "bash|zsh|fish", Min: 1, Max: 1,
+		Summary: "print the script that completes kvctl in a shell",
+		About:   "It completes commands, flags, their values and files.",
+		Examples: `# In ~/.bashrc:
 eval "$(kvctl completion bash)"
 # In ~/.zshrc, after compinit:
 eval "$(kvctl completion zsh)"
 # In ~/.config/fish/config.fish:
 kvctl completion fish | source`,
-		setup: noFlags(func(_ context.Context, c *console, args []string) error {
+		Setup: console.NoFlags(func(_ context.Context, c *console.Console, args []string) error {
 			script, ok := map[string]string{
 				"bash": bashCompletion, "zsh": zshCompletion, "fish": fishCompletion,
 			}[args[0]]
 			if !ok {
-				return usagef("there is no completion for %q", args[0])
+				return console.Usagef("there is no completion for %q", args[0])
 			}
-			_, err := fmt.Fprint(c.out, script)
+			_, err := fmt.Fprint(c.Out, script)
 			return err
 		}),
 	}
@@ -94,7 +96,7 @@ func completions(before []string, wantsFlag bool) (found []string) {
 	set := connectionFlags()
 	cmd, err := findCommand(before)
 	if err == nil {
-		set, _ = cmd.flags(&console{})
+		set, _ = cmd.Flags(&console.Console{})
 	}
 	if len(before) > 0 {
 		if value := valueName(before[len(before)-1], set); value != "" {
@@ -102,20 +104,20 @@ func completions(before []string, wantsFlag bool) (found []string) {
 		}
 	}
 	_, words := splitFlags(before, set)
-	args, _ := cmd.argsIn(words)
+	args, _ := cmd.ArgsIn(words)
 	switch {
 	case wantsFlag:
 		set.VisitAll(func(f *flag.Flag) { found = append(found, "-"+f.Name) })
 		return found
-	case cmd.files:
+	case cmd.Files:
 		return []string{completeFiles}
-	case cmd.name == "help":
+	case cmd.Name == "help":
 		words = args
 	case len(args) == 0:
-		found = choicesIn(cmd.args)
+		found = choicesIn(cmd.Args)
 	}
 	for _, cmd := range commands() {
-		name := strings.Fields(cmd.name)
+		name := strings.Fields(cmd.Name)
 		if len(name) > len(words) && slices.Equal(name[:len(words)], words) {
 			found = append(found, name[len(words)])
 		}

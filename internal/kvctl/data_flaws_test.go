@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kvctl/data"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -13,13 +14,14 @@ func TestAnExportPassesOverAFlawedRecordAndAnEditReplacesIt(t *testing.T) {
 		ID   string
 		Body json.RawMessage
 	}
-	bodies := map[string]string{"latin": "\"K\xf6ln\"", "half": `"\ud83d"`, "twice": `{"a":1,"a":2}`}
+	bodies := map[string]string{"latin": "\"K\xf6ln\"", "half": `"\ud83d"`,
+		"twice": `{"a":1,"a":2}`}
 	alone(t, func(d *desk, n *kv.Node) {
 		events := kvtable.New("events", func(e event) kvtable.Key { return kvtable.K(e.ID) })
 		d.must(events.Prepare(d.Context(), n))
 		loadAll(d, n, events, event{ID: "a"}, event{ID: "z"})
 		for id, body := range bodies { // as an earlier release has stored them
-			d.must(n.Set(d.Context(), tableNamed("events").Record(kvtable.K(id).String()),
+			d.must(n.Set(d.Context(), data.TableNamed("events").Record(kvtable.K(id).String()),
 				[]byte(`1 0 $ {"ID":"`+id+`","Body":`+body+`}`)))
 		}
 		d.kvctl("export -records -out some", 4, "r/latin# is left out", `a string at "/Body"`,

@@ -13,13 +13,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // run carries out a command line in the real environment.
 func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) int {
-	return runLine(ctx, &console{in: in, out: out, errs: errs, getenv: os.Getenv}, args)
+	return runLine(ctx, &console.Console{In: in, Out: out, Errs: errs, Getenv: os.Getenv}, args)
 }
 
 // deskToken admits to the servers of a desk.
@@ -127,10 +128,12 @@ func (d *desk) typing(in io.Reader, line string, status int, says ...string) str
 	return out.String()
 }
 
-func (d *desk) console(in io.Reader, out, errs io.Writer) *console {
-	c := &console{in: in, out: out, errs: errs, getenv: func(k string) string { return d.env[k] }}
+func (d *desk) console(in io.Reader, out, errs io.Writer) *console.Console {
+	c := &console.Console{In: in, Out: out, Errs: errs, Getenv: func(k string) string {
+		return d.env[k]
+	}}
 	if d.servers != nil {
-		c.dial = d.dial
+		c.Dial = d.dial
 	}
 	return c
 }

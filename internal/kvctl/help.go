@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+
+	"github.com/hessonite/kv/internal/kvctl/console"
 )
 
 const helpFooter = `
@@ -25,45 +27,45 @@ Exit status: 0 done, 1 failed or refused, 2 wrong arguments, 3 outcome unknown,
 4 a key was not found, entries were left out, or records need Upgrade.
 `
 
-func helpCommand() command {
-	return command{
-		name: "help", args: "[COMMAND]", max: 2, summary: "explain a command, with examples",
-		about: "Without a command, it lists them all.", examples: "kvctl help voters add",
-		setup: noFlags(showHelp),
+func helpCommand() console.Command {
+	return console.Command{
+		Name: "help", Args: "[COMMAND]", Max: 2, Summary: "explain a command, with examples",
+		About: "Without a command, it lists them all.", Examples: "kvctl help voters add",
+		Setup: console.NoFlags(showHelp),
 	}
 }
 
-func showHelp(_ context.Context, c *console, args []string) error {
+func showHelp(_ context.Context, c *console.Console, args []string) error {
 	if len(args) > 0 {
 		cmd, err := findCommand(args)
 		if err != nil {
 			return err
 		}
-		explain(c.out, cmd)
+		explain(c.Out, cmd)
 		return nil
 	}
-	fmt.Fprint(c.out, "Usage: kvctl COMMAND [ARGUMENTS] [FLAGS]\n")
+	fmt.Fprint(c.Out, "Usage: kvctl COMMAND [ARGUMENTS] [FLAGS]\n")
 	for _, s := range sections() {
-		fmt.Fprintf(c.out, "\n%s:\n", s.title)
+		fmt.Fprintf(c.Out, "\n%s:\n", s.title)
 		for _, cmd := range s.commands {
-			helpRow(c.out, cmd.name+" "+cmd.args, cmd.summary)
+			helpRow(c.Out, cmd.Name+" "+cmd.Args, cmd.Summary)
 		}
 	}
-	listFlags(c.out, "Connection", connectionFlags())
-	fmt.Fprint(c.out, helpFooter)
+	listFlags(c.Out, "Connection", connectionFlags())
+	fmt.Fprint(c.Out, helpFooter)
 	return nil
 }
 
 // explain prints the help of one command.
-func explain(w io.Writer, cmd command) {
-	fmt.Fprintf(w, "%s\n\n%s%s.\n\n%s\n", cmd.usage(),
-		strings.ToUpper(cmd.summary[:1]), cmd.summary[1:], strings.TrimSpace(cmd.about))
-	own, _ := command{asks: cmd.asks, setup: cmd.setup}.flags(&console{})
+func explain(w io.Writer, cmd console.Command) {
+	fmt.Fprintf(w, "%s\n\n%s%s.\n\n%s\n", cmd.Usage(),
+		strings.ToUpper(cmd.Summary[:1]), cmd.Summary[1:], strings.TrimSpace(cmd.About))
+	own, _ := console.Command{Asks: cmd.Asks, Setup: cmd.Setup}.Flags(&console.Console{})
 	listFlags(w, "Flags", own)
-	if cmd.online {
+	if cmd.Online {
 		listFlags(w, "Connection", connectionFlags())
 	}
-	examples := strings.ReplaceAll(strings.TrimSpace(cmd.examples), "\n", "\n  ")
+	examples := strings.ReplaceAll(strings.TrimSpace(cmd.Examples), "\n", "\n  ")
 	fmt.Fprintf(w, "\nExamples:\n  %s\n", examples)
 }
 
@@ -85,7 +87,7 @@ func listFlags(w io.Writer, title string, set *flag.FlagSet) {
 func helpRow(w io.Writer, term, meaning string) {
 	const column = 27
 	term = "  " + term
-	meaning = wrap(meaning, strings.Repeat(" ", column))
+	meaning = console.Wrap(meaning, strings.Repeat(" ", column))
 	if len(term) >= column {
 		fmt.Fprint(w, term, "\n", meaning)
 	} else {
@@ -93,16 +95,16 @@ func helpRow(w io.Writer, term, meaning string) {
 	}
 }
 
-func versionCommand() command {
-	return command{
-		name: "version", summary: "show the version of kvctl",
-		about: "Use the kvctl of the newest release in the cluster.", examples: "kvctl version",
-		setup: noFlags(func(_ context.Context, c *console, _ []string) error {
+func versionCommand() console.Command {
+	return console.Command{
+		Name: "version", Summary: "show the version of kvctl",
+		About: "Use the kvctl of the newest release in the cluster.", Examples: "kvctl version",
+		Setup: console.NoFlags(func(_ context.Context, c *console.Console, _ []string) error {
 			version := "(unknown)"
 			if info, ok := debug.ReadBuildInfo(); ok {
 				version = info.Main.Version + " " + info.GoVersion
 			}
-			_, err := fmt.Fprintln(c.out, "kvctl", version)
+			_, err := fmt.Fprintln(c.Out, "kvctl", version)
 			return err
 		}),
 	}

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/kvarchive"
 )
 
@@ -22,24 +23,24 @@ func Main(buckets Buckets) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	c := &console{in: os.Stdin, out: os.Stdout, errs: os.Stderr, getenv: os.Getenv,
-		buckets: buckets}
+	c := &console.Console{In: os.Stdin, Out: os.Stdout, Errs: os.Stderr, Getenv: os.Getenv,
+		Buckets: buckets}
 	os.Exit(runLine(ctx, c, os.Args[1:]))
 }
 
 // runLine carries out a command line, and returns the exit status.
-func runLine(ctx context.Context, c *console, args []string) int {
+func runLine(ctx context.Context, c *console.Console, args []string) int {
 	if len(args) > 0 && args[0] == completeWord {
 		for _, word := range complete(args[1:]) {
-			fmt.Fprintln(c.out, word)
+			fmt.Fprintln(c.Out, word)
 		}
 		return 0
 	}
 	cmd, err := findCommand(args)
 	if err != nil {
-		return c.exit(cmd, err)
+		return c.Exit(cmd, err)
 	}
-	return c.exit(cmd, execute(ctx, c, cmd, args))
+	return c.Exit(cmd, execute(ctx, c, cmd, args))
 }
 
 // Buckets opens the archive at an address such as s3://backups/shop. The root module has no S3
@@ -48,4 +49,4 @@ type Buckets func(address string) (kvarchive.Store, error)
 
 // ReadDirKeys returns the keys in a file of -encryption-key-file, which are at least one. Its error
 // does not repeat the name, because that may be the key itself.
-func ReadDirKeys(name string) ([][]byte, error) { return readDirKeys(name) }
+func ReadDirKeys(name string) ([][]byte, error) { return console.ReadDirKeys(name) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kvctl/cluster"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
@@ -101,7 +102,7 @@ func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
 }
 
 func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {
-	text := statusText(kvhttp.ClusterReport{
+	text := cluster.StatusText(kvhttp.ClusterReport{
 		Archive: &report.ArchiveReport{AgeSeconds: 61, Holder: "n2", Failure: "no space"}})
 	if !strings.Contains(text,
 		"no backup in 1m1s\n  The last attempt, by n2, has failed: no space") {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kvctl/data"
 	"github.com/hessonite/kv/internal/tableformat"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
@@ -48,7 +49,8 @@ func TestADeletionSaysWhatItTakes(t *testing.T) {
 		d.plant(n, users, node{ID: "annie"}, node{ID: "bob"}, node{ID: "eve"})
 		d.must(n.Transact(ctx, func(tx *kv.Tx) error {
 			return errors.Join(posts.Put(tx, post{1, "annie", []string{"annie"}}),
-				posts.Put(tx, post{2, "annie", nil}), posts.Put(tx, post{3, "bob", []string{"annie"}}))
+				posts.Put(tx, post{2, "annie", nil}),
+				posts.Put(tx, post{3, "bob", []string{"annie"}}))
 		}))
 
 		const erase = "record delete users annie"
@@ -93,8 +95,9 @@ func TestADeletionTakesACascadeBeyondOneTransaction(t *testing.T) {
 func TestADeletionLeavesLongerIDs(t *testing.T) {
 	alone(t, func(d *desk, n *kv.Node) {
 		K := kvtable.K
-		d.must(d.things(n, map[string]kvtable.Key{"a": K("a"), "b": K("a", false), "c": K("a", "")}).
-			Prepare(d.Context(), n))
+		d.must(
+			d.things(n, map[string]kvtable.Key{"a": K("a"), "b": K("a", false), "c": K("a", "")}).
+				Prepare(d.Context(), n))
 		d.kvctl("record delete -yes things a", 0)
 		d.prints("count kvtable/things/r/", "2\n")
 	})
@@ -112,7 +115,8 @@ func TestAToolChangesNothingPastAReference(t *testing.T) {
 			return nil
 		}))
 		d.kvctl("record delete -yes orgs red", 1, "does not declare that reference")
-		d.edits("tickets red 1", `{"Org":"red","No":1,"Text":"x"}`, 1, `declare the reference "org"`)
+		d.edits("tickets red 1", `{"Org":"red","No":1,"Text":"x"}`, 1,
+			`declare the reference "org"`)
 		d.prints("count kvtable/orgs/r/ kvtable/tickets/r/", "2\n")
 	})
 }
@@ -155,7 +159,7 @@ func TestAnOrderWithoutAServiceIsWithdrawn(t *testing.T) {
 // takeOrders acts as a program of the table things, which answers a preview, and leaves another
 // answer to all other orders.
 func (d *desk) takeOrders(n *kv.Node, other tableformat.Answer) {
-	keys := tableNamed("things")
+	keys := data.TableNamed("things")
 	from, err := n.Position(d.Context())
 	d.must(err)
 	n.Go(func(ctx context.Context) {
@@ -169,11 +173,12 @@ func (d *desk) takeOrders(n *kv.Node, other tableformat.Answer) {
 				answer = tableformat.Answer{
 					Effects: []tableformat.Effect{{Table: "things", Deleted: 1}}}
 			}
-			_ = n.Transact(ctx, func(tx *kv.Tx) error { // kvctl would report that nobody has answered
-				tx.Delete(e.Key)
-				tx.Set(keys.Answer(name), answer.Encode(), kv.TTL(tableformat.OrderTTL))
-				return nil
-			})
+			_ = n.Transact(ctx,
+				func(tx *kv.Tx) error { // kvctl would report that nobody has answered
+					tx.Delete(e.Key)
+					tx.Set(keys.Answer(name), answer.Encode(), kv.TTL(tableformat.OrderTTL))
+					return nil
+				})
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -103,11 +104,11 @@ func TestACopiedKeyDoesNotLowerASequence(t *testing.T) {
 		earlier, err := n.Get(d.Context(), key)
 		d.must(err)
 		v.issues("acme", 2)
-		cl, err := connectData(d.Context(), d.console(nil, nil, nil))
+		cl, err := client.ConnectData(d.Context(), d.console(nil, nil, nil))
 		d.must(err)
 		w := admin.Write{Action: admin.Import, Overwrite: true}
 		w.Add(admin.Entry{Key: key, Value: earlier})
-		_, err = cl.write(d.Context(), w)
+		_, err = cl.Write(d.Context(), w)
 		d.must(err)
 		d.kvctl("get "+string(key), 0, `"Last":2`)
 	})

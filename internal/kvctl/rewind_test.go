@@ -282,7 +282,7 @@ func TestArchivesInBuckets(t *testing.T) {
 			var out strings.Builder
 			c := d.console(strings.NewReader(""), &out, &out)
 			store := kvarchive.Dir("archive")
-			c.buckets = func(string) (kvarchive.Store, error) { return store, nil }
+			c.Buckets = func(string) (kvarchive.Store, error) { return store, nil }
 			runLine(d.Context(), c, strings.Fields(line+" s3://b/p"))
 			if !strings.Contains(out.String(), "imeline") {
 				d.Errorf("%s has not read the archive:\n%s", line, &out)

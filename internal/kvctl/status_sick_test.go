@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	clustercmd "github.com/hessonite/kv/internal/kvctl/cluster"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
@@ -29,7 +30,7 @@ func shownBy(t *testing.T, h *kvhost.Host) (shown []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown = append(shown, statusText(r))
+	shown = append(shown, clustercmd.StatusText(r))
 	t.Log("\n" + shown[0])
 	for _, path := range []string{"/", "/cluster"} {
 		w := httptest.NewRecorder()

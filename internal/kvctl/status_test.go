@@ -14,6 +14,9 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/kvctl/client"
+	clustercmd "github.com/hessonite/kv/internal/kvctl/cluster"
+	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -114,7 +117,7 @@ func TestStatusWaitsForAProcessThatRuns(t *testing.T) {
 		for host, nodesAfter := range map[string]time.Duration{"slow": 0, "hangs": time.Minute} {
 			d.serve(host, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
-				answer, after := any(report), 2*getTimeout
+				answer, after := any(report), 2*client.GetTimeout
 				if strings.HasSuffix(r.URL.Path, "/nodes") {
 					answer, after = []string{host}, nodesAfter
 				}
@@ -134,7 +137,7 @@ func TestStatusWaitsForAProcessThatRuns(t *testing.T) {
 func TestStatusFitsATerminal(t *testing.T) {
 	for _, id := range []string{"n1", strings.Repeat("long-", 9), "\x1b[2J\nOK:"} {
 		words := strings.Repeat(id+" is meant ", 9)
-		text := statusText(kvhttp.ClusterReport{
+		text := clustercmd.StatusText(kvhttp.ClusterReport{
 			Cluster: id, By: id,
 			Problems: []report.Problem{{Text: words, Remedy: words, Command: "kvctl forget " + id}},
 			Notices:  []report.Notice{{Text: words}},
@@ -149,7 +152,7 @@ func TestStatusFitsATerminal(t *testing.T) {
 			Events: []report.ClusterEvent{{Text: words}},
 		})
 		for line := range strings.SplitSeq(text, "\n") {
-			if utf8.RuneCountInString(line) > columns || line != escape(line) {
+			if utf8.RuneCountInString(line) > console.Columns || line != console.Escape(line) {
 				t.Errorf("%q", line)
 			}
 		}

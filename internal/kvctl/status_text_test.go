@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/kvctl/cluster"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
 )
@@ -14,7 +15,7 @@ func TestStatusShowsKeyIndexes(t *testing.T) {
 		"": false, "none": false, "building": true, "ready": true,
 	} {
 		nodes := []kvhttp.ClusterNode{{ID: "a", Index: state}}
-		text := statusText(kvhttp.ClusterReport{Nodes: nodes})
+		text := cluster.StatusText(kvhttp.ClusterReport{Nodes: nodes})
 		if strings.Contains(text, "INDEX") != shown || (shown && !strings.Contains(text, state)) {
 			t.Errorf("an index in state %q:\n%s", state, text)
 		}
@@ -23,7 +24,7 @@ func TestStatusShowsKeyIndexes(t *testing.T) {
 
 func TestStatusShowsTransactions(t *testing.T) {
 	for _, none := range []*report.TransactionReport{nil, {OldestIntentHome: -1}} {
-		text := statusText(kvhttp.ClusterReport{Transactions: none})
+		text := cluster.StatusText(kvhttp.ClusterReport{Transactions: none})
 		if strings.Contains(text, "Transactions") {
 			t.Errorf("a cluster without transactions:\n%s", text)
 		}
@@ -34,7 +35,7 @@ func TestStatusShowsTransactions(t *testing.T) {
 		"intents 4\n  The oldest intent is 1.5s old. Its home is slot 77.\n": {
 			Intents: 4, OldestIntentSeconds: 1.5, OldestIntentHome: 77},
 	} {
-		text := statusText(kvhttp.ClusterReport{Transactions: &r})
+		text := cluster.StatusText(kvhttp.ClusterReport{Transactions: &r})
 		if !strings.HasSuffix(text, want) {
 			t.Errorf("%q is not the end of\n%s", want, text)
 		}
@@ -43,7 +44,7 @@ func TestStatusShowsTransactions(t *testing.T) {
 
 func TestStatusShowsKeysAndTheOldestMoment(t *testing.T) {
 	r := kvhttp.ClusterReport{Nodes: []kvhttp.ClusterNode{{Host: "c", KeyID: "none"}}}
-	if text := statusText(r); strings.Contains(text, "Encryption") {
+	if text := cluster.StatusText(r); strings.Contains(text, "Encryption") {
 		t.Errorf("without any key:\n%s", text)
 	}
 	for _, host := range []string{"a", "a", "b"} {
@@ -51,7 +52,7 @@ func TestStatusShowsKeysAndTheOldestMoment(t *testing.T) {
 	}
 	r.Archive = &report.ArchiveReport{Oldest: new(time.UnixMilli(1500))}
 	for _, want := range []string{"0123: a, b\n", "none: c\n", "is 1970-01-01T00:00:01.5Z"} {
-		if text := statusText(r); !strings.Contains(text, want) {
+		if text := cluster.StatusText(r); !strings.Contains(text, want) {
 			t.Errorf("want %q in:\n%s", want, text)
 		}
 	}

@@ -1,0 +1,153 @@
+package data
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/kvctl/client"
+	"github.com/hessonite/kv/internal/kvctl/console"
+	"github.com/hessonite/kv/internal/tableformat"
+)
+
+// This file has a running program change a record. Package tableformat says why an order runs at
+// most once, and never after kvctl has withdrawn it.
+
+const (
+	// orderPatience is how long an order waits for a program to take it, and how long kvctl then
+	// tries to withdraw it. Both together are shorter than tableformat.OrderTTL.
+	orderPatience = 10 * time.Second
+
+	// The pause between two looks for the answer doubles from the first to the longest.
+	firstOrderPause   = 6250 * time.Microsecond
+	longestOrderPause = 500 * time.Millisecond
+)
+
+// recordOrder is one order, from its sending to its outcome.
+type recordOrder struct {
+	*client.Data
+	c     *console.Console
+	table tableformat.Layout
+	name  string
+	// answer is the last one that a program has given, or nil.
+	answer *tableformat.Answer
+}
+
+// sendOrder returns the final answer of a program, which may be a refusal. Its error is of the kind
+// admin.Unknown if the order may have run.
+func sendOrder(
+	ctx context.Context, c *console.Console, d *client.Data, r *foundRecord,
+	order tableformat.Order,
+) (tableformat.Answer, error) {
+	o := &recordOrder{Data: d, c: c, table: r.table, name: rand.Text()}
+	order.ID = string(keypart.ASCII(r.ID))
+	w := admin.Write{Action: admin.Set, TTL: tableformat.OrderTTL.Milliseconds()}
+	w.Add(admin.Entry{Key: o.table.Order(o.name), Value: order.Encode()})
+	// It is sent only once. A second copy could arrive when the first has been taken.
+	_, err := d.Write(ctx, w)
+	if err != nil && admin.KindOf(err) != admin.Unknown {
+		return tableformat.Answer{}, fmt.Errorf("nothing was changed: %w", err)
+	}
+	stopped := o.await(ctx)
+
+	// An interruption must not leave the order, or the data in it, in the store.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), orderPatience)
+	defer cancel()
+	if o.answer == nil {
+		if o.remove(ctx, o.table.Order(o.name)) {
+			return tableformat.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
+		}
+		_, _ = o.readAnswer(ctx) // a program may have taken it at the last moment
+	}
+	if o.isFinal() {
+		o.remove(ctx, o.table.Answer(o.name)) // it expires otherwise
+		return *o.answer, nil
+	}
+	if order.Action == tableformat.Preview {
+		return tableformat.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
+	}
+	if o.answer == nil {
+		return tableformat.Answer{}, admin.Errorf(admin.Unknown,
+			"the order has no answer, and could not be withdrawn")
+	}
+	return tableformat.Answer{}, admin.Errorf(admin.Unknown,
+		"a program has taken the order, but its outcome is missing: %v", stopped)
+}
+
+func (o *recordOrder) isFinal() bool { return o.answer != nil && o.answer.Taker == "" }
+
+// await returns nil when there is a final answer, and otherwise why it waits no longer.
+func (o *recordOrder) await(ctx context.Context) error {
+	giveUp := time.Now().Add(orderPatience)
+	due := console.EveryFewSeconds()
+	for pause := firstOrderPause; ; pause = min(2*pause, longestOrderPause) {
+		answered, err := o.readAnswer(ctx)
+		if err != nil {
+			return err
+		}
+		switch {
+		case o.isFinal():
+			return nil
+		case answered && due():
+			fmt.Fprintln(o.c.Errs, "The service is following the cascade.")
+		case answered:
+		case o.answer != nil:
+			return errors.New("the program has fallen silent; it may have been stopped")
+		case time.Now().After(giveUp):
+			return fmt.Errorf("no running program has taken the order within %v\n"+
+				"it needs one that has prepared table %s",
+				orderPatience, o.table.Name())
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return fmt.Errorf("kvctl has stopped waiting: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// readAnswer reports whether the store has an answer now.
+func (o *recordOrder) readAnswer(ctx context.Context) (answered bool, _ error) {
+	found, err := o.ReadAll(ctx, o.c, admin.Query{Key: o.table.Answer(o.name)})
+	if err != nil {
+		return false, err
+	}
+	if len(found) == 0 {
+		return false, nil
+	}
+	var a tableformat.Answer
+	if json.Unmarshal(found[0].Value, &a) != nil {
+		return false, errors.New("this release cannot read the service's answer")
+	}
+	o.answer = &a
+	return true, nil
+}
+
+// remove reports whether it has certainly been the one to delete a key.
+func (o *recordOrder) remove(ctx context.Context, key []byte) bool {
+	w := admin.Write{Action: admin.Delete}
+	w.Add(admin.Entry{Key: key})
+	outcome, err := o.WriteWithRetry(ctx, o.c, w)
+	return err == nil && outcome.Done == 1
+}
+
+// errorOfAnswer returns the error of a command that has got an answer, or nil.
+func errorOfAnswer(c *console.Console, a tableformat.Answer) error {
+	switch {
+	case a.Refusal == "":
+		return nil
+	case a.Partly:
+		return admin.Errorf(admin.Unknown,
+			"the deletion has stopped half-way: %s\nthe record goes "+
+				"last, so while it is there, the same command deletes the rest", a.Refusal)
+	case a.Missing:
+		c.Complain("nothing was changed: " + a.Refusal)
+		return console.ExitLacking
+	}
+	return errors.New("nothing was changed, because the service refuses: " + a.Refusal)
+}
