@@ -35,15 +35,13 @@ func sections() []section {
 		{"More on data", []console.Command{
 			data.RecordListCommand(), data.DropIndexCommand(), load.ImportCommand(),
 			data.GetCommand(), data.SetCommand(), data.DeleteCommand(), data.ScanCommand(),
-			data.CountCommand(),
-			data.WatchCommand(),
+			data.CountCommand(), data.WatchCommand(),
 		}},
 		{"More on jobs", append([]console.Command{jobs.DeadCommand(), jobs.ShowCommand()},
 			jobs.SteeringCommands()...)},
 		{"Backups and repairs", []console.Command{
 			backup.VerifyCommand(), backup.RestoreCommand(), backup.KeygenCommand(),
-			backup.RecoverCommand(),
-			backup.StandaloneCommand(),
+			backup.RecoverCommand(), backup.StandaloneCommand(),
 		}},
 		{"About kvctl", []console.Command{helpCommand(), completionCommand(), versionCommand()}},
 		{"Hosts of a cluster", []console.Command{

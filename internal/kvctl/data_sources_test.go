@@ -23,8 +23,8 @@ func TestHalfAnExportIsNoticed(t *testing.T) {
 		whole := d.results("export")
 		imports := func(file string, status int, says string) {
 			t.Helper()
-			if out := d.typing(strings.NewReader(file), "import -dry-run -", status,
-				says); strings.Contains(out, "-skip") {
+			out := d.typing(strings.NewReader(file), "import -dry-run -", status, says)
+			if strings.Contains(out, "-skip") {
 				t.Errorf("got the advice to go on with another export: %s", out)
 			}
 		}
@@ -89,7 +89,8 @@ func TestShortKeysOfBadger(t *testing.T) {
 			base64.StdEncoding.EncodeToString([]byte(key))} {
 			for _, end := range []string{"", "\r\n"} {
 				d.write("key", text+end)
-				d.kvctl("import -dry-run -encryption-key-file key -from badger "+dir, 0, "import: 1")
+				d.kvctl("import -dry-run -encryption-key-file key -from badger "+dir, 0,
+					"import: 1")
 			}
 		}
 	}

@@ -24,8 +24,8 @@ import (
 func (d *desk) results(args ...string) string {
 	d.Helper()
 	var out, errs strings.Builder
-	if status := runLine(d.Context(), d.console(strings.NewReader(""), &out, &errs),
-		args); status != 0 {
+	status := runLine(d.Context(), d.console(strings.NewReader(""), &out, &errs), args)
+	if status != 0 {
 		d.Fatalf("kvctl %.200q: exit status %d\n%.2000s%s", args, status, &out, &errs)
 	}
 	return out.String()

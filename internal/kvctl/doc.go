@@ -18,7 +18,7 @@
 //
 // Write a function that returns a [console.Command] in the package of its subject, and list it in
 // sections, in commands.go. Parsing, help and completion follow from that. QueuesCommand in
-// jobs/queues.go is a short example. If a host must do something new for it, the request belongs
+// jobs/queues.go is a short example. If a host must do something new for it, the request goes
 // into internal/admin, and its handler into kvhttp/internal/adminapi.
 //
 // The tests of all commands are in this package, and share one binary. They run whole command

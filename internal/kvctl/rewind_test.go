@@ -122,9 +122,10 @@ func TestADeletedTableComesBack(t *testing.T) {
 				d.put(n, s, person{"red", "3", "3@red", 1})
 				d.adds(n, ages, 4, 91)
 				d.sound(n, s, 4)
-				if err := n.Transact(d.Context(), func(tx *kv.Tx) error {
+				err := n.Transact(d.Context(), func(tx *kv.Tx) error {
 					return s.Put(tx, person{"blue", "1", "1@red", 1})
-				}); !errors.Is(err, kvtable.ErrTaken) {
+				})
+				if !errors.Is(err, kvtable.ErrTaken) {
 					d.Fatalf("got %v, want ErrTaken", err)
 				}
 			})

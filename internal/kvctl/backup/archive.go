@@ -30,7 +30,7 @@ func (ch *Choice) Define(f *flag.FlagSet, atUsage string) {
 	ch.DirKeys.Define(f)
 }
 
-// DefineSource is define for a command that uses no data directory.
+// DefineSource is Define for a command that uses no data directory.
 func (ch *Choice) DefineSource(f *flag.FlagSet, atUsage string) {
 	f.StringVar(&ch.At, "at", "", atUsage)
 	f.StringVar(&ch.Timeline, "timeline", "", "look only in the archive's timeline `NAME`")

@@ -17,8 +17,10 @@ import (
 )
 
 const (
+	// GetTimeout is how long a host has to answer a small question.
 	GetTimeout = 15 * time.Second
-	maxAnswer  = 64 << 20
+	// maxAnswer is the most bytes that one answer in JSON may have.
+	maxAnswer = 64 << 20
 )
 
 // Client talks to the admin handlers of one cluster.
@@ -33,6 +35,8 @@ type Client struct {
 type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
+
+var errNoTLS = errors.New("it has no TLS; if you trust the network, write http://")
 
 // UnknownUnlessRefused classifies the error of a request that changes something.
 func UnknownUnlessRefused(err error) error {
@@ -65,8 +69,7 @@ func (cl *Client) Send(
 	case err != nil && connected.Load():
 		return nil, err
 	case errors.As(err, new(tls.RecordHeaderError)):
-		return nil, unsentError{errors.New(
-			"it has no TLS; if you trust the network, write http://")}
+		return nil, unsentError{errNoTLS}
 	case err != nil:
 		return nil, unsentError{err}
 	case answer.StatusCode == http.StatusOK && answer.Header.Get(admin.Header) != "":

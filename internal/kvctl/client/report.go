@@ -99,7 +99,7 @@ func (cl *Client) askForReport(ctx context.Context, i int) Report {
 	return a
 }
 
-// getReport is get with more time for a process that shows that it runs. A starved one may wait
+// getReport is Get with more time for a process that shows that it runs. A starved one may wait
 // half a minute for a node that hangs.
 func (cl *Client) getReport(ctx context.Context, addr string, into *kvhttp.ClusterReport) error {
 	var probe sync.WaitGroup

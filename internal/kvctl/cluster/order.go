@@ -31,7 +31,7 @@ type orderRun struct {
 	giveUp   time.Time
 }
 
-// newOrderRun returns the errand of an order, and defines the flags that all orders have.
+// newOrderRun returns the run of an order, and defines the flags that all orders have.
 func newOrderRun(name string, f *flag.FlagSet) *orderRun {
 	e := &orderRun{order: admin.Order{Name: name}}
 	f.BoolVar(&e.dryRun, "dry-run", false, "only check, and say what would happen")

@@ -16,7 +16,7 @@ type Command struct {
 	Summary  string
 	About    string
 	Examples string
-	Min, Max int  // arguments; a negative max allows any number
+	Min, Max int  // arguments; a negative Max allows any number
 	Online   bool // it has the flags of a connection
 	Asks     bool // it has -yes
 	Files    bool // its arguments are files

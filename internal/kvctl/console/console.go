@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/kvarchive"
 )
 
-// Console is the world of one command. Results go to out, and all else to errs.
+// Console is the world of one command. Results go to Out, and all else to Errs.
 type Console struct {
 	In        io.Reader
 	Out, Errs io.Writer
@@ -27,8 +27,8 @@ type Console struct {
 
 	access  access
 	yes     bool
-	answers *bufio.Scanner // of in
-	// inputTaken says that in carries data, and so no answers.
+	answers *bufio.Scanner // of In
+	// inputTaken says that In carries data, and so no answers.
 	inputTaken bool
 }
 

@@ -24,7 +24,7 @@ func (k *DirKeys) Define(f *flag.FlagSet) {
 	k.DefineWith(f, parseDirKeys)
 }
 
-// DefineWith is define for a file that parse understands.
+// DefineWith is Define for a file that parse understands.
 func (k *DirKeys) DefineWith(f *flag.FlagSet, parse func(string) (DirKeys, error)) {
 	f.Var(dirKeysValue{k, parse, new(error)}, DirKeyFlag,
 		"`FILE` with the key of an encrypted directory")

@@ -18,7 +18,7 @@ func (c *Console) Open(ctx context.Context, name string) (io.ReadCloser, error) 
 	c.inputTaken = true
 	r, w := io.Pipe()
 	stop := context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })
-	go func() { // as in confirm, only the end of the process interrupts this read
+	go func() { // as in Confirm, only the end of the process interrupts this read
 		defer stop()
 		_, err := io.Copy(w, c.In)
 		w.CloseWithError(err)

@@ -91,7 +91,7 @@ func FormatTable(rows [][]string) []string {
 				continue
 			}
 			if line != "" && utf8.RuneCountInString(line)+2+widths[i] > Columns {
-				lines[r] = lines[r] + strings.TrimRight(line, " ") + "\n"
+				lines[r] += strings.TrimRight(line, " ") + "\n"
 				line = "  "
 			}
 			line += fmt.Sprintf("  %-*s", widths[i], cmp.Or(Escape(cell), "-"))

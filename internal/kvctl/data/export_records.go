@@ -288,8 +288,8 @@ func moveFiles(from, to string) error {
 		return err
 	}
 	for _, f := range list {
-		if err := os.Rename(filepath.Join(from, f.Name()),
-			filepath.Join(to, f.Name())); err != nil {
+		err := os.Rename(filepath.Join(from, f.Name()), filepath.Join(to, f.Name()))
+		if err != nil {
 			return err
 		}
 	}

@@ -95,7 +95,7 @@ func (n Notation) Show(b []byte) string {
 	return strconv.Quote(string(b))
 }
 
-// Brief is show for a message.
+// Brief is Show for a message.
 func (n Notation) Brief(b []byte) string {
 	if len(b) > 200 {
 		return n.Show(b[:200]) + "…"

@@ -19,15 +19,16 @@ import (
 // A record matches a tenant if that is the first part of its ID. But that part may mean something
 // else: order 42 is not tenant 42, and the login "acme" may be another tenant's. So a record
 // belongs to the tenant only if -table names its table, or if the table is partitioned and the
-// tenant is no number. A command that meets any other match does nothing: see refusal.
+// tenant is no number. A command that meets any other match does nothing: see Refusal.
 type Tenancy struct {
 	tenantArgs, Tables []string
 	Tenants            []tenant
 
-	matched []string // the tables in which meet has seen a match
+	matched []string // the tables in which NoteMatch has seen a match
 	Doubted *tenant  // one that has a match which need not belong to it
 }
 
+// AboutTenants is a part of the help of each command that has the flags of a Tenancy.
 const AboutTenants = `
 
 -tenant selects the records whose ID has that text, integer or UUID as its first
@@ -147,7 +148,7 @@ func (t *Tenancy) OwnsLane(lane rawqueue.Lane) bool {
 	})
 }
 
-// NoteMatch notes a key that the flags have selected, for refusal.
+// NoteMatch notes a key that the flags have selected, for Refusal.
 func (t *Tenancy) NoteMatch(key []byte) {
 	tenant, belongs := t.Match(key)
 	if tenant == nil {
@@ -162,7 +163,7 @@ func (t *Tenancy) NoteMatch(key []byte) {
 	}
 }
 
-// Refusal is nil if all that meet has seen belongs to the tenants.
+// Refusal is nil if all that NoteMatch has seen belongs to the tenants.
 func (t *Tenancy) Refusal() error {
 	if t.Doubted == nil {
 		return nil

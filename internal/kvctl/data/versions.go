@@ -24,7 +24,7 @@ func newRecordVersions() recordVersions {
 	return recordVersions{map[string]int{}, map[string]int{}}
 }
 
-// readRecords is read for a command that shows records without their versions. If the command
+// readRecords is Read for a command that shows records without their versions. If the command
 // succeeds, it ends with the result of report.
 func (o *Origin) readRecords(
 	ctx context.Context, c *console.Console, q admin.Query, f func(admin.Page) error,

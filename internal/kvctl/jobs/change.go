@@ -40,8 +40,8 @@ func SteeringCommands() []console.Command {
 		jobChangeCommand(jobChange{admin.DeleteJob, "dead or finished job", rawqueue.IsDead},
 			console.Command{
 				Name: "jobs delete", Summary: "delete dead or finished jobs",
-				About: "Jobs that wait or run stay as they are. -all takes only dead jobs, unless\n" +
-					"you give -state done or -state cancelled. ",
+				About: "Jobs that wait or run stay as they are. -all takes only dead jobs, " +
+					"unless\nyou give -state done or -state cancelled. ",
 			}),
 		queueChangeCommand(admin.Pause, console.Command{
 			Summary: "stop the workers of a queue from taking jobs",

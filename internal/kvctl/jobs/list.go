@@ -21,7 +21,7 @@ import (
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 
-// This file has the commands that look at jobs. data_jobs_write.go has those that change them.
+// This file has the commands that look at jobs. change.go has those that change them.
 
 // queueIn returns the queue that the first argument names. Without one, it stands for all queues.
 func queueIn(args []string) (rawqueue.Queue, error) {

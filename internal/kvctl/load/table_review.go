@@ -125,7 +125,7 @@ func (r *reviewer) requestsFor(entries []admin.Entry) map[string]*reviewRequest 
 
 func (q *reviewRequest) key() []byte { return []byte(q.layout.Reviews() + q.id) }
 
-// ask stores the question, where a program of the table finds it.
+// ask stores the request, where a program of the table finds it.
 func (q *reviewRequest) ask(ctx context.Context, c *console.Console, d *client.Data) error {
 	if q.silent {
 		return nil
