@@ -21,8 +21,9 @@ func smokeFaults(t *testing.T, store string) {
 	o := options{stores: store, runs: 1, scale: 0.001, parallel: 3, lasting: time.Second,
 		results: dir + ".json"}
 	o.what = testsize.Pick("replica-link-200ms", "replica-link-200ms,voter-2s", "faults,healthy")
-	_, list, err := o.chosen()
+	c, err := o.chosen()
 	must(t, err)
+	list := c.faults
 	kept := &results{Works: map[string]*measured{}}
 	must(t, o.measureFaults(t.Context(), list, kept))
 	empty := "<!-- internal/bench -render writes this table of faults -->\n" +

@@ -60,6 +60,15 @@ func (o *options) chosenStores() ([]string, error) {
 	return stores, nil
 }
 
+// storesAmong returns those of the chosen stores that have a work.
+func (o *options) storesAmong(lanes ...string) ([]string, error) {
+	stores, err := o.chosenStores()
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(stores, func(s string) bool { return !slices.Contains(lanes, s) }), nil
+}
+
 // bySetup groups the works that can share a cluster. They are neighbours in the list.
 func bySetup(list []hostWork) (groups [][]hostWork) {
 	for i, h := range list {
@@ -75,6 +84,13 @@ func bySetup(list []hostWork) (groups [][]hostWork) {
 func (o *options) round(
 	ctx context.Context, s *scratch, group []hostWork, stores []string, run int, kept *results,
 ) error {
+	lacksAll := func(store string) bool {
+		return !slices.ContainsFunc(group, func(h hostWork) bool { return h.has(store) })
+	}
+	versions, err := versionsOf(slices.DeleteFunc(slices.Clone(stores), lacksAll))
+	if err != nil {
+		return err
+	}
 	began, samples := time.Now(), map[string]map[string][]figures{}
 	for _, h := range group {
 		samples[h.name] = map[string][]figures{}
@@ -92,6 +108,7 @@ func (o *options) round(
 	for _, h := range group {
 		m := newMeasured(h.work(), samples[h.name], o, began)
 		m.Method = fmt.Sprintf("`-seconds %g`, after the same warm-up for every store", o.seconds)
+		m.Versions = versions
 		kept.merge(h.name, m, o.add || run > 0)
 	}
 	return kept.save(o.results)

@@ -25,8 +25,9 @@ func (r *results) lead(f ref) (float64, bool) {
 	}
 	var ratios []float64
 	for run := range m.Samples[f.lane] {
-		if best := max(merit(laneEtcd, run), merit(laneNATS, run),
-			merit(lanePostgres, run)); best > 0 {
+		best := max(merit(laneEtcd, run), merit(laneNATS, run), merit(lanePostgres, run),
+			merit(laneSQLite, run))
+		if best > 0 {
 			ratios = append(ratios, merit(f.lane, run)/best)
 		}
 	}
@@ -78,6 +79,15 @@ func rate(v float64) string {
 		return rounded(v, 2)
 	}
 	return rounded(v, 3)
+}
+
+// medianCell has only the median of the runs.
+func (r *results) medianCell(f ref, label func(float64) string) string {
+	s, ok := r.of(f)
+	if !ok {
+		return "–"
+	}
+	return label(s.median)
 }
 
 // serviceCell has the median of the runs, and their range.

@@ -45,8 +45,9 @@ func smokeHosts(t *testing.T, store string) {
 		o.what, o.profiles = o.what+",flushed,large,transfer,busy-light", t.TempDir()
 		o.what += ",uncached,copy"
 	}
-	list, _, err := o.chosen()
+	c, err := o.chosen()
 	must(t, err)
+	list := c.onHosts
 	for i := range list {
 		if !long && list[i].peers == nil {
 			list[i].setup = setup{entries: 1, size: 100}
@@ -97,17 +98,17 @@ func TestChosenWorks(t *testing.T) {
 		"list":               "list-cold list list-sorted",
 		"list.":              "list",
 	} {
-		list, _, err := (&options{what: what}).chosen()
+		c, err := (&options{what: what}).chosen()
 		must(t, err)
 		var names []string
-		for _, h := range list {
+		for _, h := range c.onHosts {
 			names = append(names, h.name)
 		}
 		if got := strings.Join(names, " "); got != want {
 			t.Errorf("%s chooses %q, want %q", what, got, want)
 		}
 	}
-	if _, _, err := (&options{what: "hosts,none"}).chosen(); err == nil {
+	if _, err := (&options{what: "hosts,none"}).chosen(); err == nil {
 		t.Error("an unknown work was accepted")
 	}
 }
@@ -179,22 +180,26 @@ func TestRounded(t *testing.T) {
 
 // The chart and the table that users see come from the stored results, and from nowhere else.
 func TestPagesShowTheStoredResults(t *testing.T) {
-	const stored = "../../docs/internals/performance"
+	const stored = "../.." + publishedDir
 	r, err := readMeasured(stored + "/results.json")
 	must(t, err)
-	dir := filepath.Join(t.TempDir(), "performance")
-	page, err := os.ReadFile(stored + ".md")
-	must(t, err)
-	emptied := generatedTable.ReplaceAll(page, []byte("$1$3"))
-	must(t, os.WriteFile(dir+".md", emptied, 0o600))
-	must(t, r.render(dir))
-	for _, file := range []string{".md", "/hosts.svg"} {
-		got, err := os.ReadFile(stored + file)
+	root := t.TempDir()
+	must(t, os.MkdirAll(root+publishedDir, 0o700))
+	pages := []string{publishedDir + ".md", "/README.md"}
+	for _, file := range pages {
+		page, err := os.ReadFile("../.." + file)
 		must(t, err)
-		want, err := os.ReadFile(dir + file)
+		emptied := generatedTable.ReplaceAll(page, []byte("$1$3"))
+		must(t, os.WriteFile(root+file, emptied, 0o600))
+	}
+	must(t, r.render(root+publishedDir))
+	for _, file := range append(pages, publishedDir+"/hosts.svg") {
+		got, err := os.ReadFile("../.." + file)
+		must(t, err)
+		want, err := os.ReadFile(root + file)
 		must(t, err)
 		if string(got) != string(want) {
-			t.Errorf("%s is out of date: go run . -render %s", stored+file, stored)
+			t.Errorf("%s is out of date: go run . -render %s", file, stored)
 		}
 	}
 }

@@ -150,13 +150,13 @@ func troubleWorks() []hostWork {
 	return all
 }
 
-func allStores() []string { return []string{laneKV, laneEtcd, laneNATS, lanePostgres} }
+func allStores() []string { return []string{laneKV, laneEtcd, laneNATS, lanePostgres, laneSQLite} }
 
 func (h *hostWork) has(store string) bool {
 	if h.peers != nil {
 		return store == laneKV || slices.Contains(h.peers, store)
 	}
-	return store != lanePostgres && (store != laneNATS || !h.noNATS)
+	return store == laneKV || store == laneEtcd || (store == laneNATS && !h.noNATS)
 }
 
 func (h *hostWork) figure() string {

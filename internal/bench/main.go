@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hessonite/kv/internal/bench/lone"
 	"github.com/hessonite/kv/internal/bench/member"
 )
 
@@ -23,7 +24,12 @@ func described() (all []work) {
 	for _, w := range faultWorks() {
 		all = append(all, *w.work())
 	}
-	return all
+	for _, size := range loneSizes() {
+		for _, row := range lone.Rows() {
+			all = append(all, *size.work(row))
+		}
+	}
+	return append(all, *millionsWork())
 }
 
 // beMember never returns if this process was started as one of three hosts.
@@ -44,6 +50,7 @@ func main() {
 		"a prefix stands for all that begin so, unless a dot follows it")
 	flag.IntVar(&o.runs, "runs", 5, "how often each lane runs")
 	flag.Float64Var(&o.scale, "scale", 1, "the share of entries and operations to measure with")
+	flag.IntVar(&o.records, "records", 1_000_000, "with millions: the size of the table")
 	flag.StringVar(&o.results, "results", "results.json", "the file that figures are kept in; "+
 		"those of lanes that are measured again are replaced")
 	flag.BoolVar(&o.add, "add", false, "add the runs to those in -results, and replace none")
@@ -75,7 +82,7 @@ type options struct {
 	what, results, render   string
 	merge, stores, profiles string
 	peers                   string
-	runs, parallel          int
+	runs, parallel, records int
 	lasting                 time.Duration
 	scale, seconds          float64
 	list, add               bool
@@ -103,9 +110,17 @@ func (o *options) do(ctx context.Context) error {
 	return o.measure(ctx)
 }
 
-// chosen are the works that were asked for. "all" stands for those without faults, and "faults" for
-// the others, except for "healthy".
-func (o *options) chosen() (onHosts []hostWork, faults []faultWork, _ error) {
+// choice is the works that were asked for.
+type choice struct {
+	onHosts  []hostWork
+	faults   []faultWork
+	lone     []loneSize
+	millions bool
+}
+
+// chosen reads -what. "all" stands for the works on hosts without faults, and "faults" for those
+// with faults, except for "healthy". A row of a lone host stands for all rows of its size.
+func (o *options) chosen() (choice, error) {
 	asked, used := strings.Split(o.what, ","), map[string]bool{}
 	wanted := func(name, family string) (yes bool) {
 		for _, a := range asked {
@@ -116,15 +131,25 @@ func (o *options) chosen() (onHosts []hostWork, faults []faultWork, _ error) {
 		}
 		return yes
 	}
-	onHosts = slices.DeleteFunc(hostWorks(), func(h hostWork) bool { return !wanted(h.name, "all") })
-	faults = slices.DeleteFunc(faultWorks(),
+	var c choice
+	c.onHosts = slices.DeleteFunc(hostWorks(),
+		func(h hostWork) bool { return !wanted(h.name, "all") })
+	c.faults = slices.DeleteFunc(faultWorks(),
 		func(w faultWork) bool { return !wanted(w.name, w.family) })
-	for _, a := range asked {
-		if !used[a] {
-			return nil, nil, fmt.Errorf("no work is named %q; -list names them", a)
+	for _, size := range loneSizes() {
+		rows := slices.DeleteFunc(lone.Rows(),
+			func(row lone.Row) bool { return !wanted(size.work(row).name, "lone") })
+		if len(rows) > 0 {
+			c.lone = append(c.lone, size)
 		}
 	}
-	return onHosts, faults, nil
+	c.millions = wanted(millionsWork().name, "millions")
+	for _, a := range asked {
+		if !used[a] {
+			return choice{}, fmt.Errorf("no work is named %q; -list names them", a)
+		}
+	}
+	return c, nil
 }
 
 // mergeFile takes the figures of another file into the results. It refuses those that nobody could
@@ -149,7 +174,7 @@ func (o *options) mergeFile() error {
 
 // measure runs the works, and prints and keeps what was measured, a work at a time.
 func (o *options) measure(ctx context.Context) error {
-	onHosts, faults, err := o.chosen()
+	c, err := o.chosen()
 	if err != nil {
 		return err
 	}
@@ -157,8 +182,18 @@ func (o *options) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := o.measureHosts(ctx, onHosts, kept); err != nil {
+	if err := o.measureHosts(ctx, c.onHosts, kept); err != nil {
 		return err
 	}
-	return o.measureFaults(ctx, faults, kept)
+	for _, size := range c.lone {
+		if err := o.measureLone(ctx, size, kept); err != nil {
+			return err
+		}
+	}
+	if c.millions {
+		if err := o.measureMillions(ctx, kept); err != nil {
+			return err
+		}
+	}
+	return o.measureFaults(ctx, c.faults, kept)
 }

@@ -13,12 +13,16 @@ import (
 )
 
 var storeNames = map[string]string{laneKV: "Hessonite", laneEtcd: "etcd", laneNATS: "NATS",
-	lanePostgres: "PostgreSQL"}
+	lanePostgres: "PostgreSQL", laneSQLite: "SQLite"}
+
+// unpublished stands in a page for a table without figures.
+const unpublished = "These works have no published figures.\n"
 
 // generatedTable matches a table that renderPage writes. Its groups are the line before the table,
 // the table's name, and the line after it.
 var generatedTable = regexp.MustCompile(
-	`(?s)(<!-- internal/bench -render writes this table of (\w+) -->\n).*?(<!-- end of the table -->\n)`)
+	`(?s)(<!-- internal/bench -render writes this table of ([\w-]+) -->\n)` +
+		`.*?(<!-- end of the table -->\n)`)
 
 // renderPage replaces the tables in a page, if there is such a page.
 func (r *results) renderPage(file string) error {
@@ -55,14 +59,24 @@ func (r *results) pageTables() map[string]string {
 			works[h.table()] = append(works[h.table()], h)
 		}
 	}
-	return map[string]string{
-		"keys":    r.comparison(works["keys"], r.hostsCell, laneEtcd, laneNATS),
-		"jobs":    r.comparison(works["jobs"], r.serviceCell, lanePostgres, laneNATS),
-		"records": r.comparison(works["records"], r.serviceCell, lanePostgres),
-		"screens": r.comparison(works["screens"], r.serviceCell, lanePostgres),
-		"orders":  r.comparison(works["orders"], r.serviceCell, lanePostgres),
-		"faults":  r.faultsTable(),
+	tables := map[string]string{
+		"keys":     r.comparison(works["keys"], r.hostsCell, laneEtcd, laneNATS),
+		"jobs":     r.comparison(works["jobs"], r.serviceCell, lanePostgres, laneNATS),
+		"records":  r.comparison(works["records"], r.serviceCell, lanePostgres),
+		"screens":  r.comparison(works["screens"], r.serviceCell, lanePostgres),
+		"orders":   r.comparison(works["orders"], r.serviceCell, lanePostgres),
+		"bookings": r.comparison(works["bookings"], r.serviceCell, lanePostgres),
+		"faults":   r.faultsTable(),
+		"millions": r.millionsTable(),
+		"PostgreSQL": r.headlines("Operations per second, on two shared cores",
+			lanePostgres, postgresHeadlines),
+		"SQLite": r.headlines("Operations per second, on one host with two million records",
+			laneSQLite, sqliteHeadlines),
 	}
+	for _, size := range loneSizes() {
+		tables[size.name] = r.loneTable(size)
+	}
+	return tables
 }
 
 // table returns the name of the table in which a page shows the work.
@@ -70,6 +84,8 @@ func (h *hostWork) table() string {
 	switch {
 	case h.do == member.PutJobs:
 		return "jobs"
+	case h.setup.bookings:
+		return "bookings"
 	case h.do == member.ListScreen:
 		return "screens"
 	case h.do == member.Trade:
@@ -85,7 +101,7 @@ func (r *results) comparison(
 	works []hostWork, cell func(*hostWork, string) string, peers ...string,
 ) string {
 	if len(works) == 0 {
-		return "These works have no published figures.\n"
+		return unpublished
 	}
 	stores := append([]string{laneKV}, peers...)
 	head := []string{"Work"}
@@ -93,21 +109,23 @@ func (r *results) comparison(
 		head = append(head, storeNames[store])
 	}
 	rows := [][]string{append(head, "Lead")}
+	var names []string
 	for _, h := range works {
+		names = append(names, h.name)
 		row := []string{sentence(h.title)}
 		for _, store := range stores {
 			row = append(row, cell(&h, store))
 		}
-		rows = append(rows, append(row, r.leadCell(&h)))
+		rows = append(rows, append(row, r.leadCell(ref{h.name, laneKV, h.figure()})))
 	}
 	var b strings.Builder
 	table(&b, rows)
-	return b.String() + "\n" + r.origins(works)
+	return b.String() + "\n" + r.origins("Rows", names)
 }
 
 // leadCell marks a loss with bold type.
-func (r *results) leadCell(h *hostWork) string {
-	lead, ok := r.lead(ref{h.name, laneKV, h.figure()})
+func (r *results) leadCell(f ref) string {
+	lead, ok := r.lead(f)
 	switch {
 	case !ok:
 		return ""
@@ -118,14 +136,20 @@ func (r *results) leadCell(h *hostWork) string {
 }
 
 // origins says on which commit, and how, the works were measured. If they differ in that, it has a
-// line for each set of rows.
-func (r *results) origins(works []hostWork) string {
+// line for each set of rows or columns, which label names.
+func (r *results) origins(label string, works []string) string {
 	var lines []string
 	rows := map[string][]string{}
-	for i, h := range works {
-		m := r.Works[h.name]
+	for i, name := range works {
+		m := r.Works[name]
+		where := m.Machine
+		for _, lane := range m.Order {
+			if m.Versions[lane] != "" {
+				where += ", with " + storeNames[lane] + " " + m.Versions[lane]
+			}
+		}
 		line := fmt.Sprintf("Commit %s on %s. Runs: %d, with %s.%s",
-			m.Commit, m.Machine, m.Runs, m.Method, scaleNote(m.Scale))
+			m.Commit, where, m.Runs, m.Method, scaleNote(m.Scale))
 		if !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
@@ -136,7 +160,7 @@ func (r *results) origins(works []hostWork) string {
 	}
 	var b strings.Builder
 	for _, line := range lines {
-		fmt.Fprintf(&b, "- Rows %s: %s\n", strings.Join(rows[line], ", "), line)
+		fmt.Fprintf(&b, "- %s %s: %s\n", label, strings.Join(rows[line], ", "), line)
 	}
 	return b.String()
 }

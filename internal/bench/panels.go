@@ -37,7 +37,7 @@ func drawHosts(r *results, title string) []byte {
 	}
 	return r.drawPanels(title,
 		"Records in one process, keys and jobs on three hosts. All share two cores. Longer is better.",
-		panels)
+		append(panels, lonePanels()...))
 }
 
 func drawFaults(r *results, title string) []byte {

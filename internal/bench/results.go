@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type measured struct {
 	Order   []string             `json:"order"`
 	Samples map[string][]figures `json:"samples"`
 	Notes   []string             `json:"notes,omitempty"` // each begins with its lane and a comma
+
+	Versions map[string]string `json:"versions,omitempty"` // by lane, unless a go.mod names it
 }
 
 // origin is what all runs of a work have in common.
@@ -112,6 +115,13 @@ func (r *results) merge(name string, m *measured, add bool) {
 			return !add && slices.Contains(m.Order, lane)
 		}), m.Notes...)
 		m.Order = order
+		m.Versions = maps.Clone(m.Versions) // other works share it
+		for lane, version := range old.Versions {
+			if m.Versions == nil {
+				m.Versions = map[string]string{}
+			}
+			m.Versions[lane] = cmp.Or(m.Versions[lane], version)
+		}
 	}
 	m.Runs = len(m.Samples[m.Order[0]])
 	for _, l := range m.Order {
