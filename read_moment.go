@@ -34,10 +34,11 @@ func (m moments) TryHere(in hook.Scope, f func(Reader)) (done bool) {
 	return look.Unchanged()
 }
 
-func (m moments) TryTransaction(f func(Reader)) (done bool, err error) {
+func (m moments) TryTransaction(in hook.Scope, f func(Reader)) (done bool, err error) {
 	n := m.r.n
 	ctx, t := n.traced(m.r.ctx, "Scan", nil)
-	done, err = n.n.Transactions.Try(ctx, func(run *txn.Tx) { f(new(ReadTx).bind(n, run, t)) })
+	done, err = n.n.Transactions.Try(ctx, in.ReadsOnce,
+		func(run *txn.Tx) { f(new(ReadTx).bind(n, run, t)) })
 	if !done {
 		return false, nil
 	}

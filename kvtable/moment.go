@@ -12,8 +12,8 @@ import (
 //
 //  1. On the primary it reads as it would anyway, and the log shows that its table has not changed.
 //  2. A page runs once as an optimistic transaction, on the host's copy if there is one.
-//  3. It takes a snapshot. That comes last, because it costs a round trip, makes writers save what
-//     they overwrite, and across groups holds them for a moment.
+//  3. It takes a snapshot. That comes last, because it makes writers save what they overwrite,
+//     and across groups holds them for a round trip.
 
 // maxLosses is how many snapshots in a row a call may lose without any progress.
 const maxLosses = 8
@@ -65,7 +65,7 @@ func (in reach) try(ways moments, read func(kv.Reader) error) (done bool, _ erro
 	if !in.isPage {
 		return false, nil
 	}
-	done, err := ways.TryTransaction(attempt)
+	done, err := ways.TryTransaction(in.Scope, attempt)
 	if err != nil {
 		return true, err
 	}

@@ -268,57 +268,6 @@ func TestCallThatLosesEverySnapshotEnds(t *testing.T) {
 	})
 }
 
-// roundTrips returns how many of them a call takes.
-func roundTrips(t *testing.T, call func() error) int {
-	t.Helper()
-	must(t, call()) // it may open connections, and learn the types of keys
-	time.Sleep(100 * time.Millisecond)
-	began := time.Now()
-	must(t, call())
-	return int(time.Since(began) / (2 * oneWayTrip))
-}
-
-func TestRoundTripsOfOneMoment(t *testing.T) {
-	testsize.Slow(t)
-	for _, c := range []struct {
-		name                           string
-		open                           func(*testing.T) *kv.Node
-		page, withTotal, count, inLoop int // at most
-	}{
-		{"replica", func(t *testing.T) *kv.Node { return distantGroups(t, 1, 2).Node(1) }, 1, 6, 2, 16},
-		{"worker", func(t *testing.T) *kv.Node { return hostAndWorker(t).Node(1) }, 3, 6, 2, 18},
-	} {
-		kvtest.Bubble(t, func(t *testing.T) {
-			n := c.open(t)
-			d, r := newDirectory(true).prepare(t, n).fillRed(t, n, 1500), n.Reader(t.Context())
-			sel, q := d.byNames().And(d.with("off")), Query{Prefix: red, Limit: 20}
-			for what, call := range map[string]struct {
-				most int
-				run  func() error
-			}{
-				"a page": {c.page, func() error { return second(d.byName.List(r, q)) }},
-				"a page far back": {c.page, func() error {
-					return second(d.byName.List(r, Query{Prefix: red, Skip: 900, Limit: 20}))
-				}},
-				"a total": {c.withTotal, func() error {
-					_, _, err := sel.ListWithTotal(r, Query{Limit: 20})
-					return err
-				}},
-				"a count": {c.count, func() error {
-					return second(d.contacts.Count(r, Query{Prefix: red}))
-				}},
-				"a loop": {c.inLoop, func() error {
-					return second(kv.Collect(d.byName.All(r, Query{Prefix: red, Limit: 500})))
-				}},
-			} {
-				if trips := roundTrips(t, call.run); trips > call.most {
-					t.Errorf("%s on a %s takes %d round trips, want %d", what, c.name, trips, call.most)
-				}
-			}
-		})
-	}
-}
-
 // The primaries count, unless they may be of the last release. A key that has changed since the
 // snapshot makes them read the keys.
 func TestCountOfASnapshot(t *testing.T) {

@@ -5,7 +5,48 @@ import (
 	"github.com/hessonite/kv/internal/bulkread"
 )
 
-// This file counts the keys of a range where they are stored, so that the plan need not read them.
+// This file counts the keys of a range without holding them, mostly where they are stored.
+
+// countResult sets the total of a plan without filters.
+func (p *plan) countResult() error {
+	done, err := p.countWalk()
+	if err != nil || done {
+		return err
+	}
+	return p.countCandidates()
+}
+
+// countWalk sets the total if the entries in the narrowed range of OrderBy show it. Otherwise it
+// returns false. It has to read them, because an index key need not be of its record's tenant.
+func (p *plan) countWalk() (done bool, _ error) {
+	o := &p.order
+	if !o.isNarrowed || p.races || o.index.marked != nil || !p.entriesSayAll() {
+		return false, nil
+	}
+	s := o.span
+	s.reverse = false
+	keys, total := p.readPlaces(s, keysAtOnce, false), 0
+	for read := 0; ; {
+		chunk, ended, err := keys.next(termStep(read))
+		if err != nil {
+			return false, err
+		}
+		soon := expiryHorizon(p.r, chunk)
+		for i := range chunk.Len() {
+			if expiresBefore(chunk, i, soon) {
+				return false, nil
+			}
+			if p.admitsID(p.idAt(o.index, chunk.At(i))) {
+				total++
+			}
+		}
+		if ended {
+			p.total, p.sawEnd = total, true
+			return true, nil
+		}
+		read += chunk.Len()
+	}
+}
 
 // countRecords skips the records in one range of IDs.
 func (p *plan) countRecords(s span) (err error) {

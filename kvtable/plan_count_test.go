@@ -102,6 +102,23 @@ func TestRangeThatSortsByItsOwnIndexReadsOnlyItself(t *testing.T) {
 	})
 }
 
+// The keys of this index begin with another tenant than the IDs of some of its records.
+func TestTotalOfASortedRangeHasOnlyTheTenantsRecords(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		contacts := New("contacts", contact.id, Options[contact]{Partitioned: true})
+		byHost := contacts.Index("host", func(c contact) Key { return K(c.Name, c.No) })
+		must(t, contacts.Prepare(t.Context(), n))
+		for no, org := range []string{"red", "blue", "red", "blue", "red", "red"} {
+			must(t, put(t, n, contacts, contact{Org: org, No: no, Name: "red"}))
+		}
+		sel := contacts.In(red).OrderBy(byHost, red).And(byHost.Range(red, K(1), K(5)))
+		page, total, err := sel.ListWithTotal(n.Reader(t.Context()), Query{Skip: 1})
+		if err != nil || total != 2 || len(page.Items) != 1 || page.Items[0].No != 4 {
+			t.Errorf("got %v of %d records, and %v", page.Items, total, err)
+		}
+	})
+}
+
 func TestTwoWideRangesAreComparedByTheirKeys(t *testing.T) {
 	testsize.Slow(t)
 	var reads []kv.TableRead

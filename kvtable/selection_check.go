@@ -96,7 +96,14 @@ func (sel *selection) reach(q Query, wantsPage bool) reach {
 	if sel.hasVia() {
 		in.Prefix = tableformat.Root
 	}
+	in.ReadsOnce = sel.isOneScan() && q.Skip == 0
 	return in
+}
+
+// isOneScan reports whether the records of the chain are one range of the table, in its order.
+func (sel *selection) isOneScan() bool {
+	return sel.from == source(sel.table) && sel.order.isOwn() && sel.others == nil &&
+		len(sel.prefixes) <= 1
 }
 
 // hasVia reports whether the chain may read another table.

@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"reflect"
 
@@ -11,9 +12,17 @@ import (
 
 // This file turns All into runs of a plan.
 
-// shortLoop is up to how many records a loop through Node.Reader reads before it yields the first,
-// in the hope that it needs no snapshot.
-const shortLoop = 100
+// A loop through Node.Reader reads some records before it yields the first, in the hope that it
+// needs no snapshot. If it does need one, that work is lost.
+const (
+	// shortLoop is how many it keeps on the primary, where a snapshot costs little.
+	shortLoop = 100
+	// shortRead is how many it reads at most. One request returns these, and shows that none follows.
+	shortRead = scanPage - 1
+)
+
+// errLongLoop ends a plan that would read more than plan.mostRecords. No user sees it.
+var errLongLoop = errors.New("the loop needs a snapshot")
 
 // loop is one call of All.
 type loop struct {
@@ -80,8 +89,12 @@ func (l *loop) runShort(ways moments, in reach) (done bool, _ error) {
 		isLong = false
 		p := newPlan(l.selection, r, l.call, l.value)
 		defer p.close()
-		p.left, p.looksAhead = min(l.limit(), shortLoop), l.limit() > shortLoop
-		p.keepsRecords = true
+		size := shortLoop
+		if _, inTx := r.(transaction); inTx {
+			size = shortRead
+		}
+		p.left, p.looksAhead = min(l.limit(), size), l.limit() > size
+		p.keepsRecords, p.mostRecords = true, shortRead
 		p.give = func() bool {
 			appendValue(items, value)
 			return p.pageBytes <= bulkread.SmallBytes
@@ -90,7 +103,7 @@ func (l *loop) runShort(ways moments, in reach) (done bool, _ error) {
 			return err
 		}
 		err := p.run()
-		isLong = p.hasMore || p.stopped
+		isLong = p.hasMore || p.stopped || errors.Is(err, errLongLoop)
 		return err
 	})
 	switch {

@@ -96,8 +96,12 @@ func TestLoopSeesTheMomentOfItsStart(t *testing.T) {
 }
 
 // manyWallets gives a tenant so many that a loop cannot have read them all at its start.
-func (y *treasury) manyWallets(t *testing.T, n *kv.Node) (all []wallet) {
-	for no := range loopAhead + 100 {
+func (y *treasury) manyWallets(t *testing.T, n *kv.Node) []wallet {
+	return y.addWallets(t, n, loopAhead+100)
+}
+
+func (y *treasury) addWallets(t *testing.T, n *kv.Node, count int) (all []wallet) {
+	for no := range count {
 		all = append(all, wallet{Org: "many", No: no, Seat: no})
 	}
 	must(t, put(t, n, y.wallets, all...))
@@ -156,6 +160,21 @@ func TestLoopThatLosesItsSnapshotGoesOn(t *testing.T) {
 	})
 }
 
+func TestLongLoopWithAFilterRepeatsLittle(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		y := newTreasury(t, n, true)
+		count, tests := len(y.addWallets(t, n, 1000)), 0
+		sel := y.wallets.In(K("many")).Where(func(p wallet) bool {
+			tests++
+			return p.No%8 == 0
+		})
+		all, err := kv.Collect(sel.All(n.Reader(t.Context()), Query{}))
+		if err != nil || len(all) != count/8 || tests > count+shortRead {
+			t.Errorf("got %d records after %d tests, and %v", len(all), tests, err)
+		}
+	})
+}
+
 func TestLoopOutlastsAFailover(t *testing.T) {
 	testsize.Slow(t)
 	for _, what := range []string{"IDs", "index"} {
@@ -163,7 +182,7 @@ func TestLoopOutlastsAFailover(t *testing.T) {
 			c := kvtest.NewGroup(t, 3)
 			n := c.Node(2)
 			y := newTreasury(t, n, true)
-			all := y.manyWallets(t, n)
+			all := y.addWallets(t, n, keysAtOnce+100) // more than a request to another node returns
 			meetsEachOnce(t, what, y.loopsOver("many")[what](n.Reader(t.Context())), len(all),
 				func(visit int) {
 					if visit == 5 {

@@ -6,6 +6,8 @@ type Scope struct {
 	// Home begins with the {tag} of the partition in which the call will probably stay. It is empty
 	// if there is no such partition.
 	Home string
+	// ReadsOnce says that the call is one GetMany or one Scan. If it is not, TryTransaction may fail.
+	ReadsOnce bool
 }
 
 // Moments are the ways in which several reads through Node.Reader can see one moment, from the
@@ -17,8 +19,8 @@ type Moments[Reader any] interface {
 	TryHere(in Scope, f func(Reader)) (done bool)
 	// TryTransaction calls f once, with an optimistic transaction that takes no locks. It reads this
 	// host's copy if there is one. An error means that the primary could not be asked.
-	TryTransaction(f func(Reader)) (done bool, _ error)
+	TryTransaction(in Scope, f func(Reader)) (done bool, _ error)
 	// Snapshot calls f with a snapshot of the scope. If a read of f fails because it has left the
-	// home, Snapshot calls f again, with a later one.
+	// home, or is the first and has got no snapshot, Snapshot calls f again, with a later one.
 	Snapshot(in Scope, f func(Reader) error) error
 }

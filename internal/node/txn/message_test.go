@@ -169,6 +169,10 @@ func queryMessages() (list []sample) {
 	q.KeysOnly, q.Limit = true, 1_000_000
 	add("count", &message{kind: msgCount, run: withToken, mode: conflict.Cut, query: q, yes: true,
 		lastsUntil: 300})
+	run, keys := request.Run{ID: sampleRun}, []storage.Key{{Slot: sampleSlot, Key: sampleKey}}
+	add("read that pins", &message{kind: msgRead, run: run, mode: conflict.Cut, keys: keys,
+		pin: &pinScope{[]byte("{g}"), cluster.Slots(64, 8191)}})
+	add("last read", &message{kind: msgRead, run: run, keys: keys, isLast: true})
 	return list
 }
 
@@ -236,7 +240,8 @@ func TestIncompleteMessagesAreRefused(t *testing.T) {
 		{kind: msgLockAhead, locks: &read.Locks{SharedKeys: 1}},
 		{kind: msgLockAhead, locks: &read.Locks{Spans: make([]request.Span, 1)}},
 		{kind: msgCount, query: scan.KeyQuery{Slots: cluster.AllSlots()}},
-		{kind: msgRead, keys: keys, mode: conflict.Cut}, // only a lock begins a cut
+		{kind: msgRead, keys: keys, mode: conflict.Cut}, // it neither has a cut, nor pins one
+		{kind: msgRead, keys: keys, pin: &pinScope{slots: cluster.AllSlots()}},
 	} {
 		if _, err := decodeMessage(m.encode()); !errors.Is(err, codec.ErrMalformed) {
 			t.Errorf("%.200s: %v", fmt.Sprintf("%+v", m), err)

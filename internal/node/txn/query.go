@@ -15,19 +15,25 @@ import (
 
 // queryRun is the part of a Tx that concerns such a query. It is zero in every other run.
 type queryRun struct {
-	isTry   bool        // its reads count only at its end, so only then are they verified
-	pins    bool        // it is a snapshot, and tells its primaries that it is a query's
-	hasLeft atomic.Bool // it has tried to read a slot that it has not pinned
+	isTry     bool        // its reads count only at its end, so only then are they verified
+	readsOnce bool        // it is a try that expects to end with its first read
+	pins      bool        // it is a snapshot, and tells its primaries that it is a query's
+	first     *firstRead  // set if its first read pins that
+	hasLeft   atomic.Bool // it has tried to read a slot that it has not pinned
 }
 
 // Try calls f once, as an optimistic run that only reads. It reads the copy on this host if there
 // is one, and takes no locks. If it returns false, the reads may not have been of one moment, and
 // the caller drops what f has found.
-func (svc *Service) Try(ctx context.Context, f func(*Tx)) (done bool, _ error) {
+//
+// With readsOnce, a primary that answers a whole read ends the run at once, which spares a message.
+// If f reads again, Try returns false.
+func (svc *Service) Try(ctx context.Context, readsOnce bool, f func(*Tx)) (done bool, _ error) {
 	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}}
 	tx.memory = memories.Get().(*memory)
 	tx.local.on = svc.MayReadLocally()
 	tx.query.isTry = true
+	tx.query.readsOnce = readsOnce && svc.hasQuerySnapshots()
 	_, err := tx.run(func(tx *Tx) error {
 		f(tx)
 		if tx.spoiled() != nil || len(tx.known()) < 2 { // a lone primary has checked each read
@@ -64,15 +70,12 @@ func (svc *Service) SnapshotForQuery(
 	ctx context.Context, prefix, home []byte, f func(*Tx) error,
 ) error {
 	if len(svc.ownedParts(cluster.AllSlots())) == 1 {
-		return svc.readCut(ctx, cutRequest{prefix: prefix, slots: cluster.AllSlots(), ofQuery: true}, f)
+		_, err := svc.readQueryCut(ctx, prefix, cluster.AllSlots(), f)
+		return err
 	}
 	if slot, tagged := cluster.PrefixSlot(home); tagged {
-		tx, err := svc.cut(ctx, cutRequest{prefix: prefix, slots: slot.Shard().Slots(), ofQuery: true})
-		if err != nil {
-			return err
-		}
-		_, err = tx.run(f)
-		if !tx.query.hasLeft.Load() {
+		hasLeft, err := svc.readQueryCut(ctx, prefix, slot.Shard().Slots(), f)
+		if !hasLeft {
 			return err
 		}
 	}

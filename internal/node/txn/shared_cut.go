@@ -55,6 +55,7 @@ func (svc *Service) readSharedCut(ctx context.Context, prefix []byte, f func(*Tx
 	}
 	tx := &Tx{svc: svc, ctx: ctx, id: c.tx.id, mode: conflict.Cut, prefix: prefix}
 	tx.memory = new(memory)
+	tx.query.pins = true
 	for _, t := range c.tx.known() {
 		own := *t
 		own.ends = true // release does that

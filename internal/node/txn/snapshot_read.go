@@ -34,6 +34,17 @@ func (tx *Tx) pinOf(slot cluster.Slot) *token {
 	return nil
 }
 
+// snapshotParts returns the slots of a snapshot, by their primaries.
+func (tx *Tx) snapshotParts() (parts []cluster.SlotSet) {
+	if tx.query.first != nil {
+		return []cluster.SlotSet{tx.query.first.slots}
+	}
+	for _, t := range tx.known() {
+		parts = append(parts, t.slots)
+	}
+	return parts
+}
+
 // notPinned returns the error for a read of a slot that the snapshot lacks.
 func (tx *Tx) notPinned(slot cluster.Slot) error {
 	tx.query.hasLeft.Store(true)
@@ -42,6 +53,12 @@ func (tx *Tx) notPinned(slot cluster.Slot) error {
 
 // readSnapshot sends a read with the token under which its slot was pinned.
 func (tx *Tx) readSnapshot(slot cluster.Slot, m *message) (answer, error) {
+	if tx.query.first != nil {
+		a, done, err := tx.readFirst(slot, *m)
+		if done || err != nil {
+			return a, err
+		}
+	}
 	t := tx.pinOf(slot)
 	if t == nil {
 		return answer{}, tx.notPinned(slot)
@@ -71,12 +88,12 @@ func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, 
 	}
 	var parts []cluster.SlotSet
 	unpinned := s.q.Slots
-	for _, t := range tx.known() {
-		part := t.slots.Intersect(s.q.Slots)
+	for _, pinned := range tx.snapshotParts() {
+		part := pinned.Intersect(s.q.Slots)
 		if part.IsEmpty() {
 			continue
 		}
-		if !tx.svc.isHere(t.slot) && !tx.svc.hasQuerySnapshots() {
+		if !tx.svc.isHere(firstOf(part)) && !tx.svc.hasQuerySnapshots() {
 			return 0, false, nil
 		}
 		parts, unpinned = append(parts, part), unpinned.Minus(part)
@@ -99,7 +116,8 @@ func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, 
 	return min(int(total.Load()), s.q.Limit), true, nil
 }
 
-// hasQuerySnapshots reports whether all primaries know msgCount and message.ofQuery.
+// hasQuerySnapshots reports whether all primaries know msgCount, and the fields ofQuery, pin and
+// isLast of a message.
 func (svc *Service) hasQuerySnapshots() bool {
 	return feature.QuerySnapshots.OpenAt(svc.State.Routes.Load().Level)
 }

@@ -143,8 +143,8 @@ func TestBusyKeyServesAllHosts(t *testing.T) {
 	})
 }
 
-// A short loop takes two requests, and so do hundreds of small records. A longer loop starts again
-// in a snapshot.
+// A short loop takes one request, and so do hundreds of small records. A longer loop starts again
+// in a snapshot: it looks for the last key, reads the records, and releases the snapshot.
 func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
 	testsize.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -180,10 +180,10 @@ func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
 		}
 		takeRequests()
 		found, err := members.GetMany(from, ids...)
-		if sent := takeRequests(); err != nil || len(found) != count || sent != 2 {
+		if sent := takeRequests(); err != nil || len(found) != count || sent != 1 {
 			t.Errorf("GetMany finds %d records with %d requests: %v", len(found), sent, err)
 		}
-		for until, want := range map[int]int32{50: 2, 200: 6, count: 8} {
+		for until, want := range map[int]int32{50: 1, 200: 1, count: 4} {
 			seen := 0
 			for m, err := range members.All(from,
 				kvtable.Query{Prefix: kvtable.K(1), Until: kvtable.K(until)}) {

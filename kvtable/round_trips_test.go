@@ -1,0 +1,120 @@
+package kvtable
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/kvtest"
+)
+
+// roundTrips returns how many of them a call takes.
+func roundTrips(t *testing.T, call func() error) int {
+	t.Helper()
+	must(t, call()) // it may open connections, and learn the types of keys
+	time.Sleep(100 * time.Millisecond)
+	began := time.Now()
+	must(t, call())
+	return int(time.Since(began) / (2 * oneWayTrip))
+}
+
+func TestRoundTripsOfOneMoment(t *testing.T) {
+	testsize.Slow(t)
+	for _, place := range []string{"replica", "worker"} {
+		t.Run(place, func(t *testing.T) {
+			kvtest.Bubble(t, func(t *testing.T) { countRoundTrips(t, place) })
+		})
+	}
+}
+
+func countRoundTrips(t *testing.T, place string) {
+	var n *kv.Node
+	if place == "replica" {
+		n = distantGroups(t, 1, 2).Node(1)
+	} else {
+		n = hostAndWorker(t).Node(1)
+	}
+	d, r := newDirectory(true).prepare(t, n).fillRed(t, n, 1500), n.Reader(t.Context())
+	table, index, filtered := d.contacts.In(red), d.byName.In(red), d.byNames().And(d.with("off"))
+	page, whole := Query{Limit: 20}, Query{Prefix: red, Limit: 20}
+	list := func(sel Selection[contact], q Query) func() error {
+		return func() error { return second(sel.List(r, q)) }
+	}
+	withTotal := func(sel Selection[contact]) func() error {
+		return func() error {
+			_, _, err := sel.ListWithTotal(r, page)
+			return err
+		}
+	}
+	count := func(sel Selection[contact]) func() error {
+		return func() error { return second(sel.Count(r, Query{})) }
+	}
+	loop := func(sel Selection[contact], limit int) func() error {
+		return func() error { return second(kv.Collect(sel.All(r, Query{Limit: limit}))) }
+	}
+	for _, c := range []struct {
+		what            string
+		replica, worker int // at most
+		call            func() error
+	}{
+		{"Table.List", 1, 1, func() error { return second(d.contacts.List(r, whole)) }},
+		{"Index.List", 1, 3, func() error { return second(d.byName.List(r, whole)) }},
+		{"a page far back", 1, 3, list(index, Query{Skip: 900, Limit: 20})},
+		{"a filtered page", 1, 11, list(filtered, page)},
+		{"a table's page and total", 2, 2, withTotal(table)},
+		{"an index's page and total", 4, 4, withTotal(index)},
+		{"a filtered page and total", 5, 5, withTotal(filtered)},
+		{"a table's count", 1, 1, count(table)},
+		{"an index's count", 2, 2, count(index)},
+		{"a short loop over a table", 1, 1, loop(table, 200)},
+		{"a long loop over a table", 4, 4, loop(table, 1500)},
+		{"a short loop over an index", 1, 3, loop(index, 200)},
+		{"a long loop over an index", 4, 5, loop(index, 500)},
+	} {
+		most := c.worker
+		if place == "replica" {
+			most = c.replica
+		}
+		if trips := roundTrips(t, c.call); trips > most {
+			t.Errorf("%s on a %s takes %d round trips, want %d", c.what, place, trips, most)
+		}
+	}
+}
+
+// An answer has room for only some of these records.
+func TestWorkerReadsLargeRecords(t *testing.T) {
+	testsize.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		n := hostAndWorker(t).Node(1)
+		contacts := New("contacts", contact.id, Options[contact]{Partitioned: true})
+		must(t, contacts.Prepare(t.Context(), n))
+		r, text := n.Reader(t.Context()), strings.Repeat("x", 500<<10)
+		for no := range 4 {
+			must(t, put(t, n, contacts, contact{Org: "red", No: no, Text: text}))
+		}
+
+		// The run outlasts a page that is cut short, so the call needs no snapshot.
+		trips := roundTrips(t, func() error {
+			page, err := contacts.List(r, Query{Prefix: red})
+			if len(page.Items) != 4 {
+				t.Errorf("got %d records, want 4", len(page.Items))
+			}
+			return err
+		})
+		if trips > 4 {
+			t.Errorf("four records take %d round trips", trips)
+		}
+
+		// The read that would have pinned the snapshot is refused as too large.
+		ids := make([]Key, kv.MaxValueSize/len(text)+10)
+		for i := range ids {
+			ids[i] = K("red", i%4)
+		}
+		found, err := contacts.GetMany(r, ids...)
+		if err != nil || len(found) != 4 {
+			t.Errorf("got %d records, %v; want 4", len(found), err)
+		}
+	})
+}
