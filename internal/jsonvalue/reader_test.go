@@ -2,9 +2,11 @@ package jsonvalue
 
 import (
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -75,15 +77,48 @@ func TestReaderTakesWhatMarshalWrites(t *testing.T) {
 	}
 }
 
+// readsAlike is decodesAlike. It also fails if the reader takes a text of which a write would lose
+// a part.
+func readsAlike(t *testing.T, types *Types, text []byte) {
+	t.Helper()
+	decodesAlike[everyForm](t, types, text)
+	v := reflect.ValueOf(new(everyForm)).Elem()
+	if !types.of(v.Type()).form.read(text, v) {
+		return
+	}
+	if err := jsonv2.Unmarshal(text, new(everyForm), onlyWhole); err != nil {
+		t.Errorf("the reader has taken %s: %v", text, err)
+	}
+}
+
+func TestPlainLengthFindsEachByteAtEachPlace(t *testing.T) {
+	const size = 19
+	for _, filling := range []string{" ", "#", "]", "\xff"} {
+		for c := range 256 {
+			for at := range size {
+				text := []byte(strings.Repeat(filling, size))
+				text[at] = byte(c)
+				want := size
+				if c < ' ' || c == '"' || c == '\\' {
+					want = at
+				}
+				if got := plainLength(text); got != want {
+					t.Fatalf("%q: got %d, want %d", text, got, want)
+				}
+			}
+		}
+	}
+}
+
 // Each text that is one byte away from a written one gets the result of encoding/json.
 func TestReaderAgreesOnChangedTexts(t *testing.T) {
 	var types Types
 	text := writtenForms(t)[2]
 	for i := range text {
-		decodesAlike[everyForm](t, &types, text[:i])
-		decodesAlike[everyForm](t, &types, slices.Concat(text[:i], text[i+1:]))
+		readsAlike(t, &types, text[:i])
+		readsAlike(t, &types, slices.Concat(text[:i], text[i+1:]))
 		for _, c := range []byte("0-.\"\\,\n\xff") {
-			decodesAlike[everyForm](t, &types, slices.Concat(text[:i], []byte{c}, text[i:]))
+			readsAlike(t, &types, slices.Concat(text[:i], []byte{c}, text[i:]))
 		}
 	}
 }
@@ -99,9 +134,38 @@ func FuzzReader(f *testing.F) {
 		`{"F":1e-50,"G":-0}`, `{"G":+1}`, `{"G":1.}`, `{"früh":"2027-01-04T3:04:05,6Z"}`,
 		`{"früh":null,"P":null,"L":[null]}`, `{"L":[{"A":"a"}],"L":[{"B":1}]}`, `{"Skip":1}`,
 		`{"M":{"a":{"A":"a"},"a":{"B":1},"b":null}}`, `{"Empty":{"a":1}}`,
+		`{"M":{"a":{},"\u0061":{}}}`, `{"A":[]}`, `{"I":-9223372036854775809}`, `{"I":-}`,
+		`{"I":9223372036854775807}`, `{"U":18446744073709551617}`, `{"s":"Łódź, plain and long"}`,
 	} {
 		f.Add([]byte(text))
 	}
 	var types Types
-	f.Fuzz(func(t *testing.T, data []byte) { decodesAlike[everyForm](t, &types, data) })
+	f.Fuzz(func(t *testing.T, data []byte) { readsAlike(t, &types, data) })
+}
+
+func BenchmarkReader(b *testing.B) {
+	type person struct {
+		Tenant, ID        int64
+		Name, Email, Note string
+		Created           time.Time
+	}
+	text, err := json.Marshal(person{7, 123_456, "Ann Example", "ann@example.com",
+		strings.Repeat("note ", 20), time.Unix(1<<31, 0).UTC()})
+	if err != nil {
+		b.Fatal(err)
+	}
+	var types Types
+	for name, decode := range map[string]func([]byte, any) error{
+		"read": types.Unmarshal, "edit": types.UnmarshalToEdit,
+	} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			var v person
+			for b.Loop() {
+				if err := decode(text, &v); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
 }
