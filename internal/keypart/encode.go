@@ -51,6 +51,9 @@ func ASCII(key string) []byte {
 }
 
 func appendPart(b []byte, part any) []byte {
+	if t, isTime := part.(time.Time); isTime { // the conversion below allocates
+		return appendTime(b, t)
+	}
 	switch v := reflect.ValueOf(part); {
 	case !v.IsValid():
 	case v.Kind() == reflect.String:
@@ -73,10 +76,7 @@ func appendPart(b []byte, part any) []byte {
 		id := v.Convert(reflect.TypeFor[[16]byte]()).Interface().([16]byte)
 		return hex.AppendEncode(append(b, tagged, tagUUID), id[:])
 	case v.CanConvert(reflect.TypeFor[time.Time]()):
-		t := v.Convert(reflect.TypeFor[time.Time]()).Interface().(time.Time).UTC()
-		year := t.Year()
-		b = appendInteger(append(b, tagged, tagTime), year < 0, uint64(max(year, -year)))
-		return t.AppendFormat(b, timeOfYear)
+		return appendTime(b, v.Convert(reflect.TypeFor[time.Time]()).Interface().(time.Time))
 	}
 	panic(UnsupportedError{fmt.Sprintf("%T", part)})
 }
@@ -86,6 +86,30 @@ type UnsupportedError struct{ Type string }
 
 func (e UnsupportedError) Error() string {
 	return "kvtable: a key cannot have a part of type " + e.Type
+}
+
+// appendTime writes the year, and then timeOfYear. AppendFormat would take several times as long.
+func appendTime(b []byte, t time.Time) []byte {
+	t = t.UTC()
+	year, month, day := t.Date()
+	hour, minute, second := t.Clock()
+	b = appendInteger(append(b, tagged, tagTime), year < 0, uint64(max(year, -year)))
+	b = appendPadded(b, "-00", int(month))
+	b = appendPadded(b, "-00", day)
+	b = appendPadded(b, "T00", hour)
+	b = appendPadded(b, ":00", minute)
+	b = appendPadded(b, ":00", second)
+	return appendPadded(b, ".000000000", t.Nanosecond())
+}
+
+// appendPadded appends a pattern, and writes a number over the zeros at its end.
+func appendPadded(b []byte, pattern string, n int) []byte {
+	b = append(b, pattern...)
+	for i := len(b) - 1; n > 0; i-- {
+		b[i] = '0' + byte(n%10)
+		n /= 10
+	}
+	return b
 }
 
 func appendText(b []byte, text string) []byte {
