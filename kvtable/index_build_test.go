@@ -109,7 +109,9 @@ func TestAScanningBuildLosesNoWrite(t *testing.T) {
 		all := fillPartitions(t, n, func(*user) {}, stepSize+1)
 		changed := user{ID: all[0].ID, Email: "changed@x"}
 		inserted := user{ID: all[0].ID + "a", Email: "inserted@x"}
-		write := sync.OnceFunc(func() { must(t, put(t, n, usersByAge(), changed, inserted)) })
+		writer := usersByAge()
+		writer.Index("email", email) // a mark would change the schema, and the step conflict there
+		write := sync.OnceFunc(func() { must(t, put(t, n, writer, changed, inserted)) })
 		users := usersByAge()
 		byEmail := users.Unique("email", func(u user) Key {
 			if u.ID == all[stepSize].ID { // the step has passed the others, and not committed
