@@ -164,7 +164,7 @@ func (j *Journal) Flush() (Position, error) {
 		return flushed, err
 	}
 	for _, f := range files {
-		if err := f.Sync(); err != nil {
+		if err := flushData(f); err != nil {
 			return flushed, j.fail(err)
 		}
 	}
