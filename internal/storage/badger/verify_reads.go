@@ -83,13 +83,14 @@ func (s *store) verifyLookup(key []byte, seq uint64, get func()) error {
 			return err
 		}
 		tables := s.reads.View()
-		suspects, err := tables.CheckKey(key, seq)
+		var lacking guard.Lacking
+		suspects, err := tables.CheckKey(key, seq, &lacking)
 		if err == nil && len(suspects) == 0 {
 			get()
 			if err := s.followTables(); err != nil {
 				return err
 			}
-			suspects, err = tables.CheckKey(key, seq)
+			suspects, err = tables.CheckKey(key, seq, &lacking)
 			if _, changed := s.reads.Renew(tables); changed { // Badger may have read other files
 				continue
 			}

@@ -211,7 +211,8 @@ func BenchmarkVerifiedReads(b *testing.B) {
 		do   func(slot cluster.Slot, key []byte) error
 	}{
 		{"check", func(slot cluster.Slot, key []byte) error {
-			return c.verifySuspects(c.reads.View().CheckKey(layout.Key(nil, slot, key), latest))
+			full := layout.Key(nil, slot, key)
+			return c.verifySuspects(c.reads.View().CheckKey(full, latest, new(guard.Lacking)))
 		}},
 		{"get", func(slot cluster.Slot, key []byte) error {
 			_, _, err := c.get(layout.Key(nil, slot, key), nil)

@@ -20,6 +20,8 @@ import (
 const (
 	// placesField is the field of the header that has the list.
 	placesField = 4
+	// keyField is the field of an entry that has the key.
+	keyField = 4
 	// indexPart is how many bytes of an index share a checksum.
 	indexPart = 128
 	// The sizes of a place in the list, of the description of an entry, and of an entry up to its
@@ -103,10 +105,24 @@ func (x *tableIndex) entry(i int) (b fb.BlockOffset) {
 	return b
 }
 
-// firstKey returns the first key of a block, with its version.
+// firstKey returns the first key of a block, with its version. It follows the same offsets as
+// KeyBytes of the block's entry, but without its calls: each step of each search comes here.
 func (x *tableIndex) firstKey(i int) []byte {
-	b := x.entry(i)
-	return b.KeyBytes()
+	le, b := binary.LittleEndian, x.plain
+	at := uint32(x.placesAt + i*placeSize)
+	at += le.Uint32(b[at:])
+	fields := at - le.Uint32(b[at:])
+	if le.Uint16(b[fields:]) <= keyField {
+		return nil
+	}
+	field := le.Uint16(b[fields+keyField:])
+	if field == 0 {
+		return nil
+	}
+	at += uint32(field)
+	at += le.Uint32(b[at:])
+	start := at + 4 // after the length
+	return b[start : start+le.Uint32(b[at:])]
 }
 
 // soundEntry checks what the index says about a block.
@@ -175,18 +191,20 @@ func (x *tableIndex) probeFilter(hash uint32) (absent, sound bool) {
 	return false, true
 }
 
-func (x *tableIndex) checkKey(key []byte, hash uint32, version uint64) bool {
+// checkKey checks what a lookup reads, and reports whether the Bloom filter excludes the key.
+func (x *tableIndex) checkKey(key []byte, hash uint32, version uint64) (absent, sound bool) {
 	if !x.soundHeader() {
-		return false
+		return false, false
 	}
-	if absent, sound := x.probeFilter(hash); absent || !sound {
-		return sound
+	absent, sound = x.probeFilter(hash)
+	if absent || !sound {
+		return absent, sound
 	}
 	i, sound := x.search(y.KeyWithTs(key, version))
 	if !sound || (i > 0 && !x.soundBlock(i-1)) {
-		return false
+		return false, false
 	}
-	return i == x.blocks || !bytes.Equal(y.ParseKey(x.firstKey(i)), key) || x.soundBlock(i)
+	return false, i == x.blocks || !bytes.Equal(y.ParseKey(x.firstKey(i)), key) || x.soundBlock(i)
 }
 
 // checkRange takes keys with their versions. The block after the range counts too, because the

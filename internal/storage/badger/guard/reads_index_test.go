@@ -31,7 +31,7 @@ func TestLookupThatPassesDependsOnNoDamagedByteOfTheIndex(t *testing.T) {
 			info := badger.TableInfo{ID: 1, Left: tbl.Smallest(), Right: tbl.Biggest()}
 			r.replace(r.newList([]badger.TableInfo{info}))
 			passes := func(key []byte) bool {
-				suspects, err := r.View().CheckKey(key, newest)
+				suspects, err := r.View().CheckKey(key, newest, new(Lacking))
 				check(t, err)
 				return len(suspects) == 0
 			}

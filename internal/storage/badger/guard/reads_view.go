@@ -26,11 +26,37 @@ type View struct {
 // Has reports whether the view has a table.
 func (v View) Has(id uint64) bool { return v.list.tables[id] != nil }
 
-// CheckKey checks what a lookup of a key at a version reads.
-func (v View) CheckKey(key []byte, version uint64) (suspects []uint64, _ error) {
+// Lacking has a bit for each of the first runs of a view that is proved to lack a key. Damage that
+// comes later cannot hide the key there, so a second check of that key passes these runs by.
+type Lacking uint64
+
+// CheckKey checks what a lookup of a key at a version reads. It leaves out the runs in lacking, and
+// adds those whose bounds or sound Bloom filters exclude the key.
+func (v View) CheckKey(key []byte, version uint64, lacking *Lacking) (suspects []uint64, _ error) {
 	hash := y.Hash(key)
-	return v.check(func(run []*readTable) []*readTable { return overlapping(run, key, key, false) },
-		func(x *tableIndex) bool { return x.checkKey(key, hash, version) })
+	for i, run := range v.list.runs {
+		bit := Lacking(1) << i
+		if *lacking&bit != 0 {
+			continue
+		}
+		tables := overlapping(run, key, key, false)
+		excluded := 0
+		var err error
+		suspects, err = v.checkTables(suspects, tables, func(x *tableIndex) bool {
+			absent, sound := x.checkKey(key, hash, version)
+			if absent && sound {
+				excluded++
+			}
+			return sound
+		})
+		if err != nil {
+			return nil, err
+		}
+		if excluded == len(tables) {
+			*lacking |= bit
+		}
+	}
+	return suspects, nil
 }
 
 // CheckRange checks what an iterator reads between two keys, both of which are in the range. That
@@ -64,19 +90,30 @@ func (v View) CheckSeek(key []byte, reverse bool) (suspects []uint64, _ error) {
 // check applies sound to the tables that pick takes from each run.
 func (v View) check(
 	pick func(run []*readTable) []*readTable, sound func(*tableIndex) bool,
-) (suspects []uint64, _ error) {
+) (suspects []uint64, err error) {
 	for _, run := range v.list.runs {
-		for _, t := range pick(run) {
-			if v.Since > 0 && t.highest <= v.Since {
-				continue
-			}
-			ok, err := t.check(sound)
-			if err != nil {
-				return nil, err
-			}
-			if !ok || t.mended.Load() > v.mends {
-				suspects = append(suspects, t.id)
-			}
+		suspects, err = v.checkTables(suspects, pick(run), sound)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return suspects, nil
+}
+
+// checkTables applies sound to some tables, and appends those that are suspect.
+func (v View) checkTables(
+	suspects []uint64, tables []*readTable, sound func(*tableIndex) bool,
+) ([]uint64, error) {
+	for _, t := range tables {
+		if v.Since > 0 && t.highest <= v.Since {
+			continue
+		}
+		ok, err := t.check(sound)
+		if err != nil {
+			return nil, err
+		}
+		if !ok || t.mended.Load() > v.mends {
+			suspects = append(suspects, t.id)
 		}
 	}
 	return suspects, nil
