@@ -134,7 +134,8 @@ func (c *content) replay(ctx context.Context) error {
 			return err
 		}
 		defer func() { entries, bytes = nil, 0 }()
-		return c.storeEntries(entries, lsn, d, func([]*queue.Entry) {})
+		const sorts = false // the changes of a key do not know each other
+		return c.storeEntries(entries, lsn, d, sorts, func([]*queue.Entry) {})
 	}
 	for run, err := range j.Behind(c.at) {
 		switch {
