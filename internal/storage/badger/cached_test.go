@@ -261,3 +261,43 @@ func TestLongPageIsCachedWhenItRepeats(t *testing.T) {
 		}
 	}
 }
+
+// A load reads and writes each key once, so the cache takes next to nothing of it.
+func TestLoadDoesNotFillTheCache(t *testing.T) {
+	const batch = 300
+	for name, before := range map[string]func(*Engine, []storage.Key) error{
+		"the range was read": func(e *Engine, _ []storage.Key) error {
+			_, _, err := e.Scan(gapSlot, []byte("{q}"), nil, 1, 1<<20)
+			return err
+		},
+		"each read ends with the same key": func(e *Engine, keys []storage.Key) error {
+			_, err := e.GetMany(append(keys, storage.Key{Slot: gapSlot, Key: []byte("{q}")}), 1<<20)
+			return err
+		},
+		"the write looks at its keys": func(e *Engine, keys []storage.Key) error {
+			e.Lock(gapSlot.Shard())
+			defer e.Unlock(gapSlot.Shard())
+			for _, k := range keys {
+				e.Current(k.Slot, k.Key)
+			}
+			return nil
+		},
+	} {
+		e := openTest(t, Options{Cache: cache.NewBudget(0)})
+		e.known.Clear() // as after a start
+		for first := 0; first < 3*batch; first += batch {
+			var keys []storage.Key
+			var recs []record.Record
+			for i := range batch {
+				key := fmt.Appendf(nil, "{q}%04d", first+i)
+				keys = append(keys, storage.Key{Slot: gapSlot, Key: key})
+				recs = append(recs, record.Record{Slot: gapSlot, Key: key, Value: make([]byte, 200)})
+			}
+			check(t, before(e, keys))
+			commitRecords(t, e, recs...)
+		}
+		if got := e.entries.Bytes(); got > 4<<10 {
+			t.Errorf("%s: the cache has %d bytes", name, got)
+		}
+	}
+}

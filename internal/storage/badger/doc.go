@@ -105,6 +105,14 @@
 // lookups, a pass reads all keys if they fit (known.go). From then on no write needs a lookup. The
 // stats also list the keys of intents and decisions (txnkeys.go).
 //
+// No write may skip that lookup and leave the counts to be corrected later:
+//
+//   - Only an exact count shows that one key is lost. Open, the scrub and each capture rely on it,
+//     and earlier releases refuse a store whose counts differ from its keys.
+//   - MaxBytes needs the size of what a write replaces.
+//   - A deletion writes a tombstone, and a watch reports it, only if the key had an entry.
+//   - The key index changes only when a key is born or dies.
+//
 // For each shard, two indexes in memory hold a few thousand entries: those that expire first, and
 // the oldest tombstones. When an index is used up, a pass over the shard fills it again, beside the
 // writer. Scans remember ranges without live keys (gaps).
@@ -113,7 +121,8 @@
 //
 // Entries that were read stay in one cache, in key order (cache.Entries, cached.go). It knows the
 // ranges in which it has every live key, and the committer keeps it up to date. So it answers reads
-// and short scans without the database, and without a catch-up. Captures pass it by.
+// and short scans without the database, and without a catch-up. Captures and bulk writes do not
+// fill it.
 //
 // # The key index
 //

@@ -88,9 +88,12 @@ func TestIdleness(t *testing.T) {
 		written int64
 		idle    bool
 	}{{0, true}, {5, false}, {5, true}, {6, false}, {7, false}, {7, true}} {
-		if got := i.since(step.written); got != step.idle {
+		if got := i.since(step.written, 0); got != step.idle {
 			t.Errorf("look %d, at %d: idle %v", n, step.written, got)
 		}
+	}
+	if !i.since(1000, 100<<20) || i.since(1<<20, 100<<20) {
+		t.Error("a few writes keep a large state cache, or many do not")
 	}
 }
 
@@ -215,4 +218,26 @@ func TestALargeWriteLooksItsKeysUpOnce(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+// A write of a key that was just read needs no second lookup.
+func TestSightTakesWhatWasJustRead(t *testing.T) {
+	e := openTest(t, Options{Cache: cache.NewBudget(0)})
+	key := []byte("{q}")
+	commitRecords(t, e, record.Record{Slot: gapSlot, Key: key, Value: []byte("value")})
+	_, want, err := e.cur.Load().get(layout.Key(nil, gapSlot, key), nil)
+	check(t, err)
+	_, _, err = e.Get(gapSlot, key, nil)
+	check(t, err)
+	all := func([]byte) bool { return true }
+	check(t, e.do(func(c *content) error { // only the cache of entries has the key afterwards
+		e.known.Clear()
+		return c.drop(gapSlot.Shard(), all)
+	}))
+	e.Lock(gapSlot.Shard())
+	defer e.Unlock(gapSlot.Shard())
+	e.Sight(gapSlot, key)
+	if got := e.shards[gapSlot.Shard()].seen[0].state; got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
 }

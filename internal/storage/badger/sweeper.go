@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// The sweeper checks once in forgetEvery turns whether anything was written since the last check.
+// The sweeper checks once in forgetEvery turns whether the caches are still in use.
 const forgetEvery = 60
 
 // sweeper frees the space of values that nobody needs any more. It also fills the state
-// cache, clears it while nothing is written, frees idle entries, finds empty partitions, and has
+// cache, clears it while next to nothing is written, frees idle entries, finds empty partitions, and has
 // the journal trimmed.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
@@ -51,7 +51,7 @@ func (e *Engine) sweeper() {
 		}
 		e.cur.Load().forgetGaps()
 		e.entries.ClearIfIdle()
-		if idle.since(e.written.Load()) {
+		if idle.since(e.written.Load(), e.known.Bytes()) {
 			e.known.Clear()
 		}
 	}
@@ -68,11 +68,16 @@ func (e *Engine) warnOfSpace(err error) bool {
 	return true
 }
 
-// idleness finds out whether anything was written between two checks.
+// idleness finds out whether next to nothing was written between two checks. A host without work
+// still writes a little, such as its leases.
 type idleness struct{ written int64 }
 
-func (i *idleness) since(written int64) bool {
-	same := i.written == written
+// keptPerWritten is how many bytes of the state cache one written byte keeps until the next check.
+const keptPerWritten = 1024
+
+// since takes the bytes that were ever written, and the size of the state cache.
+func (i *idleness) since(written, states int64) bool {
+	more := written - i.written
 	i.written = written
-	return same
+	return more <= states/keptPerWritten
 }

@@ -92,5 +92,5 @@ func (h *Host) Join() (_ Shape, leave func()) {
 func (h *Host) States() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.bytes / 8 / max(h.engines, 2)
+	return min(h.bytes/8, 2*cache.MaxStateBytes) / max(h.engines, 2)
 }

@@ -43,3 +43,12 @@ func TestEnginesShareTheBudget(t *testing.T) {
 		}
 	}
 }
+
+func TestCacheFitsTheBudget(t *testing.T) {
+	for bytes, want := range map[int64]int64{128 * mib: 16 * mib, 2048 * mib: 256 * mib,
+		12288 * mib: 512 * mib} {
+		if got := New(bytes, 0).Cache.Limit(); got != want {
+			t.Errorf("a budget of %d MiB has a cache of %d, want %d", bytes/mib, got/mib, want/mib)
+		}
+	}
+}

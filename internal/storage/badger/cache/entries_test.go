@@ -24,6 +24,7 @@ type model struct {
 	c    *Entries
 	data map[string]storage.Entry // with tombstones
 	lsn  cluster.LSN
+	bulk bool // the next commits are bulk work
 }
 
 func newModel(t *testing.T, b *Budget) *model {
@@ -41,6 +42,7 @@ func (m *model) commit(key string, value []byte) {
 		r.ExpiresAt, r.Evictable = int64(m.lsn), m.lsn%2 == 0
 	}
 	ch := layout.NewChange(m.lsn, &r)
+	ch.Bulk = m.bulk
 	m.c.Publish(slices.Values([]*layout.Change{&ch}), func() { m.data[key] = ch.Entry() })
 }
 
@@ -173,6 +175,7 @@ func TestEntriesAreExact(t *testing.T) {
 			return storage.PrefixRange([]byte(key()[:r.IntN(3)]))
 		}
 		write := func() {
+			m.bulk = r.IntN(8) == 0
 			switch size := []int{0, 10, 300, maxValue + 1}[r.IntN(13)/4]; r.IntN(40) {
 			case 0:
 				m.commit("{a}"+key(), []byte{})
@@ -319,5 +322,29 @@ func TestFullCacheAdmitsALongReadThatHasComeBefore(t *testing.T) {
 		if first || !second {
 			t.Fatalf("read %d is admitted the first time: %v, and the second: %v", i, first, second)
 		}
+	}
+}
+
+// A host without work still reads a few keys. They do not keep the others.
+func TestNearlyIdleCacheIsCleared(t *testing.T) {
+	const keys = 8 * agedAtOnce
+	m := newModel(t, NewBudget(0))
+	for i := range keys {
+		m.commit(fmt.Sprint(i), make([]byte, 1000))
+		m.read(fmt.Sprint(i), Value, nothing)
+	}
+	m.c.ClearIfIdle()
+	for i := 0; i < keys; i += 50 {
+		if !m.checkGet(fmt.Sprint(i), Value) {
+			t.Fatal("a cache that was just filled is cleared")
+		}
+	}
+	m.c.ClearIfIdle()
+	if !m.checkGet("0", Value) {
+		t.Fatal("a cache in use is cleared")
+	}
+	m.c.ClearIfIdle()
+	if got := m.c.budget.Used(); got != 0 {
+		t.Errorf("one key keeps %d bytes", got)
 	}
 }

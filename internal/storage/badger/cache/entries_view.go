@@ -6,6 +6,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
 // View is the cache at one moment. Commits wait until it is closed, so its holder must not block.
@@ -27,9 +28,6 @@ func (s Stamp) Valid() bool { return s.cache != nil && s.cache.floor.Load() <= s
 
 // View returns the zero View while the cache is suspended.
 func (c *Entries) View() View {
-	if !c.viewed.Load() {
-		c.viewed.Store(true)
-	}
 	c.mu.RLock()
 	if !c.on {
 		c.mu.RUnlock()
@@ -60,6 +58,27 @@ func (v *View) Get(slot cluster.Slot, key []byte, want Detail) (storage.Entry, D
 		return storage.Entry{}, Absent
 	}
 	return p.mark().entry(want), want
+}
+
+// RecentState returns the state of a key that was read a moment ago. It mostly returns KindUnknown
+// for other keys, because it does not search the tree. So it costs next to nothing if it fails.
+func (v *View) RecentState(slot cluster.Slot, key []byte) layout.State {
+	if v.tree == nil || !holds(slot, key) {
+		return layout.State{}
+	}
+	m := v.tree.hints.place(v.tree.hints.of(key)).markIfAny()
+	if m == nil || !bytes.Equal(m.key(), key) {
+		return layout.State{}
+	}
+	switch m.detail() {
+	case Absent:
+		return layout.State{Kind: layout.KindNone}
+	case Value:
+		e := m.entry(Value)
+		return layout.StateOf(&e)
+	default:
+		return layout.State{}
+	}
 }
 
 // maxWalk is the most marks that a reader passes under the lock, because commits wait meanwhile.

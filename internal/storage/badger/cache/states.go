@@ -30,8 +30,8 @@ type States struct {
 const (
 	stateParts = 256
 
-	// MaxStateBytes is the most that a cache takes. It then holds 1.8 million keys.
-	MaxStateBytes = 48 << 20
+	// MaxStateBytes is the most that a cache takes. It then holds 9.7 million keys.
+	MaxStateBytes = 256 << 20
 	// lookupCost is about how many keys a pass reads in the time of one lookup.
 	lookupCost = 8
 )
@@ -46,7 +46,7 @@ type statePart struct {
 }
 
 // NewStates returns an empty cache that is not complete. It takes at most about so many bytes, and
-// never more than MaxBytes.
+// never more than MaxStateBytes.
 func NewStates(bytes int64) *States {
 	k := &States{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 	k.Limit(bytes)
@@ -62,6 +62,14 @@ func (k *States) Limit(bytes int64) {
 			p.clear(false)
 		}
 	})
+}
+
+// Bytes returns how much memory the cache takes.
+func (k *States) Bytes() (bytes int64) {
+	k.each(func(p *statePart) {
+		bytes += int64(len(p.slots)*(slotBytes-extraBytes) + len(p.extra)*extraBytes)
+	})
+	return bytes
 }
 
 func (k *States) partSlots() int { return int(k.maxSlots.Load()) }

@@ -174,7 +174,7 @@ func TestWantsPass(t *testing.T) {
 	if k.WantsPass(stateParts * minSlots) {
 		t.Error("a pass is wanted, though the keys do not fit")
 	}
-	if n := stateParts * capacity(NewStates(1<<40).partSlots()); n/100_000 != 18 {
+	if n := stateParts * capacity(NewStates(1<<40).partSlots()); n/100_000 != 97 {
 		t.Errorf("the largest cache holds %d keys", n)
 	}
 }

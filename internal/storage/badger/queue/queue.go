@@ -24,6 +24,9 @@ type Entry struct {
 // Touches reports whether the entry has a change of a shard.
 func (e *Entry) Touches(s cluster.Shard) bool { return e.shards[s/64]>>(s%64)&1 != 0 }
 
+// bulkChanges is the number of changes above which an entry counts as bulk work, such as a load.
+const bulkChanges = 256
+
 // NewEntry returns the entry that has these records. It copies their keys and values.
 func NewEntry(lsn cluster.LSN, recs []record.Record) (*Entry, error) {
 	empties, err := storage.Empties(recs)
@@ -43,6 +46,7 @@ func NewEntry(lsn cluster.LSN, recs []record.Record) (*Entry, error) {
 	e.LSN, e.Empties = lsn, empties
 	for i := range recs {
 		e.Changes[i] = layout.NewChange(lsn, &recs[i])
+		e.Changes[i].Bulk = len(recs) > bulkChanges
 		e.Size += int64(e.Changes[i].Size)
 		e.Write = recs[0].Write
 		s := recs[i].Slot.Shard()
