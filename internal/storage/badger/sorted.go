@@ -60,7 +60,9 @@ func (s *sortedWrites) commit(db *badger.DB, version uint64, size int64) error {
 	end := sortedWrite{key: []byte(badgerTxnKey), value: strconv.AppendUint(nil, version, 10),
 		meta: [1]byte{badgerEndsTxn}}
 	// The loader would split a larger transaction, and its parts might go into different logs.
-	if int64(len(writes))+1 >= db.MaxBatchCount() || size+int64(len(end.value)) >= db.MaxBatchSize() {
+	count := int64(len(writes)) + 1
+	size += int64(len(end.value))
+	if count >= db.MaxBatchCount() || size >= db.MaxBatchSize() {
 		return badger.ErrTxnTooBig
 	}
 	slices.SortFunc(writes, func(a, b sortedWrite) int {

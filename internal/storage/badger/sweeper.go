@@ -9,8 +9,8 @@ import (
 const forgetEvery = 60
 
 // sweeper frees the space of values that nobody needs any more. It also fills the state
-// cache, clears it while next to nothing is written, frees idle entries, finds empty partitions, and has
-// the journal trimmed.
+// cache, clears it while next to nothing is written, frees idle entries, finds empty partitions,
+// and has the journal trimmed.
 func (e *Engine) sweeper() {
 	t := time.NewTicker(renewEvery)
 	defer t.Stop()
