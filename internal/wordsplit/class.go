@@ -25,8 +25,10 @@ type class struct {
 	text  string // the script of a letter, or the replacement
 }
 
-func classOf(r rune) *class {
-	return &classes[sort.Search(len(classes), func(i int) bool { return classes[i].first > r })-1]
+func (t *table) classOf(r rune) *class {
+	classes := t.classes
+	next := sort.Search(len(classes), func(i int) bool { return classes[i].first > r })
+	return &classes[next-1]
 }
 
 // composition says which character stands for a base and the one that follows it.
@@ -40,7 +42,7 @@ const (
 )
 
 // composite returns the character that stands for two, or 0.
-func composite(a, b rune) rune {
+func (t *table) composite(a, b rune) rune {
 	lead, vowel, syllable, trail := a-firstLead, b-firstVowel, a-firstSyllable, b-firstTrail
 	switch {
 	case 0 <= lead && lead < leads && 0 <= vowel && vowel < vowels:
@@ -49,12 +51,12 @@ func composite(a, b rune) rune {
 		0 < trail && trail < trails:
 		return a + trail
 	}
-	i, found := slices.BinarySearchFunc(compositions[:], composition{base: a, next: b},
+	i, found := slices.BinarySearchFunc(t.compositions, composition{base: a, next: b},
 		func(x, y composition) int {
 			return cmp.Or(cmp.Compare(x.base, y.base), cmp.Compare(x.next, y.next))
 		})
 	if !found {
 		return 0
 	}
-	return compositions[i].both
+	return t.compositions[i].both
 }

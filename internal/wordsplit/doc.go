@@ -2,7 +2,7 @@
 //
 // Words are keys of stored records, so these rules must never change, not even to mend a fault.
 // Other rules need another index. They take nothing from package unicode or golang.org/x/text,
-// whose tables follow the version of Go, and all from table.go, which was generated once.
+// whose tables follow the version of Go, and all from table.txt, which was generated once.
 //
 //   - A word is a run of letters, digits and marks of one script. Digits count as Latin.
 //   - Symbols, punctuation and spaces end a word, also those that stand for letters, such as ™.

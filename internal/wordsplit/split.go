@@ -20,15 +20,15 @@ func Words(text string) []string {
 	if isASCII(text) {
 		return asciiWords(text)
 	}
-	var s splitter
+	s := splitter{table: loadTable()}
 	for _, r := range text {
-		c := classOf(r)
+		c := s.table.classOf(r)
 		if c.kind != replaced {
 			s.add(r, c)
 			continue
 		}
 		for _, r := range c.text {
-			s.add(r, classOf(r))
+			s.add(r, s.table.classOf(r))
 		}
 	}
 	s.endWord()
@@ -55,6 +55,7 @@ func asciiWords(text string) []string {
 }
 
 type splitter struct {
+	table *table
 	words []string
 	// These belong to the word that has begun.
 	pending []character
@@ -95,7 +96,7 @@ func (s *splitter) endWord() {
 	word := s.pending
 	if s.first.kind != bare {
 		sortMarks(word)
-		word = compose(word)
+		word = s.table.compose(word)
 	}
 	text := make([]byte, 0, utf8.UTFMax*maxLength)
 	for _, c := range word[:min(len(word), maxLength)] {
@@ -121,12 +122,12 @@ func sortMarks(word []character) {
 
 // compose is Unicode's canonical composition. Without it, a word would begin those that only add a
 // mark to its last letter. It overwrites the word.
-func compose(word []character) []character {
+func (t *table) compose(word []character) []character {
 	composed, base := word[:1], 0
 	for _, c := range word[1:] {
 		last := len(composed) - 1
 		if last == base || composed[last].order < c.order {
-			if both := composite(composed[base].rune, c.rune); both != 0 {
+			if both := t.composite(composed[base].rune, c.rune); both != 0 {
 				composed[base].rune = both
 				continue
 			}

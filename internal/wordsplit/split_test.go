@@ -51,7 +51,7 @@ func TestWords(t *testing.T) {
 // If this fails, take the change back. Stores have the words of these rules as their keys.
 func TestTheWordsNeverChange(t *testing.T) {
 	testsize.Slow(t)
-	table := sha256.Sum256(fmt.Append(nil, classes, compositions))
+	table := sha256.Sum256(fmt.Append(nil, loadTable().classes, loadTable().compositions))
 	if got := fmt.Sprintf("%x", table); got != goldenTable {
 		t.Errorf("the table has the hash %s", got)
 	}
@@ -73,9 +73,10 @@ const (
 
 // samples returns the characters of the table, but only the first 40 of each range.
 func samples() (all []rune) {
+	classes := loadTable().classes
 	for i := range classes {
 		last := min(classes[i].first+39, utf8.MaxRune)
-		for r := classes[i].first; r <= last && classOf(r) == &classes[i]; r++ {
+		for r := classes[i].first; r <= last && loadTable().classOf(r) == &classes[i]; r++ {
 			all = append(all, r)
 		}
 	}
@@ -86,7 +87,7 @@ func samples() (all []rune) {
 func TestEquivalentTextsHaveTheSameWords(t *testing.T) {
 	testsize.Slow(t)
 	for _, r := range samples() {
-		if classOf(r).text == "Unknown" {
+		if loadTable().classOf(r).text == "Unknown" {
 			continue
 		}
 		text := "ক" + string(r)
@@ -122,4 +123,17 @@ func FuzzWords(f *testing.F) {
 			}
 		}
 	})
+}
+
+func BenchmarkWords(b *testing.B) {
+	for b.Loop() {
+		Words("Café Łódź σοφός फूल फल ビザ コーヒー 한국 订单号12345")
+	}
+}
+
+// A program pays this once, for its first text beyond ASCII.
+func BenchmarkParseTable(b *testing.B) {
+	for b.Loop() {
+		parseTable()
+	}
 }
