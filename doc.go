@@ -43,13 +43,9 @@
 //
 // # Without kvhost
 //
-// Package kvhost places the data and repairs the cluster by itself. The following calls are for
-// programs that do that on their own, with a transport.Transport and a cluster.Coordinator.
-// Package cluster has their examples.
-//
-//   - Build a cluster: [Node.Join], [Node.AssignSlots], [Node.ReleaseSlots], [Node.Replicate].
-//   - Operate it: [Node.HandOver], [Node.Failover], [Node.Shutdown], [Node.Detach], [Node.Forget],
-//     [Node.Reset].
+// Package kvhost places the data and repairs the cluster by itself. A program that does that on its
+// own needs a transport.Transport, a cluster.Coordinator, and the methods that [Node] lists for
+// operators. Package cluster has their examples.
 //
 // The manual has a [guide], the [concepts] and the [promises].
 //

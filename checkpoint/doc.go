@@ -2,7 +2,9 @@
 // section is one frame. In a backup file each section is preceded by the lengths of its head and
 // its body, two uint32.
 //
-// It is for tools that read backups. A service does not need it.
+// It is for tools that read backups, which need only [Verify] and [BackupReader]. A service does
+// not need it. [Writer], [Reader], [Sink], [Source] and [Progress] are what the store itself writes
+// backups and syncs replicas with.
 //
 // # Idea
 //

@@ -2,9 +2,16 @@
 // that all nodes agree on, and the Coordinator that decides how the view changes. The package moves
 // no data. Package replica decides what a node does about a view, and the store's own code does it.
 //
-// Most programs meet it only in what a node returns. The rest is for those that bring their own
-// coordinator, in place of package kvhost. [github.com/hessonite/kv/cluster/consensus] explains how
-// to assemble and operate such hosts.
+// Most programs meet it only in what a node returns, and need few of its names:
+//
+//   - IDs: [NodeID], [GroupID] and [Version].
+//   - Slots: [KeySlot], [Slot] and [SlotSet].
+//   - The configuration: [View], with its [Group] and [Member].
+//   - For nodes that run without package kvhost: [Coordinator], and [NewMemory] for one process.
+//     [github.com/hessonite/kv/cluster/consensus] explains how to assemble and operate such hosts.
+//
+// The rest is for the store itself and for authors of coordinators: each [Command], the encodings,
+// [Keeper], [Controller], [Publisher], and the sections from "Commands" on.
 //
 // # Vocabulary
 //
