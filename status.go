@@ -256,6 +256,8 @@ func (n *Node) Status() Status {
 	return s
 }
 
+// status converts the node's own status. The two are separate types, because godoc shows no field
+// of an alias, and because node.Status holds internals, such as the state machine.
 func status(s node.Status) Status {
 	info := s.Machine.Info()
 	out := Status{
