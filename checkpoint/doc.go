@@ -14,7 +14,7 @@
 //	slots             in a backup only: which slots the group held
 //	for each shard:
 //	  shard           its kind (full or delta), the LSN at which it is exact, its horizon
-//	  blocks          runs of encoded records (package internal/record), later ones replace earlier ones
+//	  blocks          runs of encoded records (package record), later ones replace earlier ones
 //	  shard end       numbers of blocks, bytes and entries, and a checksum over the blocks' checksums
 //	end               the same over all shards
 //

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 )
 
 // A Controller waits longer for a starved node, and may grant it a longer lease. Delays decide only

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/clock/sched"
 	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/sched"
 )
 
 // NewMemory returns a coordinator that lives in this process and serves nodes of the same process.

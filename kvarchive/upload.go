@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/packed"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // upload takes the file of one group from a backup, checks it and packs it. A small file stays in

@@ -7,9 +7,9 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/crypt"
+	"github.com/hessonite/kv/kvhost/internal/mux"
 )
 
 // ownKeys copies the encryption keys. The host opens nodes for as long as it runs, and the caller

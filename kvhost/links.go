@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/node/health"
 )
 
 // Each host asks every other for its report about once a second, and twice as often after a stall.

@@ -14,10 +14,10 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/kvhost/internal/mux"
 )
 
 // Nodes returns the nodes that run now, beginning with Node. There is one for each copy that the

@@ -12,9 +12,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/crypt"
+	"github.com/hessonite/kv/kvhost/internal/mux"
 )
 
 // Recover is the way out when a majority of the peers has lost its disks for good. It makes the

@@ -11,11 +11,11 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock/sched"
 	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/kvbalance"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/node/health"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -13,9 +13,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/kvhost/internal/mux"
 	"github.com/hessonite/kv/transport"
 )
 

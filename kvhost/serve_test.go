@@ -21,8 +21,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/internal/testing/testproc"
 	"github.com/hessonite/kv/internal/testing/testsize"

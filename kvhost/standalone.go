@@ -10,10 +10,10 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/mux"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/survey"
+	"github.com/hessonite/kv/kvhost/internal/mux"
 )
 
 // Standalone makes the directory of the last host of a cluster one that kv.Open takes, with all the

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/secret"
+	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/kvhttp/internal/adminapi"
 )
 

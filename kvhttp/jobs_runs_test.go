@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	declared "github.com/hessonite/kv/internal/periodic"
+	declared "github.com/hessonite/kv/internal/rawqueue/periodic"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"

@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/pages"
@@ -69,7 +69,7 @@ func (n liveNode) figures(r report.ClusterReport) census.Figures {
 	unindexed := func(n report.ClusterNode) bool {
 		return n.Role == "primary" && n.Index != kv.IndexReady.String()
 	}
-	inUse := tableformat.UseOf(n.Node).Load() || rawqueue.UseOf(n.Node).Load()
+	inUse := format.UseOf(n.Node).Load() || rawqueue.UseOf(n.Node).Load()
 	return census.Recent(n.Node, r.Slots.Dead+r.Slots.Unowned == 0 &&
 		(inUse || !slices.ContainsFunc(r.Nodes, unindexed)))
 }

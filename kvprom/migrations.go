@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 )
 
-// migrationFigures is the same type as tableformat.MigrationFigures. It is spelled out, so that
+// migrationFigures is the same type as format.MigrationFigures. It is spelled out, so that
 // this module also builds with a root module that has no migrations.
 type migrationFigures = struct {
 	Table, Name, State, WaitsFor string

@@ -6,8 +6,8 @@ import (
 	"reflect"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/table/keypart"
 	"github.com/hessonite/kv/kvtable"
 )
 

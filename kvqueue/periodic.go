@@ -8,8 +8,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/periodic"
 	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/rawqueue/periodic"
 )
 
 // Periodic declares a cron job: it returns a component for kvhost.Start that stores a schedule, whose

@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/periodic"
+	"github.com/hessonite/kv/internal/rawqueue/periodic"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"

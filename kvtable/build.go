@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file tells builds apart. A build is one executable. Within one process, as in a test that
@@ -62,7 +62,7 @@ func (s *startup) declarationName() string {
 
 // buildName returns the hash of the executable. It adds a number if another declaration in this
 // process was the first to start with that hash.
-func (s *startup) buildName(a tableformat.Accepted) string {
+func (s *startup) buildName(a format.Accepted) string {
 	u := upkeepOf(s.n)
 	first := a.Find(u.executable())
 	if first != nil && strings.HasPrefix(first.Process, u.process()) &&
@@ -73,13 +73,13 @@ func (s *startup) buildName(a tableformat.Accepted) string {
 }
 
 // findIn returns the build if a start of it was accepted, and nil if it is new.
-func (s *startup) findIn(a tableformat.Accepted) *tableformat.Executable {
+func (s *startup) findIn(a format.Accepted) *format.Executable {
 	return a.Find(s.entry.Executable)
 }
 
 // acceptBuild makes the build the last of those that have started.
-func (s *startup) acceptBuild(a *tableformat.Accepted, now time.Time) {
-	own := tableformat.Executable{Hash: s.entry.Executable, Process: s.declarationName(), At: now}
+func (s *startup) acceptBuild(a *format.Accepted, now time.Time) {
+	own := format.Executable{Hash: s.entry.Executable, Process: s.declarationName(), At: now}
 	if known := s.findIn(*a); known != nil {
 		own = *known
 	}
@@ -87,6 +87,6 @@ func (s *startup) acceptBuild(a *tableformat.Accepted, now time.Time) {
 		own.AfterExpires = true
 	}
 	others := slices.DeleteFunc(a.Executables,
-		func(e tableformat.Executable) bool { return e.Hash == own.Hash })
+		func(e format.Executable) bool { return e.Hash == own.Hash })
 	a.Executables = append(others[max(0, len(others)+1-maxBuilds):], own)
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/keypart"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // This file deletes many records in one transaction. Delete reads a range of a reference's index
@@ -175,7 +175,7 @@ func (w *wideWalk) run(parents []Key) error {
 		if err != nil {
 			return err
 		}
-		if parent, id := tableformat.ParsePlace(string(it.Key[len(base):])); w.parents[parent] {
+		if parent, id := format.ParsePlace(string(it.Key[len(base):])); w.parents[parent] {
 			ids = append(ids, Key{id})
 		}
 		if len(ids) == readAtOnce {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // This file keeps a DeleteAll that has only an upper bound on a time from the records with the zero

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file finds all that a deletion takes with it, within one transaction. It is the whole of
@@ -234,7 +234,7 @@ func (c *cascade) restrict(l *link, found children) error {
 		} else if c.has(recordID{l.child.name, h.ID}) {
 			continue
 		}
-		parent, _ := tableformat.ParsePlace(h.place)
+		parent, _ := format.ParsePlace(h.place)
 		if t == nil {
 			return l.refusal(Key{parent})
 		} else if len(outsiders) == want {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file has what a start does about an index in which a stored record would get other keys. It
@@ -76,7 +76,7 @@ func (s *startup) liveRivals(ctx context.Context, x *index) ([]rosterEntry, erro
 // readRivals takes those that have timed out from the roster, and returns the others. A restart
 // beside hosts of its own build counts those too, because their check does the repair.
 func (s *startup) readRivals(ctx context.Context, x *index) ([]rosterEntry, error) {
-	site := tableformat.SiteOf(s.n)
+	site := format.SiteOf(s.n)
 	var rivals []rosterEntry
 	err := s.edit(ctx, func(_ *kv.Tx, all *notes) {
 		rivals = nil

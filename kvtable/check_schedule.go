@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file says when a build must check a table. A build is an executable with its indexes.
@@ -29,8 +29,8 @@ const (
 )
 
 type (
-	checks = tableformat.Checks
-	build  = tableformat.Build
+	checks = format.Checks
+	build  = format.Build
 )
 
 // attendChecks gives a build a place in the checks, and returns that. It takes out the builds that

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -56,7 +56,7 @@ func TestCheckFindsEachFault(t *testing.T) {
 	const id, key = "u00007#", "!a7#" // writers leave this record alone
 	type raw struct {
 		*kv.Tx
-		tableformat.Layout
+		format.Layout
 	}
 	for name, tt := range map[string]struct {
 		damage   func(raw)

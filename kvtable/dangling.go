@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file counts the orphans of a table, which refer to a record that does not exist, and tells
@@ -50,7 +50,7 @@ func (t *table) countDangling(ctx context.Context, n *kv.Node, pace pace, count 
 
 func (t *table) findOrphans(
 	ctx context.Context, n *kv.Node, pace pace,
-) (found tableformat.Orphans, _ error) {
+) (found format.Orphans, _ error) {
 	p := t.progress(n, "check references")
 	defer p.end()
 	for left := (span{}); ; {

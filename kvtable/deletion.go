@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file has the steps of DeleteAll. Each takes some records with their whole cascade, so a
@@ -267,7 +267,7 @@ func nextHits(
 			if err != nil {
 				return err
 			}
-			key, id := tableformat.ParsePlace(h.place)
+			key, id := format.ParsePlace(h.place)
 			id = cmp.Or(id, key) // a place in a table is only the ID
 			if !seen[id] {
 				seen[id] = true

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file updates the children that refer by ReferAll to the records of a cascade.
@@ -140,9 +140,9 @@ func (c *cascade) writeUpdates() error {
 }
 
 // change reads the schema anew, because the mark of an earlier update may have changed it.
-func (u update) change(tx *kv.Tx) (tableformat.Change, error) {
+func (u update) change(tx *kv.Tx) (format.Change, error) {
 	s, err := u.table.readSchema(tx, u.table.keys.Record(u.old.ID))
-	return tableformat.Change{Layout: u.table.keys, Schema: s, Old: u.old, Next: u.next,
+	return format.Change{Layout: u.table.keys, Schema: s, Old: u.old, Next: u.next,
 		Reserved: true}, err
 }
 
@@ -158,9 +158,9 @@ func (u update) check(tx *kv.Tx, claims map[string]string) error {
 			Duplicates: []Duplicate{{Key{key}, []Key{{holder}, {u.old.ID}}}}}
 	}
 	err = change.Check(tx)
-	if e, ok := errors.AsType[*tableformat.TakenError](err); ok {
+	if e, ok := errors.AsType[*format.TakenError](err); ok {
 		return taken(e.Index, e.Key, e.Holder)
-	} else if errors.Is(err, tableformat.ErrExpires) || errors.Is(err, tableformat.ErrFormat) {
+	} else if errors.Is(err, format.ErrExpires) || errors.Is(err, format.ErrFormat) {
 		return fmt.Errorf("%w: a record of %s cannot be detached: %w", ErrSchema, t.title(), err)
 	} else if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // DropUnique drops the unique constraint of an index. The index stays, and answers all the while. A
@@ -22,7 +22,7 @@ func (t *Table[T]) DropUnique(ctx context.Context, n *kv.Node, name string) erro
 }
 
 func (t *table) dropUnique(ctx context.Context, n *kv.Node, name string) error {
-	if !tableformat.IsName(name) {
+	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
 	for steps := 0; ; steps++ {
@@ -48,12 +48,12 @@ func (t *Table[T]) DropIndex(ctx context.Context, n *kv.Node, name string) error
 }
 
 func (t *table) dropIndex(ctx context.Context, n *kv.Node, name string) error {
-	if !tableformat.IsName(name) {
+	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
 	// A search may have two indexes. The old one goes first, or v0.8 would build the other again.
 	steps := 0
-	for _, stored := range []string{name, tableformat.NewWordsIndex(name)} {
+	for _, stored := range []string{name, format.NewWordsIndex(name)} {
 		taken, err := t.dropStored(ctx, n, stored)
 		steps += taken
 		if err != nil {

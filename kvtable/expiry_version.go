@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file has the rules for deploying Options.Expires: which builds start, what each may do with
@@ -32,7 +32,7 @@ const (
 )
 
 // roleIn returns the role that the build has after the starts which were accepted so far.
-func (s *startup) roleIn(a tableformat.Accepted) expiryRole {
+func (s *startup) roleIn(a format.Accepted) expiryRole {
 	own := s.findIn(a)
 	hadExpires := slices.Contains(a.Expiry.Programs, upkeepOf(s.n).program())
 	removes := hadExpires && own == nil
@@ -57,7 +57,7 @@ func (t *table) currentRole(ctx context.Context, n *kv.Node) (expiryRole, error)
 	if s == nil {
 		return unprepared, nil
 	}
-	var a tableformat.Accepted
+	var a format.Accepted
 	err := persist(ctx, func() (err error) {
 		a, _, err = t.readAccepted(n.Reader(ctx, kv.Linearizable()))
 		return err
@@ -66,17 +66,17 @@ func (t *table) currentRole(ctx context.Context, n *kv.Node) (expiryRole, error)
 }
 
 // takeRole gives a build that starts its role, and the roster what others must know of that.
-func (s *startup) takeRole(a tableformat.Accepted, running roster) {
+func (s *startup) takeRole(a format.Accepted, running roster) {
 	// v0.8 notes only in the roster that it has Expires.
 	if a.Expiry.Programs == nil && running.HasExpiresOfV08() {
 		a.Expiry.Declared = true
 	}
 	s.role = s.roleIn(a)
 	if s.options.Expires != nil {
-		s.entry.Expires = tableformat.DeclaresExpires
+		s.entry.Expires = format.DeclaresExpires
 	}
 	if s.role == onlyReads {
-		s.entry.Expires = tableformat.OnlyReads
+		s.entry.Expires = format.OnlyReads
 	}
 	if s.options.ExpiresVersion > 0 {
 		s.entry.Migrations = append(s.entry.Migrations, s.expiresMigration().name)
@@ -84,7 +84,7 @@ func (s *startup) takeRole(a tableformat.Accepted, running roster) {
 }
 
 // judgeExpiries refuses a new build that would change stored expiries without a raised version.
-func (s *startup) judgeExpiries(ctx context.Context, e tableformat.Expiry, found *sample) error {
+func (s *startup) judgeExpiries(ctx context.Context, e format.Expiry, found *sample) error {
 	log := hook.NodeOf(s.n).Logger().With("table", s.name)
 	switch {
 	case s.role == onlyReads:
@@ -124,7 +124,7 @@ func (s *startup) judgeExpiries(ctx context.Context, e tableformat.Expiry, found
 }
 
 // revertError refuses a new build with a lower version, which might as well be an outdated branch.
-func (s *startup) revertError(e tableformat.Expiry) error {
+func (s *startup) revertError(e format.Expiry) error {
 	err := fmt.Errorf("%w: table %q has had Options.ExpiresVersion %d, and this new build has %d; "+
 		"declare that version with its Expires; to undo it, deploy the executable that ran "+
 		"before, or the old function with the version %d", ErrSchema, s.name, e.Version,
@@ -139,7 +139,7 @@ func (s *startup) revertError(e tableformat.Expiry) error {
 
 // acceptExpires notes the build's Expires and version. Another version than the last start has had
 // makes the migration due, because that build may have written or lengthened meanwhile.
-func (s *startup) acceptExpires(tx *kv.Tx, e *tableformat.Expiry) error {
+func (s *startup) acceptExpires(tx *kv.Tx, e *format.Expiry) error {
 	if s.role == onlyReads {
 		e.Declared = true
 	}
@@ -161,7 +161,7 @@ func (s *startup) acceptExpires(tx *kv.Tx, e *tableformat.Expiry) error {
 		return unlessGarbled(err)
 	}
 	for _, m := range slices.Concat(all.Begun, all.Done) {
-		if tableformat.IsExpires(m.Name) {
+		if format.IsExpires(m.Name) {
 			s.keys.Forget(tx, &all, m.Name)
 		}
 	}
@@ -179,7 +179,7 @@ func (t *table) isExpiresApplied(ctx context.Context, n *kv.Node) (isDone bool, 
 
 // expiresMigration returns the migration that gives each record the function's expiry.
 func (t *table) expiresMigration() *Migration {
-	name := fmt.Sprint(tableformat.ExpiresMigration, t.options.ExpiresVersion)
+	name := fmt.Sprint(format.ExpiresMigration, t.options.ExpiresVersion)
 	return &Migration{table: t, name: name, onRecord: func(tx *kv.Tx, s schema, old *record) error {
 		r, err := t.renewalIn(tx)
 		if err != nil {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/trial"
 	"github.com/hessonite/kv/internal/testing/testsize"
-	"github.com/hessonite/kv/internal/trial"
 )
 
 // checkedWithin is how long a test waits for the background check of a build that is alone.
@@ -380,7 +380,7 @@ func TestAStartKeepsWhatV08Reads(t *testing.T) {
 }
 
 func TestATableForgetsTheBuildThatHasStartedLongestAgo(t *testing.T) {
-	var a tableformat.Accepted
+	var a format.Accepted
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		accept := func(name string) {
 			s := &startup{table: visitsWith(0, nil).core, n: n, entry: rosterEntry{Executable: name}}

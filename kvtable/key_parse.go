@@ -8,7 +8,7 @@ import (
 	"uuid"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // ParseKey returns the key of a text that Key.String or Key.MarshalText has made. Its error matches

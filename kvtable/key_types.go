@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // This file refuses a bound whose part has another type than the keys have there. Parts sort by
@@ -140,6 +140,6 @@ func (t *table) checkPrefix(from keyed, r kv.Reader, q Query) error {
 // firstKey returns the first key in a span, or "".
 func firstKey(from keyed, r kv.Reader, s span) (string, error) {
 	place, err := from.first(r, s)
-	key, _ := tableformat.ParsePlace(place)
+	key, _ := format.ParsePlace(place)
 	return key, err
 }

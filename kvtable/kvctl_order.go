@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file takes the orders of `kvctl record`, and answers them. All running programs see an order,
@@ -32,7 +32,7 @@ var (
 
 // recordOrder is an order of kvctl in the hands of one process.
 type recordOrder struct {
-	tableformat.Order
+	format.Order
 	table    *table
 	n        *kv.Node
 	name     string
@@ -63,7 +63,7 @@ func (t *table) serveOrders(ctx context.Context, n *kv.Node, begun *map[string]b
 }
 
 func (o *recordOrder) decode(value []byte) (ok bool) {
-	o.Order, ok = tableformat.DecodeOrder(value)
+	o.Order, ok = format.DecodeOrder(value)
 	return ok && o.id.UnmarshalText([]byte(o.ID)) == nil && !o.id.IsZero()
 }
 
@@ -72,7 +72,7 @@ func (o *recordOrder) serve(ctx context.Context) {
 		o.giveWay(ctx)
 	}
 	err := o.checkReferences()
-	if err == nil && o.Action == tableformat.Edit {
+	if err == nil && o.Action == format.Edit {
 		err = o.edit(ctx)
 	} else if err == nil {
 		err = o.takeAndWork(ctx)
@@ -101,7 +101,7 @@ func (o *recordOrder) step(ctx context.Context, f func(*kv.Tx) error) error {
 }
 
 // take replaces the order by an answer.
-func (o *recordOrder) take(tx *kv.Tx, a tableformat.Answer) error {
+func (o *recordOrder) take(tx *kv.Tx, a format.Answer) error {
 	keys := o.table.keys
 	items, err := tx.GetMany([][]byte{keys.Order(o.name), keys.Answer(o.name)})
 	switch {
@@ -118,12 +118,12 @@ func (o *recordOrder) take(tx *kv.Tx, a tableformat.Answer) error {
 }
 
 // answer also works in a full store, which must still delete.
-func (o *recordOrder) answer(tx *kv.Tx, a tableformat.Answer) {
-	tx.Set(o.table.keys.Answer(o.name), a.Encode(), kv.TTL(tableformat.OrderTTL), kv.Reserved())
+func (o *recordOrder) answer(tx *kv.Tx, a format.Answer) {
+	tx.Set(o.table.keys.Answer(o.name), a.Encode(), kv.TTL(format.OrderTTL), kv.Reserved())
 }
 
-func refusingAnswer(err error) tableformat.Answer {
-	return tableformat.Answer{Refusal: fmt.Sprintf("%.2000v", err),
+func refusingAnswer(err error) format.Answer {
+	return format.Answer{Refusal: fmt.Sprintf("%.2000v", err),
 		Missing: errors.Is(err, errNoRecord), Changed: errors.Is(err, errOutdated),
 		Shortens: errors.Is(err, errShortens)}
 }
@@ -131,11 +131,11 @@ func refusingAnswer(err error) tableformat.Answer {
 // takeAndWork is for an action that may take many transactions. It fails only if it has not taken
 // the order for certain.
 func (o *recordOrder) takeAndWork(ctx context.Context) error {
-	taken := tableformat.Answer{Taker: rand.Text()}
+	taken := format.Answer{Taker: rand.Text()}
 	if err := o.step(ctx, func(tx *kv.Tx) error { return o.take(tx, taken) }); err != nil {
 		return err
 	}
-	tell := func(ctx context.Context, a tableformat.Answer) {
+	tell := func(ctx context.Context, a format.Answer) {
 		_ = o.step(ctx, func(tx *kv.Tx) error { // without it, kvctl calls the outcome unknown
 			o.answer(tx, a)
 			return nil
@@ -148,11 +148,11 @@ func (o *recordOrder) takeAndWork(ctx context.Context) error {
 	return nil
 }
 
-func (o *recordOrder) work(ctx context.Context) (a tableformat.Answer) {
+func (o *recordOrder) work(ctx context.Context) (a format.Answer) {
 	defer func() { // it would end the process
 		if p := recover(); p != nil {
 			a = refusingAnswer(fmt.Errorf("a function of a table panics: %v", p))
-			a.Partly = o.Action == tableformat.Delete
+			a.Partly = o.Action == format.Delete
 		}
 	}()
 	if err := persist(ctx, func() error {
@@ -161,7 +161,7 @@ func (o *recordOrder) work(ctx context.Context) (a tableformat.Answer) {
 	}); err != nil {
 		return refusingAnswer(err)
 	}
-	if o.Action == tableformat.Preview {
+	if o.Action == format.Preview {
 		return o.preview(ctx)
 	}
 	return o.delete(ctx)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file deletes a record for kvctl, and says beforehand what that would take.
@@ -20,12 +20,12 @@ var errCapped = errors.New("kvtable: the cascade has too many records for a prev
 
 // delete goes by DeleteAll, which takes a cascade of any size, and also removes the counters of sums
 // that still name the record.
-func (o *recordOrder) delete(ctx context.Context) tableformat.Answer {
+func (o *recordOrder) delete(ctx context.Context) format.Answer {
 	// No part sorts before false, so this leaves out the longer IDs that begin like this one.
 	_, err := o.table.deleteByIDs(ctx, o.n, Query{Prefix: o.id, Until: K(false), AnyType: true})
 	if err == nil {
 		o.log()
-		return tableformat.Answer{}
+		return format.Answer{}
 	}
 	a := refusingAnswer(err)
 	a.Partly = errors.Is(err, kverr.ErrAfterSteps) || errors.Is(err, kv.ErrUnconfirmed)
@@ -49,13 +49,13 @@ type previewLevel struct {
 	links []*link // to the table
 }
 
-func (o *recordOrder) preview(ctx context.Context) tableformat.Answer {
+func (o *recordOrder) preview(ctx context.Context) format.Answer {
 	return o.table.previewDeletion(ctx, o.n, o.id, maxPreviewed)
 }
 
 func (t *table) previewDeletion(
 	ctx context.Context, n *kv.Node, id Key, limit int,
-) tableformat.Answer {
+) format.Answer {
 	p := &preview{n: n, room: limit - 1, levels: []previewLevel{{table: t, ids: []Key{id}}},
 		deleted: map[recordID]bool{{t.name, id.text}: true}, detached: map[recordID]bool{}}
 	err := p.followCascades(ctx)
@@ -65,7 +65,7 @@ func (t *table) previewDeletion(
 	if err != nil && !errors.Is(err, errCapped) {
 		return refusingAnswer(err)
 	}
-	return tableformat.Answer{Effects: p.effects(t, err != nil), Capped: err != nil}
+	return format.Answer{Effects: p.effects(t, err != nil), Capped: err != nil}
 }
 
 func (p *preview) followCascades(ctx context.Context) error {
@@ -112,7 +112,7 @@ func (p *preview) findOthers(ctx context.Context) error {
 				if l.detaches() {
 					return p.add(p.detached, child)
 				}
-				parent, _ := tableformat.ParsePlace(h.place)
+				parent, _ := format.ParsePlace(h.place)
 				return l.refusal(Key{parent})
 			}); err != nil {
 				return err
@@ -157,11 +157,11 @@ func (p *preview) add(to map[recordID]bool, rec recordID) error {
 }
 
 // effects of a capped preview also name the tables that it may not have reached.
-func (p *preview) effects(root *table, capped bool) []tableformat.Effect {
-	byTable := map[string]*tableformat.Effect{}
-	in := func(name string) *tableformat.Effect {
+func (p *preview) effects(root *table, capped bool) []format.Effect {
+	byTable := map[string]*format.Effect{}
+	in := func(name string) *format.Effect {
 		if byTable[name] == nil {
-			byTable[name] = &tableformat.Effect{Table: name}
+			byTable[name] = &format.Effect{Table: name}
 		}
 		return byTable[name]
 	}
@@ -176,7 +176,7 @@ func (p *preview) effects(root *table, capped bool) []tableformat.Effect {
 			in(name)
 		}
 	}
-	all := []tableformat.Effect{*in(root.name)}
+	all := []format.Effect{*in(root.name)}
 	delete(byTable, root.name)
 	for _, name := range slices.Sorted(maps.Keys(byTable)) {
 		all = append(all, *byTable[name])

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file stores the text that an operator has given a record. Decoding ignores what it does not
@@ -26,7 +26,7 @@ const maxProbed = 64
 func (o *recordOrder) edit(ctx context.Context) (err error) {
 	defer asError(&err)
 	err = o.step(ctx, func(tx *kv.Tx) error {
-		if err := o.take(tx, tableformat.Answer{}); err != nil {
+		if err := o.take(tx, format.Answer{}); err != nil {
 			return err
 		}
 		old, err := o.record(tx)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file says whether this program is the right one for an order. It may be a tool, or an
@@ -15,7 +15,7 @@ import (
 // tables returns those in which the order may write, by their names.
 func (o *recordOrder) tables() map[string]*table {
 	all := map[string]*table{}
-	if o.Action != tableformat.Edit {
+	if o.Action != format.Edit {
 		all = o.table.cascadesInto()
 	}
 	all[o.table.name] = o.table
@@ -30,7 +30,7 @@ func (o *recordOrder) knowsAll(ctx context.Context) bool {
 		s, err := t.readSchema(r, t.keys.Record(o.id.text))
 		if err != nil || t.lacksIndex(s) {
 			return false
-		} else if o.Action == tableformat.Edit { // the new value may call for another expiry
+		} else if o.Action == format.Edit { // the new value may call for another expiry
 			rec, err := o.record(r)
 			return err != nil || rec.Expires.IsZero() || t.options.Expires != nil
 		}

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // placeOrder stores an order about the user ann, as kvctl does, and returns its name.
-func placeOrder(t *testing.T, n *kv.Node, users *table, o tableformat.Order) string {
+func placeOrder(t *testing.T, n *kv.Node, users *table, o format.Order) string {
 	t.Helper()
 	rec, err := users.read(n.Reader(t.Context()), K("ann"), new(record))
 	must(t, err)
@@ -24,12 +24,12 @@ func placeOrder(t *testing.T, n *kv.Node, users *table, o tableformat.Order) str
 }
 
 // orderAnswer places an order, and returns its final answer.
-func orderAnswer(t *testing.T, n *kv.Node, users *table, o tableformat.Order) tableformat.Answer {
+func orderAnswer(t *testing.T, n *kv.Node, users *table, o format.Order) format.Answer {
 	t.Helper()
 	name := placeOrder(t, n, users, o)
 	for range 100 {
 		time.Sleep(pause)
-		var a tableformat.Answer
+		var a format.Answer
 		it, err := lookUp(n.Reader(t.Context()), users.keys.Answer(name))
 		if must(t, err); json.Unmarshal(it.Value, &a) == nil && a.Taker == "" {
 			must(t, n.Delete(t.Context(), it.Key))
@@ -37,11 +37,11 @@ func orderAnswer(t *testing.T, n *kv.Node, users *table, o tableformat.Order) ta
 		}
 	}
 	t.Fatal("no program has answered")
-	return tableformat.Answer{}
+	return format.Answer{}
 }
 
-func editTo(value string) tableformat.Order {
-	return tableformat.Order{Action: tableformat.Edit, Value: value}
+func editTo(value string) format.Order {
+	return format.Order{Action: format.Edit, Value: value}
 }
 
 // A process has seen an order, and is slow. Meanwhile the order is withdrawn, or another process
@@ -50,8 +50,8 @@ func TestAnOrderThatIsGoneDoesNotRun(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		users, ctx := New("users", userID), t.Context()
 		keys := users.core.keys
-		for _, o := range []tableformat.Order{editTo(`{"ID":"ann","Age":3}`),
-			{Action: tableformat.Delete}} {
+		for _, o := range []format.Order{editTo(`{"ID":"ann","Age":3}`),
+			{Action: format.Delete}} {
 			for _, taken := range []bool{false, true} {
 				must(t, put(t, n, users, user{ID: "ann"}))
 				name := placeOrder(t, n, users.core, o)
@@ -108,7 +108,7 @@ func TestAPanicRefusesAnOrder(t *testing.T) {
 		must(t, users.Prepare(t.Context(), n))
 		one := []string{"a"}
 		must(t, put(t, n, users, user{ID: "ann", Tags: one}, user{ID: "bob", Email: "ann", Tags: one}))
-		for _, o := range []tableformat.Order{editTo(`{"ID":"ann"}`), {Action: tableformat.Delete}} {
+		for _, o := range []format.Order{editTo(`{"ID":"ann"}`), {Action: format.Delete}} {
 			if a := orderAnswer(t, n, users.core, o); !strings.Contains(a.Refusal, "panic") {
 				t.Errorf("%s: got %+v", o.Action, a)
 			}

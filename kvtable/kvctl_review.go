@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file tells kvctl whether this program can read the records that kvctl is about to write.
@@ -20,20 +20,20 @@ func (t *table) serveReviews(ctx context.Context, n *kv.Node) error {
 		if err != nil {
 			return err
 		}
-		var candidates []tableformat.Candidate
+		var candidates []format.Candidate
 		if json.Unmarshal(question.Value, &candidates) != nil {
 			continue // a later release may understand it
 		}
 		t.letOthersAnswer(ctx, n)
-		findings := []tableformat.Finding{}
+		findings := []format.Finding{}
 		for i, c := range candidates {
 			if stale, refusal := t.review(c); stale || refusal != "" {
-				findings = append(findings, tableformat.Finding{Candidate: i, Refusal: refusal})
+				findings = append(findings, format.Finding{Candidate: i, Refusal: refusal})
 			}
 		}
 		answer, _ := json.Marshal(findings) // it has only numbers and texts
 		err = n.Set(ctx, t.keys.Findings(string(question.Key[len(base):])), answer, kv.IfAbsent(),
-			kv.TTL(tableformat.ReviewTTL))
+			kv.TTL(format.ReviewTTL))
 		if err == nil {
 			err = n.Delete(ctx, question.Key)
 		}
@@ -46,14 +46,14 @@ func (t *table) serveReviews(ctx context.Context, n *kv.Node) error {
 
 // review reports whether a record lists other keys than its value has, or why this program cannot
 // take it. A refusal names no record, because kvctl groups records by it.
-func (t *table) review(c tableformat.Candidate) (stale bool, refusal string) {
+func (t *table) review(c format.Candidate) (stale bool, refusal string) {
 	defer func() { // it would end the process
 		if p := recover(); p != nil {
 			refusal = fmt.Sprintf("it makes a function of the table panic: %.200v", p)
 		}
 	}()
-	if table, id := tableformat.Locate(c.Key); table != t.keys || id == "" {
-		return false, tableformat.ErrLayout.Error()
+	if table, id := format.Locate(c.Key); table != t.keys || id == "" {
+		return false, format.ErrLayout.Error()
 	}
 	rec, err := t.keys.DecodeValue(c.Key, c.Value)
 	switch own := t.options.Version; {

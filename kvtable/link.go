@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // link is a reference to a table as a deletion obeys it.
@@ -33,7 +33,7 @@ func (t *table) linksIn(r kv.Reader, s schema, id string) ([]*link, error) {
 			continue
 		}
 		keys, holds, err := stored.Child(r, t.keys.Record(id))
-		if errors.Is(err, tableformat.ErrSchemaFormat) {
+		if errors.Is(err, format.ErrSchemaFormat) {
 			return nil, fmt.Errorf("%w: table %q refers to %s, but %w",
 				ErrSchema, stored.Table, t.title(), err)
 		} else if err != nil {
@@ -71,7 +71,7 @@ func (l *link) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 			if err == nil {
 				ids := make([]Key, len(chunk))
 				for i, e := range chunk {
-					ids[i].text = tableformat.IDAt(e.place)
+					ids[i].text = format.IDAt(e.place)
 				}
 				records, err = l.child.readMany(r, ids)
 			}
@@ -80,7 +80,7 @@ func (l *link) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 				return
 			}
 			for i, rec := range records {
-				key, _ := tableformat.ParsePlace(chunk[i].place)
+				key, _ := format.ParsePlace(chunk[i].place)
 				if rec.In(l.number).Has(key) && !yield(hit{chunk[i].place, rec}, nil) {
 					return
 				}

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // This file tells a query whether its index is built, and which records are marked.

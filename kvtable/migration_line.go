@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file puts the migrations of all of a node's tables into one line, of which only the first
@@ -55,7 +55,7 @@ type queued struct {
 	table *table
 	name  string
 	place place
-	stage tableformat.Stage
+	stage format.Stage
 
 	// accepted is the start that runs it. It is nil until the node has accepted one.
 	accepted *startup
@@ -121,7 +121,7 @@ func (s *startup) readLine(r kv.Reader) ([]queued, error) {
 	var line []queued
 	for _, q := range candidates {
 		q.stage = lists[q.table].StageOf(q.name)
-		if q.stage == tableformat.StageDone || (q.isRequired && q.stage != tableformat.StageOutdated) {
+		if q.stage == format.StageDone || (q.isRequired && q.stage != format.StageOutdated) {
 			continue
 		}
 		if q.isForeign {
@@ -143,7 +143,7 @@ func (s *startup) readLine(r kv.Reader) ([]queued, error) {
 
 // readLists reads what the tables of some migrations have stored, in one request. In a table whose
 // lists are garbled none counts as done, so those behind them wait.
-func readLists(r kv.Reader, of []queued) (map[*table]tableformat.Migrations, error) {
+func readLists(r kv.Reader, of []queued) (map[*table]format.Migrations, error) {
 	var tables []*table
 	var keys [][]byte
 	for _, q := range of {
@@ -159,7 +159,7 @@ func readLists(r kv.Reader, of []queued) (map[*table]tableformat.Migrations, err
 	if err != nil {
 		return nil, err
 	}
-	lists := map[*table]tableformat.Migrations{}
+	lists := map[*table]format.Migrations{}
 	each := len(items) / len(tables)
 	for i, t := range tables {
 		lists[t], _ = t.keys.DecodeMigrations(items[i*each : (i+1)*each])
@@ -174,7 +174,7 @@ func (m *migrator) behind(r kv.Reader) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if tableformat.IsExpires(m.name) {
+	if format.IsExpires(m.name) {
 		line = slices.DeleteFunc(line, func(q queued) bool { return q.table != m.table })
 	}
 	if len(line) == 0 || (line[0].table == m.table && line[0].name == m.name) {
@@ -186,8 +186,8 @@ func (m *migrator) behind(r kv.Reader) (string, error) {
 // noteBehind tells the status what the migration waits for, because only a program knows its line.
 func (m *migrator) noteBehind(ctx context.Context, b migrationBatch) error {
 	// One that is done takes its note away, which would otherwise count for the next.
-	isConcerned := b.isFirst || b.stage == tableformat.StageDone
-	if !isConcerned || b.wait.For == tableformat.WaitsForProgram || b.wait.Migration == b.noted {
+	isConcerned := b.isFirst || b.stage == format.StageDone
+	if !isConcerned || b.wait.For == format.WaitsForProgram || b.wait.Migration == b.noted {
 		return nil
 	}
 	return m.start.editNotes(ctx, m.n, func(_ *kv.Tx, all *notes) {
@@ -209,7 +209,7 @@ func (s *startup) checkOrder(ctx context.Context) error {
 		}
 		var first *queued
 		for _, q := range line {
-			if q.stage != tableformat.StageNew || q.place.file == "" {
+			if q.stage != format.StageNew || q.place.file == "" {
 				continue
 			}
 			last, err := q.table.lastID(r)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file lets a build from before a migration mark that as outdated, in the transaction that
@@ -35,7 +35,7 @@ func (t *table) predatedOn(n *kv.Node) predated {
 }
 
 // setPredated keeps those of some migrations that have begun or are done.
-func (s *startup) setPredated(names []string, all tableformat.Migrations) {
+func (s *startup) setPredated(names []string, all format.Migrations) {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !all.HasBegun(name) && !all.IsDone(name)
 	})
@@ -49,11 +49,11 @@ func (s *startup) setPredated(names []string, all tableformat.Migrations) {
 
 // namedMigrations returns those that the build declares, requires or allows.
 func (s *startup) namedMigrations() []string {
-	return slices.DeleteFunc(union(s.entry.Migrations, s.entry.Allows...), tableformat.IsExpires)
+	return slices.DeleteFunc(union(s.entry.Migrations, s.entry.Allows...), format.IsExpires)
 }
 
 // acceptMigrations adds the build's migrations to those that its program has named.
-func (s *startup) acceptMigrations(tx *kv.Tx, a *tableformat.Accepted) {
+func (s *startup) acceptMigrations(tx *kv.Tx, a *format.Accepted) {
 	named := s.namedMigrations()
 	if len(named) == 0 {
 		return
@@ -84,7 +84,7 @@ func (s *startup) findPredated(ctx context.Context) error {
 			return err
 		}
 		names := s.predatedBy(accepted)
-		var all tableformat.Migrations
+		var all format.Migrations
 		if len(names) > 0 {
 			all, err = s.keys.ReadMigrations(s.n.Reader(ctx, kv.Linearizable()))
 		}
@@ -102,7 +102,7 @@ func (s *startup) findPredated(ctx context.Context) error {
 }
 
 // predatedBy returns the migrations that the build predates, whether or not they have begun.
-func (s *startup) predatedBy(a tableformat.Accepted) []string {
+func (s *startup) predatedBy(a format.Accepted) []string {
 	own, named := s.findIn(a), s.namedMigrations()
 	var names []string
 	for _, name := range a.Named[upkeepOf(s.n).program()] {

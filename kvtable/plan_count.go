@@ -2,7 +2,7 @@ package kvtable
 
 import (
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/bulkread"
+	"github.com/hessonite/kv/internal/table/bulkread"
 )
 
 // This file counts the keys of a range without holding them, mostly where they are stored.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/bulkread"
+	"github.com/hessonite/kv/internal/table/bulkread"
 )
 
 // This file limits the memory of one query. Package bulkread limits that of all together.

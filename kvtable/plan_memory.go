@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hessonite/kv/internal/bulkread"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/bulkread"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // This file has the memory of a plan. Making it anew would cost a screen as much as its reads.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file has the write that gives a record a higher version. That erases the fields which the
@@ -31,7 +31,7 @@ func (t *table) readAcceptedTypes(tx *kv.Tx) (*acceptedTypes, error) {
 	if last != nil && bytes.Equal(last.stored, it.Value) {
 		return last, nil
 	}
-	accepted, err := tableformat.DecodeAccepted(it.Value)
+	accepted, err := format.DecodeAccepted(it.Value)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w; delete the key %q", ErrSchema, err, t.keys.Accepted())
 	}

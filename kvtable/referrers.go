@@ -8,13 +8,13 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // This file keeps references in the schemas of their parents, where every deletion finds them.
 
-type referrer = tableformat.Referrer
+type referrer = format.Referrer
 
 // noteReferences stores the table's references when a program has started.
 func (t *table) noteReferences(ctx context.Context, n *kv.Node) error {
@@ -106,7 +106,7 @@ func (t *Table[T]) DropReference(ctx context.Context, n *kv.Node, name string) e
 }
 
 func (t *table) dropReference(ctx context.Context, n *kv.Node, name string) error {
-	if !tableformat.IsName(name) {
+	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of a reference", kv.ErrInvalid, name)
 	}
 	return kverr.AfterSteps(persist(ctx, func() error {

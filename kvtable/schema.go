@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // parsedSchema spares most calls the decoding.
@@ -26,7 +26,7 @@ func (t *table) parseSchema(it kv.Item) (schema, error) {
 	if last := t.lastSchema.Load(); last != nil && bytes.Equal(last.raw, it.Value) {
 		return last.schema, nil
 	}
-	s, err := tableformat.DecodeSchema(it.Value)
+	s, err := format.DecodeSchema(it.Value)
 	if err != nil || s.Format == 0 {
 		return s, fmt.Errorf("%w: %q holds no schema in a format that this release knows",
 			ErrSchema, it.Key)
@@ -145,7 +145,7 @@ func (t *table) mendSchema(ctx context.Context, n *kv.Node, always bool) error {
 			}
 		}
 		if err == nil && !best.Exists() && t.keys.Partitioned {
-			if err = t.keys.Create(tx); errors.Is(err, tableformat.ErrLayout) {
+			if err = t.keys.Create(tx); errors.Is(err, format.ErrLayout) {
 				return t.otherLayout()
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -149,7 +149,7 @@ func TestTheNewIndexHasANameForEachSearch(t *testing.T) {
 		long:       long + ".rules-2",
 		long + "a": long[:75] + "-0241cb53b2805632.rules-2",
 	} {
-		if got := tableformat.NewWordsIndex(name); got != want || !tableformat.IsName(got) {
+		if got := format.NewWordsIndex(name); got != want || !format.IsName(got) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

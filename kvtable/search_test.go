@@ -64,7 +64,7 @@ var spellings = [][]string{
 	{strings.Repeat("я", 40), strings.Repeat("Я", 41), strings.Repeat("я", 40) + "z"},
 }
 
-// corpus makes texts, and knows their words without package wordsplit.
+// corpus makes texts, and knows their words without package words.
 type corpus struct {
 	*rand.Rand
 	words map[Key][]string // by ID

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file refuses the chains that would mean something else than they say, and tells which
@@ -94,7 +94,7 @@ func (sel *selection) reach(q Query, wantsPage bool) reach {
 	}
 	in := sel.table.reachOf(home, wantsPage && sel.order.key == nil && !sel.gathersFirst())
 	if sel.hasVia() {
-		in.Prefix = tableformat.Root
+		in.Prefix = format.Root
 	}
 	in.ReadsOnce = sel.isOneScan() && q.Skip == 0
 	return in

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/bulkread"
+	"github.com/hessonite/kv/internal/table/bulkread"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )

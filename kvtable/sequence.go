@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Sequence numbers the records of a table without gaps, separately in each scope, such as a tenant.
@@ -20,7 +20,7 @@ type Sequence struct {
 }
 
 // lastNumber is a record, and no plain key, so that it comes back with its tenant in a rewind.
-// tableformat.LastNumber knows it by its fields.
+// format.LastNumber knows it by its fields.
 type lastNumber struct {
 	Scope Key
 	Table string // two tables may give their sequences one name

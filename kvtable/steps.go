@@ -11,8 +11,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // This file has what the calls on a whole table share. They work in small transactions, each of

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file repairs the counters of sums, and removes those that count nothing.
@@ -94,7 +94,7 @@ func (t *table) tidy(ctx context.Context, n *kv.Node, sum string, p pace) error 
 	return eachStep(ctx, n, t.keys.Counters(sum), paced(ctx, p, func(found []string) (int, error) {
 		keys := make([]sumKey, len(found))
 		for i, at := range found {
-			key, _ := tableformat.ParsePlace(at)
+			key, _ := format.ParsePlace(at)
 			keys[i] = sumKey{sum, key}
 		}
 		return len(found), t.removeEmpty(ctx, n, keys)
@@ -224,7 +224,7 @@ func (all *comparisons) add(it kv.Item, sign int64) error {
 func (c *comparison) mend(ctx context.Context, n *kv.Node, mended *int) error {
 	var unused []sumKey
 	for stored := range c.has {
-		if key, _ := tableformat.ParsePlace(stored[len(c.base):]); c.want[key] == nil ||
+		if key, _ := format.ParsePlace(stored[len(c.base):]); c.want[key] == nil ||
 			c.want[key].count == 0 {
 			c.want.add(key, 0, 0)
 			unused = append(unused, sumKey{c.name, key})

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file reads the counters of a sum, and corrects them for the marked records.
@@ -136,7 +136,7 @@ func (s *sum) corrected(
 			continue // as in an index, it fails only the queries that reach its earlier key
 		}
 		for _, text := range x.keysOf(v) {
-			if key, amount, _ := tableformat.ParseCounted(text); in.has(s.place(key)) {
+			if key, amount, _ := format.ParseCounted(text); in.has(s.place(key)) {
 				counters.add(key, 1, amount)
 			}
 		}

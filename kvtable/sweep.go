@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file works off the marks that writers leave for indexes which they lack.
@@ -67,7 +67,7 @@ func (t *table) sweepAndWait(
 			return err
 		}
 		if name, _, _ := strings.Cut(string(e.Key[len(base):]), "/"); !e.Deleted &&
-			(name == "" || name == tableformat.ReviewName || name == tableformat.OrderName ||
+			(name == "" || name == format.ReviewName || name == format.OrderName ||
 				t.index(name) != nil) {
 			*requested = name == ""
 			break

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Change is a committed change of a record, or one of the markers that a kv.Event can be. A record

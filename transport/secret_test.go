@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/secret"
+	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 	"github.com/hessonite/kv/transport/transporttest"

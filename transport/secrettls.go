@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/secret"
+	"github.com/hessonite/kv/internal/auth/secret"
 )
 
 // This file makes TLS of a list of secrets, and explains the handshakes that fail under it.

@@ -4,7 +4,7 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 )
 
 // socket is a TCP connection that loses less time in a starved process. It lies beneath TLS. Like

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 )
 
 // A starved process reports its scheduling delay to every peer with which it has a stream. Its

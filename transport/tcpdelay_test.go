@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/hessonite/kv/internal/yield"
+	"github.com/hessonite/kv/internal/clock/yield"
 )
 
 // resetTimeout limits how long a stream that broke at this end may take to tell the peer.

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"github.com/hessonite/kv/internal/certfile"
+	"github.com/hessonite/kv/internal/auth/certfile"
 )
 
 // TLSFiles are the files for mutual TLS. All three are required. Each node shows its certificate,

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 	"github.com/hessonite/kv/internal/wait"
 )
 

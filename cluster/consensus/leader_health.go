@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
-	"github.com/hessonite/kv/internal/health"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
+	"github.com/hessonite/kv/internal/node/health"
 	"github.com/hessonite/kv/internal/wait"
 )
 

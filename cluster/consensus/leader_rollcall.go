@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
-	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/node/health"
 )
 
 // A barrier costs every voter a write to its disk. While all primaries are idle, the leader holds a

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/fanout"
 	"github.com/hessonite/kv/cluster/consensus/internal/wire"
-	"github.com/hessonite/kv/internal/clustertime"
+	"github.com/hessonite/kv/internal/clock/clustertime"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/transport"
 )

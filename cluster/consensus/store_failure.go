@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus/internal/membership"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 )
 
 // What a voter writes to disk is a promise: whom it voted for, and which part of the log it has. If

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 )
 
 // Delays implements cluster.DelayReporter, with what the transport reports.

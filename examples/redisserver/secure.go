@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"github.com/hessonite/kv/internal/certfile"
+	"github.com/hessonite/kv/internal/auth/certfile"
 )
 
 // clientTLS is the configuration of the listeners for clients and browsers; nil without TLS.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/hessonite/kv/internal/jsonescape"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/jsonvalue/jsonescape"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Accepts reports whether an entry meets Contains. An operator types a text as its author did, so

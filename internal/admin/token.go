@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/hessonite/kv/internal/secret"
+	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/textfile"
 )
 

@@ -16,7 +16,7 @@
 // difference in the noise, keep both clusters running, and let them take short turns. Profiles led
 // to each of the following choices, so measure before you change one.
 //
-//   - Goroutines that are about to send, append or commit get their turn first (internal/yield). So
+//   - Goroutines that are about to send, append or commit get their turn first (package yield). So
 //     one frame or commit carries the work of many.
 //   - Readers do not poll their socket before they sleep. While a goroutine polls, Go does not look
 //     at the service's own sockets on that processor.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/health"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/storage/badger/budget"

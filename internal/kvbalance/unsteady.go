@@ -3,7 +3,7 @@ package kvbalance
 import (
 	"time"
 
-	judge "github.com/hessonite/kv/internal/health"
+	judge "github.com/hessonite/kv/internal/node/health"
 )
 
 // relapseWithin is how soon a second return from being gone must follow the first to count.

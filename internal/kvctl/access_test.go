@@ -15,9 +15,9 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/secret"
 	"github.com/hessonite/kv/internal/testing/testcert"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kvctl/data"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -109,8 +109,8 @@ func TestAToolChangesNothingPastAReference(t *testing.T) {
 		h := d.helpDesk(n, false)
 		d.openTicket(n, h, "red", 1)
 		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
-			orgs := tableformat.Layout{Prefix: "kvtable/orgs/", Partitioned: true}
-			orgs.WriteSchema(tx, tableformat.Schema{Referrers: []tableformat.Referrer{
+			orgs := format.Layout{Prefix: "kvtable/orgs/", Partitioned: true}
+			orgs.WriteSchema(tx, format.Schema{Referrers: []format.Referrer{
 				{Table: "tickets", Index: "org", Number: 1, Cascade: true}}})
 			return nil
 		}))
@@ -151,32 +151,32 @@ func TestAnOrderWithoutAServiceIsWithdrawn(t *testing.T) {
 		d.edits("things a -timeout 1s", text, 1, "nothing was changed")
 		d.hasNoOrders()
 		d.must(things.Prepare(d.Context(), n))
-		time.Sleep(tableformat.OrderTTL)
+		time.Sleep(format.OrderTTL)
 		d.prints("record get things a", `{"Name":"a"}`+"\n")
 	})
 }
 
 // takeOrders acts as a program of the table things, which answers a preview, and leaves another
 // answer to all other orders.
-func (d *desk) takeOrders(n *kv.Node, other tableformat.Answer) {
+func (d *desk) takeOrders(n *kv.Node, other format.Answer) {
 	keys := data.TableNamed("things")
 	from, err := n.Position(d.Context())
 	d.must(err)
 	n.Go(func(ctx context.Context) {
 		for e, err := range n.Watch(ctx, []byte(keys.Orders()), from) {
-			o, isOrder := tableformat.DecodeOrder(e.Value)
+			o, isOrder := format.DecodeOrder(e.Value)
 			if err != nil || !isOrder {
 				continue
 			}
 			answer, name := other, strings.TrimPrefix(string(e.Key), keys.Orders())
-			if o.Action == tableformat.Preview {
-				answer = tableformat.Answer{
-					Effects: []tableformat.Effect{{Table: "things", Deleted: 1}}}
+			if o.Action == format.Preview {
+				answer = format.Answer{
+					Effects: []format.Effect{{Table: "things", Deleted: 1}}}
 			}
 			_ = n.Transact(ctx,
 				func(tx *kv.Tx) error { // kvctl would report that nobody has answered
 					tx.Delete(e.Key)
-					tx.Set(keys.Answer(name), answer.Encode(), kv.TTL(tableformat.OrderTTL))
+					tx.Set(keys.Answer(name), answer.Encode(), kv.TTL(format.OrderTTL))
 					return nil
 				})
 		}
@@ -184,7 +184,7 @@ func (d *desk) takeOrders(n *kv.Node, other tableformat.Answer) {
 }
 
 func TestADeletionThatWasTakenHasAnUnknownOutcome(t *testing.T) {
-	for says, answer := range map[string]tableformat.Answer{
+	for says, answer := range map[string]format.Answer{
 		"fallen silent": {Taker: "one that is killed"},
 		"half-way":      {Refusal: "the node is closed", Partly: true},
 	} {

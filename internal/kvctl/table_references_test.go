@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -87,10 +87,10 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 		// Now the only program that answers knows no reference.
 		n = d.elsewhere()
 		d.helpDesk(n, false)
-		orgs := tableformat.Layout{Prefix: "kvtable/orgs/", Partitioned: true}
+		orgs := format.Layout{Prefix: "kvtable/orgs/", Partitioned: true}
 		d.must(n.Transact(d.Context(), func(tx *kv.Tx) error {
-			orgs.WriteSchema(tx, tableformat.Schema{
-				Referrers: []tableformat.Referrer{{Table: "tickets", Index: "org", Number: 1}}})
+			orgs.WriteSchema(tx, format.Schema{
+				Referrers: []format.Referrer{{Table: "tickets", Index: "org", Number: 1}}})
 			return nil
 		}))
 		d.kvctl("import orgs", 0, "No running program has checked the references of table tickets")

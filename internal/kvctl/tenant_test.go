@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 	"github.com/hessonite/kv/kvqueue"
 )
 

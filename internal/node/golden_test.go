@@ -14,9 +14,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/node/wire"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/logentry"
+	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/transport"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/routing"
 	"github.com/hessonite/kv/internal/node/sender"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/replica"
 )
 

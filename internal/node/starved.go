@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 )
 
 // StarvedFrom is the scheduling delay from which operators are told of it.

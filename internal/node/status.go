@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
-	"github.com/hessonite/kv/internal/clustertime"
+	"github.com/hessonite/kv/internal/clock/clustertime"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/sender"
 	"github.com/hessonite/kv/internal/node/txn"

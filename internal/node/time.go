@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/hessonite/kv/internal/clustertime"
+	"github.com/hessonite/kv/internal/clock/clustertime"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/private"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Filter says which jobs of a queue are meant. Queue.Select applies it. The zero Filter means all

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/periodic"
+	"github.com/hessonite/kv/internal/rawqueue/periodic"
 )
 
 func TestStoredFormat(t *testing.T) {

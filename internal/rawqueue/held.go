@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/periodic"
+	"github.com/hessonite/kv/internal/rawqueue/periodic"
 )
 
 // This file holds a series that its program no longer declares, and resumes it. Package periodic

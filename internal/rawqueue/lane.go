@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Lane is the hash tag of a partition, such as "{acme#}". The zero Lane is that of the jobs that

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/hessonite/kv/internal/jsonescape"
+	"github.com/hessonite/kv/internal/jsonvalue/jsonescape"
 )
 
 // A search finds a text as people type it, or copy it from the page. So it ignores case, the way in

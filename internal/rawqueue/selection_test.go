@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 func laneFor(part any) Lane { return Lane(keypart.Tag(string(keypart.Append(nil, part)))) }

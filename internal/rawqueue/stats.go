@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/periodic"
+	"github.com/hessonite/kv/internal/rawqueue/periodic"
 )
 
 // MaxCount is where Stats stops counting, so that a long queue does not make it slow.

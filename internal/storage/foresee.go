@@ -1,6 +1,6 @@
 package storage
 
-import "github.com/hessonite/kv/internal/record"
+import "github.com/hessonite/kv/internal/storage/record"
 
 // Foreseer is implemented by engines that apply records faster if they know some of them
 // beforehand.

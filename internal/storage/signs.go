@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // Sign is a note or a mark. The zero value means that there is none.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // TxnCounts holds the keys of a shard's intents and decisions, or a change of them. Engines

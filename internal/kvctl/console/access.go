@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/certfile"
-	"github.com/hessonite/kv/internal/secret"
+	"github.com/hessonite/kv/internal/auth/certfile"
+	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/timeflag"
 )
 

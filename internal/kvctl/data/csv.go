@@ -10,8 +10,8 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/sheet"
 	"github.com/hessonite/kv/internal/kvctl/source"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // csvJob is a scan that writes records as CSV.
@@ -71,7 +71,7 @@ func (j *csvJob) run(
 // then select nothing else.
 func onlyRecords(prefixes []admin.KeyPrefix) bool {
 	for i, p := range prefixes {
-		table, _ := tableformat.Locate(p)
+		table, _ := format.Locate(p)
 		if string(p) == table.Prefix {
 			prefixes[i] = []byte(table.Records())
 		} else if table.Prefix == "" || !bytes.HasPrefix(p, []byte(table.Records())) {

@@ -7,7 +7,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 func DropIndexCommand() console.Command {
@@ -26,7 +26,7 @@ The exit status is 4 if the table has never had such an index.`,
 
 func dropIndex(ctx context.Context, c *console.Console, args []string) error {
 	for _, name := range args {
-		if !tableformat.IsName(name) {
+		if !format.IsName(name) {
 			return console.Usagef("%.100q is no name of a table or an index", name)
 		}
 	}
@@ -40,15 +40,15 @@ func dropIndex(ctx context.Context, c *console.Console, args []string) error {
 	if err != nil {
 		return err
 	}
-	var schema tableformat.Schema
+	var schema format.Schema
 	if len(found) > 0 {
-		schema, err = tableformat.DecodeSchema(found[0].Value)
+		schema, err = format.DecodeSchema(found[0].Value)
 		if err != nil {
 			return fmt.Errorf("cannot read the list of the indexes of table %s: %w", args[0], err)
 		}
 	}
 	x := schema.Named(name)
-	if words := schema.Named(tableformat.NewWordsIndex(name)); !x.Kept() && words.Number != 0 {
+	if words := schema.Named(format.NewWordsIndex(name)); !x.Kept() && words.Number != 0 {
 		x = words // the name is that of a search
 	}
 	if x.Number == 0 {
@@ -76,7 +76,7 @@ func dropIndex(ctx context.Context, c *console.Console, args []string) error {
 	}
 }
 
-func dropWarning(table string, x tableformat.Index) []string {
+func dropWarning(table string, x format.Index) []string {
 	name := x.Name
 	if search, ok := x.Search(); ok {
 		name = "the search " + search

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file says what an export has of the migrations of its tables. One tenant may get it, so it
@@ -16,7 +16,7 @@ import (
 func withMigrations(prefixes []admin.KeyPrefix) []admin.KeyPrefix {
 	all := slices.Clone(prefixes)
 	for _, p := range prefixes {
-		table, _ := tableformat.Locate(p) // its name may be a star
+		table, _ := format.Locate(p) // its name may be a star
 		records := table.Records()
 		if table.Prefix != "" &&
 			(strings.HasPrefix(string(p), records) || strings.HasPrefix(records, string(p))) {
@@ -28,7 +28,7 @@ func withMigrations(prefixes []admin.KeyPrefix) []admin.KeyPrefix {
 
 // forExport returns an entry as an export of some prefixes has it, and whether it has it at all.
 func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
-	table, id := tableformat.Locate(e.Key)
+	table, id := format.Locate(e.Key)
 	if table.Prefix == "" || id != "" {
 		return e, true
 	}
@@ -36,7 +36,7 @@ func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
 		return e, !bytes.Equal(e.Key, table.MigrationsDue())
 	}
 	isAskedFor := admin.Query{Prefixes: prefixes}.Covers(e.Key)
-	var all tableformat.Migrations
+	var all format.Migrations
 	if all.Decode(table, e.Key, e.Value) != nil {
 		if !isAskedFor {
 			e.Value = []byte("garbled") // an import refuses that as well
@@ -52,20 +52,20 @@ func forExport(e admin.Entry, prefixes []admin.KeyPrefix) (admin.Entry, bool) {
 			m.Last = positionWithin(prefixes, table, m.Last)
 		}
 	}
-	e.Value = tableformat.EncodeMigrations(all.Begun)
+	e.Value = format.EncodeMigrations(all.Begun)
 	return e, true
 }
 
 // positionWithin returns a position that divides the selected records as a stored ID does, and that
 // is the ID of no other record.
-func positionWithin(prefixes []admin.KeyPrefix, table tableformat.Layout, id []byte) []byte {
+func positionWithin(prefixes []admin.KeyPrefix, table format.Layout, id []byte) []byte {
 	key := table.Records() + string(id)
 	if id == nil || (admin.Query{Prefixes: prefixes}).Covers([]byte(key)) {
 		return id
 	}
 	position := "\x00" // no ID has this byte, nor 0xff
 	for _, p := range prefixes {
-		prefix := strings.Replace(string(p), tableformat.Root+"*/", table.Prefix, 1)
+		prefix := strings.Replace(string(p), format.Root+"*/", table.Prefix, 1)
 		if part, ok := strings.CutPrefix(prefix, table.Records()); ok && prefix < key {
 			position = max(position, part+"\xff")
 		}

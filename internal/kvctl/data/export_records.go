@@ -17,8 +17,8 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // recordsJob is an export that writes a file of plain records for each table.
@@ -168,8 +168,8 @@ func (f *recordFiles) total() (n int) {
 
 // add writes the record in an entry to the file of its table, or notes why it cannot.
 func (f *recordFiles) add(e admin.Entry) error {
-	layout, id := tableformat.Locate(e.Key)
-	if layout.Prefix == "" || !tableformat.IsName(layout.Name()) {
+	layout, id := format.Locate(e.Key)
+	if layout.Prefix == "" || !format.IsName(layout.Name()) {
 		return nil // no table has such a key, and the name may be that of no file
 	}
 	if len(f.tables) == 0 || f.tables[len(f.tables)-1].name != layout.Name() {

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Notation has the flags that say how keys and values are typed and shown.

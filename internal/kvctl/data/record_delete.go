@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 const aboutOrders = `
@@ -47,7 +47,7 @@ func deleteRecord(ctx context.Context, c *console.Console, args []string) error 
 	if err != nil {
 		return err
 	}
-	preview, err := sendOrder(ctx, c, d, r, tableformat.Order{Action: tableformat.Preview})
+	preview, err := sendOrder(ctx, c, d, r, format.Order{Action: format.Preview})
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func deleteRecord(ctx context.Context, c *console.Console, args []string) error 
 	if err := c.Confirm(ctx, describeDeletion(r, preview)...); err != nil {
 		return err
 	}
-	answer, err := sendOrder(ctx, c, d, r, tableformat.Order{Action: tableformat.Delete})
+	answer, err := sendOrder(ctx, c, d, r, format.Order{Action: format.Delete})
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func deleteRecord(ctx context.Context, c *console.Console, args []string) error 
 }
 
 // describeDeletion returns what the operator reads before a record and its cascade go.
-func describeDeletion(r *foundRecord, preview tableformat.Answer) []string {
+func describeDeletion(r *foundRecord, preview format.Answer) []string {
 	value := showValue(r.Data)
 	if short := fmt.Sprintf("%.300s", value); short != value {
 		value = short + "…"

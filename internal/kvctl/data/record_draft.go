@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/textfile"
 )
 
@@ -114,8 +114,8 @@ func recordIn(content []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(value) > tableformat.MaxRecordSize {
-		return nil, fmt.Errorf("a record has at most %d MiB", tableformat.MaxRecordSize>>20)
+	if len(value) > format.MaxRecordSize {
+		return nil, fmt.Errorf("a record has at most %d MiB", format.MaxRecordSize>>20)
 	}
 	return value, nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/source"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 func RecordEditCommand() console.Command {
@@ -157,7 +157,7 @@ func (j *recordEditJob) send(ctx context.Context, c *console.Console, value []by
 		return err
 	}
 	r := j.record
-	order := tableformat.Order{Action: tableformat.Edit, Was: r.Digest(), Value: string(value)}
+	order := format.Order{Action: format.Edit, Was: r.Digest(), Value: string(value)}
 	for _, ref := range references {
 		if ref.Table == r.table.Name() {
 			order.References = append(order.References, ref.Index)

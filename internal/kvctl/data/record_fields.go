@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/jsonvalue"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // recordValue returns what to store for the new value of a record. It asks before that erases or
@@ -25,7 +25,7 @@ func (s *setJob) recordValue(
 	if _, err := s.warnings(e.Key); err != nil {
 		return nil, err
 	}
-	table, _ := tableformat.Locate(e.Key)
+	table, _ := format.Locate(e.Key)
 	var stored, accepted []admin.Entry
 	err := new(Origin).readAll(ctx, c, collect(admin.Query{Key: e.Key}, &stored),
 		collect(admin.Query{Key: table.Accepted()}, &accepted))
@@ -55,8 +55,8 @@ func (s *setJob) recordValue(
 }
 
 // knowsAdded reports whether a type that is in use has all fields that a value adds to a record.
-func knowsAdded(declarations []byte, old *tableformat.Record, value []byte) bool {
-	accepted, _ := tableformat.DecodeAccepted(declarations) // a damaged one has no types
+func knowsAdded(declarations []byte, old *format.Record, value []byte) bool {
+	accepted, _ := format.DecodeAccepted(declarations) // a damaged one has no types
 	return slices.ContainsFunc(accepted.Types, func(t jsonvalue.Type) bool {
 		had, has := t.Fields.Held(old.Data), t.Fields.Held(value)
 		maps.DeleteFunc(has, func(path string, _ bool) bool {

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // This file finds the record that a command line names, or says why there is none.
@@ -27,9 +27,9 @@ type recordName struct {
 
 // foundRecord is a record with the entry that holds it.
 type foundRecord struct {
-	*tableformat.Record
+	*format.Record
 	entry admin.Entry
-	table tableformat.Layout
+	table format.Layout
 	// versions tells whether it needs Upgrade.
 	versions recordVersions
 }
@@ -38,7 +38,7 @@ type foundRecord struct {
 func parseRecordName(args []string) (name recordName, err error) {
 	name.table = args[0]
 	name.words = args[1:]
-	if !tableformat.IsName(name.table) {
+	if !format.IsName(name.table) {
 		return name, console.Usagef("%.100q is no name of a table; give the name, and then each "+
 			"part of the ID as a word of its own", name.table)
 	}
@@ -91,7 +91,7 @@ func (o *Origin) find(
 		return nil, ambiguity(name, entries)
 	}
 	found := &foundRecord{entry: entries[0], versions: newRecordVersions()}
-	found.table, _ = tableformat.Locate(found.entry.Key)
+	found.table, _ = format.Locate(found.entry.Key)
 	var err error
 	found.Record, err = rawtable.Decode(found.entry.Key, found.entry.Value)
 	if err != nil {
@@ -110,7 +110,7 @@ func ambiguity(name recordName, entries []admin.Entry) error {
 	text := fmt.Sprintf("%d records of table %s fit %s; name one of them:", len(entries),
 		name.table, name)
 	for _, e := range entries {
-		_, id := tableformat.Locate(e.Key)
+		_, id := format.Locate(e.Key)
 		text += "\n" + typedID(id, true)
 	}
 	return console.Usagef("%s", text)
@@ -135,7 +135,7 @@ func (o *Origin) explainMiss(
 		return err
 	}
 	idOf := func(e admin.Entry) string {
-		_, id := tableformat.Locate(e.Key)
+		_, id := format.Locate(e.Key)
 		return id
 	}
 	fits := func(e admin.Entry) bool {

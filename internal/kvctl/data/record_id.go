@@ -10,9 +10,9 @@ import (
 	"uuid"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/source"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // This file turns the parts of an ID, as a person types them, into what a table stores, and back.

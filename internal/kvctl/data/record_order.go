@@ -9,18 +9,18 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
-// This file has a running program change a record. Package tableformat says why an order runs at
+// This file has a running program change a record. Package format says why an order runs at
 // most once, and never after kvctl has withdrawn it.
 
 const (
 	// orderPatience is how long an order waits for a program to take it, and how long kvctl then
-	// tries to withdraw it. Both together are shorter than tableformat.OrderTTL.
+	// tries to withdraw it. Both together are shorter than format.OrderTTL.
 	orderPatience = 10 * time.Second
 
 	// The pause between two looks for the answer doubles from the first to the longest.
@@ -32,26 +32,26 @@ const (
 type recordOrder struct {
 	*client.Data
 	c     *console.Console
-	table tableformat.Layout
+	table format.Layout
 	name  string
 	// answer is the last one that a program has given, or nil.
-	answer *tableformat.Answer
+	answer *format.Answer
 }
 
 // sendOrder returns the final answer of a program, which may be a refusal. Its error is of the kind
 // admin.Unknown if the order may have run.
 func sendOrder(
 	ctx context.Context, c *console.Console, d *client.Data, r *foundRecord,
-	order tableformat.Order,
-) (tableformat.Answer, error) {
+	order format.Order,
+) (format.Answer, error) {
 	o := &recordOrder{Data: d, c: c, table: r.table, name: rand.Text()}
 	order.ID = string(keypart.ASCII(r.ID))
-	w := admin.Write{Action: admin.Set, TTL: tableformat.OrderTTL.Milliseconds()}
+	w := admin.Write{Action: admin.Set, TTL: format.OrderTTL.Milliseconds()}
 	w.Add(admin.Entry{Key: o.table.Order(o.name), Value: order.Encode()})
 	// It is sent only once. A second copy could arrive when the first has been taken.
 	_, err := d.Write(ctx, w)
 	if err != nil && admin.KindOf(err) != admin.Unknown {
-		return tableformat.Answer{}, fmt.Errorf("nothing was changed: %w", err)
+		return format.Answer{}, fmt.Errorf("nothing was changed: %w", err)
 	}
 	stopped := o.await(ctx)
 
@@ -60,7 +60,7 @@ func sendOrder(
 	defer cancel()
 	if o.answer == nil {
 		if o.remove(ctx, o.table.Order(o.name)) {
-			return tableformat.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
+			return format.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
 		}
 		_, _ = o.readAnswer(ctx) // a program may have taken it at the last moment
 	}
@@ -68,14 +68,14 @@ func sendOrder(
 		o.remove(ctx, o.table.Answer(o.name)) // it expires otherwise
 		return *o.answer, nil
 	}
-	if order.Action == tableformat.Preview {
-		return tableformat.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
+	if order.Action == format.Preview {
+		return format.Answer{}, fmt.Errorf("nothing was changed: %v", stopped)
 	}
 	if o.answer == nil {
-		return tableformat.Answer{}, admin.Errorf(admin.Unknown,
+		return format.Answer{}, admin.Errorf(admin.Unknown,
 			"the order has no answer, and could not be withdrawn")
 	}
-	return tableformat.Answer{}, admin.Errorf(admin.Unknown,
+	return format.Answer{}, admin.Errorf(admin.Unknown,
 		"a program has taken the order, but its outcome is missing: %v", stopped)
 }
 
@@ -120,7 +120,7 @@ func (o *recordOrder) readAnswer(ctx context.Context) (answered bool, _ error) {
 	if len(found) == 0 {
 		return false, nil
 	}
-	var a tableformat.Answer
+	var a format.Answer
 	if json.Unmarshal(found[0].Value, &a) != nil {
 		return false, errors.New("this release cannot read the service's answer")
 	}
@@ -137,7 +137,7 @@ func (o *recordOrder) remove(ctx context.Context, key []byte) bool {
 }
 
 // errorOfAnswer returns the error of a command that has got an answer, or nil.
-func errorOfAnswer(c *console.Console, a tableformat.Answer) error {
+func errorOfAnswer(c *console.Console, a format.Answer) error {
 	switch {
 	case a.Refusal == "":
 		return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/source"
-	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 func RecordGetCommand() console.Command {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/keypart"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 func TestDamageIsFound(t *testing.T) {

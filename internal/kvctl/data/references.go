@@ -8,13 +8,13 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // StoredReference is a reference that holds, with the layouts of both its tables.
 type StoredReference struct {
-	tableformat.Referrer
-	Child, Parent tableformat.Layout
+	format.Referrer
+	Child, Parent format.Layout
 }
 
 // ReadReferences returns the references between all tables of the cluster.
@@ -26,12 +26,12 @@ func ReadReferences(
 	if err != nil {
 		return nil, err
 	}
-	schemas := map[string]tableformat.Schema{}
+	schemas := map[string]format.Schema{}
 	for _, e := range copies {
-		table, _ := tableformat.Locate(e.Key)
-		schemas[table.Name()], _ = tableformat.DecodeSchema(e.Value) // a damaged one has none
+		table, _ := format.Locate(e.Key)
+		schemas[table.Name()], _ = format.DecodeSchema(e.Value) // a damaged one has none
 	}
-	layout := func(name string) tableformat.Layout {
+	layout := func(name string) format.Layout {
 		l := TableNamed(name)
 		l.Partitioned = schemas[name].Partitioned
 		return l

@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/source"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 func TablesCommand() console.Command {
@@ -53,7 +53,7 @@ func measureTables(
 	ctx context.Context, c *console.Console, names []string,
 ) (all []admin.TableReport, _ error) {
 	for _, name := range names {
-		if !tableformat.IsName(name) {
+		if !format.IsName(name) {
 			return nil, console.Usagef("%.100q is no name of a table", name)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Tenancy has the flags -tenant and -table, and the rule for what belongs to a tenant.
@@ -55,7 +55,7 @@ func (t *Tenancy) Given() bool { return len(t.tenantArgs)+len(t.Tables) > 0 }
 // Load checks the names of the tables, and parses the tenants.
 func (t *Tenancy) Load(n Notation) error {
 	for _, name := range t.Tables {
-		if !tableformat.IsName(name) {
+		if !format.IsName(name) {
 			return console.Usagef("%.100q is no name of a table", name)
 		}
 	}
@@ -99,8 +99,8 @@ func (t tenant) in(table string) (prefixes []admin.KeyPrefix) {
 }
 
 // TableNamed returns the keys of a table. It takes the table for one without partitions.
-func TableNamed(name string) tableformat.Layout {
-	return tableformat.Layout{Prefix: tableformat.Root + name + "/"}
+func TableNamed(name string) format.Layout {
+	return format.Layout{Prefix: format.Root + name + "/"}
 }
 
 // RecordsOf returns the prefix of the records in a table whose stored ID begins with id.
@@ -135,7 +135,7 @@ func (t *Tenancy) Match(key []byte) (_ *tenant, belongs bool) {
 	if i < 0 {
 		return nil, false
 	}
-	table, _ := tableformat.Locate(key)
+	table, _ := format.Locate(key)
 	return &t.Tenants[i], slices.Contains(t.Tables, table.Name()) ||
 		(table.Partitioned && !t.Tenants[i].isNumber)
 }
@@ -154,7 +154,7 @@ func (t *Tenancy) NoteMatch(key []byte) {
 	if tenant == nil {
 		return
 	}
-	table, _ := tableformat.Locate(key)
+	table, _ := format.Locate(key)
 	if !slices.Contains(t.matched, table.Name()) {
 		t.matched = append(t.matched, table.Name())
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // recordVersions finds the records that need Upgrade. Only the service can do that, so a bare
@@ -31,7 +31,7 @@ func (o *Origin) readRecords(
 ) (recordVersions, error) {
 	v := newRecordVersions()
 	types := admin.Query{Prefixes: []admin.KeyPrefix{TableNamed("*").Types()}}
-	if table, _ := tableformat.Locate(q.Key); table.Prefix != "" {
+	if table, _ := format.Locate(q.Key); table.Prefix != "" {
 		types = admin.Query{Key: table.Types()}
 	}
 	err := o.readAll(ctx, c,
@@ -49,7 +49,7 @@ func (v recordVersions) noteRecords(entries []admin.Entry) {
 		if err != nil {
 			continue
 		}
-		table, _ := tableformat.Locate(e.Key)
+		table, _ := format.Locate(e.Key)
 		name := table.Name()
 		if lowest, seen := v.lowest[name]; !seen || r.Version < lowest {
 			v.lowest[name] = r.Version
@@ -60,11 +60,11 @@ func (v recordVersions) noteRecords(entries []admin.Entry) {
 
 func (v recordVersions) noteTypes(p admin.Page) error {
 	for _, e := range p.List {
-		table, _ := tableformat.Locate(e.Key)
+		table, _ := format.Locate(e.Key)
 		if _, seen := v.lowest[table.Name()]; !seen || !bytes.Equal(e.Key, table.Types()) {
 			continue
 		}
-		types, err := tableformat.DecodeTypes(e.Value)
+		types, err := format.DecodeTypes(e.Value)
 		if err != nil {
 			return fmt.Errorf("table %s: %w", table.Name(), err)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/timeflag"
 )
 
@@ -60,7 +60,7 @@ var owners = []owner{
 // write.
 func (ch *writeFlags) warnings(keys ...[]byte) (text []string, _ error) {
 	for _, key := range keys {
-		if _, id := tableformat.Locate(key); ch.Records && id == "" {
+		if _, id := format.Locate(key); ch.Records && id == "" {
 			return nil, console.Usagef("-record is for keys like kvtable/NAME/r/ID#, and not %s",
 				ch.Brief(key))
 		}

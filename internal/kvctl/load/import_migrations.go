@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // admitRecord reports whether an import may go on with a key. It leaves out the records of a table
 // whose migrations differ.
 func (l *loader) admitRecord(key []byte) (bool, error) {
-	table, id := tableformat.Locate(key)
+	table, id := format.Locate(key)
 	if id == "" || l.dryRun {
 		return true, nil
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/data"
 	"github.com/hessonite/kv/internal/kvctl/source"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // loader is the source.Sink that writes to a cluster, and keeps the account of an import.
@@ -51,7 +51,7 @@ func isArchiveKey(key []byte) bool {
 
 // isNoteOfPrepare reports whether a key is about the programs that use a table, and not its data.
 func isNoteOfPrepare(key []byte) bool {
-	table, _ := tableformat.Locate(key)
+	table, _ := format.Locate(key)
 	return table.Prefix != "" &&
 		(table.IsNote(key) || bytes.HasPrefix(key, []byte(table.OldReferences())))
 }
@@ -84,7 +84,7 @@ func (l *loader) Put(e admin.Entry) error {
 	if err != nil {
 		return err
 	}
-	table, id := tableformat.Locate(e.Key)
+	table, id := format.Locate(e.Key)
 	switch {
 	case len(e.Key) == 0 || len(e.Key) > kv.MaxKeySize:
 		l.LeaveOut(e.Key, "the key is empty, or has more than 32 KiB")

@@ -8,12 +8,12 @@ import (
 
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // importedTable is what an import knows of a table.
 type importedTable struct {
-	layout  tableformat.Layout
+	layout  format.Layout
 	indexed bool          // in the source or in the cluster
 	request *checkRequest // the last one
 	// copied says that -raw copies the table's keys as they are. Otherwise the import writes the
@@ -26,7 +26,7 @@ type importedTable struct {
 // prepareTable makes the table of an entry ready, if that is its first one. It reports whether the
 // entry is to be copied as it is.
 func (l *loader) prepareTable(e admin.Entry) (copied bool, err error) {
-	layout, id := tableformat.Locate(e.Key)
+	layout, id := format.Locate(e.Key)
 	if layout.Prefix == "" {
 		return false, nil
 	}
@@ -52,18 +52,18 @@ func (l *loader) prepareTable(e admin.Entry) (copied bool, err error) {
 
 // isSchemaWithoutIndexes finds a schema that fits any records. A table without indexes begins with
 // its records, so it does not show that it is whole. But its schema has the references to it.
-func isSchemaWithoutIndexes(layout tableformat.Layout, e admin.Entry) bool {
+func isSchemaWithoutIndexes(layout format.Layout, e admin.Entry) bool {
 	if !bytes.HasPrefix(e.Key, layout.AllSchemas()) {
 		return false
 	}
-	schema, err := tableformat.DecodeSchema(e.Value)
-	return err == nil && !slices.ContainsFunc(schema.Indexes, tableformat.Index.Kept)
+	schema, err := format.DecodeSchema(e.Value)
+	return err == nil && !slices.ContainsFunc(schema.Indexes, format.Index.Kept)
 }
 
 // initTable has the service give a table its indexes, if it has lost them. whole says that the
 // source has more of the table than its records.
 func (l *loader) initTable(
-	layout tableformat.Layout, whole, indexed bool,
+	layout format.Layout, whole, indexed bool,
 ) (_ *importedTable, err error) {
 	state, err := readTableState(l.ctx, l.Console, l.client, layout)
 	t := &importedTable{layout: layout, indexed: whole || indexed || state.schema.Last > 0,

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/data"
 	"github.com/hessonite/kv/internal/kvctl/offline"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // This file lets a rewind bring back what the deletion of a tenant's records has taken along,
@@ -101,7 +101,7 @@ func (r *rewindJob) loadCascade(ctx context.Context) ([]admin.Query, error) {
 
 // noteParent adds a record to the parents if anything can refer to it, and reports whether it has.
 func (p *cascadePlan) noteParent(key []byte) bool {
-	table, _ := tableformat.Locate(key)
+	table, _ := format.Locate(key)
 	is := slices.ContainsFunc(p.references,
 		func(ref data.StoredReference) bool { return ref.Parent.Prefix == table.Prefix })
 	if is {
@@ -181,7 +181,7 @@ func (r *rewindJob) tablesOutside(ctx context.Context) (tables []string, _ error
 	err := eachEntry(ctx, r.source, p.entries, func(e admin.Entry) error {
 		for _, ref := range p.references {
 			place, ok := bytes.CutPrefix(e.Key, []byte(ref.Child.Entries(ref.Index)))
-			parent, child := tableformat.ParsePlace(string(place))
+			parent, child := format.ParsePlace(string(place))
 			if ok && p.parents[string(ref.Parent.Record(parent))] &&
 				!r.selects(ref.Child.Record(child)) {
 				add(ref.Table)
@@ -231,7 +231,7 @@ func (r *rewindJob) findDescendants(ctx context.Context) error {
 // parentsOf returns the keys of the records to which one refers with Cascade. They may be outdated
 // if a program without the reference has written it.
 func (p *cascadePlan) parentsOf(e admin.Entry) (parents []string, outdated bool) {
-	table, _ := tableformat.Locate(e.Key)
+	table, _ := format.Locate(e.Key)
 	rec, err := rawtable.Decode(e.Key, e.Value)
 	if err != nil {
 		return nil, false
@@ -252,7 +252,7 @@ func (p *cascadePlan) parentsOf(e admin.Entry) (parents []string, outdated bool)
 
 // isForeign reports whether a record lies in the partition of another tenant.
 func (r *rewindJob) isForeign(key []byte) bool {
-	table, _ := tableformat.Locate(key)
+	table, _ := format.Locate(key)
 	tenant, _ := r.Match(key)
 	return table.Partitioned && tenant == nil
 }
@@ -376,7 +376,7 @@ func (r *rewindJob) describeForeign() []string {
 	}
 	var tables []string
 	for _, key := range keys {
-		table, _ := tableformat.Locate([]byte(key))
+		table, _ := format.Locate([]byte(key))
 		tables = append(tables, console.Escape(table.Name()))
 	}
 	return []string{fmt.Sprintf("Missing records that refer to the tenant's with Cascade, and "+

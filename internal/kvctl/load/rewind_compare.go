@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // pair is what a key holds in the backup and in the cluster. One of the two may be nil.
@@ -62,7 +62,7 @@ func (p pair) keepsSequence() bool {
 		earlier = p.then.Value
 	}
 	return !bytes.Equal(p.now.Value, earlier) &&
-		tableformat.CoversSequence(p.key, p.now.Value, earlier)
+		format.CoversSequence(p.key, p.now.Value, earlier)
 }
 
 // sameValue ignores the index keys of records, because the table may have other indexes by now.

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // rewindPlan is what a comparison has found.
@@ -39,7 +39,7 @@ type tablePlan struct {
 	same     int
 	cascaded int // of those to add: see cascadePlan
 
-	layout  tableformat.Layout
+	layout  format.Layout
 	layouts map[bool]bool // whether its records are partitioned, in the backup and the cluster
 	indexed bool          // in the backup
 	state   tableState
@@ -60,7 +60,7 @@ func (p *rewindPlan) changesTimers() bool { return p.timers.restore+p.timers.can
 
 // rowOf returns the table of a key.
 func (p *rewindPlan) rowOf(key []byte) *tablePlan {
-	layout, _ := tableformat.Locate(key)
+	layout, _ := format.Locate(key)
 	if layout.Prefix == "" {
 		return &p.plain
 	}

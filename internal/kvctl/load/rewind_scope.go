@@ -7,11 +7,11 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/data"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // scope has the flags that say what a rewind brings back.
@@ -113,7 +113,7 @@ func (s *scope) isKnown(key []byte) bool { return s.slots.Has(cluster.KeySlot(ke
 // selects reports whether a key is part of the plan. Index entries follow from the records. Jobs
 // and schedules have rules of their own, and locks have other holders.
 func (s *scope) selects(key []byte) bool {
-	table, id := tableformat.Locate(key)
+	table, id := format.Locate(key)
 	return s.data.Covers(key) && (table.Prefix == "" || id != "") && !isArchiveKey(key) &&
 		!bytes.HasPrefix(key, []byte(admin.QueueRoot)) &&
 		!bytes.HasPrefix(key, []byte(admin.LockRoot)) && s.isKnown(key)

@@ -9,8 +9,8 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/data"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // maxRefusedBytes limits the refused records that a rewind keeps for another try.
@@ -124,7 +124,7 @@ func (r *rewindJob) review(ctx context.Context) error {
 		return err
 	}
 	err := r.eachOlder(ctx, func() {}, func(e admin.Entry) error {
-		if _, id := tableformat.Locate(e.Key); id != "" && batch.Add(e) {
+		if _, id := format.Locate(e.Key); id != "" && batch.Add(e) {
 			return flush()
 		}
 		return nil
@@ -285,7 +285,7 @@ func (w *rewindWriter) deleteOnce(ctx context.Context) error {
 		if w.effect(p).delete == 0 {
 			return nil
 		}
-		_, id := tableformat.Locate(p.key)
+		_, id := format.Locate(p.key)
 		if _, err := rawtable.Decode(p.key, p.now.Value); id != "" && err != nil {
 			w.undeleted.LeaveOut(p.key, err.Error())
 			return nil

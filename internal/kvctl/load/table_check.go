@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // kvctl does not know the Go types of a table, nor which indexes the service has by now. So this
@@ -26,7 +26,7 @@ const (
 
 // tableState is what the cluster has of a table's list of indexes.
 type tableState struct {
-	schema tableformat.Schema // one of the copies
+	schema format.Schema // one of the copies
 	// damaged says that copies are missing or differ, or that queries cannot find a built index.
 	damaged bool
 	// asked says that a check was requested, and has not succeeded.
@@ -36,7 +36,7 @@ type tableState struct {
 // lacksIndexes reports whether the table is unusable until a program has checked it. had says that
 // the table has indexes in the source of the records.
 func (s tableState) lacksIndexes(had bool) bool {
-	unbuilt := slices.ContainsFunc(s.schema.Indexes, func(x tableformat.Index) bool {
+	unbuilt := slices.ContainsFunc(s.schema.Indexes, func(x format.Index) bool {
 		return x.Kept() && (!x.Built || x.Unique != x.Claimed)
 	})
 	return s.damaged || (s.asked && unbuilt) || (had && s.schema.Last == 0)
@@ -44,7 +44,7 @@ func (s tableState) lacksIndexes(had bool) bool {
 
 // readTableState reads the copies of a table's list of indexes, and whether a check is due.
 func readTableState(
-	ctx context.Context, c *console.Console, d *client.Data, t tableformat.Layout,
+	ctx context.Context, c *console.Console, d *client.Data, t format.Layout,
 ) (s tableState, _ error) {
 	request, err := d.ReadAll(ctx, c, admin.Query{Key: t.Request()})
 	if err != nil {
@@ -58,7 +58,7 @@ func readTableState(
 	if len(copies) == 0 {
 		return s, nil
 	}
-	s.schema, _ = tableformat.DecodeSchema(copies[0].Value) // a write reports one that is unknown
+	s.schema, _ = format.DecodeSchema(copies[0].Value) // a write reports one that is unknown
 	s.damaged = len(copies) < len(t.Schemas()) || slices.ContainsFunc(copies,
 		func(e admin.Entry) bool { return !bytes.Equal(e.Value, copies[0].Value) })
 	for _, x := range s.schema.Indexes {
@@ -82,7 +82,7 @@ func showsIndexes(e admin.Entry) bool {
 // checkRequest is a request to the service to check a table. It stays in the cluster until a
 // process has answered, so a service that is stopped finds it when it starts.
 type checkRequest struct {
-	table   tableformat.Layout
+	table   format.Layout
 	version kv.Version
 	giveUp  time.Time // unless a process has begun
 
@@ -92,7 +92,7 @@ type checkRequest struct {
 
 // requestCheck asks the service to check a table. awaitCheck waits for the answer.
 func requestCheck(
-	ctx context.Context, c *console.Console, d *client.Data, t tableformat.Layout,
+	ctx context.Context, c *console.Console, d *client.Data, t format.Layout,
 ) (*checkRequest, error) {
 	w := admin.Write{Action: admin.Set}
 	w.Add(admin.Entry{Key: t.Request()})

@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/data"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // This file keeps records together with the migrations that have changed them. Records from before
@@ -36,16 +36,16 @@ func allMigrations() admin.Query {
 }
 
 func isOfMigrations(key []byte) bool {
-	table, _ := tableformat.Locate(key)
+	table, _ := format.Locate(key)
 	return table.Prefix != "" && bytes.HasPrefix(key, table.AllMigrations())
 }
 
 // migrationLists has the migrations of tables, by their names.
-type migrationLists map[string]tableformat.Migrations
+type migrationLists map[string]format.Migrations
 
 func (lists migrationLists) add(entries ...admin.Entry) error {
 	for _, e := range entries {
-		table, _ := tableformat.Locate(e.Key)
+		table, _ := format.Locate(e.Key)
 		list := lists[table.Name()]
 		if err := list.Decode(table, e.Key, e.Value); err != nil {
 			return fmt.Errorf("table %s: %w", table.Name(), err)
@@ -73,22 +73,22 @@ func readMigrations(
 }
 
 // stateOfMigration says how far a migration has changed the records.
-func stateOfMigration(all tableformat.Migrations, name string) string {
+func stateOfMigration(all format.Migrations, name string) string {
 	switch all.StageOf(name) {
-	case tableformat.StageDone:
+	case format.StageDone:
 		return "is done"
-	case tableformat.StageBegun:
+	case format.StageBegun:
 		return "is under way"
-	case tableformat.StageOutdated:
+	case format.StageOutdated:
 		return "is outdated"
 	}
 	return "has not run"
 }
 
 // withoutExpires returns the migrations that users have declared.
-func withoutExpires(all tableformat.Migrations) tableformat.Migrations {
-	isExpires := func(m tableformat.Migration) bool { return tableformat.IsExpires(m.Name) }
-	return tableformat.Migrations{
+func withoutExpires(all format.Migrations) format.Migrations {
+	isExpires := func(m format.Migration) bool { return format.IsExpires(m.Name) }
+	return format.Migrations{
 		Begun: slices.DeleteFunc(slices.Clone(all.Begun), isExpires),
 		Done:  slices.DeleteFunc(slices.Clone(all.Done), isExpires),
 	}
@@ -97,7 +97,7 @@ func withoutExpires(all tableformat.Migrations) tableformat.Migrations {
 // migrationDifferences names the migrations that have got further in one place than in the other.
 // One that is outdated in the cluster fits all records, because nobody relies on it, and it never
 // runs again.
-func migrationDifferences(source, live tableformat.Migrations, sourceName string) (all []string) {
+func migrationDifferences(source, live format.Migrations, sourceName string) (all []string) {
 	names := map[string]bool{}
 	for _, m := range slices.Concat(source.Done, source.Begun, live.Done, live.Begun) {
 		names[m.Name] = true
@@ -105,7 +105,7 @@ func migrationDifferences(source, live tableformat.Migrations, sourceName string
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		there, here := stateOfMigration(source, name), stateOfMigration(live, name)
 		switch {
-		case tableformat.IsExpires(name) || live.IsOutdated(name):
+		case format.IsExpires(name) || live.IsOutdated(name):
 		case there != here:
 			all = append(all, fmt.Sprintf("%s %s in the cluster, and %s in the %s", name, here,
 				there, sourceName))
@@ -141,7 +141,7 @@ func (g *migrationGuard) define(f *flag.FlagSet) {
 
 // noteSource takes in an entry for which isOfMigrations holds.
 func (g *migrationGuard) noteSource(e admin.Entry) error {
-	table, _ := tableformat.Locate(e.Key)
+	table, _ := format.Locate(e.Key)
 	if bytes.Equal(e.Key, table.MigrationsDue()) {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (g *migrationGuard) compare(
 	}
 	lists, err := readMigrations(ctx, c, d, table)
 	_, inSource := g.source[table]
-	if inSource && g.mends && errors.Is(err, tableformat.ErrMigrationsFormat) {
+	if inSource && g.mends && errors.Is(err, format.ErrMigrationsFormat) {
 		g.verdicts[table] = ""
 		g.toBring = append(g.toBring, table)
 		return "", nil
@@ -171,7 +171,7 @@ func (g *migrationGuard) compare(
 	source := g.source[table]
 	live := lists[table]
 	verdict := strings.Join(migrationDifferences(source, live, sourceName), "; ")
-	isAhead := slices.ContainsFunc(withoutExpires(live).Done, func(m tableformat.Migration) bool {
+	isAhead := slices.ContainsFunc(withoutExpires(live).Done, func(m format.Migration) bool {
 		return live.IsDone(m.Name) && !source.IsDone(m.Name)
 	})
 	if verdict != "" && !isAhead {
@@ -206,9 +206,9 @@ func (g *migrationGuard) storeSourceLists(
 		source := withoutExpires(g.source[name])
 		begun := withoutHosts(source.Begun)
 		w := admin.Write{Action: admin.Import, Overwrite: true}
-		w.Add(admin.Entry{Key: table.BegunMigrations(), Value: tableformat.EncodeMigrations(begun)})
+		w.Add(admin.Entry{Key: table.BegunMigrations(), Value: format.EncodeMigrations(begun)})
 		w.Add(admin.Entry{Key: table.DoneMigrations(),
-			Value: tableformat.EncodeMigrations(source.Done)})
+			Value: format.EncodeMigrations(source.Done)})
 		o, err := d.WriteWithRetry(ctx, c, w)
 		if err != nil {
 			return err
@@ -229,7 +229,7 @@ func (g *migrationGuard) storeSourceLists(
 }
 
 // withoutHosts keeps of each migration what holds in another cluster.
-func withoutHosts(begun []tableformat.Migration) (all []tableformat.Migration) {
+func withoutHosts(begun []format.Migration) (all []format.Migration) {
 	for _, m := range begun {
 		m.Host = ""
 		m.At = time.Time{}
@@ -244,14 +244,14 @@ func withoutHosts(begun []tableformat.Migration) (all []tableformat.Migration) {
 // would change the records of the source again. The service may write the lists meanwhile.
 func adoptMigrations(
 	ctx context.Context, c *console.Console, d *client.Data, name string,
-	source tableformat.Migrations,
+	source format.Migrations,
 ) error {
 	table := data.TableNamed(name)
 	here, entries, err := readMigrationsToChange(ctx, c, d, table)
 	if err != nil {
 		return err
 	}
-	extend := func(key []byte, list, further []tableformat.Migration) error {
+	extend := func(key []byte, list, further []format.Migration) error {
 		if len(further) == 0 {
 			return nil
 		}
@@ -266,11 +266,11 @@ func adoptMigrations(
 		}
 		return nil
 	}
-	done := slices.DeleteFunc(slices.Clone(source.Done), func(m tableformat.Migration) bool {
+	done := slices.DeleteFunc(slices.Clone(source.Done), func(m format.Migration) bool {
 		return here.IsDone(m.Name) || here.IsOutdated(m.Name)
 	})
-	begun := slices.DeleteFunc(withoutHosts(source.Begun), func(m tableformat.Migration) bool {
-		return here.StageOf(m.Name) != tableformat.StageNew || source.IsDone(m.Name)
+	begun := slices.DeleteFunc(withoutHosts(source.Begun), func(m format.Migration) bool {
+		return here.StageOf(m.Name) != format.StageNew || source.IsDone(m.Name)
 	})
 	if err := extend(table.DoneMigrations(), here.Done, done); err != nil {
 		return err
@@ -280,12 +280,12 @@ func adoptMigrations(
 
 // readMigrationsToChange returns the migrations of a table, and their entries for replaceList.
 func readMigrationsToChange(
-	ctx context.Context, c *console.Console, d *client.Data, table tableformat.Layout,
-) (tableformat.Migrations, []admin.Entry, error) {
+	ctx context.Context, c *console.Console, d *client.Data, table format.Layout,
+) (format.Migrations, []admin.Entry, error) {
 	entries, err := d.ReadAll(ctx, c,
 		admin.Query{Prefixes: []admin.KeyPrefix{table.AllMigrations()}})
 	if err != nil {
-		return tableformat.Migrations{}, nil, err
+		return format.Migrations{}, nil, err
 	}
 	lists := migrationLists{}
 	err = lists.add(entries...)
@@ -295,7 +295,7 @@ func readMigrationsToChange(
 // replaceList writes a list of migrations, and fails if its key has changed since it was read.
 func replaceList(
 	ctx context.Context, c *console.Console, d *client.Data, key []byte, read []admin.Entry,
-	list []tableformat.Migration,
+	list []format.Migration,
 ) error {
 	w := admin.Write{Action: admin.Set, IfVersion: new(kv.Version)}
 	for _, e := range read {
@@ -306,7 +306,7 @@ func replaceList(
 			return err
 		}
 	}
-	w.Add(admin.Entry{Key: key, Value: tableformat.EncodeMigrations(list)})
+	w.Add(admin.Entry{Key: key, Value: format.EncodeMigrations(list)})
 	_, err := d.WriteWithRetry(ctx, c, w)
 	return err
 }
@@ -316,18 +316,18 @@ func replaceList(
 // done, which overrides the other. Each batch changes that other one, so a write to it might never
 // succeed.
 func outdateExpires(
-	ctx context.Context, c *console.Console, d *client.Data, table tableformat.Layout,
+	ctx context.Context, c *console.Console, d *client.Data, table format.Layout,
 ) error {
 	all, entries, err := readMigrationsToChange(ctx, c, d, table)
 	if err != nil {
 		return err
 	}
-	var outdated []tableformat.Migration
+	var outdated []format.Migration
 	for _, m := range slices.Concat(all.Done, all.Begun) {
 		isListed := slices.ContainsFunc(outdated,
-			func(other tableformat.Migration) bool { return other.Name == m.Name })
-		if tableformat.IsExpires(m.Name) && !isListed {
-			outdated = append(outdated, tableformat.Migration{Name: m.Name, Outdated: true})
+			func(other format.Migration) bool { return other.Name == m.Name })
+		if format.IsExpires(m.Name) && !isListed {
+			outdated = append(outdated, format.Migration{Name: m.Name, Outdated: true})
 		}
 	}
 	if outdated == nil {
@@ -359,9 +359,9 @@ func (l *loader) releaseMigrations(ctx context.Context, c *console.Console, d *c
 		if err != nil {
 			return err
 		}
-		hasMigrations := func(p tableformat.Program) bool { return len(p.Migrations) > 0 }
+		hasMigrations := func(p format.Program) bool { return len(p.Migrations) > 0 }
 		if len(roster) > 0 &&
-			!slices.ContainsFunc(tableformat.DecodeRoster(roster[0].Value).Programs,
+			!slices.ContainsFunc(format.DecodeRoster(roster[0].Value).Programs,
 				hasMigrations) {
 			continue
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/data"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 // kvctl writes a record without looking for its parents. So afterwards it asks the service how many
@@ -88,7 +88,7 @@ func referringTables(
 // describeOrphans returns a sentence about the answer to a request. It takes no answer to an
 // earlier one, because a program that lacks the references checks the table without leaving one.
 func describeOrphans(r *checkRequest, answer []admin.Entry) string {
-	var found tableformat.Orphans
+	var found format.Orphans
 	name := r.table.Name()
 	if len(answer) == 0 || json.Unmarshal(answer[0].Value, &found) != nil ||
 		found.Request != r.version.String() {

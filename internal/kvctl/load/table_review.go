@@ -13,8 +13,8 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // This file asks the running service whether it can read records, before kvctl writes them.
@@ -30,7 +30,7 @@ type reviewer struct {
 
 // reviewedTable is what a command has learnt about the programs of one table.
 type reviewedTable struct {
-	layout tableformat.Layout
+	layout format.Layout
 	heard  bool // a program has answered
 	silent bool // none has answered in time, so kvctl asks no more
 	// version is that of a record which the table had when it fell silent, or 0.
@@ -41,7 +41,7 @@ type reviewedTable struct {
 type reviewRequest struct {
 	*reviewedTable
 	id         string
-	candidates []tableformat.Candidate
+	candidates []format.Candidate
 	places     []int // of the candidates among the entries
 }
 
@@ -50,7 +50,7 @@ func (r *reviewer) define(f *flag.FlagSet) {
 }
 
 // table returns the entry of a table, and makes one if there is none.
-func (r *reviewer) table(layout tableformat.Layout) *reviewedTable {
+func (r *reviewer) table(layout format.Layout) *reviewedTable {
 	if r.tables == nil {
 		r.tables = map[string]*reviewedTable{}
 	}
@@ -107,10 +107,10 @@ func (r *reviewer) requestsFor(entries []admin.Entry) map[string]*reviewRequest 
 	questions := map[string]*reviewRequest{}
 	for i, e := range entries {
 		_, err := rawtable.Decode(e.Key, e.Value)
-		if err != nil || len(e.Value) > tableformat.MaxRecordSize {
+		if err != nil || len(e.Value) > format.MaxRecordSize {
 			continue
 		}
-		layout, _ := tableformat.Locate(e.Key)
+		layout, _ := format.Locate(e.Key)
 		q := questions[layout.Prefix]
 		if q == nil {
 			q = &reviewRequest{reviewedTable: r.table(layout), id: rand.Text()}
@@ -118,7 +118,7 @@ func (r *reviewer) requestsFor(entries []admin.Entry) map[string]*reviewRequest 
 		}
 		q.places = append(q.places, i)
 		q.candidates = append(q.candidates,
-			tableformat.Candidate{Key: e.Key, Value: e.Value, Indexes: e.Indexes})
+			format.Candidate{Key: e.Key, Value: e.Value, Indexes: e.Indexes})
 	}
 	return questions
 }
@@ -131,7 +131,7 @@ func (q *reviewRequest) ask(ctx context.Context, c *console.Console, d *client.D
 		return nil
 	}
 	value, _ := json.Marshal(q.candidates) // it has only bytes, numbers and texts
-	w := admin.Write{Action: admin.Set, TTL: tableformat.ReviewTTL.Milliseconds()}
+	w := admin.Write{Action: admin.Set, TTL: format.ReviewTTL.Milliseconds()}
 	w.Add(admin.Entry{Key: q.key(), Value: value})
 	_, err := d.WriteWithRetry(ctx, c, w)
 	return err
@@ -140,7 +140,7 @@ func (q *reviewRequest) ask(ctx context.Context, c *console.Console, d *client.D
 // await returns the findings of a program, or those of kvctl if none answers.
 func (q *reviewRequest) await(
 	ctx context.Context, c *console.Console, d *client.Data, giveUp time.Time,
-) (findings []tableformat.Finding, err error) {
+) (findings []format.Finding, err error) {
 	if q.silent {
 		return q.compareVersions(), nil
 	}
@@ -194,10 +194,10 @@ func (t *reviewedTable) markSilent(ctx context.Context, c *console.Console, d *c
 }
 
 // compareVersions is all that kvctl can tell by itself: the table has moved on to a higher version.
-func (q *reviewRequest) compareVersions() (findings []tableformat.Finding) {
+func (q *reviewRequest) compareVersions() (findings []format.Finding) {
 	for i, c := range q.candidates {
 		if record, _ := rawtable.Decode(c.Key, c.Value); record.Version < q.version {
-			findings = append(findings, tableformat.Finding{Candidate: i, Refusal: fmt.Sprintf(
+			findings = append(findings, format.Finding{Candidate: i, Refusal: fmt.Sprintf(
 				"it has version %d, the table has version %d, and no running program has said "+
 					"that it can upgrade it", record.Version, q.version)})
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/backupset"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // Selection collects the records that some queries cover. Fill it from one source, call Pages, and
@@ -69,7 +69,7 @@ func (s *Selection) add(block []byte, slots cluster.SlotSet) error {
 			return err
 		}
 		if slots.Has(r.Slot) && !record.Hidden(r.Slot, r.Key) {
-			t, _ := tableformat.Locate(r.Key)
+			t, _ := format.Locate(r.Key)
 			if t.Prefix != "" && bytes.Equal(r.Key, t.AnySchema()) {
 				s.schemas[t.Prefix] = schemaAt{s.places, r.Slot, rawtable.IndexNames(r.Value)}
 			}
@@ -167,7 +167,7 @@ func (s *Selection) entry(q admin.Query, r record.Record) admin.Entry {
 	if h := s.slots[r.Slot].history; h != nil && !q.Export && h.VersionAt(r.LSN).Epoch() > 0 {
 		e.Version = h.VersionAt(r.LSN).String()
 	}
-	if t, id := tableformat.Locate(r.Key); id != "" && q.Export {
+	if t, id := format.Locate(r.Key); id != "" && q.Export {
 		if schema := s.schemas[t.Prefix]; schema.place >= s.slots[schema.slot].first {
 			e.Indexes = schema.names
 		}

@@ -12,7 +12,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // sorter sorts records by their keys, and keeps the last one of each key. It writes sorted runs to

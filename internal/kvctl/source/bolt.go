@@ -14,7 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/boltcheck"
+	"github.com/hessonite/kv/internal/disk/boltcheck"
 )
 
 // Bolt reads a bbolt file that no process has open for writing. Each key begins with the names of

@@ -2,8 +2,8 @@ package backup
 
 import (
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // filteredCapture leaves out the records that speak of other groups, which a restored store has

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/logentry"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/logentry"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // To find what has changed, the store passes over all its keys, and it needs the tombstones. The

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/clustertime"
-	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/clock/clustertime"
+	"github.com/hessonite/kv/internal/node/health"
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/survey"

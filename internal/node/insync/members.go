@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/node/health"
 )
 
 // required is a member whose acknowledgement the commit point waits for. The member is in the

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/health"
 	"github.com/hessonite/kv/internal/node/config"
+	"github.com/hessonite/kv/internal/node/health"
 )
 
 // A primary sidelines a sick replica: it proposes it out of the in-sync set, and does not admit it

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/health"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
+	"github.com/hessonite/kv/internal/node/health"
 )
 
 // A renewal takes a round trip to the voters' leader, and a decision. With distant voters or slow

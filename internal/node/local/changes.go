@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // A copy keeps no more changes than this. Beyond that it answers no read until they are settled.

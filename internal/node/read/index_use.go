@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
 

@@ -5,17 +5,17 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
+	"github.com/hessonite/kv/internal/clock/yield"
 	"github.com/hessonite/kv/internal/node/config"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/lease"
 	"github.com/hessonite/kv/internal/node/replog"
+	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/node/uplink"
 	"github.com/hessonite/kv/internal/node/write"
-	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/yield"
 )
 
 // Env is what a server needs of its node.

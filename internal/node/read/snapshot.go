@@ -7,8 +7,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/conflict"
+	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/internal/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
 

@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/logentry"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/logentry"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // largeEntry is the size from which a writer copies its records into the log after it has released

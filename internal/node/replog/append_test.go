@@ -8,8 +8,8 @@ import (
 	"unsafe"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/logentry"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/logentry"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 func TestRingFillsLinesOfTheCache(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/logentry"
+	"github.com/hessonite/kv/internal/storage/logentry"
 )
 
 // LastChange returns the LSN of the last entry above after, and up to last, that has a record for

@@ -5,9 +5,9 @@ import (
 	"sync"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/logentry"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/logentry"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // SlotMap is a set of slots, with one word for each shard.

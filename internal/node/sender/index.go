@@ -3,8 +3,8 @@ package sender
 import (
 	"time"
 
+	"github.com/hessonite/kv/internal/clock/sched"
 	"github.com/hessonite/kv/internal/node/wire"
-	"github.com/hessonite/kv/internal/sched"
 	"github.com/hessonite/kv/internal/storage"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 )
 
 // peakDelay is the longest recent scheduling delay of any host. A failover waits for a lease that

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hessonite/kv/internal/clustertime"
+	"github.com/hessonite/kv/internal/clock/clustertime"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/trace"

@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // Most transactions read only keys that they write. Then the home's group is the last agent of the

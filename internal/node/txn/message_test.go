@@ -17,9 +17,9 @@ import (
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/alloc"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/storage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // staging turns the records of a prepare into one intent for each slot. It implements

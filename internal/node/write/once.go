@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // This file is the caller's side of a write that happens once: it repeats the write until a primary

@@ -1,7 +1,7 @@
 package write
 
 import (
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // Probe appends a record that changes nothing, and does not wait for it. Each member has to commit

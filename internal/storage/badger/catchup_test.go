@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // heldWriter returns an engine whose database takes nothing until release is called.

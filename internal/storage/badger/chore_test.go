@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock/sched"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // slowFlushes is a disk on which each flush takes some time.

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // flipBit changes a file in place, so that an open store sees it.

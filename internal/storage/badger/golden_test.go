@@ -15,10 +15,10 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stagefile"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // What any released version has written is read for ever, and means the same. A change of a format

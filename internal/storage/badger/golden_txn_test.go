@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 const goldenTxnArchive = "testdata/format3/closed.tar.gz"

@@ -4,9 +4,9 @@ import (
 	"bytes"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/clock/yield"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/yield"
 )
 
 // forget clears the caches, because the content was replaced or has just been opened. It ends a

@@ -4,10 +4,10 @@ import (
 	"math"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stagefile"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // Signs implements storage.Engine. It reads the database only if the shard has a marker.

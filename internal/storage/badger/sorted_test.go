@@ -9,8 +9,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // A large load goes into the write-ahead log in key order. Badger takes it for one transaction:

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // A key that is set, deleted and set again in one run is counted for what it holds in the end:

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/logentry"
 	"github.com/hessonite/kv/internal/storage/journal"
+	"github.com/hessonite/kv/internal/storage/logentry"
 )
 
 // The journal keeps more than a recovery needs: a tail, from which watches and replicas go on.

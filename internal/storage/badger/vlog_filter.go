@@ -5,8 +5,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/hessonite/kv/internal/clock/yield"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
-	"github.com/hessonite/kv/internal/yield"
 )
 
 // lookupSteps is about how many keys a pass visits in the time of one lookup.

@@ -6,11 +6,11 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/hessonite/kv/internal/clock/yield"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/mapped"
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
-	"github.com/hessonite/kv/internal/yield"
 )
 
 // To renew a long value is to write it again by an ordinary transaction, so that its old value log

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // cached is what a table knows about its evictable entries. Without a limit it stays empty.

@@ -1,7 +1,7 @@
 package memory
 
 import (
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // cleaner is the progress of cleaning a table.

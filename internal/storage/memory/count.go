@@ -4,8 +4,8 @@ import (
 	"runtime"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // Tally implements storage.Queries. The stats or the order of the shard answer where they can.

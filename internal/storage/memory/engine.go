@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // Options configures an engine. The zero value is ready to use.

@@ -1,8 +1,8 @@
 package memory
 
 import (
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // CouldFit implements storage.Evicter. It stops at the shard with which enough is found.

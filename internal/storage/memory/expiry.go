@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // dueItem says when an entry expires. It is stale once the entry is gone or expires at another

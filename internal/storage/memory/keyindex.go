@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/keytree"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/memory/keytree"
 )
 
 // idleSeconds is how long the key index and the order of a shard are kept without a use.

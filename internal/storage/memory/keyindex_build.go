@@ -2,7 +2,7 @@ package memory
 
 import (
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // build is the builder's goroutine. It ends when the index equals the live keys, or when the engine

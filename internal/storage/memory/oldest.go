@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // TimeMarks implements storage.Tombstones.

@@ -3,8 +3,8 @@ package memory
 import (
 	"runtime"
 
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 var _ storage.Foreseer = (*Engine)(nil)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // TestForesee tells one engine of all records beforehand, and of some that do not come, and another

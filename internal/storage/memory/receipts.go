@@ -6,8 +6,8 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // hidden is what a table knows about its hidden entries.

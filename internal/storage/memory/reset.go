@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // lockAll takes the locks of all shards.

@@ -2,7 +2,7 @@ package memory
 
 import (
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // stretchBits makes a stretch 4 KiB long. A delta reads that much for one rewritten record.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // BenchmarkSnapshot measures a snapshot, with which a backup begins, and for how long it holds all

@@ -4,9 +4,9 @@ import (
 	"bytes"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/keytree"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/memory/keytree"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // slotOrder holds the keys of a shard by slot, and in each slot in order. The first scan of one of

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // tombstoneRef stands for a tombstone. It is stale once the key was set again or the tombstone is

@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/txn"
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/alloc"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )

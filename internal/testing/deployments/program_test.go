@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testsetup"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtable"
@@ -208,7 +208,7 @@ func (p *program[T]) put(ctx context.Context, s Session) error {
 
 // describe reads the migrations and then the expiries, as they are stored.
 func (p *program[T]) describe(ctx context.Context, a *answer) error {
-	l := tableformat.Layout{Prefix: string(p.sessions.Prefix())}
+	l := format.Layout{Prefix: string(p.sessions.Prefix())}
 	r := p.n.Reader(ctx, kv.Linearizable())
 	migrations, err := l.ReadMigrations(r)
 	if err != nil {

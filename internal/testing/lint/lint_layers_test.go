@@ -9,16 +9,24 @@ import (
 )
 
 // lintLayers lists the layers from the top down. A package may depend on its own layer and on those
-// below. It belongs to the first layer that matches it, and "..." matches any ending.
+// below. It belongs to the layer that names it, or else to the first one with a pattern for it, in
+// which "..." matches any ending.
 //
 // A package that matches no layer, such as most small ones in internal, needs no line. What it
 // imports counts against every package that imports it.
 var lintLayers = [][]string{
-	{"cmd/...", "internal/kvctl/...", "contrib/..."},
+	{"cmd/...", "internal/kvctl", "contrib/..."},
+	{"internal/kvctl/load"},
+	{"internal/kvctl/jobs"},
+	{"internal/kvctl/data"},
+	{"internal/kvctl/backup", "internal/kvctl/cluster"},
+	{"internal/kvctl/client"},
+	{"internal/kvctl/..."},          // the console, and the formats of files
 	{"kv...", "internal/kvbalance"}, // what is built on the public API
 	{""},                            // the public API
 	{"internal/node/..."},
 	{"cluster/consensus/...", "internal/storage/badger/...", "internal/storage/memory/..."},
+	{"internal/node/health"}, // the voters judge by it too
 	{"internal/storage/...", "checkpoint/...", "replica/...", "transport/..."},
 	{"cluster/..."},
 }
@@ -49,14 +57,20 @@ func lintEachDependency(t *testing.T, f func(from, to string)) {
 	}
 }
 
+// lintDepth returns the index of a package's layer, or -1.
+func lintDepth(name string) int {
+	named := slices.IndexFunc(lintLayers, func(l []string) bool { return slices.Contains(l, name) })
+	if named >= 0 {
+		return named
+	}
+	return slices.IndexFunc(lintLayers, func(l []string) bool { return lintMatches(name, l...) })
+}
+
 func TestLintImportsPointDownwards(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
-	depth := func(name string) int {
-		return slices.IndexFunc(lintLayers, func(l []string) bool { return lintMatches(name, l...) })
-	}
 	lintEachDependency(t, func(from, to string) {
-		if d := depth(to); d >= 0 && d < depth(from) {
+		if d := lintDepth(to); d >= 0 && d < lintDepth(from) {
 			t.Errorf("./%s depends on ./%s, which is in a higher layer", from, to)
 		}
 	})

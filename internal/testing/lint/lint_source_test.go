@@ -163,7 +163,7 @@ func lintExportedParts(e ast.Expr) []ast.Node {
 var lintProcessWide = map[string]string{
 	"kvtable.declarations": "migrations run as they are written, and are declared before any node",
 
-	"internal/wordsplit.loadTable": "a constant table, which is parsed at its first use",
+	"internal/table/words.loadTable": "a constant table, which is parsed at its first use",
 }
 
 func (s *lintSource) isProcessWide(variable string) bool {

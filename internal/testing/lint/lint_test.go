@@ -121,7 +121,7 @@ func TestLintReplicaIsPure(t *testing.T) {
 func TestLintFoundationIsStandard(t *testing.T) {
 	testsize.Slow(t)
 	t.Chdir(moduleRoot)
-	low := lintList(t, "./cluster", "./replica", "./checkpoint", "./internal/record",
+	low := lintList(t, "./cluster", "./replica", "./checkpoint", "./internal/storage/record",
 		"./internal/storage")
 	for _, p := range low {
 		for _, path := range p.Imports {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/sched"
+	"github.com/hessonite/kv/internal/clock/sched"
 	"github.com/hessonite/kv/internal/testing/rig"
 )
 

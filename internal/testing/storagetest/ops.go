@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/property"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )

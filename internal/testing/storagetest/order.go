@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
-	"github.com/hessonite/kv/internal/scan"
+	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 

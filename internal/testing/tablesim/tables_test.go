@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -346,9 +346,9 @@ func (w *world) checkUnique(rows []row, index string) {
 // index of nicks wrote them just before that index became unique, with a nick that is taken.
 func (w *world) lateDuplicates(n *kv.Node) (late []row) {
 	ctx := w.t.Context()
-	layout := tableformat.Layout{Prefix: "kvtable/rows/", Partitioned: w.seed%2 == 1}
+	layout := format.Layout{Prefix: "kvtable/rows/", Partitioned: w.seed%2 == 1}
 	raw, _ := n.Get(ctx, layout.AnySchema())
-	if schema, _ := tableformat.DecodeSchema(raw); !schema.Named("nick").Unique {
+	if schema, _ := format.DecodeSchema(raw); !schema.Named("nick").Unique {
 		return nil
 	}
 	rows, _ := readModel(n.Reader(ctx))

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/secret"
+	"github.com/hessonite/kv/internal/auth/secret"
 )
 
 // Access says whom a handler admits. Each part may be missing.

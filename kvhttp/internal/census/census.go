@@ -8,8 +8,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/keypart"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
 )
 
 // Effort bounds what the measurement of one table reads.
@@ -44,11 +44,11 @@ func Tables(
 	}
 	all := []admin.TableReport{}
 	for _, name := range names {
-		if !tableformat.IsName(name) {
+		if !format.IsName(name) {
 			return nil, fmt.Errorf("%w: %.100q is no name of a table", kv.ErrInvalid, name)
 		}
 		t := table{ctx: ctx, n: n, Effort: e, report: admin.TableReport{Name: name},
-			keys: tableformat.Layout{Prefix: tableformat.Root + name + "/"}}
+			keys: format.Layout{Prefix: format.Root + name + "/"}}
 		if exists, err := t.measure(); err != nil {
 			return nil, fmt.Errorf("table %s: %w", name, err)
 		} else if exists {
@@ -60,7 +60,7 @@ func Tables(
 
 // Names returns the names of all tables. It reads one key of each.
 func Names(ctx context.Context, n *kv.Node) (names []string, _ error) {
-	const root = tableformat.Root
+	const root = format.Root
 	for from := root; ; {
 		key, err := firstKey(ctx, n, root, kv.Between([]byte(from), nil))
 		if key == "" {
@@ -71,7 +71,7 @@ func Names(ctx context.Context, n *kv.Node) (names []string, _ error) {
 		if named {
 			from = root + name + string('/'+1)
 		}
-		if named && tableformat.IsName(name) {
+		if named && format.IsName(name) {
 			names = append(names, name)
 		}
 	}
@@ -92,8 +92,8 @@ type table struct {
 	ctx context.Context
 	n   *kv.Node
 	Effort
-	keys   tableformat.Layout
-	schema tableformat.Schema
+	keys   format.Layout
+	schema format.Schema
 	report admin.TableReport
 }
 
@@ -102,7 +102,7 @@ func (t *table) measure() (exists bool, _ error) {
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return false, err
 	}
-	t.schema, err = tableformat.DecodeSchema(stored)
+	t.schema, err = format.DecodeSchema(stored)
 	t.report.Unreadable = err != nil
 	if some, err := firstKey(t.ctx, t.n, t.keys.Prefix); some == "" {
 		return false, err
@@ -124,11 +124,11 @@ func (t *table) measure() (exists bool, _ error) {
 
 // isListed reports whether an operator is to see an index. The schema keeps a dropped one for good,
 // so only its keys tell whether the drop is complete.
-func (t *table) isListed(x tableformat.Index) (bool, error) {
+func (t *table) isListed(x format.Index) (bool, error) {
 	if !x.Dropped {
 		return true, nil
 	}
-	if t.schema.Named(tableformat.NewWordsIndex(x.Name)).Kept() {
+	if t.schema.Named(format.NewWordsIndex(x.Name)).Kept() {
 		return false, nil // it is the search's index of v0.7, and drop-index would take both
 	}
 	for _, prefix := range t.keys.PrefixesOf(x.Name) {
@@ -140,7 +140,7 @@ func (t *table) isListed(x tableformat.Index) (bool, error) {
 	return false, nil
 }
 
-func (t *table) addIndex(x tableformat.Index) error {
+func (t *table) addIndex(x format.Index) error {
 	listed, err := t.isListed(x)
 	if err != nil || !listed {
 		return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvtable"
@@ -29,10 +29,10 @@ func measured(t *testing.T, n *kv.Node, e census.Effort) admin.TableReport {
 
 // fill writes that many records into each tenant, all of one size, without package kvtable.
 func fill(t *testing.T, n *kv.Node, partitioned bool, sizes ...int) (bytes int64) {
-	keys := tableformat.Layout{Prefix: "kvtable/t/", Partitioned: partitioned}
+	keys := format.Layout{Prefix: "kvtable/t/", Partitioned: partitioned}
 	for tenant, size := range sizes {
 		for i := range size {
-			r := &tableformat.Record{ID: fmt.Sprintf("t%04d#%04d#", tenant, i), Data: []byte("{}")}
+			r := &format.Record{ID: fmt.Sprintf("t%04d#%04d#", tenant, i), Data: []byte("{}")}
 			must(t, n.Set(t.Context(), keys.Record(r.ID), keys.Encode(r)))
 			bytes += int64(len(keys.Record(r.ID)) + len(keys.Encode(r)))
 		}
@@ -70,9 +70,9 @@ func TestASmallTableIsExact(t *testing.T) {
 
 func TestTheStatesOfIndexes(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
-		n, keys := kvtest.NewGroup(t, 1).Node(0), tableformat.Layout{Prefix: "kvtable/t/"}
+		n, keys := kvtest.NewGroup(t, 1).Node(0), format.Layout{Prefix: "kvtable/t/"}
 		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
-			keys.WriteSchema(tx, tableformat.Schema{Indexes: []tableformat.Index{
+			keys.WriteSchema(tx, format.Schema{Indexes: []format.Index{
 				{Name: "a", Number: 1}, {Name: "b", Number: 2, Built: true, Unique: true},
 				{Name: "c", Number: 3, Dropped: true}, {Name: "d", Number: 4, Sum: true, Built: true},
 				{Name: "e", Number: 5, Built: true}, {Name: "gone", Number: 6, Dropped: true},

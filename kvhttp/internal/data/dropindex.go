@@ -8,8 +8,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // dropTurn is how long one request deletes the entries of an index. kvctl then sends the next.
@@ -17,10 +17,10 @@ const dropTurn = 30 * time.Second
 
 // dropIndex carries out admin.DropIndex.
 func (w *writing) dropIndex(ctx context.Context, e admin.Entry) error {
-	table, _ := tableformat.Locate(e.Key)
-	if table.Prefix == "" || !tableformat.IsName(table.Name()) {
+	table, _ := format.Locate(e.Key)
+	if table.Prefix == "" || !format.IsName(table.Name()) {
 		return fmt.Errorf("%w: %.200q is the prefix of no table", kv.ErrInvalid, e.Key)
-	} else if !tableformat.IsName(string(e.Value)) {
+	} else if !format.IsName(string(e.Value)) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, e.Value)
 	}
 	_, err := w.n.Get(ctx, table.AnySchema(), kv.Linearizable())
@@ -33,7 +33,7 @@ func (w *writing) dropIndex(ctx context.Context, e admin.Entry) error {
 	defer cancel()
 	name := string(e.Value)
 	if err = rawtable.DropIndex(turn, w.n, table, name); err == nil { // a search may have both
-		err = rawtable.DropIndex(turn, w.n, table, tableformat.NewWordsIndex(name))
+		err = rawtable.DropIndex(turn, w.n, table, format.NewWordsIndex(name))
 	}
 	if err == nil {
 		w.outcome.Done = 1

@@ -13,9 +13,9 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/jsonvalue"
-	"github.com/hessonite/kv/internal/keypart"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 const (
@@ -33,7 +33,7 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 	}
 	switch {
 	case err != nil:
-	case tableformat.CoversSequence(e.Key, p.Item.Value, e.Value):
+	case format.CoversSequence(e.Key, p.Item.Value, e.Value):
 		s.Same++
 	case w.Overwrite || !p.Item.Exists():
 		r.Expires = expiry(e)
@@ -60,7 +60,7 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 // tentative is a record that was written with a mark.
 type tentative struct {
 	before  *rawtable.Place
-	written *tableformat.Record
+	written *format.Record
 }
 
 // untouched reports whether no program has indexed the record. A program rewrites it with all the
@@ -135,7 +135,7 @@ func eventually(ctx context.Context, holds func() bool) bool {
 // keys. So correct marks the record, and takes the change back unless such a program indexes it.
 func (w *writing) correct(ctx context.Context, e admin.Entry) error {
 	var before *rawtable.Place
-	var written *tableformat.Record
+	var written *format.Record
 	err := w.n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		if before, err = rawtable.Open(tx, e.Key); err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/rawtable"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // swapTries limits how often swap goes on without the records that were refused.

@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/rawtable"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 )
 
 // Write carries out a write. If one with several entries fails, some of them may be written.
@@ -70,7 +70,7 @@ func (w *writing) set(ctx context.Context, e admin.Entry) error {
 	if w.KeepTTL {
 		opts = append(opts, kv.KeepTTL())
 	}
-	if w.TTL > 0 && tableformat.IsOrder(e.Key) { // a full store must still delete a record
+	if w.TTL > 0 && format.IsOrder(e.Key) { // a full store must still delete a record
 		opts = append(opts, kv.Reserved())
 	}
 	err := w.n.Set(ctx, e.Key, e.Value, opts...)
@@ -226,10 +226,10 @@ func (w *writing) load(ctx context.Context) error {
 // raw import, because the stored number may be higher.
 func (w *writing) loadsAsRecord(e admin.Entry) bool {
 	if w.Records {
-		_, id := tableformat.Locate(e.Key)
+		_, id := format.Locate(e.Key)
 		return id != ""
 	}
-	_, isSequence := tableformat.LastNumber(e.Key, e.Value)
+	_, isSequence := format.LastNumber(e.Key, e.Value)
 	return isSequence
 }
 

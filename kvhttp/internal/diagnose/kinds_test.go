@@ -6,9 +6,9 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/survey"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 	"github.com/hessonite/kv/kvhttp/report"
 )
 
@@ -112,14 +112,14 @@ func faultsOfServices() map[string]func(*reportBuilder) {
 		t.Queue = rawqueue.Named("mails")
 		return func(b b) { b.queues = []rawqueue.Trouble{t} }
 	}
-	table := func(o tableformat.Outcome) func(b) {
-		checks := tableformat.Checks{Builds: []tableformat.Build{{Checked: o}}}
+	table := func(o format.Outcome) func(b) {
+		checks := format.Checks{Builds: []format.Build{{Checked: o}}}
 		return func(b b) { b.tables = []tableChecks{{name: "users", Checks: checks}} }
 	}
 	migration := func(state string) func(b) {
-		m := tableformat.MigrationState{Table: "users", State: state}
+		m := format.MigrationState{Table: "users", State: state}
 		m.Name, m.Record, m.Error = "plan", []byte(UsersData), UsersData
-		return func(b b) { b.tables = []tableChecks{{migrations: []tableformat.MigrationState{m}}} }
+		return func(b b) { b.tables = []tableChecks{{migrations: []format.MigrationState{m}}} }
 	}
 	return map[string]func(b){
 		"jobs_dead":          queue(rawqueue.Trouble{Died: 1}),
@@ -130,15 +130,15 @@ func faultsOfServices() map[string]func(*reportBuilder) {
 		"queue_stalled":      queue(rawqueue.Trouble{Stall: rawqueue.Stall{Free: 1}}),
 		"queue_unserved":     queue(rawqueue.Trouble{OldestDue: time.Hour}),
 		"schedule_held":      queue(rawqueue.Trouble{Held: []rawqueue.Series{{Name: "invoices"}}}),
-		"table_differs":      table(tableformat.Outcome{Waiting: []string{"email"}}),
-		"table_duplicate":    table(tableformat.Outcome{Duplicates: []string{"email"}}),
-		"table_unfit":        table(tableformat.Outcome{Unfit: true}),
-		"migration_fails":    migration(tableformat.MigrationFailing),
-		"migration_stalled":  migration(tableformat.MigrationStalled),
-		"migration_outdated": migration(tableformat.MigrationOutdated),
-		"table_expiries":     table(tableformat.Outcome{Expiries: 3}),
+		"table_differs":      table(format.Outcome{Waiting: []string{"email"}}),
+		"table_duplicate":    table(format.Outcome{Duplicates: []string{"email"}}),
+		"table_unfit":        table(format.Outcome{Unfit: true}),
+		"migration_fails":    migration(format.MigrationFailing),
+		"migration_stalled":  migration(format.MigrationStalled),
+		"migration_outdated": migration(format.MigrationOutdated),
+		"table_expiries":     table(format.Outcome{Expiries: 3}),
 		"texts_too_long": func(b b) {
-			users := tableformat.Layout{Prefix: tableformat.Root + "users/"}
+			users := format.Layout{Prefix: format.Root + "users/"}
 			b.longTexts = []longTexts{{rawtable.Search{Table: users}, [][]byte{[]byte(UsersData)}}}
 		},
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/clustertime"
+	"github.com/hessonite/kv/internal/clock/clustertime"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
 )

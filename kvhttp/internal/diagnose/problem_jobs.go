@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue"
 	"github.com/hessonite/kv/internal/survey"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
 )
@@ -64,7 +64,7 @@ func surveyAll(
 		c.queues = readQueues(ctx, n)
 		confirmStalls(ctx, n, c.queues)
 	}
-	if mayScan(found, tableformat.UseOf(n).Load()) {
+	if mayScan(found, format.UseOf(n).Load()) {
 		c.tables = readTables(ctx, n)
 	}
 	return c.build(), c.queues, nil

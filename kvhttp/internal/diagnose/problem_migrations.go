@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
 )
@@ -34,7 +34,7 @@ func (c *reportBuilder) checkMigrations() {
 					t.name).
 				advises("Export its keys from the latest backup, and give that file to `kvctl "+
 					"import -raw -overwrite`. To export them:").
-				run("export -backup BACKUP -out FILE", cluster.NodeID(tableformat.Root+t.name+"/g/"))
+				run("export -backup BACKUP -out FILE", cluster.NodeID(format.Root+t.name+"/g/"))
 		}
 		for _, m := range t.migrations {
 			c.checkMigration(m)
@@ -42,16 +42,16 @@ func (c *reportBuilder) checkMigrations() {
 	}
 }
 
-func (c *reportBuilder) checkMigration(m tableformat.MigrationState) {
+func (c *reportBuilder) checkMigration(m format.MigrationState) {
 	host := cluster.NodeID(m.Host)
 	switch {
-	case m.State == tableformat.MigrationOutdated && m.Wait.For == "":
+	case m.State == format.MigrationOutdated && m.Wait.For == "":
 		c.problem(report.VerdictWatch, "migration_outdated").
 			says("%s %s", titleOf(m), whyOutdated).
 			advises("The migrations of its program wait, and no program that requires it can "+
 				"start. Deploy a release that gives it a new name, also in Options.Requires and "+
 				"Options.Allows. %s", renameIt)
-	case m.State == tableformat.MigrationFailing && !c.showsData:
+	case m.State == format.MigrationFailing && !c.showsData:
 		where, remedy := "", mendCause
 		if m.Record != nil {
 			where, remedy = " at a record", mendRecord
@@ -61,17 +61,17 @@ func (c *reportBuilder) checkMigration(m tableformat.MigrationState) {
 			advises("%s The details may hold users' data, so they are only in the log of %s, and "+
 				"in the output of:", remedy, host).
 			run("status")
-	case m.State == tableformat.MigrationFailing && m.Record != nil:
+	case m.State == format.MigrationFailing && m.Record != nil:
 		c.problem(report.VerdictWatch, "migration_fails", host).
 			says("%s fails on %s at the record %.300q. %s", titleOf(m), host, m.Record, passedBy(m)).
 			because(m.Error).
 			advises("%s To see the record:", mendRecord).
 			run("get -record", cluster.NodeID(m.Record))
-	case m.State == tableformat.MigrationFailing:
+	case m.State == format.MigrationFailing:
 		c.problem(report.VerdictWatch, "migration_fails", host).
 			says("%s fails on %s. %s", titleOf(m), host, passedBy(m)).because(m.Error).
 			advises(mendCause)
-	case m.State == tableformat.MigrationStalled:
+	case m.State == format.MigrationStalled:
 		c.problem(report.VerdictWatch, "migration_stalled", host).
 			says("%s has made no progress for %s. %s", titleOf(m), words.Age(c.At, m.At),
 				passedBy(m)).
@@ -100,18 +100,18 @@ func (c *reportBuilder) listMigrations() {
 
 // noticeKind sets a migration apart that does not go on until somebody deploys. The pages show that
 // at their top. It is no problem, because it is so in the middle of each deployment and rollback.
-func noticeKind(m tableformat.MigrationState) string {
-	if m.Wait.For == tableformat.WaitsForProgram || m.Wait.For == tableformat.WaitsForDeclaration {
+func noticeKind(m format.MigrationState) string {
+	if m.Wait.For == format.WaitsForProgram || m.Wait.For == format.WaitsForDeclaration {
 		return "migration_held"
 	}
 	return "migration"
 }
 
-func migrationEntry(m tableformat.MigrationState) report.Migration {
+func migrationEntry(m format.MigrationState) report.Migration {
 	entry := report.Migration{Table: m.Table, Name: m.Name, State: m.State, Hosts: []string{},
 		Records: m.Records, Percent: percentOf(m), LeftSeconds: -1}
 	switch {
-	case m.State == tableformat.MigrationWaiting:
+	case m.State == format.MigrationWaiting:
 		entry.WaitsFor, entry.Behind = m.Wait.For, m.Wait.Migration
 		entry.Hosts = append(entry.Hosts, m.Wait.Hosts...)
 	case m.Host != "":
@@ -124,20 +124,20 @@ func migrationEntry(m tableformat.MigrationState) report.Migration {
 }
 
 // migrationNotice returns "" for a migration that is a problem, or was done long ago.
-func (c *reportBuilder) migrationNotice(m tableformat.MigrationState) string {
+func (c *reportBuilder) migrationNotice(m format.MigrationState) string {
 	switch m.State {
-	case tableformat.MigrationWaiting:
+	case format.MigrationWaiting:
 		text := titleOf(m) + " " + c.waitOf(m)
 		if m.Records > 0 {
 			text += " " + passedBy(m)
 		}
 		return text
-	case tableformat.MigrationOutdated:
+	case format.MigrationOutdated:
 		if m.Wait.For != "" {
 			return fmt.Sprintf("%s %s If you still need it, give it a new name in the next "+
 				"deployment. %s", titleOf(m), whyOutdated, renameIt)
 		}
-	case tableformat.MigrationRunning:
+	case format.MigrationRunning:
 		if m.Host == "" {
 			return titleOf(m) + " begins as soon as a program that declares it has started."
 		}
@@ -146,7 +146,7 @@ func (c *reportBuilder) migrationNotice(m tableformat.MigrationState) string {
 			text += " It has " + words.TimeLeft(left.Seconds()) + "."
 		}
 		return text
-	case tableformat.MigrationDone:
+	case format.MigrationDone:
 		if m.Records > 0 && c.At.Sub(m.At) < doneShown {
 			return fmt.Sprintf("%s is done. It has passed %s, and ended %s ago.", titleOf(m),
 				words.Count(int(m.Records), "record"), words.Age(c.At, m.At))
@@ -155,12 +155,12 @@ func (c *reportBuilder) migrationNotice(m tableformat.MigrationState) string {
 	return ""
 }
 
-func (c *reportBuilder) waitOf(m tableformat.MigrationState) string {
+func (c *reportBuilder) waitOf(m format.MigrationState) string {
 	switch m.Wait.For {
-	case tableformat.WaitsForMigration:
+	case format.WaitsForMigration:
 		table, name, _ := strings.Cut(m.Wait.Migration, "/")
 		return fmt.Sprintf("waits for the migration %s of the table %s.", name, table)
-	case tableformat.WaitsForDeclaration:
+	case format.WaitsForDeclaration:
 		return "waits for a program that declares it."
 	}
 	var hosts []cluster.NodeID
@@ -172,24 +172,24 @@ func (c *reportBuilder) waitOf(m tableformat.MigrationState) string {
 		where = c.list(hosts)
 	}
 	const counts = "A program counts as running for a minute after its end."
-	if tableformat.IsExpires(m.Name) {
+	if format.IsExpires(m.Name) {
 		return fmt.Sprintf("waits while a program without Options.ExpiresVersion %s runs on %s. "+
 			"Finish the deployment. A program that only reads can name the migration in its "+
 			"Options.Allows. %s",
-			strings.TrimPrefix(m.Name, tableformat.ExpiresMigration), where, counts)
+			strings.TrimPrefix(m.Name, format.ExpiresMigration), where, counts)
 	}
 	return fmt.Sprintf("waits while a program that does not know it runs on %s. Finish the "+
 		"deployment, or name the migration in that program's Options.Allows. %s", where, counts)
 }
 
-func titleOf(m tableformat.MigrationState) string {
+func titleOf(m format.MigrationState) string {
 	return fmt.Sprintf("The migration %s of the table %s", m.Name, m.Table)
 }
 
 // percentOf stays below 100 until the end, because records may have come since they were counted.
-func percentOf(m tableformat.MigrationState) float64 {
+func percentOf(m format.MigrationState) float64 {
 	switch {
-	case m.State == tableformat.MigrationDone:
+	case m.State == format.MigrationDone:
 		return 100
 	case m.Expected == 0:
 		return -1
@@ -197,7 +197,7 @@ func percentOf(m tableformat.MigrationState) float64 {
 	return min(100*float64(m.Records)/float64(m.Expected), 99)
 }
 
-func passedBy(m tableformat.MigrationState) string {
+func passedBy(m format.MigrationState) string {
 	text := "It has passed " + words.Count(int(m.Records), "record")
 	if percent := percentOf(m); percent >= 0 {
 		text += fmt.Sprintf(" (%d %%)", int(percent))

@@ -6,9 +6,9 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/rawtable"
 	"github.com/hessonite/kv/internal/survey"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/rawtable"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
 )
@@ -53,7 +53,7 @@ func (c *reportBuilder) checkLongTexts() {
 			advises("Such a record is found, but each search in its scope has to read it. Shorten "+
 				"the text to %d different words, in the record or in the search's function. If it "+
 				"is that short, call the table's method Check. To see the record:",
-				tableformat.MaxWords)
+				format.MaxWords)
 		if c.showsData {
 			p.Text += fmt.Sprintf(" The first is %.300q.", t.keys[0])
 			p.run("get -record", cluster.NodeID(t.keys[0]))

@@ -9,7 +9,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/tableformat"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/kvhttp/internal/census"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -25,10 +25,10 @@ const (
 // tableChecks is what programs have noted about their checks of a table, and its migrations.
 type tableChecks struct {
 	name string
-	tableformat.Checks
-	running *tableformat.Checking
+	format.Checks
+	running *format.Checking
 
-	migrations        []tableformat.MigrationState
+	migrations        []format.MigrationState
 	migrationsGarbled bool
 }
 
@@ -37,23 +37,23 @@ func readTables(ctx context.Context, n *kv.Node) (found []tableChecks) {
 	ctx, cancel := WithTimeout(ctx, n, tablesTimeout)
 	defer cancel()
 	names, _ := census.Names(ctx, n)
-	site := tableformat.SiteOf(n)
+	site := format.SiteOf(n)
 	for _, name := range names {
-		l := tableformat.Layout{Prefix: tableformat.Root + name + "/"}
+		l := format.Layout{Prefix: format.Root + name + "/"}
 		items, err := n.Reader(ctx).GetMany([][]byte{l.Checks(), l.Checker()})
 		if err != nil {
 			break
 		}
-		t := tableChecks{name: name, Checks: tableformat.DecodeChecks(items[0].Value)}
+		t := tableChecks{name: name, Checks: format.DecodeChecks(items[0].Value)}
 		if n.Now().Sub(t.Repair.At) > repairShown {
-			t.Repair = tableformat.Repair{}
+			t.Repair = format.Repair{}
 		}
 		if items[1].Exists() {
-			t.running = new(tableformat.Checking)
+			t.running = new(format.Checking)
 			_ = json.Unmarshal(items[1].Value, t.running) // it is empty if kvctl has asked
 		}
 		t.migrations, err = site.States(ctx, l)
-		t.migrationsGarbled = errors.Is(err, tableformat.ErrMigrationsFormat)
+		t.migrationsGarbled = errors.Is(err, format.ErrMigrationsFormat)
 		found = append(found, t)
 	}
 	return found
@@ -69,7 +69,7 @@ func (c *reportBuilder) checkTables() {
 }
 
 // checkOutcome shows no keys, because those are the users' data.
-func (c *reportBuilder) checkOutcome(table string, o tableformat.Outcome) {
+func (c *reportBuilder) checkOutcome(table string, o format.Outcome) {
 	host := cluster.NodeID(o.Host)
 	if o.Duplicates != nil {
 		c.problem(report.VerdictWatch, "table_duplicate", host).

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/jsonescape"
+	"github.com/hessonite/kv/internal/jsonvalue/jsonescape"
 	"github.com/hessonite/kv/internal/rawqueue"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster/consensus/internal/raftnode/raftstore"
 	"github.com/hessonite/kv/cluster/consensus/internal/serverid"
-	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/node/health"
 	"github.com/hessonite/kv/internal/wait"
 )
 

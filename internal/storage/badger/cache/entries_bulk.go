@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // This file lists and counts thousands of entries. Making a storage.Entry of each would double the

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // Readers fill the cache with what they have found in the database. Runs are committed meanwhile.

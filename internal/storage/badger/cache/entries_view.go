@@ -4,9 +4,9 @@ import (
 	"bytes"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // View is the cache at one moment. Commits wait until it is closed, so its holder must not block.

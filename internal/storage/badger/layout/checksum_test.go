@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"github.com/hessonite/kv/internal/record"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // An entry comes back as it was, and not at all if a bit of its key, flags or value has flipped.

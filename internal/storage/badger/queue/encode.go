@@ -3,9 +3,9 @@ package queue
 import (
 	"slices"
 
-	"github.com/hessonite/kv/internal/logentry"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
+	"github.com/hessonite/kv/internal/storage/logentry"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // keptBuffer and keptRecords are the largest buffers that an Encoder keeps for the next run.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/alloc"
 )
 

@@ -3,7 +3,7 @@ package raftstore
 import (
 	"errors"
 
-	"github.com/hessonite/kv/internal/boltcheck"
+	"github.com/hessonite/kv/internal/disk/boltcheck"
 )
 
 // Package consensus exports these errors, and says what to do about them.

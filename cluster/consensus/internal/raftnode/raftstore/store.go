@@ -15,9 +15,9 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/hessonite/kv/internal/boltcheck"
 	"github.com/hessonite/kv/internal/clock"
-	"github.com/hessonite/kv/internal/health"
+	"github.com/hessonite/kv/internal/disk/boltcheck"
+	"github.com/hessonite/kv/internal/node/health"
 )
 
 // Store keeps Raft's log and its few durable values in one bbolt file, with a complete copy in

@@ -1,0 +1,72 @@
+package format
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/hessonite/kv/internal/jsonvalue"
+)
+
+// Accepted returns the key of the table's Accepted.
+func (l Layout) Accepted() []byte { return []byte(l.Prefix + "a") }
+
+// Accepted has the declarations with which programs have started. Each list has the newest last.
+type Accepted struct {
+	jsonvalue.History // with exact kinds
+
+	// Only v0.8 uses these three lists of fingerprints. They are kept for a rollback to it.
+	ID      []string            `json:"id,omitempty"`
+	Indexes map[string][]string `json:"indexes,omitempty"`
+	Expires []string            `json:"expires,omitempty"`
+
+	Executables []Executable `json:"executables,omitempty"` // by their last starts
+
+	// A start of v0.8 drops the rest.
+	Expiry Expiry `json:"expiry,omitzero"`
+	// Named has the migrations that any release of a program has named, by its main package.
+	Named    map[string][]string  `json:"named,omitempty"`
+	Required map[string]time.Time `json:"required,omitempty"` // since when
+}
+
+// Executable is a build that has started.
+type Executable struct {
+	Hash    string    `json:"hash"`
+	Process string    `json:"process"`     // names its first process, and the declaration in that
+	At      time.Time `json:"at,omitzero"` // its first start
+	// AfterExpires says that it declares Options.Expires, or that the table had one at that time.
+	AfterExpires bool `json:"afterExpires,omitempty"`
+}
+
+// Find returns the executable with a hash, or nil.
+func (a Accepted) Find(hash string) *Executable {
+	for _, e := range a.Executables {
+		if e.Hash == hash {
+			return &e
+		}
+	}
+	return nil
+}
+
+// Expiry is what a table remembers of Options.Expires. Programs that have never had one, such as
+// tools, do not count as starts here.
+type Expiry struct {
+	Programs    []string  `json:"programs,omitempty"`    // that have had one, by their main packages
+	Declared    bool      `json:"declared,omitempty"`    // the last start has had one
+	LastVersion int       `json:"lastVersion,omitempty"` // the ExpiresVersion of the last start
+	Version     int       `json:"version,omitempty"`     // the highest of any start
+	Raised      time.Time `json:"raised,omitzero"`       // the first start with that
+}
+
+// DecodeAccepted decodes the value of Layout.Accepted, which is empty in a table that has none.
+func DecodeAccepted(value []byte) (a Accepted, _ error) {
+	if len(value) > 0 && json.Unmarshal(value, &a) != nil {
+		return Accepted{}, ErrTypesFormat
+	}
+	return a, nil
+}
+
+// Encode undoes DecodeAccepted.
+func (a Accepted) Encode() []byte {
+	value, _ := json.Marshal(a) // it has only numbers, bools and texts
+	return value
+}

@@ -1,0 +1,115 @@
+package format
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"time"
+)
+
+// This file has the list of the programs that are running on a table.
+
+// Roster returns the key of the table's Roster.
+func (l Layout) Roster() []byte { return []byte(l.Prefix + "p") }
+
+// Expirer exists while a process of v0.8 gives the table's records the expiries of its program.
+func (l Layout) Expirer() []byte { return []byte(l.Prefix + "b/expirer") }
+
+// IsNote reports whether a key is about the programs that use the table, and not about its data.
+func (l Layout) IsNote(key []byte) bool {
+	notes := [][]byte{l.Types(), l.Accepted(), l.CursorSecret(), l.Roster(), l.Expirer(),
+		l.Checks(), l.Turn(), l.KeysTurn(), l.Orphans()}
+	return slices.ContainsFunc(notes, func(note []byte) bool { return bytes.Equal(note, key) })
+}
+
+// Roster says which programs are running or starting, and has the decisions that depend on that. It
+// is one key, so that a transaction which relies on it conflicts with each arrival.
+type Roster struct {
+	Programs []Program `json:"programs,omitempty"`
+
+	// Trials names the indexes whose uniqueness is new, and the new sums, until a start that
+	// declares them is accepted.
+	Trials []string `json:"trials,omitempty"`
+	// Drafts has the indexes that no accepted start has declared yet. The value stands for the
+	// function that has built each.
+	Drafts map[string]string `json:"drafts,omitempty"`
+
+	// Only v0.8 uses these three, for its passes over the expiries.
+	Shortens   string   `json:"shortens,omitempty"`
+	Departures int      `json:"departures,omitempty"`
+	Applied    []string `json:"applied,omitempty"`
+
+	// Behind names the migration that those of this table wait for, as TABLE/NAME.
+	Behind string `json:"behind,omitempty"`
+
+	Tidied time.Time `json:"tidied,omitzero"` // when the empty counters of sums were last removed
+}
+
+// Program is a declaration of the table in one executable.
+type Program struct {
+	Executable string   `json:"executable"`          // its hash
+	Indexes    []string `json:"indexes,omitempty"`   // with the sums; sorted
+	Restricts  []string `json:"restricts,omitempty"` // those of them that are unique, or sums
+	// Expires is DeclaresExpires, OnlyReads or empty. v0.8 has a hash of the function's results.
+	Expires string `json:"expires,omitempty"`
+	// Migrations has those that it runs, in their order. Allows has those that it requires or
+	// allows, sorted.
+	Migrations []string `json:"migrations,omitempty"`
+	Allows     []string `json:"allows,omitempty"`
+	// Nodes has the IDs of those that run it. An empty one stands for any number of others.
+	Nodes []string `json:"nodes"`
+	// Seen is renewed only while there are several programs.
+	Seen time.Time `json:"seen"`
+}
+
+// The values of Program.Expires.
+const (
+	DeclaresExpires = "declared"
+	OnlyReads       = "reads" // it lacks the table's Options.Expires, and so writes no record
+)
+
+// HasExpiresOfV08 reports whether a program of v0.8 with Options.Expires is in the roster.
+func (r Roster) HasExpiresOfV08() bool {
+	return slices.ContainsFunc(r.Programs, func(p Program) bool {
+		return p.Expires != "" && p.Expires != DeclaresExpires && p.Expires != OnlyReads
+	})
+}
+
+// Is reports whether two programs are the same, wherever they run.
+func (p Program) Is(other Program) bool {
+	return p.Build().Is(other.Build()) && slices.Equal(p.Restricts, other.Restricts) &&
+		p.Expires == other.Expires && slices.Equal(p.Migrations, other.Migrations) &&
+		slices.Equal(p.Allows, other.Allows)
+}
+
+// ExpiresMigration and a number name the migration that applies an Options.ExpiresVersion.
+const ExpiresMigration = "Expires."
+
+// Knows reports whether a migration may run beside the program.
+func (p Program) Knows(migration string) bool {
+	if p.Expires == OnlyReads && IsExpires(migration) {
+		return true
+	}
+	return slices.Contains(p.Migrations, migration) || slices.Contains(p.Allows, migration)
+}
+
+// Build returns the program as Checks lists it.
+func (p Program) Build() Build {
+	expires := p.Expires != "" && p.Expires != OnlyReads
+	return Build{Program: p.Executable, Indexes: p.Indexes, Expires: expires}
+}
+
+// DecodeRoster decodes the value of Layout.Roster. One that is garbled counts as none, and the
+// running programs enter themselves again.
+func DecodeRoster(value []byte) (r Roster) {
+	if json.Unmarshal(value, &r) != nil {
+		return Roster{}
+	}
+	return r
+}
+
+// Encode undoes DecodeRoster.
+func (r Roster) Encode() []byte {
+	value, _ := json.Marshal(r) // it has only numbers, texts and times of the cluster
+	return value
+}
