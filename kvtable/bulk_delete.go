@@ -26,9 +26,12 @@ const spareLookups = 16 * parentsPerScan
 // transaction has left. If the scans do not suffice for each record, it reads each reference from
 // the least ID to the greatest, with one scan for all IDs that have the same first part, such as a
 // tenant. The transaction then also conflicts with changes of the references in between.
-func (t *Table[T]) DeleteMany(tx *kv.Tx, ids ...Key) error { return t.core.deleteMany(tx, ids) }
+func (t *Table[T]) DeleteMany(tx *kv.Tx, ids ...Key) error {
+	return publicError(t.core.deleteMany(tx, coreKeys(ids)))
+}
 
-func (t *table) deleteMany(tx *kv.Tx, ids []Key) error {
+// deleteMany may change the slice.
+func (t *table) deleteMany(tx *kv.Tx, ids []coreKey) error {
 	if err := hook.BeginWrite(tx); err != nil {
 		return err
 	}
@@ -37,7 +40,7 @@ func (t *table) deleteMany(tx *kv.Tx, ids []Key) error {
 		return fmt.Errorf("%w: DeleteMany of %s has %d IDs, which are more than this transaction "+
 			"can read; DeleteAll works in steps", kv.ErrTooLarge, t.title(), len(ids))
 	}
-	ids = slices.DeleteFunc(slices.Clone(ids), Key.isTooLong)
+	ids = slices.DeleteFunc(ids, coreKey.isTooLong)
 	if len(ids) == 0 {
 		return nil
 	}
@@ -49,7 +52,7 @@ func (t *table) deleteMany(tx *kv.Tx, ids []Key) error {
 	}
 	c := newCascade(tx, nil)
 	c.widens, c.room.lookups = true, math.MaxInt // childrenOfMany asks the transaction instead
-	var missing []Key
+	var missing []coreKey
 	for some := range slices.Chunk(ids, readAtOnce) {
 		records, err := t.readMany(tx, some)
 		if err != nil {
@@ -74,9 +77,9 @@ func (t *table) deleteMany(tx *kv.Tx, ids []Key) error {
 }
 
 // childrenOfMany returns the children of some records by as few ranges as the transaction needs.
-func (c *cascade) childrenOfMany(l *link, parents []Key) (children, error) {
+func (c *cascade) childrenOfMany(l *link, parents []coreKey) (children, error) {
 	left := parentsPerScan * c.tx.Room().Scans
-	single, groups := parents, [][]Key(nil)
+	single, groups := parents, [][]coreKey(nil)
 	if len(parents) > left-spareLookups {
 		single, groups = byTenant(parents)
 	}
@@ -105,7 +108,7 @@ func (c *cascade) childrenOfMany(l *link, parents []Key) (children, error) {
 }
 
 // tenantOf returns the first part of an ID, or "" if that is all.
-func tenantOf(id Key) string {
+func tenantOf(id coreKey) string {
 	if parts := keypart.Split(id.text); len(parts) > 1 {
 		return parts[0]
 	}
@@ -113,7 +116,7 @@ func tenantOf(id Key) string {
 }
 
 // byTenant returns the IDs of each tenant that has enough of them to be worth a scan, and the rest.
-func byTenant(ids []Key) (rest []Key, groups [][]Key) {
+func byTenant(ids []coreKey) (rest []coreKey, groups [][]coreKey) {
 	places := map[string]int{}
 	for _, id := range ids {
 		tenant := tenantOf(id)
@@ -123,7 +126,7 @@ func byTenant(ids []Key) (rest []Key, groups [][]Key) {
 		}
 		groups[places[tenant]] = append(groups[places[tenant]], id)
 	}
-	isSmall := func(group []Key) bool { return len(group) <= parentsPerScan }
+	isSmall := func(group []coreKey) bool { return len(group) <= parentsPerScan }
 	for _, group := range groups {
 		if isSmall(group) {
 			rest = append(rest, group...)
@@ -134,7 +137,7 @@ func byTenant(ids []Key) (rest []Key, groups [][]Key) {
 
 // walkBetween yields the children of some records of one tenant, in no order. It scans the entries
 // from the least of the records to the greatest, and fetches only the children of these.
-func (l *link) walkBetween(tx *kv.Tx, parents []Key) iter.Seq2[hit, error] {
+func (l *link) walkBetween(tx *kv.Tx, parents []coreKey) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
 		w := wideWalk{link: l, tx: tx, yield: yield, number: l.number, parents: map[string]bool{}}
 		if err := w.run(parents); err != nil {
@@ -151,7 +154,7 @@ type wideWalk struct {
 	parents map[string]bool
 }
 
-func (w *wideWalk) run(parents []Key) error {
+func (w *wideWalk) run(parents []coreKey) error {
 	keys := w.child.keys
 	stored := make([]string, len(parents))
 	for i, id := range parents {
@@ -170,13 +173,13 @@ func (w *wideWalk) run(parents []Key) error {
 	base := keys.Entries(w.name)
 	// In an entry, a space follows the key.
 	between := kv.Between([]byte(base+slices.Min(stored)), []byte(base+slices.Max(stored)+"!"))
-	var ids []Key
+	var ids []coreKey
 	for it, err := range w.tx.Scan([]byte(base+tenant), between, kv.KeysOnly()) {
 		if err != nil {
 			return err
 		}
 		if parent, id := format.ParsePlace(string(it.Key[len(base):])); w.parents[parent] {
-			ids = append(ids, Key{id})
+			ids = append(ids, coreKey{id})
 		}
 		if len(ids) == readAtOnce {
 			if more, err := w.fetch(ids); !more {
@@ -189,7 +192,7 @@ func (w *wideWalk) run(parents []Key) error {
 	return err
 }
 
-func (w *wideWalk) fetch(ids []Key) (more bool, _ error) {
+func (w *wideWalk) fetch(ids []coreKey) (more bool, _ error) {
 	records, err := w.child.readMany(w.tx, ids)
 	return err == nil && w.give(records), err
 }

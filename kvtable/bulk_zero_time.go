@@ -14,7 +14,7 @@ import (
 // open, or is older than the field.
 
 // openTimes returns, for each time that a query bounds only from above, the parts before it.
-func (q Query) openTimes() (heads []string) {
+func (q coreQuery) openTimes() (heads []string) {
 	uppers := []string{q.To.text}
 	if !q.Until.IsZero() {
 		uppers = append(uppers, q.Prefix.text+q.Until.text)
@@ -32,18 +32,18 @@ func (q Query) openTimes() (heads []string) {
 }
 
 // boundsFromBelow reports whether a query gives a least value to the part that follows some others.
-func (q Query) boundsFromBelow(head string) bool {
+func (q coreQuery) boundsFromBelow(head string) bool {
 	reaches := func(lower string) bool { return len(lower) > len(head) && hasPrefix(lower, head) }
 	return reaches(q.From.text) || reaches(q.Prefix.text+q.Since.text)
 }
 
 // zeroTimeAfter returns the prefix of the places in which the zero time follows head.
 func (t *table) zeroTimeAfter(head string) string {
-	return t.keys.Stored(head + K(time.Time{}).text)
+	return t.keys.Stored(head + newKey(time.Time{}).text)
 }
 
 // checkZeroTime refuses the query if its span has such a record.
-func (t *table) checkZeroTime(from keyed, r kv.Reader, q Query, whole span) error {
+func (t *table) checkZeroTime(from keyed, r kv.Reader, q coreQuery, whole span) error {
 	for _, head := range q.openTimes() {
 		if err := t.refuseZeroTime(from, r, q, whole, head); err != nil {
 			return err
@@ -53,7 +53,7 @@ func (t *table) checkZeroTime(from keyed, r kv.Reader, q Query, whole span) erro
 }
 
 // sparingZeroTime narrows matches, so that such a record stays if it is written after the check.
-func (t *table) sparingZeroTime(q Query, matches matchFunc) matchFunc {
+func (t *table) sparingZeroTime(q coreQuery, matches matchFunc) matchFunc {
 	for _, head := range q.openTimes() {
 		zero, inSpan := t.zeroTimeAfter(head), matches
 		behind := []byte(zero)
@@ -66,7 +66,7 @@ func (t *table) sparingZeroTime(q Query, matches matchFunc) matchFunc {
 }
 
 // refuseZeroTime fails if a span has a key in which the zero time follows head.
-func (t *table) refuseZeroTime(from keyed, r kv.Reader, q Query, in span, head string) error {
+func (t *table) refuseZeroTime(from keyed, r kv.Reader, q coreQuery, in span, head string) error {
 	zero := t.zeroTimeAfter(head)
 	if !strings.HasPrefix(zero, in.prefix) {
 		return nil

@@ -174,7 +174,7 @@ func (c *cascade) seek(
 	if len(records) == 0 || !slices.ContainsFunc(part.links, which) {
 		return nil
 	}
-	ids := make([]Key, len(records))
+	ids := make([]coreKey, len(records))
 	for i, rec := range records {
 		ids[i].text = rec.ID
 	}
@@ -193,7 +193,7 @@ func (c *cascade) seek(
 	return nil
 }
 
-func (c *cascade) childrenOf(l *link, parents []Key) (children, error) {
+func (c *cascade) childrenOf(l *link, parents []coreKey) (children, error) {
 	if c.widens {
 		return c.childrenOfMany(l, parents)
 	}
@@ -227,7 +227,7 @@ func (c *cascade) restrict(l *link, found children) error {
 		want = 0
 	}
 	var outsiders []*record
-	var parents []Key
+	var parents []coreKey
 	for h, err := range found(want) {
 		if err != nil {
 			return err
@@ -236,7 +236,7 @@ func (c *cascade) restrict(l *link, found children) error {
 		}
 		parent, _ := format.ParsePlace(h.place)
 		if t == nil {
-			return l.refusal(Key{parent})
+			return l.refusal(coreKey{parent})
 		} else if len(outsiders) == want {
 			return c.tooLarge()
 		}
@@ -244,7 +244,7 @@ func (c *cascade) restrict(l *link, found children) error {
 		if err != nil {
 			return err
 		}
-		outsiders, parents = append(outsiders, t.slim(s, h.record)), append(parents, Key{parent})
+		outsiders, parents = append(outsiders, t.slim(s, h.record)), append(parents, coreKey{parent})
 	}
 	if outsiders == nil {
 		return nil
@@ -367,14 +367,14 @@ func (c *cascade) tooLarge() error {
 	}
 	return fmt.Errorf("%w: the deletion of record %.200s of %s has more references to follow than "+
 		"this transaction has room for; %s", kv.ErrTooLarge,
-		Key{first.records[0].ID}.quoted(), first.table.title(), advice)
+		coreKey{first.records[0].ID}.quoted(), first.table.title(), advice)
 }
 
 // planNumbers returns the writes that the deletions need in the sequences of their tables.
 func (c *cascade) planNumbers() (all []rawWrite, _ error) {
 	for _, part := range c.parts {
 		for _, last := range part.table.sequences {
-			writes, err := (&Sequence{of: part.table, last: last}).raiseLast(c.tx, part.records)
+			writes, err := (&coreSequence{of: part.table, last: last}).raiseLast(c.tx, part.records)
 			if err != nil {
 				return nil, err
 			}

@@ -220,17 +220,17 @@ func (g *graph) deleteOne(v vertex) {
 }
 
 // deleteRange stops the call after some transactions, as a kill would, and repeats it.
-func (g *graph) deleteRange(r *rand.Rand, table, from, to int) error {
+func (g *graph) deleteRange(r *rand.Rand, tableNo, from, to int) error {
 	for patience := 1 + r.IntN(6); ; patience *= 3 {
-		doomed, protected := g.doomed(table, from, to)
+		doomed, protected := g.doomed(tableNo, from, to)
 		roots, steps := 0, 0
 		for no := range doomed {
-			if g.model[no].Table == table && from <= no && no < to {
+			if g.model[no].Table == tableNo && from <= no && no < to {
 				roots++
 			}
 		}
 		ctx := stopAfter(g.T, "Transact", func() bool { steps++; return steps == patience })
-		count, err := g.deleting[table].DeleteAll(ctx, g.n, Query{From: K(from), To: K(to)})
+		count, err := g.deleting[tableNo].DeleteAll(ctx, g.n, Query{From: K(from), To: K(to)})
 		switch gone := g.compare(doomed); {
 		case errors.Is(err, context.Canceled):
 			continue

@@ -51,7 +51,7 @@ func TestAProgramThatLacksAReferenceObeysIt(t *testing.T) {
 		must(t, next.comments.Prepare(ctx, n))
 		must(t, tool.delete(tool.tickets, K("red", 1)))
 		must(t, tool.tickets.core.restoreReferences(ctx, n))
-		s, err := tool.tickets.core.currentSchema(ctx, n, Key{})
+		s, err := tool.tickets.core.currentSchema(ctx, n, coreKey{})
 		if must(t, err); len(s.Referrers) != 1 || s.Referrers[0].Table != "invoices" {
 			t.Errorf("got the referrers %v, want only the invoices", s.Referrers)
 		}
@@ -322,7 +322,7 @@ func TestACascadeKeepsNoValuesOfChildren(t *testing.T) {
 		all := newRoots(table, table, func(schema, span, *record) bool { return true }, span{})
 		all.vetted = &all.whole
 		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
-			first, s, err := table.readToWrite(tx, K("red", 0), new(record))
+			first, s, err := table.readToWrite(tx, newKey("red", 0), new(record))
 			c := newCascade(tx, all)
 			must(t, errors.Join(err, c.begin(table, s, []*record{first}), c.gather()))
 			children := c.parts[0].records[1:]

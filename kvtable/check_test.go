@@ -206,7 +206,7 @@ func TestAnUnaskedAuditHoldsNoSnapshotBesideManyWrites(t *testing.T) {
 		})
 		a := &audit{table: next.core, n: n, unasked: true}
 		must(t, a.run(ctx, unfelt))
-		if got := a.indexes[0].suspects; !slices.Equal(got, suspects{K("u02999")}) ||
+		if got := a.indexes[0].suspects; !slices.Equal(got, suspects{newKey("u02999")}) ||
 			a.indexes[0].wrongEntries || calls != pacedPage+len(all) {
 			t.Errorf("got the suspects %q after %d calls; want one, in a second pass", got, calls)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/clock"
@@ -16,6 +17,9 @@ import (
 
 // namedOrphans is how many IDs the log and kvctl get.
 const namedOrphans = 5
+
+// orphansKept is how long kvctl can read the count.
+const orphansKept = time.Hour
 
 // countDangling is the part of Check for references. If kvctl has asked for a check before the
 // count begins, it gets the result.
@@ -43,7 +47,7 @@ func (t *table) countDangling(ctx context.Context, n *kv.Node, pace pace, count 
 	if request.Exists() {
 		found.Request = request.Version.String()
 		// Without it, kvctl says that nobody has checked.
-		_ = n.Set(ctx, t.keys.Orphans(), found.Encode(), kv.TTL(failureKept), kv.Reserved())
+		_ = n.Set(ctx, t.keys.Orphans(), found.Encode(), kv.TTL(orphansKept), kv.Reserved())
 	}
 	return nil
 }
@@ -56,7 +60,7 @@ func (t *table) findOrphans(
 	for left := (span{}); ; {
 		began := clock.Start()
 		var b batch
-		var orphans []Key
+		var orphans []coreKey
 		err := persist(ctx, func() (err error) {
 			r := n.Reader(ctx, kv.Linearizable())
 			if b, err = takeBatch(schema{}, t.walk(r, left, scanSize)); err != nil {
@@ -85,10 +89,10 @@ func (t *table) findOrphans(
 
 // confirmOrphans looks at one moment, because a child and its parent may have gone together.
 func (t *table) confirmOrphans(
-	ctx context.Context, n *kv.Node, suspects []Key,
-) (orphans []Key, _ error) {
+	ctx context.Context, n *kv.Node, suspects []coreKey,
+) (orphans []coreKey, _ error) {
 	for some := range slices.Chunk(suspects, stepSize) { // each may have 256 parents to read
-		var confirmed []Key
+		var confirmed []coreKey
 		if err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
 			records, err := t.readExisting(tx, some)
 			if err == nil {
@@ -103,7 +107,7 @@ func (t *table) confirmOrphans(
 	return orphans, nil
 }
 
-func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []Key, _ error) {
+func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []coreKey, _ error) {
 	if len(records) == 0 {
 		return nil, nil
 	}
@@ -113,10 +117,10 @@ func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []Key, _ e
 	}
 	dangles := make([]bool, len(records))
 	for _, ref := range t.refers {
-		children := map[Key][]int{} // their places in records, by the ID of the parent
+		children := map[coreKey][]int{} // their places in records, by the ID of the parent
 		for i, rec := range records {
 			for _, id := range ref.parentsOf(s, rec) {
-				children[Key{id}] = append(children[Key{id}], i)
+				children[coreKey{id}] = append(children[coreKey{id}], i)
 			}
 		}
 		parents, err := ref.to.readSlim(r, slices.Collect(maps.Keys(children)))
@@ -124,7 +128,7 @@ func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []Key, _ e
 			return nil, err
 		}
 		for _, parent := range parents {
-			delete(children, Key{parent.ID})
+			delete(children, coreKey{parent.ID})
 		}
 		for _, places := range children {
 			for _, i := range places {
@@ -134,7 +138,7 @@ func (t *table) orphansAmong(r kv.Reader, records []*record) (orphans []Key, _ e
 	}
 	for i, rec := range records {
 		if dangles[i] {
-			orphans = append(orphans, Key{rec.ID})
+			orphans = append(orphans, coreKey{rec.ID})
 		}
 	}
 	return orphans, nil

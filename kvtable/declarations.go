@@ -6,8 +6,8 @@ import "sync"
 // no data: tables and migrations are declared before there is a node that could keep their order.
 var declarations struct {
 	sync.Mutex
-	count      int64                   // of tables and migrations
-	migrations map[string][]*Migration // those declared during initialization, by their files
+	count      int64                       // of tables and migrations
+	migrations map[string][]*coreMigration // those declared during initialization, by their files
 }
 
 // nextDeclaration returns a number above those of all earlier declarations.
@@ -18,7 +18,7 @@ func nextDeclaration() int64 {
 	return declarations.count
 }
 
-func (m *Migration) addToItsFile() {
+func (m *coreMigration) addToItsFile() {
 	file := m.place.file
 	if file == "" {
 		return
@@ -26,12 +26,12 @@ func (m *Migration) addToItsFile() {
 	declarations.Lock()
 	defer declarations.Unlock()
 	if declarations.migrations == nil {
-		declarations.migrations = map[string][]*Migration{}
+		declarations.migrations = map[string][]*coreMigration{}
 	}
 	declarations.migrations[file] = append(declarations.migrations[file], m)
 }
 
-func migrationsInFile(name string) []*Migration {
+func migrationsInFile(name string) []*coreMigration {
 	declarations.Lock()
 	defer declarations.Unlock()
 	return declarations.migrations[name]

@@ -21,11 +21,8 @@ import (
 // beyond one transaction, see descent.go.
 
 const (
-	// scanSize is how many records a step takes if it scans them itself.
-	scanSize = 1000
-	// stepWrites and stepReads end a step whose records have many keys, or many bytes.
-	stepWrites = 6000
-	stepReads  = 8 << 20
+	// stepReads ends a step whose records have many bytes.
+	stepReads = 8 << 20
 	// stepTime is about how long a step of over stepSize records may take. Its commit keeps the
 	// writers of a shard waiting, while it looks up keys that may all be on the disk.
 	stepTime = 100 * time.Millisecond
@@ -237,7 +234,7 @@ func takeBatch(s schema, hits iter.Seq2[hit, error]) (b batch, _ error) {
 }
 
 // hitsAt yields the records that were listed at some places, or nil for those that are gone.
-func (t *table) hitsAt(r kv.Reader, ids []Key, places []string) iter.Seq2[hit, error] {
+func (t *table) hitsAt(r kv.Reader, ids []coreKey, places []string) iter.Seq2[hit, error] {
 	return func(yield func(hit, error) bool) {
 		for at := 0; at < len(ids); at += readAtOnce {
 			records, err := t.readMany(r, ids[at:min(at+readAtOnce, len(ids))])
@@ -258,7 +255,7 @@ func (t *table) hitsAt(r kv.Reader, ids []Key, places []string) iter.Seq2[hit, e
 // only keys.
 func nextHits(
 	ctx context.Context, n *kv.Node, from walkable, s span, size int,
-) (ids []Key, places []string, err error) {
+) (ids []coreKey, places []string, err error) {
 	s.skip = math.MaxInt
 	err = persist(ctx, func() error {
 		ids, places = nil, nil
@@ -271,7 +268,7 @@ func nextHits(
 			id = cmp.Or(id, key) // a place in a table is only the ID
 			if !seen[id] {
 				seen[id] = true
-				ids, places = append(ids, Key{id}), append(places, h.place)
+				ids, places = append(ids, coreKey{id}), append(places, h.place)
 			}
 			if len(ids) == size {
 				break

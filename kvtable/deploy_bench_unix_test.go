@@ -69,10 +69,9 @@ func BenchmarkBackgroundCheck(b *testing.B) {
 		}
 	}
 	compare := func(name string) {
-		own := upkeepOf(n).running(orders.core).entry.Build()
-		c := &backgroundCheck{table: orders.core, n: n, build: own, stage: comparing}
+		a := &audit{table: orders.core, n: n, unasked: true}
 		began := time.Now()
-		must(b, c.run(b.Context()))
+		must(b, a.examineAll(b.Context(), halfSpeed))
 		b.ReportMetric(time.Since(began).Seconds(), "s/"+name)
 	}
 	compare("check")

@@ -121,7 +121,7 @@ func (d *deletion) drainChildren(ctx context.Context, parent member) error {
 				continue
 			}
 			g := &target{table: d.roots.tables[l.child.name], from: l,
-				left: l.childrenOf([]Key{{parent.id}})}
+				left: l.childrenOf([]coreKey{{parent.id}})}
 			if l.detaches() {
 				g.table, g.take = l.child, d.detaching(l.child, parent)
 			} else if g.table != nil {
@@ -153,7 +153,7 @@ func (d *deletion) deleting(t *table) func(*cascade, schema, []*record) error {
 func (d *deletion) detaching(t *table, parent member) func(*cascade, schema, []*record) error {
 	id := recordID{parent.table.name, parent.id}
 	return func(c *cascade, _ schema, children []*record) error {
-		parents, err := parent.table.readExisting(c.tx, []Key{{parent.id}})
+		parents, err := parent.table.readExisting(c.tx, []coreKey{{parent.id}})
 		if err != nil {
 			return err
 		}

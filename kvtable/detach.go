@@ -89,7 +89,7 @@ func (t *table) detached(old *record, goes func(recordID) bool) (d draft, change
 	for i, ref := range t.refers {
 		for _, id := range had[i] {
 			if ref.detach != nil && goes(recordID{ref.to.name, id}) {
-				ref.detach(v, Key{id})
+				ref.detach(v, coreKey{id})
 				changed = true
 			}
 		}
@@ -107,7 +107,7 @@ func (t *table) detached(old *record, goes func(recordID) bool) (d draft, change
 			if goes(recordID{ref.to.name, id}) && (ref.detach != nil || !slices.Contains(had[i], id)) {
 				return d, false, fmt.Errorf("%w: after detach, a record of %s refers by %q to "+
 					"record %.200s of %s, which is being deleted", kv.ErrInvalid, t.title(), ref.name,
-					Key{id}.quoted(), ref.to.title())
+					coreKey{id}.quoted(), ref.to.title())
 			}
 		}
 	}
@@ -154,8 +154,8 @@ func (u update) check(tx *kv.Tx, claims map[string]string) error {
 		return err
 	}
 	taken := func(index, key, holder string) error {
-		return &TakenError{Table: t.name, Index: index,
-			Duplicates: []Duplicate{{Key{key}, []Key{{holder}, {u.old.ID}}}}}
+		return &coreTakenError{Table: t.name, Index: index,
+			Duplicates: []coreDuplicate{{coreKey{key}, []coreKey{{holder}, {u.old.ID}}}}}
 	}
 	err = change.Check(tx)
 	if e, ok := errors.AsType[*format.TakenError](err); ok {

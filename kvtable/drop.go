@@ -25,10 +25,10 @@ func (t *table) dropUnique(ctx context.Context, n *kv.Node, name string) error {
 	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
-	for steps := 0; ; steps++ {
+	for count := 0; ; count++ {
 		x, err := t.lookUp(ctx, n, name)
 		if err != nil || !x.Unique {
-			return kverr.AfterCount(steps, err)
+			return kverr.AfterCount(count, err)
 		}
 		plain := x // each record keeps its claims until it is written again
 		plain.Unique, plain.Claimed = false, false
@@ -52,12 +52,12 @@ func (t *table) dropIndex(ctx context.Context, n *kv.Node, name string) error {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
 	// A search may have two indexes. The old one goes first, or v0.8 would build the other again.
-	steps := 0
+	count := 0
 	for _, stored := range []string{name, format.NewWordsIndex(name)} {
 		taken, err := t.dropStored(ctx, n, stored)
-		steps += taken
+		count += taken
 		if err != nil {
-			return kverr.AfterCount(steps, err)
+			return kverr.AfterCount(count, err)
 		}
 	}
 	return nil
@@ -65,20 +65,20 @@ func (t *table) dropIndex(ctx context.Context, n *kv.Node, name string) error {
 
 // dropStored drops the stored index with a name, if there is one, and deletes its keys. It returns
 // how many steps may have changed the store.
-func (t *table) dropStored(ctx context.Context, n *kv.Node, name string) (steps int, _ error) {
-	for ; ; steps++ {
+func (t *table) dropStored(ctx context.Context, n *kv.Node, name string) (count int, _ error) {
+	for ; ; count++ {
 		x, err := t.lookUp(ctx, n, name)
 		if err != nil {
-			return steps, err
+			return count, err
 		}
 		if x.Dropped {
-			return steps + 1, t.clear(ctx, n, x)
+			return count + 1, t.clear(ctx, n, x)
 		}
 		if !x.Kept() {
-			return steps, nil
+			return count, nil
 		}
 		if err := t.advance(ctx, n, x, x.AsDropped()); err != nil {
-			return steps, err
+			return count, err
 		}
 	}
 }

@@ -178,9 +178,9 @@ func (t *table) isExpiresApplied(ctx context.Context, n *kv.Node) (isDone bool, 
 }
 
 // expiresMigration returns the migration that gives each record the function's expiry.
-func (t *table) expiresMigration() *Migration {
+func (t *table) expiresMigration() *coreMigration {
 	name := fmt.Sprint(format.ExpiresMigration, t.options.ExpiresVersion)
-	return &Migration{table: t, name: name, onRecord: func(tx *kv.Tx, s schema, old *record) error {
+	return &coreMigration{table: t, name: name, onRecord: func(tx *kv.Tx, s schema, old *record) error {
 		r, err := t.renewalIn(tx)
 		if err != nil {
 			return err

@@ -327,7 +327,7 @@ func TestAToolStartsBesideAServiceOfV08(t *testing.T) {
 		must(r, n.Delete(r.Context(), visits.core.keys.Accepted()))
 		doesNotFit(r.T, r.try(2, "tool", "tool", visitsWith(0, nil)), "Options.Expires never")
 
-		v08 := roster{Programs: []rosterEntry{{Executable: "v0.8", Expires: "0123456789abcdef",
+		v08 := format.Roster{Programs: []format.Program{{Executable: "v0.8", Expires: "0123456789abcdef",
 			Nodes: []string{"other"}}}}
 		must(r, n.Set(r.Context(), visits.core.keys.Roster(), v08.Encode()))
 		tool := visitsWith(0, nil)

@@ -32,7 +32,7 @@ func withField(like any, tag string) *table {
 	of := reflect.StructOf([]reflect.StructField{{Name: "ID", Type: reflect.TypeFor[string]()},
 		{Name: "V", Type: reflect.TypeOf(like), Tag: reflect.StructTag(`json:"` + tag + `"`)}})
 	return newTable("rows", reflect.New(of).Interface(),
-		func(v any) Key { return K(column(v, "ID")) }, Options[any]{})
+		func(v any) coreKey { return newKey(column(v, "ID")) }, coreOptions{})
 }
 
 func TestPrepareRefusesATypeThatWouldReadOtherValues(t *testing.T) {
@@ -53,7 +53,7 @@ func TestPrepareRefusesATypeThatWouldReadOtherValues(t *testing.T) {
 			must(t, c.old.prepare(ctx, n))
 			putText(t, n, c.old, `{"ID":"odd","V":`+c.value+`}`)
 			doesNotFit(t, c.next.prepare(ctx, n), c.why)
-			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return c.old.delete(tx, K("odd")) }))
+			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return c.old.delete(tx, newKey("odd")) }))
 			must(t, c.next.prepare(ctx, n))
 			putText(t, n, c.next, `{"ID":"next"}`)
 		})
@@ -61,9 +61,9 @@ func TestPrepareRefusesATypeThatWouldReadOtherValues(t *testing.T) {
 }
 
 func TestAToolHidesNoRenaming(t *testing.T) {
-	users := columns{"Name": "", "Phone": ""}.declare(Options[any]{})
-	tool := columns{"Name": ""}.declare(Options[any]{})
-	next := columns{"Name": "", "Mobile": ""}.declare(Options[any]{})
+	users := columns{"Name": "", "Phone": ""}.declare(coreOptions{})
+	tool := columns{"Name": ""}.declare(coreOptions{})
+	next := columns{"Name": "", "Mobile": ""}.declare(coreOptions{})
 	for _, isOtherProgram := range []bool{true, false} {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			ctx := t.Context()

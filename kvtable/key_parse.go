@@ -14,16 +14,25 @@ import (
 // ParseKey returns the key of a text that Key.String or Key.MarshalText has made. Its error matches
 // kv.ErrInvalid.
 func ParseKey(text string) (Key, error) {
-	k := K(Key{text}.Parts()...)
+	k, err := coreParseKey(text)
+	return publicKey(k), err
+}
+
+// ParseKey undoes String and MarshalText. Its error matches kv.ErrInvalid.
+func coreParseKey(text string) (coreKey, error) {
+	k := newKey(coreKey{text}.Parts()...)
 	if ascii, _ := k.MarshalText(); k.text != text && string(ascii) != text {
-		return Key{}, fmt.Errorf("%w: %.100q is no key of a table", kv.ErrInvalid, text)
+		return coreKey{}, fmt.Errorf("%w: %.100q is no key of a table", kv.ErrInvalid, text)
 	}
 	return k, nil
 }
 
 // Parts returns the fields of the key, as string, int64, float64, bool, time.Time in UTC, or
 // [16]byte. Byte slices come back as strings. An integer is a uint64 only if no int64 holds it.
-func (k Key) Parts() (parts []any) {
+func (k Key) Parts() (parts []any) { return k.core().Parts() }
+
+// Parts returns the parts of the key, as keypart.Parse does.
+func (k coreKey) Parts() (parts []any) {
 	if k == absent {
 		return nil
 	}
@@ -34,7 +43,7 @@ func (k Key) Parts() (parts []any) {
 }
 
 // quoted returns the key for a message, such as ("rock night", 12). Each part is as kvctl takes it.
-func (k Key) quoted() string {
+func (k coreKey) quoted() string {
 	var words []string
 	for _, part := range k.Parts() {
 		switch v := part.(type) {

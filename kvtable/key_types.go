@@ -42,15 +42,15 @@ func (s *seenTypes) allow(i int, part string) bool {
 }
 
 // checkBounds checks the parts that the bounds of a query add to its Prefix.
-func (t *table) checkBounds(from keyed, r kv.Reader, q Query) error {
+func (t *table) checkBounds(from keyed, r kv.Reader, q coreQuery) error {
 	bounds := []string{q.From.text, q.To.text}
-	for _, rest := range []Key{q.Since, q.Until} {
+	for _, rest := range []coreKey{q.Since, q.Until} {
 		if !rest.IsZero() {
 			bounds = append(bounds, q.Prefix.text+rest.text)
 		}
 	}
 	if q.StartsWith != "" {
-		bounds = append(bounds, K(q.Prefix, q.StartsWith).text)
+		bounds = append(bounds, q.Prefix.with(q.StartsWith).text)
 	}
 	for _, bound := range bounds {
 		if bound == "" || q.AnyType {
@@ -93,7 +93,7 @@ func (t *table) checkParts(from keyed, r kv.Reader, parts []string, first int) e
 		if len(found) > i {
 			return fmt.Errorf("%w: part %d of %s has the type %s, but the keys of %s have %s "+
 				"there; set Query.AnyType if they mix types on purpose", kv.ErrInvalid, i+1,
-				Key{strings.Join(parts, "")}.quoted(), keypart.TypeOf(parts[i]), from.title(),
+				coreKey{strings.Join(parts, "")}.quoted(), keypart.TypeOf(parts[i]), from.title(),
 				keypart.TypeOf(found[i]))
 		}
 	}
@@ -101,10 +101,10 @@ func (t *table) checkParts(from keyed, r kv.Reader, parts []string, first int) e
 }
 
 // checkRests is checkBounds for a query of several prefixes. One that has keys stands for all.
-func (t *table) checkRests(from keyed, r kv.Reader, q Query, among prefixSet) error {
-	rests, prefix := []Key{q.Since, q.Until}, keypart.Split(keypart.Untagged(among[0]))
+func (t *table) checkRests(from keyed, r kv.Reader, q coreQuery, among prefixSet) error {
+	rests, prefix := []coreKey{q.Since, q.Until}, keypart.Split(keypart.Untagged(among[0]))
 	if q.StartsWith != "" {
-		rests = append(rests, K(q.StartsWith))
+		rests = append(rests, newKey(q.StartsWith))
 	}
 	known := true
 	for _, rest := range rests {
@@ -120,12 +120,12 @@ func (t *table) checkRests(from keyed, r kv.Reader, q Query, among prefixSet) er
 	if err != nil || place == "" {
 		return err
 	}
-	q.Prefix = Key{keypart.Untagged(among.of(place))}
+	q.Prefix = coreKey{keypart.Untagged(among.of(place))}
 	return t.checkBounds(from, r, q)
 }
 
 // checkPrefix checks the Prefix of DeleteAll, which would otherwise delete nothing in silence.
-func (t *table) checkPrefix(from keyed, r kv.Reader, q Query) error {
+func (t *table) checkPrefix(from keyed, r kv.Reader, q coreQuery) error {
 	if q.Prefix.IsZero() || q.AnyType {
 		return nil
 	}

@@ -36,7 +36,7 @@ type recordOrder struct {
 	table    *table
 	n        *kv.Node
 	name     string
-	id       Key
+	id       coreKey
 	givenWay bool
 }
 

@@ -22,7 +22,7 @@ var errCapped = errors.New("kvtable: the cascade has too many records for a prev
 // that still name the record.
 func (o *recordOrder) delete(ctx context.Context) format.Answer {
 	// No part sorts before false, so this leaves out the longer IDs that begin like this one.
-	_, err := o.table.deleteByIDs(ctx, o.n, Query{Prefix: o.id, Until: K(false), AnyType: true})
+	_, err := o.table.deleteByIDs(ctx, o.n, coreQuery{Prefix: o.id, Until: newKey(false), AnyType: true})
 	if err == nil {
 		o.log()
 		return format.Answer{}
@@ -45,7 +45,7 @@ type preview struct {
 // previewLevel has records that one reference has led to.
 type previewLevel struct {
 	table *table
-	ids   []Key
+	ids   []coreKey
 	links []*link // to the table
 }
 
@@ -54,9 +54,9 @@ func (o *recordOrder) preview(ctx context.Context) format.Answer {
 }
 
 func (t *table) previewDeletion(
-	ctx context.Context, n *kv.Node, id Key, limit int,
+	ctx context.Context, n *kv.Node, id coreKey, limit int,
 ) format.Answer {
-	p := &preview{n: n, room: limit - 1, levels: []previewLevel{{table: t, ids: []Key{id}}},
+	p := &preview{n: n, room: limit - 1, levels: []previewLevel{{table: t, ids: []coreKey{id}}},
 		deleted: map[recordID]bool{{t.name, id.text}: true}, detached: map[recordID]bool{}}
 	err := p.followCascades(ctx)
 	if err == nil {
@@ -87,7 +87,7 @@ func (p *preview) followCascades(ctx context.Context) error {
 			}
 			next := previewLevel{table: l.child}
 			if err := p.eachChild(ctx, l, level.ids, func(child recordID, _ hit) error {
-				next.ids = append(next.ids, Key{child.id})
+				next.ids = append(next.ids, coreKey{child.id})
 				return p.add(p.deleted, child)
 			}); err != nil {
 				return err
@@ -113,7 +113,7 @@ func (p *preview) findOthers(ctx context.Context) error {
 					return p.add(p.detached, child)
 				}
 				parent, _ := format.ParsePlace(h.place)
-				return l.refusal(Key{parent})
+				return l.refusal(coreKey{parent})
 			}); err != nil {
 				return err
 			}
@@ -124,7 +124,7 @@ func (p *preview) findOthers(ctx context.Context) error {
 
 // eachChild calls f with the children of some records, unless they are known to be deleted.
 func (p *preview) eachChild(
-	ctx context.Context, l *link, parents []Key, f func(recordID, hit) error,
+	ctx context.Context, l *link, parents []coreKey, f func(recordID, hit) error,
 ) error {
 	for some := range slices.Chunk(parents, stepSize) {
 		if err := persist(ctx, func() error {

@@ -86,7 +86,7 @@ func (t *table) edited(old *record, text []byte) (any, error) {
 		return nil, fmt.Errorf("%w: it cannot decode the text: %w", ErrSchema, err)
 	} else if id := t.id(v); id.text != old.ID {
 		return nil, fmt.Errorf("the text has the ID %s, and the record %s; an ID cannot change",
-			id.quoted(), Key{old.ID}.quoted())
+			id.quoted(), coreKey{old.ID}.quoted())
 	}
 	before, after := minimalJSON(old.Data), minimalJSON(text)
 	if t.options.Codec != nil || old.Version < t.options.Version && t.options.Upgrade != nil {

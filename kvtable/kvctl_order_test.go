@@ -15,7 +15,7 @@ import (
 // placeOrder stores an order about the user ann, as kvctl does, and returns its name.
 func placeOrder(t *testing.T, n *kv.Node, users *table, o format.Order) string {
 	t.Helper()
-	rec, err := users.read(n.Reader(t.Context()), K("ann"), new(record))
+	rec, err := users.read(n.Reader(t.Context()), newKey("ann"), new(record))
 	must(t, err)
 	o.ID, o.Was = rec.ID, rec.Digest()
 	name := rand.Text()
@@ -132,7 +132,7 @@ func TestAPreviewStopsCounting(t *testing.T) {
 			4: "[{users 1 0} {likes 1 0} {posts 2 0}] false",
 			2: "[{users 1 0} {likes 0 0} {posts 1 0}] true",
 		} {
-			a := users.core.previewDeletion(t.Context(), n, K("ann"), limit)
+			a := users.core.previewDeletion(t.Context(), n, newKey("ann"), limit)
 			if got := fmt.Sprint(a.Effects, a.Capped); got != want {
 				t.Errorf("limit %d: got %s, want %s", limit, got, want)
 			}

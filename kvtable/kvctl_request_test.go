@@ -9,12 +9,12 @@ import (
 )
 
 // answerTo requests a check as kvctl does, and returns the error in the answer.
-func answerTo(t *testing.T, n *kv.Node, table *Table[user]) string {
+func answerTo(t *testing.T, n *kv.Node, of *Table[user]) string {
 	t.Helper()
-	must(t, n.Set(t.Context(), table.core.keys.Request(), nil))
+	must(t, n.Set(t.Context(), of.core.keys.Request(), nil))
 	for range 300 {
 		time.Sleep(pause)
-		it, err := lookUp(n.Reader(t.Context()), table.core.keys.Request())
+		it, err := lookUp(n.Reader(t.Context()), of.core.keys.Request())
 		if must(t, err); !it.Exists() || len(it.Value) > 0 {
 			return string(it.Value)
 		}

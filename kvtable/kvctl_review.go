@@ -75,7 +75,7 @@ func (t *table) review(c format.Candidate) (stale bool, refusal string) {
 	total := 0
 	for _, x := range t.indexes {
 		keys := x.keysOf(v)
-		if total += x.limited(keys); total > MaxIndexKeys || x.checkLimits(Key{}, keys) != nil {
+		if total += x.limited(keys); total > MaxIndexKeys || x.checkLimits(coreKey{}, keys) != nil {
 			return false, "it is beyond the limits of " + x.title()
 		}
 		stale = stale || slices.ContainsFunc(rec.Indexed, func(in listing) bool {

@@ -46,12 +46,12 @@ func (t *table) linksIn(r kv.Reader, s schema, id string) ([]*link, error) {
 	return links, nil
 }
 
-func (l *link) cascades() bool  { return l.declared != nil && l.declared.on == Cascade }
+func (l *link) cascades() bool  { return l.declared != nil && l.declared.cascades }
 func (l *link) detaches() bool  { return l.declared != nil && l.declared.detach != nil }
 func (l *link) restricts() bool { return !l.cascades() && !l.detaches() }
 
 // childrenOf returns the span of the index that has the children of some records.
-func (l *link) childrenOf(parents []Key) span {
+func (l *link) childrenOf(parents []coreKey) span {
 	places := make([]string, len(parents))
 	for i, id := range parents {
 		places[i] = l.child.keys.Place(id.text, "")
@@ -69,7 +69,7 @@ func (l *link) walk(r kv.Reader, s span, want int) iter.Seq2[hit, error] {
 		for chunk, err := range s.chunks(r, l.child.keys.Entries(l.name), kv.KeysOnly(), want) {
 			var records []*record
 			if err == nil {
-				ids := make([]Key, len(chunk))
+				ids := make([]coreKey, len(chunk))
 				for i, e := range chunk {
 					ids[i].text = format.IDAt(e.place)
 				}
@@ -110,7 +110,7 @@ func isProtected(err error) bool {
 }
 
 // refusal does not name the child, which may be another tenant's.
-func (l *link) refusal(parent Key) error {
+func (l *link) refusal(parent coreKey) error {
 	what := fmt.Sprintf("%s has a record that refers by %q to record %.200s of %s",
 		l.child.title(), l.name, parent.quoted(), l.parent.title())
 	if l.declared != nil {

@@ -96,7 +96,7 @@ func (x *index) numberAmong(marks markList, inSchema int) (int, error) {
 // markList is what a scan of an index's marks shows.
 type markList struct {
 	built int // the number of the index, if that stands among the marks
-	ids   []Key
+	ids   []coreKey
 }
 
 // listMarks scans the marks of each index once in each run of a transaction, which has only so many
@@ -127,7 +127,7 @@ func listMarks(r kv.Reader, together bool, indexes ...*index) ([]markList, error
 	for i, marks := range unread {
 		for _, it := range found[i] {
 			if id := it.Key[len(bases[i]):]; len(id) > 0 {
-				marks.ids = append(marks.ids, Key{keypart.Untagged(string(id))})
+				marks.ids = append(marks.ids, coreKey{keypart.Untagged(string(id))})
 			} else {
 				marks.built, _ = strconv.Atoi(string(it.Value))
 			}

@@ -77,7 +77,7 @@ func awaitDone(t *testing.T, n *kv.Node, m *Migration, within time.Duration) {
 		if done, err := m.Done(n.Reader(t.Context())); done {
 			return
 		} else if time.Since(began) > within {
-			t.Fatalf("%s is not done after %v: %v\n%s", m.name, within, err, migrationTexts(t, n))
+			t.Fatalf("%s is not done after %v: %v\n%s", m.core.name, within, err, migrationTexts(t, n))
 		}
 	}
 }

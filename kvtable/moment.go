@@ -30,7 +30,7 @@ type reach struct {
 }
 
 // reachOf takes an ID, a key or a prefix in the partition that the call reads, or the zero Key.
-func (t *table) reachOf(home Key, isPage bool) reach {
+func (t *table) reachOf(home coreKey, isPage bool) reach {
 	in := reach{hook.Scope{Prefix: t.keys.Prefix}, isPage}
 	if t.keys.Partitioned {
 		in.Home = t.keys.Stored(firstPart(home))

@@ -388,7 +388,7 @@ func TestQueryWaitsForTheCommitOfWhatItShows(t *testing.T) {
 		for _, call := range []func(){
 			func() { must(t, second(kv.Collect(sorted.All(n.Reader(t.Context()), Query{})))) },
 			func() {
-				ways, in := doorOf(n.Reader(t.Context())).Moments(), users.core.reachOf(Key{}, false)
+				ways, in := doorOf(n.Reader(t.Context())).Moments(), users.core.reachOf(coreKey{}, false)
 				must(t, ways.Snapshot(in.Scope,
 					func(r kv.Reader) error { return second(users.Get(r, K("bob"))) }))
 			},

@@ -144,7 +144,7 @@ func (s *screens) criterion(q *Query) criterion {
 		c := criterion{s.contacts.In(org), "all",
 			func(c contact) []string { return onceIf(from <= c.No && c.No < to, "") }}
 		if q != nil && s.IntN(3) == 0 {
-			c.Selection, q.Prefix = Selection[contact]{&s.contacts.core.whole}, org
+			c.Selection, q.Prefix = Selection[contact]{s.contacts.whole}, org
 		}
 		return c
 	case 2, 3:
@@ -289,7 +289,7 @@ func (s *screens) screen() (criterion, Query) {
 	q := Query{Reverse: s.IntN(2) == 0, Limit: oneOf(s.Rand, []int{1, 3, 10, 40, 700}),
 		Skip: oneOf(s.Rand, []int{0, 0, 0, 1, 7, 90, 430})}
 	all := s.narrowed(s.criterion(&q), oneOf(s.Rand, []int{0, 0, 1, 1, 1, 2, 3}))
-	if !q.hasBounds() { // those are for the key that sorts
+	if !q.core().hasBounds() { // those are for the key that sorts
 		s.sort(&all)
 	}
 	return all, q

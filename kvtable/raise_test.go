@@ -11,9 +11,9 @@ import (
 func writeAgain(t *testing.T, n *kv.Node, by *table) (string, error) {
 	t.Helper()
 	failure := n.Transact(t.Context(), func(tx *kv.Tx) error {
-		return by.update(tx, K("a"), by.newValue(), func() error { return nil })
+		return by.update(tx, newKey("a"), by.newValue(), func() error { return nil })
 	})
-	rec, err := by.read(n.Reader(t.Context()), K("a"), new(record))
+	rec, err := by.read(n.Reader(t.Context()), newKey("a"), new(record))
 	must(t, err)
 	return string(rec.Data), failure
 }
@@ -36,9 +36,9 @@ func startAsOther(t *testing.T, n *kv.Node, releases ...*table) {
 
 func TestAToolCannotSkipTheConversionOfARecord(t *testing.T) {
 	const stored = `{"ID":"a","Price":20}`
-	for _, tool := range []*table{columns{}.declare(Options[any]{Version: 1}), columns{}.upgrading(1)} {
+	for _, tool := range []*table{columns{}.declare(coreOptions{Version: 1}), columns{}.upgrading(1)} {
 		bubble(t, func(t *testing.T, n *kv.Node) {
-			ctx, first := t.Context(), columns{"Price": 0}.declare(Options[any]{})
+			ctx, first := t.Context(), columns{"Price": 0}.declare(coreOptions{})
 			service := columns{"Cents": 0}.upgrading(1, `"Price":20`, `"Cents":2000`)
 			must(t, first.prepare(ctx, n))
 			putText(t, n, first, stored)
@@ -69,14 +69,14 @@ func TestAHigherVersionKeepsTheFieldsOfOtherPrograms(t *testing.T) {
 		writer *table
 		want   string // empty if it is refused
 	}{
-		"no Upgrade":          {narrow.declare(Options[any]{Version: 1}), stored},
+		"no Upgrade":          {narrow.declare(coreOptions{Version: 1}), stored},
 		"an Upgrade":          {narrow.upgrading(1), stored},
 		"a changed element":   {narrow.upgrading(1, `"N":1`, `"N":2`), ""},
 		"a list that is gone": {narrow.upgrading(1, `"In"`, `"Out"`), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, n *kv.Node) {
-				service := wide.declare(Options[any]{})
+				service := wide.declare(coreOptions{})
 				startAsOther(t, n, service)
 				putText(t, n, service, stored)
 				must(t, c.writer.prepare(t.Context(), n))
@@ -93,19 +93,19 @@ func TestAHigherVersionKeepsTheFieldsOfOtherPrograms(t *testing.T) {
 
 func TestAHigherVersionErasesOnlyWhatNoTypeOfItHas(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		ctx, first := t.Context(), columns{"Phone": "", "Note": ""}.declare(Options[any]{})
-		writer := columns{}.declare(Options[any]{Version: 1})
+		ctx, first := t.Context(), columns{"Phone": "", "Note": ""}.declare(coreOptions{})
+		writer := columns{}.declare(coreOptions{Version: 1})
 		must(t, errors.Join(first.prepare(ctx, n), writer.prepare(ctx, n)))
 		writes := func(want string) {
 			t.Helper()
-			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return first.delete(tx, K("a")) }))
+			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return first.delete(tx, newKey("a")) }))
 			putText(t, n, first, `{"ID":"a","Phone":"555","Note":"b"}`)
 			if got, err := writeAgain(t, n, writer); got != want || err != nil {
 				t.Errorf("got %s, %v; want %s", got, err, want)
 			}
 		}
 		writes(`{"ID":"a"}`)
-		must(t, columns{"Note": ""}.declare(Options[any]{Version: 1}).prepare(ctx, n))
+		must(t, columns{"Note": ""}.declare(coreOptions{Version: 1}).prepare(ctx, n))
 		writes(`{"ID":"a","Note":"b"}`)
 	})
 }

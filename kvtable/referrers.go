@@ -42,7 +42,7 @@ func (t *table) restoreReferences(ctx context.Context, n *kv.Node) error {
 func (ref *reference) store(ctx context.Context, n *kv.Node, starts bool) error {
 	t, to := ref.table, ref.to
 	// The parents may have no schema yet. If only this copy is lost, the others must count.
-	if s, err := to.currentSchema(ctx, n, Key{}); err != nil {
+	if s, err := to.currentSchema(ctx, n, coreKey{}); err != nil {
 		return err
 	} else if s.Format == 0 && (starts || !to.keys.Partitioned) {
 		if err := to.mendSchema(ctx, n, false); err != nil {
@@ -60,7 +60,7 @@ func (ref *reference) store(ctx context.Context, n *kv.Node, starts bool) error 
 		if err != nil || !x.Kept() || to.mayWrite(s) != nil { // nothing returns to a deleted table
 			return err
 		}
-		want := referrer{Table: t.name, Index: ref.name, Number: x.Number, Cascade: ref.on == Cascade}
+		want := referrer{Table: t.name, Index: ref.name, Number: x.Number, Cascade: ref.cascades}
 		isOwn := func(r referrer) bool { return r.Is(t.name, ref.name) }
 		if i := slices.IndexFunc(s.Referrers, isOwn); i >= 0 &&
 			(s.Referrers[i] == want || (!starts && s.Referrers[i].Number == want.Number)) {

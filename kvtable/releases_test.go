@@ -46,18 +46,18 @@ func (r modelRelease) declare() *table {
 	for _, name := range r.fields {
 		c[name] = 0
 	}
-	t := c.declare(Options[any]{})
-	t.addIndexOfOne("name", func(v any) Key {
+	t := c.declare(coreOptions{})
+	t.addIndexOfOne("name", func(v any) coreKey {
 		name := column(v, "Name")
 		if r.skips && name == "rare" {
-			return Key{}
+			return coreKey{}
 		} else if r.folds {
 			name = strings.ToLower(name)
 		}
-		return K(name)
+		return newKey(name)
 	})
 	if r.hasSum {
-		t.addSumOfOne("count", func(any) (Key, int64) { return K(1), 1 })
+		t.addSum("count", false, sumKeys(func(any) (Key, int64) { return K(1), 1 }))
 	}
 	return t
 }
@@ -140,7 +140,7 @@ func (m *releaseModel) step() {
 	case 7:
 		m.deploy(m.accepted[m.IntN(len(m.accepted))]) // a revert
 	case 8:
-		tool := columns{"Name": ""}.declare(Options[any]{})
+		tool := columns{"Name": ""}.declare(coreOptions{})
 		n := m.restart(2, "tool")
 		must(m.T, tool.prepare(m.Context(), n))
 		m.records++
@@ -150,7 +150,7 @@ func (m *releaseModel) step() {
 	case 9:
 		next := r.declare()
 		next.addIndexOfOne("id", next.id).unique = true
-		next.addIndexOfOne("same", func(any) Key { return K(1) }).unique = true
+		next.addIndexOfOne("same", func(any) coreKey { return newKey(1) }).unique = true
 		m.refuse(next, ErrTaken)
 	}
 }
@@ -184,7 +184,7 @@ func (m *releaseModel) rename(r modelRelease) {
 func (m *releaseModel) end() {
 	time.Sleep(checkedWithin)
 	report, err := m.running.check(m.Context(), m.group.Node(1))
-	if err != nil || report != (Report{Records: m.records}) {
+	if err != nil || report != (coreReport{Records: m.records}) {
 		m.Fatalf("after the table's own check, Check finds %+v, %v", report, err)
 	}
 }

@@ -49,7 +49,7 @@ func newRoots(t *table, from source, matches matchFunc, whole span) *roots {
 	r.tables[t.name] = t
 	for _, parent := range r.tables {
 		for _, ref := range parent.referrers {
-			if ref.on == Cascade {
+			if ref.cascades {
 				r.upward[ref.table.name] = append(r.upward[ref.table.name], ref)
 			}
 		}
@@ -63,7 +63,7 @@ func (t *table) cascadesInto() map[string]*table {
 	found := map[string]*table{}
 	for queue := []*table{t}; len(queue) > 0; queue = queue[1:] {
 		for _, ref := range queue[0].referrers {
-			if ref.on == Cascade && found[ref.table.name] == nil {
+			if ref.cascades && found[ref.table.name] == nil {
 				found[ref.table.name] = ref.table
 				queue = append(queue, ref.table)
 			}
@@ -146,7 +146,7 @@ func (a *ancestry) climb(g generation) (parents []generation, _ error) {
 		}
 	}
 	for _, ref := range a.upward[t.name] {
-		var unread []Key
+		var unread []coreKey
 		for _, rec := range g.records {
 			unread = a.relate(unread, ref, s, rec)
 		}
@@ -161,7 +161,7 @@ func (a *ancestry) climb(g generation) (parents []generation, _ error) {
 }
 
 // relate notes a record as the child of its parent, and appends the parent's ID if that is new.
-func (a *ancestry) relate(unread []Key, ref *reference, s schema, rec *record) []Key {
+func (a *ancestry) relate(unread []coreKey, ref *reference, s schema, rec *record) []coreKey {
 	child := recordID{ref.table.name, rec.ID}
 	if a.marked[child] {
 		return unread
@@ -177,7 +177,7 @@ func (a *ancestry) relate(unread []Key, ref *reference, s schema, rec *record) [
 		}
 		siblings := a.children[parent]
 		if siblings == nil {
-			unread = append(unread, Key{id})
+			unread = append(unread, coreKey{id})
 		}
 		a.children[parent] = append(siblings, child)
 	}

@@ -87,7 +87,7 @@ func (t *table) noteSchema(notes *hook.Notes, shard cluster.Shard, it kv.Item) (
 }
 
 // currentSchema reads the copy of the schema in the partition of a prefix.
-func (t *table) currentSchema(ctx context.Context, n *kv.Node, in Key) (s schema, err error) {
+func (t *table) currentSchema(ctx context.Context, n *kv.Node, in coreKey) (s schema, err error) {
 	err = persist(ctx, func() error {
 		s, err = t.readSchema(n.Reader(ctx, kv.Linearizable()), t.keys.Record(in.text))
 		return err

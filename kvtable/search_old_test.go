@@ -41,7 +41,7 @@ func asV07(t *testing.T, n *kv.Node, partitioned bool) *Table[deskRow] {
 }
 
 func (d searchDesk) schema() schema {
-	s, err := d.tickets.core.currentSchema(d.Context(), d.n, Key{})
+	s, err := d.tickets.core.currentSchema(d.Context(), d.n, coreKey{})
 	must(d, err)
 	return s
 }

@@ -14,7 +14,7 @@ import (
 // partition a chain stays in.
 
 // check comes before anything is read, and before Count drops the order.
-func (sel *selection) check(q Query) error {
+func (sel *selection) check(q coreQuery) error {
 	if sel.err != nil {
 		return sel.err
 	}
@@ -33,7 +33,7 @@ func (sel *selection) check(q Query) error {
 		if !sel.isWithin(tenant, q) {
 			return fmt.Errorf("%w: OrderBy only sorts, so the query would also list records outside "+
 				"%.200s; begin the chain with In of that prefix, or give OrderBy the zero Key",
-				kv.ErrInvalid, Key{tenant}.quoted())
+				kv.ErrInvalid, coreKey{tenant}.quoted())
 		}
 	}
 	return nil
@@ -41,7 +41,7 @@ func (sel *selection) check(q Query) error {
 
 // checkOrderKeys lets Count, which drops the order, refuse an index of OrderBy whose keys lack the
 // tenant. One entry of the tenant mostly settles that. Without any, it takes a selected record.
-func (sel *selection) checkOrderKeys(r kv.Reader, q Query) error {
+func (sel *selection) checkOrderKeys(r kv.Reader, q coreQuery) error {
 	x, tenant := sel.order.index, firstPart(sel.order.prefix)
 	if x == nil || tenant == "" {
 		return nil
@@ -60,9 +60,9 @@ func (sel *selection) checkOrderKeys(r kv.Reader, q Query) error {
 }
 
 // isWithin reports whether some filter of the chain selects only keys with a first part.
-func (sel *selection) isWithin(tenant string, q Query) bool {
-	has := func(k Key) bool { return strings.HasPrefix(k.text, tenant) }
-	isWithin := func(other *selection) bool { return other.isWithin(tenant, Query{}) }
+func (sel *selection) isWithin(tenant string, q coreQuery) bool {
+	has := func(k coreKey) bool { return strings.HasPrefix(k.text, tenant) }
+	isWithin := func(other *selection) bool { return other.isWithin(tenant, coreQuery{}) }
 	switch {
 	case has(q.Prefix), has(sel.scope), has(q.From) && has(q.To):
 		return true
@@ -81,16 +81,16 @@ func every[E any](list []E, holds func(E) bool) bool {
 }
 
 // firstPart returns the text of a key's first part, or "".
-func firstPart(k Key) string { return k.text[:strings.IndexByte(k.text, '#')+1] }
+func firstPart(k coreKey) string { return k.text[:strings.IndexByte(k.text, '#')+1] }
 
 // reach returns what a query may read. The caller says whether it wants only a page of the result.
-func (sel *selection) reach(q Query, wantsPage bool) reach {
+func (sel *selection) reach(q coreQuery, wantsPage bool) reach {
 	home := cmp.Or(q.Prefix, q.From, sel.scope, sel.since)
 	if len(sel.prefixes) > 0 {
 		home = sel.prefixes[0]
 	}
 	if sel.table.keys.Partitioned && !sel.isWithin(firstPart(home), q) {
-		home = Key{}
+		home = coreKey{}
 	}
 	in := sel.table.reachOf(home, wantsPage && sel.order.key == nil && !sel.gathersFirst())
 	if sel.hasVia() {

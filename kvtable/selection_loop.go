@@ -28,7 +28,7 @@ var errLongLoop = errors.New("the loop needs a snapshot")
 type loop struct {
 	*selection
 	call  bulkread.Call
-	query Query
+	query coreQuery
 	value any         // a *T, into which each record is decoded
 	yield func() bool // takes value
 
@@ -40,7 +40,7 @@ type loop struct {
 }
 
 // all calls yield when it has decoded a value into v, or has failed.
-func (sel *selection) all(r kv.Reader, q *Query, v any, yield func(error) bool) {
+func (sel *selection) all(r kv.Reader, q *coreQuery, v any, yield func(error) bool) {
 	r, call := bulkread.Begin(r)
 	l := &loop{selection: sel, call: call, query: *q, value: v}
 	l.yield = func() bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 
 	"github.com/hessonite/kv"
@@ -14,7 +15,10 @@ import (
 
 // Sequence numbers the records of a table without gaps, separately in each scope, such as a tenant.
 // It is safe for concurrent use.
-type Sequence struct {
+type Sequence struct{ core *coreSequence }
+
+// coreSequence gives the numbers of one table.
+type coreSequence struct {
 	of   *table
 	last *table // of lastNumber
 }
@@ -22,12 +26,15 @@ type Sequence struct {
 // lastNumber is a record, and no plain key, so that it comes back with its tenant in a rewind.
 // format.LastNumber knows it by its fields.
 type lastNumber struct {
-	Scope Key
+	Scope coreKey
 	Table string // two tables may give their sequences one name
 	Last  int64
 }
 
-func (l *lastNumber) id() Key { return K(l.Scope, l.Table) }
+func (l *lastNumber) id() coreKey { return l.Scope.with(l.Table) }
+
+// isOfSequence reports whether the table keeps the last numbers of a sequence.
+func (t *table) isOfSequence() bool { return t.valueType == reflect.TypeFor[lastNumber]() }
 
 // NewSequence declares an auto-increment sequence for a table whose IDs are K(scope, number). It
 // keeps its last numbers in a table with the given name, which Prepare of the other one prepares
@@ -39,17 +46,19 @@ func (l *lastNumber) id() Key { return K(l.Scope, l.Table) }
 // the table is not partitioned:
 //
 //	kvctl delete -prefix 'kvtable/NAME/r/{acme#}'
-func NewSequence[T any](name string, of *Table[T]) *Sequence { return of.core.newSequence(name) }
+func NewSequence[T any](name string, of *Table[T]) *Sequence {
+	return &Sequence{of.core.newSequence(name)}
+}
 
-func (t *table) newSequence(name string) *Sequence {
+func (t *table) newSequence(name string) *coreSequence {
 	if name == t.name ||
 		slices.ContainsFunc(t.sequences, func(other *table) bool { return other.name == name }) {
 		panic(fmt.Sprintf("kvtable: a sequence is a table of its own, and the name %q is in use", name))
 	}
-	last := newTable(name, (*lastNumber)(nil), func(v any) Key { return v.(*lastNumber).id() },
-		Options[any]{Partitioned: t.options.Partitioned, MixedKeys: true})
+	last := newTable(name, (*lastNumber)(nil), func(v any) coreKey { return v.(*lastNumber).id() },
+		coreOptions{Partitioned: t.options.Partitioned, MixedKeys: true})
 	t.sequences = append(t.sequences, last)
-	return &Sequence{of: t, last: last}
+	return &coreSequence{of: t, last: last}
 }
 
 // Next returns the next number of a scope, from 1 on. That is one more than both its last number
@@ -66,6 +75,11 @@ func (t *table) newSequence(name string) *Sequence {
 // Transactions that take numbers of one scope take turns. The first call for a scope takes one of
 // the transaction's 64 scans, and further calls read nothing.
 func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
+	return s.core.Next(tx, scope.core())
+}
+
+// Next takes the next number of a scope, as kvtable's Sequence.Next describes.
+func (s *coreSequence) Next(tx *kv.Tx, scope coreKey) (int64, error) {
 	if err := hook.BeginWrite(tx); err != nil {
 		return 0, err
 	}
@@ -99,11 +113,11 @@ type numbering struct {
 // sequenceNote is the key under which a run notes its numberings of a sequence, by their scopes.
 type sequenceNote struct{ table, sequence string }
 
-func (s *Sequence) note() sequenceNote { return sequenceNote{s.of.name, s.last.name} }
+func (s *coreSequence) note() sequenceNote { return sequenceNote{s.of.name, s.last.name} }
 
-func (s *Sequence) numberingOf(tx *kv.Tx, scope Key) (*numbering, error) {
+func (s *coreSequence) numberingOf(tx *kv.Tx, scope coreKey) (*numbering, error) {
 	notes := doorOf(tx).Notes()
-	scopes, _ := notes.Get(s.note()).(map[Key]*numbering)
+	scopes, _ := notes.Get(s.note()).(map[coreKey]*numbering)
 	if run := scopes[scope]; run != nil {
 		return run, nil
 	}
@@ -111,12 +125,12 @@ func (s *Sequence) numberingOf(tx *kv.Tx, scope Key) (*numbering, error) {
 	if err != nil {
 		return nil, err
 	}
-	last, err := s.readLast(tx, []Key{scope})
+	last, err := s.readLast(tx, []coreKey{scope})
 	if err != nil {
 		return nil, err
 	}
 	if scopes == nil {
-		scopes = map[Key]*numbering{}
+		scopes = map[coreKey]*numbering{}
 		notes.Keep(s.note(), scopes)
 	}
 	scopes[scope] = &numbering{last: last[0], used: max(last[0], highest, 0)}
@@ -124,8 +138,8 @@ func (s *Sequence) numberingOf(tx *kv.Tx, scope Key) (*numbering, error) {
 }
 
 // readLast returns the last number of each scope, or 0.
-func (s *Sequence) readLast(r kv.Reader, scopes []Key) ([]int64, error) {
-	ids := make([]Key, len(scopes))
+func (s *coreSequence) readLast(r kv.Reader, scopes []coreKey) ([]int64, error) {
+	ids := make([]coreKey, len(scopes))
 	for i, scope := range scopes {
 		ids[i] = (&lastNumber{Scope: scope, Table: s.of.name}).id()
 	}
@@ -146,7 +160,7 @@ func (s *Sequence) readLast(r kv.Reader, scopes []Key) ([]int64, error) {
 	return numbers, nil
 }
 
-func (s *Sequence) setLast(tx *kv.Tx, scope Key, run *numbering, last int64) error {
+func (s *coreSequence) setLast(tx *kv.Tx, scope coreKey, run *numbering, last int64) error {
 	err := s.last.store(tx, &lastNumber{Scope: scope, Table: s.of.name, Last: last}, nil)
 	if err == nil {
 		run.last = last
@@ -155,12 +169,12 @@ func (s *Sequence) setLast(tx *kv.Tx, scope Key, run *numbering, last int64) err
 }
 
 // highest returns the highest number among the IDs of a scope, or 0.
-func (s *Sequence) highest(tx *kv.Tx, scope Key) (int64, error) {
+func (s *coreSequence) highest(tx *kv.Tx, scope coreKey) (int64, error) {
 	id, err := firstKey(s.of, tx, span{prefix: s.of.keys.Stored(scope.text), reverse: true})
 	if err != nil {
 		return 0, err
 	} else if id == "" {
-		return 0, noteKey(s.of, K(scope, 1), false)
+		return 0, noteKey(s.of, scope.with(1), false)
 	}
 	rest := keypart.Split(id[len(scope.text):])
 	if len(rest) == 1 || (len(rest) > 1 && s.of.options.MixedKeys) {
@@ -170,7 +184,7 @@ func (s *Sequence) highest(tx *kv.Tx, scope Key) (int64, error) {
 	}
 	return 0, fmt.Errorf("%w: the sequence %q needs IDs of a scope and one integer, but %s has "+
 		"the ID %.200s in the scope %.200s", kv.ErrInvalid, s.last.name, s.of.title(),
-		Key{id}.quoted(), scope.quoted())
+		coreKey{id}.quoted(), scope.quoted())
 }
 
 func numberIn(part string) (_ int64, isNumber bool) {
@@ -184,21 +198,21 @@ func numberIn(part string) (_ int64, isNumber bool) {
 }
 
 // splitNumber returns the scope and the number of an ID, if that ends with an integer.
-func splitNumber(id string) (scope Key, number int64, ok bool) {
+func splitNumber(id string) (scope coreKey, number int64, ok bool) {
 	parts := keypart.Split(id)
 	if len(parts) == 0 {
 		return scope, 0, false
 	}
 	last := parts[len(parts)-1]
 	number, ok = numberIn(last)
-	return Key{id[:len(id)-len(last)]}, number, ok
+	return coreKey{id[:len(id)-len(last)]}, number, ok
 }
 
 // noteNumber tells the run's numberings that a record was written, or refused.
-func (t *table) noteNumber(tx *kv.Tx, id Key, written bool) error {
+func (t *table) noteNumber(tx *kv.Tx, id coreKey, written bool) error {
 	for _, last := range t.sequences {
-		s := &Sequence{of: t, last: last}
-		scopes, _ := doorOf(tx).Notes().Get(s.note()).(map[Key]*numbering)
+		s := &coreSequence{of: t, last: last}
+		scopes, _ := doorOf(tx).Notes().Get(s.note()).(map[coreKey]*numbering)
 		if scopes == nil {
 			continue
 		}
@@ -240,8 +254,8 @@ type rawWrite struct{ key, value []byte }
 
 // raiseLast returns the writes that keep the numbers of some records from being given again, once
 // those are deleted. Only records that have not got their number from Next need one.
-func (s *Sequence) raiseLast(tx *kv.Tx, records []*record) (writes []rawWrite, _ error) {
-	highest := map[Key]int64{}
+func (s *coreSequence) raiseLast(tx *kv.Tx, records []*record) (writes []rawWrite, _ error) {
+	highest := map[coreKey]int64{}
 	for _, rec := range records {
 		if scope, number, ok := splitNumber(rec.ID); ok && number > highest[scope] {
 			highest[scope] = number

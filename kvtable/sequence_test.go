@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
@@ -93,7 +94,7 @@ func TestSequencesOfTwoTablesWithOneNameLeaveNoGaps(t *testing.T) {
 				got, err := kv.TransactValue(t.Context(), n,
 					func(tx *kv.Tx) (int64, error) { return numbers.Next(tx, K("red")) })
 				if got != want || err != nil {
-					t.Errorf("%s got %d, %v; want %d", numbers.of.name, got, err, want)
+					t.Errorf("%s got %d, %v; want %d", numbers.core.of.name, got, err, want)
 				}
 			}
 		}
@@ -219,5 +220,19 @@ func TestFurtherNumbersTakeNoRoundTrip(t *testing.T) {
 			}
 			return nil
 		}))
+	})
+}
+
+// The stored type names the Go type of the scope. Another name would count as a changed field.
+func TestASequenceKeepsItsStoredType(t *testing.T) {
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		users := New("users", userID)
+		NewSequence("numbers", users)
+		must(t, users.Prepare(t.Context(), n))
+		stored, err := n.Get(t.Context(), users.core.sequences[0].keys.Accepted())
+		must(t, err)
+		if want := `"scope":"string:kvtable.Key"`; !strings.Contains(string(stored), want) {
+			t.Errorf("got %s, want a type with %s", stored, want)
+		}
 	})
 }

@@ -23,6 +23,10 @@ const (
 	stepSize = 4 * readAtOnce
 	// stepBytes is how much one transaction writes before it leaves the rest to the next.
 	stepBytes = 2 << 20
+	// scanSize is how many records a step takes if it scans them itself.
+	scanSize = 1000
+	// stepWrites ends such a step if its records have many keys.
+	stepWrites = 6000
 	// stepPatience is how long a step is repeated while the store cannot serve it. A store that is
 	// only overloaded gets overloadPatience, and pauses that grow to overloadPause.
 	stepPatience     = time.Minute
@@ -162,21 +166,21 @@ func eachStep(
 }
 
 // eachID is eachStep for records and marks, whose keys end with an ID.
-func eachID(ctx context.Context, n *kv.Node, base string, step func([]Key) (int, error)) error {
+func eachID(ctx context.Context, n *kv.Node, base string, step func([]coreKey) (int, error)) error {
 	return eachStep(ctx, n, base, func(keys []string) (int, error) { return step(idsOf(keys)) })
 }
 
-func idsOf(stored []string) []Key {
-	ids := make([]Key, len(stored))
+func idsOf(stored []string) []coreKey {
+	ids := make([]coreKey, len(stored))
 	for i, id := range stored {
-		ids[i] = Key{keypart.Untagged(id)}
+		ids[i] = coreKey{keypart.Untagged(id)}
 	}
 	return ids
 }
 
 // visit calls f with the records of some IDs, as far as they exist. It stops early if tx has
 // written much, and returns how many IDs it has passed.
-func (t *table) visit(tx *kv.Tx, ids []Key, f func(schema, *record) error) (int, error) {
+func (t *table) visit(tx *kv.Tx, ids []coreKey, f func(schema, *record) error) (int, error) {
 	_, s, err := t.withSchema(tx, t.keys.Record(ids[0].text))
 	if err != nil {
 		return 0, err
@@ -211,7 +215,9 @@ func hasWrittenMuch(tx *kv.Tx, had kv.Room, keys int) bool {
 }
 
 // passedOver is the error of a record that must not hold up the others of its step.
-type passedOver struct{ error }
+type passedOver struct{ cause error }
+
+func (e passedOver) Error() string { return e.cause.Error() }
 
 // stepResult is what the last run of a step has done. A lost run leaves nothing in it, because that
 // may have seen an outdated record, or one that was never committed.
@@ -222,7 +228,7 @@ type stepResult struct {
 
 // step is visit in a transaction of its own. f says whether it has changed a record.
 func (t *table) step(
-	ctx context.Context, n *kv.Node, ids []Key, f func(*kv.Tx, schema, *record) (bool, error),
+	ctx context.Context, n *kv.Node, ids []coreKey, f func(*kv.Tx, schema, *record) (bool, error),
 ) (stepResult, error) {
 	var done stepResult
 	err := transact(ctx, n, func(tx *kv.Tx) (err error) {
@@ -230,7 +236,7 @@ func (t *table) step(
 		done.passed, err = t.visit(tx, ids, func(s schema, rec *record) error {
 			changed, err := f(tx, s, rec)
 			if e, ok := errors.AsType[passedOver](err); ok {
-				done.unfit = append(done.unfit, e.error)
+				done.unfit = append(done.unfit, e.cause)
 				return nil
 			} else if changed {
 				done.changed++
@@ -257,7 +263,7 @@ func (t *table) reindex(tx *kv.Tx, s schema, old *record, about string) error {
 		return err
 	}
 	next := *old
-	c := change{table: t, id: Key{old.ID}, old: old, upkeep: true, about: about}
+	c := change{table: t, id: coreKey{old.ID}, old: old, upkeep: true, about: about}
 	next.Indexed, err = c.listings(s, func(x *index) []string { return x.keysOf(v) })
 	if err != nil {
 		return err

@@ -233,7 +233,7 @@ func (c *comparison) mend(ctx context.Context, n *kv.Node, mended *int) error {
 	var all [][]miscount
 	for key, total := range c.want {
 		if !total.amount.IsInt64() {
-			return fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, Key{key}.quoted(), c.title())
+			return fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, coreKey{key}.quoted(), c.title())
 		}
 		count, amount := c.table.keys.CounterPair(c.name, key)
 		var wrong []miscount

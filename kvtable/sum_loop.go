@@ -13,7 +13,7 @@ const totalsAtOnce = 500
 // sumLoop is one call of Sum.All. Totals keep their keys, so it can go on in a later snapshot.
 type sumLoop struct {
 	*sum
-	yield func(Total, error) bool
+	yield func(coreTotal, error) bool
 	left  span // that is yet to be read
 	size  int  // of the next request
 	skip  int  // totals that are left out
@@ -25,7 +25,7 @@ type sumLoop struct {
 }
 
 // loop yields the totals that a query selects, and returns the error that ends them.
-func (s *sum) loop(r kv.Reader, q Query, yield func(Total, error) bool) error {
+func (s *sum) loop(r kv.Reader, q coreQuery, yield func(coreTotal, error) bool) error {
 	if q.After != "" {
 		return fmt.Errorf("%w: a sum has no pages, so it takes no Query.After", kv.ErrInvalid)
 	}
@@ -43,7 +43,7 @@ func (s *sum) loop(r kv.Reader, q Query, yield func(Total, error) bool) error {
 	}
 	// Most loops are short, and need no snapshot.
 	in := t.reachOf(q.Prefix, true)
-	var totals []Total
+	var totals []coreTotal
 	var hasMore bool
 	done, err := in.try(ways, func(r kv.Reader) (err error) {
 		totals, _, hasMore, err = s.next(r, selected, l.size)
@@ -82,7 +82,7 @@ func (l *sumLoop) run(r kv.Reader) error {
 }
 
 // give yields those of the next totals that are not skipped, until the loop is over.
-func (l *sumLoop) give(totals []Total) {
+func (l *sumLoop) give(totals []coreTotal) {
 	for _, total := range totals {
 		l.passed++
 		if l.passed <= l.skip {

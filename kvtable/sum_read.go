@@ -30,7 +30,7 @@ func inTxIfNeeded(r kv.Reader, read func(kv.Reader) error) error {
 //
 // The marks and the counters must be of one moment. Otherwise a record that the sweep counts in
 // between would count twice, or not at all.
-func (s *sum) totals(r kv.Reader, keys []string, in span, number int) ([]Total, error) {
+func (s *sum) totals(r kv.Reader, keys []string, in span, number int) ([]coreTotal, error) {
 	counters, number, flagged, err := s.readCounters(r, keys, in, number)
 	var marked []*record
 	if _, inTx := r.(transaction); err == nil && flagged && inTx {
@@ -100,7 +100,7 @@ func (s *sum) readCounters(
 		amount, amountOK := parseCounter(items[2*i+1])
 		if !countOK || !amountOK {
 			return nil, 0, false, fmt.Errorf("%w: a counter of key %s in %s is no number; call "+
-				"Check", ErrSchema, Key{key}.quoted(), x.title())
+				"Check", ErrSchema, coreKey{key}.quoted(), x.title())
 		}
 		found.add(key, count, amount)
 	}
@@ -116,7 +116,7 @@ func parseCounter(it kv.Item) (value int64, ok bool) {
 // keys and amounts, which it replaces by the present ones.
 func (s *sum) corrected(
 	counters tally, in span, number int, marked []*record,
-) ([]Total, error) {
+) ([]coreTotal, error) {
 	x := s.index
 	for _, rec := range marked {
 		had := rec.In(number)
@@ -141,15 +141,15 @@ func (s *sum) corrected(
 			}
 		}
 	}
-	var totals []Total
+	var totals []coreTotal
 	for key, c := range counters {
 		if !c.amount.IsInt64() {
-			return nil, fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, Key{key}.quoted(), x.title())
+			return nil, fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, coreKey{key}.quoted(), x.title())
 		} else if c.count != 0 {
-			totals = append(totals, Total{Key{key}, c.count, c.amount.Int64()})
+			totals = append(totals, coreTotal{coreKey{key}, c.count, c.amount.Int64()})
 		}
 	}
-	slices.SortFunc(totals, func(a, b Total) int { return in.compare(a.Key.text, b.Key.text) })
+	slices.SortFunc(totals, func(a, b coreTotal) int { return in.compare(a.Key.text, b.Key.text) })
 	return totals, nil
 }
 

@@ -28,7 +28,7 @@ func TestSumCountsARecordThatIsSweptDuringTheRead(t *testing.T) {
 		ages := users.Sum("ages", agesOfTenant)
 		withoutSweeper(t, n, users)
 		sweep := func() {
-			must(t, ages.core.index.sweep(ctx, n))
+			must(t, users.core.index("ages").sweep(ctx, n))
 			must(t, users.core.clearFlags(ctx, n))
 		}
 

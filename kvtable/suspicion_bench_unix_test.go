@@ -14,7 +14,7 @@ import (
 func BenchmarkSuspicion(b *testing.B) {
 	ctx, n := b.Context(), openOnDisk(b)
 	base := columns{"Name": "", "State": "", "Cents": int64(0), "Note": "", "Titel": ""}
-	first := byName(base.declare(Options[any]{}), asItIs)
+	first := byName(base.declare(coreOptions{}), asItIs)
 	must(b, first.prepare(ctx, n))
 	putTexts(b, n, first, *costRecords, func(i int) string {
 		return fmt.Sprintf(`{"ID":"%d","Name":"name %d","State":"open","Cents":%d,"Note":%q}`,
@@ -37,9 +37,9 @@ func BenchmarkSuspicion(b *testing.B) {
 	}
 	measure("none", first)
 	base = base.with("Cents", uint32(0))
-	measure("kind", byName(base.declare(Options[any]{}), asItIs))
+	measure("kind", byName(base.declare(coreOptions{}), asItIs))
 	base = base.with("Titel", nil).with("Title", "")
-	measure("renaming", byName(base.declare(Options[any]{}), asItIs))
+	measure("renaming", byName(base.declare(coreOptions{}), asItIs))
 	measure("upgrade", byName(base.upgrading(1), strings.ToLower))
 	b.ReportMetric(heap()-before, "MiB")
 }

@@ -29,9 +29,9 @@ func (t *table) startSweeping(n *kv.Node) {
 			return
 		}
 		defer t.sweeping.Delete(n)
-		var orders map[string]bool
+		var begun map[string]bool
 		for requested := false; ctx.Err() == nil; {
-			if t.sweepAndWait(ctx, n, &requested, &orders) != nil {
+			if t.sweepAndWait(ctx, n, &requested, &begun) != nil {
 				sleep(ctx, sweepRest)
 			}
 		}
@@ -40,13 +40,13 @@ func (t *table) startSweeping(n *kv.Node) {
 
 // sweepAndWait works off the marks that there are, and waits for a new one or for a request.
 func (t *table) sweepAndWait(
-	ctx context.Context, n *kv.Node, requested *bool, orders *map[string]bool,
+	ctx context.Context, n *kv.Node, requested *bool, begun *map[string]bool,
 ) error {
 	from, err := n.Position(ctx, kv.AllGroups())
 	if err != nil {
 		return err
 	}
-	err = errors.Join(t.serveOrders(ctx, n, orders), t.serveReviews(ctx, n),
+	err = errors.Join(t.serveOrders(ctx, n, begun), t.serveReviews(ctx, n),
 		t.serveRequest(ctx, n, requested))
 	for _, x := range t.indexes {
 		err = errors.Join(err, x.sweep(ctx, n))
@@ -112,10 +112,13 @@ func (t *table) clearFlags(ctx context.Context, n *kv.Node) error {
 // and does not hold up the others.
 func (x *index) sweep(ctx context.Context, n *kv.Node) (unfit error) {
 	t := x.table
-	err := eachID(ctx, n, t.keys.Marks(x.name), func(ids []Key) (int, error) {
-		done, err := t.step(ctx, n, ids, x.reindexMarked)
+	reindex := func(tx *kv.Tx, s schema, rec *record) (bool, error) {
+		return x.reindexMarked(tx, s, rec)
+	}
+	err := eachID(ctx, n, t.keys.Marks(x.name), func(ids []coreKey) (int, error) {
+		done, err := t.step(ctx, n, ids, reindex)
 		if errors.Is(err, kv.ErrOverflow) { // only the commit shows it, and names no record
-			if done, err = t.step(ctx, n, ids[:1], x.reindexMarked); errors.Is(err, kv.ErrOverflow) {
+			if done, err = t.step(ctx, n, ids[:1], reindex); errors.Is(err, kv.ErrOverflow) {
 				done, err = stepResult{passed: 1, unfit: []error{err}}, nil
 			}
 		}
@@ -153,7 +156,7 @@ func (x *index) reindexMarked(tx *kv.Tx, s schema, rec *record) (changed bool, e
 // unmark deletes the marks of records that have their entries. It is a transaction of its own, and
 // reads those entries. So they are visible in their groups before the marks go in theirs. It
 // returns how many of the IDs it has had room for.
-func (x *index) unmark(tx *kv.Tx, ids []Key) (passed int, _ error) {
+func (x *index) unmark(tx *kv.Tx, ids []coreKey) (passed int, _ error) {
 	t := x.table
 	stored, err := t.storedIndex(tx, x.name)
 	if err != nil {

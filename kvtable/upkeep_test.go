@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -93,24 +94,34 @@ func (s service) await(what string, ok func() bool) (took time.Duration) {
 	return time.Since(began)
 }
 
-func (s service) list() checks {
+func (s service) list() format.Checks {
 	return notesOf(s, s.group.Node(0), New("users", userID).core).checks
 }
 
-func notesOf(t testing.TB, n *kv.Node, of *table) *notes {
-	all, _, err := of.readNotes(n.Reader(t.Context(), kv.Linearizable()))
+// storedNotes is what a table has stored about its programs.
+type storedNotes struct {
+	roster format.Roster
+	checks format.Checks
+	schema schema
+}
+
+func notesOf(t testing.TB, n *kv.Node, of *table) storedNotes {
+	items, err := n.Reader(t.Context(), kv.Linearizable()).GetMany(
+		[][]byte{of.keys.Roster(), of.keys.Checks(), of.keys.AnySchema()})
 	must(t, err)
-	return all
+	s, err := of.parseSchema(items[2])
+	must(t, err)
+	return storedNotes{format.DecodeRoster(items[0].Value), format.DecodeChecks(items[1].Value), s}
 }
 
 func (s service) hasChecked(name string) bool {
 	return slices.ContainsFunc(s.list().Builds,
-		func(b build) bool { return b.Program == name && !b.Checked.Ended.IsZero() })
+		func(b format.Build) bool { return b.Program == name && !b.Checked.Ended.IsZero() })
 }
 
 func (s service) hasAudited(name string) bool {
 	return slices.ContainsFunc(s.list().Builds,
-		func(b build) bool { return b.Program == name && b.Audited })
+		func(b format.Build) bool { return b.Program == name && b.Audited })
 }
 
 func (s service) finds(p *process, address string) bool {

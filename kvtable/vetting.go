@@ -52,7 +52,7 @@ func (v *vetting) descend(ctx context.Context, t *table, from walkable, in span)
 	if !v.guarded[t.name] {
 		return nil
 	}
-	return eachListed(ctx, v.n, from, in, func(ids []Key) (err error) {
+	return eachListed(ctx, v.n, from, in, func(ids []coreKey) (err error) {
 		if ids = v.unseen(t, ids); len(ids) == 0 {
 			return nil
 		}
@@ -60,7 +60,7 @@ func (v *vetting) descend(ctx context.Context, t *table, from walkable, in span)
 			if l.cascades() {
 				err = v.descend(ctx, l.child, l, l.childrenOf(ids))
 			} else if l.restricts() {
-				err = eachListed(ctx, v.n, l, l.childrenOf(ids), func(children []Key) error {
+				err = eachListed(ctx, v.n, l, l.childrenOf(ids), func(children []coreKey) error {
 					return transact(ctx, v.n,
 						func(tx *kv.Tx) error { return v.refuseOutsiders(tx, l, ids, children) })
 				})
@@ -73,12 +73,12 @@ func (v *vetting) descend(ctx context.Context, t *table, from walkable, in span)
 	})
 }
 
-func (v *vetting) unseen(t *table, ids []Key) []Key {
+func (v *vetting) unseen(t *table, ids []coreKey) []coreKey {
 	seen := v.seen[t.name]
 	if seen == nil {
 		return ids
 	}
-	var fresh []Key
+	var fresh []coreKey
 	for _, id := range ids {
 		if hash := maphash.String(v.seed, id.text); !seen[hash] {
 			seen[hash] = true
@@ -90,7 +90,7 @@ func (v *vetting) unseen(t *table, ids []Key) []Key {
 
 // refuseOutsiders fails if one of some children is not doomed, while one of the parents that it
 // refers to is. The lists may be outdated, so it reads both again.
-func (v *vetting) refuseOutsiders(tx *kv.Tx, l *link, parentIDs, childIDs []Key) error {
+func (v *vetting) refuseOutsiders(tx *kv.Tx, l *link, parentIDs, childIDs []coreKey) error {
 	outsiders, err := l.child.readExisting(tx, childIDs)
 	if err != nil {
 		return err
@@ -110,21 +110,21 @@ func (v *vetting) refuseOutsiders(tx *kv.Tx, l *link, parentIDs, childIDs []Key)
 	if err != nil {
 		return err
 	}
-	protected := map[Key]bool{}
+	protected := map[coreKey]bool{}
 	for _, rec := range outsiders {
 		for _, id := range l.parentsOf(s, rec) {
-			protected[Key{id}] = true
+			protected[coreKey{id}] = true
 		}
 	}
 	parents, err := l.parent.readExisting(tx,
-		slices.DeleteFunc(slices.Clone(parentIDs), func(id Key) bool { return !protected[id] }))
+		slices.DeleteFunc(slices.Clone(parentIDs), func(id coreKey) bool { return !protected[id] }))
 	if err != nil {
 		return err
 	}
 	doomed, err := v.doomed(tx, l.parent, parents)
 	for _, parent := range parents {
 		if doomed[recordID{l.parent.name, parent.ID}] {
-			return l.refusal(Key{parent.ID})
+			return l.refusal(coreKey{parent.ID})
 		}
 	}
 	return err
@@ -132,7 +132,7 @@ func (v *vetting) refuseOutsiders(tx *kv.Tx, l *link, parentIDs, childIDs []Key)
 
 // eachListed calls f with the IDs that a span lists, some at a time. An ID may be outdated.
 func eachListed(
-	ctx context.Context, n *kv.Node, from walkable, left span, f func([]Key) error,
+	ctx context.Context, n *kv.Node, from walkable, left span, f func([]coreKey) error,
 ) error {
 	for {
 		ids, places, err := nextHits(ctx, n, from, left, stepSize)

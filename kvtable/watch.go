@@ -24,12 +24,21 @@ type Change[T any] struct {
 	Position kv.Position
 }
 
+// coreChange is kvtable.Change, which explains its fields, without the value.
+type coreChange struct {
+	ID               coreKey
+	Deleted, Expired bool
+	Reset, Complete  bool
+	CutOff           bool
+	Position         kv.Position
+}
+
 // Follow yields the records whose IDs begin with prefix, and then their changes, as Node.Follow
 // does. It accepts kv.Progress. A record that cannot be decoded ends it with ErrSchema.
 func (t *Table[T]) Follow(
 	ctx context.Context, n *kv.Node, prefix Key, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	return changesOf[T](t.core.follow(ctx, n, prefix, opts))
+	return changesOf[T](t.core.follow(ctx, n, prefix.core(), opts))
 }
 
 // Watch yields the changes of the records whose IDs begin with prefix, as Node.Watch with
@@ -38,15 +47,15 @@ func (t *Table[T]) Follow(
 func (t *Table[T]) Watch(
 	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	return changesOf[T](t.core.watch(ctx, n, prefix, from, opts))
+	return changesOf[T](t.core.watch(ctx, n, prefix.core(), from, opts))
 }
 
 func changesOf[T any](f *feed) iter.Seq2[Change[T], error] {
 	return func(yield func(Change[T], error) bool) {
 		var v T
-		f.run(&v, func(c *Change[struct{}], err error) bool {
-			return yield(Change[T]{c.ID, v, c.Deleted, c.Expired, c.Reset, c.Complete, c.CutOff,
-				c.Position}, err)
+		f.run(&v, func(c *coreChange, err error) bool {
+			return yield(Change[T]{publicKey(c.ID), v, c.Deleted, c.Expired, c.Reset, c.Complete,
+				c.CutOff, c.Position}, err)
 		})
 	}
 }
@@ -55,35 +64,35 @@ func changesOf[T any](f *feed) iter.Seq2[Change[T], error] {
 type feed struct {
 	table  *table
 	r      kv.Reader
-	prefix Key
+	prefix coreKey
 	events iter.Seq2[kv.Event, error]
 }
 
-func (t *table) follow(ctx context.Context, n *kv.Node, prefix Key, opts []kv.WatchOption) *feed {
+func (t *table) follow(ctx context.Context, n *kv.Node, prefix coreKey, opts []kv.WatchOption) *feed {
 	return &feed{t, n.Reader(ctx), prefix, n.Follow(ctx, t.keys.Record(prefix.text), opts...)}
 }
 
 func (t *table) watch(
-	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts []kv.WatchOption,
+	ctx context.Context, n *kv.Node, prefix coreKey, from kv.Position, opts []kv.WatchOption,
 ) *feed {
 	opts = append(slices.Clip(opts), kv.AllGroups())
 	return &feed{t, n.Reader(ctx), prefix, n.Watch(ctx, t.keys.Record(prefix.text), from, opts...)}
 }
 
 // run yields each change, after it has stored the value in v.
-func (f *feed) run(v any, yield func(*Change[struct{}], error) bool) {
+func (f *feed) run(v any, yield func(*coreChange, error) bool) {
 	t := f.table
-	var c Change[struct{}]
+	var c coreChange
 	if err := checkPrefixShape(t, f.r, t.keys, f.prefix); err != nil {
 		yield(&c, err)
 		return
 	}
 	for e, err := range f.events {
-		c = Change[struct{}]{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
+		c = coreChange{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
 			Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}
 		setZero(v)
 		if e.Key != nil {
-			c.ID = Key{keypart.Untagged(string(e.Key[len(t.keys.Records()):]))}
+			c.ID = coreKey{keypart.Untagged(string(e.Key[len(t.keys.Records()):]))}
 		}
 		if e.Value != nil && !e.Deleted {
 			var rec *record
