@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -139,7 +140,7 @@ func TestDeleteManyAgainstAModel(t *testing.T) {
 				}
 				doomed, protected := g.doomed(span[0], span[1], span[2])
 				err := deleteMany(t, n, g.deleting[span[0]], ids...)
-				if isProtected(err) != protected || (!protected && err != nil) {
+				if table.IsProtected(err) != protected || (!protected && err != nil) {
 					t.Fatalf("%v in %v got %v; protected: %t", span, g.edges, err, protected)
 				} else if err != nil {
 					doomed = nil

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -22,7 +23,7 @@ func TestDeleteAllSparesAZeroTimeThatIsWrittenMeanwhile(t *testing.T) {
 				Options[ticket]{Partitioned: partitioned})
 			byClosed := tickets.Index("closed", func(v ticket) Key { return K(v.Org, v.Closed) })
 			must(t, tickets.Prepare(ctx, n))
-			old := make([]ticket, 3*stepSize)
+			old := make([]ticket, 3*steps.Size)
 			for i := range old {
 				old[i] = ticket{"red", i, time.Now().AddDate(-1, 0, 0)}
 			}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/cascade"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -208,8 +210,8 @@ func (g *graph) deleteOne(v vertex) {
 		err = g.deleting[v.Table].Delete(tx, v.id())
 		return nil
 	}))
-	tooLarge := errors.Is(err, kv.ErrTooLarge) && len(g.model) > stepParents/len(g.edges)-1
-	if !tooLarge && (isProtected(err) != protected || (!protected && err != nil)) {
+	tooLarge := errors.Is(err, kv.ErrTooLarge) && len(g.model) > cascade.StepParents/len(g.edges)-1
+	if !tooLarge && (table.IsProtected(err) != protected || (!protected && err != nil)) {
 		g.Fatalf("Delete of %+v got %v; protected: %t", v, err, protected)
 	} else if err != nil {
 		doomed = nil // so nothing may have changed
@@ -234,7 +236,7 @@ func (g *graph) deleteRange(r *rand.Rand, tableNo, from, to int) error {
 		switch gone := g.compare(doomed); {
 		case errors.Is(err, context.Canceled):
 			continue
-		case protected != isProtected(err) && !errors.Is(err, kv.ErrTooLarge):
+		case protected != table.IsProtected(err) && !errors.Is(err, kv.ErrTooLarge):
 			g.Fatalf("DeleteAll got %v; protected: %t", err, protected)
 		case protected && roots == 1 && gone > 0:
 			g.Fatalf("a protected record has lost %d records of its cascade", gone)
@@ -265,7 +267,7 @@ func (g *graph) hasLargeRing() bool {
 		}
 		maps.DeleteFunc(left, func(no int, _ vertex) bool { return !isParent[no] })
 	}
-	return len(left) > stepParents/len(g.edges)-1
+	return len(left) > cascade.StepParents/len(g.edges)-1
 }
 
 func TestCascadesAgainstAModel(t *testing.T) {

@@ -11,6 +11,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/cascade"
+	"github.com/hessonite/kv/internal/table/deploy"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -50,8 +54,8 @@ func TestAProgramThatLacksAReferenceObeysIt(t *testing.T) {
 		next.comments.Index("ticket", deskRow.parent) // it only has the name of the reference
 		must(t, next.comments.Prepare(ctx, n))
 		must(t, tool.delete(tool.tickets, K("red", 1)))
-		must(t, tool.tickets.core.restoreReferences(ctx, n))
-		s, err := tool.tickets.core.currentSchema(ctx, n, coreKey{})
+		must(t, cascade.RestoreReferences(ctx, n, tool.tickets.core))
+		s, err := steps.CurrentSchema(ctx, n, tool.tickets.core, table.Key{})
 		if must(t, err); len(s.Referrers) != 1 || s.Referrers[0].Table != "invoices" {
 			t.Errorf("got the referrers %v, want only the invoices", s.Referrers)
 		}
@@ -64,13 +68,13 @@ func TestARunningProgramRestoresItsReferences(t *testing.T) {
 		d, tool := newDesk(t, n, partitioned).prepared(), plainDesk(t, n, partitioned)
 		d.fill("red", 1, 2, 2)
 		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
-			s, err := d.tickets.core.readSchema(tx, nil)
+			s, err := d.tickets.core.ReadSchema(tx, nil)
 			s.Referrers = nil
-			d.tickets.core.keys.WriteSchema(tx, s)
+			d.tickets.core.Keys.WriteSchema(tx, s)
 			return err
 		}))
 		must(t, tool.delete(tool.tickets, K("red", 0)))
-		time.Sleep(lookEvery + time.Second)
+		time.Sleep(deploy.LookEvery + time.Second)
 		is(t, tool.delete(tool.tickets, K("red", 1)), ErrSchema)
 	})
 }
@@ -179,7 +183,7 @@ func TestDeleteAllOfAChain(t *testing.T) {
 		from := func(no int) (int, error) {
 			return d.comments.DeleteAll(t.Context(), n, Query{Prefix: K("red", no)})
 		}
-		is(t, second(from(0)), errTooDeep)
+		is(t, second(from(0)), cascade.ErrTooDeep)
 		d.has("red", 0, 0, 0, 1600, 0)
 		for _, no := range []int{600, 0} {
 			if count, err := from(no); count != 1 || err != nil {
@@ -311,34 +315,10 @@ func TestDeleteAllDeletesNothingThatItHasDetached(t *testing.T) {
 	})
 }
 
-func TestACascadeKeepsNoValuesOfChildren(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		d := plainDesk(t, n, true)
-		Refer(d.comments, "parent", d.comments, deskRow.parent, Restrict)
-		d.prepared().load(d.comments, 10, func(no int64) deskRow {
-			return deskRow{Org: "red", No: no, Parent: new(int64(0))}
-		})
-		table := d.comments.core
-		all := newRoots(table, table, func(schema, span, *record) bool { return true }, span{})
-		all.vetted = &all.whole
-		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
-			first, s, err := table.readToWrite(tx, newKey("red", 0), new(record))
-			c := newCascade(tx, all)
-			must(t, errors.Join(err, c.begin(table, s, []*record{first}), c.gather()))
-			children := c.parts[0].records[1:]
-			hasValue := func(rec *record) bool { return rec.Data != nil }
-			if len(children) != 9 || slices.ContainsFunc(children, hasValue) {
-				t.Errorf("got %d children, want 9 without values", len(children))
-			}
-			return nil
-		}))
-	})
-}
-
 func TestTheCountOfOrphansKeepsNoValuesOfParents(t *testing.T) {
 	testsize.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
-		const count, size = 6 * readAtOnce, 64 << 10
+		const count, size = 6 * table.ReadAtOnce, 64 << 10
 		d, text := plainDesk(t, n, true), strings.Repeat("x", size)
 		Refer(d.comments, "ticket", d.tickets, deskRow.parent, Restrict)
 		d.prepared().load(d.tickets, count, func(no int64) deskRow {
@@ -355,7 +335,7 @@ func TestTheCountOfOrphansKeepsNoValuesOfParents(t *testing.T) {
 			heaps = append(heaps, m.HeapAlloc)
 			return false
 		})
-		found, err := d.comments.core.findOrphans(ctx, n, fullSpeed)
+		found, err := cascade.FindOrphans(ctx, n, d.comments.core, steps.FullSpeed)
 		if must(t, err); found.Count != 0 || len(heaps) < 6 {
 			t.Fatalf("got %d orphans with %d requests", found.Count, len(heaps))
 		} else if last := heaps[len(heaps)-1]; last > heaps[0]+count*size/2 {

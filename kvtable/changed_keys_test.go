@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/deploy"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // withSmallSamples makes a node read as after large tables, so that a small one has a middle.
-func withSmallSamples(n *kv.Node) { upkeepOf(n).sampled.Store(sampleBudget) }
+func withSmallSamples(n *kv.Node) { deploy.UpkeepOf(n).Sampled.Store(deploy.SampleBudget) }
 
 // renumbered declares an index and a sum of a number, such as an enum's, which f changes.
 func renumbered(f func(int) int) (*Table[user], *Index[user], *Sum[user]) {
@@ -49,9 +51,9 @@ func TestALoneStartRepairsAnIndexAndASumAndSoDoesARollback(t *testing.T) {
 
 func TestOneContradictionIsEnough(t *testing.T) {
 	testsize.Slow(t)
-	const records = 2*smallSample + 1
-	for at, isSampled := range map[int]bool{0: true, smallSample - 1: true, smallSample: false,
-		smallSample + 1: true, records - 1: true} {
+	const records = 2*deploy.SmallSample + 1
+	for at, isSampled := range map[int]bool{0: true, deploy.SmallSample - 1: true, deploy.SmallSample: false,
+		deploy.SmallSample + 1: true, records - 1: true} {
 		inService(t, func(s service) {
 			old, all := s.deploy(1, "plain"), manyUsers(records)
 			all[at].Email = "Ann@x"
@@ -71,7 +73,7 @@ func TestOneContradictionIsEnough(t *testing.T) {
 func TestTheSamplesOfANodeShareABudget(t *testing.T) {
 	testsize.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		const records = 3 * smallSample
+		const records = 3 * deploy.SmallSample
 		calls := 0
 		declare := func() *Table[user] {
 			calls = 0
@@ -81,8 +83,8 @@ func TestTheSamplesOfANodeShareABudget(t *testing.T) {
 			})
 		}
 		must(t, put(t, n, declare(), manyUsers(records)...))
-		upkeepOf(n).sampled.Store(sampleBudget - 2*records + 500)
-		for i, want := range []int{records, records - 500, 2 * smallSample, 2 * knownSample} {
+		deploy.UpkeepOf(n).Sampled.Store(deploy.SampleBudget - 2*records + 500)
+		for i, want := range []int{records, records - 500, 2 * deploy.SmallSample, 2 * deploy.KnownSample} {
 			runAs(n, fmt.Sprint(min(i, 2)))
 			must(t, declare().Prepare(t.Context(), n))
 			if calls != want {
@@ -101,7 +103,7 @@ func TestANewBuildIsRefusedBesideALiveRivalAndWaitsForADeadOne(t *testing.T) {
 		err := p.users.Prepare(s.Context(), p.n)
 		doesNotFit(s.T, err, `record "u02500#" has ["Ann@x#"] in index "email"`)
 		doesNotFit(s.T, err, `runs on ["n2"], so give it a new name`)
-		if took := time.Since(began); took > 2*lookEvery || !s.finds(old, "Ann@x") {
+		if took := time.Since(began); took > 2*deploy.LookEvery || !s.finds(old, "Ann@x") {
 			s.Fatalf("the refusal has taken %v, or the key of the running build", took)
 		}
 
@@ -115,7 +117,7 @@ func TestANewBuildIsRefusedBesideALiveRivalAndWaitsForADeadOne(t *testing.T) {
 		}
 
 		began, old = time.Now(), s.deploy(1, "plain") // a rollback neither waits nor fails
-		if took := time.Since(began); took > lookEvery || !s.finds(p, "ann@x") {
+		if took := time.Since(began); took > deploy.LookEvery || !s.finds(p, "ann@x") {
 			s.Fatalf("the rollback has taken %v, or the key of the running build", took)
 		}
 		s.group.Kill(2)
@@ -130,8 +132,8 @@ func TestEitherBuildMendsWhatAKilledRepairHasLeft(t *testing.T) {
 	testsize.Slow(t)
 	for next, address := range map[string]string{"plain": "%d@X@x", "lower": "%d@x@x"} {
 		inService(t, func(s service) {
-			old, all := s.deploy(1, "plain"), manyUsers(4*stepSize)
-			for i := knownSample; i < len(all)-knownSample; i++ { // the rollback does not read these
+			old, all := s.deploy(1, "plain"), manyUsers(4*steps.Size)
+			for i := deploy.KnownSample; i < len(all)-deploy.KnownSample; i++ { // the rollback does not read these
 				all[i].Email = fmt.Sprintf("%d@X@x", i)
 			}
 			must(s, put(s, old.n, old.users, all...))
@@ -142,7 +144,7 @@ func TestEitherBuildMendsWhatAKilledRepairHasLeft(t *testing.T) {
 			p.slow.Store(int64(time.Millisecond))
 			go func() { ended <- p.users.Prepare(s.Context(), p.n) }()
 			watcher := s.declare(0, "lower")
-			for !s.finds(watcher, fmt.Sprintf("%d@x@x", knownSample)) {
+			for !s.finds(watcher, fmt.Sprintf("%d@x@x", deploy.KnownSample)) {
 				time.Sleep(10 * time.Millisecond)
 			}
 			p.slow.Store(0)
@@ -151,7 +153,7 @@ func TestEitherBuildMendsWhatAKilledRepairHasLeft(t *testing.T) {
 				s.Fatal("the repair has ended before the kill")
 			}
 			time.Sleep(checkedWithin)
-			for _, i := range []int{knownSample, len(all) - knownSample - 1} {
+			for _, i := range []int{deploy.KnownSample, len(all) - deploy.KnownSample - 1} {
 				if !s.finds(p, fmt.Sprintf(address, i)) {
 					s.Errorf("%s does not find record %d", next, i)
 				}
@@ -161,7 +163,7 @@ func TestEitherBuildMendsWhatAKilledRepairHasLeft(t *testing.T) {
 }
 
 func TestUniqueKeysMayShiftOntoEachOthers(t *testing.T) {
-	const count = stepSize + 10
+	const count = steps.Size + 10
 	for name, f := range map[string]func(int) int{
 		"up":       func(i int) int { return i + 1 },
 		"down":     func(i int) int { return i - 1 },
@@ -262,7 +264,7 @@ func TestProgramsThatWantTheSameKeysDoNotWaitForEachOther(t *testing.T) {
 		s.begin(1)
 		web, worker := s.deploy(1, "lower web"), s.deploy(2, "lower worker")
 		took := s.await("the repair", func() bool { return s.finds(web, "ann@x") })
-		if took > checkAfter+time.Minute {
+		if took > deploy.CheckAfter+time.Minute {
 			s.Errorf("the repair came after %v", took)
 		}
 		s.await("the warning to go", func() bool { return s.status(worker, "table_differs") == "" })

@@ -11,7 +11,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -32,13 +35,13 @@ func beside(t *testing.T, f func()) (stop func()) {
 }
 
 // suspicions returns what would make Check repair.
-func suspicions(a *audit) (found []string) {
-	for _, x := range a.indexes {
-		if x.isWrong() || x.wrongClaims || x.suspects != nil {
-			found = append(found, x.name)
+func suspicions(a *indexing.Audit) (found []string) {
+	for _, x := range a.Indexes {
+		if x.IsWrong() || x.WrongClaims || x.Suspects != nil {
+			found = append(found, x.Name)
 		}
 	}
-	if a.unreadable != nil {
+	if a.Unreadable != nil {
 		found = append(found, "records")
 	}
 	return found
@@ -103,7 +106,7 @@ func TestCheckFindsEachFault(t *testing.T) {
 					must(t, users.Prepare(ctx, n))
 					must(t, put(t, n, users, manyUsers(300)...))
 					must(t, n.Transact(ctx, func(tx *kv.Tx) error {
-						tt.damage(raw{tx, users.core.keys})
+						tt.damage(raw{tx, users.core.Keys})
 						return nil
 					}))
 					write := func(int) {
@@ -117,17 +120,17 @@ func TestCheckFindsEachFault(t *testing.T) {
 						}
 					}
 					// This audit moves to a new snapshot after nearly each write.
-					a := &audit{table: users.core, n: n}
-					m := &movingSnapshot{n: n, table: users.Prefix(), fold: a, every: 10, size: 32,
-						passed: func(int) {}}
+					a := &indexing.Audit{Table: users.core, N: n}
+					m := &indexing.MovingSnapshot{N: n, Table: users.Prefix(), Fold: a, Every: 10, Size: 32,
+						Passed: func(int) {}}
 					if busy {
-						m.passed = write
+						m.Passed = write
 					}
-					must(t, m.run(ctx, func(tx *kv.ReadTx) (err error) {
-						m.bases, err = a.begin(tx)
+					must(t, m.Run(ctx, func(tx *kv.ReadTx) (err error) {
+						m.Bases, err = a.Begin(tx)
 						return err
 					}))
-					a.conclude()
+					a.Conclude()
 					if got := suspicions(a); !slices.Equal(got, tt.suspects) {
 						t.Errorf("got the suspects %q, want %q", got, tt.suspects)
 					}
@@ -164,21 +167,21 @@ func TestExpiryIsNoDifference(t *testing.T) {
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, manyUsers(200)...))
 		time.Sleep(time.Second)
-		a := &audit{table: users.core, n: n}
-		m := &movingSnapshot{n: n, table: users.Prefix(), fold: a, every: 1, size: 32,
-			passed: func(int) {
+		a := &indexing.Audit{Table: users.core, N: n}
+		m := &indexing.MovingSnapshot{N: n, Table: users.Prefix(), Fold: a, Every: 1, Size: 32,
+			Passed: func(int) {
 				time.Sleep(time.Second)
 				must(t, put(t, n, users, user{ID: "busy", Age: 99}))
 			}}
-		must(t, m.run(ctx, func(tx *kv.ReadTx) (err error) {
-			m.bases, err = a.begin(tx)
+		must(t, m.Run(ctx, func(tx *kv.ReadTx) (err error) {
+			m.Bases, err = a.Begin(tx)
 			return err
 		}))
-		a.conclude()
+		a.Conclude()
 		if got := suspicions(a); got != nil {
 			t.Errorf("got the suspects %q", got)
 		}
-		must(t, n.Delete(ctx, users.core.keys.Entry("age", K(30).text, "u00030#")))
+		must(t, n.Delete(ctx, users.core.Keys.Entry("age", K(30).text, "u00030#")))
 		if got, err := users.Check(ctx, n); got.Repaired != 1 || err != nil {
 			t.Errorf("got %+v, %v; want the record repaired that has yet to expire", got, err)
 		}
@@ -204,10 +207,10 @@ func TestAnUnaskedAuditHoldsNoSnapshotBesideManyWrites(t *testing.T) {
 			}
 			return age(u)
 		})
-		a := &audit{table: next.core, n: n, unasked: true}
-		must(t, a.run(ctx, unfelt))
-		if got := a.indexes[0].suspects; !slices.Equal(got, suspects{newKey("u02999")}) ||
-			a.indexes[0].wrongEntries || calls != pacedPage+len(all) {
+		a := &indexing.Audit{Table: next.core, N: n, Unasked: true}
+		must(t, a.Run(ctx, steps.LowPriority))
+		if got := a.Indexes[0].Suspects; !slices.Equal(got, indexing.Suspects{table.NewKey("u02999")}) ||
+			a.Indexes[0].WrongEntries || calls != steps.PacedPage+len(all) {
 			t.Errorf("got the suspects %q after %d calls; want one, in a second pass", got, calls)
 		}
 	})
@@ -219,7 +222,7 @@ func TestCheckRepairsMoreRecordsThanItRemembers(t *testing.T) {
 		old.Index("age", age)
 		next.Index("age", func(u user) Key { return K(u.Age + 1) })
 		must(t, old.Prepare(t.Context(), n))
-		const count = maxSuspects + 5
+		const count = indexing.MaxSuspects + 5
 		must(t, put(t, n, old, manyUsers(count)...))
 		got, err := next.Check(t.Context(), n)
 		if got != (Report{Records: count, Repaired: count}) || err != nil {
@@ -235,7 +238,7 @@ func TestAnUnaskedCheckTakesNoSnapshotBesideABusyWriter(t *testing.T) {
 		var writer sync.WaitGroup
 		writer.Go(func() {
 			for i := range 2000 {
-				time.Sleep(writeEvery / 4)
+				time.Sleep(indexing.WriteEvery / 4)
 				must(t, put(t, n, users, user{ID: "u00000", Age: i}))
 			}
 		})
@@ -244,9 +247,9 @@ func TestAnUnaskedCheckTakesNoSnapshotBesideABusyWriter(t *testing.T) {
 			t.Error("the check has taken a snapshot")
 			return false
 		})
-		a := &audit{table: users.core, n: n, unasked: true}
-		if must(t, a.run(ctx, unfelt)); a.records.Load() != 100 {
-			t.Errorf("the check has seen %d records", a.records.Load())
+		a := &indexing.Audit{Table: users.core, N: n, Unasked: true}
+		if must(t, a.Run(ctx, steps.LowPriority)); a.Records.Load() != 100 {
+			t.Errorf("the check has seen %d records", a.Records.Load())
 		}
 	})
 }
@@ -271,7 +274,7 @@ func BenchmarkWriterBesideACheck(b *testing.B) {
 		checks := (turn + 1) / 2 % 2
 		checking.Go(func() {
 			for checks == 1 && ctx.Err() == nil {
-				_ = (&audit{table: users.core, n: n, unasked: true}).run(ctx, unfelt) // ctx ends it
+				_ = (&indexing.Audit{Table: users.core, N: n, Unasked: true}).Run(ctx, steps.LowPriority) // ctx ends it
 			}
 		})
 		for ; ctx.Err() == nil; writes[checks]++ {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/steps"
 )
 
 var costRecords = flag.Int("records", 100_000, "size of the table in the benchmarks")
@@ -37,17 +38,17 @@ func grow(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
 
 // pour stores what grow would, but in batches and without a read. That is several times as fast.
 func pour(b *testing.B, n *kv.Node, users *Table[user], from, to int) {
-	s, err := users.core.readSchema(n.Reader(b.Context()), users.core.keys.AnySchema())
+	s, err := users.core.ReadSchema(n.Reader(b.Context()), users.core.Keys.AnySchema())
 	must(b, err)
 	var batch kv.Batch
 	for i := from; i < to; i++ {
-		d, err := users.core.encode(new(numbered(i)))
+		d, err := users.core.Encode(new(numbered(i)))
 		must(b, err)
-		rec, err := users.core.successor(nil, s, nil, d)
+		rec, err := users.core.Successor(nil, s, nil, d)
 		must(b, err)
-		batch.Set(users.core.keys.Record(rec.ID), users.core.keys.Encode(&rec))
+		batch.Set(users.core.Keys.Record(rec.ID), users.core.Keys.Encode(&rec))
 		for _, x := range s.Indexes {
-			batch.Set(users.core.keys.Entry(x.Name, rec.In(x.Number).Keys[0], rec.ID), nil)
+			batch.Set(users.core.Keys.Entry(x.Name, rec.In(x.Number).Keys[0], rec.ID), nil)
 		}
 		if batch.Len() >= 4000 || i == to-1 {
 			_, err = n.Write(b.Context(), &batch)
@@ -64,7 +65,7 @@ func BenchmarkPage(b *testing.B) {
 	must(b, users.Prepare(b.Context(), n))
 	for had, size := 0, 10_000; size <= *costRecords; had, size = size, size*10 {
 		pour(b, n, users, had, size)
-		sleep(b.Context(), time.Duration(size)*5*time.Microsecond) // for Badger's compactions
+		steps.Sleep(b.Context(), time.Duration(size)*5*time.Microsecond) // for Badger's compactions
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			for b.Loop() {
 				page, err := byAge.List(n.Reader(b.Context()),
@@ -99,7 +100,7 @@ func BenchmarkAddIndex(b *testing.B) {
 	}
 	var heap []float64
 	tasks.Go(func() {
-		for m := new(runtime.MemStats); sleep(ctx, time.Second); {
+		for m := new(runtime.MemStats); steps.Sleep(ctx, time.Second); {
 			runtime.GC()
 			runtime.ReadMemStats(m)
 			heap = append(heap, float64(m.HeapAlloc>>20))

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
 )
 
 // declareOrders returns a table for records of 250 bytes, with an index and an expiry.
@@ -62,16 +64,16 @@ func BenchmarkNewBuild(b *testing.B) {
 func BenchmarkBackgroundCheck(b *testing.B) {
 	n, orders := openOnDisk(b), declareOrders("orders")
 	loadOrders(b, n, orders)
-	for range time.Tick(pause) { // the node's own check would disturb the measurement
+	for range time.Tick(steps.Pause) { // the node's own check would disturb the measurement
 		builds := notesOf(b, n, orders.core).checks.Builds
 		if len(builds) > 0 && !builds[0].Checked.Ended.IsZero() {
 			break
 		}
 	}
 	compare := func(name string) {
-		a := &audit{table: orders.core, n: n, unasked: true}
+		a := &indexing.Audit{Table: orders.core, N: n, Unasked: true}
 		began := time.Now()
-		must(b, a.examineAll(b.Context(), halfSpeed))
+		must(b, a.ExamineAll(b.Context(), steps.HalfSpeed))
 		b.ReportMetric(time.Since(began).Seconds(), "s/"+name)
 	}
 	compare("check")

@@ -13,7 +13,7 @@ import (
 func TestErrorsPrintKeysAsKvctlTakesThem(t *testing.T) {
 	const id = "0192f0c1-7b3a-7c00-8000-0000000000b2"
 	key := K(uuid.MustParse(id), time.Date(2027, 1, 5, 9, 30, 0, 0, time.UTC), "ann", 7)
-	if got := key.core().quoted(); got != `(`+id+`, 2027-01-05T09:30:00Z, "ann", 7)` {
+	if got := key.core().Quoted(); got != `(`+id+`, 2027-01-05T09:30:00Z, "ann", 7)` {
 		t.Errorf("got %s", got)
 	}
 }

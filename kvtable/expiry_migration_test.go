@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -72,9 +73,9 @@ func TestALookThatKeepsFailingIsLoggedOnce(t *testing.T) {
 	inService(t, func(s service) {
 		n, visits := s.group.Node(0), visitsWith(0, nil)
 		must(s, visits.Prepare(s.Context(), n))
-		keys := visits.core.keys
+		keys := visits.core.Keys
 		must(s, n.Set(s.Context(), keys.SchemaBeside(keys.Roster()), []byte("garbled")))
-		time.Sleep(4 * lookEvery)
+		time.Sleep(4 * deploy.LookEvery)
 		if count := strings.Count(log.String(), "cannot report that it runs"); count != 1 {
 			s.Fatalf("got %d such lines in\n%s", count, log.String())
 		}

@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/table/trial"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // checkedWithin is how long a test waits for the background check of a build that is alone.
-const checkedWithin = silenceLimit + settleFor + 3*lookEvery
+const checkedWithin = deploy.SilenceLimit + deploy.SettleFor + 3*deploy.LookEvery
 
 // retention is a service whose visits all have the time of the test's beginning.
 type retention struct {
@@ -34,7 +36,7 @@ func (r retention) try(node int, program, executable string, visits *Table[visit
 	r.group.Restart(node)
 	n := r.group.Node(node)
 	runAs(n, executable)
-	upkeepOf(n).programName = program
+	deploy.UpkeepOf(n).ProgramName = program
 	return visits.Prepare(r.Context(), n)
 }
 
@@ -136,7 +138,7 @@ func TestACanaryShortensNothing(t *testing.T) {
 			r.insert(r.keep(1, 0, before), 1)
 			time.Sleep(checkedWithin)
 			r.insert(r.keep(2, 1, 2*aDay), 2)
-			time.Sleep(2 * silenceLimit)
+			time.Sleep(2 * deploy.SilenceLimit)
 			r.keeps(1, before)
 			r.keeps(2, 2*aDay)
 			r.group.Kill(2)
@@ -148,14 +150,6 @@ func TestACanaryShortensNothing(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			r.keeps(1, 2*aDay)
 		})
-	}
-}
-
-func TestTheEndOfABuildWithExpiresMakesOthersCheckAgain(t *testing.T) {
-	own, canary := build{Program: "own"}, build{Program: "canary", Expires: true}
-	all := notes{now: time.Now(), checks: checks{Builds: []build{own, canary}}}
-	if got := all.attendChecks(own); !got.Doubted.Equal(all.now) {
-		t.Errorf("got %+v, although the two share no index", got)
 	}
 }
 
@@ -179,7 +173,7 @@ func TestARollbackSavesRecordsOfAHigherVersion(t *testing.T) {
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, aYear), 1)
 		slip := visitsWith(1, keepFor(time.Hour))
-		slip.core.options.Version = 1
+		slip.core.Options.Version = 1
 		NewMigration("rewrite", slip, slip.Put)
 		must(r, r.try(1, "service", "slip", slip))
 		time.Sleep(5 * time.Second)
@@ -212,19 +206,19 @@ func TestACorrectionWithTheSameVersionSavesWhatASlipHasReached(t *testing.T) {
 		isSlow.Store(true)
 		must(t, start.Accept(ctx))
 		for storedExpiry(t, n, 0).After(now.Add(2 * aDay)) {
-			time.Sleep(pause)
+			time.Sleep(steps.Pause)
 		}
 
 		corrected := visitsWith(1, keepFor(90*aDay))
 		// The check and the audit come while this holds up the migration for the expiries.
 		NewMigration("slow", corrected, func(*kv.Tx, visit) error {
-			if time.Since(now) < checkAfter+lookEvery*3 {
+			if time.Since(now) < deploy.CheckAfter+deploy.LookEvery*3 {
 				return errors.New("not yet")
 			}
 			return nil
 		})
 		must(t, corrected.Prepare(t.Context(), n))
-		time.Sleep(2*checkAfter + checkedWithin)
+		time.Sleep(2*deploy.CheckAfter + checkedWithin)
 		for id := range all {
 			expiresAt(t, n, id, now.Add(90*aDay))
 		}
@@ -324,12 +318,12 @@ func TestAToolStartsBesideAServiceOfV08(t *testing.T) {
 		visits, n := r.keep(1, 0, aYear), r.group.Node(0)
 		r.insert(visits, 1)
 		r.group.Kill(1)
-		must(r, n.Delete(r.Context(), visits.core.keys.Accepted()))
+		must(r, n.Delete(r.Context(), visits.core.Keys.Accepted()))
 		doesNotFit(r.T, r.try(2, "tool", "tool", visitsWith(0, nil)), "Options.Expires never")
 
 		v08 := format.Roster{Programs: []format.Program{{Executable: "v0.8", Expires: "0123456789abcdef",
 			Nodes: []string{"other"}}}}
-		must(r, n.Set(r.Context(), visits.core.keys.Roster(), v08.Encode()))
+		must(r, n.Set(r.Context(), visits.core.Keys.Roster(), v08.Encode()))
 		tool := visitsWith(0, nil)
 		must(r, r.try(2, "tool", "tool", tool))
 		is(r, put(r, n, tool, visit{ID: 2}), ErrSchema)
@@ -355,7 +349,7 @@ func TestAVersionGivesNoExpiryToARecordThatIsReferredTo(t *testing.T) {
 func TestAStartKeepsWhatV08Reads(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		visits := visitsWith(1, keepFor(aYear))
-		l := visits.core.keys
+		l := visits.core.Keys
 		stored := map[string]string{
 			string(l.Accepted()): `{"id":["1"],"indexes":{"number":["2"]},"expires":["3"]}`,
 			string(l.Roster()):   `{"shortens":"3","departures":4,"applied":["5"]}`,
@@ -377,21 +371,4 @@ func TestAStartKeepsWhatV08Reads(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestATableForgetsTheBuildThatHasStartedLongestAgo(t *testing.T) {
-	var a format.Accepted
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		accept := func(name string) {
-			s := &startup{table: visitsWith(0, nil).core, n: n, entry: rosterEntry{Executable: name}}
-			s.acceptBuild(&a, n.Now())
-		}
-		for i := range 2 * maxBuilds {
-			accept(fmt.Sprint(i))
-			accept("a nightly tool")
-		}
-	})
-	if len(a.Executables) != maxBuilds || a.Find("a nightly tool") == nil || a.Find("0") != nil {
-		t.Errorf("got %+v", a.Executables)
-	}
 }

@@ -22,7 +22,7 @@ func TestAWriteAddsNoFlawButKeepsStoredOnes(t *testing.T) {
 			is(t, put(t, n, events, flawed), kv.ErrInvalid)
 
 			// An earlier release has stored it.
-			must(t, n.Set(ctx, events.core.keys.Record(K("a").text),
+			must(t, n.Set(ctx, events.core.Keys.Record(K("a").text),
 				[]byte(`1 0 $ {"ID":"a","Body":`+body+`}`)))
 			must(t, put(t, n, events, flawed))
 			is(t, put(t, n, copies, flawed), kv.ErrInvalid)

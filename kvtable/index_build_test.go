@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -34,9 +37,9 @@ func fillPartitions(t *testing.T, n *kv.Node, edit func(*user), sizes ...int) (a
 
 // progressOfBuild returns the ID of the last user whom an unfinished build has passed, or "".
 func progressOfBuild(t *testing.T, n *kv.Node, users *Table[user], index string) string {
-	x, err := users.core.lookUp(t.Context(), n, index)
+	x, err := steps.CurrentIndex(t.Context(), n, users.core, index)
 	must(t, err)
-	it, err := lookUp(n.Reader(t.Context()), users.core.keys.Progress(x))
+	it, err := table.LookUp(n.Reader(t.Context()), users.core.Keys.Progress(x))
 	must(t, err)
 	_, id, _ := strings.Cut(string(it.Value), "}")
 	return strings.TrimSuffix(id, "#")
@@ -47,12 +50,12 @@ func TestABuildOfPartitionsContinuesAndIsShared(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 1, kvtest.Split(3))
 		n := c.Node(0)
-		all := fillPartitions(t, n, func(*user) {}, 2*scanSize, 1, 3, 2*stepSize+50, 2)
+		all := fillPartitions(t, n, func(*user) {}, 2*steps.ScanSize, 1, 3, 2*steps.Size+50, 2)
 		ctx, crash := context.WithCancel(t.Context())
 		defer crash()
 		users := usersByAge()
 		byEmail := users.Index("email", func(u user) Key {
-			if u.ID == all[scanSize+stepSize+1].ID {
+			if u.ID == all[steps.ScanSize+steps.Size+1].ID {
 				crash()
 			}
 			return email(u)
@@ -60,7 +63,7 @@ func TestABuildOfPartitionsContinuesAndIsShared(t *testing.T) {
 		if users.Prepare(ctx, n) == nil {
 			t.Fatal("the build was not interrupted")
 		}
-		if got, want := progressOfBuild(t, n, users, "email"), all[scanSize-1].ID; got != want {
+		if got, want := progressOfBuild(t, n, users, "email"), all[steps.ScanSize-1].ID; got != want {
 			t.Fatalf("the build has reached %q, want %q", got, want)
 		}
 		var wg sync.WaitGroup
@@ -85,19 +88,19 @@ func TestABuildOfPartitionsContinuesAndIsShared(t *testing.T) {
 
 func TestABuildYieldsToAProcessThatIsAhead(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		all := fillPartitions(t, n, func(*user) {}, stepSize+2)
+		all := fillPartitions(t, n, func(*user) {}, steps.Size+2)
 		users, calls := usersByAge(), 0
 		x := users.Index("email", func(u user) Key {
 			calls++
 			return email(u)
 		})
-		must(t, x.core.register(t.Context(), n))
-		stored, err := users.core.lookUp(t.Context(), n, "email")
+		must(t, indexing.Register(t.Context(), n, x.core))
+		stored, err := steps.CurrentIndex(t.Context(), n, users.core, "email")
 		must(t, err)
-		keys := users.core.keys
-		ahead := keys.Stored(K(0, all[stepSize].ID).text)
+		keys := users.core.Keys
+		ahead := keys.Stored(K(0, all[steps.Size].ID).text)
 		must(t, n.Set(t.Context(), keys.Progress(stored), []byte(ahead)))
-		must(t, users.core.build(t.Context(), n, stored))
+		must(t, indexing.BuildIndex(t.Context(), n, users.core, stored))
 		if calls != 1 {
 			t.Errorf("the build has indexed %d records, want only the last", calls)
 		}
@@ -106,7 +109,7 @@ func TestABuildYieldsToAProcessThatIsAhead(t *testing.T) {
 
 func TestAScanningBuildLosesNoWrite(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		all := fillPartitions(t, n, func(*user) {}, stepSize+1)
+		all := fillPartitions(t, n, func(*user) {}, steps.Size+1)
 		changed := user{ID: all[0].ID, Email: "changed@x"}
 		inserted := user{ID: all[0].ID + "a", Email: "inserted@x"}
 		writer := usersByAge()
@@ -114,7 +117,7 @@ func TestAScanningBuildLosesNoWrite(t *testing.T) {
 		write := sync.OnceFunc(func() { must(t, put(t, n, writer, changed, inserted)) })
 		users := usersByAge()
 		byEmail := users.Unique("email", func(u user) Key {
-			if u.ID == all[stepSize].ID { // the step has passed the others, and not committed
+			if u.ID == all[steps.Size].ID { // the step has passed the others, and not committed
 				write()
 			}
 			return email(u)
@@ -130,15 +133,15 @@ func TestAScanningBuildTakesFewerLargeRecordsInAStep(t *testing.T) {
 	testsize.Slow(t)
 	const most = 70 // of these records fit into a step
 	for name, enlarge := range map[string]func(*user){
-		"bytes": func(u *user) { u.Email = strings.Repeat("x", stepBytes/(most-5)) },
+		"bytes": func(u *user) { u.Email = strings.Repeat("x", steps.Bytes/(most-5)) },
 		"keys": func(u *user) {
-			for i := range stepWrites / (most - 5) {
+			for i := range steps.ScanWrites / (most - 5) {
 				u.Tags = append(u.Tags, fmt.Sprint(i))
 			}
 		},
 	} {
 		bubble(t, func(t *testing.T, n *kv.Node) {
-			all := fillPartitions(t, n, enlarge, stepSize)
+			all := fillPartitions(t, n, enlarge, steps.Size)
 			ctx, crash := context.WithCancel(t.Context())
 			defer crash()
 			users := usersByAge()

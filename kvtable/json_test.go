@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/cascade"
+	"github.com/hessonite/kv/internal/table/deploy"
 )
 
 // namedState is written and read by its name, through the methods of json/v2.
@@ -28,17 +31,17 @@ func (s *namedState) UnmarshalJSONFrom(d *jsontext.Decoder) error {
 }
 
 // withField declares a table whose records have an ID and the field V, with a json tag.
-func withField(like any, tag string) *table {
+func withField(like any, tag string) *table.Table {
 	of := reflect.StructOf([]reflect.StructField{{Name: "ID", Type: reflect.TypeFor[string]()},
 		{Name: "V", Type: reflect.TypeOf(like), Tag: reflect.StructTag(`json:"` + tag + `"`)}})
-	return newTable("rows", reflect.New(of).Interface(),
-		func(v any) coreKey { return newKey(column(v, "ID")) }, coreOptions{})
+	return table.New("rows", reflect.New(of).Interface(),
+		func(v any) table.Key { return table.NewKey(column(v, "ID")) }, table.Options{})
 }
 
 func TestPrepareRefusesATypeThatWouldReadOtherValues(t *testing.T) {
 	type address struct{ City string }
 	for _, c := range []struct {
-		old, next  *table
+		old, next  *table.Table
 		value, why string
 	}{
 		{withField(0.0, ""), withField(float32(0), ""), `1234567.89`, "rounds to a float32"},
@@ -50,31 +53,31 @@ func TestPrepareRefusesATypeThatWouldReadOtherValues(t *testing.T) {
 	} {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			ctx := t.Context()
-			must(t, c.old.prepare(ctx, n))
+			must(t, deploy.Prepare(ctx, n, c.old))
 			putText(t, n, c.old, `{"ID":"odd","V":`+c.value+`}`)
-			doesNotFit(t, c.next.prepare(ctx, n), c.why)
-			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return c.old.delete(tx, newKey("odd")) }))
-			must(t, c.next.prepare(ctx, n))
+			doesNotFit(t, deploy.Prepare(ctx, n, c.next), c.why)
+			must(t, n.Transact(ctx, func(tx *kv.Tx) error { return cascade.Delete(tx, c.old, table.NewKey("odd")) }))
+			must(t, deploy.Prepare(ctx, n, c.next))
 			putText(t, n, c.next, `{"ID":"next"}`)
 		})
 	}
 }
 
 func TestAToolHidesNoRenaming(t *testing.T) {
-	users := columns{"Name": "", "Phone": ""}.declare(coreOptions{})
-	tool := columns{"Name": ""}.declare(coreOptions{})
-	next := columns{"Name": "", "Mobile": ""}.declare(coreOptions{})
+	users := columns{"Name": "", "Phone": ""}.declare(table.Options{})
+	tool := columns{"Name": ""}.declare(table.Options{})
+	next := columns{"Name": "", "Mobile": ""}.declare(table.Options{})
 	for _, isOtherProgram := range []bool{true, false} {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			ctx := t.Context()
 			if isOtherProgram {
 				startAsOther(t, n, users, tool)
 			} else {
-				must(t, errors.Join(users.prepare(ctx, n), tool.prepare(ctx, n)))
+				must(t, errors.Join(deploy.Prepare(ctx, n, users), deploy.Prepare(ctx, n, tool)))
 			}
-			must(t, users.prepare(ctx, n))
+			must(t, deploy.Prepare(ctx, n, users))
 			putText(t, n, users, `{"ID":"ann","Phone":"555"}`)
-			doesNotFit(t, next.prepare(ctx, n), `lacks "mobile"`)
+			doesNotFit(t, deploy.Prepare(ctx, n, next), `lacks "mobile"`)
 		})
 	}
 }

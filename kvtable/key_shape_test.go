@@ -51,7 +51,7 @@ func TestKeyOfTheWrongShapeIsRefusedInEveryCall(t *testing.T) {
 			for name, call := range calls {
 				for _, k := range []Key{K(7), K(7, "red"), K("red", "7"), K("red", 7, 1)} {
 					if err := call(k); !errors.Is(err, kv.ErrInvalid) {
-						t.Errorf("%s of %s got %v", name, k.core().quoted(), err)
+						t.Errorf("%s of %s got %v", name, k.core().Quoted(), err)
 					}
 				}
 				if err := call(K("blue", 8)); err != nil && !errors.Is(err, kv.ErrNotFound) {

@@ -1,7 +1,6 @@
 package kvtable
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -39,11 +39,11 @@ func TestLoadOutlastsAFailoverAndCanBeRepeated(t *testing.T) {
 		c, ctx, users := kvtest.NewGroup(t, 3), t.Context(), New("users", userID)
 		users.Unique("email", email)
 		ages := users.Sum("ages", func(user) (Key, int64) { return K("all"), 2 })
-		n, all := c.Node((c.Primary()+1)%3), manyUsers(loadSize+200)
+		n, all := c.Node((c.Primary()+1)%3), manyUsers(steps.LoadSize+200)
 		must(t, users.Prepare(ctx, n))
 		count, err := users.Load(ctx, n, func(yield func(user, error) bool) {
 			for i, u := range all {
-				if i == loadSize-1 {
+				if i == steps.LoadSize-1 {
 					c.Kill(c.Primary())
 				}
 				if !yield(u, nil) {
@@ -54,7 +54,7 @@ func TestLoadOutlastsAFailoverAndCanBeRepeated(t *testing.T) {
 		if count != len(all) || err != nil {
 			t.Fatalf("got %d, %v; want %d", count, err, len(all))
 		}
-		first, _ := n.Lookup(ctx, users.core.keys.Record("u00000#"))
+		first, _ := n.Lookup(ctx, users.core.Keys.Record("u00000#"))
 		all[1].Age = 77
 		count, err = users.Load(ctx, n, rowsOf(all[:10]...), Replace())
 		again, _ := n.Lookup(ctx, first.Key)
@@ -145,19 +145,6 @@ func TestLoadReplacesNothingAndCountsWhatItHasWritten(t *testing.T) {
 	})
 }
 
-func TestLoadCountsARowWhoseCommitWasUnconfirmed(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		rows := []row{{outcome: rowWritten}, {outcome: rowEqual}}
-		markUnconfirmed(rows)
-		rows[0].outcome = rowEqual // the next run finds it stored
-		done := account{progress: New("users", userID).core.progress(n, "Load")}
-		done.add(rows)
-		if done.written != 1 {
-			t.Errorf("got %d rows written, want 1", done.written)
-		}
-	})
-}
-
 func TestErrorTellsOfEarlierSteps(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		users := New("users", userID)
@@ -172,7 +159,7 @@ func TestErrorTellsOfEarlierSteps(t *testing.T) {
 		}
 
 		failures := []error{kv.ErrUnconfirmed, kv.ErrClosed}
-		is(t, persist(t.Context(), func() error {
+		is(t, steps.Persist(t.Context(), func() error {
 			defer func() { failures = failures[1:] }()
 			return failures[0]
 		}), kverr.ErrAfterSteps)
@@ -186,29 +173,12 @@ func TestLoadLogsItsProgress(t *testing.T) {
 			kv.Options{Logger: kv.SlogLogger(slog.New(slog.NewTextHandler(&log, nil)))})
 		must(t, err)
 		_, err = New("users", userID).Load(t.Context(), n, func(yield func(user, error) bool) {
-			time.Sleep(progressEvery)
+			time.Sleep(steps.ProgressEvery)
 			yield(user{ID: "a"}, nil)
 		})
 		must(t, errors.Join(err, n.Close()))
 		if want := "table=users work=Load records=1"; strings.Count(log.String(), want) != 2 {
 			t.Errorf("got the log %s, want %s twice", &log, want)
-		}
-	})
-}
-
-func TestStepsBackOffWhileTheStoreIsOverloaded(t *testing.T) {
-	kvtest.Bubble(t, func(t *testing.T) {
-		fails := func(with error) (tries int, took time.Duration) {
-			began := time.Now()
-			is(t, persist(context.Background(), func() error { tries++; return with }), with)
-			return tries, time.Since(began)
-		}
-		if _, took := fails(kv.ErrNoOwner); took > stepPatience+time.Second {
-			t.Errorf("got %v without a primary, want %v", took, stepPatience)
-		}
-		if tries, took := fails(kv.ErrOverloaded); took < overloadPatience ||
-			took/time.Duration(tries) < time.Second {
-			t.Errorf("got %d tries in %v, want long pauses for %v", tries, took, overloadPatience)
 		}
 	})
 }

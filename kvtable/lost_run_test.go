@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/indexing"
 )
 
 // spoiler has a table whose first step meets the record "a", and then writes the record "b". Once
@@ -23,7 +25,7 @@ func newSpoiler(t *testing.T, n *kv.Node) *spoiler {
 		}
 		if s.armed && !s.done && u.ID == "b" {
 			s.done = true
-			must(t, n.Delete(t.Context(), s.users.core.keys.Record(K("a").text)))
+			must(t, n.Delete(t.Context(), s.users.core.Keys.Record(K("a").text)))
 		}
 		return age(u)
 	})
@@ -42,17 +44,17 @@ func TestARepairForgetsTheRecordsThatALostRunHasRefused(t *testing.T) {
 				withoutSweeper(t, n, s.users)
 				must(t, put(t, n, s.users, user{ID: "a"}, user{ID: "b"},
 					user{ID: "c", Email: "c@x"}))
-				keys := s.users.core.keys
-				unfit := keys.Encode(&record{ID: "a#", Data: []byte(data)})
+				keys := s.users.core.Keys
+				unfit := keys.Encode(&format.Record{ID: "a#", Data: []byte(data)})
 				must(t, n.Set(ctx, keys.Record("a#"), unfit))
 				must(t, n.Delete(ctx, keys.Entry("age", K(0).text, "b#")))
 
-				a, r := &audit{table: s.users.core, n: n}, &repairs{table: s.users.core, n: n}
-				a.suspectAll()
+				a, r := &indexing.Audit{Table: s.users.core, N: n}, &indexing.Repairer{Table: s.users.core, N: n}
+				a.SuspectAll()
 				s.armed = true
-				must(t, r.repairRecords(ctx, a))
-				must(t, errors.Join(r.unfit, r.duplicate))
-				if !s.done || r.Repaired != 1 || r.taken != nil {
+				must(t, r.RepairRecords(ctx, a))
+				must(t, errors.Join(r.Unfit, r.Duplicate))
+				if !s.done || r.Repaired != 1 || r.Taken != nil {
 					t.Errorf("the run was lost: %t; the result is %+v", s.done, r)
 				}
 			})
@@ -66,7 +68,7 @@ func TestASweepForgetsThePanicOfALostRun(t *testing.T) {
 		withoutSweeper(t, n, s.users)
 		must(t, put(t, n, New("users", userID), user{ID: "a", Age: -1}, user{ID: "b"}))
 		s.armed = true
-		must(t, s.byAge.core.sweep(t.Context(), n))
+		must(t, indexing.Sweep(t.Context(), n, s.byAge.core))
 		if !s.done {
 			t.Error("no run was lost")
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/trial"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -79,7 +80,7 @@ func isDone(t *testing.T, n *kv.Node, m *Migration) bool {
 }
 
 func TestMigrationsOfAPackageRunAsTheyAreWritten(t *testing.T) {
-	if lineAdd.core.place.call < lineDouble.core.place.call || lineDouble.core.place.call < lineCopy.core.place.call {
+	if lineAdd.core.Site.Call < lineDouble.core.Site.Call || lineDouble.core.Site.Call < lineCopy.core.Site.Call {
 		t.Fatal("they are initialized in the order in which they are written")
 	}
 	bubble(t, func(t *testing.T, n *kv.Node) {
@@ -141,7 +142,7 @@ func TestTheMigrationsOfANewStoreAreDoneWhenItHasStarted(t *testing.T) {
 			start(t, n)
 			for _, m := range []*Migration{lineAdd, lineDouble, lineCopy, otherFileBonus} {
 				if !isDone(t, n, m) {
-					t.Errorf("%s is not done", m.core.name)
+					t.Errorf("%s is not done", m.core.Name)
 				}
 			}
 		})
@@ -248,7 +249,7 @@ func TestTheMigrationForExpiriesWaitsOnlyForItsOwnTable(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		hasTexts(t, migrationTexts(t, n), "Expires.1 of the table b is done",
 			"Expires.1 of the table a waits for the migration slow of the table a.")
-		awaitDone(t, n, &Migration{a.core.expiresMigration()}, time.Minute)
+		awaitDone(t, n, &Migration{deploy.ExpiresMigration(a.core)}, time.Minute)
 	})
 }
 

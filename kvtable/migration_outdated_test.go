@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -84,7 +85,7 @@ func (s *split) change() {
 
 func (s *split) isOutdated(name string) bool {
 	s.Helper()
-	all, _, err := s.running.core.readMigrations(s.n.Reader(s.Context()))
+	all, _, err := deploy.ReadMigrations(s.n.Reader(s.Context()), s.running.core)
 	must(s, err)
 	return all.IsOutdated(name)
 }
@@ -187,14 +188,14 @@ func TestEachKindOfWriteOutdatesAMigration(t *testing.T) {
 			awaitDone(t, n, m, time.Second)
 			must(t, old.Prepare(t.Context(), n))
 			if name == "after a while" {
-				time.Sleep(3 * lookEvery)
+				time.Sleep(3 * deploy.LookEvery)
 			}
 			must(t, write(t, n, old))
 			if isDone(t, n, m) {
 				t.Errorf("%s outdates nothing", name)
 			}
-			time.Sleep(2 * lookEvery)
-			if names := old.core.predatedOn(n).names; names != nil {
+			time.Sleep(2 * deploy.LookEvery)
+			if names := old.core.PredatedOn(n).Names; names != nil {
 				t.Errorf("each write still looks at %v", names)
 			}
 		})
@@ -249,7 +250,7 @@ func TestAToolOutdatesNoMigration(t *testing.T) {
 		s.deploy("2", second)
 		n, tool := s.group.Node(2), oldPurses()
 		runAs(n, "tool")
-		upkeepOf(n).programName = "example.com/tool"
+		deploy.UpkeepOf(n).ProgramName = "example.com/tool"
 		must(s, tool.Prepare(s.Context(), n))
 		must(s, put(s, n, tool, purse{1, 11}))
 		if !isDone(s.T, n, m) {
@@ -269,7 +270,7 @@ func TestARequiredMigrationThatIsOutdatedHoldsUpTheOthers(t *testing.T) {
 		must(s, clearing("copy").Prepare(s.Context(), third))
 		s.change()
 		s.group.Kill(1)
-		time.Sleep(2 * silenceLimit)
+		time.Sleep(2 * deploy.SilenceLimit)
 		holdCents(s.T, third, s.running, map[int]int{11: 1, 20: 1, 30: 1})
 		hasTexts(s.T, migrationTexts(s.T, third), "migration_outdated watch The migration copy",
 			"clear of the table purses waits for the migration copy")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
@@ -77,7 +78,7 @@ func awaitDone(t *testing.T, n *kv.Node, m *Migration, within time.Duration) {
 		if done, err := m.Done(n.Reader(t.Context())); done {
 			return
 		} else if time.Since(began) > within {
-			t.Fatalf("%s is not done after %v: %v\n%s", m.core.name, within, err, migrationTexts(t, n))
+			t.Fatalf("%s is not done after %v: %v\n%s", m.core.Name, within, err, migrationTexts(t, n))
 		}
 	}
 }
@@ -151,7 +152,7 @@ func TestMigrationsChangeEachRecordOnceAndInOrder(t *testing.T) {
 			for range 2 {
 				must(t, table.Prepare(t.Context(), n))
 				awaitDone(t, n, double, time.Second)
-				time.Sleep(2 * migrationPoll)
+				time.Sleep(2 * deploy.MigrationPoll)
 				holdCents(t, n, table, map[int]int{60: 300})
 			}
 			hasTexts(t, migrationTexts(t, n),
@@ -243,7 +244,7 @@ func TestAMigrationWaitsForOldProgramsAndPausesInARollback(t *testing.T) {
 		NewMigration("next", table, func(*kv.Tx, purse) error { return nil })
 
 		canary := s.restart(1, table)
-		time.Sleep(3 * silenceLimit)
+		time.Sleep(3 * deploy.SilenceLimit)
 		holdCents(t, n, table, map[int]int{0: 100})
 		hasTexts(t, migrationTexts(t, canary), "State:waiting WaitsFor:program Behind: Hosts:[n3]",
 			"migration_held The migration bonus of the table purses waits while a program that "+
@@ -257,7 +258,7 @@ func TestAMigrationWaitsForOldProgramsAndPausesInARollback(t *testing.T) {
 		s.restart(1, oldPurses())
 		paused := countCents(t, n, table)
 		back := s.restart(2, oldPurses())
-		time.Sleep(3 * silenceLimit)
+		time.Sleep(3 * deploy.SilenceLimit)
 		if holdCents(t, n, table, paused); paused[0] == 0 || paused[30] == 0 {
 			t.Fatalf("the rollback has not come in the middle: %v", paused)
 		}
@@ -268,7 +269,7 @@ func TestAMigrationWaitsForOldProgramsAndPausesInARollback(t *testing.T) {
 		// An old worker that is never started again counts until it has been silent.
 		s.restart(1, table)
 		s.group.Kill(2)
-		time.Sleep(silenceLimit / 2)
+		time.Sleep(deploy.SilenceLimit / 2)
 		holdCents(t, n, table, paused)
 		awaitDone(t, n, m, 3*time.Minute)
 		holdCents(t, n, table, map[int]int{30: 100})
@@ -317,7 +318,7 @@ func TestAFailingMigrationNamesItsRecordAndGoesOnWhenThatIsMended(t *testing.T) 
 			holdCents(t, n, table, map[int]int{30: 25, -1: 1, 0: 14})
 			hasTexts(t, migrationTexts(t, n), "migration_fails watch", "25 records (62 %)",
 				"Correct or delete the record")
-			all, _, err := table.core.readMigrations(n.Reader(t.Context()))
+			all, _, err := deploy.ReadMigrations(n.Reader(t.Context()), table.core)
 			must(t, err)
 			hasTexts(t, all.Named("bonus").Error, says)
 			hasTexts(t, string(all.Named("bonus").Record), "kvtable/purses/r/!b25#")
@@ -391,7 +392,7 @@ func TestABatchFetchesLittleMoreThanTheLastOneHasPassed(t *testing.T) {
 		var room []int // for further keys, in each batch
 		m := NewMigration("slow", table, func(tx *kv.Tx, _ purse) error {
 			room = append(room, tx.Room().Keys)
-			time.Sleep(batchTime)
+			time.Sleep(deploy.BatchTime)
 			return nil
 		})
 		must(t, table.Prepare(t.Context(), n))
@@ -428,7 +429,7 @@ func TestAMigrationInsertsNoRecordThatItWouldMeet(t *testing.T) {
 				switch {
 				case partitioned && shift != 0: // the order is that of the partitions' hashes
 				case shift == 1:
-					all, _, err := table.core.readMigrations(n.Reader(t.Context()))
+					all, _, err := deploy.ReadMigrations(n.Reader(t.Context()), table.core)
 					must(t, err)
 					hasTexts(t, all.Named("move").Error, "inserts (1), which it has yet to pass")
 				default:
@@ -484,7 +485,7 @@ func TestAGarbledListRunsNoMigrationAgain(t *testing.T) {
 		fillPurses(t, n, oldPurses(), 3)
 		table := oldPurses()
 		m := withBonus(table, 0)
-		must(t, n.Set(t.Context(), table.core.keys.DoneMigrations(), []byte("{")))
+		must(t, n.Set(t.Context(), table.core.Keys.DoneMigrations(), []byte("{")))
 		must(t, table.Prepare(t.Context(), n))
 		time.Sleep(time.Minute)
 		holdCents(t, n, table, map[int]int{0: 3})

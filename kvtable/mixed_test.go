@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -85,8 +87,8 @@ func TestSweepPassesRecordsWithManyLongKeys(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		old, next := New("u", userID), New("u", userID)
 		byTag := next.Multi("tags", tags)
-		must(t, byTag.core.register(t.Context(), n)) // Prepare of a process that has ended since
-		must(t, byTag.core.complete(t.Context(), n))
+		must(t, indexing.Register(t.Context(), n, byTag.core)) // Prepare of a process that has ended since
+		must(t, indexing.Complete(t.Context(), n, byTag.core))
 		for i := range 240 {
 			u := user{ID: fmt.Sprintf("a%03d", i)}
 			must(t, put(t, n, old, u))
@@ -99,7 +101,7 @@ func TestSweepPassesRecordsWithManyLongKeys(t *testing.T) {
 		must(t, next.Prepare(t.Context(), n))
 		time.Sleep(5 * time.Second)
 		if _, err := byTag.List(n.Reader(t.Context()), Query{Limit: 1}); err != nil {
-			t.Errorf("query: %v\nsweep: %v", err, byTag.core.sweep(t.Context(), n))
+			t.Errorf("query: %v\nsweep: %v", err, indexing.Sweep(t.Context(), n, byTag.core))
 		}
 	})
 }
@@ -156,8 +158,8 @@ func TestEntriesExpireWithAMarkedRecord(t *testing.T) {
 		}}
 		old, next := New("u", userID, o), New("u", userID, o)
 		byAge := next.Index("age", age)
-		must(t, byAge.core.register(t.Context(), n)) // Prepare of a process that is then rolled back
-		must(t, byAge.core.complete(t.Context(), n))
+		must(t, indexing.Register(t.Context(), n, byAge.core)) // Prepare of a process that is then rolled back
+		must(t, indexing.Complete(t.Context(), n, byAge.core))
 		must(t, put(t, n, next, user{ID: "a", Email: "e"}))
 		must(t, put(t, n, old, user{ID: "a"}))
 		time.Sleep(5 * time.Minute)
@@ -195,10 +197,10 @@ func TestDuplicatesHoldUpNoOtherIndex(t *testing.T) {
 		users.Index("email", email)
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, user{ID: "a", Email: "e"}, user{ID: "b", Email: "e"}))
-		plain, err := users.core.lookUp(ctx, n, "email")
+		plain, err := steps.CurrentIndex(ctx, n, users.core, "email")
 		unique := plain
 		unique.Unique = true
-		must(t, cmp.Or(err, users.core.advance(ctx, n, plain, unique)))
+		must(t, cmp.Or(err, steps.AdvanceIndex(ctx, n, users.core, plain, unique)))
 
 		next := New("u", userID)
 		next.Index("email", email)

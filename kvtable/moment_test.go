@@ -13,6 +13,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/query"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
@@ -33,7 +35,7 @@ type treasury struct {
 }
 
 // walletsOf has a tenant whose loops need no snapshot, and one whose loops do.
-var walletsOf = map[string]int{"small": 12, "large": shortLoop + 20}
+var walletsOf = map[string]int{"small": 12, "large": query.ShortLoop + 20}
 
 func newTreasury(t *testing.T, n *kv.Node, partitioned bool) *treasury {
 	y := &treasury{wallets: New("wallets", func(p wallet) Key { return K(p.Org, p.No) },
@@ -388,7 +390,7 @@ func TestQueryWaitsForTheCommitOfWhatItShows(t *testing.T) {
 		for _, call := range []func(){
 			func() { must(t, second(kv.Collect(sorted.All(n.Reader(t.Context()), Query{})))) },
 			func() {
-				ways, in := doorOf(n.Reader(t.Context())).Moments(), users.core.reachOf(coreKey{}, false)
+				ways, in := table.DoorOf(n.Reader(t.Context())).Moments(), users.core.ReachOf(table.Key{}, false)
 				must(t, ways.Snapshot(in.Scope,
 					func(r kv.Reader) error { return second(users.Get(r, K("bob"))) }))
 			},

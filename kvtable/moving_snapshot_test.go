@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -23,7 +25,7 @@ func TestSumsAreComparedBesideWritersThatOutrunASnapshot(t *testing.T) {
 		users.Sum("ages", func(u user) (Key, int64) { return K(u.Age), 1 })
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, manyUsers(300)...))
-		_, amount := users.core.keys.CounterPair("all", "all#")
+		_, amount := users.core.Keys.CounterPair("all", "all#")
 		_, err := n.Add(ctx, amount, 7)
 		must(t, err)
 		write := func(int) {
@@ -36,12 +38,12 @@ func TestSumsAreComparedBesideWritersThatOutrunASnapshot(t *testing.T) {
 				return err
 			}))
 		}
-		compare := func(every int) (all comparisons, err error) {
-			all.table = users.core
-			m := &movingSnapshot{n: n, table: users.Prefix(), fold: &all, every: every,
-				size: 16, passed: write}
-			err = m.run(ctx, func(tx *kv.ReadTx) (err error) {
-				m.bases, err = all.begin(tx)
+		compare := func(every int) (all indexing.Comparisons, err error) {
+			all.Table = users.core
+			m := &indexing.MovingSnapshot{N: n, Table: users.Prefix(), Fold: &all, Every: every,
+				Size: 16, Passed: write}
+			err = m.Run(ctx, func(tx *kv.ReadTx) (err error) {
+				m.Bases, err = all.Begin(tx)
 				return err
 			})
 			return all, err
@@ -51,8 +53,8 @@ func TestSumsAreComparedBesideWritersThatOutrunASnapshot(t *testing.T) {
 		all, err := compare(30)
 		must(t, err)
 		mended := 0
-		for _, sum := range all.sums {
-			must(t, sum.mend(ctx, n, &mended))
+		for _, sum := range all.Sums {
+			must(t, sum.Mend(ctx, n, &mended))
 		}
 		if report, err := users.Check(ctx, n); mended != 1 || report.Totals != 0 || err != nil {
 			t.Errorf("got %d totals mended, and then %+v, %v; want 1, and none",
@@ -73,14 +75,14 @@ func TestPacedComparisonSeesKeysThatComeBehindItsLastPage(t *testing.T) {
 			must(t, put(t, n, users, user{ID: fmt.Sprintf("u%05d", written), Age: written}))
 		}
 		write(0)
-		all := comparisons{table: users.core}
-		m := &movingSnapshot{n: n, table: users.Prefix(), fold: &all, every: 1, size: 16,
-			pace: unfelt, passed: write}
-		must(t, m.run(ctx, func(tx *kv.ReadTx) (err error) {
-			m.bases, err = all.begin(tx)
+		all := indexing.Comparisons{Table: users.core}
+		m := &indexing.MovingSnapshot{N: n, Table: users.Prefix(), Fold: &all, Every: 1, Size: 16,
+			Pace: steps.LowPriority, Passed: write}
+		must(t, m.Run(ctx, func(tx *kv.ReadTx) (err error) {
+			m.Bases, err = all.Begin(tx)
 			return err
 		}))
-		must(t, all.sums[0].mend(ctx, n, new(int)))
+		must(t, all.Sums[0].Mend(ctx, n, new(int)))
 		for age := 1; age <= written; age++ {
 			if total, err := ages.Get(n.Reader(ctx), K(age)); total.Count != 1 || err != nil {
 				t.Errorf("the age %d has %+v, %v; want one record", age, total, err)

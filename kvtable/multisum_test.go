@@ -50,7 +50,7 @@ func TestMultiSumFollowsAllWriters(t *testing.T) {
 		is(t, single.Prepare(ctx, n), ErrSchema)
 		// Earlier releases refuse this format, and can use the table again without the sum.
 		for _, want := range []bool{true, false} {
-			if got, _ := n.Get(ctx, users.core.keys.AnySchema()); strings.Contains(string(got),
+			if got, _ := n.Get(ctx, users.core.Keys.AnySchema()); strings.Contains(string(got),
 				`"format":3`) != want {
 				t.Errorf("got the schema %s", got)
 			}

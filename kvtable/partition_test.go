@@ -11,6 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -96,7 +97,7 @@ func TestATenantNeedsOnlyItsGroup(t *testing.T) {
 		c, users, old := kvtest.NewGroup(t, 1, kvtest.Split(2)), tenants(true), tenants(true)
 		byAge, ages := users.Index("age", tenantAndAge), users.Sum("ages", agesOfTenant)
 		red := "red"
-		for cluster.KeySlot(users.core.keys.Record(K(red).text)) >= cluster.NumSlots/2 {
+		for cluster.KeySlot(users.core.Keys.Record(K(red).text)) >= cluster.NumSlots/2 {
 			red += "!"
 		}
 		n := c.Node(0)
@@ -105,7 +106,7 @@ func TestATenantNeedsOnlyItsGroup(t *testing.T) {
 		// A mark makes queries ask all groups, until a minute has passed without one.
 		must(t, put(t, n, old, user{ID: "a", Email: red, Age: 3}))
 		lists(t, n, byAge, Query{Prefix: K(red)}, "a")
-		time.Sleep(flagRest + time.Second)
+		time.Sleep(deploy.FlagRest + time.Second)
 
 		c.Kill(1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

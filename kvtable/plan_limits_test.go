@@ -12,6 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/bulkread"
+	"github.com/hessonite/kv/internal/table/query"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -46,7 +47,7 @@ func TestPageOfLargeRecordsIsRefused(t *testing.T) {
 	testsize.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		const size = 900 << 10
-		l, r, fits := newLibrary(t, n), n.Reader(t.Context()), maxHeld/size
+		l, r, fits := newLibrary(t, n), n.Reader(t.Context()), query.MaxHeld/size
 		l.fill(t, n, "a", fits+1, size)
 		for _, sel := range []Selection[string]{l.docs.In(K("a")), l.byShelf.In(K("a"))} {
 			page, err := sel.List(r, Query{Limit: 1000})

@@ -289,7 +289,7 @@ func (s *screens) screen() (criterion, Query) {
 	q := Query{Reverse: s.IntN(2) == 0, Limit: oneOf(s.Rand, []int{1, 3, 10, 40, 700}),
 		Skip: oneOf(s.Rand, []int{0, 0, 0, 1, 7, 90, 430})}
 	all := s.narrowed(s.criterion(&q), oneOf(s.Rand, []int{0, 0, 1, 1, 1, 2, 3}))
-	if !q.core().hasBounds() { // those are for the key that sorts
+	if !q.core().HasBounds() { // those are for the key that sorts
 		s.sort(&all)
 	}
 	return all, q
@@ -550,7 +550,7 @@ func (m *screenModel) besideWriter(f func() error) error {
 
 // spy returns a Reader that lets the test fail for a key of another tenant.
 func (m *screenModel) spy(r kv.Reader, before func()) kv.Reader {
-	l := m.contacts.core.keys
+	l := m.contacts.core.Keys
 	return readSpy{r, before, func(key []byte) {
 		isData := bytes.Contains(key, []byte("/r/")) || bytes.Contains(key, []byte("/i/"))
 		if !isData || bytes.Contains(key, []byte("/"+l.Stored(K(ownOrg).text))) {
@@ -637,7 +637,7 @@ func TestScreensAgainstALoop(t *testing.T) {
 					m.writers = append(m.writers, m.contacts, m.old)
 				}
 				if !c.sweeper {
-					m.contacts.core.sweeping.Store(m.n, nil)
+					m.contacts.core.Sweeping.Store(m.n, nil)
 				}
 				m.prepare(t, m.n)
 				m.fill()

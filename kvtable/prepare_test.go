@@ -12,6 +12,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/deploy"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -19,7 +23,7 @@ func TestBuildContinuesAndIsShared(t *testing.T) {
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 1, kvtest.Split(3))
 		n := c.Node(0)
-		must(t, put(t, n, New("users", userID), manyUsers(4*stepSize)...))
+		must(t, put(t, n, New("users", userID), manyUsers(4*steps.Size)...))
 		users := New("users", userID)
 		ctx, crash := context.WithCancel(t.Context())
 		defer crash()
@@ -44,7 +48,7 @@ func TestBuildContinuesAndIsShared(t *testing.T) {
 		}
 		wg.Wait()
 		count, err := byAge.Count(n.Reader(t.Context()), Query{})
-		if count != 4*stepSize || countKeys(t, n, "kvtable/users/b/") != 0 {
+		if count != 4*steps.Size || countKeys(t, n, "kvtable/users/b/") != 0 {
 			t.Fatal(count, err)
 		}
 	})
@@ -52,10 +56,10 @@ func TestBuildContinuesAndIsShared(t *testing.T) {
 
 // withoutSweeper prepares a table, and leaves its marks alone.
 func withoutSweeper(t *testing.T, n *kv.Node, users *Table[user]) {
-	users.core.sweeping.Store(n, nil)
+	users.core.Sweeping.Store(n, nil)
 	must(t, users.Prepare(t.Context(), n))
 	time.Sleep(time.Second)
-	users.core.sweeping.Delete(n)
+	users.core.Sweeping.Delete(n)
 }
 
 func TestWritersThatLackAnIndex(t *testing.T) {
@@ -72,7 +76,7 @@ func TestWritersThatLackAnIndex(t *testing.T) {
 			lists(t, n, byAge, Query{Limit: limit, Reverse: true, To: K(9)}, "c", "b", "e")
 		}
 
-		must(t, put(t, n, old, manyUsers(maxMarks)...))
+		must(t, put(t, n, old, manyUsers(table.MaxMarks)...))
 		_, err := byAge.List(n.Reader(t.Context()), Query{})
 		is(t, err, ErrBuilding)
 		must(t, users.Prepare(t.Context(), n))
@@ -80,7 +84,7 @@ func TestWritersThatLackAnIndex(t *testing.T) {
 		must(t, put(t, n, old, user{ID: "b", Age: 200})) // this one needs no further call
 		time.Sleep(time.Second)
 		marks, entries := countKeys(t, n, "kvtable/users/m/"), countKeys(t, n, "kvtable/users/i/")
-		if marks != 1 || entries != maxMarks+4 {
+		if marks != 1 || entries != table.MaxMarks+4 {
 			t.Fatalf("%d keys among the marks, and %d entries", marks, entries)
 		}
 		lists(t, n, byAge, Query{From: K(100)}, "b")
@@ -128,7 +132,7 @@ func TestChangedFunctionsAndRawWrites(t *testing.T) {
 		is(t, changed.Prepare(ctx, n), ErrSchema)
 		is(t, New("users", email).Prepare(ctx, n), ErrSchema)
 
-		l := users.core.keys
+		l := users.core.Keys
 		must(t, errors.Join(n.Delete(ctx, l.Entry("age", "!a0#", "u00000#")),
 			n.Delete(ctx, l.Claim("email", "1@x#")), n.Delete(ctx, l.Schemas()[0]),
 			n.Delete(ctx, l.Built("age")), n.Delete(ctx, l.Record("u00002#")),
@@ -168,14 +172,14 @@ func TestFailedBuildInTheBackgroundLeavesTheOldProgramWriting(t *testing.T) {
 			if name == "expiry" {
 				must(t, put(t, n, old, user{ID: "trial", Age: -1}))
 			}
-			for _, x := range next.core.indexes {
-				must(t, x.register(ctx, n))
+			for _, x := range next.core.Indexes {
+				must(t, indexing.Register(ctx, n, x))
 			}
 			for i := range 3 { // without marks, as if they were older than the indexes
-				must(t, n.Set(ctx, old.core.keys.Record(fmt.Sprint(i, "#")),
+				must(t, n.Set(ctx, old.core.Keys.Record(fmt.Sprint(i, "#")),
 					fmt.Appendf(nil, `1 0 $ {"ID":"%d"}`, i)))
 			}
-			if err := next.core.completeAtLength(ctx, n, nil); !isFinal(err) {
+			if err := deploy.CompleteAtLength(ctx, n, next.core, nil); !steps.IsFinal(err) {
 				t.Fatalf("%s: got %v, want a failure", name, err)
 			}
 			must(t, put(t, n, old, user{ID: "later", Age: -1}))
@@ -201,7 +205,7 @@ func TestServiceStartsWhileAnIndexIsBuilt(t *testing.T) {
 			return age(u)
 		})
 		slow.Store(true)
-		starting, cancel := context.WithTimeout(ctx, 2*buildWait)
+		starting, cancel := context.WithTimeout(ctx, 2*deploy.BuildWait)
 		must(t, users.PrepareInBackground(starting, n))
 		cancel()
 		must(t, put(t, n, users, user{ID: "a", Email: "a", Age: 200}))
@@ -222,7 +226,7 @@ func TestServiceStartsWhileAnIndexIsBuilt(t *testing.T) {
 		failing.Unique("email", email)
 		byTag := failing.Index("tag", func(u user) Key {
 			if u.ID == "u00300" {
-				time.Sleep(2 * buildWait)
+				time.Sleep(2 * deploy.BuildWait)
 				panic("no tag")
 			}
 			return Key{}

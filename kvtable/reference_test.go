@@ -12,6 +12,9 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/cascade"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -125,7 +128,7 @@ func (d *helpDesk) dangling() (count int) {
 	for _, table := range d.tables() {
 		r, err := table.Check(d.Context(), d.n)
 		if must(d, err); r.Repaired+r.Removed+r.Totals > 0 {
-			d.Fatalf("Check of %s got %+v", table.core.name, r)
+			d.Fatalf("Check of %s got %+v", table.core.Name, r)
 		}
 		count += r.Dangling
 	}
@@ -235,7 +238,7 @@ func TestDeclarationsThatCannotWorkPanic(t *testing.T) {
 		"Restrict or Cascade": func(d *helpDesk) { Refer(d.comments, "x", d.orgs, deskRow.org, 7) },
 		"is in use":           func(d *helpDesk) { NewSequence("tickets", d.tickets) },
 		"over 120 references": func(d *helpDesk) {
-			for i := range maxReferrers {
+			for i := range table.MaxReferrers {
 				Refer(New(fmt.Sprint("t", i), deskRow.id), "org", d.orgs, deskRow.org, Cascade)
 			}
 		},
@@ -259,7 +262,7 @@ func TestDeleteWithTheMostReferences(t *testing.T) {
 	for _, partitioned := range []bool{false, true} {
 		d := plainDesk(t, kvtest.NewGroup(t, 1).Node(0), partitioned)
 		children := []*Table[deskRow]{d.agents, d.tickets, d.comments, d.invoices}
-		for i := range maxReferrers {
+		for i := range table.MaxReferrers {
 			Refer(children[i%4], fmt.Sprint("org", i), d.orgs, deskRow.org, Cascade)
 		}
 		d.prepared()
@@ -280,7 +283,7 @@ func TestATenantsReferencesNeedOnlyItsGroup(t *testing.T) {
 		c := kvtest.NewGroup(t, 1, kvtest.Split(2))
 		d, red := newDesk(t, c.Node(0), true), "red"
 		numbers := NewSequence("numbers", d.tickets)
-		for cluster.KeySlot(d.orgs.core.keys.Record(K(red).text)) >= cluster.NumSlots/2 {
+		for cluster.KeySlot(d.orgs.core.Keys.Record(K(red).text)) >= cluster.NumSlots/2 {
 			red += "!"
 		}
 		d.prepared().fill(red, 2, 300, 10)
@@ -391,7 +394,7 @@ func TestDeleteAllSparesWhatLeavesTheCascade(t *testing.T) {
 		d.fill("red", 1, 2, 6000)
 		moved := deskRow{Org: "red", No: 5998, Parent: new(int64(1))}
 		ctx := stopAfter(t, "Scan", func() bool { // it moves when the last step has listed it
-			if d.counts("red")[3] <= 3000+stepSize/2 {
+			if d.counts("red")[3] <= 3000+steps.Size/2 {
 				must(t, put(t, n, d.comments, moved))
 			}
 			return false
@@ -442,14 +445,14 @@ func TestDeleteAllShortensSlowSteps(t *testing.T) {
 		}
 		must(t, users.Prepare(t.Context(), n))
 		must(t, put(t, n, users, all...))
-		steps := 0
+		taken := 0
 		ctx := stopAfter(t, "Transact", func() bool {
-			time.Sleep(4 * stepTime)
-			steps++
-			return steps == 2
+			time.Sleep(4 * cascade.StepTime)
+			taken++
+			return taken == 2
 		})
 		deleted, err := users.DeleteAll(ctx, n, Query{Prefix: K("red")})
-		if is(t, err, context.Canceled); deleted != scanSize+scanSize/4 {
+		if is(t, err, context.Canceled); deleted != steps.ScanSize+steps.ScanSize/4 {
 			t.Errorf("two slow steps have deleted %d records", deleted)
 		}
 	})

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/deploy"
+	"github.com/hessonite/kv/internal/table/indexing"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
@@ -41,23 +44,23 @@ type modelRelease struct {
 	hasSum     bool
 }
 
-func (r modelRelease) declare() *table {
+func (r modelRelease) declare() *table.Table {
 	c := columns{"Name": ""}
 	for _, name := range r.fields {
 		c[name] = 0
 	}
-	t := c.declare(coreOptions{})
-	t.addIndexOfOne("name", func(v any) coreKey {
+	t := c.declare(table.Options{})
+	t.AddIndexOfOne("name", func(v any) table.Key {
 		name := column(v, "Name")
 		if r.skips && name == "rare" {
-			return coreKey{}
+			return table.Key{}
 		} else if r.folds {
 			name = strings.ToLower(name)
 		}
-		return newKey(name)
+		return table.NewKey(name)
 	})
 	if r.hasSum {
-		t.addSum("count", false, sumKeys(func(any) (Key, int64) { return K(1), 1 }))
+		t.AddSum("count", false, sumKeys(func(any) (Key, int64) { return K(1), 1 }))
 	}
 	return t
 }
@@ -67,7 +70,7 @@ type releaseModel struct {
 	*rand.Rand
 	accepted []modelRelease
 	current  modelRelease
-	running  *table
+	running  *table.Table
 
 	names, records int
 	held           map[string]bool // the fields in which some record holds something
@@ -90,7 +93,7 @@ func (m *releaseModel) start(r modelRelease) {
 	m.Logf("start %+v", r)
 	n := m.restart(1, r.executable)
 	m.current, m.running = r, r.declare()
-	must(m.T, m.running.prepare(m.Context(), n))
+	must(m.T, deploy.Prepare(m.Context(), n, m.running))
 	// Most records have a name about which all releases agree.
 	for _, name := range []string{"bob", "cy", "di", []string{"rare", "Ann", "ed"}[m.IntN(3)]} {
 		m.records++
@@ -101,7 +104,7 @@ func (m *releaseModel) start(r modelRelease) {
 		putText(m.T, n, m.running, text+"}")
 	}
 	if m.IntN(4) == 0 {
-		time.Sleep(2 * lookEvery)
+		time.Sleep(2 * deploy.LookEvery)
 	}
 }
 
@@ -112,8 +115,8 @@ func (m *releaseModel) deploy(r modelRelease) {
 }
 
 // refuse tries a release, and then starts the one before again.
-func (m *releaseModel) refuse(next *table, want error) {
-	is(m.T, next.prepare(m.Context(), m.restart(1, m.newName())), want)
+func (m *releaseModel) refuse(next *table.Table, want error) {
+	is(m.T, deploy.Prepare(m.Context(), m.restart(1, m.newName()), next), want)
 	m.start(m.current)
 }
 
@@ -140,17 +143,17 @@ func (m *releaseModel) step() {
 	case 7:
 		m.deploy(m.accepted[m.IntN(len(m.accepted))]) // a revert
 	case 8:
-		tool := columns{"Name": ""}.declare(coreOptions{})
+		tool := columns{"Name": ""}.declare(table.Options{})
 		n := m.restart(2, "tool")
-		must(m.T, tool.prepare(m.Context(), n))
+		must(m.T, deploy.Prepare(m.Context(), n, tool))
 		m.records++
 		putText(m.T, n, tool, fmt.Sprintf(`{"ID":"%d","Name":"bob"}`, m.records))
 		m.restart(2, "")
 		m.start(m.current) // types know the tool as a release of the same program
 	case 9:
 		next := r.declare()
-		next.addIndexOfOne("id", next.id).unique = true
-		next.addIndexOfOne("same", func(any) coreKey { return newKey(1) }).unique = true
+		next.AddIndexOfOne("id", next.ID).Unique = true
+		next.AddIndexOfOne("same", func(any) table.Key { return table.NewKey(1) }).Unique = true
 		m.refuse(next, ErrTaken)
 	}
 }
@@ -159,7 +162,7 @@ func (m *releaseModel) step() {
 func (m *releaseModel) rename(r modelRelease) {
 	old := r.fields[0]
 	r.fields[0] = m.newName()
-	err := r.declare().prepare(m.Context(), m.restart(1, m.newName()))
+	err := deploy.Prepare(m.Context(), m.restart(1, m.newName()), r.declare())
 	if err == nil {
 		isAsNear := func(other modelRelease) bool {
 			return !slices.Contains(other.fields, old) && !slices.ContainsFunc(r.fields[1:],
@@ -183,8 +186,8 @@ func (m *releaseModel) rename(r modelRelease) {
 
 func (m *releaseModel) end() {
 	time.Sleep(checkedWithin)
-	report, err := m.running.check(m.Context(), m.group.Node(1))
-	if err != nil || report != (coreReport{Records: m.records}) {
+	report, err := deploy.Check(m.Context(), m.group.Node(1), m.running)
+	if err != nil || report != (indexing.Report{Records: m.records}) {
 		m.Fatalf("after the table's own check, Check finds %+v, %v", report, err)
 	}
 }

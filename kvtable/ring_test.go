@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/cascade"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -71,7 +73,7 @@ func TestDeleteAllOfALargeRing(t *testing.T) {
 
 				ctx := stopAfter(t, "Transact", func() bool { return d.counts("red")[2] < count-5 })
 				is(t, second(from.DeleteAll(ctx, n, red)), context.Canceled)
-				orphans, err := d.comments.core.findOrphans(t.Context(), n, fullSpeed)
+				orphans, err := cascade.FindOrphans(t.Context(), n, d.comments.core, steps.FullSpeed)
 				if orphans.Count != 0 || err != nil {
 					t.Errorf("outside of the ring there are the orphans %v, %v", orphans, err)
 				}

@@ -18,7 +18,7 @@ func TestARunReadsTheSchemaOnceInEachShard(t *testing.T) {
 		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
 			had := tx.Room().Keys
 			for _, u := range all {
-				shards[cluster.KeySlot(users.core.keys.Record(userID(u).text)).Shard()] = true
+				shards[cluster.KeySlot(users.core.Keys.Record(userID(u).text)).Shard()] = true
 				must(t, users.Put(tx, u))
 			}
 			if read := had - tx.Room().Keys; read != len(all)+len(shards) {

@@ -7,7 +7,10 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
@@ -40,8 +43,8 @@ func asV07(t *testing.T, n *kv.Node, partitioned bool) *Table[deskRow] {
 	return tickets
 }
 
-func (d searchDesk) schema() schema {
-	s, err := d.tickets.core.currentSchema(d.Context(), d.n, coreKey{})
+func (d searchDesk) schema() format.Schema {
+	s, err := steps.CurrentSchema(d.Context(), d.n, d.tickets.core, table.Key{})
 	must(d, err)
 	return s
 }
@@ -61,7 +64,7 @@ func (d searchDesk) state() string {
 }
 
 func (d searchDesk) keysOf(index string) (count int) {
-	for _, prefix := range d.tickets.core.keys.PrefixesOf(index) {
+	for _, prefix := range d.tickets.core.Keys.PrefixesOf(index) {
 		count += countKeys(d.T, d.n, prefix)
 	}
 	return count
@@ -106,9 +109,9 @@ func TestPrepareWorksOffTheMarksOfAMove(t *testing.T) {
 	testsize.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		d := newSearchDesk(t, n, false)
-		must(t, d.words.core.register(t.Context(), n)) // Prepare would leave a sweeper
-		must(t, d.words.core.complete(t.Context(), n))
-		must(t, put(t, n, asV07(t, n, false), append(fillers(maxMarks+1), ticket(1, "Łódź"))...))
+		must(t, indexing.Register(t.Context(), n, d.words.core.Index)) // Prepare would leave a sweeper
+		must(t, indexing.Complete(t.Context(), n, d.words.core.Index))
+		must(t, put(t, n, asV07(t, n, false), append(fillers(table.MaxMarks+1), ticket(1, "Łódź"))...))
 		d.start().finds(d.words, "lodz", 1)
 	})
 }

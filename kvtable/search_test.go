@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/query"
 	"github.com/hessonite/kv/internal/testing/testseed"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
@@ -33,7 +34,7 @@ func findAll(
 ) []int64 {
 	t.Helper()
 	var found []int64
-	for limit := cmp.Or(q.Limit, defaultLimit); ; {
+	for limit := cmp.Or(q.Limit, query.DefaultLimit); ; {
 		page, err := s.Find(r, scope, words, q)
 		if must(t, err); page.Items == nil || len(page.Items) > limit ||
 			len(page.Items) < limit && page.Next != "" {
@@ -321,7 +322,7 @@ func TestCheckListsTheWordsOfALongTextThatHasRoom(t *testing.T) {
 			}
 			return scope, text
 		})
-		before := New(d.tickets.core.name, deskRow.id, Options[deskRow]{Partitioned: true})
+		before := New(d.tickets.core.Name, deskRow.id, Options[deskRow]{Partitioned: true})
 		must(t, before.Prepare(t.Context(), d.n))
 		must(t, put(t, d.n, before, deskRow{Org: "red", No: 1, Text: manyWords("w", MaxWords)}))
 		d.prepared().isSound()

@@ -7,7 +7,8 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/table/bulkread"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/query"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -97,7 +98,7 @@ func TestLoopSeesTheMomentOfItsStart(t *testing.T) {
 
 // manyWallets gives a tenant so many that a loop cannot have read them all at its start.
 func (y *treasury) manyWallets(t *testing.T, n *kv.Node) []wallet {
-	return y.addWallets(t, n, loopAhead+100)
+	return y.addWallets(t, n, query.LoopAhead+100)
 }
 
 func (y *treasury) addWallets(t *testing.T, n *kv.Node, count int) (all []wallet) {
@@ -169,7 +170,7 @@ func TestLongLoopWithAFilterRepeatsLittle(t *testing.T) {
 			return p.No%8 == 0
 		})
 		all, err := kv.Collect(sel.All(n.Reader(t.Context()), Query{}))
-		if err != nil || len(all) != count/8 || tests > count+shortRead {
+		if err != nil || len(all) != count/8 || tests > count+query.ShortRead {
 			t.Errorf("got %d records after %d tests, and %v", len(all), tests, err)
 		}
 	})
@@ -182,7 +183,7 @@ func TestLoopOutlastsAFailover(t *testing.T) {
 			c := kvtest.NewGroup(t, 3)
 			n := c.Node(2)
 			y := newTreasury(t, n, true)
-			all := y.addWallets(t, n, keysAtOnce+100) // more than a request to another node returns
+			all := y.addWallets(t, n, table.KeysAtOnce+100) // more than a request to another node returns
 			meetsEachOnce(t, what, y.loopsOver("many")[what](n.Reader(t.Context())), len(all),
 				func(visit int) {
 					if visit == 5 {
@@ -192,22 +193,6 @@ func TestLoopOutlastsAFailover(t *testing.T) {
 				})
 		})
 	}
-}
-
-func TestLoopThatHasForgottenRecordsFailsOnlyIfItLosesItsSnapshot(t *testing.T) {
-	withSnapshotBytes(t, 1, func(t *testing.T, n *kv.Node) {
-		y := newTreasury(t, n, true)
-		all := y.manyWallets(t, n)
-		for writes, want := range map[bool]error{false: nil, true: kv.ErrTooLarge} {
-			r, call := bulkread.Begin(n.Reader(t.Context()))
-			l := &loop{selection: y.bySeat.In(K("many")).core, call: call, value: new(wallet)}
-			l.given.held = maxHeld
-			l.yield = func() bool { return !writes || put(t, n, y.wallets, wallet{Org: "few"}) == nil }
-			if is(t, l.run(r), want); !writes && l.yielded != len(all) {
-				t.Errorf("got %d records, want %d", l.yielded, len(all))
-			}
-		}
-	})
 }
 
 func TestLoopLosesItsSnapshotBeforeTheUsers(t *testing.T) {
@@ -234,7 +219,7 @@ func TestLoopAcrossTenantsAndGroupsSeesOneMoment(t *testing.T) {
 		n, users := distantGroups(t, 3, 1).Node(0), tenants(true)
 		byState := users.Index("state", func(u user) Key { return K("open", u.ID) })
 		must(t, users.Prepare(t.Context(), n))
-		all := manyUsers(loopAhead + 50)
+		all := manyUsers(query.LoopAhead + 50)
 		must(t, put(t, n, users, all...))
 		visits := 0
 		for u, err := range byState.All(n.Reader(t.Context()), Query{Prefix: K("open")}) {
@@ -257,7 +242,7 @@ func TestLongLoopOverASum(t *testing.T) {
 	testsize.Slow(t)
 	for _, snapshotBytes := range []int64{0, 1} {
 		withSnapshotBytes(t, snapshotBytes, func(t *testing.T, n *kv.Node) {
-			users, all := New("users", userID), manyUsers(totalsAtOnce+50)
+			users, all := New("users", userID), manyUsers(query.TotalsAtOnce+50)
 			byID := users.Sum("id", func(u user) (Key, int64) { return K(u.ID), int64(1 + len(u.Tags)) })
 			must(t, users.Prepare(t.Context(), n))
 			must(t, put(t, n, users, all...))

@@ -94,7 +94,7 @@ func TestSequencesOfTwoTablesWithOneNameLeaveNoGaps(t *testing.T) {
 				got, err := kv.TransactValue(t.Context(), n,
 					func(tx *kv.Tx) (int64, error) { return numbers.Next(tx, K("red")) })
 				if got != want || err != nil {
-					t.Errorf("%s got %d, %v; want %d", numbers.core.of.name, got, err, want)
+					t.Errorf("%s got %d, %v; want %d", numbers.core.Table.Name, got, err, want)
 				}
 			}
 		}
@@ -229,7 +229,7 @@ func TestASequenceKeepsItsStoredType(t *testing.T) {
 		users := New("users", userID)
 		NewSequence("numbers", users)
 		must(t, users.Prepare(t.Context(), n))
-		stored, err := n.Get(t.Context(), users.core.sequences[0].keys.Accepted())
+		stored, err := n.Get(t.Context(), users.core.Sequences[0].Keys.Accepted())
 		must(t, err)
 		if want := `"scope":"string:kvtable.Key"`; !strings.Contains(string(stored), want) {
 			t.Errorf("got %s, want a type with %s", stored, want)

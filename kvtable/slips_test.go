@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -226,7 +227,7 @@ func TestIndexCountsByTheClustersTime(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		n := c.Node(2)
 		for after, want := range map[time.Duration]bool{time.Second: true, time.Hour: false} {
-			if isExpiring(n.Reader(t.Context()), kv.Item{ExpiresAt: n.Now().Add(after)}) != want {
+			if table.IsExpiring(n.Reader(t.Context()), kv.Item{ExpiresAt: n.Now().Add(after)}) != want {
 				t.Errorf("an entry that expires in %v: want %t", after, want)
 			}
 		}

@@ -5,9 +5,11 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/indexing"
 )
 
-type withDoor = hook.Reader[door]
+type withDoor = hook.Reader[table.Door]
 
 // slowReader calls its functions around each GetMany. It cannot begin a transaction.
 type slowReader struct {
@@ -28,8 +30,8 @@ func TestSumCountsARecordThatIsSweptDuringTheRead(t *testing.T) {
 		ages := users.Sum("ages", agesOfTenant)
 		withoutSweeper(t, n, users)
 		sweep := func() {
-			must(t, users.core.index("ages").sweep(ctx, n))
-			must(t, users.core.clearFlags(ctx, n))
+			must(t, indexing.Sweep(ctx, n, users.core.IndexNamed("ages")))
+			must(t, indexing.ClearFlags(ctx, n, users.core))
 		}
 
 		must(t, put(t, n, old, user{"a", "red", 11, nil}))

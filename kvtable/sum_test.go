@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/query"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -86,7 +89,7 @@ func TestSumWithManyKeys(t *testing.T) {
 		byID := users.Sum("each", func(u user) (Key, int64) { return K(u.ID), int64(u.Age % 3) })
 		withoutSweeper(t, n, users)
 		var want []Total
-		all := manyUsers(2*totalsAtOnce + 100)
+		all := manyUsers(2*query.TotalsAtOnce + 100)
 		for _, u := range all {
 			want = append(want, Total{K(u.ID), 1, int64(u.Age % 3)})
 		}
@@ -163,7 +166,7 @@ func TestSumRaisesTheFormatAndRefusesExpiry(t *testing.T) {
 			Options[user]{Expires: func(user) time.Time { return time.Now().Add(time.Hour) }})
 		hasFormat := func(want string) {
 			t.Helper()
-			if got, _ := n.Get(ctx, users.core.keys.AnySchema()); !strings.Contains(string(got), want) {
+			if got, _ := n.Get(ctx, users.core.Keys.AnySchema()); !strings.Contains(string(got), want) {
 				t.Fatalf("got the schema %s, want %s", got, want)
 			}
 		}
@@ -196,19 +199,19 @@ func TestCheckRepairsASumWhileItIsInUse(t *testing.T) {
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, user{"a", "red", 5, nil}, user{"b", "red", 6, nil},
 			user{"c", "blue", 7, nil}, user{"d", "green", 8, nil}))
-		count, _ := users.core.keys.CounterPair("ages", "blue#")
-		must(t, errors.Join(n.Delete(ctx, users.core.keys.Record("red#a#")),
-			n.Delete(ctx, users.core.keys.Record("green#d#")), n.Set(ctx, count, []byte("many"))))
+		count, _ := users.core.Keys.CounterPair("ages", "blue#")
+		must(t, errors.Join(n.Delete(ctx, users.core.Keys.Record("red#a#")),
+			n.Delete(ctx, users.core.Keys.Record("green#d#")), n.Set(ctx, count, []byte("many"))))
 		_, err := ages.Get(n.Reader(ctx), K("blue"))
 		is(t, err, ErrSchema)
 
 		// Another Check has compared too, and comes second. A writer gets in before either mends.
-		late, err := users.core.compareSums(ctx, n, fullSpeed)
+		late, err := indexing.CompareSums(ctx, n, users.core, steps.FullSpeed)
 		must(t, err)
 		must(t, put(t, n, users, user{"e", "red", 100, nil}))
 		var mended int
-		must(t, late[0].mend(ctx, n, &mended))
-		is(t, late[0].mend(ctx, n, &mended), errOvertaken)
+		must(t, late[0].Mend(ctx, n, &mended))
+		is(t, late[0].Mend(ctx, n, &mended), indexing.ErrOvertaken)
 		want := []Total{{K("blue"), 1, 7}, {K("red"), 2, 106}}
 		hasTotals(t, n.Reader(ctx), ages, Query{}, want...)
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
 )
 
 // These tests have programs whose types do not fit what is stored. The types are pointers, so that
@@ -60,7 +61,7 @@ func TestPrepareRefusesARenamedFieldAndAChangedType(t *testing.T) {
 		must(t, first.Prepare(ctx, n))
 		rewriteAll(t, n, shop[cents](1, true))
 		must(t, shop[cents](1, false).Prepare(ctx, n))
-		if types, err := readTypes(n.Reader(ctx), first.core.keys); types.Version() != 1 {
+		if types, err := table.ReadTypes(n.Reader(ctx), first.core.Keys); types.Version() != 1 {
 			t.Errorf("got the highest version %d, %v; want 1", types.Version(), err)
 		}
 	})
@@ -101,7 +102,7 @@ func TestPrepareRefusesAProgramThatCanReadOrWriteNothing(t *testing.T) {
 		users.Unique("email", email)
 		must(t, users.Prepare(ctx, n))
 		must(t, put(t, n, users, user{ID: "good"}))
-		must(t, n.Set(ctx, users.core.keys.Record("bad#"), []byte(`1 0 $ {"Age":"x"}`)))
+		must(t, n.Set(ctx, users.core.Keys.Record("bad#"), []byte(`1 0 $ {"Age":"x"}`)))
 		must(t, users.Prepare(ctx, n))
 		without := New("users", userID)
 		doesNotFit(t, without.Prepare(ctx, n), `lacks the unique index "email"`)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/hessonite/kv/internal/table/format"
 )
 
 type (
@@ -79,7 +81,7 @@ func TestUnknownFieldsAreKeptAtAnyDepth(t *testing.T) {
 			`{"Legacy":{"Name":"b","X":1}}`},
 		{"earlier name", `{"Legacy":{"Title":"a"}}`, `{"Legacy":{"Name":"b"}}`, refused},
 	} {
-		got, err := narrowTable.core.keepUnknown(&record{Data: []byte(c.old)}, []byte(c.next))
+		got, err := narrowTable.core.KeepUnknown(&format.Record{Data: []byte(c.old)}, []byte(c.next))
 		if string(got) != c.want || errors.Is(err, ErrSchema) != (c.want == refused) {
 			t.Errorf("%s: got %s, %v, want %q", c.name, got, err, c.want)
 		}
@@ -91,20 +93,20 @@ func FuzzKeepUnknown(f *testing.F) {
 	f.Add(`{"In":{"X":1},"List":[{"A":"a","X":[1]}],"Any":[1e3]}`, `{"List":[{},{"A":"a"}]}`)
 	f.Add(`{"Map":{"k":{"X":1},"k":null},"ptr":{}}`, `{"Map":{"k":{}},"Any":{"":[]}}`)
 	f.Fuzz(func(t *testing.T, old, next string) {
-		v, _ := narrowTable.core.decodeData([]byte(next))
-		d, err := narrowTable.core.encode(v)
-		want := d.data
+		v, _ := narrowTable.core.DecodeData([]byte(next))
+		d, err := narrowTable.core.Encode(v)
+		want := d.Data
 		if err != nil {
 			return
 		}
-		merged, err := narrowTable.core.keepUnknown(&record{Data: []byte(old)}, want)
+		merged, err := narrowTable.core.KeepUnknown(&format.Record{Data: []byte(old)}, want)
 		if err != nil {
 			is(t, err, ErrSchema)
 			return
 		}
-		back, err := narrowTable.core.decodeData(merged)
+		back, err := narrowTable.core.DecodeData(merged)
 		must(t, err)
-		v, _ = narrowTable.core.decodeData(want)
+		v, _ = narrowTable.core.DecodeData(want)
 		got, _ := json.Marshal(back)
 		if want, _ = json.Marshal(v); string(got) != string(want) {
 			t.Fatalf("got %s, want %s", got, want)

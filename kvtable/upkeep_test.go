@@ -11,7 +11,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -38,7 +41,7 @@ type process struct {
 
 // runAs makes a node a new process of some executable.
 func runAs(n *kv.Node, executable string) {
-	upkeepOf(n).hash, upkeepOf(n).processName = executable, rand.Text()
+	deploy.UpkeepOf(n).Hash, deploy.UpkeepOf(n).ProcessName = executable, rand.Text()
 }
 
 // declare returns a program that folds addresses if its name begins with "lower".
@@ -102,14 +105,14 @@ func (s service) list() format.Checks {
 type storedNotes struct {
 	roster format.Roster
 	checks format.Checks
-	schema schema
+	schema format.Schema
 }
 
-func notesOf(t testing.TB, n *kv.Node, of *table) storedNotes {
+func notesOf(t testing.TB, n *kv.Node, of *table.Table) storedNotes {
 	items, err := n.Reader(t.Context(), kv.Linearizable()).GetMany(
-		[][]byte{of.keys.Roster(), of.keys.Checks(), of.keys.AnySchema()})
+		[][]byte{of.Keys.Roster(), of.Keys.Checks(), of.Keys.AnySchema()})
 	must(t, err)
-	s, err := of.parseSchema(items[2])
+	s, err := of.ParseSchema(items[2])
 	must(t, err)
 	return storedNotes{format.DecodeRoster(items[0].Value), format.DecodeChecks(items[1].Value), s}
 }
@@ -194,7 +197,7 @@ func TestBesideAnotherBuildACheckOnlyReports(t *testing.T) {
 		late := s.begin(1)
 		p := s.deploy(2, "lower")
 		s.await("the check", func() bool { return s.hasChecked("lower") })
-		time.Sleep(checkAfter / 2)
+		time.Sleep(deploy.CheckAfter / 2)
 		if !s.finds(late, "Ann@x") {
 			s.Error("the running build has lost its key")
 		}
@@ -252,7 +255,7 @@ func TestOnlyABuildThatDeclaresTheIndexHoldsUpItsRepair(t *testing.T) {
 		start := func(node int, name string, declare func(*Table[user])) *Table[user] {
 			users := New("users", userID)
 			declare(users)
-			upkeepOf(s.group.Node(node)).hash = name
+			deploy.UpkeepOf(s.group.Node(node)).Hash = name
 			must(s, users.Prepare(ctx, s.group.Node(node)))
 			return users
 		}
@@ -282,13 +285,13 @@ func TestEachBuildChecksOnce(t *testing.T) {
 		one, two := s.deploy(2, "server"), s.declare(0, "server")
 		must(s, two.users.Prepare(ctx, two.n))
 		two.calls.Store(0)
-		time.Sleep(checkAfter - time.Second)
+		time.Sleep(deploy.CheckAfter - time.Second)
 		if calls := one.calls.Load() + two.calls.Load(); calls > 0 {
 			s.Errorf("got %d calls in the first ten minutes", calls)
 		}
-		time.Sleep(checkAfter / 2)
+		time.Sleep(deploy.CheckAfter / 2)
 		again := s.deploy(2, "server")
-		time.Sleep(checkAfter + time.Minute)
+		time.Sleep(deploy.CheckAfter + time.Minute)
 		got := []int64{one.calls.Load() + two.calls.Load(), worker.calls.Load(), again.calls.Load()}
 		if !slices.Equal(got, []int64{2 * 5000, 0, 0}) {
 			s.Errorf("got %v calls, want one for each record and stage in one process", got)
@@ -382,9 +385,9 @@ func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
 func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 	testsize.Slow(t)
 	inService(t, func(s service) {
-		old, all := s.deploy(1, "plain"), manyUsers(2*smallSample+4*stepSize)
-		for i := range 4 * stepSize {
-			all[smallSample+i].Email = fmt.Sprintf("Ann%d@x", i)
+		old, all := s.deploy(1, "plain"), manyUsers(2*deploy.SmallSample+4*steps.Size)
+		for i := range 4 * steps.Size {
+			all[deploy.SmallSample+i].Email = fmt.Sprintf("Ann%d@x", i)
 		}
 		must(s, put(s, old.n, old.users, all...))
 		p := s.deploy(1, "lower")
@@ -392,7 +395,7 @@ func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 		s.await("the repair to begin", func() bool { return s.finds(p, "ann0@x") })
 		old = s.deploy(2, "plain")
 		s.await("the check", func() bool { return s.hasChecked("lower") })
-		if !s.finds(old, fmt.Sprintf("Ann%d@x", 4*stepSize-1)) {
+		if !s.finds(old, fmt.Sprintf("Ann%d@x", 4*steps.Size-1)) {
 			s.Error("the running build has lost its key")
 		}
 	})
@@ -403,14 +406,14 @@ func TestAnAuditMakesWayForAComparison(t *testing.T) {
 	testsize.Slow(t)
 	inService(t, func(s service) {
 		p := s.deploy(1, "plain")
-		must(s, put(s, p.n, p.users, manyUsers(5*pacedPage)...))
+		must(s, put(s, p.n, p.users, manyUsers(5*steps.PacedPage)...))
 		s.await("the comparison", func() bool { return s.hasChecked("plain") })
 		p.calls.Store(0)
 		p.slow.Store(int64(10 * time.Millisecond))
 		s.await("the audit to begin", func() bool { return p.calls.Load() > 0 })
 		canary := s.deploy(2, "lower")
 		must(s, put(s, canary.n, canary.users, user{ID: "zoe", Email: "Zoe@x"}))
-		time.Sleep(2 * lookEvery)
+		time.Sleep(2 * deploy.LookEvery)
 		s.group.Kill(2)
 		p.slow.Store(0)
 		took := s.await("the old key", func() bool { return s.finds(p, "Zoe@x") })
@@ -459,7 +462,7 @@ func TestAWriterKeepsItsRateBesideTheAudits(t *testing.T) {
 			return writes
 		}
 		alone := writesIn(time.Second)
-		time.Sleep(checkAfter - time.Minute - 2*time.Second)
+		time.Sleep(deploy.CheckAfter - time.Minute - 2*time.Second)
 		awaited.Store(true)
 		select {
 		case <-checking:
@@ -488,8 +491,8 @@ func TestShortProgramsAndIdleOnesWriteNothing(t *testing.T) {
 				t.Errorf("something was written within %v", d)
 			}
 		}
-		staysQuiet(lookEvery - time.Second)
-		time.Sleep(checkAfter + lookEvery)
+		staysQuiet(deploy.LookEvery - time.Second)
+		time.Sleep(deploy.CheckAfter + deploy.LookEvery)
 		list := notesOf(t, n, users.core).checks
 		if len(list.Builds) != 1 || !list.Builds[0].Audited ||
 			len(list.Builds[0].Program) != 16 {
@@ -499,6 +502,6 @@ func TestShortProgramsAndIdleOnesWriteNothing(t *testing.T) {
 		for it, err := range n.Scan(ctx, users.Prefix()) {
 			must(t, errors.Join(err, n.Delete(ctx, it.Key)))
 		}
-		staysQuiet(2 * checkAfter) // a table that was deleted does not come back
+		staysQuiet(2 * deploy.CheckAfter) // a table that was deleted does not come back
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
 )
 
 func TestARecordThatWouldChangeIsRefused(t *testing.T) {
@@ -52,7 +53,7 @@ func TestKeysThatWouldChangeAreRefused(t *testing.T) {
 		indexed := New("visits", func(visit) Key { return K(1) })
 		indexed.Index("x", c.key)
 		for _, visits := range []*Table[visit]{New("visits", c.key), indexed} {
-			if _, err := visits.core.encode(&c.v); !errors.Is(err, kv.ErrInvalid) {
+			if _, err := visits.core.Encode(&c.v); !errors.Is(err, kv.ErrInvalid) {
 				t.Errorf("%s: got %v", name, err)
 			}
 		}
@@ -69,7 +70,7 @@ func TestPlainTypesKeepUnknownFields(t *testing.T) {
 	}
 	orders := New("orders", func(order) Key { return K(1) })
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		ctx, key := t.Context(), orders.core.keys.Record(K(1).text)
+		ctx, key := t.Context(), orders.core.Keys.Record(K(1).text)
 		for old, keeps := range map[string]bool{
 			`{"Rate":1,"Lines":null,"X":1}`:              true,
 			`{"Rate":1,"Lines":[{"N":1,"X":1}]}`:         true,
@@ -83,8 +84,8 @@ func TestPlainTypesKeepUnknownFields(t *testing.T) {
 				return orders.Put(tx, v)
 			})
 			stored, _ := n.Get(ctx, key)
-			got := parseJSON(stored[len("1 0 $ "):])
-			if len(got.text) != len(old) || (err == nil) != keeps { // a field may move
+			got := table.ParseJSON(stored[len("1 0 $ "):])
+			if len(got.Text) != len(old) || (err == nil) != keeps { // a field may move
 				t.Errorf("%s: got %s, %v", old, stored, err)
 			}
 		}

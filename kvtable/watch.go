@@ -3,10 +3,9 @@ package kvtable
 import (
 	"context"
 	"iter"
-	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/table/keypart"
+	"github.com/hessonite/kv/internal/table"
 )
 
 // Change is a committed change of a record, or one of the markers that a kv.Event can be. A record
@@ -24,21 +23,12 @@ type Change[T any] struct {
 	Position kv.Position
 }
 
-// coreChange is kvtable.Change, which explains its fields, without the value.
-type coreChange struct {
-	ID               coreKey
-	Deleted, Expired bool
-	Reset, Complete  bool
-	CutOff           bool
-	Position         kv.Position
-}
-
 // Follow yields the records whose IDs begin with prefix, and then their changes, as Node.Follow
 // does. It accepts kv.Progress. A record that cannot be decoded ends it with ErrSchema.
 func (t *Table[T]) Follow(
 	ctx context.Context, n *kv.Node, prefix Key, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	return changesOf[T](t.core.follow(ctx, n, prefix.core(), opts))
+	return changesOf[T](t.core.Follow(ctx, n, prefix.core(), opts))
 }
 
 // Watch yields the changes of the records whose IDs begin with prefix, as Node.Watch with
@@ -47,62 +37,15 @@ func (t *Table[T]) Follow(
 func (t *Table[T]) Watch(
 	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts ...kv.WatchOption,
 ) iter.Seq2[Change[T], error] {
-	return changesOf[T](t.core.watch(ctx, n, prefix.core(), from, opts))
+	return changesOf[T](t.core.Watch(ctx, n, prefix.core(), from, opts))
 }
 
-func changesOf[T any](f *feed) iter.Seq2[Change[T], error] {
+func changesOf[T any](f *table.Feed) iter.Seq2[Change[T], error] {
 	return func(yield func(Change[T], error) bool) {
 		var v T
-		f.run(&v, func(c *coreChange, err error) bool {
+		f.Run(&v, func(c *table.Event, err error) bool {
 			return yield(Change[T]{publicKey(c.ID), v, c.Deleted, c.Expired, c.Reset, c.Complete,
 				c.CutOff, c.Position}, err)
 		})
-	}
-}
-
-// feed has the events of the records with a prefix.
-type feed struct {
-	table  *table
-	r      kv.Reader
-	prefix coreKey
-	events iter.Seq2[kv.Event, error]
-}
-
-func (t *table) follow(ctx context.Context, n *kv.Node, prefix coreKey, opts []kv.WatchOption) *feed {
-	return &feed{t, n.Reader(ctx), prefix, n.Follow(ctx, t.keys.Record(prefix.text), opts...)}
-}
-
-func (t *table) watch(
-	ctx context.Context, n *kv.Node, prefix coreKey, from kv.Position, opts []kv.WatchOption,
-) *feed {
-	opts = append(slices.Clip(opts), kv.AllGroups())
-	return &feed{t, n.Reader(ctx), prefix, n.Watch(ctx, t.keys.Record(prefix.text), from, opts...)}
-}
-
-// run yields each change, after it has stored the value in v.
-func (f *feed) run(v any, yield func(*coreChange, error) bool) {
-	t := f.table
-	var c coreChange
-	if err := checkPrefixShape(t, f.r, t.keys, f.prefix); err != nil {
-		yield(&c, err)
-		return
-	}
-	for e, err := range f.events {
-		c = coreChange{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
-			Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}
-		setZero(v)
-		if e.Key != nil {
-			c.ID = coreKey{keypart.Untagged(string(e.Key[len(t.keys.Records()):]))}
-		}
-		if e.Value != nil && !e.Deleted {
-			var rec *record
-			rec, err = t.parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
-			if err == nil {
-				err = t.decodeInto(v, rec)
-			}
-		}
-		if !yield(&c, err) || err != nil {
-			return
-		}
 	}
 }

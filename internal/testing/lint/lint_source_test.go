@@ -161,7 +161,7 @@ func lintExportedParts(e ast.Expr) []ast.Node {
 
 // lintProcessWide lists the variables that must belong to the process, each with its reason.
 var lintProcessWide = map[string]string{
-	"kvtable.declarations": "migrations run as they are written, and are declared before any node",
+	"internal/table.declarations": "migrations run as written, and are declared before any node",
 
 	"internal/table/words.loadTable": "a constant table, which is parsed at its first use",
 }

@@ -1,0 +1,283 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/clock"
+	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/steps"
+)
+
+// This file has the loop in which a process runs the migrations of a table: how large the batches
+// are, how long it rests between them, and what it logs. An accepted start has one goroutine for
+// that, until the node closes or accepts another declaration of the table.
+
+const (
+	// migrationPace leaves at least half of the time to the service. On a busy host the batches
+	// take longer, and so do the rests.
+	migrationPace steps.Pace = 1
+	// MigrationPoll is how often a process looks whether a migration may go on.
+	MigrationPoll = time.Second
+	// beginWait is how long a start waits until a migration has begun.
+	beginWait = time.Second
+	// retryLimit is the longest pause after a failure.
+	retryLimit = 30 * time.Second
+)
+
+// migrator runs one migration in one process.
+type migrator struct {
+	*table.Migration
+	start *startup
+	n     *kv.Node
+	site  format.Site
+	log   hclog.Logger
+
+	size    int             // of the next batch
+	backoff time.Duration   // the last pause after a failure; 0 after a success
+	working clock.Stopwatch // since the end of the last batch, wait or failure
+	counted atomic.Int64    // the records of the table; 0 until they are counted
+
+	// The log has each wait and each error once.
+	loggedWait  string
+	loggedError string
+	loggedRun   bool // since the last wait or error
+	sinceLine   clock.Stopwatch
+}
+
+// startMigrations runs those of an accepted start in the background, until superseded ends.
+func (s *startup) startMigrations(ctx, superseded context.Context) {
+	s.watchPredated(superseded)
+	if len(s.entry.Migrations) == 0 {
+		return
+	}
+	s.beginMigrations(ctx)
+	s.n.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(superseded, cancel)()
+		for ctx.Err() == nil {
+			s.runMigrations(ctx)
+			s.awaitMigrationsDue(ctx)
+		}
+	})
+}
+
+// beginMigrations fixes the range of the node's next migration before the service writes, if
+// nothing holds that up. Above all, those of a new store are done at once. The loops make up for an
+// error.
+func (s *startup) beginMigrations(ctx context.Context) {
+	editing, cancel := steps.WithShareOfDeadline(ctx, beginWait)
+	defer cancel()
+	// This takes the node's earlier declaration out of the roster, as the next look would.
+	_ = editNotes(editing, s.n, s.Table, func(*kv.Tx, *notes) {})
+	for s.beginNext(ctx) {
+	}
+	if last := s.entry.Migrations[len(s.entry.Migrations)-1]; format.IsExpires(last) {
+		s.tryToBegin(ctx, last)
+	}
+}
+
+// beginNext reports whether the first migration of the line was done at once.
+func (s *startup) beginNext(ctx context.Context) bool {
+	reading, cancel := steps.WithShareOfDeadline(ctx, beginWait)
+	defer cancel()
+	line, err := s.readLine(s.n.Reader(reading, kv.Linearizable()))
+	if err != nil || len(line) == 0 || line[0].accepted == nil {
+		return false
+	}
+	return line[0].accepted.tryToBegin(ctx, line[0].name)
+}
+
+func (s *startup) tryToBegin(ctx context.Context, name string) (isDone bool) {
+	ctx, cancel := steps.WithShareOfDeadline(ctx, beginWait)
+	defer cancel()
+	b, err := s.newMigrator(name).begin(ctx)
+	return err == nil && b.stage == format.StageDone
+}
+
+// newMigrator takes one of the names in the start's entry.
+func (s *startup) newMigrator(name string) *migrator {
+	m := &migrator{start: s, n: s.n, site: format.SiteOf(s.n), size: steps.Size,
+		log: hook.NodeOf(s.n).Logger().With("table", s.Name, "migration", name), working: clock.Start()}
+	if format.IsExpires(name) {
+		m.Migration = ExpiresMigration(s.Table)
+	} else {
+		m.Migration = s.toRun[slices.Index(s.entry.Migrations, name)]
+	}
+	return m
+}
+
+// runMigrations returns when all migrations of the table are done, or ctx has ended.
+func (s *startup) runMigrations(ctx context.Context) {
+	for ctx.Err() == nil {
+		// After an error this gives the first of all, whose loop tries again, and logs.
+		all, _ := s.lookUpMigrations(ctx)
+		name := all.First(s.entry.Migrations)
+		if name == "" {
+			return
+		}
+		s.newMigrator(name).run(ctx)
+	}
+}
+
+func (s *startup) lookUpMigrations(ctx context.Context) (format.Migrations, error) {
+	ctx, cancel := context.WithTimeout(ctx, steps.LeaseTime)
+	defer cancel()
+	return s.Keys.ReadMigrations(s.n.Reader(ctx))
+}
+
+// awaitMigrationsDue returns when there is a migration to run again, or ctx has ended.
+func (s *startup) awaitMigrationsDue(ctx context.Context) {
+	for steps.Sleep(ctx, LookEvery) && !s.areMigrationsDue(ctx) {
+	}
+}
+
+// areMigrationsDue is false after an error. A user's migration waits until kvctl has brought all
+// records back. The one for expiries may run at any time, unless the table has been deleted.
+func (s *startup) areMigrationsDue(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, steps.LeaseTime)
+	defer cancel()
+	r := s.n.Reader(ctx)
+	if due, err := table.LookUp(r, s.Keys.MigrationsDue()); err != nil || due.Exists() {
+		return err == nil
+	}
+	all, running, err := ReadMigrations(r, s.Table)
+	if err != nil {
+		return false
+	}
+	return len(running.Programs) > 0 && format.IsExpires(all.First(s.entry.Migrations))
+}
+
+// run returns when the migration is done, another one of the table goes first, or ctx has ended.
+func (m *migrator) run(ctx context.Context) {
+	var counting sync.WaitGroup
+	defer counting.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	// Counting a large table takes a while, and only the estimate needs it.
+	startCounting := sync.OnceFunc(func() { counting.Go(func() { m.count(ctx) }) })
+	m.working = clock.Start()
+	for ctx.Err() == nil {
+		began := clock.Start()
+		b, err := m.next(ctx)
+		rest := min(migrationPace.RestAfter(began), MigrationPoll)
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return
+		case err != nil:
+			rest = max(rest, m.fail(ctx, b, err))
+		case b.stage == format.StageDone:
+			if b.wrote || m.loggedRun {
+				m.log.Info("a migration is done", "records", b.progress.Records)
+			}
+			return
+		case !b.isFirst:
+			return
+		case b.wrote:
+			m.succeed(b)
+			if b.progress.Expected == 0 {
+				startCounting()
+			}
+		default:
+			m.logWait(b)
+			rest = MigrationPoll
+		}
+		m.working = clock.Start()
+		steps.Sleep(ctx, rest)
+		if err != nil || !b.wrote { // only the rest after a batch belongs to the pace
+			m.working = clock.Start()
+		}
+	}
+}
+
+func (m *migrator) count(ctx context.Context) {
+	for {
+		count, err := m.n.Count(ctx, []byte(m.Table.Keys.Records()))
+		if err == nil {
+			m.counted.Store(int64(count))
+			return
+		}
+		if !steps.Sleep(ctx, retryLimit) {
+			return
+		}
+	}
+}
+
+// succeed lets the batches grow slowly. One that has ended early has fetched records in vain, so
+// the next is only a little larger than what it has passed. One that was repeated may have taken
+// locks for which writers have waited, and so the next is smaller.
+func (m *migrator) succeed(b migrationBatch) {
+	switch {
+	case b.offered == 0: // it has only begun
+	case b.runs > 1:
+		m.size = max(min(b.passed, b.offered/2), 1)
+	default:
+		m.size = min(b.passed+b.passed/8+1, steps.Size)
+	}
+	if !m.loggedRun || m.sinceLine.Elapsed() >= steps.ProgressEvery {
+		p := b.progress
+		args := []any{"records", p.Records}
+		if left := p.Left(); left >= 0 {
+			args = append(args, "expected", p.Expected, "left", left.Round(time.Second))
+		}
+		m.log.Info("a migration is running", args...)
+		m.loggedRun, m.sinceLine = true, clock.Start()
+	}
+	m.backoff, m.loggedWait, m.loggedError = 0, "", ""
+}
+
+// fail returns how long to pause. Halving the batch makes it fit into a transaction, or commits the
+// records before the one that fails. That one is found when it is alone in its batch.
+func (m *migrator) fail(ctx context.Context, b migrationBatch, err error) time.Duration {
+	if b.offered > 0 {
+		m.size = max(b.offered/2, 1)
+	}
+	isOfStore := steps.IsTransient(err) || errors.Is(err, kv.ErrOverloaded) || errors.Is(err, kv.ErrFull)
+	if b.offered > 1 && !isOfStore {
+		return 0
+	}
+	m.backoff = min(max(2*m.backoff, steps.Pause), retryLimit)
+	if steps.IsTransient(err) && m.backoff < retryLimit { // a failover is no news
+		return m.backoff
+	}
+	record := b.first
+	if b.offered > 1 || errors.Is(err, kv.ErrFull) {
+		record = nil
+	}
+	if text := string(record) + err.Error(); text != m.loggedError {
+		m.loggedError, m.loggedRun = text, false
+		m.log.Error("a migration fails, and is tried again", "record", string(record), "error", err)
+	}
+	m.noteFailure(ctx, b, err, record)
+	return m.backoff
+}
+
+func (m *migrator) logWait(b migrationBatch) {
+	isOutdated := b.stage == format.StageOutdated
+	wait := fmt.Sprint(isOutdated, b.wait)
+	if wait == m.loggedWait {
+		return
+	}
+	m.loggedWait, m.loggedRun = wait, false
+	switch {
+	case isOutdated:
+		m.log.Warn("a migration is outdated, because a release from before it has written; " +
+			"give it a new name")
+	case b.wait.For == format.WaitsForProgram:
+		m.log.Info("a migration waits for the end of a program that does not know it",
+			"hosts", b.wait.Hosts)
+	case b.wait.For == format.WaitsForMigration:
+		m.log.Info("a migration waits for another one", "behind", b.wait.Migration)
+	}
+}

@@ -1,0 +1,154 @@
+package deploy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
+)
+
+// This file compares the records at both ends of a table with the functions of a build that starts.
+// Where IDs grow, those are the oldest and the newest. The background check compares the others.
+
+// These count the records at each end of a table.
+const (
+	largeSample = 25_000 // for a new build, so that most tables are compared whole
+	SmallSample = 1000   // for a new build that has used up its SampleBudget
+	KnownSample = 50     // for a build that has run before; it learns the shapes of the keys
+)
+
+// SampleBudget is how many records of all tables a node reads in large samples. It bounds how much
+// later a new build starts.
+const SampleBudget = 200_000
+
+// sample is what some records have shown.
+type sample struct {
+	read, decoded int
+
+	// Each error is about the first such record.
+	undecodable error
+	unfit       error            // it has another ID, or a function panics on it
+	otherKeys   map[string]error // by index
+	expiries    indexing.ExpiryTally
+}
+
+// takeSample reads as many records as the build's age and the node's budget call for.
+func (s *suspicion) takeSample(ctx context.Context) (*sample, error) {
+	spent, size := &UpkeepOf(s.n).Sampled, KnownSample
+	if s.isNew {
+		size = min(max((SampleBudget-int(spent.Load()))/2, SmallSample), largeSample)
+	}
+	var found *sample
+	err := steps.Persist(ctx, func() error {
+		found = &sample{otherKeys: map[string]error{}}
+		return s.readEnds(ctx, size, found)
+	})
+	spent.Add(int64(found.read))
+	return found, err
+}
+
+// readEnds adds some records from each end of the table to a sample, until the ends meet. The store
+// takes most of the time, so the two scans run side by side.
+func (s *suspicion) readEnds(ctx context.Context, size int, found *sample) error {
+	var scans sync.WaitGroup
+	defer scans.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	lows, highs := make(chan scanned), make(chan scanned)
+	scans.Go(func() { s.scanInto(ctx, lows, kv.Limit(size)) })
+	scans.Go(func() { s.scanInto(ctx, highs, kv.Limit(size), kv.Reverse()) })
+	for low := range lows {
+		high := <-highs
+		if err := cmp.Or(low.err, high.err); err != nil {
+			return err
+		}
+		order := bytes.Compare(low.Key, high.Key)
+		if order > 0 {
+			break
+		}
+		if err := s.addTo(found, low.Item); err != nil || order == 0 {
+			return err
+		}
+		if err := s.addTo(found, high.Item); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+type scanned struct {
+	kv.Item
+	err error
+}
+
+func (s *suspicion) scanInto(ctx context.Context, to chan<- scanned, opts ...kv.ScanOption) {
+	defer close(to)
+	for it, err := range s.n.Reader(ctx).Scan([]byte(s.Keys.Records()), opts...) {
+		select {
+		case to <- scanned{it, err}:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// addTo adds a record to a sample. It fails for one that refuses any build.
+func (s *suspicion) addTo(found *sample, it kv.Item) error {
+	rec, err := s.Parse(it)
+	if err != nil {
+		return err
+	}
+	if !rec.Expires.IsZero() && s.HasSum() {
+		return fmt.Errorf("%w: record %q of table %q: %w",
+			table.ErrSchema, rec.ID, s.Name, format.ErrExpires)
+	}
+	found.read++
+	s.Seen.Shapes.Note(rec.ID)
+	if rec.Version <= s.Options.Version {
+		found.unfit = cmp.Or(found.unfit, s.compareFunctions(found, rec))
+	}
+	return nil
+}
+
+// compareFunctions notes which functions a record contradicts. It fails for another ID or a panic.
+func (s *suspicion) compareFunctions(found *sample, rec *format.Record) (err error) {
+	defer s.RecoverForRecord(rec, &err)
+	if err := s.DecodeInto(s.value, rec); err != nil {
+		found.undecodable = cmp.Or(found.undecodable, err)
+		return nil
+	}
+	found.decoded++
+	found.expiries.Add(s.Table, s.n, rec, s.value)
+	for _, x := range s.Indexes {
+		if found.otherKeys[x.Name] != nil {
+			continue
+		}
+		if err := s.compareKeys(x, rec); err != nil {
+			found.otherKeys[x.Name] = err
+		}
+	}
+	return s.CheckID(rec, s.value)
+}
+
+// compareKeys fails if the record that was decoded last would get other keys in an index.
+func (s *suspicion) compareKeys(x *table.Index, rec *format.Record) error {
+	stored := s.schema.Named(x.Name)
+	in := rec.In(stored.Number)
+	if !stored.Kept() || in == nil || in.Marked {
+		return nil
+	}
+	s.buffer = x.KeysIn(s.buffer, s.value)
+	if !x.MayList(in.Keys, s.buffer) {
+		return fmt.Errorf("%w: record %q has %.500q in %s, and would get %.500q",
+			table.ErrSchema, rec.ID, in.Keys, x.Title(), s.buffer)
+	}
+	x.Seen.Shapes.Note(in.Keys...)
+	return nil
+}

@@ -1,0 +1,36 @@
+package deploy
+
+import (
+	"context"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/table/steps"
+)
+
+// TidyEvery is the time between two removals of empty counters. Their keys may name a person who was
+// erased, and the promise is a day. The rest of that is for a slow pass, and for restarts.
+const TidyEvery = 12 * time.Hour
+
+func (all *notes) isTidyDue() bool {
+	return all.schema.HasSum() && all.now.Sub(all.roster.Tidied) >= TidyEvery
+}
+
+// tidySums tidies all stored sums, also those that the program lacks. After an error it stays due.
+func tidySums(ctx context.Context, n *kv.Node, t *table.Table) {
+	before, _, err := readNotes(n.Reader(ctx), t)
+	if err != nil {
+		return
+	}
+	if before.now = n.Now().UTC(); !before.isTidyDue() { // another process has done it meanwhile
+		return
+	}
+	for _, x := range before.schema.Indexes {
+		if x.Sum && x.Kept() && indexing.TidySum(ctx, n, t, x.Name, steps.LowPriority) != nil {
+			return
+		}
+	}
+	_ = editNotes(ctx, n, t, func(_ *kv.Tx, all *notes) { all.roster.Tidied = before.now })
+}

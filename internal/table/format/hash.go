@@ -1,0 +1,10 @@
+package format
+
+import (
+	"crypto/sha256"
+	"fmt"
+)
+
+func HashOf(texts ...string) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%+q", texts)))
+}

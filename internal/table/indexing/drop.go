@@ -1,0 +1,109 @@
+package indexing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/steps"
+)
+
+func DropUnique(ctx context.Context, n *kv.Node, t *table.Table, name string) error {
+	if !format.IsName(name) {
+		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
+	}
+	for count := 0; ; count++ {
+		x, err := steps.CurrentIndex(ctx, n, t, name)
+		if err != nil || !x.Unique {
+			return kverr.AfterCount(count, err)
+		}
+		plain := x // each record keeps its claims until it is written again
+		plain.Unique, plain.Claimed = false, false
+		if err := steps.AdvanceIndex(ctx, n, t, x, plain); err != nil {
+			return err
+		}
+	}
+}
+
+func DropIndex(ctx context.Context, n *kv.Node, t *table.Table, name string) error {
+	if !format.IsName(name) {
+		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
+	}
+	// A search may have two indexes. The old one goes first, or v0.8 would build the other again.
+	count := 0
+	for _, stored := range []string{name, format.NewWordsIndex(name)} {
+		taken, err := dropStored(ctx, n, t, stored)
+		count += taken
+		if err != nil {
+			return kverr.AfterCount(count, err)
+		}
+	}
+	return nil
+}
+
+// dropStored drops the stored index with a name, if there is one, and deletes its keys. It returns
+// how many steps may have changed the store.
+func dropStored(ctx context.Context, n *kv.Node, t *table.Table, name string) (count int, _ error) {
+	for ; ; count++ {
+		x, err := steps.CurrentIndex(ctx, n, t, name)
+		if err != nil {
+			return count, err
+		}
+		if x.Dropped {
+			return count + 1, DeleteIndexKeys(ctx, n, t, x)
+		}
+		if !x.Kept() {
+			return count, nil
+		}
+		if err := steps.AdvanceIndex(ctx, n, t, x, x.AsDropped()); err != nil {
+			return count, err
+		}
+	}
+}
+
+// DeleteIndexKeys deletes the keys of a dropped index. Each step reads the schema, because another process
+// may register a new index with the same name.
+func DeleteIndexKeys(ctx context.Context, n *kv.Node, t *table.Table, x format.Index) error {
+	replaced := errors.New("the index was registered again")
+	for _, base := range t.Keys.PrefixesOf(x.Name) {
+		if err := steps.EachStep(ctx, n, base, func(keys []string) (int, error) {
+			return len(keys), steps.Transact(ctx, n, func(tx *kv.Tx) error {
+				if now, err := t.ReadStoredIndex(tx, x.Name); now != x {
+					return cmp.Or(err, replaced)
+				}
+				for _, key := range keys {
+					tx.Delete([]byte(base + key))
+				}
+				return nil
+			})
+		}); errors.Is(err, replaced) {
+			break
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropOldWords drops the index that v0.7 has stored under the search's own name, whose words follow
+// other rules. The search's index must be built.
+func dropOldWords(ctx context.Context, n *kv.Node, s *table.Search) error {
+	old, err := steps.CurrentIndex(ctx, n, s.Table, s.Name)
+	if err != nil {
+		return err
+	}
+	if old.Number == 0 || old.Sum {
+		return nil
+	}
+	if old.Kept() {
+		// While the old index answered, v0.8 may have left more marks here than a query reads.
+		_ = Sweep(ctx, n, s.Index) // the sweeper tries again
+	}
+	_, err = dropStored(ctx, n, s.Table, s.Name)
+	return err
+}

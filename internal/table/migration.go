@@ -1,0 +1,136 @@
+package table
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/format"
+)
+
+// Migration is the declaration of a migration. Package deploy runs it.
+type Migration struct {
+	Table *Table
+	Name  string
+	Func  func(*kv.Tx, any) error
+	Site  DeclarationSite
+	// OnRecord stands in for f in the migration that applies Options.Expires.
+	OnRecord func(*kv.Tx, format.Schema, *format.Record) error
+}
+
+func (t *Table) AddMigration(name string, f func(*kv.Tx, any) error) *Migration {
+	mustBeName(name)
+	if format.IsExpires(name) {
+		panic(fmt.Sprintf("kvtable: the migration %q belongs to Options.ExpiresVersion", name))
+	}
+	if slices.ContainsFunc(t.Migrations, func(m *Migration) bool { return m.Name == name }) {
+		panic(fmt.Sprintf("kvtable: table %q has two migrations named %q", t.Name, name))
+	}
+	m := &Migration{Table: t, Name: name, Func: f, Site: siteOfCall()}
+	m.addToItsFile()
+	t.Migrations = append(slices.Clone(t.Migrations), m) // an earlier start keeps its own list
+	slices.SortFunc(t.Migrations, func(a, b *Migration) int { return a.Site.Compare(b.Site) })
+	return m
+}
+
+// Done reports whether the migration has passed all records, and is not outdated.
+func (m *Migration) Done(r kv.Reader) (bool, error) {
+	keys := m.Table.Keys
+	it, err := LookUp(r, keys.DoneMigrations())
+	if err != nil || !it.Exists() {
+		return false, err
+	}
+	var all format.Migrations
+	err = all.Decode(keys, keys.DoneMigrations(), it.Value)
+	return all.IsDone(m.Name), m.Table.ExplainMigrations(err)
+}
+
+func (t *Table) ExplainMigrations(err error) error {
+	if errors.Is(err, format.ErrMigrationsFormat) {
+		return fmt.Errorf("%w: %w; take the keys that begin with %q from a backup", ErrSchema,
+			format.ErrMigrationsFormat, t.Keys.AllMigrations())
+	}
+	return err
+}
+
+// UnlessGarbled lets a program start and write although no migration can run. The status says why.
+func UnlessGarbled(err error) error {
+	if errors.Is(err, format.ErrMigrationsFormat) {
+		return nil
+	}
+	return err
+}
+
+// DeclarationSite says where a migration is declared.
+type DeclarationSite struct {
+	File string // empty unless that is during the initialization of a package
+	line int
+	Call int64 // rises with each call of NewMigration
+}
+
+func (p DeclarationSite) Compare(other DeclarationSite) int {
+	if p.File == "" || other.File == "" {
+		return cmp.Compare(p.Call, other.Call)
+	}
+	return cmp.Or(cmp.Compare(p.File, other.File), cmp.Compare(p.line, other.line),
+		cmp.Compare(p.Call, other.Call))
+}
+
+// siteOfCall goes by the source during initialization, because Go initializes a variable only
+// after those that it uses. It takes the outermost frame, because a helper may make the call.
+func siteOfCall() DeclarationSite {
+	p := DeclarationSite{Call: nextDeclaration()}
+	stack := make([]uintptr, 256)
+	frames := runtime.CallersFrames(stack[:runtime.Callers(1, stack)])
+	var inner runtime.Frame
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if strings.HasPrefix(frame.Function, "runtime.doInit") {
+			p.File, p.line = inner.File, inner.Line
+			break
+		}
+		inner = frame
+	}
+	return p
+}
+
+// RangeAhead has the IDs that the migration of a transaction has yet to pass.
+type RangeAhead struct {
+	Table   string
+	Current Key
+	Last    string // as it is stored
+}
+
+// RangeNote is the key of a *RangeAhead in the notes of a transaction.
+type RangeNote struct{}
+
+// checkInsert refuses a new record that the transaction's own migration would still meet.
+func (t *Table) checkInsert(tx *kv.Tx, id Key) error {
+	ahead, _ := DoorOf(tx).Notes().Get(RangeNote{}).(*RangeAhead)
+	if ahead == nil || ahead.Table != t.Name {
+		return nil
+	}
+	stored := t.Keys.Stored(id.Text)
+	if stored <= t.Keys.Stored(ahead.Current.Text) || stored > ahead.Last {
+		return nil
+	}
+	return fmt.Errorf("%w: a migration of table %q inserts %s, which it has yet to pass, and so "+
+		"would change again; move the records to a table with another name",
+		kv.ErrInvalid, t.Name, id.Quoted())
+}
+
+// withGraceInMigration returns the expiry for a write that replaces old, which may be nil. A
+// backfill of the field that Options.Expires reads reaches all records, just as a raised version
+// does. So it too leaves them the grace, or else a slip would empty the table within seconds.
+func withGraceInMigration(tx *kv.Tx, old *format.Record, want time.Time) time.Time {
+	if old == nil || !IsLater(old.Expires, want) || DoorOf(tx).Notes().Get(RangeNote{}) == nil {
+		return want
+	}
+	return WithGrace(tx, old.Expires, want)
+}

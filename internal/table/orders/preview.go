@@ -1,0 +1,167 @@
+package orders
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/cascade"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/steps"
+)
+
+// maxPreviewed is how many records a preview keeps in memory. It then stops counting.
+const maxPreviewed = 100_000
+
+var errCapped = errors.New("kvtable: the cascade has too many records for a preview")
+
+// preview walks a cascade outside a transaction, because it may be too large for one. So it can be
+// outdated, and the deletion tests each reference again.
+type preview struct {
+	n                 *kv.Node
+	deleted, detached map[cascade.RecordID]bool
+	room              int // for more of those
+	// levels has the deleted records, in the order in which they were found.
+	levels []previewLevel
+}
+
+func (p *preview) followCascades(ctx context.Context) error {
+	for i := 0; i < len(p.levels); i++ {
+		level := p.levels[i]
+		if err := steps.Persist(ctx, func() error {
+			r, t, id := p.n.Reader(ctx, kv.Linearizable()), level.table, level.ids[0].Text
+			s, err := t.ReadSchema(r, t.Keys.Record(id))
+			if err == nil {
+				p.levels[i].links, err = t.LinksIn(r, s, id)
+			}
+			return err
+		}); err != nil {
+			return err
+		}
+		for _, l := range p.levels[i].links {
+			if !l.Cascades() {
+				continue
+			}
+			next := previewLevel{table: l.Child}
+			if err := p.eachChild(ctx, l, level.ids, func(child cascade.RecordID, _ table.Hit) error {
+				next.ids = append(next.ids, table.Key{Text: child.ID})
+				return p.add(p.deleted, child)
+			}); err != nil {
+				return err
+			}
+			if next.ids != nil {
+				p.levels = append(p.levels, next)
+			}
+		}
+	}
+	return nil
+}
+
+// findOthers comes when the cascade is complete, because a child that goes too neither protects its
+// parent nor is detached.
+func (p *preview) findOthers(ctx context.Context) error {
+	for _, level := range p.levels {
+		for _, l := range level.links {
+			if l.Cascades() {
+				continue
+			}
+			if err := p.eachChild(ctx, l, level.ids, func(child cascade.RecordID, h table.Hit) error {
+				if l.Detaches() {
+					return p.add(p.detached, child)
+				}
+				parent, _ := format.ParsePlace(h.Place)
+				return l.Refusal(table.Key{Text: parent})
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// eachChild calls f with the children of some records, unless they are known to be deleted.
+func (p *preview) eachChild(
+	ctx context.Context, l *table.Link, parents []table.Key, f func(cascade.RecordID, table.Hit) error,
+) error {
+	for some := range slices.Chunk(parents, steps.Size) {
+		if err := steps.Persist(ctx, func() error {
+			for h, err := range l.Walk(p.n.Reader(ctx, kv.Linearizable()), l.ChildrenOf(some), 0) {
+				if err != nil {
+					return err
+				} else if child := (cascade.RecordID{Table: l.Child.Name, ID: h.ID}); p.deleted[child] {
+					continue
+				} else if err := f(child, h); err != nil {
+					return err
+				}
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *preview) add(to map[cascade.RecordID]bool, rec cascade.RecordID) error {
+	if to[rec] {
+		return nil
+	} else if p.room == 0 {
+		return errCapped
+	}
+	p.room--
+	to[rec] = true
+	return nil
+}
+
+// effects of a capped preview also name the tables that it may not have reached.
+func (p *preview) effects(root *table.Table, capped bool) []format.Effect {
+	byTable := map[string]*format.Effect{}
+	in := func(name string) *format.Effect {
+		if byTable[name] == nil {
+			byTable[name] = &format.Effect{Table: name}
+		}
+		return byTable[name]
+	}
+	for rec := range p.deleted {
+		in(rec.Table).Deleted++
+	}
+	for rec := range p.detached {
+		in(rec.Table).Detached++
+	}
+	if capped {
+		for name := range cascade.CascadesInto(root) {
+			in(name)
+		}
+	}
+	all := []format.Effect{*in(root.Name)}
+	delete(byTable, root.Name)
+	for _, name := range slices.Sorted(maps.Keys(byTable)) {
+		all = append(all, *byTable[name])
+	}
+	return all
+}
+
+// previewLevel has records that one reference has led to.
+type previewLevel struct {
+	table *table.Table
+	ids   []table.Key
+	links []*table.Link // to the table
+}
+
+func PreviewDeletion(
+	ctx context.Context, n *kv.Node, t *table.Table, id table.Key, limit int,
+) format.Answer {
+	p := &preview{n: n, room: limit - 1, levels: []previewLevel{{table: t, ids: []table.Key{id}}},
+		deleted: map[cascade.RecordID]bool{{Table: t.Name, ID: id.Text}: true}, detached: map[cascade.RecordID]bool{}}
+	err := p.followCascades(ctx)
+	if err == nil {
+		err = p.findOthers(ctx)
+	}
+	if err != nil && !errors.Is(err, errCapped) {
+		return refusingAnswer(err)
+	}
+	return format.Answer{Effects: p.effects(t, err != nil), Capped: err != nil}
+}

@@ -1,0 +1,127 @@
+package table
+
+import (
+	"fmt"
+	"iter"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
+)
+
+// Query is kvtable.Query, which explains its fields.
+type Query struct {
+	Prefix, From, To Key
+	Reverse          bool
+	Limit            int
+	After            string
+	Since, Until     Key
+	StartsWith       string
+	AnyType          bool
+	Skip             int
+}
+
+// HasBounds reports whether the query narrows the keys by more than a prefix.
+func (q Query) HasBounds() bool {
+	return q.From.Text+q.To.Text+q.Since.Text+q.Until.Text+q.StartsWith != ""
+}
+
+// Hit is a record at one place of a result.
+type Hit struct {
+	Place          string
+	*format.Record // may be nil within span.skip
+}
+
+// Keyed is a table, an index or a sum.
+type Keyed interface {
+	// First returns the first place in a span, or "".
+	First(r kv.Reader, s Span) (string, error)
+	Types() *SeenTypes
+	Title() string // for a message
+}
+
+// Source is a table or an index. walk yields the hits in a span, in its order. The caller expects
+// to stop after want of them; 0 means that it takes all.
+type Source interface {
+	Keyed
+	Walk(r kv.Reader, s Span, want int) iter.Seq2[Hit, error]
+	// OrderName is what the checksum of a cursor calls the order of its keys. It never changes.
+	OrderName() string
+}
+
+// Transaction is a Reader that is a transaction or a snapshot.
+type Transaction interface{ Peek() kv.Reader }
+
+// Peek returns a Reader whose reads cause no conflict.
+func Peek(r kv.Reader) kv.Reader {
+	if tx, ok := r.(Transaction); ok {
+		return tx.Peek()
+	}
+	return r
+}
+
+func (t *Table) Types() *SeenTypes { return &t.Seen }
+func (t *Table) Title() string     { return fmt.Sprintf("table %q", t.Name) }
+
+func (t *Table) OrderName() string { return t.Name }
+
+func (t *Table) First(r kv.Reader, s Span) (string, error) {
+	return s.First(r, t.Keys.Records())
+}
+
+func (t *Table) Walk(r kv.Reader, s Span, want int) iter.Seq2[Hit, error] {
+	return func(yield func(Hit, error) bool) {
+		var err error
+		if s.Among != nil || s.Skip > 0 {
+			err = t.walkByKeys(r, s, want, yield)
+		} else {
+			err = t.walkByScan(r, s, want, yield)
+		}
+		if err != nil {
+			yield(Hit{}, err)
+		}
+	}
+}
+
+func (t *Table) walkByScan(r kv.Reader, s Span, want int, yield func(Hit, error) bool) error {
+	base := t.Keys.Records()
+	for it, err := range s.Scan(r, base, kv.Limit(want)) {
+		var rec *format.Record
+		if err == nil {
+			rec, err = t.Parse(it)
+		}
+		if err != nil || !yield(Hit{string(it.Key[len(base):]), rec}, nil) {
+			return err
+		}
+	}
+	return nil
+}
+
+// walkByKeys is for a walk that passes far more keys than it needs records.
+func (t *Table) walkByKeys(r kv.Reader, s Span, want int, yield func(Hit, error) bool) error {
+	skip := s.Skip
+	for chunk, err := range s.chunks(r, t.Keys.Records(), kv.KeysOnly(), want) {
+		if err != nil {
+			return err
+		}
+		for ; skip > 0 && len(chunk) > 0; skip, chunk = skip-1, chunk[1:] {
+			if !yield(Hit{Place: chunk[0].place}, nil) {
+				return nil
+			}
+		}
+		ids := make([]Key, len(chunk))
+		for i, e := range chunk {
+			ids[i].Text = keypart.Untagged(e.place)
+		}
+		records, err := t.ReadMany(r, ids)
+		if err != nil {
+			return err
+		}
+		for i, rec := range records {
+			if rec != nil && !yield(Hit{chunk[i].place, rec}, nil) {
+				return nil
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,164 @@
+package query
+
+import (
+	"bytes"
+	"hash/maphash"
+	"math/bits"
+	"slices"
+	"sync"
+
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/bulkread"
+	"github.com/hessonite/kv/internal/table/keypart"
+)
+
+// This file has the memory of a plan. Making it anew would cost a screen as much as its reads.
+
+// buffers is the memory that one plan after the other uses.
+type buffers struct {
+	ranges []*bulkread.Range
+	taken  int // of the ranges
+	set    idSet
+	keys   [][]byte // of one record in one index
+	ranks  []string // of one record
+	toRead []int    // places in a batch
+	id     []byte   // of a record that is read
+	plain  []byte   // an ID without its hash tag
+}
+
+// maxPooled is the most bytes of keys that wait for the next plan.
+const maxPooled = 8 << 20
+
+var idleBuffers = sync.Pool{New: func() any { return new(buffers) }}
+
+func takeBuffers() *buffers { return idleBuffers.Get().(*buffers) }
+
+func (b *buffers) release() {
+	size := 0
+	for _, of := range b.ranges {
+		size += of.Keys.Size()
+	}
+	if size <= maxPooled && len(b.ranges) <= table.ScanPage {
+		clear(b.keys[:cap(b.keys)]) // they would keep a record alive
+		b.taken = 0
+		idleBuffers.Put(b)
+	}
+}
+
+// newRange returns a zero Range.
+func (b *buffers) newRange() *bulkread.Range {
+	if b.taken == len(b.ranges) {
+		b.ranges = append(b.ranges, new(bulkread.Range))
+	}
+	of := b.ranges[b.taken]
+	b.taken++
+	*of = bulkread.Range{Keys: of.Keys}
+	of.Keys.Reset()
+	return of
+}
+
+func (b *buffers) newList() *bulkread.List { return &b.newRange().Keys }
+
+// untagged is keypart.Untagged. The next call may overwrite its result.
+func (b *buffers) untagged(stored []byte) []byte {
+	if !table.HasPrefix(stored, "{") {
+		return stored
+	}
+	first, rest, _ := bytes.Cut(stored[1:], []byte("}"))
+	if bytes.IndexByte(first, '|') >= 0 { // an escape, which is rare
+		return []byte(keypart.Untagged(string(stored)))
+	}
+	b.plain = append(append(b.plain[:0], first...), rest...)
+	return b.plain
+}
+
+// idSet finds the IDs of a list by their hashes. It copies none of them.
+type idSet struct {
+	ids   *bulkread.List
+	flags []idFlags // for each of the list
+	// A slot is 0, or has a place in the list plus one. The bits that no place needs are those of the
+	// ID's hash. So a lookup seldom compares with another ID, which would miss the processor's cache.
+	slots []uint32
+	left  int // how many are not removed
+}
+
+type idFlags uint8
+
+const (
+	doubtful idFlags = 1 << iota // a term lists it, but only its record can tell whether rightly
+	tested                       // its record has met all conditions
+	removed
+	met // only during keep
+)
+
+var idSeed = maphash.MakeSeed()
+
+// newSet takes a list with flags in the place of expiries. An ID may be in it several times.
+func (b *buffers) newSet(ids *bulkread.List) *idSet {
+	s, count := &b.set, ids.Len()
+	*s = idSet{ids: ids, flags: zeroed(s.flags, count),
+		slots: zeroed(s.slots, 1<<bits.Len(uint(2*count)))}
+	for i := range count {
+		slot, tag := s.slot(ids.At(i))
+		if *slot == 0 {
+			*slot = tag | uint32(i+1)
+			s.left++
+		} else {
+			s.flags[i] = removed
+		}
+		s.flags[s.placeIn(*slot)] |= idFlags(ids.ExpiresAt(i))
+	}
+	return s
+}
+
+func zeroed[E any](old []E, size int) []E {
+	fresh := slices.Grow(old[:0], size)[:size]
+	clear(fresh)
+	return fresh
+}
+
+// slot returns the one that has an ID, or would get it, and the bits of the hash for that slot.
+func (s *idSet) slot(id []byte) (_ *uint32, tag uint32) {
+	hash, mask := uint32(maphash.Bytes(idSeed, id)), uint32(len(s.slots)-1)
+	tag = hash &^ mask
+	for ; ; hash++ {
+		slot := &s.slots[hash&mask]
+		if *slot == 0 || (*slot&^mask == tag && bytes.Equal(s.ids.At(s.placeIn(*slot)), id)) {
+			return slot, tag
+		}
+	}
+}
+
+// placeIn returns -1 for an empty slot.
+func (s *idSet) placeIn(slot uint32) int { return int(slot&uint32(len(s.slots)-1)) - 1 }
+
+// find returns the place of an ID in the list, or -1 if the set lacks it.
+func (s *idSet) find(id []byte) int {
+	slot, _ := s.slot(id)
+	i := s.placeIn(*slot)
+	if i >= 0 && s.has(i) {
+		return i
+	}
+	return -1
+}
+
+func (s *idSet) has(i int) bool { return s.flags[i]&removed == 0 }
+
+func (s *idSet) remove(i int) {
+	s.flags[i] |= removed
+	s.left--
+}
+
+// keep removes the IDs that another list lacks, and adds its flags to the rest.
+func (s *idSet) keep(other *bulkread.List) {
+	for j := range other.Len() {
+		if i := s.find(other.At(j)); i >= 0 {
+			s.flags[i] |= met | idFlags(other.ExpiresAt(j))
+		}
+	}
+	for i, flags := range s.flags {
+		if s.flags[i] &^= met; flags&(met|removed) == 0 {
+			s.remove(i)
+		}
+	}
+}

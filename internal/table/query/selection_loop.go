@@ -1,0 +1,182 @@
+package query
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/bulkread"
+)
+
+// This file turns All into runs of a plan.
+
+// A loop through Node.Reader reads some records before it yields the first, in the hope that it
+// needs no snapshot. If it does need one, that work is lost.
+const (
+	// ShortLoop is how many it keeps on the primary, where a snapshot costs little.
+	ShortLoop = 100
+	// ShortRead is how many it reads at most. One request returns these, and shows that none follows.
+	ShortRead = table.ScanPage - 1
+)
+
+// errLongLoop ends a plan that would read more than plan.mostRecords. No user sees it.
+var errLongLoop = errors.New("the loop needs a snapshot")
+
+// loop is one call of All.
+type loop struct {
+	*Selection
+	call  bulkread.Call
+	query table.Query
+	value any         // a *T, into which each record is decoded
+	yield func() bool // takes value
+
+	// How far it has come, in case it loses its snapshot.
+	yielded     int
+	first, last string // the ranks of the records that it has yielded
+	given       givenIDs
+	span        table.Span // of the order, at its start
+}
+
+// All calls yield when it has decoded a value into v, or has failed.
+func (sel *Selection) All(r kv.Reader, q *table.Query, v any, yield func(error) bool) {
+	r, call := bulkread.Begin(r)
+	l := &loop{Selection: sel, call: call, query: *q, value: v}
+	l.yield = func() bool {
+		call.Pause()
+		return yield(nil)
+	}
+	if err := l.run(r); err != nil {
+		table.SetZero(v)
+		yield(err)
+	}
+}
+
+func (l *loop) run(r kv.Reader) (err error) {
+	defer func() { l.call.End(err) }()
+	if err := l.check(l.query); err != nil {
+		return err
+	}
+	return runGated(r, l.call, func() error { return l.runAtOneMoment(r) })
+}
+
+func (l *loop) runAtOneMoment(r kv.Reader) error {
+	ways := table.DoorOf(r).Moments()
+	if ways == nil {
+		return l.runOnce(r)
+	}
+	in := l.reach(l.query, true)
+	if l.order.key == nil { // SortBy would sort all records twice
+		if done, err := l.runShort(ways, in); done {
+			return err
+		}
+	}
+	return in.InSnapshots(ways, l.runInSnapshot, &l.yielded)
+}
+
+// limit returns how many records the loop yields at most.
+func (l *loop) limit() int { return min(cmp.Or(l.query.Limit, table.MaxSkip), table.MaxSkip) }
+
+// runShort runs the loop if its whole result is one small page of one moment. Otherwise it yields
+// nothing and returns false.
+func (l *loop) runShort(ways table.Moments, in table.Reach) (done bool, _ error) {
+	value := reflect.ValueOf(l.value).Elem()
+	items := reflect.New(reflect.SliceOf(value.Type())).Elem()
+	var isLong bool
+	done, err := in.Try(ways, func(r kv.Reader) error {
+		items.SetZero()
+		isLong = false
+		p := newPlan(l.Selection, r, l.call, l.value)
+		defer p.close()
+		size := ShortLoop
+		if _, inTx := r.(table.Transaction); inTx {
+			size = ShortRead
+		}
+		p.left, p.looksAhead = min(l.limit(), size), l.limit() > size
+		p.keepsRecords, p.mostRecords = true, ShortRead
+		p.give = func() bool {
+			appendValue(items, value)
+			return p.pageBytes <= bulkread.SmallBytes
+		}
+		if err := p.prepare(l.query); err != nil {
+			return err
+		}
+		err := p.run()
+		isLong = p.hasMore || p.stopped || errors.Is(err, errLongLoop)
+		return err
+	})
+	switch {
+	case !done || isLong:
+		return false, nil
+	case err != nil && (items.Len() == 0 || kv.Retryable(err)):
+		return true, err
+	case err != nil: // a snapshot yields the records that come before the error
+		return false, nil
+	}
+	for i := range items.Len() {
+		value.Set(items.Index(i))
+		if !l.yield() {
+			break
+		}
+	}
+	return true, nil
+}
+
+// runOnce runs the loop through a transaction, a snapshot of the user's, or a Reader that promises
+// no moment.
+func (l *loop) runOnce(r kv.Reader) error {
+	p := newPlan(l.Selection, r, l.call, l.value)
+	defer p.close()
+	if err := p.prepare(l.query); err != nil {
+		return err
+	}
+	// The body may write records ahead of the loop. A transaction's scan does not show those.
+	_, inTx := r.(table.Transaction)
+	p.stopsAtLastKey = !inTx
+	if p.mayMeetAgain() {
+		p.given = &l.given
+	}
+	p.left, p.give = l.limit(), l.yield
+	return p.run()
+}
+
+// runInSnapshot runs the loop, or what an earlier snapshot has left of it.
+//
+// If records keep their ranks, it goes on behind the last one. Otherwise a record may have moved
+// behind the loop, so it passes over the whole order again for the IDs that it has not yielded.
+func (l *loop) runInSnapshot(r kv.Reader) error {
+	p := newPlan(l.Selection, r, l.call, l.value)
+	defer p.close()
+	if err := p.prepare(l.query); err != nil {
+		return err
+	}
+	ranksChange := p.order.ranksChange()
+	if ranksChange {
+		p.given = &l.given
+	}
+	switch {
+	case l.yielded == 0:
+		// Otherwise a body that inserts records, and so loses snapshots, could go on for ever.
+		p.stopsAtLastKey = p.order.index == nil
+	case !ranksChange:
+		p.position, p.skip, p.order.span = l.last, 0, l.span
+	case l.given.isFull():
+		return fmt.Errorf("%w: a loop over %s has lost its snapshot, and has had too many records "+
+			"to remember them; loop over the table in the order of its IDs, or raise "+
+			"Options.SnapshotBytes", kv.ErrTooLarge, p.sourceOf(p.order.index).Title())
+	case p.skip > 0: // the records that it has skipped lie before its first
+		p.position, p.skip = l.first, 0
+	}
+	p.left = l.limit() - l.yielded
+	p.give = func() bool {
+		if l.yielded == 0 {
+			l.first, l.span = p.position, p.order.span
+		}
+		l.last = p.position
+		l.yielded++
+		return l.yield()
+	}
+	return p.run()
+}

@@ -1,0 +1,69 @@
+package table
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/format"
+)
+
+// This file connects the package with the stored format, which package format has.
+
+// MaxKeySize is how many bytes the text of an ID or an index key may have.
+const MaxKeySize = 4 << 10
+
+// MaxLimit is how many records a page may have.
+const MaxLimit = 10_000
+
+// Parse returns the record in an entry of the store, or nil if that holds nothing.
+func (t *Table) Parse(it kv.Item) (*format.Record, error) {
+	r, err := t.Keys.Decode(it)
+	if err != nil {
+		return nil, NoRecordError(it.Key)
+	}
+	return r, nil
+}
+
+// ParseAs is parse for an entry that was read by its ID. It puts the record into space.
+func (t *Table) ParseAs(id Key, it kv.Item, space *format.Record) (*format.Record, error) {
+	if !it.Exists() {
+		return nil, nil
+	}
+	*space = format.Record{ID: id.Text, Expires: it.ExpiresAt}
+	if t.Keys.DecodeInto(space, it.Value) != nil {
+		return nil, NoRecordError(it.Key)
+	}
+	return space, nil
+}
+
+func NoRecordError(key []byte) error {
+	return fmt.Errorf("%w: %q holds no record in a format that this release knows, or "+
+		"Options.Partitioned is wrong", ErrSchema, key)
+}
+
+// Write replaces a record. old may be nil. If it fails, it has written nothing.
+func (t *Table) Write(tx *kv.Tx, s format.Schema, old, next *format.Record) error {
+	if old == nil {
+		if err := t.checkInsert(tx, Key{next.ID}); err != nil {
+			return err
+		}
+	}
+	t.Search.MakeRoom(s, next)
+	t.forgetMarks(tx, s, next)
+	err := format.Change{Layout: t.Keys, Schema: s, Old: old, Next: next}.Write(tx)
+	if err == nil {
+		return t.noteWrite(tx, old, next)
+	}
+	if e, ok := errors.AsType[*format.TakenError](err); ok {
+		err = &TakenError{Table: t.Name, Index: e.Index,
+			Duplicates: []Duplicate{{Key{e.Key}, []Key{{e.Holder}, {next.ID}}}}}
+		if x := t.IndexNamed(e.Index); x != nil && !x.Unique {
+			return fmt.Errorf("%w; another program has made the index unique, and DropUnique "+
+				"undoes that", err)
+		}
+	} else if errors.Is(err, format.ErrExpires) || errors.Is(err, format.ErrFormat) {
+		return fmt.Errorf("%w: record %q of table %q: %w", ErrSchema, next.ID, t.Name, err)
+	}
+	return err
+}

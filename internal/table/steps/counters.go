@@ -1,0 +1,71 @@
+package steps
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/format"
+)
+
+// SumKey is one key of one sum.
+type SumKey struct{ Sum, Key string }
+
+// SumKeysOf returns the keys under which a record is counted.
+func SumKeysOf(s format.Schema, rec *format.Record) (keys []SumKey) {
+	for _, x := range s.Indexes {
+		if x.Sum && x.Kept() {
+			for key := range rec.In(x.Number).Amounts {
+				keys = append(keys, SumKey{x.Name, key})
+			}
+		}
+	}
+	return keys
+}
+
+// RemoveEmptyCounters deletes the counters of those keys for which both are 0. It looks outside a
+// transaction first, so that it does not conflict with the writers of a key that is in use.
+func RemoveEmptyCounters(ctx context.Context, n *kv.Node, t *table.Table, keys []SumKey) error {
+	distinct := map[SumKey]bool{}
+	for _, k := range keys {
+		distinct[k] = true
+	}
+	for some := range slices.Chunk(slices.Collect(maps.Keys(distinct)), Size) {
+		var pairs, empty [][]byte
+		for _, k := range some {
+			count, amount := t.Keys.CounterPair(k.Sum, k.Key)
+			pairs = append(pairs, count, amount)
+		}
+		err := Persist(ctx, func() (err error) {
+			empty, err = emptyPairs(n.Reader(ctx, kv.Linearizable()), pairs)
+			return err
+		})
+		if err == nil && len(empty) > 0 {
+			err = Transact(ctx, n, func(tx *kv.Tx) error {
+				still, err := emptyPairs(tx, empty)
+				for _, key := range still {
+					tx.Delete(key)
+				}
+				return err
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func emptyPairs(r kv.Reader, pairs [][]byte) (empty [][]byte, _ error) {
+	items, err := r.GetMany(pairs)
+	for pair := range slices.Chunk(items, 2) {
+		count, countOK := table.ParseCounter(pair[0])
+		amount, amountOK := table.ParseCounter(pair[1])
+		if countOK && amountOK && count == 0 && amount == 0 {
+			empty = append(empty, pair[0].Key, pair[1].Key)
+		}
+	}
+	return empty, err
+}

@@ -1,0 +1,271 @@
+package steps
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
+	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/table/format"
+)
+
+// LoadSize is how many records Load writes in one transaction, if they are small.
+const LoadSize = 1000
+
+// Load writes rows in batches, as kvtable's Load describes. A row that differs from its record is no
+// error here.
+func Load(
+	ctx context.Context, n *kv.Node, t *table.Table, replace bool, rows iter.Seq2[any, error],
+) (LoadResult, error) {
+	l := loader{Table: t, n: n, size: LoadSize, replace: replace}
+	l.done.progress = NewProgress(n, t, "Load")
+	defer l.done.progress.End()
+	err := l.run(ctx, rows)
+	return l.done, kverr.AfterCount(l.done.Written, err)
+}
+
+type loader struct {
+	*table.Table
+	n       *kv.Node
+	replace bool
+	size    int // of the next transaction
+	batch   []row
+	bytes   int // of the batch
+	done    LoadResult
+}
+
+// row is a record that waits to be loaded.
+type row struct {
+	table.Draft
+	outcome outcome // in the last run of a transaction
+	// unconfirmed says that a transaction has written the row, and may have committed.
+	unconfirmed bool
+}
+
+type outcome uint8
+
+const (
+	rowEqual outcome = iota
+	rowDiffers
+	rowWritten
+)
+
+// LoadResult is what has become of the rows that Load has dealt with.
+type LoadResult struct {
+	progress        *Progress // counts them all
+	Written, Differ int
+	Differing       []table.Key // the first IDs
+}
+
+func (a *LoadResult) add(rows []row) {
+	for _, r := range rows {
+		switch {
+		case r.outcome == rowWritten || r.outcome == rowEqual && r.unconfirmed:
+			a.Written++
+		case r.outcome == rowDiffers:
+			a.Differ++
+			if len(a.Differing) < MaxIDsInError {
+				a.Differing = append(a.Differing, r.ID)
+			}
+		}
+	}
+	a.progress.Add(len(rows))
+}
+
+func markUnconfirmed(rows []row) {
+	for i := range rows {
+		rows[i].unconfirmed = rows[i].unconfirmed || rows[i].outcome == rowWritten
+	}
+}
+
+func (l *loader) run(ctx context.Context, rows iter.Seq2[any, error]) error {
+	if err := l.checkPrepared(ctx); err != nil {
+		return err
+	}
+	for v, err := range rows {
+		var d table.Draft
+		if err == nil {
+			d, err = l.Encode(v)
+		}
+		if err != nil {
+			if earlier := l.flush(ctx); earlier != nil {
+				return earlier
+			}
+			return l.stopsAt(d.ID, err)
+		}
+		l.batch, l.bytes = append(l.batch, row{Draft: d}), l.bytes+len(d.ID.Text)+len(d.Data)
+		if len(l.batch) == LoadSize || l.bytes >= Bytes {
+			err = l.flush(ctx)
+		} else {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return l.flush(ctx)
+}
+
+// checkPrepared fails at once where each batch would wait in vain for Prepare.
+func (l *loader) checkPrepared(ctx context.Context) error {
+	s, err := CurrentSchema(ctx, l.n, l.Table, table.Key{})
+	if err != nil {
+		return err
+	} else if err := l.MayWrite(s); err != nil {
+		return err
+	}
+	return l.HasUniqueIndexes(s)
+}
+
+// stopsAt returns the error for the first row that is not stored.
+func (l *loader) stopsAt(id table.Key, err error) error {
+	at := fmt.Sprint("row ", l.done.progress.Count+1)
+	if !id.IsNone() {
+		at += fmt.Sprintf(", with the ID %.200s", id.Quoted())
+	}
+	return fmt.Errorf("kvtable: Load of table %q has stopped at %s: %w", l.Name, at, err)
+}
+
+// flush writes the batch, up to a record that is refused.
+func (l *loader) flush(ctx context.Context) error {
+	for left := l.batch; len(left) > 0; {
+		some := left[:min(l.size, len(left))]
+		var passed int
+		var refusal error
+		err := Persist(ctx, func() error {
+			err := l.n.Transact(ctx, func(tx *kv.Tx) error {
+				// An error of the store fails the transaction by itself.
+				passed, refusal = l.putMany(tx, some)
+				return nil
+			})
+			if errors.Is(err, kv.ErrUnconfirmed) {
+				markUnconfirmed(some[:passed])
+			}
+			return err
+		})
+		switch namesNoRecord := errors.Is(err, kv.ErrTooLarge) || errors.Is(err, kv.ErrOverflow); {
+		case namesNoRecord && len(some) > 1:
+			l.size = len(some) / 2
+			continue
+		case namesNoRecord:
+			return l.stopsAt(some[0].ID, err)
+		case err != nil:
+			return err
+		}
+		l.done.add(some[:passed])
+		if refusal != nil {
+			return l.stopsAt(some[passed].ID, refusal)
+		}
+		left, l.size = left[passed:], min(LoadSize, passed+passed/4+1)
+	}
+	l.batch, l.bytes = l.batch[:0], 0
+	return nil
+}
+
+// putMany puts records until one is refused or tx has written much, and returns how many it has
+// passed. It reads what they need with two requests.
+func (l *loader) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
+	keys := l.Keys.RecordKeys(len(rows), func(i int) string { return rows[i].ID.Text })
+	items, err := tx.GetMany(append(keys, l.Keys.SchemaBeside(keys[0])))
+	if err != nil {
+		return 0, err
+	}
+	s, err := l.ParseSchema(items[len(rows)])
+	if err != nil {
+		return 0, err
+	} else if err := l.MayWrite(s); err != nil {
+		return 0, err
+	} else if _, err := tx.GetMany(l.neededBy(s, rows)); err != nil { // tx keeps them
+		return 0, err
+	}
+	began, written := tx.Room(), make(map[table.Key]bool, len(rows))
+	for i, d := range rows {
+		if i > 0 && HasWrittenMuch(tx, began, 6*LoadSize) {
+			return i, nil
+		}
+		if written[d.ID] {
+			if items[i], err = table.LookUp(tx, keys[i]); err != nil {
+				return i, err
+			}
+		}
+		rows[i].outcome, err = l.putOver(tx, s, items[i], d.Draft)
+		if err != nil {
+			return i, err
+		}
+		written[d.ID] = true
+	}
+	return len(rows), nil
+}
+
+// neededBy returns the keys of the claims and the parents that records need, as many as one request
+// reads.
+func (l *loader) neededBy(s format.Schema, rows []row) (needed [][]byte) {
+	add := func(x *table.Index, stored func(key string) []byte) {
+		last := ""
+		for _, d := range rows {
+			for _, key := range d.Keys[x.Position] {
+				if key != last && len(key) <= table.MaxKeySize && len(needed) < 8*LoadSize {
+					needed = append(needed, stored(key))
+				}
+				last = key
+			}
+		}
+	}
+	for _, x := range l.Indexes {
+		if s.Named(x.Name).Unique {
+			add(x, func(key string) []byte { return l.Keys.Claim(x.Name, key) })
+		}
+	}
+	for _, ref := range l.References {
+		add(ref.Index, ref.To.Keys.Record)
+	}
+	return needed
+}
+
+func (l *loader) putOver(tx *kv.Tx, s format.Schema, it kv.Item, d table.Draft) (outcome, error) {
+	var space format.Record
+	old, err := l.ParseAs(d.ID, it, &space)
+	switch {
+	case err != nil:
+		return 0, err
+	case old == nil || l.replace:
+	case l.equals(old, d):
+		return rowEqual, nil
+	default:
+		return rowDiffers, nil
+	}
+	next, err := l.Successor(tx, s, old, d)
+	if err != nil {
+		return 0, err
+	}
+	l.Search.MakeRoom(s, &next)
+	if old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked() &&
+		bytes.Equal(l.Keys.Encode(&next), it.Value) {
+		return rowEqual, nil
+	} else if err := l.CheckParents(tx, s, old, d); err != nil {
+		return 0, err
+	}
+	return rowWritten, l.Write(tx, s, old, &next)
+}
+
+// equals reports whether this program reads the value of a row from a record.
+func (l *loader) equals(old *format.Record, d table.Draft) bool {
+	if old.Version == l.Options.Version && bytes.Equal(old.Data, d.Data) {
+		return true
+	}
+	v, err := l.Decode(old)
+	if err != nil {
+		return false
+	} else if l.Options.Codec == nil {
+		data, _ := jsonvalue.Text(v)
+		return bytes.Equal(data, d.Data)
+	}
+	want, err := l.DecodeData(d.Data) // a codec need not give a value the same bytes each time
+	return err == nil && reflect.DeepEqual(v, want)
+}

@@ -1,0 +1,124 @@
+package table
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/jsonvalue"
+	"github.com/hessonite/kv/internal/table/format"
+)
+
+// This file describes the type of the records, and asks the history of types whether a record of
+// another version would be misread.
+
+// CoarseType returns the program's type as every release describes it.
+func (t *Table) CoarseType() jsonvalue.Type {
+	var fields jsonvalue.Fields
+	if t.Options.Codec == nil {
+		fields = jsonvalue.FieldsOf(t.ValueType)
+	}
+	return jsonvalue.NewType(fields, t.Options.Version, t.Options.Upgrade != nil)
+}
+
+func (t *Table) ExactType() jsonvalue.Type {
+	if codec := t.Options.Codec; codec != nil {
+		return t.CoarseType().WithExact(jsonvalue.CodecFields(codec.Name))
+	}
+	fields := jsonvalue.ExactFieldsOf(t.ValueType)
+	if t.IsOfSequence() {
+		fields["scope"] = "string:kvtable.Key" // as every release has stored it
+	}
+	return t.CoarseType().WithExact(fields)
+}
+
+func ReadTypes(r kv.Reader, l format.Layout) (format.Types, error) {
+	it, err := LookUp(r, l.Types())
+	if err != nil {
+		return format.Types{}, err
+	}
+	types, err := format.DecodeTypes(it.Value)
+	if err != nil {
+		return types, fmt.Errorf("%w: %w; delete the key %q", ErrSchema, err, l.Types())
+	}
+	return types, nil
+}
+
+// RememberTypes gives the process the history as it will be once its start is accepted.
+func (t *Table) RememberTypes(types format.Types) {
+	if own := t.CoarseType(); !types.Has(own) {
+		types.Types = append(slices.Clip(types.Types), own)
+	}
+	t.lastTypes.Store(&types)
+}
+
+// CheckWithoutUpgrade fails if a program without Options.Upgrade would read zero from a record of a
+// lower version, for what an earlier Upgrade has taken from another field.
+func (t *Table) CheckWithoutUpgrade(types format.Types, rec *format.Record) error {
+	if t.Options.Upgrade != nil || t.Options.Codec != nil ||
+		rec.Version >= types.UpgradedBelow(t.Options.Version) {
+		return nil
+	}
+	// Most records have no unknown field, and need not be taken apart.
+	if unknown, _ := t.jsonTypes.UnmarshalKnown(rec.Data, t.NewValue()); len(unknown) == 0 {
+		return nil
+	}
+	m := t.jsonTypes.Misfit(t.ValueType, rec.Data)
+	if mayBeRenamed(types, rec.Version, m.Unknown, m.Missing) {
+		return fmt.Errorf("%w: record %q of table %q has version %d: %w; keep Options.Upgrade "+
+			"until a migration has rewritten it", ErrSchema, rec.ID, t.Name, rec.Version,
+			misfitError(m))
+	}
+	return nil
+}
+
+// mayBeRenamed reports whether one of the newer fields may hold what one of the older ones held in
+// some version.
+func mayBeRenamed(types format.Types, version int, older, newer []string) bool {
+	return slices.ContainsFunc(newer, func(to string) bool {
+		return slices.ContainsFunc(older,
+			func(from string) bool { return types.MayReplace(to, from, version) })
+	})
+}
+
+func misfitError(m jsonvalue.Misfit) error {
+	return fmt.Errorf("it lacks the fields %q, and has %q, which this program does not know",
+		m.Missing, m.Unknown)
+}
+
+// checkNewer fails if this program would read zero from a record of a higher version, for what has
+// another name there. To lack a field or to have an unknown one is an ordinary change, and so are
+// both if the history shows that they have nothing to do with each other.
+func (t *Table) checkNewer(data []byte) error {
+	m := t.jsonTypes.Misfit(t.ValueType, data)
+	if len(m.Missing) > 0 &&
+		mayBeRenamed(t.historyOf(m.Unknown), t.Options.Version, m.Missing, m.Unknown) {
+		return fmt.Errorf("%w; run a program of that version", misfitError(m))
+	}
+	return nil
+}
+
+// historyWait bounds a read of the history that a decoding needs.
+const historyWait = 10 * time.Second
+
+// historyOf returns the history as far as this process can learn it. It reads that anew only for a
+// field which has come since it last did.
+func (t *Table) historyOf(fields []string) (types format.Types) {
+	if last := t.lastTypes.Load(); last != nil {
+		types = *last
+	}
+	if !slices.ContainsFunc(fields, func(path string) bool { return !types.Knows(path) }) {
+		return types
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), historyWait)
+	defer cancel()
+	for n := range t.Sweeping.Range {
+		if read, err := ReadTypes(n.(*kv.Node).Reader(ctx, kv.Linearizable()), t.Keys); err == nil {
+			t.lastTypes.Store(&read)
+			return read
+		}
+	}
+	return types
+}

@@ -1,0 +1,67 @@
+package table
+
+import (
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/table/format"
+	"github.com/hessonite/kv/internal/table/keypart"
+)
+
+// Event is kvtable.Change, which explains its fields, without the value.
+type Event struct {
+	ID               Key
+	Deleted, Expired bool
+	Reset, Complete  bool
+	CutOff           bool
+	Position         kv.Position
+}
+
+// Feed has the events of the records with a prefix.
+type Feed struct {
+	table  *Table
+	r      kv.Reader
+	prefix Key
+	events iter.Seq2[kv.Event, error]
+}
+
+func (t *Table) Follow(ctx context.Context, n *kv.Node, prefix Key, opts []kv.WatchOption) *Feed {
+	return &Feed{t, n.Reader(ctx), prefix, n.Follow(ctx, t.Keys.Record(prefix.Text), opts...)}
+}
+
+func (t *Table) Watch(
+	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts []kv.WatchOption,
+) *Feed {
+	opts = append(slices.Clip(opts), kv.AllGroups())
+	return &Feed{t, n.Reader(ctx), prefix, n.Watch(ctx, t.Keys.Record(prefix.Text), from, opts...)}
+}
+
+// Run yields each change, after it has stored the value in v.
+func (f *Feed) Run(v any, yield func(*Event, error) bool) {
+	t := f.table
+	var c Event
+	if err := CheckPrefixShape(t, f.r, t.Keys, f.prefix); err != nil {
+		yield(&c, err)
+		return
+	}
+	for e, err := range f.events {
+		c = Event{Deleted: e.Deleted, Expired: e.Expired, Reset: e.Reset,
+			Complete: e.Complete, CutOff: e.CutOff, Position: e.Position()}
+		SetZero(v)
+		if e.Key != nil {
+			c.ID = Key{keypart.Untagged(string(e.Key[len(t.Keys.Records()):]))}
+		}
+		if e.Value != nil && !e.Deleted {
+			var rec *format.Record
+			rec, err = t.Parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
+			if err == nil {
+				err = t.DecodeInto(v, rec)
+			}
+		}
+		if !yield(&c, err) || err != nil {
+			return
+		}
+	}
+}
