@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -23,7 +24,14 @@ var lintLayers = [][]string{
 	{"internal/kvctl/client"},
 	{"internal/kvctl/..."},          // the console, and the formats of files
 	{"kv...", "internal/kvbalance"}, // what is built on the public API
-	{""},                            // the public API
+	{"internal/table/deploy"},
+	{"internal/table/orders"},
+	{"internal/table/cascade", "internal/table/indexing"},
+	{"internal/table/query", "internal/table/steps"},
+	{"internal/table"},
+	{"internal/table/rawtable", "internal/table/bulkread", "internal/table/trial"},
+	{"internal/table/format"},
+	{""}, // the public API
 	{"internal/node/..."},
 	{"cluster/consensus/...", "internal/storage/badger/...", "internal/storage/memory/..."},
 	{"internal/node/health"}, // the voters judge by it too
@@ -49,9 +57,9 @@ func lintMatches(name string, patterns ...string) bool {
 func lintEachDependency(t *testing.T, f func(from, to string)) {
 	t.Helper()
 	for _, p := range lintList(t, "./...") {
-		for _, path := range p.Deps {
-			if lintOwn(path) && !lintMatches(p.name(), lintForTests...) {
-				f(p.name(), lintName(path))
+		for _, dep := range p.Deps {
+			if lintOwn(dep) && !lintMatches(p.name(), lintForTests...) {
+				f(p.name(), lintName(dep))
 			}
 		}
 	}
@@ -105,6 +113,40 @@ func TestLintPartsNeedNoHost(t *testing.T) {
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(from, "", "kvtable", "kvqueue") &&
 			lintMatches(to, "kvhost", "kvhttp/...", "cluster/consensus/...") {
+			t.Errorf("./%s depends on ./%s", from, to)
+		}
+	})
+}
+
+// lintTableParts lists the packages that work with the Go types of records, each with the others
+// among them on which it may depend. Package kvtable joins them all.
+var lintTableParts = map[string][]string{
+	"table":    nil,
+	"query":    {"table"},
+	"steps":    {"table"},
+	"cascade":  {"table", "steps"},
+	"indexing": {"table", "steps"},
+	"orders":   {"table", "steps", "cascade"},
+	"deploy":   {"table", "steps", "cascade", "indexing", "orders"},
+}
+
+// So a query can start no work that writes. And kvctl and the pages, which have no Go types of
+// records, compile only the stored format.
+func TestLintPartsOfTablesStayApart(t *testing.T) {
+	testsize.Slow(t)
+	t.Chdir(moduleRoot)
+	partOf := func(name string) (part string, isPart bool) {
+		part = path.Base(name)
+		_, isListed := lintTableParts[part]
+		return part, isListed && lintMatches(name, "internal/table/...")
+	}
+	lintEachDependency(t, func(from, to string) {
+		used, isPart := partOf(to)
+		if !isPart || lintMatches(from, "kvtable", "kvqueue") { // lanes use kvtable
+			return
+		}
+		user, isPart := partOf(from)
+		if !isPart || !slices.Contains(lintTableParts[user], used) {
 			t.Errorf("./%s depends on ./%s", from, to)
 		}
 	})
