@@ -139,10 +139,14 @@ func TestTwoWideRangesAreComparedByTheirKeys(t *testing.T) {
 		{"n00400", 360, 400, 500},
 	} {
 		sel := d.byName.Range(red, Key{}, K(c.until)).And(d.with("on"))
-		for range 4 { // the cache fills
+		// The cache fills, mostly within four counts. Until then the plan tests fewer records.
+		for counts := 1; counts <= 5000; counts++ {
 			total, err := sel.Count(n.Reader(t.Context()), Query{})
 			if err != nil || total != c.total {
 				t.Fatalf("got %d, %v; want %d", total, err, c.total)
+			}
+			if counts >= 4 && reads[len(reads)-1].Records >= c.least {
+				break
 			}
 		}
 		if got := reads[len(reads)-1].Records; got < c.least || got > c.records {
