@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -167,7 +167,7 @@ func TestDirectoryInsideAnother(t *testing.T) {
 
 // A member of one cluster cannot open the directory of a member of another cluster.
 func TestDirectoryOfAnotherCluster(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ctx := within(t, time.Minute)
 	dir := t.TempDir()
 	open := func(name string) error {

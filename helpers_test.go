@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsetup"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestMain(m *testing.M) {
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	os.Exit(m.Run())
 }
 

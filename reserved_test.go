@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -25,7 +25,7 @@ func fillWith(t *testing.T, n *kv.Node, prefix string, opts ...kv.WriteOption) i
 }
 
 func TestReservedWritesExceedMaxMemoryALittle(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const limit = 1 << 20
 	for name, opts := range map[string][]kvtest.Option{"memory": nil, "disk": {kvtest.OnDisk()}} {
 		t.Run(name, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestReservedWritesExceedMaxMemoryALittle(t *testing.T) {
 }
 
 func TestReservedWritesPassWhileDeletionsDo(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 1)
 		c.Settle()

@@ -20,9 +20,8 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -134,26 +133,26 @@ func certify(t *testing.T, dir string, hosts ...*slipHost) {
 		must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 		return filepath.Join(dir, name)
 	}
-	ca := testcert.NewAuthority(t, "example authority", nil)
+	ca := testkit.NewAuthority(t, "example authority", nil)
 	for _, h := range hosts {
 		cert, key := ca.Issue(t, func(c *x509.Certificate) {
 			c.URIs = []*url.URL{transport.NodeURI(h.tcp.ClusterID, h.tcp.NodeID)}
 		})
 		id := string(h.tcp.NodeID)
-		h.tcp.TLSFiles = transport.TLSFiles{CAFile: write("ca.pem", testcert.PEM(ca.Cert)),
-			CertFile: write(id+".pem", testcert.PEM(cert)),
-			KeyFile:  write(id+".key", testcert.KeyPEM(t, key))}
+		h.tcp.TLSFiles = transport.TLSFiles{CAFile: write("ca.pem", testkit.PEM(ca.Cert)),
+			CertFile: write(id+".pem", testkit.PEM(cert)),
+			KeyFile:  write(id+".key", testkit.KeyPEM(t, key))}
 	}
 }
 
 // Three hosts start, and one setting of the third is wrong. The output of that host names the node
 // that is concerned, the setting, and how to correct it. An operator needs no debugger.
 func TestSlipsAreNamed(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	// The cases mostly wait for elections. But on a busy machine each starved host polls its
 	// sockets, and under the race detector 27 of them would keep each other starved.
 	var cases errgroup.Group
-	cases.SetLimit(testsize.Pick(5, 2, 2))
+	cases.SetLimit(testkit.BySize(5, 2, 2))
 	defer func() { _ = cases.Wait() }()
 	for name, c := range map[string]struct {
 		slip func(t *testing.T, h *slipHost)
@@ -214,7 +213,7 @@ func TestSlipsAreNamed(t *testing.T) {
 // All hosts have the same blank in the cluster's name. None of them founds a cluster under that
 // name.
 func TestNoClusterIsFoundedUnderASlip(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	hosts := slipHosts(t, false)
 	ctx := within(t, time.Minute)
 	ends := make(chan error, len(hosts))
@@ -233,7 +232,7 @@ func TestNoClusterIsFoundedUnderASlip(t *testing.T) {
 // Only one host of three runs. Every call that waits for the others names them when its context
 // ends, with their addresses.
 func TestAloneNamesWhoIsMissing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		network := transport.NewNetwork()
 		end := network.Node("n1")

@@ -14,8 +14,8 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var held = cluster.Slots(0, 5460).Union(cluster.Slots(7000, 7000))
@@ -145,7 +145,7 @@ func TestGoldenBackup(t *testing.T) {
 // Cut at, before and behind each boundary: the damage is told where the section begins that is not
 // whole.
 func TestBackupCutAtEachBoundary(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	b := backup(t, 0, 1)
 	at := starts(t, b)
 	for i, end := range at {
@@ -166,7 +166,7 @@ func TestBackupCutAtEachBoundary(t *testing.T) {
 }
 
 func TestFlippedBitsInABackup(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	b := backup(t, 0, seed)
@@ -186,7 +186,7 @@ func TestFlippedBitsInABackup(t *testing.T) {
 }
 
 func TestMissingRepeatedAndMovedSectionsInABackup(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	b := backup(t, 0, 1)
 	at := starts(t, b)
 	part := func(i int) []byte { return b[at[i]:at[i+1]] }

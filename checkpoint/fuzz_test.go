@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/checkpoint"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // frugal fails if reading allocates more than a small multiple of the bytes that are there, beside
 // the first step of a section that is being read, whatever lengths the bytes announce.
 func frugal(t *testing.T, size int, read func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(read), uint64(64*size+1<<20+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(read), uint64(64*size+1<<20+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes were allocated for %d that came, %d are the most", got, size, limit)
 	}
 }

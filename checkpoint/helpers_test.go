@@ -9,6 +9,7 @@ import (
 
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // section is one section on its way.
@@ -74,12 +75,7 @@ func random(rnd *rand.Rand, n int) []byte {
 	return b
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 // readAll reads to the end. The error is nil if the checkpoint is whole.
 func readAll(src checkpoint.Source, l checkpoint.Limits) ([]checkpoint.Section, error) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // exampleView has a bit of everything.
@@ -158,7 +158,7 @@ func testViewCodec(t *testing.T, v View) {
 // lengths it announces.
 func fuzzFrugal(t *testing.T, b []byte, decode func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(decode), uint64(64*len(b)+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(decode), uint64(64*len(b)+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes were allocated for %d that came, %d are the most", got, len(b), limit)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -110,7 +110,7 @@ func (r *loneRig) snapshot(dir string, asCopy bool) string {
 }
 
 func TestOlderDirectoryDoesNotHideTheArchive(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, how := range []string{"snapshot", "copy", "empty"} {
 		t.Run(how, func(t *testing.T) {
 			inLoneRig(t, func(r *loneRig) {
@@ -133,7 +133,7 @@ func TestOlderDirectoryDoesNotHideTheArchive(t *testing.T) {
 }
 
 func TestMovedDirectoryIsNotBehindItsArchive(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if disk.FileID(t.TempDir()) == "" {
 		t.Log("nothing was tested: this file system cannot tell a copy from its original")
 		return

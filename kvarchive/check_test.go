@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvlock"
 )
 
 // No host has the key. Each shows the damage, and the next cut is whole.
 func TestDamageIsFoundAndRepaired(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, test := range []struct {
 		object, says string
 		at           int
@@ -75,7 +75,7 @@ func TestNextHolderKnowsOfDamage(t *testing.T) {
 }
 
 func TestStoreThatLostAllStaysAProblem(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inRig(t, 1, 2, func(r *rig) {
 		r.options.CheckEvery, r.options.Keep = 4*every, 20*every
 		r.run(0)
@@ -139,7 +139,7 @@ func TestArchiveThatNobodyRunsIsLateUntilItIsRetired(t *testing.T) {
 
 // The host that drills is not the holder. At first it has the wrong key.
 func TestDrill(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inRig(t, 1, 2, func(r *rig) {
 		keys := newKeys(r.T)
 		r.options.Cipher = publicCipher(r.T, keys)

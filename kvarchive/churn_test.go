@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // Between two merges, short-lived keys leave more tombstones than the store keeps. With the short
 // log, the cuts cannot get their steps from the log either, and overlap the merges.
 func TestShortLivedKeysCostNoFullFile(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, logBytes := range []int64{0, 1 << 10} {
 		kvtest.Bubble(t, func(t *testing.T) {
 			n, err := kv.Open(t.Context(), kv.Options{TombstoneBytes: 128 << 10, LogBytes: logBytes})
@@ -53,7 +53,7 @@ func TestShortLivedKeysCostNoFullFile(t *testing.T) {
 // A replica's merge catches a short-lived key. The primary knows nothing of that file, so its next
 // step is an exact one, in which nothing seems to have changed.
 func TestAMergeKeepsNoShortLivedKey(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, newStore(t), 2, kvtest.WithOptions(func(_ int, o *kv.Options) {
 			o.TombstoneBytes, o.LogBytes = 64<<10, 16<<10
@@ -98,7 +98,7 @@ func TestAMergeKeepsNoShortLivedKey(t *testing.T) {
 
 // If each step is an exact one, no merge ever fits. Old files must expire all the same.
 func TestAChainOfExactStepsEnds(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		n, err := kv.Open(t.Context(), kv.Options{TombstoneBytes: 32 << 10, LogBytes: 1 << 10})
 		must(t, err)

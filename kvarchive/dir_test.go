@@ -13,14 +13,10 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/powerloss"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func TestDirRefusesNamesThatLeaveIt(t *testing.T) {
 	above := t.TempDir()

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The store of an earlier drill still runs if its disk has hung, and Close has given up.
 func TestDrillKeepsAFolderInUse(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inRig(t, 1, 1, func(r *rig) {
 		r.options.Name, r.options.DrillDir, r.options.DrillEvery = "x", r.TempDir(), 8*every
 		dir := filepath.Join(r.options.DrillDir, "kvarchive-drill-x")

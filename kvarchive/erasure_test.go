@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -35,7 +35,7 @@ func filesWith(t *testing.T, s *memoryStore, text []byte) (names []string) {
 
 // Nothing else is written, so the size of the chain never calls for a new full file.
 func TestAnErasedKeyLeavesTheArchive(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const age, keep = time.Hour, 10 * time.Minute
 		n, err := kv.Open(t.Context(), kv.Options{TombstoneAge: age})
@@ -80,7 +80,7 @@ func (s paced) Put(ctx context.Context, name string, r io.Reader) error {
 }
 
 func TestTheDefaultTimeoutGrowsWithTheCut(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if o, err := (Options{}).withDefaults(); err != nil || !o.timeoutGrows {
 		t.Fatalf("got %+v, %v", o, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -55,7 +55,7 @@ func TestFailureAtEachStep(t *testing.T) {
 // The holder is stuck in a call of the store, and loses its lock. The call takes effect when the
 // next holder has swept.
 func TestFormerHolderStillWrites(t *testing.T) {
-	for _, step := range testsize.Pick([]int{3, 7}, []int{3, 7}, []int{1, 2, 3, 4, 5, 6, 7, 8}) {
+	for _, step := range testkit.BySize([]int{3, 7}, []int{3, 7}, []int{1, 2, 3, 4, 5, 6, 7, 8}) {
 		inRig(t, 1, 2, func(r *rig) {
 			r.options.Keep = 30 * every
 			stuck, resume := context.WithCancel(r.Context())
@@ -84,7 +84,7 @@ func TestFormerHolderStillWrites(t *testing.T) {
 }
 
 func TestKillAtEachStep(t *testing.T) {
-	for _, step := range testsize.Pick([]int{2, 7}, []int{2, 7}, []int{1, 2, 3, 4, 5, 6, 7, 8}) {
+	for _, step := range testkit.BySize([]int{2, 7}, []int{2, 7}, []int{1, 2, 3, 4, 5, 6, 7, 8}) {
 		kvtest.Bubble(t, func(t *testing.T) {
 			r := newRig(t, newStore(t), 2, kvtest.Split(2))
 			r.run(1) // a replica
@@ -232,7 +232,7 @@ func (s *trickle) Put(ctx context.Context, name string, r io.Reader) error {
 
 // A file of more than cutBuffer streams, so that the primary keeps its capture meanwhile.
 func TestLargeFileAndASlowStore(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inRig(t, 1, 1, func(r *rig) {
 		r.pad(cutBuffer/60_000+40, 60_000)
 		hears, cancel := context.WithCancel(r.Context())

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -67,13 +67,13 @@ func (a *alone) staysHealthy(cuts int) {
 // The times are those of the manual: a sweep for what is missing, and CheckAllEvery for the rest.
 // Verify says which moments a loss really costs.
 func TestLossOfAnyFileShows(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const every = 10 * time.Second
 	o := Options{Every: every, Keep: 50 * every, CheckEvery: 4 * every, CheckAllEvery: 8 * every,
 		maxSteps: 3}
-	cuts, sweep := testsize.Pick(5, 5, 12), o.Keep/10+3*every
+	cuts, sweep := testkit.BySize(5, 5, 12), o.Keep/10+3*every
 	for c, cipher := range []Cipher{nil, publicCipher(t, newKeys(t))} {
-		for _, at := range []int{-1, 600, -1}[c : c+testsize.Pick(1, 1, 2)] {
+		for _, at := range []int{-1, 600, -1}[c : c+testkit.BySize(1, 1, 2)] {
 			o.Cipher = cipher
 			for i, more := 0, true; more; i++ {
 				whenAlone(t, o, func(a *alone) {
@@ -164,7 +164,7 @@ func TestLossOutlastsItsHolderUntilTheFilesAreBack(t *testing.T) {
 
 // A holder of an earlier release leaves the ledger as it was.
 func TestExpiryAndThinningAreNoLoss(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	o := Options{Every: 20 * time.Minute, Keep: 5 * time.Hour, ThinAfter: 30 * time.Minute}
 	whenAlone(t, o, func(a *alone) {
 		key := (&archive{Options: Options{Name: defaultName}}).key(ledgerSuffix)

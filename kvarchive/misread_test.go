@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -274,8 +274,8 @@ func without(store, other *memoryStore) []string {
 // Whichever answer is wrong, the sweep deletes nothing that one with right answers keeps, and later
 // sweeps leave no garbage.
 func TestSweepOutlastsAnyWrongAnswer(t *testing.T) {
-	testsize.Slow(t)
-	for i := range uint64(testsize.Pick(1, 1, 30)) {
+	testkit.Slow(t)
+	for i := range uint64(testkit.BySize(1, 1, 30)) {
 		kvtest.Bubble(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(testseed.For(t), i))
 			before := newScene(t, random)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -34,7 +34,7 @@ func TestRunRefusesBadOptions(t *testing.T) {
 
 // With little data, the first full file is soon replaced. With more, merges build on it.
 func TestEachMomentWithinKeepIsRestorable(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, padding := range []int{0, 400} {
 		inRig(t, 1, 2, func(r *rig) {
 			r.pad(padding, 1000)
@@ -83,7 +83,7 @@ func TestUnchangedGroupsGetNoFiles(t *testing.T) {
 
 func TestManifestsDoNotGrow(t *testing.T) {
 	inRig(t, 1, 1, func(r *rig) {
-		cuts := testsize.Pick(12, 12, 1005)
+		cuts := testkit.BySize(12, 12, 1005)
 		r.pad(cuts, 50_000)
 		r.run(0)
 		r.work(0, cuts)
@@ -144,7 +144,7 @@ func TestStepsComeFromTheLog(t *testing.T) {
 
 // No full file of a merge ever arrives. So both parts of a split have only the parent's.
 func TestCutsGoOnThroughASplitWithoutFullFiles(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inRig(t, 2, 1, func(r *rig) {
 		r.pad(100, 100)
 		r.options.Timeout = 3 * every
@@ -182,7 +182,7 @@ func TestCutsGoOnThroughASplitWithoutFullFiles(t *testing.T) {
 }
 
 func TestSplitFailoverAndNewHolder(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inRig(t, 4, 1, func(r *rig) {
 		r.pad(600, 1000)
 		r.run(0)

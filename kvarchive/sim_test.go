@@ -17,14 +17,14 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvtest"
 )
 
 var (
 	firstSeed = flag.Uint64("first", 1, "the first seed of TestSeeds")
-	seedCount = flag.Int("seeds", testsize.Pick(1, 3, 100), "how many seeds TestSeeds runs")
+	seedCount = flag.Int("seeds", testkit.BySize(1, 3, 100), "how many seeds TestSeeds runs")
 )
 
 // A seed runs an archive under writes. Its store is slow, fails, hangs, lists late, loses files and
@@ -44,7 +44,7 @@ func TestSeeds(t *testing.T) {
 
 // In this seed, a cut saved a group in full after its merges had failed, and the trouble stayed.
 func TestSeedThatHasFailed(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) { newWorld(t, 2628).live() })
 }
 

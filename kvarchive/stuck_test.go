@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -75,7 +75,7 @@ func TestCheckThatHangsIsTroubleAndStopsNoCut(t *testing.T) {
 }
 
 func TestDrillsThatStopAreTrouble(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, how := range []string{"the first one hangs", "their host is gone"} {
 		inRig(t, 1, 2, func(r *rig) {
 			r.run(0)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -46,7 +46,7 @@ func standalone(t *testing.T, store *memoryStore) (*rig, *kv.Node) {
 }
 
 func TestOldMomentsAreThinned(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		r, n := standalone(t, newStore(t))
 		o := Options{Every: 12 * time.Minute, Keep: 100 * time.Hour, ThinAfter: time.Hour}

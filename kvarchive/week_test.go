@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // At full size, a store of 1 GB changes one key for a week, with default options. Then it is idle.
 func TestCostOfOneChangingKey(t *testing.T) {
-	entries := testsize.Pick(100, 100, 100_000)
-	length := testsize.Pick(10*time.Minute, 10*time.Minute, 7*24*time.Hour)
+	entries := testkit.BySize(100, 100, 100_000)
+	length := testkit.BySize(10*time.Minute, 10*time.Minute, 7*24*time.Hour)
 	if raceEnabled { // the full size would take hours, so the CI step "parallel" runs it instead
 		entries, length = min(entries, 1000), min(length, 2*time.Hour)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -149,7 +149,7 @@ func TestMoreThanTheStoreHolds(t *testing.T) {
 
 // A source counts upwards, and each change is followed by Delete, while both primaries are killed.
 func TestNothingOlderThanADelete(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Run("fresh values", func(t *testing.T) { testNothingOlder(t, options{}) })
 	t.Run("old values", func(t *testing.T) {
 		testNothingOlder(t, options{TTL: 20 * time.Millisecond, StaleWhileRevalidate: time.Minute})

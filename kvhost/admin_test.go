@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -43,7 +43,7 @@ func (c *hosts) order(o admin.Order, words ...string) {
 }
 
 func TestAdminPlacesCopies(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
 		c.start("a", "b", "c")
@@ -85,7 +85,7 @@ func TestAdminPlacesCopies(t *testing.T) {
 }
 
 func TestPlanSaysWhyOneTagIsNotSpread(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread, o.SplitFloor = true, 16<<10 }
 		c.start("a", "b", "c")
@@ -118,7 +118,7 @@ func (c *hosts) recoverBehind() {
 }
 
 func TestFailoverAfterRecoverPromisesNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.recoverBehind()
 		c.order(admin.Order{Name: "failover", Node: "a"}, "MAY BE LOST", "may be missing")
@@ -126,7 +126,7 @@ func TestFailoverAfterRecoverPromisesNothing(t *testing.T) {
 }
 
 func TestForceAfterRecoverPassesOverNoMember(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.recoverBehind()
 		must(c.T, os.RemoveAll(filepath.Join(c.options("b").Dir, voterDir)))

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/transport"
 )
@@ -27,7 +27,7 @@ func (c *hosts) countAlone(dir string, want int64) {
 }
 
 func TestStandaloneBecomesThreePeersAndBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		dir := c.options("b").Dir
 		c.countAlone(dir, 1)
@@ -50,7 +50,7 @@ func TestStandaloneBecomesThreePeersAndBack(t *testing.T) {
 
 // Released locks leave no key. Only the position of the empty store keeps their tokens rising.
 func TestTokensRiseFromStandaloneToPeersAndBack(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	withHosts(t, func(c *hosts) {
 		dir, last := c.options("a").Dir, uint64(0)
 		turn := func(n *kv.Node) {
@@ -89,7 +89,7 @@ func TestStandaloneThatWasMovedByHand(t *testing.T) {
 
 // A large store takes long to open. The empty peers must not go ahead meanwhile.
 func TestPeersWaitForOneThatOpens(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	withHosts(t, func(c *hosts) {
 		listening, err := c.net.Listen(
 			transport.MemoryOptions{NodeID: "a", ClusterID: "orders", Addr: "a:1"})
@@ -156,7 +156,7 @@ func TestMemberOfANamelessClusterIsNotAdopted(t *testing.T) {
 }
 
 func TestGroupsStayWithOnePeer(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
 		c.found("ab")
@@ -216,7 +216,7 @@ func (d dyingFS) Rename(from, to string) error {
 
 // The process dies at each step of both ways. Nobody may open the directory without its data.
 func TestConversionsSurviveACrash(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		o, count := c.listing("a", "a"), int64(1)
 		c.countAlone(o.Dir, count)

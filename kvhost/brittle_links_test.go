@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -47,7 +47,7 @@ func (s lateStream) Recv(ctx context.Context) (transport.Frame, error) {
 // Both links of the primary break again and again. One never lasts until the primary's next look at
 // its replicas, and must count all the same.
 func TestPrimaryWhoseLinksBreakAtOnceGivesWay(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var sickHost atomic.Value
 	var lives [3]time.Duration
 	inWard(t, func(i int, o *kvhost.Options) {

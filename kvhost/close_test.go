@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/private"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -30,7 +30,7 @@ func wantGivenUp(t *testing.T, closeIt func() error, within time.Duration) {
 
 // The bubble ends only if the goroutines that were left behind do.
 func TestCloseGivesUpOnAHungDisk(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		hung := c.Primary([]byte("n"))
@@ -46,7 +46,7 @@ func TestCloseGivesUpOnAHungDisk(t *testing.T) {
 
 // The driver may wait for the disk in any step. Here it does so just before it would close.
 func TestCloseReleasesTheLeaseOfAStuckDriver(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		var hung atomic.Int64
 		hung.Store(-1)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -42,7 +42,7 @@ func withFirewall(closed *atomic.Value) func(int, *kvhost.Options) {
 // The leader's port is closed, and only the primary has lost its connection. The leader still
 // reaches every voter, and hears one. It must not make its own host the only one in sync.
 func TestLeaderThatThePrimaryCannotDialGivesWay(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var closed atomic.Value
 	inWard(t, withFirewall(&closed), func(t *testing.T, w ward) {
 		primary, sick, third := w.apart()
@@ -62,7 +62,7 @@ func TestLeaderThatThePrimaryCannotDialGivesWay(t *testing.T) {
 // The port closes while the primary is the only member in sync. The primary dials its replicas,
 // brings them in sync, and hands over.
 func TestLonePrimaryBehindAClosedPort(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, missed := range map[string]int{"from the log": 1, "from a checkpoint": 200} {
 		t.Run(name, func(t *testing.T) {
 			var closed atomic.Value
@@ -106,7 +106,7 @@ func (w ward) closeLonePrimary(closed *atomic.Value, missed int) {
 
 // The primary's host leads the voters, and does not hear the only member that could take over.
 func TestLeaderThatOneVoterCannotDialGivesWay(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var closed atomic.Value
 	inWard(t, withFirewall(&closed), func(t *testing.T, w ward) {
 		heir, sick, third := w.apart()

@@ -13,6 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -138,12 +139,7 @@ func (c *hosts) roles() (primary, second, third string) {
 
 func (c *hosts) status(id string) kv.Status { return c.up[id].Node().Status() }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 // fails checks that err matches want, and that its text has all the words.
 func fails(t *testing.T, err, want error, words ...string) {

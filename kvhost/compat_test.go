@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/compat"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvcache"
 	"github.com/hessonite/kv/kvlock"
 )
@@ -21,7 +21,7 @@ import (
 // Hosts of an earlier release have split their group, and were closed or killed. This release
 // starts on their directories without an operator, has all that they had, and goes on.
 func TestCompatHosts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, release := range compat.Releases() {
 		for _, state := range []string{"closed", "killed"} {
 			t.Run(string(release)+"/"+state, func(t *testing.T) {

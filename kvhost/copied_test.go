@@ -12,8 +12,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // tellsCopies reports whether the file system of the tests can tell a copy from its original.
@@ -26,7 +26,7 @@ func tellsCopies(t *testing.T) bool {
 }
 
 func TestClosedClusterServesFromCopies(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -100,7 +100,7 @@ func TestOnlyHostServesFromACopy(t *testing.T) {
 }
 
 func TestOlderCopySaysWhatItIs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -139,7 +139,7 @@ func TestOlderCopySaysWhatItIs(t *testing.T) {
 
 // The old directory has an old voter too, whose view names the incarnation that closed it.
 func TestOlderCopyOfAHostDoesNotLead(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -164,7 +164,7 @@ func TestOlderCopyOfAHostDoesNotLead(t *testing.T) {
 }
 
 func TestHostsWithSeveralNodesServeFromCopies(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}

@@ -14,16 +14,15 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage/badger"
-	"github.com/hessonite/kv/internal/testing/damage"
 	"github.com/hessonite/kv/internal/testing/dircopy"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
 
-const putBack damage.Way = "older copy"
+const putBack testkit.DamageWay = "older copy"
 
 const (
 	harmKeys  = 60
@@ -37,7 +36,7 @@ var storeFiles = []string{"META", "CURRENT", "*.sst", "*.vlog", "*.mem", "*.jour
 type harm struct {
 	*testing.T
 	kind, when string
-	way        damage.Way
+	way        testkit.DamageWay
 	r          *rand.Rand
 	older      string // a copy of the directory from an earlier round
 }
@@ -47,7 +46,7 @@ func eachHarm(t *testing.T, kinds []string, every int, f func(*harm)) {
 	n := 0
 	for _, kind := range kinds {
 		for _, when := range []string{"closed", "killed", "running"} {
-			for _, way := range append(damage.Ways(), damage.Empty, putBack) {
+			for _, way := range append(testkit.DamageWays(), testkit.EmptyFile, putBack) {
 				if n++; n%every != 0 || kind == "*.mem" && when == "closed" {
 					continue
 				}
@@ -67,7 +66,7 @@ func eachHarm(t *testing.T, kinds []string, every int, f func(*harm)) {
 
 // inRealTime reports whether Badger may leave goroutines behind, which a bubble does not allow.
 func (h *harm) inRealTime() bool {
-	return h.kind == "*.vlog" && h.when == "running" && (h.way == damage.Cut || h.way == damage.Empty)
+	return h.kind == "*.vlog" && h.when == "running" && (h.way == testkit.CutShort || h.way == testkit.EmptyFile)
 }
 
 // pass lets virtual time pass.
@@ -115,7 +114,7 @@ func (h *harm) goOn(n *kv.Node, dir string) {
 
 // files returns those of the kind. It leaves out the value logs that have only a header.
 func (h *harm) files(dir string) []string {
-	all, err := damage.Files(dir)
+	all, err := testkit.FilesIn(dir)
 	tc.Must(h.T, err)
 	return slices.DeleteFunc(all, func(path string) bool {
 		info, err := os.Stat(path)
@@ -131,7 +130,7 @@ func (h *harm) strike(dir string) {
 		tc.Must(h.T, os.Rename(older[len(older)-1], files[len(files)-1]))
 		return
 	}
-	done, err := damage.File(h.r, files[h.r.IntN(len(files))], h.way)
+	done, err := testkit.DamageFile(h.r, files[h.r.IntN(len(files))], h.way)
 	tc.Must(h.T, err)
 	h.Log(done)
 }
@@ -161,7 +160,7 @@ func (h *harm) strikeRunning(n *kv.Node, dir string) {
 
 // Whatever happens to a file of the only copy, each read gives the right value or an error.
 func TestEachDamageOnOneNode(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	eachHarm(t, storeFiles, 1, func(h *harm) {
 		o := kv.Options{Dir: filepath.Join(h.TempDir(), "node")}
 		private.Of(&o).Disk = badger.Hooks{Small: true, FileID: func(string) string { return "f" }}
@@ -194,7 +193,7 @@ func TestEachDamageOnOneNode(t *testing.T) {
 			if failed := h.read(n); failed > harmKeys/3 || failed > 0 && n.Status().Damage == nil {
 				h.Errorf("%d keys are lost; the status has %v", failed, n.Status().Damage)
 			}
-		case h.kind == "*.vlog" && h.way != damage.Flip, h.kind == "*.sst" && h.way == damage.Flip:
+		case h.kind == "*.vlog" && h.way != testkit.FlipBit, h.kind == "*.sst" && h.way == testkit.FlipBit:
 			h.Error("the intact keys cannot be read") // a flip may hit the header of a log
 		}
 	})
@@ -202,9 +201,9 @@ func TestEachDamageOnOneNode(t *testing.T) {
 
 // Whatever happens to a file of the primary, three hosts end with three right copies.
 func TestEachDamageOnThreeHosts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kinds := append([]string{"raft.db", "host.json"}, storeFiles...)
-	eachHarm(t, kinds, testsize.Pick(11, 11, 1), func(h *harm) {
+	eachHarm(t, kinds, testkit.BySize(11, 11, 1), func(h *harm) {
 		var dirs [3]string
 		c := kvtest.NewHosts(h.T, 3,
 			kvtest.WithHostOptions(func(i int, o *kvhost.Options) { dirs[i] = o.Dir }))

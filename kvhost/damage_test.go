@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func (c *hosts) storeDir(id string) string { return filepath.Join(c.dir, id, nodeDir) }
@@ -59,7 +59,7 @@ func TestDamagedStoreIsReplaced(t *testing.T) {
 
 // The host retires an empty node while a copy is missing. What that node has set aside stays.
 func TestDamagedStoreOutlastsItsNode(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.kill("c")
@@ -98,7 +98,7 @@ func TestOnlyCopyIsNotSetAside(t *testing.T) {
 
 // A read finds a flipped bit in a long value of the primary. Another copy takes over.
 func TestDamageInARunningHost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		bad, _, _ := c.roles()
@@ -128,7 +128,7 @@ func TestDamageInARunningHost(t *testing.T) {
 
 // One store was put back to an earlier state, and leads while the sound one is away.
 func TestStoppedGroupNamesTheCommand(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Copies = 2 }
 		c.start("a", "b", "c")
@@ -162,7 +162,7 @@ func TestStoppedGroupNamesTheCommand(t *testing.T) {
 // The only copy is damaged, and an operator goes on with an empty one. Later changes of primary are
 // not forced, but they bring nothing back.
 func TestOnlyCopyOutlastsAForcedFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)

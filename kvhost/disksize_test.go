@@ -11,20 +11,20 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // A disk of the size that the manual gives refuses no write, at 50 MB of overwrites a second.
 func TestDiskOfTheAdvisedSize(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const batch = 1e6
 	for name, load := range map[string]struct{ data, hot, overwrites, value int64 }{
-		"a few keys":   {testsize.Pick[int64](100e6, 100e6, 2e9), 16e6, 10, 16000},
-		"all keys":     {testsize.Pick[int64](0, 0, 2e9), 2e9, 3, 16000},
-		"short values": {testsize.Pick[int64](0, 0, 1e9), 1e9, 3, 900},
+		"a few keys":   {testkit.BySize[int64](100e6, 100e6, 2e9), 16e6, 10, 16000},
+		"all keys":     {testkit.BySize[int64](0, 0, 2e9), 2e9, 3, 16000},
+		"short values": {testkit.BySize[int64](0, 0, 1e9), 1e9, 3, 900},
 	} {
 		if load.data == 0 {
 			continue

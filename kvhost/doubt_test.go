@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -63,7 +63,7 @@ func TestStandaloneDirectoryAsksThePeers(t *testing.T) {
 
 // The copies start while they cannot reach each other, so asking does not help.
 func TestCopiesOfAStandaloneDirectoryServeNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		for _, id := range []string{"a", "b", "c"} {
 			c.countAlone(c.options(id).Dir, 1)
@@ -95,7 +95,7 @@ func TestCopiesOfAStandaloneDirectoryServeNothing(t *testing.T) {
 }
 
 func TestSpareForwardsToNoOtherCluster(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		spare := c.open(c.spare("b", "a"))
@@ -130,7 +130,7 @@ func TestSpareForwardsToNoOtherCluster(t *testing.T) {
 }
 
 func TestSpareSaysThatAllVotersAreLost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("ab")
 		spare := c.open(c.spare("s", "ab"))
@@ -146,7 +146,7 @@ func TestSpareSaysThatAllVotersAreLost(t *testing.T) {
 }
 
 func TestLonePeerBesideItsClusterServesNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.count("a", 1)
@@ -176,7 +176,7 @@ func TestLonePeerWaitsToBeCalled(t *testing.T) {
 
 // The leader lists no host of the other cluster. Only a follower does.
 func TestDoubtReachesTheLeader(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.found("def")
@@ -197,7 +197,7 @@ func TestDoubtReachesTheLeader(t *testing.T) {
 }
 
 func TestStrayHostsStopNoCluster(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.count("a", 1)
@@ -215,7 +215,7 @@ func TestStrayHostsStopNoCluster(t *testing.T) {
 }
 
 func TestHostsThatHaveLeftReturnAsEmptyOnes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.count("a", 1)
@@ -230,7 +230,7 @@ func TestHostsThatHaveLeftReturnAsEmptyOnes(t *testing.T) {
 }
 
 func TestUndoneChangeKeepsTheCopies(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, copies := range []int{2, 3} {
 		withHosts(t, func(c *hosts) {
 			c.found("a")
@@ -267,7 +267,7 @@ func TestRequestsNameAWrongClusterName(t *testing.T) {
 // A second cluster has the same name and IDs at other addresses, as in two environments. One of its
 // hosts gets one wrong address, and then the right one again.
 func TestWrongAddressStopsOnlyItsOwnCluster(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, peers := range []string{"a", "abc"} {
 		withHosts(t, func(c *hosts) {
 			c.found(peers)
@@ -295,7 +295,7 @@ func TestWrongAddressStopsOnlyItsOwnCluster(t *testing.T) {
 }
 
 func TestClustersMeetAtASpare(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		must(c.T, c.open(c.spare("x", "a")).Ready(c.within(time.Minute)))
@@ -315,7 +315,7 @@ func TestClustersMeetAtASpare(t *testing.T) {
 }
 
 func TestHostThatHasLeftCanBeRecovered(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		c.roll("abc", "a")
@@ -331,7 +331,7 @@ func TestHostThatHasLeftCanBeRecovered(t *testing.T) {
 }
 
 func TestWorkerWaitsForItsClusterBesideAStray(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		o := c.options("w")

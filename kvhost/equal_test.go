@@ -14,8 +14,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -160,9 +160,9 @@ var equalFor = flag.Duration("equal-for", 0, "how long TestEqualHostsAreLeftAlon
 // No primary moves, and three copies are in sync for 99 % of an hour. Until all hosts have shown
 // their weakness, the first to do so may be sidelined, so the smaller sizes allow for that.
 func TestEqualHostsAreLeftAlone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const look = 250 * time.Millisecond
-	lasts := cmp.Or(*equalFor, testsize.Pick(30*time.Second, 2*time.Minute, time.Hour))
+	lasts := cmp.Or(*equalFor, testkit.BySize(30*time.Second, 2*time.Minute, time.Hour))
 	for name, weaken := range map[string]func(equals){
 		"lost packets": equals.losePackets, "cloud disks": equals.stallDisks,
 		"throttled": equals.throttle, "large values": equals.sendLargeValues,
@@ -218,7 +218,7 @@ func (w ward) problems(seenBy int) string {
 
 // The stall is over before the replica says that its disk hangs. Its host may have reported it.
 func TestShortStallIsNotBlamedOnTheLink(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
 		w.HangDisk(sick)
@@ -252,7 +252,7 @@ func (w ward) fill(primary, narrow int, rate int64) (writes int) {
 
 // Writers do not pay for the backlog, so the report must tell an operator what a recall would cost.
 func TestBacklogOfASidelinedReplica(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for rate, want := range map[int64]report.Verdict{
 		110_000: report.VerdictWatch, 50_000: report.VerdictAct, 15_000: report.VerdictAct,
 	} {
@@ -289,7 +289,7 @@ func TestBacklogOfASidelinedReplica(t *testing.T) {
 
 // The pause before a burst is no time that the replica has needed.
 func TestBurstIsNotSlowedForAFarReplica(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const home, far = 2, 1
 		w := ward{t: t}
@@ -311,7 +311,7 @@ func TestBurstIsNotSlowedForAFarReplica(t *testing.T) {
 
 // A replica that would have been left in the set also returns to it.
 func TestReplicaReturnsBesideLargeValues(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, c := range map[string]struct {
 		own, other int64 // bytes a second
 		small      time.Duration
@@ -351,7 +351,7 @@ func (w ward) set(through, size int) time.Duration {
 }
 
 func TestHungDiskIsReplaced(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	soon := func(_ int, o *kvhost.Options) { o.GoneAfter = 5 * time.Second }
 	inWard(t, soon, func(t *testing.T, w ward) {
 		spare := w.Add()
@@ -372,7 +372,7 @@ func TestHungDiskIsReplaced(t *testing.T) {
 }
 
 func TestFormerPrimaryWithAHungDiskForwards(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		sick, _, other := w.apart()
 		w.HangDisk(sick)

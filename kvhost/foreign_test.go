@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/disk"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // scatter makes empty files in dir, and directories for the names that end in a slash.
@@ -32,7 +32,7 @@ func scatter(t *testing.T, dir, names string) {
 }
 
 func TestForeignFilesAreRefused(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for what, names := range map[string]string{
 		"Badger":         "000001.vlog DISCARD KEYREGISTRY LOCK MANIFEST",
 		"Badger in data": "data/000001.vlog data/LOCK data/MANIFEST",
@@ -64,7 +64,7 @@ func TestForeignFilesAreRefused(t *testing.T) {
 }
 
 func TestOwnDirectoryOpensWhateverItHolds(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	opens := func(t *testing.T, o Options) {
 		h, err := Open(t.Context(), o)
 		must(t, err)

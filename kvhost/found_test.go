@@ -8,11 +8,11 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestPeerWithDataFoundsNoSecondCluster(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		time.Sleep(time.Second) // until each log says that all are in sync
@@ -36,7 +36,7 @@ func TestPeerWithDataFoundsNoSecondCluster(t *testing.T) {
 
 // Two peers lose their disks, and return while the survivor is down.
 func TestEmptiedPeersFoundNoSecondCluster(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
@@ -55,7 +55,7 @@ func TestEmptiedPeersFoundNoSecondCluster(t *testing.T) {
 }
 
 func TestOnlyFoundingWaitsForAllPeers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.open(c.options("b"))
 		fails(c.T, c.open(c.options("a")).Ready(c.within(5*time.Second)), kv.ErrNoQuorum, "c:1")

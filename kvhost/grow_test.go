@@ -15,7 +15,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kvbalance"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // until waits for a condition.
@@ -110,7 +110,7 @@ func (c *hosts) checkEntries(id string) {
 }
 
 func TestHostsGrowAndShrink(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) {
 			o.Advertise, o.Spread, o.SplitFloor = o.ID+":1", true, 16<<10
@@ -160,7 +160,7 @@ func TestHostsGrowAndShrink(t *testing.T) {
 }
 
 func TestScenario66HostsComeAndGo(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise, o.GoneAfter = o.ID+":1", 8*time.Second }
 		c.start("a", "b", "c")
@@ -191,7 +191,7 @@ func TestScenario66HostsComeAndGo(t *testing.T) {
 }
 
 func TestClusterKeepsItsPlacement(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Copies, o.Zone = 2, "zone-"+o.ID }
 		c.start("a", "b", "c")
@@ -226,7 +226,7 @@ func TestClusterKeepsItsPlacement(t *testing.T) {
 }
 
 func TestRecoverBringsAllNodesBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
 		for _, id := range []string{"a", "b", "c"} {
@@ -277,7 +277,7 @@ func FuzzDecodeReport(f *testing.F) {
 
 // What fits on one host fits on another with the same options.
 func TestFullGroupGetsANewCopy(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise, o.Node.MaxMemory = o.ID+":1", 1<<20 }
 		c.start("a", "b", "c", "d")
@@ -295,7 +295,7 @@ func TestFullGroupGetsANewCopy(t *testing.T) {
 
 // A member that was away needs a sync that does not fit beside its old data, and there is no spare.
 func TestFullMemberReturns(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Node.MaxMemory, o.Node.LogBytes = 1<<20, 1<<20 }
 		c.start("a", "b", "c")

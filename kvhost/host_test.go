@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func probe(h *Host, path string) int {
@@ -20,7 +20,7 @@ func probe(h *Host, path string) int {
 }
 
 func TestOpenWaitsForNobody(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		began := time.Now()
 		a := c.open(c.options("a"))
@@ -63,7 +63,7 @@ func TestRequestWaitsForTheFounding(t *testing.T) {
 }
 
 func TestWriteWaitsForASecondCopy(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		primary, second, third := c.roles()
@@ -123,7 +123,7 @@ func TestCloseDoesNotWaitWithoutVoters(t *testing.T) {
 // A service's load ends when the service stops. The last host then still waits for the voters with
 // a time-out that the load has stretched, and must not take that wait for a hung disk.
 func TestCloseOfTheLastHostAsItsLoadEnds(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withLoadedHosts(t, nil, func(c *loaded) {
 		c.stop("ab")
 		time.Sleep(15 * time.Second) // the engine has flushed all, so the disk shows no more steps
@@ -150,7 +150,7 @@ func TestEachDiskIsLostInTurn(t *testing.T) {
 }
 
 func TestLostMajorityNamesTheCommand(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 )
 
@@ -36,7 +36,7 @@ func TestIdleVotersLeaveTheirDisksAlone(t *testing.T) {
 }
 
 func TestIdleLeaderFindsItsDiskSick(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, flush := range []time.Duration{150 * time.Millisecond, 2 * time.Second} {
 		inWard(t, nil, func(t *testing.T, w ward) {
 			primary, sick, _ := w.apart()

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // Writers that are as fast as the links form a queue, and all of it waits at the slowest replica.
 // To leave that one out is worth a copy only if the others are clearly faster.
 func TestImportSidelinesOnlyAClearlySlowerReplica(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, c := range []struct {
 		percent int64 // of the other link's rate
 		sick    bool
@@ -45,7 +45,7 @@ func TestImportSidelinesOnlyAClearlySlowerReplica(t *testing.T) {
 
 // The others are never idle, but a replica that adds a long delay is sick all the same.
 func TestSteadyLoadHidesNoSickReplica(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for cause, harm := range map[cluster.Ailment]func(w ward, primary, sick int){
 		cluster.SlowDisk: func(w ward, _, i int) { w.SlowDisk(i, 200*time.Millisecond) },
 		cluster.SlowLink: func(w ward, p, i int) { w.SlowLink(p, i, 200*time.Millisecond) },

@@ -6,12 +6,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The only peer that is left has not heard of the move to d, nor of the writes since.
 func TestRecoverKeepsACopyWhoseMoveWasLost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
 		c.start("a", "b", "c", "d")

@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func secretKey(n byte) []byte { return bytes.Repeat([]byte{n}, 32) }
@@ -65,7 +65,7 @@ func spreadWith(key []byte, old ...[]byte) func(*Options) {
 }
 
 func TestNoFileOfAHostShowsData(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		wantNone := func(when string) {
 			c.Helper()
@@ -108,7 +108,7 @@ func TestNoFileOfAHostShowsData(t *testing.T) {
 
 // Each copy keeps its identity, so no host depends on a sync, and no request fails.
 func TestRestartsInTurnEncryptAndChangeTheKey(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = spreadWith(nil)
 		c.start("a", "b", "c")
@@ -174,7 +174,7 @@ func stamps(t *testing.T, dir string) map[string]string {
 }
 
 func TestHostWithAWrongKeyChangesNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = spreadWith(secretKey(1))
 		c.start("a", "b", "c")

@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/survey"
 	"github.com/hessonite/kv/internal/testing/compat"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -87,7 +87,7 @@ func (c *hosts) levelAfter(d time.Duration, level uint32, state string) {
 }
 
 func TestLevelRisesAfterAnUnbrokenTime(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		const s, was, counts = time.Second, feature.Floor, "hosts can run v0.8, but no release before"
 		old := c.pretend("b")
@@ -131,7 +131,7 @@ func TestRestartIsAgainstRaising(t *testing.T) {
 }
 
 func TestOldProgramsAreRefused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		tooOld := func(err error, level uint32) {
 			c.Helper()
@@ -165,7 +165,7 @@ func TestOldProgramsAreRefused(t *testing.T) {
 
 // v0.8 refuses a directory whose format is above its own, and would misread one of level 11.
 func TestDirectoryLetsV08InOnlyAtTheFloor(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		const lastOfV08 = 6
 		c.upgraded("28c69b64", 0)

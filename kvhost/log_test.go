@@ -14,7 +14,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/transport"
@@ -116,7 +116,7 @@ func TestAnOrdinaryDayAlonePrintsNothing(t *testing.T) {
 }
 
 func TestAnOrdinaryDayOnThreeHostsPrintsNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	out := defaultLog(t)
 	withHosts(t, func(c *hosts) {
 		ids, parts := []string{"a", "b", "c"}, ordinaryParts(c.T)
@@ -147,7 +147,7 @@ func TestAnOrdinaryDayOnThreeHostsPrintsNothing(t *testing.T) {
 }
 
 func TestAFailoverPrintsAFewLines(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	out := defaultLog(t)
 	withHosts(t, func(c *hosts) {
 		parts := ordinaryParts(c.T)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestReplacedDiskNeedsAnOperator(t *testing.T) {
@@ -28,7 +28,7 @@ func TestReplacedDiskNeedsAnOperator(t *testing.T) {
 
 // The host with the votes need not be the one with the last writes.
 func TestRecoverKeepsTheDataOfOtherPeers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		time.Sleep(time.Second) // until each log says that all are in sync

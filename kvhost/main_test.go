@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsetup"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -21,6 +21,6 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	m.Run()
 }

@@ -25,8 +25,8 @@ import (
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvlock"
 )
 
@@ -113,7 +113,7 @@ func TestLoneHostStartsOnItsMovedDirectory(t *testing.T) {
 
 // The original has gone on after the copy, and has handed out further tokens and versions.
 func TestStartOnACopyRaisesTokensAndVersions(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -169,7 +169,7 @@ func TestIncompleteCopyOfALoneHostIsRefused(t *testing.T) {
 }
 
 func TestCopyOfALoneHostWithTwoGroupsIsRefused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -187,7 +187,7 @@ func TestCopyOfALoneHostWithTwoGroupsIsRefused(t *testing.T) {
 }
 
 func TestStartOnACopyMayEndAtAnyStep(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -309,7 +309,7 @@ func (l *ledger) tryCopy(what, dir string, least int) (started bool) {
 }
 
 func TestCopyWithoutAnyOneFileIsWholeOrRefused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}
@@ -336,7 +336,7 @@ func TestCopyWithoutAnyOneFileIsWholeOrRefused(t *testing.T) {
 }
 
 func TestCopiesUnderWritesAreWholeOrRefused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	if !tellsCopies(t) {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // alone returns the options of a single peer on a free port.
@@ -23,7 +23,7 @@ func alone(t *testing.T) Options {
 }
 
 func TestWrongOptionsLeaveNothing(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for word, spoil := range map[string]func(*Options){
 		"Cluster is empty": func(o *Options) { o.Cluster = "" },
 		"Options.ID, ":     func(o *Options) { o.ID = "a " },
@@ -94,7 +94,7 @@ func TestFailedOpenReleasesEverything(t *testing.T) {
 }
 
 func TestDirectoryOfAnotherIsRefused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	o := alone(t)
 	o.Listen = "127.0.0.1:0"
 	h, err := Open(t.Context(), o)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // listing returns the options of a host with these peers. Each letter is a host.
@@ -99,9 +99,9 @@ func TestOnePeerBecomesThree(t *testing.T) {
 // Hosts restart in any order. Those that leave stop as soon as the last one is ready, and come back
 // with their old directories.
 func TestPeersComeAndGo(t *testing.T) {
-	testsize.Slow(t)
-	steps := []string{"b", "abc", "abcde", "cde", "abcde", "d"}[:testsize.Pick(1, 1, 6)]
-	for round := range testsize.Pick(1, 1, 10) {
+	testkit.Slow(t)
+	steps := []string{"b", "abc", "abcde", "cde", "abcde", "d"}[:testkit.BySize(1, 1, 6)]
+	for round := range testkit.BySize(1, 1, 10) {
 		seed := testseed.For(t) + uint64(round)
 		t.Log("seed", seed)
 		rnd := rand.New(rand.NewPCG(seed, 0))
@@ -138,7 +138,7 @@ func TestPeersComeAndGo(t *testing.T) {
 
 // As a StatefulSet does it: the last two stop first, and never learn of the change.
 func TestOldVolumesGetVotes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc") // so that the two that stop hold no copies
 		c.roll("deabc", "abcde")
@@ -156,7 +156,7 @@ func TestOldVolumesGetVotes(t *testing.T) {
 }
 
 func TestRemovedPeerStaysRemoved(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("abc")
 		must(c.T, c.up["a"].Coordinator().RemoveVoter(c.within(time.Minute), "c"))
@@ -169,7 +169,7 @@ func TestRemovedPeerStaysRemoved(t *testing.T) {
 
 // A host that is started with an old list leads the voters and the group, and takes nothing away.
 func TestOldListTakesNothingAway(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		c.roll("bca", "abc")
@@ -205,7 +205,7 @@ func TestOldListTakesNothingAway(t *testing.T) {
 
 // A host without a vote is made the only peer. The rule is to keep an old one.
 func TestListWithoutAnOldPeer(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("ab")
 		spare := c.listing("d", "ab")
@@ -243,7 +243,7 @@ func TestCopiesThatWereSetStay(t *testing.T) {
 
 // Nothing tells the new peers that the old one has data, so they have to wait for it.
 func TestNewPeersWaitForTheOldOne(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.found("a")
 		c.count("a", 1)

@@ -8,12 +8,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // An operator who sees warnings at each deployment learns to ignore them.
 func TestOrderlyStartsAndStopsLogNoWarning(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		var mu sync.Mutex
 		var log strings.Builder

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestRecommendedFillsOnlyWhatIsUnset(t *testing.T) {
@@ -33,7 +33,7 @@ func TestRecommendedFillsOnlyWhatIsUnset(t *testing.T) {
 }
 
 func TestANegativeTimeLeavesTheLevelToAnOperator(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.upgraded("97ee58f1", Recommended(Options{Dir: "d", RaiseLevelAfter: -1}).RaiseLevelAfter)
 		c.levelAfter(15*time.Second, feature.Floor, "") // no clock runs

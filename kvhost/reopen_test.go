@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/private"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
@@ -51,7 +51,7 @@ func readOnly(sick *atomic.Int64) kvtest.Option {
 }
 
 func TestFailedReplicaServesAndIsReopened(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		full := (c.Primary([]byte("n")) + 1) % 3

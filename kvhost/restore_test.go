@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/storage/badger"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // backUp returns a function that opens a backup of all groups.
@@ -61,7 +61,7 @@ type onRead func()
 func (f onRead) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 func TestRestoreOfSeveralGroups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread = true }
 		c.start("a", "b", "c")
@@ -107,7 +107,7 @@ func TestRestoreOfSeveralGroups(t *testing.T) {
 }
 
 func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
@@ -130,7 +130,7 @@ func TestRestoredHostNoticesAnEmptyCluster(t *testing.T) {
 }
 
 func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Advertise = o.ID + ":1" }
 		c.start("a", "b", "c", "d")
@@ -151,7 +151,7 @@ func TestRecoveredStandInMustBecomeAPeer(t *testing.T) {
 // Recover cannot be undone, and another survivor may have sound data. If there is none, one flipped
 // bit must not cost the other keys.
 func TestRecoverRefusesDamagedData(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		last, second, third := c.roles()
@@ -184,7 +184,7 @@ func TestRecoverRefusesDamagedData(t *testing.T) {
 
 // An operator takes time between the steps, in which the hosts must undo nothing.
 func TestRestoreIntoRunningHosts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
@@ -223,7 +223,7 @@ func TestRestoreIntoRunningHosts(t *testing.T) {
 
 // Only the first peer is restored. The others start later, with empty directories.
 func TestRestoreOnOneHostKeepsThePlacement(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)

@@ -7,12 +7,12 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/auth/secret"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 )
 
 func TestPathIsASecretOnlyBesideAGoodOne(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	const path = "/run/secrets/hessonite_cluster_secret"
 	o := Options{Dir: t.TempDir()}
 	t.Setenv(secret.Variable, path)

@@ -21,8 +21,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/auth/secret"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/transport"
 )
@@ -45,7 +45,7 @@ func askWithToken(h http.Handler, path, token string) *httptest.ResponseRecorder
 // Open refuses by the text, before it starts anything that dials. The addresses are reserved for
 // documentation.
 func TestOpenOffLoopbackNeedsASecret(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	t.Setenv(secret.Variable, "")
 	for addr, change := range map[string]func(*Options){
 		"192.0.2.1:7001": func(o *Options) { o.Peers = []string{"a=192.0.2.1:7001"} },
@@ -70,7 +70,7 @@ func TestOpenOffLoopbackNeedsASecret(t *testing.T) {
 }
 
 func TestAdminAdmitsByTheSecret(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Setenv(secret.Variable, "plaintext,"+oldSecret)
 	h, err := Open(t.Context(), alone(t))
 	must(t, err)
@@ -105,7 +105,7 @@ func TestAdminAdmitsByTheSecret(t *testing.T) {
 
 // A TCP transport that the program brings has taken the same variable.
 func TestAdminAdmitsByTheSecretOfAGivenTransport(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Setenv(secret.Variable, oldSecret)
 	tcp, err := transport.ListenTCP(testport.Addr(t),
 		transport.TCPOptions{NodeID: "a", ClusterID: "orders"})
@@ -226,7 +226,7 @@ func (r *rotation) showsNo(texts ...string) {
 
 // A cluster in the middle of getting its first secret goes on to a second one.
 func TestRotationOfTheSecret(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Setenv(secret.Variable, "")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -23,9 +23,8 @@ import (
 	"github.com/hessonite/kv/internal/admin"
 	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/private"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testproc"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
@@ -226,7 +225,7 @@ func TestCloseFinishesRequestsBeforeItEndsParts(t *testing.T) {
 }
 
 func TestCloseCutsOffEndlessRequests(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	t.Parallel()
 	var began sync.WaitGroup
 	var ended atomic.Int32
@@ -300,7 +299,7 @@ func loneService(a serviceArgs) error {
 
 func TestSignalUnderLoadFailsNoRequest(t *testing.T) {
 	s := newSite(t)
-	cmd := testproc.Self(t, serviceEnv, serviceArgs{s.o.Dir, s.addr})
+	cmd := testkit.SelfCommand(t, serviceEnv, serviceArgs{s.o.Dir, s.addr})
 	out, err := cmd.StdoutPipe()
 	must(t, errors.Join(err, cmd.Start()))
 	defer context.AfterFunc(s.ctx, func() { _ = cmd.Process.Kill() })()

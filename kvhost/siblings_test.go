@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Before a split, a host may have two members of one group. They share a disk.
 func TestMinInSyncCountsHosts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		primary, second, third := c.roles()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -94,7 +94,7 @@ func (w ward) isReady(i int) bool {
 // A rolling update goes on beside a slow replica, which can stand in, and stops at a hung one. In
 // an idle group the replica returns only once its disk has proved to be well.
 func TestSidelinedHostIsReadyWhileItFollows(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
 		w.SlowDisk(sick, 50*time.Millisecond)
@@ -122,7 +122,7 @@ func TestSidelinedHostIsReadyWhileItFollows(t *testing.T) {
 }
 
 func TestKeepSlowReplicas(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	keep := func(_ int, o *kvhost.Options) { o.KeepSlowReplicas = true }
 	inWard(t, keep, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
@@ -133,7 +133,7 @@ func TestKeepSlowReplicas(t *testing.T) {
 }
 
 func TestSlowLeaderHandsTheLeadOver(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, flush := range []time.Duration{150 * time.Millisecond, 2 * time.Second} {
 		inWard(t, nil, func(t *testing.T, w ward) {
 			primary, sick, _ := w.apart()
@@ -151,7 +151,7 @@ func TestSlowLeaderHandsTheLeadOver(t *testing.T) {
 
 // A follower's disk is better although the way to it takes longer than the leader's flush.
 func TestSlowLeaderHandsTheLeadToAnotherRegion(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, _ := w.apart()
 		for i := range 3 {
@@ -169,7 +169,7 @@ func TestSlowLeaderHandsTheLeadToAnotherRegion(t *testing.T) {
 
 // Every renewal of a lease would cross the leader's slow links twice.
 func TestFarLeaderHandsTheLeadOver(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, sick, third := w.apart()
 		slow := func(a, b int) {
@@ -211,7 +211,7 @@ func TestLeaderThatMissesThePrimaryAsksAnotherVoter(t *testing.T) {
 
 // Nobody would do better, so nothing changes. The leases grow, and a failover still works.
 func TestEquallySickHostsGoOn(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, harm := range map[string]func(ward, int){
 		"slow disks": func(w ward, i int) { w.SlowDisk(i, 400*time.Millisecond) },
 		"far apart": func(w ward, i int) {
@@ -248,7 +248,7 @@ func TestEquallySickHostsGoOn(t *testing.T) {
 
 // n3 is in the primary zone, 30 ms from n1 and 80 ms from n2. These two are 150 ms apart.
 func TestThreeRegions(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const home, near, far = 2, 0, 1
 		w := ward{t: t}
@@ -336,7 +336,7 @@ func TestOptionsForSickHosts(t *testing.T) {
 
 // A replica whose link is too narrow falls ever farther behind. Writers would wait long for it.
 func TestHostThatFallsBehindIsNotReady(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inWard(t, nil, func(t *testing.T, w ward) {
 		primary, _, sick := w.apart()
 		w.Network.Rate(cluster.NodeID(kvtest.ID(primary)), cluster.NodeID(kvtest.ID(sick)), 100<<10)

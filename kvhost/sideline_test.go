@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/transport"
 )
@@ -107,7 +107,7 @@ func (c *loaded) inSync(want ...string) {
 }
 
 func TestStarvedReplicaIsSidelined(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withLoadedHosts(t, nil, func(c *loaded) {
 		primary, other, slow := c.roles()
 		c.lasts(3*time.Second, delayOf{slow: starvedDelay})
@@ -156,7 +156,7 @@ func TestSidelinedReplicaStandsIn(t *testing.T) {
 }
 
 func TestBusyHostsChangeNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withLoadedHosts(t, nil, func(c *loaded) {
 		primary, other, slow := c.roles()
 		version := c.group(primary).Version
@@ -181,7 +181,7 @@ func TestBusyHostsChangeNothing(t *testing.T) {
 }
 
 func TestStarvedPrimaryHandsOverOnce(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withLoadedHosts(t, nil, func(c *loaded) {
 		slow, second, third := c.roles()
 		c.lasts(4500*time.Millisecond, delayOf{slow: starvedDelay})
@@ -200,7 +200,7 @@ func TestStarvedPrimaryHandsOverOnce(t *testing.T) {
 }
 
 func TestStarvedHostIsGivenNoGroupBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withLoadedHosts(t, func(o *Options) { o.Spread = true }, func(c *loaded) {
 		c.lasts(5*time.Second, delayOf{"a": starvedDelay})
 		c.lasts(15*time.Second, nil)
@@ -213,7 +213,7 @@ func TestStarvedHostIsGivenNoGroupBack(t *testing.T) {
 
 // The primary may close right after its hand-over. So its successor must know whom to recall.
 func TestSidelinedReplicaOutlastsAHandOver(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withLoadedHosts(t, nil, func(c *loaded) {
 		primary, other, slow := c.roles()
 		// A starved host that leads the voters gives that up after 3 s. A hand-over at the same

@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The two hosts that are left need the slow disk for each vote, and either may win the election.
 func TestVotersElectALeaderBesideASlowDisk(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const ms = time.Millisecond
 	for _, flush := range []time.Duration{150 * ms, 400 * ms, 900 * ms} {
 		inWard(t, nil, func(t *testing.T, w ward) {

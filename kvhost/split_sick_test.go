@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // duringASplit calls f when a split has made its first copy, which is to lead the new group.
@@ -26,9 +26,9 @@ func duringASplit(t *testing.T, f func(c *loaded, heir cluster.Member)) {
 }
 
 func TestSplitBesideASickHost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Run("the sickness passes", splitGoesOn)
-	if testsize.Pick(false, false, true) {
+	if testkit.BySize(false, false, true) {
 		t.Run("the sickness lasts", splitIsWithdrawn)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -33,7 +33,7 @@ func TestOnlyStartSetsGosMemoryLimit(t *testing.T) {
 }
 
 func TestAddressWithoutATokenIsWorthNoLine(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	s, out := newSite(t), new(printout)
 	s.o.Log = slog.New(slog.NewTextHandler(out, nil))
 	s.start(Serve(s.addr, kvhttp.AdminOptions{}, nil))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/transport"
 )
@@ -80,7 +80,7 @@ func withStarvedHosts(t *testing.T, f func(*hosts)) {
 }
 
 func TestStarvedHostsAreNotTakenForDead(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withStarvedHosts(t, func(c *hosts) {
 		time.Sleep(3 * starvedWait)
 		for _, h := range c.up["a"].Status().Hosts {
@@ -102,7 +102,7 @@ func TestStarvedHostsAreNotTakenForDead(t *testing.T) {
 }
 
 func TestStarvedWatchIsNotCutOff(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withStarvedHosts(t, func(c *hosts) {
 		n, key := c.up["d"].Node(), []byte("k")
 		write := time.AfterFunc(4*starvedWait, func() {

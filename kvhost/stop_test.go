@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvhttp"
 )
@@ -34,7 +34,7 @@ func (c *hosts) closesIn(least, most time.Duration, ids ...string) {
 
 // A real port would stop virtual time, so these tests note the probes themselves.
 func TestOnlyAHostBehindABalancerLingers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		const prompt = 500 * time.Millisecond
 		parts := ordinaryParts(c.T)
@@ -64,7 +64,7 @@ func TestOnlyAHostBehindABalancerLingers(t *testing.T) {
 }
 
 func TestHostsThatStopTogetherCloseBeforeDockerKillsThem(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		parts := ordinaryParts(c.T)
 		c.adjust = func(o *Options) { o.Parts = parts }
@@ -82,7 +82,7 @@ func TestHostsThatStopTogetherCloseBeforeDockerKillsThem(t *testing.T) {
 }
 
 func TestAHostServesWhileItsBalancerTurnsAway(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	t.Parallel()
 	s := newSite(t)
 	s.o.Cluster, s.o.Peers = "orders", []string{"a=" + testport.Addr(t)}

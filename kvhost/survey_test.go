@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 )
 
@@ -27,7 +27,7 @@ func (c *hosts) finds(id, pattern string) {
 const allIsWell = `Settled:true Problems:\[\]`
 
 func TestSurveyWhileVotersAreLost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
@@ -56,7 +56,7 @@ func TestSurveyWhileVotersAreLost(t *testing.T) {
 }
 
 func TestDeadHostIsOneProblem(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.Spread, o.GoneAfter = true, 20*time.Second }
 		c.start("a", "b", "c")
@@ -89,7 +89,7 @@ func TestSurveyOfTwoClusters(t *testing.T) {
 }
 
 func TestSurveyOfADrain(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) {
 			o.Spread, o.Advertise, o.Node.SyncBytesPerSecond = true, o.ID+":1", 64<<10

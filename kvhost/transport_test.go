@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -42,7 +42,7 @@ func TestTransportMustFitTheOptions(t *testing.T) {
 }
 
 func TestHostLeavesItsTransportOpenAndUnused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		end := c.end("a", "orders", "a:1")
 		c.open(c.options("b"))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/transport"
 )
@@ -29,7 +29,7 @@ type crowd struct {
 func withCrowd(t *testing.T, f func(*crowd)) {
 	t.Parallel() // most of the time goes into waiting for the first election
 	c := &crowd{hosts: &hosts{T: t, dir: t.TempDir(), up: map[string]*Host{}},
-		each: testsize.Pick(100, 100, 20_000), ports: map[string]transport.Transport{}}
+		each: testkit.BySize(100, 100, 20_000), ports: map[string]transport.Transport{}}
 	if raceEnabled { // it makes a large crowd 30 times as slow
 		c.each = min(c.each, 500)
 	}
@@ -124,7 +124,7 @@ func (c *crowd) watch(n *kv.Node, prefix string, signals chan<- error) {
 }
 
 func TestManyWatchesOverTCP(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withCrowd(t, func(c *crowd) {
 		// Half of the users watch the same keys, and the others each their own.
 		hosts, half := len(c.up), c.each/2
@@ -165,7 +165,7 @@ func TestManyWatchesOverTCP(t *testing.T) {
 }
 
 func TestManyLockWaitersOverTCP(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withCrowd(t, func(c *crowd) {
 		held, err := kvlock.Acquire(c.ctx, c.up["a"].Node(), "report", 10*time.Minute)
 		must(c.T, err)
@@ -207,7 +207,7 @@ func (c *crowd) waitForLock(n *kv.Node, signals chan<- error) {
 // A host that has just started has no view yet, so it cannot know that its cluster has several
 // groups. These calls must wait for the view, and not fall back on the first node's own group.
 func TestCallsOfARestartedHostCoverAllGroups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, call := range map[string]func(c *hosts, n *kv.Node, from kv.Position){
 		"Watch": func(c *hosts, n *kv.Node, _ kv.Position) {
 			seen := 0

@@ -17,9 +17,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -82,7 +81,7 @@ func TestWorkerAnswersItsFirstCall(t *testing.T) {
 }
 
 func TestWorkerOutlastsFailoverAndSplit(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.adjust = func(o *Options) { o.SplitFloor = 1 }
 		w, _ := c.worker()
@@ -135,13 +134,13 @@ func TestWorkerOutlastsItsPeers(t *testing.T) {
 }
 
 func TestWorkersLeaveNothingBehind(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
 		c.start("a", "b", "c")
 		c.count("a", 1)
 		c.settle("a")
 		a := c.up["a"]
-		view, workers := a.Node().View(), testsize.Pick(12, 12, 300)
+		view, workers := a.Node().View(), testkit.BySize(12, 12, 300)
 		entries := func(during func()) uint64 { // of Raft's log; the leases need some
 			before, end := a.coord.Status().Last, time.Now().Add(7*time.Second)
 			written := make(chan error, 1)
@@ -257,8 +256,8 @@ func TestRestoreRefusesRunningWorkers(t *testing.T) {
 }
 
 func TestWorkersOverTCP(t *testing.T) {
-	testsize.Slow(t)
-	ca := testcert.NewAuthority(t, "ca", nil)
+	testkit.Slow(t)
+	ca := testkit.NewAuthority(t, "ca", nil)
 	issue := func(name string, id cluster.NodeID) transport.TLSFiles {
 		cert, key := ca.Issue(t, func(c *x509.Certificate) {
 			c.URIs = []*url.URL{transport.NodeURI(name, id)}
@@ -268,8 +267,8 @@ func TestWorkersOverTCP(t *testing.T) {
 			must(t, os.WriteFile(path, b, 0o600))
 			return path
 		}
-		return transport.TLSFiles{CertFile: file(testcert.PEM(cert)),
-			KeyFile: file(testcert.KeyPEM(t, key)), CAFile: file(testcert.PEM(ca.Cert))}
+		return transport.TLSFiles{CertFile: file(testkit.PEM(cert)),
+			KeyFile: file(testkit.KeyPEM(t, key)), CAFile: file(testkit.PEM(ca.Cert))}
 	}
 	name, err := os.Hostname() // the peer has the name of the workers' machine
 	must(t, err)

@@ -8,7 +8,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/words"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -60,7 +60,7 @@ var adviceChanges = map[string]func(*fake){
 }
 
 func TestAdvice(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const primary, follows, outside = replica.Primary, replica.Following, replica.Unassigned
 	for _, c := range []struct {
 		state         replica.State

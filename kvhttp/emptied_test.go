@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -17,7 +17,7 @@ import (
 // A host with an empty directory gets its vote back by itself, so no step of the way may send the
 // operator to change the voters.
 func TestAnEmptiedHostNeedsNoCommand(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		c.Settle()
@@ -61,7 +61,7 @@ func TestAnEmptiedHostNeedsNoCommand(t *testing.T) {
 }
 
 func TestAnEmptiedHostIsNamedBesideADeadOne(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		c.Settle()

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 )
 
@@ -20,7 +20,7 @@ func (p postOffice) repeat(name string, s kvqueue.Schedule, m mail, opts ...kvqu
 }
 
 func TestThePageSaysWhyAScheduleIsOverdue(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atPostOffice(t, 0, func(p postOffice, v *visitor) {
 		minutely := kvqueue.Schedule{Every: time.Minute}
 		p.repeat("digest", minutely, mail{})

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	declared "github.com/hessonite/kv/internal/rawqueue/periodic"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
@@ -103,7 +103,7 @@ func (s *runScene) pagesSay(texts ...string) {
 func (s *runScene) steerRun(button string) { s.open(periodic).click("sync").press(button) }
 
 func TestThePageTellsHowTheLastRunHasEnded(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	pause := func(int) time.Duration { return 10 * time.Second }
 	o := kvqueue.Options{Tries: 2, Backoff: pause}
 	inRunScene(t, "done", o, func(s *runScene) {
@@ -188,7 +188,7 @@ func TestThePageTellsHowTheLastRunHasEnded(t *testing.T) {
 }
 
 func TestThePageTellsWhatHoldsARunUp(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	o := kvqueue.Options{PerLane: 1, Timeout: 80 * time.Second}
 	inRunScene(t, "its lane", o, func(s *runScene) {
 		s.must(s.n.Transact(s.Context(), func(tx *kv.Tx) error {
@@ -228,7 +228,7 @@ func TestThePageTellsWhatHoldsARunUp(t *testing.T) {
 }
 
 func TestThePageTellsThatTheProcessOfARunIsGone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 1)
 		q := queueScene{t, c.Node(0), kvqueue.New[int]("mails", kvqueue.Options{})}
@@ -252,7 +252,7 @@ func TestThePageTellsThatTheProcessOfARunIsGone(t *testing.T) {
 }
 
 func TestThePageAndTheStatusTellOfAHeldSchedule(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 2)
 		q := queueScene{t, c.Node(0), kvqueue.New[int]("mails", kvqueue.Options{})}

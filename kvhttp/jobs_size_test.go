@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
@@ -39,7 +39,7 @@ func (p postOffice) await(ok func(kvqueue.Stats) bool) {
 }
 
 func TestABulkCancelOutlastsAFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, pageDies := range []bool{false, true} {
 		t.Run(fmt.Sprint("pageDies=", pageDies), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) { cancelInAFailover(t, pageDies) })
@@ -48,7 +48,7 @@ func TestABulkCancelOutlastsAFailover(t *testing.T) {
 }
 
 func cancelInAFailover(t *testing.T, pageDies bool) {
-	size := testsize.Pick(600, 5000, 5000)
+	size := testkit.BySize(600, 5000, 5000)
 	c := kvtest.NewHosts(t, 3,
 		kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.Spread = true }))
 	c.Settle()
@@ -117,7 +117,7 @@ func cancelInAFailover(t *testing.T, pageDies bool) {
 }
 
 func TestThePageSaysWhereItHasStopped(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atPostOffice(t, 0, func(p postOffice, v *visitor) {
 		p.pause()
 		for range 66 {
@@ -134,7 +134,7 @@ func TestThePageSaysWhereItHasStopped(t *testing.T) {
 
 // A view reads only so many bytes, which stops it as surely here as its time does on a slow disk.
 func TestThePageFindsFailingJobsBehindAShortBacklog(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atPostOffice(t, 0, func(p postOffice, v *visitor) {
 		p.put(60, failing("503"))
 		p.pause()
@@ -147,12 +147,12 @@ func TestThePageFindsFailingJobsBehindAShortBacklog(t *testing.T) {
 }
 
 func TestThePageFindsFailingJobsBehindABacklog(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atPostOffice(t, 0, func(p postOffice, v *visitor) {
 		p.put(3, failing("503"), kvqueue.Lane("z"))
 		p.put(2, failing("503"))
 		p.pause()
-		p.add(testsize.Pick(20_000, 110_000, 110_000), mail{})
+		p.add(testkit.BySize(20_000, 110_000, 110_000), mail{})
 		v.open(mails).sees("5 failing jobs", "5 jobs 503 z 3 2 without a lane", "!lower bounds")
 		v.click("Cancel").press("Cancel 5 failing jobs of z or of no lane").sees("Failing 0")
 	})

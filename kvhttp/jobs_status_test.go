@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
@@ -76,7 +76,7 @@ func (s queueScene) warns(want string) {
 }
 
 func TestStatusWarnsOfADueJobBesideFreeWorkers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inQueueScene(t, kvqueue.Options{PerLane: 2}, func(s queueScene) {
 		s.work(4, time.Hour)
 		s.put(5, kvqueue.Lane("full"))
@@ -100,7 +100,7 @@ func TestStatusWarnsOfADueJobBesideFreeWorkers(t *testing.T) {
 }
 
 func TestStatusTakesABacklogForNoStall(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inQueueScene(t, kvqueue.Options{}, func(s queueScene) {
 		s.put(500)
 		s.put(500, kvqueue.Lane("acme"))
@@ -114,13 +114,13 @@ func TestStatusTakesABacklogForNoStall(t *testing.T) {
 }
 
 func TestDelayedJobsOfOtherLanesHideNoDueJob(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inQueueScene(t, kvqueue.Options{}, func(s queueScene) {
 		ctx, stop := context.WithTimeout(s.Context(), time.Second)
 		defer stop()
 		_ = s.q.Work(ctx, s.n, 1, func(context.Context, *kvqueue.Job[int]) error { return nil })
 		later := kvqueue.Delay(time.Hour)
-		for range testsize.Pick(2, 2, 101) { // the last is more than Stats counts
+		for range testkit.BySize(2, 2, 101) { // the last is more than Stats counts
 			s.put(1000, kvqueue.Lane("acme"), later)
 		}
 		for lane := range 300 {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvqueue"
 )
@@ -107,7 +107,7 @@ func TestThePageSparesJobsThatHaveChanged(t *testing.T) {
 }
 
 func TestThePageShowsFailingJobsThroughALongPause(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atPostOffice(t, 0, func(p postOffice, v *visitor) {
 		p.put(30, failing("503"))
 		time.Sleep(2 * time.Minute) // the status warns from the third failed try on

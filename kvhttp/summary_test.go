@@ -7,7 +7,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/replica"
@@ -15,7 +15,7 @@ import (
 
 // What a person is told depends on more than the state.
 func TestSummaries(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	state := func(s replica.State, change func(n *fake)) *fake {
 		n := in(replica.Row{State: s})
 		change(n)

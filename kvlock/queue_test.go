@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/hook"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -286,7 +286,7 @@ func TestReleasedLocksLeaveNothing(t *testing.T) {
 				locks, s.Keys, s.Receipts, s.LiveBytes, s.Memory)
 			return s
 		}
-		few, many := sizeAfter(1000), sizeAfter(testsize.Pick(2000, 3000, 1_000_000))
+		few, many := sizeAfter(1000), sizeAfter(testkit.BySize(2000, 3000, 1_000_000))
 		if many.Keys+many.Receipts > 0 || many.LiveBytes > few.LiveBytes*5/4 {
 			t.Error("the store has grown")
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -42,7 +42,7 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) {
 }
 
 func TestJobsGoByTheClustersTime(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, q := kvtest.NewHosts(t, 3), New[string]("q", Options{})
 		c.Settle()
@@ -62,7 +62,7 @@ func TestJobsGoByTheClustersTime(t *testing.T) {
 }
 
 func TestScheduleResumesAfterAClockWasAhead(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, fails := range map[string]bool{"waiting": false, "in a backoff": true} {
 		t.Run(name, func(t *testing.T) {
 			believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
@@ -86,7 +86,7 @@ func TestScheduleResumesAfterAClockWasAhead(t *testing.T) {
 }
 
 func TestASmallStepBackRunsNoPeriodTwice(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[int]("q", Options{}), c.Node(0)
 		var last, runs atomic.Int64
@@ -105,7 +105,7 @@ func TestASmallStepBackRunsNoPeriodTwice(t *testing.T) {
 }
 
 func TestJobsDoNotWaitForAClockThatWasAhead(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		n, q := c.Node(0), New[string]("q", Options{Remember: 3 * time.Second,
 			Backoff: func(int) time.Duration { return 9 * time.Second }})
@@ -160,7 +160,7 @@ func TestAPromptJobIsDueWhateverItsTime(t *testing.T) {
 }
 
 func TestLeasesFromAClockThatWasAheadEnd(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[int]("q", Options{Lease: 9 * time.Second}), c.Node(0)
 		var runs atomic.Int64
@@ -189,7 +189,7 @@ func TestLeasesFromAClockThatWasAheadEnd(t *testing.T) {
 }
 
 func TestASlowClockRepeatsNoPeriodAndEndsNoSnooze(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const day = 24 * time.Hour
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[string]("q", Options{}), c.Node(0)
@@ -224,7 +224,7 @@ func TestASlowClockRepeatsNoPeriodAndEndsNoSnooze(t *testing.T) {
 }
 
 func TestPeriodsThatRanEarlyAreLeftOutWhenTheyCome(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[int]("q", Options{}), c.Node(0)
 		var periods sync.Map

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -35,7 +35,7 @@ func storeAsAtLevel8(t *testing.T, n *kv.Node, q *Queue[string], id string) {
 }
 
 func TestFinishedJobsComeInTheOrderOfTheirEnd(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		n := kvtest.NewGroup(t, 1).Node(0)
 		q, r := New[string]("q", Options{KeepDone: 7 * 24 * time.Hour}), n.Reader(t.Context())

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -73,7 +73,7 @@ func TestFinishedJobsStayForKeepDone(t *testing.T) {
 }
 
 func TestAFullStoreDrainsWithKeepDone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, callsDone := range []bool{false, true} {
 		kvtest.Bubble(t, func(t *testing.T) {
 			n, err := kv.Open(t.Context(), kv.Options{MaxMemory: 1 << 20})

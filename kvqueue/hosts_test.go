@@ -10,12 +10,12 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 func TestHostsShareTheJobs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, load := range map[string]struct {
 		batch          int
 		pause, longest time.Duration // between the batches; of a job
@@ -38,7 +38,7 @@ func TestHostsShareTheJobs(t *testing.T) {
 					})
 				}
 				time.Sleep(time.Second)
-				jobs := testsize.Pick[int64](3000, 3000, 30_000)
+				jobs := testkit.BySize[int64](3000, 3000, 30_000)
 				for range int(jobs) / load.batch {
 					must(t, c.Node(0).Transact(t.Context(), func(tx *kv.Tx) (err error) {
 						for range load.batch {
@@ -62,7 +62,7 @@ func TestHostsShareTheJobs(t *testing.T) {
 }
 
 func TestABusyConsumerHoldsNoJobUp(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[int]("q", Options{})
 		work(n, q, 1, func(ctx context.Context, _ *Job[int]) error {
@@ -89,7 +89,7 @@ func TestABusyConsumerHoldsNoJobUp(t *testing.T) {
 }
 
 func TestLeases(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, q := kvtest.NewHosts(t, 3), New[int]("q", Options{Lease: 3 * time.Second, Tries: 1})
 		var worker [8]int
@@ -166,7 +166,7 @@ func TestAJobThatItsConsumerDoesNotHold(t *testing.T) {
 }
 
 func TestJobThatEndsItsHostsDiesAlone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, q := kvtest.NewHosts(t, 1), New[int]("q", Options{Lease: 500 * time.Millisecond})
 		for i := range 8 {

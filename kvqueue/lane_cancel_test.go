@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -90,7 +90,7 @@ func TestCancelLaneStopsTheSchedulesOfALaneThatIsNoText(t *testing.T) {
 
 // Each job fails once, and then puts its successor. So none is ever at rest.
 func TestCancelLaneCatchesJobsThatMove(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const chains = 120
 		c := kvtest.NewGroup(t, 2, kvtest.Split(2))
@@ -119,7 +119,7 @@ func TestCancelLaneCatchesJobsThatMove(t *testing.T) {
 }
 
 func TestCancelLaneKeepsTheRecordsOfLargeJobs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[string]("q", Options{KeepDone: time.Hour})
 		const jobs = 10 // more than one step takes

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -54,10 +54,10 @@ func TestLanesTakeTurns(t *testing.T) {
 }
 
 func TestAFloodedLaneDelaysNoOther(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q, started := New[int]("q", Options{}), make(chan time.Time, 1)
-		putMany(t, n, q, testsize.Pick(3000, 3000, 100_000), func(int) any { return "flood" })
+		putMany(t, n, q, testkit.BySize(3000, 3000, 100_000), func(int) any { return "flood" })
 		work(n, q, 4, func(_ context.Context, j *Job[int]) error {
 			if j.Value < 0 {
 				started <- time.Now()
@@ -75,7 +75,7 @@ func TestAFloodedLaneDelaysNoOther(t *testing.T) {
 }
 
 func TestPerLaneHoldsInTheWholeCluster(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const lanes, jobs, limit = 3, 90, 2
 		c := kvtest.NewGroup(t, 2, kvtest.Split(2))
@@ -106,7 +106,7 @@ func TestPerLaneHoldsInTheWholeCluster(t *testing.T) {
 }
 
 func TestTheCostOfLanesFollowsTheJobs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	cost := func(jobs, lanes int) (perJob float64) {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			q := New[int]("q", Options{PerLane: 1})
@@ -127,7 +127,7 @@ func TestTheCostOfLanesFollowsTheJobs(t *testing.T) {
 		})
 		return perJob
 	}
-	for _, lanes := range []int{1, testsize.Pick(30, 30, 10_000)} {
+	for _, lanes := range []int{1, testkit.BySize(30, 30, 10_000)} {
 		few, many := cost(max(30, lanes), lanes), cost(10*max(30, lanes), lanes)
 		t.Logf("%d lanes: %.1f and %.1f transactions for a job", lanes, few, many)
 		if few < 1 || many > 1.3*few {
@@ -137,7 +137,7 @@ func TestTheCostOfLanesFollowsTheJobs(t *testing.T) {
 }
 
 func TestLanesDoNotWaitForAClockThatWasAhead(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	believed(t, func(t *testing.T, c *kvtest.Hosts, shift func(time.Duration)) {
 		q, n := New[int]("q", Options{}), c.Node(0)
 		var runs atomic.Int64
@@ -176,7 +176,7 @@ func TestWhatALaneMayBe(t *testing.T) {
 
 // RunQueue for all these lanes would take more than the reserve.
 func TestAStoreThatIsFullOfLanesDrains(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		n, err := kv.Open(t.Context(), kv.Options{MaxMemory: 1 << 20})
 		must(t, err)
@@ -216,7 +216,7 @@ func TestOnlyOneUnseenLaneUsesTheReserve(t *testing.T) {
 }
 
 func TestLongLanesCostLittleMoreThanTheEndsOfTheirJobs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		const jobs = 1280
 		q := New[int]("q", Options{PerLane: 32})

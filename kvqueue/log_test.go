@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -127,7 +127,7 @@ func TestDeathsAndPanicsAreInTheLogAndTheStatus(t *testing.T) {
 
 func TestAFloodOfFailuresGivesFewLines(t *testing.T) {
 	logged(t, func(t *testing.T, n *kv.Node, log *nodeLog) {
-		tries := testsize.Pick(100, 10_000, 10_000)
+		tries := testkit.BySize(100, 10_000, 10_000)
 		q := New[int]("q", Options{Tries: tries, Lease: time.Hour,
 			Backoff: func(int) time.Duration { return 0 }})
 		put(t, n, q, 0)
@@ -163,7 +163,7 @@ func TestTheCountOfLinesBeginsAgainEachHour(t *testing.T) {
 }
 
 func TestATryWithoutTimeoutIsOverdueAfterAnHour(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	logged(t, func(t *testing.T, n *kv.Node, log *nodeLog) {
 		q := New[int]("q", Options{Lease: time.Hour})
 		id := add(t, n, q, 0).ID

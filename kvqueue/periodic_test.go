@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/rawqueue/periodic"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -138,7 +138,7 @@ func (b *billing) work(n *kv.Node) {
 }
 
 func TestARenamedScheduleRunsOnceAlsoThroughARollback(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		b.until(1.5)
 		b.release("billing")
@@ -158,7 +158,7 @@ func TestARenamedScheduleRunsOnceAlsoThroughARollback(t *testing.T) {
 }
 
 func TestAScheduleStopsWithTheLastPartOfItsProgram(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, hasConsumer := range map[string]bool{"a consumer": true, "no consumer": false} {
 		t.Run(name, func(t *testing.T) {
 			withBilling(t, 1, func(b *billing) {
@@ -181,7 +181,7 @@ func TestAScheduleStopsWithTheLastPartOfItsProgram(t *testing.T) {
 }
 
 func TestAQueueThatIsRemovedWithItsWorkerHasNothingDue(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		b.parts = func(int) []kv.Part { return nil }
 		b.hosts.Restart(0)
@@ -216,7 +216,7 @@ func TestAQueueThatIsRemovedWithItsWorkerHasNothingDue(t *testing.T) {
 }
 
 func TestAPeriodFromBeforeTheRemovalStillRuns(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		b.hosts.Stop(0)
 		b.until(1.5)
@@ -228,7 +228,7 @@ func TestAPeriodFromBeforeTheRemovalStillRuns(t *testing.T) {
 }
 
 func TestADroppedScheduleRunsWhileAProcessDeclaresIt(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, end := range map[string]func(*kvtest.Hosts, int){
 		"stop": (*kvtest.Hosts).Stop, "kill": (*kvtest.Hosts).Kill} {
 		t.Run(name, func(t *testing.T) {
@@ -249,7 +249,7 @@ func TestADroppedScheduleRunsWhileAProcessDeclaresIt(t *testing.T) {
 }
 
 func TestRestartsAFailoverAndAnOutageCostNoRun(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 3, func(b *billing) {
 		b.until(0.99)
 		for i := range 3 {
@@ -273,7 +273,7 @@ func TestRestartsAFailoverAndAnOutageCostNoRun(t *testing.T) {
 
 // One program runs as a host that only works, and as a client that also declares the schedule.
 func TestTheRestartOfTheRoleThatDeclaresAScheduleCostsNoRun(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		web := b.hosts.AddWorker()
 		b.parts = func(host int) []kv.Part {
@@ -304,7 +304,7 @@ func TestTheRestartOfTheRoleThatDeclaresAScheduleCostsNoRun(t *testing.T) {
 }
 
 func TestOnlyItsOwnProgramDropsASchedule(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		web := b.hosts.AddWorker()
 		b.startProgram(b.hosts.Node(web), "web", "invoices", "report")
@@ -318,7 +318,7 @@ func TestOnlyItsOwnProgramDropsASchedule(t *testing.T) {
 }
 
 func TestAScheduleOfRepeatStaysForGood(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		n := b.hosts.Node(0)
 		must(b, b.q.Repeat(b.Context(), n, "invoices", minutely, "invoices"))
@@ -331,7 +331,7 @@ func TestAScheduleOfRepeatStaysForGood(t *testing.T) {
 }
 
 func TestAFailedStartLeavesTheSchedulesOfTheReleaseBefore(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withBilling(t, 1, func(b *billing) {
 		refused := kv.PartFunc(func(context.Context, *kv.Node) error { return errors.New("no") })
 		b.parts = func(int) []kv.Part { return append(b.partsWith("billing"), refused) }
@@ -344,7 +344,7 @@ func TestAFailedStartLeavesTheSchedulesOfTheReleaseBefore(t *testing.T) {
 }
 
 func TestAScheduleIsHeldOnlyFromItsLevelOn(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		floor := cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})
 		c, b := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(floor)), newBilling(t)
@@ -365,7 +365,7 @@ func TestAScheduleIsHeldOnlyFromItsLevelOn(t *testing.T) {
 }
 
 func TestWhatAnIdleScheduleWrites(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q := New[int]("q", Options{})
 		writesInAnHour := func() (count int) {

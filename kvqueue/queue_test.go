@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -26,12 +27,7 @@ func bubble(t *testing.T, f func(t *testing.T, n *kv.Node)) {
 	})
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func put[T any](t testing.TB, n *kv.Node, q *Queue[T], v T, opts ...PutOption) {
 	t.Helper()

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -53,7 +53,7 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for step := range testsize.Pick(200, 400, 4000) {
+		for step := range testkit.BySize(200, 400, 4000) {
 			switch choice := r.IntN(20); {
 			case step%50 == 49:
 				c.Kill(workers[0])
@@ -92,7 +92,7 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 		}
 		transact(t, n, func(tx *kv.Tx) error { q.Resume(tx); return nil })
 		// That is less than the minute after which a job with Coalesce would look by itself.
-		within(t, testsize.Pick(50*time.Second, 50*time.Second, time.Hour), "no job", func() bool {
+		within(t, testkit.BySize(50*time.Second, 50*time.Second, time.Hour), "no job", func() bool {
 			for _, j := range deadJobs(t, n, q) {
 				transact(t, n, func(tx *kv.Tx) error {
 					err := q.Retry(tx, j.ID)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -32,7 +32,7 @@ func deadJobs[T any](t *testing.T, n *kv.Node, q *Queue[T]) (found []DeadJob[T])
 }
 
 func TestAFullStoreDrains(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		n, err := kv.Open(t.Context(), kv.Options{MaxMemory: 1 << 20})
 		must(t, err)
@@ -244,7 +244,7 @@ func TestTroubleShowsInStats(t *testing.T) {
 }
 
 func TestHTMLCountsAtItsOwnSize(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		q, page := New[string]("q", Options{}), strings.Repeat("<&>", 60_000)+`\u003c\<`
 		put(t, n, q, page)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func schedules[T any](t *testing.T, n *kv.Node, q *Queue[T]) (found []Repeating[T]) {
@@ -116,7 +116,7 @@ func TestWhatTheNameOfAScheduleMayBe(t *testing.T) {
 
 // The consumer is busy all the time, because an idle one does not even heal.
 func TestSchedulesCostNothingBetweenTheirRuns(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	cost := func(count int) (requests uint64) {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			q := New[int]("q", Options{})
@@ -145,7 +145,7 @@ func TestSchedulesCostNothingBetweenTheirRuns(t *testing.T) {
 		})
 		return requests
 	}
-	count := testsize.Pick(1000, 1000, 10_000)
+	count := testkit.BySize(1000, 1000, 10_000)
 	few, many := cost(100), cost(count)
 	if t.Logf("requests in ten minutes: %d with 100, %d with %d", few, many, count); few == 0 ||
 		many > few+few/10 {

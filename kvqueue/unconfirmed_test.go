@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // A worker loses its network as its handler commits, for longer than Patience. The commit or only
 // its answer is lost, and the consumer's lease outlasts that or not.
 func TestUnconfirmedDoneHasItsEffectOnce(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, fault := range map[string]struct {
 		arrives bool
 		outage  time.Duration

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The time of a bubble begins on 1 January 2000 at 00:00 UTC.
@@ -88,9 +88,9 @@ func TestADueRunOutlastsARemakeInAnotherZone(t *testing.T) {
 }
 
 func TestEachDayRunsOnceWhileATenantTravels(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	zones := []string{"Pacific/Kiritimati", "Asia/Kolkata", "UTC", "America/Denver", "Pacific/Niue"}
-	for seed := range testsize.Pick(1, 2, 40) {
+	for seed := range testkit.BySize(1, 2, 40) {
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			r := rand.New(rand.NewPCG(uint64(seed), 0))
 			q, lane := New[int]("q", Options{}), Lane("acme")

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // deleteMany commits whatever the call has written, even if it fails.
@@ -50,7 +50,7 @@ func (d *helpDesk) fillTickets(org string, count int) {
 }
 
 func TestDeleteManyWithThreeReferences(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		d := threeReferences(t, n, partitioned)
 		d.fillTickets("red", 400)
@@ -83,7 +83,7 @@ func TestDeleteManyWithThreeReferences(t *testing.T) {
 }
 
 func TestDeleteManyConflictsWithANewChild(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		d := threeReferences(t, n, partitioned)
 		d.fillTickets("red", 200)
@@ -104,7 +104,7 @@ func TestDeleteManyConflictsWithANewChild(t *testing.T) {
 }
 
 func TestDeleteManyRefusesAndLeavesTheTransactionAsItWas(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		is(t, deleteMany(t, n, plainDesk(t, n, true).tickets, K("red", 0)), ErrBuilding)
 		d := threeReferences(t, n, false)
@@ -126,8 +126,8 @@ func TestDeleteManyRefusesAndLeavesTheTransactionAsItWas(t *testing.T) {
 }
 
 func TestDeleteManyAgainstAModel(t *testing.T) {
-	testsize.Slow(t)
-	for run := range testsize.Pick(6, 12, 300) {
+	testkit.Slow(t)
+	for run := range testkit.BySize(6, 12, 300) {
 		r := rand.New(rand.NewPCG(testseed.For(t), uint64(run)))
 		bubble(t, func(t *testing.T, n *kv.Node) {
 			const size = 700

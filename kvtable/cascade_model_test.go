@@ -12,8 +12,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/cascade"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // vertex is a record of any table of a graph. Its number is unique among all tables.
@@ -271,8 +271,8 @@ func (g *graph) hasLargeRing() bool {
 }
 
 func TestCascadesAgainstAModel(t *testing.T) {
-	testsize.Slow(t)
-	for run := range testsize.Pick(6, 12, 300) {
+	testkit.Slow(t)
+	for run := range testkit.BySize(6, 12, 300) {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(testseed.For(t), uint64(run)))
 			watched(t, func(t *testing.T, n *kv.Node) {

@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/table/cascade"
 	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func (d *helpDesk) load(table *Table[deskRow], count int, row func(no int64) deskRow) {
@@ -156,7 +156,7 @@ func TestDetachTakesAllOrNothing(t *testing.T) {
 }
 
 func TestDeleteAllDetachesInSteps(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		d := plainDesk(t, n, true)
 		assigned := ReferAll(d.tickets, "agent", d.agents,
@@ -173,7 +173,7 @@ func TestDeleteAllDetachesInSteps(t *testing.T) {
 }
 
 func TestDeleteAllOfAChain(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		d := plainDesk(t, n, true)
 		Refer(d.comments, "parent", d.comments, deskRow.parent, Cascade)
@@ -196,7 +196,7 @@ func TestDeleteAllOfAChain(t *testing.T) {
 
 // A tenant refers to its owner, who is one of its many agents.
 func TestDeleteAllOfRings(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		d := plainDesk(t, n, true)
 		Refer(d.agents, "org", d.orgs, deskRow.org, Cascade)
@@ -220,7 +220,7 @@ func TestDeleteAllOfRings(t *testing.T) {
 }
 
 func TestTheCallsOfDeleteAllGrowLinearly(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
 		d := newDesk(t, n, true).prepared()
 		calls := func(org string, tickets int) int64 {
@@ -238,7 +238,7 @@ func TestTheCallsOfDeleteAllGrowLinearly(t *testing.T) {
 }
 
 func TestDeleteAllReturnsForChildrenThatComeBehindIt(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
 		d := newDesk(t, n, true).prepared()
 		d.fill("red", 1, 300, 0)
@@ -276,7 +276,7 @@ func TestFullStoreDetachesAndKeepsTheLastNumber(t *testing.T) {
 
 // An earlier release still has Options.Expires for the parents.
 func TestARecordWithChildrenGetsNoExpiry(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		d, ctx := newDesk(t, n, partitioned).prepared(), t.Context()
 		d.fill("red", 1, 3, 2)
@@ -316,7 +316,7 @@ func TestDeleteAllDeletesNothingThatItHasDetached(t *testing.T) {
 }
 
 func TestTheCountOfOrphansKeepsNoValuesOfParents(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
 		const count, size = 6 * table.ReadAtOnce, 64 << 10
 		d, text := plainDesk(t, n, true), strings.Repeat("x", size)

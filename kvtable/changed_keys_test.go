@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // withSmallSamples makes a node read as after large tables, so that a small one has a middle.
@@ -50,7 +50,7 @@ func TestALoneStartRepairsAnIndexAndASumAndSoDoesARollback(t *testing.T) {
 }
 
 func TestOneContradictionIsEnough(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const records = 2*deploy.SmallSample + 1
 	for at, isSampled := range map[int]bool{0: true, deploy.SmallSample - 1: true, deploy.SmallSample: false,
 		deploy.SmallSample + 1: true, records - 1: true} {
@@ -71,7 +71,7 @@ func TestOneContradictionIsEnough(t *testing.T) {
 }
 
 func TestTheSamplesOfANodeShareABudget(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		const records = 3 * deploy.SmallSample
 		calls := 0
@@ -95,7 +95,7 @@ func TestTheSamplesOfANodeShareABudget(t *testing.T) {
 }
 
 func TestANewBuildIsRefusedBesideALiveRivalAndWaitsForADeadOne(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		old := s.deploy(1, "plain")
 		must(s, put(s, old.n, old.users, capital))
@@ -129,7 +129,7 @@ func TestANewBuildIsRefusedBesideALiveRivalAndWaitsForADeadOne(t *testing.T) {
 }
 
 func TestEitherBuildMendsWhatAKilledRepairHasLeft(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for next, address := range map[string]string{"plain": "%d@X@x", "lower": "%d@x@x"} {
 		inService(t, func(s service) {
 			old, all := s.deploy(1, "plain"), manyUsers(4*steps.Size)
@@ -259,7 +259,7 @@ func TestQueriesFailWhileAChangedIndexIsRepairedInTheBackground(t *testing.T) {
 
 // The contradiction lies between the samples, so both have started.
 func TestProgramsThatWantTheSameKeysDoNotWaitForEachOther(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		web, worker := s.deploy(1, "lower web"), s.deploy(2, "lower worker")

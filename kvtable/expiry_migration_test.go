@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/deploy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestARollbackUndoesASlipInTheFieldThatABackfillSets(t *testing.T) {
@@ -31,7 +31,7 @@ func TestARollbackUndoesASlipInTheFieldThatABackfillSets(t *testing.T) {
 }
 
 func TestOnlyTheWritesOfAMigrationGetTheGrace(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		now := n.Now()
 		old, visits := visitsWith(0, keepFor(time.Hour)), visitsWith(0, keepFor(time.Hour))
@@ -68,7 +68,7 @@ func TestAVersionThatWasAppliedAgainAdmitsNoOtherFunction(t *testing.T) {
 }
 
 func TestALookThatKeepsFailingIsLoggedOnce(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var log migrationLog
 	inService(t, func(s service) {
 		n, visits := s.group.Node(0), visitsWith(0, nil)

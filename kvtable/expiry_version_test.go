@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/table/trial"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // checkedWithin is how long a test waits for the background check of a build that is alone.
@@ -71,7 +71,7 @@ func (r retention) keeps(id int, want time.Duration) {
 }
 
 func TestAChangedExpiresNeedsAHigherVersion(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, 30*aDay), 1, 2)
 		for name, c := range map[string]struct {
@@ -101,7 +101,7 @@ func TestAChangedExpiresNeedsAHigherVersion(t *testing.T) {
 }
 
 func TestARollbackUndoesASlipBesideABackfill(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, before := range []time.Duration{90 * aDay, 0} {
 		withRetention(t, func(r retention) {
 			r.insert(r.keep(1, 0, before), 1, 2)
@@ -132,7 +132,7 @@ func TestARollbackUndoesASlipBesideABackfill(t *testing.T) {
 }
 
 func TestACanaryShortensNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, before := range []time.Duration{aYear, 0} {
 		withRetention(t, func(r retention) {
 			r.insert(r.keep(1, 0, before), 1)
@@ -155,7 +155,7 @@ func TestACanaryShortensNothing(t *testing.T) {
 
 // The other build holds up the migration and the repair of keys, but not this.
 func TestARollbackLengthensBesideAnotherBuild(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 1, aYear), 1)
 		r.keep(1, 2, time.Hour)
@@ -169,7 +169,7 @@ func TestARollbackLengthensBesideAnotherBuild(t *testing.T) {
 }
 
 func TestARollbackSavesRecordsOfAHigherVersion(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, aYear), 1)
 		slip := visitsWith(1, keepFor(time.Hour))
@@ -186,7 +186,7 @@ func TestARollbackSavesRecordsOfAHigherVersion(t *testing.T) {
 
 // The next build goes on from where the slip has left the migration.
 func TestACorrectionWithTheSameVersionSavesWhatASlipHasReached(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		now, all := n.Now(), make([]visit, 10)
 		for i := range all {
@@ -226,7 +226,7 @@ func TestACorrectionWithTheSameVersionSavesWhatASlipHasReached(t *testing.T) {
 }
 
 func TestALongRollbackShortensNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		now := n.Now()
 		short, long := visitsWith(1, keepFor(time.Hour)), visitsWith(2, keepFor(aYear))
@@ -236,7 +236,7 @@ func TestALongRollbackShortensNothing(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		must(t, editVisit(t, n, short, 1, func(v *visit) { v.Page = "/" }))
-		time.Sleep(testsize.Pick(time.Hour, time.Hour, 2*aDay))
+		time.Sleep(testkit.BySize(time.Hour, time.Hour, 2*aDay))
 		expiresAt(t, n, 0, now.Add(aYear))
 		expiresAt(t, n, 1, now.Add(aYear))
 		is(t, second(short.Get(n.Reader(t.Context()), K(2))), kv.ErrNotFound)
@@ -244,7 +244,7 @@ func TestALongRollbackShortensNothing(t *testing.T) {
 }
 
 func TestTheSecondTryOfAVersionAppliesAgain(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, 0), 1)
 		r.keep(1, 1, 30*aDay)
@@ -260,7 +260,7 @@ func TestTheSecondTryOfAVersionAppliesAgain(t *testing.T) {
 }
 
 func TestARetentionFromASettingOnlyLengthens(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		visits := visitsWith(0, keepFor(30*aDay))
 		must(r, r.try(1, "service", "the same", visits))
@@ -275,7 +275,7 @@ func TestARetentionFromASettingOnlyLengthens(t *testing.T) {
 }
 
 func TestAToolWithoutExpiresOnlyReadsAndDeletes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 1, aYear), 1, 2)
 		for range 2 { // a new build, and its restart
@@ -296,7 +296,7 @@ func TestAToolWithoutExpiresOnlyReadsAndDeletes(t *testing.T) {
 }
 
 func TestAProgramFromBeforeExpiresClearsOnlyWhatItChanges(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		must(r, r.try(2, "worker", "worker", visitsWith(0, nil)))
 		r.insert(r.keep(1, 1, aYear), 1, 2)
@@ -313,7 +313,7 @@ func TestAProgramFromBeforeExpiresClearsOnlyWhatItChanges(t *testing.T) {
 
 // v0.8 has no history of expiries, and only a hash of its function in the roster.
 func TestAToolStartsBesideAServiceOfV08(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		visits, n := r.keep(1, 0, aYear), r.group.Node(0)
 		r.insert(visits, 1)

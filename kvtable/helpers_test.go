@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -44,12 +45,7 @@ func bubble(t *testing.T, f func(t *testing.T, n *kv.Node)) {
 	})
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func is(t testing.TB, err, want error) {
 	t.Helper()

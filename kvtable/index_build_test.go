@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/indexing"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -46,7 +46,7 @@ func progressOfBuild(t *testing.T, n *kv.Node, users *Table[user], index string)
 }
 
 func TestABuildOfPartitionsContinuesAndIsShared(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 1, kvtest.Split(3))
 		n := c.Node(0)
@@ -130,7 +130,7 @@ func TestAScanningBuildLosesNoWrite(t *testing.T) {
 }
 
 func TestAScanningBuildTakesFewerLargeRecordsInAStep(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const most = 70 // of these records fit into a step
 	for name, enlarge := range map[string]func(*user){
 		"bytes": func(u *user) { u.Email = strings.Repeat("x", steps.Bytes/(most-5)) },

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/deploy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // These are for the tests of the line, which need a migration in another file than theirs.
@@ -91,7 +91,7 @@ func (s *split) isOutdated(name string) bool {
 }
 
 func TestReleases12123WithAWriteInTheRollback(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, takes := range []time.Duration{0, 2 * time.Second} { // it is done, or half done
 		inSplit(t, func(s *split) {
 			t := s.T
@@ -133,7 +133,7 @@ func TestReleases12123WithAWriteInTheRollback(t *testing.T) {
 }
 
 func TestReleases12123WithoutAChangeInTheRollback(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, takes := range []time.Duration{0, 2 * time.Second} {
 		inSplit(t, func(s *split) {
 			s.takes = takes
@@ -220,7 +220,7 @@ func TestAWriteDuringTheStartOfARevertOutdatesAMigration(t *testing.T) {
 }
 
 func TestReleases343(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inSplit(t, func(s *split) {
 		second, _ := s.copying("copy")
 		s.deploy("2", second)

@@ -17,8 +17,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/table/deploy"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -162,7 +162,7 @@ func TestMigrationsChangeEachRecordOnceAndInOrder(t *testing.T) {
 }
 
 func TestAMigrationSpansGroups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, partitioned := range []bool{false, true} {
 		kvtest.Bubble(t, func(t *testing.T) {
 			o := Options[purse]{Partitioned: partitioned}
@@ -178,7 +178,7 @@ func TestAMigrationSpansGroups(t *testing.T) {
 }
 
 func TestAMigrationWaitsOutAFullStore(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 1)
 		n, table := c.Node(0), oldPurses()
@@ -233,7 +233,7 @@ func TestTheRangeOfAMigrationIsFixedWhenPrepareReturns(t *testing.T) {
 }
 
 func TestAMigrationWaitsForOldProgramsAndPausesInARollback(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var log migrationLog
 	inService(t, func(s service) {
 		t, n := s.T, s.group.Node(0)
@@ -366,7 +366,7 @@ func TestAMigrationWhoseFunctionHangsIsStalled(t *testing.T) {
 }
 
 func TestOversizedBatchesAreHalved(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		fillPurses(t, n, oldPurses(), 60)
 		table := oldPurses()
@@ -535,7 +535,7 @@ func TestSlipsInTheDeclarationOfAMigrationPanic(t *testing.T) {
 // All nodes run the migration and a writer. They are killed at random, the primary too, and some
 // come back with the old release for a while.
 func TestAMigrationOutlastsKillsAndRollbacks(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seed := testseed.For(t)
 	t.Log("seed", seed)
 	inService(t, func(s service) {

@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/indexing"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // These tests have programs that differ write one table.
@@ -83,7 +83,7 @@ func TestNoFieldIsErasedInSilence(t *testing.T) {
 }
 
 func TestSweepPassesRecordsWithManyLongKeys(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		old, next := New("u", userID), New("u", userID)
 		byTag := next.Multi("tags", tags)

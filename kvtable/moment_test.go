@@ -15,8 +15,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/query"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -183,7 +183,7 @@ func atTheFloor() kvtest.Option {
 }
 
 func TestEveryCallSeesOneMoment(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	groups := func(groups, nodes int, opts ...kvtest.Option) func(*testing.T) (_, _ *kv.Node) {
 		return func(t *testing.T) (writer, reader *kv.Node) {
 			c := distantGroups(t, groups, nodes, opts...)
@@ -229,7 +229,7 @@ func TestEveryCallSeesOneMoment(t *testing.T) {
 						}
 					}
 				})
-				for range testsize.Pick(6, 40, 360) { // the last makes over 10,000 calls
+				for range testkit.BySize(6, 40, 360) { // the last makes over 10,000 calls
 					for org := range walletsOf {
 						for name, call := range y.calls(org) {
 							if err := call(reader.Reader(t.Context())); err != nil {
@@ -273,7 +273,7 @@ func TestCallThatLosesEverySnapshotEnds(t *testing.T) {
 // The primaries count, unless they may be of the last release. A key that has changed since the
 // snapshot makes them read the keys.
 func TestCountOfASnapshot(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, opts := range [][]kvtest.Option{nil, {atTheFloor()}} {
 		kvtest.Bubble(t, func(t *testing.T) {
 			n, users := distantGroups(t, 2, 1, opts...).Node(0), New("users", userID)
@@ -297,7 +297,7 @@ func TestCountOfASnapshot(t *testing.T) {
 }
 
 func TestWritersKeepTheirRateBesideReadersOfTotals(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, users := distantGroups(t, 3, 1), New("users", userID)
 		byAge := users.Index("age", age)
@@ -306,7 +306,7 @@ func TestWritersKeepTheirRateBesideReadersOfTotals(t *testing.T) {
 		measure := func(readers int) (writes, reads int64) {
 			var written, read atomic.Int64
 			var tasks sync.WaitGroup
-			end := time.Now().Add(testsize.Pick[time.Duration](500, 2000, 10_000) * time.Millisecond)
+			end := time.Now().Add(testkit.BySize[time.Duration](500, 2000, 10_000) * time.Millisecond)
 			repeat := func(count *atomic.Int64, call func() error) {
 				for ; time.Now().Before(end); count.Add(1) {
 					if err := call(); err != nil {
@@ -348,7 +348,7 @@ func TestWritersKeepTheirRateBesideReadersOfTotals(t *testing.T) {
 }
 
 func TestHungDiskBlocksNoQueryOfUnchangedRecords(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := hostAndWorker(t)
 		y := newTreasury(t, c.Node(0), true)

@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/table/deploy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -79,11 +79,11 @@ func tenantCost(t *testing.T, groups int, partitioned bool) (insert, page int) {
 }
 
 func TestATenantCostsTheSameAmongManyGroups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	// With one group, the caller would read all tenants from its own copy, which costs less.
 	insert, page := tenantCost(t, 2, true)
 	t.Logf("2 groups: %d messages for an insert, %d for a page", insert, page)
-	for _, groups := range testsize.Pick([]int{16}, []int{16}, []int{1, 3, 8, 16}) {
+	for _, groups := range testkit.BySize([]int{16}, []int{16}, []int{1, 3, 8, 16}) {
 		gotInsert, gotPage := tenantCost(t, groups, true)
 		t.Logf("%d groups: %d messages for an insert, %d for a page", groups, gotInsert, gotPage)
 		if gotInsert > 2*insert || gotPage > 2*page {

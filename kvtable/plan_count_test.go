@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // The program that counts has no Options.Expires. Another one has written records that expire, and
 // their entries outlive them by a minute.
 func TestCountOfAnIndexLeavesOutExpiredRecords(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, partitioned := range []bool{false, true} {
 		t.Run(fmt.Sprint("partitioned=", partitioned), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) { countBesideExpiries(t, partitioned) })
@@ -83,7 +83,7 @@ func countBesideExpiries(t *testing.T, partitioned bool) {
 }
 
 func TestRangeThatSortsByItsOwnIndexReadsOnlyItself(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var reads []kv.TableRead
 	traced(t, &reads, func(t *testing.T, n *kv.Node) {
 		d := newDirectory(true).prepare(t, n).fillRed(t, n, 2000)
@@ -120,7 +120,7 @@ func TestTotalOfASortedRangeHasOnlyTheTenantsRecords(t *testing.T) {
 }
 
 func TestTwoWideRangesAreComparedByTheirKeys(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var reads []kv.TableRead
 	n, err := kv.Open(t.Context(), kv.Options{Dir: t.TempDir(), Sync: kv.SyncNever,
 		Trace: func(_ context.Context, c kv.Call) {

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/bulkread"
 	"github.com/hessonite/kv/internal/table/query"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -44,7 +44,7 @@ func (l *library) fill(t *testing.T, n *kv.Node, shelf string, count, size int) 
 }
 
 func TestPageOfLargeRecordsIsRefused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		const size = 900 << 10
 		l, r, fits := newLibrary(t, n), n.Reader(t.Context()), query.MaxHeld/size
@@ -183,7 +183,7 @@ func TestWaitForAPlaceEnds(t *testing.T) {
 }
 
 func TestOnlyLargeQueriesWait(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atTheGate(t, func(t *testing.T, n *kv.Node, l *library) {
 		r := n.Reader(t.Context())
 		users := New("users", userID)

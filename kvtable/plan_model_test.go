@@ -17,8 +17,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -609,7 +609,7 @@ func (m *screenModel) compareOne() error {
 }
 
 func TestScreensAgainstALoop(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for i, c := range []struct {
 		name                          string
 		partitioned, rolling, sweeper bool
@@ -641,7 +641,7 @@ func TestScreensAgainstALoop(t *testing.T) {
 				}
 				m.prepare(t, m.n)
 				m.fill()
-				for range testsize.Pick(25, 100, 1000) {
+				for range testkit.BySize(25, 100, 1000) {
 					must(t, m.compareOne())
 				}
 			})

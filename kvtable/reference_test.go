@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/cascade"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -300,9 +300,9 @@ func TestATenantsReferencesNeedOnlyItsGroup(t *testing.T) {
 
 // The call is stopped once in each table.
 func TestDeleteAllOfALargeTenant(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
-		total := testsize.Pick(5000, 20_000, 100_000)
+		total := testkit.BySize(5000, 20_000, 100_000)
 		d := newDesk(t, n, true).prepared()
 		d.fill("red", total/10, 3*total/10, 6*total/10)
 		d.fill("redder", 1, 2, 3)

@@ -13,15 +13,15 @@ import (
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/indexing"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // TestRandomReleases deploys releases, tools, rollbacks, reverts and slips. Nothing that was
 // accepted is refused, a slip is refused if a record confirms it, and the indexes end right.
 func TestRandomReleases(t *testing.T) {
-	testsize.Slow(t)
-	for i := range testsize.Pick(2, 10, 100) {
+	testkit.Slow(t)
+	for i := range testkit.BySize(2, 10, 100) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(testseed.For(t), 0))
 			inService(t, func(s service) {

@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/cascade"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // linkedDesk has tickets that refer to the next one, and to the one before unless they form a circle.
@@ -43,7 +43,7 @@ func (d *helpDesk) link(org string, count int, isCircle bool) {
 }
 
 func TestDeleteAllOfALargeRing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const count = 300
 	for name, c := range map[string]struct {
 		on                OnDelete
@@ -87,10 +87,10 @@ func TestDeleteAllOfALargeRing(t *testing.T) {
 }
 
 func TestTheStepsForARingAreFew(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, isCircle := range []bool{false, true} {
 		watched(t, func(t *testing.T, n *kv.Node) {
-			d, count := linkedDesk(t, n, Restrict, isCircle), testsize.Pick(1000, 20_000, 20_000)
+			d, count := linkedDesk(t, n, Restrict, isCircle), testkit.BySize(1000, 20_000, 20_000)
 			d.link("red", count, isCircle)
 			ctx := withinSteps(t, int64(count/5))
 			must(t, second(d.orgs.DeleteAll(ctx, n, Query{Prefix: K("red")})))
@@ -109,7 +109,7 @@ func TestTheStepsForARingAreFew(t *testing.T) {
 // Between the steps, a writer adds tickets that refer into the ring, and comments on them. Their IDs
 // come before all others, where the walk has been already.
 func TestARingIsDeletedBesideAWriter(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const count = 300
 	for _, on := range []OnDelete{Restrict, Cascade} {
 		for _, byRoots := range []bool{false, true} {
@@ -147,7 +147,7 @@ func TestARingIsDeletedBesideAWriter(t *testing.T) {
 }
 
 func TestARecordThatIsProtectedMeanwhileStaysInItsRing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
 		const count = 600
 		d, red := linkedDesk(t, n, Restrict, false), Query{Prefix: K("red")}
@@ -173,7 +173,7 @@ func TestARecordThatIsProtectedMeanwhileStaysInItsRing(t *testing.T) {
 
 // The rest of the ring counts towards the limit, and goes before the record that was selected.
 func TestALimitLeavesNoRingHalfDeleted(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	watched(t, func(t *testing.T, n *kv.Node) {
 		d := linkedDesk(t, n, Cascade, false)
 		d.link("red", 200, false)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -21,7 +21,7 @@ func roundTrips(t *testing.T, call func() error) int {
 }
 
 func TestRoundTripsOfOneMoment(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, place := range []string{"replica", "worker"} {
 		t.Run(place, func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) { countRoundTrips(t, place) })
@@ -85,7 +85,7 @@ func countRoundTrips(t *testing.T, place string) {
 
 // An answer has room for only some of these records.
 func TestWorkerReadsLargeRecords(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		n := hostAndWorker(t).Node(1)
 		contacts := New("contacts", contact.id, Options[contact]{Partitioned: true})

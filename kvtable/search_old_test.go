@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/indexing"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // searchDesk is a program whose tickets have the search "words".
@@ -106,7 +106,7 @@ func TestPrepareReplacesTheOldIndexOfASearch(t *testing.T) {
 }
 
 func TestPrepareWorksOffTheMarksOfAMove(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		d := newSearchDesk(t, n, false)
 		must(t, indexing.Register(t.Context(), n, d.words.core.Index)) // Prepare would leave a sweeper

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/query"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -125,7 +125,7 @@ func TestFindAgainstAPlainLoop(t *testing.T) {
 		must(t, put(t, n, old.tickets, rows...))
 		d.prepared()
 		hits := 0
-		for range testsize.Pick(40, 200, 2000) {
+		for range testkit.BySize(40, 200, 2000) {
 			text, words := c.text(1 + c.IntN(4))
 			if last := []rune(words[len(words)-1]); c.IntN(2) == 0 {
 				words = append(words[:len(words)-1], string(last[:1+c.IntN(len(last))]))

@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/query"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -76,7 +76,7 @@ func meetsEachOnce(
 }
 
 func TestLoopSeesTheMomentOfItsStart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		y, ctx := newTreasury(t, n, partitioned), t.Context()
 		for org, count := range walletsOf {
@@ -119,7 +119,7 @@ func reversed(all []wallet) (turned []wallet) {
 }
 
 func TestLoopThatLosesItsSnapshotGoesOn(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withSnapshotBytes(t, 1, func(t *testing.T, n *kv.Node) {
 		y, r := newTreasury(t, n, true), n.Reader(t.Context())
 		all := y.manyWallets(t, n)
@@ -177,7 +177,7 @@ func TestLongLoopWithAFilterRepeatsLittle(t *testing.T) {
 }
 
 func TestLoopOutlastsAFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, what := range []string{"IDs", "index"} {
 		kvtest.Bubble(t, func(t *testing.T) {
 			c := kvtest.NewGroup(t, 3)
@@ -214,7 +214,7 @@ func TestLoopLosesItsSnapshotBeforeTheUsers(t *testing.T) {
 
 // The entries of this index lie in one partition, and their records in all.
 func TestLoopAcrossTenantsAndGroupsSeesOneMoment(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		n, users := distantGroups(t, 3, 1).Node(0), tenants(true)
 		byState := users.Index("state", func(u user) Key { return K("open", u.ID) })
@@ -239,7 +239,7 @@ func TestLoopAcrossTenantsAndGroupsSeesOneMoment(t *testing.T) {
 }
 
 func TestLongLoopOverASum(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, snapshotBytes := range []int64{0, 1} {
 		withSnapshotBytes(t, snapshotBytes, func(t *testing.T, n *kv.Node) {
 			users, all := New("users", userID), manyUsers(query.TotalsAtOnce+50)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -199,7 +199,7 @@ func TestAScopeThatLacksAPartIsRefused(t *testing.T) {
 }
 
 func TestFurtherNumbersTakeNoRoundTrip(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		d := plainDesk(t, c.Node((c.Primary([]byte("{red#}"))+1)%3), true)

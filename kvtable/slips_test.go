@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -98,7 +98,7 @@ func TestTypesAreProbedOnceAndWithoutConflict(t *testing.T) {
 }
 
 func TestLoopEndsAtTheLastKeyOfItsStart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		const records = 300 // more than a page of a scan
 		users := New("users", age, Options[user]{Partitioned: partitioned})
@@ -219,7 +219,7 @@ func TestAnIndexStopsBeingUnique(t *testing.T) {
 }
 
 func TestIndexCountsByTheClustersTime(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		c.ShiftClock(0, 10*time.Minute) // so the third host, whose clock is time.Now, is slow

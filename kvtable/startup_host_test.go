@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 )
 
 func TestAHostTakesBackItsTablesIfAPartFails(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	o, failure := kvhost.Options{Dir: t.TempDir()}, errors.New("the last part fails")
 	start := func(isNew bool, last error) error {
 		tables := twoTables(isNew)

@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/table/indexing"
 	"github.com/hessonite/kv/internal/table/query"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -83,7 +83,7 @@ func TestSumFollowsTheRecords(t *testing.T) {
 }
 
 func TestSumWithManyKeys(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inBothLayouts(t, func(t *testing.T, n *kv.Node, partitioned bool) {
 		users, old, r := tenants(partitioned), tenants(partitioned), n.Reader(t.Context())
 		byID := users.Sum("each", func(u user) (Key, int64) { return K(u.ID), int64(u.Age % 3) })
@@ -261,7 +261,7 @@ func TestReadingASumCostsTheSameAmongManyRecords(t *testing.T) {
 		users, stored := tenants(true), 0
 		ages := users.Sum("ages", agesOfTenant)
 		must(t, users.Prepare(t.Context(), n))
-		for _, size := range testsize.Pick([]int{10, 500}, []int{1000, 5000}, []int{1000, 1e6}) {
+		for _, size := range testkit.BySize([]int{10, 500}, []int{1000, 5000}, []int{1000, 1e6}) {
 			for stored < size {
 				some := make([]user, min(500, size-stored))
 				for i := range some {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestWritesKeepTheIndexes(t *testing.T) {
@@ -93,7 +93,7 @@ func TestQueriesStayInTheirBounds(t *testing.T) {
 }
 
 func TestPageOfTheLargestRecords(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T, n *kv.Node) {
 		users, large := New("users", userID), strings.Repeat("x", MaxRecordSize-100)
 		var want []string

@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/steps"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -168,7 +168,7 @@ func (s service) keepFew(p *process) {
 }
 
 func TestAChangedFunctionIsRepairedAndRolledBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	// A rollback starts the old executable, or one that was built anew from the old source.
 	for _, back := range []string{"plain", "reverted"} {
 		inService(t, func(s service) {
@@ -192,7 +192,7 @@ func TestAChangedFunctionIsRepairedAndRolledBack(t *testing.T) {
 }
 
 func TestBesideAnotherBuildACheckOnlyReports(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		late := s.begin(1)
 		p := s.deploy(2, "lower")
@@ -213,7 +213,7 @@ func TestBesideAnotherBuildACheckOnlyReports(t *testing.T) {
 
 // The old build has made the last check. The canary writes keys of its own.
 func TestTheKeysOfACanaryAreTakenBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		canary := s.deploy(2, "lower")
@@ -249,7 +249,7 @@ func TestANewIndexLeavesTheKeysOfOthersAlone(t *testing.T) {
 }
 
 func TestOnlyABuildThatDeclaresTheIndexHoldsUpItsRepair(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		ctx := s.Context()
 		start := func(node int, name string, declare func(*Table[user])) *Table[user] {
@@ -279,7 +279,7 @@ func TestOnlyABuildThatDeclaresTheIndexHoldsUpItsRepair(t *testing.T) {
 
 // Two programs share the table for good, and one of them has two processes.
 func TestEachBuildChecksOnce(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		ctx, worker := s.Context(), s.begin(1)
 		one, two := s.deploy(2, "server"), s.declare(0, "server")
@@ -303,7 +303,7 @@ func TestEachBuildChecksOnce(t *testing.T) {
 }
 
 func TestADuplicateIsShownUntilItIsGone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		p := s.deploy(1, "lower")
@@ -324,7 +324,7 @@ func TestADuplicateIsShownUntilItIsGone(t *testing.T) {
 }
 
 func TestAnUnfitRecordIsShownUntilItIsGone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		p := s.deploy(1, "plain")
 		must(s, put(s, p.n, p.users, manyUsers(5000)...))
@@ -355,7 +355,7 @@ func (s service) slowCheck(node int) *process {
 }
 
 func TestAnotherProcessTakesOverFromAKilledChecker(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		first := s.deploy(1, "lower")
@@ -371,7 +371,7 @@ func TestAnotherProcessTakesOverFromAKilledChecker(t *testing.T) {
 }
 
 func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		s.begin(1)
 		p := s.slowCheck(1)
@@ -383,7 +383,7 @@ func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
 }
 
 func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		old, all := s.deploy(1, "plain"), manyUsers(2*deploy.SmallSample+4*steps.Size)
 		for i := range 4 * steps.Size {
@@ -403,7 +403,7 @@ func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 
 // The audit of a large table takes hours.
 func TestAnAuditMakesWayForAComparison(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		p := s.deploy(1, "plain")
 		must(s, put(s, p.n, p.users, manyUsers(5*steps.PacedPage)...))
@@ -427,7 +427,7 @@ func TestAnAuditMakesWayForAComparison(t *testing.T) {
 // Two processes audit eight tables. The function of the index stands for all work of the check and
 // of the writer, on the one processor that they share.
 func TestAWriterKeepsItsRateBesideTheAudits(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inService(t, func(s service) {
 		ctx, processor := s.Context(), make(chan struct{}, 1)
 		var counts, awaited atomic.Bool

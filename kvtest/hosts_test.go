@@ -14,7 +14,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -104,7 +104,7 @@ func TestRollingRestartHandsOver(t *testing.T) {
 }
 
 func TestHostWithoutItsDiskGetsTheDataBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, func(t *testing.T, c *kvtest.Hosts, primary, _, _ int) {
 		count(t, c.Node(primary), 1)
 		store := c.Node(primary).Status().StoreID
@@ -117,7 +117,7 @@ func TestHostWithoutItsDiskGetsTheDataBack(t *testing.T) {
 }
 
 func TestAddedHostTakesOverFromADrainedOne(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, func(t *testing.T, c *kvtest.Hosts, primary, second, _ int) {
 		worker, added := c.AddWorker(), c.Add()
 		count(t, c.Node(worker), 1)
@@ -162,7 +162,7 @@ func TestLinkFaultsHaveOneDirection(t *testing.T) {
 }
 
 func TestSickDisks(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, func(t *testing.T, c *kvtest.Hosts, primary, second, _ int) {
 		const delay = 40 * time.Millisecond
 		c.SlowDisk(second, delay)
@@ -192,7 +192,7 @@ func TestSickDisks(t *testing.T) {
 
 // A hung disk holds the voter too. With another voter dead, nothing is decided.
 func TestHungDiskStopsItsVoter(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, func(t *testing.T, c *kvtest.Hosts, primary, second, third int) {
 		c.HangDisk(second)
 		c.Kill(third)
@@ -206,7 +206,7 @@ func TestHungDiskStopsItsVoter(t *testing.T) {
 }
 
 func TestStopOutlastsAHungDisk(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, func(t *testing.T, c *kvtest.Hosts, primary, second, _ int) {
 		count(t, c.Node(second), 1)
 		c.HangDisk(primary)
@@ -221,7 +221,7 @@ func TestStopOutlastsAHungDisk(t *testing.T) {
 
 // A test must see what production sees, whichever way it has made its groups.
 func TestWatchCoversAllGroups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, open := range map[string]func(*testing.T) *kv.Node{
 		"hosts": func(t *testing.T) *kv.Node {
 			other := kvtest.WithHostOptions(func(int, *kvhost.Options) {}) // must not undo the first
@@ -255,7 +255,7 @@ func TestWatchCoversAllGroups(t *testing.T) {
 }
 
 func TestArchiveGoesOnAfterAKill(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c, store := kvtest.NewHosts(t, 3), kvarchive.Dir(t.TempDir())
 		ended := make(chan error, 2)
@@ -284,7 +284,7 @@ func TestArchiveGoesOnAfterAKill(t *testing.T) {
 }
 
 func TestHostsInRealTime(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	c := kvtest.NewHosts(t, 3)
 	count(t, c.Node(0), 1)

@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The bytes of a frame count as they come; heads of frames and heartbeats do not.
 func TestTCPCountsWhatHasArrivedOfAFrame(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	c, s := admitted(t, b)
 	arrives := func(want int64) {

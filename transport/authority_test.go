@@ -12,25 +12,25 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
 // authority signs certificates for nodes. They last an hour, as its own does.
 type authority struct {
-	*testcert.Authority
+	*testkit.Authority
 	pool *x509.CertPool
 }
 
 func newAuthority(t testing.TB) *authority {
-	a := testcert.NewAuthority(t, "authority", nil, lasting(time.Hour))
+	a := testkit.NewAuthority(t, "authority", nil, lasting(time.Hour))
 	return &authority{a, a.Pool()}
 }
 
 // deputy is an intermediate authority. A peer that trusts a needs the deputy's certificate beside
 // the one that the deputy has signed.
 func (a *authority) deputy(t testing.TB) *authority {
-	return &authority{testcert.NewAuthority(t, "deputy", a.Authority, lasting(time.Hour)), a.pool}
+	return &authority{testkit.NewAuthority(t, "deputy", a.Authority, lasting(time.Hour)), a.pool}
 }
 
 // shown is a certificate with the deputy's that signed it.
@@ -43,7 +43,7 @@ func (a *authority) shown(cert tls.Certificate) tls.Certificate {
 func (a *authority) issue(t testing.TB, change ...func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
 	usage := func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageDigitalSignature }
-	cert, key := a.Issue(t, append([]testcert.Change{usage, lasting(time.Hour)}, change...)...)
+	cert, key := a.Issue(t, append([]testkit.CertChange{usage, lasting(time.Hour)}, change...)...)
 	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}
 }
 
@@ -67,15 +67,15 @@ func (a *authority) files(t testing.TB, cert tls.Certificate) transport.TLSFiles
 
 func writeCert(t testing.TB, f transport.TLSFiles, cert tls.Certificate) {
 	t.Helper()
-	write(t, f.KeyFile, testcert.KeyPEM(t, cert.PrivateKey))
-	write(t, f.CertFile, testcert.PEM(cert.Leaf))
+	write(t, f.KeyFile, testkit.KeyPEM(t, cert.PrivateKey))
+	write(t, f.CertFile, testkit.PEM(cert.Leaf))
 }
 
 func writeCA(t testing.TB, f transport.TLSFiles, authorities ...*authority) {
 	t.Helper()
 	var all []byte
 	for _, a := range authorities {
-		all = append(all, testcert.PEM(a.Cert)...)
+		all = append(all, testkit.PEM(a.Cert)...)
 	}
 	write(t, f.CAFile, all)
 }

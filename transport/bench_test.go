@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // openPair makes two connected transports.
@@ -33,7 +33,7 @@ func benchListen(b *testing.B, o TCPOptions) Transport {
 // benchTLS is mutual TLS; the nodes share a certificate that names both and is its own authority.
 func benchTLS(b *testing.B) (from, to Transport) {
 	b.Helper()
-	a := testcert.NewAuthority(b, "", nil, func(c *x509.Certificate) {
+	a := testkit.NewAuthority(b, "", nil, func(c *x509.Certificate) {
 		c.URIs = []*url.URL{NodeURI("", "a"), NodeURI("", "b")}
 	})
 	pool := a.Pool()

@@ -8,8 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -23,13 +22,13 @@ func lasting(d time.Duration) func(*x509.Certificate) {
 func (a *authority) renewed(t *testing.T, d time.Duration) *authority {
 	template := *a.Cert
 	template.SerialNumber, template.NotAfter = nil, time.Now().Add(d)
-	b := &testcert.Authority{Key: a.Key}
+	b := &testkit.Authority{Key: a.Key}
 	b.Cert = b.Sign(t, &template, b.Key)
 	return &authority{b, b.Pool()}
 }
 
 func TestCertificateExpires(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca, name := newAuthority(t), uri("prod", "a")
 	short, long := ca.issue(t, name, lasting(time.Minute)), ca.issue(t, name, lasting(9*time.Hour))
 	over, both, deputy := ca.renewed(t, -time.Minute), ca.renewed(t, 5*time.Hour), ca.deputy(t)
@@ -59,7 +58,7 @@ func TestCertificateExpires(t *testing.T) {
 }
 
 func TestCertificateExpiresFollowsTheFilesInUse(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	ca, name := newAuthority(t), uri("prod", "b")
 	first := ca.issue(t, name, lasting(20*time.Minute))
@@ -83,7 +82,7 @@ func TestCertificateExpiresFollowsTheFilesInUse(t *testing.T) {
 }
 
 func TestWrongCertificateBlamesItsOwner(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	start := func(cert tls.Certificate) error {
 		_, err := transport.ListenTCP("127.0.0.1:0",

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // frugal fails if reading allocates more than a small multiple of the bytes that are there, beside
 // a first step, whatever lengths the bytes announce.
 func frugal(t *testing.T, size, step int, read func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(read), uint64(16*size+step+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(read), uint64(16*size+step+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes were allocated for %d that came, %d are the most", got, size, limit)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // golden is the bytes of a file in testdata: hexadecimal, with comments. What a released version
@@ -174,7 +174,7 @@ func TestGoldenDelay(t *testing.T) {
 
 // Releases in a row form one cluster, whoever dials; releases further apart say why they do not.
 func TestVersionsMeet(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for _, c := range []struct {
 		name         string
 		older, newer [2]uint16

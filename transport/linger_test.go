@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A caller may send and close between the writer's look at the queue and its look at the stream.
@@ -31,7 +31,7 @@ func TestTCPWriterGoesOnWhileAClosedStreamHasFrames(t *testing.T) {
 
 // What was sent before Close arrives at a peer that goes on receiving, however long that takes.
 func TestTCPClosedInPeaceOnASlowLink(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const idle, size = 1500 * time.Millisecond, 24 << 20
 	b := listen(t, TCPOptions{NodeID: "b", IdleTimeout: idle, Heartbeat: idle / 3})
@@ -78,7 +78,7 @@ func (r slowReader) Read(b []byte) (int, error) {
 // A handler closes its stream itself, and the transport does so once more. What was sent before
 // still arrives.
 func TestTCPClosedTwiceInPeace(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	const size = 24 << 20
 	a, b := listen(t, TCPOptions{NodeID: "a"}), listen(t, TCPOptions{NodeID: "b"})
 	b.Handle("test", func(s Stream) {

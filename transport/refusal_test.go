@@ -14,13 +14,13 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A thousand refusals a second for ten minutes make a line for each reason every ten seconds, which
 // says how many were left out.
 func TestRefusalLogIsBounded(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := new(syncBuffer)
 		logger := hclog.New(&hclog.LoggerOptions{Output: log})
@@ -47,7 +47,7 @@ func TestRefusalLogIsBounded(t *testing.T) {
 
 // A line in the log is one line, whatever a stranger calls itself.
 func TestRefusalsQuoteStrangers(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	log := new(syncBuffer)
 	b := listen(t, TCPOptions{NodeID: "b", ClusterID: "here", Logger: hclog.New(&hclog.LoggerOptions{Output: log})})
 	b.Handle("test", func(Stream) { t.Error("the handler ran") })

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/auth/secret"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 	"github.com/hessonite/kv/transport/transporttest"
 )
@@ -42,7 +42,7 @@ func listenSecret(t *testing.T, list transport.Secret) (transport.Transport, *lo
 
 // Half of the nodes dial with TLS and half without, as in the middle of a cluster's upgrade.
 func TestConformanceSecret(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	transporttest.Run(t, func(testing.TB) transporttest.Open {
 		lists := []transport.Secret{"plaintext," + newSecret, newSecret + ",plaintext"}
 		return func(id cluster.NodeID) (transport.Transport, error) {
@@ -54,7 +54,7 @@ func TestConformanceSecret(t *testing.T) {
 
 // Neighbours in the rounds of an upgrade and of a rotation reach each other. Others say why not.
 func TestRoundsOfSecrets(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	t.Setenv(secret.Variable, "")
 	rounds := []transport.Secret{"", "plaintext," + oldSecret, oldSecret + ",plaintext", oldSecret,
 		oldSecret + "," + newSecret, newSecret + "," + oldSecret, newSecret}
@@ -97,7 +97,7 @@ func TestRoundsOfSecrets(t *testing.T) {
 }
 
 func TestWhereTheSecretComesFrom(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	t.Setenv(secret.Variable, oldSecret)
 	byVariable, _ := listenSecret(t, "")
 	byOption, _ := listenSecret(t, newSecret)
@@ -125,7 +125,7 @@ func TestWhereTheSecretComesFrom(t *testing.T) {
 // The text of an address decides. Nothing here is dialled or bound off loopback, even without the
 // guard: CheckAddr contacts nobody, and a wildcard without Advertise is refused too.
 func TestOffLoopbackNeedsASecret(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	t.Setenv(secret.Variable, "")
 	open, _ := listenSecret(t, "")
 	for addr, loopback := range map[string]bool{
@@ -163,7 +163,7 @@ func TestOffLoopbackNeedsASecret(t *testing.T) {
 }
 
 func TestSecretIsNotPrinted(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	o := transport.TCPOptions{NodeID: "a", Secret: newSecret}
 	tr, _ := listenSecret(t, newSecret)
 	tr.Close()

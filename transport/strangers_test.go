@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -66,7 +66,7 @@ func trickle(c net.Conn, b []byte) {
 // Each kind of stranger is refused, told apart, and cut in bounded time; the node says so in its
 // log.
 func TestKindsOfStrangers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	ca := newAuthority(t)
 	good := ca.config(t, ca.issue(t, uri("prod", "a"), dns("a")))
 	good.ServerName = "b"
@@ -147,7 +147,7 @@ func TestKindsOfStrangers(t *testing.T) {
 
 // Each end says so when only the other speaks TLS: it is the most frequent mistake of operators.
 func TestTLSAtOneEndOnly(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	with, without := listenTLS(t, "b", ca.config(t, ca.issue(t, uri("prod", "b")))), listenTLS(t, "b", nil)
 	for _, c := range []struct{ from, to transport.Transport }{{with, without}, {without, with}} {
@@ -209,9 +209,9 @@ func (c *crowd) join(t *testing.T, n int, from, to string, say func(i int) []byt
 // number of goroutines and bytes, a few lines in the log, and keep nobody out. One waits in vain
 // for the other nine thousand and some to be served.
 func TestTenThousandStrangers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const handshakes = 128
-	rounds := testsize.Pick(2, 2, 10)
+	rounds := testkit.BySize(2, 2, 10)
 	strangers := 1000 * rounds
 	ca := newAuthority(t)
 	hello := clientHello(t)
@@ -293,7 +293,7 @@ func measure() usage {
 // Strangers who come again and again, faster than anybody can be refused, do not keep out a node on
 // another host.
 func TestStormFromOneHost(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	b, err := transport.ListenTCP(here+":0", transport.TCPOptions{NodeID: "b", ClusterID: "prod", MaxHandshakes: 16,
 		TLS: ca.config(t, ca.issue(t, uri("prod", "b")))})
@@ -340,7 +340,7 @@ func TestStormFromOneHost(t *testing.T) {
 
 // One peer cannot take all the streams that there are.
 func TestMaxPeerConns(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	b, err := transport.ListenTCP(here+":0", transport.TCPOptions{NodeID: "b", ClusterID: "prod", MaxConns: 3, MaxPeerConns: 2,
 		TLS: ca.config(t, ca.issue(t, uri("prod", "b")))})

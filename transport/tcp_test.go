@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // listen opens a TCP transport on loopback for the time of the test.
@@ -107,7 +107,7 @@ func encodeFrame(kind frameKind, head, body []byte) []byte {
 }
 
 func TestTCPStrangersAreRefused(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	good := validHello(&tcpTransport{o: TCPOptions{ClusterID: "here"}})
 	flipped := good.encode()
 	flipped[20] ^= 1
@@ -142,7 +142,7 @@ func TestTCPStrangersAreRefused(t *testing.T) {
 }
 
 func TestTCPRefusalsAtTheDial(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for name, c := range map[string]struct {
 		a, b     TCPOptions
 		versions [2]uint16 // of b
@@ -171,7 +171,7 @@ func TestTCPRefusalsAtTheDial(t *testing.T) {
 
 // A node that is taken for another says so, and runs no handler.
 func TestTCPHelloForAnotherNode(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	b.Handle("test", func(Stream) { t.Error("the handler ran") })
 	h := validHello(b)
@@ -185,7 +185,7 @@ func TestTCPHelloForAnotherNode(t *testing.T) {
 
 // Whoever answers, the dial ends with a typed error.
 func TestTCPDialsToImpostors(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	corrupt := (&answer{version: 2, node: "b"}).encode()
 	corrupt[len(corrupt)-1] ^= 1
 	for name, c := range map[string]struct {
@@ -226,7 +226,7 @@ func TestTCPDialsToImpostors(t *testing.T) {
 }
 
 func TestTCPSlowHandshakesAreCut(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b", HandshakeTimeout: 100 * time.Millisecond, MaxHandshakes: 2})
 	b.Handle("test", func(s Stream) { s.Recv(context.Background()) })
 	var slow []net.Conn
@@ -249,7 +249,7 @@ func TestTCPSlowHandshakesAreCut(t *testing.T) {
 
 // A dial to a host that accepts and says nothing ends by itself.
 func TestTCPDialToASilentHost(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -267,7 +267,7 @@ func TestTCPDialToASilentHost(t *testing.T) {
 }
 
 func TestTCPMaxConns(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	a, b := listen(t, TCPOptions{NodeID: "a"}), listen(t, TCPOptions{NodeID: "b", MaxConns: 1})
 	returned := make(chan struct{}, 3)
 	b.Handle("test", func(s Stream) {
@@ -292,7 +292,7 @@ func TestTCPMaxConns(t *testing.T) {
 
 // Every damage that a connection can do to a frame is noticed.
 func TestTCPDamagedFrames(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	good := encodeFrame(kindData, []byte("head"), []byte("body"))
 	large := encodeFrame(kindData, []byte("head"), make([]byte, smallPart+1))
 	header := func(change func(b []byte)) []byte { // with a right checksum
@@ -338,7 +338,7 @@ func TestTCPDamagedFrames(t *testing.T) {
 
 // Each body is verified by its sum, whoever has computed that, before anyone sees it.
 func TestTCPBodySums(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for _, size := range []int{10, smallPart, smallPart + 1, 200_000} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			a, b := tcpPair(t, TCPOptions{}, TCPOptions{})
@@ -374,7 +374,7 @@ func TestTCPBodySums(t *testing.T) {
 }
 
 func TestTCPFrameAfterTheLast(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	conn, s := admitted(t, b)
 	conn.Write(slices.Concat(encodeFrame(kindCloseWrite, nil, nil), encodeFrame(kindData, []byte("more"), nil)))
@@ -384,7 +384,7 @@ func TestTCPFrameAfterTheLast(t *testing.T) {
 
 // A peer that announces much and sends little makes us hold little.
 func TestTCPLiarCostsLittle(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b", MaxFrame: 1 << 30})
 	conn, _ := admitted(t, b)
 	var before, after runtime.MemStats
@@ -403,7 +403,7 @@ func TestTCPLiarCostsLittle(t *testing.T) {
 }
 
 func TestTCPSilentPeerBreaks(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b", IdleTimeout: 100 * time.Millisecond})
 	_, s := admitted(t, b)
 	start := time.Now()
@@ -415,7 +415,7 @@ func TestTCPSilentPeerBreaks(t *testing.T) {
 
 // Heartbeats keep an idle stream, also when the two ends have different ideas of silence.
 func TestTCPHeartbeatsKeepIdleStreams(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	a, b := tcpPair(t, TCPOptions{IdleTimeout: 500 * time.Millisecond}, TCPOptions{Heartbeat: time.Hour, IdleTimeout: 3 * time.Hour})
 	idle := time.After(1500 * time.Millisecond)
@@ -432,7 +432,7 @@ func TestTCPHeartbeatsKeepIdleStreams(t *testing.T) {
 }
 
 func TestTCPFrameAboveALimit(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	a, b := tcpPair(t, TCPOptions{MaxFrame: 2000}, TCPOptions{MaxFrame: 1000})
 	for _, s := range []*tcpStream{a, b} { // the smaller limit holds for both
 		if err := s.Send(t.Context(), Frame{Body: make([]byte, 1001)}); !errors.Is(err, ErrTooLarge) {
@@ -445,7 +445,7 @@ func TestTCPFrameAboveALimit(t *testing.T) {
 
 // What was received is kept apart: releasing one frame does not touch the others.
 func TestTCPReleasedMemoryIsUsedAgain(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	a, b := tcpPair(t, TCPOptions{}, TCPOptions{})
 	body := bytes.Repeat([]byte{7}, 100_000)
 	var first *byte

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func client(t *testing.T, o TCPOptions) Transport {
@@ -19,7 +19,7 @@ func client(t *testing.T, o TCPOptions) Transport {
 }
 
 func TestClientsTakeNoStreamOfTheCluster(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	a, c := listen(t, TCPOptions{NodeID: "a"}), client(t, TCPOptions{NodeID: "a"})
 	b := listen(t, TCPOptions{NodeID: "b", MaxConns: 2, MaxPeerConns: 1})
 	b.Handle("raft", func(s Stream) { s.Recv(t.Context()) })
@@ -38,7 +38,7 @@ func TestClientsTakeNoStreamOfTheCluster(t *testing.T) {
 }
 
 func TestStarvedClientStretchesNoTimeOut(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	a, c := listen(t, TCPOptions{NodeID: "a"}), client(t, TCPOptions{NodeID: "c"})
 	b := listen(t, TCPOptions{NodeID: "b"})
 	b.Handle("test", func(s Stream) { s.Recv(t.Context()) })

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/clock/sched"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // starve keeps all processors busy until stop is called, or the test ends.
@@ -36,7 +36,7 @@ func starve(t *testing.T) (stop func()) {
 // A starved transport reports its delay, and writes and reads in other ways. Frames must still
 // arrive whole and in order, also while the socket is full.
 func TestStarvedTransport(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	from, to := tcpPair(t, TCPOptions{}, TCPOptions{})
 	stop := starve(t)
 	waitFor(t, func() bool { return to.t.Delays().Hosts["a"] > 0 && from.t.delays.meter.Starved() })
@@ -78,7 +78,7 @@ func TestStarvedTransport(t *testing.T) {
 }
 
 func TestReportsOfAPeer(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	b := listen(t, TCPOptions{NodeID: "b"})
 	c, s := admitted(t, b)
 	c.Write(encodeFrame(kindDelay, []byte{0xff, 0xff, 0xff, 0xff}, nil))
@@ -94,7 +94,7 @@ func TestReportsOfAPeer(t *testing.T) {
 
 // Under a heavy load on the collector, each allocation can cost a report its time.
 func TestReportAllocatesNothing(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	from, to := tcpPair(t, TCPOptions{}, TCPOptions{})
 	r := newReporter()
 	// While the stream's own writer has the turn, a report goes through the queue, and allocates.

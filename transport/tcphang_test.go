@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -24,7 +24,7 @@ func (e expiring) Err() error {
 
 // A dial that runs out of time tells a process that hangs from a host that is not there.
 func TestDialSaysThatThePeerHangs(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestWatchesTakeNoStreamOfTheCluster(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	a := listen(t, TCPOptions{NodeID: "a"})
 	b := listen(t, TCPOptions{NodeID: "b", MaxConns: 2, MaxPeerConns: 2})
 	for _, p := range []Protocol{"watch", "watch#2", "replicate", "raft"} {

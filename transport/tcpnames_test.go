@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // resolver stands for a name server. All names have the same answer.
@@ -117,7 +117,7 @@ func (n *namedPair) isDialled() {
 }
 
 func TestDialTakesTheLastAddress(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	n := newNamedPair(t)
 	n.fails()
 	var dns *net.DNSError
@@ -144,7 +144,7 @@ func TestDialTakesTheLastAddress(t *testing.T) {
 }
 
 func TestDialFollowsANewAddress(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	n := newNamedPair(t)
 	n.reaches("at first")
 	n.b.Close()
@@ -175,7 +175,7 @@ func TestDialFollowsANewAddress(t *testing.T) {
 }
 
 func TestStrangerAtTheLastAddress(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	n := newNamedPair(t)
 	n.reaches("at first")
 	n.b.Close()
@@ -189,7 +189,7 @@ func TestStrangerAtTheLastAddress(t *testing.T) {
 }
 
 func TestDialOfAPeerThatHasOnlyDialledIn(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	t.Run("at its source", func(t *testing.T) {
 		n := newNamedPair(t)
 		n.fails()
@@ -208,7 +208,7 @@ func TestDialOfAPeerThatHasOnlyDialledIn(t *testing.T) {
 }
 
 func TestNamesAreBounded(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	n := newNamedPair(t)
 	n.reaches("at first")
 	n.hangs()

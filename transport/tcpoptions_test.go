@@ -10,11 +10,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestTCPOptionsReportEveryFault(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	o := TCPOptions{
 		Advertise: "0.0.0.0:1", ClusterID: strings.Repeat("x", 300), MaxFrame: -1, MaxConns: -1, MaxPeerConns: -1,
 		Heartbeat: time.Second, IdleTimeout: time.Second,
@@ -60,7 +60,7 @@ func TestCheckAddr(t *testing.T) {
 
 // The operator hears what is not protected.
 func TestTCPWarnsOfWhatIsNotProtected(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	const open, dialled = "the port is open", "nodes that are dialled are not"
 	mutual := &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, io.EOF }}

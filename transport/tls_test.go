@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 	"github.com/hessonite/kv/transport/transporttest"
 )
 
 func TestConformanceTLS(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	transporttest.Run(t, func(t testing.TB) transporttest.Open {
 		ca := newAuthority(t)
 		return func(id cluster.NodeID) (transport.Transport, error) {
@@ -24,7 +24,7 @@ func TestConformanceTLS(t *testing.T) {
 }
 
 func TestConformanceTLSFiles(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	transporttest.Run(t, func(t testing.TB) transporttest.Open {
 		ca := newAuthority(t)
 		return func(id cluster.NodeID) (transport.Transport, error) {
@@ -35,7 +35,7 @@ func TestConformanceTLSFiles(t *testing.T) {
 
 // Who is who, under mutual TLS: node a of cluster "prod" dials node b of it.
 func TestTLSIdentity(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca, other := newAuthority(t), newAuthority(t)
 	a := func(change ...func(*x509.Certificate)) *tls.Config { return ca.config(t, ca.issue(t, change...)) }
 	good := uri("prod", "a")
@@ -101,7 +101,7 @@ func TestTLSIdentity(t *testing.T) {
 
 // A server whose certificate is not in order is not believed, whatever it says.
 func TestTLSServersThatAreNotBelieved(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca, other := newAuthority(t), newAuthority(t)
 	for name, c := range map[string]struct {
 		config *tls.Config
@@ -133,7 +133,7 @@ func TestTLSServersThatAreNotBelieved(t *testing.T) {
 
 // What the user's own configuration verifies is verified, too, with the chains that were found.
 func TestTLSCallbacksOfTheUser(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	b := listenTLS(t, "b", ca.config(t, ca.issue(t, uri("prod", "b"))))
 	b.Handle("test", func(s transport.Stream) { s.Recv(t.Context()) })
@@ -163,7 +163,7 @@ func TestTLSCallbacksOfTheUser(t *testing.T) {
 
 // A certificate that an intermediate authority signed is as good, if it comes with that one's.
 func TestTLSIntermediate(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	d := ca.deputy(t)
 	for shown, want := range map[bool]error{true: nil, false: transport.ErrUnreachable} {
@@ -190,7 +190,7 @@ func TestTLSIntermediate(t *testing.T) {
 
 // The time by which a server's certificate is judged is the configuration's.
 func TestTLSTimeOfTheUser(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	b := listenTLS(t, "b", ca.config(t, ca.issue(t, uri("prod", "b"))))
 	b.Handle("test", func(s transport.Stream) { s.Recv(t.Context()) })

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -44,7 +44,7 @@ func dialable(t *testing.T, from, to transport.Transport) error {
 // everybody shows it each time: a session that was resumed would outlive the authority that vouched
 // for it.
 func TestTLSFilesAskForACertificate(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca, other := newAuthority(t), newAuthority(t)
 	b := listenFiles(t, "b", ca.files(t, ca.issue(t, uri("prod", "b"))), nil)
 	b.Handle("test", func(s transport.Stream) { s.Recv(t.Context()) })
@@ -76,7 +76,7 @@ func TestTLSFilesAskForACertificate(t *testing.T) {
 // The whole life of an authority: replaced by another while nodes run, and a stream of before goes
 // on.
 func TestTLSFilesAreReadAnew(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	before, after := newAuthority(t), newAuthority(t)
 	fa, fb := before.files(t, before.issue(t, uri("prod", "a"))), before.files(t, before.issue(t, uri("prod", "b")))
@@ -132,7 +132,7 @@ func TestTLSFilesAreReadAnew(t *testing.T) {
 
 // Whatever lies in the files, a node goes on with what it has, says so once, and counts it.
 func TestTLSFilesThatCannotBeUsed(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	ca := newAuthority(t)
 	var cases sync.WaitGroup // all at once, because they only wait for the next look at the files

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -26,7 +26,7 @@ func fails(t *testing.T, what string, err, kind error, words ...string) {
 }
 
 func TestCertificateWithoutTheURI(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	good := ca.issue(t, uri("prod", "b"))
 	hosts := []transport.Transport{
@@ -55,7 +55,7 @@ func TestCertificateWithoutTheURI(t *testing.T) {
 }
 
 func TestWorkersShareACertificate(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	b := listenFiles(t, "b", ca.files(t, ca.issue(t, uri("prod", "b"))), nil)
 	b.Handle("test", func(s transport.Stream) { s.Recv(t.Context()) })
@@ -71,7 +71,7 @@ func TestWorkersShareACertificate(t *testing.T) {
 }
 
 func TestTLSThatVerifiesNoDialler(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ca := newAuthority(t)
 	anonymous := listenTLS(t, "a", unchecked(&tls.Config{RootCAs: ca.pool,
 		ClientAuth: tls.RequireAndVerifyClientCert}))

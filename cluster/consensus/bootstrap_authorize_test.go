@@ -13,11 +13,11 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
-	lossSeeds = flag.Uint64("loss-seeds", testsize.Pick[uint64](8, 8, 400),
+	lossSeeds = flag.Uint64("loss-seeds", testkit.BySize[uint64](8, 8, 400),
 		"how many seeds TestMajorityOfDisksIsLost runs")
 	firstLossSeed = flag.Uint64("loss-seed", 0, "the first seed of TestMajorityOfDisksIsLost")
 )
@@ -26,7 +26,7 @@ var (
 // A seed fixes the options and the faults, but not Raft's timeouts. Eight seeds in a row cover
 // three and five voters, with and without Readmit and Returning.
 func TestMajorityOfDisksIsLost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for i := range *lossSeeds {
 		seed := *firstLossSeed + i
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A voter that bootstrapped with the others, and died before it heard what they decided, makes no
@@ -37,8 +37,8 @@ func TestFounderThatDiedAtOnceFoundsNoSecondCluster(t *testing.T) {
 // The first voters start in any order, some of them more than once while they bootstrap. They
 // become one cluster.
 func TestVotersFoundInAnyOrder(t *testing.T) {
-	testsize.Slow(t)
-	for seed := range testsize.Pick[uint64](2, 2, 6) {
+	testkit.Slow(t)
+	for seed := range testkit.BySize[uint64](2, 2, 6) {
 		synctest.Test(t, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			n := 3 + 2*int(seed%2)

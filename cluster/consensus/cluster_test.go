@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func within(t testing.TB, d time.Duration) context.Context {
@@ -20,12 +20,7 @@ func within(t testing.TB, d time.Duration) context.Context {
 	return ctx
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func announce(id string) cluster.Announce {
 	return cluster.Announce{Node: cluster.NodeInfo{ID: cluster.NodeID(id), Addr: "addr-" + id,
@@ -150,7 +145,7 @@ func TestClosedLeaderEnds(t *testing.T) {
 				g.network.Delay(cluster.NodeID(a.ID), cluster.NodeID(b.ID), 20*time.Millisecond)
 			}
 		}
-		for round := range testsize.Pick(2, 2, 15) {
+		for round := range testkit.BySize(2, 2, 15) {
 			old := g.leaderOf(t)
 			c := g.members[old]
 			ctx, cancel := context.WithCancel(context.Background())
@@ -191,7 +186,7 @@ func TestRestart(t *testing.T) {
 		nodes := 0
 		for range 3 {
 			g.all()
-			for range testsize.Pick(20, 20, 30) {
+			for range testkit.BySize(20, 20, 30) {
 				nodes++
 				_, err := g.members["v2"].Propose(ctx, announce(fmt.Sprint("n", nodes)))
 				must(t, err)

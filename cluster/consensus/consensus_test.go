@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/clustertest"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -108,7 +108,7 @@ func TestSuite(t *testing.T) {
 					g := newGroup(t, tc.voters, "", func(c *consensus.Options) {
 						c.Cluster, c.ManualFailover = o, !o.AutoFailover
 						// fewer messages
-						c.Timing.Heartbeat *= testsize.Pick[time.Duration](10, 10, 1)
+						c.Timing.Heartbeat *= testkit.BySize[time.Duration](10, 10, 1)
 					})
 					g.all()
 					if g.members[tc.use] == nil {

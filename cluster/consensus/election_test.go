@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // quietGroup returns voters that have nothing left to write, with the leader first. Writes of the
@@ -188,7 +188,7 @@ func TestHalfStoredVoteElectsNobody(t *testing.T) {
 // When messages are slow, both followers of a dead leader often stand for election at once. A split
 // vote would cost another time-out, which lasts for seconds beside a busy service.
 func TestTwoCandidatesDoNotSplitTheVote(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const delay = 70 * time.Millisecond
 	for range 30 { // about one election in ten has such a tie
 		synctest.Test(t, func(t *testing.T) {
@@ -212,7 +212,7 @@ func TestTwoCandidatesDoNotSplitTheVote(t *testing.T) {
 // The followers of a far leader answer more rarely than a heartbeat's time-out. The leader must
 // still count them as present, or it would never find that it is far from all of them.
 func TestAFarLeaderHandsTheLeadOver(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for run := range 40 {
 		synctest.Test(t, func(t *testing.T) {
 			delay := time.Duration(250+3*run) * time.Millisecond

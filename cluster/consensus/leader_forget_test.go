@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A primary that hung for longer than its lease comes back at the moment at which it is forgotten.
@@ -24,7 +24,7 @@ func TestNoLeaseForWhoIsBeingForgotten(t *testing.T) {
 		c := g.members[g.leaderOf(t)]
 		h := &forgetting{t: t, c: c, a: announce("a"), b: announce("b")}
 		decide(t, c, h.b)
-		step := testsize.Pick[time.Duration](8, 8, 2) * time.Millisecond
+		step := testkit.BySize[time.Duration](8, 8, 2) * time.Millisecond
 		for gap := time.Duration(0); gap < 30*time.Millisecond; gap += step {
 			h.forget(gap)
 		}

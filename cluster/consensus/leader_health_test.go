@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -30,7 +30,7 @@ func keepBusy(t *testing.T, c *consensus.Coordinator) {
 // The leader is busy, and its successor is further from it than the other followers are. They get
 // each entry first, and would refuse their votes.
 func TestSuccessorThatLagsWinsTheFirstElection(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, voters := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {
 			g, ids, _ := quietGroup(t, voters)

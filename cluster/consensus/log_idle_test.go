@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // beating are nodes that do nothing but beat, as kv nodes do: thrice a lease, the primaries for a
@@ -57,7 +57,7 @@ func (b *beating) stop() {
 // At rest the log grows by the ticks of leases, at most fifty a lease, whatever the number of
 // nodes; and snapshots keep it short.
 func TestLogAtRest(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 3, t.TempDir(), func(o *consensus.Options) {
 			o.Timing = consensus.ForLAN()
@@ -74,11 +74,11 @@ func TestLogAtRest(t *testing.T) {
 			time.Sleep(time.Duration(seconds) * time.Second)
 			return g.members["v1"].Status().Last - before
 		}
-		none := testsize.Pick[uint64](5, 5, 60)
+		none := testkit.BySize[uint64](5, 5, 60)
 		if n := grown(0, 50, none); n != 0 {
 			t.Errorf("50 nodes that ask for no lease: %d entries in %d s", n, none)
 		}
-		short, long := testsize.Pick[uint64](2, 2, 30), testsize.Pick[uint64](8, 8, 240)
+		short, long := testkit.BySize[uint64](2, 2, 30), testkit.BySize[uint64](8, 8, 240)
 		many, one := grown(30, 0, short), grown(1, 0, long)
 		t.Logf("entries a second, with leases of %v: 1 primary %.1f, 30 primaries %.1f",
 			g.members["v1"].Lease(), float64(one)/float64(long), float64(many)/float64(short))

@@ -12,22 +12,22 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var diskSeeds = flag.Uint64("disk-seeds", testsize.Pick[uint64](2, 2, 20),
+var diskSeeds = flag.Uint64("disk-seeds", testkit.BySize[uint64](2, 2, 20),
 	"how many seeds TestDisksComeAndGo runs")
 
 // Voters are killed, cut off, emptied, and given old disks back, at any step of an admission. No
 // decided command is lost, all show one history, and in the end all vote. A seed fixes the faults
 // that are drawn, but not Raft's timeouts.
 func TestDisksComeAndGo(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for seed := range *diskSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newShuffle(t, seed)
-				for step := range testsize.Pick(20, 20, 60) {
+				for step := range testkit.BySize(20, 20, 60) {
 					s.fault(step)
 					s.propose(step)
 					time.Sleep(time.Duration(1+s.r.IntN(1<<(4+s.r.IntN(8)))) * time.Millisecond)

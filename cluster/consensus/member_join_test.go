@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // lag is three voters of which v3 lacks what the two others have decided, and all are closed.
@@ -113,7 +113,7 @@ func TestFirstStartComesLate(t *testing.T) {
 		g.open("v1")
 		g.open("v2")
 		decide(t, g.members["v1"], announce("a"))
-		time.Sleep(testsize.Pick(10*time.Second, 10*time.Second, 5*time.Minute))
+		time.Sleep(testkit.BySize(10*time.Second, 10*time.Second, 5*time.Minute))
 		v3 := g.open("v3")
 		settle()
 		if err := v3.Status().Err; err != nil {

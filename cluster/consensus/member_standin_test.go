@@ -16,7 +16,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -117,7 +117,7 @@ func (e *electorate) settle(leaving, want string) {
 }
 
 func TestScenario66VotesMove(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withElectorate(t, "abc", func(e *electorate) {
 		e.settle("a", "abc") // it has nowhere to go
 		e.start("def")

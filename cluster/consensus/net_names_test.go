@@ -17,7 +17,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -91,7 +91,7 @@ func TestFirstHostWaitsQuietly(t *testing.T) {
 			n.use(o)
 			o.Logger = hclog.New(&hclog.LoggerOptions{Output: &log, Mutex: &mu})
 		})
-		wait := testsize.Pick(time.Minute, time.Minute, 5*time.Minute)
+		wait := testkit.BySize(time.Minute, time.Minute, 5*time.Minute)
 		_, _ = g.open("v1").Voters(within(t, wait))
 		mu.Lock()
 		said := log.String()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // largeView announces so many nodes that the view takes several seconds at slowRate: longer than a
@@ -77,7 +77,7 @@ func TestSlowFollowerDelaysNoView(t *testing.T) {
 
 // A voter that reaches the other follower, but not the leader, can soon have commands decided.
 func TestLeadGoesToTheVoterThatReachesAll(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 3, "", func(o *consensus.Options) { o.Timing = consensus.ForLAN() })
 		g.all()
@@ -138,7 +138,7 @@ func TestLargeSnapshotOnASlowLink(t *testing.T) {
 // A coordinator closes at once while a snapshot is on its way over a slow link, whichever end it
 // is.
 func TestCloseDuringASlowSnapshot(t *testing.T) {
-	nodes := testsize.Pick(100, 100, 400) // the snapshot takes equally long at each size
+	nodes := testkit.BySize(100, 100, 400) // the snapshot takes equally long at each size
 	for _, closing := range []string{"leader", "v4"} {
 		synctest.Test(t, func(t *testing.T) {
 			g, _ := snapshotOnItsWay(t, nodes, slowRate*int64(nodes)/800)

@@ -8,14 +8,14 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
 // A slip in the options is refused before it is written into Raft's log. The error names the entry,
 // and how it should be.
 func TestOptionsNameTheSlip(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	end, err := transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: "n1"})
 	must(t, err)
 	defer end.Close()

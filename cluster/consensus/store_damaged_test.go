@@ -18,10 +18,10 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var damageSeeds = flag.Uint64("damage-seeds", testsize.Pick[uint64](1, 2, 20),
+var damageSeeds = flag.Uint64("damage-seeds", testkit.BySize[uint64](1, 2, 20),
 	"how many seeds TestDamagedVoterHeals runs")
 
 // damages are the ways to damage a file. at is an offset in it.
@@ -90,7 +90,7 @@ func TestDamageToEachFile(t *testing.T) {
 		for _, name := range names {
 			path, b := filepath.Join(dir, name), content[name]
 			for i, d := range damages {
-				tries := []int{testsize.Pick(12, 12, 400), 3, 1, 1}[i]
+				tries := []int{testkit.BySize(12, 12, 400), 3, 1, 1}[i]
 				for at := len(b) / (tries + 1); at < len(b); at += len(b)/tries + 1 {
 					must(t, d.do(path, b, at))
 					got, err := consensus.Inspect(dir)

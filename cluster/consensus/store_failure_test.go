@@ -9,15 +9,15 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Whichever write of a voter fails: the others decide without it, its coordinator serves its node
 // through them, and a start on the same directory brings it back.
 func TestEachWriteOfAVoterFails(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	failed := true
-	for n := 0; failed; n += 1 + max(0, n-testsize.Pick(3, 3, 0))/testsize.Pick(1, 1, 12) {
+	for n := 0; failed; n += 1 + max(0, n-testkit.BySize(3, 3, 0))/testkit.BySize(1, 1, 12) {
 		failed = false
 		t.Log("write", n)
 		synctest.Test(t, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -49,7 +49,7 @@ func onSplit(t *testing.T, test func(t *testing.T, c *split)) {
 // inFailovers runs a test several times, and killDuring kills later each time, within so many hops.
 // So some runs lose a request, and others the answer to a write that has happened.
 func inFailovers(t *testing.T, hops int, test func(t *testing.T, c *split)) {
-	for i := 0; i < hops; i += testsize.Pick(hops/4|1, hops/4|1, 1) {
+	for i := 0; i < hops; i += testkit.BySize(hops/4|1, hops/4|1, 1) {
 		delay := time.Duration(i)*hop + hop/2
 		t.Run(delay.String(), func(t *testing.T) {
 			onSplit(t, func(t *testing.T, c *split) {

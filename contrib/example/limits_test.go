@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/contrib/kvhttprate"
 	"github.com/hessonite/kv/contrib/kvlimiter"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // admitted sends four requests of one client to each host, in a failover.
@@ -87,7 +87,7 @@ func TestHTTPRateAgreesWithItsLocalCounter(t *testing.T) {
 func TestLimiterPassesTheLibrarysSuite(t *testing.T) {
 	onSplit(t, func(t *testing.T, c *split) {
 		tests.TestStoreSequentialAccess(t, kvlimiter.New(c.Node(1), "sequential"))
-		if testsize.Pick(false, false, true) { // it makes 250,000 calls
+		if testkit.BySize(false, false, true) { // it makes 250,000 calls
 			tests.TestStoreConcurrentAccess(t, kvlimiter.New(c.Node(1), "concurrent"))
 		}
 	})

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // serving is a server that serves its clients until the test ends.
@@ -163,7 +163,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 	for i := range 30 {
 		c := talkTo(t, s.addr)
 		all.Go(func() {
-			for round := range testsize.Pick(10, 12, 30) {
+			for round := range testkit.BySize(10, 12, 30) {
 				key, value := fmt.Sprint("k", i), strings.Repeat(fmt.Sprint(round), 1+(i*round*97)%30000)
 				var b []byte
 				for range 1 + round%5 {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Files of certificates as people save them: the server speaks TLS with them, or says what is wrong
@@ -40,7 +40,7 @@ func TestCertificatesAsPeopleSaveThem(t *testing.T) {
 	}
 	swap := func(b []byte, old, by string) []byte { return bytes.ReplaceAll(b, []byte(old), []byte(by)) }
 	ca, cert, key := good["ca.pem"], good["n1.pem"], good["n1.key"]
-	second := testcert.PEM(other.Cert)
+	second := testkit.PEM(other.Cert)
 	for name, tt := range map[string]struct {
 		file string
 		is   []byte

@@ -18,7 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/tui"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // user is a client that writes its own key and reads it back, until it is told to stop.
@@ -45,7 +45,7 @@ func patient(do func(words ...string) (string, error)) func(words ...string) (st
 func (u *user) run(stop <-chan struct{}, key string, do func(words ...string) (string, error)) {
 	do = patient(do)
 	// Users without a pause take all processors, so only those of the long size do without.
-	pause := testsize.Pick(20*time.Millisecond, 10*time.Millisecond, 0)
+	pause := testkit.BySize(20*time.Millisecond, 10*time.Millisecond, 0)
 	for i := 0; ; i++ {
 		select {
 		case <-stop:

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/tui"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testproc"
 )
 
 // argsEnv makes a process of this test binary a server: it holds its arguments.
@@ -43,7 +43,7 @@ type process struct {
 // spawn starts a server, and returns when it is ready.
 func spawn(t testing.TB, args ...string) *process {
 	t.Helper()
-	p := &process{cmd: testproc.Self(t, argsEnv, append(anywhere(args), args...))}
+	p := &process{cmd: testkit.SelfCommand(t, argsEnv, append(anywhere(args), args...))}
 	p.cmd.Env = append(p.cmd.Env,
 		"GORACE="+os.Getenv("GORACE")+" atexit_sleep_ms=0") // by default an exit takes a second
 	var log bytes.Buffer // read when the process has ended

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/examples/redisserver/internal/tui"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
-	storyKeys = testsize.Pick(10_000, 20_000, 200_000) // of 1 KiB each
+	storyKeys = testkit.BySize(10_000, 20_000, 200_000) // of 1 KiB each
 	// At each size a sync takes ten seconds, so the kill meets it.
-	storyRate = strconv.Itoa(testsize.Pick(1<<20, 2<<20, 20<<20))
+	storyRate = strconv.Itoa(testkit.BySize(1<<20, 2<<20, 20<<20))
 )
 
 // cli is redis-cli.

@@ -13,20 +13,20 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 	"github.com/redis/go-redis/v9"
 )
 
 // authority signs the certificates of a test's servers.
 type authority struct {
-	*testcert.Authority
+	*testkit.Authority
 	dir string
 }
 
 func newAuthority(t *testing.T) *authority {
-	a := &authority{testcert.NewAuthority(t, "authority", nil), t.TempDir()}
-	a.write(t, "ca.pem", testcert.PEM(a.Cert))
+	a := &authority{testkit.NewAuthority(t, "authority", nil), t.TempDir()}
+	a.write(t, "ca.pem", testkit.PEM(a.Cert))
 	return a
 }
 
@@ -44,8 +44,8 @@ func (a *authority) flags(t *testing.T, id string) []string {
 		c.Subject.CommonName, c.IPAddresses = id, []net.IP{net.IPv4(127, 0, 0, 1)}
 		c.URIs = []*url.URL{transport.NodeURI("redisserver", cluster.NodeID(id))}
 	})
-	a.write(t, id+".pem", testcert.PEM(cert))
-	a.write(t, id+".key", testcert.KeyPEM(t, key))
+	a.write(t, id+".pem", testkit.PEM(cert))
+	a.write(t, id+".key", testkit.KeyPEM(t, key))
 	at := func(f string) string { return filepath.Join(a.dir, f) }
 	return []string{"-tls-cert", at(id + ".pem"), "-tls-key", at(id + ".key"), "-tls-ca", at("ca.pem")}
 }

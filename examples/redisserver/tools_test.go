@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // benchmark is redis-benchmark; it must end well, and show no error.
@@ -25,8 +25,8 @@ func benchmark(t testing.TB, addr string, args ...string) {
 // redis-benchmark runs without an error against one server, and against a cluster with two
 // primaries.
 func TestBenchmark(t *testing.T) {
-	single := testsize.Pick("2000", "4000", "20000")
-	piped := testsize.Pick("5000", "10000", "50000")
+	single := testkit.BySize("2000", "4000", "20000")
+	piped := testkit.BySize("5000", "10000", "50000")
 	one := spawn(t)
 	benchmark(t, one.addr, "-t", "ping,set,get,incr,mset", "-n", single, "-r", "1000",
 		"-d", "100", "-c", "50")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/examples/shop/store"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -151,8 +151,8 @@ func TestPagesAreInOrder(t *testing.T) {
 
 // Each run kills a primary at another moment of the same rush. No request fails for that.
 func TestPrimaryIsKilled(t *testing.T) {
-	for i := range testsize.Pick(6, 6, 150) {
-		delay := time.Duration(i*testsize.Pick(7, 7, 1))*hop + hop/2
+	for i := range testkit.BySize(6, 6, 150) {
+		delay := time.Duration(i*testkit.BySize(7, 7, 1))*hop + hop/2
 		t.Run(delay.String(), func(t *testing.T) {
 			inShop(t, func(t *testing.T, s *shop) {
 				var clients sync.WaitGroup

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // runbook holds the shell commands of a page, by the heading that they stand under.
@@ -107,9 +109,4 @@ func begins(command, words string) bool {
 	return strings.HasPrefix(command+" ", words+" ") || strings.HasPrefix(command, words+"=")
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must

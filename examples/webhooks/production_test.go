@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
@@ -55,7 +55,7 @@ func TestFlagsThatWouldExposeDataAreRefused(t *testing.T) {
 }
 
 func TestAsInProduction(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	withSecrets(t)
 	api, ops := testport.Addr(t), testport.Addr(t)
 	t.Setenv("KVCTL_TOKEN", "the token of the operators")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestBadOrdersAreRefused(t *testing.T) {
@@ -39,7 +39,7 @@ func FuzzReadOrder(f *testing.F) {
 }
 
 func TestQuoteMakesOneWord(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for _, word := range []string{"", "n1", "#2", "a b", "it's", `a\'b`, "a$HOME.b", "*", "~"} {
 		out, err := exec.Command("sh", "-c", "printf '<%s>' "+Quote(word)).Output()
 		if err != nil || string(out) != "<"+word+">" {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/bench/member"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestFaultWorks(t *testing.T) { smokeFaults(t, laneKV) }
@@ -20,7 +20,7 @@ func smokeFaults(t *testing.T, store string) {
 	dir := filepath.Join(t.TempDir(), "page")
 	o := options{stores: store, runs: 1, scale: 0.001, parallel: 3, lasting: time.Second,
 		results: dir + ".json"}
-	o.what = testsize.Pick("replica-link-200ms", "replica-link-200ms,voter-2s", "faults,healthy")
+	o.what = testkit.BySize("replica-link-200ms", "replica-link-200ms,voter-2s", "faults,healthy")
 	c, err := o.chosen()
 	must(t, err)
 	list := c.faults

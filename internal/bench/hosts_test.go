@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/bench/member"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -19,12 +19,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 func TestHosts(t *testing.T) { smokeHosts(t, laneKV) }
 
@@ -40,7 +35,7 @@ func smokeHosts(t *testing.T, store string) {
 		seconds: 0.02, results: filepath.Join(t.TempDir(), "results.json")}
 	o.what, o.seconds = o.what+",records-write.,records-list,jobs-rate.,jobs-lanes.,orders-one", 0.1
 	o.what += ",orders-alone-one,orders-far-one,screens,bookings"
-	long := testsize.Pick(false, false, true)
+	long := testkit.BySize(false, false, true)
 	if long {
 		o.what, o.profiles = o.what+",flushed,large,transfer,busy-light", t.TempDir()
 		o.what += ",uncached,copy"

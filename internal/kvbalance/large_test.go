@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 func TestRunGrowsAndShrinks(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		verify := f.load(1000)
@@ -35,7 +35,7 @@ func source(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Primary
 func leaver(g cluster.Group, _ cluster.Member) cluster.NodeID { return g.Move.From }
 
 func TestScenario64HostsComeAndGo(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		verify := f.load(1000)
@@ -47,7 +47,7 @@ func TestScenario64HostsComeAndGo(t *testing.T) {
 		f.start(3)
 		reboot(f.midMove(target))
 		f.even(3, 4)
-		hosts := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}[:testsize.Pick(6, 6, 10)]
+		hosts := []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}[:testkit.BySize(6, 6, 10)]
 		f.start(hosts[4:]...)
 		reboot(f.midMove(source))
 		f.even(4, len(hosts))
@@ -59,6 +59,6 @@ func TestScenario64HostsComeAndGo(t *testing.T) {
 }
 
 func TestScenario65CopyStalls(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	cannotTake(t, "stall", "not advanced")
 }

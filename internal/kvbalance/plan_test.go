@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var seeds = flag.Uint64("seeds", 25, "the number of random histories that Plan is tested with")
@@ -26,7 +26,7 @@ func says(steps []Step, text string) bool {
 func minimum(from, to int) float64 { return 3 - 3*float64(min(from, to))/float64(max(from, to)) }
 
 func TestPlanGrowsAndShrinks(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, counts := range [][]int{{4, 5, 3}, {6, 12}, {4, 5, 6, 7, 8, 9, 10}, {50}} {
 		w, have := newWorld(t, 1, 3, 0, spread()), 3
 		for _, n := range counts {
@@ -50,7 +50,7 @@ func TestPlanGrowsAndShrinks(t *testing.T) {
 }
 
 func TestPlanUnderRandomEvents(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for seed := range *seeds {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			n := []int{1, 2, 3, 4, 5, 7, 9}[seed%7]

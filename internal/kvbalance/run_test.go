@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -30,7 +30,7 @@ func bubble(t *testing.T, name string, f func(*testing.T)) {
 }
 
 func TestRunFounds(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, i := range []int{0, 1, 2, 3} {
 		spread, late := i&1 != 0, i&2 != 0
 		bubble(t, fmt.Sprintf("spread=%t,late=%t", spread, late), func(t *testing.T) {
@@ -117,7 +117,7 @@ func (f *fleet) midMove(pick func(cluster.Group, cluster.Member) cluster.NodeID)
 func target(_ cluster.Group, m cluster.Member) cluster.NodeID { return m.Node }
 
 func TestScenario64OneHostComes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := newFleet(t, cluster.Placement{Copies: 2, Spread: true, Floor: 4 << 10})
 		f.start(0, 1, 2)
@@ -134,7 +134,7 @@ func TestScenario64OneHostComes(t *testing.T) {
 }
 
 func TestScenario65HostCannotTakeTheCopy(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	cannotTake(t, "memory", "h03")
 	cannotTake(t, "disk", "planned fault")
 	cannotTake(t, "room", "")
@@ -173,7 +173,7 @@ func cannotTake(t *testing.T, fault, text string) {
 }
 
 func TestScenario65HostReturnsTooLate(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		dir := t.TempDir()
 		onDisk := func(o *kv.Options) { o.Dir = dir }
@@ -202,7 +202,7 @@ func TestScenario65HostReturnsTooLate(t *testing.T) {
 }
 
 func TestHostThatComesAndGoesGetsNoLoad(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		f := founded(t, true)
 		f.load(500)

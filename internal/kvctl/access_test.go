@@ -18,8 +18,7 @@ import (
 	"github.com/hessonite/kv/internal/auth/secret"
 	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/testing/testcert"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -94,14 +93,14 @@ func TestAnswersStayText(t *testing.T) {
 }
 
 func TestClientCertificate(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	d := &desk{T: t}
-	a := testcert.NewAuthority(t, "", nil, func(c *x509.Certificate) {
+	a := testkit.NewAuthority(t, "", nil, func(c *x509.Certificate) {
 		c.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 	})
 	key, err := x509.MarshalPKCS8PrivateKey(a.Key)
 	d.must(err)
-	certFile, keyFile := d.file(testcert.PEM(a.Cert)), d.file(testcert.KeyPEM(t, a.Key))
+	certFile, keyFile := d.file(testkit.PEM(a.Cert)), d.file(testkit.KeyPEM(t, a.Key))
 
 	n, err := kv.Open(t.Context(), kv.Options{})
 	d.must(err)
@@ -117,7 +116,7 @@ func TestClientCertificate(t *testing.T) {
 	defer s.Close()
 	d.env = map[string]string{"KVCTL_ADDR": s.Listener.Addr().String()}
 	d.kvctl("level -ca "+certFile+" -cert "+certFile+" -key "+keyFile, 0)
-	both := append(testcert.KeyPEM(t, a.Key), testcert.PEM(a.Cert)...)
+	both := append(testkit.KeyPEM(t, a.Key), testkit.PEM(a.Cert)...)
 	for _, content := range savedForms(string(both)) {
 		d.kvctl("level -ca "+certFile+" -cert "+d.file(content)+" -key "+d.file(content), 0)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -78,7 +78,7 @@ func TestBackupThroughANodeWithAnOldView(t *testing.T) {
 }
 
 func TestBackupOfAReplicaThatHasDroppedOutUnawares(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	slow := func(t testing.TB, n int, _ ...kvtest.Option) *kvtest.Cluster {
 		return kvtest.NewGroup(t, n, kvtest.WithOptions(func(i int, o *kv.Options) {

@@ -16,8 +16,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/backupset"
 	"github.com/hessonite/kv/internal/kvctl/backup"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -60,7 +60,7 @@ func withoutCuts(n *kv.Node) http.Handler {
 }
 
 func TestBackupAndRestoreOfTwoGroups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, kvtest.NewGroup, 2, func(d *desk, c *kvtest.Cluster) {
 		n := c.Node(0)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -17,7 +17,7 @@ func hostAdmin(c *kvtest.Hosts, i int) http.Handler {
 }
 
 func TestAddressesOfTwoClusters(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	kvtest.Bubble(t, func(t *testing.T) {
 		d, empty, c := newDesk(t), kvtest.NewHosts(t, 1), kvtest.NewHosts(t, 2)

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestWrongCommandLines(t *testing.T) {
@@ -103,7 +103,7 @@ func completesIn(t *testing.T, shell ...string) {
 }
 
 func TestCompletionInBash(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	completesIn(t, "bash", "-c", `eval "$(kvctl completion bash)"
 		COMP_LINE=$LINE COMP_POINT=${#LINE}; _kvctl kvctl; echo "${COMPREPLY[@]}"`)
 }

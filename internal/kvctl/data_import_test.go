@@ -20,8 +20,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -81,13 +81,13 @@ func fill(t testing.TB, n *kv.Node, count int) (g digest) {
 }
 
 func TestExportAndImportGiveAnEqualStore(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 4, func(d *desk, c *kvtest.Cluster) {
 		addrs := d.env["KVCTL_ADDR"]
 		from := d.elsewhere()
-		want := fill(d, from, testsize.Pick(10_000, 10_000, 300_000))
-		large := bytes.Repeat([]byte{0}, testsize.Pick(2<<20, 2<<20, kv.MaxValueSize))
+		want := fill(d, from, testkit.BySize(10_000, 10_000, 300_000))
+		large := bytes.Repeat([]byte{0}, testkit.BySize(2<<20, 2<<20, kv.MaxValueSize))
 		d.must(from.Set(d.Context(), []byte("large"), large))
 		want.add([]byte("large"), large, time.Time{})
 		d.kvctl("export -out all", 0, fmt.Sprint("Exported: ", want.count))
@@ -102,7 +102,7 @@ func TestExportAndImportGiveAnEqualStore(t *testing.T) {
 }
 
 func TestAnExportIsOfOneMoment(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		for i := range 5 * admin.MaxEntries {
 			d.set(c.Node(0), fmt.Sprintf("k%05d", i))
@@ -173,7 +173,7 @@ func realDesk(t *testing.T) (*desk, *kv.Node) {
 }
 
 func TestImportFromBadger(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	d, n := realDesk(t)
 	o := badger.DefaultOptions("db").WithLogger(nil).WithValueThreshold(64).
 		WithMemTableSize(4 << 20).WithValueLogFileSize(4 << 20)
@@ -215,7 +215,7 @@ func TestImportFromBadger(t *testing.T) {
 }
 
 func TestImportFromBolt(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	d, n := realDesk(t)
 	db, err := bbolt.Open("app.db", 0o600, &bbolt.Options{NoSync: true, NoFreelistSync: true})
 	d.must(err)

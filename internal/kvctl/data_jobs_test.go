@@ -13,13 +13,13 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/rawqueue"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
 )
 
 func TestAnIncidentInAQueue(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{Timeout: time.Second})
 		d.kvctl("queues", 0, "there is no queue")
@@ -86,7 +86,7 @@ func TestAnIncidentInAQueue(t *testing.T) {
 }
 
 func TestFinishedJobsAndShortIDs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{KeepDone: time.Hour})
 		var ann, bob kvqueue.Added
@@ -113,7 +113,7 @@ func TestFinishedJobsAndShortIDs(t *testing.T) {
 }
 
 func TestErasingFinishedJobs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{KeepDone: time.Hour})
 		n.Go(func(ctx context.Context) {
@@ -162,7 +162,7 @@ func TestErasingFinishedJobs(t *testing.T) {
 }
 
 func TestKvctlSparesJobsThatHaveChanged(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, q := c.Node(0), kvqueue.New[string]("mails", kvqueue.Options{
 			Backoff: func(int) time.Duration { return time.Minute }})

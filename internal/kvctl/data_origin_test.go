@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -85,7 +85,7 @@ func (d *desk) answersAlike(want, flags string) {
 }
 
 func TestBackupsAndArchivesAnswerAsTheClusterDid(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, encrypt := c.Node(0), " -encrypt "+strings.TrimSpace(d.results("keygen", "key"))
@@ -126,7 +126,7 @@ func TestBackupsAndArchivesAnswerAsTheClusterDid(t *testing.T) {
 }
 
 func TestAStoppedHostAnswersAsItDid(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		d, dir, temp := newDesk(t), "", t.TempDir()
 		c := kvtest.NewHosts(t, 1, kvtest.WithHostOptions(func(_ int, o *kvhost.Options) {

@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -126,7 +126,7 @@ func (d *desk) hasLines(dir, want string) {
 }
 
 func TestExportedRecordsLoadAsTheyWere(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, want := c.Node(0), someSales(30)
@@ -264,7 +264,7 @@ func TestExactCSV(t *testing.T) {
 }
 
 func TestAnIndexIsDropped(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n := c.Node(0)
 		for name, partitioned := range map[string]bool{"staff": true, "guests": false} {

@@ -12,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"go.etcd.io/bbolt"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -45,7 +45,7 @@ func TestHalfAnExportIsNoticed(t *testing.T) {
 }
 
 func TestFilesOfOtherStoresAreNamed(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	d := newDesk(t)
 	d.write("dump.rdb", "REDIS0010\xfa\x09redis-ver\x067.0.15")
@@ -77,7 +77,7 @@ func (d *desk) badger(dir string, key []byte) *badger.DB {
 }
 
 func TestShortKeysOfBadger(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	d := newDesk(t)
 	for _, key := range []string{"sixteen bytes ok", "twenty-four bytes are ok"} {
@@ -97,7 +97,7 @@ func TestShortKeysOfBadger(t *testing.T) {
 }
 
 func TestAnUnmergedKeyOfBadgerIsLeftOut(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	d, _ := realDesk(t)
 	db := d.badger("db", nil)
 	add := func(key string, parts ...string) *badger.MergeOperator {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -105,7 +105,7 @@ func TestARecordIsCorrectedWithItsIndexes(t *testing.T) {
 }
 
 func TestADeletedTenantComesBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, ctx := c.Node(1), d.Context()
@@ -194,7 +194,7 @@ func (d *desk) adds(n *kv.Node, ages *kvtable.Sum[person], count, sum int64) {
 }
 
 func TestSumsAndPartitionsStayRight(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n := c.Node(1)

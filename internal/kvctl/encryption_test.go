@@ -10,7 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -37,7 +37,7 @@ func TestNoReadableBackupOfEncryptedData(t *testing.T) {
 }
 
 func TestEncryptedDirectories(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	d, n := realDesk(t)
 	key := bytes.Repeat([]byte("\xff\n k"), 8)
 	d.write("raw", string(key))

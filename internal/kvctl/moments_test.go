@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kvctl/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvage"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
@@ -81,7 +81,7 @@ func TestRestoreToAMoment(t *testing.T) {
 }
 
 func TestEncryptedArchiveAndAnOldCut(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, kvtest.NewGroup, 1, func(d *desk, c *kvtest.Cluster) {
 		n := c.Node(0)
@@ -112,7 +112,7 @@ func TestStatusShowsAnArchiveWithoutACut(t *testing.T) {
 
 // A host has started on an empty disk. The operator follows the advice of kvctl.
 func TestRestoreOfATimelineThatIsAhead(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	kvtest.Bubble(t, func(t *testing.T) {
 		d := newDesk(t)

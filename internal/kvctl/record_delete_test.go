@@ -15,13 +15,13 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kvctl/data"
 	"github.com/hessonite/kv/internal/table/format"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
 
 func TestADeletionSaysWhatItTakes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	type post struct {
 		ID      int
 		Author  string
@@ -74,7 +74,7 @@ func TestADeletionSaysWhatItTakes(t *testing.T) {
 }
 
 func TestADeletionTakesACascadeBeyondOneTransaction(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		f := d.forest(n)
 		d.plant(n, f.orgs, node{Org: "red"}, node{Org: "blue"})

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -48,7 +48,7 @@ func (d *desk) hasNoOrders() {
 }
 
 func TestAnEditKeepsIndexesAndSums(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n := c.Node(1)
 		s, ages := d.payroll(n, "staff", true)
@@ -104,7 +104,7 @@ func TestAnEditOfAChangedRecordIsRefused(t *testing.T) {
 }
 
 func TestAnEditTakesAFileAsPeopleSaveIt(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	wide := func(order unicode.Endianness, mark unicode.BOMPolicy) func(string) string {
 		return func(text string) string {
 			encoded, _ := unicode.UTF16(order, mark).NewEncoder().String(text)
@@ -135,7 +135,7 @@ func TestAnEditTakesAFileAsPeopleSaveIt(t *testing.T) {
 }
 
 func TestAnEditInAnEditor(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		s := d.staff(n, "staff", "email")
 		d.hire(n, s, "red", 2)

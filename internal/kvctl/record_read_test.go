@@ -9,7 +9,7 @@ import (
 	"uuid"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -71,7 +71,7 @@ func TestRecordsAreFoundByEachKindOfPart(t *testing.T) {
 }
 
 func TestRecordCommandsSayWhyTheyFindNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		d.openTicket(n, d.helpDesk(n, true), "red", 1)
 		d.staff(n, "staff")

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
@@ -86,7 +86,7 @@ func TestRecoverChecksBeforeItAsks(t *testing.T) {
 }
 
 func TestRecoverAsksFirst(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	dir, addr := t.TempDir(), testport.Addr(t)
 	first, _ := startOnce(t, dir, addr)
 	expect(t, 1, "nothing was changed", "", "recover", "-dir", dir)

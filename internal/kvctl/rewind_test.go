@@ -15,7 +15,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
@@ -43,7 +43,7 @@ func alone(t *testing.T, f func(*desk, *kv.Node)) {
 }
 
 func TestRewindOfATenant(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		n, ctx := c.Node(1), d.Context()
@@ -98,7 +98,7 @@ func TestRewindOfATenant(t *testing.T) {
 
 // However the keys of a table have gone, each way back leaves it whole in the running program.
 func TestADeletedTableComesBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const rewind = "rewind -yes -table t monday"
 	for _, c := range []struct {
 		partitioned bool
@@ -147,7 +147,7 @@ func TestADeletedTableGetsTheIndexesOfToday(t *testing.T) {
 }
 
 func TestATableComesBackWhileTheServiceIsStopped(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		d.hire(n, d.staff(n, "staff", "email", "age"), "red", 2)
 		d.kvctl("backup monday", 0)
@@ -214,7 +214,7 @@ func TestRewindOfPrefixesAndOtherTenants(t *testing.T) {
 }
 
 func TestRewindGoesOnAfterABreak(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		value := bytes.Repeat([]byte("x"), admin.FullBytes) // each is a page, and a write
 		for i := range 4 {
@@ -393,7 +393,7 @@ func TestRecordsOfAForgottenVersionAreRefused(t *testing.T) {
 }
 
 func TestImportOfAnEditedExport(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		s, ages := d.payroll(n, "staff", true)
 		d.hire(n, s, "red", 5)

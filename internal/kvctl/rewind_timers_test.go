@@ -16,7 +16,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -279,7 +279,7 @@ func TestARewindOfTimersBesideAnEarlierHost(t *testing.T) {
 
 // kvctl is killed at each of its writes in turn, once before the write and once after it.
 func TestAKilledRewindIsRepeatedToTheSameEnd(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		const day, rewind = 24 * time.Hour, "rewind -yes -tenant acme monday"

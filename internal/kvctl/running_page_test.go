@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -18,7 +18,7 @@ import (
 // The commands of docs/running.md that read the archive work as the page says. The drills of
 // examples/threehosts run its other commands.
 func TestTheManualGetsARecordBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	page, err := os.ReadFile("../../docs/running.md")
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func TestTheManualGetsARecordBack(t *testing.T) {
 
 // A single host starts on the directory that the command of docs/running.md has restored.
 func TestTheManualRestoresASingleHost(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	d := newDesk(t)
 	line := regexp.MustCompile(`(?m)^kvctl (restore .*) /mnt/archive$`).
 		FindStringSubmatch(d.content("../../docs/running.md"))

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	clustercmd "github.com/hessonite/kv/internal/kvctl/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtest"
@@ -44,7 +44,7 @@ func shownBy(t *testing.T, h *kvhost.Host) (shown []string) {
 }
 
 func TestHealthyHostNamesTheSickOne(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const slow = 200 * time.Millisecond
 	type hosts = *kvtest.Hosts
 	for _, fault := range []struct {
@@ -99,7 +99,7 @@ func TestHealthyHostNamesTheSickOne(t *testing.T) {
 
 // A far host is healthy, also when it has had to copy its group anew.
 func TestFarHostIsWell(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3,
 			kvtest.WithHostOptions(func(_ int, o *kvhost.Options) { o.SidelineFar = true }))

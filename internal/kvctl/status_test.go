@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/kvctl/client"
 	clustercmd "github.com/hessonite/kv/internal/kvctl/cluster"
 	"github.com/hessonite/kv/internal/kvctl/console"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"
@@ -25,7 +25,7 @@ import (
 )
 
 func TestStatusExits(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, kvtest.NewGroup, 3, func(d *desk, c *kvtest.Cluster) {
 		d.kvctl("status -wait settled", 0, "OK: Reads and writes work. Copies: 3, all in sync. "+
 			"Backup: none.", "n2 replica in sync 0")
@@ -51,7 +51,7 @@ func TestStatusExits(t *testing.T) {
 
 // The nodes are in memory, so a restart that comes too early loses the key.
 func TestStatusPacesARollingRestart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	slow := func(t testing.TB, n int, _ ...kvtest.Option) *kvtest.Cluster {
 		return kvtest.NewGroup(t, n,
 			kvtest.WithOptions(func(_ int, o *kv.Options) { o.SyncBytesPerSecond = 256 << 10 }))
@@ -161,7 +161,7 @@ func TestStatusFitsATerminal(t *testing.T) {
 
 // A host has no logger by default, so the log's warning may reach nobody.
 func TestStatusTellsOfAnOpenPort(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for list, open := range map[transport.Secret]bool{"": false, "plaintext": true} {
 		d := &desk{T: t, env: map[string]string{"KVCTL_TOKEN": deskToken}}
 		tcp, err := transport.ListenTCP("127.0.0.1:0",

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -34,7 +34,7 @@ func (d *desk) hasOutdatedBonus(n *kv.Node) {
 }
 
 func TestAnOutdatedMigrationTravelsWithItsRecords(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, isHalfDone := range []bool{false, true} {
 		alone(t, func(d *desk, n *kv.Node) {
 			d.openBalances(n, 10)
@@ -95,7 +95,7 @@ func TestThePagesShowAMigrationThatNeedsAPersonAtTheirTop(t *testing.T) {
 }
 
 func TestAMigrationThatIsOutdatedInTheClusterStaysSo(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	afterBonus(t, func(d *desk, n *kv.Node) {
 		d.rollBackAndWrite(n)
 		for _, line := range []string{"rewind -yes -table balances monday", "import -overwrite after",
@@ -107,7 +107,7 @@ func TestAMigrationThatIsOutdatedInTheClusterStaysSo(t *testing.T) {
 }
 
 func TestRecordsThatComeBackGetTheExpiriesOfTheService(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		const day = 24 * time.Hour
 		began := time.Now()

@@ -17,8 +17,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testproc"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvtable"
@@ -86,7 +85,7 @@ func (d *desk) hasBalances(n *kv.Node, want string) {
 }
 
 func TestAnImportBringsMigrationsAlong(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		d.openBalances(n, 10)
 		d.kvctl("export -out before", 0)
@@ -121,7 +120,7 @@ func TestAnImportBringsMigrationsAlong(t *testing.T) {
 }
 
 func TestAnImportWithOtherMigrationsIsRefused(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		d.openBalances(n, 10)
 		d.kvctl("export -out before", 0)
@@ -155,7 +154,7 @@ func TestAnImportWithOtherMigrationsIsRefused(t *testing.T) {
 }
 
 func TestARewindKnowsOfMigrations(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		d.openBalances(n, 10)
 		d.set(n, "config/a")
@@ -214,7 +213,7 @@ func TestOnlyOperatorsSeeWhereAMigrationFails(t *testing.T) {
 }
 
 func TestAnExportOfAPartNamesNoOtherRecord(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		d.openBalances(n, 10)
 		d.failAt(n, 4)
@@ -266,7 +265,7 @@ func (d *desk) textOf(file string) string {
 }
 
 func TestRecordsWithOtherMigrationsAreNotMigratedTwice(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	afterBonus(t, func(d *desk, n *kv.Node) {
 		for _, line := range []string{"rewind -yes -table balances tuesday",
 			"import -overwrite after"} {
@@ -284,7 +283,7 @@ func TestRecordsWithOtherMigrationsAreNotMigratedTwice(t *testing.T) {
 }
 
 func TestAnImportOfOnlyTheMigrations(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	afterBonus(t, func(d *desk, _ *kv.Node) {
 		d.kvctl("export -out lists kvtable/balances/g/", 0)
 		n := d.elsewhere()
@@ -302,7 +301,7 @@ func TestAnImportOfOnlyTheMigrations(t *testing.T) {
 }
 
 func TestAGarbledListOfMigrationsIsTakenFromABackup(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	afterBonus(t, func(d *desk, n *kv.Node) {
 		d.set(n, "kvtable/balances/g/done")
 		d.kvctl("export -backup tuesday -out lists kvtable/balances/g/", 0)
@@ -319,7 +318,7 @@ func TestAGarbledListOfMigrationsIsTakenFromABackup(t *testing.T) {
 }
 
 func TestEachExportOfAFileHasItsOwnMigrations(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	afterBonus(t, func(d *desk, _ *kv.Node) {
 		before, after := d.textOf("before"), d.textOf("after")
 		for _, joined := range []string{after + before, before + after} {
@@ -332,7 +331,7 @@ func TestEachExportOfAFileHasItsOwnMigrations(t *testing.T) {
 }
 
 func TestARunningServiceMigratesTheRecordsThatComeBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	afterBonus(t, func(d *desk, n *kv.Node) {
 		d.kvctl("delete -yes -prefix kvtable/balances/", 0)
 		d.kvctl("rewind -yes -table balances monday", 0)
@@ -373,7 +372,7 @@ func runBonusUntilKilled(t *testing.T, arg string) {
 }
 
 func TestAMigrationAddsOnceThroughKill9(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	if arg := os.Getenv(bonusEnv); arg != "" {
 		runBonusUntilKilled(t, arg)
 		return
@@ -393,9 +392,9 @@ func TestAMigrationAddsOnceThroughKill9(t *testing.T) {
 	})
 	// A batch has 256 records, so one kill comes within a batch, and one during a commit.
 	for _, after := range []int{400, 512} {
-		cmd, lines := testproc.Self(t, bonusEnv, "data"), 0
+		cmd, lines := testkit.SelfCommand(t, bonusEnv, "data"), 0
 		cmd.Args = append(cmd.Args, "-test.timeout=3m", "-test.run=^"+t.Name()+"$")
-		testproc.KillWhen(t, cmd, 2*time.Minute, func(string) bool {
+		testkit.KillWhen(t, cmd, 2*time.Minute, func(string) bool {
 			lines++
 			return lines >= after
 		})

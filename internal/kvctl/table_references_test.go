@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/format"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -62,7 +62,7 @@ func (d *desk) openTicket(n *kv.Node, h helpDesk, org string, words int) int64 {
 }
 
 func TestOrphansAfterARewindOrAnImport(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const orphans = "Records of table tickets that refer to a missing record: "
 	alone(t, func(d *desk, n *kv.Node) {
 		h := d.helpDesk(n, true)
@@ -102,7 +102,7 @@ func TestOrphansAfterARewindOrAnImport(t *testing.T) {
 }
 
 func TestARawImportKeepsTheReferencesToATableWithoutIndexes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		d.openTicket(n, d.helpDesk(n, true), "red", 1)
 		d.kvctl("export -out all", 0)
@@ -170,7 +170,7 @@ func TestDeleteOfRecordsObeysReferences(t *testing.T) {
 }
 
 func TestRewindOfATenantBringsBackItsCascade(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		f, ctx := d.forest(n), d.Context()
 		d.plant(n, f.orgs, node{Org: "red"}, node{Org: "blue"})
@@ -202,7 +202,7 @@ func TestRewindOfATenantBringsBackItsCascade(t *testing.T) {
 }
 
 func TestStatusNamesALongText(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	atDesk(t, twoGroups, 2, func(d *desk, c *kvtest.Cluster) {
 		old := d.helpDesk(c.Node(0), false)
 		d.openTicket(c.Node(0), old, "red", 2000)
@@ -246,7 +246,7 @@ func withLostTenant(t *testing.T, f func(*desk, *kv.Node, forest)) {
 }
 
 func TestRewindGivesNothingToTheNewHolderOfAnID(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const rewind, bob = "rewind -tenant red monday", "kvtable/keys/r/bob#"
 	newBob := node{Org: "blue", ID: "bob"}
 	isSpared := func(d *desk) {
@@ -284,7 +284,7 @@ func TestRewindGivesNothingToTheNewHolderOfAnID(t *testing.T) {
 }
 
 func TestRewindFollowsWhatAnEarlierRunHasBroughtBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	withLostTenant(t, func(d *desk, _ *kv.Node, _ forest) {
 		d.kvctl("rewind -yes -table keys monday", 0)
 		d.kvctl("rewind -yes -tenant red monday", 0, "Written: 4")
@@ -292,7 +292,7 @@ func TestRewindFollowsWhatAnEarlierRunHasBroughtBack(t *testing.T) {
 }
 
 func TestDeleteSaysWhatToDoAboutRings(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	alone(t, func(d *desk, n *kv.Node) {
 		f := d.forest(n)
 		d.plant(n, f.orgs, node{Org: "red"})

@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/wire"
 	"github.com/hessonite/kv/internal/storage/logentry"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // fuzzFrugal fails if f allocates more than a small multiple of the bytes that came, whatever
@@ -20,7 +20,7 @@ import (
 // for every shard.
 func fuzzFrugal(t *testing.T, came int, f func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(f), uint64(64*came+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(f), uint64(64*came+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes were allocated for %d that came, %d are the most", got, came, limit)
 	}
 }

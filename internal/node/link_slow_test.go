@@ -9,7 +9,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -78,7 +78,7 @@ var largeWrites = []struct {
 // A replica in step stays so, and counts, while the one record that it is sent takes longer than
 // all timeouts.
 func TestSlowLinkKeepsAReplicaInStep(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, c := range largeWrites {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

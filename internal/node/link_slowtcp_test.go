@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -77,7 +77,7 @@ func (b behind) Addr() string { return b.addr }
 
 // The same over real connections: a record that takes longer than the silence that ends a link.
 func TestSlowLinkOverTCP(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	listen := func(id cluster.NodeID) transport.Transport {
 		tr, err := transport.ListenTCP("127.0.0.1:0",
 			transport.TCPOptions{NodeID: id, ClusterID: "test"})

@@ -5,13 +5,13 @@ import (
 
 	kv "github.com/hessonite/kv"
 	tc "github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // All hosts stop, the primary last. The other two serve again without it.
 func TestHostedReplicasServeAfterAllHaveStopped(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	tc.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewGroup(t, 3, kvtest.OnDisk(), kvtest.WithOptions(func(_ int, o *kv.Options) {
 			tc.Hooks(o).Hosted = true

@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/state"
 	"github.com/hessonite/kv/internal/storage/memory"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // lossy is a coordinator that releases of slots do not reach while lose says so.
@@ -167,7 +167,7 @@ func TestHeldSlotsAreASet(t *testing.T) {
 // Nothing is written to slots that are released: neither by a writer nor by the clock. So the view
 // can say where they were left.
 func TestReleasedSlotsStayAsTheyAre(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		l, n := alone(t)
 		set(t, n, "{a}stays", int64(time.Minute/time.Millisecond))

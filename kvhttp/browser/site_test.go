@@ -16,8 +16,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testproc"
 )
 
 // site is where an operator watches real hosts, with a browser and with kvctl.
@@ -68,7 +68,7 @@ func (h *host) start() {
 	log, err := os.OpenFile(h.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	must(h.site.T, err)
 	defer log.Close()
-	h.process = testproc.Self(h.site, programVariable, h.program)
+	h.process = testkit.SelfCommand(h.site, programVariable, h.program)
 	h.process.Stderr = log
 	_, err = h.process.StdinPipe()
 	must(h.site.T, err)

@@ -6,13 +6,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // newAuthority takes its key's ID from its name, so that two of one name have the same ID.
-func newAuthority(t *testing.T, name string, by *testcert.Authority) *testcert.Authority {
+func newAuthority(t *testing.T, name string, by *testkit.Authority) *testkit.Authority {
 	t.Helper()
-	return testcert.NewAuthority(t, name, by, func(c *x509.Certificate) {
+	return testkit.NewAuthority(t, name, by, func(c *x509.Certificate) {
 		c.SubjectKeyId = []byte(name)
 		if by == nil {
 			c.AuthorityKeyId = c.SubjectKeyId // as openssl does

@@ -10,8 +10,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func utf16Of(order binary.AppendByteOrder, text []byte) (b []byte) {
@@ -26,7 +25,7 @@ func join(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 // Whatever a bundle of two authorities was saved as, both are read.
 func TestForms(t *testing.T) {
 	one, two := newAuthority(t, "one", nil), newAuthority(t, "two", nil)
-	a, b := testcert.PEM(one.Cert), testcert.PEM(two.Cert)
+	a, b := testkit.PEM(one.Cert), testkit.PEM(two.Cert)
 	both := join(a, b)
 	replace := func(old, by string) []byte { return []byte(strings.ReplaceAll(string(both), old, by)) }
 	for name, file := range map[string][]byte{
@@ -45,7 +44,7 @@ func TestForms(t *testing.T) {
 		"no line end at the end":        bytes.TrimSpace(both),
 		"END and BEGIN on one line":     join(bytes.TrimSpace(a), b),
 		"text around":                   join([]byte("# Müller's CA\nsubject=CN = one\n"), a, []byte("---\n 1 s:CN = two\n"), b, []byte("bye")),
-		"a key among them":              join(a, testcert.KeyPEM(t, one.Key), b),
+		"a key among them":              join(a, testkit.KeyPEM(t, one.Key), b),
 		"the old name of a certificate": replace("CERTIFICATE", "X509 CERTIFICATE"),
 		"DER":                           join(one.Cert.Raw, two.Cert.Raw),
 	} {
@@ -63,10 +62,10 @@ func TestForms(t *testing.T) {
 // A bundle is read whole or not at all, wherever a byte is damaged or the file ends: who was
 // trusted is trusted then.
 func TestDamagedBundles(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	one, two := newAuthority(t, "one", nil), newAuthority(t, "two", nil)
 	all := []*x509.Certificate{one.Cert, two.Cert}
-	file := testcert.PEM(all...)
+	file := testkit.PEM(all...)
 	same := func(a, b *x509.Certificate) bool {
 		return bytes.Equal(a.RawSubject, b.RawSubject) && bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
 	}
@@ -84,7 +83,7 @@ func TestDamagedBundles(t *testing.T) {
 			whole("damaged at", i, b)
 		}
 		// That is a file, too.
-		if len(bytes.TrimSpace(file[:i])) != len(bytes.TrimSpace(testcert.PEM(one.Cert))) {
+		if len(bytes.TrimSpace(file[:i])) != len(bytes.TrimSpace(testkit.PEM(one.Cert))) {
 			whole("cut at", i, file[:i])
 		}
 	}
@@ -95,8 +94,8 @@ func TestRefusedFiles(t *testing.T) {
 	root := newAuthority(t, "root", nil)
 	cert, key := root.Issue(t)
 	_, other := root.Issue(t)
-	good, goodKey := testcert.PEM(cert), testcert.KeyPEM(t, key)
-	damaged := bytes.Replace(testcert.PEM(root.Cert), []byte("M"), []byte("!"), 1)
+	good, goodKey := testkit.PEM(cert), testkit.KeyPEM(t, key)
+	damaged := bytes.Replace(testkit.PEM(root.Cert), []byte("M"), []byte("!"), 1)
 	trusted := func(b []byte) []byte {
 		return bytes.ReplaceAll(b, []byte("CERTIFICATE"), []byte("TRUSTED CERTIFICATE"))
 	}
@@ -124,7 +123,7 @@ func TestRefusedFiles(t *testing.T) {
 		"the key instead":         {goodKey, goodKey, "node.pem holds no certificate, only PRIVATE KEY"},
 		"a binary key instead":    {ec, goodKey, "node.pem holds a private key where certificates belong"},
 		"the certificate instead": {good, good, "node.key holds no private key, only CERTIFICATE"},
-		"another key": {good, testcert.KeyPEM(t, other),
+		"another key": {good, testkit.KeyPEM(t, other),
 			"node.key is not the key of a certificate in node.pem"},
 		"encrypted": {good, bytes.ReplaceAll(goodKey, []byte("PRIVATE"),
 			[]byte("ENCRYPTED PRIVATE")), "node.key is encrypted"},
@@ -158,13 +157,13 @@ func TestPairs(t *testing.T) {
 	}
 	parameters := pem.EncodeToMemory(&pem.Block{Type: "EC PARAMETERS", Bytes: []byte{6, 0}})
 	want := join(cert.Raw, last.Cert.Raw, middle.Cert.Raw)
-	for _, chain := range [][]byte{testcert.PEM(cert, last.Cert, middle.Cert),
-		testcert.PEM(middle.Cert, last.Cert, cert), testcert.PEM(last.Cert, cert, middle.Cert)} {
+	for _, chain := range [][]byte{testkit.PEM(cert, last.Cert, middle.Cert),
+		testkit.PEM(middle.Cert, last.Cert, cert), testkit.PEM(last.Cert, cert, middle.Cert)} {
 		for name, k := range map[string][]byte{
-			"PKCS#8": testcert.KeyPEM(t, key),
+			"PKCS#8": testkit.KeyPEM(t, key),
 			"EC": join(parameters,
 				pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: ec})),
-			"DER": pkcs8, "EC, DER": ec, "beside the chain": join(chain, testcert.KeyPEM(t, key)),
+			"DER": pkcs8, "EC, DER": ec, "beside the chain": join(chain, testkit.KeyPEM(t, key)),
 		} {
 			c, err := pair("node.pem", "node.key", chain, k)
 			if err != nil || !bytes.Equal(join(c.Certificate...), want) || !c.Leaf.Equal(cert) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The commands that errors name make files that can be used.
@@ -30,8 +30,8 @@ func TestCommandsInErrors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			cert, key := newAuthority(t, "root", nil).Issue(t)
-			write(t, dir, "node.pem", testcert.PEM(cert))
-			write(t, dir, "node.key", testcert.KeyPEM(t, key))
+			write(t, dir, "node.pem", testkit.PEM(cert))
+			write(t, dir, "node.key", testkit.KeyPEM(t, key))
 			run := func(line string) {
 				t.Helper()
 				cmd := exec.Command("sh", "-ec", line)

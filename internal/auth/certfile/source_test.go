@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // watched is a Source of files in a directory, whose time is virtual.
@@ -25,12 +25,12 @@ type watched struct {
 	files Options
 }
 
-func open(t *testing.T, root *testcert.Authority, cert *x509.Certificate, key []byte) *watched {
+func open(t *testing.T, root *testkit.Authority, cert *x509.Certificate, key []byte) *watched {
 	t.Helper()
 	w, dir := &watched{}, t.TempDir()
 	w.files = Options{
-		Cert: write(t, dir, "node.pem", testcert.PEM(cert)), Key: write(t, dir, "node.key", key),
-		CA:     write(t, dir, "ca.pem", testcert.PEM(root.Cert)),
+		Cert: write(t, dir, "node.pem", testkit.PEM(cert)), Key: write(t, dir, "node.key", key),
+		CA:     write(t, dir, "ca.pem", testkit.PEM(root.Cert)),
 		Mutual: true,
 		Config: func(own tls.Certificate, trusted *x509.CertPool) *tls.Config {
 			return &tls.Config{Certificates: []tls.Certificate{own}, ClientCAs: trusted}
@@ -70,52 +70,52 @@ func (w *watched) put(t *testing.T, file string, b []byte) {
 // A certificate that peers would refuse does not replace one that they take, and the log says why.
 func TestRefusedRenewal(t *testing.T) {
 	for name, tt := range map[string]struct {
-		renew func(t *testing.T, root *testcert.Authority) (*x509.Certificate, []byte)
+		renew func(t *testing.T, root *testkit.Authority) (*x509.Certificate, []byte)
 		says  string
 	}{
-		"not valid yet": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate, []byte) {
+		"not valid yet": {func(t *testing.T, root *testkit.Authority) (*x509.Certificate, []byte) {
 			c, key := root.Issue(t, func(c *x509.Certificate) {
 				c.NotBefore = time.Now().Add(time.Hour)
 			})
-			return c, testcert.KeyPEM(t, key)
+			return c, testkit.KeyPEM(t, key)
 		}, "it is not valid before"},
-		"expired": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate, []byte) {
+		"expired": {func(t *testing.T, root *testkit.Authority) (*x509.Certificate, []byte) {
 			c, key := root.Issue(t, func(c *x509.Certificate) {
 				c.NotAfter = time.Now().Add(-time.Minute)
 			})
-			return c, testcert.KeyPEM(t, key)
+			return c, testkit.KeyPEM(t, key)
 		}, "it expired at"},
-		"another authority": {func(t *testing.T, _ *testcert.Authority) (*x509.Certificate,
+		"another authority": {func(t *testing.T, _ *testkit.Authority) (*x509.Certificate,
 			[]byte) {
 			c, key := newAuthority(t, "another", nil).Issue(t)
-			return c, testcert.KeyPEM(t, key)
+			return c, testkit.KeyPEM(t, key)
 		}, `nor \"CN=another\"`},
-		"no intermediate": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate,
+		"no intermediate": {func(t *testing.T, root *testkit.Authority) (*x509.Certificate,
 			[]byte) {
 			c, key := newAuthority(t, "middle", root).Issue(t)
-			return c, testcert.KeyPEM(t, key)
+			return c, testkit.KeyPEM(t, key)
 		}, "put its certificate behind the node's"},
-		"for servers only": {func(t *testing.T, root *testcert.Authority) (*x509.Certificate,
+		"for servers only": {func(t *testing.T, root *testkit.Authority) (*x509.Certificate,
 			[]byte) {
 			c, key := root.Issue(t, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] })
-			return c, testcert.KeyPEM(t, key)
+			return c, testkit.KeyPEM(t, key)
 		}, "lacks clientAuth"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				root := newAuthority(t, "root", nil)
 				cert, key := root.Issue(t)
-				w := open(t, root, cert, testcert.KeyPEM(t, key))
+				w := open(t, root, cert, testkit.KeyPEM(t, key))
 				bad, badKey := tt.renew(t, root)
-				w.put(t, w.files.Cert, testcert.PEM(bad))
+				w.put(t, w.files.Cert, testkit.PEM(bad))
 				w.put(t, w.files.Key, badKey)
 				w.shows(t, cert)
 				if log := w.log.String(); strings.Count(log, "[ERROR]") != 1 || !strings.Contains(log, tt.says) || !strings.Contains(log, "node.pem") {
 					t.Errorf("the log has no %q, or not one error:\n%s", tt.says, log)
 				}
 				good, goodKey := root.Issue(t)
-				w.put(t, w.files.Cert, testcert.PEM(good))
-				w.put(t, w.files.Key, testcert.KeyPEM(t, goodKey))
+				w.put(t, w.files.Cert, testkit.PEM(good))
+				w.put(t, w.files.Key, testkit.KeyPEM(t, goodKey))
 				w.shows(t, good)
 			})
 		})
@@ -128,14 +128,14 @@ func TestReplacedOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := newAuthority(t, "root", nil)
 		cert, key := root.Issue(t)
-		w := open(t, root, cert, testcert.KeyPEM(t, key))
+		w := open(t, root, cert, testkit.KeyPEM(t, key))
 		next, nextKey := root.Issue(t)
-		w.put(t, w.files.Cert, testcert.PEM(next))
+		w.put(t, w.files.Cert, testkit.PEM(next))
 		time.Sleep(lookEvery)
 		if got := w.Config().Certificates[0].Leaf; !got.Equal(cert) {
 			t.Error("a certificate is in use without its key")
 		}
-		w.put(t, w.files.Key, testcert.KeyPEM(t, nextKey))
+		w.put(t, w.files.Key, testkit.KeyPEM(t, nextKey))
 		w.shows(t, next)
 		if log := w.log.String(); w.good != 1 || strings.Contains(log, "[ERROR]") || strings.Count(log, "authorities=1") != 2 {
 			t.Errorf("taken over %d times:\n%s", w.good, log)
@@ -151,19 +151,19 @@ func TestRenewalsInTime(t *testing.T) {
 		cert, key := root.Issue(t, func(c *x509.Certificate) {
 			c.NotAfter = time.Now().Add(24 * time.Hour)
 		})
-		w := open(t, root, cert, testcert.KeyPEM(t, key))
+		w := open(t, root, cert, testkit.KeyPEM(t, key))
 		later, laterKey := root.Issue(t, func(c *x509.Certificate) {
 			c.NotBefore, c.NotAfter = time.Now().Add(time.Hour), time.Now().Add(2*time.Hour)
 		})
-		w.put(t, w.files.Cert, testcert.PEM(later))
-		w.put(t, w.files.Key, testcert.KeyPEM(t, laterKey))
+		w.put(t, w.files.Cert, testkit.PEM(later))
+		w.put(t, w.files.Key, testkit.KeyPEM(t, laterKey))
 		w.shows(t, cert)
 		time.Sleep(time.Hour)
 		w.shows(t, later)
 		time.Sleep(time.Hour)
 		another, anotherKey := newAuthority(t, "another", nil).Issue(t)
-		w.put(t, w.files.Cert, testcert.PEM(another))
-		w.put(t, w.files.Key, testcert.KeyPEM(t, anotherKey))
+		w.put(t, w.files.Cert, testkit.PEM(another))
+		w.put(t, w.files.Key, testkit.KeyPEM(t, anotherKey))
 		w.shows(t, another)
 		if log := w.log.String(); !strings.Contains(log, "[WARN]  peers that trust the same authorities refuse this certificate") {
 			t.Errorf("no warning:\n%s", log)
@@ -177,8 +177,8 @@ func TestReplacedAuthorities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root, next := newAuthority(t, "root", nil), newAuthority(t, "next", nil)
 		cert, key := root.Issue(t)
-		w := open(t, root, cert, testcert.KeyPEM(t, key))
-		trusts := func(want ...*testcert.Authority) {
+		w := open(t, root, cert, testkit.KeyPEM(t, key))
+		trusts := func(want ...*testkit.Authority) {
 			t.Helper()
 			w.shows(t, cert)
 			pool := x509.NewCertPool()
@@ -189,7 +189,7 @@ func TestReplacedAuthorities(t *testing.T) {
 				t.Errorf("other authorities are trusted\n%s", w.log.String())
 			}
 		}
-		both := testcert.PEM(root.Cert, next.Cert)
+		both := testkit.PEM(root.Cert, next.Cert)
 		w.put(t, w.files.CA, both[:len(both)-100])
 		trusts(root)
 		if log := w.log.String(); !strings.Contains(log, "ca.pem: certificate 2 cannot be read") {
@@ -200,7 +200,7 @@ func TestReplacedAuthorities(t *testing.T) {
 		if log := w.log.String(); !strings.Contains(log, "authorities=2") {
 			t.Errorf("the log does not say how many were read:\n%s", log)
 		}
-		w.put(t, w.files.CA, testcert.PEM(next.Cert))
+		w.put(t, w.files.CA, testkit.PEM(next.Cert))
 		trusts(next)
 		if log := w.log.String(); !strings.Contains(log, "[WARN]  peers that trust") {
 			t.Errorf("no warning:\n%s", log)
@@ -213,7 +213,7 @@ func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := newAuthority(t, "root", nil)
 		cert, key := root.Issue(t)
-		w := open(t, root, cert, testcert.KeyPEM(t, key))
+		w := open(t, root, cert, testkit.KeyPEM(t, key))
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { w.Watch(ctx) })

@@ -4,14 +4,14 @@ import (
 	"crypto/x509"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // An authority whose signatures Go cannot check keeps nobody from using the others of a bundle.
 func TestUnknownSignatures(t *testing.T) {
 	one := newAuthority(t, "one", nil)
 	for name, other := range map[string]string{"Ed448": ed448Authority, "DSA": dsaAuthority} {
-		found, err := certificates("ca.pem", join(testcert.PEM(one.Cert), []byte(other)))
+		found, err := certificates("ca.pem", join(testkit.PEM(one.Cert), []byte(other)))
 		if err != nil || len(found) != 2 {
 			t.Errorf("%s: %d certificates, %v", name, len(found), err)
 		}
@@ -26,7 +26,7 @@ func TestAuthoritiesOfOneName(t *testing.T) {
 	for _, all := range [][]*x509.Certificate{
 		{before.Cert, now.Cert}, {cert, before.Cert, now.Cert},
 	} {
-		if found, err := certificates("ca.pem", testcert.PEM(all...)); err != nil ||
+		if found, err := certificates("ca.pem", testkit.PEM(all...)); err != nil ||
 			len(found) != len(all) {
 			t.Errorf("%d certificates, %v", len(found), err)
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 const mountedPath = "/run/secrets/hessonite_cluster_secret"
@@ -63,7 +63,7 @@ func TestGuessableSecretNeedsAGoodOneBesideIt(t *testing.T) {
 
 // One in 64 of those in base64 begins with a slash.
 func TestRandomSecretsAreAccepted(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	random := rand.NewChaCha8([32]byte{})
 	for i := range 10_000 {
 		raw := make([]byte, 24+i%9)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 const ms = time.Millisecond
@@ -290,7 +290,7 @@ func TestJudgeReplicas(t *testing.T) {
 }
 
 func TestJudgeDistance(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	regions := func(s scene) {
 		s.distant(s.b, 30*ms)
 		s.distant(s.c, 150*ms)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestJudgePrimary(t *testing.T) {
@@ -263,7 +263,7 @@ func TestJudgePrimary(t *testing.T) {
 // The only successor seals too late, so each failover promotes the sick primary again. The group
 // takes no writes during a failover, and slow writes are better than none.
 func TestAPrimaryThatDeclinesInVainServesMostOfTheTime(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const lasts, failover = 20 * time.Minute, 2 * time.Second
 	for name, sicken := range map[string]func(*Signs){
 		"starved":   func(s *Signs) { s.Self.Delay = 600 * ms },
@@ -321,7 +321,7 @@ func TestAPrimaryWhoseLinksFlapNeverSettles(t *testing.T) {
 
 // Each host is sick only while it leads. The role must come to rest, or nearly so.
 func TestSickHostsPassTheRoleOnEverMoreRarely(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	memories, declines := map[cluster.NodeID]Memory{}, map[cluster.NodeID]bool{}
 	primary, epoch := cluster.NodeID("P"), cluster.Epoch(1)
 	var changes []time.Duration

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Each paragraph of a .txt file in testdata drives Judge on three hosts, through the model in
@@ -53,7 +53,7 @@ func TestScripts(t *testing.T) {
 
 // TestEqualHours replays an hour of each kind of equal hosts.
 func TestEqualHours(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	replayFile(t, hoursFile)
 }
 
@@ -61,7 +61,7 @@ var hoursFile = filepath.Join("testdata", "equal-hours.txt")
 
 // A rule is needed if a script that uses it has another outcome without it.
 func TestEveryRuleIsNeeded(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	type place struct{ table, row int }
 	tables, needed := [...]table{roleTable, memberTable}, map[place]bool{}
 	for _, file := range scriptFiles(t) {

@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // readMessage is a sample of a message with its codec.
@@ -137,7 +137,7 @@ func encoded(f func(*codec.Encoder)) []byte {
 // fuzzFrugal fails if f allocates more than a small multiple of the bytes that came.
 func fuzzFrugal(t *testing.T, came int, f func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(f), uint64(64*came+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(f), uint64(64*came+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes were allocated for %d that came, %d are the most", got, came, limit)
 	}
 }

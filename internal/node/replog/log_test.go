@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/logentry"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/property"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 const testEpoch = 3
@@ -81,7 +81,7 @@ func drain(t testing.TB, r *Log, after cluster.LSN, max int) []cluster.LSN {
 }
 
 func TestRingReadsFromEveryLSN(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	r := openRing(1<<20, 0, 1)
 	const n = 500
 	for i := range n {

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func sampleRequest() (*Request, []Op) {
@@ -71,7 +71,7 @@ func encoded(f func(*codec.Encoder)) []byte {
 // fuzzFrugal fails if f allocates more than a small multiple of the bytes that came.
 func fuzzFrugal(t *testing.T, came int, f func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(f), uint64(64*came+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(f), uint64(64*came+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes were allocated for %d that came, %d are the most", got, came, limit)
 	}
 }

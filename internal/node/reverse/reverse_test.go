@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/transport"
 )
@@ -40,7 +40,7 @@ func listen(t *testing.T, id cluster.NodeID) (transport.Transport, transport.Pee
 // One call of Dialer.Open serves several streams at once, and none of them keeps the ends from
 // closing.
 func TestStreamsOverTCP(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for name, silent := range map[string]bool{"refused": false, "silent": true} {
 		t.Run(name, func(t *testing.T) {
 			atPrimary, primary := listen(t, "p")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // splitting is a cluster whose groups split while it is asked. The caller's view lags behind.
@@ -91,7 +91,7 @@ func (s *splitting) merge(t *testing.T, limit, page int) (got [][]byte, err erro
 
 func TestMergeWhileGroupsSplit(t *testing.T) {
 	d := newDice(t)
-	for range testsize.Pick(100, 50, 3000) {
+	for range testkit.BySize(100, 50, 3000) {
 		m := d.model()
 		m.state = storage.IndexReady
 		s := newSplitting(d, m, d.query(), 1+d.IntN(4))

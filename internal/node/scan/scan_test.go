@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // keysIn returns the keys of a page, after it has checked the page's limits.
@@ -28,7 +28,7 @@ func keysIn(t *testing.T, entries []storage.Entry, q storage.Query) (keys [][]by
 
 func TestBySlotAgainstAModel(t *testing.T) {
 	d := newDice(t)
-	for range testsize.Pick(200, 100, 5000) {
+	for range testkit.BySize(200, 100, 5000) {
 		m, q := d.model(), SlotQuery{Query: d.query()}
 		q.First, q.Last = d.run()
 		slots := cluster.Slots(cluster.Slot(q.First), cluster.Slot(q.Last))
@@ -53,7 +53,7 @@ func TestBySlotAgainstAModel(t *testing.T) {
 
 func TestByKeyAgainstAModel(t *testing.T) {
 	d := newDice(t)
-	for range testsize.Pick(200, 100, 5000) {
+	for range testkit.BySize(200, 100, 5000) {
 		m, q := d.model(), KeyQuery{Query: d.query()}
 		first, last := d.run()
 		q.Slots = cluster.Slots(cluster.Slot(first), cluster.Slot(last))

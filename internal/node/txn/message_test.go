@@ -20,7 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var update = flag.Bool("update", false, "write the golden files; only before their first release")
@@ -266,8 +266,8 @@ func fuzzFormat(f *testing.F, decode format, samples []sample) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var code []byte
 		var err error
-		if used := alloc.Bytes(func() { _, code, err = decode(b) }); used > uint64(
-			256*len(b)+alloc.Slack) {
+		if used := testkit.Allocated(func() { _, code, err = decode(b) }); used > uint64(
+			256*len(b)+testkit.AllocSlack) {
 			t.Fatalf("%d bytes were allocated for %d", used, len(b))
 		}
 		if err != nil {

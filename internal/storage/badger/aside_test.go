@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/diskerr"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var errHalfway = errors.New("the disk fails halfway")
@@ -121,7 +121,7 @@ func TestPassOnAsidesFailsHalfway(t *testing.T) {
 // Wherever Reset fails or is killed, the next Open keeps the damaged database.
 func TestResetKeepsADamagedStore(t *testing.T) {
 	t.Parallel()
-	eachFailure(t, testsize.Pick[int32](5, 3, 1), func(h *halfway, step int32) {
+	eachFailure(t, testkit.BySize[int32](5, 3, 1), func(h *halfway, step int32) {
 		o := killedStore{}.options(t.TempDir())
 		o.Member, o.SetAside, o.Hooks.FS = true, true, h
 		e, err := openCheap(t.Context(), o)

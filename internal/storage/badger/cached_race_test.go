@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A wheel is a history in which the LSN alone says what each key holds. It has two ranges of
@@ -166,7 +166,7 @@ func TestConcurrentReadsAreFreshAndOfOneMoment(t *testing.T) {
 			}
 			committed := make(chan struct{}, 1)
 			e.OnCommit(func(cluster.LSN, error) { signal(committed) })
-			for n, last := 1, testsize.Pick(120, 500, 3000); n <= last && !t.Failed(); n++ {
+			for n, last := 1, testkit.BySize(120, 500, 3000); n <= last && !t.Failed(); n++ {
 				turnWheel(t, e, n)
 				for int(e.Base().LSN) < n-n%2 && e.Fault() == nil { // one entry may be ahead
 					<-committed

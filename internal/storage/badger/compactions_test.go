@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // heldCompaction holds up the first compaction of a database until resume is closed.
@@ -39,7 +39,7 @@ func (l *heldCompaction) Debugf(f string, args ...any) {
 // While Badger moves the oldest tables of level 0 down, it may merge newer ones within that level.
 // If it discarded the mark of a deletion there, the deleted key would be back later.
 func TestDeletedKeyStaysAway(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	// Badger merges no tables that are younger than ten seconds, by the times of their files.
 	later := time.Now().Add(time.Hour)
 	for tries := range 40 {

@@ -15,9 +15,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testproc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // childEnv tells a process of this test binary to be a child that writes until it is killed.
@@ -142,7 +141,7 @@ const maxAhead = 64
 func (a childArg) kill(t *testing.T, lsns cluster.LSN, after time.Duration) cluster.LSN {
 	t.Helper()
 	first, last := cluster.LSN(0), cluster.LSN(0)
-	testproc.KillWhen(t, testproc.Self(t, childEnv, a), after, func(line string) bool {
+	testkit.KillWhen(t, testkit.SelfCommand(t, childEnv, a), after, func(line string) bool {
 		var word string
 		var lsn cluster.LSN
 		if k, _ := fmt.Sscan(line, &word, &lsn); k != 2 || word != "ack" && word != "open" {
@@ -162,7 +161,7 @@ func (a childArg) kill(t *testing.T, lsns cluster.LSN, after time.Duration) clus
 }
 
 // kills is how often TestKill kills.
-var kills = flag.Int("kills", testsize.Pick(4, 8, 12), "how many processes are killed")
+var kills = flag.Int("kills", testkit.BySize(4, 8, 12), "how many processes are killed")
 
 // TestKill: whenever a process is killed, nothing that it acknowledged is lost, entries are whole,
 // and the directory can be opened: by itself, and as a copy.

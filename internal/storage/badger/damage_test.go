@@ -26,19 +26,19 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // written makes a directory with some tables and some long values in it, and closes it.
 func written(t testing.TB, o Options) (script, cluster.LSN) {
 	t.Helper()
-	s := script{seed: 3, keys: testsize.Pick(300, 300, 2000), long: true}
+	s := script{seed: 3, keys: testkit.BySize(300, 300, 2000), long: true}
 	e, err := openCheap(context.Background(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	to := testsize.Pick[cluster.LSN](450, 450, 3000)
+	to := testkit.BySize[cluster.LSN](450, 450, 3000)
 	s.fill(t, e, stepsHistory(t, 1), to)
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func edit(t testing.TB, path string, f func([]byte) []byte) {
 }
 
 func TestDamagedDirectory(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	master := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
 	s, to := written(t, master)
@@ -218,12 +218,7 @@ func crashed(b []byte) []byte {
 	return b
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = testkit.Must
 
 // A flipped bit anywhere in a table or in MANIFEST is found before the node is open, or it does not
 // matter: never is another value read, or none.
@@ -236,7 +231,7 @@ func TestFlippedBits(t *testing.T) {
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	found := 0
-	tries := testsize.Pick(16, 16, 40)
+	tries := testkit.BySize(16, 16, 40)
 	for i := range tries {
 		o := master
 		o.Dir = filepath.Join(t.TempDir(), "copy")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // noFiles is for fewFiles. It also takes away the free numbers between those in use.
@@ -38,7 +38,7 @@ func fewFiles(t testing.TB, n int) (more func()) {
 func TestCommitsWaitForFiles(t *testing.T) { synctest.Test(t, testCommitsWaitForFiles) }
 
 func testCommitsWaitForFiles(t *testing.T) {
-	n := testsize.Pick(2500, 2500, 10_000) // more than two memtables
+	n := testkit.BySize(2500, 2500, 10_000) // more than two memtables
 	e := openAt(t, Options{Dir: t.TempDir()})
 	defer e.Close()
 	more := fewFiles(t, guard.SpareFiles/2)
@@ -65,7 +65,7 @@ func testCommitsWaitForFiles(t *testing.T) {
 
 // Compactions wait, too: without a file they would lose what they compact.
 func TestCompactionsWaitForFiles(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, testCompactionsWaitForFiles)
 }
 
@@ -94,7 +94,7 @@ func testCompactionsWaitForFiles(t *testing.T) {
 func TestOpenWithoutFiles(t *testing.T) {
 	dir := t.TempDir()
 	e := openAt(t, Options{Dir: dir})
-	stride := testsize.Pick(3, 3, 1)
+	stride := testkit.BySize(3, 3, 1)
 	for n := 0; n <= 69; n += stride {
 		more := fewFiles(t, n)
 		err := e.Reset()

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // expiring writes so many entries with one tag that expire at 1000, and returns the LSN of the
@@ -38,7 +38,7 @@ func expiring(t testing.TB, e *Engine, n int) cluster.LSN {
 // shard is not read again for each few thousand of them.
 func TestManyExpire(t *testing.T) {
 	t.Parallel()
-	for _, n := range testsize.Pick([]int{10_000}, []int{10_000}, []int{10_000, 100_000}) {
+	for _, n := range testkit.BySize([]int{10_000}, []int{10_000}, []int{10_000, 100_000}) {
 		e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
 		lsn, gone := expiring(t, e, n), 0
 		for {
@@ -122,7 +122,7 @@ func TestDueWhileTheCommitterIsBusy(t *testing.T) {
 
 // Expired entries in slots that are not served do not keep others from being found.
 func TestDueBesideUnservedSlots(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	e := openAt(t, Options{Dir: t.TempDir(), MinFree: -1})
 	defer e.Close()
 	lsn := cluster.LSN(0)

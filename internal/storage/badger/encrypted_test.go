@@ -23,22 +23,22 @@ import (
 	"github.com/hessonite/kv/internal/storage/crypt"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The tests of kills, lost power and damage run again, in a process in which each store has a key.
 func TestCrashesAndDamageWithAKey(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	tests := "^Test(PowerLost(With|After)|CrashesAtRandom|DamageIn|FlippedBit|WrongHeader)"
-	if testsize.Pick(false, false, true) {
+	if testkit.BySize(false, false, true) {
 		tests += "|^Test(PowerLost|CrashAtEach|Kill|Damage|EmptyLogs|Suite|Build|Fault|Tail|" +
 			"Renew|RoomOf|Scrub|OpenTakes|Deleted|Intents)"
 	}
 	// At full size these are most of the package's work, so the child gets the time that this
 	// process has left. It gives up a little earlier, so that its stacks reach the report.
 	timeout := 30 * time.Minute
-	if deadline, ok := t.Deadline(); ok && testsize.Pick(false, false, true) {
+	if deadline, ok := t.Deadline(); ok && testkit.BySize(false, false, true) {
 		timeout = time.Until(deadline) / 100 * 95
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.timeout="+timeout.String(),

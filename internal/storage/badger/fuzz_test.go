@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // What comes from a disk may be anything. It is a typed error, allocates no more than a small
@@ -26,8 +26,8 @@ import (
 // same each time. So the lower of two counts.
 func bounded(t *testing.T, given, beside int, f func()) {
 	t.Helper()
-	got := min(alloc.Bytes(f), alloc.Bytes(f))
-	if limit := uint64(64*given + beside + alloc.Slack); got > limit {
+	got := min(testkit.Allocated(f), testkit.Allocated(f))
+	if limit := uint64(64*given + beside + testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes allocated for %d, at most %d", got, given, limit)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/stats"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var gapSlot = cluster.KeySlot([]byte("{q}"))
@@ -86,14 +86,14 @@ func TestQueueWithGaps(t *testing.T) {
 			l.write(true, keys...)
 		}
 	}
-	push(testsize.Pick(5000, 5000, 20_000))
+	push(testkit.BySize(5000, 5000, 20_000))
 	pop(tail - 100)
 	for range 3 {
 		l.first(name(head))
 	}
 	c := l.e.cur.Load()
 	c.visited.Store(0)
-	turns := testsize.Pick[int64](20, 20, 100)
+	turns := testkit.BySize[int64](20, 20, 100)
 	for range turns {
 		push(100)
 		l.first(name(head))
@@ -128,7 +128,7 @@ func TestScansAroundGaps(t *testing.T) {
 	}
 	name := func(i int) string { return names[i] }
 	alive := map[string]bool{}
-	for round := range testsize.Pick(40, 40, 150) {
+	for round := range testkit.BySize(40, 40, 150) {
 		from, n := r.IntN(keys), 1+r.IntN([]int{3, 1500}[r.IntN(2)])
 		var some []string
 		for i := from; i < min(from+n, keys); i++ {
@@ -194,7 +194,7 @@ func TestScansWhileKeysComeAndGo(t *testing.T) {
 			}
 		})
 	}
-	for i := range testsize.Pick(18, 18, 60) {
+	for i := range testkit.BySize(18, 18, 60) {
 		var keys []string
 		for j := range 400 {
 			keys = append(keys, fmt.Sprintf("%d%03d+", i%6, j))

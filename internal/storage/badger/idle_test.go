@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/budget"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func liveHeap() int64 {
@@ -22,7 +22,7 @@ func liveHeap() int64 {
 // Nine further idle engines of a host take at most 80 MiB of heap: new ones, one that was busy, and
 // one that gets a few writes. What the memtables held meanwhile survives the death of the process.
 func TestIdleEnginesAreSmall(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		before := liveHeap()
 		var all []*Engine

@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/indexmerge"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // asEarlierRelease lets an engine commit a run as the releases without a key index do, and go on
@@ -133,7 +133,7 @@ func TestKillAtEachStepOfABuild(t *testing.T) {
 }
 
 func TestPowerLostAtEachStepOfABuild(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	m := newMachine(t, SyncNever)
 	m.over.Store(true)
 	e := m.open()
@@ -235,7 +235,7 @@ func TestDamagedIndexIsBuiltAnew(t *testing.T) {
 
 // With the longest keys, a merge keeps to its memory and a step fits a transaction.
 func TestBuildWithLongKeys(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	e := openTest(t, Options{Hooks: realSizes})
 	format := "%04d" + strings.Repeat("k", record.MaxKey-4)
 	const n = indexmerge.MaxBytes/record.MaxKey + 32

@@ -6,11 +6,11 @@ import (
 
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/testing/compat"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestCompatKillAtEachStepOfTheIndex(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, release := range compat.Releases() {
 		for _, name := range []string{"closed", "killed"} {
 			t.Run(string(release)+"/"+name, func(t *testing.T) {

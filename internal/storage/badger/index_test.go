@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // awaitIndex waits for the end of a build.
@@ -115,7 +115,7 @@ func TestIndexFollowsTheData(t *testing.T) {
 		t.Logf("seed %d", seed)
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		e := openTest(t, Options{MinFree: -1})
-		for range testsize.Pick(1000, 3000, 30000) {
+		for range testkit.BySize(1000, 3000, 30000) {
 			key := fmt.Sprintf("{%c}%d", "abx"[rnd.IntN(3)], rnd.IntN(30))
 			slot := cluster.KeySlot([]byte(key))
 			switch n := rnd.IntN(200); {
@@ -182,7 +182,7 @@ func TestIndexHasKeysThatLookHidden(t *testing.T) {
 // The largest log entry fits a transaction with its keys of the index. So do the steps that remove
 // its keys.
 func TestLargestBatchFitsWithItsIndex(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, size := range []int{128, record.MaxKey} {
 		e := openTest(t, Options{Hooks: realSizes})
 		var recs []record.Record
@@ -221,7 +221,7 @@ func TestSightCountsOnce(t *testing.T) {
 
 // Both ends of many queues are found without passing the keys that were there before.
 func TestIndexOfQueuesHasGaps(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const queues, dead = cache.MaxGaps + 2, gapKeys / 2
 	e := openTest(t, Options{})
 	name := func(q int) string { return fmt.Sprintf("q%d/", q) }

@@ -19,8 +19,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // indexEntries returns what the database has in its index. A cover ends with a star.
@@ -135,7 +135,7 @@ func TestCoverOfARebornPartitionStays(t *testing.T) {
 // The index of v0.6 has an entry for each key. It answers at once, and after a kill at each step of
 // its conversion. Keys are born and die meanwhile.
 func TestKillAtEachStepOfTidying(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var g tidyGate
 		o := beforePowerLoss(t)
@@ -207,7 +207,7 @@ func TestCoversAgainstAModel(t *testing.T) {
 			return [][]byte{nil, key, key[:rnd.IntN(len(key))]}[rnd.IntN(3)]
 		}
 		model, covers := map[string]bool{}, 0
-		for step := range testsize.Pick(200, 1000, 5000) {
+		for step := range testkit.BySize(200, 1000, 5000) {
 			form := forms[rnd.IntN(len(forms))]
 			switch n := rnd.IntN(100); {
 			case n < 1:

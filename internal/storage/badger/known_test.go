@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // A write that was foreseen, and one that was not, find what they replace without a look, as long
@@ -159,7 +159,7 @@ func TestKnownBesideWrites(t *testing.T) {
 		e := openAt(t, Options{InMemory: true})
 		t.Cleanup(func() { check(t, e.Close()) })
 		check(t, e.do(func(*content) error { e.known = cache.NewStates(bytes); return nil }))
-		for range testsize.Pick(3, 3, 100) {
+		for range testkit.BySize(3, 3, 100) {
 			e.known.Clear()
 			passed := make(chan error, 1)
 			go func() { passed <- e.known.Pass(e.eachKnown) }()

@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // bulk writes so many times 4 kB, in four entries each, which lie in the tables. 1,000 fill a
@@ -55,7 +55,7 @@ func openAt(t testing.TB, o Options) *Engine {
 func storeDir(e *Engine) string { return e.cur.Load().dir }
 
 // tableBulk is how many bulk entries fill a memtable of smallTables.
-var tableBulk = testsize.Pick(500, 500, 2000)
+var tableBulk = testkit.BySize(500, 500, 2000)
 
 // smallTables lets a database compact four memtables, and fewer only when asked.
 func smallTables(o badger.Options) badger.Options {
@@ -84,7 +84,7 @@ func compacted(t testing.TB) (*Engine, *content) {
 
 // A compaction that cannot make a table drops its keys. The node is Failed when it has ended.
 func TestLostTable(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, testLostTable)
 }
 

@@ -17,10 +17,9 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
-	"github.com/hessonite/kv/internal/testing/damage"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // killedStore is what a killed process has left: a table, a write-ahead log and two value logs.
@@ -63,23 +62,23 @@ func (k killedStore) copied(t *testing.T) Options {
 // Whatever happens to one file, a store either has all that it had, or has another identity. And
 // what it offers as a prefix of its history is one.
 func TestDamageInAnyFile(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	seed := testseed.For(t)
 	t.Log("seed", seed)
 	rnd, k := rand.New(rand.NewPCG(seed, 0)), newKilledStore(t)
-	paths, err := damage.Files(k.dir)
+	paths, err := testkit.FilesIn(k.dir)
 	check(t, err)
 	noticed := 0
-	for range testsize.Pick(1, 1, 20) {
+	for range testkit.BySize(1, 1, 20) {
 		for i, path := range paths {
-			for w, way := range damage.Ways() {
-				if testsize.Pick(false, true, false) && (i+w)%3 != 0 {
+			for w, way := range testkit.DamageWays() {
+				if testkit.BySize(false, true, false) && (i+w)%3 != 0 {
 					continue
 				}
 				o := k.copied(t)
 				o.Member, o.SetAside = true, true
-				done, err := damage.File(rnd, strings.Replace(path, k.dir, o.Dir, 1), way)
+				done, err := testkit.DamageFile(rnd, strings.Replace(path, k.dir, o.Dir, 1), way)
 				check(t, err)
 				t.Run(fmt.Sprint(filepath.Base(path), " ", way), func(t *testing.T) {
 					t.Log(done)
@@ -132,7 +131,7 @@ func TestStandaloneStoreThatLostItsEnd(t *testing.T) {
 
 // One bit makes META name another node, or another format. Neither is a mistake of the operator.
 func TestFlippedBitInMeta(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	k := newKilledStore(t)
 	flips := map[string]string{`"node"`: `"nod%"`, `"Format": 6`: `"Format": 2`}
 	if id := keyed(Options{}).Keys.Wanted().ID(); id != "" {
@@ -150,7 +149,7 @@ func TestFlippedBitInMeta(t *testing.T) {
 
 // A store that cannot be opened stays complete in a folder, and an empty one begins.
 func TestDamagedStoreIsSetAside(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	k := newKilledStore(t)
 	o := k.copied(t)
 	o.Member, o.SetAside = true, true

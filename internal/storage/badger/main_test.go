@@ -6,8 +6,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsetup"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // diskTempDir is the directory for temporary files before TestMain has changed it.
@@ -25,14 +24,14 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	// Files in memory save a third of the time. The larger sizes use a real disk.
 	diskTempDir = os.TempDir()
-	if testsize.Pick(true, false, false) {
-		testsetup.ManyStores()
+	if testkit.BySize(true, false, false) {
+		testkit.ManyStores()
 	}
 	flag.Parse()
 	set := false
 	flag.Visit(func(f *flag.Flag) { set = set || f.Name == "rapid.checks" })
 	if !set {
-		checks := testsize.Pick("2", "2", "15")
+		checks := testkit.BySize("2", "2", "15")
 		if testing.Short() {
 			checks = "3"
 		}

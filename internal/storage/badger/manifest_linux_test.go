@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // noWrites makes each write to an open file of this process fail, until restore is called.
@@ -46,7 +46,7 @@ func noWrites(t *testing.T, path string) (restore func()) {
 // A compaction cannot write the list of tables. The engine accepts nothing more, because the list
 // may name tables that are gone.
 func TestListOfTablesCannotBeWritten(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, testListOfTables)
 }
 

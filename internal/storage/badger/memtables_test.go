@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/budget"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/crypt"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func memtableOf(e *Engine) int64 { return e.cur.Load().db.Opts().MemTableSize }
@@ -45,7 +45,7 @@ func TestLargeMemtablesRaiseTheFormatUntilClose(t *testing.T) {
 // A process is killed with a full large memtable. The next one has the smallest, and so has one
 // after a start that has only read the log.
 func TestRestartWithLessMemory(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	keys, err := crypt.NewKeys(bytes.Repeat([]byte{7}, 32))
 	check(t, err)
 	for _, c := range []struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/powerloss"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // machine loses its power before each change that the engine makes to its files, and each time
@@ -50,10 +50,10 @@ type lostPower struct {
 	closed bool // the engine was closed
 }
 
-var ways = flag.Int("ways", testsize.Pick(2, 2, 4),
+var ways = flag.Int("ways", testkit.BySize(2, 2, 4),
 	"tests of lost power: how many ways to come back are tried at each moment")
 
-var every = flag.Int64("every", testsize.Pick[int64](6, 6, 1),
+var every = flag.Int64("every", testkit.BySize[int64](6, 6, 1),
 	"tests of lost power: the power is lost at each n-th change of a file")
 
 func newMachine(t *testing.T, mode SyncMode) *machine {
@@ -187,7 +187,7 @@ func inModes(t *testing.T, modes []SyncMode, f func(t *testing.T, mode SyncMode)
 // A machine whose power fails while a directory is made, written, renamed and closed finds all that
 // was flushed.
 func TestPowerLostFromOpenToClose(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	syncModes(t, func(t *testing.T, mode SyncMode) {
 		m := newMachine(t, mode)
 		e := m.open()
@@ -214,7 +214,7 @@ func TestPowerLostFromOpenToClose(t *testing.T) {
 
 // A machine whose power fails in a reset finds the old data or none.
 func TestPowerLostInAReset(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	syncModes(t, func(t *testing.T, mode SyncMode) {
 		m := newMachine(t, mode)
 		m.over.Store(m.every > 1) // a sample is spent on the reset, not on the first open
@@ -243,7 +243,7 @@ func TestPowerLostInAReset(t *testing.T) {
 
 // A machine whose power fails in an install finds the old base or the new, each whole.
 func TestPowerLostInAnInstall(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, c := range stepsCases() {
 		if (c.mixed || c.name == "full over the same") && *ways <= 4 {
 			continue // much like the others
@@ -254,7 +254,7 @@ func TestPowerLostInAnInstall(t *testing.T) {
 			if c.full {
 				one = modes[:1]
 			}
-			inModes(t, testsize.Pick(one, one, modes), func(t *testing.T, mode SyncMode) {
+			inModes(t, testkit.BySize(one, one, modes), func(t *testing.T, mode SyncMode) {
 				m := newMachine(t, mode)
 				m.o.Hooks.Step = withoutIndexBuild
 				// At first it is as in the other tests, and there are many writes.
@@ -382,11 +382,11 @@ func (d *faulty) arm(n int, late bool) {
 // Open finds is the old data or the new; if nobody was told of a fault, the data that the engine
 // shows; and nothing that was committed since is missing.
 func TestFaultAtEachChangeOfAFile(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	// A sample takes each n-th change, and begins with another one in each series.
 	const most = 100 // ends a series whose subtests -run leaves out
-	stride, series := testsize.Pick(9, 9, 1), 0
+	stride, series := testkit.BySize(9, 9, 1), 0
 	for _, c := range sampledCases() {
 		for _, late := range []bool{false, true} {
 			first := 1 + series%stride

@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // afterPowerLoss returns the options with which a directory is opened after a loss of power.
@@ -187,7 +187,7 @@ func TestInstallOverTheBaseFillsTheDisk(t *testing.T) {
 // An install fails, more is staged, and the next try succeeds. A delta since an earlier point has
 // everything.
 func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var broken atomic.Bool
 	o := Options{Node: "node", Dir: t.TempDir(), MinFree: -1}
 	o.Hooks.Step = func(step string) error {
@@ -233,7 +233,7 @@ func TestDeltaAfterAnInstallThatFailed(t *testing.T) {
 // A pass finds that too little of the value logs is dead to renew the rest. Then the disk gets
 // full, and it is worth it.
 func TestFullDiskRenewsMore(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const soon = 10 * renewEvery
 		o := Options{Dir: t.TempDir(), MinFree: 2 * logSize, Hooks: logsOf(logSize)}

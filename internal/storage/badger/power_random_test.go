@@ -23,17 +23,17 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-var crashes = flag.Int("crashes", testsize.Pick(12, 6, 450),
+var crashes = flag.Int("crashes", testkit.BySize(12, 6, 450),
 	"TestCrashesAtRandomMoments: how many crashes there are under each sync policy")
 
 // A store is killed, or loses its power, at random moments: also while it recovers, compacts or
 // becomes safe. It always opens as a prefix of its log, with all that was promised.
 func TestCrashesAtRandomMoments(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel() // or TestCrashesAndDamageWithAKey, which is as long, would wait for this test
 	for _, policy := range []Sync{{}, {SyncEvery, 100 * time.Millisecond}, {Mode: SyncAlways}} {
 		t.Run(policy.Mode.String(), func(t *testing.T) {
@@ -57,13 +57,13 @@ func TestCrashesAtRandomMoments(t *testing.T) {
 // The same holds while the value logs are being cleaned. Some processes stop right after a log was
 // removed.
 func TestPowerLostWhileLogsAreCleaned(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seed := testseed.For(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := &crasher{t: t, r: rand.New(rand.NewPCG(seed, 0)), cleans: true,
 			script: script{seed: seed, keys: 600, long: true}, top: t.TempDir()}
 		c.settled = c.script.model()
-		for c.boots < testsize.Pick(12, 12, 300) {
+		for c.boots < testkit.BySize(12, 12, 300) {
 			c.liveAndCrash()
 		}
 		t.Logf("%d losses of power, %d logs removed, LSN %d", c.boots, c.dropped.Load(), c.floor)
@@ -98,7 +98,7 @@ func (c *crasher) liveAndCrash() {
 	d := &pagedDisk{flushed: c.dir() + "-flushed", named: map[string]bool{},
 		stopped: make(chan struct{}), resume: make(chan struct{})}
 	d.adopt(c.t, c.dir())
-	d.left.Store(1 + c.r.Int64N(testsize.Pick[int64](3, 3, 5)<<c.r.IntN(9)))
+	d.left.Store(1 + c.r.Int64N(testkit.BySize[int64](3, 3, 5)<<c.r.IntN(9)))
 	if c.cleans {
 		d.left.Store(1 + c.r.Int64N(400))
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/journal"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // sleepAndSettle sleeps in a bubble, and then lets the engine finish what is due. Otherwise a turn
@@ -47,7 +47,7 @@ func TestDatabaseAheadOfItsJournalIsUndone(t *testing.T) {
 
 // Badger compacts what was written after the safe position, and then the process is killed.
 func TestCompactionsKeepTheSafeState(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := beforePowerLoss(t)
 		o.Hooks.Badger = func(o badger.Options) badger.Options {
@@ -73,7 +73,7 @@ func TestCompactionsKeepTheSafeState(t *testing.T) {
 // Many long values are deleted, and then the process is killed. The disk has no space for a copy of
 // them.
 func TestRecoveryCopiesNothingThatWasDeleted(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, dropped := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var dropping atomic.Bool
@@ -146,7 +146,7 @@ func TestDamagedValueCostsNoLaterWrites(t *testing.T) {
 // Short values would put many more changes between two safe positions, and a recovery looks up
 // each.
 func TestManyShortChangesBecomeSafeAtOnce(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		e := openTest(t, beforePowerLoss(t))
 		before := e.cur.Load().safeSeq()

@@ -20,7 +20,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // toRekey is a closed store that has key from, and options that give it the next one.
@@ -118,7 +118,7 @@ func TestRekeyKeepsEverything(t *testing.T) {
 
 // A process that dies at any step leaves all its data, under the old key or the new.
 func TestCrashAtEachStepOfARekey(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for from := range byte(2) {
 		r := newToRekey(t, beforePowerLoss(t), from)
@@ -158,12 +158,12 @@ func (d renaming) Rename(from, to string) error {
 }
 
 func TestPowerLostInARekey(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	syncModes(t, func(t *testing.T, mode SyncMode) {
 		m := newMachine(t, mode)
 		m.over.Store(true)
 		r := newToRekey(t, m.o, byte(mode)/2)
-		m.o, m.every = r.o, testsize.Pick[int64](4, 6, 1)
+		m.o, m.every = r.o, testkit.BySize[int64](4, 6, 1)
 		m.over.Store(false)
 		e := m.open()
 		m.cut(theEnd)
@@ -181,10 +181,10 @@ func TestPowerLostInARekey(t *testing.T) {
 
 // One change of a file fails, before it is done or after.
 func TestFaultAtEachChangeOfARekey(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	r := newToRekey(t, beforePowerLoss(t), 1)
-	stride, outcomes := testsize.Pick(5, 7, 1), map[bool]int{}
+	stride, outcomes := testkit.BySize(5, 7, 1), map[bool]int{}
 	for i, late := range []bool{false, true} {
 		for at, hit := 1+i%stride, true; hit && !t.Failed(); at += stride {
 			d, o := &faulty{}, r.o
@@ -333,7 +333,7 @@ func TestRekeyOfGoldenDirectories(t *testing.T) {
 
 // A copy that takes several tables.
 func TestRekeyOfManyTables(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: realSizes}
 	e := openAt(t, o)

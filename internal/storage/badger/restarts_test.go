@@ -11,12 +11,12 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Each start begins a value log and a segment of the journal. They must not pile up.
 func TestStartsLeaveFewFiles(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		o, lsn := Options{Dir: t.TempDir(), MinFree: -1}, cluster.LSN(0)
 		o.Hooks.Badger = func(o badger.Options) badger.Options {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // shortValues is a store of 14 MB in short values, on several levels.
@@ -77,7 +77,7 @@ func (s *shortValues) shrinks(want bool) {
 }
 
 func TestDeletedKeysShrinkTheTables(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		s.deleteMost()
@@ -101,7 +101,7 @@ func TestDeletedKeysShrinkTheTables(t *testing.T) {
 }
 
 func TestShrinkingWaitsForReaders(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		c := s.e.cur.Load()
@@ -115,7 +115,7 @@ func TestShrinkingWaitsForReaders(t *testing.T) {
 
 // The node is restarted between the deletions and the moment at which there is space.
 func TestShrinkingOfAFullDiskWaitsForSpace(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		s.free.Store(s.o.MinFree + 1)
@@ -131,7 +131,7 @@ func TestShrinkingOfAFullDiskWaitsForSpace(t *testing.T) {
 // Long values lie in the value logs. So they neither make a shrink less worthwhile, nor add to the
 // space that it needs on a full disk.
 func TestShrinkingBesideLongValues(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, disk := range []string{"roomy", "full"} {
 		t.Run(disk, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestShrinkingBesideLongValues(t *testing.T) {
 }
 
 func TestFlattenEndsEarly(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, want := range []error{guard.ErrClosing, guard.ErrOutpaced} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newShortValues(t)
@@ -179,7 +179,7 @@ func TestFlattenEndsEarly(t *testing.T) {
 }
 
 func TestCloseWhileTheTablesShrink(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newShortValues(t)
 		s.deleteMost()

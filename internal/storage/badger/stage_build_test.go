@@ -21,7 +21,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/badger/stagefile"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // buildLSN is where the shards of these tests are.
@@ -128,8 +128,8 @@ func reopened(t *testing.T, e *Engine) *Engine {
 
 // What comes in order goes into tables, and into nothing else.
 func TestBuild(t *testing.T) {
-	testsize.Slow(t)
-	entries, streams := testsize.Pick(21_000, 21_000, 50_000), testsize.Pick(1, 1, 2)
+	testkit.Slow(t)
+	entries, streams := testkit.BySize(21_000, 21_000, 50_000), testkit.BySize(1, 1, 2)
 	e := openTest(t, Options{Hooks: realSizes})
 	// Several tables for each stream.
 	shards, all := buildShards(rand.New(rand.NewPCG(1, 1)), entries, 900)
@@ -140,11 +140,11 @@ func TestBuild(t *testing.T) {
 
 // A table begins another one in the midst of a stream when it is full: it must not become so.
 func TestBuildOfTheLongestKeys(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	e := openTest(t, Options{Hooks: realSizes})
 	var shards [cluster.NumShards][]record.Record
 	const twoTablesEach = stagefile.ChunkSize / record.MaxKey * 5 / 4 // a key counts twice
-	keys := testsize.Pick(twoTablesEach, twoTablesEach, 2000)
+	keys := testkit.BySize(twoTablesEach, twoTablesEach, 2000)
 	for i := range keys {
 		key := fmt.Appendf(nil, "{%04d}%s", i, strings.Repeat("k", record.MaxKey-6))
 		r := record.Record{LSN: 1, Slot: cluster.KeySlot(key), Key: key}
@@ -249,8 +249,8 @@ func TestBuildDropped(t *testing.T) {
 // Streams as they may come: shards in any order, cut and resumed, begun anew, out of order within.
 // What is staged is the same.
 func TestBuildFromWhateverComes(t *testing.T) {
-	testsize.Slow(t)
-	for seed := range testsize.Pick[uint64](4, 4, 30) {
+	testkit.Slow(t)
+	for seed := range testkit.BySize[uint64](4, 4, 30) {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(seed, 2))
@@ -331,7 +331,7 @@ func bringOddly(
 
 // A build that fails is an error of the staging store, and of nothing else.
 func TestBuildFails(t *testing.T) {
-	shards, _ := buildShards(rand.New(rand.NewPCG(3, 1)), testsize.Pick(5000, 5000, 30_000), 1500)
+	shards, _ := buildShards(rand.New(rand.NewPCG(3, 1)), testkit.BySize(5000, 5000, 30_000), 1500)
 	for name, breakIt := range map[string]func(*testing.T, *Engine, string){
 		"the directory is gone": func(t *testing.T, _ *Engine, dir string) {
 			check(t, os.RemoveAll(dir))
@@ -403,7 +403,7 @@ func stageAtLength(t *testing.T, st storage.Staging, spared cluster.Shard) {
 // may be set: with one, a delta from a store that was itself filled by a long sync left out what
 // had come first.
 func TestDeltaAfterALongSync(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	e := openTest(t, Options{})
 	st, err := e.Stage(fullPlan(buildHistory(t)))
 	check(t, err)

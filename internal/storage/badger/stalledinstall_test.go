@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/storage/badger/guard"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // An install takes longer than Install waits for a disk that has stalled. It happens or it does
 // not, whatever its caller does next. What the store holds then can be opened again.
 func TestStalledInstall(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, c := range []struct {
 		name    string
 		full    bool

@@ -17,7 +17,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/memory"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A sync that ends with an install, of which the tests look at every step.
@@ -151,7 +151,7 @@ func stepsCases() []stepsCase {
 func sampledCases() []stepsCase {
 	all := stepsCases()
 	some := []stepsCase{all[1], all[3]}
-	return testsize.Pick(some, some, all)
+	return testkit.BySize(some, some, all)
 }
 
 func (c stepsCase) open(t testing.TB, o Options) *Engine {
@@ -182,7 +182,7 @@ func (c stepsCase) is(t testing.TB, e *Engine, want bool) {
 // step on that decides it the new. Open finishes what was decided, and nothing is left over.
 func TestCrashAtEachStepOfAnInstall(t *testing.T) {
 	t.Parallel()
-	alike := testsize.Pick(1, 1, 3)
+	alike := testkit.BySize(1, 1, 3)
 	for _, c := range sampledCases() {
 		t.Run(c.name, func(t *testing.T) {
 			o := Options{Dir: t.TempDir(), Node: "node", MinFree: -1}
@@ -264,7 +264,7 @@ func leftovers(t testing.TB, d *datadir.Dir) []string {
 // A step that fails before an install is decided leaves the old data, and the same install can be
 // tried again. One that fails after it ends all committing; the next Open finishes the install.
 func TestFaultAtEachStepOfAnInstall(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	fault := errors.New("no room for that")
 	for _, c := range sampledCases() {

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/storagetest"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // An entry takes as many of Badger's transactions as it needs. Readers get all of it at once.
@@ -44,7 +44,7 @@ func TestEntryOfManyTransactions(t *testing.T) {
 }
 
 func TestLargestTransactions(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	storagetest.RunLargestTransactions(t, func(t testing.TB, _ int64) storage.Engine {
 		return storagetest.Flushed(openTest(t, Options{Hooks: realSizes}))
 	})

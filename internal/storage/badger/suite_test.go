@@ -7,7 +7,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/testing/storagetest"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // openTest opens an engine, which is closed when the test ends.
@@ -30,12 +30,12 @@ func openTest(t testing.TB, o Options) *Engine {
 
 func TestSuite(t *testing.T) {
 	t.Parallel()
-	hooks := testsize.Pick(Hooks{}, Hooks{}, realSizes)
+	hooks := testkit.BySize(Hooks{}, Hooks{}, realSizes)
 	runSuite(t, "large", hooks)
 }
 
 func TestSuiteWithOtherCaches(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, size := range []string{"tiny", "off"} {
 		t.Run(size, func(t *testing.T) { runSuite(t, size, Hooks{}) })

@@ -17,8 +17,8 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/guard"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func setAll(t testing.TB, e *Engine, keys []string, value string) {
@@ -97,7 +97,7 @@ func TestNoReadIsWrongAfterAFlippedBit(t *testing.T) {
 	for name, read := range reads {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { // so that the scrub does not interfere
-				o, flips := Options{MinFree: -1}, testsize.Pick(150, 1000, 5000)
+				o, flips := Options{MinFree: -1}, testkit.BySize(150, 1000, 5000)
 				o.Hooks.Unmapped = strings.HasSuffix(name, "unmapped")
 				if strings.HasSuffix(name, "encrypted") {
 					o.Keys = keysOf(1)

@@ -19,13 +19,13 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/vlog"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // Tests that fill value logs scale the logs, the values and the disk alike.
 var (
-	largeValue = testsize.Pick(1<<18, 1<<18, 1<<20)
+	largeValue = testkit.BySize(1<<18, 1<<18, 1<<20)
 	logSize    = int64(largeValue) * (valueLogSize >> 20)
 )
 
@@ -90,7 +90,7 @@ func TestRoomOfReplacedValues(t *testing.T) { synctest.Test(t, testRoomOfReplace
 
 // The writer sleeps until the sweeper's next turn, so that both work at the same time.
 func testRoomOfReplacedValues(t *testing.T) {
-	logSize := testsize.Pick[int64](4<<20, 4<<20, valueLogSize) // far less than a round writes
+	logSize := testkit.BySize[int64](4<<20, 4<<20, valueLogSize) // far less than a round writes
 	seed := testseed.For(t)
 	t.Log("seed", seed)
 	o := Options{Dir: t.TempDir(), MinFree: -1, Hooks: logsOf(logSize)}

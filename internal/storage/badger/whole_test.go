@@ -14,13 +14,13 @@ import (
 	"github.com/hessonite/kv/internal/groupid"
 	"github.com/hessonite/kv/internal/storage/badger/progress"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // SAFE is copied first. Compactions then discard the state that it names, before the tables are
 // copied. With the later journal the copy is whole, and with the earlier one it is not.
 func TestCopyWhoseTablesAreLaterThanItsSafePosition(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := script{seed: 1, keys: 300, long: true}
 		o := Options{Dir: filepath.Join(t.TempDir(), "node"), Node: "node", MinFree: -1}

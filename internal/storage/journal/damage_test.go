@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // change replaces the content of a file. If f returns nil, it removes the file.
@@ -29,7 +29,7 @@ func change(t testing.TB, path string, f func([]byte) []byte) {
 // TestDamageAnywhere changes each byte of each segment, cuts each segment at each length, and
 // removes each. Before the safe position that shortens the tail. Behind it the witness notices.
 func TestDamageAnywhere(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const last = 12
 	dir := t.TempDir()
 	j := open(t, dir, Start(1, 0), small)

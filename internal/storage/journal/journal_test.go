@@ -16,22 +16,17 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/testsetup"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestMain(m *testing.M) {
 	if flag.Parse(); flag.Lookup("test.bench").Value.String() == "" {
-		testsetup.ManyStores()
+		testkit.ManyStores()
 	}
 	m.Run()
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = testkit.Must
 
 // quickFS leaves out the flushes of names and closed files, in tests that lose no power.
 type quickFS struct{ disk.OS }

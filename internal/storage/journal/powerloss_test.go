@@ -12,13 +12,13 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/powerloss"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var (
 	lossSeed  = flag.Uint64("seed", 0, "the seed of TestPowerLostAtAnyMoment; 0: from TEST_SEED")
-	lossCount = flag.Int("losses", testsize.Pick(200, 200, 5000), "how often it loses the power")
+	lossCount = flag.Int("losses", testkit.BySize(200, 200, 5000), "how often it loses the power")
 )
 
 // owner uses a journal as an engine would, and remembers what it must hold.
@@ -37,7 +37,7 @@ type owner struct {
 // state that the disk may be left in, the journal is a prefix of what was appended, with all that
 // was flushed. The owner goes on in one of these states, so that losses follow each other.
 func TestPowerLostAtAnyMoment(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seed := *lossSeed
 	if seed == 0 {
 		seed = testseed.For(t)

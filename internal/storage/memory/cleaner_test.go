@@ -8,8 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // writer writes to one engine with rising LSNs. Its methods do not call Helper, which takes as
@@ -130,7 +129,7 @@ func checkTable(t testing.TB, sh *shard) {
 
 // TestCleanerKeepsUp: under overwrites of any pattern and size the dead stay a share of the living.
 func TestCleanerKeepsUp(t *testing.T) {
-	keys := testsize.Pick(2000, 2000, 4000)
+	keys := testkit.BySize(2000, 2000, 4000)
 	patterns := map[string]func(rng *rand.Rand, i int) int{
 		"uniform":     func(rng *rand.Rand, _ int) int { return rng.IntN(keys) },
 		"round robin": func(_ *rand.Rand, i int) int { return i % keys },
@@ -152,7 +151,7 @@ func TestCleanerKeepsUp(t *testing.T) {
 					w.set(key(i), size)
 				}
 				worst := 0.0
-				for i := range testsize.Pick(3, 3, 6) * n {
+				for i := range testkit.BySize(3, 3, 6) * n {
 					w.set(key(pick(rng, i)), size)
 					if i > 2*n && i%64 == 0 {
 						s := w.e.Stats()
@@ -270,7 +269,7 @@ func TestMixedSizes(t *testing.T) {
 // is long gone.
 func TestStaleItemsAreDropped(t *testing.T) {
 	w := &writer{t: t, e: New(Options{})}
-	for i := range testsize.Pick(20_000, 20_000, 200_000) {
+	for i := range testkit.BySize(20_000, 20_000, 200_000) {
 		key := []byte(fmt.Sprint("{stale}", i%100))
 		w.write(record.Record{Key: key, Value: []byte("v"), ExpiresAt: int64(1_000_000 + i)})
 		if i%2 == 0 {
@@ -290,8 +289,8 @@ func TestStaleItemsAreDropped(t *testing.T) {
 
 // TestIdle: an engine without entries takes little.
 func TestIdle(t *testing.T) {
-	const engines = 200 // so that alloc.Slack is little for each
-	per := alloc.Bytes(func() {
+	const engines = 200 // so that testkit.AllocSlack is little for each
+	per := testkit.Allocated(func() {
 		for range engines {
 			if err := New(Options{}).Close(); err != nil {
 				t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // userKey writes a key of 15 bytes. Each user has ten, which share the first 13.
@@ -27,7 +27,7 @@ func userKey(buf []byte, i int) []byte {
 // BenchmarkKeyIndex measures what the index costs and gives. The long size adds ten million keys.
 // Give it a count, such as -benchtime 50000x, because the inserts add to the engine.
 func BenchmarkKeyIndex(b *testing.B) {
-	for _, keys := range []int{100_000, 1_000_000, 10_000_000}[:testsize.Pick(2, 2, 3)] {
+	for _, keys := range []int{100_000, 1_000_000, 10_000_000}[:testkit.BySize(2, 2, 3)] {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) {
 			x := &indexBench{keys: keys, buf: make([]byte, 15)}
 			x.setter = setter{e: New(Options{}), lsn: new(atomic.Uint64)}

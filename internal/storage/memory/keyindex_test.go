@@ -19,16 +19,11 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var noError = testkit.Must
 
 // indexed returns all keys of the index.
 func indexed(t testing.TB, e *Engine) (keys []string) {
@@ -177,7 +172,7 @@ func TestIndexIsBuiltBesideWriters(t *testing.T) {
 	t.Log("seed", seed)
 	rng, w := rand.New(rand.NewPCG(seed, 0)), newWriter(t)
 	live := map[string]bool{}
-	for range testsize.Pick(3, 3, 100) {
+	for range testkit.BySize(3, 3, 100) {
 		w.e.dropIdle(math.MaxInt64)
 		var wg sync.WaitGroup
 		for i := range 3000 {
@@ -253,7 +248,7 @@ func TestIdleIndexIsDropped(t *testing.T) {
 }
 
 func TestIndexesThatDoNotFitStopNoWriter(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 4 << 20
 		w := &writer{t: t, e: New(Options{MaxMemory: limit})}

@@ -12,8 +12,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 const rewriteKeys = 20_000
@@ -176,7 +176,7 @@ func TestExtentOfRewrites(t *testing.T) {
 
 // Readers copy values after they have released the lock. None may see half of a rewrite.
 func TestReadersSeeWholeValues(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	key := []byte(rewriteKey(0))
 	reads := map[string]func(e *Engine) []byte{
 		"Get": func(e *Engine) []byte {

@@ -13,8 +13,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // scanAll counts the entries by scanning each slot in pages.
@@ -238,7 +238,7 @@ func TestScanWhileWriting(t *testing.T) {
 		}
 	})
 	slot := func(i int) cluster.Slot { return cluster.KeySlot([]byte(tags[i%slots])) }
-	for range testsize.Pick(8, 8, 30) {
+	for range testkit.BySize(8, 8, 30) {
 		unsortAll(e)
 		for i := range slots {
 			seen := map[string]bool{}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // churned is an engine in the steady state of its cleaner, and the values that it holds.
@@ -55,7 +55,7 @@ func rest(t testing.TB, e *Engine) (calls int) {
 // then does nothing more.
 func TestSettle(t *testing.T) {
 	const size = 100
-	keys := testsize.Pick(25_000, 25_000, 40_000)
+	keys := testkit.BySize(25_000, 25_000, 40_000)
 	w, want := churned(t, keys, 3*keys, size)
 	before := w.e.Stats()
 	calls := rest(t, w.e)
@@ -86,7 +86,7 @@ func TestSettle(t *testing.T) {
 // TestSettleLeavesTheBusyAlone: what a burst of writes dirties is cleaned with the writes, not
 // beside them.
 func TestSettleLeavesTheBusyAlone(t *testing.T) {
-	keys := testsize.Pick(20_000, 20_000, 30_000)
+	keys := testkit.BySize(20_000, 20_000, 30_000)
 	w, _ := churned(t, keys, 2*keys, 100)
 	rng := rand.New(rand.NewPCG(6, 6))
 	if err := w.e.Settle(); err != nil { // it has never looked: everything was written since
@@ -114,7 +114,7 @@ func TestSettleLeavesTheBusyAlone(t *testing.T) {
 // sooner.
 func TestSettleLeavesSteadyWritesAlone(t *testing.T) {
 	const part = 200
-	keys := testsize.Pick(25_000, 25_000, 100_000)
+	keys := testkit.BySize(25_000, 25_000, 100_000)
 	w, _ := churned(t, keys, 3*keys, 100)
 	rng := rand.New(rand.NewPCG(6, 6))
 	var before storage.Stats
@@ -138,7 +138,7 @@ func TestSettleLeavesSteadyWritesAlone(t *testing.T) {
 
 // TestSettleIsBounded: one call does a share, whatever there is to do.
 func TestSettleIsBounded(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const size = 1900 // many to a block
 	w, _ := churned(t, 30_000, 60_000, size)
 	calls := 0

@@ -7,7 +7,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func testHistory() cluster.History {
@@ -223,8 +223,8 @@ func FuzzBlock(f *testing.F) {
 		newest := map[string]record.Record{}
 		for _, data := range [][]byte{one, two} {
 			var err error
-			got := alloc.Bytes(func() { err = st.Block(shard, data, []byte("t")) })
-			if limit := uint64(64*len(data) + alloc.Slack); got > limit {
+			got := testkit.Allocated(func() { err = st.Block(shard, data, []byte("t")) })
+			if limit := uint64(64*len(data) + testkit.AllocSlack); got > limit {
 				t.Fatalf("%d bytes were allocated for a block of %d, %d are the most",
 					got, len(data), limit)
 			}

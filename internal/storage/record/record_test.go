@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/alloc"
 	"github.com/hessonite/kv/internal/testing/property"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func drawRecord(t *rapid.T) Record {
@@ -145,7 +145,7 @@ func FuzzDecode(f *testing.F) {
 		var r Record
 		var n int
 		var err error
-		if got := alloc.Bytes(func() { r, n, err = Decode(b) }); got > alloc.Slack {
+		if got := testkit.Allocated(func() { r, n, err = Decode(b) }); got > testkit.AllocSlack {
 			t.Fatalf("%d bytes were allocated, though a record is part of what it was read from", got)
 		}
 		if err != nil {

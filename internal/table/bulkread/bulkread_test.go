@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/table/bulkread"
 	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Package apitest compares these reads with Scan and GetMany, in clusters and under faults.
@@ -48,7 +48,7 @@ func fill(t *testing.T, n *kv.Node, prefix string, count int) {
 func ignore(int, []byte, int64) bool { return true }
 
 func TestRepeatedReadsFillTheCache(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const size = 2500
 	var cache storage.Cache
 	o := kv.Options{Dir: t.TempDir()}
@@ -113,7 +113,7 @@ func TestRepeatedReadsFillTheCache(t *testing.T) {
 }
 
 func TestALargeCountLeavesASmallCacheAlone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var engine storage.Engine
 	o := kv.Options{Dir: t.TempDir(), CacheBytes: 64 << 10}
 	testcluster.Hooks(&o).Engine = func(e storage.Engine) storage.Engine {
@@ -133,7 +133,7 @@ func TestALargeCountLeavesASmallCacheAlone(t *testing.T) {
 
 // After a load, or on a host that has run for long, the cache is always full.
 func TestARepeatedScanEntersAFullCache(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var cache storage.Cache
 	o := kv.Options{Dir: t.TempDir(), CacheBytes: 1 << 20}
 	testcluster.Hooks(&o).Engine = func(e storage.Engine) storage.Engine {
@@ -168,7 +168,7 @@ func TestARepeatedScanEntersAFullCache(t *testing.T) {
 
 // f runs without a lock of the store: a write, which needs the cache's, does not wait for it.
 func TestValuesLetTheCallerWrite(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	n := open(t, kv.Options{Dir: t.TempDir()})
 	fill(t, n, "{t}", 3)
 	r := n.Reader(t.Context())
@@ -197,7 +197,7 @@ func TestValuesLetTheCallerWrite(t *testing.T) {
 }
 
 func TestValuesThatExceedOneAnswer(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	n := open(t, kv.Options{})
 	must(t, n.Set(t.Context(), []byte("large"), make([]byte, format.MaxRecordSize)))
 	read := func(r kv.Reader) error {

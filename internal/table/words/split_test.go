@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var examples = map[string]string{
@@ -50,7 +50,7 @@ func TestWords(t *testing.T) {
 
 // If this fails, take the change back. Stores have the words of these rules as their keys.
 func TestTheWordsNeverChange(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	table := sha256.Sum256(fmt.Append(nil, loadTable().classes, loadTable().compositions))
 	if got := fmt.Sprintf("%x", table); got != goldenTable {
 		t.Errorf("the table has the hash %s", got)
@@ -85,7 +85,7 @@ func samples() (all []rune) {
 
 // Unicode never changes the forms of a character that it has, so this holds with any version of Go.
 func TestEquivalentTextsHaveTheSameWords(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, r := range samples() {
 		if loadTable().classOf(r).text == "Unknown" {
 			continue

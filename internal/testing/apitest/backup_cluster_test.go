@@ -17,8 +17,8 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -73,7 +73,7 @@ func TestBackupOnAReplica(t *testing.T) {
 // Batches keep changing a replica while it is backed up. Every backup has the right sum, so it
 // holds each batch whole or not at all.
 func TestBackupOnAReplicaUnderLoad(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
 	// This test runs in real time, perhaps on a busy machine. Time-outs are long, so that no node

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 const fewTombstones = 64 << 10
@@ -44,7 +44,7 @@ func isExact(t *testing.T, file []byte) bool {
 // Each backup builds on any earlier one, and old keys are deleted, changed and born again between
 // them.
 func TestShortLivedKeysEndNoIncrementalBackups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx, rnd := within(t, 5*time.Minute), rand.New(rand.NewPCG(testseed.For(t), 11))
 		a, b := open(func(o *kv.Options) { o.TombstoneBytes = fewTombstones }), open()
@@ -85,7 +85,7 @@ func TestShortLivedKeysEndNoIncrementalBackups(t *testing.T) {
 
 // An exact file may lack the deletion of a key that another backup has got since its base.
 func TestExactBackupFitsOnlyOnItsBase(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx, rnd := within(t, time.Minute), rand.New(rand.NewPCG(1, 1))
 		a := open(func(o *kv.Options) { o.TombstoneBytes = fewTombstones })
@@ -109,7 +109,7 @@ func TestExactBackupFitsOnlyOnItsBase(t *testing.T) {
 
 // The deletions that matter take more space than the node has for them.
 func TestTooManyDeletionsEndIncrementalBackups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
 		a := open(func(o *kv.Options) { o.TombstoneBytes = fewTombstones })

@@ -16,14 +16,14 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // A restore gives a node exactly what was backed up. The node serves that as a new store, in a new
 // history.
 func TestBackupAndRestore(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
@@ -91,7 +91,7 @@ func TestBackupAndRestore(t *testing.T) {
 // A restore of a full backup and the incremental ones after it brings back everything that happened
 // in between, deletions included.
 func TestIncrementalBackups(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
@@ -163,7 +163,7 @@ func TestIncrementalBackups(t *testing.T) {
 // A key was deleted, and its tombstone is gone. An incremental backup since an earlier version
 // would let the key return, so it is refused.
 func TestIncrementalBackupBelowTheHorizon(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
 		a := open(func(o *kv.Options) { o.TombstoneBytes = 1 })
@@ -276,7 +276,7 @@ func (b *accounts) wantSum(t testing.TB, n *kv.Node) {
 
 // Backups are made while batches change several shards. They hold each batch whole or not at all.
 func TestBackupUnderLoad(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		seed := testseed.For(t)
@@ -292,7 +292,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		defer stop.Store(true)
 		var chain [][]byte
 		since := kv.Version{}
-		for range testsize.Pick(2, 2, 4) {
+		for range testkit.BySize(2, 2, 4) {
 			var file []byte
 			file, since = backup(t, a, since)
 			chain = append(chain, file)

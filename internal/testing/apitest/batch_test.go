@@ -11,7 +11,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -206,7 +206,7 @@ func TestBatchExpireAndPersist(t *testing.T) {
 }
 
 func TestBatchLimits(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	everyWay(t, nil, func(t *testing.T, w *world) {
 		small := w.set(t, "small", "1")
 		fits := func(name string, fill func(*kv.Batch)) {

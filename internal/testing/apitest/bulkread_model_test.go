@@ -15,8 +15,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/table/bulkread"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -37,7 +37,7 @@ const bulkKeys = 1500
 func bulkKey(prefix string, i int) []byte { return fmt.Appendf(nil, "%s%05d", prefix, i) }
 
 func TestBulkReadsShowWhatScanAndGetManyShow(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, cacheBytes := range map[string]int64{"all cached": 0, "evicting": 80 << 10} {
 		t.Run(name, func(t *testing.T) {
 			txSetup{disk: true, options: func(_ int, o *kv.Options) { o.CacheBytes = cacheBytes },
@@ -63,7 +63,7 @@ func runBulkModel(t *testing.T, r *txRig) {
 		}))
 	}
 	for range 2 {
-		for range testsize.Pick(12, 60, 600) {
+		for range testkit.BySize(12, 60, 600) {
 			m.round()
 		}
 		m.besideWriters()
@@ -283,7 +283,7 @@ func (m *bulkModel) besideWriters() {
 	var done atomic.Bool
 	writing.Go(func() {
 		defer done.Store(true)
-		for i := bulkWindow + 1; i < bulkWindow+testsize.Pick(30, 200, 1000); i++ {
+		for i := bulkWindow + 1; i < bulkWindow+testkit.BySize(30, 200, 1000); i++ {
 			if err := step(i, i); err != nil {
 				m.t.Error(err)
 				return

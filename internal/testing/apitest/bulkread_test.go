@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger"
 	"github.com/hessonite/kv/internal/table/bulkread"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -96,7 +96,7 @@ func wantBulkReads(t *testing.T, r kv.Reader, prefix string, want map[string]str
 
 // While n2 hangs, a failover would drop what n1 has.
 func TestBulkReadsWaitForTheCommit(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c, ctx := kvtest.NewGroup(t, 2, kvtest.OnDisk()), t.Context()
 		p := c.Node(0)
@@ -126,7 +126,7 @@ func TestBulkReadsWaitForTheCommit(t *testing.T) {
 
 // The reads come before the node's own sweep has deleted the entry.
 func TestBulkReadsShowNothingThatHasExpired(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		p := kvtest.NewGroup(t, 1, kvtest.OnDisk()).Node(0)
 		r := p.Reader(t.Context())
@@ -145,7 +145,7 @@ func TestBulkReadsShowNothingThatHasExpired(t *testing.T) {
 
 // The home shows its part of a transaction already, so no read may miss the other part.
 func TestBulkReadsWaitForAnIntent(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	txSetup{disk: true}.run(t, func(t *testing.T, r *txRig) {
 		n, prefix := r.Node(primaryB), fmt.Sprintf("{%s}", r.b)
 		cachePrefix(t, n, prefix)
@@ -211,7 +211,7 @@ func (e *pausingEngine) Tally(q storage.TallyQuery) (storage.Tally, error) {
 // A primary is stopped within a read, for longer than its lease, and another node takes over. When
 // it continues, it has had no time to notice that. It must drop what it has found.
 func TestBulkReadsCheckTheLeaseAfterwards(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for how := range bulkReads {
 		t.Run(how, func(t *testing.T) {
 			bubble(t, func(t *testing.T) { bulkReadIsPaused(t, how) })

@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -24,7 +24,7 @@ var erased = []byte("erase-me@example.com")
 
 // A tombstone keeps its age through restarts, and on hosts that get it by a sync.
 func TestTombstonesGoWithAge(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		c.Settle()
@@ -63,7 +63,7 @@ func TestTombstonesGoWithAge(t *testing.T) {
 
 // No backup needs to name a key that it does not delete, and none names one beyond TombstoneAge.
 func TestBackupsForgetAnErasedKey(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		var shift atomic.Int64
 		o := kv.Options{TombstoneBytes: fewTombstones}
@@ -106,7 +106,7 @@ func (e snapshotCounter) Snapshot(above cluster.LSN) (storage.Base, []storage.Ca
 
 // The store has many more keys than a filter of TombstoneBytes could tell apart.
 func TestJobsBesideALargeStoreCostNoPassAndNoFullBackup(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		var passes atomic.Int64
 		o := kv.Options{TombstoneBytes: 4 << 10}

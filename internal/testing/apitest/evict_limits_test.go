@@ -11,7 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -26,7 +26,7 @@ func withoutTheReplica(c *kvtest.Cluster, f func()) {
 
 // The replica has never seen an evictable entry when it is offered a full cache.
 func TestCacheFillsWhileTheReplicaIsAway(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	limit := kvtest.WithOptions(func(_ int, o *kv.Options) {
 		o.MaxMemory, o.LogBytes = 4*cacheLimit, cacheLimit
 	})
@@ -50,7 +50,7 @@ func TestCacheFillsWhileTheReplicaIsAway(t *testing.T) {
 // A sync ends although the cache turns over faster than it is copied, and with long keys, whose
 // tombstones the primary cannot keep for long.
 func TestSyncOfACacheThatTurnsOver(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, size := range [][2]int{{2000, 20}, {500, 1500}} {
 		bubble(t, func(t *testing.T) {
 			c := kvtest.NewGroup(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) {
@@ -134,7 +134,7 @@ func mustNotEvictInVain(t *testing.T, n *kv.Node, key []byte, limit int) int {
 }
 
 func TestRefusedWriteEvictsNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, size := range []int{200, 4000} {
 		inCaches(t, 1, func(t *testing.T, c *kvtest.Cluster) {
 			pour(t, c.Node(0), "c", cacheLimit/(size+200), size, kv.Evictable())

@@ -10,7 +10,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -61,7 +61,7 @@ func pour(t *testing.T, n *kv.Node, prefix string, count, size int, opts ...kv.W
 }
 
 func TestEvictionReachesReplicasAndWatchers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, r := c.Node(0), c.Node(1)
 		var watcher sync.WaitGroup
@@ -143,7 +143,7 @@ func displace(t *testing.T, n *kv.Node) {
 // A replica misses more than logs and tombstones reach back, so it gets a full cache beside its
 // own. Then it takes over, and evicts what it has got.
 func TestEvictableAfterSyncAndFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, r := c.Node(0), c.Node(1)
 		long := "c-" + string(bytes.Repeat([]byte("x"), 500))
@@ -198,7 +198,7 @@ func TestEvictableAfterRestoreAndRestart(t *testing.T) {
 // Tombstones stay until the replica has confirmed them. While it is silent, writers wait for it
 // rather than empty the cache.
 func TestEvictionWithASilentReplica(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inCaches(t, 2, func(t *testing.T, c *kvtest.Cluster) {
 		p, long := c.Node(0), string(bytes.Repeat([]byte("x"), 8000))
 		// This widens the window of the log. Otherwise its gate would stop the writer first.

@@ -17,8 +17,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -254,7 +254,7 @@ func TestFollowEndsWithTheOnlyDisk(t *testing.T) {
 }
 
 func TestFollowOverTCP(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ctx, coordinator := within(t, time.Minute), cluster.NewMemory(cluster.WithLease(time.Minute))
 	defer coordinator.Close()
 	var nodes []*kv.Node

@@ -13,7 +13,7 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/private"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // stores are the ways in which a node can keep its data. What the tests say of backups holds for
@@ -36,7 +36,7 @@ func eachStore(
 				t.Helper()
 				var o kv.Options
 				store(t, &o)
-				private.Of(&o).Disk.Small = testsize.Pick(true, true, false)
+				private.Of(&o).Disk.Small = testkit.BySize(true, true, false)
 				for _, c := range change {
 					c(&o)
 				}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -33,7 +33,7 @@ func TestExpireOfManyValuesOnDisk(t *testing.T) {
 
 // A batch that is too large for a frame would never reach a replica.
 func TestPersistOfLargeValues(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 2, kvtest.WithOptions(func(_ int, o *kv.Options) { o.LagTimeout = time.Second }))
 		p := primary(t, c, 0)
@@ -56,7 +56,7 @@ func TestPersistOfLargeValues(t *testing.T) {
 
 // A page of a forwarded scan fits into a frame, even if it ends with the largest value.
 func TestForwardedScanOfTheLargestValue(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 2)
 		p := primary(t, c, 0)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestKeyAndValueLimits(t *testing.T) {
@@ -39,7 +39,7 @@ func TestKeyAndValueLimits(t *testing.T) {
 }
 
 func TestMaxMemory(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	everyWay(t, func(o *kv.Options) { o.MaxMemory = 24 << 20 }, func(t *testing.T, w *world) {
 		value := make([]byte, 64<<10)
 		var err error

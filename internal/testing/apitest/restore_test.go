@@ -18,14 +18,14 @@ import (
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 )
 
 // Whatever is wrong with a file, and wherever, the restore says so, and the node stays what it was.
 func TestRestoreOfDamagedFiles(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, 5*time.Minute)
@@ -40,9 +40,9 @@ func TestRestoreOfDamagedFiles(t *testing.T) {
 		}
 		next, _ := backup(t, a, v)
 		fill(t, b, "b", 100, 10)
-		edge, step, flips := testsize.Pick(4, 4, 20), testsize.Pick(128, 128, 32), 80
+		edge, step, flips := testkit.BySize(4, 4, 20), testkit.BySize(128, 128, 32), 80
 		if strings.HasSuffix(t.Name(), "/disk") { // each staging store is a database
-			edge, step, flips = testsize.Pick(1, 1, 3), 256, testsize.Pick(2, 2, 10)
+			edge, step, flips = testkit.BySize(1, 1, 3), 256, testkit.BySize(2, 2, 10)
 		}
 		was, holds := b.Status(), content(t, b)
 		bad := func(what string, files ...[]byte) {
@@ -208,7 +208,7 @@ func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 // The last step of a restore fails. The old data is served again.
 func TestRestoreThatCannotBeInstalled(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
 		failing := ""
@@ -308,7 +308,7 @@ func TestReadsDuringARestore(t *testing.T) {
 
 // A restore needs room for the old and the new data.
 func TestRestoreThatDoesNotFit(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		a := open()
@@ -368,7 +368,7 @@ func TestRestoreOfExpiredEntries(t *testing.T) {
 // A group has released slots, but its store still has something in them, and so does the backup.
 // These slots are not restored.
 func TestRestoreLeavesReleasedSlotsOut(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	eachStore(t, func(t *testing.T, open func(...func(*kv.Options)) *kv.Node) {
 		ctx := within(t, time.Minute)
 		a, b := open(), open()

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A store in memory is full. A few keys are deleted here and there, and there is room for at
 // least a third as many new ones.
 func TestSomeDeletionsMakeRoom(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	ctx := within(t, time.Minute)
 	n, err := kv.Open(ctx, kv.Options{MaxMemory: 32 << 20})
 	must(t, err)

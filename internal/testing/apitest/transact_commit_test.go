@@ -7,7 +7,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -248,7 +248,7 @@ func TestCommitWaitsForItsReplica(t *testing.T) {
 }
 
 func TestIntentsAndDecisionsSurviveOnDisk(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	txSetup{disk: true}.inBothCommits(t, func(t *testing.T, r *txRig) {
 		resolve := r.hold(aResolve, caller, primaryB)
 		c := r.transact(r.ctx, caller, r.addToBoth)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/conflict"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -125,7 +125,7 @@ func hotKeyRate(t *testing.T, callers int, impatient bool) int64 {
 
 // With 64 callers the queue is longer than the deadline.
 func TestImpatientCallersCostAHotKeyLittle(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, callers := range []int{16, 64} {
 		patient, impatient := hotKeyRate(t, callers, false), hotKeyRate(t, callers, true)
 		if t.Log(callers, "callers:", patient, "and", impatient); impatient < patient*8/10 {

@@ -10,8 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/node/request"
 	"github.com/hessonite/kv/internal/node/txn"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // numberedKeys returns different keys of one size, and of one slot.
@@ -33,7 +32,7 @@ func readAll(tx *kv.ReadTx, keys [][]byte) error {
 }
 
 func TestLimitsOfReadsInATransaction(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	scans := func(tx *kv.ReadTx) (err error) {
 		for i := 0; i < txn.MaxScans && err == nil; i++ {
 			_, err = scanAll(tx, fmt.Sprint("{t}", i))
@@ -77,11 +76,11 @@ func TestLimitsOfGetManyInATransaction(t *testing.T) {
 		n, k := standalone(t), [][]byte{[]byte("k")}
 		must(t, n.Set(t.Context(), k[0], make([]byte, 1<<20)))
 		// With no key too many, the values are too large.
-		counts := testsize.Pick([]int{1}, []int{1, 0}, []int{1, 0})
+		counts := testkit.BySize([]int{1}, []int{1, 0}, []int{1, 0})
 		for name, call := range readCalls(t.Context(), n) {
 			for _, more := range counts {
 				var err error
-				used := alloc.Bytes(func() {
+				used := testkit.Allocated(func() {
 					err = call(func(tx *kv.ReadTx) error {
 						return errorOf(tx.GetMany(slices.Repeat(k, request.MaxManyKeys+more)))
 					})
@@ -101,7 +100,7 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 			{request.MaxBatchOps + 1, 1, 16 << 20},
 			{20 * request.MaxBatchOps, 1, 16 << 20},
 			{1, record.MaxValue + 1, 0},
-			{testsize.Pick(0, 1000, 1000), 1 << 20, record.MaxValue + 2<<20},
+			{testkit.BySize(0, 1000, 1000), 1 << 20, record.MaxValue + 2<<20},
 		} {
 			if c.count == 0 {
 				continue
@@ -109,7 +108,7 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 			value, before := make([]byte, c.size), r.Node(primaryA).Status().LSN
 			var err error
 			runtime.GC() // or a collection that value has started counts what the nodes did before
-			used := alloc.Bytes(func() {
+			used := testkit.Allocated(func() {
 				err = r.Node(primaryA).Transact(r.ctx, func(tx *kv.Tx) error {
 					for range c.count {
 						tx.Set(r.a, value)
@@ -120,7 +119,7 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 			if wantOutcome(t, err, kv.ErrTooLarge); raceEnabled {
 				used /= 2 // the compiler does not optimize slices.Concat then
 			}
-			if used > uint64(c.mostBytes+alloc.Slack) || r.Node(primaryA).Status().LSN != before {
+			if used > uint64(c.mostBytes+testkit.AllocSlack) || r.Node(primaryA).Status().LSN != before {
 				t.Errorf("%+v: %d bytes were allocated, or the log has grown", c, used)
 			}
 		}
@@ -142,13 +141,13 @@ func TestLimitsOfWritesInATransaction(t *testing.T) {
 // in one group. At the long size it is near the limit of bytes too, and the nodes are on disk.
 func TestLargestTransactionAcrossGroups(t *testing.T) {
 	const large = 4000
-	size, big := testsize.Pick(10, 10, 128), testsize.Pick(300, 300, 7700)
-	count := testsize.Pick(request.MaxBatchOps/8, request.MaxBatchOps, request.MaxBatchOps)
+	size, big := testkit.BySize(10, 10, 128), testkit.BySize(300, 300, 7700)
+	count := testkit.BySize(request.MaxBatchOps/8, request.MaxBatchOps, request.MaxBatchOps)
 	for _, c := range []struct {
 		home       int
 		allPrepare bool
-	}{{1, false}, {1, true}, {0, false}, {0, true}}[:testsize.Pick(2, 3, 4)] {
-		txSetup{disk: testsize.Pick(false, false, true)}.run(t, func(t *testing.T, r *txRig) {
+	}{{1, false}, {1, true}, {0, false}, {0, true}}[:testkit.BySize(2, 3, 4)] {
+		txSetup{disk: testkit.BySize(false, false, true)}.run(t, func(t *testing.T, r *txRig) {
 			r.allPrepare = c.allPrepare
 			home := c.home
 			keys, values := [][]byte{r.key(home, "home")}, [][]byte{nil}

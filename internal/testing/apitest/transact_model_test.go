@@ -14,8 +14,8 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // txModel is what a transaction or a snapshot should see.
@@ -205,14 +205,14 @@ func (m *txModel) checkScan(tx *kv.ReadTx, meanwhile func()) {
 // withModel runs f in rounds, each with a store that is three quarters full.
 func withModel(t *testing.T, f func(r *txRig, n *kv.Node, m *txModel)) {
 	setups := []txSetup{{groups: 1}, {groups: 2}, {groups: 1, disk: true}, {groups: 4, disk: true}}
-	for _, s := range setups[:testsize.Pick(2, 3, 4)] {
+	for _, s := range setups[:testkit.BySize(2, 3, 4)] {
 		t.Run(fmt.Sprintf("groups=%d,disk=%v", s.groups, s.disk), func(t *testing.T) {
 			s.run(t, func(t *testing.T, r *txRig) {
 				seed := testseed.For(t)
 				t.Logf("seed %d", seed)
 				rnd := rand.New(rand.NewPCG(seed, uint64(s.groups)))
 				m := &txModel{rnd, t, map[string]txEntry{}}
-				for round := range testsize.Pick(2, 2, 16) {
+				for round := range testkit.BySize(2, 2, 16) {
 					n := r.Node(round % r.Len())
 					must(t, n.Transact(r.ctx, func(tx *kv.Tx) error {
 						for i := range keysOfAKind {

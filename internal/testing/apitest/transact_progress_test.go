@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/node/conflict"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -61,7 +61,7 @@ func (r *txRig) increment(node int, keys ...[]byte) error {
 func TestManyCallersOnOneKeyAllFinish(t *testing.T) {
 	inOneAndTwoGroups(t, func(t *testing.T, r *txRig) {
 		const callers = 64
-		rounds := testsize.Pick(1, 1, 10)
+		rounds := testkit.BySize(1, 1, 10)
 		r.delay(time.Millisecond / 2)
 		var calls []*txCall
 		for i := range callers {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestEveryReaderShowsTheSame(t *testing.T) {
@@ -110,7 +110,7 @@ func TestFunctionThatPollsAKeyRunsAgain(t *testing.T) {
 }
 
 func TestWhatFitsIntoRoomCommits(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inTwoGroups(t, func(t *testing.T, r *txRig) {
 		for _, size := range []int{0, 4000, 3 << 20} {
 			value, written := make([]byte, size), 0

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -74,7 +74,7 @@ func TestExpiryAtTheEdges(t *testing.T) {
 
 // An entry never expires earlier than asked, however far away the expiry is.
 func TestExpiryIsNeverTooEarly(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	ms := time.Now().Truncate(time.Millisecond).Add(time.Hour)
 	last := time.UnixMilli(math.MaxInt64)
 	for at, want := range map[time.Time]time.Time{

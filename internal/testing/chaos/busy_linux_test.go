@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
-	busyTime = flag.Duration("busy", testsize.Pick(3*time.Second, 3*time.Second, time.Minute),
+	busyTime = flag.Duration("busy", testkit.BySize(3*time.Second, 3*time.Second, time.Minute),
 		"how long TestBusyService writes under load, before it kills the primary")
-	busyAfter = flag.Duration("quiet", testsize.Pick(time.Second, time.Second, 10*time.Second),
+	busyAfter = flag.Duration("quiet", testkit.BySize(time.Second, time.Second, 10*time.Second),
 		"how long the hosts of TestBusyService are quiet before that")
 )
 
@@ -51,7 +51,7 @@ func busyCases() []busyCase {
 	if rig.FlagGiven("busy") {
 		return cases
 	}
-	return cases[:testsize.Pick(1, 1, len(cases))]
+	return cases[:testkit.BySize(1, 1, len(cases))]
 }
 
 // Hosts with default options write while their service suddenly keeps all processors busy. No
@@ -122,7 +122,7 @@ func (w *setters) awaitSidelined(busy int) {
 func TestSetsOutlastKills(t *testing.T) {
 	t.Parallel()
 	w := newSetters(t, os.Args[0])
-	for range testsize.Pick(1, 2, 20) {
+	for range testkit.BySize(1, 2, 20) {
 		primary := w.hostThatIs("primary")
 		w.killPrimary(primary, 8)
 		w.start(primary)

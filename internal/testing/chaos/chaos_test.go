@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 var (
-	duration = flag.Duration("duration", testsize.Pick(4*time.Second, 6*time.Second, time.Minute),
+	duration = flag.Duration("duration", testkit.BySize(4*time.Second, 6*time.Second, time.Minute),
 		"how long TestFaults disturbs")
 	seedFlag  = flag.Uint64("seed", 0, "of what is drawn at random (0: from TEST_SEED)")
 	failovers = flag.Int("failovers", 0, "how many failovers of each kind TestFailoverTime measures")
@@ -267,7 +267,7 @@ func TestScenario29StoppedPrimary(t *testing.T) {
 	w := newWorkload(f)
 	w.start(s)
 	eyes := newWitness(f)
-	stops := testsize.Pick(1, 1, 4)
+	stops := testkit.BySize(1, 1, 4)
 	for range stops {
 		i := f.primary()
 		for ; i < 0; i = f.primary() {

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var diskFaults = flag.Int("diskfaults", testsize.Pick(1, 1, 6),
+var diskFaults = flag.Int("diskfaults", testkit.BySize(1, 1, 6),
 	"how many faults TestDiskFaults lets disks have")
 
 const faultsOfAFleet = 25 // then its copies are compared, and others go on with empty disks

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var fills = flag.Int("fills", testsize.Pick(5, 10, 100),
+var fills = flag.Int("fills", testkit.BySize(5, 10, 100),
 	"how often TestSuddenlyFull fills the disk")
 
 // Another program takes all free blocks at once, while Badger writes to its mapped logs. The node's

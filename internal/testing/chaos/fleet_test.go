@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster/consensus"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
 )
 
@@ -95,12 +96,7 @@ func (p *proc) id() string {
 	return p.arg.ID
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 // start begins a life of the process, and waits until it can be asked.
 func (p *proc) start() error {

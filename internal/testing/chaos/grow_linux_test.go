@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
@@ -47,7 +47,7 @@ func growthPhases() (phases []growthPhase, hosts int) {
 		{"back to four", 4, 60},
 		{"back to three", 3, 50},
 	}
-	if testsize.Pick(false, false, true) || rig.FlagGiven("entries", "kills") {
+	if testkit.BySize(false, false, true) || rig.FlagGiven("entries", "kills") {
 		return phases, 5
 	}
 	return []growthPhase{phases[0], phases[3]}, 4

@@ -12,11 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/damage"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var damageRounds = flag.Int("damages", testsize.Pick(1, 1, 20),
+var damageRounds = flag.Int("damages", testkit.BySize(1, 1, 20),
 	"how many rounds TestDamagedHosts plays")
 
 // In each round all hosts are killed, and one file of one host is damaged. They start in any order,
@@ -54,7 +53,7 @@ func TestDamagedHosts(t *testing.T) {
 func (r *rounds) damageOne() string {
 	dir := r.procs[r.anyRole()].arg.dataDir()
 	r.stop(syscall.SIGKILL, r.anyOrder()...)
-	done, err := damage.File(r.rnd, r.anyFile(dir), damage.Ways()[r.rnd.IntN(len(damage.Ways()))])
+	done, err := testkit.DamageFile(r.rnd, r.anyFile(dir), testkit.DamageWays()[r.rnd.IntN(len(testkit.DamageWays()))])
 	must(r.t, err)
 	r.t.Logf("  %v", done)
 	for n, i := range r.anyOrder() {
@@ -68,7 +67,7 @@ func (r *rounds) damageOne() string {
 
 // anyFile draws a kind of file first, so that many tables do not crowd out the one log.
 func (r *rounds) anyFile(dir string) string {
-	paths, err := damage.Files(dir)
+	paths, err := testkit.FilesIn(dir)
 	must(r.t, err)
 	byKind := map[string][]string{}
 	for _, path := range paths {

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 )
 
-var journeys = flag.Int("journeys", testsize.Pick(0, 0, 3),
+var journeys = flag.Int("journeys", testkit.BySize(0, 0, 3),
 	"how often TestPeersJourney goes to five peers and back (0: once, to one peer)")
 
 // journey changes the peers of a site as "From one process to a cluster, and back" says.

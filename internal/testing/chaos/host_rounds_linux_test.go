@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
 	hostCount  = flag.Int("hosts", 3, "how many hosts TestHostRounds and TestHostStartTime run")
-	hostRounds = flag.Int("rounds", testsize.Pick(1, 3, 0),
+	hostRounds = flag.Int("rounds", testkit.BySize(1, 3, 0),
 		"how many rounds TestHostRounds plays (0: each kind once)")
 	hostKinds  = flag.String("kinds", "", "the kinds of rounds, with commas (default: all)")
 	hostStarts = flag.Int("starts", 1, "how many new clusters TestHostStartTime measures")

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var sickFor = flag.Duration("sick", testsize.Pick(2*time.Second, 3*time.Second, 30*time.Second),
+var sickFor = flag.Duration("sick", testkit.BySize(2*time.Second, 3*time.Second, 30*time.Second),
 	"for how long TestSickDisk keeps a fault once the others have taken over")
 
 // takeOverLimit is five times the target. It cannot be much longer: sooner or later a frozen file
@@ -40,7 +40,7 @@ func TestSickDisk(t *testing.T) {
 		{true, true, true}, {false, false, true}, {true, false, true}, {false, true, true},
 	}
 	if !rig.FlagGiven("sick") {
-		cases = cases[:testsize.Pick(2, 4, len(cases))]
+		cases = cases[:testkit.BySize(2, 4, len(cases))]
 	}
 	for _, c := range cases {
 		t.Run(c.String(), func(t *testing.T) {

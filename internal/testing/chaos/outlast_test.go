@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
@@ -231,7 +231,7 @@ func outlastCases(t *testing.T) (cases []outlastCase) {
 			cases = append(cases, outlastCase{target, s})
 		}
 	}
-	n := testsize.Pick(1, 1, len(cases))
+	n := testkit.BySize(1, 1, len(cases))
 	if n == len(cases) || rig.FlagGiven("outlast", "targets") {
 		return cases
 	}

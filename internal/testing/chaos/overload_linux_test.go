@@ -12,11 +12,11 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var overloadTime = flag.Duration("overload",
-	testsize.Pick(3*time.Second, 5*time.Second, 30*time.Second), "how long TestOverload lasts")
+	testkit.BySize(3*time.Second, 5*time.Second, 30*time.Second), "how long TestOverload lasts")
 
 // Offer is a load of writes that do not wait for each other. Each has three tries of a second.
 type Offer struct {

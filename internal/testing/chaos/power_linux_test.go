@@ -17,11 +17,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
-	outages = flag.Int("outages", testsize.Pick(3, 3, 30), "how often TestPowerLoss cuts the power")
+	outages = flag.Int("outages", testkit.BySize(3, 3, 30), "how often TestPowerLoss cuts the power")
 	// TestPowerLoss starts its node with this.
 	powerPolicy = flag.Int("power.policy", 0, "not for users")
 )

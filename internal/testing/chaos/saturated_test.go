@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var saturate = flag.Duration("saturate", testsize.Pick(time.Second, 2*time.Second, 5*time.Second),
+var saturate = flag.Duration("saturate", testkit.BySize(time.Second, 2*time.Second, 5*time.Second),
 	"how long TestSaturated writes")
 
 // As many clients as it takes to leave no processor any rest write and read for a while, and

@@ -12,13 +12,13 @@ import (
 
 	"github.com/hessonite/kv"
 	shop "github.com/hessonite/kv/examples/shop/store"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvhost"
 )
 
-var shopRestores = flag.Int("restores", testsize.Pick(0, 0, 10),
+var shopRestores = flag.Int("restores", testkit.BySize(0, 0, 10),
 	"to how many moments TestShopIsArchived restores (0: it does not run)")
 
 // Three hosts keep an archive with default options, under the shop's transfers. A fourth joins, so

@@ -12,10 +12,10 @@ import (
 
 	shop "github.com/hessonite/kv/examples/shop/store"
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-var shopKills = flag.Int("shop", testsize.Pick(0, 0, 20),
+var shopKills = flag.Int("shop", testkit.BySize(0, 0, 20),
 	"how many times TestShopGrows kills a host (0: it does not run)")
 
 // shopEntries is more than the shop will hold. It gives each phase 11 minutes, because a host that

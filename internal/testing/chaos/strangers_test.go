@@ -12,7 +12,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Force lets a node follow the group, and promotes it by force at once, before it can have got
@@ -53,7 +53,7 @@ func TestForcedStranger(t *testing.T) {
 		}
 	}
 	p := f.procs[2]
-	for range testsize.Pick(1, 1, 3) {
+	for range testkit.BySize(1, 1, 3) {
 		if f.primary() == 2 {
 			must(t, p.call("HandOver", Heir{Timeout: 10 * time.Second}, new(int), 20*time.Second))
 			f.settled(time.Minute)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -96,7 +96,7 @@ func (cfg Config) with(d Defects) Config {
 // was acknowledged or seen; and from each there is a path to rest, at which every decided promotion
 // has been carried out.
 func TestEveryState(t *testing.T) {
-	limit := testsize.Pick(small, medium, large)
+	limit := testkit.BySize(small, medium, large)
 	if underRace {
 		limit = small
 	}
@@ -125,7 +125,7 @@ func TestEveryState(t *testing.T) {
 
 // TestPlantedDefects: a check that finds nothing is worth what it finds when something is there.
 func TestPlantedDefects(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, cfg := range []Config{
 		{Name: "a flag beside the state", Start: Attaching, Records: 1, Epochs: 2, InFlight: 1, Defects: Defects{Flag: true}},
 		{Name: "an attempt's number is not checked", Start: Attaching, Records: 1, Epochs: 2, InFlight: 2, Reorder: true, Defects: Defects{NoAttemptCheck: true}},
@@ -167,7 +167,7 @@ func TestPlantedDefects(t *testing.T) {
 // TestModelGetsAnywhere: searches that find nothing must have come to where something could go
 // wrong.
 func TestModelGetsAnywhere(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, want := range []struct {
 		name string
 		cfg  Config
@@ -227,7 +227,7 @@ func TestModelGetsAnywhere(t *testing.T) {
 
 // TestRandomWalks goes beyond the bounds of TestEveryState, by ways that the seed decides.
 func TestRandomWalks(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	walks := *walksFlag
 	if underRace {
 		walks = min(walks, 20)
@@ -258,7 +258,7 @@ func TestRandomWalks(t *testing.T) {
 	}
 }
 
-var walksFlag = flag.Int("walks", testsize.Pick(50, 50, 300), "random walks of each kind")
+var walksFlag = flag.Int("walks", testkit.BySize(50, 50, 300), "random walks of each kind")
 
 var seedFlag = flag.Uint64("seed", 0, "walk the ways of this seed again; 0: from TEST_SEED")
 

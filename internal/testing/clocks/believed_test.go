@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvtest"
@@ -73,7 +73,7 @@ func TestWriteAfterAJumpOfAllClocks(t *testing.T) {
 }
 
 func TestLocksHeal(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const ttl = 10 * time.Second
 		c, ctx := kvtest.NewHosts(t, 3), t.Context()
@@ -112,7 +112,7 @@ func TestLocksHeal(t *testing.T) {
 }
 
 func TestArchiveHeals(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, busy := range []bool{true, false} {
 		t.Run(fmt.Sprint("busy=", busy), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) { archiveHeals(t, busy) })
@@ -163,7 +163,7 @@ func archiveHeals(t *testing.T, busy bool) {
 
 // A host whose transactions had ages from the future would lose every conflict.
 func TestAgesFollowAStepBack(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3)
 		update := func(ctx context.Context, n *kv.Node) error {

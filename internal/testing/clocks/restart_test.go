@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/wait"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
@@ -18,7 +18,7 @@ import (
 // TestRestartOfAllHosts cuts the power, and starts the hosts one by one. The first host comes back
 // with a wrong clock. The full size runs each order with each clock.
 func TestRestartOfAllHosts(t *testing.T) {
-	count, stride := 0, testsize.Pick(7, 3, 1)
+	count, stride := 0, testkit.BySize(7, 3, 1)
 	for _, order := range [][3]int{{0, 1, 2}, {1, 0, 2}, {0, 2, 1}, {2, 0, 1}, {1, 2, 0}, {2, 1, 0}} {
 		for _, shift := range []time.Duration{year, to1970, 8 * time.Hour, -8 * time.Hour,
 			2 * time.Second, -2 * time.Second} {

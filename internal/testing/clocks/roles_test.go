@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvarchive"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvqueue"
@@ -38,7 +38,7 @@ func (p trial) String() string {
 
 // TestOneWrongClock runs all 120 trials at full size. The smaller sizes have each role.
 func TestOneWrongClock(t *testing.T) {
-	count, stride := 0, testsize.Pick(29, 7, 1)
+	count, stride := 0, testkit.BySize(29, 7, 1)
 	for _, role := range []string{"primary", "replica", "leader", "holder", "worker"} {
 		for _, shift := range []time.Duration{year, to1970, day} {
 			for bits := range 8 {

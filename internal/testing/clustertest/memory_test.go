@@ -8,7 +8,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/clustertest"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func openMemory(_ testing.TB, o cluster.Options) cluster.Coordinator {
@@ -21,7 +21,7 @@ func TestMemory(t *testing.T) {
 
 // TestMemoryRealTime runs the suite as coordinators on several machines have to.
 func TestMemoryRealTime(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	clustertest.Run(t, clustertest.Factory{Open: openMemory})
 }
 

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 //go:embed testdata/*/*
@@ -106,9 +107,4 @@ func adopt(t testing.TB, file string, text []byte) {
 	must(t, os.WriteFile(file, text, 0o600)) // keeps the file, and so its ID
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must

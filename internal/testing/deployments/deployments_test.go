@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtable"
 )
 
@@ -18,7 +18,7 @@ import (
 var first = release{Program: "serv", Build: "first", Days: 30}
 
 func TestFiftyRebuildsOnALaptop(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	laptop, s, r := newLaptop(t), newSessions(), first
 	for i := range 50 {
 		r.Build = fmt.Sprint(i)
@@ -28,7 +28,7 @@ func TestFiftyRebuildsOnALaptop(t *testing.T) {
 }
 
 func TestRollingDeploymentsAndRollbacksThatOnlyAdd(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	peers, s := newCluster(t), newSessions()
 	hosts := []*machine{newHost(t, "a", peers), newHost(t, "b", peers)}
 	roll := func(r release) {
@@ -59,7 +59,7 @@ func TestRollingDeploymentsAndRollbacksThatOnlyAdd(t *testing.T) {
 }
 
 func TestAWebServerAndAWorkerShareATable(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	peers, s := newCluster(t), newSessions()
 	web, worker := newHost(t, "web", peers), newMachine(t, place{Peers: peers})
 	for i := range 3 {
@@ -75,7 +75,7 @@ func TestAWebServerAndAWorkerShareATable(t *testing.T) {
 }
 
 func TestAToolWithTwoFieldsReadsATableThatExpires(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	peers, s := newCluster(t), newSessions()
 	service, tool := newHost(t, "a", peers), newMachine(t, place{Peers: peers})
 	for i := range 2 {
@@ -96,11 +96,11 @@ func TestAToolWithTwoFieldsReadsATableThatExpires(t *testing.T) {
 // TestRandomReleases deploys changed functions, slips, tools, rollbacks and reverts. No rollback is
 // refused or shortens anything, and after each start the index and the expiries are right.
 func TestRandomReleases(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	m := &model{machine: newLaptop(t), sessions: newSessions(),
 		Rand: rand.New(rand.NewPCG(testseed.For(t), 0))}
 	m.deploy(release{Program: "serv", Days: 30 * m.IntN(2)})
-	for range testsize.Pick(12, 40, 200) {
+	for range testkit.BySize(12, 40, 200) {
 		m.step()
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/format"
-	"github.com/hessonite/kv/internal/testing/testsetup"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -24,7 +24,7 @@ const childVariable = "HESSONITE_TEST_DEPLOYMENT"
 func TestMain(m *testing.M) {
 	arg := os.Getenv(childVariable)
 	if arg == "" {
-		testsetup.ManyStores()
+		testkit.ManyStores()
 		os.Exit(m.Run())
 	}
 	if err := runChild(arg); err != nil {

@@ -13,18 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/kvhost"
 )
 
 const clusterName = "deployments"
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 // machine runs one process at a time.
 type machine struct {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
@@ -149,7 +149,7 @@ func unresolved(t *testing.T, snippet string) (faults []string) {
 // program. A snippet that begins with imports has all that it needs. Every link within the
 // documentation leads to a file, and to a heading.
 func TestDocumentsAreCompiled(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	code := compiled(t)
 	for _, page := range append(manual(t), "internal/bench/README.md") {
@@ -184,7 +184,7 @@ func TestDocumentsAreCompiled(t *testing.T) {
 // docs/tasks/troubleshooting.md quotes messages word for word as the program prints them, because
 // people search for them.
 func TestDocumentsQuoteTheProgram(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	var source strings.Builder
 	for depth := range 6 {

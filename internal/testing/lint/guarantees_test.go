@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // testsOf returns the names of all tests in the module's files.
@@ -62,7 +62,7 @@ func sections(t *testing.T, page string) map[string]string {
 // Each guarantee says what it promises and what it assumes. Under the same heading, the page on the
 // protocol says how it is kept, and which tests check it. Every test that the manual names exists.
 func TestGuaranteesNameTests(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	tests := testsOf(t)
 	missing := missingTests("`TestSeeds`, `TestThatNobodyWrote`.", tests)
@@ -101,7 +101,7 @@ func TestGuaranteesNameTests(t *testing.T) {
 
 // Tests and planted defects cite numbers of rules and scenarios. A page has a line for each number.
 func TestDocumentsExplainNumbers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	const defects, rules = "internal/testing/sim/testdata/defects", "docs/internals/protocol.md"
 	const scenarios = "internal/testing/scenario/doc.go"

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // An outer variable keeps what a lost run has seen, and users copy the examples. The manual's
 // snippets stand in these files too.
 func TestLintExamplesReturnTheResultsOfTransactions(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	lintFiles(t, ".go", func(name, text string) {
 		isProgram := strings.HasPrefix(name, "examples/") && !strings.HasSuffix(name, "_test.go")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // lintLayers lists the layers from the top down. A package may depend on its own layer and on those
@@ -75,7 +75,7 @@ func lintDepth(name string) int {
 }
 
 func TestLintImportsPointDownwards(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if d := lintDepth(to); d >= 0 && d < lintDepth(from) {
@@ -85,7 +85,7 @@ func TestLintImportsPointDownwards(t *testing.T) {
 }
 
 func TestLintProductImportsNoTestHelpers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(to, lintForTests...) {
@@ -96,7 +96,7 @@ func TestLintProductImportsNoTestHelpers(t *testing.T) {
 
 // A node works with any engine and any coordinator, so it knows only their interfaces.
 func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(from, "internal/node/...") && lintMatches(to, "cluster/consensus/...",
@@ -108,7 +108,7 @@ func TestLintNodeKnowsOnlyInterfaces(t *testing.T) {
 
 // Tables and workers are parts of a host, but a program that has no host does not compile one.
 func TestLintPartsNeedNoHost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachDependency(t, func(from, to string) {
 		if lintMatches(from, "", "kvtable", "kvqueue") &&
@@ -133,7 +133,7 @@ var lintTableParts = map[string][]string{
 // So a query can start no work that writes. And kvctl and the pages, which have no Go types of
 // records, compile only the stored format.
 func TestLintPartsOfTablesStayApart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	partOf := func(name string) (part string, isPart bool) {
 		part = path.Base(name)
@@ -154,7 +154,7 @@ func TestLintPartsOfTablesStayApart(t *testing.T) {
 
 // The workarounds for hashicorp/raft hold only if no other package calls it.
 func TestLintRaftIsBehindOnePackage(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	const raftnode = "cluster/consensus/internal/raftnode"
 	for _, p := range lintList(t, "./...") {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // lintScenarios is the number of scenarios that this project claims to handle, from 01 on. Each is
@@ -21,7 +21,7 @@ const lintScenarios = 66
 // Every scenario has a test. The names of subtests are strings, and those of shared suites are in
 // files that are not tests themselves, so all files are searched. Comments do not count.
 func TestScenariosAreCovered(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	number := regexp.MustCompile(`Scenario(\d\d)(?:\D|$)`)
 	covered := map[int][]string{}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // lintSource is a parsed package. Its identifiers are resolved as far as that works without its
@@ -80,7 +80,7 @@ func lintEachPackage(t *testing.T, f func(*lintSource)) {
 
 // A user cannot name an internal type, so no exported signature may contain one.
 func TestLintNoInternalTypeInTheAPI(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachPackage(t, func(s *lintSource) {
 		if strings.Contains("/"+s.name()+"/", "/internal/") {
@@ -174,7 +174,7 @@ func (s *lintSource) isProcessWide(variable string) bool {
 // package-level variable, or keeps a lock, a channel or an atomic value in one. Tables that are
 // only read are fine, and so are pools.
 func TestLintNoGlobalState(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	lintEachPackage(t, func(s *lintSource) {
 		for _, f := range s.files {
@@ -259,10 +259,10 @@ func (s *lintSource) checkGlobals(t *testing.T, f *ast.File) {
 // No test is skipped, because a skipped test shows nothing. The quick size may leave out slow tests,
 // but only those that say so in their first line, and .ci/run runs them.
 func TestLintTestsAreNotSkipped(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
-	slow := regexp.MustCompile(`testsize\.(Slow|RealTime)\(`)
-	found := regexp.MustCompile(`(?m)^func Test\w+\(t \*testing\.T\) \{\n\ttestsize\.(Slow|RealTime)\(t\)$`)
+	slow := regexp.MustCompile(`testkit\.(Slow|RealTime)\(`)
+	found := regexp.MustCompile(`(?m)^func Test\w+\(t \*testing\.T\) \{\n\ttestkit\.(Slow|RealTime)\(t\)$`)
 	lintFiles(t, "_test.go", func(name, text string) {
 		if len(slow.FindAllString(text, -1)) != len(found.FindAllString(text, -1)) {
 			t.Errorf("%s leaves a test out elsewhere than in its first line", name)
@@ -285,7 +285,7 @@ func TestLintTestsAreNotSkipped(t *testing.T) {
 
 // The pure parts get the time as a value. Only drivers ask a clock, start goroutines or wait.
 func TestLintPurePartsHaveNoClock(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	pure := func(s *lintSource, file string) bool {
 		switch s.name() {
@@ -326,7 +326,7 @@ func TestLintPurePartsHaveNoClock(t *testing.T) {
 
 // Package replica uses the IDs of package cluster, and nothing else of it.
 func TestLintReplicaKnowsOnlyIDs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	ids := map[string]bool{}
 	for _, p := range lintList(t, "./cluster") {

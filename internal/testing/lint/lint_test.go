@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // moduleRoot is where the paths of these tests begin. Each test changes to it itself. Go's test
@@ -20,12 +20,7 @@ import (
 // result after the tree has changed.
 const moduleRoot = "../../.."
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 const lintModule = "github.com/hessonite/kv"
 
@@ -102,7 +97,7 @@ func lintList(t *testing.T, args ...string) []lintPackage {
 // Package replica is the core of the design, and is pure: no running clock, network, files,
 // goroutines or stores.
 func TestLintReplicaIsPure(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	allowed := []string{"cmp", "errors", "fmt", "iter", "maps", "math", "math/bits", "slices",
 		"sort", "strconv", "strings", "time",
@@ -119,7 +114,7 @@ func TestLintReplicaIsPure(t *testing.T) {
 // The packages that everything else builds on need only the standard library. So they can be read,
 // fuzzed and reused alone.
 func TestLintFoundationIsStandard(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	low := lintList(t, "./cluster", "./replica", "./checkpoint", "./internal/storage/record",
 		"./internal/storage")
@@ -136,7 +131,7 @@ func TestLintFoundationIsStandard(t *testing.T) {
 // A service that embeds a node compiles only what a node needs. (Badger imports expvar, and so
 // net/http: docs/promises.md says what that brings.)
 func TestLintRootIsLean(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	banned := []string{"html/template", "text/template", "net/http/pprof",
 		"github.com/hashicorp/raft", "github.com/prometheus/", "github.com/tidwall/redcon",
@@ -155,7 +150,7 @@ func TestLintRootIsLean(t *testing.T) {
 
 // lintDirect gives a reason for each direct requirement in go.mod.
 func TestLintDirectRequirements(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	out, err := exec.Command("go", "mod", "edit", "-json").Output()
 	if err != nil {
@@ -189,7 +184,7 @@ func TestLintDirectRequirements(t *testing.T) {
 
 // Each package has a doc.go that explains it.
 func TestLintEveryPackageExplainsItself(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	for _, p := range lintList(t, "./...") {
 		if len(p.GoFiles) == 0 || slices.Contains(p.GoFiles, "doc.go") || p.Name == "main" {
@@ -230,7 +225,7 @@ func lintFiles(t *testing.T, suffix string, f func(path, text string)) {
 
 // Work that is left to do belongs in an issue, not in a comment.
 func TestLintNothingIsLeftToDo(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	marks := []string{"TO" + "DO", "FIX" + "ME", "XX" + "X", "not " + "implemented"}
 	for _, suffix := range []string{".go", ".md"} {

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // lintTime finds the places in the tests of one package that sleep in real time.
@@ -191,7 +191,7 @@ func lintReadTime(t *testing.T, packages map[string]*lintTime, name, text string
 // internal/testing/chaos may: their processes live in real time, and have to be left alone for a
 // while.
 func TestLintTestsSleepInBubbles(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Chdir(moduleRoot)
 	packages := map[string]*lintTime{}
 	lintFiles(t, ".go", func(name, text string) {
@@ -209,7 +209,7 @@ func TestLintTestsSleepInBubbles(t *testing.T) {
 
 // Of the lines of this program, those that end in REAL sleep in real time, and no others.
 func TestLintTimeTellsBubblesApart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const program = `package p
 
 import ("testing"; "testing/synctest"; "time")

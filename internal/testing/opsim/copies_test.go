@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/transport"
 )
@@ -23,8 +23,8 @@ type staging struct{ copied, empty string }
 var stagings = []staging{{"bc", "a"}, {"c", "ab"}, {"abc", "d"}, {"c", ""}, {"bc", ""}, {"abcd", ""}}
 
 func TestCopyNeverReachesItsOriginal(t *testing.T) {
-	testsize.Slow(t)
-	for _, s := range stagings[:testsize.Pick(3, len(stagings), len(stagings))] {
+	testkit.Slow(t)
+	for _, s := range stagings[:testkit.BySize(3, len(stagings), len(stagings))] {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { s.run(t, inMemory(transport.NewNetwork())) })
 		})
@@ -32,9 +32,9 @@ func TestCopyNeverReachesItsOriginal(t *testing.T) {
 }
 
 func TestCopyOverTCP(t *testing.T) {
-	testsize.RealTime(t)
-	for _, s := range stagings[:testsize.Pick(1, 3, 3)] {
-		for _, secure := range []bool{true, false}[:testsize.Pick(1, 2, 2)] {
+	testkit.RealTime(t)
+	for _, s := range stagings[:testkit.BySize(1, 3, 3)] {
+		for _, secure := range []bool{true, false}[:testkit.BySize(1, 2, 2)] {
 			t.Run(fmt.Sprint(s, "TLS=", secure), func(t *testing.T) {
 				t.Parallel()
 				s.run(t, overTCP(t, secure))
@@ -80,7 +80,7 @@ func (s staging) run(t *testing.T, net network) {
 
 // A worker of a copy has learned the original's addresses, and has no peer left to ask about them.
 func TestWorkerOfACopyThatHasStopped(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		_, copies := production(t, inMemory(transport.NewNetwork()), "bc")
 		copies.start("bc")
@@ -97,7 +97,7 @@ func TestWorkerOfACopyThatHasStopped(t *testing.T) {
 
 // One directory runs alone after a recovery, as on a laptop, or with empty peers beside it.
 func TestRecoveredCopy(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, peers := range []string{"b", "abc"} {
 		synctest.Test(t, func(t *testing.T) {
 			original, copies := production(t, inMemory(transport.NewNetwork()), "b")
@@ -124,7 +124,7 @@ func TestRecoveredCopy(t *testing.T) {
 // A copy keeps the addresses of the other peers, as if only its own host had moved. So it reaches
 // them, but is not admitted while the real host runs.
 func TestProcessThatIsNotAdmittedDoesNothing(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		original, twin := production(t, inMemory(transport.NewNetwork()), "c")
 		twin.addrs["a"], twin.addrs["b"], twin.shuns = original.addrs["a"], original.addrs["b"], nil
@@ -152,7 +152,7 @@ func TestProcessThatIsNotAdmittedDoesNothing(t *testing.T) {
 
 // A host that was taken out of Peers goes by its last address, which a copy must not do.
 func TestCopyThatIsNoPeerNeedsAnAddress(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	free := map[string]string{} // the host would use TCP if it were not refused
 	for id := range strings.SplitSeq("abcde", "") {
 		free["production-"+id], free["staging-"+id] = testport.Addr(t), testport.Addr(t)
@@ -170,7 +170,7 @@ func TestCopyThatIsNoPeerNeedsAnAddress(t *testing.T) {
 }
 
 func TestHostsMove(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, move := range map[string]func(p *place, to map[string]string){
 		"all at once": func(p *place, to map[string]string) {
 			p.stop("abcdw")

@@ -15,18 +15,17 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsetup"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
 var (
-	seeds = rig.SeedFlags(testsize.Pick(1, 4, 200))
+	seeds = rig.SeedFlags(testkit.BySize(1, 4, 200))
 	logs  = flag.Bool("logs", false, "add the logs of the hosts to the story of a failure")
 )
 
 func TestMain(m *testing.M) {
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	os.Exit(m.Run())
 }
 
@@ -34,7 +33,7 @@ func TestSeeds(t *testing.T) { seeds.Run(t, runSeed) }
 
 // These seeds have failed once.
 func TestRegressions(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, seed := range []uint64{
 		198,  // the planner removed the only member with later writes before it could say so
 		241,  // hosts that had only watched a lost cluster waited without a word

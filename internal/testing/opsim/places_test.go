@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/cluster/consensus"
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testcert"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testport"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/transport"
@@ -46,7 +46,7 @@ func inMemory(net *transport.Network) network {
 
 // overTCP gives a copy certificates that its original accepts.
 func overTCP(t *testing.T, secure bool) network {
-	ca := testcert.NewAuthority(t, "ca", nil)
+	ca := testkit.NewAuthority(t, "ca", nil)
 	file := func(b []byte) string {
 		path := filepath.Join(t.TempDir(), "pem")
 		must(t, os.WriteFile(path, b, 0o600))
@@ -61,8 +61,8 @@ func overTCP(t *testing.T, secure bool) network {
 				cert, key := ca.Issue(t, func(c *x509.Certificate) {
 					c.URIs = []*url.URL{transport.NodeURI(o.ClusterID, o.NodeID)}
 				})
-				o.TLSFiles = transport.TLSFiles{CertFile: file(testcert.PEM(cert)),
-					KeyFile: file(testcert.KeyPEM(t, key)), CAFile: file(testcert.PEM(ca.Cert))}
+				o.TLSFiles = transport.TLSFiles{CertFile: file(testkit.PEM(cert)),
+					KeyFile: file(testkit.KeyPEM(t, key)), CAFile: file(testkit.PEM(ca.Cert))}
 			}
 			if addr == "" {
 				return transport.NewTCPClient(o)
@@ -72,12 +72,7 @@ func overTCP(t *testing.T, secure bool) network {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 // place is a set of machines with addresses and directories of their own. Hosts a, b and c are its
 // peers, d is a spare, and w is a worker.

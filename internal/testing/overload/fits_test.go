@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -107,7 +107,7 @@ func either[T any](first bool, a, b T) T {
 // Each load has half of the capacity that the hosts have while they are slow. None of its requests
 // may fail. The medium size takes every eleventh row, which includes each request.
 func TestLoadThatFitsIsServed(t *testing.T) {
-	row, every := 0, testsize.Pick(1000, 11, 1)
+	row, every := 0, testkit.BySize(1000, 11, 1)
 	for i, r := range requests(nil) {
 		for _, from := range []string{"other", "primary", "worker"} {
 			for _, slow := range []string{"disks", "disk", "distance", "rate", "none"} {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtable"
@@ -40,7 +40,7 @@ func putNote(tenant string, size int) func(context.Context, *kv.Node) error {
 // One tenant offers five times what the links carry. Another one, on the same host, makes ten
 // calls a second of each of its kinds.
 func TestFloodHurtsOnlyItsSender(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	type calls = []func(context.Context, *kv.Node) error
 	value, small := noise(10_000), putNote("quiet", 100)
 	importLocally := func(ctx context.Context, n *kv.Node) error {

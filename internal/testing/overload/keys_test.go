@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -25,7 +25,7 @@ func raiseHot(tx *kv.Tx) error {
 // A function that needs a busy key only as its last step does not hold it while it works. Its other
 // reads stay at the copy.
 func TestBusyKeyIsNotLockedWhileAFunctionWorks(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const work = 30 * time.Millisecond
 	for _, others := range []int{0, 20} {
 		onHosts(t, 2*time.Millisecond, func(t *testing.T, _ *kvtest.Hosts, _, other *kv.Node) {

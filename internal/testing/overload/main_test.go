@@ -3,10 +3,10 @@ package overload
 import (
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsetup"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestMain(m *testing.M) {
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	m.Run()
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
@@ -60,7 +60,7 @@ type trial struct {
 
 func trials() []trial {
 	list := []trial{{"set", "link", time.Second, "remote", false}}
-	if testsize.Pick(true, true, false) {
+	if testkit.BySize(true, true, false) {
 		return append(list, trial{"job", "link", time.Second, "all", false},
 			trial{"groups", "link", time.Second, "all", false})
 	}
@@ -78,7 +78,7 @@ func trials() []trial {
 // Clients offer half of the capacity, then once, twice and five times as much, and then half again.
 // Meanwhile another host holds a lock, and writes a small key.
 func TestOpenLoop(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, tr := range trials() {
 		name := fmt.Sprintf("%s-%s-%v-%s", tr.write, tr.behind, tr.deadline, tr.from)
 		if tr.cancels {

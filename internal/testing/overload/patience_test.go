@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -59,7 +59,7 @@ func cutOff(c *kvtest.Hosts, host int) {
 
 // The primary's host loses its network while writes are under way there.
 func TestWriteOnAHostThatIsCutOffEndsAfterPatience(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, _ *kv.Node) {
 		cutOff(c, c.Primary(hot))
 		began := time.Now()
@@ -106,7 +106,7 @@ func TestWriteOnAHostThatIsCutOffEndsAfterPatience(t *testing.T) {
 
 // The caller's host loses its network at each step of a commit in two phases.
 func TestCommitAcrossGroupsEndsAfterPatience(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const roundTrip = 10 * time.Millisecond
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := newHosts(t, true, 0)

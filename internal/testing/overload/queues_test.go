@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -32,7 +32,7 @@ func onHosts(
 }
 
 func TestBusyKeyKeepsItsRate(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, write := range map[string]func(context.Context, *kv.Node, func(time.Duration)) error{
 		"Transact": func(ctx context.Context, n *kv.Node, work func(time.Duration)) error {
 			return n.Transact(ctx, func(tx *kv.Tx) error {
@@ -75,7 +75,7 @@ func TestBusyKeyKeepsItsRate(t *testing.T) {
 
 // Neither writes that wait for their commit nor those that have expired hold up a host's reads.
 func TestReadsPassWaitingWrites(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, _, other *kv.Node) {
 		must(t, other.Set(t.Context(), hot, nil))
 		slowDisks(c, 200*time.Millisecond)
@@ -131,7 +131,7 @@ func saturate(t *testing.T, n *kv.Node, size int) (stop func()) {
 }
 
 func TestWriteThatIsTurnedAwayHasNotHappenedAndIsShown(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node) {
 		narrowLinks(c, 200_000)
 		for cause, n := range map[string]*kv.Node{"replica": primary, "link": other} {
@@ -164,7 +164,7 @@ func TestWriteThatIsTurnedAwayHasNotHappenedAndIsShown(t *testing.T) {
 
 // The caller has no deadline, so only a message can tell the primary that it has given up.
 func TestCancelledWriteIsDropped(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node) {
 		narrowLinks(c, 1_000_000)
 		stop := saturate(t, primary, 20_000)
@@ -183,7 +183,7 @@ func TestCancelledWriteIsDropped(t *testing.T) {
 // The link to the primary is full of writes whose callers have given up. A write that waits behind
 // them goes to the next primary when this one falls silent.
 func TestWriteBeforeAFullLinkOutlastsAFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, _, other *kv.Node) {
 		must(t, other.Set(t.Context(), hot, nil))
 		p := c.Primary(hot)
@@ -203,7 +203,7 @@ func TestWriteBeforeAFullLinkOutlastsAFailover(t *testing.T) {
 }
 
 func TestMassExpiryHoldsUpNoWrite(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, _ *kv.Node) {
 		narrowLinks(c, 100_000)
 		var b kv.Batch
@@ -228,7 +228,7 @@ func TestMassExpiryHoldsUpNoWrite(t *testing.T) {
 
 // Other writers keep the lane of the bulk work so full that its steps are turned away.
 func TestBulkWorkBacksOffAndGoesOn(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, other *kv.Node) {
 		const count = 1000
 		must(t, docs.Prepare(t.Context(), primary))
@@ -272,7 +272,7 @@ func TestBulkWorkBacksOffAndGoesOn(t *testing.T) {
 
 // Without overload, distance costs no more than its round trip.
 func TestDistantHostsKeepTheirRate(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const roundTrip, writers = 160 * time.Millisecond, 64
 	onHosts(t, roundTrip, func(t *testing.T, _ *kvtest.Hosts, primary, other *kv.Node) {
 		time.Sleep(5 * time.Second)
@@ -292,7 +292,7 @@ func TestDistantHostsKeepTheirRate(t *testing.T) {
 // The window was measured on quick disks. When these become slow, it must not hold back a load that
 // they can still take.
 func TestWindowFollowsDisksThatBecomeSlow(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onHosts(t, 0, func(t *testing.T, c *kvtest.Hosts, primary, _ *kv.Node) {
 		value := noise(100_000)
 		write := func(ctx context.Context) error { return primary.Set(ctx, anyKey(), value) }

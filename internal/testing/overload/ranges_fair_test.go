@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/conflict"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -67,7 +67,7 @@ func TestFloodOnOneRangeLeavesRoomForOthers(t *testing.T) {
 }
 
 func TestForgottenTransactionsYieldTheirRanges(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onOneNode(t, func(t *testing.T, n *kv.Node) {
 		all := forget(t, n, conflict.MaxRanges+conflict.ReserveRanges)
 		if _, err := beginScans(t, n, "other/"); !errors.Is(err, kv.ErrConflict) {
@@ -98,7 +98,7 @@ func TestOldTransactionsStayWhileThereIsRoom(t *testing.T) {
 }
 
 func TestQuietTenantsBesideAFloodOnASequence(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	type ticket struct {
 		Org string
 		No  int64

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp"
 	"github.com/hessonite/kv/kvhttp/report"
 	"github.com/hessonite/kv/kvtest"
@@ -19,7 +19,7 @@ import (
 // The link to one replica carries a fifth of what is written. The replica is sidelined, falls out
 // of the log, restarts and syncs. The report asks to act until the link is repaired.
 func TestAlarmOfALaggingReplicaLastsUntilItIsCloser(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		c := kvtest.NewHosts(t, 3, kvtest.WithOptions(func(_ int, o *kv.Options) {
 			o.LogBytes, o.JournalBytes = 4<<20, 8<<20

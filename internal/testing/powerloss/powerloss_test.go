@@ -10,14 +10,10 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = testkit.Must
 
 func watch(t *testing.T, o Options) *Disk {
 	t.Helper()

@@ -26,7 +26,7 @@ var (
 	// These modules do not mark their tests, most of which run in real time.
 	slowModule = regexp.MustCompile(`^(examples|contrib|kvprom|internal/(bench|testing/chaos))/`)
 	// This line only says when a test runs.
-	sizeMark = regexp.MustCompile(`\ttestsize\.(Slow|RealTime)\(t\)\n`)
+	sizeMark = regexp.MustCompile(`\ttestkit\.(Slow|RealTime)\(t\)\n`)
 )
 
 // changedTests returns the tests of the working tree that a commit lacks, or has with other code.

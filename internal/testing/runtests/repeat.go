@@ -11,7 +11,7 @@ const (
 	maxRuns = 200
 	// budget is for all tests together, in runs of a quick test.
 	budget = 600
-	// slowCost is what one run of a test with testsize.Slow or testsize.RealTime takes of it.
+	// slowCost is what one run of a test with testkit.Slow or testkit.RealTime takes of it.
 	slowCost = 100
 )
 

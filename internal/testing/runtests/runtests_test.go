@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // In this package, TestA fails in the runs that FAIL_IN lists, and in the way that HOW names.
@@ -60,7 +60,7 @@ func enterRepository(t *testing.T, edit string) (read func(name string) string) 
 }
 
 func TestChangedTests(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for edit, want := range map[string]string{
 		"":                                   "",
 		"replace return 'return // comment'": "",
@@ -85,7 +85,7 @@ func TestChangedTests(t *testing.T) {
 
 // A second package has a TestA too, which runs only if it is selected, or never.
 func TestEachTestRunsOnce(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	for skips, passes := range map[string]bool{`f.Value.String() == ""`: true, "f != nil": false} {
 		t.Run("", func(t *testing.T) {
 			read := enterRepository(t, `mkdir q; echo 'package q; import ("flag"; "testing")
@@ -106,7 +106,7 @@ func TestEachTestRunsOnce(t *testing.T) {
 }
 
 func TestOneFailureFailsTheCommand(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	const edited = "replace 0o600 0o644"
 	for name, c := range map[string]struct {
 		command, edit, failIn, how string

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -113,7 +113,7 @@ func TestReplicaThatIsBackStays(t *testing.T) {
 // The primary dies, and its last replica is restarted before anybody has noticed. The replica has
 // everything that was acknowledged, so it takes over when it is back.
 func TestRestartedWhileThePrimaryIsMissed(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, after := range []time.Duration{0, 500 * time.Millisecond, 1100 * time.Millisecond} {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

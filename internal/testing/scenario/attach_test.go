@@ -15,7 +15,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -376,8 +376,8 @@ func TestScenario09TimeoutDoesNotPoison(t *testing.T) {
 
 // Ten thousand cycles of attach and detach leak no goroutines, open files or memory.
 func TestScenario10TenThousandCycles(t *testing.T) {
-	testsize.Slow(t)
-	cycles := testsize.Pick(300, 300, 10_000)
+	testkit.Slow(t)
+	cycles := testkit.BySize(300, 300, 10_000)
 	c := newCluster(t, 2)
 	p, r := primary(t, c, 0), c.Node(1)
 	fill(t, p, "a", 20, 50)

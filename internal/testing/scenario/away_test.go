@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/internal/private"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -60,7 +60,7 @@ func churn(t *testing.T, n *kv.Node, pause time.Duration) (stop func()) {
 // A member is away while much changes, and returns beside a busy writer. Each step of a merge takes
 // a second here, so that a merge takes minutes, as it does for millions of records.
 func TestMemberThatWasAwayIsBackAfterOneSync(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, tc := range []struct {
 		name      string
 		deletedIn cluster.Shard // so many shards lose a key, whose tombstone is purged
@@ -214,7 +214,7 @@ func (s slowStaging) Install(lsn cluster.LSN) error {
 
 // A step of a sync may outlast every deadline, as long as it gets on. One that hangs may not.
 func TestNoDeadlineOfASyncCountsProgressAsNone(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, call := range []string{"capture", "end of a shard", "install"} {
 		for _, works := range []bool{true, false} {
 			t.Run(fmt.Sprint(call, ", gets on: ", works), func(t *testing.T) {

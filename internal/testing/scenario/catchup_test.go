@@ -11,7 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -154,9 +154,9 @@ func TestScenario18LongerThanTheLog(t *testing.T) {
 // A replica is slower than the writers for a while. The primary's memory stays bounded, no replica
 // starts over, and all catch up in the end.
 func TestScenario19SlowReplica(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
-	for replicas := 1; replicas <= testsize.Pick(2, 1, 2); replicas++ {
+	for replicas := 1; replicas <= testkit.BySize(2, 1, 2); replicas++ {
 		t.Run(fmt.Sprint(replicas), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				var slow atomic.Bool
@@ -180,7 +180,7 @@ func TestScenario19SlowReplica(t *testing.T) {
 				full := p.Status().SyncsFull
 				slow.Store(true)
 				stop := load(t, p, 5000, 500, 100*time.Microsecond)
-				for range testsize.Pick(30, 10, 100) {
+				for range testkit.BySize(30, 10, 100) {
 					time.Sleep(100 * time.Millisecond)
 					if n := p.Status().LogBytes; n > logBytes+512<<10 {
 						t.Fatalf("the log holds %d bytes, want at most 512 KiB more than LogBytes", n)
@@ -202,7 +202,7 @@ func TestScenario19SlowReplica(t *testing.T) {
 
 // A value larger than the log, the largest batch, and a million tiny records all reach the replica.
 func TestScenario20Extremes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		shortLog := func(i int, o *kv.Options) { o.LogBytes, o.JournalBytes = 1<<20, -1 }
@@ -219,7 +219,7 @@ func TestScenario20Extremes(t *testing.T) {
 		must(t, err)
 		inStep(t, p, r)
 		same(t, p, r)
-		tiny := testsize.Pick(100_000, 100_000, 1_000_000)
+		tiny := testkit.BySize(100_000, 100_000, 1_000_000)
 		for i := range tiny / kv.MaxBatchOps {
 			b.Reset()
 			for j := range kv.MaxBatchOps {
@@ -267,7 +267,7 @@ func TestScenario21IdleLink(t *testing.T) {
 // However it catches up, it ends equal to the primary.
 func TestRandomCatchUp(t *testing.T) {
 	t.Parallel()
-	for seed := range testsize.Pick[uint64](2, 2, 8) {
+	for seed := range testkit.BySize[uint64](2, 2, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(seed, 1))

@@ -12,12 +12,12 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
 
-var countTo = flag.Int64("count-to", testsize.Pick[int64](1000, 1000, 3000),
+var countTo = flag.Int64("count-to", testkit.BySize[int64](1000, 1000, 3000),
 	"how far TestCountThroughFailovers counts")
 
 // counting is a group in which writers count, on nodes that are not the primary.
@@ -77,7 +77,7 @@ func (c *counting) write(t *testing.T, count func(*counting, context.Context) er
 // 64 writers count while 20 primaries are killed. A call that outlasts the failover learns its
 // outcome, so the count is exact.
 func TestCountThroughFailovers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, count := range map[string]func(*counting, context.Context) error{
 		"Add": (*counting).add, "Update": (*counting).update, "Once": (*counting).once,
 	} {

@@ -12,7 +12,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -96,7 +96,7 @@ func TestDamagedPrimaryWaitsForTheOthers(t *testing.T) {
 // Nothing reveals a disk that was put back, so its node leads. The group stops as soon as a sound
 // member returns, stays stopped, and goes on with the data that the operator chooses.
 func TestDiskThatWasPutBackStopsTheGroup(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for forced, keys := range []int64{badDiskKeys / 2, badDiskKeys} {
 		t.Run(fmt.Sprint("force ", kvtest.ID(forced)), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -26,7 +26,7 @@ func onDisk(change ...func(i int, o *kv.Options)) kvtest.Option {
 	return func(c *kvtest.Cluster, coordinator *[]cluster.Option) {
 		kvtest.OnDisk()(c, coordinator)
 		kvtest.WithOptions(func(i int, o *kv.Options) {
-			testcluster.Hooks(o).Disk.Small = testsize.Pick(true, true, false)
+			testcluster.Hooks(o).Disk.Small = testkit.BySize(true, true, false)
 			for _, f := range change {
 				f(i, o)
 			}
@@ -109,7 +109,7 @@ func scenario14(t *testing.T, set func(*kv.Options), breakIt, mendIt func(dir st
 // A replica on disk restarts. While the primary lives, the replica continues from its own position.
 // While the primary is away, it stays a replica, with its data.
 func TestScenario22ReplicaRestarts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
 		for _, away := range []bool{false, true} {
@@ -128,7 +128,7 @@ func scenario22(t *testing.T, how string, away bool) {
 	follow(t, c, 1, 0)
 	ctx := within(t, time.Hour)
 	// The log holds the first number of writes, and not the second.
-	for round, writes := range []int{20, testsize.Pick(1000, 1000, 3000)} {
+	for round, writes := range []int{20, testkit.BySize(1000, 1000, 3000)} {
 		var v kv.Version
 		must(t, p.Set(ctx, []byte("seen"), []byte(fmt.Sprint(round)), kv.WriteVersion(&v)))
 		inStep(t, p, c.Node(1))
@@ -275,7 +275,7 @@ func TestScenario39AtLeastAcrossFailover(t *testing.T) {
 // A client repeats a write of unknown outcome with IfVersion, across failovers. The write is
 // applied once, or conflicts. It is never applied twice.
 func TestScenario40RetryWithVersion(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bothEngines(t, func(t *testing.T, opts ...kvtest.Option) {
 		opts = append(opts, kvtest.WithCoordinator(cluster.WithAutoFailover(true)))

@@ -13,7 +13,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvcache"
 	"github.com/hessonite/kv/kvlock"
 	"github.com/hessonite/kv/kvtest"
@@ -22,7 +22,7 @@ import (
 
 // Scenario 63: clients of every kind work through ten splits and ten moves.
 func TestScenario63ClientsDuringGrowth(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 12, kvtest.WithOptions(func(_ int, o *kv.Options) {
 			o.LogBytes, o.JournalBytes = 1<<20, -1
@@ -35,7 +35,7 @@ func TestScenario63ClientsDuringGrowth(t *testing.T) {
 		defer lock.Release(cr.ctx)
 		cr.begin()
 		leaders, spare := []int{0}, 11
-		for born := 1; born <= testsize.Pick(5, 5, 10); born++ {
+		for born := 1; born <= testkit.BySize(5, 5, 10); born++ {
 			from := leaders[0]
 			must(t, c.Node(born).Replicate(cr.ctx, kvtest.ID(from)))
 			cr.during(func() { halve(t, c, from, born) })

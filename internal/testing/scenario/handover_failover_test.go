@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -29,7 +29,7 @@ func justFailedOver(t *testing.T) (c *kvtest.Cluster, primary int) {
 // The writes begin after the failover, and no further node dies. So none of them may fail.
 func TestHandOverJustAfterAFailover(t *testing.T) {
 	for _, how := range []string{"HandOver", "Shutdown"} {
-		for wait := 1; wait <= 32; wait *= testsize.Pick(4, 2, 2) {
+		for wait := 1; wait <= 32; wait *= testkit.BySize(4, 2, 2) {
 			t.Run(fmt.Sprint(how, "/", wait, "ms"), func(t *testing.T) {
 				bubble(t, func(t *testing.T) {
 					c, p := justFailedOver(t)

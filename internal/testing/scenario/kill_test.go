@@ -15,14 +15,12 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testproc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsetup"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // killRuns is how many processes TestKill kills.
-var killRuns = flag.Int("kills", testsize.Pick(3, 9, 50), "how many processes TestKill kills")
+var killRuns = flag.Int("kills", testkit.BySize(3, 9, 50), "how many processes TestKill kills")
 
 // killEnv makes a process of this test binary a child that writes until it is killed.
 const killEnv = "HESSONITE_TEST_CHILD"
@@ -32,7 +30,7 @@ func TestMain(m *testing.M) {
 		killChild(arg)
 		return
 	}
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	os.Exit(m.Run())
 }
 
@@ -129,7 +127,7 @@ type killAck struct{ epoch, lsn uint64 }
 func (a killArg) kill(t *testing.T, writes int, after time.Duration) (acks [killWriters][]killAck) {
 	t.Helper()
 	total := 0
-	testproc.KillWhen(t, testproc.Self(t, killEnv, a), after, func(line string) bool {
+	testkit.KillWhen(t, testkit.SelfCommand(t, killEnv, a), after, func(line string) bool {
 		var w, n int
 		var ack killAck
 		if _, err := fmt.Sscanf(line, "ack %d %d %d %d\n", &w, &n, &ack.epoch, &ack.lsn); err != nil || w >= killWriters || n != len(acks[w]) {

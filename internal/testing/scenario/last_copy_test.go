@@ -12,13 +12,13 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
 // longWait outlasts the timeouts of links, syncs and failovers several times.
-var longWait = testsize.Pick(3*time.Minute, 3*time.Minute, time.Hour)
+var longWait = testkit.BySize(3*time.Minute, 3*time.Minute, time.Hour)
 
 // joined opens nodes that are in sync in one group, with a key that was acknowledged.
 func joined(t *testing.T, nodes int, opts ...kvtest.Option) *kvtest.Cluster {
@@ -49,7 +49,7 @@ func has(t *testing.T, c *kvtest.Cluster, i int) {
 // All hosts come back with older copies of their data, and nobody can tell which one counts. They
 // wait for the operator, however long that takes, and the best copy can be forced.
 func TestLastCopiesWaitForTheOperator(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, back := range map[string][]int{"all are back": {0, 1, 2}, "the last primary is not": {1, 2}} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -218,7 +218,7 @@ func TestBothMembersAreReset(t *testing.T) {
 // The outcome of a reset is unknown, and the other copy goes meanwhile. The node keeps its data and
 // serves again.
 func TestResetThatReliedOnACopy(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, away := range []time.Duration{0, time.Minute} {
 		for _, disk := range []bool{false, true} {
 			bubble(t, func(t *testing.T) {

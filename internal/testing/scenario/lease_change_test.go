@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // The hosts differ in their Lease for a while, and a writer notices no more than at any restart.
 func TestRollingRestartChangesLease(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const short, long = 500 * time.Millisecond, 10 * time.Second
 	for _, leases := range [][2]time.Duration{{short, long}, {long, short}} {
 		for first := range 3 {

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -93,7 +93,7 @@ func alike(text string) []string {
 // The log that an operator reads stays as it is in testdata/logs.golden, in ordinary operation and
 // after failures. No event floods it.
 func TestLogs(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	var got strings.Builder
 	var floods []string
 	bubble(t, func(t *testing.T) {

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // When the writes have ended, a node releases the memory that overwritten values still take. After
 // that it does nothing more.
 func TestMemoryAtRest(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		const keys, size = 40_000, 100
 		ctx := t.Context()

@@ -14,14 +14,14 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
 var (
-	metaSeeds = flag.Int("metamorphic", testsize.Pick(1, 1, 6),
+	metaSeeds = flag.Int("metamorphic", testkit.BySize(1, 1, 6),
 		"how many seeds TestMetamorphic runs")
 	metaSeed = flag.Int64("metamorphic.seed", 0, "the first of them (0: drawn from the clock)")
 )
@@ -285,7 +285,7 @@ func metaCluster(t *testing.T, name string, opts []kvtest.Option) *metaSystem {
 // The same operations give the same answers in memory and on disk, standalone and in a cluster, and
 // with any options. Restarts, hand-overs and cuts in between change no answer.
 func TestMetamorphic(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, seed := range []uint64{
 		333055842, // deletes an absent key, for which one system has a tombstone

@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -198,7 +198,7 @@ func TestReceiptsGoWithTheirData(t *testing.T) {
 
 // A new cluster on Raft gets to the level at once. A host that died before would hold it back.
 func TestNewClusterCanCountAtOnce(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, dir := range []string{"", t.TempDir()} {
 		bubble(t, func(t *testing.T) {
 			c := newRaftCluster(t, 3, dir, true)

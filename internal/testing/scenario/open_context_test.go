@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // countedContext ends after its Err method was called the given number of times.
@@ -26,7 +26,7 @@ func (c *countedContext) Err() error {
 // If the context of Open ends, at whatever point, the error says so. It does not report a storage
 // fault.
 func TestOpenWhoseContextEnds(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	o := kv.Options{Dir: t.TempDir()}
 	n, err := kv.Open(t.Context(), o)
 	must(t, err)

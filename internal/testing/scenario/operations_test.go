@@ -13,7 +13,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -194,7 +194,7 @@ func (f *opsFleet) set(h *opsHost, key, value string) {
 // and nothing is lost. After that the cluster accepts this release's feature level, which it may
 // have already. It refuses a level that this release does not know.
 func TestOperationsRollingRestart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -235,7 +235,7 @@ func TestOperationsRollingRestart(t *testing.T) {
 // A host is added as a follower. Then another new host replaces the one that leads, as a voter too,
 // under writes.
 func TestOperationsReplaceHost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -314,7 +314,7 @@ func TestOperationsPlannedFailover(t *testing.T) {
 // Two of three voters are gone for ever. The one that is left becomes the only voter. Followers are
 // opened anew, and the lost hosts come back with empty directories.
 func TestOperationsLostQuorum(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -373,7 +373,7 @@ func TestOperationsLostQuorum(t *testing.T) {
 // A node that lost its data starts with an empty directory, and its group goes on. A voter that
 // lost its directory goes on as a follower, and another host votes in its place.
 func TestOperationsLostDisk(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -411,7 +411,7 @@ func TestOperationsLostDisk(t *testing.T) {
 
 // A replica's backup of the group is restored in place of what the cluster holds.
 func TestOperationsBackupAndRestore(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)

@@ -11,7 +11,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -132,7 +132,7 @@ func TestRequestsAtAPrimaryThatHangs(t *testing.T) {
 // Requests that have not been sent when the connection to the primary ends are sent to the next
 // primary.
 func TestRequestsThatWaitToBeSent(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := quartet(t)
 		ctx := within(t, time.Minute)

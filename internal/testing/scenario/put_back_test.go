@@ -10,7 +10,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/dircopy"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -19,7 +19,7 @@ import (
 // A member whose disk was put back leaves the in-sync set before it has caught up. So it does not
 // take over if the sound members are lost then.
 func TestDiskThatWasPutBackIsNotInSync(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, test := range map[string]struct {
 		members, bad int
 		killed       []int // in the order of their return

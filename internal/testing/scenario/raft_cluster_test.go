@@ -11,7 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
 )
@@ -215,7 +215,7 @@ func TestRaftAssignAtOnce(t *testing.T) {
 // first one knows nothing of the cluster until a second one is there. It waits, and does not take
 // its data for that of somebody else.
 func TestRaftHostsComeBackSlowly(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newRaftCluster(t, 3, t.TempDir(), true)
 		c.joined()
@@ -242,7 +242,7 @@ func TestRaftHostsComeBackSlowly(t *testing.T) {
 // The primary's process is killed. Another node takes over by itself, with every acknowledged
 // write.
 func TestRaftFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, disk := range []bool{false, true} {
 		t.Run(fmt.Sprintf("disk %v", disk), func(t *testing.T) {
@@ -282,7 +282,7 @@ func TestRaftFailover(t *testing.T) {
 
 // Voters decide a planned hand-over and a shutdown. Clients see no error, and nothing is lost.
 func TestRaftHandOver(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		c := newRaftCluster(t, 3, "", true)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -14,7 +14,7 @@ import (
 // the death of any primary. One after the other, they take 1.55 s at least. An election may have to
 // be repeated, so the median counts.
 func TestPrimaryDiesWithRaftsLeader(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	var took []time.Duration
 	for round := range 5 {
@@ -39,7 +39,7 @@ func TestPrimaryDiesWithRaftsLeader(t *testing.T) {
 // A new leader counts the lease from before its election. It still gives the primary time to find
 // it.
 func TestPrimaryOutlivesRaftsLeader(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for round := range 3 {
 		bubble(t, func(t *testing.T) {

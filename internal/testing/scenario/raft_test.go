@@ -13,7 +13,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -254,7 +254,7 @@ func TestScenario41AttachLosesPrimaryAndVoters(t *testing.T) {
 // know what became of its proposal. Whoever leads in the end has everything that the primary
 // acknowledged.
 func TestScenario50CutOffWhileTheSetChanges(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	const seed = 50
 	rnd := rand.New(rand.NewPCG(seed, 0))

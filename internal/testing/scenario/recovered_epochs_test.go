@@ -7,7 +7,7 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -15,7 +15,7 @@ import (
 // writes. It must not open that epoch a second time. The node that holds those writes leads, in an
 // epoch above every one that there can have been, and the others follow it.
 func TestRecoverKnowsNothingOfTheLastReign(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)
@@ -66,7 +66,7 @@ func TestRecoverKnowsNothingOfTheLastReign(t *testing.T) {
 // recovered names the former primary, whose history has that later reign already. It leads all the
 // same.
 func TestRecoverAfterAnIdleReign(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		f := newOpsFleet(t)

@@ -13,7 +13,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -209,7 +209,7 @@ func TestRegressionFollowErrorWithFullQueue(t *testing.T) {
 
 // A batch that no frame can hold is refused, and the replica keeps its link.
 func TestRegressionBigBatch(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 2)
 		p := primary(t, c, 0)

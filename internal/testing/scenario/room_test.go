@@ -9,14 +9,14 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A node is full, and then all its keys are deleted. It has room for as many keys again: the
 // tombstones that it keeps for replicas make room for writes.
 func TestDeletedKeysMakeRoom(t *testing.T) {
-	testsize.Slow(t)
-	limit := testsize.Pick[int64](2<<20, 2<<20, 8<<20)
+	testkit.Slow(t)
+	limit := testkit.BySize[int64](2<<20, 2<<20, 8<<20)
 	for name, dir := range map[string]string{"in memory": "", "on disk": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {
 			ctx := within(t, 5*time.Minute)
@@ -81,7 +81,7 @@ func TestWritersTogetherKeepTheLimit(t *testing.T) {
 
 // A scan of large values copies each value once, and not again for each page before it.
 func TestScanCopiesEachValueOnce(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	const values, size = 60, 1 << 20
 	for name, dir := range map[string]string{"in memory": "", "on disk": t.TempDir()} {
 		t.Run(name, func(t *testing.T) {

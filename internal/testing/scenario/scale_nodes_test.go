@@ -11,7 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -29,7 +29,7 @@ type scaleHost struct {
 // acknowledges, as seen by a node that is in no group. The ten nodes are real: three groups of
 // three, with three voters among them. Time is virtual, and each frame takes half a millisecond.
 func TestScaleNodes(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		ctx := within(t, time.Hour)
 		network := transport.NewNetwork(transport.WithLatency(scaleLatency))

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -66,7 +66,7 @@ func scaleView(t testing.TB, n int) (v cluster.View) {
 // The encoded view grows with the number of nodes, and with nothing else. Every node would feel a
 // much larger view at every change.
 func TestScaleView(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, n := range []int{10, 100, 1000} {
 		v := scaleView(t, n)
 		b := cluster.EncodeView(v)

@@ -13,13 +13,13 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/cluster/consensus"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
 
 func TestScenario60AwayDuringTheSplit(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for away, slots := range map[int]cluster.SlotSet{1: highHalf, 3: lowHalf} {
 		splitCase(t, kvtest.ID(away)+" hangs", func(t *testing.T, r *splitRig) {
 			fill(t, r.Node(0), "a", 20, 20)
@@ -182,7 +182,7 @@ func TestScenario61AfterTheDrop(t *testing.T) {
 
 // n1 leads, n2 leaves with half of the slots, and n3 is the voter that has not heard of it.
 func TestScenario62RecoverLosesTheSplit(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, lag := range map[string]time.Duration{"noted": time.Hour, "dropped": splitLag} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -131,7 +131,7 @@ func (r *splitRig) suffer(fault string) {
 }
 
 func TestScenario58FaultAtEachStep(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	faults := []string{
 		"primary killed", "heir killed", "sibling killed",
 		"primary stopped", "heir stopped", "sibling stopped",

@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Hosts reuse their nodes. A recovered view lists n2 in the group that it has left.
 func TestRecoverKeepsTheDataOfAReusedNode(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newRaftCluster(t, 3, t.TempDir(), false, func(int, *kv.Options) {})
 		p, ctx := c.nodes[0], within(t, 5*time.Minute)

@@ -15,7 +15,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -75,7 +75,7 @@ func TestReplicaLeavesRecoveryWhenPrimaryDies(t *testing.T) {
 	})
 	// These mostly wait for deadlines, in real time. Under the race detector, many at once would
 	// keep each other starved.
-	each("TCP", testsize.Pick(12, 4, 4), storyOverTCP)
+	each("TCP", testkit.BySize(12, 4, 4), storyOverTCP)
 }
 
 // trigger stops the replica when it reaches a step for the nth time since the trigger was armed.

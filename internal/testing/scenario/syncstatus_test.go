@@ -5,14 +5,14 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
 // While a node copies the data, the primary takes writes, which arrive in further rounds. Status
 // counts them as left to copy. Otherwise a sync could say for a minute that it is about to end.
 func TestSyncUnderWritesSaysWhatIsLeft(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 2)
 		p := primary(t, c, 0)

@@ -11,7 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/checkpoint"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -174,7 +174,7 @@ func TestScenario12OtherHistory(t *testing.T) {
 // Damage in the stream is detected and counted. The sync is tried again, and no damaged data is
 // installed.
 func TestScenario13DamagedStream(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	faults := map[string]func(f *transport.Frame, old *transport.Frame) transport.Verdict{
 		"flipped bit in a block": func(f, _ *transport.Frame) transport.Verdict {

@@ -11,7 +11,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 	"github.com/hessonite/kv/transport"
@@ -54,7 +54,7 @@ func acrossARestart(
 }
 
 func TestWritesOutlastARestart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	k := []byte("k")
 	add := func(ctx context.Context, n *kv.Node) error {
 		sum, err := n.Add(ctx, k, 1)
@@ -94,7 +94,7 @@ func TestWritesOutlastARestart(t *testing.T) {
 // With automatic failover, a replica that has kept its log takes over, however soon the primary is
 // back. So it can tell whether a write has happened.
 func TestWritesOutlastAQuickRestart(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for _, test := range []struct {
 		members, through int // n4 is no member
 		replicated       bool

@@ -12,7 +12,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
@@ -58,7 +58,7 @@ func doubtedWrite(
 // The rival's write comes between the two tries. So a second execution would undo it, or conflict
 // with it.
 func TestWritesOutlastAFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	k, mine := []byte("k"), []byte("mine")
 	for name, test := range map[string]struct {
 		write func(context.Context, *kv.Node) error
@@ -128,7 +128,7 @@ func TestWriteThatHasLeftTheLogStaysUnconfirmed(t *testing.T) {
 
 // A node that has not written for a long time knows an old position, which no log holds any more.
 func TestWriteAfterALongPauseOutlastsAFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for through := 1; through < 4; through++ {
 		bubble(t, func(t *testing.T) {
 			c := quartet(t)

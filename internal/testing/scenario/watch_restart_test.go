@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
 // A consumer stores its position, and is away during each restart. It misses nothing through ten
 // rolling restarts, nor when all hosts are stopped or killed.
 func TestStoredPositionOutlastsRestarts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	bubble(t, func(t *testing.T) {
 		c, ctx := kvtest.NewHosts(t, 3), within(t, time.Hour)
 		at, err := c.Node(0).Position(ctx)

@@ -16,8 +16,8 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -351,7 +351,7 @@ func TestWatchProgress(t *testing.T) {
 // restarts under writes. It sees every acknowledged write, in order. What it has seen adds up to
 // what is there in the end.
 func TestWatchAcrossFailovers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	seed := testseed.For(t)
 	t.Logf("seed %d", seed)
@@ -365,7 +365,7 @@ func TestWatchAcrossFailovers(t *testing.T) {
 		}
 		acked, stop := watchedWrites(nodes, seed)
 		wanderer := newWanderer(nodes, seed)
-		for range testsize.Pick(3, 2, 8) {
+		for range testkit.BySize(3, 2, 8) {
 			time.Sleep(time.Duration(500+rnd.IntN(3000)) * time.Millisecond)
 			lead := leader(c)
 			switch rnd.IntN(4) {

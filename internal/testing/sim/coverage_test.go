@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsetup"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -127,7 +127,7 @@ func (t *totals) unreached() (moves, rests []string) {
 
 // TestMain says at the end what all runs did.
 func TestMain(m *testing.M) {
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	code := m.Run()
 	if total.seeds > 1 {
 		fmt.Println(&total)

@@ -9,8 +9,8 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/damage"
 	"github.com/hessonite/kv/internal/testing/dircopy"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/replica"
 )
 
@@ -59,11 +59,11 @@ func (w *trial) killAll(n, i int, what string, change func(dir string)) (changed
 func (w *trial) damageFile(r *rand.Rand, dir string) {
 	logs, err := filepath.Glob(filepath.Join(dir, "store-*", pick(r, "*.journal", "*.mem")))
 	must(w.t, err)
-	var done damage.Done
+	var done testkit.Damage
 	if r.IntN(2) == 0 && len(logs) > 0 {
-		done, err = damage.File(r, pick(r, logs...), pick(r, damage.Ways()...))
+		done, err = testkit.DamageFile(r, pick(r, logs...), pick(r, testkit.DamageWays()...))
 	} else {
-		done, err = damage.Any(r, dir)
+		done, err = testkit.DamageAny(r, dir)
 	}
 	must(w.t, err)
 	w.trace.add("%v", done)

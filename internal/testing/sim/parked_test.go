@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // TestGates parks a primary and a replica at each gate, under load: virtual time goes on for the
 // others. It would not if whoever is parked held a mutex that another waits for.
 func TestGates(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
 	for _, disk := range []bool{false, true} {
 		for _, p := range []place{atClock, atDial, atAccept, atSend, atReceive, atCoordinator, atCommitter} {
@@ -61,7 +61,7 @@ func (w *trial) park(t *testing.T, p place) {
 				w.net.Cut(nodeID(i), nodeID(j))
 			}
 		}
-		time.Sleep(testsize.Pick(3*time.Second, 3*time.Second, 10*time.Second))
+		time.Sleep(testkit.BySize(3*time.Second, 3*time.Second, 10*time.Second))
 		g.open()
 		w.repair()
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock/sched"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 )
 
@@ -131,9 +131,9 @@ func (h *host) reaches(id cluster.NodeID) bool {
 
 // Starved hosts that report their delay are slow, not dead. Without the reports they fail over.
 func TestStarvationCausesNoFailover(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
-	for seed := range uint64(testsize.Pick(2, 4, 40)) {
+	for seed := range uint64(testkit.BySize(2, 4, 40)) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			if failsOver(t, seed, true) {
 				t.Error("a failover has begun")
@@ -151,9 +151,9 @@ func TestStarvationCausesNoFailover(t *testing.T) {
 
 // A starved replica leaves the in-sync set, also if it leads the voters, and comes back afterwards.
 func TestStarvedReplicaIsSidelined(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Parallel()
-	for seed := range uint64(testsize.Pick(1, 2, 20)) {
+	for seed := range uint64(testkit.BySize(1, 2, 20)) {
 		w := &trial{seed: seed, dir: t.TempDir(), plan: plan{raft: true, starve: true, auto: true,
 			lease: time.Second, logBytes: 1 << 20, tombs: 1 << 20}}
 		synctest.Test(t, func(t *testing.T) {

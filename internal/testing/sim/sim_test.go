@@ -10,12 +10,12 @@ import (
 
 	"github.com/hessonite/kv/internal/testing/rig"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Unless flags select the seeds, TestSeeds runs some of each range. The first twenty on bare nodes
 // have every kind of plan.
-var simSeeds = rig.SeedFlags(testsize.Pick(1, 20, 200))
+var simSeeds = rig.SeedFlags(testkit.BySize(1, 20, 200))
 
 var (
 	simOnly  = flag.String("only", "", "with -seed: run only these of its faults, as 3,7,12; none: -")
@@ -41,11 +41,11 @@ func TestSeeds(t *testing.T) {
 	if rig.FlagGiven("plan", "first", "seeds") {
 		return
 	}
-	runSeeds(t, firstOf("hosts", 1), testsize.Pick(1, 8, 200))
-	runSeeds(t, firstOf("one-voter", 1), testsize.Pick(1, 2, 24))
-	runSeeds(t, firstOf("liveness", 1), testsize.Pick(1, 2, 2))
-	runSeeds(t, firstOf("split", 1), testsize.Pick(1, 2, 12))
-	runSeeds(t, firstOf("starved", 1), testsize.Pick(1, 1, 24))
+	runSeeds(t, firstOf("hosts", 1), testkit.BySize(1, 8, 200))
+	runSeeds(t, firstOf("one-voter", 1), testkit.BySize(1, 2, 24))
+	runSeeds(t, firstOf("liveness", 1), testkit.BySize(1, 2, 2))
+	runSeeds(t, firstOf("split", 1), testkit.BySize(1, 2, 12))
+	runSeeds(t, firstOf("starved", 1), testkit.BySize(1, 1, 24))
 }
 
 // runSeeds runs the first count seeds whose plans have the properties of -plan, side by side.
@@ -90,12 +90,7 @@ func runSeed(t *testing.T, seed uint64) {
 
 var within = testcluster.Within
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testkit.Must
 
 // numbers reads a list such as 3,7,12.
 func numbers(list string) (out []int, err error) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 )
@@ -44,12 +44,12 @@ type service struct {
 
 // This test must be the only one of its package, because it measures the heap of the process.
 func TestHeapStaysSteady(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seed := testseed.For(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := start(t, seed)
 		first := s.heapAfter(500)
-		for range testsize.Pick(3, 6, 60) {
+		for range testkit.BySize(3, 6, 60) {
 			if heap := s.heapAfter(500); heap > first+2<<20 {
 				t.Fatalf("the heap has grown from %d to %d KiB (seed %d)", first>>10, heap>>10, seed)
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // fork makes e a second node with the same data as n has now. The new node starts a term of its
@@ -300,7 +300,7 @@ func testAtomicInstall(t *testing.T, open Factory) {
 		})
 	}
 	shards := busyShards()
-	for round := 1; round <= testsize.Pick(3, 3, 8); round++ {
+	for round := 1; round <= testkit.BySize(3, 3, 8); round++ {
 		write(round)
 		s := newSyncer(t, src, dst)
 		kinds := allKinds(storage.StageLog)
@@ -322,7 +322,7 @@ func testAtomicInstall(t *testing.T, open Factory) {
 // from it.
 func testSyncUnderWrites(t *testing.T, open Factory) {
 	src := primary(t, open(t, 0))
-	for i := range testsize.Pick(500, 500, 2000) {
+	for i := range testkit.BySize(500, 500, 2000) {
 		src.write(set(keyspace[i%len(keyspace)], fmt.Sprint(i)),
 			set(fmt.Appendf(nil, "wide%d", i), "v"))
 	}
@@ -344,7 +344,7 @@ func testSyncUnderWrites(t *testing.T, open Factory) {
 			}
 		})
 	}
-	for i := range testsize.Pick(1000, 1000, 4000) {
+	for i := range testkit.BySize(1000, 1000, 4000) {
 		key := keyspace[i*13%len(keyspace)]
 		if i%5 == 0 {
 			src.write(deletion(key))
@@ -386,7 +386,7 @@ func testReaders(t *testing.T, open Factory) {
 			}
 		}
 		writers.Go(func() {
-			for i := range testsize.Pick(600, 600, 3000) {
+			for i := range testkit.BySize(600, 600, 3000) {
 				r := set(keys[i%len(keys)], fmt.Sprintf("%d/%d", w, i))
 				if i%7 == 0 {
 					r = deletion(r.Key)

@@ -8,7 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Transaction holds the log entries of a transaction across groups, in the group of its home slot.
@@ -24,7 +24,7 @@ type Transaction struct {
 // the largest log entries, and in one slot the largest intent.
 func LargestTransactions() []Transaction {
 	all := []Transaction{largest("long keys", "", 128, 0)}
-	if testsize.Pick(false, true, true) {
+	if testkit.BySize(false, true, true) {
 		all = append(all, largest("long values", "", 96, 4<<10+1),
 			largest("one slot", "{one}", 96, 4<<10+1))
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // testPurge checks that the oldest tombstones go first, until few enough are left, and that none
@@ -106,7 +106,7 @@ func testScanBytes(t *testing.T, open Factory) {
 // testFull checks that a full engine refuses writes and applies nothing of them. It still accepts
 // deletions, which free space.
 func testFull(t *testing.T, open Factory) {
-	limit := testsize.Pick[int64](4<<20, 4<<20, 16<<20)
+	limit := testkit.BySize[int64](4<<20, 4<<20, 16<<20)
 	n := primary(t, open(t, limit))
 	value := string(bytes.Repeat([]byte{'v'}, 1000))
 	var keys [][]byte

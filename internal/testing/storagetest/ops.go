@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/property"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func drawKey(t *rapid.T) []byte { return rapid.SampledFrom(keyspace).Draw(t, "key") }
@@ -169,7 +169,7 @@ func testLargeValues(t *testing.T, open Factory) {
 	n := primary(t, open(t, 0))
 	var keys [][]byte
 	for i, size := range []int{1 << 10, 64 << 10, 256 << 10, 1 << 20, 9 << 20} {
-		for j := range testsize.Pick(1, 1, 2) {
+		for j := range testkit.BySize(1, 1, 2) {
 			key := fmt.Appendf(nil, "{large}%d.%d", i, j)
 			keys = append(keys, key)
 			n.write(set(key, string(bytes.Repeat([]byte{byte('a' + i)}, size))),

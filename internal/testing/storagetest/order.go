@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/node/scan"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // visible returns the records that a scan shows, in key order.
@@ -147,7 +147,7 @@ func testKeyOrder(t *testing.T, open Factory) {
 			a.write(recs...)
 		}
 		a.e.KeepIndex()
-		a.ask(testsize.Pick(40, 40, 300))
+		a.ask(testkit.BySize(40, 40, 300))
 		a.awaitExactIndex()
 	}
 }

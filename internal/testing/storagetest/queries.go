@@ -15,8 +15,8 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // asker puts random queries to an engine and to its model.
@@ -132,7 +132,7 @@ func testQueries(t *testing.T, open Factory) {
 			}
 			a.write(r)
 		}
-		a.ask(testsize.Pick(100, 100, 300))
+		a.ask(testkit.BySize(100, 100, 300))
 	}
 }
 

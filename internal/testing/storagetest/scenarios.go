@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // fill writes values of the given size to that many keys of one slot. They are meant to be enough
@@ -250,7 +250,7 @@ func testDeltaHorizon(t *testing.T, open Factory) {
 func testDeltaCost(t *testing.T, open Factory) {
 	src := primary(t, open(t, 0))
 	var keys [][]byte
-	for i := range testsize.Pick(4000, 4000, 20000) {
+	for i := range testkit.BySize(4000, 4000, 20000) {
 		keys = append(keys, fmt.Appendf(nil, "cost%d", i))
 		src.write(set(keys[i], string(bytes.Repeat([]byte{'v'}, 100))))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // testSnapshot checks that a snapshot is one prefix of the log over all shards. Meanwhile, writes
@@ -76,7 +76,7 @@ func testSnapshot(t *testing.T, open Factory) {
 			}
 		})
 	}
-	for range testsize.Pick(10, 10, 30) {
+	for range testkit.BySize(10, 10, 30) {
 		mark := src.lsn
 		base, all, err := e.Snapshot(mark)
 		src.must(err)

@@ -11,7 +11,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func txnRecord(slot cluster.Slot, kind record.TxnKind, n uint16, value string) record.Record {
@@ -151,7 +151,7 @@ func testTxnKeysThatGo(t *testing.T, open Factory) {
 // testTxnKeysAtOnce asks right after each Apply, while an engine on disk commits.
 func testTxnKeysAtOnce(t *testing.T, open Factory) {
 	n := primary(t, open(t, 0))
-	for i := range testsize.Pick(500, 2000, 50_000) {
+	for i := range testkit.BySize(500, 2000, 50_000) {
 		r := intent(cluster.Slot(i%3*100), uint16(i%2))
 		n.write(r)
 		for range i % 8 {
@@ -177,7 +177,7 @@ func testTxnKeysAreReused(t *testing.T, open Factory) {
 	n := primary(t, open(t, 0))
 	slot := cluster.KeySlot(keyspace[0])
 	r := txnRecord(slot, record.Intent, 0, string(bytes.Repeat([]byte{'v'}, 1500)))
-	for i := range testsize.Pick(3000, 10_000, 100_000) {
+	for i := range testkit.BySize(3000, 10_000, 100_000) {
 		n.write(r)
 		n.write(tombstoneOf(r))
 		if i == 100 {

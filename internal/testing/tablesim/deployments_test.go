@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -21,7 +21,7 @@ import (
 // TestDeployments makes random deployments on one table and one queue. Those that the manual allows
 // are never refused, and one that renames a field or changes its type is.
 func TestDeployments(t *testing.T) {
-	for seed := range testsize.Pick(4, 20, 300) {
+	for seed := range testkit.BySize(4, 20, 300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) {
 				s := newService(t, uint64(seed))

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/rig"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -24,8 +24,8 @@ import (
 // TestReferencesAndNumbers lets writers race on three hosts with two groups, and kills primaries
 // meanwhile. No snapshot shows a reference that dangles. No number is given twice, or left out.
 func TestReferencesAndNumbers(t *testing.T) {
-	testsize.Slow(t)
-	for run := range testsize.Pick(2, 4, 40) {
+	testkit.Slow(t)
+	for run := range testkit.BySize(2, 4, 40) {
 		t.Run(fmt.Sprint(run), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) { newOffice(t, run%2 == 0).run(testseed.For(t)) })
 		})

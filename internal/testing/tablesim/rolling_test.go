@@ -12,7 +12,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtest"
 )
@@ -27,7 +27,7 @@ const (
 // arrive. No due job may wait for longer than a lease and a few seconds while a worker is free and
 // its lane has room.
 func TestRollingRestarts(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seeds.Run(t, func(t *testing.T, seed uint64) {
 		kvtest.Bubble(t, func(t *testing.T) {
 			r := &rolling{t: t, r: rand.New(rand.NewPCG(seed, 0)),

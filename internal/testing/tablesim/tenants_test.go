@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -19,7 +19,7 @@ import (
 // TestTenantsStayApart makes random calls that name one of three tenants. Each is refused, or
 // neither shows nor changes anything of the other two.
 func TestTenantsStayApart(t *testing.T) {
-	for seed := range testsize.Pick(4, 20, 300) {
+	for seed := range testkit.BySize(4, 20, 300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			kvtest.Bubble(t, func(t *testing.T) {
 				h := newHouse(t, uint64(seed))

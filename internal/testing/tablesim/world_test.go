@@ -12,17 +12,16 @@ import (
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsetup"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/transport"
 )
 
-var seeds = rig.SeedFlags(testsize.Pick(1, 4, 100))
+var seeds = rig.SeedFlags(testkit.BySize(1, 4, 100))
 
 func TestMain(m *testing.M) {
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	os.Exit(m.Run())
 }
 

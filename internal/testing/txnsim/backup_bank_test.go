@@ -14,8 +14,8 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -72,10 +72,10 @@ func (ts *tills) backUp(t *testing.T, a *archive, n *kv.Node) error {
 }
 
 func TestBackupsBesideTransfers(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	engines := map[string][]kvtest.Option{"memory": nil, "disk": {kvtest.OnDisk()}}
 	seeds := []uint64{1268468665829023869} // it cuts before a split's new group has written anything
-	for i := range testsize.Pick[uint64](0, 1, 20) {
+	for i := range testkit.BySize[uint64](0, 1, 20) {
 		seeds = append(seeds, testseed.For(t)+i)
 	}
 	for _, seed := range seeds {
@@ -117,7 +117,7 @@ func backUpTransfers(t *testing.T, seed uint64, opts ...kvtest.Option) {
 		tasks.Go(func() { time.Sleep(after); fault(); close(done) })
 		t.Logf("beside the fault: %v", ts.backUp(t, &a, pick(r, survivors...)))
 		<-done
-		for range testsize.Pick(1, 1, 6) {
+		for range testkit.BySize(1, 1, 6) {
 			time.Sleep(between(r, 0, lease/2))
 			testcluster.Must(t, ts.backUp(t, &a, pick(r, survivors...)))
 		}

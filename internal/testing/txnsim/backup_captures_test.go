@@ -15,7 +15,7 @@ import (
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -129,7 +129,7 @@ func stuckBackup(s *stage, on int) (finish func() error) {
 }
 
 func TestBackupReleasesItsCaptures(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, c := range map[string]struct {
 		on       int
 		fault    func(*stage)

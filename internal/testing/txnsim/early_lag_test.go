@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -43,7 +43,7 @@ func (s *unflushed) stall(keys ...[]byte) {
 
 // The replicas get the write before the primary's flush, so a run may have seen it.
 func TestPlainReadsDoNotHangWithTheDisk(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onSlowDisk(t, 3, func(s *unflushed) {
 		for _, node := range []int{leader, near, worker} {
 			for how, readKey := range plainReads {
@@ -67,7 +67,7 @@ func TestPlainReadsDoNotHangWithTheDisk(t *testing.T) {
 
 // A host of the last release would not learn that its read has lagged.
 func TestForwardedReadWaitsBelowItsLevel(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	floor := kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: feature.Floor}))
 	onSlowDisk(t, 3, func(s *unflushed) {
 		key := []byte("key")
@@ -86,7 +86,7 @@ func TestForwardedReadWaitsBelowItsLevel(t *testing.T) {
 
 // A function reads a pointer early, and misses its target. Whatever it does then, it runs again.
 func TestNoOutcomeRestsOnAReadThatLags(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	ways := map[string]func(*kv.Tx, []byte) error{
 		"error after it has paid": func(tx *kv.Tx, mark []byte) error {
 			_, err := byGet(tx.Peek(), mark)
@@ -148,7 +148,7 @@ func (s *unflushed) missTarget(d *doomedCall) {
 
 // A run that has seen only what is committed has nothing to lose by a read that lags.
 func TestReadThatLagsSparesOtherRuns(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onSlowDisk(t, 3, func(s *unflushed) {
 		n, key, runs := s.Node(leader), []byte("key"), 0
 		s.stall(key)

@@ -12,7 +12,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 )
 
@@ -172,7 +172,7 @@ func spaceOut(c *kvtest.Hosts) {
 // In virtual time only round trips and flushes limit the rate. If each call waited for the commit of
 // the last, it would be 470 a second.
 func TestRateOfOneCounter(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		const callers, length, least = 32, 500 * time.Millisecond, 1500
 		c, ctx, key := kvtest.NewHosts(t, 3), t.Context(), []byte("counter")

@@ -12,7 +12,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -131,7 +131,7 @@ func lastRound(
 }
 
 func TestOtherReadsKeepUpWithARun(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for name, c := range map[string]struct{ members, node int }{
 		"a lone primary": {1, leader}, "a copy": {3, near},
 	} {
@@ -173,7 +173,7 @@ func followPointers(s *unflushed, n *kv.Node) {
 
 // The key of Unique points to a job. If its Put missed that job, it would put a second one.
 func TestUniqueFindsAJobThatIsNotFlushed(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	onSlowDisk(t, 3, func(s *unflushed) {
 		jobs := kvqueue.New[int]("jobs", kvqueue.Options{})
 		for _, node := range []int{leader, near} {

@@ -14,7 +14,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtest"
 	"github.com/hessonite/kv/replica"
 )
@@ -129,7 +129,7 @@ func (d *doomedCall) run(ctx context.Context, c *kvtest.Cluster, begin <-chan st
 // The primary is cut off together with one replica, and the other replica takes over. Whatever the
 // functions have done with the writes that it lacks, no caller hears of it.
 func TestNoOutcomeRestsOnADroppedWrite(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	t.Run("in memory", func(t *testing.T) { dropWhatRunsHaveRead(t) })
 	t.Run("on disk", func(t *testing.T) { dropWhatRunsHaveRead(t, kvtest.OnDisk()) })
 }
@@ -190,7 +190,7 @@ func strand(c *kvtest.Cluster, cut bool) {
 
 // A lone primary dies before its flush, and comes back without the write that a worker has read.
 func TestNoOutcomeRestsOnAWriteThatACrashHasLost(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var flush once
 		var fails atomicError

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The limits of a progress seed. A round trip takes 1 ms, and a call on free keys takes eight.
@@ -24,7 +24,7 @@ const (
 
 // TestProgress checks what impatient callers cost the others, in a cluster without faults.
 func TestProgress(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	seeds.Run(t, func(t *testing.T, seed uint64) {
 		onStage(t, func(s *stage) { (&crowd{stage: s, seed: seed}).run() })
 	})

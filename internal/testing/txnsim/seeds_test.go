@@ -9,12 +9,11 @@ import (
 	"testing/synctest"
 
 	"github.com/hessonite/kv/internal/testing/rig"
-	"github.com/hessonite/kv/internal/testing/testsetup"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
-	seeds   = rig.SeedFlags(testsize.Pick(1, 12, 200))
+	seeds   = rig.SeedFlags(testkit.BySize(1, 12, 200))
 	onHosts = flag.Bool("hosts", false, "the seeds count from the first one on kvhost")
 )
 
@@ -40,7 +39,7 @@ var mustReach = map[string]int{crossCommits: 5, lostRuns: 5, splits: 5, failover
 	locksAhead: 12, earlyRuns: 50}
 
 func TestMain(m *testing.M) {
-	testsetup.ManyStores()
+	testkit.ManyStores()
 	os.Exit(m.Run())
 }
 
@@ -54,7 +53,7 @@ func TestSeeds(t *testing.T) {
 	}
 	runSeeds(t, *seeds)
 	if !rig.FlagGiven("seed", "seeds", "first") {
-		hosted.Count = testsize.Pick(1, 6, 200)
+		hosted.Count = testkit.BySize(1, 6, 200)
 		runSeeds(t, hosted)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/node/request"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The primaries abort a transaction whose caller is silent. Its commit then comes too late. That
@@ -95,7 +95,7 @@ func TestAbortWaitsForTheCommitPoint(t *testing.T) {
 }
 
 func TestDecisionOutlastsItsReceipt(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	inBothCommits(t, func(s *stage) {
 		ctx := s.ctx
 		var cancel context.CancelFunc

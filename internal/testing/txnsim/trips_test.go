@@ -15,7 +15,7 @@ import (
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvqueue"
 	"github.com/hessonite/kv/kvtable"
@@ -146,7 +146,7 @@ func TestBusyKeyServesAllHosts(t *testing.T) {
 // A short loop takes one request, and so do hundreds of small records. A longer loop starts again
 // in a snapshot: it looks for the last key, reads the records, and releases the snapshot.
 func TestRequestsOfAWorkerForManyRecords(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const count = 600
 		c, ctx := withWorker(t, 1), t.Context()

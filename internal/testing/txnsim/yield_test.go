@@ -10,14 +10,14 @@ import (
 
 	kv "github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/testing/testcluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvtable"
 )
 
 // A reader that does not yield keeps the processor for at least 10 ms in each turn. The median
 // stays far below that, however often the machine stalls.
 func TestReaderThatNeverPausesLetsOthersRun(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	ctx, key := t.Context(), []byte("{k}")
 	n, err := kv.Open(ctx, kv.Options{Dir: t.TempDir()})
 	testcluster.Must(t, err)

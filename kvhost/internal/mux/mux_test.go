@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/transport"
 	"github.com/hessonite/kv/transport/transporttest"
 )
@@ -48,7 +48,7 @@ func (s byHost) Peer() transport.Peer {
 }
 
 func TestConformance(t *testing.T) {
-	testsize.RealTime(t)
+	testkit.RealTime(t)
 	transporttest.Run(t, func(testing.TB) transporttest.Open {
 		return func(id cluster.NodeID) (transport.Transport, error) {
 			tcp, err := transport.ListenTCP("127.0.0.1:0", transport.TCPOptions{NodeID: id})

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhttp/internal/diagnose"
 	"github.com/hessonite/kv/kvhttp/internal/pages"
 	"github.com/hessonite/kv/kvhttp/report"
@@ -59,7 +59,7 @@ func verdictOf(page string) shownVerdict {
 
 // The node whose page is asked for is well. So only the report can bring a problem to that page.
 func TestBothPagesHaveOneVerdictOnEachProblem(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	well := diagnose.Snapshot{Status: kv.Status{ID: "b", State: replica.Following}}
 	badges := map[report.Verdict]string{
 		report.VerdictWatch: "Needs a look", report.VerdictAct: "Act now"}

@@ -14,8 +14,8 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // model is a cache beside the data that it stands for.
@@ -197,7 +197,7 @@ func TestEntriesAreExact(t *testing.T) {
 		}
 		now := func() int64 { return r.Int64N(2) * r.Int64N(int64(m.lsn)+1) }
 		hits := 0
-		for range testsize.Pick(200, 2000, 20_000) {
+		for range testkit.BySize(200, 2000, 20_000) {
 			meanwhile()
 			if in := keys(); !in.IsEmpty() {
 				reverse, d, n := r.IntN(2) == 0, Name+Detail(r.IntN(3)), 1+r.IntN(40)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 func keyOf(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
@@ -94,7 +94,7 @@ func (d *database) pass(meanwhile func()) {
 }
 
 func TestCompleteWhileKeysFit(t *testing.T) {
-	keys := testsize.Pick(10_000, 10_000, 200_000)
+	keys := testkit.BySize(10_000, 10_000, 200_000)
 	d := newDatabase(t, MaxStateBytes, keys)
 	if n := d.known(); n != 0 {
 		t.Errorf("a new cache knows %d keys", n)

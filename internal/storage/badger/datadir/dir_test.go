@@ -11,7 +11,7 @@ import (
 
 	"github.com/hessonite/kv/internal/disk"
 	"github.com/hessonite/kv/internal/storage"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // A kill between the two steps in which Badger removes a table leaves it empty, and unnamed: that
@@ -98,17 +98,12 @@ func TestMetaOfALaterRelease(t *testing.T) {
 	}
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = testkit.Must
 
 // bounded runs a decoder, and fails if it allocates more than a multiple of what it was given.
 func bounded(t *testing.T, given int, f func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(f), uint64(64*given+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(f), uint64(64*given+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes allocated for %d, at most %d", got, given, limit)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // manifestOf puts entries together as Badger does.
@@ -172,7 +172,7 @@ func FuzzDiscard(f *testing.F) {
 // bounded runs a decoder, and fails if it allocates more than a multiple of what it was given.
 func bounded(t *testing.T, given int, f func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(f), uint64(64*given+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(f), uint64(64*given+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes allocated for %d, at most %d", got, given, limit)
 	}
 }

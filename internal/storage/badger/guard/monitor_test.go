@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Another compaction may take a table over before the one that has made it says that it is done.
@@ -79,12 +81,7 @@ func TestStallAfterReset(t *testing.T) {
 	}
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = testkit.Must
 
 func TestRunningCompactionLimitsDiscards(t *testing.T) {
 	w := NewMonitor("", &Descriptors{}, nil, func() error { return nil }, nil)

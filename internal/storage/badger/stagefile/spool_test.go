@@ -12,7 +12,7 @@ import (
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/datadir"
 	"github.com/hessonite/kv/internal/storage/record"
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // FuzzSpool: a staging file, and a part of it as a marker or a plan names it.
@@ -52,17 +52,12 @@ func FuzzSpool(f *testing.F) {
 	})
 }
 
-func check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var check = testkit.Must
 
 // bounded runs a decoder, and fails if it allocates more than a multiple of what it was given.
 func bounded(t *testing.T, given int, f func()) {
 	t.Helper()
-	if got, limit := alloc.Bytes(f), uint64(64*given+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(f), uint64(64*given+testkit.AllocSlack); got > limit {
 		t.Fatalf("%d bytes allocated for %d, at most %d", got, given, limit)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // model is a counted tree beside a sorted list of its keys.
@@ -111,7 +111,7 @@ func TestAgainstModel(t *testing.T) {
 		keys int
 		key  func() []byte
 	}{
-		{testsize.Pick(3000, 3000, 50_000), func() []byte { return word(1 + rng.IntN(14)) }},
+		{testkit.BySize(3000, 3000, 50_000), func() []byte { return word(1 + rng.IntN(14)) }},
 		{500, func() []byte { return slices.Concat(word(2), filler[:120+rng.IntN(16)], word(5)) }},
 		{500, func() []byte { return slices.Concat(word(rng.IntN(8)), filler[:1+rng.IntN(400)]) }},
 		{40, func() []byte { return slices.Concat(word(1), filler[:rng.IntN(32760)], word(3)) }},
@@ -184,7 +184,7 @@ func TestWalksBesideWriters(t *testing.T) {
 	var wg sync.WaitGroup
 	for w := range writers {
 		wg.Go(func() {
-			for round := range 2 * testsize.Pick(2, 2, 50) {
+			for round := range 2 * testkit.BySize(2, 2, 50) {
 				for i := w; i < keys; i += writers {
 					if i%stays != 0 {
 						tree.change(key(i), 1-round%2*2)

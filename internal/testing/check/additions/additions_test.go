@@ -3,11 +3,11 @@ package additions
 import (
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestAdditionsCommute(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	r := search("")
 	if t.Log(r); r.Broken != "" {
 		t.Fail()
@@ -15,7 +15,7 @@ func TestAdditionsCommute(t *testing.T) {
 }
 
 func TestPlantedDefects(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	for defect, breaks := range map[string]uint8{
 		"an addition to text commutes":                    cannotApply,
 		"an addition near the limit commutes":             cannotApply,

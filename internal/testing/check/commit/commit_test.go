@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/testing/check/explore"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // The bounds in which defects are planted.
@@ -42,9 +42,9 @@ func everyLayout(failovers, pending uint8) []bounds {
 }
 
 func TestCommitIsAtomic(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	all := append([]bounds{apart, secondLeaves, homeLeaves, thirdLeaves, lastApart, lastLeaves},
-		everyLayout(testsize.Pick[uint8](1, 1, 3), testsize.Pick[uint8](2, 2, 3))...)
+		everyLayout(testkit.BySize[uint8](1, 1, 3), testkit.BySize[uint8](2, 2, 3))...)
 	for _, b := range all {
 		t.Run(fmt.Sprintf("%+v", b), func(t *testing.T) {
 			r := search(b, "")

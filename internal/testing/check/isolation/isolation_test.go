@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/hessonite/kv/internal/testing/check/explore"
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
@@ -46,7 +46,7 @@ func TestEveryMixIsSerializable(t *testing.T) {
 		{"the mutex", slow, mutexCalls},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			holds(t, c.in, mixes(parse(c.menu), testsize.Pick(2, 2, 3)))
+			holds(t, c.in, mixes(parse(c.menu), testkit.BySize(2, 2, 3)))
 		})
 	}
 }
@@ -65,8 +65,8 @@ func TestNoLongFork(t *testing.T) {
 // Two calls meet all kinds of faults, with any keys absent.
 func TestFaultsTogether(t *testing.T) {
 	const few = "scan:xz w:yz, r:z d:x"
-	all := mixes(parse(testsize.Pick(few, few, rangeCalls+","+tokenCalls)), 2)
-	for _, absent := range testsize.Pick([]keys{x}, []keys{x}, []keys{0, x, z, allKeys}) {
+	all := mixes(parse(testkit.BySize(few, few, rangeCalls+","+tokenCalls)), 2)
+	for _, absent := range testkit.BySize([]keys{x}, []keys{x}, []keys{0, x, z, allKeys}) {
 		holds(t, world{absent: absent, faults: failovers | forgetting | splits, maxFaults: 2,
 			slowWrites: true}, all)
 	}

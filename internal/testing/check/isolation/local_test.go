@@ -3,7 +3,7 @@ package isolation
 import (
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/testsize"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 var (
@@ -46,7 +46,7 @@ func TestEveryMixWithLocalRunsIsSerializable(t *testing.T) {
 		{"reads that lag and a failover", earlyFailing, plainCalls},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			holdsIn(t, searchLocal, c.in, mixes(parse(c.menu), testsize.Pick(2, 2, 3)))
+			holdsIn(t, searchLocal, c.in, mixes(parse(c.menu), testkit.BySize(2, 2, 3)))
 		})
 	}
 }

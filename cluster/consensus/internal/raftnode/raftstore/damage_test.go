@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
-	"github.com/hessonite/kv/internal/testing/testsize"
 )
 
 // Facts of bbolt's format.
@@ -49,7 +49,7 @@ func aLog(t testing.TB) (path string, log map[uint64]*raft.Log, values map[strin
 
 // Whatever has become of the file: it is refused, or all is as it was written. Nothing panics.
 func TestDamagedLog(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	path, log, values := aLog(t)
 	whole, err := os.ReadFile(path)
 	if err != nil {
@@ -84,7 +84,7 @@ func TestDamagedLog(t *testing.T) {
 	if refused > 0 {
 		t.Fatal("it is refused as it was written")
 	}
-	for range testsize.Pick(30, 30, 300) {
+	for range testkit.BySize(30, 30, 300) {
 		at, bit := r.IntN(len(whole)), byte(1)<<r.IntN(8)
 		b := append([]byte{}, whole...)
 		b[at] ^= bit
@@ -113,7 +113,7 @@ func TestDamagedLog(t *testing.T) {
 // A young voter's file, in which one page holds nearly all, with each bit of that page and of the
 // list of free pages changed. bbolt would follow a page that names itself for ever.
 func TestDamagedPages(t *testing.T) {
-	testsize.Slow(t)
+	testkit.Slow(t)
 	path := filepath.Join(t.TempDir(), "log")
 	s := openTest(t, path)
 	for i := uint64(1); i < 4; i++ {
@@ -142,7 +142,7 @@ func TestDamagedPages(t *testing.T) {
 			pages = append(pages, page)
 		}
 	}
-	refused, stride := 0, testsize.Pick(29, 29, 1)
+	refused, stride := 0, testkit.BySize(29, 29, 1)
 	for _, page := range pages {
 		for bit := 0; bit < 8*400; bit += stride + bit%2 {
 			whole[page*size+bit/8] ^= 1 << (bit % 8)

@@ -1,5 +1,5 @@
 //go:build !medium && !long
 
-package testsize
+package testkit
 
 const size = 0

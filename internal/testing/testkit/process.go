@@ -1,4 +1,4 @@
-package testproc
+package testkit
 
 import (
 	"bufio"
@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// Self returns a command that runs this test binary, with arg as JSON in the variable env.
-func Self(t testing.TB, env string, arg any) *exec.Cmd {
+// SelfCommand returns a command that runs this test binary, with arg as JSON in the
+// variable env.
+func SelfCommand(t testing.TB, env string, arg any) *exec.Cmd {
 	b, err := json.Marshal(arg)
-	must(t, err)
+	Must(t, err)
 	exe, err := os.Executable()
-	must(t, err)
+	Must(t, err)
 	cmd := exec.Command(exe)
 	cmd.Env, cmd.Stderr = append(os.Environ(), env+"="+string(b)), os.Stderr
 	return cmd
@@ -24,8 +25,8 @@ func Self(t testing.TB, env string, arg any) *exec.Cmd {
 // line of the output, also those that arrive after the kill.
 func KillWhen(t testing.TB, cmd *exec.Cmd, after time.Duration, enough func(line string) bool) {
 	out, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
+	Must(t, err)
+	Must(t, cmd.Start())
 	defer time.AfterFunc(after, func() { _ = cmd.Process.Kill() }).Stop()
 	read := bufio.NewReader(out)
 	for line, err := read.ReadString('\n'); err == nil; line, err = read.ReadString('\n') {
@@ -34,11 +35,4 @@ func KillWhen(t testing.TB, cmd *exec.Cmd, after time.Duration, enough func(line
 		}
 	}
 	_ = cmd.Wait() // killed
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -1,36 +1,36 @@
-package alloc_test
+package testkit_test
 
 import (
 	"fmt"
 	"testing"
 
-	"github.com/hessonite/kv/internal/testing/alloc"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-func TestBytes(t *testing.T) {
+func TestAllocated(t *testing.T) {
 	for _, size := range []int{0, 100, 1 << 20, 10 << 20} {
 		var kept []byte
-		got := alloc.Bytes(func() { kept = make([]byte, size) })
-		if got+alloc.Slack < uint64(len(kept)) || got > uint64(size+alloc.Slack) {
+		got := testkit.Allocated(func() { kept = make([]byte, size) })
+		if got+testkit.AllocSlack < uint64(len(kept)) || got > uint64(size+testkit.AllocSlack) {
 			t.Errorf("%d bytes were allocated, %d were counted", size, got)
 		}
 	}
 	const n = 1_000_000
 	small := make([]*[16]byte, n)
-	got := alloc.Bytes(func() {
+	got := testkit.Allocated(func() {
 		for i := range small {
 			small[i] = new([16]byte)
 		}
 	})
-	if got < 16*n-alloc.Slack || got > 16*n+alloc.Slack {
+	if got < 16*n-testkit.AllocSlack || got > 16*n+testkit.AllocSlack {
 		t.Errorf("%d bytes in small pieces were allocated, %d were counted", 16*n, got)
 	}
 }
 
-func ExampleBytes() {
+func ExampleAllocated() {
 	came := []byte("a message that announces a list of 2^62 items")
 	decode := func([]byte) {}
-	if got, limit := alloc.Bytes(func() { decode(came) }), uint64(64*len(came)+alloc.Slack); got > limit {
+	if got, limit := testkit.Allocated(func() { decode(came) }), uint64(64*len(came)+testkit.AllocSlack); got > limit {
 		fmt.Printf("%d bytes were allocated, %d are the most", got, limit)
 	}
 	// Output:

@@ -1,4 +1,4 @@
-package testcert
+package testkit
 
 import (
 	"crypto/ecdsa"
@@ -16,17 +16,17 @@ type Authority struct {
 	Key  *ecdsa.PrivateKey
 }
 
-// Change alters a certificate before it is signed.
-type Change = func(*x509.Certificate)
+// CertChange alters a certificate before it is signed.
+type CertChange = func(*x509.Certificate)
 
 // NewAuthority returns an authority whose certificate is signed by another, or by itself if by is
 // nil. That certificate is also good for either end of a connection.
-func NewAuthority(t testing.TB, name string, by *Authority, changes ...Change) *Authority {
+func NewAuthority(t testing.TB, name string, by *Authority, changes ...CertChange) *Authority {
 	t.Helper()
 	if by == nil {
 		by = &Authority{}
 	}
-	cert, key := by.Issue(t, append([]Change{func(c *x509.Certificate) {
+	cert, key := by.Issue(t, append([]CertChange{func(c *x509.Certificate) {
 		c.Subject.CommonName = name
 		c.IsCA = true
 		c.BasicConstraintsValid = true
@@ -37,10 +37,10 @@ func NewAuthority(t testing.TB, name string, by *Authority, changes ...Change) *
 
 // Issue signs a certificate for a new key. Unless changed, it has no names, and is good for both
 // ends of a connection from an hour ago until a year from now.
-func (a *Authority) Issue(t testing.TB, changes ...Change) (*x509.Certificate, *ecdsa.PrivateKey) {
+func (a *Authority) Issue(t testing.TB, changes ...CertChange) (*x509.Certificate, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
+	Must(t, err)
 	c := &x509.Certificate{
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		NotBefore:   time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
@@ -58,9 +58,9 @@ func (a *Authority) Sign(t testing.TB, c *x509.Certificate, k *ecdsa.PrivateKey)
 		a = &Authority{c, k}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, a.Cert, &k.PublicKey, a.Key)
-	must(t, err)
+	Must(t, err)
 	cert, err := x509.ParseCertificate(der)
-	must(t, err)
+	Must(t, err)
 	return cert
 }
 
@@ -83,13 +83,6 @@ func PEM(certs ...*x509.Certificate) (b []byte) {
 func KeyPEM(t testing.TB, key any) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(key)
-	must(t, err)
+	Must(t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

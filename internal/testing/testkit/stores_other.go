@@ -1,6 +1,6 @@
 //go:build !linux
 
-package testsetup
+package testkit
 
 // keepFilesInMemory does nothing: only Linux has a well-known directory in memory.
 func keepFilesInMemory() {}

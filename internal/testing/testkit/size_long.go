@@ -1,5 +1,5 @@
 //go:build long
 
-package testsize
+package testkit
 
 const size = 2

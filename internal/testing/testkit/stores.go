@@ -1,4 +1,4 @@
-package testsetup
+package testkit
 
 import "runtime/debug"
 

@@ -1,4 +1,4 @@
-package damage
+package testkit
 
 import (
 	"bytes"
@@ -11,22 +11,22 @@ import (
 	"path/filepath"
 )
 
-// Way is what happens to a file.
-type Way string
+// DamageWay is what happens to a file.
+type DamageWay string
 
 // The ways to damage a file.
 const (
-	Flip   Way = "flipped bit"
-	Cut    Way = "cut short"
-	Remove Way = "missing"
-	Empty  Way = "emptied"
+	FlipBit    DamageWay = "flipped bit"
+	CutShort   DamageWay = "cut short"
+	RemoveFile DamageWay = "missing"
+	EmptyFile  DamageWay = "emptied"
 )
 
-// Ways returns the ways from which Any chooses.
-func Ways() []Way { return []Way{Flip, Cut, Remove} }
+// DamageWays returns the ways from which DamageAny chooses.
+func DamageWays() []DamageWay { return []DamageWay{FlipBit, CutShort, RemoveFile} }
 
-// Files returns the paths of all files below a directory that are not empty, in lexical order.
-func Files(dir string) (paths []string, err error) {
+// FilesIn returns the paths of all files below a directory that are not empty, in lexical order.
+func FilesIn(dir string) (paths []string, err error) {
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -40,33 +40,33 @@ func Files(dir string) (paths []string, err error) {
 	return paths, err
 }
 
-// Done describes a damage.
-type Done struct {
+// Damage describes a damage.
+type Damage struct {
 	Path string
-	Way  Way
+	Way  DamageWay
 	At   int64 // the byte that was changed, or the new length
 }
 
 // String returns the damage as a line for a log.
-func (d Done) String() string { return fmt.Sprintf("%s: %s at byte %d", d.Path, d.Way, d.At) }
+func (d Damage) String() string { return fmt.Sprintf("%s: %s at byte %d", d.Path, d.Way, d.At) }
 
-// Any damages one of the files below a directory, in any way.
-func Any(r *rand.Rand, dir string) (Done, error) {
-	paths, err := Files(dir)
+// DamageAny damages one of the files below a directory, in any way.
+func DamageAny(r *rand.Rand, dir string) (Damage, error) {
+	paths, err := FilesIn(dir)
 	if err != nil || len(paths) == 0 {
-		return Done{}, errors.Join(fmt.Errorf("find a file in %s", dir), err)
+		return Damage{}, errors.Join(fmt.Errorf("find a file in %s", dir), err)
 	}
-	ways := Ways()
-	return File(r, paths[r.IntN(len(paths))], ways[r.IntN(len(ways))])
+	ways := DamageWays()
+	return DamageFile(r, paths[r.IntN(len(paths))], ways[r.IntN(len(ways))])
 }
 
-// File damages a file at a random place of its content.
-func File(r *rand.Rand, path string, way Way) (done Done, err error) {
-	done = Done{Path: path, Way: way}
-	if way == Remove {
+// DamageFile damages a file at a random place of its content.
+func DamageFile(r *rand.Rand, path string, way DamageWay) (done Damage, err error) {
+	done = Damage{Path: path, Way: way}
+	if way == RemoveFile {
 		return done, os.Remove(path)
 	}
-	if way == Empty {
+	if way == EmptyFile {
 		return done, os.Truncate(path, 0)
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -82,7 +82,7 @@ func File(r *rand.Rand, path string, way Way) (done Done, err error) {
 		size = min(size, 32) // a header is small, and much depends on it
 	}
 	done.At = r.Int64N(max(size, 1))
-	if way == Cut {
+	if way == CutShort {
 		return done, f.Truncate(done.At)
 	}
 	var b [1]byte

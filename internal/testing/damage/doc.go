@@ -1,2 +1,0 @@
-// Package damage damages files as a bad disk would, for tests.
-package damage

@@ -1,2 +1,0 @@
-// Package testcert makes certificates for tests.
-package testcert

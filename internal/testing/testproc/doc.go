@@ -1,2 +1,0 @@
-// Package testproc starts and kills the child processes of tests.
-package testproc

@@ -1,2 +1,0 @@
-// Package testsetup prepares a test process that opens thousands of stores and voters.
-package testsetup
