@@ -50,7 +50,7 @@ func (a Accepted) Find(hash string) *Executable {
 // Expiry is what a table remembers of Options.Expires. Programs that have never had one, such as
 // tools, do not count as starts here.
 type Expiry struct {
-	Programs    []string  `json:"programs,omitempty"`    // that have had one, by their main packages
+	Programs    []string  `json:"programs,omitempty"`    // that have had one, by main package
 	Declared    bool      `json:"declared,omitempty"`    // the last start has had one
 	LastVersion int       `json:"lastVersion,omitempty"` // the ExpiresVersion of the last start
 	Version     int       `json:"version,omitempty"`     // the highest of any start

@@ -94,7 +94,7 @@ func (c Change) Write(tx *kv.Tx) error {
 // Check returns the error that Write would, and writes nothing.
 func (c Change) Check(tx *kv.Tx) error { return c.check(tx, c.Encode(c.Next)) }
 
-// options returns those of a key that expires some time after the record.
+// options returns the write options of a key that expires some time after the record.
 func (c Change) options(later time.Duration) (opts []kv.WriteOption) {
 	if !c.Next.Expires.IsZero() {
 		opts = append(opts, kv.ExpireAt(c.Next.Expires.Add(later)))
@@ -115,11 +115,14 @@ func (c Change) check(tx *kv.Tx, value []byte) error {
 		return ErrExpires
 	}
 	for _, x := range c.Schema.Indexes {
-		if now := c.Next.In(x.Number); x.Kept() && now != nil && now.Claimed && !now.Marked {
-			for _, key := range c.keysToSet(x) {
-				if err := c.mayClaim(tx, x, key); err != nil {
-					return err
-				}
+		now := c.Next.In(x.Number)
+		claims := x.Kept() && now != nil && now.Claimed && !now.Marked
+		if !claims {
+			continue
+		}
+		for _, key := range c.keysToSet(x) {
+			if err := c.mayClaim(tx, x, key); err != nil {
+				return err
 			}
 		}
 	}
@@ -134,18 +137,25 @@ func (c Change) tooLarge(what string, limit int) error {
 // mayClaim checks that no other record has a key. A claim may outlive its record, so the record
 // decides.
 func (c Change) mayClaim(tx *kv.Tx, x Index, key string) error {
-	var it kv.Item
 	holder, err := tx.Get(c.Claim(x.Name, key))
-	if err == nil && string(holder) != c.Next.ID {
-		it, err = tx.Lookup(c.Record(string(holder)))
+	if errors.Is(err, kv.ErrNotFound) {
+		return nil
 	}
+	if err != nil {
+		return err
+	}
+	if string(holder) == c.Next.ID {
+		return nil
+	}
+	it, err := tx.Lookup(c.Record(string(holder)))
 	if err != nil && !errors.Is(err, kv.ErrNotFound) {
 		return err
 	}
 	other, err := c.Decode(it)
 	if err != nil {
 		return fmt.Errorf("%q has a key of the unique index %q, but %w", it.Key, x.Name, err)
-	} else if other.In(x.Number).Has(key) {
+	}
+	if other.In(x.Number).Has(key) {
 		return &TakenError{x.Name, key, other.ID}
 	}
 	return nil
@@ -170,8 +180,10 @@ func (c Change) keysToSet(x Index) []string {
 	return slices.DeleteFunc(slices.Clone(now.Keys), before.has)
 }
 
+// setKeys writes the entries and claims that the next record lacks in an index.
 func (c Change) setKeys(tx *kv.Tx, x Index) {
-	id, now := c.Next.ID, c.Next.In(x.Number)
+	id := c.Next.ID
+	now := c.Next.In(x.Number)
 	for _, key := range c.keysToSet(x) {
 		tx.Set(c.Entry(x.Name, key, id), nil, c.options(EntriesOutlive)...)
 		if now.Claimed && !now.Marked {

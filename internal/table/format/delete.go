@@ -22,7 +22,7 @@ func (l Layout) Delete(tx *kv.Tx, s Schema, old *Record) {
 func (l Layout) DeleteMany(tx *kv.Tx, s Schema, records []*Record) {
 	for _, x := range s.Indexes {
 		if x.Sum && x.Kept() {
-			l.uncount(tx, x, records)
+			l.subtractFromSum(tx, x, records)
 		}
 	}
 	var keys [][]byte
@@ -36,6 +36,7 @@ func (l Layout) DeleteMany(tx *kv.Tx, s Schema, records []*Record) {
 	}
 }
 
+// deleteKeys calls drop with the key of a record, and with those of its entries, claims and marks.
 func (l Layout) deleteKeys(drop func(key []byte), s Schema, old *Record) {
 	for _, x := range s.Indexes {
 		had := old.In(x.Number)
@@ -52,8 +53,8 @@ func (l Layout) deleteKeys(drop func(key []byte), s Schema, old *Record) {
 	drop(l.Record(old.ID))
 }
 
-// uncount takes records out of a sum.
-func (l Layout) uncount(tx *kv.Tx, sum Index, records []*Record) {
+// subtractFromSum takes records out of a sum.
+func (l Layout) subtractFromSum(tx *kv.Tx, sum Index, records []*Record) {
 	type total struct {
 		key           string
 		count, amount int64

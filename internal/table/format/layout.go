@@ -37,8 +37,8 @@ func Locate(key []byte) (l Layout, id string) {
 	if !ok || !named {
 		return l, ""
 	}
-	if rest, ok = bytes.CutPrefix(rest, []byte(recordsPart)); ok {
-		id = string(rest)
+	if stored, isRecord := bytes.CutPrefix(rest, []byte(recordsPart)); isRecord {
+		id = string(stored)
 	}
 	return Layout{Root + string(name) + "/", keypart.IsTagged(id)}, keypart.Untagged(id)
 }
@@ -102,7 +102,8 @@ func (l Layout) RecordKeys(count int, id func(int) string) [][]byte {
 	for i := range count {
 		size += l.recordSize(id(i))
 	}
-	keys, b := make([][]byte, count), make([]byte, 0, size)
+	keys := make([][]byte, count)
+	b := make([]byte, 0, size)
 	for i := range keys {
 		b = l.appendRecord(b[len(b):], id(i))
 		keys[i] = slices.Clip(b)
@@ -170,7 +171,8 @@ var shardTags = func() (tags [cluster.NumShards]string) {
 	for number, left := 0, len(tags); left > 0; number++ {
 		tag := "{" + strconv.Itoa(number) + "}"
 		if shard := cluster.KeySlot([]byte(tag)).Shard(); tags[shard] == "" {
-			tags[shard], left = tag, left-1
+			tags[shard] = tag
+			left--
 		}
 	}
 	return tags

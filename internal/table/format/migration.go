@@ -30,9 +30,9 @@ func (l Layout) BegunMigrations() []byte { return []byte(l.Prefix + "g/begun") }
 // transaction which asks whether a migration is done does not conflict with each batch.
 func (l Layout) DoneMigrations() []byte { return []byte(l.Prefix + "g/done") }
 
-// MigrationsDue exists for a while after kvctl has written the last record of an import or a rewind.
-// It has the running programs take up the migrations that are no longer done. They must not do so
-// unasked: while records are still arriving, a migration would miss the later ones.
+// MigrationsDue exists for a while after kvctl has written the last record of an import or a
+// rewind. It has the running programs take up the migrations that are no longer done. They must not
+// do so unasked: while records are still arriving, a migration would miss the later ones.
 func (l Layout) MigrationsDue() []byte { return []byte(l.Prefix + "g/due") }
 
 // Migrations says which migrations have changed the records of a table.
@@ -80,7 +80,7 @@ func (m Migration) HasRangeOf(other Migration) bool {
 	return bytes.Equal(m.After, other.After) && bytes.Equal(m.Last, other.Last)
 }
 
-func placeOf(list []Migration, name string) int {
+func indexOfMigration(list []Migration, name string) int {
 	return slices.IndexFunc(list, func(m Migration) bool { return m.Name == name })
 }
 
@@ -110,9 +110,9 @@ func (all Migrations) StageOf(name string) Stage {
 		return StageNew
 	case m.Outdated:
 		return StageOutdated
-	case placeOf(all.Done, name) >= 0:
+	case indexOfMigration(all.Done, name) >= 0:
 		return StageDone
-	case placeOf(all.Begun, name) >= 0:
+	case indexOfMigration(all.Begun, name) >= 0:
 		return StageBegun
 	}
 	return StageNew
@@ -130,7 +130,7 @@ func (all Migrations) IsOutdated(name string) bool { return all.StageOf(name) ==
 // Named returns what is stored about a migration. Of one that has not begun, that is only the name.
 func (all Migrations) Named(name string) Migration {
 	for _, list := range [][]Migration{all.Done, all.Begun} {
-		if i := placeOf(list, name); i >= 0 {
+		if i := indexOfMigration(list, name); i >= 0 {
 			return list[i]
 		}
 	}
@@ -165,8 +165,10 @@ func (all *Migrations) Decode(l Layout, key, value []byte) error {
 		return nil
 	}
 	var decoded []Migration
-	if json.Unmarshal(value, &decoded) != nil ||
-		slices.ContainsFunc(decoded, func(m Migration) bool { return !IsName(m.Name) }) {
+	if err := json.Unmarshal(value, &decoded); err != nil {
+		return ErrMigrationsFormat
+	}
+	if slices.ContainsFunc(decoded, func(m Migration) bool { return !IsName(m.Name) }) {
 		return ErrMigrationsFormat
 	}
 	*list = decoded
@@ -251,10 +253,13 @@ func (l Layout) Forget(tx *kv.Tx, all *Migrations, name string) {
 	l.writeMigrations(tx, all, all.without(name))
 }
 
-// without also leaves out those that kvctl has noted as done while they were under way.
+// without returns the lists without a migration. From Begun it also leaves out those that kvctl has
+// noted as done while they were under way.
 func (all Migrations) without(name string) Migrations {
 	isNamed := func(m Migration) bool { return m.Name == name }
-	isOver := func(m Migration) bool { return isNamed(m) || placeOf(all.Done, m.Name) >= 0 }
+	isOver := func(m Migration) bool {
+		return isNamed(m) || indexOfMigration(all.Done, m.Name) >= 0
+	}
 	return Migrations{
 		Begun: slices.DeleteFunc(slices.Clone(all.Begun), isOver),
 		Done:  slices.DeleteFunc(slices.Clone(all.Done), isNamed),

@@ -70,7 +70,8 @@ func (s Site) Running(r Roster) []Program {
 func (s Site) Obstacle(r Roster, name string) (w Wait) {
 	for _, p := range s.Running(r) {
 		if !p.Knows(name) {
-			w.For, w.Hosts = WaitsForProgram, append(w.Hosts, p.Nodes...)
+			w.For = WaitsForProgram
+			w.Hosts = append(w.Hosts, p.Nodes...)
 		}
 	}
 	slices.Sort(w.Hosts)
@@ -111,7 +112,9 @@ func (s Site) States(ctx context.Context, l Layout) ([]MigrationState, error) {
 		}
 	}
 	for _, m := range slices.Concat(all.Done, all.Begun) {
-		isConcerned := func(p Program) bool { return p.Knows(m.Name) || p.Executable == m.OutdatedBy }
+		isConcerned := func(p Program) bool {
+			return p.Knows(m.Name) || p.Executable == m.OutdatedBy
+		}
 		switch {
 		case IsExpires(m.Name): // it is of no use without a program that has this version
 		case all.HasBegun(m.Name):
@@ -131,7 +134,7 @@ func WaitBehind(migration string) Wait {
 	return Wait{For: WaitsForMigration, Migration: migration}
 }
 
-// stateOf takes what the migration waits for if it has no Obstacle.
+// stateOf returns the state of a migration. If it has no Obstacle, it waits for otherwise.
 func (s Site) stateOf(
 	l Layout, all Migrations, r Roster, name string, otherwise Wait,
 ) MigrationState {
@@ -142,7 +145,8 @@ func (s Site) stateOf(
 		m.State = MigrationDone
 		return m
 	case StageOutdated:
-		m.State, m.Wait = MigrationOutdated, s.Obstacle(r, name)
+		m.State = MigrationOutdated
+		m.Wait = s.Obstacle(r, name)
 		return m
 	case StageNew:
 		m.Migration = Migration{Name: name}

@@ -10,7 +10,7 @@ import (
 // listing or only the value. It is the stored text behind the format, and shares its memory.
 type Raw []byte
 
-// Raw checks only the format of a record.
+// Raw returns the value of a record as a Raw. It checks only the format.
 func (l Layout) Raw(value []byte) (Raw, error) {
 	rest, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
 	if !known {
@@ -48,15 +48,15 @@ func (r Raw) In(number int) RawListing {
 	digits := strconv.AppendInt(buf[:0], int64(number), 10)
 	for _, rest, more := cutListing(r); more && !endsHead(rest); {
 		var listing []byte
+		listing, rest, more = cutListing(rest)
 		// Most are ruled out by their first digit. One that begins with none is for Atoi to judge.
-		if listing, rest, more = cutListing(rest); len(listing) > 0 && listing[0] != digits[0] &&
-			'1' <= listing[0] && listing[0] <= '9' {
+		if len(listing) > 0 && listing[0] != digits[0] && '1' <= listing[0] && listing[0] <= '9' {
 			continue
 		}
 		word, keys, _ := bytes.Cut(listing, []byte(" "))
 		word, marked := bytes.CutSuffix(word, []byte("m"))
 		word, _ = bytes.CutSuffix(word, []byte("u"))
-		if n, err := strconv.Atoi(string(word)); n == number && err == nil {
+		if n, err := strconv.Atoi(string(word)); err == nil && n == number {
 			return RawListing{Found: true, Marked: marked, keys: keys}
 		}
 	}
@@ -69,7 +69,9 @@ func cutListing(b []byte) (before, after []byte, found bool) {
 		i := bytes.IndexByte(b[from:], '$')
 		if i < 0 {
 			return b, nil, false
-		} else if i += from; i > 0 && b[i-1] == ' ' {
+		}
+		i += from
+		if i > 0 && b[i-1] == ' ' {
 			return b[:i-1], b[i+1:], true
 		}
 		from = i + 1
@@ -81,7 +83,8 @@ func (x RawListing) Keys() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rest := x.keys; len(rest) > 0; {
 			var key []byte
-			if key, rest, _ = bytes.Cut(rest, []byte(" ")); !yield(key) {
+			key, rest, _ = bytes.Cut(rest, []byte(" "))
+			if !yield(key) {
 				return
 			}
 		}

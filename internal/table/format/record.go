@@ -75,7 +75,7 @@ type keySet struct {
 	sorted bool // a raw write may have left them in any order
 }
 
-// set takes a listing that may be nil.
+// set returns the keys of the listing as a set. The listing may be nil.
 func (x *Listing) set() keySet {
 	if x == nil {
 		return keySet{}
@@ -135,10 +135,11 @@ func (l Layout) Decode(it kv.Item) (*Record, error) {
 		return nil, nil
 	}
 	r, err := l.DecodeValue(it.Key, it.Value)
-	if err == nil {
-		r.Expires = it.ExpiresAt
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+	r.Expires = it.ExpiresAt
+	return r, nil
 }
 
 // DecodeValue is Decode for a key and a value that do not come from the store.
@@ -147,13 +148,15 @@ func (l Layout) DecodeValue(key, value []byte) (*Record, error) {
 	r := &Record{ID: keypart.Untagged(string(stored))}
 	if !bytes.Equal(l.appendStored(make([]byte, 0, 64), r.ID), stored) {
 		return nil, ErrFormat
-	} else if err := l.DecodeInto(r, value); err != nil {
+	}
+	if err := l.DecodeInto(r, value); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
 
-// DecodeInto is for a caller that knows the ID. It sets the other fields that a value has.
+// DecodeInto decodes a value for a caller that knows the ID. It sets the version, the listings and
+// the data of r.
 func (l Layout) DecodeInto(r *Record, value []byte) error {
 	value, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
 	if !known || !r.decode(value) {
@@ -162,6 +165,7 @@ func (l Layout) DecodeInto(r *Record, value []byte) error {
 	return nil
 }
 
+// decode parses what follows the format of a record, and reports whether it is well formed.
 func (r *Record) decode(b []byte) bool {
 	head, data, whole := bytes.Cut(b, []byte(endOfHead))
 	word, rest, more := strings.Cut(string(head), " ")
@@ -181,12 +185,14 @@ func (r *Record) decode(b []byte) bool {
 			number, x.Claimed = strings.CutSuffix(number, "u")
 			x.Number, err = strconv.Atoi(number)
 			r.Indexed = append(r.Indexed, x)
-		} else if last := len(r.Indexed) - 1; last >= 0 && word != "" {
-			keys = append(keys, word)
-			r.Indexed[last].Keys = slices.Clip(keys[len(keys)-1-len(r.Indexed[last].Keys):])
-		} else {
+			continue
+		}
+		last := len(r.Indexed) - 1
+		if last < 0 || word == "" {
 			return false
 		}
+		keys = append(keys, word)
+		r.Indexed[last].Keys = slices.Clip(keys[len(keys)-1-len(r.Indexed[last].Keys):])
 	}
 	return whole && err == nil
 }

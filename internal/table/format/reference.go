@@ -17,7 +17,7 @@ type Referrer struct {
 	Cascade bool `json:"cascade,omitempty"`
 }
 
-func (r Referrer) isOdd() bool { return !IsName(r.Table) || !IsName(r.Index) }
+func (r Referrer) hasBadName() bool { return !IsName(r.Table) || !IsName(r.Index) }
 
 // Is reports whether the referrer is that of an index.
 func (r Referrer) Is(table, index string) bool { return r.Table == table && r.Index == index }
@@ -38,8 +38,11 @@ func (r Referrer) Child(from kv.Reader, beside []byte) (child Layout, holds bool
 		return child, false, err
 	}
 	s, err := DecodeSchema(copies[0].Value)
+	if err != nil {
+		return child, false, err
+	}
 	child.Partitioned = s.Partitioned
-	return child, r.HoldsIn(s), err
+	return child, r.HoldsIn(s), nil
 }
 
 // OldReferences returns the prefix of the keys in which v0.7 names a table's references. Stores

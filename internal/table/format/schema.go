@@ -56,7 +56,8 @@ func (x Index) AsDropped() Index { return Index{Name: x.Name, Number: x.Number, 
 func (x Index) Label() string {
 	if x.Multi {
 		return "multisum:" + x.Name
-	} else if x.Sum {
+	}
+	if x.Sum {
 		return "sum:" + x.Name
 	}
 	return x.Name
@@ -66,6 +67,8 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
 
 // IsName reports whether a table or an index may have this name.
 func IsName(name string) bool { return validName.MatchString(name) }
+
+func (x Index) hasBadName() bool { return !IsName(x.Name) }
 
 // Named returns the index with a name. Its number is 0 if there is none.
 func (s Schema) Named(name string) Index {
@@ -93,20 +96,28 @@ func (s Schema) MayHaveMarks(x Index) bool {
 
 // DecodeSchema decodes a copy of the schema. It may be empty in a table that has none.
 func DecodeSchema(value []byte) (s Schema, _ error) {
-	odd := func(x Index) bool { return !IsName(x.Name) }
-	if len(value) > 0 && (json.Unmarshal(value, &s) != nil || s.Format < s.format() ||
-		s.Format > 3 || slices.ContainsFunc(s.Indexes, odd) ||
-		slices.ContainsFunc(s.Referrers, Referrer.isOdd)) {
+	if len(value) == 0 {
+		return Schema{}, nil
+	}
+	if err := json.Unmarshal(value, &s); err != nil {
+		return Schema{}, ErrSchemaFormat
+	}
+	if s.Format < s.format() || s.Format > 3 {
+		return Schema{}, ErrSchemaFormat
+	}
+	if slices.ContainsFunc(s.Indexes, Index.hasBadName) ||
+		slices.ContainsFunc(s.Referrers, Referrer.hasBadName) {
 		return Schema{}, ErrSchemaFormat
 	}
 	return s, nil
 }
 
-// format is the lowest one that can describe the table.
+// format returns the lowest format that can describe the table.
 func (s Schema) format() int {
 	if slices.ContainsFunc(s.Indexes, func(x Index) bool { return x.Multi && x.Kept() }) {
 		return 3
-	} else if s.Partitioned || s.HasSum() {
+	}
+	if s.Partitioned || s.HasSum() {
 		return 2
 	}
 	return 1
@@ -149,8 +160,8 @@ func (l Layout) Replace(tx *kv.Tx, s Schema, from, to Index) {
 		s.Last++
 		to.Number = s.Last
 	}
-	s.Indexes = append(slices.DeleteFunc(slices.Clone(s.Indexes),
-		func(x Index) bool { return x == from }), to)
+	others := slices.DeleteFunc(slices.Clone(s.Indexes), func(x Index) bool { return x == from })
+	s.Indexes = append(others, to)
 	tx.Delete(l.Progress(from))
 	var opts []kv.WriteOption
 	if to.Dropped || (from.Unique && !to.Unique) {
@@ -169,7 +180,8 @@ func (l Layout) Create(tx *kv.Tx) error {
 		for it, err := range tx.Scan([]byte(base), append(order, kv.KeysOnly(), kv.Limit(1))...) {
 			if err != nil {
 				return err
-			} else if !keypart.IsTagged(string(it.Key[len(base):])) {
+			}
+			if !keypart.IsTagged(string(it.Key[len(base):])) {
 				return ErrLayout
 			}
 		}

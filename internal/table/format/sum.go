@@ -37,7 +37,10 @@ func (x *Listing) Fits(index Index) bool {
 		_, _, valid := ParseCounted(text)
 		return !valid
 	}
-	return !index.Sum || (index.Multi || len(x.Keys) <= 1) && !slices.ContainsFunc(x.Keys, invalid)
+	if !index.Sum {
+		return true
+	}
+	return (index.Multi || len(x.Keys) <= 1) && !slices.ContainsFunc(x.Keys, invalid)
 }
 
 // Counters returns the prefix of a sum's counters.
