@@ -21,38 +21,51 @@ func DropIndex(ctx context.Context, n *kv.Node, table format.Layout, name string
 				return err
 			}
 			s, err := format.DecodeSchema(copies[0].Value)
-			table.Partitioned = s.Partitioned
-			if err == nil {
-				f(tx, s)
+			if err != nil {
+				return err
 			}
-			return err
+			table.Partitioned = s.Partitioned
+			f(tx, s)
+			return nil
 		})
 	}
 	var x format.Index
 	err := step(func(tx *kv.Tx, s format.Schema) {
-		if x = s.Named(name); x.Kept() {
+		x = s.Named(name)
+		if x.Kept() {
 			table.Replace(tx, s, x, x.AsDropped())
 		}
 	})
-	if err != nil || x.Number == 0 {
+	if err != nil {
 		return err
+	}
+	if x.Number == 0 {
+		return nil
 	}
 	for _, base := range table.PrefixesOf(name) {
 		for after := []byte(nil); ; {
 			keys, err := nextKeys(ctx, n, base, after)
 			if err != nil {
 				return err
-			} else if len(keys) == 0 {
+			}
+			if len(keys) == 0 {
 				break
 			}
 			var replaced bool // by a new index with the same name
-			if err := step(func(tx *kv.Tx, s format.Schema) {
+			err = step(func(tx *kv.Tx, s format.Schema) {
 				replaced = s.Named(name) != x.AsDropped()
-				for i := 0; !replaced && i < len(keys); i++ {
-					tx.Delete(keys[i])
+				if replaced {
+					return
 				}
-			}); err != nil || replaced {
+				for _, key := range keys {
+					tx.Delete(key)
+				}
+			})
+			if err != nil {
 				return err
+			}
+			if replaced {
+				return nil
 			}
 			after = keys[len(keys)-1]
 		}
@@ -60,6 +73,7 @@ func DropIndex(ctx context.Context, n *kv.Node, table format.Layout, name string
 	return nil
 }
 
+// nextKeys returns up to dropStep keys with a prefix that follow a key.
 func nextKeys(ctx context.Context, n *kv.Node, base string, after []byte) (keys [][]byte, _ error) {
 	for it, err := range n.Reader(ctx, kv.Linearizable()).Scan([]byte(base), kv.KeysOnly(),
 		kv.After(after), kv.Limit(dropStep)) {

@@ -15,15 +15,18 @@ func DropReference(ctx context.Context, n *kv.Node, child, index string) error {
 	isIt := func(r format.Referrer) bool { return r.Is(child, index) }
 	for from := []byte(format.Root); ; {
 		key, err := firstKey(ctx, n, from)
-		if err != nil || key == nil {
+		if err != nil {
 			return err
+		}
+		if key == nil {
+			return nil
 		}
 		table, _ := format.Locate(key)
 		if table.Prefix == "" {
 			from = append(key, 0)
 			continue
 		}
-		if err := n.Transact(ctx, func(tx *kv.Tx) error {
+		err = n.Transact(ctx, func(tx *kv.Tx) error {
 			copies, err := tx.GetMany([][]byte{table.AnySchema()})
 			if err != nil {
 				return err
@@ -31,14 +34,16 @@ func DropReference(ctx context.Context, n *kv.Node, child, index string) error {
 			// Nobody deletes from a table whose schema is unreadable, so it needs no change.
 			s, _ := format.DecodeSchema(copies[0].Value)
 			if slices.ContainsFunc(s.Referrers, isIt) {
-				s.Referrers, table.Partitioned = slices.DeleteFunc(s.Referrers, isIt), s.Partitioned
+				s.Referrers = slices.DeleteFunc(s.Referrers, isIt)
+				table.Partitioned = s.Partitioned
 				table.WriteSchema(tx, s)
 			}
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
-		from = append([]byte(format.Root+table.Name()), '/'+1)
+		from = append([]byte(format.Root+table.Name()), '/'+1) // past all keys of the table
 	}
 }
 
@@ -70,7 +75,8 @@ func Protectors(tx *kv.Tx, places []*Place) ([]string, error) {
 		for i, p := range places {
 			stays := slices.IndexFunc(children[i], func(c child) bool { return !going[c] })
 			if stays >= 0 && protectors[i] == "" {
-				protectors[i], again = children[i][stays].table, true
+				protectors[i] = children[i][stays].table
+				again = true
 				delete(going, p.asChild())
 			}
 		}
@@ -105,11 +111,14 @@ func childrenOf(tx *kv.Tx, places []*Place) ([][]child, error) {
 			table, holds, err := r.Child(tx, p.key)
 			if err != nil {
 				return nil, err
-			} else if holds {
-				prefixes = append(prefixes, table.Entry(r.Index, p.Old.ID, ""))
-				opts = append(opts, []kv.ScanOption{kv.KeysOnly(), kv.Limit(counts[r.Table] + 1)})
-				parents, tables = append(parents, i), append(tables, r.Table)
 			}
+			if !holds {
+				continue
+			}
+			prefixes = append(prefixes, table.Entry(r.Index, p.Old.ID, ""))
+			opts = append(opts, []kv.ScanOption{kv.KeysOnly(), kv.Limit(counts[r.Table] + 1)})
+			parents = append(parents, i)
+			tables = append(tables, r.Table)
 		}
 	}
 	children := make([][]child, len(places))
@@ -118,11 +127,14 @@ func childrenOf(tx *kv.Tx, places []*Place) ([][]child, error) {
 	}
 	door := hook.DoorOf[hook.Door[*kv.Node, kv.Reader, kv.ScanOption, kv.Item]](tx)
 	found, err := door.ScanMany(prefixes, opts, new(int))
+	if err != nil {
+		return nil, err
+	}
 	for i, entries := range found {
 		for _, it := range entries {
 			children[parents[i]] = append(children[parents[i]],
 				child{tables[i], string(it.Key[len(prefixes[i]):])})
 		}
 	}
-	return children, err
+	return children, nil
 }

@@ -32,9 +32,11 @@ func Open(tx *kv.Tx, key []byte) (*Place, error) {
 		return nil, err
 	}
 	p := &Place{Item: items[0], key: key, tx: tx, table: table}
-	if p.schema, err = format.DecodeSchema(items[1].Value); err != nil {
+	p.schema, err = format.DecodeSchema(items[1].Value)
+	if err != nil {
 		return nil, err
-	} else if err := table.Fits(p.schema); err != nil {
+	}
+	if err := table.Fits(p.schema); err != nil {
 		return nil, err
 	}
 	p.Old, err = table.Decode(p.Item)
