@@ -45,12 +45,12 @@ type RecordID struct{ Table, ID string }
 // cascade has the changes that go together. It writes nothing before it has found and checked them
 // all, so a refusal leaves the transaction as it was.
 type cascade struct {
-	tx      *kv.Tx
-	roots   *roots         // nil for Delete and DeleteMany
-	widens  bool           // it belongs to DeleteMany
-	parts   []*cascadePart // the first is that of the table where it began
-	picked  int            // how many records it began with
-	updates []update       // of the children that are detached
+	tx           *kv.Tx
+	roots        *roots         // nil for Delete and DeleteMany
+	isDeleteMany bool           // it may scan one range for the children of many records
+	parts        []*cascadePart // the first is that of the table where it began
+	picked       int            // how many records it began with
+	updates      []update       // of the children that are detached
 	// deadEnds has records of a ring whose every way to a root leads through this cascade.
 	deadEnds map[RecordID]bool
 
@@ -82,11 +82,15 @@ type cost struct{ writes, bytes, lookups int }
 
 func newCascade(tx *kv.Tx, r *roots) *cascade {
 	room := tx.Room()
-	return &cascade{tx: tx, roots: r,
-		room: cost{room.Writes, room.WriteBytes, parentsPerScan * room.Scans}}
+	return &cascade{
+		tx:    tx,
+		roots: r,
+		room:  cost{room.Writes, room.WriteBytes, parentsPerScan * room.Scans},
+	}
 }
 
-// deleteWithCascade takes a copy, so that the record of any other deletion stays on the stack.
+// deleteWithCascade deletes one record and all that goes with it. It takes a copy of the record, so
+// that the record of any other deletion stays on the stack.
 func deleteWithCascade(tx *kv.Tx, t *table.Table, s format.Schema, rec format.Record) error {
 	c := newCascade(tx, nil)
 	if err := c.begin(t, s, []*format.Record{&rec}); err != nil {
@@ -121,13 +125,15 @@ func (c *cascade) begin(t *table.Table, s format.Schema, records []*format.Recor
 func (c *cascade) carryOut() error {
 	if err := c.gather(); err != nil {
 		return err
-	} else if err := c.planDetaching(); err != nil {
+	}
+	if err := c.planDetaching(); err != nil {
 		return err
 	}
 	numbers, err := c.planNumbers()
 	if err != nil {
 		return err
-	} else if err := c.writeUpdates(); err != nil {
+	}
+	if err := c.writeUpdates(); err != nil {
 		return err
 	}
 	for _, w := range numbers {
@@ -145,13 +151,15 @@ func (c *cascade) gather() error {
 	for {
 		before := c.newest
 		for _, part := range c.parts {
-			if err := c.seek(part, &part.followed, (*table.Link).Cascades, c.follow); err != nil {
+			err := c.visitChildren(part, &part.followed, (*table.Link).Cascades, c.follow)
+			if err != nil {
 				return err
 			}
 		}
 		for i := 0; i < len(c.parts) && c.newest == before; i++ {
 			part := c.parts[i]
-			if err := c.seek(part, &part.checked, (*table.Link).Restricts, c.restrict); err != nil {
+			err := c.visitChildren(part, &part.checked, (*table.Link).Restricts, c.restrict)
+			if err != nil {
 				return err
 			}
 		}
@@ -162,12 +170,13 @@ func (c *cascade) gather() error {
 	}
 }
 
-// children yields those of some records. The caller expects to stop after want of them, or takes
-// all if that is 0.
+// children yields the children of some records. The caller expects to stop after want of them, or
+// takes all if that is 0.
 type children func(want int) iter.Seq2[table.Hit, error]
 
-// seek calls f for some of the links of a part, with the children of its records from *done on.
-func (c *cascade) seek(
+// visitChildren calls f for each selected link of a part, with the children of the part's records
+// from *done on. It moves *done past those records.
+func (c *cascade) visitChildren(
 	part *cascadePart, done *int, which func(*table.Link) bool, f func(*table.Link, children) error,
 ) error {
 	records := part.records[*done:]
@@ -184,10 +193,10 @@ func (c *cascade) seek(
 			continue
 		}
 		found, err := c.childrenOf(l, ids)
-		if err == nil {
-			err = f(l, found)
-		}
 		if err != nil {
+			return err
+		}
+		if err := f(l, found); err != nil {
 			return err
 		}
 	}
@@ -195,22 +204,23 @@ func (c *cascade) seek(
 }
 
 func (c *cascade) childrenOf(l *table.Link, parents []table.Key) (children, error) {
-	if c.widens {
+	if c.isDeleteMany {
 		return c.childrenOfMany(l, parents)
 	}
 	in := l.ChildrenOf(parents)
 	return func(want int) iter.Seq2[table.Hit, error] { return l.Walk(c.tx, in, want) }, nil
 }
 
+// follow adds the children by a Cascade reference.
 func (c *cascade) follow(l *table.Link, found children) error {
-	if c.roots.opens(l) {
+	if c.roots.isOpenRing(l) {
 		return c.followInRing(l, found)
 	}
 	for h, err := range found(c.roomFor(l.Child) + 1) {
-		if err == nil {
-			err = c.add(l.Child, h.Record)
-		}
 		if err != nil {
+			return err
+		}
+		if err := c.add(l.Child, h.Record); err != nil {
 			return err
 		}
 	}
@@ -232,20 +242,23 @@ func (c *cascade) restrict(l *table.Link, found children) error {
 	for h, err := range found(want) {
 		if err != nil {
 			return err
-		} else if c.has(RecordID{l.Child.Name, h.ID}) {
+		}
+		if c.has(RecordID{l.Child.Name, h.ID}) {
 			continue
 		}
 		parent, _ := format.ParsePlace(h.Place)
 		if t == nil {
 			return l.Refusal(table.Key{Text: parent})
-		} else if len(outsiders) == want {
+		}
+		if len(outsiders) == want {
 			return c.tooLarge()
 		}
 		s, err := t.ReadSchema(c.tx, t.Keys.Record(h.ID))
 		if err != nil {
 			return err
 		}
-		outsiders, parents = append(outsiders, t.Slim(s, h.Record)), append(parents, table.Key{Text: parent})
+		outsiders = append(outsiders, t.Slim(s, h.Record))
+		parents = append(parents, table.Key{Text: parent})
 	}
 	if outsiders == nil {
 		return nil
@@ -258,7 +271,7 @@ func (c *cascade) restrict(l *table.Link, found children) error {
 		if !doomed[RecordID{t.Name, rec.ID}] {
 			return l.Refusal(parents[i])
 		}
-		if c.roots.opens(l) {
+		if c.roots.isOpenRing(l) {
 			continue // if its way to a root leads through this cascade, follow takes it
 		}
 		if err := c.add(t, rec); err != nil {
@@ -294,17 +307,22 @@ func (c *cascade) addPart(t *table.Table, s format.Schema, id string) (*cascadeP
 	return part, nil
 }
 
+// add puts a record into the part of its table, unless it is there. It keeps only as much of the
+// record as the deletion needs.
 func (c *cascade) add(t *table.Table, rec *format.Record) error {
 	part := c.partOf(t.Name)
+	if part != nil && part.has[rec.ID] {
+		return nil
+	}
 	if part == nil {
 		s, err := t.ReadSchema(c.tx, t.Keys.Record(rec.ID))
 		if err != nil {
 			return err
-		} else if part, err = c.addPart(t, s, rec.ID); err != nil {
+		}
+		part, err = c.addPart(t, s, rec.ID)
+		if err != nil {
 			return err
 		}
-	} else if part.has[rec.ID] {
-		return nil
 	}
 	if c.roots != nil && c.roots.table.Name == t.Name { // only a query may need the value
 		return c.addTo(part, t.Slim(part.schema, rec))
@@ -326,7 +344,8 @@ func (c *cascade) addTo(part *cascadePart, rec *format.Record) error {
 	return nil
 }
 
-// spend fails before the transaction would, which then could not go on.
+// spend adds to the cost of the cascade, and fails if that is beyond its room. It fails before the
+// transaction would, which then could not go on.
 func (c *cascade) spend(more cost) error {
 	c.used.writes += more.writes
 	c.used.bytes += more.bytes
@@ -358,12 +377,15 @@ func (c *cascade) tooLarge() error {
 	if len(c.parts) == 0 {
 		return fmt.Errorf("%w: the records to detach do not fit into a transaction", kv.ErrTooLarge)
 	}
-	first, advice := c.parts[0], "DeleteMany needs fewer scans, and DeleteAll works in steps"
-	if c.widens {
-		return fmt.Errorf("%w: the records that DeleteMany would delete from %s, with their cascade, "+
-			"need more writes or scans than this transaction has left; give it fewer, or those of one "+
-			"tenant, or call DeleteAll, which works in steps", kv.ErrTooLarge, first.table.Title())
-	} else if c.roots != nil {
+	first := c.parts[0]
+	if c.isDeleteMany {
+		return fmt.Errorf("%w: the records that DeleteMany would delete from %s, with their "+
+			"cascade, need more writes or scans than this transaction has left; give it fewer, "+
+			"or those of one tenant, or call DeleteAll, which works in steps",
+			kv.ErrTooLarge, first.table.Title())
+	}
+	advice := "DeleteMany needs fewer scans, and DeleteAll works in steps"
+	if c.roots != nil {
 		advice = "delete some of the records that refer to it first"
 	}
 	return fmt.Errorf("%w: the deletion of record %.200s of %s has more references to follow than "+
@@ -375,7 +397,8 @@ func (c *cascade) tooLarge() error {
 func (c *cascade) planNumbers() (all []table.RawWrite, _ error) {
 	for _, part := range c.parts {
 		for _, last := range part.table.Sequences {
-			writes, err := (&table.Sequence{Table: part.table, Numbers: last}).RaiseLast(c.tx, part.records)
+			sequence := &table.Sequence{Table: part.table, Numbers: last}
+			writes, err := sequence.RaiseLast(c.tx, part.records)
 			if err != nil {
 				return nil, err
 			}

@@ -28,7 +28,8 @@ func TestACascadeKeepsNoValuesOfChildren(t *testing.T) {
 		testtable.Must(t, n.Transact(t.Context(), func(tx *kv.Tx) error {
 			first, s, err := comments.ReadToWrite(tx, id(comment{}), new(format.Record))
 			c := newCascade(tx, all)
-			testtable.Must(t, errors.Join(err, c.begin(comments, s, []*format.Record{first}), c.gather()))
+			records := []*format.Record{first}
+			testtable.Must(t, errors.Join(err, c.begin(comments, s, records), c.gather()))
 			children := c.parts[0].records[1:]
 			hasValue := func(rec *format.Record) bool { return rec.Data != nil }
 			if len(children) != 9 || slices.ContainsFunc(children, hasValue) {

@@ -9,6 +9,7 @@ import (
 	"github.com/hessonite/kv/internal/table/format"
 )
 
+// Delete deletes a record and its cascade in a transaction. The record need not exist.
 func Delete(tx *kv.Tx, t *table.Table, id table.Key) error {
 	if err := hook.BeginWrite(tx); err != nil {
 		return err
@@ -21,11 +22,15 @@ func Delete(tx *kv.Tx, t *table.Table, id table.Key) error {
 	old, s, err := t.ReadToWrite(tx, id, &space)
 	if err != nil {
 		return err
-	} else if old != nil && (t.Referrers != nil || s.Referrers != nil || t.Sequences != nil) {
+	}
+	if old == nil {
+		return table.NoteKey(t, id, false)
+	}
+	if t.Referrers != nil || s.Referrers != nil || t.Sequences != nil {
 		err = deleteWithCascade(tx, t, s, *old)
-	} else if old != nil {
+	} else {
 		t.Keys.Delete(tx, s, old)
 		err = t.OutdateMigrations(tx)
 	}
-	return cmp.Or(err, table.NoteKey(t, id, old != nil))
+	return cmp.Or(err, table.NoteKey(t, id, true))
 }

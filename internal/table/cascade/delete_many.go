@@ -16,11 +16,11 @@ import (
 // This file deletes many records in one transaction. Delete reads a range of a reference's index
 // for each record, and a transaction has few of those. So DeleteMany may read one for many records.
 
-// spareLookups is how many DeleteMany leaves to the rest of its cascade and of the transaction, if
-// it can.
+// spareLookups is how many lookups DeleteMany leaves to the rest of its cascade and of the
+// transaction, if it can.
 const spareLookups = 16 * parentsPerScan
 
-// DeleteMany may change the slice.
+// DeleteMany deletes some records and their cascade in a transaction. It may change the slice.
 func DeleteMany(tx *kv.Tx, t *table.Table, ids []table.Key) error {
 	if err := hook.BeginWrite(tx); err != nil {
 		return err
@@ -37,11 +37,13 @@ func DeleteMany(tx *kv.Tx, t *table.Table, ids []table.Key) error {
 	s, err := t.ReadSchema(tx, t.Keys.Record(ids[0].Text))
 	if err != nil {
 		return err
-	} else if err := t.MayWrite(s); err != nil {
+	}
+	if err := t.MayWrite(s); err != nil {
 		return err
 	}
 	c := newCascade(tx, nil)
-	c.widens, c.room.lookups = true, math.MaxInt // childrenOfMany asks the transaction instead
+	c.isDeleteMany = true
+	c.room.lookups = math.MaxInt // childrenOfMany asks the transaction instead
 	var missing []table.Key
 	for some := range slices.Chunk(ids, table.ReadAtOnce) {
 		records, err := t.ReadMany(tx, some)
@@ -52,7 +54,8 @@ func DeleteMany(tx *kv.Tx, t *table.Table, ids []table.Key) error {
 			if rec == nil {
 				missing = append(missing, some[i])
 				continue
-			} else if err := c.add(t, rec); err != nil {
+			}
+			if err := c.add(t, rec); err != nil {
 				return err
 			}
 			t.Seen.Shapes.Note(rec.ID)
@@ -69,7 +72,8 @@ func DeleteMany(tx *kv.Tx, t *table.Table, ids []table.Key) error {
 // childrenOfMany returns the children of some records by as few ranges as the transaction needs.
 func (c *cascade) childrenOfMany(l *table.Link, parents []table.Key) (children, error) {
 	left := parentsPerScan * c.tx.Room().Scans
-	single, groups := parents, [][]table.Key(nil)
+	single := parents
+	var groups [][]table.Key
 	if len(parents) > left-spareLookups {
 		single, groups = byTenant(parents)
 	}
@@ -136,6 +140,7 @@ func walkBetween(tx *kv.Tx, l *table.Link, parents []table.Key) iter.Seq2[table.
 	}
 }
 
+// wideWalk is the state of one walkBetween.
 type wideWalk struct {
 	*table.Link
 	tx      *kv.Tx
@@ -148,7 +153,8 @@ func (w *wideWalk) run(parents []table.Key) error {
 	keys := w.Child.Keys
 	stored := make([]string, len(parents))
 	for i, id := range parents {
-		w.parents[id.Text], stored[i] = true, keys.Stored(id.Text)
+		w.parents[id.Text] = true
+		stored[i] = keys.Stored(id.Text)
 	}
 	tenant := keys.Stored(tenantOf(parents[0]))
 	if w.Declared != nil {
@@ -156,7 +162,8 @@ func (w *wideWalk) run(parents []table.Key) error {
 		if err != nil {
 			return err
 		}
-		if w.number = number; !w.give(marked) {
+		w.number = number
+		if !w.yieldChildren(marked) {
 			return nil
 		}
 	}
@@ -172,8 +179,12 @@ func (w *wideWalk) run(parents []table.Key) error {
 			ids = append(ids, table.Key{Text: id})
 		}
 		if len(ids) == table.ReadAtOnce {
-			if more, err := w.fetch(ids); !more {
+			more, err := w.fetch(ids)
+			if err != nil {
 				return err
+			}
+			if !more {
+				return nil
 			}
 			ids = ids[:0]
 		}
@@ -182,13 +193,17 @@ func (w *wideWalk) run(parents []table.Key) error {
 	return err
 }
 
+// fetch reads some records, and yields the children among them. It reports whether to go on.
 func (w *wideWalk) fetch(ids []table.Key) (more bool, _ error) {
 	records, err := w.Child.ReadMany(w.tx, ids)
-	return err == nil && w.give(records), err
+	if err != nil {
+		return false, err
+	}
+	return w.yieldChildren(records), nil
 }
 
-// give yields those of some records that refer to one of the parents. They may be nil.
-func (w *wideWalk) give(records []*format.Record) (more bool) {
+// yieldChildren yields those of some records that refer to one of the parents. A record may be nil.
+func (w *wideWalk) yieldChildren(records []*format.Record) (more bool) {
 	for _, rec := range records {
 		var keys []string
 		if w.Declared != nil {
@@ -197,7 +212,11 @@ func (w *wideWalk) give(records []*format.Record) (more bool) {
 			keys = in.Keys
 		}
 		i := slices.IndexFunc(keys, func(key string) bool { return w.parents[key] })
-		if i >= 0 && !w.yield(table.Hit{Place: w.Child.Keys.Place(keys[i], rec.ID), Record: rec}, nil) {
+		if i < 0 {
+			continue
+		}
+		hit := table.Hit{Place: w.Child.Keys.Place(keys[i], rec.ID), Record: rec}
+		if !w.yield(hit, nil) {
 			return false
 		}
 	}

@@ -32,7 +32,7 @@ const (
 	StepParents = 62 * parentsPerScan
 	// tidyAfter is how many keys of a table's sums wait for the end of the call, at most.
 	tidyAfter = 20_000
-	// lastTidy is how long a call that has failed still tidies.
+	// lastTidy is how long a call that has failed still removes empty counters.
 	lastTidy = time.Second
 )
 
@@ -52,9 +52,11 @@ type target struct {
 	from    walkable
 	left    table.Span
 	isRoots bool // the span is that of the query
-	// take puts those of some records that are to change into a cascade.
-	take func(*cascade, format.Schema, []*format.Record) error
+	take    takeFunc
 }
+
+// takeFunc puts those of some records that are to change into a cascade.
+type takeFunc func(*cascade, format.Schema, []*format.Record) error
 
 // walkable is the part of a source that a link has too.
 type walkable interface {
@@ -103,7 +105,7 @@ func (d *deletion) drain(ctx context.Context, g *target) error {
 		tooLarge := errors.Is(a.err, kv.ErrTooLarge) && !errors.Is(a.err, ErrTooDeep)
 		switch {
 		case a.err == nil:
-			if err := d.tidy(ctx, tidyAfter); err != nil {
+			if err := d.removeEmptyCounters(ctx, tidyAfter); err != nil {
 				return err
 			}
 			if !a.cut && a.passed < size {
@@ -113,8 +115,8 @@ func (d *deletion) drain(ctx context.Context, g *target) error {
 			size = min(g.largestStep(), a.nextSize())
 		case tooLarge && a.passed > 1:
 			size = a.passed / 2
-		case len(a.records) > 0 && (tooLarge || g.isRoots && table.IsProtected(a.err)):
-			if err := d.makeWay(ctx, g, a); err != nil {
+		case len(a.records) > 0 && (tooLarge || (g.isRoots && table.IsProtected(a.err))):
+			if err := d.handleFailedStep(ctx, g, a); err != nil {
 				return err
 			}
 		default:
@@ -145,10 +147,12 @@ func (g *target) isScanned() bool {
 	return inOne && g.from == walkable(g.table)
 }
 
+// largestStep returns how many records of the target one step may take.
 func (g *target) largestStep() int {
 	if references := len(g.table.Referrers); references > 0 {
 		return min(steps.Size, StepParents/references-1)
-	} else if g.isScanned() {
+	}
+	if g.isScanned() {
 		return steps.ScanSize
 	}
 	return steps.Size
@@ -156,13 +160,17 @@ func (g *target) largestStep() int {
 
 // step deletes the first records of a target, with their cascade, in one transaction.
 func (d *deletion) step(ctx context.Context, g *target, size int) (a attempt) {
-	t, began := g.table, clock.Start()
+	t := g.table
+	began := clock.Start()
 	beside := []byte(t.Keys.Records() + g.left.Prefix)
 	read := func(tx *kv.Tx) iter.Seq2[table.Hit, error] { return t.Walk(tx, g.left, size) }
 	if !g.isScanned() {
 		ids, places, err := nextHits(ctx, d.n, g.from, g.left, size)
-		if err != nil || len(ids) == 0 {
+		if err != nil {
 			return attempt{err: err}
+		}
+		if len(ids) == 0 {
+			return attempt{}
 		}
 		beside = t.Keys.Record(ids[0].Text)
 		read = func(tx *kv.Tx) iter.Seq2[table.Hit, error] { return hitsAt(tx, t, ids, places) }
@@ -172,19 +180,22 @@ func (d *deletion) step(ctx context.Context, g *target, size int) (a attempt) {
 		if err != nil {
 			return err
 		}
-		if a.batch, err = takeBatch(s, read(tx)); err != nil {
+		a.batch, err = takeBatch(s, read(tx))
+		if err != nil {
 			return err
 		}
 		a.cascade = newCascade(tx, d.roots)
 		if err := g.take(a.cascade, s, a.records); err != nil {
 			return err
-		} else if err := a.cascade.carryOut(); err != nil {
+		}
+		if err := a.cascade.carryOut(); err != nil {
 			return err
 		}
 		d.noteLowered(a.cascade) // also for a run whose outcome stays unknown
 		return nil
 	})
-	if a.took = began.Elapsed(); a.err == nil {
+	a.took = began.Elapsed()
+	if a.err == nil {
 		d.count(g, a.cascade)
 	}
 	return a
@@ -211,6 +222,7 @@ func (d *deletion) count(g *target, c *cascade) {
 	}
 }
 
+// takeBatch takes as many of the hits as one step can read and delete, and at least one record.
 func takeBatch(s format.Schema, hits iter.Seq2[table.Hit, error]) (b batch, _ error) {
 	var writes, written, read int
 	for h, err := range hits {
@@ -236,7 +248,9 @@ func takeBatch(s format.Schema, hits iter.Seq2[table.Hit, error]) (b batch, _ er
 }
 
 // hitsAt yields the records that were listed at some places, or nil for those that are gone.
-func hitsAt(r kv.Reader, t *table.Table, ids []table.Key, places []string) iter.Seq2[table.Hit, error] {
+func hitsAt(
+	r kv.Reader, t *table.Table, ids []table.Key, places []string,
+) iter.Seq2[table.Hit, error] {
 	return func(yield func(table.Hit, error) bool) {
 		for at := 0; at < len(ids); at += table.ReadAtOnce {
 			records, err := t.ReadMany(r, ids[at:min(at+table.ReadAtOnce, len(ids))])
@@ -270,7 +284,8 @@ func nextHits(
 			id = cmp.Or(id, key) // a place in a table is only the ID
 			if !seen[id] {
 				seen[id] = true
-				ids, places = append(ids, table.Key{Text: id}), append(places, h.Place)
+				ids = append(ids, table.Key{Text: id})
+				places = append(places, h.Place)
 			}
 			if len(ids) == size {
 				break
@@ -281,6 +296,7 @@ func nextHits(
 	return ids, places, err
 }
 
+// noteLowered remembers the keys of the sums whose counters a cascade lowers.
 func (d *deletion) noteLowered(c *cascade) {
 	for _, part := range c.parts {
 		if d.lowered[part.table] == nil {
@@ -295,13 +311,15 @@ func (d *deletion) noteLowered(c *cascade) {
 	}
 }
 
-// tidy removes the counters that count nothing any more, in the tables where more than so many
-// wait for that.
-func (d *deletion) tidy(ctx context.Context, waiting int) error {
+// removeEmptyCounters removes the counters that count nothing any more, in each table that has more
+// lowered keys than mayWait.
+func (d *deletion) removeEmptyCounters(ctx context.Context, mayWait int) error {
 	for t, keys := range d.lowered {
-		if len(keys) <= waiting {
+		if len(keys) <= mayWait {
 			continue
-		} else if err := steps.RemoveEmptyCounters(ctx, d.n, t, slices.Collect(maps.Keys(keys))); err != nil {
+		}
+		lowered := slices.Collect(maps.Keys(keys))
+		if err := steps.RemoveEmptyCounters(ctx, d.n, t, lowered); err != nil {
 			return err
 		}
 		clear(keys)
@@ -309,13 +327,14 @@ func (d *deletion) tidy(ctx context.Context, waiting int) error {
 	return nil
 }
 
-// end tidies also after a failure, because the next call would not meet the same keys.
+// end finishes the call, and returns its error. It removes the empty counters also after a failure,
+// because the next call would not meet the same keys.
 func (d *deletion) end(ctx context.Context, failure error) error {
 	defer d.progress.End()
 	if failure == nil && ctx.Err() == nil {
-		return d.tidy(ctx, 0)
+		return d.removeEmptyCounters(ctx, 0)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastTidy)
 	defer cancel()
-	return cmp.Or(failure, d.tidy(ctx, 0))
+	return cmp.Or(failure, d.removeEmptyCounters(ctx, 0))
 }

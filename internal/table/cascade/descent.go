@@ -23,8 +23,8 @@ const deepCascade = 16
 // descent is what a deletion knows of the records that were too large.
 type descent struct {
 	links map[string][]*table.Link // to each table, as they were when the roots were vetted
-	// drained has the records whose children the walk has turned to. It does so once for each, which
-	// ends it in a ring. It forgets them when it goes through the root again.
+	// drained has the records whose children the walk has turned to. It does so once for each,
+	// which ends it in a ring. It forgets them when it goes through the root again.
 	drained map[RecordID]bool
 	// above has the records whose children are being drained, the innermost last.
 	above []RecordID
@@ -34,14 +34,20 @@ type descent struct {
 	passedOver int
 }
 
-// makeWay deals with a step that has failed because of references. If it returns nil, the target is
-// worth another try.
-func (d *deletion) makeWay(ctx context.Context, g *target, a attempt) error {
-	if vetted := d.roots.vetted; g.isRoots && (vetted == nil || !vetted.Has(a.last)) {
-		if err := d.vet(ctx, g, a); err != nil || table.IsProtected(a.err) {
-			return err // if nil, the children that have held up the step are doomed themselves
+// handleFailedStep deals with a step that has failed because of references. If it returns nil, the
+// target is worth another try.
+func (d *deletion) handleFailedStep(ctx context.Context, g *target, a attempt) error {
+	vetted := d.roots.vetted
+	needsVetting := g.isRoots && (vetted == nil || !vetted.Has(a.last))
+	if needsVetting {
+		if err := d.vet(ctx, g, a); err != nil {
+			return err
 		}
-	} else if table.IsProtected(a.err) {
+		if table.IsProtected(a.err) {
+			return nil // the children that have held up the step are doomed themselves
+		}
+	}
+	if table.IsProtected(a.err) {
 		return a.err
 	}
 	if d.isInLongRing(g, a) {
@@ -82,9 +88,10 @@ func (d *deletion) endsOfChains(c *cascade) (ends []member) {
 	return ends
 }
 
-// noteProgress is called after a step of a target has changed something.
+// noteProgress resets what the walk knows of being stuck, after a step has changed something.
 func (d *deletion) noteProgress(g *target) {
-	d.passedOver, d.progressed = 0, !g.isRoots
+	d.passedOver = 0
+	d.progressed = !g.isRoots
 	if g.isRoots {
 		clear(d.drained)
 	}
@@ -93,17 +100,20 @@ func (d *deletion) noteProgress(g *target) {
 // vet tests the roots of a step that has failed. If a record protects their cascade, that may be in
 // the cascade of a later root, so it then tests all that are left.
 func (d *deletion) vet(ctx context.Context, g *target, a attempt) error {
-	d.links, d.drained = map[string][]*table.Link{}, map[RecordID]bool{}
+	d.links = map[string][]*table.Link{}
+	d.drained = map[RecordID]bool{}
 	root := a.records[0].ID // its partition is the only one that a tenant's deletion may need
 	for name, t := range d.roots.tables {
-		if err := steps.Persist(ctx, func() error {
+		err := steps.Persist(ctx, func() error {
 			r := d.n.Reader(ctx, kv.Linearizable())
 			s, err := t.ReadSchema(r, t.Keys.Record(root))
-			if err == nil {
-				d.links[name], err = t.LinksIn(r, s, root)
+			if err != nil {
+				return err
 			}
+			d.links[name], err = t.LinksIn(r, s, root)
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -114,22 +124,28 @@ func (d *deletion) vet(ctx context.Context, g *target, a attempt) error {
 	return err
 }
 
-// drainChildren detaches last, because the other steps may delete those children.
+// drainChildren deletes or detaches the children of a record, in steps of their own. It detaches
+// last, because the other steps may delete those children.
 func (d *deletion) drainChildren(ctx context.Context, parent member) error {
 	d.above = append(d.above, RecordID{parent.table.Name, parent.id})
 	defer func() { d.above = d.above[:len(d.above)-1] }()
-	for _, which := range []func(*table.Link) bool{(*table.Link).Cascades, (*table.Link).Restricts, (*table.Link).Detaches} {
+	kinds := []func(*table.Link) bool{
+		(*table.Link).Cascades, (*table.Link).Restricts, (*table.Link).Detaches,
+	}
+	for _, which := range kinds {
 		for _, l := range d.links[parent.table.Name] {
 			if !which(l) {
 				continue
 			}
 			g := &target{table: d.roots.tables[l.Child.Name], from: l,
 				left: l.ChildrenOf([]table.Key{{Text: parent.id}})}
-			if l.Detaches() {
-				g.table, g.take = l.Child, d.detaching(l.Child, parent)
-			} else if g.table != nil {
-				g.take = d.deleting(g.table)
-			} else {
+			switch {
+			case l.Detaches():
+				g.table = l.Child
+				g.take = d.takeToDetach(l.Child, parent)
+			case g.table != nil:
+				g.take = d.takeDoomed(g.table)
+			default:
 				continue // none of them is doomed, and the parent's own step refuses them
 			}
 			if err := d.drain(ctx, g); err != nil {
@@ -140,8 +156,8 @@ func (d *deletion) drainChildren(ctx context.Context, parent member) error {
 	return nil
 }
 
-// deleting takes the records of a table that are doomed.
-func (d *deletion) deleting(t *table.Table) func(*cascade, format.Schema, []*format.Record) error {
+// takeDoomed returns a function that takes the doomed records of a table.
+func (d *deletion) takeDoomed(t *table.Table) takeFunc {
 	return func(c *cascade, s format.Schema, records []*format.Record) error {
 		doomed, err := d.roots.doomed(c.tx, t, records)
 		if err != nil {
@@ -152,20 +168,25 @@ func (d *deletion) deleting(t *table.Table) func(*cascade, format.Schema, []*for
 	}
 }
 
-// detaching takes a parent out of the records of a table, as long as that is doomed.
-func (d *deletion) detaching(t *table.Table, parent member) func(*cascade, format.Schema, []*format.Record) error {
+// takeToDetach returns a function that detaches records of a table from a parent, as long as that
+// is doomed.
+func (d *deletion) takeToDetach(t *table.Table, parent member) takeFunc {
 	id := RecordID{parent.table.Name, parent.id}
+	isParent := func(other RecordID) bool { return other == id }
 	return func(c *cascade, _ format.Schema, children []*format.Record) error {
 		parents, err := parent.table.ReadExisting(c.tx, []table.Key{{Text: parent.id}})
 		if err != nil {
 			return err
 		}
 		doomed, err := d.roots.doomed(c.tx, parent.table, parents)
-		if err != nil || !doomed[id] {
+		if err != nil {
 			return err
 		}
+		if !doomed[id] {
+			return nil
+		}
 		for _, child := range children {
-			if err := c.detach(t, child, func(other RecordID) bool { return other == id }); err != nil {
+			if err := c.detach(t, child, isParent); err != nil {
 				return err
 			}
 		}

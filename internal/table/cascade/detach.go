@@ -18,7 +18,8 @@ type update struct {
 	old, next *format.Record
 }
 
-// planDetaching comes when the cascade is complete, because a child that goes needs no update.
+// planDetaching plans the updates of the children that stay. The cascade must be complete, because
+// a child that goes needs no update.
 func (c *cascade) planDetaching() error {
 	var planned map[RecordID]bool
 	plan := func(l *table.Link, found children) error {
@@ -32,7 +33,8 @@ func (c *cascade) planDetaching() error {
 			child := RecordID{l.Child.Name, h.ID}
 			if c.has(child) || planned[child] {
 				continue
-			} else if err := c.detach(l.Child, h.Record, c.has); err != nil {
+			}
+			if err := c.detach(l.Child, h.Record, c.has); err != nil {
 				return err
 			}
 			planned[child] = true
@@ -40,7 +42,7 @@ func (c *cascade) planDetaching() error {
 		return nil
 	}
 	for _, part := range c.parts {
-		if err := c.seek(part, new(int), (*table.Link).Detaches, plan); err != nil {
+		if err := c.visitChildren(part, new(int), (*table.Link).Detaches, plan); err != nil {
 			return err
 		}
 	}
@@ -49,9 +51,12 @@ func (c *cascade) planDetaching() error {
 
 // detach plans the update that takes all parents which go out of a child, if it has any.
 func (c *cascade) detach(t *table.Table, old *format.Record, goes func(RecordID) bool) error {
-	d, changed, err := detached(t, old, goes)
-	if err != nil || !changed {
+	d, changed, err := removeParents(t, old, goes)
+	if err != nil {
 		return err
+	}
+	if !changed {
+		return nil
 	}
 	s, err := t.ReadSchema(c.tx, t.Keys.Record(old.ID))
 	if err != nil {
@@ -60,14 +65,17 @@ func (c *cascade) detach(t *table.Table, old *format.Record, goes func(RecordID)
 	next, err := t.Successor(c.tx, s, old, d)
 	if err != nil {
 		return err
-	} else if err := t.CheckParents(c.tx, s, old, d); err != nil {
+	}
+	if err := t.CheckParents(c.tx, s, old, d); err != nil {
 		return err
 	}
 	t.Search.MakeRoom(s, &next)
-	if r := c.roots; r != nil && r.table.Name == t.Name &&
-		r.matches(s, r.whole, &next) && !r.matches(s, r.whole, old) {
-		return fmt.Errorf("%w: detach would move a record of %s into the query of DeleteAll, which "+
-			"would then delete it too; list the records first, and delete them by their IDs",
+	r := c.roots
+	becomesRoot := r != nil && r.table.Name == t.Name &&
+		r.matches(s, r.whole, &next) && !r.matches(s, r.whole, old)
+	if becomesRoot {
+		return fmt.Errorf("%w: detach would move a record of %s into the query of DeleteAll, "+
+			"which would then delete it too; list the records first, and delete them by their IDs",
 			kv.ErrInvalid, t.Title())
 	}
 	c.updates = append(c.updates, update{t, old, &next})
@@ -77,8 +85,10 @@ func (c *cascade) detach(t *table.Table, old *format.Record, goes func(RecordID)
 	return c.spend(cost{writes: oldWrites + writes, bytes: oldBytes + 2*bytes + len(next.Data)})
 }
 
-// detached returns the value of a record without the parents that go.
-func detached(t *table.Table, old *format.Record, goes func(RecordID) bool) (d table.Draft, changed bool, _ error) {
+// removeParents returns the value of a record without the parents that go.
+func removeParents(
+	t *table.Table, old *format.Record, goes func(RecordID) bool,
+) (d table.Draft, changed bool, _ error) {
 	v, err := t.Decode(old)
 	if err != nil {
 		return d, false, err
@@ -97,25 +107,31 @@ func detached(t *table.Table, old *format.Record, goes func(RecordID) bool) (d t
 	}
 	if !changed {
 		return d, false, nil
-	} else if d, err = t.Encode(v); err != nil {
+	}
+	d, err = t.Encode(v)
+	if err != nil {
 		return d, false, err
-	} else if d.ID.Text != old.ID {
+	}
+	if d.ID.Text != old.ID {
 		return d, false, fmt.Errorf("%w: detach would change the ID of a record of %s",
 			kv.ErrInvalid, t.Title())
 	}
 	for i, ref := range t.References {
 		for _, id := range d.Keys[ref.Position] {
-			if goes(RecordID{ref.To.Name, id}) && (ref.Detach != nil || !slices.Contains(had[i], id)) {
+			if !goes(RecordID{ref.To.Name, id}) {
+				continue
+			}
+			if ref.Detach != nil || !slices.Contains(had[i], id) {
 				return d, false, fmt.Errorf("%w: after detach, a record of %s refers by %q to "+
-					"record %.200s of %s, which is being deleted", kv.ErrInvalid, t.Title(), ref.Name,
-					table.Key{Text: id}.Quoted(), ref.To.Title())
+					"record %.200s of %s, which is being deleted", kv.ErrInvalid, t.Title(),
+					ref.Name, table.Key{Text: id}.Quoted(), ref.To.Title())
 			}
 		}
 	}
 	return d, true, nil
 }
 
-// writeUpdates checks all updates before it writes the first.
+// writeUpdates writes the detached children. It checks all of them before it writes the first.
 func (c *cascade) writeUpdates() error {
 	if len(c.updates) == 0 {
 		return nil
@@ -130,21 +146,26 @@ func (c *cascade) writeUpdates() error {
 		change, err := u.change(c.tx)
 		if err != nil {
 			return err
-		} else if err := change.Write(c.tx); err != nil {
+		}
+		if err := change.Write(c.tx); err != nil {
 			return err
 		}
-		if u.next.Indexed.Marked() { // as in table.write
+		if u.next.Indexed.Marked() { // as in Table.Write
 			table.DoorOf(c.tx).Notes().Clear()
 		}
 	}
 	return nil
 }
 
-// change reads the schema anew, because the mark of an earlier update may have changed it.
+// change returns the writes of the update. It reads the schema anew, because the mark of an earlier
+// update may have changed it.
 func (u update) change(tx *kv.Tx) (format.Change, error) {
 	s, err := u.table.ReadSchema(tx, u.table.Keys.Record(u.old.ID))
+	if err != nil {
+		return format.Change{}, err
+	}
 	return format.Change{Layout: u.table.Keys, Schema: s, Old: u.old, Next: u.next,
-		Reserved: true}, err
+		Reserved: true}, nil
 }
 
 // check fails if the write would. claims has the IDs that earlier updates put into claims.
@@ -155,15 +176,19 @@ func (u update) check(tx *kv.Tx, claims map[string]string) error {
 		return err
 	}
 	taken := func(index, key, holder string) error {
+		ids := []table.Key{{Text: holder}, {Text: u.old.ID}}
 		return &table.TakenError{Table: t.Name, Index: index,
-			Duplicates: []table.Duplicate{{Key: table.Key{Text: key}, IDs: []table.Key{{Text: holder}, {Text: u.old.ID}}}}}
+			Duplicates: []table.Duplicate{{Key: table.Key{Text: key}, IDs: ids}}}
 	}
 	err = change.Check(tx)
 	if e, ok := errors.AsType[*format.TakenError](err); ok {
 		return taken(e.Index, e.Key, e.Holder)
-	} else if errors.Is(err, format.ErrExpires) || errors.Is(err, format.ErrFormat) {
-		return fmt.Errorf("%w: a record of %s cannot be detached: %w", table.ErrSchema, t.Title(), err)
-	} else if err != nil {
+	}
+	if errors.Is(err, format.ErrExpires) || errors.Is(err, format.ErrFormat) {
+		return fmt.Errorf("%w: a record of %s cannot be detached: %w",
+			table.ErrSchema, t.Title(), err)
+	}
+	if err != nil {
 		return err
 	}
 	for _, x := range change.Schema.Indexes {

@@ -25,7 +25,9 @@ const orphansKept = time.Hour
 
 // CountOrphans is the part of Check for references. If kvctl has asked for a check before the
 // count begins, it gets the result.
-func CountOrphans(ctx context.Context, n *kv.Node, t *table.Table, pace steps.Pace, count *int) error {
+func CountOrphans(
+	ctx context.Context, n *kv.Node, t *table.Table, pace steps.Pace, count *int,
+) error {
 	if t.References == nil {
 		return nil
 	}
@@ -54,6 +56,7 @@ func CountOrphans(ctx context.Context, n *kv.Node, t *table.Table, pace steps.Pa
 	return nil
 }
 
+// FindOrphans scans the table at a pace, counts its orphans, and names the first of them.
 func FindOrphans(
 	ctx context.Context, n *kv.Node, t *table.Table, pace steps.Pace,
 ) (found format.Orphans, _ error) {
@@ -65,17 +68,25 @@ func FindOrphans(
 		var orphans []table.Key
 		err := steps.Persist(ctx, func() (err error) {
 			r := n.Reader(ctx, kv.Linearizable())
-			if b, err = takeBatch(format.Schema{}, t.Walk(r, left, steps.ScanSize)); err != nil {
+			b, err = takeBatch(format.Schema{}, t.Walk(r, left, steps.ScanSize))
+			if err != nil {
 				return err
 			}
-			if orphans, err = orphansAmong(r, t, b.records); err != nil || orphans == nil {
+			orphans, err = orphansAmong(r, t, b.records)
+			if err != nil {
 				return err
+			}
+			if orphans == nil {
+				return nil
 			}
 			orphans, err = confirmOrphans(ctx, n, t, orphans)
 			return err
 		})
-		if err != nil || b.passed == 0 {
+		if err != nil {
 			return found, err
+		}
+		if b.passed == 0 {
+			return found, nil
 		}
 		found.Count += len(orphans)
 		for _, id := range orphans[:min(len(orphans), namedOrphans-len(found.First))] {
@@ -89,19 +100,22 @@ func FindOrphans(
 	}
 }
 
-// confirmOrphans looks at one moment, because a child and its parent may have gone together.
+// confirmOrphans returns the suspects that are orphans. It reads each with its parents at one
+// moment, because a child and its parent may have gone together.
 func confirmOrphans(
 	ctx context.Context, n *kv.Node, t *table.Table, suspects []table.Key,
 ) (orphans []table.Key, _ error) {
 	for some := range slices.Chunk(suspects, steps.Size) { // each may have 256 parents to read
 		var confirmed []table.Key
-		if err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
+		err := n.ReadTransact(ctx, func(tx *kv.ReadTx) error {
 			records, err := t.ReadExisting(tx, some)
-			if err == nil {
-				confirmed, err = orphansAmong(tx, t, records)
+			if err != nil {
+				return err
 			}
+			confirmed, err = orphansAmong(tx, t, records)
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return nil, err
 		}
 		orphans = append(orphans, confirmed...)
@@ -109,7 +123,10 @@ func confirmOrphans(
 	return orphans, nil
 }
 
-func orphansAmong(r kv.Reader, t *table.Table, records []*format.Record) (orphans []table.Key, _ error) {
+// orphansAmong returns the IDs of the records that have a parent which r does not find.
+func orphansAmong(
+	r kv.Reader, t *table.Table, records []*format.Record,
+) (orphans []table.Key, _ error) {
 	if len(records) == 0 {
 		return nil, nil
 	}

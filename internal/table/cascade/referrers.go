@@ -36,17 +36,20 @@ func RestoreReferences(ctx context.Context, n *kv.Node, t *table.Table) error {
 	for _, ref := range t.References {
 		errs = append(errs, storeReference(ctx, n, ref, false))
 	}
-	return errors.Join(append(errs, forgetEnded(ctx, n, t))...)
+	errs = append(errs, removeEndedReferrers(ctx, n, t))
+	return errors.Join(errs...)
 }
 
-// storeReference puts the reference into the schema of its parents. Only a start changes what a deletion is
-// said to do, so that two releases which differ in that do not take turns.
+// storeReference puts the reference into the schema of its parents. Only a start changes what a
+// deletion is said to do, so that two releases which differ in that do not take turns.
 func storeReference(ctx context.Context, n *kv.Node, ref *table.Reference, starts bool) error {
 	t, to := ref.Table, ref.To
 	// The parents may have no schema yet. If only this copy is lost, the others must count.
-	if s, err := steps.CurrentSchema(ctx, n, to, table.Key{}); err != nil {
+	current, err := steps.CurrentSchema(ctx, n, to, table.Key{})
+	if err != nil {
 		return err
-	} else if s.Format == 0 && (starts || !to.Keys.Partitioned) {
+	}
+	if current.Format == 0 && (starts || !to.Keys.Partitioned) {
 		if err := steps.MendSchema(ctx, n, to, false); err != nil {
 			return err
 		}
@@ -58,15 +61,20 @@ func storeReference(ctx context.Context, n *kv.Node, ref *table.Reference, start
 			return err
 		}
 		s, err := to.ReadSchema(tx, beside)
-		x := child.Named(ref.Name)
-		if err != nil || !x.Kept() || to.MayWrite(s) != nil { // nothing returns to a deleted table
+		if err != nil {
 			return err
+		}
+		x := child.Named(ref.Name)
+		if !x.Kept() || to.MayWrite(s) != nil {
+			return nil // nothing returns to a deleted table
 		}
 		want := referrer{Table: t.Name, Index: ref.Name, Number: x.Number, Cascade: ref.Cascades}
 		isOwn := func(r referrer) bool { return r.Is(t.Name, ref.Name) }
-		if i := slices.IndexFunc(s.Referrers, isOwn); i >= 0 &&
-			(s.Referrers[i] == want || (!starts && s.Referrers[i].Number == want.Number)) {
-			return nil
+		if i := slices.IndexFunc(s.Referrers, isOwn); i >= 0 {
+			stored := s.Referrers[i]
+			if stored == want || (!starts && stored.Number == want.Number) {
+				return nil
+			}
 		}
 		s.Referrers = append(slices.DeleteFunc(slices.Clone(s.Referrers), isOwn), want)
 		to.Keys.WriteSchema(tx, s)
@@ -74,8 +82,9 @@ func storeReference(ctx context.Context, n *kv.Node, ref *table.Reference, start
 	})
 }
 
-// forgetEnded spares deletions the reads for references that count for nothing.
-func forgetEnded(ctx context.Context, n *kv.Node, t *table.Table) error {
+// removeEndedReferrers takes the references whose index is gone out of the table's schema. That
+// spares deletions the reads for them.
+func removeEndedReferrers(ctx context.Context, n *kv.Node, t *table.Table) error {
 	return steps.Transact(ctx, n, func(tx *kv.Tx) error {
 		s, err := t.ReadSchema(tx, t.Keys.AnySchema())
 		if err != nil {
@@ -83,9 +92,11 @@ func forgetEnded(ctx context.Context, n *kv.Node, t *table.Table) error {
 		}
 		var holding []referrer
 		for _, r := range s.Referrers {
-			if _, holds, err := r.Child(tx, t.Keys.AnySchema()); err != nil {
+			_, holds, err := r.Child(tx, t.Keys.AnySchema())
+			if err != nil {
 				return err
-			} else if holds {
+			}
+			if holds {
 				holding = append(holding, r)
 			}
 		}
@@ -97,6 +108,7 @@ func forgetEnded(ctx context.Context, n *kv.Node, t *table.Table) error {
 	})
 }
 
+// DropReference takes a reference of the table out of the schema of its parents.
 func DropReference(ctx context.Context, n *kv.Node, t *table.Table, name string) error {
 	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of a reference", kv.ErrInvalid, name)

@@ -27,7 +27,8 @@ func (d *deletion) isInLongRing(g *target, a attempt) bool {
 		func(id RecordID) bool { return id != first && a.cascade.has(id) })
 }
 
-// openRings returns nil if the step that has failed with an error is worth another try.
+// openRings lets the next steps leave doomed children in rings. If it returns nil, the step that
+// has failed is worth another try. If the rings are open already, it returns that step's failure.
 func (d *deletion) openRings(ctx context.Context, failure error) error {
 	if d.roots.rings != nil {
 		return failure
@@ -55,12 +56,12 @@ func (d *deletion) openRings(ctx context.Context, failure error) error {
 
 // isCircular reports whether a reference and others can form a ring.
 func (d *deletion) isCircular(l *table.Link) bool {
-	return !l.Detaches() && d.holdsUp(l.Parent.Name, l.Child.Name, map[string]bool{})
+	return !l.Detaches() && d.mayGoBefore(l.Parent.Name, l.Child.Name, map[string]bool{})
 }
 
-// holdsUp reports whether the records of one table may have to go before those of another, because
-// they refer to them, directly or through others.
-func (d *deletion) holdsUp(child, parent string, seen map[string]bool) bool {
+// mayGoBefore reports whether the records of one table may have to go before those of another,
+// because they refer to them, directly or through others.
+func (d *deletion) mayGoBefore(child, parent string, seen map[string]bool) bool {
 	if child == parent {
 		return true
 	}
@@ -68,23 +69,26 @@ func (d *deletion) holdsUp(child, parent string, seen map[string]bool) bool {
 		return false
 	}
 	seen[parent] = true
-	return slices.ContainsFunc(d.links[parent],
-		func(l *table.Link) bool { return !l.Detaches() && d.holdsUp(child, l.Child.Name, seen) })
+	return slices.ContainsFunc(d.links[parent], func(l *table.Link) bool {
+		return !l.Detaches() && d.mayGoBefore(child, l.Child.Name, seen)
+	})
 }
 
-// drainAgain is called when a target is drained. If rings were open, it goes through the roots once
-// more, because a step may have left one that was written behind the walk.
+// drainAgain goes through the roots once more if they were drained while rings were open, because a
+// step may have left one that was written behind the walk.
 func (d *deletion) drainAgain(ctx context.Context, g *target) error {
 	if !g.isRoots || d.roots.rings == nil {
 		return nil
 	}
-	d.roots.rings, d.roots.vetted = nil, nil
+	d.roots.rings = nil
+	d.roots.vetted = nil
 	return d.drain(ctx, d.rootTarget())
 }
 
 // followInRing is follow, but takes only the children that nothing else would doom.
 func (c *cascade) followInRing(l *table.Link, found children) error {
-	t, want := l.Child, c.roomFor(l.Child)+1
+	t := l.Child
+	want := c.roomFor(t) + 1
 	var outsiders []*format.Record
 	for h, err := range found(want) {
 		if err != nil {

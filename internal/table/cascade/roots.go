@@ -16,23 +16,26 @@ import (
 // maxLevels is how many references a step follows from a record towards a root.
 const maxLevels = 1000
 
+// ErrTooDeep means that a record is more than maxLevels references away from its root.
 var ErrTooDeep = fmt.Errorf("%w: a cascade has over %d levels; delete its lower records first",
 	kv.ErrTooLarge, maxLevels)
 
 // matchFunc reports whether a span selects a record.
 type matchFunc func(format.Schema, table.Span, *format.Record) bool
 
+// roots describes the records that a DeleteAll selects, and the tables that their cascade reaches.
 type roots struct {
 	table   *table.Table
 	from    table.Source
 	matches matchFunc
 	whole   table.Span // of the query
-	// vetted is the part of it whose cascade nothing protects, as far as that was tested. Only these
-	// roots doom other records.
+	// vetted is the part of it whose cascade nothing protects, as far as that was tested. Only
+	// these roots doom other records.
 	vetted *table.Span
 
-	tables map[string]*table.Table       // in which the deletion may delete
-	upward map[string][]*table.Reference // their Cascade references to each other, by the child's name
+	tables map[string]*table.Table // in which the deletion may delete
+	// upward has their Cascade references to each other, by the name of the child's table.
+	upward map[string][]*table.Reference
 
 	// rings has the references that lead in a circle, once a ring has been too large for one step.
 	// A step then leaves the children by these that a later step will delete.
@@ -42,8 +45,10 @@ type roots struct {
 // linkID names a reference by the table of its children.
 type linkID struct{ table, name string }
 
-// opens reports whether a step may leave doomed children by a link. r may be nil.
-func (r *roots) opens(l *table.Link) bool { return r != nil && r.rings[linkID{l.Child.Name, l.Name}] }
+// isOpenRing reports whether a step may leave doomed children by a link. r may be nil.
+func (r *roots) isOpenRing(l *table.Link) bool {
+	return r != nil && r.rings[linkID{l.Child.Name, l.Name}]
+}
 
 func newRoots(t *table.Table, from table.Source, matches matchFunc, whole table.Span) *roots {
 	r := &roots{table: t, from: from, matches: matches, whole: whole,
@@ -100,7 +105,9 @@ type generation struct {
 
 // doomed tells which of some records are doomed. The transaction has then read the way from each of
 // those to a root, so it conflicts with a write that would save one.
-func (r *roots) doomed(tx *kv.Tx, t *table.Table, records []*format.Record) (map[RecordID]bool, error) {
+func (r *roots) doomed(
+	tx *kv.Tx, t *table.Table, records []*format.Record,
+) (map[RecordID]bool, error) {
 	a := r.newAncestry(tx)
 	err := a.search(t, records)
 	return a.marked, err
@@ -150,20 +157,23 @@ func (a *ancestry) climb(g generation) (parents []generation, _ error) {
 	for _, ref := range a.upward[t.Name] {
 		var unread []table.Key
 		for _, rec := range g.records {
-			unread = a.relate(unread, ref, s, rec)
+			unread = a.noteParents(unread, ref, s, rec)
 		}
 		records, err := ref.To.ReadSlim(a.tx, unread)
 		if err != nil {
 			return nil, err
-		} else if len(records) > 0 {
+		}
+		if len(records) > 0 {
 			parents = append(parents, generation{ref.To, records})
 		}
 	}
 	return parents, nil
 }
 
-// relate notes a record as the child of its parent, and appends the parent's ID if that is new.
-func (a *ancestry) relate(unread []table.Key, ref *table.Reference, s format.Schema, rec *format.Record) []table.Key {
+// noteParents notes a record as the child of its parents, and appends the IDs of the new ones.
+func (a *ancestry) noteParents(
+	unread []table.Key, ref *table.Reference, s format.Schema, rec *format.Record,
+) []table.Key {
 	child := RecordID{ref.Table.Name, rec.ID}
 	if a.marked[child] {
 		return unread
@@ -186,6 +196,7 @@ func (a *ancestry) relate(unread []table.Key, ref *table.Reference, s format.Sch
 	return unread
 }
 
+// mark notes a record as doomed, with all its known descendants.
 func (a *ancestry) mark(rec RecordID) {
 	if a.marked[rec] {
 		return

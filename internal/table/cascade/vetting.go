@@ -18,7 +18,7 @@ type vetting struct {
 	*roots
 	n     *kv.Node
 	links map[string][]*table.Link // to each of the tables
-	// guarded has the tables that are worth the walk: a Restrict leads to them, or to their cascade.
+	// guarded has the tables that are worth the walk: a Restrict leads to them or their cascade.
 	guarded map[string]bool
 	// seen has hashes of the IDs that it has passed, only for the tables that are part of a cycle.
 	// Records with one hash merely miss this early test.
@@ -27,7 +27,9 @@ type vetting struct {
 }
 
 // vet makes the roots in a span the vetted ones, if nothing protects their cascade.
-func (r *roots) vet(ctx context.Context, n *kv.Node, links map[string][]*table.Link, in table.Span) error {
+func (r *roots) vet(
+	ctx context.Context, n *kv.Node, links map[string][]*table.Link, in table.Span,
+) error {
 	trial := *r
 	trial.vetted = &in
 	v := vetting{roots: &trial, n: n, links: links, guarded: map[string]bool{},
@@ -55,20 +57,13 @@ func (v *vetting) descend(ctx context.Context, t *table.Table, from walkable, in
 	if !v.guarded[t.Name] {
 		return nil
 	}
-	return eachListed(ctx, v.n, from, in, func(ids []table.Key) (err error) {
-		if ids = v.unseen(t, ids); len(ids) == 0 {
+	return eachListed(ctx, v.n, from, in, func(listed []table.Key) error {
+		ids := v.unseen(t, listed)
+		if len(ids) == 0 {
 			return nil
 		}
 		for _, l := range v.links[t.Name] {
-			if l.Cascades() {
-				err = v.descend(ctx, l.Child, l, l.ChildrenOf(ids))
-			} else if l.Restricts() {
-				err = eachListed(ctx, v.n, l, l.ChildrenOf(ids), func(children []table.Key) error {
-					return steps.Transact(ctx, v.n,
-						func(tx *kv.Tx) error { return v.refuseOutsiders(tx, l, ids, children) })
-				})
-			}
-			if err != nil {
+			if err := v.vetChildren(ctx, l, ids); err != nil {
 				return err
 			}
 		}
@@ -76,6 +71,22 @@ func (v *vetting) descend(ctx context.Context, t *table.Table, from walkable, in
 	})
 }
 
+// vetChildren tests the children that some records have by one link.
+func (v *vetting) vetChildren(ctx context.Context, l *table.Link, parents []table.Key) error {
+	if l.Cascades() {
+		return v.descend(ctx, l.Child, l, l.ChildrenOf(parents))
+	}
+	if !l.Restricts() {
+		return nil
+	}
+	return eachListed(ctx, v.n, l, l.ChildrenOf(parents), func(children []table.Key) error {
+		return steps.Transact(ctx, v.n, func(tx *kv.Tx) error {
+			return v.refuseOutsiders(tx, l, parents, children)
+		})
+	})
+}
+
+// unseen returns the IDs that the walk has not passed yet, and notes them as passed.
 func (v *vetting) unseen(t *table.Table, ids []table.Key) []table.Key {
 	seen := v.seen[t.Name]
 	if seen == nil {
@@ -119,11 +130,13 @@ func (v *vetting) refuseOutsiders(tx *kv.Tx, l *table.Link, parentIDs, childIDs 
 			protected[table.Key{Text: id}] = true
 		}
 	}
-	parents, err := l.Parent.ReadExisting(tx,
-		slices.DeleteFunc(slices.Clone(parentIDs), func(id table.Key) bool { return !protected[id] }))
+	isUnprotected := func(id table.Key) bool { return !protected[id] }
+	protectedIDs := slices.DeleteFunc(slices.Clone(parentIDs), isUnprotected)
+	parents, err := l.Parent.ReadExisting(tx, protectedIDs)
 	if err != nil {
 		return err
 	}
+	// A parent that the search has marked is doomed, even if the search fails later.
 	doomed, err := v.doomed(tx, l.Parent, parents)
 	for _, parent := range parents {
 		if doomed[RecordID{l.Parent.Name, parent.ID}] {
@@ -139,11 +152,17 @@ func eachListed(
 ) error {
 	for {
 		ids, places, err := nextHits(ctx, n, from, left, steps.Size)
-		if err == nil && len(ids) > 0 {
-			err = f(ids)
-		}
-		if err != nil || len(ids) < steps.Size {
+		if err != nil {
 			return err
+		}
+		if len(ids) == 0 {
+			return nil
+		}
+		if err := f(ids); err != nil {
+			return err
+		}
+		if len(ids) < steps.Size {
+			return nil
 		}
 		left = left.After(places[len(places)-1])
 	}

@@ -35,7 +35,9 @@ func openTimes(q table.Query) (heads []string) {
 
 // boundsFromBelow reports whether a query gives a least value to the part that follows some others.
 func boundsFromBelow(q table.Query, head string) bool {
-	reaches := func(lower string) bool { return len(lower) > len(head) && table.HasPrefix(lower, head) }
+	reaches := func(lower string) bool {
+		return len(lower) > len(head) && table.HasPrefix(lower, head)
+	}
 	return reaches(q.From.Text) || reaches(q.Prefix.Text+q.Since.Text)
 }
 
@@ -44,8 +46,10 @@ func zeroTimeAfter(t *table.Table, head string) string {
 	return t.Keys.Stored(head + table.NewKey(time.Time{}).Text)
 }
 
-// checkZeroTime refuses the query if its span has such a record.
-func checkZeroTime(t *table.Table, from table.Keyed, r kv.Reader, q table.Query, whole table.Span) error {
+// checkZeroTime refuses the query if its span has a record with such a zero time.
+func checkZeroTime(
+	t *table.Table, from table.Keyed, r kv.Reader, q table.Query, whole table.Span,
+) error {
 	for _, head := range openTimes(q) {
 		if err := refuseZeroTime(t, from, r, q, whole, head); err != nil {
 			return err
@@ -57,7 +61,8 @@ func checkZeroTime(t *table.Table, from table.Keyed, r kv.Reader, q table.Query,
 // sparingZeroTime narrows matches, so that such a record stays if it is written after the check.
 func sparingZeroTime(t *table.Table, q table.Query, matches matchFunc) matchFunc {
 	for _, head := range openTimes(q) {
-		zero, inSpan := zeroTimeAfter(t, head), matches
+		zero := zeroTimeAfter(t, head)
+		inSpan := matches
 		behind := []byte(zero)
 		behind[len(behind)-1]++ // that is the end of a part, or of a hash tag
 		matches = func(s format.Schema, in table.Span, rec *format.Record) bool {
@@ -68,21 +73,26 @@ func sparingZeroTime(t *table.Table, q table.Query, matches matchFunc) matchFunc
 }
 
 // refuseZeroTime fails if a span has a key in which the zero time follows head.
-func refuseZeroTime(t *table.Table, from table.Keyed, r kv.Reader, q table.Query, in table.Span, head string) error {
+func refuseZeroTime(
+	t *table.Table, from table.Keyed, r kv.Reader, q table.Query, in table.Span, head string,
+) error {
 	zero := zeroTimeAfter(t, head)
 	if !strings.HasPrefix(zero, in.Prefix) {
 		return nil
 	}
 	in.Prefix = zero
 	place, err := from.First(r, in)
-	if err != nil || place == "" {
+	if err != nil {
 		return err
+	}
+	if place == "" {
+		return nil
 	}
 	bound := "Since: kvtable.K("
 	if head != q.Prefix.Text {
 		bound = "From: kvtable.K(the parts before the time, "
 	}
-	return fmt.Errorf("%w: DeleteAll has only an upper bound on a time, so it would also delete the "+
-		"records of %s that have the zero time; to keep them, add %[3]stime.Time{}.Add(1)), and to "+
-		"delete them, add %[3]stime.Time{})", kv.ErrInvalid, from.Title(), bound)
+	return fmt.Errorf("%w: DeleteAll has only an upper bound on a time, so it would also delete "+
+		"the records of %s that have the zero time; to keep them, add %[3]stime.Time{}.Add(1)), "+
+		"and to delete them, add %[3]stime.Time{})", kv.ErrInvalid, from.Title(), bound)
 }
