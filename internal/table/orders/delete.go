@@ -13,18 +13,18 @@ import (
 
 // This file deletes a record for kvctl.
 
-// delete goes by DeleteAll, which takes a cascade of any size, and also removes the counters of sums
-// that still name the record.
+// delete deletes the record. It calls DeleteAll, which takes a cascade of any size, and also
+// removes the counters of sums that still name the record.
 func (o *recordOrder) delete(ctx context.Context) format.Answer {
 	// No part sorts before false, so this leaves out the longer IDs that begin like this one.
-	_, err := cascade.DeleteAll(ctx, o.n, o.table, table.Query{Prefix: o.id, Until: table.NewKey(false), AnyType: true})
-	if err == nil {
-		o.log()
-		return format.Answer{}
+	q := table.Query{Prefix: o.id, Until: table.NewKey(false), AnyType: true}
+	if _, err := cascade.DeleteAll(ctx, o.n, o.table, q); err != nil {
+		a := refusingAnswer(err)
+		a.Partly = errors.Is(err, kverr.ErrAfterSteps) || errors.Is(err, kv.ErrUnconfirmed)
+		return a
 	}
-	a := refusingAnswer(err)
-	a.Partly = errors.Is(err, kverr.ErrAfterSteps) || errors.Is(err, kv.ErrUnconfirmed)
-	return a
+	o.log()
+	return format.Answer{}
 }
 
 func (o *recordOrder) preview(ctx context.Context) format.Answer {

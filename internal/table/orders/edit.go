@@ -34,10 +34,11 @@ func (o *recordOrder) edit(ctx context.Context) (err error) {
 		old, err := o.record(tx)
 		if err != nil {
 			return err
-		} else if old.Digest() != o.Was {
+		}
+		if old.Digest() != o.Was {
 			return errOutdated
 		}
-		v, err := edited(o.table, old, []byte(o.Value))
+		v, err := decodeEdit(o.table, old, []byte(o.Value))
 		if err != nil {
 			return err
 		}
@@ -46,10 +47,11 @@ func (o *recordOrder) edit(ctx context.Context) (err error) {
 		}
 		return table.NamingRecords(o.table.Put(tx, v, true))
 	})
-	if err == nil {
-		o.log()
+	if err != nil {
+		return err
 	}
-	return err
+	o.log()
+	return nil
 }
 
 // checkExpiry keeps an edit from deleting its record, as a slip in a year would.
@@ -58,27 +60,33 @@ func (o *recordOrder) checkExpiry(old *format.Record, v any, now time.Time) erro
 		return nil
 	}
 	expires, err := o.table.NextExpiry(old, &format.Record{Expires: o.table.ExpiryOf(v)})
-	if err != nil || expires.IsZero() {
+	if err != nil {
 		return err
+	}
+	if expires.IsZero() {
+		return nil
 	}
 	when := expires.UTC().Format(time.RFC3339)
 	if !expires.After(now) {
 		return fmt.Errorf("the record would expire at %s, which is past; to delete it, use "+
 			"`kvctl record delete`", when)
 	}
-	switch {
-	case o.Shorten:
-	case old.Expires.IsZero():
+	if o.Shorten {
+		return nil
+	}
+	if old.Expires.IsZero() {
 		return fmt.Errorf("%w: at %s in place of never", errShortens, when)
-	case expires.Before(old.Expires):
+	}
+	if expires.Before(old.Expires) {
 		return fmt.Errorf("%w: at %s in place of %s", errShortens, when,
 			old.Expires.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
 
-// edited returns the value of a text that has the version of the record which it replaces.
-func edited(t *table.Table, old *format.Record, text []byte) (any, error) {
+// decodeEdit returns the value of an edited text, and fails if a change in it would be lost. The
+// text has the version of the record that it replaces.
+func decodeEdit(t *table.Table, old *format.Record, text []byte) (any, error) {
 	if old.Version > t.Options.Version {
 		return nil, fmt.Errorf("%w: the record has version %d, and the program only %d",
 			table.ErrSchema, old.Version, t.Options.Version)
@@ -86,12 +94,14 @@ func edited(t *table.Table, old *format.Record, text []byte) (any, error) {
 	v := t.NewValue()
 	if err := t.Convert(v, old.Version, text); err != nil {
 		return nil, fmt.Errorf("%w: it cannot decode the text: %w", table.ErrSchema, err)
-	} else if id := t.ID(v); id.Text != old.ID {
+	}
+	if id := t.ID(v); id.Text != old.ID {
 		return nil, fmt.Errorf("the text has the ID %s, and the record %s; an ID cannot change",
 			id.Quoted(), table.Key{Text: old.ID}.Quoted())
 	}
 	before, after := minimalJSON(old.Data), minimalJSON(text)
-	if t.Options.Codec != nil || old.Version < t.Options.Version && t.Options.Upgrade != nil {
+	isUpgraded := old.Version < t.Options.Version && t.Options.Upgrade != nil
+	if t.Options.Codec != nil || isUpgraded {
 		return v, checkEffects(t, old.Version, before, after, v)
 	}
 	return v, checkFields(t, old.ID, before, after, v)
@@ -99,10 +109,11 @@ func edited(t *table.Table, old *format.Record, text []byte) (any, error) {
 
 // minimalJSON takes out white space and needless escapes, so that equal values have equal bytes.
 func minimalJSON(data []byte) []byte {
-	if text := jsontext.Value(data).Clone(); text.Format() == nil {
-		return text
+	text := jsontext.Value(data).Clone()
+	if err := text.Format(); err != nil {
+		return data
 	}
-	return data
+	return text
 }
 
 // checkFields fails if a text adds, changes or removes a field that the type lacks. Put would keep
@@ -113,8 +124,12 @@ func checkFields(t *table.Table, id string, before, after []byte, v any) error {
 		return err
 	}
 	withUnknownOf := func(text []byte) (table.JSONNode, error) {
-		merged, err := t.KeepUnknown(&format.Record{ID: id, Version: t.Options.Version, Data: text}, known)
-		return table.ParseJSON(merged), err
+		rec := &format.Record{ID: id, Version: t.Options.Version, Data: text}
+		merged, err := t.KeepUnknown(rec, known)
+		if err != nil {
+			return table.JSONNode{}, err
+		}
+		return table.ParseJSON(merged), nil
 	}
 	kept, err := withUnknownOf(before)
 	if err != nil {
@@ -129,14 +144,16 @@ func checkFields(t *table.Table, id string, before, after []byte, v any) error {
 	if lost == nil { // it has passed over the new fields that hold zero
 		fields := jsonvalue.FieldsOf(t.ValueType)
 		had := fields.Held(before)
-		lost = slices.DeleteFunc(slices.Sorted(maps.Keys(fields.Held(after))), func(path string) bool {
+		paths := slices.Sorted(maps.Keys(fields.Held(after)))
+		lost = slices.DeleteFunc(paths, func(path string) bool {
 			_, wasThere := had[path]
 			return wasThere || fields.Knows(path)
 		})
 	}
 	if len(lost) > 0 {
 		return fmt.Errorf("%w: its type lacks these fields, so it cannot add, change or remove "+
-			"them: %.500s; use the names that the JSON has", table.ErrSchema, strings.Join(lost, ", "))
+			"them: %.500s; use the names that the JSON has",
+			table.ErrSchema, strings.Join(lost, ", "))
 	}
 	return nil
 }
@@ -147,14 +164,15 @@ func differences(path string, a, b table.JSONNode) (paths []string) {
 	case bytes.Equal(a.Text, b.Text):
 	case a.Is('{') && b.Is('{'):
 		for _, f := range pairFields(a, b) {
-			paths = append(paths, differences(strings.TrimPrefix(path+"."+f.name, "."), f.a, f.b)...)
+			field := strings.TrimPrefix(path+"."+f.name, ".")
+			paths = append(paths, differences(field, f.a, f.b)...)
 		}
 	case a.Is('[') && b.Is('[') && len(a.Parts) == len(b.Parts):
 		for i := range a.Parts {
 			element := fmt.Sprintf("%s[%d]", path, i)
 			paths = append(paths, differences(element, a.Parts[i], b.Parts[i])...)
 		}
-	case !a.Absent() && !a.IsZero() || !b.Absent() && !b.IsZero():
+	case (!a.Absent() && !a.IsZero()) || (!b.Absent() && !b.IsZero()):
 		paths = []string{path}
 	}
 	return paths
@@ -181,8 +199,9 @@ func pairFields(a, b table.JSONNode) (pairs []fieldPair) {
 	return pairs
 }
 
-// checkEffects is for a text that a Codec or an Upgrade reads, whose fields no type tells. It undoes
-// the change of each outermost field in turn, and fails if the value stays the same.
+// checkEffects fails if a Codec or an Upgrade ignores a change in a text. No type tells which
+// fields they read. So it undoes the change of each outermost field in turn, and fails if the value
+// stays the same.
 func checkEffects(t *table.Table, version int, before, after []byte, v any) error {
 	old, next := table.ParseJSON(before), table.ParseJSON(after)
 	if !old.Is('{') || !next.Is('{') {
@@ -201,8 +220,10 @@ func checkEffects(t *table.Table, version int, before, after []byte, v any) erro
 			parts = append(parts, f.a)
 		}
 		undone := t.NewValue()
-		if t.Convert(undone, version, table.JoinJSON('{', parts, '}')) == nil &&
-			reflect.DeepEqual(undone, v) {
+		if err := t.Convert(undone, version, table.JoinJSON('{', parts, '}')); err != nil {
+			continue // the change has an effect: without it, the text cannot be read
+		}
+		if reflect.DeepEqual(undone, v) {
 			return fmt.Errorf("%w: it ignores the change of the field %.100q in a record of "+
 				"version %d", table.ErrSchema, f.name, version)
 		}

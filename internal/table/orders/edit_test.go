@@ -54,12 +54,12 @@ func TestNoChangeOfAnEditIsLost(t *testing.T) {
 		{upgrading, `{"ID":"a","Euros":1,"Gone":1}`, `{"ID":"a","Euros":2,"Gone":1}`, ""},
 		{upgrading, `{"ID":"a","Euros":1}`, `{"ID":"a","Euros":2,"Price":300}`, `field "Price"`},
 	} {
-		_, err := edited(c.table, &format.Record{ID: "a#", Data: []byte(c.old)}, []byte(c.next))
+		_, err := decodeEdit(c.table, &format.Record{ID: "a#", Data: []byte(c.old)}, []byte(c.next))
 		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 			t.Errorf("%s to %s: got %v, want the refusal %q", c.old, c.next, err, c.refusal)
 		}
 	}
-	_, err := edited(plain, &format.Record{ID: "a#", Version: 1}, []byte(`{"ID":"a"}`))
+	_, err := decodeEdit(plain, &format.Record{ID: "a#", Version: 1}, []byte(`{"ID":"a"}`))
 	if !errors.Is(err, table.ErrSchema) {
 		t.Errorf("got %v for a record of a higher version", err)
 	}

@@ -15,7 +15,7 @@ import (
 // This file says whether this program is the right one for an order. It may be a tool, or an
 // earlier release, that declares only a part of what the service does.
 
-// tables returns those in which the order may write, by their names.
+// tables returns the tables in which the order may write, by their names.
 func (o *recordOrder) tables() map[string]*table.Table {
 	all := map[string]*table.Table{}
 	if o.Action != format.Edit {
@@ -33,12 +33,14 @@ func (o *recordOrder) knowsAll(ctx context.Context) bool {
 		s, err := t.ReadSchema(r, t.Keys.Record(o.id.Text))
 		if err != nil || lacksIndex(t, s) {
 			return false
-		} else if o.Action == format.Edit { // the new value may call for another expiry
+		}
+		if o.Action == format.Edit { // the new value may call for another expiry
 			rec, err := o.record(r)
 			return err != nil || rec.Expires.IsZero() || t.Options.Expires != nil
 		}
 		links, err := t.LinksIn(r, s, o.id.Text)
-		if err != nil || slices.ContainsFunc(links, func(l *table.Link) bool { return l.Declared == nil }) {
+		isUndeclared := func(l *table.Link) bool { return l.Declared == nil }
+		if err != nil || slices.ContainsFunc(links, isUndeclared) {
 			return false
 		}
 	}
@@ -49,14 +51,15 @@ func (o *recordOrder) knowsAll(ctx context.Context) bool {
 func (o *recordOrder) checkReferences() error {
 	for _, index := range o.References {
 		if !declaresReference(o.table, o.table.Name, index) {
-			return fmt.Errorf("%w: it does not declare the reference %q of table %q; run a program "+
-				"that does, or end it with DropReference", table.ErrSchema, index, o.table.Name)
+			return fmt.Errorf("%w: it does not declare the reference %q of table %q; "+
+				"run a program that does, or end it with DropReference",
+				table.ErrSchema, index, o.table.Name)
 		}
 	}
 	return nil
 }
 
-// declaresReference takes one from this table, or to it.
+// declaresReference reports whether the program declares a reference, from the table or to it.
 func declaresReference(t *table.Table, child, index string) bool {
 	return slices.ContainsFunc(slices.Concat(t.References, t.Referrers),
 		func(ref *table.Reference) bool { return ref.Table.Name == child && ref.Name == index })
@@ -69,6 +72,7 @@ func LetOthersAnswer(ctx context.Context, n *kv.Node, t *table.Table) bool {
 	return lacksIndex(t, s) && steps.Sleep(ctx, 3*steps.Pause)
 }
 
+// lacksIndex reports whether writers keep an index that this program does not declare.
 func lacksIndex(t *table.Table, s format.Schema) bool {
 	return slices.ContainsFunc(s.Indexes,
 		func(x format.Index) bool { return x.Kept() && t.DeclaredIndex(x) == nil })

@@ -28,17 +28,29 @@ type preview struct {
 	levels []previewLevel
 }
 
+// walk finds the records that the deletion would delete or detach.
+func (p *preview) walk(ctx context.Context) error {
+	if err := p.followCascades(ctx); err != nil {
+		return err
+	}
+	return p.findOthers(ctx)
+}
+
+// followCascades finds the records that the deletion would delete, level by level.
 func (p *preview) followCascades(ctx context.Context) error {
 	for i := 0; i < len(p.levels); i++ {
 		level := p.levels[i]
-		if err := steps.Persist(ctx, func() error {
-			r, t, id := p.n.Reader(ctx, kv.Linearizable()), level.table, level.ids[0].Text
+		err := steps.Persist(ctx, func() error {
+			r := p.n.Reader(ctx, kv.Linearizable())
+			t, id := level.table, level.ids[0].Text
 			s, err := t.ReadSchema(r, t.Keys.Record(id))
-			if err == nil {
-				p.levels[i].links, err = t.LinksIn(r, s, id)
+			if err != nil {
+				return err
 			}
+			p.levels[i].links, err = t.LinksIn(r, s, id)
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		for _, l := range p.levels[i].links {
@@ -46,10 +58,11 @@ func (p *preview) followCascades(ctx context.Context) error {
 				continue
 			}
 			next := previewLevel{table: l.Child}
-			if err := p.eachChild(ctx, l, level.ids, func(child cascade.RecordID, _ table.Hit) error {
+			visit := func(child cascade.RecordID, _ table.Hit) error {
 				next.ids = append(next.ids, table.Key{Text: child.ID})
 				return p.add(p.deleted, child)
-			}); err != nil {
+			}
+			if err := p.eachChild(ctx, l, level.ids, visit); err != nil {
 				return err
 			}
 			if next.ids != nil {
@@ -60,21 +73,22 @@ func (p *preview) followCascades(ctx context.Context) error {
 	return nil
 }
 
-// findOthers comes when the cascade is complete, because a child that goes too neither protects its
-// parent nor is detached.
+// findOthers finds the children that would be detached, and fails at one that protects its parent.
+// The cascade must be complete, because a child that goes too does neither.
 func (p *preview) findOthers(ctx context.Context) error {
 	for _, level := range p.levels {
 		for _, l := range level.links {
 			if l.Cascades() {
 				continue
 			}
-			if err := p.eachChild(ctx, l, level.ids, func(child cascade.RecordID, h table.Hit) error {
+			visit := func(child cascade.RecordID, h table.Hit) error {
 				if l.Detaches() {
 					return p.add(p.detached, child)
 				}
 				parent, _ := format.ParsePlace(h.Place)
 				return l.Refusal(table.Key{Text: parent})
-			}); err != nil {
+			}
+			if err := p.eachChild(ctx, l, level.ids, visit); err != nil {
 				return err
 			}
 		}
@@ -84,31 +98,38 @@ func (p *preview) findOthers(ctx context.Context) error {
 
 // eachChild calls f with the children of some records, unless they are known to be deleted.
 func (p *preview) eachChild(
-	ctx context.Context, l *table.Link, parents []table.Key, f func(cascade.RecordID, table.Hit) error,
+	ctx context.Context, l *table.Link, parents []table.Key,
+	f func(cascade.RecordID, table.Hit) error,
 ) error {
 	for some := range slices.Chunk(parents, steps.Size) {
-		if err := steps.Persist(ctx, func() error {
+		err := steps.Persist(ctx, func() error {
 			for h, err := range l.Walk(p.n.Reader(ctx, kv.Linearizable()), l.ChildrenOf(some), 0) {
 				if err != nil {
 					return err
-				} else if child := (cascade.RecordID{Table: l.Child.Name, ID: h.ID}); p.deleted[child] {
+				}
+				child := cascade.RecordID{Table: l.Child.Name, ID: h.ID}
+				if p.deleted[child] {
 					continue
-				} else if err := f(child, h); err != nil {
+				}
+				if err := f(child, h); err != nil {
 					return err
 				}
 			}
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// add puts a record into one of the preview's sets. It fails with errCapped if there is no room.
 func (p *preview) add(to map[cascade.RecordID]bool, rec cascade.RecordID) error {
 	if to[rec] {
 		return nil
-	} else if p.room == 0 {
+	}
+	if p.room == 0 {
 		return errCapped
 	}
 	p.room--
@@ -116,7 +137,8 @@ func (p *preview) add(to map[cascade.RecordID]bool, rec cascade.RecordID) error 
 	return nil
 }
 
-// effects of a capped preview also name the tables that it may not have reached.
+// effects counts the records that it has found, by table. A capped preview also names the tables
+// that it may not have reached.
 func (p *preview) effects(root *table.Table, capped bool) []format.Effect {
 	byTable := map[string]*format.Effect{}
 	in := func(name string) *format.Effect {
@@ -151,17 +173,22 @@ type previewLevel struct {
 	links []*table.Link // to the table
 }
 
+// PreviewDeletion says what the deletion of a record would do, or why it would be refused. It stops
+// counting after limit records.
 func PreviewDeletion(
 	ctx context.Context, n *kv.Node, t *table.Table, id table.Key, limit int,
 ) format.Answer {
-	p := &preview{n: n, room: limit - 1, levels: []previewLevel{{table: t, ids: []table.Key{id}}},
-		deleted: map[cascade.RecordID]bool{{Table: t.Name, ID: id.Text}: true}, detached: map[cascade.RecordID]bool{}}
-	err := p.followCascades(ctx)
-	if err == nil {
-		err = p.findOthers(ctx)
+	p := &preview{
+		n:        n,
+		room:     limit - 1,
+		levels:   []previewLevel{{table: t, ids: []table.Key{id}}},
+		deleted:  map[cascade.RecordID]bool{{Table: t.Name, ID: id.Text}: true},
+		detached: map[cascade.RecordID]bool{},
 	}
-	if err != nil && !errors.Is(err, errCapped) {
+	err := p.walk(ctx)
+	capped := errors.Is(err, errCapped)
+	if err != nil && !capped {
 		return refusingAnswer(err)
 	}
-	return format.Answer{Effects: p.effects(t, err != nil), Capped: err != nil}
+	return format.Answer{Effects: p.effects(t, capped), Capped: capped}
 }

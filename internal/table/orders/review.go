@@ -16,8 +16,7 @@ import (
 
 // ServeReviews answers the questions that are waiting. Of several programs, the first one counts.
 func ServeReviews(ctx context.Context, n *kv.Node, t *table.Table) error {
-	base := t.Keys.Reviews()
-	for question, err := range n.Scan(ctx, []byte(base), kv.Linearizable()) {
+	for question, err := range n.Scan(ctx, []byte(t.Keys.Reviews()), kv.Linearizable()) {
 		if err != nil {
 			return err
 		}
@@ -32,12 +31,7 @@ func ServeReviews(ctx context.Context, n *kv.Node, t *table.Table) error {
 				findings = append(findings, format.Finding{Candidate: i, Refusal: refusal})
 			}
 		}
-		answer, _ := json.Marshal(findings) // it has only numbers and texts
-		err = n.Set(ctx, t.Keys.Findings(string(question.Key[len(base):])), answer, kv.IfAbsent(),
-			kv.TTL(format.ReviewTTL))
-		if err == nil {
-			err = n.Delete(ctx, question.Key)
-		}
+		err = answerReview(ctx, n, t, question.Key, findings)
 		if err != nil && !errors.Is(err, kv.ErrConflict) {
 			return err
 		}
@@ -45,21 +39,35 @@ func ServeReviews(ctx context.Context, n *kv.Node, t *table.Table) error {
 	return nil
 }
 
+// answerReview stores the findings for the key of a question, and deletes the question. It fails
+// with kv.ErrConflict if another program has answered first.
+func answerReview(
+	ctx context.Context, n *kv.Node, t *table.Table, question []byte, findings []format.Finding,
+) error {
+	key := t.Keys.Findings(string(question[len(t.Keys.Reviews()):]))
+	answer, _ := json.Marshal(findings) // it has only numbers and texts
+	if err := n.Set(ctx, key, answer, kv.IfAbsent(), kv.TTL(format.ReviewTTL)); err != nil {
+		return err
+	}
+	return n.Delete(ctx, question)
+}
+
 // review reports whether a record lists other keys than its value has, or why this program cannot
 // take it. A refusal names no record, because kvctl groups records by it.
 func review(t *table.Table, c format.Candidate) (stale bool, refusal string) {
-	defer func() { // it would end the process
+	defer func() { // a panic would end the process
 		if p := recover(); p != nil {
 			refusal = fmt.Sprintf("it makes a function of the table panic: %.200v", p)
 		}
 	}()
-	if table, id := format.Locate(c.Key); table != t.Keys || id == "" {
+	if layout, id := format.Locate(c.Key); layout != t.Keys || id == "" {
 		return false, format.ErrLayout.Error()
 	}
 	rec, err := t.Keys.DecodeValue(c.Key, c.Value)
-	switch own := t.Options.Version; {
-	case err != nil:
+	if err != nil {
 		return false, err.Error()
+	}
+	switch own := t.Options.Version; {
 	case rec.Version > own:
 		return false, fmt.Sprintf("it has version %d, and the service only %d", rec.Version, own)
 	case rec.Version < own && t.Options.Upgrade == nil:
@@ -70,13 +78,15 @@ func review(t *table.Table, c format.Candidate) (stale bool, refusal string) {
 	v := t.NewValue()
 	if err := t.Convert(v, rec.Version, rec.Data); err != nil {
 		return false, fmt.Sprintf("the service cannot decode it: %.200v", err)
-	} else if t.ID(v).Text != rec.ID {
+	}
+	if t.ID(v).Text != rec.ID {
 		return false, "its value has another ID than its key"
 	}
 	total := 0
 	for _, x := range t.Indexes {
 		keys := x.KeysOf(v)
-		if total += x.CountTowardsLimit(keys); total > format.MaxIndexKeys || x.CheckLimits(table.Key{}, keys) != nil {
+		total += x.CountTowardsLimit(keys)
+		if total > format.MaxIndexKeys || x.CheckLimits(table.Key{}, keys) != nil {
 			return false, "it is beyond the limits of " + x.Title()
 		}
 		stale = stale || slices.ContainsFunc(rec.Indexed, func(in format.Listing) bool {
