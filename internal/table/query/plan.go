@@ -69,12 +69,19 @@ type plan struct {
 	bytesRead int          // of its records
 }
 
+// newPlan returns a plan that decodes its records into value. The caller must close it.
 func newPlan(sel *Selection, r kv.Reader, call bulkread.Call, value any) *plan {
-	return &plan{Selection: sel, r: r, call: call, value: value, buffers: takeBuffers(),
-		reads: kv.TableRead{Table: sel.table.Name}}
+	return &plan{
+		Selection: sel,
+		r:         r,
+		call:      call,
+		value:     value,
+		buffers:   takeBuffers(),
+		reads:     kv.TableRead{Table: sel.table.Name},
+	}
 }
 
-// close reports what the plan has read.
+// close adds what the plan has read to the trace, and gives its buffers back.
 func (p *plan) close() {
 	if p.call.Traced() {
 		for _, x := range p.indexes {
@@ -95,7 +102,9 @@ func (p *plan) prepare(q table.Query) (err error) {
 	if err != nil {
 		return err
 	}
-	q.After, q.Skip, p.anyType = "", 0, q.AnyType
+	q.After = ""
+	q.Skip = 0
+	p.anyType = q.AnyType
 	if err := p.addCondition(p.Selection, q); err != nil {
 		return err
 	}
@@ -118,19 +127,26 @@ func (p *plan) prepare(q table.Query) (err error) {
 func (p *plan) wanted() int {
 	if p.stopped || p.hasMore {
 		return 0
-	} else if p.looksAhead {
+	}
+	if p.looksAhead {
 		return p.skip + p.left + 1
 	}
 	return p.skip + p.left
 }
 
+// run gives the caller of a prepared plan its result.
 func (p *plan) run() error {
 	if !p.isEmpty {
 		if err := p.openIndexes(); err != nil {
 			return err
-		} else if err := p.find(); err != nil || p.stopped {
+		}
+		if err := p.find(); err != nil {
 			return err
-		} else if err := p.stillBuilt(); err != nil {
+		}
+		if p.stopped {
+			return nil
+		}
+		if err := p.checkStillBuilt(); err != nil {
 			return err
 		}
 	}
@@ -162,12 +178,14 @@ func (p *plan) find() error {
 			return err
 		}
 	case !p.races && o.kind == byOwnKey && o.index == nil:
-		if s, isOne := o.ahead(p.position).AsOneRange(); isOne {
-			if p.filters != nil || p.skip == 0 {
-				return p.walkRecords(s)
-			} else if p.left == 0 && p.skipped == nil && p.others == nil {
-				return p.countRecords(s)
-			}
+		s, isOne := o.ahead(p.position).AsOneRange()
+		needsEachRecord := p.filters != nil || p.skip == 0
+		if isOne && needsEachRecord {
+			return p.walkRecords(s)
+		}
+		onlySkips := p.left == 0 && p.skipped == nil && p.others == nil
+		if isOne && onlySkips {
+			return p.countRecords(s)
 		}
 	case !p.races && o.kind == byOwnKey:
 		done, err := p.countEntries()
@@ -179,15 +197,20 @@ func (p *plan) find() error {
 		return err
 	}
 	ended, err := p.walk()
-	if err != nil || p.wanted() == 0 || (ended && !p.mayHaveKeyless()) {
+	if err != nil {
 		return err
 	}
-	if ended {
+	switch {
+	case p.wanted() == 0:
+		return nil
+	case ended && p.mayHaveKeyless():
 		return p.findKeyless()
-	} else if !o.needsOnlyIDs() {
-		return p.sortRecords()
+	case ended:
+		return nil
+	case o.needsOnlyIDs():
+		return p.sortIDs()
 	}
-	return p.sortIDs()
+	return p.sortRecords()
 }
 
 // mayHaveKeyless reports whether a record of the result may lack a key in the walk's range.
@@ -198,10 +221,12 @@ func (p *plan) mayHaveKeyless() bool { return p.order.kind == byIndex && !p.orde
 func (p *plan) findKeyless() error {
 	p.onlyKeyless = true
 	err := p.gatherKeyless()
-	if _, isOnly := p.onlyRangeOfIDs(); isOnly && p.held > MaxHeld {
+	_, isOnly := p.onlyRangeOfIDs()
+	if isOnly && p.held > MaxHeld { // gathering has failed for lack of memory, which a scan spares
 		p.held -= p.terms[0].held
 		return p.sortRecords()
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	return p.sortIDs()

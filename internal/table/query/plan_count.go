@@ -21,13 +21,15 @@ func (p *plan) countResult() error {
 // returns false. It has to read them, because an index key need not be of its record's tenant.
 func (p *plan) countWalk() (done bool, _ error) {
 	o := &p.order
-	if !o.isNarrowed || p.races || o.index.marked != nil || !p.entriesSayAll() {
+	entriesShowTotal := o.isNarrowed && !p.races && o.index.marked == nil && p.entriesSuffice()
+	if !entriesShowTotal {
 		return false, nil
 	}
 	s := o.span
 	s.Reverse = false
-	keys, total := p.readPlaces(s, table.KeysAtOnce, false), 0
-	for read := 0; ; {
+	keys := p.readPlaces(s, table.KeysAtOnce, false)
+	read, total := 0, 0
+	for {
 		chunk, ended, err := keys.next(termStep(read))
 		if err != nil {
 			return false, err
@@ -42,7 +44,8 @@ func (p *plan) countWalk() (done bool, _ error) {
 			}
 		}
 		if ended {
-			p.total, p.sawEnd = total, true
+			p.total = total
+			p.sawEnd = true
 			return true, nil
 		}
 		read += chunk.Len()
@@ -54,14 +57,15 @@ func (p *plan) countRecords(s table.Span) (err error) {
 	if s.IsEmpty() {
 		return nil
 	}
-	of := p.toSkip(s)
+	rg := p.rangeToSkip(s)
 	count := 0
-	if table.DoorOf(p.r).IsLimited() { // a transaction has to see each key, and a scan holds none of them
-		for _, err = range s.Scan(p.r, p.table.Keys.Records(), kv.KeysOnly(), kv.Limit(of.Limit)) {
+	if table.DoorOf(p.r).IsLimited() {
+		// A transaction has to see each key, and a scan holds none of them. An error ends the scan.
+		for _, err = range s.Scan(p.r, p.table.Keys.Records(), kv.KeysOnly(), kv.Limit(rg.Limit)) {
 			count++
 		}
 	} else {
-		count, err = bulkread.Count(p.r, of)
+		count, err = bulkread.Count(p.r, rg)
 	}
 	p.skip -= count
 	p.reads.Entries += count
@@ -76,14 +80,15 @@ func (p *plan) countRecords(s table.Span) (err error) {
 func (p *plan) countEntries() (done bool, _ error) {
 	o := &p.order
 	onlySkips := p.left == 0 && p.skip > 0 && p.skipped == nil
-	if !onlySkips || p.others != nil || p.filters != nil || o.takesFirst || o.index.marked != nil {
+	hasOnePerRecord := p.others == nil && p.filters == nil && !o.takesFirst && o.index.marked == nil
+	if !onlySkips || !hasOnePerRecord {
 		return false, nil
 	}
 	s, isOne := o.ahead(p.position).AsOneRange()
 	if !isOne || s.IsEmpty() {
 		return false, nil
 	}
-	count, can, err := bulkread.CountLasting(p.r, p.toSkip(s), table.ExpiringBefore(p.r))
+	count, can, err := bulkread.CountLasting(p.r, p.rangeToSkip(s), table.ExpiringBefore(p.r))
 	if err != nil || !can {
 		return false, err
 	}
@@ -94,14 +99,14 @@ func (p *plan) countEntries() (done bool, _ error) {
 	return true, nil
 }
 
-// toSkip returns as much of a span of the order as the plan has to skip.
-func (p *plan) toSkip(s table.Span) bulkread.Range {
-	var of bulkread.Range
-	s.AsRange(&of, p.baseOf(p.order.index))
+// rangeToSkip returns as much of a span of the order as the plan has to skip.
+func (p *plan) rangeToSkip(s table.Span) bulkread.Range {
+	var rg bulkread.Range
+	s.AsRange(&rg, p.baseOf(p.order.index))
 	if p.skip < table.MaxSkip {
-		of.Limit = p.skip
+		rg.Limit = p.skip
 	}
-	return of
+	return rg
 }
 
 // fewRanges is up to how many ranges of a term are worth a count each.
@@ -112,11 +117,11 @@ func (p *plan) endsWithin(t *term, limit int) (bool, error) {
 	if len(t.ranges) > fewRanges {
 		return false, nil
 	}
-	for _, of := range t.ranges {
-		if of.Ended || limit <= 0 {
+	for _, rg := range t.ranges {
+		if rg.Ended || limit <= 0 {
 			continue
 		}
-		rest := *of
+		rest := *rg
 		rest.Limit = limit
 		count, err := bulkread.Count(p.r, rest)
 		if err != nil {

@@ -40,7 +40,8 @@ const (
 	keysPerMiss = 30
 	// One from the cache costs as much as keysPerHit keys, and one more for each bytesPerKey.
 	keysPerHit, bytesPerKey = 2, 200
-	// manyToTest is from how many candidates it pays to count the keys that could replace their test.
+	// manyToTest is from how many candidates it pays to count the keys that could replace their
+	// test.
 	manyToTest = 256
 	firstTests = 32 // candidates, which show what a test costs
 	// manyInTransaction is from how many candidates a transaction, which may read only so many
@@ -60,11 +61,12 @@ type term struct {
 	held int            // bytes
 }
 
+// hasEnded reports whether all keys of the term have been read.
 func (t *term) hasEnded() bool {
-	return !slices.ContainsFunc(t.ranges, func(of *bulkread.Range) bool { return !of.Ended })
+	return !slices.ContainsFunc(t.ranges, func(rg *bulkread.Range) bool { return !rg.Ended })
 }
 
-// makeTerms does nothing if the plan has them.
+// makeTerms makes the terms of the conditions, unless the plan has them already.
 func (p *plan) makeTerms() error {
 	if p.terms != nil {
 		return nil
@@ -95,15 +97,17 @@ func (p *plan) makeTerms() error {
 	return nil
 }
 
+// addTerm adds a term that reads the keys of a condition in some spans.
 func (p *plan) addTerm(c *condition, spans ...table.Span) *term {
-	t, base := &term{condition: c, ids: p.newList()}, p.baseOf(c.index)
+	t := &term{condition: c, ids: p.newList()}
+	base := p.baseOf(c.index)
 	for _, s := range spans {
 		s.Reverse = false
-		of := s.AsRange(p.newRange(), base)
+		rg := s.AsRange(p.newRange(), base)
 		if c.index != nil && c.words == nil { // only the IDs count, so spare copying the prefix
-			of.Cut = len(of.Prefix)
+			rg.Cut = len(rg.Prefix)
 		}
-		t.ranges = append(t.ranges, of)
+		t.ranges = append(t.ranges, rg)
 	}
 	if c.index != nil {
 		for id := range c.index.marked { // it may belong to the range, whatever the entries say
@@ -114,6 +118,7 @@ func (p *plan) addTerm(c *condition, spans ...table.Span) *term {
 	return t
 }
 
+// addID adds an ID to a term and counts its memory, unless a range of IDs rules it out.
 func (p *plan) addID(t *term, id []byte, flags idFlags) {
 	if p.admitsID(id) {
 		t.ids.Add(id, int64(flags))
@@ -127,12 +132,15 @@ func (p *plan) addVia(c *condition) error {
 	t := p.addTerm(c)
 	from := newPlan(c.via.sorted(sortOrder{}), p.r, p.call, c.via.table.NewValue())
 	defer from.close()
-	id, source := []byte(c.prefixes[0]), table.Keyed(c.via.from)
+	scope := c.prefixes[0]
+	id := []byte(scope)
+	source := table.Keyed(c.via.from)
 	from.skipped = func(rest []byte) error {
 		if end := bytes.IndexByte(rest, ' '); end >= 0 { // the ID of an entry follows
 			rest = rest[:end]
 		}
-		if id = append(id[:len(c.prefixes[0])], rest...); len(id) <= table.MaxKeySize {
+		id = append(id[:len(scope)], rest...)
+		if len(id) <= table.MaxKeySize {
 			p.addID(t, id, 0)
 		}
 		return p.checkMemory(source)
@@ -140,7 +148,8 @@ func (p *plan) addVia(c *condition) error {
 	if err := from.prepare(table.Query{AnyType: p.anyType}); err != nil {
 		return err
 	}
-	from.held, from.skip = p.held, table.MaxSkip
+	from.held = p.held
+	from.skip = table.MaxSkip
 	return from.run()
 }
 
@@ -177,8 +186,11 @@ func (p *plan) collectIDs() error {
 	if p.filters != nil {
 		return p.eachCandidate(func(rec *fetched) (bool, error) {
 			belongs, err := p.qualifies(rec)
-			if err != nil || !belongs {
-				return true, err
+			if err != nil {
+				return false, err
+			}
+			if !belongs {
+				return true, nil
 			}
 			p.total++
 			return true, p.collect(rec.id)
@@ -200,7 +212,7 @@ func (p *plan) collectIDs() error {
 	return nil
 }
 
-// sourceOf takes an index that may be nil.
+// sourceOf returns the index, or the table for nil, so that an error can name it.
 func (p *plan) sourceOf(x *openIndex) table.Keyed {
 	if x == nil {
 		return p.table
@@ -217,11 +229,13 @@ func (p *plan) gather() error {
 	if len(p.terms) > 1 { // one of them may be short
 		size /= 4
 	}
-	for read := 0; p.found == nil; size = termStep(read) {
+	read := 0
+	for p.found == nil {
 		if err := p.readTerms(size); err != nil {
 			return err
 		}
 		read += size
+		size = termStep(read)
 	}
 	return nil
 }
@@ -233,7 +247,8 @@ func termStep(read int) int { return table.KeysAtOnce * min(1+read/(8*table.Keys
 func (p *plan) readTerms(size int) error {
 	if err := p.makeTerms(); err != nil {
 		return err
-	} else if err := p.readKeys(p.terms, size); err != nil {
+	}
+	if err := p.readKeys(p.terms, size); err != nil {
 		return err
 	}
 	var least *term
@@ -249,7 +264,9 @@ func (p *plan) readTerms(size int) error {
 	if least.isReadWhole() && slices.ContainsFunc(p.terms, mayBeShorter) {
 		return nil // it has not had to take turns
 	}
-	p.found, p.sawEnd, p.exists = p.newSet(least.ids), true, least.via == nil
+	p.found = p.newSet(least.ids)
+	p.sawEnd = true
+	p.exists = least.via == nil
 	p.unread = slices.DeleteFunc(slices.Clone(p.terms), func(t *term) bool { return t == least })
 	p.intersect()
 	return nil
@@ -260,23 +277,24 @@ func (p *plan) readKeys(terms []*term, size int) error {
 	var ranges []*bulkread.Range
 	for _, t := range terms {
 		from := len(ranges)
-		for _, of := range t.ranges {
-			if !of.Ended {
-				ranges = append(ranges, of)
+		for _, rg := range t.ranges {
+			if !rg.Ended {
+				ranges = append(ranges, rg)
 			}
 		}
-		for _, of := range ranges[from:] {
-			of.Limit = max(size/(len(ranges)-from), 4)
+		for _, rg := range ranges[from:] {
+			rg.Limit = max(size/(len(ranges)-from), 4)
 		}
 	}
 	if len(ranges) == 0 {
 		return nil
-	} else if err := bulkread.Keys(p.r, ranges, &p.series); err != nil {
+	}
+	if err := bulkread.Keys(p.r, ranges, &p.series); err != nil {
 		return err
 	}
 	for _, t := range terms {
-		for _, of := range t.ranges {
-			if err := p.addIDs(t, of); err != nil {
+		for _, rg := range t.ranges {
+			if err := p.addIDs(t, rg); err != nil {
 				return err
 			}
 		}
@@ -288,14 +306,16 @@ func (p *plan) readKeys(terms []*term, size int) error {
 }
 
 // addIDs moves the IDs of the keys that a range has just read to its term.
-func (p *plan) addIDs(t *term, of *bulkread.Range) error {
-	keys := &of.Keys
+func (p *plan) addIDs(t *term, rg *bulkread.Range) error {
+	keys := &rg.Keys
 	soon := expiryHorizon(p.r, keys)
 	for i := range keys.Len() {
-		place, flags := keys.At(i), idFlags(0)
+		place := keys.At(i)
 		if t.admits != nil && !t.admits(place) {
 			continue
-		} else if of == t.long || t.index != nil && expiresBefore(keys, i, soon) {
+		}
+		var flags idFlags
+		if rg == t.long || (t.index != nil && expiresBefore(keys, i, soon)) {
 			flags = doubtful
 		}
 		id := p.idAt(t.index, place)
@@ -316,7 +336,8 @@ func (p *plan) addIDs(t *term, of *bulkread.Range) error {
 	return nil
 }
 
-// intersect keeps the candidates that all terms have which have ended by now.
+// intersect narrows the candidates by the terms that have ended by now, and notes which conditions
+// are still open.
 func (p *plan) intersect() {
 	p.unread = slices.DeleteFunc(p.unread, func(t *term) bool {
 		if !t.hasEnded() {
@@ -328,45 +349,56 @@ func (p *plan) intersect() {
 		return true
 	})
 	p.open = slices.DeleteFunc(slices.Clone(p.conditions), func(c *condition) bool {
+		if c.index == nil {
+			return true
+		}
 		hasAllTerms := !c.onlyTest && (c.words == nil || len(c.words.whole) <= wordTerms)
-		return c.index == nil ||
-			hasAllTerms && !slices.ContainsFunc(p.unread, func(t *term) bool { return t.condition == c })
+		isOwnTerm := func(t *term) bool { return t.condition == c }
+		return hasAllTerms && !slices.ContainsFunc(p.unread, isOwnTerm)
 	})
 }
 
 // isSure reports whether a candidate is known to meet all conditions.
 func (p *plan) isSure(i int) bool {
 	flags := p.found.flags[i]
-	return flags&tested != 0 || flags&doubtful == 0 && p.exists && len(p.open) == 0
+	if flags&tested != 0 {
+		return true
+	}
+	return flags&doubtful == 0 && p.exists && len(p.open) == 0
 }
 
 // countCandidates sets the total of a plan without filters. It tests the candidates that are not
-// sure against their listings, and reads on in the terms if that turns out to be dear.
+// sure against their listings, and reads on in the terms if that turns out to be costly.
 func (p *plan) countCandidates() error {
 	if err := p.gather(); err != nil {
 		return err
 	}
-	isDear, hasReadOn := table.DoorOf(p.r).IsLimited() && p.found.left >= manyInTransaction, false
+	isCostly := table.DoorOf(p.r).IsLimited() && p.found.left >= manyInTransaction
+	hasReadMore := false
+	size := firstTests
 	var batch []int
-	for next, size := 0, firstTests; next < len(p.found.flags); {
-		if isDear && !hasReadOn {
-			if err := p.readOn(keysPerMiss * (len(p.found.flags) - next)); err != nil {
+	for next := 0; next < len(p.found.flags); {
+		if isCostly && !hasReadMore {
+			if err := p.readMoreKeys(keysPerMiss * (len(p.found.flags) - next)); err != nil {
 				return err
 			}
-			hasReadOn = true
+			hasReadMore = true
 		}
-		for batch = batch[:0]; next < len(p.found.flags) && len(batch) < size; next++ {
+		batch = batch[:0]
+		for next < len(p.found.flags) && len(batch) < size {
 			if p.found.has(next) && !p.isSure(next) {
 				batch = append(batch, next)
 			}
+			next++
 		}
-		fromDisk, isLocal, err := p.test(batch)
+		fromDisk, isLocal, err := p.testCandidates(batch)
 		if err != nil {
 			return err
 		}
 		isFirst := size == firstTests
-		isDear, size = 4*fromDisk > len(batch), min(4*size, table.KeysAtOnce)
-		if isFirst && isLocal && !isDear {
+		isCostly = 4*fromDisk > len(batch)
+		size = min(4*size, table.KeysAtOnce)
+		if isFirst && isLocal && !isCostly {
 			if err := p.readShortTerms(); err != nil {
 				return err
 			}
@@ -379,36 +411,45 @@ func (p *plan) countCandidates() error {
 	return nil
 }
 
-// test removes those of some candidates that do not qualify.
-func (p *plan) test(batch []int) (fromDisk int, isLocal bool, _ error) {
+// testCandidates removes those of some candidates whose records are gone, or no longer listed. Its
+// results are those of fetch.
+func (p *plan) testCandidates(batch []int) (fromDisk int, isLocal bool, _ error) {
 	if p.passAsExisting(batch) {
 		return 0, true, nil
 	}
-	return p.fetch(len(batch), func(i int) []byte { return p.found.ids.At(batch[i]) },
-		func(i int, rec *fetched) (_ bool, err error) {
-			isListed, conditions := rec != nil, p.open
-			if p.found.flags[batch[i]]&doubtful != 0 {
-				conditions = p.conditions
+	id := func(i int) []byte { return p.found.ids.At(batch[i]) }
+	return p.fetch(len(batch), id, func(i int, rec *fetched) (_ bool, err error) {
+		candidate := batch[i]
+		conditions := p.open
+		if p.found.flags[candidate]&doubtful != 0 {
+			conditions = p.conditions
+		}
+		isListed := false
+		if rec != nil {
+			isListed, err = p.isListed(rec, conditions)
+			if err != nil {
+				return false, err
 			}
-			if isListed {
-				isListed, err = p.isListed(rec, conditions)
-			}
-			if p.found.flags[batch[i]] |= tested; !isListed {
-				p.found.remove(batch[i])
-			}
-			return true, err
-		})
+		}
+		p.found.flags[candidate] |= tested
+		if !isListed {
+			p.found.remove(candidate)
+		}
+		return true, nil
+	})
 }
 
-// passAsExisting is test for candidates that only have to exist, such as those of a Via. It does
-// nothing and returns false unless the store's cache shows that they all do.
+// passAsExisting marks candidates as tested that only have to exist, such as those of a Via. It
+// does nothing and returns false unless the store's cache shows that they all do.
 func (p *plan) passAsExisting(batch []int) bool {
 	isDoubtful := func(i int) bool { return p.found.flags[i]&doubtful != 0 }
+	if len(p.open) > 0 || slices.ContainsFunc(batch, isDoubtful) {
+		return false
+	}
 	key := func(dst []byte, i int) []byte {
 		return p.table.Keys.AppendRecord(dst, p.found.ids.At(batch[i]))
 	}
-	if len(p.open) > 0 || slices.ContainsFunc(batch, isDoubtful) ||
-		!bulkread.AllExist(p.r, len(batch), key) {
+	if !bulkread.AllExist(p.r, len(batch), key) {
 		return false
 	}
 	for _, i := range batch {
@@ -443,8 +484,8 @@ func (p *plan) readShortTerms() error {
 	return nil
 }
 
-// readOn reads up to so many more keys of each unread term.
-func (p *plan) readOn(most int) error {
+// readMoreKeys reads up to so many more keys of each unread term.
+func (p *plan) readMoreKeys(most int) error {
 	for read := 0; read < most && len(p.unread) > 0; read += termStep(read) {
 		if err := p.readKeys(p.unread, termStep(read)); err != nil {
 			return err
@@ -457,13 +498,18 @@ func (p *plan) readOn(most int) error {
 // gatherKeyless leaves as candidates those that may lack a key in the index of OrderBy. There are
 // mostly none, and the entries show that more cheaply than the records.
 func (p *plan) gatherKeyless() error {
-	if err := p.gather(); err != nil || p.found.left == 0 {
+	if err := p.gather(); err != nil {
 		return err
 	}
-	x, s := p.order.index, p.order.span
+	if p.found.left == 0 {
+		return nil
+	}
+	x := p.order.index
+	s := p.order.span
 	s.Reverse = false
 	keys := p.readPlaces(s, table.KeysAtOnce, false)
-	for budget := entriesPerCandidate * p.found.left; budget > 0 && p.found.left > 0; {
+	budget := entriesPerCandidate * p.found.left
+	for budget > 0 && p.found.left > 0 {
 		chunk, ended, err := keys.next(min(budget, table.KeysAtOnce))
 		if err != nil {
 			return err
@@ -471,13 +517,15 @@ func (p *plan) gatherKeyless() error {
 		soon := expiryHorizon(p.r, chunk)
 		for i := range chunk.Len() {
 			id := p.idAt(x, chunk.At(i))
-			if at := p.found.find(id); at >= 0 && !x.isMarked(id) && !expiresBefore(chunk, i, soon) {
+			at := p.found.find(id)
+			if at >= 0 && !x.isMarked(id) && !expiresBefore(chunk, i, soon) {
 				p.found.remove(at)
 			}
 		}
-		if budget -= chunk.Len(); ended {
+		if ended {
 			break
 		}
+		budget -= chunk.Len()
 	}
 	return nil
 }

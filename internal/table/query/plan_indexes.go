@@ -19,12 +19,14 @@ type openIndex struct {
 	entries int             // that were read
 }
 
+// schemaCopy is the schema as the plan has read it in one shard.
 type schemaCopy struct {
 	shard cluster.Shard
 	format.Schema
 }
 
-func (p *plan) use(x *table.Index, home string) *openIndex {
+// useIndex returns the plan's openIndex for an index, which it adds at the first call.
+func (p *plan) useIndex(x *table.Index, home string) *openIndex {
 	for _, open := range p.indexes {
 		if open.Index == x {
 			return open
@@ -44,20 +46,25 @@ func (p *plan) schemaAt(home string) (format.Schema, error) {
 		}
 	}
 	s, err := p.table.ReadSchema(p.r, beside)
-	if err == nil {
-		p.schemas = append(p.schemas, schemaCopy{shard, s})
+	if err != nil {
+		return format.Schema{}, err
 	}
-	return s, err
+	p.schemas = append(p.schemas, schemaCopy{shard, s})
+	return s, nil
 }
 
-// state is index.state for a partitioned table.
-func (p *plan) state(x *openIndex) (number int, flagged bool, _ error) {
+// readState returns the number of an index of a partitioned table, and whether it may have marks.
+// Unlike table.Index.State, it reads one copy of the schema for all indexes in a shard.
+func (p *plan) readState(x *openIndex) (number int, flagged bool, _ error) {
 	s, err := p.schemaAt(x.home)
 	if err != nil {
 		return 0, false, err
 	}
 	stored, err := x.BuiltIn(s)
-	return stored.Number, s.MayHaveMarks(stored), err
+	if err != nil {
+		return 0, false, err
+	}
+	return stored.Number, s.MayHaveMarks(stored), nil
 }
 
 // openIndexes reads the numbers and the marks. No record is missed if marks change later: a mark
@@ -67,7 +74,8 @@ func (p *plan) openIndexes() (err error) {
 	for _, x := range p.indexes {
 		mayHaveMarks := true
 		if p.table.Keys.Partitioned {
-			if x.number, mayHaveMarks, err = p.state(x); err != nil {
+			x.number, mayHaveMarks, err = p.readState(x)
+			if err != nil {
 				return err
 			}
 		}
@@ -80,10 +88,12 @@ func (p *plan) openIndexes() (err error) {
 		return err
 	}
 	for i, marks := range lists {
-		x := p.use(flagged[i], "")
-		if x.number, err = x.NumberAmong(marks, x.number); err != nil {
+		x := p.useIndex(flagged[i], "")
+		x.number, err = x.NumberAmong(marks, x.number)
+		if err != nil {
 			return err
-		} else if len(marks.IDs) > 0 {
+		}
+		if len(marks.IDs) > 0 {
 			x.marked = make(map[string]bool, len(marks.IDs))
 		}
 		for _, id := range marks.IDs {
@@ -93,37 +103,23 @@ func (p *plan) openIndexes() (err error) {
 	return nil
 }
 
-// isMarked takes an index that may be nil.
+// isMarked reports whether the entries of a record may be out of date. The index may be nil.
 func (x *openIndex) isMarked(id []byte) bool {
 	return x != nil && x.marked != nil && x.marked[string(id)]
 }
 
-// stillBuilt fails if an index was dropped, and so may have lost entries while the plan read them.
-func (p *plan) stillBuilt() error {
-	if !p.sawEnd || len(p.indexes) == 0 || table.DoorOf(p.r).Notes() != nil { // reads of one moment
+// checkStillBuilt fails if an index was dropped, and so may have lost entries while the plan read
+// them.
+func (p *plan) checkStillBuilt() error {
+	if !p.sawEnd || len(p.indexes) == 0 {
 		return nil
 	}
-	numbers := make([]int, len(p.indexes))
-	if p.table.Keys.Partitioned {
-		p.schemas = nil
-		for i, x := range p.indexes {
-			var err error
-			if numbers[i], _, err = p.state(x); err != nil {
-				return err
-			}
-		}
-	} else {
-		keys := make([][]byte, len(p.indexes))
-		for i, x := range p.indexes {
-			keys[i] = p.table.Keys.Built(x.Name)
-		}
-		items, err := p.r.GetMany(keys)
-		if err != nil {
-			return err
-		}
-		for i, it := range items {
-			numbers[i], _ = strconv.Atoi(string(it.Value))
-		}
+	if table.DoorOf(p.r).Notes() != nil { // its reads are of one moment
+		return nil
+	}
+	numbers, err := p.readIndexNumbers()
+	if err != nil {
+		return err
 	}
 	for i, x := range p.indexes {
 		if numbers[i] != x.number {
@@ -131,6 +127,34 @@ func (p *plan) stillBuilt() error {
 		}
 	}
 	return nil
+}
+
+// readIndexNumbers returns the number that each index of the plan has now.
+func (p *plan) readIndexNumbers() ([]int, error) {
+	numbers := make([]int, len(p.indexes))
+	if p.table.Keys.Partitioned {
+		p.schemas = nil // so that they are read again
+		for i, x := range p.indexes {
+			number, _, err := p.readState(x)
+			if err != nil {
+				return nil, err
+			}
+			numbers[i] = number
+		}
+		return numbers, nil
+	}
+	keys := make([][]byte, len(p.indexes))
+	for i, x := range p.indexes {
+		keys[i] = p.table.Keys.Built(x.Name)
+	}
+	items, err := p.r.GetMany(keys)
+	if err != nil {
+		return nil, err
+	}
+	for i, it := range items {
+		numbers[i], _ = strconv.Atoi(string(it.Value)) // 0 if the index is not built
+	}
+	return numbers, nil
 }
 
 // baseOf returns the prefix of an index's entries. For nil, it is that of the records.

@@ -24,11 +24,13 @@ func runGated(r kv.Reader, call bulkread.Call, run func() error) error {
 	return call.Repeat(run)
 }
 
-// checkMemory takes the table or index whose keys have just been added.
-func (p *plan) checkMemory(of table.Keyed) error {
+// checkMemory fails if the plan holds too much, and may wait for a place among the large queries.
+// The error names the table or index whose keys have just been added.
+func (p *plan) checkMemory(source table.Keyed) error {
 	if p.held > MaxHeld {
 		return fmt.Errorf("%w: a query would hold more than %d MiB of IDs and sort keys from %s; "+
-			"narrow it by a longer prefix or by bounds", kv.ErrTooLarge, MaxHeld>>20, of.Title())
+			"narrow it by a longer prefix or by bounds",
+			kv.ErrTooLarge, MaxHeld>>20, source.Title())
 	}
 	return p.call.Hold(p.held)
 }

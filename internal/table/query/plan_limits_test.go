@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/testing/testtable"
 )
 
-// These tests begin with a plan or a loop that holds nearly all the memory that it may. The tests of
-// kvtable have the rest.
+// These tests begin with a plan or a loop that holds nearly all the memory that it may. The tests
+// of kvtable have the rest.
 
 type contact struct {
 	Org, Name string

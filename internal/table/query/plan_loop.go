@@ -32,7 +32,8 @@ func (g *givenIDs) add(id []byte) {
 // that it could meet one again which the loop's body has changed.
 func (p *plan) mayMeetAgain() bool {
 	o := &p.order
-	return o.ranksChange() && (o.kind >= byIndex || o.takesFirst || p.races)
+	isSorted := o.kind == byIndex || o.kind == byFunction
+	return o.ranksChange() && (isSorted || o.takesFirst || p.races)
 }
 
 // beginTermsEarly keeps the records that a loop adds in a transaction from becoming candidates. A

@@ -33,10 +33,11 @@ var idleBuffers = sync.Pool{New: func() any { return new(buffers) }}
 
 func takeBuffers() *buffers { return idleBuffers.Get().(*buffers) }
 
+// release leaves the buffers to the next plan, unless they have grown too large.
 func (b *buffers) release() {
 	size := 0
-	for _, of := range b.ranges {
-		size += of.Keys.Size()
+	for _, rg := range b.ranges {
+		size += rg.Keys.Size()
 	}
 	if size <= maxPooled && len(b.ranges) <= table.ScanPage {
 		clear(b.keys[:cap(b.keys)]) // they would keep a record alive
@@ -50,16 +51,17 @@ func (b *buffers) newRange() *bulkread.Range {
 	if b.taken == len(b.ranges) {
 		b.ranges = append(b.ranges, new(bulkread.Range))
 	}
-	of := b.ranges[b.taken]
+	rg := b.ranges[b.taken]
 	b.taken++
-	*of = bulkread.Range{Keys: of.Keys}
-	of.Keys.Reset()
-	return of
+	*rg = bulkread.Range{Keys: rg.Keys}
+	rg.Keys.Reset()
+	return rg
 }
 
 func (b *buffers) newList() *bulkread.List { return &b.newRange().Keys }
 
-// untagged is keypart.Untagged. The next call may overwrite its result.
+// untagged returns a stored ID without its hash tag, as keypart.Untagged does, but mostly without
+// allocating. The next call may overwrite its result.
 func (b *buffers) untagged(stored []byte) []byte {
 	if !table.HasPrefix(stored, "{") {
 		return stored
@@ -68,7 +70,8 @@ func (b *buffers) untagged(stored []byte) []byte {
 	if bytes.IndexByte(first, '|') >= 0 { // an escape, which is rare
 		return []byte(keypart.Untagged(string(stored)))
 	}
-	b.plain = append(append(b.plain[:0], first...), rest...)
+	b.plain = append(b.plain[:0], first...)
+	b.plain = append(b.plain, rest...)
 	return b.plain
 }
 
@@ -76,12 +79,14 @@ func (b *buffers) untagged(stored []byte) []byte {
 type idSet struct {
 	ids   *bulkread.List
 	flags []idFlags // for each of the list
-	// A slot is 0, or has a place in the list plus one. The bits that no place needs are those of the
-	// ID's hash. So a lookup seldom compares with another ID, which would miss the processor's cache.
+	// A slot is 0, or has a place in the list plus one. The bits that no place needs are those of
+	// the ID's hash. So a lookup seldom compares with another ID, which would miss the processor's
+	// cache.
 	slots []uint32
 	left  int // how many are not removed
 }
 
+// idFlags is what a plan knows about a candidate.
 type idFlags uint8
 
 const (
@@ -93,11 +98,16 @@ const (
 
 var idSeed = maphash.MakeSeed()
 
-// newSet takes a list with flags in the place of expiries. An ID may be in it several times.
+// newSet returns the set of the IDs in a list, which has flags in the place of expiries. An ID may
+// be in the list several times. It overwrites the set of the last call.
 func (b *buffers) newSet(ids *bulkread.List) *idSet {
-	s, count := &b.set, ids.Len()
-	*s = idSet{ids: ids, flags: zeroed(s.flags, count),
-		slots: zeroed(s.slots, 1<<bits.Len(uint(2*count)))}
+	s := &b.set
+	count := ids.Len()
+	*s = idSet{
+		ids:   ids,
+		flags: zeroed(s.flags, count),
+		slots: zeroed(s.slots, 1<<bits.Len(uint(2*count))),
+	}
 	for i := range count {
 		slot, tag := s.slot(ids.At(i))
 		if *slot == 0 {
@@ -111,15 +121,17 @@ func (b *buffers) newSet(ids *bulkread.List) *idSet {
 	return s
 }
 
+// zeroed returns so many zero elements, in the memory of old if that has room.
 func zeroed[E any](old []E, size int) []E {
 	fresh := slices.Grow(old[:0], size)[:size]
 	clear(fresh)
 	return fresh
 }
 
-// slot returns the one that has an ID, or would get it, and the bits of the hash for that slot.
+// slot returns the slot that has an ID, or would get it, and the bits of the hash for that slot.
 func (s *idSet) slot(id []byte) (_ *uint32, tag uint32) {
-	hash, mask := uint32(maphash.Bytes(idSeed, id)), uint32(len(s.slots)-1)
+	hash := uint32(maphash.Bytes(idSeed, id))
+	mask := uint32(len(s.slots) - 1)
 	tag = hash &^ mask
 	for ; ; hash++ {
 		slot := &s.slots[hash&mask]
@@ -129,7 +141,7 @@ func (s *idSet) slot(id []byte) (_ *uint32, tag uint32) {
 	}
 }
 
-// placeIn returns -1 for an empty slot.
+// placeIn returns the place in the list that a slot has, or -1 for an empty slot.
 func (s *idSet) placeIn(slot uint32) int { return int(slot&uint32(len(s.slots)-1)) - 1 }
 
 // find returns the place of an ID in the list, or -1 if the set lacks it.
@@ -157,7 +169,8 @@ func (s *idSet) keep(other *bulkread.List) {
 		}
 	}
 	for i, flags := range s.flags {
-		if s.flags[i] &^= met; flags&(met|removed) == 0 {
+		s.flags[i] &^= met
+		if flags&(met|removed) == 0 {
 			s.remove(i)
 		}
 	}

@@ -10,12 +10,14 @@ import (
 	"github.com/hessonite/kv/internal/table/format"
 )
 
+// This file chooses the order of a plan, and gives each record its rank in it.
+
 // orderKind says what the rank of a record is. A cursor holds a rank, so that must not change.
 type orderKind uint8
 
 const (
-	byOwnKey   orderKind = iota // span.rank of its place in the selection's table or index
-	byWord                      // span.rank of the place of its first word that matches
+	byOwnKey   orderKind = iota // Span.Rank of its place in the selection's table or index
+	byWord                      // Span.Rank of the place of its first word that matches
 	byID                        // a space and its ID
 	byIndex                     // its place in the index of OrderBy, or without one as byID
 	byFunction                  // its key of SortBy, a space and its ID
@@ -33,15 +35,23 @@ type ordering struct {
 	isNarrowed          bool       // see narrowOrder
 }
 
+// chooseOrder sets the order of the result, and the span that a walk in it reads.
 func (p *plan) chooseOrder(q table.Query) (err error) {
-	first, by, o := p.conditions[0], p.Selection.order, &p.order
+	first := p.conditions[0]
+	by := p.Selection.order
+	o := &p.order
 	switch {
 	case by.key != nil:
 		o.kind = byFunction
 	case by.index != nil:
-		o.kind, o.prefix = byIndex, by.prefix.Text
-		o.span, err = p.table.SpanOf(by.index, p.r, table.Query{Prefix: by.prefix, AnyType: q.AnyType})
-		o.index = p.use(by.index, o.span.Home())
+		o.kind = byIndex
+		o.prefix = by.prefix.Text
+		underPrefix := table.Query{Prefix: by.prefix, AnyType: q.AnyType}
+		o.span, err = p.table.SpanOf(by.index, p.r, underPrefix)
+		o.index = p.useIndex(by.index, o.span.Home()) // the trace names it, also after an error
+		if err != nil {
+			return err
+		}
 		p.narrowOrder()
 	case first.words != nil:
 		o.index = first.index
@@ -49,13 +59,14 @@ func (p *plan) chooseOrder(q table.Query) (err error) {
 	case p.from == nil:
 		o.kind = byID
 	default:
-		o.index, o.span = first.index, first.span
+		o.index = first.index
+		o.span = first.span
 		first.isWalked = true
 		o.repeats = p.repeats && (p.isWhole() || p.skipped != nil)
 		o.takesFirst = p.repeats && !o.repeats
 	}
 	o.span.Reverse = q.Reverse
-	return err
+	return nil
 }
 
 // narrowOrder spares the walk of OrderBy the keys that a condition of the same index rules out, as
@@ -71,7 +82,8 @@ func (p *plan) narrowOrder() {
 		if !isOne || !strings.HasPrefix(s.Prefix, o.span.Prefix) {
 			continue
 		}
-		c.isWalked, o.isNarrowed = true, true
+		c.isWalked = true
+		o.isNarrowed = true
 		o.span.Prefix = s.Prefix
 		o.span = o.span.NotBelow(s.From)
 		if s.To != "" {
@@ -82,7 +94,8 @@ func (p *plan) narrowOrder() {
 
 // orderName tells apart the orders whose ranks do not compare, for the checksum of a cursor.
 func (p *plan) orderName() string {
-	switch o := &p.order; {
+	o := &p.order
+	switch {
 	case o.kind == byOwnKey && p.merges:
 		return p.from.OrderName() + " merged"
 	case o.kind == byOwnKey:
@@ -95,15 +108,20 @@ func (p *plan) orderName() string {
 	return p.table.OrderName() + " by function"
 }
 
+// isKeyless reports whether a rank has only an ID, and no key before it.
 func isKeyless(rank string) bool { return strings.HasPrefix(rank, " ") }
 
+// compare orders two ranks. With OrderBy and SortBy, records without a key come last, also in
+// reverse.
 func (o *ordering) compare(a, b string) int {
-	if o.kind >= byIndex && isKeyless(a) != isKeyless(b) {
+	isSorted := o.kind == byIndex || o.kind == byFunction
+	if isSorted && isKeyless(a) != isKeyless(b) {
 		if isKeyless(a) {
 			return 1
 		}
 		return -1
-	} else if o.span.Reverse {
+	}
+	if o.span.Reverse {
 		return strings.Compare(b, a)
 	}
 	return strings.Compare(a, b)
@@ -111,7 +129,7 @@ func (o *ordering) compare(a, b string) int {
 
 // needsOnlyIDs reports whether the rank of a record follows from its ID.
 func (o *ordering) needsOnlyIDs() bool {
-	return o.kind == byID || o.kind == byOwnKey && o.index == nil
+	return o.kind == byID || (o.kind == byOwnKey && o.index == nil)
 }
 
 // ranksChange reports whether a write can move a record of the result to another place in it.
@@ -119,7 +137,8 @@ func (o *ordering) ranksChange() bool { return !o.needsOnlyIDs() && !o.repeats }
 
 // ahead returns what the walk has to read behind a rank, which may be "".
 func (o *ordering) ahead(rank string) table.Span {
-	switch s := o.span; {
+	s := o.span
+	switch {
 	case rank == "":
 		return s
 	case o.kind == byIndex && isKeyless(rank):
@@ -141,7 +160,7 @@ func (o *ordering) rankAt(place string) string {
 	return o.span.Rank(place)
 }
 
-// rankOfID is for a record whose ID says all, or which has no key.
+// rankOfID returns the rank of a record in an order of IDs, or of one that has no key.
 func (p *plan) rankOfID(id []byte) string {
 	if p.order.kind == byOwnKey {
 		return p.order.span.Rank(p.table.Keys.Stored(string(id)))
@@ -151,7 +170,8 @@ func (p *plan) rankOfID(id []byte) string {
 
 // ranksOf returns the ranks of a record that qualifies. The next call overwrites them.
 func (p *plan) ranksOf(rec *fetched) ([]string, error) {
-	o, ranks := &p.order, p.ranks[:0]
+	o := &p.order
+	ranks := p.ranks[:0]
 	rankOf := func(key []byte) string {
 		return o.span.Rank(p.table.Keys.Place(string(key), string(rec.id)))
 	}
@@ -160,20 +180,25 @@ func (p *plan) ranksOf(rec *fetched) ([]string, error) {
 	case o.kind == byFunction:
 		if err := p.decode(rec); err != nil {
 			return nil, err
-		} else if key := p.Selection.order.key(p.value); !key.IsNone() {
-			ranks = append(ranks, key.Text[:min(len(key.Text), table.MaxKeySize)]+" "+string(rec.id))
+		}
+		key := p.Selection.order.key(p.value)
+		if !key.IsNone() {
+			text := key.Text[:min(len(key.Text), table.MaxKeySize)]
+			ranks = append(ranks, text+" "+string(rec.id))
 		}
 	case o.kind == byWord:
 		key, err := p.matchingKey(p.conditions[0], rec)
-		if key == nil {
+		if err != nil || key == nil {
 			return nil, err
 		}
 		ranks = append(ranks, rankOf(key))
 	case o.kind == byIndex:
 		for _, key := range p.keysOf(o.index, rec) {
 			if !table.HasPrefix(key, table.FirstPart(table.Key{Text: o.prefix})) {
-				return nil, fmt.Errorf("%w: the keys of %s do not begin with the prefix of OrderBy; "+
-					"give OrderBy the zero Key, or an index whose keys do", kv.ErrInvalid, o.index.Title())
+				return nil, fmt.Errorf(
+					"%w: the keys of %s do not begin with the prefix of OrderBy; "+
+						"give OrderBy the zero Key, or an index whose keys do",
+					kv.ErrInvalid, o.index.Title())
 			}
 			if len(ranks) == 0 && table.HasPrefix(key, o.prefix) {
 				ranks = append(ranks, rankOf(key))
@@ -196,8 +221,8 @@ func (p *plan) ranksOf(rec *fetched) ([]string, error) {
 	return ranks, nil
 }
 
-// stillHas reports whether a record that qualifies has the rank at which it was listed.
-func (p *plan) stillHas(rec *fetched, at *ranked) (bool, error) {
+// stillHasRank reports whether a record that qualifies has the rank at which it was listed.
+func (p *plan) stillHasRank(rec *fetched, at *ranked) (bool, error) {
 	o := &p.order
 	if o.needsOnlyIDs() {
 		return true, nil
@@ -208,10 +233,13 @@ func (p *plan) stillHas(rec *fetched, at *ranked) (bool, error) {
 			func(has []byte) bool { return string(has) == key }), nil
 	}
 	ranks, err := p.ranksOf(rec)
+	if err != nil {
+		return false, err
+	}
 	if o.kind == byWord && len(ranks) > 0 && len(rec.raw) > table.LargeRecord {
 		p.noteOnlyRank(at.id, ranks[0])
 	}
-	return slices.Contains(ranks, at.rank), err
+	return slices.Contains(ranks, at.rank), nil
 }
 
 // noteOnlyRank spares the walk of a word's beginning from reading a large record again for each of

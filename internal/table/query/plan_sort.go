@@ -23,11 +23,13 @@ type shortlist struct {
 	kept  int  // bytes
 }
 
+// wants reports whether a record of some rank would be among the first.
 func (l *shortlist) wants(rank string) bool {
 	return l.size > 0 && l.isAhead(rank) &&
 		(!l.isCut || l.order.compare(rank, l.list[l.size-1].rank) < 0)
 }
 
+// add appends a record. It sorts only when the list has twice its size, so that it seldom does.
 func (l *shortlist) add(at ranked) error {
 	l.list = append(l.list, at)
 	l.held += heldBy(at)
@@ -39,26 +41,30 @@ func (l *shortlist) add(at ranked) error {
 
 func heldBy(at ranked) int { return len(at.rank) + len(at.id) + heldPerRank }
 
+// trim sorts the list, and cuts it to its size.
 func (l *shortlist) trim() {
 	slices.SortFunc(l.list, func(a, b ranked) int { return l.order.compare(a.rank, b.rank) })
 	if len(l.list) > l.size {
-		l.forget(l.size)
+		l.truncate(l.size)
 		l.isCut = true
 	}
 }
 
-// forget shortens the list.
-func (l *shortlist) forget(from int) {
+// truncate drops the records from a place on, and counts their memory as free.
+func (l *shortlist) truncate(from int) {
 	for _, at := range l.list[from:] {
 		l.held -= heldBy(at)
 	}
 	l.list = l.list[:from]
 }
 
-// keep returns a copy of a record, or nil if there are too many.
-func (l *shortlist) keep(rec *fetched) *keptRecord {
-	// A loop may change the records that are yet to come.
-	if l.kept += len(rec.raw); l.isCut || l.kept > maxKept || !l.looksAhead {
+// copyRecord returns a copy of a record, or nil if there are too many.
+func (l *shortlist) copyRecord(rec *fetched) *keptRecord {
+	l.kept += len(rec.raw)
+	if l.isCut || l.kept > maxKept {
+		return nil
+	}
+	if !l.looksAhead { // a loop may change the records that are yet to come
 		return nil
 	}
 	kept := &keptRecord{raw: rec.raw}
@@ -81,14 +87,17 @@ func (p *plan) deliverFirst(offer func(*shortlist) error) error {
 			return err
 		}
 		l.trim()
-		if err := p.deliver(l.list); err != nil || p.wanted() == 0 || !l.isCut {
+		if err := p.deliver(l.list); err != nil {
 			return err
 		}
-		l.forget(0)
+		if p.wanted() == 0 || !l.isCut {
+			return nil
+		}
+		l.truncate(0)
 	}
 }
 
-// sortIDs is for candidates whose ranks follow from their IDs. It reads only the first records.
+// sortIDs delivers candidates whose ranks follow from their IDs. It reads only the first records.
 func (p *plan) sortIDs() error {
 	return p.deliverFirst(func(l *shortlist) error {
 		for i := range p.found.flags {
@@ -96,11 +105,13 @@ func (p *plan) sortIDs() error {
 				continue
 			}
 			id := p.found.ids.At(i)
-			if rank := p.rankOfID(id); l.wants(rank) {
-				sure := p.isSure(i) && p.filters == nil && !p.onlyKeyless
-				if err := l.add(ranked{rank: rank, id: string(id), sure: sure}); err != nil {
-					return err
-				}
+			rank := p.rankOfID(id)
+			if !l.wants(rank) {
+				continue
+			}
+			sure := p.isSure(i) && p.filters == nil && !p.onlyKeyless
+			if err := l.add(ranked{rank: rank, id: string(id), sure: sure}); err != nil {
+				return err
 			}
 		}
 		return nil
@@ -112,28 +123,40 @@ func (p *plan) sortIDs() error {
 func (p *plan) sortRecords() error {
 	counts := p.counts && p.found == nil
 	return p.deliverFirst(func(l *shortlist) error {
-		defer func() { counts = false }()
+		defer func() { counts = false }() // a longer shortlist meets the same records again
 		return p.eachCandidate(func(rec *fetched) (bool, error) {
 			if p.onlyKeyless && p.hasKey(rec) {
 				return true, nil
-			} else if belongs, err := p.qualifies(rec); !belongs {
-				return true, err
+			}
+			belongs, err := p.qualifies(rec)
+			if err != nil {
+				return false, err
+			}
+			if !belongs {
+				return true, nil
 			}
 			ranks, err := p.ranksOf(rec)
+			if err != nil {
+				return false, err
+			}
 			for _, rank := range ranks {
 				if counts {
 					p.total++
 				}
-				if err == nil && l.wants(rank) {
-					err = l.add(ranked{rank: rank, id: string(rec.id), sure: true, kept: l.keep(rec)})
+				if !l.wants(rank) {
+					continue
+				}
+				at := ranked{rank: rank, id: string(rec.id), sure: true, kept: l.copyRecord(rec)}
+				if err := l.add(at); err != nil {
+					return false, err
 				}
 			}
-			return true, err
+			return true, nil
 		})
 	})
 }
 
-// hasKey reports whether a record has one under the prefix of OrderBy.
+// hasKey reports whether a record has a key under the prefix of OrderBy.
 func (p *plan) hasKey(rec *fetched) bool {
 	return slices.ContainsFunc(p.keysOf(p.order.index, rec),
 		func(key []byte) bool { return table.HasPrefix(key, p.order.prefix) })
@@ -147,8 +170,8 @@ func (p *plan) onlyRangeOfIDs() (_ table.Span, isOnly bool) {
 	return table.Span{}, false
 }
 
-// eachCandidate calls f with the record of each. If only a range of IDs narrows them, it scans that
-// and holds no IDs.
+// eachCandidate calls f with the record of each candidate. If only a range of IDs narrows them, it
+// scans that and holds no IDs.
 func (p *plan) eachCandidate(f func(rec *fetched) (more bool, _ error)) error {
 	if s, isOnly := p.onlyRangeOfIDs(); isOnly && p.found == nil {
 		p.sawEnd = true

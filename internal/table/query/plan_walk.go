@@ -19,19 +19,21 @@ const (
 	termKeysPerRecord = 4
 )
 
-// walk reports whether it has passed all keys. Otherwise the plan has enough, or has candidates
-// that are better sorted.
+// walk delivers the records in the order of their keys, and reports whether it has passed all keys.
+// Otherwise the plan has enough, or has candidates that are better sorted.
 func (p *plan) walk() (ended bool, _ error) {
 	w := &planWalk{plan: p}
-	for size := w.nextSize(); p.wanted() > 0; size = w.nextSize() {
+	for p.wanted() > 0 {
+		size := w.nextSize()
 		if p.races && p.found == nil {
 			if err := p.readTerms(termKeysPerRecord * size); err != nil {
 				return false, err
 			}
 		}
-		if !w.isWorthIt() {
+		if !w.beatsSorting() {
 			return false, w.flush()
-		} else if p.found != nil {
+		}
+		if p.found != nil {
 			size = min(size, w.budget-w.passed)
 		}
 		if w.keys == nil {
@@ -40,17 +42,21 @@ func (p *plan) walk() (ended bool, _ error) {
 			}
 		}
 		chunk, ended, err := w.keys.next(size)
-		if err == nil {
-			err = w.pass(chunk)
-		}
 		if err != nil {
 			return false, err
-		} else if ended && p.wanted() > 0 {
+		}
+		if err := w.passKeys(chunk); err != nil {
+			return false, err
+		}
+		if ended && p.wanted() > 0 {
 			w.pending = append(w.pending, w.marked...)
-			err := w.flush()
+			if err := w.flush(); err != nil {
+				return false, err
+			}
 			p.sawEnd = p.sawEnd || p.wanted() > 0
-			return true, err
-		} else if p.races && p.found == nil {
+			return true, nil
+		}
+		if p.races && p.found == nil {
 			if err := w.flush(); err != nil {
 				return false, err
 			}
@@ -71,11 +77,13 @@ type planWalk struct {
 	checksAll bool     // the keys may include entries that are gone
 }
 
-// isWorthIt reports whether walking on is likely to cost less than sorting the candidates.
-func (w *planWalk) isWorthIt() bool {
+// beatsSorting reports whether walking on is likely to cost less than sorting the candidates. The
+// first call that has candidates sets the budget.
+func (w *planWalk) beatsSorting() bool {
 	if w.found == nil {
 		return true
-	} else if w.budget == 0 {
+	}
+	if w.budget == 0 {
 		if w.order.needsOnlyIDs() || w.found.left <= min(w.wanted(), LoopAhead) {
 			return false
 		}
@@ -99,12 +107,14 @@ func (w *planWalk) nextSize() int {
 	return wanted
 }
 
+// begin opens the reader of the keys, and reads the marked records. size is that of the first step.
 func (w *planWalk) begin(size int) error {
 	o := &w.order
-	w.trusts = w.entriesSayAll()
+	w.trusts = w.entriesSuffice()
 	// If each record is read anyway, the scan may yield entries that are gone. That spares a disk
 	// the lookup of each.
-	w.checksAll = o.index != nil && !w.races && w.found == nil && (w.skip == 0 || w.filters != nil)
+	readsEachRecord := !w.races && w.found == nil && (w.skip == 0 || w.filters != nil)
+	w.checksAll = o.index != nil && readsEachRecord
 	w.keys = w.readPlaces(o.ahead(w.position), size, w.checksAll)
 	return w.findMarked()
 }
@@ -117,41 +127,58 @@ func (w *planWalk) findMarked() error {
 	}
 	var ids [][]byte
 	for _, text := range slices.Sorted(maps.Keys(x.marked)) {
-		if id := []byte(text); w.admitsID(id) && (w.found == nil || w.found.find(id) >= 0) {
+		id := []byte(text)
+		if w.admitsID(id) && (w.found == nil || w.found.find(id) >= 0) {
 			ids = append(ids, id)
 		}
 	}
-	_, _, err := w.fetch(len(ids), func(i int) []byte { return ids[i] },
-		func(i int, rec *fetched) (bool, error) {
-			if rec == nil {
-				return true, nil
-			} else if isListed, err := w.isListed(rec, w.conditions); !isListed {
-				return true, err
+	id := func(i int) []byte { return ids[i] }
+	_, _, err := w.fetch(len(ids), id, func(i int, rec *fetched) (bool, error) {
+		if rec == nil {
+			return true, nil
+		}
+		isListed, err := w.isListed(rec, w.conditions)
+		if err != nil {
+			return false, err
+		}
+		if !isListed {
+			return true, nil
+		}
+		ranks, err := w.ranksOf(rec)
+		if err != nil {
+			return false, err
+		}
+		for _, rank := range ranks {
+			comesAfterWalk := w.order.kind == byIndex && isKeyless(rank) // see findKeyless
+			if w.isAhead(rank) && !comesAfterWalk {
+				w.marked = append(w.marked, ranked{rank: rank, id: string(ids[i])})
 			}
-			ranks, err := w.ranksOf(rec)
-			for _, rank := range ranks {
-				if w.isAhead(rank) && (w.order.kind != byIndex || !isKeyless(rank)) {
-					w.marked = append(w.marked, ranked{rank: rank, id: string(ids[i])})
-				}
-			}
-			return true, err
-		})
+		}
+		return true, nil
+	})
+	if err != nil {
+		return err
+	}
 	slices.SortFunc(w.marked, func(a, b ranked) int { return w.order.compare(a.rank, b.rank) })
-	return err
+	return nil
 }
 
-// pass takes the next keys of the order.
-func (w *planWalk) pass(chunk *bulkread.List) error {
-	o, soon := &w.order, expiryHorizon(w.r, chunk)
+// passKeys takes the next keys of the order. It skips those that it can without their records, and
+// delivers the others in batches, with the marked records in their places.
+func (w *planWalk) passKeys(chunk *bulkread.List) error {
+	o := &w.order
+	soon := expiryHorizon(w.r, chunk)
 	var skipped []byte // the last key that was skipped without making its rank
 	w.passed += chunk.Len()
 	for i := 0; i < chunk.Len() && w.wanted() > 0; i++ {
 		place := chunk.At(i)
 		id := w.idAt(o.index, place)
-		admitted, sure := w.admits(place, id, o.index != nil && expiresBefore(chunk, i, soon))
+		isExpiring := o.index != nil && expiresBefore(chunk, i, soon)
+		admitted, sure := w.admits(place, id, isExpiring)
 		if !admitted {
 			continue
-		} else if sure && w.skip > 0 && len(w.pending)+len(w.marked) == 0 {
+		}
+		if sure && w.skip > 0 && len(w.pending)+len(w.marked) == 0 {
 			skipped = place
 			w.skip--
 			w.accepted++
@@ -163,7 +190,8 @@ func (w *planWalk) pass(chunk *bulkread.List) error {
 			continue
 		}
 		at := ranked{place: string(place), sure: sure}
-		if at.rank = o.rankAt(at.place); o.index == nil {
+		at.rank = o.rankAt(at.place)
+		if o.index == nil {
 			at.id = string(id)
 		} else {
 			at.id = at.place[len(place)-len(id):]
@@ -171,10 +199,12 @@ func (w *planWalk) pass(chunk *bulkread.List) error {
 		if only, isKnown := w.onlyRanks[at.id]; isKnown && only != at.rank {
 			continue
 		}
-		for ; len(w.marked) > 0 && o.compare(w.marked[0].rank, at.rank) < 0; w.marked = w.marked[1:] {
+		for len(w.marked) > 0 && o.compare(w.marked[0].rank, at.rank) < 0 {
 			w.pending = append(w.pending, w.marked[0])
+			w.marked = w.marked[1:]
 		}
-		if w.pending = append(w.pending, at); len(w.pending) >= w.batchSize() {
+		w.pending = append(w.pending, at)
+		if len(w.pending) >= w.batchSize() {
 			if err := w.flush(); err != nil {
 				return err
 			}
@@ -213,6 +243,7 @@ func (w *planWalk) admits(place, id []byte, isExpiring bool) (admitted, sure boo
 	return true, sure
 }
 
+// flush delivers the pending records.
 func (w *planWalk) flush() error {
 	err := w.deliver(w.pending)
 	w.pending = w.pending[:0]
@@ -225,50 +256,71 @@ func (p *plan) idAt(x *openIndex, place []byte) []byte {
 	if x == nil {
 		return p.untagged(place)
 	}
-	return place[bytes.IndexByte(place, ' ')+1:] // it has one space, and LastIndexByte is far slower
+	// A place has one space, and LastIndexByte is far slower.
+	return place[bytes.IndexByte(place, ' ')+1:]
 }
 
 // placeReader reads the places in a span of the order, some at a time.
 type placeReader struct {
 	*plan
-	of     *bulkread.Range
+	rg     *bulkread.Range
 	series int
 	merge  *table.Merge // if the span has several prefixes
 }
 
-// readPlaces takes how many places the caller expects to need.
+// readPlaces returns a reader of a span of the order. size is how many places the caller expects to
+// need. With checksAll, they may include entries that are gone.
 func (p *plan) readPlaces(s table.Span, size int, checksAll bool) *placeReader {
-	pr, base := &placeReader{plan: p, of: p.newRange()}, p.baseOf(p.order.index)
-	if one, isOne := s.AsOneRange(); isOne {
-		one.AsRange(pr.of, base).Candidates = checksAll
-	} else if checksAll {
+	pr := &placeReader{plan: p, rg: p.newRange()}
+	base := p.baseOf(p.order.index)
+	one, isOne := s.AsOneRange()
+	switch {
+	case isOne:
+		one.AsRange(pr.rg, base)
+		pr.rg.Candidates = checksAll
+	case checksAll:
 		pr.merge = s.NewMerge(p.r, base, table.DoorOf(p.r).Candidates(), size)
-	} else {
+	default:
 		pr.merge = s.NewMerge(p.r, base, kv.KeysOnly(), size)
 	}
 	return pr
 }
 
-// next returns a list that the next call overwrites.
+// next returns up to so many more places, in a list that the next call overwrites.
 func (pr *placeReader) next(size int) (places *bulkread.List, ended bool, err error) {
-	places = &pr.of.Keys
+	places = &pr.rg.Keys
 	places.Reset()
-	if pr.merge == nil && !pr.of.Ended {
-		pr.of.Limit = size
-		err = bulkread.Keys(pr.r, []*bulkread.Range{pr.of}, &pr.series)
+	switch {
+	case pr.rg.Ended:
+	case pr.merge == nil:
+		pr.rg.Limit = size
+		err = bulkread.Keys(pr.r, []*bulkread.Range{pr.rg}, &pr.series)
+	default:
+		err = pr.readMerged(size)
 	}
-	for pr.merge != nil && !pr.of.Ended && err == nil && places.Len() < size {
-		var it *kv.Item
-		if it, err = pr.merge.Next(); it == nil {
-			pr.of.Ended = true
-		} else if it.ExpiresAt.IsZero() {
-			places.Add(it.Key[len(pr.merge.Base):], 0)
-		} else {
-			places.Add(it.Key[len(pr.merge.Base):], it.ExpiresAt.UnixMilli())
+	pr.noteEntries(pr.order.index, places.Len()) // also those that came before an error
+	return places, pr.rg.Ended, err
+}
+
+// readMerged fills the list with up to so many places of a span that has several prefixes.
+func (pr *placeReader) readMerged(size int) error {
+	places := &pr.rg.Keys
+	for places.Len() < size {
+		it, err := pr.merge.Next()
+		if err != nil {
+			return err
 		}
+		if it == nil {
+			pr.rg.Ended = true
+			return nil
+		}
+		var expiresAt int64
+		if !it.ExpiresAt.IsZero() {
+			expiresAt = it.ExpiresAt.UnixMilli()
+		}
+		places.Add(it.Key[len(pr.merge.Base):], expiresAt)
 	}
-	pr.noteEntries(pr.order.index, places.Len())
-	return places, pr.of.Ended, err
+	return nil
 }
 
 // expiryHorizon returns the time before which an expiry in a list makes an entry doubtful.
@@ -279,6 +331,7 @@ func expiryHorizon(r kv.Reader, entries *bulkread.List) int64 {
 	return table.ExpiringBefore(r).UnixMilli()
 }
 
+// expiresBefore reports whether an entry of a list expires before a time from expiryHorizon.
 func expiresBefore(entries *bulkread.List, i int, horizon int64) bool {
 	return horizon != 0 && entries.ExpiresAt(i) != 0 && entries.ExpiresAt(i) < horizon
 }

@@ -16,6 +16,7 @@ import (
 // the long texts of the scope with the entries of each word, and decodes them to see whether they
 // match.
 
+// Match selects the records in a scope whose texts have all the words.
 func Match(s *table.Search, scope table.Key, words string) *Selection {
 	return &Selection{table: s.Table, search: s, scope: scope, words: words,
 		err: checkScope("a search", scope)}
@@ -37,11 +38,17 @@ type wordTest struct {
 	used  []string // the whole words among them, as they are stored
 }
 
+// addWords makes a condition that of a selection's Match.
 func (p *plan) addWords(c *condition, sel *Selection) error {
 	home := p.table.Keys.Stored(sel.scope.Text)
-	w := &wordTest{search: sel.search, scope: sel.scope.Text,
-		isWhole: map[string]bool{}, parts: strings.Count(sel.scope.Text, "#") + 1}
-	c.words, c.index = w, p.use(sel.search.Index, home)
+	w := &wordTest{
+		search:  sel.search,
+		scope:   sel.scope.Text,
+		isWhole: map[string]bool{},
+		parts:   strings.Count(sel.scope.Text, "#") + 1,
+	}
+	c.words = w
+	c.index = p.useIndex(sel.search.Index, home)
 	words := words.Words(sel.words)
 	if len(words) == 0 {
 		p.isEmpty = true
@@ -49,11 +56,14 @@ func (p *plan) addWords(c *condition, sel *Selection) error {
 	}
 	w.beginning = w.scope + words[len(words)-1]
 	for _, word := range words[:len(words)-1] {
-		if key := table.WordKey(w.scope, word); !w.isWhole[key] {
-			w.isWhole[key], w.whole = true, append(w.whole, key)
-			if strings.HasPrefix(key, w.beginning) {
-				w.used = append(w.used, p.table.Keys.Stored(key))
-			}
+		key := table.WordKey(w.scope, word)
+		if w.isWhole[key] {
+			continue
+		}
+		w.isWhole[key] = true
+		w.whole = append(w.whole, key)
+		if strings.HasPrefix(key, w.beginning) {
+			w.used = append(w.used, p.table.Keys.Stored(key))
 		}
 	}
 	slices.Sort(w.used)
@@ -73,17 +83,21 @@ func (w *wordTest) longTexts() string { return table.WordKey(w.scope, "") }
 func (w *wordTest) order(l format.Layout) (orderKind, table.Span) {
 	long := l.Stored(w.longTexts())
 	if len(w.whole) == 0 {
-		return byWord, table.Span{Among: table.NewPrefixSet([]string{l.Stored(w.beginning), long})}
+		among := table.NewPrefixSet([]string{l.Stored(w.beginning), long})
+		return byWord, table.Span{Among: among}
 	}
+	among := table.NewPrefixSet([]string{l.Stored(w.whole[0]), long})
 	// An ID follows a space. Any other rest belongs to a longer scope.
-	return byID, table.Span{Among: table.NewPrefixSet([]string{l.Stored(w.whole[0]), long}), To: "!"}
+	return byID, table.Span{Among: among, To: "!"}
 }
 
 // addWordTerms adds a term for each word. It has the long texts too, which may have any word.
 func (p *plan) addWordTerms(c *condition) {
-	w, l := c.words, p.table.Keys
+	w := c.words
+	l := p.table.Keys
 	add := func(prefix string) *term {
-		t := p.addTerm(c, table.Span{Prefix: prefix}, table.Span{Prefix: l.Place(w.longTexts(), "")})
+		long := table.Span{Prefix: l.Place(w.longTexts(), "")}
+		t := p.addTerm(c, table.Span{Prefix: prefix}, long)
 		t.long = t.ranges[1]
 		return t
 	}
@@ -91,7 +105,8 @@ func (p *plan) addWordTerms(c *condition) {
 		add(l.Place(key, ""))
 	}
 	if w.beginning != "" {
-		add(l.Stored(w.beginning)).admits = w.admitsEntry
+		t := add(l.Stored(w.beginning))
+		t.admits = w.admitsEntry
 	}
 }
 
@@ -110,31 +125,40 @@ func (w *wordTest) admitsEntry(place []byte) bool {
 // matchingKey returns nil unless a record has all words. Otherwise it returns the key by which the
 // record sorts if there is only one. Only a long text has to be decoded for this.
 func (p *plan) matchingKey(c *condition, rec *fetched) ([]byte, error) {
-	w, keys := c.words, p.keysOf(c.index, rec)
+	w := c.words
+	keys := p.keysOf(c.index, rec)
 	has := func(want string) bool {
 		return slices.ContainsFunc(keys, func(key []byte) bool { return string(key) == want })
 	}
-	if isLong := len(keys) == 2 && has(format.LongText); !isLong {
-		return w.firstOf(keys), nil
-	} else if !has(w.longTexts()) { // another scope's record must not make this search fail
+	isLong := len(keys) == 2 && has(format.LongText)
+	if !isLong {
+		return w.firstMatch(keys), nil
+	}
+	if !has(w.longTexts()) { // another scope's record must not make this search fail
 		return nil, nil
-	} else if err := p.decode(rec); err != nil ||
-		w.firstOf(p.asBytes(w.search.WordKeys(p.value))) == nil {
+	}
+	if err := p.decode(rec); err != nil {
 		return nil, err
+	}
+	wordKeys := p.asBytes(w.search.WordKeys(p.value))
+	if w.firstMatch(wordKeys) == nil {
+		return nil, nil
 	}
 	return []byte(w.longTexts()), nil
 }
 
-// firstOf is matchingKey for the sorted keys of a text.
-func (w *wordTest) firstOf(keys [][]byte) (first []byte) {
+// firstMatch returns nil unless the sorted keys of a text have all words. Otherwise it returns the
+// first key that the last word begins, or the key of a whole word if all are whole.
+func (w *wordTest) firstMatch(keys [][]byte) (first []byte) {
 	lacking := len(w.whole)
 	for _, key := range keys {
-		if lacking > 0 && w.isWhole[string(key)] {
-			if lacking--; w.beginning == "" {
+		switch {
+		case lacking > 0 && w.isWhole[string(key)]:
+			lacking--
+			if w.beginning == "" {
 				first = key
 			}
-		} else if first == nil && w.beginning != "" && table.HasPrefix(key, w.beginning) &&
-			bytes.IndexByte(key[len(w.beginning):], '#') == len(key)-len(w.beginning)-1 {
+		case first == nil && w.completesLastWord(key):
 			first = key
 		}
 		if first != nil && lacking == 0 {
@@ -144,13 +168,25 @@ func (w *wordTest) firstOf(keys [][]byte) (first []byte) {
 	return nil
 }
 
+// completesLastWord reports whether a key is that of a word which begins with the query's last one.
+// A key with a further part belongs to a longer scope.
+func (w *wordTest) completesLastWord(key []byte) bool {
+	if w.beginning == "" || !table.HasPrefix(key, w.beginning) {
+		return false
+	}
+	rest := key[len(w.beginning):]
+	return bytes.IndexByte(rest, '#') == len(rest)-1
+}
+
 // checkScopes fails for a search that could not have found anything. It is for an empty result.
 func (p *plan) checkScopes() error {
 	for _, c := range p.conditions {
-		if w := c.words; w != nil {
-			if err := table.NoteKey(c.index.Index, table.Key{Text: w.longTexts()}, false); err != nil {
-				return fmt.Errorf("kvtable: the keys of a search are its scope and a word: %w", err)
-			}
+		if c.words == nil {
+			continue
+		}
+		key := table.Key{Text: c.words.longTexts()}
+		if err := table.NoteKey(c.index.Index, key, false); err != nil {
+			return fmt.Errorf("kvtable: the keys of a search are its scope and a word: %w", err)
 		}
 	}
 	return nil

@@ -51,22 +51,28 @@ func WholeIndex(x *table.Index) *Selection {
 	return &Selection{table: x.Table, from: x, repeats: x.Repeats}
 }
 
-// In keeps the slice.
+// In selects the records whose keys begin with one of the prefixes. It keeps the slice.
 func (sel *Selection) In(prefixes []table.Key) *Selection {
 	next := *sel
-	next.merges, next.prefixes = true, prefixes
+	next.merges = true
+	next.prefixes = prefixes
 	return &next
 }
 
+// Range selects the records whose keys begin with prefix, and go on with a rest that is at least
+// since and below until.
 func (sel *Selection) Range(prefix, since, until table.Key) *Selection {
 	next := *sel
-	next.isRange, next.since, next.until = true, since, until
+	next.isRange = true
+	next.since, next.until = since, until
 	if prefix.IsZero() {
 		return &next
 	}
 	return next.In([]table.Key{prefix})
 }
 
+// Via selects records of a table by their IDs. Each is the scope, and then what follows In's
+// prefix in a key of the selection.
 func (sel *Selection) Via(to *table.Table, scope table.Key) *Selection {
 	next := &Selection{table: to, viaFrom: sel, scope: scope}
 	if sel == nil || !sel.merges {
@@ -76,12 +82,14 @@ func (sel *Selection) Via(to *table.Table, scope table.Key) *Selection {
 	return next
 }
 
-func checkScope(of string, scope table.Key) error {
+// checkScope refuses a scope that no key can have. The error names the call that has got it.
+func checkScope(call string, scope table.Key) error {
 	if scope == table.AbsentKey {
-		return fmt.Errorf("%w: the scope of %s has a nil pointer", kv.ErrInvalid, of)
-	} else if scope.IsTooLong() {
+		return fmt.Errorf("%w: the scope of %s has a nil pointer", kv.ErrInvalid, call)
+	}
+	if scope.IsTooLong() {
 		return fmt.Errorf("%w: the scope of %s has more than %d bytes",
-			kv.ErrTooLarge, of, table.MaxKeySize)
+			kv.ErrTooLarge, call, table.MaxKeySize)
 	}
 	return nil
 }
@@ -94,8 +102,9 @@ func (sel *Selection) Refuse(why string) *Selection {
 	return &next
 }
 
+// And keeps the records that other has too. Its filters count, and its order does not.
 func (sel *Selection) And(other *Selection) *Selection {
-	if why := sel.misfit("And", other); why != "" {
+	if why := sel.argumentFault("And", other); why != "" {
 		return sel.Refuse(why)
 	}
 	next := *sel
@@ -106,8 +115,8 @@ func (sel *Selection) And(other *Selection) *Selection {
 	return &next
 }
 
-// misfit returns why a method cannot take an argument, or "".
-func (sel *Selection) misfit(method string, other *Selection) string {
+// argumentFault returns why a method cannot take an argument, or "".
+func (sel *Selection) argumentFault(method string, other *Selection) string {
 	if other == nil || (!other.isNarrowed() && other.others == nil) {
 		return "an argument of " + method + " must be narrowed by In, Range, Match or Via"
 	}
@@ -118,10 +127,11 @@ func (sel *Selection) misfit(method string, other *Selection) string {
 	return ""
 }
 
+// AndAny keeps the records that at least one of the others has too.
 func (sel *Selection) AndAny(others []*Selection) *Selection {
 	union := &Selection{table: sel.table, anyOf: others}
 	for _, other := range others {
-		if why := sel.misfit("AndAny", other); why != "" {
+		if why := sel.argumentFault("AndAny", other); why != "" {
 			return sel.Refuse(why)
 		}
 		union.tenants = append(union.tenants, other.tenants...)
@@ -130,6 +140,7 @@ func (sel *Selection) AndAny(others []*Selection) *Selection {
 	return sel.And(union)
 }
 
+// isNarrowed reports whether the selection's own records come from In, Range, Match, Via or AndAny.
 func (sel *Selection) isNarrowed() bool { return sel.merges || sel.isRange || sel.from == nil }
 
 // isWhole reports whether the selection stands for the methods of a table or an index itself.
@@ -137,18 +148,23 @@ func (sel *Selection) isWhole() bool {
 	return !sel.isNarrowed() && sel.others == nil && sel.filters == nil
 }
 
+// Where keeps the records for which keep returns true.
 func (sel *Selection) Where(keep func(any) bool) *Selection {
 	next := *sel
 	next.filters = append(slices.Clip(sel.filters), keep)
 	return &next
 }
 
+// OrderBy sorts by the keys that the records have under a prefix of an index.
 func (sel *Selection) OrderBy(x *table.Index, prefix table.Key) *Selection {
 	if x.Table != sel.table {
 		return sel.Refuse(fmt.Sprintf("%s cannot sort %s", x.Title(), sel.table.Title()))
-	} else if x.Repeats {
-		return sel.Refuse("OrderBy needs one key for each record, and " + x.Title() + " has several")
-	} else if prefix == table.AbsentKey {
+	}
+	if x.Repeats {
+		why := "OrderBy needs one key for each record, and " + x.Title() + " has several"
+		return sel.Refuse(why)
+	}
+	if prefix == table.AbsentKey {
 		return sel.Refuse("the prefix of OrderBy has a nil pointer")
 	}
 	next := sel.sorted(sortOrder{index: x, prefix: prefix})
@@ -163,6 +179,7 @@ func (sel *Selection) SortBy(key func(any) table.Key) *Selection {
 	return sel.sorted(sortOrder{key: key})
 }
 
+// sorted returns a copy of the selection with another order.
 func (sel *Selection) sorted(by sortOrder) *Selection {
 	next := *sel
 	next.order = by

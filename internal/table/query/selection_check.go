@@ -14,14 +14,15 @@ import (
 // This file refuses the chains that would mean something else than they say, and tells which
 // partition a chain stays in.
 
-// check comes before anything is read, and before Count drops the order.
+// check refuses a query that does not fit the chain. It comes before anything is read, and before
+// Count drops the order.
 func (sel *Selection) check(q table.Query) error {
 	if sel.err != nil {
 		return sel.err
 	}
 	if sel.isRange && (q.HasBounds() || !q.Prefix.IsZero()) {
-		return fmt.Errorf("%w: after Range, a query takes no Prefix, bound or StartsWith; give the "+
-			"prefix and the bounds to Range", kv.ErrInvalid)
+		return fmt.Errorf("%w: after Range, a query takes no Prefix, bound or StartsWith; "+
+			"give the prefix and the bounds to Range", kv.ErrInvalid)
 	}
 	sortsByOwnKey := sel.order.isOwn() ||
 		(sel.order.index != nil && sel.from == table.Source(sel.order.index))
@@ -32,8 +33,9 @@ func (sel *Selection) check(q table.Query) error {
 	}
 	for _, tenant := range sel.tenants {
 		if !sel.isWithin(tenant, q) {
-			return fmt.Errorf("%w: OrderBy only sorts, so the query would also list records outside "+
-				"%.200s; begin the chain with In of that prefix, or give OrderBy the zero Key",
+			return fmt.Errorf(
+				"%w: OrderBy only sorts, so the query would also list records outside %.200s; "+
+					"begin the chain with In of that prefix, or give OrderBy the zero Key",
 				kv.ErrInvalid, table.Key{Text: tenant}.Quoted())
 		}
 	}
@@ -43,16 +45,22 @@ func (sel *Selection) check(q table.Query) error {
 // checkOrderKeys lets Count, which drops the order, refuse an index of OrderBy whose keys lack the
 // tenant. One entry of the tenant mostly settles that. Without any, it takes a selected record.
 func (sel *Selection) checkOrderKeys(r kv.Reader, q table.Query) error {
-	x, tenant := sel.order.index, table.FirstPart(sel.order.prefix)
+	x := sel.order.index
+	tenant := table.FirstPart(sel.order.prefix)
 	if x == nil || tenant == "" {
 		return nil
 	}
 	keys := sel.table.Keys
-	place, err := table.Span{Prefix: keys.Stored(tenant)}.First(table.Peek(r), keys.Entries(x.Name))
-	if err != nil || place != "" {
+	entries := table.Span{Prefix: keys.Stored(tenant)}
+	place, err := entries.First(table.Peek(r), keys.Entries(x.Name))
+	if err != nil {
 		return err
 	}
-	q.Skip, q.Limit = 0, 1
+	if place != "" {
+		return nil
+	}
+	q.Skip = 0
+	q.Limit = 1
 	sel.All(r, &q, sel.table.NewValue(), func(failed error) bool {
 		err = failed
 		return false
@@ -77,6 +85,7 @@ func (sel *Selection) isWithin(tenant string, q table.Query) bool {
 	return slices.ContainsFunc(sel.others, isWithin)
 }
 
+// every reports whether all elements of a list meet a condition.
 func every[E any](list []E, holds func(E) bool) bool {
 	return !slices.ContainsFunc(list, func(e E) bool { return !holds(e) })
 }
@@ -90,7 +99,8 @@ func (sel *Selection) reach(q table.Query, wantsPage bool) table.Reach {
 	if sel.table.Keys.Partitioned && !sel.isWithin(table.FirstPart(home), q) {
 		home = table.Key{}
 	}
-	in := sel.table.ReachOf(home, wantsPage && sel.order.key == nil && !sel.gathersFirst())
+	readsLittle := wantsPage && sel.order.key == nil && !sel.gathersFirst()
+	in := sel.table.ReachOf(home, readsLittle)
 	if sel.hasVia() {
 		in.Prefix = format.Root
 	}

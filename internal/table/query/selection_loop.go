@@ -18,7 +18,8 @@ import (
 const (
 	// ShortLoop is how many it keeps on the primary, where a snapshot costs little.
 	ShortLoop = 100
-	// ShortRead is how many it reads at most. One request returns these, and shows that none follows.
+	// ShortRead is how many it reads at most. One request returns these, and shows that none
+	// follows.
 	ShortRead = table.ScanPage - 1
 )
 
@@ -54,6 +55,7 @@ func (sel *Selection) All(r kv.Reader, q *table.Query, v any, yield func(error) 
 	}
 }
 
+// run runs the loop, and ends its call.
 func (l *loop) run(r kv.Reader) (err error) {
 	defer func() { l.call.End(err) }()
 	if err := l.check(l.query); err != nil {
@@ -62,6 +64,7 @@ func (l *loop) run(r kv.Reader) (err error) {
 	return runGated(r, l.call, func() error { return l.runAtOneMoment(r) })
 }
 
+// runAtOneMoment runs the loop in the cheapest way that shows it the records of one moment.
 func (l *loop) runAtOneMoment(r kv.Reader) error {
 	ways := table.DoorOf(r).Moments()
 	if ways == nil {
@@ -94,8 +97,10 @@ func (l *loop) runShort(ways table.Moments, in table.Reach) (done bool, _ error)
 		if _, inTx := r.(table.Transaction); inTx {
 			size = ShortRead
 		}
-		p.left, p.looksAhead = min(l.limit(), size), l.limit() > size
-		p.keepsRecords, p.mostRecords = true, ShortRead
+		p.left = min(l.limit(), size)
+		p.looksAhead = l.limit() > size
+		p.keepsRecords = true
+		p.mostRecords = ShortRead
 		p.give = func() bool {
 			appendValue(items, value)
 			return p.pageBytes <= bulkread.SmallBytes
@@ -138,7 +143,8 @@ func (l *loop) runOnce(r kv.Reader) error {
 	if p.mayMeetAgain() {
 		p.given = &l.given
 	}
-	p.left, p.give = l.limit(), l.yield
+	p.left = l.limit()
+	p.give = l.yield
 	return p.run()
 }
 
@@ -161,18 +167,22 @@ func (l *loop) runInSnapshot(r kv.Reader) error {
 		// Otherwise a body that inserts records, and so loses snapshots, could go on for ever.
 		p.stopsAtLastKey = p.order.index == nil
 	case !ranksChange:
-		p.position, p.skip, p.order.span = l.last, 0, l.span
+		p.position = l.last
+		p.skip = 0
+		p.order.span = l.span
 	case l.given.isFull():
 		return fmt.Errorf("%w: a loop over %s has lost its snapshot, and has had too many records "+
 			"to remember them; loop over the table in the order of its IDs, or raise "+
 			"Options.SnapshotBytes", kv.ErrTooLarge, p.sourceOf(p.order.index).Title())
 	case p.skip > 0: // the records that it has skipped lie before its first
-		p.position, p.skip = l.first, 0
+		p.position = l.first
+		p.skip = 0
 	}
 	p.left = l.limit() - l.yielded
 	p.give = func() bool {
 		if l.yielded == 0 {
-			l.first, l.span = p.position, p.order.span
+			l.first = p.position
+			l.span = p.order.span
 		}
 		l.last = p.position
 		l.yielded++

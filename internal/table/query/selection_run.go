@@ -13,12 +13,14 @@ import (
 // This file turns List and Count into runs of a plan.
 
 const (
-	DefaultLimit = 100
-	firstItems   = 25 // how many a page has room for at first
+	DefaultLimit = 100 // records of a page, if the query has no Limit
+	firstItems   = 25  // how many a page has room for at first
 )
 
 // List stores the values of a page in a *[]T, and returns its Next. total may be nil.
-func (sel *Selection) List(r kv.Reader, q *table.Query, into any, total *int) (next string, err error) {
+func (sel *Selection) List(
+	r kv.Reader, q *table.Query, into any, total *int,
+) (next string, err error) {
 	r, call := bulkread.Begin(r)
 	defer func() { call.End(err) }()
 	if err := sel.check(*q); err != nil {
@@ -45,6 +47,8 @@ func (sel *Selection) List(r kv.Reader, q *table.Query, into any, total *int) (n
 	return next, nil
 }
 
+// readPageWithTotal reads a page, and counts the whole result. One range is counted by a plan of
+// its own, unless the page shows where it ends.
 func (sel *Selection) readPageWithTotal(
 	r kv.Reader, call bulkread.Call, q table.Query, items reflect.Value,
 ) (next string, total int, _ error) {
@@ -55,10 +59,13 @@ func (sel *Selection) readPageWithTotal(
 	if err != nil {
 		return "", 0, err
 	}
-	if isLast := next == "" && q.After == "" && (q.Skip == 0 || items.Len() > 0); isLast {
+	showsEnd := next == "" && q.After == "" && (q.Skip == 0 || items.Len() > 0)
+	if showsEnd {
 		return next, q.Skip + items.Len(), nil
 	}
-	q.After, q.Skip, q.Limit = "", 0, 0
+	q.After = ""
+	q.Skip = 0
+	q.Limit = 0
 	total, err = sel.sorted(sortOrder{}).countIn(r, call, q)
 	return next, total, err
 }
@@ -69,10 +76,14 @@ func (sel *Selection) isOneRange() bool {
 	if sel.from == nil || sel.others != nil || sel.filters != nil {
 		return false
 	}
+	if sel.order.isOwn() {
+		return true
+	}
 	by := sel.order.index
-	return sel.order.isOwn() || (by != nil && (sel.from == table.Source(sel.table) || sel.from == table.Source(by)))
+	return by != nil && (sel.from == table.Source(sel.table) || sel.from == table.Source(by))
 }
 
+// readPage runs one plan, and sets items to its page. The total is good only if counts is set.
 func (sel *Selection) readPage(
 	r kv.Reader, call bulkread.Call, q table.Query, items reflect.Value, counts bool,
 ) (next string, total int, _ error) {
@@ -80,14 +91,18 @@ func (sel *Selection) readPage(
 	defer p.close()
 	if err := p.prepare(q); err != nil {
 		return "", 0, err
-	} else if q.Limit > table.MaxLimit {
+	}
+	if q.Limit > table.MaxLimit {
 		return "", 0, fmt.Errorf("%w: Query.Limit is above %d", kv.ErrTooLarge, table.MaxLimit)
 	}
-	p.left, p.looksAhead, p.counts = cmp.Or(q.Limit, DefaultLimit), true, counts
+	p.left = cmp.Or(q.Limit, DefaultLimit)
+	p.looksAhead = true
+	p.counts = counts
 	p.keepsRecords = true
 	items.SetZero()
 	items.Grow(min(p.left, firstItems))
-	value, last := reflect.ValueOf(p.value).Elem(), ""
+	value := reflect.ValueOf(p.value).Elem()
+	last := "" // the rank of the last item
 	p.give = func() bool {
 		appendValue(items, value)
 		last = p.position
@@ -110,6 +125,7 @@ func appendValue(items, value reflect.Value) {
 	items.Index(items.Len() - 1).Set(value)
 }
 
+// Count returns how many records All would yield.
 func (sel *Selection) Count(r kv.Reader, q *table.Query) (count int, err error) {
 	r, call := bulkread.Begin(r)
 	defer func() { call.End(err) }()
@@ -134,13 +150,15 @@ func (sel *Selection) Count(r kv.Reader, q *table.Query) (count int, err error) 
 	return count, nil
 }
 
+// countIn runs one plan, which counts the records of a query.
 func (sel *Selection) countIn(r kv.Reader, call bulkread.Call, q table.Query) (int, error) {
 	p := newPlan(sel, r, call, sel.table.NewValue())
 	defer p.close()
 	if err := p.prepare(q); err != nil {
 		return 0, err
 	}
-	skip, most := p.skip, p.skip+min(cmp.Or(q.Limit, table.MaxSkip), table.MaxSkip)
+	skip := p.skip
+	most := skip + min(cmp.Or(q.Limit, table.MaxSkip), table.MaxSkip)
 	p.counts = q.After == "" && (p.races || sel.search != nil || p.order.takesFirst)
 	if p.counts { // that needs no order
 		p.skip = 0
@@ -149,7 +167,8 @@ func (sel *Selection) countIn(r kv.Reader, call bulkread.Call, q table.Query) (i
 	}
 	if err := p.run(); err != nil {
 		return 0, err
-	} else if !p.counts {
+	}
+	if !p.counts {
 		p.total = most - p.skip
 	}
 	return max(min(p.total, most)-skip, 0), nil

@@ -16,6 +16,7 @@ func NewSum(t *table.Table, name string, multi bool, keys table.KeysFunc) *Sum {
 	return &Sum{t.AddSum(name, multi, keys)}
 }
 
+// Get returns the total of a key, which is zero if no record has it.
 func (s *Sum) Get(r kv.Reader, key table.Key) (table.Total, error) {
 	if key.IsNone() || key.IsTooLong() {
 		return table.Total{}, nil
@@ -25,15 +26,19 @@ func (s *Sum) Get(r kv.Reader, key table.Key) (table.Total, error) {
 		totals, err = s.totals(r, []string{key.Text}, table.Span{Prefix: s.place(key.Text)}, 0)
 		return err
 	})
-	if err == nil {
-		err = table.NoteKey(s, key, len(totals) > 0)
-	}
-	if err != nil || len(totals) == 0 {
+	if err != nil {
 		return table.Total{}, err
+	}
+	if err := table.NoteKey(s, key, len(totals) > 0); err != nil {
+		return table.Total{}, err
+	}
+	if len(totals) == 0 {
+		return table.Total{}, nil
 	}
 	return totals[0], nil
 }
 
+// GetMany returns the totals of those of some keys that a record has.
 func (s *Sum) GetMany(r kv.Reader, keys []table.Key) ([]table.Total, error) {
 	var texts []string
 	for _, key := range keys {
@@ -85,15 +90,20 @@ func (s *Sum) readTotals(r kv.Reader, keys []string) ([]table.Total, error) {
 }
 
 // First returns the place of the first total in a span, or "".
-func (s *Sum) First(r kv.Reader, in table.Span) (place string, err error) {
-	var totals []table.Total
-	for size, more := 1, true; err == nil && more && len(totals) == 0; size = TotalsAtOnce {
-		totals, in, more, err = s.next(r, in, size)
+func (s *Sum) First(r kv.Reader, in table.Span) (place string, _ error) {
+	for size := 1; ; size = TotalsAtOnce {
+		totals, rest, more, err := s.next(r, in, size)
+		if err != nil {
+			return "", err
+		}
+		if len(totals) > 0 {
+			return s.place(totals[0].Key.Text), nil
+		}
+		if !more {
+			return "", nil
+		}
+		in = rest // no record is left under the keys so far
 	}
-	if len(totals) > 0 {
-		place = s.place(totals[0].Key.Text)
-	}
-	return place, err
 }
 
 func (s *Sum) Types() *table.SeenTypes { return s.index.Types() }
@@ -111,11 +121,14 @@ func (s *Sum) next(
 	err = inTxIfNeeded(r, func(r kv.Reader) error {
 		// The same number before and after the scan shows that no build or drop has crossed it.
 		number, flagged, err := x.State(r, in)
-		if _, inTx := r.(table.Transaction); err == nil && flagged && !inTx {
-			err = s.checkUnmarked(r, in) // a marked record's key may have no counter yet
-		}
 		if err != nil {
 			return err
+		}
+		_, inTx := r.(table.Transaction)
+		if flagged && !inTx { // a marked record's key may have no counter yet
+			if err := s.checkUnmarked(r, in); err != nil {
+				return err
+			}
 		}
 		var keys []string
 		base := x.Table.Keys.Counters(x.Name)
@@ -127,7 +140,8 @@ func (s *Sum) next(
 			keys = append(keys, key)
 		}
 		covered := in
-		if more = len(keys) == 2*size; more {
+		more = len(keys) == 2*size // each key has two counters
+		if more {
 			covered, rest = in.CutBehind(s.place(keys[len(keys)-1]))
 		}
 		totals, err = s.totals(r, slices.Compact(keys), covered, number)

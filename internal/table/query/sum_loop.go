@@ -35,8 +35,14 @@ func (s *Sum) All(r kv.Reader, q table.Query, yield func(table.Total, error) boo
 	if err != nil {
 		return err
 	}
-	l := &sumLoop{Sum: s, yield: yield, left: selected, skip: selected.Skip, limit: q.Limit,
-		size: min(cmp.Or(selected.Wanted(q.Limit), TotalsAtOnce), TotalsAtOnce)}
+	l := &sumLoop{
+		Sum:   s,
+		yield: yield,
+		left:  selected,
+		size:  min(cmp.Or(selected.Wanted(q.Limit), TotalsAtOnce), TotalsAtOnce),
+		skip:  selected.Skip,
+		limit: q.Limit,
+	}
 	ways := table.DoorOf(r).Moments()
 	if ways == nil {
 		_, l.hasEnd = r.(table.Transaction) // that needs none
@@ -76,7 +82,9 @@ func (l *sumLoop) run(r kv.Reader) error {
 		if err != nil {
 			return err
 		}
-		l.left, l.size, l.isOver = rest, TotalsAtOnce, !hasMore
+		l.left = rest
+		l.size = TotalsAtOnce
+		l.isOver = !hasMore
 		l.give(totals)
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 
 // This file reads the counters of a sum, and corrects them for the marked records.
 
+// errNeedsTx asks inTxIfNeeded to read again.
 var errNeedsTx = errors.New("kvtable: the sum has to be read in a transaction")
 
 // inTxIfNeeded calls read, and calls it again in a transaction if it asks for that.
@@ -30,18 +31,27 @@ func inTxIfNeeded(r kv.Reader, read func(kv.Reader) error) error {
 // between would count twice, or not at all.
 func (s *Sum) totals(r kv.Reader, keys []string, in table.Span, number int) ([]table.Total, error) {
 	counters, number, flagged, err := s.readCounters(r, keys, in, number)
-	var marked []*format.Record
-	if _, inTx := r.(table.Transaction); err == nil && flagged && inTx {
-		_, marked, err = s.index.ReadMarks(r, in)
-	} else if err == nil && flagged {
-		if err = s.checkUnmarked(r, in); err == nil {
-			counters, _, _, err = s.readCounters(r, keys, in, number)
-		}
-	}
 	if err != nil {
 		return nil, err
 	}
-	return s.corrected(counters, in, number, marked)
+	if !flagged {
+		return s.correctTotals(counters, in, number, nil)
+	}
+	if _, inTx := r.(table.Transaction); inTx {
+		_, marked, err := s.index.ReadMarks(r, in)
+		if err != nil {
+			return nil, err
+		}
+		return s.correctTotals(counters, in, number, marked)
+	}
+	if err := s.checkUnmarked(r, in); err != nil {
+		return nil, err
+	}
+	counters, _, _, err = s.readCounters(r, keys, in, number)
+	if err != nil {
+		return nil, err
+	}
+	return s.correctTotals(counters, in, number, nil)
 }
 
 // checkUnmarked is for a Reader that is no transaction, while the sum may have marks. If it returns
@@ -52,11 +62,14 @@ func (s *Sum) checkUnmarked(r kv.Reader, in table.Span) error {
 		return errNeedsTx
 	}
 	_, marked, err := s.index.ReadMarks(r, in)
-	if err == nil && len(marked) > 0 {
+	if err != nil {
+		return err
+	}
+	if len(marked) > 0 {
 		return fmt.Errorf("%w: %s has marked records, so only a transaction, a snapshot or "+
 			"Node.Reader can read it", table.ErrBuilding, s.Title())
 	}
-	return err
+	return nil
 }
 
 // readCounters returns what the counters of some keys hold. With them it reads the copies of the
@@ -64,7 +77,8 @@ func (s *Sum) checkUnmarked(r kv.Reader, in table.Span) error {
 func (s *Sum) readCounters(
 	r kv.Reader, keys []string, in table.Span, want int,
 ) (_ table.Tally, number int, flagged bool, _ error) {
-	x, t := s.index, s.index.Table
+	x := s.index
+	t := x.Table
 	var counters, copies [][]byte
 	if len(keys) == 0 {
 		copies = append(copies, t.Keys.SchemaBeside([]byte(t.Keys.Counters(x.Name)+in.Prefix)))
@@ -73,8 +87,10 @@ func (s *Sum) readCounters(
 	for _, key := range keys {
 		count, amount := t.Keys.CounterPair(x.Name, key)
 		counters = append(counters, count, amount)
-		if beside := t.Keys.SchemaBeside(count); !asked[string(beside)] {
-			asked[string(beside)], copies = true, append(copies, beside)
+		beside := t.Keys.SchemaBeside(count)
+		if !asked[string(beside)] {
+			asked[string(beside)] = true
+			copies = append(copies, beside)
 		}
 	}
 	items, err := r.GetMany(append(counters, copies...))
@@ -87,10 +103,14 @@ func (s *Sum) readCounters(
 			return nil, 0, false, err
 		}
 		stored, err := x.BuiltIn(now)
-		if err != nil || want != 0 && stored.Number != want {
+		if err != nil {
+			return nil, 0, false, err
+		}
+		if want != 0 && stored.Number != want {
 			return nil, 0, false, x.NotBuiltError()
 		}
-		number, flagged = stored.Number, flagged || now.MayHaveMarks(stored)
+		number = stored.Number
+		flagged = flagged || now.MayHaveMarks(stored)
 	}
 	found := table.Tally{}
 	for i, key := range keys {
@@ -105,9 +125,9 @@ func (s *Sum) readCounters(
 	return found, number, flagged, nil
 }
 
-// corrected returns the totals in a span. The counters have the marked records with their earlier
-// keys and amounts, which it replaces by the present ones.
-func (s *Sum) corrected(
+// correctTotals returns the totals in a span. The counters have the marked records with their
+// earlier keys and amounts, which it replaces by the present ones.
+func (s *Sum) correctTotals(
 	counters table.Tally, in table.Span, number int, marked []*format.Record,
 ) ([]table.Total, error) {
 	x := s.index
@@ -116,32 +136,40 @@ func (s *Sum) corrected(
 		if had == nil || !had.Marked {
 			continue
 		}
-		v, err := x.Table.Decode(rec)
+		// As in an index, a record that cannot be decoded fails only the queries that reach its
+		// earlier key.
+		v, decodeErr := x.Table.Decode(rec)
 		for key, amount := range had.Amounts {
 			if !in.Has(s.place(key)) {
 				continue
-			} else if err != nil {
-				return nil, err
+			}
+			if decodeErr != nil {
+				return nil, decodeErr
 			}
 			counters.Add(key, -1, -amount)
 		}
-		if err != nil {
-			continue // as in an index, it fails only the queries that reach its earlier key
+		if decodeErr != nil {
+			continue
 		}
 		for _, text := range x.KeysOf(v) {
-			if key, amount, _ := format.ParseCounted(text); in.Has(s.place(key)) {
+			key, amount, _ := format.ParseCounted(text)
+			if in.Has(s.place(key)) {
 				counters.Add(key, 1, amount)
 			}
 		}
 	}
 	var totals []table.Total
-	for key, c := range counters {
+	for text, c := range counters {
+		key := table.Key{Text: text}
 		if !c.Amount.IsInt64() {
-			return nil, fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, table.Key{Text: key}.Quoted(), x.Title())
-		} else if c.Count != 0 {
-			totals = append(totals, table.Total{Key: table.Key{Text: key}, Count: c.Count, Sum: c.Amount.Int64()})
+			return nil, fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, key.Quoted(), x.Title())
+		}
+		if c.Count != 0 {
+			totals = append(totals, table.Total{Key: key, Count: c.Count, Sum: c.Amount.Int64()})
 		}
 	}
-	slices.SortFunc(totals, func(a, b table.Total) int { return in.Compare(a.Key.Text, b.Key.Text) })
+	slices.SortFunc(totals, func(a, b table.Total) int {
+		return in.Compare(a.Key.Text, b.Key.Text)
+	})
 	return totals, nil
 }
