@@ -1,5 +1,5 @@
-// Package bulkread reads the thousands of index entries and records that a query of package kvtable
-// passes, makes the query one call for kv.Options.Trace, and lets large queries take turns.
+// Package bulkread reads the thousands of index entries and records that a query of a table passes,
+// makes the query one call for kv.Options.Trace, and lets large queries take turns.
 //
 // Its functions take any kv.Reader, and show exactly what its Scan and GetMany show. On a primary,
 // outside a transaction, they go from the store's cache into one buffer. Everywhere else they are
@@ -32,7 +32,7 @@ type (
 	direct = hook.Direct[kv.ScanOption]
 )
 
-// doorOf returns nil for a user's own Reader.
+// doorOf returns the internal methods of a Reader of package kv, or nil for a user's own Reader.
 func doorOf(r kv.Reader) door {
 	if own, ok := r.(hook.Reader[door]); ok {
 		return hook.DoorOf(own)

@@ -31,7 +31,7 @@ type Range struct {
 	Ended bool
 }
 
-// options returns those of the next step. d may be nil.
+// options returns the scan options of the next step. d may be nil.
 func (rg *Range) options(d door) []kv.ScanOption {
 	opts := []kv.ScanOption{kv.KeysOnly(), kv.Between(rg.From, rg.To), kv.Limit(rg.Limit)}
 	if rg.Candidates && d != nil {
@@ -45,7 +45,8 @@ func (rg *Range) options(d door) []kv.ScanOption {
 
 // moveOn moves a bound behind the keys that a step has added.
 func (rg *Range) moveOn(added int) {
-	if rg.Ended = added < rg.Limit; rg.Ended {
+	rg.Ended = added < rg.Limit
+	if rg.Ended {
 		return
 	}
 	last := slices.Concat(rg.Prefix[:rg.Cut], rg.Keys.At(rg.Keys.Len()-1))
@@ -68,7 +69,8 @@ func Keys(r kv.Reader, ranges []*Range, series *int) error {
 	for _, rg := range ranges {
 		if rg.Ended {
 			continue
-		} else if rg.Limit < 1 || rg.Cut < 0 || rg.Cut > len(rg.Prefix) {
+		}
+		if rg.Limit < 1 || rg.Cut < 0 || rg.Cut > len(rg.Prefix) {
 			return fmt.Errorf("%w: the limit or the cut of a range", kv.ErrInvalid)
 		}
 		if here != nil {
@@ -76,7 +78,8 @@ func Keys(r kv.Reader, ranges []*Range, series *int) error {
 			done, err := here.AppendKeys(&rg.Keys, rg.Prefix, rg.options(d), rg.Cut)
 			if err != nil {
 				return err
-			} else if done {
+			}
+			if done {
 				rg.moveOn(rg.Keys.Len() - before)
 				continue
 			}
@@ -102,12 +105,15 @@ func scanMany(r kv.Reader, ranges []*Range, series *int) ([][]kv.Item, error) {
 		return nil, nil
 	}
 	d := doorOf(r)
-	prefixes, opts := make([][]byte, len(ranges)), make([][]kv.ScanOption, len(ranges))
+	prefixes := make([][]byte, len(ranges))
+	opts := make([][]kv.ScanOption, len(ranges))
 	for i, rg := range ranges {
-		prefixes[i], opts[i] = rg.Prefix, rg.options(d)
+		prefixes[i] = rg.Prefix
+		opts[i] = rg.options(d)
 	}
 	// A transaction counts its ranges. Elsewhere, one of them is not worth a goroutine.
-	if _, isDirect := d.(direct); d != nil && (!isDirect || len(ranges) > 1) {
+	_, isDirect := d.(direct)
+	if d != nil && (!isDirect || len(ranges) > 1) {
 		return d.ScanMany(prefixes, opts, series)
 	}
 	found := make([][]kv.Item, len(ranges))
@@ -143,18 +149,20 @@ func Count(r kv.Reader, of Range) (count int, _ error) {
 			return count, err
 		}
 	}
-	most, series := of.Limit, 0
+	most := of.Limit
 	if most <= 0 {
 		most = math.MaxInt
 	}
 	rg := Range{Prefix: of.Prefix, From: of.From, To: of.To, Reverse: of.Reverse,
 		Cut: len(of.Prefix)}
-	for ; !rg.Ended && count < most; count += rg.Keys.Len() {
+	series := 0
+	for !rg.Ended && count < most {
 		rg.Keys.Reset()
 		rg.Limit = min(most-count, countedAtOnce)
 		if err := Keys(r, []*Range{&rg}, &series); err != nil {
 			return 0, err
 		}
+		count += rg.Keys.Len()
 	}
 	return count, nil
 }

@@ -56,7 +56,8 @@ func (c Call) Hold(bytes int) error {
 	if p == nil {
 		return nil
 	}
-	p.held, p.heldIdle = bytes, min(p.heldIdle, bytes)
+	p.held = bytes
+	p.heldIdle = min(p.heldIdle, bytes)
 	if p.held-p.heldIdle <= SmallBytes {
 		return nil
 	}
@@ -89,6 +90,8 @@ func (c Call) Pause() {
 	*p = place{gate: p.gate, held: p.held, heldIdle: p.held}
 }
 
+// take gets a place, unless the query has one. If none is free, it returns errNoPlace to a query
+// that can begin again, and waits otherwise.
 func (p *place) take() error {
 	if p.isTaken {
 		return nil
@@ -100,7 +103,9 @@ func (p *place) take() error {
 		}
 		return nil
 	}
-	err := p.gate.Enter()
-	p.isTaken = err == nil
-	return err
+	if err := p.gate.Enter(); err != nil {
+		return err
+	}
+	p.isTaken = true
+	return nil
 }

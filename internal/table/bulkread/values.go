@@ -41,7 +41,8 @@ func Values(
 		var items []kv.Item
 		if !done {
 			var err error
-			if items, err = requests.Next(b.keys); err != nil {
+			items, err = requests.Next(b.keys)
+			if err != nil {
 				return cached, fromDisk, err
 			}
 			b.keys = b.keys[:len(items)]
@@ -68,18 +69,25 @@ func Values(
 // copies no value. False means only that the caller has to use Values.
 func AllExist(r kv.Reader, n int, key func(dst []byte, i int) []byte) bool {
 	here, ok := doorOf(r).(direct)
+	if !ok {
+		return false
+	}
 	b := batches.Get().(*batch)
 	defer batches.Put(b)
-	for first := 0; ok && first < n; first += manyAtOnce {
+	for first := 0; first < n; first += manyAtOnce {
 		b.begin(first, min(first+manyAtOnce, n), key)
-		ok, _ = here.CachedValues(nil, b.keys)
+		hasAll, _ := here.CachedValues(nil, b.keys)
+		if !hasAll {
+			return false
+		}
 	}
-	return ok
+	return true
 }
 
 // begin empties the batch, and gives it the keys from one number up to another.
 func (b *batch) begin(from, to int, key func(dst []byte, i int) []byte) {
-	b.keys, b.buf = b.keys[:0], b.buf[:0]
+	b.keys = b.keys[:0]
+	b.buf = b.buf[:0]
 	b.values.Reset()
 	for i := from; i < to; i++ {
 		start := len(b.buf)
@@ -88,6 +96,7 @@ func (b *batch) begin(from, to int, key func(dst []byte, i int) []byte) {
 	}
 }
 
+// valueOf returns the value of an item, which is nil only if its key holds nothing.
 func valueOf(it *kv.Item) []byte {
 	if !it.Exists() {
 		return nil
