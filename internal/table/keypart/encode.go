@@ -50,12 +50,14 @@ func ASCII(key string) []byte {
 	return b
 }
 
+// appendPart appends a part without its end. A named type is encoded as its underlying one.
 func appendPart(b []byte, part any) []byte {
 	if t, isTime := part.(time.Time); isTime { // the conversion below allocates
 		return appendTime(b, t)
 	}
-	switch v := reflect.ValueOf(part); {
-	case !v.IsValid():
+	v := reflect.ValueOf(part)
+	switch {
+	case !v.IsValid(): // nil, which no key can have
 	case v.Kind() == reflect.String:
 		return appendText(b, v.String())
 	case v.CanInt() && v.Int() < 0:
@@ -112,6 +114,7 @@ func appendPadded(b []byte, pattern string, n int) []byte {
 	return b
 }
 
+// appendText appends a text, and escapes the characters that structure a key.
 func appendText(b []byte, text string) []byte {
 	for i := range len(text) {
 		switch c := text[i]; {
@@ -147,13 +150,15 @@ func appendInteger(b []byte, negative bool, amount uint64) []byte {
 	return b
 }
 
+// complement replaces each digit by its difference from 9, which reverses the order of numbers.
 func complement(digits []byte) {
 	for i, d := range digits {
 		digits[i] = '9' - (d - '0')
 	}
 }
 
-// orderedBits sort as cmp.Compare sorts floats: NaN comes first, and both zeros are equal.
+// orderedBits returns bits that sort as cmp.Compare sorts floats: NaN comes first, and both zeros
+// are equal.
 func orderedBits(f float64) uint64 {
 	switch {
 	case math.IsNaN(f):

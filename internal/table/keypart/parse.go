@@ -23,6 +23,7 @@ func Split(key string) (parts []string) {
 // encode that again.
 func Parse(part string) any { return parsePart(strings.TrimSuffix(part, string(endOfPart))) }
 
+// parsePart undoes appendPart.
 func parsePart(part string) any {
 	if len(part) < 2 || part[0] != tagged {
 		text, _ := url.PathUnescape(part)
@@ -52,15 +53,18 @@ func parsePart(part string) any {
 	return parseInteger(part[1:])
 }
 
+// parseInteger undoes appendInteger. It returns an int64, or a uint64 for a number beyond those.
 func parseInteger(text string) any {
 	if text == "" {
 		return int64(0)
 	}
-	negative, digits := text[0] < 'a', []byte(text[1:])
+	negative := text[0] < 'a'
+	digits := []byte(text[1:])
 	if negative {
 		complement(digits)
 	}
-	switch amount, _ := strconv.ParseUint(string(digits), 10, 64); {
+	amount, _ := strconv.ParseUint(string(digits), 10, 64)
+	switch {
 	case negative:
 		return -int64(amount)
 	case amount <= math.MaxInt64:

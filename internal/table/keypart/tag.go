@@ -26,7 +26,8 @@ func AppendTagged(b []byte, key string) []byte {
 	for i := range len(key) {
 		switch c := key[i]; c {
 		case endOfPart:
-			return append(append(b, endOfPart, '}'), key[i+1:]...)
+			b = append(b, endOfPart, '}')
+			return append(b, key[i+1:]...)
 		case '}':
 			b = append(b, closingBrace...)
 		default:
