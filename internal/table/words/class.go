@@ -6,6 +6,7 @@ import (
 	"sort"
 )
 
+// kind says what a character is to a word.
 type kind uint8
 
 const (
@@ -25,6 +26,7 @@ type class struct {
 	text  string // the script of a letter, or the replacement
 }
 
+// classOf returns the class that a character belongs to.
 func (t *table) classOf(r rune) *class {
 	classes := t.classes
 	next := sort.Search(len(classes), func(i int) bool { return classes[i].first > r })
@@ -43,12 +45,15 @@ const (
 
 // composite returns the character that stands for two, or 0.
 func (t *table) composite(a, b rune) rune {
-	lead, vowel, syllable, trail := a-firstLead, b-firstVowel, a-firstSyllable, b-firstTrail
-	switch {
-	case 0 <= lead && lead < leads && 0 <= vowel && vowel < vowels:
+	lead := a - firstLead
+	vowel := b - firstVowel
+	if 0 <= lead && lead < leads && 0 <= vowel && vowel < vowels {
 		return firstSyllable + (lead*vowels+vowel)*trails
-	case 0 <= syllable && syllable < leads*vowels*trails && syllable%trails == 0 &&
-		0 < trail && trail < trails:
+	}
+	syllable := a - firstSyllable
+	trail := b - firstTrail
+	lacksTrail := 0 <= syllable && syllable < leads*vowels*trails && syllable%trails == 0
+	if lacksTrail && 0 < trail && trail < trails {
 		return a + trail
 	}
 	i, found := slices.BinarySearchFunc(t.compositions, composition{base: a, next: b},

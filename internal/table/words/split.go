@@ -45,6 +45,7 @@ func isASCII(text string) bool {
 	return true
 }
 
+// asciiWords returns the words of a text in ASCII, which needs no table.
 func asciiWords(text string) []string {
 	words := strings.FieldsFunc(strings.ToLower(text),
 		func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') })
@@ -54,6 +55,7 @@ func asciiWords(text string) []string {
 	return words
 }
 
+// splitter gathers the characters of a text into words.
 type splitter struct {
 	table *table
 	words []string
@@ -67,6 +69,7 @@ type character struct {
 	order uint8
 }
 
+// add takes the next character of the text, which is not one that is replaced.
 func (s *splitter) add(r rune, c *class) {
 	switch c.kind {
 	case invisible:
@@ -89,6 +92,7 @@ func (s *splitter) add(r rune, c *class) {
 	}
 }
 
+// endWord adds the word that has begun to the words, if there is one.
 func (s *splitter) endWord() {
 	if s.first == nil {
 		return
@@ -103,7 +107,8 @@ func (s *splitter) endWord() {
 		text = utf8.AppendRune(text, c.rune)
 	}
 	s.words = append(s.words, string(text))
-	s.pending, s.first = s.pending[:0], nil
+	s.pending = s.pending[:0]
+	s.first = nil
 }
 
 // sortMarks puts the marks of each letter into Unicode's canonical order, because people type them
@@ -123,7 +128,8 @@ func sortMarks(word []character) {
 // compose is Unicode's canonical composition. Without it, a word would begin those that only add a
 // mark to its last letter. It overwrites the word.
 func (t *table) compose(word []character) []character {
-	composed, base := word[:1], 0
+	composed := word[:1]
+	base := 0
 	for _, c := range word[1:] {
 		last := len(composed) - 1
 		if last == base || composed[last].order < c.order {
