@@ -52,7 +52,8 @@ func CheckCursor(cursor, order string) error {
 func (q Query) Start() (after string, skip int, _ error) {
 	switch {
 	case len(q.After) > maxCursor:
-		return "", 0, fmt.Errorf("%w: Query.After has more than %d bytes", kv.ErrTooLarge, maxCursor)
+		return "", 0, fmt.Errorf("%w: Query.After has more than %d bytes",
+			kv.ErrTooLarge, maxCursor)
 	case q.Limit < 0 || q.Skip < 0:
 		return "", 0, fmt.Errorf("%w: Query.Limit or Query.Skip is negative", kv.ErrInvalid)
 	case q.After == "":

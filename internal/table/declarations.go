@@ -18,7 +18,8 @@ func nextDeclaration() int64 {
 	return declarations.count
 }
 
-func (m *Migration) addToItsFile() {
+// register adds a migration to those of its file, if it is declared during initialization.
+func (m *Migration) register() {
 	file := m.Site.File
 	if file == "" {
 		return
@@ -31,6 +32,7 @@ func (m *Migration) addToItsFile() {
 	declarations.migrations[file] = append(declarations.migrations[file], m)
 }
 
+// MigrationsInFile returns the migrations that a source file has declared during initialization.
 func MigrationsInFile(name string) []*Migration {
 	declarations.Lock()
 	defer declarations.Unlock()

@@ -1,8 +1,8 @@
-// Package table is the core of package kvtable, without the Go types of the records. A value of type
-// any is a *T here and in all packages below, and kvtable only converts.
+// Package table is the core of package kvtable, without the Go types of the records. A value of
+// type any is a *T here and in all packages below, and kvtable only converts.
 //
-// It owns the declarations of tables, indexes, sums, searches, references, sequences and migrations,
-// and what happens to single records within the caller's transaction or Reader:
+// It owns the declarations of tables, indexes, sums, searches, references, sequences and
+// migrations, and what happens to single records within the caller's transaction or Reader:
 //
 //	table.go, key*.go          declarations, and the keys that their functions return
 //	read.go, write.go          the read and the write of a record

@@ -13,6 +13,7 @@ type Door = hook.Door[*kv.Node, kv.Reader, kv.ScanOption, kv.Item]
 // The Readers of package kv share the part that has their door, so this checks them all.
 var _ hook.Reader[Door] = (*kv.ReadTx)(nil)
 
+// DoorOf returns the door of a Reader, or a stand-in if the Reader is a user's own.
 func DoorOf(r kv.Reader) Door {
 	if own, ok := r.(hook.Reader[Door]); ok {
 		return hook.DoorOf(own)
@@ -32,7 +33,10 @@ func (plainDoor) Moments() Moments                                 { return nil 
 func (plainDoor) Glance(func(kv.Reader))                           {}
 func (plainDoor) ReadTransact(func(kv.Reader) error) error         { return errors.ErrUnsupported }
 
-func (d plainDoor) ScanMany(prefixes [][]byte, opts [][]kv.ScanOption, _ *int) ([][]kv.Item, error) {
+// ScanMany scans the prefixes one after the other.
+func (d plainDoor) ScanMany(
+	prefixes [][]byte, opts [][]kv.ScanOption, _ *int,
+) ([][]kv.Item, error) {
 	found := make([][]kv.Item, len(prefixes))
 	for i, prefix := range prefixes {
 		for it, err := range d.r.Scan(prefix, opts[i]...) {

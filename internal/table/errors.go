@@ -56,7 +56,8 @@ func (e *TakenError) Error() string {
 // Is makes a TakenError match ErrTaken.
 func (e *TakenError) Is(target error) bool { return target == ErrTaken }
 
-// NamingRecords is for an error of the upkeep of a table, which only its operator sees.
+// NamingRecords makes a TakenError in err name its records, and returns err. It is for the upkeep
+// of a table, whose errors only the operator sees.
 func NamingRecords(err error) error {
 	if e, ok := errors.AsType[*TakenError](err); ok {
 		e.ForOperator = true
@@ -64,6 +65,7 @@ func NamingRecords(err error) error {
 	return err
 }
 
+// QuoteAll returns several keys for a message.
 func QuoteAll(keys []Key) string {
 	texts := make([]string, len(keys))
 	for i, key := range keys {

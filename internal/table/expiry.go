@@ -16,10 +16,11 @@ import (
 // a rollback can undo a slip. It also covers what a time zone changes about an expiry.
 const ExpiryGrace = 24 * time.Hour
 
-// IsLater compares two expiries, of which zero means never.
+// IsLater reports whether expiry a is later than b. The zero time means never.
 func IsLater(a, b time.Time) bool { return !b.IsZero() && (a.IsZero() || a.After(b)) }
 
-// ExpiryOf returns never in a table without Options.Expires. The store would round up.
+// ExpiryOf returns when a value expires, which is never in a table without Options.Expires. It
+// rounds down to a millisecond, because the store would round up.
 func (t *Table) ExpiryOf(v any) time.Time {
 	if t.Options.Expires == nil {
 		return time.Time{}
@@ -85,7 +86,8 @@ func (t *Table) NextExpiry(old, next *format.Record) (time.Time, error) {
 	if old == nil || !IsLater(old.Expires, next.Expires) {
 		return next.Expires, nil
 	}
-	if before, _ := t.ExpiryOfRecord(old); before.Equal(next.Expires) {
+	before, _ := t.ExpiryOfRecord(old)
+	if before.Equal(next.Expires) {
 		return old.Expires, nil
 	}
 	return next.Expires, nil
@@ -95,15 +97,23 @@ func (t *Table) NextExpiry(old, next *format.Record) (time.Time, error) {
 // too early now. It refuses a program that could have known the function.
 func (t *Table) nextExpiryWithoutFunction(old, next *format.Record) (time.Time, error) {
 	role := ExpiryRole(t.WriteRole.Load())
-	expires := old != nil && !old.Expires.IsZero()
-	switch {
-	case role == RoleOnlyReads:
-	case expires && bytes.Equal(old.Data, next.Data):
-		return old.Expires, nil
-	case !expires || role != RoleUnprepared:
+	if role == RoleOnlyReads {
+		return time.Time{}, t.lacksExpiresError()
+	}
+	if old == nil || old.Expires.IsZero() {
 		return time.Time{}, nil
 	}
-	return time.Time{}, fmt.Errorf("%w: the records of table %q expire, and this program lacks "+
+	if bytes.Equal(old.Data, next.Data) {
+		return old.Expires, nil
+	}
+	if role == RoleUnprepared {
+		return time.Time{}, t.lacksExpiresError()
+	}
+	return time.Time{}, nil
+}
+
+func (t *Table) lacksExpiresError() error {
+	return fmt.Errorf("%w: the records of table %q expire, and this program lacks "+
 		"Options.Expires, so it can only read and delete them; declare the table with the Expires "+
 		"and the ExpiresVersion of the service", ErrSchema, t.Name)
 }
@@ -112,7 +122,8 @@ func (t *Table) nextExpiryWithoutFunction(old, next *format.Record) (time.Time, 
 type ExpiryRole int32
 
 const (
-	// RoleUnprepared has not started on the table. Without Expires, it changes no record that expires.
+	// RoleUnprepared has not started on the table. Without Expires, it changes no record that
+	// expires.
 	RoleUnprepared ExpiryRole = iota
 	// RoleDecides has the table's Expires, or removes it.
 	RoleDecides

@@ -29,16 +29,18 @@ func (k Key) with(parts ...any) Key {
 	return Key{string(b)}
 }
 
-// refuseUnsupportedPart is deferred in a write. It turns the panic of K into an error, because no
-// start can notice such a function before the table has a record.
+// refuseUnsupportedPart is deferred in a write. It turns the panic of kvtable.K into an error,
+// because no start can notice such a function before the table has a record.
 func (t *Table) refuseUnsupportedPart(err *error) {
-	switch p := recover().(type) {
-	case nil:
-	case keypart.UnsupportedError:
-		*err = fmt.Errorf("%w: table %q: %w", kv.ErrInvalid, t.Name, p)
-	default:
+	p := recover()
+	if p == nil {
+		return
+	}
+	unsupported, ok := p.(keypart.UnsupportedError)
+	if !ok {
 		panic(p)
 	}
+	*err = fmt.Errorf("%w: table %q: %w", kv.ErrInvalid, t.Name, unsupported)
 }
 
 // IsZero reports whether the key has no parts.
@@ -65,7 +67,8 @@ func (k *Key) UnmarshalText(text []byte) (err error) {
 // ParseKey undoes String and MarshalText. Its error matches kv.ErrInvalid.
 func ParseKey(text string) (Key, error) {
 	k := NewKey(Key{text}.Parts()...)
-	if ascii, _ := k.MarshalText(); k.Text != text && string(ascii) != text {
+	ascii, _ := k.MarshalText()
+	if k.Text != text && string(ascii) != text {
 		return Key{}, fmt.Errorf("%w: %.100q is no key of a table", kv.ErrInvalid, text)
 	}
 	return k, nil
@@ -102,6 +105,7 @@ func (k Key) Quoted() string {
 // FirstPart returns the text of a key's first part, or "".
 func FirstPart(k Key) string { return k.Text[:strings.IndexByte(k.Text, '#')+1] }
 
+// HasPrefix is strings.HasPrefix for a string or for bytes, which it does not copy.
 func HasPrefix[S string | []byte](s S, prefix string) bool {
 	return len(s) >= len(prefix) && string(s[:len(prefix)]) == prefix
 }

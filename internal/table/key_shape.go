@@ -11,8 +11,8 @@ import (
 	"github.com/hessonite/kv/internal/table/keypart"
 )
 
-// This file refuses a key that finds nothing because its parts differ, in number or type, from those
-// of all keys. It costs no request until a key looks wrong.
+// This file refuses a key that finds nothing because its parts differ, in number or type, from
+// those of all keys. It costs no request until a key looks wrong.
 //
 // The process learns the shape from the keys that it has written, read in Prepare, or found. A key
 // is refused only if these all have one other shape.
@@ -25,13 +25,14 @@ const (
 	mixed         = ^noShape // several shapes, or too many parts
 )
 
-// shapeOf ignores the amount that follows the key of a sum.
+// shapeOf returns the shape of a key. It ignores the amount that follows the key of a sum.
 func shapeOf(key string) (s shape) {
 	for shift := 0; ; shift += 3 {
 		end := strings.IndexByte(key, '#') + 1
 		if end == 0 {
 			return s
-		} else if shift > 60 {
+		}
+		if shift > 60 {
 			return mixed
 		}
 		s |= shape(keypart.TypeOf(key[:end])+1) << shift
@@ -39,8 +40,8 @@ func shapeOf(key string) (s shape) {
 	}
 }
 
-// and returns the shape of the keys that have one of two shapes.
-func (s shape) and(other shape) shape {
+// union returns the shape of the keys that have one of two shapes.
+func (s shape) union(other shape) shape {
 	if s == other || s == noShape || other == noShape {
 		return max(s, other)
 	}
@@ -68,17 +69,21 @@ type KeyShapes struct {
 	seen atomic.Uint64 // of the keys that this process has written, read in Prepare or found
 }
 
+// declare switches the checks off for a table with Options.MixedKeys.
 func (k *KeyShapes) declare(isMixed bool) {
 	if isMixed {
 		k.seen.Store(uint64(mixed))
 	}
 }
 
+// Note learns the shape of keys that exist.
 func (k *KeyShapes) Note(keys ...string) {
 	for _, key := range keys {
-		for s := shapeOf(key); ; {
+		s := shapeOf(key)
+		for {
 			old := shape(k.seen.Load())
-			if next := old.and(s); next == old || k.seen.CompareAndSwap(uint64(old), uint64(next)) {
+			next := old.union(s)
+			if next == old || k.seen.CompareAndSwap(uint64(old), uint64(next)) {
 				break
 			}
 		}
@@ -88,24 +93,31 @@ func (k *KeyShapes) Note(keys ...string) {
 // rulesOut reports whether all keys have one shape, which a key lacks, or with which a prefix does
 // not begin. A key that stands for none is no slip.
 func (k *KeyShapes) rulesOut(key Key, isPrefix bool) bool {
-	seen, s := shape(k.seen.Load()), shapeOf(key.Text)
-	return seen != noShape && seen != mixed && !key.IsNone() && s != seen &&
-		!(isPrefix && seen.beginsWith(s))
+	seen := shape(k.seen.Load())
+	if seen == noShape || seen == mixed || key.IsNone() {
+		return false
+	}
+	s := shapeOf(key.Text)
+	fits := s == seen || (isPrefix && seen.beginsWith(s))
+	return !fits
 }
 
-func wrongShape(from Keyed, key Key) error {
+func wrongShapeError(from Keyed, key Key) error {
 	return fmt.Errorf("%w: the key %.200s has the parts %s, but the keys of %s have %s; give it "+
 		"those, or set Options.MixedKeys if the keys differ on purpose", kv.ErrInvalid,
 		key.Quoted(), shapeOf(key.Text), from.Title(), shape(from.Types().Shapes.seen.Load()))
 }
 
-// NoteKey is for a key that a call has looked for. It fails if that could not have been found.
+// NoteKey learns the shape of a key that a call has found. For one that it has not found, it fails
+// if the key's shape is the reason.
 func NoteKey(from Keyed, key Key, found bool) error {
 	shapes := &from.Types().Shapes
 	if found {
 		shapes.Note(key.Text)
-	} else if shapes.rulesOut(key, false) {
-		return wrongShape(from, key)
+		return nil
+	}
+	if shapes.rulesOut(key, false) {
+		return wrongShapeError(from, key)
 	}
 	return nil
 }
@@ -117,7 +129,7 @@ func NoteKeys(from Keyed, keys []Key, found []Total) error {
 	}
 	for _, key := range keys {
 		if from.Types().Shapes.rulesOut(key, false) {
-			return wrongShape(from, key)
+			return wrongShapeError(from, key)
 		}
 	}
 	return nil
@@ -130,9 +142,12 @@ func CheckPrefixShape(from Keyed, r kv.Reader, l format.Layout, prefix Key) erro
 		return nil
 	}
 	key, err := firstKey(from, Peek(r), Span{Prefix: l.Stored(prefix.Text)})
-	if err == nil && key == "" {
-		return wrongShape(from, prefix)
+	if err != nil {
+		return err
+	}
+	if key == "" {
+		return wrongShapeError(from, prefix)
 	}
 	from.Types().Shapes.Note(key)
-	return err
+	return nil
 }

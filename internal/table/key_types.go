@@ -22,6 +22,7 @@ type SeenTypes struct {
 	Shapes KeyShapes
 }
 
+// note learns the shape of a key that exists, and the type of each part.
 func (s *SeenTypes) note(key string) {
 	s.Shapes.Note(key)
 	s.mu.Lock()
@@ -34,11 +35,16 @@ func (s *SeenTypes) note(key string) {
 	}
 }
 
-// allow reports whether part i needs no check, because keys had its type there, or several types.
-func (s *SeenTypes) allow(i int, part string) bool {
+// allows reports whether part i needs no check, because keys had its type there, or several types.
+func (s *SeenTypes) allows(i int, part string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return i < len(s.at) && (s.at[i]&(1<<keypart.TypeOf(part)) != 0 || bits.OnesCount8(s.at[i]) > 1)
+	if i >= len(s.at) {
+		return false
+	}
+	hadType := s.at[i]&(1<<keypart.TypeOf(part)) != 0
+	hadSeveral := bits.OnesCount8(s.at[i]) > 1
+	return hadType || hadSeveral
 }
 
 // checkBounds checks the parts that the bounds of a query add to its Prefix.
@@ -68,7 +74,7 @@ func (t *Table) checkBounds(from Keyed, r kv.Reader, q Query) error {
 // with the parts before it, those are right too. So it mostly asks only the key's own partition.
 func (t *Table) checkParts(from Keyed, r kv.Reader, parts []string, first int) error {
 	seen := from.Types()
-	for first < len(parts) && seen.allow(first, parts[first]) {
+	for first < len(parts) && seen.allows(first, parts[first]) {
 		first++
 	}
 	r = Peek(r)
@@ -77,17 +83,19 @@ func (t *Table) checkParts(from Keyed, r kv.Reader, parts []string, first int) e
 		// The parts of one type sort together, so the first key and the last tell all types.
 		s := Span{Prefix: t.Keys.Stored(before), From: t.Keys.Stored(before + keypart.Lowest)}
 		var found []string
-		for _, s.Reverse = range []bool{false, true} {
+		for _, reverse := range []bool{false, true} {
+			s.Reverse = reverse
 			key, err := firstKey(from, r, s)
 			if err != nil {
 				return err
-			} else if found = keypart.Split(key); len(found) <= i {
+			}
+			found = keypart.Split(key)
+			if len(found) <= i {
 				break
-			} else {
-				seen.note(key)
-				if seen.allow(i, parts[i]) {
-					return nil
-				}
+			}
+			seen.note(key)
+			if seen.allows(i, parts[i]) {
+				return nil
 			}
 		}
 		if len(found) > i {
@@ -102,14 +110,15 @@ func (t *Table) checkParts(from Keyed, r kv.Reader, parts []string, first int) e
 
 // CheckRests is checkBounds for a query of several prefixes. One that has keys stands for all.
 func (t *Table) CheckRests(from Keyed, r kv.Reader, q Query, among PrefixSet) error {
-	rests, prefix := []Key{q.Since, q.Until}, keypart.Split(keypart.Untagged(among[0]))
+	prefix := keypart.Split(keypart.Untagged(among[0]))
+	rests := []Key{q.Since, q.Until}
 	if q.StartsWith != "" {
 		rests = append(rests, NewKey(q.StartsWith))
 	}
 	known := true
 	for _, rest := range rests {
 		for i, part := range keypart.Split(rest.Text) {
-			known = known && from.Types().allow(len(prefix)+i, part)
+			known = known && from.Types().allows(len(prefix)+i, part)
 		}
 	}
 	if known || q.AnyType {
@@ -117,8 +126,11 @@ func (t *Table) CheckRests(from Keyed, r kv.Reader, q Query, among PrefixSet) er
 	}
 	r = Peek(r)
 	place, err := from.First(r, Span{Among: among})
-	if err != nil || place == "" {
+	if err != nil {
 		return err
+	}
+	if place == "" {
+		return nil
 	}
 	q.Prefix = Key{keypart.Untagged(among.Of(place))}
 	return t.checkBounds(from, r, q)
@@ -130,9 +142,12 @@ func (t *Table) CheckPrefix(from Keyed, r kv.Reader, q Query) error {
 		return nil
 	}
 	key, err := firstKey(from, r, Span{Prefix: t.Keys.Stored(q.Prefix.Text)})
-	from.Types().note(key)
-	if err != nil || key != "" {
+	if err != nil {
 		return err
+	}
+	if key != "" {
+		from.Types().note(key)
+		return nil
 	}
 	return t.checkParts(from, r, keypart.Split(q.Prefix.Text), 0)
 }
@@ -140,6 +155,9 @@ func (t *Table) CheckPrefix(from Keyed, r kv.Reader, q Query) error {
 // firstKey returns the first key in a span, or "".
 func firstKey(from Keyed, r kv.Reader, s Span) (string, error) {
 	place, err := from.First(r, s)
+	if err != nil {
+		return "", err
+	}
 	key, _ := format.ParsePlace(place)
-	return key, err
+	return key, nil
 }

@@ -28,26 +28,39 @@ func (t *Table) LinksIn(r kv.Reader, s format.Schema, id string) ([]*Link, error
 		links = append(links, &Link{Child: ref.Table, Parent: t, Name: ref.Name, Declared: ref})
 	}
 	for _, stored := range s.Referrers {
-		if slices.ContainsFunc(t.Referrers,
-			func(ref *Reference) bool { return stored.Is(ref.Table.Name, ref.Name) }) {
+		isDeclared := slices.ContainsFunc(t.Referrers, func(ref *Reference) bool {
+			return stored.Is(ref.Table.Name, ref.Name)
+		})
+		if isDeclared {
 			continue
 		}
 		keys, holds, err := stored.Child(r, t.Keys.Record(id))
 		if errors.Is(err, format.ErrSchemaFormat) {
 			return nil, fmt.Errorf("%w: table %q refers to %s, but %w",
 				ErrSchema, stored.Table, t.Title(), err)
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
-		} else if holds {
-			links = append(links, &Link{Child: &Table{Name: stored.Table, Keys: keys}, Parent: t,
-				Name: stored.Index, Number: stored.Number})
+		}
+		if holds {
+			links = append(links, &Link{
+				Child:  &Table{Name: stored.Table, Keys: keys},
+				Parent: t,
+				Name:   stored.Index,
+				Number: stored.Number,
+			})
 		}
 	}
 	return links, nil
 }
 
-func (l *Link) Cascades() bool  { return l.Declared != nil && l.Declared.Cascades }
-func (l *Link) Detaches() bool  { return l.Declared != nil && l.Declared.Detach != nil }
+// Cascades reports whether the deletion of a parent deletes its children too.
+func (l *Link) Cascades() bool { return l.Declared != nil && l.Declared.Cascades }
+
+// Detaches reports whether the deletion of a parent takes its ID out of its children.
+func (l *Link) Detaches() bool { return l.Declared != nil && l.Declared.Detach != nil }
+
+// Restricts reports whether a child forbids the deletion of its parent.
 func (l *Link) Restricts() bool { return !l.Cascades() && !l.Detaches() }
 
 // ChildrenOf returns the span of the index that has the children of some records.
@@ -67,14 +80,11 @@ func (l *Link) Walk(r kv.Reader, s Span, want int) iter.Seq2[Hit, error] {
 	}
 	return func(yield func(Hit, error) bool) {
 		for chunk, err := range s.chunks(r, l.Child.Keys.Entries(l.Name), kv.KeysOnly(), want) {
-			var records []*format.Record
-			if err == nil {
-				ids := make([]Key, len(chunk))
-				for i, e := range chunk {
-					ids[i].Text = format.IDAt(e.place)
-				}
-				records, err = l.Child.ReadMany(r, ids)
+			if err != nil {
+				yield(Hit{}, err)
+				return
 			}
+			records, err := l.Child.readIndexed(r, chunk)
 			if err != nil {
 				yield(Hit{}, err)
 				return
@@ -93,10 +103,12 @@ func (l *Link) Walk(r kv.Reader, s Span, want int) iter.Seq2[Hit, error] {
 func (l *Link) ParentsOf(s format.Schema, child *format.Record) []string {
 	if l.Declared != nil {
 		return l.Declared.ParentsOf(s, child)
-	} else if in := child.In(l.Number); in != nil {
-		return in.Keys
 	}
-	return nil
+	in := child.In(l.Number)
+	if in == nil {
+		return nil
+	}
+	return in.Keys
 }
 
 // protectedError is the error of a deletion that would leave a child behind.
@@ -104,12 +116,14 @@ type protectedError struct{ error }
 
 func (e protectedError) Unwrap() error { return e.error }
 
+// IsProtected reports whether an error is a Link's Refusal.
 func IsProtected(err error) bool {
 	_, is := errors.AsType[protectedError](err)
 	return is
 }
 
-// Refusal does not name the child, which may be another tenant's.
+// Refusal returns the error for the deletion of a parent that has a child. It does not name the
+// child, which may be another tenant's.
 func (l *Link) Refusal(parent Key) error {
 	what := fmt.Sprintf("%s has a record that refers by %q to record %.200s of %s",
 		l.Child.Title(), l.Name, parent.Quoted(), l.Parent.Title())

@@ -31,6 +31,7 @@ import (
 // MaxMarks is how many marked records a query reads before it gives up with ErrBuilding.
 const MaxMarks = 500
 
+// NotBuiltError returns the ErrBuilding of an index that cannot answer queries.
 func (x *Index) NotBuiltError() error {
 	if x.Table.Unbuilt.Load() { // the cause names records, which may be another tenant's
 		return fmt.Errorf("%w: %s, because a build has failed; the node's log says why",
@@ -61,18 +62,24 @@ func (x *Index) State(r kv.Reader, in Span) (number int, flagged bool, _ error) 
 }
 
 // ReadMarks returns the number of the index, and the records that have a mark. Some may be nil.
-func (x *Index) ReadMarks(r kv.Reader, in Span) (number int, _ []*format.Record, err error) {
+func (x *Index) ReadMarks(r kv.Reader, in Span) (int, []*format.Record, error) {
 	t := x.Table
+	inSchema := 0
 	if t.Keys.Partitioned || x.Sum {
-		var flagged bool
-		if number, flagged, err = x.State(r, in); err != nil || !flagged {
+		number, flagged, err := x.State(r, in)
+		if err != nil {
 			return number, nil, err
 		}
+		if !flagged {
+			return number, nil, nil
+		}
+		inSchema = number
 	}
 	lists, err := ListMarks(r, in.Among != nil, x)
-	if err == nil {
-		number, err = x.NumberAmong(lists[0], number)
+	if err != nil {
+		return 0, nil, err
 	}
+	number, err := x.NumberAmong(lists[0], inSchema)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -86,7 +93,8 @@ func (x *Index) NumberAmong(marks MarkList, inSchema int) (int, error) {
 	number := cmp.Or(inSchema, marks.built)
 	if number == 0 {
 		return 0, x.NotBuiltError()
-	} else if len(marks.IDs) > MaxMarks {
+	}
+	if len(marks.IDs) > MaxMarks {
 		return 0, fmt.Errorf("%w: programs without %s have written more than %d records; if "+
 			"that lasts, Check names those that this program cannot index",
 			ErrBuilding, x.Title(), MaxMarks)
@@ -104,14 +112,18 @@ type MarkList struct {
 // scans. A write that marks a record calls forgetMarks. With together, the scans are asked for at
 // once, and each counts as a prefix of In does.
 func ListMarks(r kv.Reader, together bool, indexes ...*Index) ([]MarkList, error) {
-	lists, notes := make([]MarkList, len(indexes)), DoorOf(r).Notes()
+	notes := DoorOf(r).Notes()
+	lists := make([]MarkList, len(indexes))
 	var unread []*MarkList
 	var bases [][]byte
 	for i, x := range indexes {
-		base, isNoted := x.Table.Keys.Marks(x.Name), false
-		if lists[i], isNoted = notes.Get(base).(MarkList); !isNoted {
-			unread, bases = append(unread, &lists[i]), append(bases, []byte(base))
+		base := x.Table.Keys.Marks(x.Name)
+		if noted, ok := notes.Get(base).(MarkList); ok {
+			lists[i] = noted
+			continue
 		}
+		unread = append(unread, &lists[i])
+		bases = append(bases, []byte(base))
 	}
 	if len(bases) == 0 {
 		return lists, nil
@@ -120,14 +132,15 @@ func ListMarks(r kv.Reader, together bool, indexes ...*Index) ([]MarkList, error
 	if !together {
 		d = plainDoor{r}
 	}
-	found, err := d.ScanMany(bases,
-		slices.Repeat([][]kv.ScanOption{{kv.Limit(MaxMarks + 2)}}, len(bases)), new(int))
+	opts := slices.Repeat([][]kv.ScanOption{{kv.Limit(MaxMarks + 2)}}, len(bases))
+	found, err := d.ScanMany(bases, opts, new(int))
 	if err != nil {
 		return nil, err
 	}
 	for i, marks := range unread {
 		for _, it := range found[i] {
-			if id := it.Key[len(bases[i]):]; len(id) > 0 {
+			id := it.Key[len(bases[i]):]
+			if len(id) > 0 {
 				marks.IDs = append(marks.IDs, Key{keypart.Untagged(string(id))})
 			} else {
 				marks.built, _ = strconv.Atoi(string(it.Value))
@@ -144,7 +157,8 @@ func ListMarks(r kv.Reader, together bool, indexes ...*Index) ([]MarkList, error
 // in which the record is marked, and the schema, where that may set a flag.
 func (t *Table) forgetMarks(tx *kv.Tx, s format.Schema, written *format.Record) {
 	for _, x := range s.Indexes {
-		if in := written.In(x.Number); in == nil || !in.Marked {
+		in := written.In(x.Number)
+		if in == nil || !in.Marked {
 			continue
 		}
 		marks := t.Keys.Marks(x.Name)
@@ -155,19 +169,30 @@ func (t *Table) forgetMarks(tx *kv.Tx, s format.Schema, written *format.Record) 
 	}
 }
 
-// stillBuilt fails if the index with this number was dropped, and so may have lost entries while a
-// query read them.
-func (x *Index) stillBuilt(r kv.Reader, in Span, number int) (err error) {
-	var now int
-	if t := x.Table; t.Keys.Partitioned || x.Sum {
-		now, _, err = x.State(r, in)
-	} else {
-		var built kv.Item
-		built, err = LookUp(r, t.Keys.Built(x.Name))
-		now, _ = strconv.Atoi(string(built.Value))
+// checkStillBuilt fails if the index with this number was dropped, and so may have lost entries
+// while a query read them.
+func (x *Index) checkStillBuilt(r kv.Reader, in Span, number int) error {
+	now, err := x.readNumber(r, in)
+	if err != nil {
+		return err
 	}
-	if err == nil && now != number {
+	if now != number {
 		return x.NotBuiltError()
 	}
-	return err
+	return nil
+}
+
+// readNumber returns the number under which the index is built now.
+func (x *Index) readNumber(r kv.Reader, in Span) (int, error) {
+	t := x.Table
+	if t.Keys.Partitioned || x.Sum {
+		number, _, err := x.State(r, in)
+		return number, err
+	}
+	built, err := LookUp(r, t.Keys.Built(x.Name))
+	if err != nil {
+		return 0, err
+	}
+	number, _ := strconv.Atoi(string(built.Value)) // 0 if the index is not built
+	return number, nil
 }

@@ -15,6 +15,7 @@ import (
 // PrefixSet has prefixes as they are stored, in their order. None begins with another.
 type PrefixSet []string
 
+// NewPrefixSet sorts prefixes, and leaves out each that begins with another.
 func NewPrefixSet(prefixes []string) (set PrefixSet) {
 	for _, prefix := range slices.Sorted(slices.Values(prefixes)) {
 		if len(set) == 0 || !strings.HasPrefix(prefix, set[len(set)-1]) {
@@ -99,24 +100,29 @@ func (s Span) merged(
 	r kv.Reader, base string, option kv.ScanOption, want int,
 ) iter.Seq2[kv.Item, error] {
 	return func(yield func(kv.Item, error) bool) {
-		for m := s.NewMerge(r, base, option, want); ; {
-			if it, err := m.Next(); err != nil {
+		m := s.NewMerge(r, base, option, want)
+		for {
+			it, err := m.Next()
+			if err != nil {
 				yield(kv.Item{}, err)
 				return
-			} else if it == nil || !yield(*it, nil) {
+			}
+			if it == nil || !yield(*it, nil) {
 				return
 			}
 		}
 	}
 }
 
+// NewMerge returns the merge of a span that has several prefixes. It reads nothing before Next.
 func (s Span) NewMerge(r kv.Reader, base string, option kv.ScanOption, want int) *Merge {
 	m := &Merge{Span: s, r: r, Base: base, option: option, least: max(mergeKeys/len(s.Among), 4)}
 	if want > 0 {
 		m.least = min(m.least, want)
 	}
 	for _, prefix := range s.Among {
-		if left := s.Under(prefix); !left.IsEmpty() {
+		left := s.Under(prefix)
+		if !left.IsEmpty() {
 			m.all = append(m.all, &branch{prefix: prefix, left: left, size: m.least})
 		}
 	}
@@ -124,25 +130,36 @@ func (s Span) NewMerge(r kv.Reader, base string, option kv.ScanOption, want int)
 }
 
 // Next returns the next key, or nil at the end and with an error.
-func (m *Merge) Next() (_ *kv.Item, err error) {
-	if !m.hasAsked {
-		err = m.refill()
-	} else if len(m.waiting) > 0 {
-		b := m.waiting[0]
-		switch b.items = b.items[1:]; {
-		case len(b.items) > 0:
-			b.rank = m.rankOfFirst(b)
-			heap.Fix(m, 0)
-		case b.ended:
-			heap.Pop(m)
-		default:
-			err = m.refill()
-		}
-	}
-	if err != nil || len(m.waiting) == 0 {
+func (m *Merge) Next() (*kv.Item, error) {
+	if err := m.advance(); err != nil {
 		return nil, err
 	}
+	if len(m.waiting) == 0 {
+		return nil, nil
+	}
 	return &m.waiting[0].items[0], nil
+}
+
+// advance drops the key that Next has returned last, and brings the next to the top of the heap.
+func (m *Merge) advance() error {
+	if !m.hasAsked {
+		return m.refill()
+	}
+	if len(m.waiting) == 0 {
+		return nil
+	}
+	b := m.waiting[0]
+	b.items = b.items[1:]
+	switch {
+	case len(b.items) > 0:
+		b.rank = m.rankOfFirst(b)
+		heap.Fix(m, 0)
+	case b.ended:
+		heap.Pop(m)
+	default:
+		return m.refill()
+	}
+	return nil
 }
 
 // refill asks for more keys in all branches that are running low. One that has run dry asks for
@@ -158,12 +175,14 @@ func (m *Merge) refill() error {
 	for _, b := range m.all {
 		if b.ended || 2*len(b.items) >= m.least {
 			continue
-		} else if len(b.items) > 0 || held > 4*mergeKeys {
+		}
+		if len(b.items) > 0 || held > 4*mergeKeys {
 			b.size = m.least
 		} else if m.hasAsked {
 			b.size = min(2*b.size, mergeKeys)
 		}
-		low, prefixes = append(low, b), append(prefixes, []byte(m.Base+b.left.Prefix))
+		low = append(low, b)
+		prefixes = append(prefixes, []byte(m.Base+b.left.Prefix))
 		opts = append(opts, b.left.options(m.Base, m.option, kv.Limit(b.size)))
 	}
 	found, err := DoorOf(m.r).ScanMany(prefixes, opts, &m.series)
@@ -172,15 +191,20 @@ func (m *Merge) refill() error {
 		return err
 	}
 	for i, b := range low {
-		if b.items, b.ended = append(b.items, found[i]...), len(found[i]) < b.size; !b.ended {
-			b.left = b.left.After(string(b.items[len(b.items)-1].Key[len(m.Base):]))
-			b.ended = b.left.IsEmpty()
+		b.items = append(b.items, found[i]...)
+		if len(found[i]) < b.size {
+			b.ended = true
+			continue
 		}
+		last := b.items[len(b.items)-1]
+		b.left = b.left.After(string(last.Key[len(m.Base):]))
+		b.ended = b.left.IsEmpty()
 	}
 	m.waiting = m.waiting[:0]
 	for _, b := range m.all {
 		if len(b.items) > 0 {
-			b.rank, m.waiting = m.rankOfFirst(b), append(m.waiting, b)
+			b.rank = m.rankOfFirst(b)
+			m.waiting = append(m.waiting, b)
 		}
 	}
 	heap.Init(m)
@@ -191,10 +215,16 @@ func (m *Merge) rankOfFirst(b *branch) string {
 	return rankIn(b.prefix, string(b.items[0].Key[len(m.Base):]))
 }
 
-func (m *Merge) Len() int           { return len(m.waiting) }
-func (m *Merge) Less(i, j int) bool { return m.waiting[i].rank < m.waiting[j].rank != m.Reverse }
-func (m *Merge) Swap(i, j int)      { m.waiting[i], m.waiting[j] = m.waiting[j], m.waiting[i] }
-func (m *Merge) Push(b any)         { m.waiting = append(m.waiting, b.(*branch)) }
+// The methods below implement heap.Interface.
+
+func (m *Merge) Len() int      { return len(m.waiting) }
+func (m *Merge) Swap(i, j int) { m.waiting[i], m.waiting[j] = m.waiting[j], m.waiting[i] }
+func (m *Merge) Push(b any)    { m.waiting = append(m.waiting, b.(*branch)) }
+
+func (m *Merge) Less(i, j int) bool {
+	isLower := m.waiting[i].rank < m.waiting[j].rank
+	return isLower != m.Reverse
+}
 
 func (m *Merge) Pop() any {
 	last := m.waiting[len(m.waiting)-1]

@@ -19,10 +19,11 @@ type Migration struct {
 	Name  string
 	Func  func(*kv.Tx, any) error
 	Site  DeclarationSite
-	// OnRecord stands in for f in the migration that applies Options.Expires.
+	// OnRecord stands in for Func in the migration that applies Options.Expires.
 	OnRecord func(*kv.Tx, format.Schema, *format.Record) error
 }
 
+// AddMigration declares a migration. It panics if the name is invalid or in use.
 func (t *Table) AddMigration(name string, f func(*kv.Tx, any) error) *Migration {
 	mustBeName(name)
 	if format.IsExpires(name) {
@@ -32,7 +33,7 @@ func (t *Table) AddMigration(name string, f func(*kv.Tx, any) error) *Migration 
 		panic(fmt.Sprintf("kvtable: table %q has two migrations named %q", t.Name, name))
 	}
 	m := &Migration{Table: t, Name: name, Func: f, Site: siteOfCall()}
-	m.addToItsFile()
+	m.register()
 	t.Migrations = append(slices.Clone(t.Migrations), m) // an earlier start keeps its own list
 	slices.SortFunc(t.Migrations, func(a, b *Migration) int { return a.Site.Compare(b.Site) })
 	return m
@@ -42,14 +43,21 @@ func (t *Table) AddMigration(name string, f func(*kv.Tx, any) error) *Migration 
 func (m *Migration) Done(r kv.Reader) (bool, error) {
 	keys := m.Table.Keys
 	it, err := LookUp(r, keys.DoneMigrations())
-	if err != nil || !it.Exists() {
+	if err != nil {
 		return false, err
 	}
+	if !it.Exists() {
+		return false, nil
+	}
 	var all format.Migrations
-	err = all.Decode(keys, keys.DoneMigrations(), it.Value)
-	return all.IsDone(m.Name), m.Table.ExplainMigrations(err)
+	if err := all.Decode(keys, keys.DoneMigrations(), it.Value); err != nil {
+		return false, m.Table.ExplainMigrations(err)
+	}
+	return all.IsDone(m.Name), nil
 }
 
+// ExplainMigrations turns format.ErrMigrationsFormat into an ErrSchema that names the remedy. It
+// returns any other error as it is.
 func (t *Table) ExplainMigrations(err error) error {
 	if errors.Is(err, format.ErrMigrationsFormat) {
 		return fmt.Errorf("%w: %w; take the keys that begin with %q from a backup", ErrSchema,
@@ -58,7 +66,8 @@ func (t *Table) ExplainMigrations(err error) error {
 	return err
 }
 
-// UnlessGarbled lets a program start and write although no migration can run. The status says why.
+// UnlessGarbled returns err, unless that is format.ErrMigrationsFormat. So a program can start and
+// write although no migration can run. The status says why.
 func UnlessGarbled(err error) error {
 	if errors.Is(err, format.ErrMigrationsFormat) {
 		return nil
@@ -73,6 +82,7 @@ type DeclarationSite struct {
 	Call int64 // rises with each call of NewMigration
 }
 
+// Compare orders two sites by their place in the source, or by their calls if one has no file.
 func (p DeclarationSite) Compare(other DeclarationSite) int {
 	if p.File == "" || other.File == "" {
 		return cmp.Compare(p.Call, other.Call)
@@ -81,23 +91,26 @@ func (p DeclarationSite) Compare(other DeclarationSite) int {
 		cmp.Compare(p.Call, other.Call))
 }
 
-// siteOfCall goes by the source during initialization, because Go initializes a variable only
-// after those that it uses. It takes the outermost frame, because a helper may make the call.
+// siteOfCall returns where the running declaration stands. It goes by the source during
+// initialization, because Go initializes a variable only after those that it uses. It takes the
+// outermost frame, because a helper may make the call.
 func siteOfCall() DeclarationSite {
 	p := DeclarationSite{Call: nextDeclaration()}
 	stack := make([]uintptr, 256)
 	frames := runtime.CallersFrames(stack[:runtime.Callers(1, stack)])
 	var inner runtime.Frame
-	for more := true; more; {
-		var frame runtime.Frame
-		frame, more = frames.Next()
+	for {
+		frame, more := frames.Next()
 		if strings.HasPrefix(frame.Function, "runtime.doInit") {
-			p.File, p.line = inner.File, inner.Line
-			break
+			p.File = inner.File
+			p.line = inner.Line
+			return p
+		}
+		if !more {
+			return p
 		}
 		inner = frame
 	}
-	return p
 }
 
 // RangeAhead has the IDs that the migration of a transaction has yet to pass.
@@ -129,7 +142,12 @@ func (t *Table) checkInsert(tx *kv.Tx, id Key) error {
 // backfill of the field that Options.Expires reads reaches all records, just as a raised version
 // does. So it too leaves them the grace, or else a slip would empty the table within seconds.
 func withGraceInMigration(tx *kv.Tx, old *format.Record, want time.Time) time.Time {
-	if old == nil || !IsLater(old.Expires, want) || DoorOf(tx).Notes().Get(RangeNote{}) == nil {
+	shortens := old != nil && IsLater(old.Expires, want)
+	if !shortens {
+		return want
+	}
+	inMigration := DoorOf(tx).Notes().Get(RangeNote{}) != nil
+	if !inMigration {
 		return want
 	}
 	return WithGrace(tx, old.Expires, want)

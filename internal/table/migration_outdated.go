@@ -15,9 +15,10 @@ type Predated struct {
 	Names []string
 }
 
-// PredatedTables maps each *table of a node that has such migrations to its predated.
+// PredatedTables maps each *Table of a node that has such migrations to its Predated.
 type PredatedTables struct{ sync.Map }
 
+// PredatedOn returns the migrations that this program's next write on a node outdates.
 func (t *Table) PredatedOn(n *kv.Node) Predated {
 	stored, _ := hook.Attached[PredatedTables](n).Load(t)
 	p, _ := stored.(Predated)
@@ -27,17 +28,18 @@ func (t *Table) PredatedOn(n *kv.Node) Predated {
 // outdatedNote is the key of the note that a transaction has outdated the migrations of a table.
 type outdatedNote struct{ *Table }
 
-// noteWrite follows the write of a record. old may be nil. A change of only its index keys or its
-// expiry outdates nothing.
-func (t *Table) noteWrite(tx *kv.Tx, old, next *format.Record) error {
+// outdateIfChanged calls OutdateMigrations if a write has changed the value of a record. old may be
+// nil. A change of only its index keys or its expiry outdates nothing.
+func (t *Table) outdateIfChanged(tx *kv.Tx, old, next *format.Record) error {
 	if old != nil && bytes.Equal(old.Data, next.Data) {
 		return nil
 	}
 	return t.OutdateMigrations(tx)
 }
 
-// OutdateMigrations belongs to each transaction that changes or deletes a record. An error is one
-// of the store, and so fails the transaction by itself.
+// OutdateMigrations marks the migrations of PredatedOn as outdated, if they have begun. Each
+// transaction that changes or deletes a record must call it. An error is one of the store, and so
+// fails the transaction by itself.
 func (t *Table) OutdateMigrations(tx *kv.Tx) error {
 	d := DoorOf(tx)
 	p := t.PredatedOn(d.Node())

@@ -29,7 +29,8 @@ type Reach struct {
 	isPage bool
 }
 
-// ReachOf takes an ID, a key or a prefix in the partition that the call reads, or the zero Key.
+// ReachOf returns the Reach of a call on the table. home is an ID, a key or a prefix in the
+// partition that the call reads, or the zero Key.
 func (t *Table) ReachOf(home Key, isPage bool) Reach {
 	in := Reach{hook.Scope{Prefix: t.Keys.Prefix}, isPage}
 	if t.Keys.Partitioned {
@@ -45,7 +46,8 @@ func (in Reach) AtOneMoment(r kv.Reader, read func(kv.Reader) error) error {
 	if ways == nil {
 		return read(r)
 	}
-	if done, err := in.Try(ways, read); done {
+	done, err := in.Try(ways, read)
+	if done {
 		return err
 	}
 	return in.InSnapshots(ways, read, new(0))

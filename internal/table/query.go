@@ -29,7 +29,7 @@ func (q Query) HasBounds() bool {
 // Hit is a record at one place of a result.
 type Hit struct {
 	Place          string
-	*format.Record // may be nil within span.skip
+	*format.Record // may be nil within Span.Skip
 }
 
 // Keyed is a table, an index or a sum.
@@ -40,10 +40,11 @@ type Keyed interface {
 	Title() string // for a message
 }
 
-// Source is a table or an index. walk yields the hits in a span, in its order. The caller expects
-// to stop after want of them; 0 means that it takes all.
+// Source is a table or an index.
 type Source interface {
 	Keyed
+	// Walk yields the hits in a span, in its order. The caller expects to stop after want of them;
+	// 0 means that it takes all.
 	Walk(r kv.Reader, s Span, want int) iter.Seq2[Hit, error]
 	// OrderName is what the checksum of a cursor calls the order of its keys. It never changes.
 	OrderName() string
@@ -60,15 +61,21 @@ func Peek(r kv.Reader) kv.Reader {
 	return r
 }
 
+// Types implements Keyed.
 func (t *Table) Types() *SeenTypes { return &t.Seen }
-func (t *Table) Title() string     { return fmt.Sprintf("table %q", t.Name) }
 
+// Title implements Keyed.
+func (t *Table) Title() string { return fmt.Sprintf("table %q", t.Name) }
+
+// OrderName implements Source.
 func (t *Table) OrderName() string { return t.Name }
 
+// First implements Keyed.
 func (t *Table) First(r kv.Reader, s Span) (string, error) {
 	return s.First(r, t.Keys.Records())
 }
 
+// Walk implements Source.
 func (t *Table) Walk(r kv.Reader, s Span, want int) iter.Seq2[Hit, error] {
 	return func(yield func(Hit, error) bool) {
 		var err error
@@ -83,31 +90,38 @@ func (t *Table) Walk(r kv.Reader, s Span, want int) iter.Seq2[Hit, error] {
 	}
 }
 
+// walkByScan reads the records together with their keys, in one scan.
 func (t *Table) walkByScan(r kv.Reader, s Span, want int, yield func(Hit, error) bool) error {
 	base := t.Keys.Records()
 	for it, err := range s.Scan(r, base, kv.Limit(want)) {
-		var rec *format.Record
-		if err == nil {
-			rec, err = t.Parse(it)
-		}
-		if err != nil || !yield(Hit{string(it.Key[len(base):]), rec}, nil) {
+		if err != nil {
 			return err
+		}
+		rec, err := t.Parse(it)
+		if err != nil {
+			return err
+		}
+		if !yield(Hit{string(it.Key[len(base):]), rec}, nil) {
+			return nil
 		}
 	}
 	return nil
 }
 
-// walkByKeys is for a walk that passes far more keys than it needs records.
+// walkByKeys scans only keys, and reads the records by their IDs. It is for a walk that passes far
+// more keys than it needs records.
 func (t *Table) walkByKeys(r kv.Reader, s Span, want int, yield func(Hit, error) bool) error {
 	skip := s.Skip
 	for chunk, err := range s.chunks(r, t.Keys.Records(), kv.KeysOnly(), want) {
 		if err != nil {
 			return err
 		}
-		for ; skip > 0 && len(chunk) > 0; skip, chunk = skip-1, chunk[1:] {
+		for skip > 0 && len(chunk) > 0 {
 			if !yield(Hit{Place: chunk[0].place}, nil) {
 				return nil
 			}
+			skip--
+			chunk = chunk[1:]
 		}
 		ids := make([]Key, len(chunk))
 		for i, e := range chunk {

@@ -22,6 +22,7 @@ type acceptedTypes struct {
 	own    jsonvalue.Type
 }
 
+// readAcceptedTypes reads the history of types, and decodes it only if it has changed.
 func (t *Table) readAcceptedTypes(tx *kv.Tx) (*acceptedTypes, error) {
 	it, err := LookUp(tx, t.Keys.Accepted())
 	if err != nil {
@@ -71,8 +72,8 @@ func (t *Table) keepFields(tx *kv.Tx, old *format.Record, data []byte) ([]byte, 
 	}
 	if lacking := types.Unconverted(own, old.Version, unknown); lacking != nil {
 		return nil, fmt.Errorf("%w: record %q of table %q has version %d, and another program "+
-			"converts it to a type with the fields %q, which this one lacks; declare that type and "+
-			"its Options.Upgrade, or let a migration of that program write the record first",
+			"converts it to a type with the fields %q, which this one lacks; declare that type "+
+			"and its Options.Upgrade, or let a migration of that program write the record first",
 			ErrSchema, old.ID, t.Name, old.Version, lacking)
 	}
 	if len(kept) == 0 {
@@ -101,7 +102,8 @@ func (t *Table) keepPaths(
 	if carried == nil {
 		return data, nil
 	}
-	return t.KeepUnknown(&format.Record{ID: old.ID, Version: t.Options.Version, Data: carried}, data)
+	raised := format.Record{ID: old.ID, Version: t.Options.Version, Data: carried}
+	return t.KeepUnknown(&raised, data)
 }
 
 // carrier copies the fields at some paths from an old text into the text that the program knows.
@@ -119,7 +121,8 @@ type carrier struct {
 func (c *carrier) carry(path string, old, known JSONNode) []byte {
 	outer := c.last
 	c.last = ""
-	text, fits := known.Text, true
+	text := known.Text
+	fits := true
 	switch {
 	case old.Is('{'):
 		text, fits = c.carryMembers(path, old, known)
@@ -133,6 +136,8 @@ func (c *carrier) carry(path string, old, known JSONNode) []byte {
 	return text
 }
 
+// carryMembers is carry for an object, whose members it matches by name. fits is false if known has
+// no place for them.
 func (c *carrier) carryMembers(path string, old, known JSONNode) (_ []byte, fits bool) {
 	inKnown := known.ByName()
 	var parts []JSONNode
@@ -167,13 +172,13 @@ func (c *carrier) carryMembers(path string, old, known JSONNode) (_ []byte, fits
 	return known.Text, false
 }
 
-// carryElements goes by position. After an Upgrade, it does so only for elements that have stayed as
-// they were.
+// carryElements is carry for a list, whose elements it matches by position. After an Upgrade, it
+// does so only for elements that have stayed as they were.
 func (c *carrier) carryElements(path string, old, known JSONNode) (_ []byte, fits bool) {
 	at := c.own.Element(path)
 	fits = known.Is('[') && len(known.Parts) == len(old.Parts)
-	for i := 0; fits && c.isConverted && i < len(old.Parts); i++ {
-		fits = agree(old.Parts[i], known.Parts[i])
+	if fits && c.isConverted {
+		fits = slices.EqualFunc(old.Parts, known.Parts, agree)
 	}
 	if !fits {
 		for _, part := range old.Parts {
@@ -198,7 +203,8 @@ func agree(a, b JSONNode) bool {
 	}
 	inB := b.ByName()
 	for _, part := range a.Parts {
-		if i, found := inB[part.Name]; found && !agree(part, b.Parts[i]) {
+		i, found := inB[part.Name]
+		if found && !agree(part, b.Parts[i]) {
 			return false
 		}
 	}

@@ -25,18 +25,19 @@ func (t *Table) Parse(it kv.Item) (*format.Record, error) {
 	return r, nil
 }
 
-// ParseAs is parse for an entry that was read by its ID. It puts the record into space.
+// ParseAs is Parse for an entry that was read by its ID. It puts the record into space.
 func (t *Table) ParseAs(id Key, it kv.Item, space *format.Record) (*format.Record, error) {
 	if !it.Exists() {
 		return nil, nil
 	}
 	*space = format.Record{ID: id.Text, Expires: it.ExpiresAt}
-	if t.Keys.DecodeInto(space, it.Value) != nil {
+	if err := t.Keys.DecodeInto(space, it.Value); err != nil {
 		return nil, NoRecordError(it.Key)
 	}
 	return space, nil
 }
 
+// NoRecordError returns the ErrSchema for a key of the store whose value cannot be parsed.
 func NoRecordError(key []byte) error {
 	return fmt.Errorf("%w: %q holds no record in a format that this release knows, or "+
 		"Options.Partitioned is wrong", ErrSchema, key)
@@ -51,19 +52,27 @@ func (t *Table) Write(tx *kv.Tx, s format.Schema, old, next *format.Record) erro
 	}
 	t.Search.MakeRoom(s, next)
 	t.forgetMarks(tx, s, next)
-	err := format.Change{Layout: t.Keys, Schema: s, Old: old, Next: next}.Write(tx)
-	if err == nil {
-		return t.noteWrite(tx, old, next)
+	c := format.Change{Layout: t.Keys, Schema: s, Old: old, Next: next}
+	if err := c.Write(tx); err != nil {
+		return t.explainWriteError(next.ID, err)
 	}
+	return t.outdateIfChanged(tx, old, next)
+}
+
+// explainWriteError turns an error of package format about a record into the one that users get.
+func (t *Table) explainWriteError(id string, err error) error {
 	if e, ok := errors.AsType[*format.TakenError](err); ok {
-		err = &TakenError{Table: t.Name, Index: e.Index,
-			Duplicates: []Duplicate{{Key{e.Key}, []Key{{e.Holder}, {next.ID}}}}}
-		if x := t.IndexNamed(e.Index); x != nil && !x.Unique {
+		duplicate := Duplicate{Key: Key{e.Key}, IDs: []Key{{e.Holder}, {id}}}
+		taken := &TakenError{Table: t.Name, Index: e.Index, Duplicates: []Duplicate{duplicate}}
+		x := t.IndexNamed(e.Index)
+		if x != nil && !x.Unique {
 			return fmt.Errorf("%w; another program has made the index unique, and DropUnique "+
-				"undoes that", err)
+				"undoes that", taken)
 		}
-	} else if errors.Is(err, format.ErrExpires) || errors.Is(err, format.ErrFormat) {
-		return fmt.Errorf("%w: record %q of table %q: %w", ErrSchema, next.ID, t.Name, err)
+		return taken
+	}
+	if errors.Is(err, format.ErrExpires) || errors.Is(err, format.ErrFormat) {
+		return fmt.Errorf("%w: record %q of table %q: %w", ErrSchema, id, t.Name, err)
 	}
 	return err
 }

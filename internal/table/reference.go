@@ -21,11 +21,13 @@ type Reference struct {
 	Detach func(v any, gone Key)
 }
 
+// MustTakeReference panics unless a further reference may point to the table.
 func (t *Table) MustTakeReference() {
 	if t.Options.Expires != nil {
 		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so nothing can refer to it",
 			t.Name))
-	} else if len(t.Referrers) == MaxReferrers {
+	}
+	if len(t.Referrers) == MaxReferrers {
 		panic(fmt.Sprintf("kvtable: table %q has over %d references to it, so its records could "+
 			"not be deleted", t.Name, MaxReferrers))
 	}
@@ -40,20 +42,28 @@ func (x *Index) AddReference(ref *Reference) {
 
 // ParentsOf returns the IDs to which a record refers. The record may be nil.
 func (ref *Reference) ParentsOf(s format.Schema, rec *format.Record) []string {
-	if stored := s.Named(ref.Name); stored.Kept() && rec.In(stored.Number) != nil {
-		return ref.PresentKeys(rec, stored.Number)
-	} else if rec != nil { // the build has not reached it
-		if v, err := ref.Table.Decode(rec); err == nil {
-			return ref.KeysOf(v)
-		}
+	if rec == nil {
+		return nil
 	}
-	return nil
+	stored := s.Named(ref.Name)
+	if stored.Kept() && rec.In(stored.Number) != nil {
+		return ref.PresentKeys(rec, stored.Number)
+	}
+	// The build has not reached the record.
+	v, err := ref.Table.Decode(rec)
+	if err != nil {
+		return nil
+	}
+	return ref.KeysOf(v)
 }
 
 // ReadExisting returns those records with some IDs that exist.
 func (t *Table) ReadExisting(r kv.Reader, ids []Key) ([]*format.Record, error) {
 	records, err := t.ReadMany(r, slices.DeleteFunc(slices.Clone(ids), Key.IsTooLong))
-	return slices.DeleteFunc(records, func(rec *format.Record) bool { return rec == nil }), err
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(records, func(rec *format.Record) bool { return rec == nil }), nil
 }
 
 // ReadSlim is ReadExisting for any number of records, of which the caller needs only the keys.
@@ -62,7 +72,8 @@ func (t *Table) ReadSlim(r kv.Reader, ids []Key) (all []*format.Record, _ error)
 		records, err := t.ReadExisting(r, some)
 		if err != nil {
 			return nil, err
-		} else if len(records) == 0 {
+		}
+		if len(records) == 0 {
 			continue
 		}
 		s, err := t.ReadSchema(r, t.Keys.Record(records[0].ID))
@@ -113,7 +124,8 @@ func (t *Table) CheckParents(tx *kv.Tx, s format.Schema, old *format.Record, d D
 			isItself := key == d.ID.Text && ref.To.Name == t.Name
 			if isItself || slices.Contains(had, key) {
 				continue
-			} else if err := ref.checkParent(tx, d.ID, Key{key}); err != nil {
+			}
+			if err := ref.checkParent(tx, d.ID, Key{key}); err != nil {
 				return err
 			}
 		}
@@ -133,11 +145,14 @@ func (t *Table) CheckChildless(tx *kv.Tx, s format.Schema, id Key) error {
 		for h, err := range l.Walk(tx, l.ChildrenOf([]Key{id}), 1) {
 			if err != nil {
 				return err
-			} else if l.Child.Name != t.Name || h.ID != id.Text {
-				return fmt.Errorf("%w: record %.200s of %s cannot get an expiry, because a record of "+
-					"%s refers to it by %q; remove Options.Expires, or end the reference with "+
-					"DropReference", ErrSchema, id.Quoted(), t.Title(), l.Child.Title(), l.Name)
 			}
+			isItself := l.Child.Name == t.Name && h.ID == id.Text
+			if isItself {
+				continue
+			}
+			return fmt.Errorf("%w: record %.200s of %s cannot get an expiry, because a record of "+
+				"%s refers to it by %q; remove Options.Expires, or end the reference with "+
+				"DropReference", ErrSchema, id.Quoted(), t.Title(), l.Child.Title(), l.Name)
 		}
 	}
 	return nil
@@ -155,15 +170,17 @@ func (ref *Reference) fetchParents(tx *kv.Tx, keys, had []string) error {
 	return err
 }
 
+// checkParent fails unless the parent with an ID exists, and never expires.
 func (ref *Reference) checkParent(tx *kv.Tx, child, id Key) error {
 	var space format.Record
 	parent, err := ref.To.Read(tx, id, &space)
-	if err == nil {
-		err = NoteKey(ref.To, id, parent != nil)
+	if err != nil {
+		return err
+	}
+	if err := NoteKey(ref.To, id, parent != nil); err != nil {
+		return err
 	}
 	switch {
-	case err != nil:
-		return err
 	case parent == nil:
 		return fmt.Errorf("%w: %s has no record %.200s, to which record %.200s of %s refers by %q",
 			ErrDangling, ref.To.Title(), id.Quoted(), child.Quoted(), ref.Table.Title(), ref.Name)

@@ -10,7 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/table/format"
 )
 
-// parsedSchema spares most calls the decoding.
+// parsedSchema is a schema with its stored bytes. It spares most calls the decoding.
 type parsedSchema struct {
 	raw []byte
 	format.Schema
@@ -21,20 +21,23 @@ func (t *Table) ParseSchema(it kv.Item) (format.Schema, error) {
 	if !it.Exists() {
 		return format.Schema{}, nil
 	}
-	if last := t.lastSchema.Load(); last != nil && bytes.Equal(last.raw, it.Value) {
+	last := t.lastSchema.Load()
+	if last != nil && bytes.Equal(last.raw, it.Value) {
 		return last.Schema, nil
 	}
 	s, err := format.DecodeSchema(it.Value)
 	if err != nil || s.Format == 0 {
 		return s, fmt.Errorf("%w: %q holds no schema in a format that this release knows",
 			ErrSchema, it.Key)
-	} else if t.Keys.Fits(s) != nil {
+	}
+	if err := t.Keys.Fits(s); err != nil {
 		return s, t.OtherLayoutError()
 	}
 	t.lastSchema.Store(&parsedSchema{it.Value, s})
 	return s, nil
 }
 
+// OtherLayoutError returns the ErrSchema of a program whose Options.Partitioned is not the table's.
 func (t *Table) OtherLayoutError() error {
 	return fmt.Errorf("%w: table %q was stored with Options.Partitioned %t, which cannot change; "+
 		"move the records to a table with another name", ErrSchema, t.Name, !t.Keys.Partitioned)
@@ -43,7 +46,8 @@ func (t *Table) OtherLayoutError() error {
 // ReadSchema reads the copy of the schema beside a key, once in each run of a transaction. A run
 // that changes the schema must end then, or clear its notes.
 func (t *Table) ReadSchema(r kv.Reader, beside []byte) (format.Schema, error) {
-	notes, shard := DoorOf(r).Notes(), cluster.KeySlot(beside).Shard()
+	notes := DoorOf(r).Notes()
+	shard := cluster.KeySlot(beside).Shard()
 	if s, noted := t.notedSchema(notes, shard); noted {
 		return s, nil
 	}
@@ -61,6 +65,7 @@ type schemaNote struct {
 	shards [(cluster.NumShards + 63) / 64]uint64 // a bit for each
 }
 
+// notedSchema returns the schema if the run has read its copy in a shard.
 func (t *Table) notedSchema(notes *hook.Notes, shard cluster.Shard) (_ format.Schema, noted bool) {
 	note, _ := notes.Get(t).(*schemaNote)
 	if note != nil && note.shards[shard/64]>>(shard%64)&1 != 0 {
@@ -70,10 +75,15 @@ func (t *Table) notedSchema(notes *hook.Notes, shard cluster.Shard) (_ format.Sc
 }
 
 // noteSchema is ParseSchema for a copy that the run need not read again.
-func (t *Table) noteSchema(notes *hook.Notes, shard cluster.Shard, it kv.Item) (format.Schema, error) {
+func (t *Table) noteSchema(
+	notes *hook.Notes, shard cluster.Shard, it kv.Item,
+) (format.Schema, error) {
 	s, err := t.ParseSchema(it)
-	if err != nil || notes == nil {
+	if err != nil {
 		return s, err
+	}
+	if notes == nil {
+		return s, nil
 	}
 	note, _ := notes.Get(t).(*schemaNote)
 	if note == nil || !bytes.Equal(note.raw, it.Value) { // a raw write may have changed one copy
@@ -86,7 +96,8 @@ func (t *Table) noteSchema(notes *hook.Notes, shard cluster.Shard, it kv.Item) (
 
 // WithSchema reads a key, and the copy of the schema beside it, in one request.
 func (t *Table) WithSchema(r kv.Reader, key []byte) (kv.Item, format.Schema, error) {
-	notes, shard := DoorOf(r).Notes(), cluster.KeySlot(key).Shard()
+	notes := DoorOf(r).Notes()
+	shard := cluster.KeySlot(key).Shard()
 	if s, noted := t.notedSchema(notes, shard); noted {
 		it, err := LookUp(r, key)
 		return it, s, err

@@ -23,6 +23,7 @@ type Search struct {
 	text   func(any) (Key, string)
 }
 
+// AddSearch declares the table's search. It panics if there is one already.
 func (t *Table) AddSearch(name string, text func(any) (Key, string)) *Search {
 	if t.Search != nil {
 		panic(fmt.Sprintf("kvtable: table %q has two searches; join the texts in one", t.Name))
@@ -46,9 +47,9 @@ func (s *Search) WordKeys(v any) []string {
 	if scope == AbsentKey {
 		return nil
 	}
-	words := words.Words(text)
-	slices.Sort(words)
-	keys := slices.Compact(words)
+	all := words.Words(text)
+	slices.Sort(all)
+	keys := slices.Compact(all)
 	for i, word := range keys {
 		keys[i] = WordKey(scope.Text, word)
 	}
@@ -72,22 +73,29 @@ func isLongText(keys []string) bool {
 	return len(keys) == 2 && slices.Contains(keys, format.LongText)
 }
 
+// IsSearch reports whether the index is that of the table's search.
 func (x *Index) IsSearch() bool { return x.Table.Search != nil && x.Table.Search.Index == x }
 
 // MayList reports whether a record that lists some keys is found by those of its value.
 func (x *Index) MayList(listed, keys []string) bool {
-	return slices.Equal(listed, keys) ||
-		x.IsSearch() && len(keys) > 2 && slices.Equal(listed, longTextKeys(keys[0]))
+	if slices.Equal(listed, keys) {
+		return true
+	}
+	return x.IsSearch() && len(keys) > 2 && slices.Equal(listed, longTextKeys(keys[0]))
 }
 
 // WouldList is MayList, but it does not accept a long text whose words have room by now.
 func (x *Index) WouldList(rec *format.Record, in *format.Listing, keys []string) bool {
-	return slices.Equal(in.Keys, keys) || x.MayList(in.Keys, keys) && !hasRoom(rec, in, keys)
+	if slices.Equal(in.Keys, keys) {
+		return true
+	}
+	return x.MayList(in.Keys, keys) && !hasRoom(rec, in, keys)
 }
 
 // hasRoom reports whether a record could have some keys in one of its listings.
 func hasRoom(rec *format.Record, in *format.Listing, keys []string) bool {
-	count, size := spareKeys, spareBytes+len(rec.Data)
+	count := spareKeys
+	size := spareBytes + len(rec.Data)
 	for _, other := range rec.Indexed {
 		if other.Number == in.Number {
 			other.Keys = keys

@@ -33,10 +33,12 @@ func (l *lastNumber) id() Key { return l.Scope.with(l.Table) }
 // IsOfSequence reports whether the table keeps the last numbers of a sequence.
 func (t *Table) IsOfSequence() bool { return t.ValueType == reflect.TypeFor[lastNumber]() }
 
+// AddSequence declares a sequence, and the table that keeps its last numbers.
 func (t *Table) AddSequence(name string) *Sequence {
-	if name == t.Name ||
-		slices.ContainsFunc(t.Sequences, func(other *Table) bool { return other.Name == name }) {
-		panic(fmt.Sprintf("kvtable: a sequence is a table of its own, and the name %q is in use", name))
+	hasName := func(other *Table) bool { return other.Name == name }
+	if name == t.Name || slices.ContainsFunc(t.Sequences, hasName) {
+		panic(fmt.Sprintf("kvtable: a sequence is a table of its own, and the name %q is in use",
+			name))
 	}
 	last := New(name, (*lastNumber)(nil), func(v any) Key { return v.(*lastNumber).id() },
 		Options{Partitioned: t.Options.Partitioned, MixedKeys: true})
@@ -52,7 +54,8 @@ func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
 	defer hook.EndWrite(tx)
 	if scope == AbsentKey {
 		return 0, fmt.Errorf("%w: the scope of a sequence has a nil pointer", kv.ErrInvalid)
-	} else if scope.IsTooLong() {
+	}
+	if scope.IsTooLong() {
 		return 0, s.Table.TooLargeError(scope, "bytes in its ID", MaxKeySize)
 	}
 	run, err := s.numberingOf(tx, scope)
@@ -63,7 +66,8 @@ func (s *Sequence) Next(tx *kv.Tx, scope Key) (int64, error) {
 	if last == math.MaxInt64 {
 		return 0, fmt.Errorf("%w: the sequence %q has no number left in the scope %.200s",
 			kv.ErrOverflow, s.Numbers.Name, scope.Quoted())
-	} else if err := s.setLast(tx, scope, run, last+1); err != nil {
+	}
+	if err := s.setLast(tx, scope, run, last+1); err != nil {
 		return 0, err
 	}
 	return last + 1, nil
@@ -81,13 +85,14 @@ type sequenceNote struct{ table, sequence string }
 
 func (s *Sequence) note() sequenceNote { return sequenceNote{s.Table.Name, s.Numbers.Name} }
 
+// numberingOf returns the run's numbering of a scope. The first call reads it from the store.
 func (s *Sequence) numberingOf(tx *kv.Tx, scope Key) (*numbering, error) {
 	notes := DoorOf(tx).Notes()
 	scopes, _ := notes.Get(s.note()).(map[Key]*numbering)
 	if run := scopes[scope]; run != nil {
 		return run, nil
 	}
-	highest, err := s.highest(tx, scope)
+	highest, err := s.readHighest(tx, scope)
 	if err != nil {
 		return nil, err
 	}
@@ -115,10 +120,11 @@ func (s *Sequence) readLast(r kv.Reader, scopes []Key) ([]int64, error) {
 	}
 	numbers := make([]int64, len(scopes))
 	for i, rec := range records {
-		var stored lastNumber
 		if rec == nil {
 			continue
-		} else if err := s.Numbers.DecodeInto(&stored, rec); err != nil {
+		}
+		var stored lastNumber
+		if err := s.Numbers.DecodeInto(&stored, rec); err != nil {
 			return nil, err
 		}
 		numbers[i] = stored.Last
@@ -126,20 +132,23 @@ func (s *Sequence) readLast(r kv.Reader, scopes []Key) ([]int64, error) {
 	return numbers, nil
 }
 
+// setLast stores the last number of a scope, and notes it in the run's numbering.
 func (s *Sequence) setLast(tx *kv.Tx, scope Key, run *numbering, last int64) error {
-	err := s.Numbers.store(tx, &lastNumber{Scope: scope, Table: s.Table.Name, Last: last}, nil)
-	if err == nil {
-		run.last = last
+	v := &lastNumber{Scope: scope, Table: s.Table.Name, Last: last}
+	if err := s.Numbers.store(tx, v, nil); err != nil {
+		return err
 	}
-	return err
+	run.last = last
+	return nil
 }
 
-// highest returns the highest number among the IDs of a scope, or 0.
-func (s *Sequence) highest(tx *kv.Tx, scope Key) (int64, error) {
+// readHighest returns the highest number among the IDs of a scope, or 0.
+func (s *Sequence) readHighest(tx *kv.Tx, scope Key) (int64, error) {
 	id, err := firstKey(s.Table, tx, Span{Prefix: s.Table.Keys.Stored(scope.Text), Reverse: true})
 	if err != nil {
 		return 0, err
-	} else if id == "" {
+	}
+	if id == "" {
 		return 0, NoteKey(s.Table, scope.with(1), false)
 	}
 	rest := keypart.Split(id[len(scope.Text):])
@@ -153,6 +162,7 @@ func (s *Sequence) highest(tx *kv.Tx, scope Key) (int64, error) {
 		Key{id}.Quoted(), scope.Quoted())
 }
 
+// numberIn returns the integer in a part of a key. One beyond int64 counts as math.MaxInt64.
 func numberIn(part string) (_ int64, isNumber bool) {
 	switch number := keypart.Parse(part).(type) {
 	case int64:
@@ -187,10 +197,12 @@ func (t *Table) noteNumber(tx *kv.Tx, id Key, written bool) error {
 		if !ok || run == nil {
 			continue
 		}
-		if next := run.lastAfter(number, written); next != run.last {
-			if err := s.setLast(tx, scope, run, next); err != nil {
-				return err
-			}
+		next := run.lastAfter(number, written)
+		if next == run.last {
+			continue
+		}
+		if err := s.setLast(tx, scope, run, next); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -201,7 +213,8 @@ func (run *numbering) lastAfter(number int64, written bool) int64 {
 	if written {
 		run.used = max(run.used, number)
 		return max(run.last, number) // the number may have been given back
-	} else if number <= run.used || number > run.last {
+	}
+	if number <= run.used || number > run.last {
 		return run.last
 	}
 	if run.refused == nil {
@@ -209,8 +222,9 @@ func (run *numbering) lastAfter(number int64, written bool) int64 {
 	}
 	run.refused[number] = true
 	last := run.last
-	for ; last > run.used && run.refused[last]; last-- {
+	for last > run.used && run.refused[last] {
 		delete(run.refused, last)
+		last--
 	}
 	return last
 }
@@ -223,7 +237,8 @@ type RawWrite struct{ Key, Value []byte }
 func (s *Sequence) RaiseLast(tx *kv.Tx, records []*format.Record) (writes []RawWrite, _ error) {
 	highest := map[Key]int64{}
 	for _, rec := range records {
-		if scope, number, ok := splitNumber(rec.ID); ok && number > highest[scope] {
+		scope, number, ok := splitNumber(rec.ID)
+		if ok && number > highest[scope] {
 			highest[scope] = number
 		}
 	}
@@ -244,11 +259,14 @@ func (s *Sequence) RaiseLast(tx *kv.Tx, records []*format.Record) (writes []RawW
 		d, err := s.Numbers.Encode(&lastNumber{Scope: scope, Table: s.Table.Name, Last: number})
 		if errors.Is(err, kv.ErrTooLarge) { // Next refuses such a scope too
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
-		writes = append(writes, RawWrite{s.Numbers.Keys.Record(d.ID.Text),
-			s.Numbers.Keys.Encode(&format.Record{ID: d.ID.Text, Data: d.Data})})
+		writes = append(writes, RawWrite{
+			Key:   s.Numbers.Keys.Record(d.ID.Text),
+			Value: s.Numbers.Keys.Encode(&format.Record{ID: d.ID.Text, Data: d.Data}),
+		})
 	}
 	return writes, nil
 }

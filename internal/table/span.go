@@ -18,32 +18,39 @@ import (
 // Span is the range of places that a query selects: IDs in a table, and key and ID in an index.
 // They are as they stand in the store, so in a partitioned table they have their hash tag.
 type Span struct {
-	Prefix, From, To string // to is exclusive; "" is no bound
+	Prefix, From, To string // To is exclusive; "" is no bound
 	Reverse          bool
 	// Skip is how many hits a walk may yield without their records, at its beginning.
 	Skip int
 	// Among, if set, selects the places with these prefixes. They then sort by their ranks, and
-	// prefix, from and to apply to those.
+	// Prefix, From and To apply to those.
 	Among PrefixSet
 }
 
 // SpanOf returns what a query selects, after it has checked the types of its keys.
 func (t *Table) SpanOf(from Keyed, r kv.Reader, q Query) (Span, error) {
 	s, err := q.Span(t.Keys)
-	if err == nil && !q.AnyType {
-		err = CheckPrefixShape(from, r, t.Keys, q.Prefix)
+	if err != nil {
+		return Span{}, err
 	}
-	if err == nil {
-		err = t.checkBounds(from, r, q)
+	if !q.AnyType {
+		if err := CheckPrefixShape(from, r, t.Keys, q.Prefix); err != nil {
+			return Span{}, err
+		}
 	}
-	return s, err
+	if err := t.checkBounds(from, r, q); err != nil {
+		return Span{}, err
+	}
+	return s, nil
 }
 
+// Span returns what the query selects. It does not check the types of its keys.
 func (q Query) Span(l format.Layout) (Span, error) {
 	for _, k := range []Key{q.Prefix, q.From, q.To, q.Since, q.Until} {
 		if k == AbsentKey {
 			return Span{}, fmt.Errorf("%w: a key of the query has a nil pointer", kv.ErrInvalid)
-		} else if max(len(k.Text), len(q.StartsWith)) > MaxKeySize {
+		}
+		if max(len(k.Text), len(q.StartsWith)) > MaxKeySize {
 			return Span{}, fmt.Errorf("%w: a key of the query has more than %d bytes",
 				kv.ErrTooLarge, MaxKeySize)
 		}
@@ -51,8 +58,12 @@ func (q Query) Span(l format.Layout) (Span, error) {
 	if err := q.checkRange(l.Partitioned); err != nil {
 		return Span{}, err
 	}
-	s := Span{Prefix: l.Stored(q.Prefix.Text + keypart.Beginning(q.StartsWith)),
-		From: l.Stored(q.From.Text), To: l.Stored(q.To.Text), Reverse: q.Reverse}
+	s := Span{
+		Prefix:  l.Stored(q.Prefix.Text + keypart.Beginning(q.StartsWith)),
+		From:    l.Stored(q.From.Text),
+		To:      l.Stored(q.To.Text),
+		Reverse: q.Reverse,
+	}
 	if !q.Since.IsZero() {
 		s = s.NotBelow(l.Stored(q.Prefix.Text + q.Since.Text))
 	}
@@ -60,18 +71,22 @@ func (q Query) Span(l format.Layout) (Span, error) {
 		s = s.Below(l.Stored(q.Prefix.Text + q.Until.Text))
 	}
 	after, skip, err := q.Start()
-	if s.Skip = skip; after != "" {
+	if err != nil {
+		return Span{}, err
+	}
+	s.Skip = skip
+	if after != "" {
 		s = s.After(after)
 	}
-	return s, err
+	return s, nil
 }
 
 // checkRange refuses the bounds that select other keys than they seem to.
 func (q Query) checkRange(partitioned bool) error {
 	for _, bound := range []Key{q.From, q.To} {
 		if !bound.IsZero() && !strings.HasPrefix(bound.Text, q.Prefix.Text) {
-			return fmt.Errorf("%w: the bound %.200s lacks the Prefix %.200s; From and To are whole "+
-				"keys, so give what follows Prefix as Since or Until",
+			return fmt.Errorf("%w: the bound %.200s lacks the Prefix %.200s; From and To are "+
+				"whole keys, so give what follows Prefix as Since or Until",
 				kv.ErrInvalid, bound.Quoted(), q.Prefix.Quoted())
 		}
 	}
@@ -116,8 +131,10 @@ func (s Span) Home() string {
 	return s.Among[0]
 }
 
+// IsEmpty reports whether the bounds leave no room for a place.
 func (s Span) IsEmpty() bool { return s.To != "" && s.To <= s.From }
 
+// Nothing returns the span with bounds that select no place.
 func (s Span) Nothing() Span {
 	s.From, s.To = "\x00", "\x00"
 	return s
@@ -133,7 +150,10 @@ func (s Span) AsOneRange() (_ Span, isOne bool) {
 
 // AsRange makes a Range read the places of a plain span, and returns it.
 func (s Span) AsRange(of *bulkread.Range, base string) *bulkread.Range {
-	of.Prefix, of.Cut, of.Reverse, of.Ended = []byte(base+s.Prefix), len(base), s.Reverse, s.IsEmpty()
+	of.Prefix = []byte(base + s.Prefix)
+	of.Cut = len(base)
+	of.Reverse = s.Reverse
+	of.Ended = s.IsEmpty()
 	if s.From != "" {
 		of.From = []byte(base + s.From)
 	}
@@ -143,11 +163,13 @@ func (s Span) AsRange(of *bulkread.Range, base string) *bulkread.Range {
 	return of
 }
 
+// NotBelow returns the part of the span from a place upwards.
 func (s Span) NotBelow(place string) Span {
 	s.From = max(s.From, place)
 	return s
 }
 
+// Below returns the part of the span below a place.
 func (s Span) Below(place string) Span {
 	if s.To == "" || place < s.To {
 		s.To = place
@@ -155,6 +177,7 @@ func (s Span) Below(place string) Span {
 	return s
 }
 
+// Backwards returns the span in the opposite order.
 func (s Span) Backwards() Span {
 	s.Reverse = !s.Reverse
 	return s
@@ -187,6 +210,7 @@ func (s Span) CutBehind(place string) (before, behind Span) {
 	return s.Below(place + "\xff"), s.NotBelow(place + "\xff")
 }
 
+// Has reports whether the span selects a place.
 func (s Span) Has(place string) bool {
 	if s.Among != nil && s.Among.Of(place) == "" {
 		return false
@@ -211,6 +235,7 @@ func (s Span) Scan(r kv.Reader, base string, opts ...kv.ScanOption) iter.Seq2[kv
 	return r.Scan([]byte(base+s.Prefix), s.options(base, opts...)...)
 }
 
+// options appends the span's bounds and direction to the options of a scan.
 func (s Span) options(base string, opts ...kv.ScanOption) []kv.ScanOption {
 	var to []byte
 	if s.To != "" {
@@ -223,7 +248,7 @@ func (s Span) options(base string, opts ...kv.ScanOption) []kv.ScanOption {
 	return opts
 }
 
-// keys is scan for any span, with an option that leaves out the values. The caller expects to stop
+// keys is Scan for any span, with an option that leaves out the values. The caller expects to stop
 // after want keys; 0 means that it takes all. Some may turn out to have no record. If the wanted
 // number was too few for that reason, a second scan goes on without a limit.
 func (s Span) keys(
@@ -233,15 +258,18 @@ func (s Span) keys(
 		return s.merged(r, base, option, want)
 	}
 	return func(yield func(kv.Item, error) bool) {
-		count, last := 0, []byte(nil)
+		count := 0
+		var last []byte
 		for it, err := range s.Scan(r, base, option, kv.Limit(want)) {
-			count, last = count+1, it.Key
+			count++
+			last = it.Key
 			if !yield(it, err) || err != nil {
 				return
 			}
 		}
 		if want > 0 && count == want {
-			s.After(string(last[len(base):])).Scan(r, base, option)(yield)
+			rest := s.After(string(last[len(base):]))
+			rest.Scan(r, base, option)(yield)
 		}
 	}
 }
@@ -253,11 +281,13 @@ type entry struct {
 	expiring bool
 }
 
+// IsExpiring reports whether an entry expires so soon that its record may be gone already.
 func IsExpiring(r kv.Reader, it kv.Item) bool {
 	return !it.ExpiresAt.IsZero() && it.ExpiresAt.Before(ExpiringBefore(r))
 }
 
-// ExpiringBefore goes by the cluster's time, as the expiry does.
+// ExpiringBefore returns the time before which an expiry counts for IsExpiring. It goes by the
+// cluster's time, as the expiry does.
 func ExpiringBefore(r kv.Reader) time.Time {
 	now := time.Now()
 	if n := DoorOf(r).Node(); n != nil {
@@ -272,7 +302,8 @@ func (s Span) chunks(
 	r kv.Reader, base string, option kv.ScanOption, want int,
 ) iter.Seq2[[]entry, error] {
 	return func(yield func([]entry, error) bool) {
-		chunk, count := make([]entry, 0, min(cmp.Or(want, ReadAtOnce), ReadAtOnce)), 0
+		chunk := make([]entry, 0, min(cmp.Or(want, ReadAtOnce), ReadAtOnce))
+		count := 0
 		for it, err := range s.keys(r, base, option, want) {
 			if err != nil {
 				yield(nil, err)

@@ -11,12 +11,14 @@ import (
 	"github.com/hessonite/kv/internal/table/format"
 )
 
+// AddSum declares the index of a sum, whose keys are followed by their amounts.
 func (t *Table) AddSum(name string, multi bool, keys KeysFunc) *Index {
 	if t.Options.Expires != nil {
 		panic(fmt.Sprintf("kvtable: table %q has Options.Expires, and so can have no sum", t.Name))
 	}
 	x := t.addIndex(name, keys)
-	x.Sum, x.multi = true, multi
+	x.Sum = true
+	x.multi = multi
 	return x
 }
 
@@ -28,6 +30,7 @@ func AppendCounted(list []string, amount int64, key Key) []string {
 	return append(list, format.Counted(key.Text, amount))
 }
 
+// HasSum reports whether the program declares a sum for the table.
 func (t *Table) HasSum() bool {
 	return slices.ContainsFunc(t.Indexes, func(x *Index) bool { return x.Sum })
 }
@@ -41,6 +44,7 @@ type Total struct {
 // Tally adds up counts and amounts by their keys. The amounts may pass through any value.
 type Tally map[string]*Counted
 
+// Add adds a count and an amount to those of a key.
 func (t Tally) Add(key string, count, amount int64) {
 	c := t[key]
 	if c == nil {
@@ -51,11 +55,14 @@ func (t Tally) Add(key string, count, amount int64) {
 	c.Amount.Add(&c.Amount, big.NewInt(amount))
 }
 
+// Counted is what a Tally has for one key.
 type Counted struct {
 	Count  int64
 	Amount big.Int
 }
 
+// ParseCounter returns the value of a counter, which is 0 if it does not exist. ok is false if it
+// holds no integer.
 func ParseCounter(it kv.Item) (value int64, ok bool) {
 	value, err := strconv.ParseInt(string(it.Value), 10, 64)
 	return value, err == nil || !it.Exists()

@@ -26,7 +26,8 @@ type Options struct {
 }
 
 // Table is a kvtable.Table without its type. The compiler builds each method of a generic type anew
-// for each T, called or not. So those only convert, and new code belongs here or to a package below.
+// for each T, called or not. So those only convert, and new code belongs here or to a package
+// below.
 type Table struct {
 	Name      string
 	ValueType reflect.Type // T
@@ -91,23 +92,30 @@ type Codec struct {
 	Decode func([]byte) (any, error)
 }
 
-// New takes the type of the records from a pointer, which may be nil.
+// New declares a table. It takes the type of the records from the pointer like, which may be nil.
 func New(name string, like any, id func(any) Key, o Options) *Table {
 	mustBeName(name)
 	for _, migration := range slices.Concat(o.Requires, o.Allows) {
 		mustBeName(migration)
 	}
-	t := &Table{Name: name, ValueType: reflect.TypeOf(like).Elem(), ID: id, Options: o,
-		Keys: format.Layout{Prefix: format.Root + name + "/", Partitioned: o.Partitioned}}
+	t := &Table{
+		Name:      name,
+		ValueType: reflect.TypeOf(like).Elem(),
+		ID:        id,
+		Options:   o,
+		Keys:      format.Layout{Prefix: format.Root + name + "/", Partitioned: o.Partitioned},
+	}
 	t.Seen.Shapes.declare(o.MixedKeys)
 	t.Instance = nextDeclaration()
 	return t
 }
 
+// AddIndexOfOne declares an index in which a record has at most one key.
 func (t *Table) AddIndexOfOne(name string, key func(any) Key) *Index {
 	return t.addIndex(name, func(list []string, v any) []string { return AppendKey(list, key(v)) })
 }
 
+// AddIndexOfMany declares an index in which a record may have several keys.
 func (t *Table) AddIndexOfMany(name string, keys KeysFunc) *Index {
 	x := t.addIndex(name, keys)
 	x.Repeats = true
@@ -161,7 +169,7 @@ func (x *Index) IsKindOf(stored format.Index) bool {
 // KeysOf returns the keys that a value has in the index, sorted, as a record lists them.
 func (x *Index) KeysOf(v any) []string { return x.KeysIn(nil, v) }
 
-// KeysIn is keysOf with a buffer, which it overwrites.
+// KeysIn is KeysOf with a buffer, which it overwrites.
 func (x *Index) KeysIn(buffer []string, v any) []string {
 	keys := x.keys(buffer[:0], v)
 	if len(keys) < 2 {
@@ -171,8 +179,8 @@ func (x *Index) KeysIn(buffer []string, v any) []string {
 	return slices.Compact(keys)
 }
 
-// WithIndexes returns the table as a program would declare it that has only some of the indexes. Its
-// upkeep leaves a record's keys in the others as they are.
+// WithIndexes returns the table as a program would declare it that has only some of the indexes.
+// Its upkeep leaves a record's keys in the others as they are.
 func (t *Table) WithIndexes(keep func(*Index) bool) *Table {
 	part := New(t.Name, t.NewValue(), t.ID, t.Options)
 	for _, x := range t.Indexes {

@@ -23,6 +23,7 @@ func (t *Table) CoarseType() jsonvalue.Type {
 	return jsonvalue.NewType(fields, t.Options.Version, t.Options.Upgrade != nil)
 }
 
+// ExactType returns CoarseType with the exact type of each field, or with the name of the codec.
 func (t *Table) ExactType() jsonvalue.Type {
 	if codec := t.Options.Codec; codec != nil {
 		return t.CoarseType().WithExact(jsonvalue.CodecFields(codec.Name))
@@ -34,6 +35,7 @@ func (t *Table) ExactType() jsonvalue.Type {
 	return t.CoarseType().WithExact(fields)
 }
 
+// ReadTypes reads a table's history of types.
 func ReadTypes(r kv.Reader, l format.Layout) (format.Types, error) {
 	it, err := LookUp(r, l.Types())
 	if err != nil {
@@ -48,7 +50,8 @@ func ReadTypes(r kv.Reader, l format.Layout) (format.Types, error) {
 
 // RememberTypes gives the process the history as it will be once its start is accepted.
 func (t *Table) RememberTypes(types format.Types) {
-	if own := t.CoarseType(); !types.Has(own) {
+	own := t.CoarseType()
+	if !types.Has(own) {
 		types.Types = append(slices.Clip(types.Types), own)
 	}
 	t.lastTypes.Store(&types)
@@ -57,12 +60,15 @@ func (t *Table) RememberTypes(types format.Types) {
 // CheckWithoutUpgrade fails if a program without Options.Upgrade would read zero from a record of a
 // lower version, for what an earlier Upgrade has taken from another field.
 func (t *Table) CheckWithoutUpgrade(types format.Types, rec *format.Record) error {
-	if t.Options.Upgrade != nil || t.Options.Codec != nil ||
-		rec.Version >= types.UpgradedBelow(t.Options.Version) {
+	if t.Options.Upgrade != nil || t.Options.Codec != nil {
+		return nil
+	}
+	if rec.Version >= types.UpgradedBelow(t.Options.Version) {
 		return nil
 	}
 	// Most records have no unknown field, and need not be taken apart.
-	if unknown, _ := t.jsonTypes.UnmarshalKnown(rec.Data, t.NewValue()); len(unknown) == 0 {
+	unknown, _ := t.jsonTypes.UnmarshalKnown(rec.Data, t.NewValue())
+	if len(unknown) == 0 {
 		return nil
 	}
 	m := t.jsonTypes.Misfit(t.ValueType, rec.Data)
@@ -77,10 +83,14 @@ func (t *Table) CheckWithoutUpgrade(types format.Types, rec *format.Record) erro
 // mayBeRenamed reports whether one of the newer fields may hold what one of the older ones held in
 // some version.
 func mayBeRenamed(types format.Types, version int, older, newer []string) bool {
-	return slices.ContainsFunc(newer, func(to string) bool {
-		return slices.ContainsFunc(older,
-			func(from string) bool { return types.MayReplace(to, from, version) })
-	})
+	for _, to := range newer {
+		for _, from := range older {
+			if types.MayReplace(to, from, version) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func misfitError(m jsonvalue.Misfit) error {
@@ -93,8 +103,10 @@ func misfitError(m jsonvalue.Misfit) error {
 // both if the history shows that they have nothing to do with each other.
 func (t *Table) checkNewer(data []byte) error {
 	m := t.jsonTypes.Misfit(t.ValueType, data)
-	if len(m.Missing) > 0 &&
-		mayBeRenamed(t.historyOf(m.Unknown), t.Options.Version, m.Missing, m.Unknown) {
+	if len(m.Missing) == 0 {
+		return nil
+	}
+	if mayBeRenamed(t.historyOf(m.Unknown), t.Options.Version, m.Missing, m.Unknown) {
 		return fmt.Errorf("%w; run a program of that version", misfitError(m))
 	}
 	return nil
@@ -115,10 +127,13 @@ func (t *Table) historyOf(fields []string) (types format.Types) {
 	ctx, cancel := context.WithTimeout(context.Background(), historyWait)
 	defer cancel()
 	for n := range t.Sweeping.Range {
-		if read, err := ReadTypes(n.(*kv.Node).Reader(ctx, kv.Linearizable()), t.Keys); err == nil {
-			t.lastTypes.Store(&read)
-			return read
+		r := n.(*kv.Node).Reader(ctx, kv.Linearizable())
+		read, err := ReadTypes(r, t.Keys)
+		if err != nil {
+			continue // another node may answer
 		}
+		t.lastTypes.Store(&read)
+		return read
 	}
 	return types
 }

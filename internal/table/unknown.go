@@ -31,18 +31,24 @@ func (t *Table) KeepUnknown(old *format.Record, data []byte) ([]byte, error) {
 	case t.Options.Codec != nil || t.jsonTypes.KnowsAll(t.ValueType, old.Data):
 		return data, nil
 	}
-	if v, err := t.DecodeData(old.Data); err == nil {
-		known, _ := jsonvalue.Text(v)
-		if bytes.Equal(known, old.Data) {
-			return data, nil
-		}
-		m := merger{next: data}
-		merged := m.merge(ParseJSON(old.Data), ParseJSON(known), ParseJSON(data))
-		if !m.lost && t.decodeAlike(merged, data) {
-			return merged, nil
-		}
+	v, err := t.DecodeData(old.Data)
+	if err != nil {
+		return nil, t.wouldEraseError(old)
 	}
-	return nil, fmt.Errorf("%w: this program would erase a part of record %q of table %q "+
+	known, _ := jsonvalue.Text(v)
+	if bytes.Equal(known, old.Data) {
+		return data, nil
+	}
+	m := merger{next: data}
+	merged := m.merge(ParseJSON(old.Data), ParseJSON(known), ParseJSON(data))
+	if m.lost || !t.decodeAlike(merged, data) {
+		return nil, t.wouldEraseError(old)
+	}
+	return merged, nil
+}
+
+func (t *Table) wouldEraseError(old *format.Record) error {
+	return fmt.Errorf("%w: this program would erase a part of record %q of table %q "+
 		"that it does not know; if that is meant, raise Options.Version",
 		ErrSchema, old.ID, t.Name)
 }
@@ -58,6 +64,7 @@ func (t *Table) decodeAlike(a, b []byte) bool {
 	return errX == nil && errY == nil && reflect.DeepEqual(x, y)
 }
 
+// merger copies what is unknown in an old record into the next one.
 type merger struct {
 	next []byte // the whole next record
 	lost bool   // something unknown has found no place
@@ -77,13 +84,18 @@ func (m *merger) merge(old, known, next JSONNode) []byte {
 		if bytes.Equal(known.Text, next.Text) {
 			return old.Text
 		}
-		m.lost = m.lost || next.Absent() && bytes.Contains(m.next, known.Text)
+		if next.Absent() && bytes.Contains(m.next, known.Text) {
+			m.lost = true
+		}
 	case old.Is('{') || old.Is('[') || known.Is('n'):
-		m.lost = m.lost || !old.IsZero()
+		if !old.IsZero() {
+			m.lost = true
+		}
 	}
 	return next.Text
 }
 
+// mergeObject is merge for an object, whose fields it matches by name.
 func (m *merger) mergeObject(old, known, next JSONNode) []byte {
 	inOld := old.ByName()
 	inKnown := known.ByName()
@@ -93,7 +105,8 @@ func (m *merger) mergeObject(old, known, next JSONNode) []byte {
 		name := part.Name
 		if _, found := inKnown[name]; !found {
 			name = known.spelling(next.spelling(name))
-			if _, twice := inOld[name]; twice && name != part.Name {
+			_, twice := inOld[name]
+			if twice && name != part.Name {
 				m.lost = true // the program takes two fields for one
 			}
 		}
@@ -109,24 +122,29 @@ func (m *merger) mergeObject(old, known, next JSONNode) []byte {
 		if i, found := inNext[name]; found {
 			parts[i].Text = m.merge(part, knownPart, next.Parts[i])
 			continue
-		} else if isKnown {
+		}
+		if isKnown {
 			part.Text = m.merge(part, knownPart, JSONNode{})
 		}
 		if part.Text != nil && (next.Is('{') || !ParseJSON(part.Text).IsZero()) {
 			parts = append(parts, part)
 		}
 	}
-	if next.Is('{') || next.Absent() && len(parts) > 0 {
+	if next.Is('{') || (next.Absent() && len(parts) > 0) {
 		return JoinJSON('{', parts, '}')
 	}
-	m.lost = m.lost || len(parts) > len(next.Parts)
+	if len(parts) > len(next.Parts) {
+		m.lost = true
+	}
 	return next.Text
 }
 
-// mergeList finds an element again by its known text, wherever it has moved. It does not go by
-// position, because an element that has changed cannot be told from another that has replaced it.
+// mergeList is merge for a list. It finds an element again by its known text, wherever it has
+// moved. It does not go by position, because an element that has changed cannot be told from
+// another that has replaced it.
 func (m *merger) mergeList(old, known, next JSONNode) []byte {
-	places, needed := map[string][]int{}, map[string]int{}
+	places := map[string][]int{} // the free positions in next, by the text there
+	needed := map[string]int{}   // how many elements with a known text have yet to find one
 	if next.Is('[') {
 		for i, part := range next.Parts {
 			places[string(part.Text)] = append(places[string(part.Text)], i)
@@ -138,17 +156,23 @@ func (m *merger) mergeList(old, known, next JSONNode) []byte {
 	parts := slices.Clone(next.Parts)
 	for i, part := range old.Parts {
 		if i >= len(known.Parts) { // the program's array is too short
-			m.lost = m.lost || !part.IsZero()
+			if !part.IsZero() {
+				m.lost = true
+			}
 			continue
 		}
 		text := string(known.Parts[i].Text)
-		if free := places[text]; len(free) >= needed[text] {
-			parts[free[0]].Text = m.merge(part, known.Parts[i], next.Parts[free[0]])
-			places[text] = free[1:]
-			needed[text]--
-		} else if m.merge(part, known.Parts[i], JSONNode{}) != nil {
-			m.lost = true
+		free := places[text]
+		if len(free) < needed[text] {
+			unplaced := m.merge(part, known.Parts[i], JSONNode{})
+			if unplaced != nil {
+				m.lost = true
+			}
+			continue
 		}
+		parts[free[0]].Text = m.merge(part, known.Parts[i], next.Parts[free[0]])
+		places[text] = free[1:]
+		needed[text]--
 	}
 	if !next.Is('[') {
 		return next.Text
@@ -174,9 +198,11 @@ func ParseJSON(data []byte) JSONNode {
 	return nextJSON(d, data)
 }
 
+// nextJSON reads the next value from a decoder of data. data is valid, so no read fails.
 func nextJSON(d *json.Decoder, data []byte) (n JSONNode) {
 	start := d.InputOffset()
-	if first, _ := d.Token(); first == json.Delim('{') || first == json.Delim('[') {
+	first, _ := d.Token()
+	if first == json.Delim('{') || first == json.Delim('[') {
 		for d.More() {
 			var name json.Token
 			if first == json.Delim('{') {
@@ -192,6 +218,7 @@ func nextJSON(d *json.Decoder, data []byte) (n JSONNode) {
 	return n
 }
 
+// JoinJSON returns the text of an object or a list with these parts.
 func JoinJSON(opening byte, parts []JSONNode, closing byte) []byte {
 	text := []byte{opening}
 	for i, part := range parts {
@@ -200,16 +227,21 @@ func JoinJSON(opening byte, parts []JSONNode, closing byte) []byte {
 		}
 		if opening == '{' {
 			name, _ := json.Marshal(part.Name)
-			text = append(append(text, name...), ':')
+			text = append(text, name...)
+			text = append(text, ':')
 		}
 		text = append(text, part.Text...)
 	}
 	return append(text, closing)
 }
 
-func (n JSONNode) Absent() bool       { return n.Text == nil }
+// Absent reports whether n stands for no value.
+func (n JSONNode) Absent() bool { return n.Text == nil }
+
+// Is reports whether the text begins with a byte, such as '{' for an object or 'n' for null.
 func (n JSONNode) Is(first byte) bool { return !n.Absent() && n.Text[0] == first }
 
+// isLargeInteger reports whether n is an integer that a float64 may round.
 func (n JSONNode) isLargeInteger() bool {
 	digits := bytes.TrimPrefix(n.Text, []byte("-"))
 	return len(digits) > jsonvalue.ExactDigits && len(bytes.TrimLeft(digits, "0123456789")) == 0
@@ -243,7 +275,8 @@ func (n JSONNode) spelling(name string) string {
 	for _, part := range n.Parts {
 		if part.Name == name {
 			return name
-		} else if strings.EqualFold(part.Name, name) {
+		}
+		if strings.EqualFold(part.Name, name) {
 			found = part.Name
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/keypart"
 )
 
@@ -27,10 +26,12 @@ type Feed struct {
 	events iter.Seq2[kv.Event, error]
 }
 
+// Follow returns the feed of kvtable's Table.Follow.
 func (t *Table) Follow(ctx context.Context, n *kv.Node, prefix Key, opts []kv.WatchOption) *Feed {
 	return &Feed{t, n.Reader(ctx), prefix, n.Follow(ctx, t.Keys.Record(prefix.Text), opts...)}
 }
 
+// Watch returns the feed of kvtable's Table.Watch.
 func (t *Table) Watch(
 	ctx context.Context, n *kv.Node, prefix Key, from kv.Position, opts []kv.WatchOption,
 ) *Feed {
@@ -54,14 +55,19 @@ func (f *Feed) Run(v any, yield func(*Event, error) bool) {
 			c.ID = Key{keypart.Untagged(string(e.Key[len(t.Keys.Records()):]))}
 		}
 		if e.Value != nil && !e.Deleted {
-			var rec *format.Record
-			rec, err = t.Parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
-			if err == nil {
-				err = t.DecodeInto(v, rec)
-			}
+			err = t.decodeEvent(v, e)
 		}
 		if !yield(&c, err) || err != nil {
 			return
 		}
 	}
+}
+
+// decodeEvent decodes into v the record that an event has written.
+func (t *Table) decodeEvent(v any, e kv.Event) error {
+	rec, err := t.Parse(kv.Item{Key: e.Key, Value: e.Value, Version: e.Version})
+	if err != nil {
+		return err
+	}
+	return t.DecodeInto(v, rec)
 }

@@ -1,7 +1,6 @@
 package table
 
 import (
-	"cmp"
 	"fmt"
 	"hash/crc32"
 
@@ -15,9 +14,11 @@ func (t *Table) Update(tx *kv.Tx, id Key, v any, change func() error) error {
 	sum, expires, err := t.readToUpdate(tx, id, v)
 	if err != nil {
 		return err
-	} else if err := change(); err != nil {
+	}
+	if err := change(); err != nil {
 		return err
-	} else if now := t.ID(v); now != id {
+	}
+	if now := t.ID(v); now != id {
 		return fmt.Errorf("%w: Update would change the ID %s in table %q to %s",
 			kv.ErrInvalid, id.Quoted(), t.Name, now.Quoted())
 	}
@@ -27,7 +28,9 @@ func (t *Table) Update(tx *kv.Tx, id Key, v any, change func() error) error {
 	}
 	defer hook.EndWrite(tx)
 	return t.store(tx, v, func(old *format.Record, _ Key) error {
-		if (old == nil && expires) || (old != nil && crc32.ChecksumIEEE(old.Data) == sum) {
+		hasExpired := old == nil && expires
+		isUnchanged := old != nil && crc32.ChecksumIEEE(old.Data) == sum
+		if hasExpired || isUnchanged {
 			return nil
 		}
 		return fmt.Errorf("%w: record %s of table %q was written while Update was changing it, by "+
@@ -36,23 +39,25 @@ func (t *Table) Update(tx *kv.Tx, id Key, v any, change func() error) error {
 	})
 }
 
-// readToUpdate reads a record into v. It returns a checksum of the record, because a Codec may leave
-// its bytes in v, where they could be edited. It counts as a write, so that two goroutines in Update
-// never touch the transaction's notes at once.
+// readToUpdate reads a record into v. It returns a checksum of the record, because a Codec may
+// leave its bytes in v, where they could be edited. It counts as a write, so that two goroutines in
+// Update never touch the transaction's notes at once.
 func (t *Table) readToUpdate(tx *kv.Tx, id Key, v any) (sum uint32, expires bool, _ error) {
 	if err := hook.BeginWrite(tx); err != nil {
 		return 0, false, err
 	}
 	defer hook.EndWrite(tx)
 	var space format.Record
-	read, err := t.getToWrite(tx, id, &space)
+	read, err := t.readWithSchema(tx, id, &space)
 	if err != nil {
 		return 0, false, err
 	}
-	sum, expires = crc32.ChecksumIEEE(space.Data), !space.Expires.IsZero()
-	return sum, expires, t.found(tx, id, read, v)
+	sum = crc32.ChecksumIEEE(space.Data)
+	expires = !space.Expires.IsZero()
+	return sum, expires, t.decodeFound(tx, id, read, v)
 }
 
+// Put writes a value. Without replace, it fails with ErrExists if a record has the value's ID.
 func (t *Table) Put(tx *kv.Tx, v any, replace bool) error {
 	if err := hook.BeginWrite(tx); err != nil {
 		return err
@@ -73,48 +78,64 @@ func (t *Table) Put(tx *kv.Tx, v any, replace bool) error {
 // record that has the value's ID now, or nil, and may refuse to replace that.
 func (t *Table) store(tx *kv.Tx, v any, check func(old *format.Record, id Key) error) error {
 	d, err := t.Encode(v)
-	if err == nil {
-		err = t.storeDraft(tx, d, check)
+	if err != nil {
+		return t.refuse(tx, d.ID, err)
 	}
-	if t.Sequences != nil {
-		return cmp.Or(err, t.noteNumber(tx, d.ID, err == nil))
+	if err := t.storeDraft(tx, d, check); err != nil {
+		return t.refuse(tx, d.ID, err)
 	}
-	return err
+	return t.noteNumber(tx, d.ID, true)
 }
 
+// refuse tells the table's sequences that a record was not written, and returns the cause. That
+// takes precedence over an error of the sequences.
+func (t *Table) refuse(tx *kv.Tx, id Key, cause error) error {
+	_ = t.noteNumber(tx, id, false)
+	return cause
+}
+
+// storeDraft is store for a value that is encoded.
 func (t *Table) storeDraft(tx *kv.Tx, d Draft, check func(old *format.Record, id Key) error) error {
 	var space format.Record
 	old, s, err := t.ReadToWrite(tx, d.ID, &space)
-	if err == nil && check != nil {
-		err = check(old, d.ID)
-	}
 	if err != nil {
 		return err
+	}
+	if check != nil {
+		if err := check(old, d.ID); err != nil {
+			return err
+		}
 	}
 	next, err := t.Successor(tx, s, old, d)
 	if err != nil {
 		return err
-	} else if err := t.CheckParents(tx, s, old, d); err != nil {
+	}
+	if err := t.CheckParents(tx, s, old, d); err != nil {
 		return err
 	}
 	return t.Write(tx, s, old, &next)
 }
 
 // Successor returns the record that replaces old, which may be nil.
-func (t *Table) Successor(tx *kv.Tx, s format.Schema, old *format.Record, d Draft) (next format.Record, err error) {
+func (t *Table) Successor(
+	tx *kv.Tx, s format.Schema, old *format.Record, d Draft,
+) (next format.Record, err error) {
 	if err := t.HasUniqueIndexes(s); err != nil {
 		return next, err
-	} else if err := t.Search.checkLength(old, d); err != nil {
+	}
+	if err := t.Search.checkLength(old, d); err != nil {
 		return next, err
 	}
 	if err := t.checkFlaws(tx, old, d); err != nil {
 		return next, err
 	}
 	next = format.Record{ID: d.ID.Text, Version: t.Options.Version, Expires: d.expires}
-	if next.Data, err = t.keepFields(tx, old, d.Data); err != nil {
+	next.Data, err = t.keepFields(tx, old, d.Data)
+	if err != nil {
 		return next, err
 	}
-	if next.Expires, err = t.NextExpiry(old, &next); err != nil {
+	next.Expires, err = t.NextExpiry(old, &next)
+	if err != nil {
 		return next, err
 	}
 	next.Expires = withGraceInMigration(tx, old, next.Expires)
@@ -123,11 +144,16 @@ func (t *Table) Successor(tx *kv.Tx, s format.Schema, old *format.Record, d Draf
 	return next, err
 }
 
-func (t *Table) ReadToWrite(tx *kv.Tx, id Key, space *format.Record) (*format.Record, format.Schema, error) {
+// ReadToWrite returns the record with an ID, or nil, and the schema beside it. It fails if MayWrite
+// does.
+func (t *Table) ReadToWrite(
+	tx *kv.Tx, id Key, space *format.Record,
+) (*format.Record, format.Schema, error) {
 	it, s, err := t.WithSchema(tx, t.Keys.Record(id.Text))
 	if err != nil {
 		return nil, s, err
-	} else if err := t.MayWrite(s); err != nil {
+	}
+	if err := t.MayWrite(s); err != nil {
 		return nil, s, err
 	}
 	old, err := t.ParseAs(id, it, space)
@@ -153,6 +179,7 @@ func (t *Table) HasUniqueIndexes(s format.Schema) error {
 	return nil
 }
 
+// LacksUniqueError returns the ErrSchema of a program that does not declare a stored unique index.
 func LacksUniqueError(table, index string) error {
 	return fmt.Errorf("%w: it lacks the unique index %q of table %q, and so can write no record; "+
 		"declare the index, or call DropIndex first", ErrSchema, index, table)
@@ -168,7 +195,7 @@ type change struct {
 	about  string // the index whose upkeep this is; empty for a write, and for all indexes
 }
 
-// listings returns the index keys of the next record. KeysIn returns those of its value.
+// listings returns the index keys of the next record. keysIn returns those of its value.
 func (c change) listings(
 	s format.Schema, keysIn func(*Index) []string,
 ) (all format.Listings, _ error) {
@@ -176,13 +203,17 @@ func (c change) listings(
 	all = make(format.Listings, 0, len(s.Indexes))
 	count := 0 // of the keys for which MaxIndexKeys holds
 	for _, x := range s.Indexes {
+		if !x.Kept() {
+			continue
+		}
 		had := c.old.In(x.Number)
-		switch known := t.DeclaredIndex(x); {
-		case !x.Kept():
-		case c.about != "" && c.about != x.Name && x.Unique && !x.Claimed && had != nil:
+		known := t.DeclaredIndex(x)
+		isAboutOther := c.about != "" && c.about != x.Name
+		switch {
+		case isAboutOther && x.Unique && !x.Claimed && had != nil:
 			// That index may still have duplicates, which must not hold up this one.
 			all = append(all, *had)
-		case c.about != "" && c.about != x.Name && IsUpToDate(had, x):
+		case isAboutOther && IsUpToDate(had, x):
 			all = append(all, *had)
 		case known != nil:
 			keys := keysIn(known)
@@ -192,7 +223,8 @@ func (c change) listings(
 			if err := known.CheckLimits(c.id, keys); err != nil {
 				return nil, err
 			}
-			if count += known.CountTowardsLimit(keys); count > format.MaxIndexKeys {
+			count += known.CountTowardsLimit(keys)
+			if count > format.MaxIndexKeys {
 				return nil, t.TooLargeError(c.id, "index keys", format.MaxIndexKeys)
 			}
 			known.Seen.Shapes.Note(keys...)
@@ -224,11 +256,14 @@ func (x *Index) CountTowardsLimit(keys []string) int {
 	return len(keys)
 }
 
+// CheckLimits refuses a record that has too long a key in the index, or an amount that a sum cannot
+// take.
 func (x *Index) CheckLimits(id Key, keys []string) error {
 	for _, key := range keys {
 		if x.Sum {
 			var valid bool
-			if key, _, valid = format.ParseCounted(key); !valid {
+			key, _, valid = format.ParseCounted(key)
+			if !valid {
 				return fmt.Errorf("%w: record %q has the amount math.MinInt64 in %s, which could "+
 					"not be subtracted again", kv.ErrInvalid, id, x.Title())
 			}
@@ -250,11 +285,14 @@ func IsUpToDate(in *format.Listing, x format.Index) bool {
 // then computes only the keys that are missing or marked.
 func (t *Table) Reindex(tx *kv.Tx, s format.Schema, old *format.Record, about string) error {
 	v, err := t.Decode(old)
-	if err == nil && old.Version <= t.Options.Version {
-		err = t.CheckID(old, v) // kvctl takes back a change that stays marked
-	}
 	if err != nil {
 		return err
+	}
+	if old.Version <= t.Options.Version {
+		// kvctl takes back a change that stays marked.
+		if err := t.CheckID(old, v); err != nil {
+			return err
+		}
 	}
 	next := *old
 	c := change{table: t, id: Key{old.ID}, old: old, upkeep: true, about: about}
