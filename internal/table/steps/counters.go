@@ -33,33 +33,50 @@ func RemoveEmptyCounters(ctx context.Context, n *kv.Node, t *table.Table, keys [
 		distinct[k] = true
 	}
 	for some := range slices.Chunk(slices.Collect(maps.Keys(distinct)), Size) {
-		var pairs, empty [][]byte
+		var pairs [][]byte
 		for _, k := range some {
 			count, amount := t.Keys.CounterPair(k.Sum, k.Key)
 			pairs = append(pairs, count, amount)
 		}
-		err := Persist(ctx, func() (err error) {
-			empty, err = emptyPairs(n.Reader(ctx, kv.Linearizable()), pairs)
-			return err
-		})
-		if err == nil && len(empty) > 0 {
-			err = Transact(ctx, n, func(tx *kv.Tx) error {
-				still, err := emptyPairs(tx, empty)
-				for _, key := range still {
-					tx.Delete(key)
-				}
-				return err
-			})
-		}
-		if err != nil {
+		if err := removeEmptyPairs(ctx, n, pairs); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// removeEmptyPairs is one step of RemoveEmptyCounters.
+func removeEmptyPairs(ctx context.Context, n *kv.Node, pairs [][]byte) error {
+	var empty [][]byte
+	err := Persist(ctx, func() (err error) {
+		empty, err = emptyPairs(n.Reader(ctx, kv.Linearizable()), pairs)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if len(empty) == 0 {
+		return nil
+	}
+	return Transact(ctx, n, func(tx *kv.Tx) error {
+		stillEmpty, err := emptyPairs(tx, empty)
+		if err != nil {
+			return err
+		}
+		for _, key := range stillEmpty {
+			tx.Delete(key)
+		}
+		return nil
+	})
+}
+
+// emptyPairs takes the keys of counters, each count followed by its amount. It returns the pairs in
+// which both are 0.
 func emptyPairs(r kv.Reader, pairs [][]byte) (empty [][]byte, _ error) {
 	items, err := r.GetMany(pairs)
+	if err != nil {
+		return nil, err
+	}
 	for pair := range slices.Chunk(items, 2) {
 		count, countOK := table.ParseCounter(pair[0])
 		amount, amountOK := table.ParseCounter(pair[1])
@@ -67,5 +84,5 @@ func emptyPairs(r kv.Reader, pairs [][]byte) (empty [][]byte, _ error) {
 			empty = append(empty, pair[0].Key, pair[1].Key)
 		}
 	}
-	return empty, err
+	return empty, nil
 }

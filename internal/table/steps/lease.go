@@ -16,6 +16,7 @@ const (
 	ShutdownTimeout = time.Second
 )
 
+// TakeLease reports whether it has got a lease that nobody held.
 func TakeLease(ctx context.Context, n *kv.Node, key, value []byte) bool {
 	return n.Set(ctx, key, value, kv.IfAbsent(), kv.TTL(LeaseTime)) == nil
 }

@@ -18,8 +18,8 @@ import (
 // LoadSize is how many records Load writes in one transaction, if they are small.
 const LoadSize = 1000
 
-// Load writes rows in batches, as kvtable's Load describes. A row that differs from its record is no
-// error here.
+// Load writes rows in batches, as kvtable's Load describes. A row that differs from its record is
+// no error here.
 func Load(
 	ctx context.Context, n *kv.Node, t *table.Table, replace bool, rows iter.Seq2[any, error],
 ) (LoadResult, error) {
@@ -30,6 +30,7 @@ func Load(
 	return l.done, kverr.AfterCount(l.done.Written, err)
 }
 
+// loader is the state of one call of Load.
 type loader struct {
 	*table.Table
 	n       *kv.Node
@@ -48,6 +49,7 @@ type row struct {
 	unconfirmed bool
 }
 
+// outcome is what a transaction has done with a row.
 type outcome uint8
 
 const (
@@ -63,10 +65,11 @@ type LoadResult struct {
 	Differing       []table.Key // the first IDs
 }
 
+// add counts the rows of a transaction that has committed.
 func (a *LoadResult) add(rows []row) {
 	for _, r := range rows {
 		switch {
-		case r.outcome == rowWritten || r.outcome == rowEqual && r.unconfirmed:
+		case r.outcome == rowWritten || (r.outcome == rowEqual && r.unconfirmed):
 			a.Written++
 		case r.outcome == rowDiffers:
 			a.Differ++
@@ -78,28 +81,31 @@ func (a *LoadResult) add(rows []row) {
 	a.progress.Add(len(rows))
 }
 
+// markUnconfirmed notes the rows that a transaction has written whose commit is in doubt. They
+// count as written if the next run finds them stored.
 func markUnconfirmed(rows []row) {
 	for i := range rows {
-		rows[i].unconfirmed = rows[i].unconfirmed || rows[i].outcome == rowWritten
+		if rows[i].outcome == rowWritten {
+			rows[i].unconfirmed = true
+		}
 	}
 }
 
+// run collects the rows in batches, and writes each batch when it is full.
 func (l *loader) run(ctx context.Context, rows iter.Seq2[any, error]) error {
 	if err := l.checkPrepared(ctx); err != nil {
 		return err
 	}
 	for v, err := range rows {
-		var d table.Draft
-		if err == nil {
-			d, err = l.Encode(v)
-		}
 		if err != nil {
-			if earlier := l.flush(ctx); earlier != nil {
-				return earlier
-			}
-			return l.stopsAt(d.ID, err)
+			return l.flushAndStop(ctx, table.Key{}, err)
 		}
-		l.batch, l.bytes = append(l.batch, row{Draft: d}), l.bytes+len(d.ID.Text)+len(d.Data)
+		d, err := l.Encode(v)
+		if err != nil {
+			return l.flushAndStop(ctx, d.ID, err)
+		}
+		l.batch = append(l.batch, row{Draft: d})
+		l.bytes += len(d.ID.Text) + len(d.Data)
 		if len(l.batch) == LoadSize || l.bytes >= Bytes {
 			err = l.flush(ctx)
 		} else {
@@ -112,19 +118,29 @@ func (l *loader) run(ctx context.Context, rows iter.Seq2[any, error]) error {
 	return l.flush(ctx)
 }
 
+// flushAndStop writes the rows before one that has failed, and returns the error of the first row
+// that is not stored.
+func (l *loader) flushAndStop(ctx context.Context, id table.Key, cause error) error {
+	if err := l.flush(ctx); err != nil {
+		return err
+	}
+	return l.stopError(id, cause)
+}
+
 // checkPrepared fails at once where each batch would wait in vain for Prepare.
 func (l *loader) checkPrepared(ctx context.Context) error {
 	s, err := CurrentSchema(ctx, l.n, l.Table, table.Key{})
 	if err != nil {
 		return err
-	} else if err := l.MayWrite(s); err != nil {
+	}
+	if err := l.MayWrite(s); err != nil {
 		return err
 	}
 	return l.HasUniqueIndexes(s)
 }
 
-// stopsAt returns the error for the first row that is not stored.
-func (l *loader) stopsAt(id table.Key, err error) error {
+// stopError returns the error for the first row that is not stored.
+func (l *loader) stopError(id table.Key, err error) error {
 	at := fmt.Sprint("row ", l.done.progress.Count+1)
 	if !id.IsNone() {
 		at += fmt.Sprintf(", with the ID %.200s", id.Quoted())
@@ -134,7 +150,8 @@ func (l *loader) stopsAt(id table.Key, err error) error {
 
 // flush writes the batch, up to a record that is refused.
 func (l *loader) flush(ctx context.Context) error {
-	for left := l.batch; len(left) > 0; {
+	left := l.batch
+	for len(left) > 0 {
 		some := left[:min(l.size, len(left))]
 		var passed int
 		var refusal error
@@ -149,22 +166,26 @@ func (l *loader) flush(ctx context.Context) error {
 			}
 			return err
 		})
-		switch namesNoRecord := errors.Is(err, kv.ErrTooLarge) || errors.Is(err, kv.ErrOverflow); {
+		// These errors are of the whole transaction, so halving finds the row that causes them.
+		namesNoRecord := errors.Is(err, kv.ErrTooLarge) || errors.Is(err, kv.ErrOverflow)
+		switch {
 		case namesNoRecord && len(some) > 1:
 			l.size = len(some) / 2
 			continue
 		case namesNoRecord:
-			return l.stopsAt(some[0].ID, err)
+			return l.stopError(some[0].ID, err)
 		case err != nil:
 			return err
 		}
 		l.done.add(some[:passed])
 		if refusal != nil {
-			return l.stopsAt(some[passed].ID, refusal)
+			return l.stopError(some[passed].ID, refusal)
 		}
-		left, l.size = left[passed:], min(LoadSize, passed+passed/4+1)
+		left = left[passed:]
+		l.size = min(LoadSize, passed+passed/4+1)
 	}
-	l.batch, l.bytes = l.batch[:0], 0
+	l.batch = l.batch[:0]
+	l.bytes = 0
 	return nil
 }
 
@@ -179,18 +200,23 @@ func (l *loader) putMany(tx *kv.Tx, rows []row) (passed int, _ error) {
 	s, err := l.ParseSchema(items[len(rows)])
 	if err != nil {
 		return 0, err
-	} else if err := l.MayWrite(s); err != nil {
-		return 0, err
-	} else if _, err := tx.GetMany(l.neededBy(s, rows)); err != nil { // tx keeps them
+	}
+	if err := l.MayWrite(s); err != nil {
 		return 0, err
 	}
-	began, written := tx.Room(), make(map[table.Key]bool, len(rows))
+	// tx keeps what it has read, so the rows need no further requests.
+	if _, err := tx.GetMany(l.neededBy(s, rows)); err != nil {
+		return 0, err
+	}
+	began := tx.Room()
+	written := make(map[table.Key]bool, len(rows))
 	for i, d := range rows {
 		if i > 0 && HasWrittenMuch(tx, began, 6*LoadSize) {
 			return i, nil
 		}
 		if written[d.ID] {
-			if items[i], err = table.LookUp(tx, keys[i]); err != nil {
+			items[i], err = table.LookUp(tx, keys[i])
+			if err != nil {
 				return i, err
 			}
 		}
@@ -228,16 +254,17 @@ func (l *loader) neededBy(s format.Schema, rows []row) (needed [][]byte) {
 	return needed
 }
 
+// putOver writes a row over what is stored under its ID, unless that is equal or must stay.
 func (l *loader) putOver(tx *kv.Tx, s format.Schema, it kv.Item, d table.Draft) (outcome, error) {
 	var space format.Record
 	old, err := l.ParseAs(d.ID, it, &space)
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, err
-	case old == nil || l.replace:
-	case l.equals(old, d):
-		return rowEqual, nil
-	default:
+	}
+	if old != nil && !l.replace {
+		if l.equals(old, d) {
+			return rowEqual, nil
+		}
 		return rowDiffers, nil
 	}
 	next, err := l.Successor(tx, s, old, d)
@@ -245,10 +272,11 @@ func (l *loader) putOver(tx *kv.Tx, s format.Schema, it kv.Item, d table.Draft) 
 		return 0, err
 	}
 	l.Search.MakeRoom(s, &next)
-	if old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked() &&
-		bytes.Equal(l.Keys.Encode(&next), it.Value) {
+	mayBeStored := old != nil && old.Expires.Equal(next.Expires) && !next.Indexed.Marked()
+	if mayBeStored && bytes.Equal(l.Keys.Encode(&next), it.Value) {
 		return rowEqual, nil
-	} else if err := l.CheckParents(tx, s, old, d); err != nil {
+	}
+	if err := l.CheckParents(tx, s, old, d); err != nil {
 		return 0, err
 	}
 	return rowWritten, l.Write(tx, s, old, &next)
@@ -262,7 +290,8 @@ func (l *loader) equals(old *format.Record, d table.Draft) bool {
 	v, err := l.Decode(old)
 	if err != nil {
 		return false
-	} else if l.Options.Codec == nil {
+	}
+	if l.Options.Codec == nil {
 		data, _ := jsonvalue.Text(v)
 		return bytes.Equal(data, d.Data)
 	}

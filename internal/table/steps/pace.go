@@ -34,11 +34,14 @@ func Paced[K any](ctx context.Context, p Pace, step func([]K) (int, error)) func
 	}
 	began := clock.Start() // the scan for the keys counts too
 	return func(keys []K) (int, error) {
+		defer func() { began = clock.Start() }()
 		passed, err := step(keys)
-		if err == nil && !Sleep(ctx, p.RestAfter(began)) {
-			err = ctx.Err()
+		if err != nil {
+			return passed, err
 		}
-		began = clock.Start()
-		return passed, err
+		if !Sleep(ctx, p.RestAfter(began)) {
+			return passed, ctx.Err()
+		}
+		return passed, nil
 	}
 }

@@ -12,14 +12,16 @@ import (
 // ScanRecords calls each with every record, in the store's own order, and rests after each page. It
 // holds no snapshot, waits through a failover, and logs its progress under the name of some work.
 func ScanRecords(
-	ctx context.Context, n *kv.Node, t *table.Table, work string, pace Pace, each func(*format.Record) error,
+	ctx context.Context, n *kv.Node, t *table.Table, work string, pace Pace,
+	each func(*format.Record) error,
 ) error {
 	p := NewProgress(n, t, work)
 	defer p.End()
 	base := []byte(t.Keys.Records())
 	var last []byte
 	for {
-		page, count := clock.Start(), 0
+		page := clock.Start()
+		count := 0
 		err := Persist(ctx, func() error {
 			count = 0
 			opts := []kv.ScanOption{kv.Limit(PacedPage)}
@@ -43,8 +45,11 @@ func ScanRecords(
 			return nil
 		})
 		p.Add(count)
-		if err != nil || count < PacedPage {
+		if err != nil {
 			return err
+		}
+		if count < PacedPage {
+			return nil
 		}
 		if !Sleep(ctx, pace.RestAfter(page)) {
 			return ctx.Err()

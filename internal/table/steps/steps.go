@@ -49,23 +49,30 @@ func IsTransient(err error) bool {
 // Persist calls f until it succeeds, fails for a reason that does not pass, or has failed for
 // too long.
 func Persist(ctx context.Context, f func() error) error {
-	began, backoff := time.Now(), Pause
-	unconfirmed := false     // an earlier call may have written
-	for served := began; ; { // an overloaded store still serves others
+	began := time.Now()
+	served := began // when the store last worked; an overloaded one still serves others
+	backoff := Pause
+	unconfirmed := false // an earlier call may have written
+	for {
 		err := f()
 		rest := Pause
 		giveUp := served.Add(stepPatience)
 		if errors.Is(err, kv.ErrOverloaded) {
-			backoff, served = min(2*backoff, overloadPause), time.Now()
-			rest, giveUp = backoff/2+rand.N(backoff/2), began.Add(overloadPatience)
+			served = time.Now()
+			backoff = min(2*backoff, overloadPause)
+			rest = backoff/2 + rand.N(backoff/2)
+			giveUp = began.Add(overloadPatience)
 		}
-		if !IsTransient(err) || time.Now().After(giveUp) || !Sleep(ctx, rest) {
+		mayRetry := IsTransient(err) && !time.Now().After(giveUp)
+		if !mayRetry || !Sleep(ctx, rest) {
 			if unconfirmed {
 				return kverr.AfterSteps(err)
 			}
 			return err
 		}
-		unconfirmed = unconfirmed || errors.Is(err, kv.ErrUnconfirmed)
+		if errors.Is(err, kv.ErrUnconfirmed) {
+			unconfirmed = true
+		}
 	}
 }
 
@@ -79,28 +86,31 @@ type Progress struct {
 // NewProgress begins the account of some work, such as "Load". args add to its lines.
 func NewProgress(n *kv.Node, t *table.Table, work string, args ...any) *Progress {
 	now := time.Now()
-	return &Progress{began: now, last: now,
-		log: hook.NodeOf(n).Logger().With(append([]any{"table", t.Name, "work", work}, args...)...)}
+	fields := append([]any{"table", t.Name, "work", work}, args...)
+	return &Progress{log: hook.NodeOf(n).Logger().With(fields...), began: now, last: now}
 }
 
+// Add counts records that are done, and logs a line if one is due.
 func (p *Progress) Add(records int) {
 	p.Count += records
 	if time.Since(p.last) >= ProgressEvery {
 		p.last = time.Now()
-		p.say("work on a table goes on")
+		p.logLine("work on a table goes on")
 	}
 }
 
+// End logs that the work has ended, if Add has logged a line about it.
 func (p *Progress) End() {
 	if !p.last.Equal(p.began) {
-		p.say("work on a table has ended")
+		p.logLine("work on a table has ended")
 	}
 }
 
-func (p *Progress) say(what string) {
+func (p *Progress) logLine(what string) {
 	p.log.Info(what, "records", p.Count, "took", time.Since(p.began).Round(time.Second))
 }
 
+// Transact runs f in a transaction, which it repeats as Persist does.
 func Transact(ctx context.Context, n *kv.Node, f func(*kv.Tx) error) error {
 	return Persist(ctx, func() error { return n.Transact(ctx, f) })
 }
@@ -117,16 +127,19 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// WithShareOfDeadline returns a context that ends after d, or after half of the time that ctx has left.
-func WithShareOfDeadline(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+// WithShareOfDeadline returns a context that ends after d, or after half of the time that ctx has
+// left.
+func WithShareOfDeadline(
+	ctx context.Context, d time.Duration,
+) (context.Context, context.CancelFunc) {
 	if deadline, ok := ctx.Deadline(); ok {
 		d = min(d, time.Until(deadline)/2)
 	}
 	return context.WithTimeout(ctx, d)
 }
 
-// RecoverAsError is deferred in background work. A panic of the table's functions would end the process,
-// and again at each start.
+// RecoverAsError turns a panic into an ErrSchema. It is deferred in background work, where a panic
+// of the table's functions would end the process, and again at each start.
 func RecoverAsError(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("%w: panic: %v", table.ErrSchema, p)
@@ -138,8 +151,9 @@ func RecoverAsError(err *error) {
 func NextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []string, err error) {
 	err = Persist(ctx, func() error {
 		keys = nil
-		for it, err := range n.Reader(ctx, kv.Linearizable()).Scan([]byte(base), kv.KeysOnly(),
-			kv.After([]byte(base+after)), kv.Limit(Size)) {
+		r := n.Reader(ctx, kv.Linearizable())
+		scan := r.Scan([]byte(base), kv.KeysOnly(), kv.After([]byte(base+after)), kv.Limit(Size))
+		for it, err := range scan {
 			if err != nil {
 				return err
 			}
@@ -155,10 +169,14 @@ func NextKeys(ctx context.Context, n *kv.Node, base, after string) (keys []strin
 func EachStep(
 	ctx context.Context, n *kv.Node, base string, step func([]string) (int, error),
 ) error {
-	for after := ""; ; {
+	after := ""
+	for {
 		keys, err := NextKeys(ctx, n, base, after)
-		if err != nil || len(keys) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(keys) == 0 {
+			return nil
 		}
 		passed, err := step(keys)
 		if err != nil {
@@ -169,10 +187,13 @@ func EachStep(
 }
 
 // EachID is EachStep for records and marks, whose keys end with an ID.
-func EachID(ctx context.Context, n *kv.Node, base string, step func([]table.Key) (int, error)) error {
+func EachID(
+	ctx context.Context, n *kv.Node, base string, step func([]table.Key) (int, error),
+) error {
 	return EachStep(ctx, n, base, func(keys []string) (int, error) { return step(IDsOf(keys)) })
 }
 
+// IDsOf returns the IDs for their stored texts, which may have a hash tag.
 func IDsOf(stored []string) []table.Key {
 	ids := make([]table.Key, len(stored))
 	for i, id := range stored {
@@ -183,7 +204,9 @@ func IDsOf(stored []string) []table.Key {
 
 // Visit calls f with the records of some IDs, as far as they exist. It stops early if tx has
 // written much, and returns how many IDs it has passed.
-func Visit(tx *kv.Tx, t *table.Table, ids []table.Key, f func(format.Schema, *format.Record) error) (int, error) {
+func Visit(
+	tx *kv.Tx, t *table.Table, ids []table.Key, f func(format.Schema, *format.Record) error,
+) (int, error) {
 	_, s, err := t.WithSchema(tx, t.Keys.Record(ids[0].Text))
 	if err != nil {
 		return 0, err
@@ -195,7 +218,9 @@ func Visit(tx *kv.Tx, t *table.Table, ids []table.Key, f func(format.Schema, *fo
 			return max(i, 1), nil
 		}
 		if len(records) == 0 {
-			if records, err = t.ReadMany(tx, ids[i:min(i+table.ReadAtOnce, len(ids))]); err != nil {
+			end := min(i+table.ReadAtOnce, len(ids))
+			records, err = t.ReadMany(tx, ids[i:end])
+			if err != nil {
 				return 0, err
 			}
 		}
@@ -229,9 +254,10 @@ type Result struct {
 	Unfit           []error // of the records that were passed over
 }
 
-// Run is visit in a transaction of its own. f says whether it has changed a record.
+// Run is Visit in a transaction of its own. f says whether it has changed a record.
 func Run(
-	ctx context.Context, n *kv.Node, t *table.Table, ids []table.Key, f func(*kv.Tx, format.Schema, *format.Record) (bool, error),
+	ctx context.Context, n *kv.Node, t *table.Table, ids []table.Key,
+	f func(*kv.Tx, format.Schema, *format.Record) (bool, error),
 ) (Result, error) {
 	var done Result
 	err := Transact(ctx, n, func(tx *kv.Tx) (err error) {
@@ -241,10 +267,14 @@ func Run(
 			if e, ok := errors.AsType[SkipError](err); ok {
 				done.Unfit = append(done.Unfit, e.Cause)
 				return nil
-			} else if changed {
+			}
+			if err != nil {
+				return err
+			}
+			if changed {
 				done.Changed++
 			}
-			return err
+			return nil
 		})
 		return err
 	})
@@ -256,9 +286,12 @@ func Run(
 
 // IsFinal reports whether a build has failed because of a record, and so would fail again.
 func IsFinal(err error) bool {
-	return slices.ContainsFunc([]error{table.ErrSchema, table.ErrTaken, kv.ErrInvalid, kv.ErrTooLarge,
-		kv.ErrOverflow, kv.ErrNotInteger},
-		func(target error) bool { return errors.Is(err, target) })
+	final := []error{
+		table.ErrSchema, table.ErrTaken,
+		kv.ErrInvalid, kv.ErrTooLarge, kv.ErrOverflow, kv.ErrNotInteger,
+	}
+	return slices.ContainsFunc(final, func(target error) bool { return errors.Is(err, target) })
 }
 
-const MaxIDsInError = 100 // keys in an error, and IDs for each of them
+// MaxIDsInError is how many keys an error lists, and how many IDs for each of them.
+const MaxIDsInError = 100
