@@ -44,8 +44,17 @@ func changesOf[T any](f *table.Feed) iter.Seq2[Change[T], error] {
 	return func(yield func(Change[T], error) bool) {
 		var v T
 		f.Run(&v, func(c *table.Event, err error) bool {
-			return yield(Change[T]{publicKey(c.ID), v, c.Deleted, c.Expired, c.Reset, c.Complete,
-				c.CutOff, c.Position}, err)
+			change := Change[T]{
+				ID:       publicKey(c.ID),
+				Value:    v,
+				Deleted:  c.Deleted,
+				Expired:  c.Expired,
+				Reset:    c.Reset,
+				Complete: c.Complete,
+				CutOff:   c.CutOff,
+				Position: c.Position,
+			}
+			return yield(change, err)
 		})
 	}
 }
