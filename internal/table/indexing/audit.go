@@ -14,7 +14,13 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
-// This file finds out whether a table needs a repair. It reads each key once, and looks up none.
+// This file finds out whether a table needs a repair. An audit reads each record, entry, claim and
+// counter once, all as of one moment (moving_snapshot.go), and looks up none.
+//
+// For each index it adds up a hash of each key that the records list, and subtracts those of the
+// stored keys (ledger.go). The hash of a counter's key counts as often as its value says. It also
+// decodes each record, and compares its listings with its value. A sound table needs no more, and
+// little memory.
 
 // MaxSuspects is how many records of one index are repaired by their IDs. If there are more, the
 // repair passes all records.
@@ -23,6 +29,7 @@ const MaxSuspects = 10_000
 // Suspects are records that may need a repair.
 type Suspects []table.Key
 
+// add keeps at most one ID more than MaxSuspects, which shows that there are too many.
 func (s *Suspects) add(id string) {
 	if len(*s) <= MaxSuspects {
 		*s = append(*s, table.Key{Text: id})
@@ -70,18 +77,21 @@ func (x *IndexAudit) IsWrong() bool { return x.OtherKeys || x.WrongEntries || x.
 
 // lacksKeys reports whether any record may lack an entry or a claim.
 func (x *IndexAudit) lacksKeys() bool {
-	return x.WrongEntries && !x.Sum || x.WrongClaims && x.stored.Unique
+	return (x.WrongEntries && !x.Sum) || (x.WrongClaims && x.stored.Unique)
 }
 
-// Run compares the table as it was at one moment.
+// Run compares the table as it was at one moment. An unasked audit falls back on ExamineAll if a
+// snapshot would slow down the writers.
 func (a *Audit) Run(ctx context.Context, p steps.Pace) error {
 	err := foldAtOneMoment(ctx, a.N, a.Table, "Check", p, a.Unasked, a)
 	if errors.Is(err, errManyWrites) {
 		return a.ExamineAll(ctx, p)
-	} else if err == nil {
-		a.Conclude()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	a.Conclude()
+	return nil
 }
 
 // ExamineAll only compares each record's listings with its value, which needs no snapshot. That
@@ -101,6 +111,8 @@ func (a *Audit) ExamineAll(ctx context.Context, p steps.Pace) error {
 	})
 }
 
+// Conclude reads from the ledgers which indexes have wrong entries or claims. The audit must have
+// been given all keys.
 func (a *Audit) Conclude() {
 	// The groups let a record expire by their own ideas of the time.
 	by := a.N.Now().Add(format.EntriesOutlive)
@@ -119,6 +131,7 @@ func (a *Audit) SuspectAll() {
 	a.Unreadable = make(Suspects, MaxSuspects+1)
 }
 
+// Begin implements Fold.
 func (a *Audit) Begin(tx *kv.ReadTx) (bases []string, _ error) {
 	s, err := a.Table.ReadSchema(tx, a.Table.Keys.AnySchema())
 	if err != nil {
@@ -127,15 +140,27 @@ func (a *Audit) Begin(tx *kv.ReadTx) (bases []string, _ error) {
 	return a.reset(s), nil
 }
 
+// reset forgets what the audit has found, and returns the prefixes of the keys that it reads.
 func (a *Audit) reset(s format.Schema) (bases []string) {
-	t, now := a.Table, a.N.Now()
+	t := a.Table
+	now := a.N.Now()
 	a.Records.Store(0)
-	a.Indexes, a.Unreadable, a.last, a.Expiries = nil, nil, nil, ExpiryTally{}
-	a.recordBase, a.value = []byte(t.Keys.Records()), t.NewValue()
+	a.Indexes = nil
+	a.Unreadable = nil
+	a.Expiries = ExpiryTally{}
+	a.last = nil
+	a.recordBase = []byte(t.Keys.Records())
+	a.value = t.NewValue()
 	for _, x := range t.Indexes {
-		found := &IndexAudit{Index: x, entries: newLedger(now), claims: newLedger(now),
-			entryBase: []byte(t.Keys.Entries(x.Name)), claimBase: []byte(t.Keys.Claims(x.Name))}
-		if stored := s.Named(x.Name); stored.Kept() && x.IsKindOf(stored) {
+		found := &IndexAudit{
+			Index:     x,
+			entryBase: []byte(t.Keys.Entries(x.Name)),
+			claimBase: []byte(t.Keys.Claims(x.Name)),
+			entries:   newLedger(now),
+			claims:    newLedger(now),
+		}
+		stored := s.Named(x.Name)
+		if stored.Kept() && x.IsKindOf(stored) {
 			found.stored = stored
 		}
 		if x.Sum {
@@ -143,32 +168,35 @@ func (a *Audit) reset(s format.Schema) (bases []string) {
 		} else {
 			bases = append(bases, string(found.claimBase))
 		}
-		a.Indexes, bases = append(a.Indexes, found), append(bases, string(found.entryBase))
+		bases = append(bases, string(found.entryBase))
+		a.Indexes = append(a.Indexes, found)
 	}
 	bases = append(bases, t.Keys.Records())
 	slices.Sort(bases)
 	return bases
 }
 
+// Add implements Fold.
 func (a *Audit) Add(it kv.Item, sign int64) error {
 	if bytes.HasPrefix(it.Key, a.recordBase) {
 		return a.addRecord(it, sign)
 	}
 	for _, x := range a.Indexes {
-		switch isEntry := bytes.HasPrefix(it.Key, x.entryBase); {
+		isEntry := bytes.HasPrefix(it.Key, x.entryBase)
+		switch {
 		case isEntry && x.Sum:
 			a.addCounter(x, it, sign)
 		case isEntry:
-			x.entries.add(a.join(it.Key, it.Value), -sign, before(it, format.EntriesOutlive))
+			x.entries.add(a.join(it.Key, it.Value), -sign, recordExpiry(it, format.EntriesOutlive))
 		case bytes.HasPrefix(it.Key, x.claimBase):
-			x.claims.add(a.join(it.Key, it.Value), -sign, before(it, format.ClaimsOutlive))
+			x.claims.add(a.join(it.Key, it.Value), -sign, recordExpiry(it, format.ClaimsOutlive))
 		}
 	}
 	return nil
 }
 
-// before returns the expiry of the record that a key outlives by some time.
-func before(it kv.Item, outlives time.Duration) time.Time {
+// recordExpiry returns the expiry of the record that an entry or a claim outlives by some time.
+func recordExpiry(it kv.Item, outlives time.Duration) time.Time {
 	if it.ExpiresAt.IsZero() {
 		return time.Time{}
 	}
@@ -177,10 +205,13 @@ func before(it kv.Item, outlives time.Duration) time.Time {
 
 // join returns a key with its value, in a buffer that the next call overwrites.
 func (a *Audit) join(key, value []byte) []byte {
-	a.buffer = append(append(append(a.buffer[:0], key...), 0), value...)
+	a.buffer = append(a.buffer[:0], key...)
+	a.buffer = append(a.buffer, 0)
+	a.buffer = append(a.buffer, value...)
 	return a.buffer
 }
 
+// addCounter subtracts a stored counter from what the records list.
 func (a *Audit) addCounter(x *IndexAudit, it kv.Item, sign int64) {
 	value, isNumber := table.ParseCounter(it)
 	x.WrongEntries = x.WrongEntries || !isNumber
@@ -190,7 +221,7 @@ func (a *Audit) addCounter(x *IndexAudit, it kv.Item, sign int64) {
 
 // addRecord counts the entries, claims and amounts that a record lists.
 func (a *Audit) addRecord(it kv.Item, sign int64) error {
-	l := a.Table.Keys
+	layout := a.Table.Keys
 	rec, err := a.Table.Parse(it)
 	if err != nil {
 		return err
@@ -200,22 +231,24 @@ func (a *Audit) addRecord(it kv.Item, sign int64) error {
 		in := rec.In(x.stored.Number)
 		if in == nil {
 			continue
-		} else if x.Sum {
+		}
+		if x.Sum {
 			for key, amount := range in.Amounts {
-				countKey, amountKey := l.CounterPair(x.Name, key)
+				countKey, amountKey := layout.CounterPair(x.Name, key)
 				x.entries.add(countKey, sign, time.Time{})
 				x.entries.add(amountKey, sign*amount, time.Time{})
 			}
 			continue
 		}
 		for _, key := range in.Keys {
-			x.entries.add(a.join(l.Entry(x.Name, key, rec.ID), nil), sign, rec.Expires)
+			x.entries.add(a.join(layout.Entry(x.Name, key, rec.ID), nil), sign, rec.Expires)
 			if in.Claimed {
-				x.claims.add(a.join(l.Claim(x.Name, key), []byte(rec.ID)), sign, rec.Expires)
+				x.claims.add(a.join(layout.Claim(x.Name, key), []byte(rec.ID)), sign, rec.Expires)
 			}
 		}
 	}
-	// A record that comes again has been written since. Decoding those would slow down their writers.
+	// A record that comes again has been written since. Decoding those would slow down their
+	// writers.
 	if bytes.Compare(it.Key, a.last) > 0 {
 		a.last = append(a.last[:0], it.Key...)
 		if a.examine(rec) != nil {
@@ -243,19 +276,23 @@ func (a *Audit) examine(rec *format.Record) (err error) {
 		return err
 	}
 	for _, x := range a.Indexes {
-		in := rec.In(x.stored.Number)
 		if !x.stored.Kept() {
 			continue
 		}
+		in := rec.In(x.stored.Number)
 		a.keys = x.KeysIn(a.keys, a.value)
-		if in == nil || !in.Marked && !x.MayList(in.Keys, a.keys) {
+		hasOtherKeys := in == nil || (!in.Marked && !x.MayList(in.Keys, a.keys))
+		if hasOtherKeys {
 			if !x.OtherKeys {
 				x.Wants = format.HashOf(rec.ID, format.HashOf(a.keys...))
 			}
 			x.OtherKeys = true
 			x.Suspects.add(rec.ID)
-		} else if !a.Unasked && (in.Marked || in.Claimed != x.stored.Unique ||
-			len(in.Keys) != len(a.keys)) { // the words of a long text may have room by now
+			continue
+		}
+		// The numbers of keys differ for a long text, whose words may have room by now.
+		isUntidy := in.Marked || in.Claimed != x.stored.Unique || len(in.Keys) != len(a.keys)
+		if isUntidy && !a.Unasked {
 			x.Suspects.add(rec.ID)
 		}
 	}

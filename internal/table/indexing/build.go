@@ -41,19 +41,26 @@ func CompleteAll(ctx context.Context, n *kv.Node, t *table.Table, indexes []*tab
 	for _, x := range indexes {
 		if x.Sum {
 			sums = append(sums, x)
-		} else if err := Complete(ctx, n, x); err != nil {
+			continue
+		}
+		if err := Complete(ctx, n, x); err != nil {
 			return err
 		}
 	}
 	var counted []format.Index
 	for _, x := range sums {
 		stored, err := steps.CurrentIndex(ctx, n, t, x.Name)
-		if err == nil && stored.Kept() && !stored.Built && x.IsKindOf(stored) {
-			counted, err = append(counted, stored), BuildIndex(ctx, n, t, stored)
-		}
 		if err != nil {
 			return err
 		}
+		needsPass := stored.Kept() && !stored.Built && x.IsKindOf(stored)
+		if !needsPass {
+			continue
+		}
+		if err := BuildIndex(ctx, n, t, stored); err != nil {
+			return err
+		}
+		counted = append(counted, stored)
 	}
 	for _, stored := range counted {
 		built := stored
@@ -76,35 +83,44 @@ func CompleteAll(ctx context.Context, n *kv.Node, t *table.Table, indexes []*tab
 // Complete takes the steps that the index still lacks. A unique index is first built as a plain
 // one. So duplicates are found while no writer is refused yet.
 func Complete(ctx context.Context, n *kv.Node, x *table.Index) error {
-	for t := x.Table; ; {
+	t := x.Table
+	for {
 		stored, err := steps.CurrentIndex(ctx, n, t, x.Name)
+		if err != nil {
+			return err
+		}
 		next := stored
 		switch {
-		case err != nil:
 		case !stored.Kept():
-			err = x.NotBuiltError()
+			return x.NotBuiltError()
 		case !x.IsKindOf(stored):
-			err = OtherKindError(x)
+			return OtherKindError(x)
 		case !stored.Built:
-			next.Built, err = true, BuildIndex(ctx, n, t, stored)
+			if err := BuildIndex(ctx, n, t, stored); err != nil {
+				return err
+			}
+			next.Built = true
 		case !x.Unique || stored.Claimed:
 			return nil
 		case !stored.Unique:
-			next.Unique, err = true, steps.Persist(ctx, func() error {
-				return findDuplicates(n.Reader(ctx), x)
-			})
+			err := steps.Persist(ctx, func() error { return findDuplicates(n.Reader(ctx), x) })
+			if err != nil {
+				return err
+			}
+			next.Unique = true
 		default:
-			next.Claimed, err = true, BuildIndex(ctx, n, t, stored)
+			if err := BuildIndex(ctx, n, t, stored); err != nil {
+				return err
+			}
+			next.Claimed = true
 		}
-		if err == nil {
-			err = steps.AdvanceIndex(ctx, n, t, stored, next)
-		}
-		if err != nil {
+		if err := steps.AdvanceIndex(ctx, n, t, stored, next); err != nil {
 			return err
 		}
 	}
 }
 
+// OtherKindError refuses an index or a sum whose name the schema has for another kind.
 func OtherKindError(x *table.Index) error {
 	return fmt.Errorf("%w: %s has the name of a stored index or sum of another kind; give it a "+
 		"new name", table.ErrSchema, x.Title())
@@ -123,7 +139,8 @@ func findDuplicates(r kv.Reader, x *table.Index) error {
 		if err != nil {
 			return err
 		}
-		if key, _ := format.ParsePlace(h.Place); key != run.Key.Text {
+		key, _ := format.ParsePlace(h.Place)
+		if key != run.Key.Text {
 			endRun()
 			if len(found.Duplicates) == steps.MaxIDsInError {
 				return found
@@ -141,15 +158,21 @@ func findDuplicates(r kv.Reader, x *table.Index) error {
 	return nil
 }
 
-// Register makes all writers keep the index.
+// Register makes all writers keep the index. It first deletes the keys that a dropped index of that
+// name has left.
 func Register(ctx context.Context, n *kv.Node, x *table.Index) error {
 	t := x.Table
 	stored, err := steps.CurrentIndex(ctx, n, t, x.Name)
-	if err == nil && stored.Dropped {
-		err = DeleteIndexKeys(ctx, n, t, stored)
-	}
-	if err != nil || stored.Kept() {
+	if err != nil {
 		return err
+	}
+	if stored.Dropped {
+		if err := DeleteIndexKeys(ctx, n, t, stored); err != nil {
+			return err
+		}
+	}
+	if stored.Kept() {
+		return nil
 	}
 	return steps.AdvanceIndex(ctx, n, t, stored, x.Declaration())
 }

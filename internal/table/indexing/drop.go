@@ -1,7 +1,6 @@
 package indexing
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,23 +12,29 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
+// DropUnique makes the stored index with a name a plain one, if it is unique.
 func DropUnique(ctx context.Context, n *kv.Node, t *table.Table, name string) error {
 	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
 	for count := 0; ; count++ {
 		x, err := steps.CurrentIndex(ctx, n, t, name)
-		if err != nil || !x.Unique {
+		if err != nil {
 			return kverr.AfterCount(count, err)
 		}
+		if !x.Unique {
+			return nil
+		}
 		plain := x // each record keeps its claims until it is written again
-		plain.Unique, plain.Claimed = false, false
+		plain.Unique = false
+		plain.Claimed = false
 		if err := steps.AdvanceIndex(ctx, n, t, x, plain); err != nil {
 			return err
 		}
 	}
 }
 
+// DropIndex drops the stored index, sum or search with a name, and deletes its keys.
 func DropIndex(ctx context.Context, n *kv.Node, t *table.Table, name string) error {
 	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
@@ -48,8 +53,8 @@ func DropIndex(ctx context.Context, n *kv.Node, t *table.Table, name string) err
 
 // dropStored drops the stored index with a name, if there is one, and deletes its keys. It returns
 // how many steps may have changed the store.
-func dropStored(ctx context.Context, n *kv.Node, t *table.Table, name string) (count int, _ error) {
-	for ; ; count++ {
+func dropStored(ctx context.Context, n *kv.Node, t *table.Table, name string) (int, error) {
+	for count := 0; ; count++ {
 		x, err := steps.CurrentIndex(ctx, n, t, name)
 		if err != nil {
 			return count, err
@@ -66,24 +71,30 @@ func dropStored(ctx context.Context, n *kv.Node, t *table.Table, name string) (c
 	}
 }
 
-// DeleteIndexKeys deletes the keys of a dropped index. Each step reads the schema, because another process
-// may register a new index with the same name.
+// DeleteIndexKeys deletes the keys of a dropped index. Each step reads the schema, because another
+// process may register a new index with the same name.
 func DeleteIndexKeys(ctx context.Context, n *kv.Node, t *table.Table, x format.Index) error {
 	replaced := errors.New("the index was registered again")
 	for _, base := range t.Keys.PrefixesOf(x.Name) {
-		if err := steps.EachStep(ctx, n, base, func(keys []string) (int, error) {
+		err := steps.EachStep(ctx, n, base, func(keys []string) (int, error) {
 			return len(keys), steps.Transact(ctx, n, func(tx *kv.Tx) error {
-				if now, err := t.ReadStoredIndex(tx, x.Name); now != x {
-					return cmp.Or(err, replaced)
+				stored, err := t.ReadStoredIndex(tx, x.Name)
+				if err != nil {
+					return err
+				}
+				if stored != x {
+					return replaced
 				}
 				for _, key := range keys {
 					tx.Delete([]byte(base + key))
 				}
 				return nil
 			})
-		}); errors.Is(err, replaced) {
-			break
-		} else if err != nil {
+		})
+		if errors.Is(err, replaced) {
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 	}

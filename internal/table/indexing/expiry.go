@@ -15,7 +15,7 @@ import (
 // ExpiryTally counts the records whose expiries contradict Options.Expires.
 type ExpiryTally struct {
 	Early int // they expire before the function says
-	Late  int // they expire over ExpiryGrace after both that time and now
+	Late  int // they expire over table.ExpiryGrace after both that time and now
 	going int // of the late ones, those that the function leaves no more than the grace
 
 	example format.Record // the first of them all
@@ -32,7 +32,8 @@ func (e *ExpiryTally) Add(t *table.Table, n *kv.Node, rec *format.Record, v any)
 	switch {
 	case table.IsLater(want, rec.Expires):
 		e.Early++
-	case table.IsLater(rec.Expires, want.Add(table.ExpiryGrace)) && table.IsLater(rec.Expires, graceEnd):
+	case table.IsLater(rec.Expires, want.Add(table.ExpiryGrace)) &&
+		table.IsLater(rec.Expires, graceEnd):
 		e.Late++
 		if want.Before(graceEnd) {
 			e.going++
@@ -41,8 +42,9 @@ func (e *ExpiryTally) Add(t *table.Table, n *kv.Node, rec *format.Record, v any)
 		return
 	}
 	if e.Early+e.Late == 1 {
-		e.example, e.want = *rec, want
+		e.example = *rec
 		e.example.Data = bytes.Clone(rec.Data)
+		e.want = want
 	}
 }
 
@@ -59,7 +61,8 @@ func (e *ExpiryTally) IsConfirmed(ctx context.Context, t *table.Table) (bool, er
 		if !steps.Sleep(ctx, i*10*time.Millisecond) {
 			return false, ctx.Err()
 		}
-		if again, _ := t.ExpiryOfRecord(&e.example); !again.Equal(e.want) {
+		again, _ := t.ExpiryOfRecord(&e.example)
+		if !again.Equal(e.want) {
 			return false, nil
 		}
 	}

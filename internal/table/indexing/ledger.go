@@ -19,8 +19,11 @@ type ledger struct {
 }
 
 func newLedger(now time.Time) ledger {
-	return ledger{[2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, now,
-		map[time.Duration][2]uint64{}}
+	return ledger{
+		seeds:  [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()},
+		began:  now,
+		totals: map[time.Duration][2]uint64{},
+	}
 }
 
 // add counts a key a number of times. expires is that of the record to which it belongs.
@@ -33,14 +36,15 @@ func (l ledger) add(key []byte, times int64, expires time.Time) {
 	l.totals[span] = total
 }
 
-// spanOf rounds down by up to an eighth, so there are fewer than 500 spans.
+// spanOf returns the span of an expiry. It rounds the time that is left down by up to an eighth, so
+// there are fewer than 500 spans.
 func (l ledger) spanOf(expires time.Time) time.Duration {
 	if expires.IsZero() {
 		return math.MaxInt64
 	}
 	left := max(expires.Sub(l.began), 0)
 	dropped := max(bits.Len64(uint64(left))-4, 0)
-	return left >> dropped << dropped
+	return (left >> dropped) << dropped
 }
 
 // differs reports whether the keys differ that have not expired by some time.

@@ -30,12 +30,17 @@ type Fold interface {
 	Add(it kv.Item, sign int64) error
 }
 
-// firstMove is after how many writes to a table a fold moves to a new snapshot. It moves sooner
-// after a snapshot was lost, down to after each write, and gives up at last.
-const firstMove, foldTries = 4096, 50
+const (
+	// firstMove is after how many writes to a table a fold moves to a new snapshot. It moves sooner
+	// after a snapshot was lost, down to after each write.
+	firstMove = 4096
+	// foldTries is how often a fold begins before it gives up.
+	foldTries = 50
+)
 
-// A write to a key takes some 10 µs longer while a snapshot lasts, because the primary saves the old
-// entry. With WriteEvery between them, that is a fiftieth of their time.
+// WriteEvery is the least time between writes, on average, at which a sparing fold goes on. A write
+// to a key takes some 10 µs longer while a snapshot lasts, because the primary saves the old entry.
+// That is a fiftieth of this time.
 const WriteEvery = 500 * time.Microsecond
 
 var errManyWrites = errors.New("kvtable: a snapshot would slow down the writers of the table")
@@ -43,15 +48,25 @@ var errManyWrites = errors.New("kvtable: a snapshot would slow down the writers 
 // foldAtOneMoment gives a fold its entries. It begins again if it loses its snapshot. work is for
 // the log. If it is sparing, it fails with errManyWrites rather than slow writers down.
 func foldAtOneMoment(
-	ctx context.Context, n *kv.Node, t *table.Table, work string, pace steps.Pace, sparing bool, f Fold,
+	ctx context.Context, n *kv.Node, t *table.Table, work string, pace steps.Pace, sparing bool,
+	f Fold,
 ) error {
-	for try, every := 1, firstMove; ; try, every = try+1, max(every/4, 1) {
+	every := firstMove
+	for try := 1; ; try++ {
 		var m *MovingSnapshot
 		err := steps.Persist(ctx, func() error {
 			p := steps.NewProgress(n, t, work)
 			defer p.End()
-			m = &MovingSnapshot{N: n, Table: []byte(t.Keys.Prefix), Fold: f, Every: every,
-				Size: min(max(8*every, 256), 4096), Pace: pace, sparing: sparing, Passed: p.Add}
+			m = &MovingSnapshot{
+				N:       n,
+				Table:   []byte(t.Keys.Prefix),
+				Fold:    f,
+				Every:   every,
+				Size:    min(max(8*every, 256), 4096),
+				Pace:    pace,
+				sparing: sparing,
+				Passed:  p.Add,
+			}
 			if pace != steps.FullSpeed {
 				m.Size = min(m.Size, steps.PacedPage)
 			}
@@ -61,10 +76,15 @@ func foldAtOneMoment(
 			})
 		})
 		// A failover may come long after steps.Persist has begun to count.
-		if !errors.Is(err, kv.ErrVersionGone) && !kv.Retryable(err) || ctx.Err() != nil ||
-			try == foldTries || kv.Retryable(err) && m.Bases == nil {
+		isRetryable := kv.Retryable(err)
+		if !isRetryable && !errors.Is(err, kv.ErrVersionGone) {
 			return err
 		}
+		neverBegan := isRetryable && m.Bases == nil
+		if neverBegan || ctx.Err() != nil || try == foldTries {
+			return err
+		}
+		every = max(every/4, 1)
 	}
 }
 
@@ -92,40 +112,60 @@ type MovingSnapshot struct {
 // Run calls begin with the first snapshot, and then reads the entries.
 func (m *MovingSnapshot) Run(ctx context.Context, begin func(*kv.ReadTx) error) (err error) {
 	m.position, err = hook.NodeOf(m.N).Watches.Position(ctx, watch.Options{AllGroups: true})
-	if err == nil && m.sparing {
-		err = m.watchWriters(ctx)
-	}
 	if err != nil {
 		return err
-	} else if m.tx, m.end, err = m.open(ctx); err != nil {
+	}
+	if m.sparing {
+		if err := m.watchWriters(ctx); err != nil {
+			return err
+		}
+	}
+	m.tx, m.end, err = m.open(ctx)
+	if err != nil {
 		return err
 	}
-	defer func() { m.end() }()
+	defer func() { m.end() }() // by then, that may be the end of another snapshot
 	if err := begin(m.tx); err != nil {
 		return err
 	}
 	m.changed = map[string]bool{}
 	for _, base := range m.Bases {
-		for more := true; more; {
-			step := clock.Start()
-			if more, err = m.read(base); err == nil && (more || m.Pace != steps.FullSpeed) {
-				err = m.rest(ctx, m.Pace.RestAfter(step))
-			}
-			if err != nil {
-				return err
-			}
+		if err := m.readBase(ctx, base); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// watchWriters fails with errManyWrites if even the first snapshot would slow them down.
+// readBase passes all entries under a base, and keeps up with the writers between two pages.
+func (m *MovingSnapshot) readBase(ctx context.Context, base string) error {
+	for {
+		step := clock.Start()
+		more, err := m.readPage(base)
+		if err != nil {
+			return err
+		}
+		if more || m.Pace != steps.FullSpeed {
+			if err := m.rest(ctx, m.Pace.RestAfter(step)); err != nil {
+				return err
+			}
+		}
+		if !more {
+			return nil
+		}
+	}
+}
+
+// watchWriters counts the writes to the table for a moment. It fails with errManyWrites if even the
+// first snapshot would slow the writers down.
 func (m *MovingSnapshot) watchWriters(ctx context.Context) error {
 	if !steps.Sleep(ctx, steps.Pause) {
 		return ctx.Err()
-	} else if err := m.noteChanges(ctx); err != nil {
+	}
+	if err := m.noteChanges(ctx); err != nil {
 		return err
-	} else if steps.Pause < time.Duration(m.writes)*WriteEvery {
+	}
+	if steps.Pause < time.Duration(m.writes)*WriteEvery {
 		return errManyWrites
 	}
 	m.writes = 0
@@ -145,18 +185,20 @@ func (m *MovingSnapshot) open(ctx context.Context) (_ *kv.ReadTx, end func(), er
 	return tx, end, err
 }
 
-// read passes the next entries under a base, and reports whether there may be more.
-func (m *MovingSnapshot) read(base string) (more bool, _ error) {
-	limit, count := m.Size, 0
-	for it, err := range m.tx.Scan([]byte(base), kv.After([]byte(max(m.cursor, base))),
-		kv.Limit(limit)) {
-		if err == nil {
-			err = m.Fold.Add(it, 1)
-		}
+// readPage passes the next entries under a base, and reports whether there may be more.
+func (m *MovingSnapshot) readPage(base string) (more bool, _ error) {
+	limit := m.Size
+	count := 0
+	after := kv.After([]byte(max(m.cursor, base)))
+	for it, err := range m.tx.Scan([]byte(base), after, kv.Limit(limit)) {
 		if err != nil {
 			return false, err
 		}
-		m.cursor, count = string(it.Key), count+1
+		if err := m.Fold.Add(it, 1); err != nil {
+			return false, err
+		}
+		m.cursor = string(it.Key)
+		count++
 	}
 	m.Passed(count)
 	if count < limit { // a later snapshot may have keys behind the last one, and no scan comes back
@@ -168,20 +210,29 @@ func (m *MovingSnapshot) read(base string) (more bool, _ error) {
 // rest keeps up with the writers for some time, because the log does not reach far back. That work
 // earns no rest: it would grow with each one.
 func (m *MovingSnapshot) rest(ctx context.Context, d time.Duration) error {
-	for ; ; d -= steps.Pause {
+	for {
 		if d > 0 && !steps.Sleep(ctx, min(d, steps.Pause)) {
 			return ctx.Err()
-		} else if err := m.keepUp(ctx); err != nil || d <= steps.Pause {
+		}
+		if err := m.keepUp(ctx); err != nil {
 			return err
 		}
+		if d <= steps.Pause {
+			return nil
+		}
+		d -= steps.Pause
 	}
 }
 
 // keepUp moves to a new snapshot if the table has had enough writes.
 func (m *MovingSnapshot) keepUp(ctx context.Context) error {
-	if err := m.noteChanges(ctx); err != nil || m.writes < m.Every {
+	if err := m.noteChanges(ctx); err != nil {
 		return err
-	} else if m.sparing && m.opened.Elapsed() < time.Duration(m.writes)*WriteEvery {
+	}
+	if m.writes < m.Every {
+		return nil
+	}
+	if m.sparing && m.opened.Elapsed() < time.Duration(m.writes)*WriteEvery {
 		return errManyWrites
 	}
 	old := m.tx
@@ -214,29 +265,33 @@ func (m *MovingSnapshot) keepUp(ctx context.Context) error {
 	return m.foldKeys(tx, keys, 1)
 }
 
+// noteChanges reads the log up to now. It counts the writes, and notes those under the bases.
 func (m *MovingSnapshot) noteChanges(ctx context.Context) (err error) {
 	m.position, err = hook.NodeOf(m.N).Watches.Changes(ctx, m.Table, m.position, func(k []byte) {
 		key := string(k)
 		m.writes++
-		if slices.ContainsFunc(m.Bases, func(base string) bool {
-			return key > base && strings.HasPrefix(key, base)
-		}) {
+		holdsKey := func(base string) bool { return key > base && strings.HasPrefix(key, base) }
+		if slices.ContainsFunc(m.Bases, holdsKey) {
 			m.changed[key] = true
 		}
 	})
 	return err
 }
 
+// foldKeys gives the fold the entries that a snapshot has for some keys.
 func (m *MovingSnapshot) foldKeys(tx *kv.ReadTx, keys [][]byte, sign int64) error {
 	for some := range slices.Chunk(keys, table.ReadAtOnce) {
 		items, err := tx.GetMany(some)
-		for i := 0; err == nil && i < len(items); i++ {
-			if items[i].Exists() {
-				err = m.Fold.Add(items[i], sign)
-			}
-		}
 		if err != nil {
 			return err
+		}
+		for _, it := range items {
+			if !it.Exists() {
+				continue
+			}
+			if err := m.Fold.Add(it, sign); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

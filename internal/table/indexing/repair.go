@@ -12,29 +12,12 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
-// Check reads each record, entry, claim and counter once, all as of one moment, and looks up none.
-// For each index it adds up a random 128-bit hash of each key that the records list, and subtracts
-// those of the stored keys. The hash of a counter's key counts as often as its value says. It also
-// decodes each record, and compares its listings with its value. A sound table needs no more, and
-// little memory.
+// This file repairs what an audit suspects.
 //
-// If up to 10,000 listings do not fit their values, transactions repair those records. If more do
-// not, or the hashes of entries or claims differ, transactions pass over all records, and in the
+// If up to MaxSuspects listings do not fit their values, transactions repair those records. If more
+// do not, or the hashes of entries or claims differ, transactions pass over all records, and in the
 // second case over all those entries or claims too. If the hashes of a sum differ, a second
-// comparison holds all keys of the sums in memory.
-//
-// Every writer changes listings and counters alike. So what they differ by at one moment can be
-// added to the counters later. A counter of repairs keeps two checks from adding it twice.
-//
-// One snapshot cannot last for a large table in use, because the primary keeps all that is
-// overwritten meanwhile. So Check moves to a new snapshot after a few thousand writes. It asks the
-// log which keys have changed, subtracts what the old snapshot has for those that it has read, and
-// adds what the new one has. Its totals are then those of the new moment. It does not decode those
-// records again. After a failover it starts over.
-//
-// A record expires without a write, and its entries and claims outlive it. So the hashes are added
-// up by the record's expiry, in spans that grow by up to an eighth. Spans that have begun by the
-// end of the comparison do not count.
+// comparison holds all keys of the sums in memory (sum_check.go).
 
 // Report is kvtable.Report, which explains its fields.
 type Report struct {
@@ -60,51 +43,65 @@ type Repairer struct {
 	EarlyWait bool // records expire too early, but the migration comes first
 }
 
-func (r *Repairer) Run(ctx context.Context, a *Audit) (err error) {
+// Run repairs the sums, then the records, and then removes the keys that no record needs.
+func (r *Repairer) Run(ctx context.Context, a *Audit) error {
 	r.Records = int(a.Records.Load())
 	// Sums come first, because a counter that is no number would fail the repair of records.
-	if slices.ContainsFunc(a.Indexes, func(x *IndexAudit) bool { return x.Sum && x.WrongEntries }) {
-		err = checkSums(ctx, r.N, r.Table, r.Pace, &r.Totals)
+	isWrongSum := func(x *IndexAudit) bool { return x.Sum && x.WrongEntries }
+	if slices.ContainsFunc(a.Indexes, isWrongSum) {
+		if err := checkSums(ctx, r.N, r.Table, r.Pace, &r.Totals); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = r.RepairRecords(ctx, a)
+	if err := r.RepairRecords(ctx, a); err != nil {
+		return err
 	}
 	for _, x := range a.Indexes {
-		if err == nil && x.Sum && x.hasZero {
-			err = TidySum(ctx, r.N, r.Table, x.Name, r.Pace)
+		if x.Sum && x.hasZero {
+			if err := TidySum(ctx, r.N, r.Table, x.Name, r.Pace); err != nil {
+				return err
+			}
 		}
-		if err == nil && !x.Sum && x.WrongEntries {
-			err = removeStrays(ctx, r.N, x.Index, r.Pace, false, &r.Removed)
+		if !x.Sum && x.WrongEntries {
+			if err := removeStrays(ctx, r.N, x.Index, r.Pace, false, &r.Removed); err != nil {
+				return err
+			}
 		}
-		if err == nil && !x.Sum && x.WrongClaims {
-			err = removeStrays(ctx, r.N, x.Index, r.Pace, true, &r.Removed)
+		if !x.Sum && x.WrongClaims {
+			if err := removeStrays(ctx, r.N, x.Index, r.Pace, true, &r.Removed); err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 // RepairRecords passes the suspects, or all records if it cannot tell which need it.
 func (r *Repairer) RepairRecords(ctx context.Context, a *Audit) error {
 	t := r.Table
-	ids, all := slices.Clone(a.Unreadable), len(a.Unreadable) > MaxSuspects
+	ids := slices.Clone(a.Unreadable)
+	passesAll := len(a.Unreadable) > MaxSuspects
 	for _, x := range a.Indexes {
 		ids = append(ids, x.Suspects...)
-		all = all || x.lacksKeys() || len(x.Suspects) > MaxSuspects
+		if x.lacksKeys() || len(x.Suspects) > MaxSuspects {
+			passesAll = true
+		}
 	}
 	p := steps.NewProgress(r.N, t, "repair")
 	defer p.End()
 	step := steps.Paced(ctx, r.Pace, func(ids []table.Key) (int, error) {
 		done, err := steps.Run(ctx, r.N, t, ids, r.repairRecord)
 		p.Add(done.Passed)
-		r.note(done)
+		r.addResult(done)
 		return done.Passed, err
 	})
-	if all {
+	if passesAll {
 		defer func() { r.Records = p.Count }()
 		return steps.EachID(ctx, r.N, t.Keys.Records(), step)
 	}
 	slices.SortFunc(ids, func(a, b table.Key) int { return cmp.Compare(a.Text, b.Text) })
-	for ids = slices.Compact(ids); len(ids) > 0; {
+	ids = slices.Compact(ids)
+	for len(ids) > 0 {
 		passed, err := step(ids[:min(len(ids), steps.Size)])
 		if err != nil {
 			return err
@@ -114,7 +111,8 @@ func (r *Repairer) RepairRecords(ctx context.Context, a *Audit) error {
 	return nil
 }
 
-// repairRecord lets no record hold up the others.
+// repairRecord repairs one record. It skips one that cannot be repaired, so that it does not hold
+// up the others.
 func (r *Repairer) repairRecord(tx *kv.Tx, s format.Schema, rec *format.Record) (bool, error) {
 	repaired, err := repairTakingKeys(tx, r.Table, s, rec)
 	if steps.IsFinal(err) {
@@ -125,7 +123,9 @@ func (r *Repairer) repairRecord(tx *kv.Tx, s format.Schema, rec *format.Record) 
 
 // repairTakingKeys is repair, but takes a unique key from a record that would get another one. So
 // keys that only shift onto each other's, or swap, are no duplicates.
-func repairTakingKeys(tx *kv.Tx, t *table.Table, s format.Schema, rec *format.Record) (repaired bool, err error) {
+func repairTakingKeys(
+	tx *kv.Tx, t *table.Table, s format.Schema, rec *format.Record,
+) (repaired bool, err error) {
 	defer t.RecoverForRecord(rec, &err)
 	for {
 		repaired, err = repair(tx, t, s, rec)
@@ -145,17 +145,26 @@ func repairTakingKeys(tx *kv.Tx, t *table.Table, s format.Schema, rec *format.Re
 
 // freeKey ends the claim of the first record of a duplicate, if its value no longer has that key.
 // The record keeps its listing and its entry, by which its own repair finds it wrong.
-func freeKey(tx *kv.Tx, t *table.Table, s format.Schema, index string, d table.Duplicate) (freed bool, _ error) {
-	x, number := t.IndexNamed(index), s.Named(index).Number
+func freeKey(
+	tx *kv.Tx, t *table.Table, s format.Schema, index string, d table.Duplicate,
+) (freed bool, _ error) {
+	x := t.IndexNamed(index)
+	number := s.Named(index).Number
 	holder, err := t.Read(tx, d.IDs[0], new(format.Record))
-	if err != nil || x == nil || holder.In(number) == nil {
+	if err != nil {
 		return false, err
+	}
+	if x == nil || holder.In(number) == nil {
+		return false, nil
 	}
 	if !holder.In(number).Claimed || holder.Version > t.Options.Version {
 		return false, nil
 	}
 	v, err := t.Decode(holder)
-	if err != nil || slices.Contains(x.KeysOf(v), d.Key.Text) {
+	if err != nil { // a record that cannot be read keeps its claim
+		return false, nil
+	}
+	if slices.Contains(x.KeysOf(v), d.Key.Text) {
 		return false, nil
 	}
 	next := *holder
@@ -164,16 +173,20 @@ func freeKey(tx *kv.Tx, t *table.Table, s format.Schema, index string, d table.D
 	return true, t.Write(tx, s, holder, &next)
 }
 
-func (r *Repairer) note(done steps.Result) {
+// addResult counts the records that a step has repaired, and keeps the errors of those that it has
+// skipped.
+func (r *Repairer) addResult(done steps.Result) {
 	r.Repaired += done.Changed
 	for _, err := range done.Unfit {
-		if e, ok := errors.AsType[*table.TakenError](err); ok {
-			r.Duplicate = cmp.Or(r.Duplicate, err)
-			if i, found := slices.BinarySearch(r.Taken, e.Index); !found {
-				r.Taken = slices.Insert(r.Taken, i, e.Index)
-			}
-		} else {
+		taken, isTaken := errors.AsType[*table.TakenError](err)
+		if !isTaken {
 			r.Unfit = cmp.Or(r.Unfit, err)
+			continue
+		}
+		r.Duplicate = cmp.Or(r.Duplicate, err)
+		i, found := slices.BinarySearch(r.Taken, taken.Index)
+		if !found {
+			r.Taken = slices.Insert(r.Taken, i, taken.Index)
 		}
 	}
 }
@@ -184,13 +197,14 @@ func repair(tx *kv.Tx, t *table.Table, s format.Schema, rec *format.Record) (boo
 		return false, nil
 	}
 	v, err := t.Decode(rec)
-	if err == nil {
-		err = t.CheckID(rec, v)
-	}
 	if err != nil {
 		return false, err
 	}
-	sound, old := true, *rec
+	if err := t.CheckID(rec, v); err != nil {
+		return false, err
+	}
+	sound := true
+	old := *rec
 	old.Indexed = slices.Clone(rec.Indexed)
 	var keys [][]byte
 	var claimedIn []*format.Listing // for each of the keys; nil for an entry
@@ -199,7 +213,8 @@ func repair(tx *kv.Tx, t *table.Table, s format.Schema, rec *format.Record) (boo
 		in := old.In(stored.Number)
 		if !stored.Kept() || !x.IsKindOf(stored) {
 			continue
-		} else if in == nil {
+		}
+		if in == nil {
 			sound = false
 			continue
 		}
@@ -209,23 +224,30 @@ func repair(tx *kv.Tx, t *table.Table, s format.Schema, rec *format.Record) (boo
 			continue
 		}
 		for _, key := range in.Keys {
-			keys, claimedIn = append(keys, t.Keys.Entry(x.Name, key, rec.ID)), append(claimedIn, nil)
+			keys = append(keys, t.Keys.Entry(x.Name, key, rec.ID))
+			claimedIn = append(claimedIn, nil)
 			if in.Claimed {
-				keys, claimedIn = append(keys, t.Keys.Claim(x.Name, key)), append(claimedIn, in)
+				keys = append(keys, t.Keys.Claim(x.Name, key))
+				claimedIn = append(claimedIn, in)
 			}
 		}
-		in.Marked = true // so reindex writes all entries again
+		in.Marked = true // so that Reindex writes all entries again
 	}
 	items, err := tx.GetMany(keys)
+	if err != nil {
+		return false, err
+	}
 	for i, it := range items {
-		if in := claimedIn[i]; in == nil {
+		in := claimedIn[i]
+		if in == nil {
 			sound = sound && it.Exists() && len(it.Value) == 0
 		} else if string(it.Value) != rec.ID {
-			sound, in.Claimed = false, false // so reindex deletes no claim of another record
+			sound = false
+			in.Claimed = false // so that Reindex deletes no claim of another record
 		}
 	}
-	if err != nil || sound {
-		return false, err
+	if sound {
+		return false, nil
 	}
 	return true, t.Reindex(tx, s, &old, "")
 }
@@ -243,45 +265,65 @@ func removeStrays(
 	defer p.End()
 	return steps.EachStep(ctx, n, base, steps.Paced(ctx, pace, func(found []string) (int, error) {
 		var strays int
-		err := steps.Transact(ctx, n, func(tx *kv.Tx) error {
-			stored, err := t.ReadStoredIndex(tx, x.Name)
-			keys, ids := make([]string, len(found)), make([]table.Key, len(found))
-			full := make([][]byte, len(found))
-			for i, at := range found {
-				keys[i], ids[i].Text = format.ParsePlace(at)
-				full[i] = []byte(base + at)
-			}
-			if claims && err == nil {
-				var items []kv.Item
-				items, err = tx.GetMany(full)
-				for i, it := range items {
-					ids[i] = table.Key{Text: string(it.Value)}
-				}
-			}
-			records, recordErr := t.ReadMany(tx, ids)
-			if err = errors.Join(err, recordErr); err != nil {
-				return err
-			}
-			var suspects [][]byte // they may be gone since the scan
-			for i, rec := range records {
-				if !rec.In(stored.Number).Has(keys[i]) {
-					suspects = append(suspects, full[i])
-				}
-			}
-			items, err := tx.GetMany(suspects)
-			strays = 0
-			for i, it := range items {
-				if it.Exists() {
-					tx.Delete(suspects[i])
-					strays++
-				}
-			}
+		err := steps.Transact(ctx, n, func(tx *kv.Tx) (err error) {
+			strays, err = deleteStrays(tx, x, claims, base, found)
 			return err
 		})
-		if err == nil {
-			*removed += strays
-			p.Add(len(found))
+		if err != nil {
+			return 0, err
 		}
-		return len(found), err
+		*removed += strays
+		p.Add(len(found))
+		return len(found), nil
 	}))
+}
+
+// deleteStrays is one step of removeStrays, for the keys that a scan has found after base. It
+// returns how many of them it has deleted.
+func deleteStrays(
+	tx *kv.Tx, x *table.Index, claims bool, base string, found []string,
+) (int, error) {
+	t := x.Table
+	stored, err := t.ReadStoredIndex(tx, x.Name)
+	if err != nil {
+		return 0, err
+	}
+	keys := make([]string, len(found))
+	ids := make([]table.Key, len(found))
+	full := make([][]byte, len(found))
+	for i, at := range found {
+		keys[i], ids[i].Text = format.ParsePlace(at)
+		full[i] = []byte(base + at)
+	}
+	if claims { // a claim has the ID in its value
+		items, err := tx.GetMany(full)
+		if err != nil {
+			return 0, err
+		}
+		for i, it := range items {
+			ids[i] = table.Key{Text: string(it.Value)}
+		}
+	}
+	records, err := t.ReadMany(tx, ids)
+	if err != nil {
+		return 0, err
+	}
+	var suspects [][]byte // they may be gone since the scan
+	for i, rec := range records {
+		if !rec.In(stored.Number).Has(keys[i]) {
+			suspects = append(suspects, full[i])
+		}
+	}
+	items, err := tx.GetMany(suspects)
+	if err != nil {
+		return 0, err
+	}
+	deleted := 0
+	for i, it := range items {
+		if it.Exists() {
+			tx.Delete(suspects[i])
+			deleted++
+		}
+	}
+	return deleted, nil
 }

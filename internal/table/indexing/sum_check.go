@@ -18,14 +18,15 @@ import (
 
 // TidySum removes all counters of a sum that count nothing.
 func TidySum(ctx context.Context, n *kv.Node, t *table.Table, sum string, p steps.Pace) error {
-	return steps.EachStep(ctx, n, t.Keys.Counters(sum), steps.Paced(ctx, p, func(found []string) (int, error) {
+	step := func(found []string) (int, error) {
 		keys := make([]steps.SumKey, len(found))
 		for i, at := range found {
 			key, _ := format.ParsePlace(at)
 			keys[i] = steps.SumKey{Sum: sum, Key: key}
 		}
 		return len(found), steps.RemoveEmptyCounters(ctx, n, t, keys)
-	}))
+	}
+	return steps.EachStep(ctx, n, t.Keys.Counters(sum), steps.Paced(ctx, p, step))
 }
 
 // ErrOvertaken means that a sum was repaired or dropped since a snapshot.
@@ -44,7 +45,9 @@ func checkSums(ctx context.Context, n *kv.Node, t *table.Table, p steps.Pace, wr
 			err := c.Mend(ctx, n, wrong)
 			if errors.Is(err, ErrOvertaken) {
 				again = true
-			} else if err != nil {
+				continue
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -53,7 +56,9 @@ func checkSums(ctx context.Context, n *kv.Node, t *table.Table, p steps.Pace, wr
 }
 
 // CompareSums reads the records and the counters of all sums, as they were at one moment.
-func CompareSums(ctx context.Context, n *kv.Node, t *table.Table, p steps.Pace) ([]*Comparison, error) {
+func CompareSums(
+	ctx context.Context, n *kv.Node, t *table.Table, p steps.Pace,
+) ([]*Comparison, error) {
 	all := Comparisons{Table: t}
 	err := foldAtOneMoment(ctx, n, t, "compare sums", p, false, &all)
 	return all.Sums, err
@@ -69,12 +74,13 @@ type Comparisons struct {
 type Comparison struct {
 	*table.Index
 	number  int
-	repairs int64 // what Layout.Repairs has held at the beginning
+	repairs int64 // what the key format.Layout.Repairs has held at the beginning
 	base    string
 	want    table.Tally
 	has     map[string]counter // by the keys of the store
 }
 
+// counter is what the key of a counter holds.
 type counter struct {
 	value   int64
 	garbled bool // it holds no number
@@ -98,12 +104,21 @@ func (all *Comparisons) Begin(tx *kv.ReadTx) (bases []string, _ error) {
 		it, s, err := t.WithSchema(tx, t.Keys.Repairs(x.Name))
 		if err != nil {
 			return nil, err
-		} else if stored := s.Named(x.Name); stored.Kept() && x.IsKindOf(stored) {
-			c := &Comparison{Index: x, number: stored.Number, base: t.Keys.Counters(x.Name),
-				want: table.Tally{}, has: map[string]counter{}}
-			c.repairs, _ = table.ParseCounter(it)
-			all.Sums, bases = append(all.Sums, c), append(bases, c.base)
 		}
+		stored := s.Named(x.Name)
+		if !stored.Kept() || !x.IsKindOf(stored) {
+			continue
+		}
+		c := &Comparison{
+			Index:  x,
+			number: stored.Number,
+			base:   t.Keys.Counters(x.Name),
+			want:   table.Tally{},
+			has:    map[string]counter{},
+		}
+		c.repairs, _ = table.ParseCounter(it)
+		all.Sums = append(all.Sums, c)
+		bases = append(bases, c.base)
 	}
 	if bases != nil {
 		bases = append(bases, t.Keys.Records())
@@ -112,35 +127,38 @@ func (all *Comparisons) Begin(tx *kv.ReadTx) (bases []string, _ error) {
 	return bases, nil
 }
 
+// Add implements Fold, for a counter or a record.
 func (all *Comparisons) Add(it kv.Item, sign int64) error {
 	for _, c := range all.Sums {
 		if !bytes.HasPrefix(it.Key, []byte(c.base)) {
 			continue
+		}
+		if sign > 0 {
+			value, isNumber := table.ParseCounter(it)
+			c.has[string(it.Key)] = counter{value: value, garbled: !isNumber}
 		} else {
-			value, ok := table.ParseCounter(it)
-			if sign > 0 {
-				c.has[string(it.Key)] = counter{value, !ok}
-			} else {
-				delete(c.has, string(it.Key))
-			}
+			delete(c.has, string(it.Key))
 		}
 		return nil
 	}
 	rec, err := all.Table.Parse(it)
+	if err != nil {
+		return err
+	}
 	for _, c := range all.Sums {
 		for key, amount := range rec.In(c.number).Amounts {
 			c.want.Add(key, sign, sign*amount)
 		}
 	}
-	return err
+	return nil
 }
 
 // Mend corrects the counters, and removes those that count nothing.
 func (c *Comparison) Mend(ctx context.Context, n *kv.Node, mended *int) error {
 	var unused []steps.SumKey
 	for stored := range c.has {
-		if key, _ := format.ParsePlace(stored[len(c.base):]); c.want[key] == nil ||
-			c.want[key].Count == 0 {
+		key, _ := format.ParsePlace(stored[len(c.base):])
+		if c.want[key] == nil || c.want[key].Count == 0 {
 			c.want.Add(key, 0, 0)
 			unused = append(unused, steps.SumKey{Sum: c.Name, Key: key})
 		}
@@ -148,12 +166,16 @@ func (c *Comparison) Mend(ctx context.Context, n *kv.Node, mended *int) error {
 	var all [][]miscount
 	for key, total := range c.want {
 		if !total.Amount.IsInt64() {
-			return fmt.Errorf("%w: key %s of %s", kv.ErrOverflow, table.Key{Text: key}.Quoted(), c.Title())
+			return fmt.Errorf("%w: key %s of %s",
+				kv.ErrOverflow, table.Key{Text: key}.Quoted(), c.Title())
 		}
 		count, amount := c.Table.Keys.CounterPair(c.Name, key)
+		pair := []miscount{
+			{key: count, counter: c.has[string(count)], want: total.Count},
+			{key: amount, counter: c.has[string(amount)], want: total.Amount.Int64()},
+		}
 		var wrong []miscount
-		for _, m := range []miscount{{count, c.has[string(count)], total.Count},
-			{amount, c.has[string(amount)], total.Amount.Int64()}} {
+		for _, m := range pair {
 			if m.garbled || m.value != m.want {
 				wrong = append(wrong, m)
 			}
@@ -175,7 +197,7 @@ func (c Comparison) correct(
 ) error {
 	x, t := c.Index, c.Table
 	for some := range slices.Chunk(wrong, steps.Size) {
-		if err := steps.Transact(ctx, n, func(tx *kv.Tx) error {
+		err := steps.Transact(ctx, n, func(tx *kv.Tx) error {
 			it, s, err := t.WithSchema(tx, t.Keys.Repairs(x.Name))
 			if err != nil {
 				return err
@@ -201,10 +223,12 @@ func (c Comparison) correct(
 				tx.Set(m.key, strconv.AppendInt(nil, value, 10))
 			}
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
-		c.repairs, *mended = c.repairs+1, *mended+len(some)
+		c.repairs++
+		*mended += len(some)
 	}
 	return nil
 }

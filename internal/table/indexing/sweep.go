@@ -27,9 +27,11 @@ func ClearFlags(ctx context.Context, n *kv.Node, t *table.Table) error {
 			if !slices.Contains(s.Marked, x.Number) || tx.Room().Scans == 0 {
 				continue
 			}
-			if mark, err := (table.Span{}).First(tx, t.Keys.Marks(x.Name)); err != nil {
+			mark, err := table.Span{}.First(tx, t.Keys.Marks(x.Name))
+			if err != nil {
 				return err
-			} else if mark == "" {
+			}
+			if mark == "" {
 				flagged = slices.DeleteFunc(slices.Clone(flagged),
 					func(number int) bool { return number == x.Number })
 			}
@@ -44,21 +46,25 @@ func ClearFlags(ctx context.Context, n *kv.Node, t *table.Table) error {
 
 // Sweep works off the marks of the index. A record that this program cannot index keeps its mark,
 // and does not hold up the others.
-func Sweep(ctx context.Context, n *kv.Node, x *table.Index) (unfit error) {
+func Sweep(ctx context.Context, n *kv.Node, x *table.Index) error {
 	t := x.Table
+	var unfit error
 	reindex := func(tx *kv.Tx, s format.Schema, rec *format.Record) (bool, error) {
 		return reindexMarked(tx, x, s, rec)
 	}
 	err := steps.EachID(ctx, n, t.Keys.Marks(x.Name), func(ids []table.Key) (int, error) {
 		done, err := steps.Run(ctx, n, t, ids, reindex)
 		if errors.Is(err, kv.ErrOverflow) { // only the commit shows it, and names no record
-			if done, err = steps.Run(ctx, n, t, ids[:1], reindex); errors.Is(err, kv.ErrOverflow) {
-				done, err = steps.Result{Passed: 1, Unfit: []error{err}}, nil
+			done, err = steps.Run(ctx, n, t, ids[:1], reindex)
+			if errors.Is(err, kv.ErrOverflow) {
+				done = steps.Result{Passed: 1, Unfit: []error{err}}
+				err = nil
 			}
 		}
 		if err != nil {
 			return 0, err
-		} else if len(done.Unfit) > 0 {
+		}
+		if len(done.Unfit) > 0 {
 			unfit = done.Unfit[0]
 		}
 		var passed int
@@ -72,20 +78,29 @@ func Sweep(ctx context.Context, n *kv.Node, x *table.Index) (unfit error) {
 }
 
 // reindexMarked gives a record its keys, if it is marked in the index.
-func reindexMarked(tx *kv.Tx, x *table.Index, s format.Schema, rec *format.Record) (changed bool, err error) {
-	defer func() { // it would end the process, and again at each start
+func reindexMarked(
+	tx *kv.Tx, x *table.Index, s format.Schema, rec *format.Record,
+) (changed bool, err error) {
+	defer func() { // a panic would end the process, and again at each start
 		if p := recover(); p != nil {
-			err = steps.SkipError{Cause: fmt.Errorf("%w: record %q: panic: %v", table.ErrSchema, rec.ID, p)}
+			cause := fmt.Errorf("%w: record %q: panic: %v", table.ErrSchema, rec.ID, p)
+			err = steps.SkipError{Cause: cause}
 		}
 	}()
 	stored := s.Named(x.Name)
-	if in := rec.In(stored.Number); in == nil || !in.Marked || !x.IsKindOf(stored) {
+	in := rec.In(stored.Number)
+	if in == nil || !in.Marked || !x.IsKindOf(stored) {
 		return false, nil
-	} else if err := x.Table.Reindex(tx, s, rec, x.Name); err != nil {
-		return false, steps.SkipError{Cause: err} // an error of the store fails the transaction by itself
+	}
+	if err := x.Table.Reindex(tx, s, rec, x.Name); err != nil {
+		// An error of the store fails the transaction by itself.
+		return false, steps.SkipError{Cause: err}
 	}
 	return true, nil
 }
+
+// unmarkEntries is after how many entries unmark takes no further record.
+const unmarkEntries = 4096
 
 // unmark deletes the marks of records that have their entries. It is a transaction of its own, and
 // reads those entries. So they are visible in their groups before the marks go in theirs. It
@@ -101,8 +116,13 @@ func unmark(tx *kv.Tx, x *table.Index, ids []table.Key) (passed int, _ error) {
 		return 0, err
 	}
 	var entries [][]byte
-	for size := 0; passed < len(ids) && size < steps.Bytes && len(entries) < 4096; passed++ {
-		id, in := ids[passed], records[passed].In(stored.Number)
+	size := 0
+	for i, id := range ids {
+		if size >= steps.Bytes || len(entries) >= unmarkEntries {
+			break
+		}
+		passed++
+		in := records[i].In(stored.Number)
 		if in != nil && in.Marked {
 			continue
 		}
@@ -110,7 +130,8 @@ func unmark(tx *kv.Tx, x *table.Index, ids []table.Key) (passed int, _ error) {
 		if in != nil && !x.Sum {
 			for _, key := range in.Keys {
 				entry := t.Keys.Entry(x.Name, key, id.Text)
-				entries, size = append(entries, entry), size+len(entry)
+				entries = append(entries, entry)
+				size += len(entry)
 			}
 		}
 	}
