@@ -30,7 +30,8 @@ var thisProcess = rand.Text()
 func thisExecutable() string {
 	path, _ := os.Executable() // by now, a deployment may have put another file there
 	for _, path := range []string{"/proc/self/exe", path} {
-		if sum, err := hashFile(path); err == nil {
+		sum, err := hashFile(path)
+		if err == nil {
 			return sum
 		}
 	}
@@ -46,9 +47,12 @@ func hashFile(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	a, b := crc32.NewIEEE(), crc32.New(crc32.MakeTable(crc32.Castagnoli))
-	_, err = io.Copy(io.MultiWriter(a, b), f)
-	return fmt.Sprintf("%08x%08x", a.Sum32(), b.Sum32()), err
+	ieee := crc32.NewIEEE()
+	castagnoli := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	if _, err := io.Copy(io.MultiWriter(ieee, castagnoli), f); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%08x%08x", ieee.Sum32(), castagnoli.Sum32()), nil
 }
 
 // declarationName stands for this declaration of the table in this process.
@@ -61,8 +65,8 @@ func (s *startup) declarationName() string {
 func (s *startup) buildName(a format.Accepted) string {
 	u := UpkeepOf(s.n)
 	first := a.Find(u.executable())
-	if first != nil && strings.HasPrefix(first.Process, u.process()) &&
-		first.Process != s.declarationName() {
+	isOfThisProcess := first != nil && strings.HasPrefix(first.Process, u.process())
+	if isOfThisProcess && first.Process != s.declarationName() {
 		return fmt.Sprint(u.executable(), "/", s.Instance)
 	}
 	return u.executable()
@@ -84,5 +88,6 @@ func (s *startup) acceptBuild(a *format.Accepted, now time.Time) {
 	}
 	others := slices.DeleteFunc(a.Executables,
 		func(e format.Executable) bool { return e.Hash == own.Hash })
-	a.Executables = append(others[max(0, len(others)+1-maxBuilds):], own)
+	forgotten := max(0, len(others)+1-maxBuilds)
+	a.Executables = append(others[forgotten:], own)
 }

@@ -31,9 +31,10 @@ func (s *startup) judgeKeys(ctx context.Context, found *sample) error {
 			continue
 		}
 		rivals, err := s.liveRivals(ctx, x)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		switch {
 		case len(rivals) == 0:
 			s.toRepair = append(s.toRepair, x)
 		case s.isNew:
@@ -52,8 +53,11 @@ func (s *startup) judgeKeys(ctx context.Context, found *sample) error {
 // roster. So a new build waits until a rival renews its entry, or all have timed out.
 func (s *startup) liveRivals(ctx context.Context, x *table.Index) ([]rosterEntry, error) {
 	before, err := s.readRivals(ctx, x)
-	if err != nil || len(before) == 0 || !s.isNew {
-		return before, err
+	if err != nil {
+		return nil, err
+	}
+	if len(before) == 0 || !s.isNew {
+		return before, nil
 	}
 	hook.NodeOf(s.n).Logger().Warn("an index has other keys, and the start waits to see whether "+
 		"another build that declares it still runs", "table", s.Name, "index", x.Name,
@@ -64,8 +68,11 @@ func (s *startup) liveRivals(ctx context.Context, x *table.Index) ([]rosterEntry
 	}
 	for steps.Sleep(ctx, SweepRest) {
 		rivals, err := s.readRivals(ctx, x)
-		if err != nil || len(rivals) == 0 {
+		if err != nil {
 			return nil, err
+		}
+		if len(rivals) == 0 {
+			return nil, nil
 		}
 		live := slices.DeleteFunc(rivals, isSilent)
 		if len(live) > 0 {
@@ -113,8 +120,11 @@ func (s *startup) repairKeys(ctx context.Context, indexes []*table.Index) error 
 	if !s.isNew && steps.IsFinal(err) {
 		return nil
 	}
-	if err != nil || !s.isNew {
+	if err != nil {
 		return unlessFull(err)
+	}
+	if !s.isNew {
+		return nil
 	}
 	return cmp.Or(r.Duplicate, r.Unfit)
 }
@@ -132,8 +142,11 @@ func (s *startup) repairOrDropKeys(ctx context.Context) (dropped []*table.Index,
 			dropped = append(dropped, x)
 		}
 	}
-	if err := s.repairKeys(ctx, needed); err != nil || dropped == nil {
+	if err := s.repairKeys(ctx, needed); err != nil {
 		return nil, err
+	}
+	if dropped == nil {
+		return nil, nil
 	}
 	if err := s.announceRepair(ctx, dropped); err != nil {
 		return nil, err
@@ -157,5 +170,5 @@ func (s *startup) announceRepair(ctx context.Context, indexes []*table.Index) er
 		hook.NodeOf(s.n).Logger().Warn("an index has other keys than this build gives the "+
 			"records, and is repaired", "table", s.Name, "index", x.Name)
 	}
-	return s.edit(ctx, func(_ *kv.Tx, all *notes) { all.attendChecks(s.entry.Build()) })
+	return s.edit(ctx, func(_ *kv.Tx, all *notes) { all.registerBuild(s.entry.Build()) })
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
+// Check audits a table at full speed, and repairs what is wrong. If it cannot repair a record, it
+// goes on with the others, and returns that record's error at the end.
 func Check(ctx context.Context, n *kv.Node, t *table.Table) (indexing.Report, error) {
 	r := &indexing.Repairer{Table: t, N: n}
 	err := checkAll(ctx, r)
@@ -40,7 +42,7 @@ func checkAll(ctx context.Context, r *indexing.Repairer) error {
 	if err != nil {
 		return err
 	}
-	if err := lengthen(ctx, r, a); err != nil {
+	if err := extendExpiries(ctx, r, a); err != nil {
 		return err
 	}
 	if err := r.Run(ctx, a); err != nil {

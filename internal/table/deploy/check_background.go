@@ -26,11 +26,13 @@ import (
 // repair stops when such a build enters. Marks and unbuilt indexes are left to the sweeper and to
 // Prepare.
 
+// checkStage says how much a background check looks at.
 type checkStage int
 
 const (
 	// comparing reads the records in plain scans, and compares their keys and expiries with the
-	// build's functions. That finds all that a changed function can cause, so it runs at half speed.
+	// build's functions. That finds all that a changed function can cause, so it runs at half
+	// speed.
 	comparing checkStage = iota
 	// auditing also finds raw writes to entries and counters, and orphans. It needs a snapshot, and
 	// runs at a low priority. But a snapshot also costs the writers, because the primary saves
@@ -38,6 +40,7 @@ const (
 	auditing
 )
 
+// backgroundCheck is one run of a stage in one table.
 type backgroundCheck struct {
 	table   *table.Table
 	n       *kv.Node
@@ -54,11 +57,13 @@ type backgroundCheck struct {
 func (s *startup) checkInBackground(ctx context.Context, stage checkStage) {
 	c := &backgroundCheck{table: s.Table, n: s.n, build: s.entry.Build(), stage: stage}
 	c.outcome.Host = s.n.Status().ID
-	if ctx.Err() == nil && !c.mustGiveWay(ctx) {
-		steps.WithLease(ctx, s.n, s.Keys.Checker(), c.progress, func() { c.runAndNote(ctx) })
+	if ctx.Err() != nil || c.mustGiveWay(ctx) {
+		return
 	}
+	steps.WithLease(ctx, s.n, s.Keys.Checker(), c.progress, func() { c.runAndNote(ctx) })
 }
 
+// progress returns the value of the lease, which tells the status how far the check has got.
 func (c *backgroundCheck) progress() []byte {
 	p := format.Checking{Host: c.outcome.Host, Repairing: c.repairing.Load() != nil}
 	if a := c.audit.Load(); a != nil {
@@ -72,7 +77,8 @@ func (c *backgroundCheck) progress() []byte {
 // that needs the keys which are being replaced. An error shows in the check itself.
 func (c *backgroundCheck) mustGiveWay(ctx context.Context) bool {
 	r := c.n.Reader(ctx)
-	if requested, _ := isRequested(r, c.table); requested {
+	requested, _ := isRequested(r, c.table)
+	if requested {
 		return true
 	}
 	all, _, err := readNotes(r, c.table)
@@ -82,9 +88,10 @@ func (c *backgroundCheck) mustGiveWay(ctx context.Context) bool {
 	repairing := c.repairing.Load()
 	if repairing == nil {
 		all.now = c.n.Now()
-		return c.stage == auditing && all.isAnyDue()
+		return c.stage == auditing && all.isAnyComparisonDue()
 	}
-	return slices.ContainsFunc(*repairing, func(x *indexing.IndexAudit) bool { return c.mustWait(all, x) })
+	return slices.ContainsFunc(*repairing,
+		func(x *indexing.IndexAudit) bool { return c.mustWait(all, x) })
 }
 
 // mustWait reports whether the repair of an index would take keys from another running build.
@@ -92,21 +99,23 @@ func (c *backgroundCheck) mustWait(all *notes, x *indexing.IndexAudit) bool {
 	return x.OtherKeys && all.isDisputed(c.build, x.Name, x.Wants)
 }
 
-// editNotes also gives edit the build's place in the checks.
+// editNotes changes the table's notes in a transaction, and gives edit the build's place in them.
 func (c *backgroundCheck) editNotes(ctx context.Context, edit func(all *notes, own *build)) error {
 	return editNotes(ctx, c.n, c.table,
-		func(_ *kv.Tx, all *notes) { edit(all, all.attendChecks(c.build)) })
+		func(_ *kv.Tx, all *notes) { edit(all, all.registerBuild(c.build)) })
 }
 
+// runAndNote runs the stage if it is still due, and stores its outcome. The caller holds the lease.
 func (c *backgroundCheck) runAndNote(ctx context.Context) {
 	due := false
 	err := c.editNotes(ctx, func(all *notes, own *build) {
-		due = isDue(own, all.now)
+		due = isComparisonDue(own, all.now)
 		if c.stage == auditing {
 			due = all.isAuditDue(own)
 		}
 		if due {
-			all.checks.Tried, c.outcome.Began = all.now, all.now
+			all.checks.Tried = all.now
+			c.outcome.Began = all.now
 		}
 	})
 	if err != nil || !due {
@@ -137,7 +146,8 @@ func (c *backgroundCheck) runAndNote(ctx context.Context) {
 		}
 		if c.hasRepaired() {
 			all.checks.Repair = c.repair
-			all.checks.Repair.Host, all.checks.Repair.At = c.outcome.Host, all.now
+			all.checks.Repair.Host = c.outcome.Host
+			all.checks.Repair.At = all.now
 		}
 	})
 }
@@ -148,7 +158,8 @@ func (c *backgroundCheck) noteOutcome(own *build, now time.Time) {
 	own.Checked = c.outcome
 	if c.stage == auditing {
 		own.Audited = true
-		own.Checked.Began, own.Checked.Ended = last.Began, last.Ended
+		own.Checked.Began = last.Began
+		own.Checked.Ended = last.Ended
 		return
 	}
 	own.Checked.Ended = now
@@ -161,10 +172,11 @@ func (c *backgroundCheck) hasRepaired() bool {
 	return c.repair.Records+c.repair.Entries+c.repair.Totals > 0
 }
 
-// log is silent about a sound table.
+// log reports what the stage has repaired or left wrong. It is silent about a sound table.
 func (c *backgroundCheck) log(err error) {
 	log := hook.NodeOf(c.n).Logger().With("table", c.table.Name)
-	if r := c.repair; c.hasRepaired() {
+	if c.hasRepaired() {
+		r := c.repair
 		log.Warn("a check has repaired a table", "indexes", r.Indexes, "records", r.Records,
 			"entries", r.Entries, "totals", r.Totals)
 	}
@@ -183,10 +195,13 @@ func (c *backgroundCheck) log(err error) {
 	}
 }
 
-// run returns the errors of the first records that it could not repair.
+// run examines the table and repairs it. Unless it fails itself, it returns the errors of the first
+// records that it could not repair.
 func (c *backgroundCheck) run(ctx context.Context) (err error) {
 	defer func() {
-		c.outcome.Unfit = c.outcome.Unfit || (steps.IsFinal(err) && !errors.Is(err, table.ErrTaken))
+		if steps.IsFinal(err) && !errors.Is(err, table.ErrTaken) {
+			c.outcome.Unfit = true
+		}
 	}()
 	defer steps.RecoverAsError(&err)
 	a, err := c.examine(ctx)
@@ -194,12 +209,16 @@ func (c *backgroundCheck) run(ctx context.Context) (err error) {
 		return err
 	}
 	r := &indexing.Repairer{Table: c.table, N: c.n, Pace: steps.LowPriority}
-	if err := lengthen(ctx, r, a); err != nil { // first, because records may be about to expire
+	// This comes first, because records may be about to expire.
+	if err := extendExpiries(ctx, r, a); err != nil {
 		return err
 	}
-	c.outcome.Expiries, c.outcome.ExpiriesWait = r.Late, r.EarlyWait
+	c.outcome.Expiries = r.Late
+	c.outcome.ExpiriesWait = r.EarlyWait
 	err = c.repairIndexes(ctx, a, r)
-	c.outcome.Duplicates, c.outcome.Unfit = r.Taken, r.Unfit != nil
+	// These count even if the repair has failed.
+	c.outcome.Duplicates = r.Taken
+	c.outcome.Unfit = r.Unfit != nil
 	if err != nil {
 		return err
 	}
@@ -225,10 +244,11 @@ func (c *backgroundCheck) examine(ctx context.Context) (*indexing.Audit, error) 
 	if err != nil {
 		return nil, err
 	}
-	a := &indexing.Audit{N: n, Role: role, Unasked: true, Table: t.WithIndexes(func(x *table.Index) bool {
+	isComplete := func(x *table.Index) bool {
 		stored, err := x.BuiltIn(s)
 		return err == nil && stored.Unique == stored.Claimed
-	})}
+	}
+	a := &indexing.Audit{Table: t.WithIndexes(isComplete), N: n, Role: role, Unasked: true}
 	c.audit.Store(a)
 	if c.stage == auditing {
 		return a, a.Run(ctx, steps.LowPriority)
@@ -237,13 +257,18 @@ func (c *backgroundCheck) examine(ctx context.Context) (*indexing.Audit, error) 
 }
 
 // repairIndexes repairs the wrong indexes that need not wait, and notes the others in the outcome.
-func (c *backgroundCheck) repairIndexes(ctx context.Context, a *indexing.Audit, r *indexing.Repairer) error {
+func (c *backgroundCheck) repairIndexes(
+	ctx context.Context, a *indexing.Audit, r *indexing.Repairer,
+) error {
 	var current *notes
 	err := steps.Persist(ctx, func() error {
 		return c.editNotes(ctx, func(all *notes, _ *build) { current = all })
 	})
-	if err != nil || current == nil { // the table may have been deleted
+	if err != nil {
 		return err
+	}
+	if current == nil { // the table has been deleted
+		return nil
 	}
 	var wrong []*indexing.IndexAudit
 	c.outcome.Wants = map[string]string{}
@@ -259,7 +284,8 @@ func (c *backgroundCheck) repairIndexes(ctx context.Context, a *indexing.Audit, 
 	}
 	a.Indexes = slices.DeleteFunc(a.Indexes,
 		func(x *indexing.IndexAudit) bool { return slices.Contains(c.outcome.Waiting, x.Name) })
-	r.Table = c.table.WithIndexes(func(x *table.Index) bool { return slices.Contains(c.repair.Indexes, x.Name) })
+	r.Table = c.table.WithIndexes(
+		func(x *table.Index) bool { return slices.Contains(c.repair.Indexes, x.Name) })
 	if wrong == nil { // it still names the records that cannot be read, and tidies the sums
 		return r.Run(ctx, a)
 	}
@@ -267,10 +293,13 @@ func (c *backgroundCheck) repairIndexes(ctx context.Context, a *indexing.Audit, 
 	defer c.repairing.Store(nil)
 	r.Pace = steps.FullSpeed // queries miss records until it ends
 	err = r.Run(ctx, a)
-	c.repair.Records, c.repair.Entries, c.repair.Totals = r.Repaired, r.Removed, r.Totals
+	c.repair.Records = r.Repaired
+	c.repair.Entries = r.Removed
+	c.repair.Totals = r.Totals
 	return err
 }
 
+// union returns the names of both lists in a new one, sorted and each once.
 func union(names []string, more ...string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(names, more))))
 }

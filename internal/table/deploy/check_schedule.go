@@ -33,17 +33,21 @@ type (
 	build  = format.Build
 )
 
-// attendChecks gives a build a place in the checks, and returns that. It takes out the builds that
+// registerBuild gives a build a place in the checks, and returns that. It takes out the builds that
 // have ended.
-func (all *notes) attendChecks(own build) *build {
+func (all *notes) registerBuild(own build) *build {
 	c := &all.checks
 	if !slices.ContainsFunc(c.Builds, own.Is) {
 		c.Builds = append(c.Builds, own)
 	}
 	isGone := func(b build) bool { return !b.Is(own) && !all.isInRoster(b) }
 	for _, gone := range c.Builds {
+		if !isGone(gone) {
+			continue
+		}
+		// It may have written its own expiries, or its own keys into an index that others share.
 		for i, b := range c.Builds {
-			if isGone(gone) && (gone.Expires || slices.ContainsFunc(b.Indexes, gone.Declares)) {
+			if gone.Expires || slices.ContainsFunc(b.Indexes, gone.Declares) {
 				c.Builds[i].Doubted = all.now
 			}
 		}
@@ -52,8 +56,8 @@ func (all *notes) attendChecks(own build) *build {
 	return &c.Builds[slices.IndexFunc(c.Builds, own.Is)]
 }
 
-// isDue reports whether a build should compare the records with its functions.
-func isDue(b *build, now time.Time) bool {
+// isComparisonDue reports whether a build should compare the records with its functions.
+func isComparisonDue(b *build, now time.Time) bool {
 	last := b.Checked
 	rested := now.Sub(last.Ended) >= restFactor*last.Ended.Sub(last.Began)
 	switch {
@@ -71,9 +75,11 @@ func isDue(b *build, now time.Time) bool {
 // isAuditDue reports whether a build should audit the table. That may take hours, so it makes way
 // for the comparison of any build.
 func (all *notes) isAuditDue(own *build) bool {
-	return !own.Audited && !own.Checked.Ended.IsZero() && !all.isAnyDue()
+	return !own.Audited && !own.Checked.Ended.IsZero() && !all.isAnyComparisonDue()
 }
 
-func (all *notes) isAnyDue() bool {
-	return slices.ContainsFunc(all.checks.Builds, func(b build) bool { return isDue(&b, all.now) })
+// isAnyComparisonDue reports whether some build should compare the records.
+func (all *notes) isAnyComparisonDue() bool {
+	return slices.ContainsFunc(all.checks.Builds,
+		func(b build) bool { return isComparisonDue(&b, all.now) })
 }

@@ -8,7 +8,7 @@ import (
 func TestTheEndOfABuildWithExpiresMakesOthersCheckAgain(t *testing.T) {
 	own, canary := build{Program: "own"}, build{Program: "canary", Expires: true}
 	all := notes{now: time.Now(), checks: checks{Builds: []build{own, canary}}}
-	if got := all.attendChecks(own); !got.Doubted.Equal(all.now) {
+	if got := all.registerBuild(own); !got.Doubted.Equal(all.now) {
 		t.Errorf("got %+v, although the two share no index", got)
 	}
 }

@@ -19,8 +19,9 @@ type renewal struct {
 	shortens bool
 }
 
-// renew reports whether it has changed a record. It leaves one that it cannot read. After a
-// rollback it also reads those of higher versions, because nobody else would save them.
+// renew gives a record its expiry, and reports whether that has changed it. It leaves one that it
+// cannot read. After a rollback it also reads those of higher versions, because nobody else would
+// save them.
 func (r renewal) renew(tx *kv.Tx, s format.Schema, old *format.Record) (changed bool, err error) {
 	if old.Version > r.Options.Version && r.role != table.RoleRolledBack {
 		return false, nil
@@ -44,24 +45,31 @@ func (r renewal) renew(tx *kv.Tx, s format.Schema, old *format.Record) (changed 
 	if errors.Is(err, table.ErrTaken) { // the check reports it, and it must not hold up the others
 		return false, nil
 	}
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	return true, nil
 }
 
-// lengthen is the part of a check that saves the records which expire too early. It leaves them to
-// a migration that is due, unless the build has been rolled back to. A later check must then look
-// again, because another build with the same version may have run a part of that migration.
-func lengthen(ctx context.Context, r *indexing.Repairer, a *indexing.Audit) error {
+// extendExpiries is the part of a check that saves the records which expire too early. It leaves
+// them to a migration that is due, unless the build has been rolled back to. A later check must
+// then look again, because another build with the same version may have run a part of that
+// migration.
+func extendExpiries(ctx context.Context, r *indexing.Repairer, a *indexing.Audit) error {
 	t := r.Table
 	if a.Role != table.RoleDecides && a.Role != table.RoleRolledBack {
 		return nil
 	}
 	isConfirmed, err := a.Expiries.IsConfirmed(ctx, t)
-	if err != nil || !isConfirmed {
+	if err != nil {
 		return err
+	}
+	if !isConfirmed {
+		return nil
 	}
 	if a.Role == table.RoleDecides && t.Options.ExpiresVersion > 0 {
 		isApplied, err := isExpiresApplied(ctx, r.N, t)
-		if err != nil || !isApplied {
+		if err != nil || !isApplied { // either way, the records are left for now
 			r.EarlyWait = a.Expiries.Early > 0
 			return err
 		}

@@ -47,7 +47,10 @@ func currentRole(ctx context.Context, n *kv.Node, t *table.Table) (table.ExpiryR
 		a, _, err = ReadAccepted(n.Reader(ctx, kv.Linearizable()), t)
 		return err
 	})
-	return s.roleIn(a), err
+	if err != nil {
+		return table.RoleUnprepared, err
+	}
+	return s.roleIn(a), nil
 }
 
 // takeRole gives a build that starts its role, and the roster what others must know of that.
@@ -75,7 +78,7 @@ func (s *startup) judgeExpiries(ctx context.Context, e format.Expiry, found *sam
 	case s.role == table.RoleOnlyReads:
 		log.Info("this program lacks the table's Options.Expires, and so only reads and deletes")
 		return nil
-	case s.role == table.RolePredates && e.Programs != nil: // the expiries are those of another program
+	case s.role == table.RolePredates && e.Programs != nil: // they are another program's expiries
 		if e.Declared {
 			log.Warn("this build is from before the table's Options.Expires, so a record that it " +
 				"writes never expires")
@@ -88,10 +91,14 @@ func (s *startup) judgeExpiries(ctx context.Context, e format.Expiry, found *sam
 		return s.revertError(e)
 	}
 	isConfirmed, err := found.expiries.IsConfirmed(ctx, s.Table)
-	if err != nil || !isConfirmed {
+	if err != nil {
 		return err
 	}
-	own, what := s.Options.ExpiresVersion, found.expiries.Describe(s.Table, found.read)
+	if !isConfirmed {
+		return nil
+	}
+	own := s.Options.ExpiresVersion
+	what := found.expiries.Describe(s.Table, found.read)
 	isApplied := own == 0
 	if own > 0 && own == e.Version {
 		isApplied, err = isExpiresApplied(ctx, s.n, s.Table)
@@ -135,7 +142,8 @@ func (s *startup) acceptExpires(tx *kv.Tx, e *format.Expiry) error {
 	e.Declared = s.Options.Expires != nil
 	e.Programs = union(e.Programs, UpkeepOf(s.n).program())
 	if own > e.Version {
-		e.Version, e.Raised = own, tx.Now().UTC()
+		e.Version = own
+		e.Raised = tx.Now().UTC()
 	}
 	if own == e.LastVersion {
 		return nil
@@ -165,20 +173,22 @@ func isExpiresApplied(ctx context.Context, n *kv.Node, t *table.Table) (isDone b
 // ExpiresMigration returns the migration that gives each record the function's expiry.
 func ExpiresMigration(t *table.Table) *table.Migration {
 	name := fmt.Sprint(format.ExpiresMigration, t.Options.ExpiresVersion)
-	return &table.Migration{Table: t, Name: name, OnRecord: func(tx *kv.Tx, s format.Schema, old *format.Record) error {
+	renew := func(tx *kv.Tx, s format.Schema, old *format.Record) error {
 		r, err := renewalIn(tx, t)
 		if err != nil {
 			return err
 		}
 		_, err = r.renew(tx, s, old)
 		return err
-	}}
+	}
+	return &table.Migration{Table: t, Name: name, OnRecord: renew}
 }
 
 // renewalNote is the key under which a batch of that migration keeps its renewal.
 type renewalNote struct{}
 
-// renewalIn returns one that shortens, unless the table has had a higher version.
+// renewalIn returns the renewal for a batch. It shortens, unless the table has had a higher
+// version.
 func renewalIn(tx *kv.Tx, t *table.Table) (renewal, error) {
 	notes := table.DoorOf(tx).Notes()
 	if r, isNoted := notes.Get(renewalNote{}).(renewal); isNoted {

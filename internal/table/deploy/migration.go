@@ -11,6 +11,7 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
+// ReadMigrations returns what a table has stored about its migrations, and its roster.
 func ReadMigrations(r kv.Reader, t *table.Table) (format.Migrations, roster, error) {
 	all, running, err := t.Keys.ReadMigrationsAndRoster(r)
 	return all, running, t.ExplainMigrations(err)
@@ -49,7 +50,7 @@ func checkRequires(ctx context.Context, n *kv.Node, t *table.Table) error {
 			return err
 		}
 		if last != nil {
-			return lacksMigration(t, all, missing[0])
+			return missingMigrationError(t, all, missing[0])
 		}
 		for _, name := range missing {
 			t.Keys.WriteDone(tx, &all, name, 0)
@@ -58,11 +59,13 @@ func checkRequires(ctx context.Context, n *kv.Node, t *table.Table) error {
 	})
 }
 
-func lacksMigration(t *table.Table, all format.Migrations, name string) error {
+// missingMigrationError refuses a program that requires a migration which is not done.
+func missingMigrationError(t *table.Table, all format.Migrations, name string) error {
 	if all.IsOutdated(name) {
 		return fmt.Errorf("%w: it requires the migration %q of table %q, which is outdated, "+
 			"because a release from before it has written since it began; deploy a release that "+
-			"declares it under a new name, and then require that name", table.ErrSchema, name, t.Name)
+			"declares it under a new name, and then require that name",
+			table.ErrSchema, name, t.Name)
 	}
 	return fmt.Errorf("%w: it requires the migration %q of table %q, which is not done; deploy a "+
 		"release that declares the migration, and wait until `kvctl status` says that it is done",
@@ -74,7 +77,7 @@ func lacksMigration(t *table.Table, all format.Migrations, name string) error {
 func (u *Upkeep) showMigrations(n *kv.Node) {
 	format.ShowMigrations(n, func(ctx context.Context) (all []format.MigrationFigures) {
 		site := format.SiteOf(n)
-		for _, k := range u.byName() {
+		for _, k := range u.copyTables() {
 			if k.running == nil {
 				continue
 			}

@@ -56,19 +56,22 @@ type migrationBatch struct {
 	first           []byte // the key of the first record
 }
 
-// survey puts the state of the migration into b, and reports whether this process may work on it.
-func (m *migrator) survey(r kv.Reader, b *migrationBatch) (bool, error) {
+// readState puts the state of the migration into b, and reports whether this process may work on
+// it.
+func (m *migrator) readState(r kv.Reader, b *migrationBatch) (bool, error) {
 	b.wrote = false
 	all, running, err := ReadMigrations(r, m.Table)
 	if err != nil {
 		return false, err
 	}
-	b.stage, b.progress = all.StageOf(m.Name), all.Named(m.Name)
+	b.stage = all.StageOf(m.Name)
+	b.progress = all.Named(m.Name)
 	if b.stage == format.StageNew {
 		b.progress = format.Migration{Name: m.Name}
 	}
 	b.isFirst = all.First(m.start.entry.Migrations) == m.Name
-	b.wait, b.noted = m.site.Obstacle(running, m.Name), running.Behind
+	b.wait = m.site.Obstacle(running, m.Name)
+	b.noted = running.Behind
 	if !b.isFirst || b.stage == format.StageOutdated || b.wait.For != "" {
 		return false, nil
 	}
@@ -77,7 +80,7 @@ func (m *migrator) survey(r kv.Reader, b *migrationBatch) (bool, error) {
 	if b.stage == format.StageBegun || format.IsExpires(m.Name) {
 		r = table.Peek(r)
 	}
-	behind, err := m.behind(r)
+	behind, err := m.findBlocker(r)
 	if err != nil {
 		return false, err
 	}
@@ -92,9 +95,12 @@ func (m *migrator) survey(r kv.Reader, b *migrationBatch) (bool, error) {
 func (m *migrator) begin(ctx context.Context) (migrationBatch, error) {
 	var b migrationBatch
 	err := m.n.Transact(ctx, func(tx *kv.Tx) error {
-		may, err := m.survey(tx, &b)
-		if err != nil || !may || b.progress.Last != nil {
+		may, err := m.readState(tx, &b)
+		if err != nil {
 			return err
+		}
+		if !may || b.progress.Last != nil {
+			return nil
 		}
 		b.progress.Last, err = lastID(tx, m.Table)
 		if err != nil {
@@ -105,17 +111,20 @@ func (m *migrator) begin(ctx context.Context) (migrationBatch, error) {
 	return b, err
 }
 
-// next makes the next batch, if this process may.
-func (m *migrator) next(ctx context.Context) (migrationBatch, error) {
+// runBatch migrates the next records, if this process may.
+func (m *migrator) runBatch(ctx context.Context) (migrationBatch, error) {
 	ctx, cancel := context.WithTimeout(ctx, batchLimit)
 	defer cancel()
 	var b migrationBatch
-	may, err := m.survey(m.n.Reader(ctx), &b)
+	may, err := m.readState(m.n.Reader(ctx), &b)
 	if err != nil {
 		return b, err
 	}
-	if err := m.noteBehind(ctx, b); err != nil || !may {
+	if err := m.noteBehind(ctx, b); err != nil {
 		return b, err
+	}
+	if !may {
+		return b, nil
 	}
 	if b.progress.Last == nil {
 		return m.begin(ctx)
@@ -133,10 +142,13 @@ func (m *migrator) next(ctx context.Context) (migrationBatch, error) {
 	}
 	err = m.n.Transact(ctx, func(tx *kv.Tx) error {
 		b.runs++
-		may, err := m.survey(tx, &b)
-		p := &b.progress
-		if err != nil || !may || !p.HasRangeOf(b.from) {
+		may, err := m.readState(tx, &b)
+		if err != nil {
 			return err
+		}
+		p := &b.progress
+		if !may || !p.HasRangeOf(b.from) {
+			return nil
 		}
 		b.passed, err = m.migrateSome(tx, ids, p)
 		if err != nil {
@@ -145,7 +157,8 @@ func (m *migrator) next(ctx context.Context) (migrationBatch, error) {
 		if b.passed > 0 {
 			p.After = []byte(keys[b.passed-1])
 		}
-		return m.store(tx, &b, b.passed == 0 || string(p.After) == string(p.Last))
+		isLast := b.passed == 0 || string(p.After) == string(p.Last)
+		return m.store(tx, &b, isLast)
 	})
 	return b, err
 }
@@ -174,26 +187,33 @@ func (m *migrator) store(tx *kv.Tx, b *migrationBatch, isLast bool) error {
 	}
 	p := &b.progress
 	p.Worked += m.working.Elapsed()
-	p.Host, p.At, p.Error, p.Record = m.site.ID, tx.Now().UTC(), "", nil
+	p.Host = m.site.ID
+	p.At = tx.Now().UTC()
+	p.Error = ""
+	p.Record = nil
 	p.Expected = max(p.Expected, m.counted.Load())
 	if isLast {
 		m.Table.Keys.WriteDone(tx, &all, m.Name, p.Records)
 	} else {
 		m.Table.Keys.WriteProgress(tx, &all, *p)
 	}
-	b.stage, b.wrote = all.StageOf(m.Name), true
+	b.stage = all.StageOf(m.Name)
+	b.wrote = true
 	return nil
 }
 
-// migrateSome returns how many IDs it has passed, and counts those that have a record in p. It
-// stops early if the transaction has grown large or long.
+// migrateSome migrates the records of some IDs, and counts them in p. It stops early if the
+// transaction has grown large or long, and returns how many IDs it has passed.
 func (m *migrator) migrateSome(tx *kv.Tx, ids []table.Key, p *format.Migration) (int, error) {
-	t, had, began := m.Table, tx.Room(), clock.Start()
+	t := m.Table
+	had := tx.Room()
+	began := clock.Start()
 	ahead := &table.RangeAhead{Table: t.Name, Last: string(p.Last)}
 	table.DoorOf(tx).Notes().Keep(table.RangeNote{}, ahead)
 	passed := 0
 	for some := range slices.Chunk(ids, table.ReadAtOnce) {
-		// This fetches them in one request. Each is read again, because f may have written it.
+		// This fetches them in one request. Each is read again, because the migration's function
+		// may have written it.
 		keys := t.Keys.RecordKeys(len(some), func(i int) string { return some[i].Text })
 		if _, err := tx.GetMany(keys); err != nil {
 			return 0, err
@@ -208,8 +228,8 @@ func (m *migrator) migrateSome(tx *kv.Tx, ids []table.Key, p *format.Migration) 
 				p.Records++
 			}
 			passed++
-			if steps.HasWrittenMuch(tx, had, 8*steps.Size) || tx.Room().Scans < had.Scans/2 ||
-				began.Elapsed() >= BatchTime {
+			isLarge := steps.HasWrittenMuch(tx, had, 8*steps.Size) || tx.Room().Scans < had.Scans/2
+			if isLarge || began.Elapsed() >= BatchTime {
 				return passed, nil
 			}
 		}
@@ -217,7 +237,8 @@ func (m *migrator) migrateSome(tx *kv.Tx, ids []table.Key, p *format.Migration) 
 	return passed, nil
 }
 
-// migrate calls f with one record. A panic would end the process, and again at each start.
+// migrate calls the migration's function with one record, if that exists. It returns a panic as an
+// error, because that would end the process, and again at each start.
 func migrate(tx *kv.Tx, m *table.Migration, id table.Key) (exists bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -226,8 +247,11 @@ func migrate(tx *kv.Tx, m *table.Migration, id table.Key) (exists bool, err erro
 	}()
 	if m.OnRecord != nil {
 		rec, s, err := m.Table.ReadToWrite(tx, id, new(format.Record))
-		if err != nil || rec == nil {
+		if err != nil {
 			return false, err
+		}
+		if rec == nil {
+			return false, nil
 		}
 		return true, m.OnRecord(tx, s, rec)
 	}
@@ -253,16 +277,22 @@ func (m *migrator) noteFailure(
 	// The log has the error, and the next failure brings another try to store it.
 	_ = m.n.Transact(ctx, func(tx *kv.Tx) error {
 		var b migrationBatch
-		may, err := m.survey(tx, &b)
-		p := b.progress
-		if err != nil || !may || p.Last == nil || !p.HasRangeOf(failed.from) {
+		may, err := m.readState(tx, &b)
+		if err != nil {
 			return err
+		}
+		p := b.progress
+		if !may || p.Last == nil || !p.HasRangeOf(failed.from) {
+			return nil
 		}
 		all, _, err := ReadMigrations(tx, m.Table)
 		if err != nil {
 			return err
 		}
-		p.Host, p.At, p.Error, p.Record = m.site.ID, tx.Now().UTC(), text, record
+		p.Host = m.site.ID
+		p.At = tx.Now().UTC()
+		p.Error = text
+		p.Record = record
 		p.Expected = max(p.Expected, m.counted.Load())
 		m.Table.Keys.WriteProgress(tx, &all, p)
 		return nil

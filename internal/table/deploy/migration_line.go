@@ -28,8 +28,8 @@ type queued struct {
 	// isRequired says that the program only requires it. It is then in the line if it is outdated:
 	// the others rely on it, and the start that has checked it may have come before that write.
 	isRequired bool
-	// isForeign says that its table is not prepared on this node. It is then in the line unless that
-	// table is empty, because nobody may be there to note it as done.
+	// isForeign says that its table is not prepared on this node. It is then in the line unless
+	// that table is empty, because nobody may be there to note it as done.
 	isForeign bool
 }
 
@@ -38,7 +38,7 @@ type queued struct {
 func (s *startup) candidates() []queued {
 	var all []queued
 	prepared := map[string]bool{}
-	for _, k := range UpkeepOf(s.n).byName() {
+	for _, k := range UpkeepOf(s.n).copyTables() {
 		start := k.running
 		if len(k.starting) > 0 {
 			start = k.starting[len(k.starting)-1]
@@ -70,7 +70,8 @@ func (s *startup) candidates() []queued {
 	for _, file := range files {
 		for _, m := range table.MigrationsInFile(file) {
 			if !prepared[m.Table.Name] {
-				all = append(all, queued{table: m.Table, name: m.Name, place: m.Site, isForeign: true})
+				q := queued{table: m.Table, name: m.Name, place: m.Site, isForeign: true}
+				all = append(all, q)
 			}
 		}
 	}
@@ -133,9 +134,9 @@ func readLists(r kv.Reader, of []queued) (map[*table.Table]format.Migrations, er
 	return lists, nil
 }
 
-// behind returns the migration that this one waits for, as TABLE/NAME, or "". The one for expiries
-// waits only for its own table.
-func (m *migrator) behind(r kv.Reader) (string, error) {
+// findBlocker returns the migration that this one waits for, as TABLE/NAME, or "". The one for
+// expiries waits only for its own table.
+func (m *migrator) findBlocker(r kv.Reader) (string, error) {
 	line, err := m.start.readLine(r)
 	if err != nil {
 		return "", err
@@ -179,15 +180,19 @@ func (s *startup) checkOrder(ctx context.Context) error {
 				continue
 			}
 			last, err := lastID(r, q.table)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
-			case last == nil:
-			case first == nil:
+			}
+			if last == nil {
+				continue
+			}
+			if first == nil {
 				first = &q
-			case first.place.File != q.place.File:
-				return fmt.Errorf("%w: the migrations %q in %s and %q in %s have yet to begin, and "+
-					"have no order; declare them in one file", table.ErrSchema, first.name,
+				continue
+			}
+			if first.place.File != q.place.File {
+				return fmt.Errorf("%w: the migrations %q in %s and %q in %s have yet to begin, "+
+					"and have no order; declare them in one file", table.ErrSchema, first.name,
 					first.place.File, q.name, q.place.File)
 			}
 		}

@@ -20,7 +20,8 @@ import (
 // itself, and it is older than the first start that has required it. So rollbacks and reverts
 // count. Tools do not, and neither do the releases that follow Options.Requires.
 
-// setPredated keeps those of some migrations that have begun or are done.
+// setPredated tells package table which migrations the build's writes outdate: those of names that
+// have begun or are done.
 func (s *startup) setPredated(names []string, all format.Migrations) {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return !all.HasBegun(name) && !all.IsDone(name)
@@ -73,15 +74,15 @@ func (s *startup) findPredated(ctx context.Context) error {
 		var all format.Migrations
 		if len(names) > 0 {
 			all, err = s.Keys.ReadMigrations(s.n.Reader(ctx, kv.Linearizable()))
-		}
-		if table.UnlessGarbled(err) != nil {
-			return err
+			if table.UnlessGarbled(err) != nil {
+				return err
+			}
 		}
 		s.setPredated(names, all)
 		for _, name := range s.PredatedOn(s.n).Names {
 			hook.NodeOf(s.n).Logger().Warn("this build is from before a migration, and its first "+
-				"write to the table makes that outdated; if it only drops a migration that is done, "+
-				"name that in Options.Requires", "table", s.Name, "migration", name)
+				"write to the table makes that outdated; if it only drops a migration that is "+
+				"done, name that in Options.Requires", "table", s.Name, "migration", name)
 		}
 		return nil
 	})
@@ -89,7 +90,8 @@ func (s *startup) findPredated(ctx context.Context) error {
 
 // predatedBy returns the migrations that the build predates, whether or not they have begun.
 func (s *startup) predatedBy(a format.Accepted) []string {
-	own, named := s.findIn(a), s.namedMigrations()
+	own := s.findIn(a)
+	named := s.namedMigrations()
 	var names []string
 	for _, name := range a.Named[UpkeepOf(s.n).program()] {
 		required, isRequired := a.Required[name]
@@ -109,10 +111,15 @@ func (s *startup) watchPredated(superseded context.Context) {
 		return
 	}
 	s.n.Go(func(ctx context.Context) {
-		for left() != nil && steps.Sleep(ctx, LookEvery) && superseded.Err() == nil {
-			if all, err := s.lookUpMigrations(ctx); err == nil {
-				s.setPredated(left(), all)
+		for left() != nil {
+			if !steps.Sleep(ctx, LookEvery) || superseded.Err() != nil {
+				return
 			}
+			all, err := s.lookUpMigrations(ctx)
+			if err != nil {
+				continue
+			}
+			s.setPredated(left(), all)
 		}
 	})
 }

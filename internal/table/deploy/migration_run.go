@@ -65,7 +65,8 @@ func (s *startup) startMigrations(ctx, superseded context.Context) {
 	s.n.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(superseded, cancel)()
+		stop := context.AfterFunc(superseded, cancel)
+		defer stop()
 		for ctx.Err() == nil {
 			s.runMigrations(ctx)
 			s.awaitMigrationsDue(ctx)
@@ -82,13 +83,15 @@ func (s *startup) beginMigrations(ctx context.Context) {
 	// This takes the node's earlier declaration out of the roster, as the next look would.
 	_ = editNotes(editing, s.n, s.Table, func(*kv.Tx, *notes) {})
 	for s.beginNext(ctx) {
+		// That one was done at once, so the next may begin.
 	}
-	if last := s.entry.Migrations[len(s.entry.Migrations)-1]; format.IsExpires(last) {
+	last := s.entry.Migrations[len(s.entry.Migrations)-1]
+	if format.IsExpires(last) {
 		s.tryToBegin(ctx, last)
 	}
 }
 
-// beginNext reports whether the first migration of the line was done at once.
+// beginNext begins the first migration of the line, and reports whether that was done at once.
 func (s *startup) beginNext(ctx context.Context) bool {
 	reading, cancel := steps.WithShareOfDeadline(ctx, beginWait)
 	defer cancel()
@@ -99,6 +102,7 @@ func (s *startup) beginNext(ctx context.Context) bool {
 	return line[0].accepted.tryToBegin(ctx, line[0].name)
 }
 
+// tryToBegin fixes the range of a migration, if that may run and the store answers in time.
 func (s *startup) tryToBegin(ctx context.Context, name string) (isDone bool) {
 	ctx, cancel := steps.WithShareOfDeadline(ctx, beginWait)
 	defer cancel()
@@ -106,10 +110,16 @@ func (s *startup) tryToBegin(ctx context.Context, name string) (isDone bool) {
 	return err == nil && b.stage == format.StageDone
 }
 
-// newMigrator takes one of the names in the start's entry.
+// newMigrator returns the migrator for a name, which must be in the start's entry.
 func (s *startup) newMigrator(name string) *migrator {
-	m := &migrator{start: s, n: s.n, site: format.SiteOf(s.n), size: steps.Size,
-		log: hook.NodeOf(s.n).Logger().With("table", s.Name, "migration", name), working: clock.Start()}
+	m := &migrator{
+		start:   s,
+		n:       s.n,
+		site:    format.SiteOf(s.n),
+		log:     hook.NodeOf(s.n).Logger().With("table", s.Name, "migration", name),
+		size:    steps.Size,
+		working: clock.Start(),
+	}
 	if format.IsExpires(name) {
 		m.Migration = ExpiresMigration(s.Table)
 	} else {
@@ -118,7 +128,7 @@ func (s *startup) newMigrator(name string) *migrator {
 	return m
 }
 
-// runMigrations returns when all migrations of the table are done, or ctx has ended.
+// runMigrations runs the table's migrations in their order, until all are done or ctx has ended.
 func (s *startup) runMigrations(ctx context.Context) {
 	for ctx.Err() == nil {
 		// After an error this gives the first of all, whose loop tries again, and logs.
@@ -131,6 +141,7 @@ func (s *startup) runMigrations(ctx context.Context) {
 	}
 }
 
+// lookUpMigrations reads the table's migrations, with a deadline of its own.
 func (s *startup) lookUpMigrations(ctx context.Context) (format.Migrations, error) {
 	ctx, cancel := context.WithTimeout(ctx, steps.LeaseTime)
 	defer cancel()
@@ -139,18 +150,26 @@ func (s *startup) lookUpMigrations(ctx context.Context) (format.Migrations, erro
 
 // awaitMigrationsDue returns when there is a migration to run again, or ctx has ended.
 func (s *startup) awaitMigrationsDue(ctx context.Context) {
-	for steps.Sleep(ctx, LookEvery) && !s.areMigrationsDue(ctx) {
+	for steps.Sleep(ctx, LookEvery) {
+		if s.areMigrationsDue(ctx) {
+			return
+		}
 	}
 }
 
-// areMigrationsDue is false after an error. A user's migration waits until kvctl has brought all
-// records back. The one for expiries may run at any time, unless the table has been deleted.
+// areMigrationsDue reports whether a migration must run again, and false after an error. A user's
+// migration waits until kvctl has brought all records back. The one for expiries may run at any
+// time, unless the table has been deleted.
 func (s *startup) areMigrationsDue(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, steps.LeaseTime)
 	defer cancel()
 	r := s.n.Reader(ctx)
-	if due, err := table.LookUp(r, s.Keys.MigrationsDue()); err != nil || due.Exists() {
-		return err == nil
+	due, err := table.LookUp(r, s.Keys.MigrationsDue())
+	if err != nil {
+		return false
+	}
+	if due.Exists() {
+		return true
 	}
 	all, running, err := ReadMigrations(r, s.Table)
 	if err != nil {
@@ -159,7 +178,8 @@ func (s *startup) areMigrationsDue(ctx context.Context) bool {
 	return len(running.Programs) > 0 && format.IsExpires(all.First(s.entry.Migrations))
 }
 
-// run returns when the migration is done, another one of the table goes first, or ctx has ended.
+// run makes batches until the migration is done, another one of the table goes first, or ctx has
+// ended.
 func (m *migrator) run(ctx context.Context) {
 	var counting sync.WaitGroup
 	defer counting.Wait()
@@ -170,13 +190,13 @@ func (m *migrator) run(ctx context.Context) {
 	m.working = clock.Start()
 	for ctx.Err() == nil {
 		began := clock.Start()
-		b, err := m.next(ctx)
+		b, err := m.runBatch(ctx)
 		rest := min(migrationPace.RestAfter(began), MigrationPoll)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return
 		case err != nil:
-			rest = max(rest, m.fail(ctx, b, err))
+			rest = max(rest, m.handleFailure(ctx, b, err))
 		case b.stage == format.StageDone:
 			if b.wrote || m.loggedRun {
 				m.log.Info("a migration is done", "records", b.progress.Records)
@@ -185,7 +205,7 @@ func (m *migrator) run(ctx context.Context) {
 		case !b.isFirst:
 			return
 		case b.wrote:
-			m.succeed(b)
+			m.handleSuccess(b)
 			if b.progress.Expected == 0 {
 				startCounting()
 			}
@@ -201,6 +221,8 @@ func (m *migrator) run(ctx context.Context) {
 	}
 }
 
+// count counts the table's records, for the estimate of the time that is left. It tries until it
+// succeeds or ctx ends.
 func (m *migrator) count(ctx context.Context) {
 	for {
 		count, err := m.n.Count(ctx, []byte(m.Table.Keys.Records()))
@@ -214,10 +236,11 @@ func (m *migrator) count(ctx context.Context) {
 	}
 }
 
-// succeed lets the batches grow slowly. One that has ended early has fetched records in vain, so
-// the next is only a little larger than what it has passed. One that was repeated may have taken
-// locks for which writers have waited, and so the next is smaller.
-func (m *migrator) succeed(b migrationBatch) {
+// handleSuccess sizes the next batch, and logs the progress. Batches grow slowly. One that has
+// ended early has fetched records in vain, so the next is only a little larger than what it has
+// passed. One that was repeated may have taken locks for which writers have waited, and so the next
+// is smaller.
+func (m *migrator) handleSuccess(b migrationBatch) {
 	switch {
 	case b.offered == 0: // it has only begun
 	case b.runs > 1:
@@ -232,18 +255,23 @@ func (m *migrator) succeed(b migrationBatch) {
 			args = append(args, "expected", p.Expected, "left", left.Round(time.Second))
 		}
 		m.log.Info("a migration is running", args...)
-		m.loggedRun, m.sinceLine = true, clock.Start()
+		m.loggedRun = true
+		m.sinceLine = clock.Start()
 	}
-	m.backoff, m.loggedWait, m.loggedError = 0, "", ""
+	m.backoff = 0
+	m.loggedWait = ""
+	m.loggedError = ""
 }
 
-// fail returns how long to pause. Halving the batch makes it fit into a transaction, or commits the
-// records before the one that fails. That one is found when it is alone in its batch.
-func (m *migrator) fail(ctx context.Context, b migrationBatch, err error) time.Duration {
+// handleFailure halves the batch, reports the error, and returns how long to pause. Halving makes a
+// batch fit into a transaction, or commits the records before the one that fails. That one is found
+// when it is alone in its batch.
+func (m *migrator) handleFailure(ctx context.Context, b migrationBatch, err error) time.Duration {
 	if b.offered > 0 {
 		m.size = max(b.offered/2, 1)
 	}
-	isOfStore := steps.IsTransient(err) || errors.Is(err, kv.ErrOverloaded) || errors.Is(err, kv.ErrFull)
+	isOfStore := steps.IsTransient(err) || errors.Is(err, kv.ErrOverloaded) ||
+		errors.Is(err, kv.ErrFull)
 	if b.offered > 1 && !isOfStore {
 		return 0
 	}
@@ -255,21 +283,25 @@ func (m *migrator) fail(ctx context.Context, b migrationBatch, err error) time.D
 	if b.offered > 1 || errors.Is(err, kv.ErrFull) {
 		record = nil
 	}
-	if text := string(record) + err.Error(); text != m.loggedError {
-		m.loggedError, m.loggedRun = text, false
+	text := string(record) + err.Error()
+	if text != m.loggedError {
+		m.loggedError = text
+		m.loggedRun = false
 		m.log.Error("a migration fails, and is tried again", "record", string(record), "error", err)
 	}
 	m.noteFailure(ctx, b, err, record)
 	return m.backoff
 }
 
+// logWait says why the migration does not go on, once for each reason.
 func (m *migrator) logWait(b migrationBatch) {
 	isOutdated := b.stage == format.StageOutdated
 	wait := fmt.Sprint(isOutdated, b.wait)
 	if wait == m.loggedWait {
 		return
 	}
-	m.loggedWait, m.loggedRun = wait, false
+	m.loggedWait = wait
+	m.loggedRun = false
 	switch {
 	case isOutdated:
 		m.log.Warn("a migration is outdated, because a release from before it has written; " +

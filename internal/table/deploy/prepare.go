@@ -24,6 +24,7 @@ const (
 	BuildWait = time.Second
 )
 
+// Prepare starts a program on a table, and returns when all indexes answer.
 func Prepare(ctx context.Context, n *kv.Node, t *table.Table) error {
 	return start(ctx, n, t, func(s *startup) error {
 		if err := s.repairKeys(ctx, s.toRepair); err != nil {
@@ -33,8 +34,11 @@ func Prepare(ctx context.Context, n *kv.Node, t *table.Table) error {
 	})
 }
 
+// PrepareInBackground is Prepare, but waits to the end only for the indexes on which writes rely.
+// The node goes on building the others.
 func PrepareInBackground(ctx context.Context, n *kv.Node, t *table.Table) error {
-	unique := slices.DeleteFunc(slices.Clone(t.Indexes), func(x *table.Index) bool { return !x.Unique })
+	unique := slices.DeleteFunc(slices.Clone(t.Indexes),
+		func(x *table.Index) bool { return !x.Unique })
 	return start(ctx, n, t, func(s *startup) error {
 		dropped, err := s.repairOrDropKeys(ctx)
 		if err != nil {
@@ -47,8 +51,11 @@ func PrepareInBackground(ctx context.Context, n *kv.Node, t *table.Table) error 
 	})
 }
 
-// completeInBackground returns the error of a build that ends within BuildWait.
-func completeInBackground(ctx context.Context, n *kv.Node, t *table.Table, dropped []*table.Index) error {
+// completeInBackground builds all indexes in the background of the node. It returns the error of a
+// build that ends within BuildWait.
+func completeInBackground(
+	ctx context.Context, n *kv.Node, t *table.Table, dropped []*table.Index,
+) error {
 	built := make(chan error, 1)
 	n.Go(func(ctx context.Context) {
 		err := CompleteAtLength(ctx, n, t, dropped)
@@ -71,7 +78,9 @@ func completeInBackground(ctx context.Context, n *kv.Node, t *table.Table, dropp
 
 // CompleteAtLength builds all indexes, however long the store is away in between. The start may
 // have been accepted by now, so after a failure it drops the unbuilt sums itself.
-func CompleteAtLength(ctx context.Context, n *kv.Node, t *table.Table, dropped []*table.Index) error {
+func CompleteAtLength(
+	ctx context.Context, n *kv.Node, t *table.Table, dropped []*table.Index,
+) error {
 	try := func() (err error) {
 		defer steps.RecoverAsError(&err)
 		for _, x := range dropped { // the start has left it to delete their keys
@@ -83,11 +92,16 @@ func CompleteAtLength(ctx context.Context, n *kv.Node, t *table.Table, dropped [
 	}
 	for {
 		err := try()
+		if err == nil {
+			return nil
+		}
 		if steps.IsFinal(err) {
 			return errors.Join(err, dropUnbuiltSums(ctx, n, t))
 		}
-		if wasDropped := errors.Is(err, table.ErrBuilding); err == nil || wasDropped ||
-			!steps.Sleep(ctx, SweepRest) {
+		if errors.Is(err, table.ErrBuilding) { // somebody has dropped the index
+			return err
+		}
+		if !steps.Sleep(ctx, SweepRest) {
 			return err
 		}
 	}
@@ -105,7 +119,7 @@ func (s *startup) register(ctx context.Context) error {
 	if err := s.checkOrder(ctx); err != nil {
 		return err
 	}
-	if err := s.clearTheWay(ctx); err != nil {
+	if err := s.undoFailedStarts(ctx); err != nil {
 		return err
 	}
 	if err := s.examineAfterKvctl(ctx); err != nil {
@@ -134,16 +148,16 @@ func (s *startup) register(ctx context.Context) error {
 	return nil
 }
 
-// examineAfterKvctl is examine, but kvctl may have written records that list other keys. Those count
-// only after the check that kvctl has requested.
+// examineAfterKvctl is examine, but kvctl may have written records that list other keys. Those
+// count only after the check that kvctl has requested.
 func (s *startup) examineAfterKvctl(ctx context.Context) error {
-	isRequested := func() bool {
+	kvctlWaits := func() bool {
 		requested, _ := isRequested(s.n.Reader(ctx), s.Table) // an error shows in examine
 		return requested
 	}
-	wasRequested := isRequested()
+	wasRequested := kvctlWaits()
 	err := s.examine(ctx)
-	if errors.Is(err, table.ErrSchema) && (wasRequested || isRequested()) {
+	if errors.Is(err, table.ErrSchema) && (wasRequested || kvctlWaits()) {
 		awaitCheck(ctx, s.n, s.Table)
 		return cmp.Or(ctx.Err(), s.examine(ctx))
 	}
@@ -163,7 +177,7 @@ func prepareAdditions(ctx context.Context, n *kv.Node, t *table.Table) error {
 	return nil
 }
 
-// complete is CompleteAll for a caller of Prepare, whose earlier steps have written.
+// complete is indexing.CompleteAll for a caller of Prepare, whose earlier steps have written.
 func complete(ctx context.Context, n *kv.Node, t *table.Table, indexes []*table.Index) error {
 	err := indexing.CompleteAll(ctx, n, t, indexes)
 	if steps.IsFinal(err) {
@@ -176,13 +190,18 @@ func complete(ctx context.Context, n *kv.Node, t *table.Table, indexes []*table.
 func dropUnbuiltSums(ctx context.Context, n *kv.Node, t *table.Table) error {
 	for _, x := range t.Indexes {
 		stored, err := steps.CurrentIndex(ctx, n, t, x.Name)
-		if err == nil && x.Sum && x.IsKindOf(stored) && !stored.Built {
-			err = steps.AdvanceIndex(ctx, n, t, stored, stored.AsDropped())
-			if err == nil {
-				err = indexing.DeleteIndexKeys(ctx, n, t, stored.AsDropped())
-			}
-		}
 		if err != nil {
+			return err
+		}
+		isUnbuiltSum := x.Sum && x.IsKindOf(stored) && !stored.Built
+		if !isUnbuiltSum {
+			continue
+		}
+		dropped := stored.AsDropped()
+		if err := steps.AdvanceIndex(ctx, n, t, stored, dropped); err != nil {
+			return err
+		}
+		if err := indexing.DeleteIndexKeys(ctx, n, t, dropped); err != nil {
 			return err
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
-// This file keeps a table's roster, which says which programs are running. Closing a node leaves its
-// entry, because the process may be restarting. So an entry goes when its nodes have started another
-// program, or have been silent for a minute beside one.
+// This file keeps a table's roster, which says which programs are running. Closing a node leaves
+// its entry, because the process may be restarting. So an entry goes when its nodes have started
+// another program, or have been silent for a minute beside one.
 //
 // Prepare first enters its program, and takes its node out of all other entries. Entries are
 // renewed only while there are several, so a service with one program writes nothing. A node that
@@ -43,18 +43,23 @@ type notes struct {
 	now    time.Time
 }
 
-// readNotes also returns the entries of the roster and the checks.
-func readNotes(r kv.Reader, t *table.Table) (_ *notes, stored []kv.Item, err error) {
-	found := &notes{}
+// readNotes reads a table's notes in one request. It also reports whether the roster is stored.
+func readNotes(r kv.Reader, t *table.Table) (_ *notes, hasRoster bool, _ error) {
 	key := t.Keys.Roster()
-	stored, err = r.GetMany([][]byte{key, t.Keys.Checks(), t.Keys.SchemaBeside(key)})
+	stored, err := r.GetMany([][]byte{key, t.Keys.Checks(), t.Keys.SchemaBeside(key)})
 	if err != nil {
-		return nil, nil, err
+		return nil, false, err
 	}
-	found.roster = format.DecodeRoster(stored[0].Value)
-	found.checks = format.DecodeChecks(stored[1].Value)
-	found.schema, err = t.ParseSchema(stored[2])
-	return found, stored, err
+	schema, err := t.ParseSchema(stored[2])
+	if err != nil {
+		return nil, false, err
+	}
+	found := &notes{
+		roster: format.DecodeRoster(stored[0].Value),
+		checks: format.DecodeChecks(stored[1].Value),
+		schema: schema,
+	}
+	return found, stored[0].Exists(), nil
 }
 
 // editNotes is editNotesIn with a transaction of its own.
@@ -66,23 +71,29 @@ func editNotes(ctx context.Context, n *kv.Node, t *table.Table, edit func(*kv.Tx
 	})
 }
 
-// editNotesIn brings the node's entries in the roster up to date, and lets edit change the notes. It
-// does nothing in a table that was deleted under a running program, so that nothing comes back.
+// editNotesIn brings the node's entries in the roster up to date, and lets edit change the notes.
+// It does nothing in a table that was deleted under a running program, so that nothing comes back.
 func editNotesIn(tx *kv.Tx, n *kv.Node, t *table.Table, edit func(*notes)) error {
-	all, stored, err := readNotes(tx, t)
+	all, hasRoster, err := readNotes(tx, t)
 	if err != nil {
 		return err
 	}
 	// This follows the read. So it has each declaration that the node has entered by then.
 	own, starting := UpkeepOf(n).entries(t.Name)
-	if !stored[0].Exists() && all.schema.Format == 0 && !starting {
-		if id, err := t.First(table.Peek(tx), table.Span{}); err != nil || id == "" {
+	mayBeDeleted := !hasRoster && all.schema.Format == 0 && !starting
+	if mayBeDeleted {
+		id, err := t.First(table.Peek(tx), table.Span{})
+		if err != nil {
 			return err
 		}
+		if id == "" {
+			return nil
+		}
 	}
-	rosterBefore, checksBefore := all.roster.Encode(), all.checks.Encode()
+	rosterBefore := all.roster.Encode()
+	checksBefore := all.checks.Encode()
 	all.now = tx.Now().UTC()
-	all.attend(n.Status().ID, own)
+	all.updateRoster(n.Status().ID, own)
 	edit(all)
 	// On a full store, others must still see that this program runs.
 	if value := all.roster.Encode(); !bytes.Equal(value, rosterBefore) {
@@ -94,16 +105,17 @@ func editNotesIn(tx *kv.Tx, n *kv.Node, t *table.Table, edit func(*notes)) error
 	return nil
 }
 
-// attend notes that a node runs some programs and no others, and takes out those that have ended.
-func (all *notes) attend(node string, own []rosterEntry) {
+// updateRoster notes that a node runs some programs and no others, and takes out those that have
+// ended.
+func (all *notes) updateRoster(node string, own []rosterEntry) {
 	r := &all.roster
-	if all.hasMissedLooks(node, own) { // the store may have been away for the others too
+	if all.isRenewalOverdue(node, own) { // the store may have been away for the others too
 		for i := range r.Programs {
 			r.Programs[i].Seen = all.now
 		}
 	}
 	for _, p := range own {
-		all.enter(node, p)
+		all.addProgram(node, p)
 	}
 	var kept []rosterEntry
 	for _, p := range r.Programs {
@@ -125,17 +137,22 @@ func (all *notes) attend(node string, own []rosterEntry) {
 	r.Programs = kept
 }
 
-// hasMissedLooks reports whether a node that is in the roster is overdue itself. The limit is half
-// of that for others, because they may have looked a while before it.
-func (all *notes) hasMissedLooks(node string, own []rosterEntry) bool {
+// isRenewalOverdue reports whether a node that is in the roster is overdue itself. The limit is
+// half of that for others, because they may have looked a while before it.
+func (all *notes) isRenewalOverdue(node string, own []rosterEntry) bool {
 	programs := all.roster.Programs
-	return len(programs) > 1 && slices.ContainsFunc(programs, func(p rosterEntry) bool {
+	if len(programs) <= 1 { // a program that is alone does not renew its entry
+		return false
+	}
+	return slices.ContainsFunc(programs, func(p rosterEntry) bool {
 		isListed := slices.Contains(p.Nodes, node) || slices.Contains(p.Nodes, "")
 		return isListed && slices.ContainsFunc(own, p.Is) && all.now.Sub(p.Seen) > SilenceLimit/2
 	})
 }
 
-func (all *notes) enter(node string, own rosterEntry) {
+// addProgram lists a node in the entry of a program, which it adds if there is none. In an entry
+// that is full, the empty name stands for all further nodes.
+func (all *notes) addProgram(node string, own rosterEntry) {
 	r := &all.roster
 	i := slices.IndexFunc(r.Programs, own.Is)
 	if i < 0 {
@@ -143,7 +160,8 @@ func (all *notes) enter(node string, own rosterEntry) {
 			r.Programs[0].Seen = all.now
 		}
 		own.Seen = all.now
-		i, r.Programs = len(r.Programs), append(r.Programs, own)
+		i = len(r.Programs)
+		r.Programs = append(r.Programs, own)
 	}
 	p := &r.Programs[i]
 	switch {

@@ -9,17 +9,17 @@ import (
 func TestTheRosterStaysSmallAndForgetsNoNode(t *testing.T) {
 	all, old, next := notes{now: time.Now()}, rosterEntry{Executable: "old"}, rosterEntry{}
 	for i := range 3 * maxNodes {
-		all.attend(fmt.Sprint(i), []rosterEntry{old})
+		all.updateRoster(fmt.Sprint(i), []rosterEntry{old})
 	}
 	for i := range maxNodes + 1 {
-		all.attend(fmt.Sprint(i), []rosterEntry{next})
+		all.updateRoster(fmt.Sprint(i), []rosterEntry{next})
 	}
 	if got := all.roster.Programs; len(got) != 2 || len(got[0].Nodes) != 1 {
 		t.Fatalf("got %v, want both programs, and one name for the old nodes that are left", got)
 	}
 	for range SilenceLimit/LookEvery + 1 {
 		all.now = all.now.Add(LookEvery)
-		all.attend("0", []rosterEntry{next})
+		all.updateRoster("0", []rosterEntry{next})
 	}
 	if len(all.roster.Programs) != 1 {
 		t.Errorf("got %v after the old program's silence", all.roster.Programs)
@@ -31,12 +31,12 @@ func TestAnOutageEndsNoProgram(t *testing.T) {
 	for _, outage := range []time.Duration{SilenceLimit - time.Second, time.Hour} {
 		for first := range programs {
 			all := notes{now: time.Now(), roster: roster{Shortens: "new"}}
-			all.attend("canary", programs["canary"])
-			all.attend("old", programs["old"])
+			all.updateRoster("canary", programs["canary"])
+			all.updateRoster("old", programs["old"])
 			all.now = all.now.Add(LookEvery - time.Second)
-			all.attend(first, programs[first])
+			all.updateRoster(first, programs[first])
 			all.now = all.now.Add(outage)
-			all.attend(first, programs[first])
+			all.updateRoster(first, programs[first])
 			if len(all.roster.Programs) != 2 || all.roster.Shortens != "new" {
 				t.Errorf("got %+v when %s looks first after %v", all.roster, first, outage)
 			}

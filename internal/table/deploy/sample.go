@@ -41,9 +41,11 @@ type sample struct {
 
 // takeSample reads as many records as the build's age and the node's budget call for.
 func (s *suspicion) takeSample(ctx context.Context) (*sample, error) {
-	spent, size := &UpkeepOf(s.n).Sampled, KnownSample
+	spent := &UpkeepOf(s.n).Sampled
+	size := KnownSample
 	if s.isNew {
-		size = min(max((SampleBudget-int(spent.Load()))/2, SmallSample), largeSample)
+		left := SampleBudget - int(spent.Load())
+		size = min(max(left/2, SmallSample), largeSample)
 	}
 	var found *sample
 	err := steps.Persist(ctx, func() error {
@@ -73,8 +75,11 @@ func (s *suspicion) readEnds(ctx context.Context, size int, found *sample) error
 		if order > 0 {
 			break
 		}
-		if err := s.addTo(found, low.Item); err != nil || order == 0 {
+		if err := s.addTo(found, low.Item); err != nil {
 			return err
+		}
+		if order == 0 { // both ends have reached the same record
+			return nil
 		}
 		if err := s.addTo(found, high.Item); err != nil {
 			return err
@@ -83,11 +88,13 @@ func (s *suspicion) readEnds(ctx context.Context, size int, found *sample) error
 	return ctx.Err()
 }
 
+// scanned is what a scan yields.
 type scanned struct {
 	kv.Item
 	err error
 }
 
+// scanInto sends the table's records to a channel until ctx ends, and then closes that.
 func (s *suspicion) scanInto(ctx context.Context, to chan<- scanned, opts ...kv.ScanOption) {
 	defer close(to)
 	for it, err := range s.n.Reader(ctx).Scan([]byte(s.Keys.Records()), opts...) {

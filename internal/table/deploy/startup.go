@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,9 +46,10 @@ type startup struct {
 
 var _ trial.Step = (*startup)(nil)
 
-// start makes all writers keep the table's indexes, calls build, and has the start accepted: by the
-// host if that is starting its parts with ctx, and otherwise at once.
-func start(ctx context.Context, n *kv.Node, t *table.Table, build func(*startup) error) (err error) {
+// start runs one startup of a table, and takes it back if it fails for good or panics.
+func start(
+	ctx context.Context, n *kv.Node, t *table.Table, buildIndexes func(*startup) error,
+) (err error) {
 	if err := checkDeclaredOnce(ctx, t); err != nil {
 		return err
 	}
@@ -68,16 +68,28 @@ func start(ctx context.Context, n *kv.Node, t *table.Table, build func(*startup)
 			trial.Join(ctx, n, interrupted{s})
 		}
 	}()
-	if err = s.register(ctx); err == nil {
-		err = build(s)
-	}
-	if err == nil && !trial.Join(ctx, n, s) {
-		if err = unlessFull(steps.Transact(ctx, n, s.Accept)); err == nil {
-			s.Accepted(ctx)
-		}
-	}
+	err = s.run(ctx, buildIndexes)
 	panicked = false
 	return err
+}
+
+// run makes all writers keep the table's indexes, calls buildIndexes, and has the start accepted:
+// by the host if that is starting its parts with ctx, and otherwise at once.
+func (s *startup) run(ctx context.Context, buildIndexes func(*startup) error) error {
+	if err := s.register(ctx); err != nil {
+		return err
+	}
+	if err := buildIndexes(s); err != nil {
+		return err
+	}
+	if trial.Join(ctx, s.n, s) {
+		return nil
+	}
+	if err := unlessFull(steps.Transact(ctx, s.n, s.Accept)); err != nil {
+		return err
+	}
+	s.Accepted(ctx)
+	return nil
 }
 
 // checkDeclaredOnce refuses a second declaration of the table among the parts of one start. Only
@@ -102,7 +114,8 @@ type interrupted struct{ *startup }
 func (interrupted) Accept(*kv.Tx) error      { return nil }
 func (interrupted) Accepted(context.Context) {}
 
-// unlessFull is for a note that a program must be able to start without, to delete something.
+// unlessFull drops kv.ErrFull. A program must be able to start on a full store, to delete
+// something.
 func unlessFull(err error) error {
 	if errors.Is(err, kv.ErrFull) {
 		return nil
@@ -161,8 +174,11 @@ func (s *startup) Accept(tx *kv.Tx) error {
 	}
 	var lost error
 	err = editNotesIn(tx, s.n, s.Table, func(all *notes) { lost = s.endTrials(all) })
-	if err := cmp.Or(err, lost); err != nil {
+	if err != nil {
 		return err
+	}
+	if lost != nil {
+		return lost
 	}
 	stored, err := table.LookUp(tx, s.Keys.Accepted())
 	if err != nil {
@@ -193,24 +209,27 @@ func (s *startup) Accepted(ctx context.Context) {
 			"table", s.Name, "error", err)
 	}
 	if s.isCheckUrgent {
-		// This matters only if the build has checked before. A store that is full must not stop it.
+		// This matters only if the build has checked before. A full store must not stop it.
 		_ = editNotes(ctx, s.n, s.Table, func(_ *kv.Tx, all *notes) {
-			all.attendChecks(s.entry.Build()).Doubted = all.now
+			all.registerBuild(s.entry.Build()).Doubted = all.now
 		})
 	}
 	s.startMigrations(ctx, superseded)
 }
 
-// resume makes the program's type current again, as a restart would. The program that has followed
-// it may have been a canary, and the next release then builds on this one.
-func (s *startup) resume(ctx context.Context) error {
+// makeTypeCurrent makes the program's type current again, as a restart would. The program that has
+// followed it may have been a canary, and the next release then builds on this one.
+func (s *startup) makeTypeCurrent(ctx context.Context) error {
 	return s.n.Transact(ctx, func(tx *kv.Tx) error {
 		accepted, _, err := ReadAccepted(tx, s.Table)
-		if err == nil && accepted.Has(s.ownType) && !accepted.IsCurrent(s.ownType) {
+		if err != nil {
+			return err
+		}
+		if accepted.Has(s.ownType) && !accepted.IsCurrent(s.ownType) {
 			accepted.Start(s.ownType, nil)
 			tx.Set(s.Keys.Accepted(), accepted.Encode(), kv.Reserved())
 		}
-		return err
+		return nil
 	})
 }
 
@@ -219,7 +238,8 @@ func (s *startup) TakeBack(ctx context.Context) {
 	UpkeepOf(s.n).giveUp(s)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackLimit)
 	defer cancel()
-	if err := takeBackAbandoned(ctx, s.n, s.Table); err != nil && s.trials != nil {
+	err := takeBackAbandoned(ctx, s.n, s.Table)
+	if err != nil && s.trials != nil {
 		hook.NodeOf(s.n).Logger().Warn("a failed start could not take back all that it had built; "+
 			"the next Prepare does", "table", s.Name, "indexes", s.trials, "error", err)
 	}
@@ -235,8 +255,10 @@ func ReadAccepted(r kv.Reader, t *table.Table) (a format.Accepted, _ format.Type
 	if err != nil {
 		return a, types, err
 	}
-	if a, err = format.DecodeAccepted(it.Value); err != nil {
-		return a, types, fmt.Errorf("%w: %w; delete the key %q", table.ErrSchema, err, t.Keys.Accepted())
+	a, err = format.DecodeAccepted(it.Value)
+	if err != nil {
+		return a, types, fmt.Errorf("%w: %w; delete the key %q",
+			table.ErrSchema, err, t.Keys.Accepted())
 	}
 	a.Adopt(types)
 	return a, types, nil

@@ -71,11 +71,13 @@ func (s *startup) examine(ctx context.Context) error {
 	}
 	s.RememberTypes(sus.types)
 	for _, x := range s.Indexes {
-		if stored := sus.schema.Named(x.Name); stored.Kept() && !x.IsKindOf(stored) {
+		stored := sus.schema.Named(x.Name)
+		if stored.Kept() && !x.IsKindOf(stored) {
 			return indexing.OtherKindError(x)
 		}
 	}
-	sus.doubts, sus.upgrade = accepted.Doubts(s.ownType), accepted.ChangesUpgrade(s.ownType)
+	sus.doubts = accepted.Doubts(s.ownType)
+	sus.upgrade = accepted.ChangesUpgrade(s.ownType)
 	for _, d := range sus.doubts {
 		if p := jsonvalue.NewProbe(d); p != nil {
 			sus.probes = append(sus.probes, p)
@@ -86,12 +88,13 @@ func (s *startup) examine(ctx context.Context) error {
 		return err
 	}
 	if !accepted.Has(s.ownType) && found.decoded == 0 && found.undecodable != nil {
-		return sus.cannotDecode(found.undecodable)
+		return sus.undecodableError(found.undecodable)
 	}
 	if sus.doubts != nil || sus.upgrade {
 		s.cleared = sus.doubts
 		const work = "compare the records with a changed declaration"
-		if err := steps.ScanRecords(ctx, s.n, s.Table, work, steps.FullSpeed, sus.test); err != nil {
+		err := steps.ScanRecords(ctx, s.n, s.Table, work, steps.FullSpeed, sus.checkRecord)
+		if err != nil {
 			return err
 		}
 	}
@@ -105,8 +108,8 @@ func (s *startup) examine(ctx context.Context) error {
 	return nil
 }
 
-// test fails if a record confirms the suspicion.
-func (s *suspicion) test(rec *format.Record) error {
+// checkRecord fails if a record confirms the suspicion.
+func (s *suspicion) checkRecord(rec *format.Record) error {
 	if rec.Version > s.Options.Version {
 		return nil
 	}
@@ -115,11 +118,11 @@ func (s *suspicion) test(rec *format.Record) error {
 			continue
 		}
 		if e, confirms := p.Examine(rec.Data); confirms {
-			return s.misread(rec, e)
+			return s.misreadError(rec, e)
 		}
 	}
 	if err := s.DecodeInto(s.value, rec); err != nil {
-		return s.cannotDecode(err)
+		return s.undecodableError(err)
 	}
 	if !s.upgrade || rec.Version == s.Options.Version {
 		return nil
@@ -138,7 +141,8 @@ func (s *suspicion) test(rec *format.Record) error {
 	return nil
 }
 
-func (s *suspicion) cannotDecode(err error) error {
+// undecodableError adds the changed fields and the remedy to the error of a record's decoding.
+func (s *suspicion) undecodableError(err error) error {
 	var changed []string
 	for _, d := range s.doubts {
 		changed = union(changed, d.Changed...)
@@ -150,15 +154,16 @@ func (s *suspicion) cannotDecode(err error) error {
 		"Options.Version, or change or delete them", err)
 }
 
-func (s *suspicion) misread(rec *format.Record, e jsonvalue.Evidence) error {
+// misreadError refuses a type that would decode a record, but as another value.
+func (s *suspicion) misreadError(rec *format.Record, e jsonvalue.Evidence) error {
 	if e.Lacks == "" {
 		return fmt.Errorf("%w: record %q of table %q holds something in the field %q, which this "+
 			"program %s, and so would read as another value; raise Options.Version, and convert "+
 			"it with Options.Upgrade", table.ErrSchema, rec.ID, s.Name, e.Holds, e.Change)
 	}
 	return fmt.Errorf("%w: record %q of table %q holds something in the field %q, which this "+
-		"program drops, and lacks %q, which it adds and would read as zero; if that is a renaming, "+
-		"keep the stored name in a json tag, or give a higher Options.Version an Upgrade; if the "+
-		"two changes are unrelated, deploy one of them first",
+		"program drops, and lacks %q, which it adds and would read as zero; if that is a "+
+		"renaming, keep the stored name in a json tag, or give a higher Options.Version an "+
+		"Upgrade; if the two changes are unrelated, deploy one of them first",
 		table.ErrSchema, rec.ID, s.Name, e.Holds, e.Lacks)
 }

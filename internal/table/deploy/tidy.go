@@ -10,10 +10,11 @@ import (
 	"github.com/hessonite/kv/internal/table/steps"
 )
 
-// TidyEvery is the time between two removals of empty counters. Their keys may name a person who was
-// erased, and the promise is a day. The rest of that is for a slow pass, and for restarts.
+// TidyEvery is the time between two removals of empty counters. Their keys may name a person who
+// was erased, and the promise is a day. The rest of that is for a slow pass, and for restarts.
 const TidyEvery = 12 * time.Hour
 
+// isTidyDue reports whether it is time to remove the empty counters of the table's sums.
 func (all *notes) isTidyDue() bool {
 	return all.schema.HasSum() && all.now.Sub(all.roster.Tidied) >= TidyEvery
 }
@@ -24,11 +25,15 @@ func tidySums(ctx context.Context, n *kv.Node, t *table.Table) {
 	if err != nil {
 		return
 	}
-	if before.now = n.Now().UTC(); !before.isTidyDue() { // another process has done it meanwhile
+	before.now = n.Now().UTC()
+	if !before.isTidyDue() { // another process has done it meanwhile
 		return
 	}
 	for _, x := range before.schema.Indexes {
-		if x.Sum && x.Kept() && indexing.TidySum(ctx, n, t, x.Name, steps.LowPriority) != nil {
+		if !x.Sum || !x.Kept() {
+			continue
+		}
+		if err := indexing.TidySum(ctx, n, t, x.Name, steps.LowPriority); err != nil {
 			return
 		}
 	}

@@ -32,12 +32,13 @@ import (
 // still starting. A bare Prepare whose context ends counts as killed, so that the next call
 // continues its build.
 
-// draftOf stands for the function of an index.
+// draftOf returns a hash that stands for the function of an index in this build.
 func (s *startup) draftOf(x *table.Index) string {
 	return format.HashOf(s.entry.Executable, x.Declaration().Label())
 }
 
-// noteTrials comes before the indexes are registered.
+// noteTrials enters the start's trials and drafts into the roster. It must come before the indexes
+// are registered.
 func (s *startup) noteTrials(_ *kv.Tx, all *notes) {
 	r := &all.roster
 	s.trials = nil
@@ -91,18 +92,23 @@ func (all *notes) abandonedTrial() string {
 // takeBackAbandoned ends the uniqueness, and drops the sums, of all abandoned trials.
 func takeBackAbandoned(ctx context.Context, n *kv.Node, t *table.Table) error {
 	var sums []format.Index
-	for more := true; more; {
+	for {
+		var abandoned string
 		var next format.Index
 		err := steps.Transact(ctx, n, func(tx *kv.Tx) error {
-			more, next = false, format.Index{}
+			abandoned = "" // an earlier run may have found one
 			return editNotesIn(tx, n, t, func(all *notes) {
-				if name := all.abandonedTrial(); name != "" {
-					more, next = true, takeBackTrial(tx, t, all, name)
+				abandoned = all.abandonedTrial()
+				if abandoned != "" {
+					next = takeBackTrial(tx, t, all, abandoned)
 				}
 			})
 		})
 		if err != nil {
 			return err
+		}
+		if abandoned == "" {
+			break
 		}
 		if next.Dropped {
 			sums = append(sums, next)
@@ -117,7 +123,8 @@ func takeBackAbandoned(ctx context.Context, n *kv.Node, t *table.Table) error {
 	return nil
 }
 
-// takeBackTrial returns the index as the schema has it afterwards.
+// takeBackTrial drops a sum, or ends the uniqueness of an index. It returns the index as the schema
+// has it afterwards.
 func takeBackTrial(tx *kv.Tx, t *table.Table, all *notes, name string) format.Index {
 	r := &all.roster
 	r.Trials = slices.DeleteFunc(r.Trials, func(other string) bool { return other == name })
@@ -126,35 +133,45 @@ func takeBackTrial(tx *kv.Tx, t *table.Table, all *notes, name string) format.In
 	if stored.Sum {
 		next = stored.AsDropped()
 	}
-	next.Unique, next.Claimed = false, false
+	next.Unique = false
+	next.Claimed = false
 	if next != stored {
 		t.Keys.Replace(tx, all.schema, stored, next)
 	}
 	return next
 }
 
-// clearTheWay enters the program into the roster, and undoes what failed starts have left. If the
-// program lacks a unique index that is on trial, it waits to see whether that start has died.
-func (s *startup) clearTheWay(ctx context.Context) error {
-	for began := clock.Start(); ; {
+// undoFailedStarts enters the program into the roster, and undoes what failed starts have left. If
+// the program lacks a unique index that is on trial, it waits to see whether that start has died.
+func (s *startup) undoFailedStarts(ctx context.Context) error {
+	lacksUnique := func(x format.Index) bool {
+		return x.Kept() && x.Unique && s.IndexNamed(x.Name) == nil
+	}
+	began := clock.Start()
+	for {
 		if err := unlessFull(takeBackAbandoned(ctx, s.n, s.Table)); err != nil {
 			return err
 		}
 		var all *notes
-		if err := steps.Persist(ctx, func() (err error) {
+		err := steps.Persist(ctx, func() (err error) {
 			all, _, err = readNotes(s.n.Reader(ctx, kv.Linearizable()), s.Table)
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(all.schema.Indexes,
-			func(x format.Index) bool { return x.Kept() && x.Unique && s.IndexNamed(x.Name) == nil })
+		i := slices.IndexFunc(all.schema.Indexes, lacksUnique)
 		if i < 0 {
 			return s.dropOtherDrafts(ctx, all)
 		}
 		name := all.schema.Indexes[i].Name
-		if !slices.Contains(all.roster.Trials, name) || began.Elapsed() > SilenceLimit+LookEvery ||
-			!steps.Sleep(ctx, SweepRest) {
+		isOnTrial := slices.Contains(all.roster.Trials, name)
+		// By then, a start that has died has left the roster.
+		hasWaitedEnough := began.Elapsed() > SilenceLimit+LookEvery
+		if !isOnTrial || hasWaitedEnough {
+			return table.LacksUniqueError(s.Name, name)
+		}
+		if !steps.Sleep(ctx, SweepRest) {
 			return table.LacksUniqueError(s.Name, name)
 		}
 	}
@@ -171,11 +188,13 @@ func (s *startup) dropOtherDrafts(ctx context.Context, all *notes) error {
 		if !isOther(all) {
 			continue
 		}
-		if err := s.edit(ctx, func(tx *kv.Tx, all *notes) {
-			if stored := all.schema.Named(x.Name); isOther(all) {
+		err := s.edit(ctx, func(tx *kv.Tx, all *notes) {
+			if isOther(all) {
+				stored := all.schema.Named(x.Name)
 				s.Keys.Replace(tx, all.schema, stored, stored.AsDropped())
 			}
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}
