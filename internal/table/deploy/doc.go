@@ -13,7 +13,7 @@
 //
 // After the start, these run in the background of the node:
 //
-//	upkeep.go, roster.go     which programs run, and which work is due
+//	upkeep*.go, roster.go    which programs run, and which work is due
 //	check*.go, tidy.go       Check, and the checks that nobody has asked for
 //	migration*.go            migrations
 //	sweeper.go               the wait for marks, and for kvctl (kvctl_request.go)

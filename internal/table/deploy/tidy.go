@@ -20,22 +20,22 @@ func (all *notes) isTidyDue() bool {
 }
 
 // tidySums tidies all stored sums, also those that the program lacks. After an error it stays due.
-func tidySums(ctx context.Context, n *kv.Node, t *table.Table) {
+func tidySums(ctx context.Context, n *kv.Node, t *table.Table) error {
 	before, _, err := readNotes(n.Reader(ctx), t)
 	if err != nil {
-		return
+		return err
 	}
 	before.now = n.Now().UTC()
 	if !before.isTidyDue() { // another process has done it meanwhile
-		return
+		return nil
 	}
 	for _, x := range before.schema.Indexes {
 		if !x.Sum || !x.Kept() {
 			continue
 		}
 		if err := indexing.TidySum(ctx, n, t, x.Name, steps.LowPriority); err != nil {
-			return
+			return err
 		}
 	}
-	_ = editNotes(ctx, n, t, func(_ *kv.Tx, all *notes) { all.roster.Tidied = before.now })
+	return editNotes(ctx, n, t, func(_ *kv.Tx, all *notes) { all.roster.Tidied = before.now })
 }
