@@ -111,11 +111,12 @@ func TestCheckFindsEachFault(t *testing.T) {
 					}))
 					write := func(int) {
 						i := 10 + random.IntN(320)
-						if err := n.Transact(ctx, func(tx *kv.Tx) error {
+						err := n.Transact(ctx, func(tx *kv.Tx) error {
 							return errors.Join(users.Delete(tx, K(fmt.Sprintf("u%05d", i+1))),
 								users.Put(tx, user{ID: fmt.Sprintf("u%05d", i), Age: 1 + i*i%89,
 									Email: fmt.Sprint(random.Uint64(), "@y")}))
-						}); err != nil {
+						})
+						if err != nil {
 							t.Error(err)
 						}
 					}

@@ -63,14 +63,15 @@ func Example_listScreen() {
 	if err := errors.Join(people.Prepare(ctx, n), members.Prepare(ctx, n)); err != nil {
 		log.Fatal(err)
 	}
-	if err := n.Transact(ctx, func(tx *kv.Tx) (err error) {
+	err = n.Transact(ctx, func(tx *kv.Tx) (err error) {
 		for no, name := range []string{"Mary Major", "Ann Marsh", "Bob Brown", "Mark Minor"} {
 			joined := time.Date(2026, time.March, 1+no, 0, 0, 0, 0, time.UTC)
 			err = errors.Join(err, people.Put(tx, Person{"acme", no, name, "active", "Oslo", joined}),
 				members.Put(tx, Member{"acme", 1 + no/3, no}))
 		}
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		log.Fatal(err)
 	}
 	f := Form{Org: "acme", Words: "mar", Status: "active", List: 1,

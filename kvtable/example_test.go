@@ -116,9 +116,10 @@ func ExampleTable_Load() {
 	defer n.Close()
 
 	oldUsers := kvtable.New("people", func(u User) kvtable.Key { return kvtable.K(u.Team, u.ID) })
-	if err := errors.Join(users.Prepare(ctx, n), n.Transact(ctx, func(tx *kv.Tx) error {
+	err = errors.Join(users.Prepare(ctx, n), n.Transact(ctx, func(tx *kv.Tx) error {
 		return oldUsers.Insert(tx, User{Team: "red", ID: "ann", Credit: 5})
-	})); err != nil {
+	}))
+	if err != nil {
 		log.Fatal(err)
 	}
 

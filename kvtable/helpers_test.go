@@ -56,12 +56,13 @@ func is(t testing.TB, err, want error) {
 
 func put[T any](t testing.TB, n *kv.Node, table *Table[T], values ...T) error {
 	for some := range slices.Chunk(values, 500) {
-		if err := n.Transact(t.Context(), func(tx *kv.Tx) (err error) {
+		err := n.Transact(t.Context(), func(tx *kv.Tx) (err error) {
 			for _, v := range some {
 				err = errors.Join(err, table.Put(tx, v))
 			}
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -72,10 +72,11 @@ func besideWriter(b *testing.B, n *kv.Node, orders *Table[order], name string, w
 	writing.Go(func() {
 		for !stop.Load() {
 			began, id := time.Now(), K(rand.N(*costRecords))
-			if err := n.Transact(b.Context(), func(tx *kv.Tx) error {
+			err := n.Transact(b.Context(), func(tx *kv.Tx) error {
 				_, err := orders.Update(tx, id, func(o *order) error { o.Cents++; return nil })
 				return err
-			}); err != nil {
+			})
+			if err != nil {
 				b.Errorf("beside %s: %v", name, err)
 			}
 			times = append(times, time.Since(began))

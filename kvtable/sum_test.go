@@ -294,14 +294,15 @@ func TestWritersOfOneSumDoNotConflict(t *testing.T) {
 			for i := range writers {
 				n := c.Node(i % 2)
 				wg.Go(func() {
-					if err := n.Transact(t.Context(), func(tx *kv.Tx) error {
+					err := n.Transact(t.Context(), func(tx *kv.Tx) error {
 						err := users.Insert(tx, user{fmt.Sprint(i), "red", i, nil})
 						if runs.Add(1) == writers {
 							close(allIn)
 						}
 						<-allIn
 						return err
-					}); err != nil {
+					})
+					if err != nil {
 						t.Error(err)
 					}
 				})
