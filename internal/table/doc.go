@@ -9,6 +9,7 @@
 //	value.go, unknown.go       from a value to its bytes and back, without losing a field
 //	schema.go, marks.go        which indexes are stored, and which records they may lack
 //	span.go, index.go, link.go the ranges of keys that the other packages walk
+//	query.go                   Query, and the walk of a table; plans are in package query
 //	moment.go                  how the reads of a call come to be of one moment
 //
 // It opens no transaction that writes, and starts no goroutine. Of the packages below this
@@ -18,7 +19,7 @@
 //	steps     long work in small transactions, and Load
 //	cascade   deletions that obey references
 //	indexing  builds, audits and repairs of stored indexes
-//	orders    kvctl's edits, deletions and reviews
+//	orders    what kvctl orders: edits, deletions and reviews
 //	deploy    starts, rosters, background checks and migrations
 //
 // Key, Query, Options, Total and TakenError each have a public twin in kvtable, which has their

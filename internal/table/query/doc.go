@@ -1,7 +1,7 @@
 // Package query plans and runs the queries of tables: List, All and Count, and the reads of sums.
 //
 // A [Selection] says which records a query wants, and in which order. Each run makes a plan of it.
-// plan.go has the two ways that a plan can take, and plan.find chooses between them.
+// plan.find, in plan.go, chooses between walking (plan_walk.go) and gathering (plan_gather.go).
 //
 //	selection*.go  the chain of a selection, its checks, and the calls that run it
 //	plan*.go       one run: its conditions, its order, and the reads that it takes
