@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/hessonite/kv/internal/record"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/badger/cache"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
+	"github.com/hessonite/kv/internal/storage/record"
 )
 
 // loadKeys is how many keys the loads of the model choose from. They repeat within one load.
