@@ -40,6 +40,9 @@ func inWard(t *testing.T, adjust func(int, *kvhost.Options), f func(*testing.T, 
 // time of the last one.
 func (w ward) write(through int, length time.Duration) (longest, last time.Duration) {
 	w.t.Helper()
+	// In virtual time, each look of the primary could otherwise fall on the very instant at which
+	// a write begins. The healthy replica then seems to lag too, or not, as the goroutines run.
+	time.Sleep(time.Microsecond)
 	for began := time.Now(); time.Since(began) < length; {
 		asked := time.Now()
 		err := w.Node(through).Set(w.t.Context(), sickKey, nil)
