@@ -1,4 +1,4 @@
-package backupset_test
+package apitest
 
 import (
 	"errors"
