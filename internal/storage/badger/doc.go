@@ -102,8 +102,8 @@
 // To keep the stats exact, the engine has to know what each change replaces. It remembers the
 // size and expiry of entries, up to a limit (cache.States). Any other key has to be looked
 // up: by the caller, under the shard's lock (Current, Sight), or else when it is stored. After many
-// lookups, a pass reads all keys if they fit (known.go). From then on no write needs a lookup. The
-// stats also list the keys of intents and decisions (txnkeys.go).
+// lookups in a shard, a pass reads its keys (known.go). From then on no write there needs a lookup.
+// The stats also list the keys of intents and decisions (txnkeys.go).
 //
 // No write may skip that lookup and leave the counts to be corrected later:
 //

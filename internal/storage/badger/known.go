@@ -36,18 +36,42 @@ func (c *content) keyCount() (all, hidden int64) {
 	return all, hidden
 }
 
-// learnIfDue makes the state cache complete if that is worth it. The sweeper calls it.
+// learnIfDue makes the state cache complete for the shards in which that is worth it. The sweeper
+// calls it.
 func (e *Engine) learnIfDue() {
-	if all, hidden := e.cur.Load().keyCount(); !e.known.WantsPass(all - hidden) {
-		return
-	}
-	if err := e.known.Pass(e.eachKnown); err != nil {
-		e.log.Debug("cannot read all keys: writes look them up", "dir", e.o.Dir, "error", err)
+	for _, s := range e.shardsToLearn() {
+		if err := e.learn(s); err != nil {
+			e.log.Debug("cannot read the keys of a shard: writes look them up", "dir", e.o.Dir,
+				"shard", s, "error", err)
+			return
+		}
 	}
 }
 
-// eachKnown calls f with each key that belongs into the state cache.
-func (e *Engine) eachKnown(f func(key []byte, st layout.State)) error {
+// shardsToLearn returns none unless all keys fit. Otherwise each pass would displace another's.
+func (e *Engine) shardsToLearn() (due []cluster.Shard) {
+	c := e.cur.Load()
+	if all, hidden := c.keyCount(); !e.known.Fits(all - hidden) {
+		return nil
+	}
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	for i := range c.stats.Shards {
+		sh := &c.stats.Shards[i]
+		if e.known.WantsPass(cluster.Shard(i), sh.Entries+sh.Tombstones-sh.Hidden.Count) {
+			due = append(due, cluster.Shard(i))
+		}
+	}
+	return due
+}
+
+// learn gives the state cache all keys of a shard.
+func (e *Engine) learn(s cluster.Shard) error {
+	return e.known.Pass(s, func(add func([]byte, layout.State)) error { return e.eachKnown(s, add) })
+}
+
+// eachKnown calls f with each key of a shard that belongs into the state cache.
+func (e *Engine) eachKnown(s cluster.Shard, f func(key []byte, st layout.State)) error {
 	c, err := e.use()
 	if err != nil {
 		return err
@@ -55,17 +79,16 @@ func (e *Engine) eachKnown(f func(key []byte, st layout.State)) error {
 	defer c.release()
 	var others yield.Turn
 	var part statePart
-	for s := range cluster.NumShards {
-		for from := layout.ShardFirst(cluster.Shard(s)); from != nil; {
-			if e.closed.Load() {
-				return errQuit
-			}
-			if from, err = part.read(c, cluster.Shard(s), from, &others); err != nil {
-				return err
-			}
-			for i, key := range part.keys {
-				f(key, part.states[i])
-			}
+	for from := layout.ShardFirst(s); from != nil; {
+		if e.closed.Load() {
+			return errQuit
+		}
+		from, err = part.read(c, s, from, &others)
+		if err != nil {
+			return err
+		}
+		for i, key := range part.keys {
+			f(key, part.states[i])
 		}
 	}
 	return nil

@@ -97,33 +97,67 @@ func TestIdleness(t *testing.T) {
 	}
 }
 
-// After a restart, writes look their keys up until that has cost as much as a pass over all keys.
-// From then on all keys are known, and so are those that are absent.
+// After a restart, writes look their keys up until that has cost as much as a pass over their
+// shard. That pass follows at once. From then on all keys of the shard are known, and so are those
+// that are absent. Other shards are not read.
 func TestKnownAfterLookups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const keys = 4000
 		o := Options{Dir: t.TempDir(), MinFree: -1, Node: "node"}
-		s, lsn := script{seed: 1, keys: 1000}, cluster.LSN(0)
-		e := openAt(t, o)
-		write := func(n int) {
-			for range n {
-				lsn++
-				check(t, s.apply(e, lsn))
-			}
-			check(t, e.Flush(t.Context()))
-			time.Sleep(2 * renewEvery)
+		e, lsn := openAt(t, o), cluster.LSN(0)
+		keyOf := func(tag string, i int) (cluster.Slot, []byte) {
+			return cluster.KeySlot([]byte(tag)), fmt.Append(nil, tag, i)
 		}
-		write(500)
+		write := func(tag string, count int) {
+			lsn++
+			recs := make([]record.Record, count)
+			for i := range recs {
+				slot, key := keyOf(tag, i)
+				recs[i] = record.Record{LSN: lsn, Slot: slot, Key: key, Value: key}
+			}
+			e.Lock(recs[0].Slot.Shard())
+			check(t, e.Apply(lsn, recs))
+			e.Unlock(recs[0].Slot.Shard())
+			check(t, e.Flush(t.Context()))
+		}
+		kindOf := func(tag string, i int) layout.Kind {
+			synctest.Wait()
+			slot, key := keyOf(tag, i)
+			return e.known.Peek(layout.Key(nil, slot, key)).Kind
+		}
+		write("{a}", keys)
+		write("{b}", keys)
 		check(t, e.Close())
 		e = openTest(t, o)
-		absent := layout.Key(nil, 0, []byte("absent"))
-		if write(5); e.known.Get(absent).Kind != layout.KindUnknown {
+
+		write("{a}", 5)
+		time.Sleep(2 * renewEvery)
+		if kindOf("{a}", keys-1) != layout.KindUnknown {
 			t.Error("a few lookups have caused a pass")
 		}
-		write(100)
-		if n := knownKeys(t, e, s.keys); n != s.keys {
-			t.Errorf("%d of %d keys are known", n, s.keys)
+		write("{a}", keys/2)
+		if kindOf("{a}", keys-1) != layout.KindEntry || kindOf("{a}", keys) != layout.KindNone {
+			t.Error("many lookups have not caused a pass at once")
+		}
+		if kindOf("{b}", 0) != layout.KindUnknown {
+			t.Error("the lookups in one shard have caused a pass over another")
+		}
+		write("{b}", keys/6) // too few to wake the sweeper
+		time.Sleep(2 * renewEvery)
+		if kindOf("{b}", keys-1) != layout.KindEntry {
+			t.Error("the sweeper has not made the pass in its turn")
 		}
 	})
+}
+
+// learnAll makes a pass over each shard.
+func learnAll(e *Engine) error {
+	for s := range cluster.NumShards {
+		if err := e.learn(cluster.Shard(s)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // knownKeys verifies what the state cache says about the keys of a script, and returns of how many
@@ -158,11 +192,11 @@ func TestKnownBesideWrites(t *testing.T) {
 		t.Logf("seed %d", s.seed)
 		e := openAt(t, Options{InMemory: true})
 		t.Cleanup(func() { check(t, e.Close()) })
-		check(t, e.do(func(*content) error { e.known = cache.NewStates(bytes); return nil }))
+		e.known.Limit(bytes)
 		for range testkit.BySize(3, 3, 100) {
 			e.known.Clear()
 			passed := make(chan error, 1)
-			go func() { passed <- e.known.Pass(e.eachKnown) }()
+			go func() { passed <- learnAll(e) }()
 			for range 10 {
 				for range 100 {
 					lsn++

@@ -17,12 +17,7 @@ func (e *Engine) sweeper() {
 	var r cleaning
 	var s shrinking
 	wasFull, states := false, e.o.Memory.States()
-	for n, idle := 1, (idleness{}); ; n++ {
-		select {
-		case <-e.quit:
-			return
-		case <-t.C:
-		}
+	for n, idle := 1, (idleness{}); e.learnUntil(t.C); n++ {
 		if share := e.o.Memory.States(); share != states {
 			states = share
 			e.known.Limit(share)
@@ -53,6 +48,21 @@ func (e *Engine) sweeper() {
 		e.entries.ClearIfIdle()
 		if idle.since(e.written.Load(), e.known.Bytes()) {
 			e.known.Clear()
+		}
+	}
+}
+
+// learnUntil waits for a tick, and returns false if the engine ends first. Bulk work would be
+// over by then, so it fills the state cache as soon as that is worth it.
+func (e *Engine) learnUntil(tick <-chan time.Time) bool {
+	for {
+		select {
+		case <-e.quit:
+			return false
+		case <-tick:
+			return true
+		case <-e.known.Missed():
+			e.learnIfDue()
 		}
 	}
 }

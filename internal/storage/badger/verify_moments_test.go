@@ -236,7 +236,8 @@ func TestPassOverDamageLeavesNoState(t *testing.T) {
 		check(t, err)
 		flipBit(t, table, bytes.LastIndex(content, []byte("vvv")))
 		passed := 0
-		wantDamage(t, e.eachKnown(func([]byte, layout.State) { passed++ }), "read again")
+		shard := cluster.KeySlot([]byte("{x}")).Shard()
+		wantDamage(t, e.eachKnown(shard, func([]byte, layout.State) { passed++ }), "read again")
 		if passed > 0 {
 			t.Errorf("%d states have gone to the cache", passed)
 		}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage/badger/layout"
 )
 
@@ -15,8 +16,9 @@ import (
 // A key takes 16 bytes, and 8 more if entries expire or are deleted. Keys are told apart by 104
 // bits of hashes, whose seeds are random and secret.
 //
-// While the cache has all keys it is complete, and also knows that a key is absent. That ends when
-// it has to displace a key, or is cleared. A pass over all keys makes it complete again.
+// While the cache has all keys of a shard it is complete for that, and also knows that a key is
+// absent. That ends when it has to displace a key, or is cleared. A pass over the shard makes it
+// complete again. So the writes of one tenant do not pay for reading the keys of all others.
 
 // States holds only what is committed. The caller reports each change with Put or Purged, or else
 // calls Clear after it. The cache may keep a tombstone that was purged, so the caller compares its
@@ -25,6 +27,10 @@ type States struct {
 	seeds    [2]maphash.Seed
 	maxSlots atomic.Int64 // of a part
 	parts    [stateParts]statePart
+
+	// misses counts for each shard since its last pass began, or the cache was cleared.
+	misses [cluster.NumShards]atomic.Int64
+	missed chan struct{}
 }
 
 const (
@@ -34,21 +40,29 @@ const (
 	MaxStateBytes = 256 << 20
 	// lookupCost is about how many keys a pass reads in the time of one lookup.
 	lookupCost = 8
+	// manyMisses is after how many misses in a shard Missed tells of them.
+	manyMisses = 1024
 )
 
 // statePart holds the keys that share some bits of a hash. Its lock is the last to be taken.
 type statePart struct {
 	mu sync.Mutex
 	stateTable
-	complete bool  // a key that is not here is absent
-	filling  bool  // a pass is running, and no key has gone since it began
-	misses   int64 // since the last pass began, or the cache was cleared
+	complete shardSet // a key of these that is not here is absent
+	filling  bool     // a pass is running, and no key has gone since it began
 }
+
+// shardSet has a bit for each shard.
+type shardSet [cluster.NumShards / 64]uint64
+
+func (s *shardSet) has(shard cluster.Shard) bool { return s[shard/64]>>(shard%64)&1 != 0 }
+func (s *shardSet) add(shard cluster.Shard)      { s[shard/64] |= 1 << (shard % 64) }
 
 // NewStates returns an empty cache that is not complete. It takes at most about so many bytes, and
 // never more than MaxStateBytes.
 func NewStates(bytes int64) *States {
 	k := &States{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
+	k.missed = make(chan struct{}, 1)
 	k.Limit(bytes)
 	return k
 }
@@ -59,7 +73,7 @@ func (k *States) Limit(bytes int64) {
 	k.maxSlots.Store(slots)
 	k.each(func(p *statePart) {
 		if int64(len(p.slots)) > slots {
-			p.clear(false)
+			p.clear(shardSet{})
 		}
 	})
 }
@@ -95,21 +109,33 @@ func (k *States) each(f func(*statePart)) {
 
 // Get returns the state of a key (with its slot). Only a tombstone has its LSN. If the cache cannot
 // tell, the kind is KindUnknown.
-func (k *States) Get(key []byte) layout.State { return k.get(key, 1) }
+func (k *States) Get(key []byte) layout.State {
+	state := k.Peek(key)
+	if state.Kind != layout.KindUnknown {
+		return state
+	}
+	if k.misses[layout.SlotOf(key).Shard()].Add(1)%manyMisses == 0 {
+		select {
+		case k.missed <- struct{}{}:
+		default:
+		}
+	}
+	return state
+}
+
+// Missed gets a value when Get has often failed in one shard, so that a pass may be worth it.
+func (k *States) Missed() <-chan struct{} { return k.missed }
 
 // Peek is Get for a caller for whose sake no pass is worth it.
-func (k *States) Peek(key []byte) layout.State { return k.get(key, 0) }
-
-func (k *States) get(key []byte, miss int64) layout.State {
+func (k *States) Peek(key []byte) layout.State {
 	p, t := k.lock(key)
 	defer p.mu.Unlock()
 	if i, ok := p.find(t); ok {
 		return p.state(i)
 	}
-	if p.complete {
+	if p.complete.has(layout.SlotOf(key).Shard()) {
 		return layout.State{Kind: layout.KindNone}
 	}
-	p.misses += miss
 	return layout.State{}
 }
 
@@ -128,7 +154,7 @@ func (k *States) Put(key []byte, st layout.State) {
 func (p *statePart) add(t tag, st layout.State, maxSlots int) {
 	if !p.makeRoom(maxSlots) {
 		p.remove(p.random())
-		p.complete, p.filling = false, false
+		p.complete, p.filling = shardSet{}, false
 	}
 	p.insert(t, st)
 }
@@ -144,37 +170,50 @@ func (k *States) Purged(key []byte) {
 }
 
 // Clear drops everything and releases the memory. A pass that is running is in vain.
-func (k *States) Clear() { k.clear(false) }
+func (k *States) Clear() { k.clear(shardSet{}) }
 
 // Emptied is Clear for a database that has no keys. The cache is then complete.
-func (k *States) Emptied() { k.clear(true) }
-
-func (k *States) clear(complete bool) {
-	k.each(func(p *statePart) { p.clear(complete) })
+func (k *States) Emptied() {
+	var all shardSet
+	for s := range cluster.NumShards {
+		all.add(cluster.Shard(s))
+	}
+	k.clear(all)
 }
 
-func (p *statePart) clear(complete bool) {
+func (k *States) clear(complete shardSet) {
+	k.each(func(p *statePart) { p.clear(complete) })
+	for s := range k.misses {
+		k.misses[s].Store(0)
+	}
+}
+
+func (p *statePart) clear(complete shardSet) {
 	p.stateTable = stateTable{}
 	p.complete = complete
 	p.filling = false
-	p.misses = 0
 }
 
-// WantsPass reports whether a pass over so many keys is worth it: they fit, and the lookups that
-// the cache could not save have already cost as much.
-func (k *States) WantsPass(keys int64) bool {
-	misses := int64(0)
-	k.each(func(p *statePart) { misses += p.misses })
+// Fits reports whether the cache has room for so many keys.
+func (k *States) Fits(keys int64) bool {
 	// Some parts get more keys than others.
-	fits := keys <= int64(stateParts*capacity(k.partSlots()))/10*9
-	return fits && misses > 0 && misses*lookupCost >= keys
+	return keys <= int64(stateParts*capacity(k.partSlots()))/10*9
 }
 
-// Pass makes the cache complete, unless it is cleared meanwhile or the keys do not fit. read has to
-// call add for each key, with a state that the key has had since Pass was called. Other methods may
-// run meanwhile, but no second Pass.
-func (k *States) Pass(read func(add func(key []byte, st layout.State)) error) error {
-	k.each(func(p *statePart) { p.filling, p.misses = !p.complete, 0 })
+// WantsPass reports whether the lookups in a shard have cost as much as a pass over its keys would.
+func (k *States) WantsPass(s cluster.Shard, keys int64) bool {
+	misses := k.misses[s].Load()
+	return misses > 0 && misses*lookupCost >= keys
+}
+
+// Pass makes the cache complete for a shard, unless it is cleared meanwhile or the keys do not fit.
+// read has to call add for each key of the shard, with a state that the key has had since Pass was
+// called. Other methods may run meanwhile, but no second Pass.
+func (k *States) Pass(
+	s cluster.Shard, read func(add func(key []byte, st layout.State)) error,
+) error {
+	k.misses[s].Store(0)
+	k.each(func(p *statePart) { p.filling = !p.complete.has(s) })
 	err := read(func(key []byte, st layout.State) {
 		p, t := k.lock(key)
 		defer p.mu.Unlock()
@@ -184,9 +223,12 @@ func (k *States) Pass(read func(add func(key []byte, st layout.State)) error) er
 	})
 	k.each(func(p *statePart) {
 		if p.filling && err == nil {
-			p.complete, p.misses = true, 0
+			p.complete.add(s)
 		}
 		p.filling = false
 	})
+	if err == nil { // the misses during the pass must not cause another
+		k.misses[s].Store(0)
+	}
 	return err
 }

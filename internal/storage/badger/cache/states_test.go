@@ -13,7 +13,15 @@ import (
 	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
-func keyOf(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
+// The keys of these tests take turns in three shards.
+var stateShards = []cluster.Shard{0, 70, cluster.NumShards - 1}
+
+func shardOf(i int) cluster.Shard { return stateShards[i%len(stateShards)] }
+
+func keyOf(i int) []byte {
+	slot := cluster.Slot(shardOf(i)) * cluster.SlotsPerShard
+	return layout.Key(nil, slot, fmt.Appendf(nil, "key%d", i))
+}
 
 func stateEntry(size int) layout.State { return layout.State{Kind: layout.KindEntry, Size: size} }
 
@@ -73,23 +81,39 @@ func (d *database) known() (n int) {
 	return n
 }
 
-// read reads the keys as they were when it was called. It calls meanwhile before it reports any.
-func (d *database) read(meanwhile func()) func(func([]byte, layout.State)) error {
-	return func(add func([]byte, layout.State)) error {
+// passOver reads a shard's keys as they were at the call. It calls meanwhile before it reports any.
+func (d *database) passOver(s cluster.Shard, meanwhile func()) {
+	err := d.Pass(s, func(add func([]byte, layout.State)) error {
 		was := append([]layout.State(nil), d.states...)
 		meanwhile()
 		for i, st := range was {
-			if st.Kind != layout.KindNone {
+			if st.Kind != layout.KindNone && shardOf(i) == s {
 				add(keyOf(i), st)
 			}
 		}
 		return nil
+	})
+	if err != nil {
+		d.t.Fatal(err)
 	}
 }
 
 func (d *database) pass(meanwhile func()) {
-	if err := d.Pass(d.read(meanwhile)); err != nil {
-		d.t.Fatal(err)
+	for _, s := range stateShards {
+		d.passOver(s, meanwhile)
+	}
+}
+
+// A pass over one shard must not make the keys of another one count as absent.
+func TestPassCoversOnlyItsShard(t *testing.T) {
+	d := newDatabase(t, MaxStateBytes, 3000)
+	d.churn(6000)
+	d.Clear()
+	for i, s := range stateShards {
+		d.passOver(s, func() {})
+		if n := d.known(); n != 1000*(i+1) {
+			t.Errorf("%d keys are known after %d passes", n, i+1)
+		}
 	}
 }
 
@@ -144,7 +168,7 @@ func TestPassInVain(t *testing.T) {
 	d.churn(2000)
 	d.Clear()
 	broken := errors.New("broken")
-	err := d.Pass(func(func([]byte, layout.State)) error { return broken })
+	err := d.Pass(0, func(func([]byte, layout.State)) error { return broken })
 	if n := d.known(); n != 0 || !errors.Is(err, broken) {
 		t.Errorf("%d keys are known after a pass that returned %v", n, err)
 	}
@@ -159,20 +183,17 @@ func TestPassInVain(t *testing.T) {
 
 func TestWantsPass(t *testing.T) {
 	k := NewStates(stateParts * minSlots * slotBytes)
-	if k.WantsPass(0) {
+	if k.WantsPass(0, 0) {
 		t.Error("a pass is wanted, though nothing was looked up")
 	}
-	for i := range 100 {
-		k.Get(keyOf(i))
+	for range 100 {
+		k.Get(keyOf(0))
 	}
-	if !k.WantsPass(100*lookupCost) || k.WantsPass(101*lookupCost) {
-		t.Errorf("100 lookups do not pay for exactly %d keys", 100*lookupCost)
+	if !k.WantsPass(0, 100*lookupCost) || k.WantsPass(0, 101*lookupCost) || k.WantsPass(1, 0) {
+		t.Errorf("100 lookups do not pay for exactly %d keys of their shard", 100*lookupCost)
 	}
-	for i := range 1000 {
-		k.Get(keyOf(i))
-	}
-	if k.WantsPass(stateParts * minSlots) {
-		t.Error("a pass is wanted, though the keys do not fit")
+	if k.Fits(stateParts * minSlots) {
+		t.Error("more keys fit than the cache can hold")
 	}
 	if n := stateParts * capacity(NewStates(1<<40).partSlots()); n/100_000 != 97 {
 		t.Errorf("the largest cache holds %d keys", n)
@@ -183,10 +204,9 @@ func TestWantsPass(t *testing.T) {
 func TestStatesFollowTheirLimit(t *testing.T) {
 	k := NewStates(MaxStateBytes)
 	k.Emptied()
-	key := func(i int) []byte { return fmt.Append(nil, i) }
 	const keys, limit = 20_000, 64 << 10
 	for i := range keys {
-		k.Put(key(i), layout.State{Kind: layout.KindEntry, Size: 1})
+		k.Put(keyOf(i), layout.State{Kind: layout.KindEntry, Size: 1})
 	}
 	k.Limit(limit)
 	size := 0
@@ -195,7 +215,7 @@ func TestStatesFollowTheirLimit(t *testing.T) {
 		t.Errorf("the cache takes %d bytes", size)
 	}
 	for i := range keys {
-		if k.Get(key(i)).Kind == layout.KindNone {
+		if k.Get(keyOf(i)).Kind == layout.KindNone {
 			t.Fatalf("key %d counts as absent", i)
 		}
 	}
