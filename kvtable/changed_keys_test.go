@@ -83,8 +83,8 @@ func TestTheSamplesOfANodeShareABudget(t *testing.T) {
 			})
 		}
 		must(t, put(t, n, declare(), manyUsers(records)...))
-		deploy.UpkeepOf(n).Sampled.Store(deploy.SampleBudget - 2*records + 500)
-		for i, want := range []int{records, records - 500, 2 * deploy.SmallSample, 2 * deploy.KnownSample} {
+		deploy.UpkeepOf(n).Sampled.Store(deploy.SampleBudget - 2*records + 200)
+		for i, want := range []int{records, records - 200, 2 * deploy.SmallSample, 2 * deploy.KnownSample} {
 			runAs(n, fmt.Sprint(min(i, 2)))
 			must(t, declare().Prepare(t.Context(), n))
 			if calls != want {

@@ -20,13 +20,13 @@ import (
 // These count the records at each end of a table.
 const (
 	largeSample = 25_000 // for a new build, so that most tables are compared whole
-	SmallSample = 1000   // for a new build that has used up its SampleBudget
+	SmallSample = 500    // for a new build that has used up its SampleBudget
 	KnownSample = 50     // for a build that has run before; it learns the shapes of the keys
 )
 
 // SampleBudget is how many records of all tables a node reads in large samples. It bounds how much
-// later a new build starts.
-const SampleBudget = 200_000
+// later a new build starts: in a large store, each record costs a lookup of about 30 µs.
+const SampleBudget = 100_000
 
 // sample is what some records have shown.
 type sample struct {
