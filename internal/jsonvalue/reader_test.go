@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 )
 
 type (
@@ -102,8 +103,12 @@ func TestPlainLengthFindsEachByteAtEachPlace(t *testing.T) {
 				if c < ' ' || c == '"' || c == '\\' {
 					want = at
 				}
-				if got := plainLength(text); got != want {
+				got, mayBeWide := plainLength(text)
+				if got != want {
 					t.Fatalf("%q: got %d, want %d", text, got, want)
+				}
+				if c >= utf8.RuneSelf && !mayBeWide {
+					t.Fatalf("%q counts as ASCII", text)
 				}
 			}
 		}
