@@ -40,10 +40,12 @@ func (c *content) keyCount() (all, hidden int64) {
 // calls it.
 func (e *Engine) learnIfDue() {
 	for _, s := range e.shardsToLearn() {
+		if e.closed.Load() {
+			return
+		}
 		if err := e.learn(s); err != nil {
 			e.log.Debug("cannot read the keys of a shard: writes look them up", "dir", e.o.Dir,
 				"shard", s, "error", err)
-			return
 		}
 	}
 }
@@ -57,8 +59,8 @@ func (e *Engine) shardsToLearn() (due []cluster.Shard) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	for i := range c.stats.Shards {
-		sh := &c.stats.Shards[i]
-		if e.known.WantsPass(cluster.Shard(i), sh.Entries+sh.Tombstones-sh.Hidden.Count) {
+		sh := &c.stats.Shards[i] // a pass reads its hidden keys too
+		if e.known.WantsPass(cluster.Shard(i), sh.Entries+sh.Tombstones) {
 			due = append(due, cluster.Shard(i))
 		}
 	}
