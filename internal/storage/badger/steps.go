@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hessonite/kv/internal/disk"
+	"github.com/hessonite/kv/internal/storage/journal"
 )
 
 // Steps implements storage.Durable.
@@ -36,4 +37,10 @@ type countedFile struct {
 func (f countedFile) Sync() error {
 	defer f.steps.Add(1)
 	return f.File.Sync()
+}
+
+// FlushData implements journal.DataFlusher.
+func (f countedFile) FlushData() error {
+	defer f.steps.Add(1)
+	return journal.FlushData(f.File)
 }

@@ -4,17 +4,10 @@ import (
 	"errors"
 	"os"
 	"syscall"
-
-	"github.com/hessonite/kv/internal/disk"
 )
 
-// flushData flushes the content and the length of a segment, but not the time of its last change.
-// That time would cost each flush a commit of the file system's own journal, and nothing reads it.
-func flushData(f disk.File) error {
-	file, ok := f.(*os.File)
-	if !ok {
-		return f.Sync()
-	}
+// syncData is fdatasync.
+func syncData(file *os.File) error {
 	conn, err := file.SyscallConn()
 	if err != nil {
 		return err

@@ -2,7 +2,7 @@
 
 package journal
 
-import "github.com/hessonite/kv/internal/disk"
+import "os"
 
-// flushData flushes the content and the length of a segment.
-func flushData(f disk.File) error { return f.Sync() }
+// syncData flushes all, since only Linux has fdatasync.
+func syncData(file *os.File) error { return file.Sync() }

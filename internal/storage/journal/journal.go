@@ -164,7 +164,7 @@ func (j *Journal) Flush() (Position, error) {
 		return flushed, err
 	}
 	for _, f := range files {
-		if err := flushData(f); err != nil {
+		if err := FlushData(f); err != nil {
 			return flushed, j.fail(err)
 		}
 	}
