@@ -26,7 +26,7 @@ const (
 
 // SampleBudget is how many records of all tables a node reads in large samples. It bounds how much
 // later a new build starts: in a large store, each record costs a lookup of about 30 µs.
-const SampleBudget = 100_000
+const SampleBudget = 60_000
 
 // sample is what some records have shown.
 type sample struct {
