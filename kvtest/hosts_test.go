@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	kv "github.com/hessonite/kv"
@@ -183,6 +184,7 @@ func TestSickDisks(t *testing.T) {
 		c.FillDisk(second, 0)
 		time.Sleep(2 * time.Second)
 		count(t, c.Node(primary), 3)
+		synctest.Wait() // the write has not waited for a replica that was sidelined by then
 		s := c.Node(second).Status()
 		if s.State != replica.Failed || !errors.Is(s.Reason, kv.ErrDisk) {
 			t.Errorf("the replica on a full disk is %v: %v", s.State, s.Reason)
