@@ -46,7 +46,7 @@ func (s *store) fitIndexCache() (err error) {
 	}
 	defer s.guard(faults(), &err)
 	size := int64(0)
-	for _, t := range s.db.Tables() {
+	for _, t := range s.reads.Tables() {
 		size += int64(t.IndexSz)
 	}
 	_, err = s.db.CacheMaxCost(badger.IndexCache, min(minIndexCache+size*3/2, maxIndexCache))
