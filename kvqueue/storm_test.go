@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -46,7 +47,16 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 			return w
 		}
 		workers, ids := []int{start(), start()}, []string{add(t, n, q, 0).ID}
-		keys := map[string]string{} // by ID
+		keys := map[string]string{} // of Coalesce, with the lane, by ID
+		hasTwin := func(tx *kv.Tx, id string) bool {
+			return keys[id] != "" && slices.ContainsFunc(ids, func(other string) bool {
+				if keys[other] != keys[id] {
+					return false
+				}
+				_, err := q.Get(tx, other)
+				return err == nil
+			})
+		}
 		steerOne := func(f func(tx *kv.Tx, id string) error) {
 			id := ids[max(0, len(ids)-1-r.IntN(10))]
 			if err := steer(t, n, f, id); err != nil && !errors.Is(err, kv.ErrNotFound) {
@@ -69,10 +79,20 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 				transact(t, n, func(tx *kv.Tx) error { q.store.Pause(tx, step%3 == 0); return nil })
 			default:
 				key := strconv.Itoa(r.IntN(4))
-				opts := [][]PutOption{nil, {Lane(key)}, {Lane(key)}, {Coalesce(key)},
-					{Coalesce(key), Lane(r.IntN(2))}, {Lane(key), Delay(time.Second)}}[r.IntN(6)]
-				if a := add(t, n, q, step, opts...); !a.Duplicate {
-					ids, keys[a.ID] = append(ids, a.ID), key
+				lane := r.IntN(2)
+				kind := []struct {
+					opts []PutOption
+					key  string
+				}{
+					{},
+					{opts: []PutOption{Lane(key)}},
+					{opts: []PutOption{Lane(key)}},
+					{[]PutOption{Coalesce(key)}, key},
+					{[]PutOption{Coalesce(key), Lane(lane)}, fmt.Sprint(key, " in ", lane)},
+					{opts: []PutOption{Lane(key), Delay(time.Second)}},
+				}[r.IntN(6)]
+				if a := add(t, n, q, step, kind.opts...); !a.Duplicate {
+					ids, keys[a.ID] = append(ids, a.ID), kind.key
 				}
 			}
 			time.Sleep(time.Duration(r.IntN(60)) * time.Millisecond)
@@ -97,7 +117,7 @@ func TestEachJobEndsOnceInAStorm(t *testing.T) {
 				transact(t, n, func(tx *kv.Tx) error {
 					err := q.Retry(tx, j.ID)
 					if _, gone := q.Get(tx, j.ID); errors.Is(gone, kv.ErrNotFound) {
-						if list, _ := tx.Get(q.store.Key("k/" + keys[j.ID])); len(list) == 0 {
+						if !hasTwin(tx, j.ID) {
 							return fmt.Errorf("job %s is lost in Retry, and has no twin", j.ID)
 						}
 						tx.Add(counter(j.ID), 100) // merged into its twin
