@@ -19,7 +19,7 @@ import (
 
 // These count the records at each end of a table.
 const (
-	largeSample = 25_000 // for a new build, so that most tables are compared whole
+	largeSample = 25_000 // for a new build, until it has used up its SampleBudget
 	SmallSample = 250    // for a new build that has used up its SampleBudget
 	KnownSample = 50     // for a build that has run before; it learns the shapes of the keys
 )
