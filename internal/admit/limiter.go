@@ -188,10 +188,16 @@ func (lim *Limiter) serve() {
 
 // Add reports that bytes are in flight until Advance reaches a position.
 func (lim *Limiter) Add(position uint64, bytes int) {
-	if lim.unmarked.Add(int64(bytes)) < markBytes && lim.marked.Load() {
-		return
+	// A large write keeps its bytes out of unmarked. There a concurrent one could take them for its
+	// own, earlier position, and they would seem to be done far too quickly.
+	own := int64(bytes)
+	if own < markBytes {
+		if lim.unmarked.Add(own) < markBytes && lim.marked.Load() {
+			return
+		}
+		own = 0
 	}
-	lim.change(func(w *window) { w.add(position, lim.unmarked.Swap(0), time.Now()) })
+	lim.change(func(w *window) { w.add(position, own+lim.unmarked.Swap(0), time.Now()) })
 }
 
 // Advance reports that all bytes up to a position are done.

@@ -244,6 +244,54 @@ func TestOrderOfALane(t *testing.T) {
 	}
 }
 
+func TestQuietTenantKeepsItsTurnThroughAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLine()
+		join := func(name string, source uint16) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			t.Cleanup(cancel)
+			l.join(ctx, name, Claim{Bytes: 1, Source: source}, 0)
+		}
+		join("flood", 1)
+		join("quiet", 2)
+		time.Sleep(400 * time.Millisecond)
+		for range 50 {
+			join("flood", 1)
+		}
+		l.Leave(holder)
+		l.wg.Wait()
+		if place := slices.Index(l.passed, "quiet"); place != 0 {
+			t.Errorf("the quiet tenant passed in place %d", place)
+		}
+	})
+}
+
+// A burst passes at one moment, and its writes report their bytes in any order.
+func TestConcurrentWritesGetOrderedMarksOfTheirOwn(t *testing.T) {
+	const writes, size = 64, 2 * markBytes
+	lim := NewLimiter(2)
+	var started, ended sync.WaitGroup
+	started.Add(writes)
+	lim.mu.Lock()
+	for i := range writes {
+		ended.Go(func() {
+			started.Done()
+			lim.Add(uint64(writes-i), size)
+		})
+	}
+	started.Wait()
+	lim.mu.Unlock()
+	ended.Wait()
+	if len(lim.window.marks) != writes {
+		t.Fatalf("got %d marks, want %d", len(lim.window.marks), writes)
+	}
+	for i, m := range lim.window.marks {
+		if m.position != uint64(i+1) || m.bytes != size || m.ahead != int64(i*size) {
+			t.Fatalf("mark %d is at %d, with %d bytes behind %d", i, m.position, m.bytes, m.ahead)
+		}
+	}
+}
+
 func TestEachWaitEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, errClosed := newLine(), errors.New("closed")
