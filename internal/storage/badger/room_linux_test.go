@@ -8,6 +8,7 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/storage"
 	"github.com/hessonite/kv/internal/storage/record"
+	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 // Badger's own goroutine would get SIGBUS, as it does on a file system that has shut down.
@@ -23,5 +24,29 @@ func TestLogThatTakesNoWriteFailsOnlyTheStore(t *testing.T) {
 			t.Errorf("%s: got %v", pattern, err)
 		}
 		_ = e.Close() // it reports the fault again
+	}
+}
+
+// Badger's list of tables fails with a lock held, which the flush in its Close needs.
+func TestCloseReturnsAfterATableWasCutShort(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	o, lsn := Options{Dir: t.TempDir(), MinFree: -1}, new(cluster.LSN)
+	e := openAt(t, o)
+	put(t, e, lsn, "in a table", 100)
+	check(t, e.Close())
+	e = openAt(t, o)
+	put(t, e, lsn, "in the memtable", 100)
+	check(t, os.Truncate(files(t, o.Dir, "*.sst")[0], 0))
+	list := func(c *content) (err error) {
+		defer c.guard(faults(), &err)
+		c.tables()
+		return nil
+	}
+	if err := list(e.cur.Load()); !errors.Is(err, storage.ErrDisk) {
+		t.Errorf("the list of tables got %v", err)
+	}
+	if err := e.Close(); !errors.Is(err, storage.ErrDisk) {
+		t.Errorf("Close got %v", err)
 	}
 }

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"bytes"
+	"errors"
 	"runtime/debug"
 
 	"github.com/dgraph-io/badger/v4"
@@ -11,6 +12,9 @@ import (
 // would wait for ever. By then Close has written all that it writes, and it logs just before. The
 // monitor ends it there, by a panic. The database's files stay open until the process ends, and a
 // few idle goroutines stay too, but the directory can be opened again.
+//
+// DB.Tables leaves the lock of a level held in the same way. Then no memtable can become a table,
+// and Close cannot get that far. The monitor reports a stall, so that callers give up in time.
 
 const msgClosesLogs = "Stopping garbage collection of values."
 
@@ -19,8 +23,12 @@ type abandon struct{}
 
 // Panicked must be called by the deferred function that recovers from a panic of Badger's.
 func (w *Monitor) Panicked() {
-	if bytes.Contains(debug.Stack(), []byte(".(*valueLog).Read(")) {
+	stack := debug.Stack()
+	if bytes.Contains(stack, []byte(".(*valueLog).Read(")) {
 		w.lockedLog.Store(true)
+	}
+	if bytes.Contains(stack, []byte(".(*DB).Tables(")) {
+		w.stuck(errors.New("a table cannot be read; restart the process"))
 	}
 }
 
