@@ -33,3 +33,12 @@ func TestWaitForRunningCommitIsNoLatency(t *testing.T) {
 		t.Errorf("the target has gone from %v to %v", target, w.target)
 	}
 }
+
+func TestMarkThatIsReportedLateCountsAsAheadOfTheNext(t *testing.T) {
+	var w window
+	w.add(2, 4<<10, time.Now())
+	w.add(1, 1<<20, time.Now())
+	if last := w.marks[1]; last.position != 2 || last.ahead != 1<<20 {
+		t.Errorf("the last mark is at %d, behind %d bytes", last.position, last.ahead)
+	}
+}
