@@ -3,6 +3,7 @@ package badger
 import (
 	"errors"
 	"os"
+	"sync"
 	"testing"
 
 	"github.com/hessonite/kv/cluster"
@@ -31,22 +32,28 @@ func TestLogThatTakesNoWriteFailsOnlyTheStore(t *testing.T) {
 func TestCloseReturnsAfterATableWasCutShort(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	o, lsn := Options{Dir: t.TempDir(), MinFree: -1}, new(cluster.LSN)
-	e := openAt(t, o)
-	put(t, e, lsn, "in a table", 100)
-	check(t, e.Close())
-	e = openAt(t, o)
-	put(t, e, lsn, "in the memtable", 100)
-	check(t, os.Truncate(files(t, o.Dir, "*.sst")[0], 0))
-	list := func(c *content) (err error) {
-		defer c.guard(faults(), &err)
+	var closing sync.WaitGroup // each Close waits for guard.StallTimeout
+	defer closing.Wait()
+	for _, resets := range []bool{false, true} {
+		o, lsn := Options{Dir: t.TempDir(), MinFree: -1}, new(cluster.LSN)
+		e := openAt(t, o)
+		put(t, e, lsn, "in a table", 100)
+		check(t, e.Close())
+		e = openAt(t, o)
+		put(t, e, lsn, "in the memtable", 100)
+		check(t, os.Truncate(files(t, o.Dir, "*.sst")[0], 0))
+		c := e.cur.Load()
 		c.tables()
-		return nil
-	}
-	if err := list(e.cur.Load()); !errors.Is(err, storage.ErrDisk) {
-		t.Errorf("the list of tables got %v", err)
-	}
-	if err := e.Close(); !errors.Is(err, storage.ErrDisk) {
-		t.Errorf("Close got %v", err)
+		if err := c.monitor.Err(); !errors.Is(err, storage.ErrDisk) {
+			t.Errorf("the store's fault is %v", err)
+		}
+		if resets {
+			check(t, e.Reset())
+		}
+		closing.Go(func() {
+			if err := e.Close(); !errors.Is(err, storage.ErrDisk) {
+				t.Errorf("with a Reset %v, Close got %v", resets, err)
+			}
+		})
 	}
 }

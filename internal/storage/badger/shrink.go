@@ -118,8 +118,10 @@ func (e *Engine) endShrink(s *shrinking, c *content) (err error) {
 }
 
 // tables returns the highest sequence number in the tables, their size, and whether any lies below
-// level 0. Until then Badger discards nothing (ground), and they are small.
+// level 0. Until then Badger discards nothing (ground), and they are small. A table that cannot be
+// read fails the store.
 func (c *content) tables() (seq uint64, size int64, merged bool) {
+	defer c.guard(faults(), new(error))
 	for _, t := range c.db.Tables() {
 		seq, size = max(seq, t.MaxVersion), size+guard.TableSize(t)
 		merged = merged || t.Level > 0

@@ -27,7 +27,13 @@ func (w *Monitor) Panicked() {
 	if bytes.Contains(stack, []byte(".(*valueLog).Read(")) {
 		w.lockedLog.Store(true)
 	}
-	if bytes.Contains(stack, []byte(".(*DB).Tables(")) {
+	if !bytes.Contains(stack, []byte(".(*DB).Tables(")) {
+		return
+	}
+	w.stalls.locked.Store(true)
+	select {
+	case <-w.closing: // another database may serve in its place
+	default:
 		w.stuck(errors.New("a table cannot be read; restart the process"))
 	}
 }

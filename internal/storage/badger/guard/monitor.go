@@ -31,6 +31,7 @@ type Monitor struct {
 	Unheld  func()       // see inputs.go; may be nil
 	report  func(error)  // reports a fault: nothing may be committed or answered any more
 	stuck   func(error)  // reports what keeps the database from being closed
+	stalls  *Stalls
 	opened  chan struct{}
 	closing chan struct{}
 	closed  sync.Once
@@ -106,6 +107,7 @@ func NewMonitor(
 		Space:   space,
 		report:  report,
 		stuck:   func(err error) { stalls.inspect(msgStall + err.Error()) },
+		stalls:  stalls,
 		opened:  make(chan struct{}),
 		closing: make(chan struct{}),
 		running: map[int]*compaction{},

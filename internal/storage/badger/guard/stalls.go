@@ -20,6 +20,8 @@ type Stalls struct {
 	// reports no stall, but the number stands still.
 	Steps atomic.Uint64
 
+	locked atomic.Bool // some database can never be closed; see Monitor.Panicked
+
 	mu   sync.Mutex
 	over chan struct{} // closed at the first stall; see seen
 }
@@ -55,6 +57,13 @@ func (s *Stalls) Reset() {
 	case <-s.over:
 		s.over = make(chan struct{})
 	default: // somebody may wait for it
+	}
+}
+
+// BeforeClose brings back a stall that Reset has ended, if its database can never be closed.
+func (s *Stalls) BeforeClose() {
+	if s.locked.Load() {
+		s.note()
 	}
 }
 
