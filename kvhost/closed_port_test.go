@@ -110,9 +110,7 @@ func TestLeaderThatOneVoterCannotDialGivesWay(t *testing.T) {
 	var closed atomic.Value
 	inWard(t, withFirewall(&closed), func(t *testing.T, w ward) {
 		heir, sick, third := w.apart()
-		if err := w.Node(heir).HandOver(t.Context(), kvtest.ID(sick)); err != nil {
-			t.Fatal(err)
-		}
+		w.handOver(heir, kvtest.ID(sick))
 		w.SlowDisk(third, 50*time.Millisecond)
 		w.write(sick, 3*time.Second)
 		w.has(third, cluster.SlowDisk)

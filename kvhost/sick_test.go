@@ -40,10 +40,11 @@ func inWard(t *testing.T, adjust func(int, *kvhost.Options), f func(*testing.T, 
 // time of the last one.
 func (w ward) write(through int, length time.Duration) (longest, last time.Duration) {
 	w.t.Helper()
-	// In virtual time, each look of the primary could otherwise fall on the very instant at which
-	// a write begins. The healthy replica then seems to lag too, or not, as the goroutines run.
-	time.Sleep(time.Microsecond)
 	for began := time.Now(); time.Since(began) < length; {
+		// In virtual time, each look of the primary could otherwise fall on the very instant at
+		// which a write begins. The healthy replica then seems to lag too, or not, as the
+		// goroutines run. Any write that waits for a timer ends in step with the looks again.
+		time.Sleep(time.Microsecond)
 		asked := time.Now()
 		err := w.Node(through).Set(w.t.Context(), sickKey, nil)
 		if err != nil && !errors.Is(err, kv.ErrUnconfirmed) {
@@ -80,12 +81,21 @@ func (w ward) leader(seenBy int) int {
 // apart returns the primary, the voters' leader and the third host.
 func (w ward) apart() (primary, leader, third int) {
 	if leader = w.leader(0); w.Primary(sickKey) == leader {
-		if err := w.Node(leader).HandOver(w.t.Context(), ""); err != nil {
-			w.t.Fatal(err)
-		}
+		w.handOver(leader, "")
 	}
 	primary = w.Primary(sickKey)
 	return primary, leader, 3 - primary - leader
+}
+
+// handOver moves the primary's role. A write then shows that both replicas follow the new primary.
+func (w ward) handOver(from int, to string) {
+	w.t.Helper()
+	if err := w.Node(from).HandOver(w.t.Context(), to); err != nil {
+		w.t.Fatal(err)
+	}
+	if err := w.Node(from).Set(w.t.Context(), sickKey, nil); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 func (w ward) isReady(i int) bool {
