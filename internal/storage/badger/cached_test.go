@@ -262,9 +262,9 @@ func TestLongPageIsCachedWhenItRepeats(t *testing.T) {
 	}
 }
 
-// A load reads and writes each key once, so the cache takes next to nothing of it.
+// A load reads and writes each key once. The cache takes its share of that, and one more batch.
 func TestLoadDoesNotFillTheCache(t *testing.T) {
-	const batch = 300
+	const batch, budget = 300, 1 << 20
 	for name, before := range map[string]func(*Engine, []storage.Key) error{
 		"the range was read": func(e *Engine, _ []storage.Key) error {
 			_, _, err := e.Scan(gapSlot, []byte("{q}"), nil, 1, 1<<20)
@@ -283,9 +283,9 @@ func TestLoadDoesNotFillTheCache(t *testing.T) {
 			return nil
 		},
 	} {
-		e := openTest(t, Options{Cache: cache.NewBudget(0)})
+		e := openTest(t, Options{Cache: cache.NewBudget(budget)})
 		e.known.Clear() // as after a start
-		for first := 0; first < 3*batch; first += batch {
+		for first := 0; first < 12*batch; first += batch {
 			var keys []storage.Key
 			var recs []record.Record
 			for i := range batch {
@@ -296,7 +296,7 @@ func TestLoadDoesNotFillTheCache(t *testing.T) {
 			check(t, before(e, keys))
 			commitRecords(t, e, recs...)
 		}
-		if got := e.entries.Bytes(); got > 4<<10 {
+		if got := e.entries.Bytes(); got > budget/4 {
 			t.Errorf("%s: the cache has %d bytes", name, got)
 		}
 	}

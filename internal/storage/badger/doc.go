@@ -121,8 +121,8 @@
 //
 // Entries that were read stay in one cache, in key order (cache.Entries, cached.go). It knows the
 // ranges in which it has every live key, and the committer keeps it up to date. So it answers reads
-// and short scans without the database, and without a catch-up. Captures and bulk writes do not
-// fill it.
+// and short scans without the database, and without a catch-up. Captures pass it by, and bulk
+// writes fill at most an eighth of it.
 //
 // # The key index
 //

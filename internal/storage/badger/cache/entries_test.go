@@ -348,3 +348,16 @@ func TestNearlyIdleCacheIsCleared(t *testing.T) {
 		t.Errorf("one key keeps %d bytes", got)
 	}
 }
+
+func TestSmallTableStaysCachedThroughBulkWork(t *testing.T) {
+	m := newModel(t, NewBudget(0))
+	all := storage.PrefixRange([]byte("k"))
+	m.fill(all, false, Value, 10, nothing)
+	m.bulk = true
+	for i := range 500 {
+		m.commit(fmt.Sprint("k", i), []byte("v"))
+	}
+	if !m.checkWalk(all, false, Value, MaxRead) {
+		t.Error("the range is no longer cached")
+	}
+}
