@@ -52,7 +52,7 @@
 // On a host without one, a page of an index takes three, and each record that you write at least
 // one. With a total, [Selection.SortBy], [Selection.AndAny] or [Via], a page takes up to about
 // eight on either, and one more for each 1,000 keys or records that it reads. Such a page takes a
-// snapshot there, as a count and a loop over more than 100 records do. If a query spans groups, its
+// snapshot there, as a count and a loop over 500 records or more do. If a query spans groups, its
 // snapshot holds the table's writers for a round trip. The queries of a host share such snapshots.
 //
 // # Rolling updates

@@ -35,7 +35,7 @@ type treasury struct {
 }
 
 // walletsOf has a tenant whose loops need no snapshot, and one whose loops do.
-var walletsOf = map[string]int{"small": 12, "large": query.ShortLoop + 20}
+var walletsOf = map[string]int{"small": 12, "large": query.ShortRead + 20}
 
 func newTreasury(t *testing.T, n *kv.Node, partitioned bool) *treasury {
 	y := &treasury{wallets: New("wallets", func(p wallet) Key { return K(p.Org, p.No) },

@@ -280,3 +280,34 @@ func TestStaleLoopStopsAtTheLastKeyOfItsStart(t *testing.T) {
 		}
 	})
 }
+
+// A loop decodes only the records that its body gets, also if its first try is in vain.
+func TestLoopDecodesOnlyWhatItYields(t *testing.T) {
+	const count = query.ShortRead + 100
+	var reads []kv.TableRead
+	traced(t, &reads, func(t *testing.T, n *kv.Node) {
+		y := newTreasury(t, n, true)
+		y.addWallets(t, n, count)
+		for _, sel := range []Selection[wallet]{y.wallets.In(K("many")), y.bySeat.In(K("many"))} {
+			for _, c := range []struct{ length, wanted int }{{300, 300}, {300, 1}, {count, count}} {
+				got := 0
+				for p, err := range sel.All(n.Reader(t.Context()), Query{Until: K(c.length)}) {
+					if err != nil || p.No != got {
+						t.Fatalf("record %d is %v, with %v", got, p, err)
+					}
+					got++
+					if got == c.wanted {
+						break
+					}
+				}
+				decoded := 0
+				for _, read := range reads {
+					decoded += read.Decoded
+				}
+				if got != c.wanted || decoded != got {
+					t.Errorf("%+v: got %d records, and decoded %d", c, got, decoded)
+				}
+			}
+		}
+	})
+}

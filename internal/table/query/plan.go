@@ -33,12 +33,14 @@ type plan struct {
 	// What the caller wants.
 	skip, left int         // records to leave out, and to give after those
 	give       func() bool // takes value
+	// keep, if set, takes each record in the place of give. It may not have been decoded.
+	keep func(rec *fetched) bool
 	// skipped, if set, takes what follows In's prefix in the key of each record that is left out.
 	skipped func(rest []byte) error
 	// collect, if set, takes the IDs of the result in no order, and nothing else happens.
 	collect         func(id []byte) error
 	collectsEntries bool // it gets them straight from the only term, unless they are doubtful
-	keepsRecords    bool // give does, so they count as held
+	keepsRecords    bool // give or keep does, so they count as held
 	looksAhead      bool // it sets hasMore
 	counts          bool // it sets total
 	stopsAtLastKey  bool // see stopAtLastKey

@@ -67,15 +67,7 @@ func (l *shortlist) copyRecord(rec *fetched) *keptRecord {
 	if !l.looksAhead { // a loop may change the records that are yet to come
 		return nil
 	}
-	kept := &keptRecord{raw: rec.raw}
-	if !rec.owned {
-		kept.raw = slices.Clone(rec.raw)
-	}
-	if rec.decoded {
-		kept.value = l.table.NewValue()
-		table.Assign(kept.value, l.value)
-	}
-	return kept
+	return new(l.copyOf(rec))
 }
 
 // deliverFirst delivers what offer puts on a shortlist. If too many of those turn out not to belong

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"reflect"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table"
@@ -16,7 +15,8 @@ import (
 // A loop through Node.Reader reads some records before it yields the first, in the hope that it
 // needs no snapshot. If it does need one, that work is lost.
 const (
-	// ShortLoop is how many it keeps on the primary, where a snapshot costs little.
+	// ShortLoop is how many it keeps on the primary if a filter has to decode them. A snapshot
+	// costs little there.
 	ShortLoop = 100
 	// ShortRead is how many it reads at most. One request returns these, and shows that none
 	// follows.
@@ -85,48 +85,83 @@ func (l *loop) limit() int { return min(cmp.Or(l.query.Limit, table.MaxSkip), ta
 // runShort runs the loop if its whole result is one small page of one moment. Otherwise it yields
 // nothing and returns false.
 func (l *loop) runShort(ways table.Moments, in table.Reach) (done bool, _ error) {
-	value := reflect.ValueOf(l.value).Elem()
-	items := reflect.New(reflect.SliceOf(value.Type())).Elem()
-	var isLong bool
-	done, err := in.Try(ways, func(r kv.Reader) error {
-		items.SetZero()
-		isLong = false
-		p := newPlan(l.Selection, r, l.call, l.value)
-		defer p.close()
-		size := ShortLoop
-		if _, inTx := r.(table.Transaction); inTx {
-			size = ShortRead
-		}
-		p.left = min(l.limit(), size)
-		p.looksAhead = l.limit() > size
-		p.keepsRecords = true
-		p.mostRecords = ShortRead
-		p.give = func() bool {
-			appendValue(items, value)
-			return p.pageBytes <= bulkread.SmallBytes
-		}
-		if err := p.prepare(l.query); err != nil {
-			return err
-		}
-		err := p.run()
-		isLong = p.hasMore || p.stopped || errors.Is(err, errLongLoop)
-		return err
-	})
+	page := shortPage{loop: l}
+	defer page.close()
+	done, err := in.Try(ways, page.read)
 	switch {
-	case !done || isLong:
+	case !done || page.isLong:
 		return false, nil
-	case err != nil && (items.Len() == 0 || kv.Retryable(err)):
+	case err != nil && (len(page.records) == 0 || kv.Retryable(err)):
 		return true, err
 	case err != nil: // a snapshot yields the records that come before the error
 		return false, nil
 	}
-	for i := range items.Len() {
-		value.Set(items.Index(i))
-		if !l.yield() {
+	return true, page.yieldAll()
+}
+
+// shortPage holds the records of a loop's first try. It decodes each only when it yields it,
+// because the try may be in vain, and the loop's body may break off.
+type shortPage struct {
+	*loop
+	plan    *plan // of the last try
+	records []shortRecord
+	ids     []byte // holds those of the records
+	isLong  bool   // the loop has more records than these
+}
+
+type shortRecord struct {
+	id []byte
+	keptRecord
+}
+
+// read replaces the page with the first records of the loop.
+func (s *shortPage) read(r kv.Reader) error {
+	s.close()
+	p := newPlan(s.Selection, r, s.call, s.value)
+	*s = shortPage{loop: s.loop, plan: p}
+	size := ShortRead
+	if _, inTx := r.(table.Transaction); !inTx && s.filters != nil {
+		size = ShortLoop
+	}
+	p.left = min(s.limit(), size)
+	p.looksAhead = s.limit() > size
+	p.keepsRecords = true
+	p.mostRecords = ShortRead
+	p.keep = s.add
+	if err := p.prepare(s.query); err != nil {
+		return err
+	}
+	err := p.run()
+	s.isLong = p.hasMore || p.stopped || errors.Is(err, errLongLoop)
+	return err
+}
+
+// add adds a record, and reports whether the page has room for more.
+func (s *shortPage) add(rec *fetched) bool {
+	from := len(s.ids)
+	s.ids = append(s.ids, rec.id...)
+	s.records = append(s.records, shortRecord{s.ids[from:], s.plan.copyOf(rec)})
+	return s.plan.pageBytes <= bulkread.SmallBytes
+}
+
+// yieldAll yields the page's records, until the loop's body has had enough.
+func (s *shortPage) yieldAll() error {
+	for i := range s.records {
+		rec := s.plan.restore(s.records[i].id, &s.records[i].keptRecord)
+		if err := s.plan.decode(&rec); err != nil {
+			return err
+		}
+		if !s.yield() {
 			break
 		}
 	}
-	return true, nil
+	return nil
+}
+
+func (s *shortPage) close() {
+	if s.plan != nil {
+		s.plan.close()
+	}
 }
 
 // runOnce runs the loop through a transaction, a snapshot of the user's, or a Reader that promises
