@@ -16,7 +16,7 @@ var ErrLookLost = errors.New("the reads would not be of one moment")
 
 // Look is a series of ordinary reads of one prefix on its primary. They are of one moment if the
 // log shows no change to the prefix in the shards that they have touched. No writer notices a Look,
-// and it waits for none.
+// and it waits for none. A single read of keys with one {tag} is of one moment by itself.
 //
 // Call Keys or Prefix before each read, and Unchanged after the last. A Look is safe for concurrent
 // use. A nil pointer notes nothing, and is never lost.
@@ -32,6 +32,8 @@ type Look struct {
 	hasAll  bool   // touched has every shard
 	tag     []byte // the last key up to the end of its {tag}, or empty
 	lost    bool
+	hasRead bool // Keys or Prefix was called
+	isOne   bool // the only read is of keys with one {tag}
 }
 
 // BeginLook returns nil unless this node serves the partition of home. If home has no {tag}, the
@@ -59,6 +61,14 @@ func (l *Look) Keys(keys ...[]byte) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	tags := l.touchKeys(keys...)
+	l.isOne = !l.hasRead && tags == 1
+	l.hasRead = true
+	return l.check()
+}
+
+// touchKeys notes the shards of some keys. It returns how often their {tag} differs from the last.
+func (l *Look) touchKeys(keys ...[]byte) (tags int) {
 	for i := 0; i < len(keys) && !l.hasAll; i++ {
 		if len(l.tag) > 0 && bytes.HasPrefix(keys[i], l.tag) {
 			continue
@@ -67,8 +77,9 @@ func (l *Look) Keys(keys ...[]byte) error {
 		slot := cluster.KeySlot(keys[i])
 		l.lost = l.lost || !l.owner.Slots.Has(slot)
 		l.touch(slot.Shard())
+		tags++
 	}
-	return l.check()
+	return tags
 }
 
 // Prefix is Keys for a scan.
@@ -76,12 +87,13 @@ func (l *Look) Prefix(prefix []byte) error {
 	if l == nil {
 		return nil
 	}
-	if _, tagged := cluster.PrefixSlot(prefix); tagged {
-		return l.Keys(prefix)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.hasAll {
+	l.isOne = false
+	l.hasRead = true
+	if _, tagged := cluster.PrefixSlot(prefix); tagged {
+		l.touchKeys(prefix)
+	} else if !l.hasAll {
 		l.lost = l.lost || l.owner.Set.Len() < cluster.NumSlots
 		for shard := range cluster.NumShards {
 			l.touch(cluster.Shard(shard))
@@ -103,6 +115,9 @@ func (l *Look) Abandon() error {
 func (l *Look) Unchanged() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.isOne {
+		return !l.lost && l.srv.state.Serving.Load() == l.owner
+	}
 	return l.check() == nil
 }
 
