@@ -22,6 +22,9 @@ const (
 	// small: the turns of other readers count too, and so does time that the process does not get.
 	sliceShare = 8
 	maxSlice   = 100 * time.Millisecond
+	// After rest without a read, a processor's slice begins anew. So a query now and then does not
+	// queue behind all the work of a busy host.
+	rest = 5 * time.Millisecond
 	// The clock costs half of a Get, so it is read about once for so many entries.
 	clockEvery = 32
 	// maxPerEntry is the most time that counts as reading one entry. The rest was other work.
@@ -78,8 +81,12 @@ func (r *Readers) count(entries int) {
 // spend counts the time since the last call, in which some entries were read. If the slice is used
 // up, it begins the next one, and returns true.
 func (s *slice) spend(now time.Duration, entries int) bool {
-	s.left -= min(now-s.seen, maxPerEntry*time.Duration(entries))
+	passed := now - s.seen
 	s.seen = now
+	if passed >= rest {
+		s.left = max(s.left, round)
+	}
+	s.left -= min(passed, maxPerEntry*time.Duration(entries))
 	if s.left > 0 {
 		return false
 	}

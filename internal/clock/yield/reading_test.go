@@ -11,7 +11,7 @@ func TestSliceCountsOnlyTheTimeOfReading(t *testing.T) {
 		looks int           // for each yield
 	}{
 		"reads without a pause": {4 * time.Microsecond, 25},
-		"a read now and then":   {time.Second, 2},
+		"a read now and then":   {rest / 2, 2},
 	} {
 		s, yields := slice{left: minSlice}, 0
 		for i := range 100 * c.looks {
@@ -21,6 +21,15 @@ func TestSliceCountsOnlyTheTimeOfReading(t *testing.T) {
 		}
 		if yields != 100 {
 			t.Errorf("%s: %d yields, want 100", name, yields)
+		}
+	}
+}
+
+func TestQueriesWithRestsBetweenThemDoNotYield(t *testing.T) {
+	s := slice{left: minSlice}
+	for i := range 100 {
+		if s.spend(time.Duration(i+1)*rest, 400) {
+			t.Fatalf("query %d yields", i)
 		}
 	}
 }
