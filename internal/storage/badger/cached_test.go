@@ -262,9 +262,10 @@ func TestLongPageIsCachedWhenItRepeats(t *testing.T) {
 	}
 }
 
-// A load reads and writes each key once. The cache takes its share of that, and one more batch.
+// A load reads and writes each key once. The cache takes only its share of that, also if
+// one batch is larger.
 func TestLoadDoesNotFillTheCache(t *testing.T) {
-	const batch, budget = 300, 1 << 20
+	const batch, budget = 1000, 1 << 20
 	for name, before := range map[string]func(*Engine, []storage.Key) error{
 		"the range was read": func(e *Engine, _ []storage.Key) error {
 			_, _, err := e.Scan(gapSlot, []byte("{q}"), nil, 1, 1<<20)
@@ -285,7 +286,7 @@ func TestLoadDoesNotFillTheCache(t *testing.T) {
 	} {
 		e := openTest(t, Options{Cache: cache.NewBudget(budget)})
 		e.known.Clear() // as after a start
-		for first := 0; first < 12*batch; first += batch {
+		for first := 0; first < 4*batch; first += batch {
 			var keys []storage.Key
 			var recs []record.Record
 			for i := range batch {
@@ -296,7 +297,7 @@ func TestLoadDoesNotFillTheCache(t *testing.T) {
 			check(t, before(e, keys))
 			commitRecords(t, e, recs...)
 		}
-		if got := e.entries.Bytes(); got > budget/4 {
+		if got := e.entries.Bytes(); got > budget/7 {
 			t.Errorf("%s: the cache has %d bytes", name, got)
 		}
 	}
