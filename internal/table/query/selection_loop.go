@@ -15,8 +15,8 @@ import (
 // A loop through Node.Reader reads some records before it yields the first, in the hope that it
 // needs no snapshot. If it does need one, that work is lost.
 const (
-	// ShortLoop is how many it keeps on the primary if a filter has to decode them. A snapshot
-	// costs little there.
+	// ShortLoop is how many it keeps on the primary, where a snapshot costs little. A plain scan
+	// keeps more, because it decodes nothing, and its pages have few bytes.
 	ShortLoop = 100
 	// ShortRead is how many it reads at most. One request returns these, and shows that none
 	// follows.
@@ -119,9 +119,9 @@ func (s *shortPage) read(r kv.Reader) error {
 	s.close()
 	p := newPlan(s.Selection, r, s.call, s.value)
 	*s = shortPage{loop: s.loop, plan: p}
-	size := ShortRead
-	if _, inTx := r.(table.Transaction); !inTx && s.filters != nil {
-		size = ShortLoop
+	size := ShortLoop
+	if _, inTx := r.(table.Transaction); inTx || s.isOneScan() && s.filters == nil {
+		size = ShortRead
 	}
 	p.left = min(s.limit(), size)
 	p.looksAhead = s.limit() > size
