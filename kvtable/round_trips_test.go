@@ -2,6 +2,7 @@ package kvtable
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -81,6 +82,38 @@ func countRoundTrips(t *testing.T, place string) {
 			t.Errorf("%s on a %s takes %d round trips, want %d", c.what, place, trips, most)
 		}
 	}
+}
+
+// The replica's copy lacks a write that is on its way. A call of one read does not rely on it.
+func TestOneReadOnAnOutdatedReplicaTakesOneRoundTrip(t *testing.T) {
+	testkit.Slow(t)
+	kvtest.Bubble(t, func(t *testing.T) {
+		c := distantGroups(t, 1, 2)
+		y := newTreasury(t, c.Node(0), true)
+		r := c.Node(1).Reader(t.Context())
+		ids := []Key{K("small", 0), K("small", 1)}
+		for name, call := range map[string]func() error{
+			"GetMany": func() error { return second(y.wallets.GetMany(r, ids...)) },
+			"List":    func() error { return second(y.wallets.List(r, Query{Prefix: K("small")})) },
+		} {
+			must(t, call()) // it may open connections
+			time.Sleep(100 * time.Millisecond)
+			var writing sync.WaitGroup
+			writing.Go(func() {
+				changed := wallet{Org: "small", Balance: len(name)}
+				if err := put(t, c.Node(0), y.wallets, changed); err != nil {
+					t.Error(err)
+				}
+			})
+			began := time.Now()
+			must(t, call())
+			// The answer waits half a round trip for the write's commit.
+			if took := time.Since(began); took > 3*oneWayTrip {
+				t.Errorf("%s took %v", name, took)
+			}
+			writing.Wait()
+		}
+	})
 }
 
 // An answer has room for only some of these records.

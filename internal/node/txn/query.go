@@ -26,14 +26,15 @@ type queryRun struct {
 // is one, and takes no locks. If it returns false, the reads may not have been of one moment, and
 // the caller drops what f has found.
 //
-// With readsOnce, a primary that answers a whole read ends the run at once, which spares a message.
-// If f reads again, Try returns false.
+// With readsOnce, it asks the primary. That takes one round trip, as the check of a local read
+// does, and an outdated copy cannot void it. A primary that answers a whole read ends the run at
+// once, which spares a message. If f reads again, Try returns false.
 func (svc *Service) Try(ctx context.Context, readsOnce bool, f func(*Tx)) (done bool, _ error) {
 	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}}
 	tx.memory = memories.Get().(*memory)
-	tx.local.on = svc.MayReadLocally()
 	tx.query.isTry = true
 	tx.query.readsOnce = readsOnce && svc.hasQuerySnapshots()
+	tx.local.on = svc.MayReadLocally() && !tx.query.readsOnce
 	_, err := tx.run(func(tx *Tx) error {
 		f(tx)
 		if tx.spoiled() != nil || len(tx.known()) < 2 { // a lone primary has checked each read

@@ -104,7 +104,8 @@ func (sel *Selection) reach(q table.Query, wantsPage bool) table.Reach {
 	if sel.hasVia() {
 		in.Prefix = format.Root
 	}
-	in.ReadsOnce = sel.isOneScan() && q.Skip == 0
+	// A filter may pass over many records, and those are better read from the host's own copy.
+	in.ReadsOnce = sel.isOneScan() && q.Skip == 0 && sel.filters == nil
 	return in
 }
 
