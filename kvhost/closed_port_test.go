@@ -110,7 +110,10 @@ func TestLeaderThatOneVoterCannotDialGivesWay(t *testing.T) {
 	var closed atomic.Value
 	inWard(t, withFirewall(&closed), func(t *testing.T, w ward) {
 		heir, sick, third := w.apart()
-		w.handOver(heir, kvtest.ID(sick))
+		w.write(heir, time.Millisecond) // a write shows that both replicas have a link to it
+		if err := w.Node(heir).HandOver(t.Context(), kvtest.ID(sick)); err != nil {
+			t.Fatal(err)
+		}
 		w.SlowDisk(third, 50*time.Millisecond)
 		w.write(sick, 3*time.Second)
 		w.has(third, cluster.SlowDisk)

@@ -81,21 +81,12 @@ func (w ward) leader(seenBy int) int {
 // apart returns the primary, the voters' leader and the third host.
 func (w ward) apart() (primary, leader, third int) {
 	if leader = w.leader(0); w.Primary(sickKey) == leader {
-		w.handOver(leader, "")
+		if err := w.Node(leader).HandOver(w.t.Context(), ""); err != nil {
+			w.t.Fatal(err)
+		}
 	}
 	primary = w.Primary(sickKey)
 	return primary, leader, 3 - primary - leader
-}
-
-// handOver moves the primary's role. A write then shows that both replicas follow the new primary.
-func (w ward) handOver(from int, to string) {
-	w.t.Helper()
-	if err := w.Node(from).HandOver(w.t.Context(), to); err != nil {
-		w.t.Fatal(err)
-	}
-	if err := w.Node(from).Set(w.t.Context(), sickKey, nil); err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 func (w ward) isReady(i int) bool {
