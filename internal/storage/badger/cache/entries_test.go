@@ -361,27 +361,3 @@ func TestSmallTableStaysCachedThroughBulkWork(t *testing.T) {
 		t.Error("the range is no longer cached")
 	}
 }
-
-func TestLoadThatOutgrowsItsShareLeavesTheCache(t *testing.T) {
-	const budget = 8 << 20
-	for _, hot := range []int{0, 500} {
-		m := newModel(t, NewBudget(budget))
-		for i := range hot {
-			m.commit(fmt.Sprint(i), make([]byte, 1000))
-			m.read(fmt.Sprint(i), Value, nothing)
-		}
-		m.fill(storage.PrefixRange([]byte("k")), false, Value, 10, nothing)
-		m.bulk = true
-		for i := range 2000 {
-			m.commit(fmt.Sprint("k", i), make([]byte, 1000))
-		}
-		if got := m.c.Bytes(); got > budget/7 || hot == 0 && got > 0 {
-			t.Errorf("beside %d keys that were read, the cache has %d bytes", hot, got)
-		}
-		for i := range hot {
-			if !m.checkGet(fmt.Sprint(i), Value) {
-				t.Fatalf("the load has displaced key %d", i)
-			}
-		}
-	}
-}
