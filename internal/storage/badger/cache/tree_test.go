@@ -70,3 +70,24 @@ func TestHintsChangeNoAnswer(t *testing.T) {
 		t.Errorf("only %d of %d hints have led to their leaf", straight, steps)
 	}
 }
+
+// Keys that come in order do not make their leaf grow again after each split.
+func TestAscendingKeysAreCopiedOnce(t *testing.T) {
+	tr := newTree()
+	grown := 0
+	for i := range 10_000 {
+		key := fmt.Appendf(nil, "%0300d", i)
+		p, found := tr.find(key, nil)
+		m := appendMark(nil, key, nil, Nothing, false)
+		if len(p.data)+len(m) > cap(p.data) {
+			grown++
+		}
+		tr.put(p, found, m)
+	}
+	if grown > 20 {
+		t.Errorf("a leaf has grown %d times", grown)
+	}
+	if limit := int64(10_000 * 450); tr.bytes > limit {
+		t.Errorf("the tree takes %d bytes, which is more than %d", tr.bytes, limit)
+	}
+}
