@@ -3,6 +3,7 @@ package badger
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -273,5 +274,38 @@ func TestSightTakesWhatWasJustRead(t *testing.T) {
 	e.Sight(gapSlot, key)
 	if got := e.shards[gapSlot.Shard()].seen[0].state; got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+// A pass that ends while changes wait for the writer spares it their lookups. Its states do not
+// count for a change that follows the emptying of the shard.
+func TestTheWriterAsksTheStateCacheAgain(t *testing.T) {
+	e := openTest(t, Options{})
+	key := []byte("{q}a")
+	commitRecords(t, e, record.Record{Slot: gapSlot, Key: key, Value: []byte("value")})
+	shard := gapSlot.Shard()
+	for _, empties := range []bool{false, true} {
+		var last *layout.Change
+		check(t, e.do(func(*content) error { // the writer stores nothing meanwhile
+			e.clearCaches()
+			recs := []record.Record{{Slot: gapSlot, Key: key, Value: []byte("another")}}
+			if empties {
+				recs = slices.Insert(recs, 0, record.NewClear(shard))
+			}
+			e.Lock(shard)
+			defer e.Unlock(shard)
+			for i := range recs {
+				if err := e.Apply(e.Base().LSN+1+cluster.LSN(i), recs[i:i+1]); err != nil {
+					return err
+				}
+			}
+			last = e.shards[shard].pends.get(layout.Key(nil, gapSlot, key))
+			return e.learn(shard)
+		}))
+		check(t, e.Flush(t.Context()))
+		recounted(t, e)
+		if got := last.Prev.Kind == layout.KindEntry; got == empties {
+			t.Errorf("empties is %t, and the change replaces %+v", empties, last.Prev)
+		}
 	}
 }

@@ -135,7 +135,7 @@ func (c *content) replay(ctx context.Context) error {
 		}
 		defer func() { entries, bytes = nil, 0 }()
 		const sorts = false // the changes of a key do not know each other
-		return c.storeEntries(entries, lsn, d, sorts, func([]*queue.Entry) {})
+		return c.storeEntries(entries, lsn, d, sorts, nil, func([]*queue.Entry) {})
 	}
 	for run, err := range j.Behind(c.at) {
 		switch {

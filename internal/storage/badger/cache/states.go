@@ -40,6 +40,8 @@ const (
 	MaxStateBytes = 256 << 20
 	// lookupCost is about how many keys a pass reads in the time of one lookup.
 	lookupCost = 8
+	// bulkWeight is how many misses one of bulk work counts as, because more of them will follow.
+	bulkWeight = 4
 	// manyMisses is after how many misses in a shard Missed tells of them.
 	manyMisses = 1024
 )
@@ -109,12 +111,22 @@ func (k *States) each(f func(*statePart)) {
 
 // Get returns the state of a key (with its slot). Only a tombstone has its LSN. If the cache cannot
 // tell, the kind is KindUnknown.
-func (k *States) Get(key []byte) layout.State {
+func (k *States) Get(key []byte) layout.State { return k.get(key, 1) }
+
+// Replaced is Get for the key of a change.
+func (k *States) Replaced(ch *layout.Change) layout.State {
+	if ch.Bulk {
+		return k.get(ch.Key, bulkWeight)
+	}
+	return k.Get(ch.Key)
+}
+
+func (k *States) get(key []byte, weight int64) layout.State {
 	state := k.Peek(key)
 	if state.Kind != layout.KindUnknown {
 		return state
 	}
-	if k.misses[layout.SlotOf(key).Shard()].Add(1)%manyMisses == 0 {
+	if k.misses[layout.SlotOf(key).Shard()].Add(weight)%manyMisses < weight {
 		select {
 		case k.missed <- struct{}{}:
 		default:

@@ -220,3 +220,14 @@ func TestStatesFollowTheirLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestBulkWorkGetsItsPassSooner(t *testing.T) {
+	k := NewStates(MaxStateBytes)
+	k.Get(keyOf(0)) // the count then steps over manyMisses
+	for range manyMisses / bulkWeight {
+		k.Replaced(&layout.Change{Key: keyOf(0), Bulk: true})
+	}
+	if !k.WantsPass(0, manyMisses*lookupCost) || len(k.Missed()) == 0 {
+		t.Error("no pass is wanted")
+	}
+}
