@@ -28,7 +28,8 @@ type queryRun struct {
 //
 // With readsOnce, it asks the primary. That takes one round trip, as the check of a local read
 // does, and an outdated copy cannot void it. A primary that answers a whole read ends the run at
-// once, which spares a message. If f reads again, Try returns false.
+// once, which spares a message. If f reads again, Try returns false. readsOnce is ignored while the
+// cluster has an earlier release.
 func (svc *Service) Try(ctx context.Context, readsOnce bool, f func(*Tx)) (done bool, _ error) {
 	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}}
 	tx.memory = memories.Get().(*memory)

@@ -213,6 +213,7 @@ func (k *States) Fits(keys int64) bool {
 }
 
 // WantsPass reports whether the lookups in a shard have cost as much as a pass over its keys would.
+// Those of bulk work count with bulkWeight.
 func (k *States) WantsPass(s cluster.Shard, keys int64) bool {
 	misses := k.misses[s].Load()
 	return misses > 0 && misses*lookupCost >= keys
