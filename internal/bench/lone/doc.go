@@ -11,6 +11,6 @@
 //   - After a restart, the store's own caches are empty. Its files are in the system's cache.
 //   - The new index comes with a start, as it does in a new release. Its row includes that start.
 //   - The bytes on disk include the host's journal, whose size does not depend on the table.
-//   - Within 15 seconds of a start, the host checks all its data. The updates and warm reads wait
-//     for that. It may fall into the load, a cold read or the new index.
+//   - The host checks its files 10 s after a start, and a new build its records after 30 s. The
+//     updates and warm reads wait for both, which may still fall into the other rows.
 package lone
