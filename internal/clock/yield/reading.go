@@ -59,6 +59,15 @@ func (r *Readers) Read(entries int) {
 	}
 }
 
+// Wrote notes that the caller has waited for a write. So it does not read without a pause, and its
+// processor's slice begins anew. Otherwise a query between two writes would pay for the reads of all
+// transactions before it, and queue behind them.
+func (r *Readers) Wrote() {
+	s := r.slices.Get().(*slice)
+	s.renew()
+	r.slices.Put(s)
+}
+
 func (r *Readers) count(entries int) {
 	began := time.Since(r.origin)
 	s := r.slices.Get().(*slice)
@@ -84,7 +93,7 @@ func (s *slice) spend(now time.Duration, entries int) bool {
 	passed := now - s.seen
 	s.seen = now
 	if passed >= rest {
-		s.left = max(s.left, round)
+		s.renew()
 	}
 	s.left -= min(passed, maxPerEntry*time.Duration(entries))
 	if s.left > 0 {
@@ -93,6 +102,9 @@ func (s *slice) spend(now time.Duration, entries int) bool {
 	s.left = minSlice
 	return true
 }
+
+// renew gives the readers a whole round.
+func (s *slice) renew() { s.left = max(s.left, round) }
 
 // sliceAfter returns the slice after a yield that took some time, in which readers have had so many
 // turns on each processor.

@@ -34,6 +34,18 @@ func TestQueriesWithRestsBetweenThemDoNotYield(t *testing.T) {
 	}
 }
 
+func TestQueriesBetweenWritesDoNotYield(t *testing.T) {
+	r := NewReaders()
+	only := &slice{left: minSlice}
+	r.slices.New = func() any { return only } // a pool may forget it
+	for i := range 100 {
+		r.Wrote()
+		if only.spend(time.Duration(i+1)*round, 400) {
+			t.Fatalf("query %d yields", i)
+		}
+	}
+}
+
 // Readers take turns on one processor with goroutines that compute, in a process that gets only a
 // part of the time. They begin with the longest slice, as after a pause of the process.
 func TestSliceFollowsTheOtherGoroutines(t *testing.T) {
