@@ -32,7 +32,6 @@ type sortedWrites struct{ list []sortedWrite }
 type sortedWrite struct {
 	key, value []byte
 	label      uint64
-	place      int32 // of two writes of a key, the later one counts
 	meta       [1]byte
 	userMeta   [1]byte
 }
@@ -44,12 +43,11 @@ func newSortedWrites(changes int) *sortedWrites {
 
 func (s *sortedWrites) set(e *badger.Entry) {
 	s.list = append(s.list, sortedWrite{key: e.Key, value: e.Value, label: e.ExpiresAt,
-		place: int32(len(s.list)), meta: [1]byte{badgerInTxn}, userMeta: [1]byte{e.UserMeta}})
+		meta: [1]byte{badgerInTxn}, userMeta: [1]byte{e.UserMeta}})
 }
 
 func (s *sortedWrites) delete(key []byte) {
-	s.list = append(s.list, sortedWrite{key: key, place: int32(len(s.list)),
-		meta: [1]byte{badgerInTxn | badgerDeletes}})
+	s.list = append(s.list, sortedWrite{key: key, meta: [1]byte{badgerInTxn | badgerDeletes}})
 }
 
 // commit writes all entries as one transaction with a version, and forgets them. size is what
@@ -65,14 +63,19 @@ func (s *sortedWrites) commit(db *badger.DB, version uint64, size int64) error {
 	if count >= db.MaxBatchCount() || size >= db.MaxBatchSize() {
 		return badger.ErrTxnTooBig
 	}
-	slices.SortFunc(writes, func(a, b sortedWrite) int {
-		return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.place, b.place))
-	})
 	writes = append(writes, end)
+	order := make([]int, len(writes)) // cheaper to move than the writes
+	for i := range order {
+		order[i] = i
+	}
+	// Of two writes of a key, the later one counts. The end stays last.
+	slices.SortFunc(order[:len(order)-1], func(a, b int) int {
+		return cmp.Or(bytes.Compare(writes[a].key, writes[b].key), a-b)
+	})
 
 	loader := db.NewKVLoader(1)
 	kv := pb.KV{Version: version}
-	for i := range writes {
+	for _, i := range order {
 		w := &writes[i]
 		kv.Key, kv.Value, kv.ExpiresAt = w.key, w.value, w.label
 		kv.Meta, kv.UserMeta = w.meta[:], w.userMeta[:]
