@@ -18,6 +18,7 @@
 //
 //   - Goroutines that are about to send, append or commit get their turn first (package yield). So
 //     one frame or commit carries the work of many.
+//     A lone writer shares nothing: its commit and flush take over a quarter of an update.
 //   - Readers do not poll their socket before they sleep. While a goroutine polls, Go does not look
 //     at the service's own sockets on that processor.
 //   - Memtables have at most 12 MiB, so that nine copies fit on a small host. The price is more
