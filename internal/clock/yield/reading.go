@@ -59,7 +59,7 @@ func (r *Readers) Read(entries int) {
 	}
 }
 
-// Wrote notes that the caller has waited for a write. So it does not read without a pause, and its
+// Wrote notes that the caller has committed a write, which nearly always makes it wait. So its
 // processor's slice begins anew. Otherwise a query between two writes would pay for the reads of all
 // transactions before it, and queue behind them.
 func (r *Readers) Wrote() {
