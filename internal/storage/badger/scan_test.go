@@ -2,6 +2,7 @@ package badger
 
 import (
 	"bytes"
+	"math"
 	"testing"
 
 	"github.com/hessonite/kv/internal/storage"
@@ -19,13 +20,26 @@ func TestAStoredPageSharesItsMemory(t *testing.T) {
 	commitRecords(t, e, recs...)
 	q := storage.Query{Range: storage.PrefixRange([]byte("{q}")), Limit: 1000, Bytes: 1 << 30}
 	var page []storage.Entry
-	allocations := testing.AllocsPerRun(10, func() {
+	scan := func() {
 		var err error
 		page, _, err = e.Select(gapSlot, q)
 		check(t, err)
-	})
-	if len(page) != len(recs) || int(allocations) > len(recs) {
-		t.Fatalf("%d entries have taken %.0f allocations", len(page), allocations)
+	}
+	// The engine's own goroutines allocate now and then, so the least of many counts.
+	allocations := func(keysOnly bool) int {
+		q.KeysOnly = keysOnly
+		least := math.MaxInt
+		for range 50 {
+			least = min(least, int(testing.AllocsPerRun(1, scan)))
+		}
+		return least
+	}
+	check(t, e.catchUp())
+	// The race detector adds allocations to any scan, so only the difference counts.
+	withoutValues := allocations(true)
+	forValues := allocations(false) - withoutValues
+	if len(page) != len(recs) || forValues > len(recs)/2 {
+		t.Fatalf("%d values have taken %d allocations", len(page), forValues)
 	}
 	for _, en := range page {
 		_ = append(en.Key, make([]byte, 40)...)
