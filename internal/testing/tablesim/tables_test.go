@@ -190,14 +190,11 @@ type question struct {
 	skip            int
 }
 
+// ofModel returns what the query must show of the rows, which are sorted by ID.
 func (q question) ofModel(rows []row) (answer []row) {
-	// Where makes a selection, which has each record once.
-	isNew := func(v row) bool {
-		return !slices.ContainsFunc(answer, func(other row) bool { return same(v, other) })
-	}
 	for key := q.from; key < q.to; key++ {
 		for _, v := range rows {
-			if slices.Contains(v.keys(q.index), key) && (!q.oddNicks || (hasOddNick(v) && isNew(v))) &&
+			if slices.Contains(v.keys(q.index), key) && (!q.oddNicks || hasOddNick(v)) &&
 				(q.index != "team" || slices.Contains(q.teams, v.team())) {
 				answer = append(answer, v)
 			}
@@ -206,7 +203,21 @@ func (q question) ofModel(rows []row) (answer []row) {
 	if q.reverse {
 		slices.Reverse(answer)
 	}
+	// Where makes a selection. That has each record once, at the first key that it meets.
+	if q.oddNicks {
+		answer = firstOfEach(answer)
+	}
 	return answer[min(q.skip, len(answer)):]
+}
+
+// firstOfEach returns the rows without those that have come before.
+func firstOfEach(rows []row) (firsts []row) {
+	for _, v := range rows {
+		if !slices.ContainsFunc(firsts, func(other row) bool { return same(v, other) }) {
+			firsts = append(firsts, v)
+		}
+	}
+	return firsts
 }
 
 func hasOddNick(v row) bool { return v.Nick%2 == 1 }
