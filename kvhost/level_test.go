@@ -169,7 +169,7 @@ func TestDirectoryLetsV08InOnlyAtTheFloor(t *testing.T) {
 	withHosts(t, func(c *hosts) {
 		const lastOfV08 = 6
 		c.upgraded("28c69b64", 0)
-		for _, want := range []int{lastOfV08, lastOfV08 + 1} {
+		for _, want := range []int{lastOfV08, lastFormat} {
 			time.Sleep(6 * time.Second) // until all have told their levels
 			if o, err := readOwner(c.options("b").Dir); err != nil || o.Format != want {
 				c.Errorf("got the format %d, want %d: %v", o.Format, want, err)
