@@ -3,7 +3,7 @@ module github.com/hessonite/kv/contrib/kvlimiter
 go 1.27.0
 
 require (
-	github.com/hessonite/kv v0.0.0-20270108211710-0734c381271c
+	github.com/hessonite/kv v0.0.0-20270110024120-5c345e8ca1d4
 	github.com/ulule/limiter/v3 v3.11.2
 )
 
