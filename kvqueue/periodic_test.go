@@ -13,8 +13,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/rawqueue/periodic"
 	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
@@ -340,27 +338,6 @@ func TestAFailedStartLeavesTheSchedulesOfTheReleaseBefore(t *testing.T) {
 		b.hasLogged("cannot be prepared")
 		b.hasRun("invoices 1")
 		b.hasHeld(b.hosts.Node(0), "billing")
-	})
-}
-
-func TestAScheduleIsHeldOnlyFromItsLevelOn(t *testing.T) {
-	testkit.Slow(t)
-	kvtest.Bubble(t, func(t *testing.T) {
-		floor := cluster.WithView(cluster.View{Version: 1, Level: feature.Floor})
-		c, b := kvtest.NewGroup(t, 2, kvtest.WithCoordinator(floor)), newBilling(t)
-		n := c.Node(0)
-		b.startProgram(c.Node(1), "shop", "invoices")
-		c.Kill(1)
-		b.startProgram(n, "shop")
-		b.work(n)
-		b.until(1.5)
-		b.hasRun("invoices 1")
-		b.hasHeld(n)
-		_, err := n.Coordinator().Propose(t.Context(), cluster.SetLevel{Level: cluster.MaxLevel})
-		must(t, err)
-		b.until(2.5)
-		b.hasRun()
-		b.hasHeld(n, "invoices")
 	})
 }
 

@@ -1,10 +1,8 @@
 package kvtable
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -343,32 +341,5 @@ func TestAVersionGivesNoExpiryToARecordThatIsReferredTo(t *testing.T) {
 		must(t, visitsWith(1, keepFor(aYear)).Prepare(t.Context(), n))
 		time.Sleep(5 * time.Second)
 		expiresAt(t, n, 1, time.Time{})
-	})
-}
-
-func TestAStartKeepsWhatV08Reads(t *testing.T) {
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		visits := visitsWith(1, keepFor(aYear))
-		l := visits.core.Keys
-		stored := map[string]string{
-			string(l.Accepted()): `{"id":["1"],"indexes":{"number":["2"]},"expires":["3"]}`,
-			string(l.Roster()):   `{"shortens":"3","departures":4,"applied":["5"]}`,
-		}
-		for key, value := range stored {
-			must(t, n.Set(t.Context(), []byte(key), []byte(value)))
-		}
-		must(t, visits.Prepare(t.Context(), n))
-		for key, before := range stored {
-			after, err := n.Get(t.Context(), []byte(key))
-			must(t, err)
-			var had, has map[string]json.RawMessage
-			must(t, json.Unmarshal([]byte(before), &had))
-			must(t, json.Unmarshal(after, &has))
-			for field, value := range had {
-				if !slices.Equal(has[field], value) {
-					t.Errorf("%s has %s in %q, want %s", key, has[field], field, value)
-				}
-			}
-		}
 	})
 }

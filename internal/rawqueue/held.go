@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/rawqueue/periodic"
 )
@@ -18,16 +17,6 @@ import (
 
 // DeclarationKey returns the key of the declaration of a series. One in a lane has none.
 func (q Queue) DeclarationKey(name SeriesName) []byte { return q.Key(declarations + string(name)) }
-
-// inForce returns a declaration as it counts at the cluster's feature level. A process of v0.8 may
-// still declare a dropped schedule, and cannot vouch for it.
-func inForce(r kv.Reader, d periodic.Declaration) periodic.Declaration {
-	ours, isOurs := r.(hook.Reader[door])
-	if d.IsDropped() && isOurs && !hook.Has(hook.DoorOf(ours).Node(), feature.HeldSchedules) {
-		return periodic.Declaration{Program: d.Program}
-	}
-	return d
-}
 
 // IsHeld is Declaration.IsHeld at the time of a reader's node. A Reader of the user's has no time,
 // so the last sign of a process counts however old it is.
@@ -43,8 +32,7 @@ func (q Queue) declaration(r kv.Reader, name SeriesName) (periodic.Declaration, 
 	if name.Lane() != "" {
 		return periodic.Declaration{}, nil
 	}
-	d, err := periodic.Read(r, q.DeclarationKey(name))
-	return inForce(r, d), err
+	return periodic.Read(r, q.DeclarationKey(name))
 }
 
 // Dropped returns the declarations that are dropped. A scan of all series does not read those.
@@ -54,7 +42,7 @@ func (q Queue) Dropped(r kv.Reader) (map[SeriesName]periodic.Declaration, error)
 		if err != nil {
 			return nil, err
 		}
-		d := inForce(r, periodic.Decode(it.Value))
+		d := periodic.Decode(it.Value)
 		if d.IsDropped() {
 			dropped[SeriesName(q.QueueKey(it.Key)[len(declarations):])] = d
 		}

@@ -3,8 +3,8 @@ package rawqueue
 import "time"
 
 // A series remembers how its last run has ended, and which periods have had none, because a job
-// leaves no record without KeepDone. Only operators need that: v0.8 drops it when it writes the
-// series, and nothing depends on it.
+// leaves no record without KeepDone. Only operators need that. A series that v0.8 has stored lacks
+// it.
 
 // LastRun is the last run of a series that has begun and ended.
 type LastRun struct {

@@ -7,13 +7,11 @@ import (
 	"strings"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/feature"
-	"github.com/hessonite/kv/internal/hook"
 )
 
-// A cursor is the rank of the last record of a page, in base64. From feature level 11 on, a tilde
-// and a checksum follow, which also covers the name of the order. The checksum finds slips, and is
-// no secret: whatever a cursor says, it leads to no record beyond what the query selects.
+// A cursor is the rank of the last record of a page, in base64. A tilde and a checksum follow, which
+// also covers the name of the order. The checksum finds slips, and is no secret: whatever a cursor
+// says, it leads to no record beyond what the query selects. Some cursors of v0.9 have no checksum.
 
 var errCursor = fmt.Errorf("%w: Query.After is not the Next of a page in this order; begin again "+
 	"with an empty After", kv.ErrInvalid)
@@ -24,15 +22,8 @@ const maxCursor = 5*MaxKeySize + 32
 // EncodeCursor returns a cursor without a checksum.
 func EncodeCursor(rank string) string { return base64.RawURLEncoding.EncodeToString([]byte(rank)) }
 
-// NextCursor returns the Next of a page. A user's own Reader tells no feature level, so its cursors
-// have no checksum.
-func NextCursor(r kv.Reader, rank, order string) string {
-	n := DoorOf(r).Node()
-	if n == nil || !hook.Has(n, feature.CursorChecksums) {
-		return EncodeCursor(rank)
-	}
-	return withChecksum(EncodeCursor(rank), order)
-}
+// NextCursor returns the Next of a page.
+func NextCursor(rank, order string) string { return withChecksum(EncodeCursor(rank), order) }
 
 func withChecksum(cursor, order string) string {
 	return fmt.Sprintf("%s~%08x", cursor, crc32.ChecksumIEEE([]byte(order+" "+cursor)))

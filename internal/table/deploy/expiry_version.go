@@ -108,8 +108,8 @@ func (s *startup) judgeExpiries(ctx context.Context, e format.Expiry, found *sam
 	}
 	if isApplied {
 		return fmt.Errorf("%w: %s; to apply the function to the stored records, set "+
-			"Options.ExpiresVersion to %d, but not in the deployment that leaves v0.8; to leave "+
-			"them as they are, let it return their stored times", table.ErrSchema, what, own+1)
+			"Options.ExpiresVersion to %d; to leave them as they are, let it return their stored "+
+			"times", table.ErrSchema, what, own+1)
 	}
 	log.Warn("Options.ExpiresVersion will change the expiries of stored records", "example", what)
 	return nil

@@ -30,14 +30,14 @@ func TestAnOutageEndsNoProgram(t *testing.T) {
 	programs := map[string][]rosterEntry{"old": {{Expires: "old"}}, "canary": {{Expires: "new"}}}
 	for _, outage := range []time.Duration{SilenceLimit - time.Second, time.Hour} {
 		for first := range programs {
-			all := notes{now: time.Now(), roster: roster{Shortens: "new"}}
+			all := notes{now: time.Now(), roster: roster{Behind: "new"}}
 			all.updateRoster("canary", programs["canary"])
 			all.updateRoster("old", programs["old"])
 			all.now = all.now.Add(LookEvery - time.Second)
 			all.updateRoster(first, programs[first])
 			all.now = all.now.Add(outage)
 			all.updateRoster(first, programs[first])
-			if len(all.roster.Programs) != 2 || all.roster.Shortens != "new" {
+			if len(all.roster.Programs) != 2 || all.roster.Behind != "new" {
 				t.Errorf("got %+v when %s looks first after %v", all.roster, first, outage)
 			}
 		}

@@ -14,14 +14,9 @@ func (l Layout) Accepted() []byte { return []byte(l.Prefix + "a") }
 type Accepted struct {
 	jsonvalue.History // with exact kinds
 
-	// Only v0.8 uses these three lists of fingerprints. They are kept for a rollback to it.
-	ID      []string            `json:"id,omitempty"`
-	Indexes map[string][]string `json:"indexes,omitempty"`
-	Expires []string            `json:"expires,omitempty"`
-
 	Executables []Executable `json:"executables,omitempty"` // by their last starts
 
-	// A start of v0.8 drops the rest.
+	// What v0.8 has stored lacks the rest.
 	Expiry Expiry `json:"expiry,omitzero"`
 	// Named has the migrations that any release of a program has named, by its main package.
 	Named    map[string][]string  `json:"named,omitempty"`

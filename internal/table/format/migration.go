@@ -44,8 +44,7 @@ type Migrations struct {
 // Migration says how far a migration has got.
 type Migration struct {
 	Name string `json:"name"`
-	// Outdated says that the records may need the migration again. The entry stays in its list, so
-	// v0.8 reads there what it would have stored itself.
+	// Outdated says that the records may need the migration again. The entry stays in its list.
 	Outdated bool `json:"outdated,omitempty"`
 	// OutdatedBy is the Program.Executable whose write has caused that.
 	OutdatedBy string `json:"outdatedBy,omitempty"`

@@ -12,13 +12,10 @@ import (
 // Roster returns the key of the table's Roster.
 func (l Layout) Roster() []byte { return []byte(l.Prefix + "p") }
 
-// Expirer exists while a process of v0.8 gives the table's records the expiries of its program.
-func (l Layout) Expirer() []byte { return []byte(l.Prefix + "b/expirer") }
-
 // IsNote reports whether a key is about the programs that use the table, and not about its data.
 func (l Layout) IsNote(key []byte) bool {
-	notes := [][]byte{l.Types(), l.Accepted(), l.CursorSecret(), l.Roster(), l.Expirer(),
-		l.Checks(), l.Turn(), l.KeysTurn(), l.Orphans()}
+	notes := [][]byte{l.Types(), l.Accepted(), l.CursorSecret(), l.Roster(), l.Checks(),
+		l.Turn(), l.KeysTurn(), l.Orphans()}
 	return slices.ContainsFunc(notes, func(note []byte) bool { return bytes.Equal(note, key) })
 }
 
@@ -33,11 +30,6 @@ type Roster struct {
 	// Drafts has the indexes that no accepted start has declared yet. The value stands for the
 	// function that has built each.
 	Drafts map[string]string `json:"drafts,omitempty"`
-
-	// Only v0.8 uses these three, for its passes over the expiries.
-	Shortens   string   `json:"shortens,omitempty"`
-	Departures int      `json:"departures,omitempty"`
-	Applied    []string `json:"applied,omitempty"`
 
 	// Behind names the migration that those of this table wait for, as TABLE/NAME.
 	Behind string `json:"behind,omitempty"`

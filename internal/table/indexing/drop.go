@@ -39,7 +39,7 @@ func DropIndex(ctx context.Context, n *kv.Node, t *table.Table, name string) err
 	if !format.IsName(name) {
 		return fmt.Errorf("%w: %.100q is no name of an index", kv.ErrInvalid, name)
 	}
-	// A search may have two indexes. The old one goes first, or v0.8 would build the other again.
+	// A search may still have the index that v0.7 has stored under its own name.
 	count := 0
 	for _, stored := range []string{name, format.NewWordsIndex(name)} {
 		taken, err := dropStored(ctx, n, t, stored)
@@ -112,7 +112,7 @@ func dropOldWords(ctx context.Context, n *kv.Node, s *table.Search) error {
 		return nil
 	}
 	if old.Kept() {
-		// While the old index answered, v0.8 may have left more marks here than a query reads.
+		// A move that v0.8 has not finished may have left more marks here than a query reads.
 		_ = Sweep(ctx, n, s.Index) // the sweeper tries again
 	}
 	_, err = dropStored(ctx, n, s.Table, s.Name)

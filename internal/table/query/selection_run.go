@@ -113,7 +113,7 @@ func (sel *Selection) readPage(
 		return "", 0, err
 	}
 	if p.hasMore {
-		next = table.NextCursor(r, last, p.orderName())
+		next = table.NextCursor(last, p.orderName())
 	}
 	return next, p.total, nil
 }
