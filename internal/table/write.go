@@ -130,6 +130,9 @@ func (t *Table) Successor(
 		return next, err
 	}
 	next = format.Record{ID: d.ID.Text, Version: t.Options.Version, Expires: d.expires}
+	if old != nil {
+		next.Markers = old.Markers
+	}
 	next.Data, err = t.keepFields(tx, old, d.Data)
 	if err != nil {
 		return next, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
@@ -65,14 +66,19 @@ func (p pair) keepsSequence() bool {
 		format.CoversSequence(p.key, p.now.Value, earlier)
 }
 
-// sameValue ignores the index keys of records, because the table may have other indexes by now.
+// sameValue ignores the index keys of records, because the table may have other indexes by now. It
+// ignores their ranks too, which matter only with another expiry.
 func sameValue(a, b admin.Entry) bool {
 	if bytes.Equal(a.Value, b.Value) {
 		return true
 	}
 	x, errX := rawtable.Decode(a.Key, a.Value)
 	y, errY := rawtable.Decode(b.Key, b.Value)
-	return errX == nil && errY == nil && x.Version == y.Version && bytes.Equal(x.Data, y.Data)
+	if errX != nil || errY != nil {
+		return false
+	}
+	return x.Version == y.Version && bytes.Equal(x.Data, y.Data) &&
+		slices.Equal(x.Markers, y.Markers)
 }
 
 // compare calls f for each key of a query in the backup or the cluster, in their order.

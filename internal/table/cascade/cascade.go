@@ -327,7 +327,7 @@ func (c *cascade) add(t *table.Table, rec *format.Record) error {
 	if c.roots != nil && c.roots.table.Name == t.Name { // only a query may need the value
 		return c.addTo(part, t.Slim(part.schema, rec))
 	}
-	return c.addTo(part, &format.Record{ID: rec.ID, Indexed: rec.Indexed})
+	return c.addTo(part, &format.Record{ID: rec.ID, Indexed: rec.Indexed, Markers: rec.Markers})
 }
 
 func (c *cascade) addTo(part *cascadePart, rec *format.Record) error {

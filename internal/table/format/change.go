@@ -11,7 +11,7 @@ import (
 
 // Limits of a record.
 const (
-	MaxRecordSize = 1 << 20 // bytes of what Encode returns
+	MaxRecordSize = 1 << 20 // bytes of what Encode returns, without the rank and the markers
 	MaxIndexKeys  = 256     // in all indexes together, except those of searches
 	MaxWords      = 2000    // keys in the index of a search
 )
@@ -44,8 +44,8 @@ func (e *TakenError) Error() string {
 	return fmt.Sprintf("another record has its key in the unique index %q", e.Index)
 }
 
-// Change replaces a record, and keeps the entries, claims, marks and counters as the record lists
-// them.
+// Change replaces a record, and keeps the entries, claims, marks, counters and keys of markers as
+// the record lists them.
 type Change struct {
 	Layout
 	Schema    Schema  // as the transaction has read it
@@ -63,7 +63,7 @@ func (c Change) Write(tx *kv.Tx) error {
 	if err := c.check(tx, value); err != nil {
 		return err
 	}
-	flagged := slices.Clip(c.Schema.Marked)
+	var flagged []int
 	for _, x := range c.Schema.Indexes {
 		if !x.Kept() {
 			continue
@@ -83,12 +83,14 @@ func (c Change) Write(tx *kv.Tx) error {
 			}
 		}
 	}
-	if len(flagged) > len(c.Schema.Marked) {
-		c.Schema.Marked = flagged
-		c.WriteSchema(tx, c.Schema)
-	}
+	c.writeMarkers(tx)
 	tx.Set(c.Record(c.Next.ID), value, c.options(0)...)
-	return nil
+	if flagged == nil {
+		return nil
+	}
+	return c.EditSchema(tx, func(s *Schema) {
+		s.Marked = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Marked, flagged))))
+	})
 }
 
 // Check returns the error that Write would, and writes nothing.
@@ -109,7 +111,7 @@ func (c Change) check(tx *kv.Tx, value []byte) error {
 	switch keys := c.Next.Indexed.Count(); {
 	case keys > MaxKeys:
 		return c.tooLarge("index keys", MaxKeys)
-	case len(value) > MaxRecordSize:
+	case len(value)-c.Next.stateSize() > MaxRecordSize:
 		return c.tooLarge("bytes", MaxRecordSize)
 	case !c.Next.Expires.IsZero() && c.Schema.HasSum():
 		return ErrExpires

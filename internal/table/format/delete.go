@@ -36,7 +36,7 @@ func (l Layout) DeleteMany(tx *kv.Tx, s Schema, records []*Record) {
 	}
 }
 
-// deleteKeys calls drop with the key of a record, and with those of its entries, claims and marks.
+// deleteKeys calls drop with the key of a record, and with those of all that belongs to it.
 func (l Layout) deleteKeys(drop func(key []byte), s Schema, old *Record) {
 	for _, x := range s.Indexes {
 		had := old.In(x.Number)
@@ -49,6 +49,9 @@ func (l Layout) deleteKeys(drop func(key []byte), s Schema, old *Record) {
 		if had.Marked {
 			drop(l.Mark(x.Name, old.ID))
 		}
+	}
+	for _, m := range old.Markers {
+		drop(l.Marker(m.Migration, old.ID))
 	}
 	drop(l.Record(old.ID))
 }
@@ -89,7 +92,7 @@ func canAdd(a, b int64) bool {
 // CostOfDeletion returns how many writes Delete takes at most, and about how many bytes they have.
 func (r *Record) CostOfDeletion(s Schema) (writes, bytes int) {
 	const prefixSize = 64
-	writes = 1
+	writes = 1 + len(r.Markers)
 	for _, x := range s.Indexes {
 		had := r.In(x.Number)
 		if had == nil || !x.Kept() {

@@ -3,6 +3,7 @@
 //
 //	layout.go      the keys of a table
 //	record.go      the value of a record; raw.go parses only parts of it
+//	markers.go     its rank and its dirty markers
 //	schema.go      the list of indexes
 //	types.go       the types of the programs, and the secret of cursors
 //	accepted.go    the declarations with which programs have started

@@ -21,6 +21,7 @@ const (
 	claimsPart   = "u/"
 	marksPart    = "m/"
 	countersPart = "c/"
+	markersPart  = "d/"
 )
 
 // Layout makes the keys of one table.

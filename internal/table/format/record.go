@@ -22,6 +22,11 @@ type Record struct {
 	Indexed Listings
 	Data    []byte    // the encoded value
 	Expires time.Time // that of the store's entry; zero: never
+
+	// Rank is that of the declaration which gave the record its expiry. It counts only with HasRank.
+	Rank    int
+	HasRank bool
+	Markers Markers
 }
 
 // Listing is what a record has in one index.
@@ -104,7 +109,7 @@ func (l Layout) recordFormat() string {
 
 // Encode returns text such as: 1 0 $1u ann@example.com# $2 !b42# $ {"ID":"ann",…}
 func (l Layout) Encode(r *Record) []byte {
-	size := len("1 99") + len(endOfHead) + len(r.Data)
+	size := len("1 99") + len(endOfHead) + len(r.Data) + r.stateSize()
 	for _, x := range r.Indexed {
 		size += len(" $99u")
 		for _, key := range x.Keys {
@@ -113,6 +118,7 @@ func (l Layout) Encode(r *Record) []byte {
 	}
 	b := append(make([]byte, 0, size), l.recordFormat()...)
 	b = strconv.AppendInt(b, int64(r.Version), 10)
+	b = r.appendState(b)
 	for _, x := range r.Indexed {
 		b = strconv.AppendInt(append(b, " $"...), int64(x.Number), 10)
 		if x.Claimed {
@@ -155,8 +161,8 @@ func (l Layout) DecodeValue(key, value []byte) (*Record, error) {
 	return r, nil
 }
 
-// DecodeInto decodes a value for a caller that knows the ID. It sets the version, the listings and
-// the data of r.
+// DecodeInto decodes a value for a caller that knows the ID. It sets all that the value holds,
+// in a record that has none of it yet.
 func (l Layout) DecodeInto(r *Record, value []byte) error {
 	value, known := bytes.CutPrefix(value, []byte(l.recordFormat()))
 	if !known || !r.decode(value) {
@@ -171,6 +177,13 @@ func (r *Record) decode(b []byte) bool {
 	word, rest, more := strings.Cut(string(head), " ")
 	version, err := strconv.Atoi(word)
 	r.Version, r.Data = version, data
+	if more {
+		var valid bool
+		rest, more, valid = r.decodeState(rest)
+		if !valid {
+			return false
+		}
+	}
 	var keys []string // of all listings, which share two allocations
 	listings := strings.Count(rest, "$")
 	if more {

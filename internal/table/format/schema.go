@@ -1,6 +1,7 @@
 package format
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/table/keypart"
 )
 
@@ -31,6 +33,16 @@ type Schema struct {
 	// Referrers are the references to this table. v0.7 drops them when it writes the schema, so the
 	// programs that declare them look for them again and again.
 	Referrers []Referrer `json:"referrers,omitempty"`
+
+	// v0.9 drops the following fields when it writes the schema.
+
+	// Ranks has the ranks of the declarations that have started on the table, sorted.
+	Ranks []int `json:"ranks,omitempty"`
+	// LowestRank is the lowest rank that a record may have.
+	LowestRank int `json:"lowestRank,omitempty"`
+	// Tracked is a hash of what the table stores about its markers and fences. A writer reads that
+	// again only when the hash changes. It is empty if no write can need a marker.
+	Tracked string `json:"tracked,omitempty"`
 }
 
 // Index is an index or a sum in the schema. It gains its flags in the order of the fields.
@@ -150,6 +162,31 @@ func (l Layout) WriteSchema(tx *kv.Tx, s Schema, opts ...kv.WriteOption) {
 			tx.Delete(l.Built(x.Name))
 		}
 	}
+}
+
+// EditSchema lets edit change the schema as the transaction reads it now, and writes all copies if
+// that has changed anything. So it is safe for a caller whose own copy may be out of date, as after
+// an earlier write of the same transaction. A full store still takes it.
+func (l Layout) EditSchema(tx *kv.Tx, edit func(*Schema)) error {
+	copies, err := tx.GetMany([][]byte{l.AnySchema()})
+	if err != nil {
+		return err
+	}
+	s, err := DecodeSchema(copies[0].Value)
+	if err != nil {
+		return err
+	}
+	before, _ := json.Marshal(s) // it has only numbers, bools and names
+	edit(&s)
+	if after, _ := json.Marshal(s); bytes.Equal(before, after) {
+		return nil
+	}
+	if s.Format != 0 { // a caller without the table's declaration may not know the layout
+		l.Partitioned = s.Partitioned
+	}
+	l.WriteSchema(tx, s, kv.Reserved())
+	hook.DoorOf(tx).Notes().Clear() // they have the copies that the transaction has read
+	return nil
 }
 
 // Replace writes the schema with an index in its next state. If to has the number 0, it gets a new
