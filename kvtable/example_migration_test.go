@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtable"
 	"github.com/hessonite/kv/kvtest"
@@ -148,7 +147,6 @@ func exitOn(err error) {
 
 // docs/testing.md shows this test.
 func TestFillPlanThroughADeploymentAndARollback(t *testing.T) {
-	testkit.Slow(t)
 	kvtest.Bubble(t, func(t *testing.T) {
 		old := kvtable.New("accounts", accountID) // as the last release has declared it
 		release := kv.Part(old)

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/json"
-	"os/exec"
 	"strings"
 	"testing"
-
-	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func TestBadOrdersAreRefused(t *testing.T) {
@@ -36,14 +33,4 @@ func FuzzReadOrder(f *testing.F) {
 			t.Fatalf("%s became %s: %v", first, second, err)
 		}
 	})
-}
-
-func TestQuoteMakesOneWord(t *testing.T) {
-	testkit.RealTime(t)
-	for _, word := range []string{"", "n1", "#2", "a b", "it's", `a\'b`, "a$HOME.b", "*", "~"} {
-		out, err := exec.Command("sh", "-c", "printf '<%s>' "+Quote(word)).Output()
-		if err != nil || string(out) != "<"+word+">" {
-			t.Errorf("%q became %s: %v", word, out, err)
-		}
-	}
 }

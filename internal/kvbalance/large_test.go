@@ -1,4 +1,4 @@
-//go:build !race
+//go:build heavy && !race
 
 // With the race detector these tests would take minutes.
 

@@ -1,3 +1,5 @@
+//go:build heavy
+
 package kvbalance_test
 
 import (

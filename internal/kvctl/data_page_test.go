@@ -1,4 +1,4 @@
-//go:build linux && duckdb
+//go:build heavy && linux && duckdb
 
 package kvctl
 

@@ -1,4 +1,4 @@
-//go:build redis
+//go:build heavy && redis
 
 package kvctl
 

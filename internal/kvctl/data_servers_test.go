@@ -1,4 +1,4 @@
-//go:build redis || etcd
+//go:build heavy && (redis || etcd)
 
 package kvctl
 

@@ -1,4 +1,4 @@
-//go:build shells
+//go:build heavy && shells
 
 package kvctl
 

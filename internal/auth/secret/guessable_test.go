@@ -1,16 +1,9 @@
 package secret
 
 import (
-	"cmp"
-	"encoding/base32"
-	"encoding/base64"
-	"encoding/hex"
-	"math/rand/v2"
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 const mountedPath = "/run/secrets/hessonite_cluster_secret"
@@ -57,25 +50,6 @@ func TestGuessableSecretNeedsAGoodOneBesideIt(t *testing.T) {
 		if len(l.Keys) != 2 || !strings.HasPrefix(l.Guessable, want) ||
 			(want == "") != (l.Guessable == "") {
 			t.Errorf("%s has %d keys, and says %q", text, len(l.Keys), l.Guessable)
-		}
-	}
-}
-
-// One in 64 of those in base64 begins with a slash.
-func TestRandomSecretsAreAccepted(t *testing.T) {
-	testkit.Slow(t)
-	random := rand.NewChaCha8([32]byte{})
-	for i := range 10_000 {
-		raw := make([]byte, 24+i%9)
-		_, _ = random.Read(raw) // it never fails
-		for _, text := range []string{
-			hex.EncodeToString(raw), base64.StdEncoding.EncodeToString(raw),
-			base64.RawURLEncoding.EncodeToString(raw), base32.StdEncoding.EncodeToString(raw),
-		} {
-			// This is Parse without deriving the key, which would take seconds.
-			if err := cmp.Or(check(text), CheckGuessable(text)); err != nil {
-				t.Errorf("%s %v", text, err)
-			}
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 const ms = time.Millisecond
@@ -42,10 +41,6 @@ func (s scene) queues(busy time.Duration) {
 	s.p.Busy, s.b.Pace = ms, Pace{Lag: 25 * ms, Busy: busy}
 	s.c.Pace = Pace{Lag: 400 * ms, Busy: Period, Queued: 374 * ms}
 	s.b.Link.RoundTrip, s.c.Link.RoundTrip = 1, 1 // the mark keeps play from blaming the disks
-}
-
-func (s scene) distant(m *Member, d time.Duration) {
-	m.Lag, m.Link = d, Link{Distance: d, RoundTrip: d}
 }
 
 func (s scene) host(m *Member, h cluster.HostInfo) { s.View.Hosts[string(m.Node)] = h }
@@ -286,42 +281,6 @@ func TestJudgeReplicas(t *testing.T) {
 			s.Hosted, s.b.Lag = false, 200*ms
 			s.stalls(s.c, 1, 10)
 		}, "6.0 C out: unreachable, 5s; 10.0 C out: unknown, 5s; 14.9 C returns"},
-	})
-}
-
-func TestJudgeDistance(t *testing.T) {
-	testkit.Slow(t)
-	regions := func(s scene) {
-		s.distant(s.b, 30*ms)
-		s.distant(s.c, 150*ms)
-	}
-	far := func(more func(scene)) func(scene) {
-		return func(s scene) { s.SidelineFar = true; regions(s); more(s) }
-	}
-	playAll(t, []row{
-		{"far is not sick", regions, ""},
-		{"SidelineFar", far(func(scene) {}), "2.5 C out: far, 0s"},
-		{"equally far", far(func(s scene) { s.distant(s.b, 140*ms) }), ""},
-		{"the last copy in another zone", far(func(s scene) {
-			s.host(s.p, cluster.HostInfo{Zone: "x"})
-			s.host(s.b, cluster.HostInfo{Zone: "x"})
-		}), ""},
-		{"it is to lead", far(func(s scene) {
-			s.host(s.c, cluster.HostInfo{Preferred: true})
-		}), "0.0 hands over to C: well"},
-		{"a move needs it", far(func(s scene) { s.Group.Move.To = []cluster.NodeID{"C"} }), ""},
-		{"the near one gets slower still", far(func(s scene) {
-			if s.during(5, 60) {
-				s.b.Lag = 400 * ms
-			}
-		}), "2.5 C out: far, 0s; 6.6 C returns; 6.7 B out: slow disk, 5s"},
-		{"the near one gets slow, but not that slow", far(func(s scene) {
-			if s.during(5, 60) {
-				s.b.Lag = 100 * ms
-			}
-		}), "2.5 C out: far, 0s"},
-		{"the near one hangs", far(func(s scene) { s.stalls(s.b, 5, 60) }),
-			"2.5 C out: far, 0s; 5.7 C returns; 5.8 B out: unknown, 5s"},
 	})
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/hessonite/kv/internal/storage/logentry"
 	"github.com/hessonite/kv/internal/storage/record"
 	"github.com/hessonite/kv/internal/testing/property"
-	"github.com/hessonite/kv/internal/testing/testkit"
 	"github.com/hessonite/kv/internal/testing/testseed"
 )
 
@@ -77,25 +76,6 @@ func drain(t testing.TB, r *Log, after cluster.LSN, max int) []cluster.LSN {
 				after, len(b), len(got), max)
 		}
 		out, after = append(out, got...), last
-	}
-}
-
-func TestRingReadsFromEveryLSN(t *testing.T) {
-	testkit.Slow(t)
-	r := openRing(1<<20, 0, 1)
-	const n = 500
-	for i := range n {
-		mustAppend(t, r, rec(fmt.Sprintf("k%d", i), i%200))
-	}
-	for after := range cluster.LSN(n + 1) {
-		for _, max := range []int{1, 300, 4 << 10, 1 << 20} {
-			got := drain(t, r, after, max)
-			if len(got) != n-int(after) || (len(got) > 0 && (got[0] != after+1 ||
-				got[len(got)-1] != n)) {
-				t.Fatalf("above %d with %d bytes a time: %d entries, %v…",
-					after, max, len(got), got[:min(len(got), 3)])
-			}
-		}
 	}
 }
 

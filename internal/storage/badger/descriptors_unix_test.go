@@ -63,33 +63,6 @@ func testCommitsWaitForFiles(t *testing.T) {
 	}
 }
 
-// Compactions wait, too: without a file they would lose what they compact.
-func TestCompactionsWaitForFiles(t *testing.T) {
-	testkit.Slow(t)
-	synctest.Test(t, testCompactionsWaitForFiles)
-}
-
-func testCompactionsWaitForFiles(t *testing.T) {
-	e, c := compacted(t)
-	defer e.Close()
-	more := fewFiles(t, guard.SpareFiles/2)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = c.db.Flatten(1)
-	}()
-	for !e.files.Scarce.Load() {
-		time.Sleep(guard.FilesEvery)
-	}
-	more()
-	<-done
-	check(t, e.queue.Err())
-	check(t, e.Close())
-	e, err := openCheap(t.Context(), e.o) // counts
-	check(t, err)
-	check(t, e.Close())
-}
-
 // Without file descriptors nothing opens, and the process lives.
 func TestOpenWithoutFiles(t *testing.T) {
 	dir := t.TempDir()

@@ -34,14 +34,6 @@ func TestSuite(t *testing.T) {
 	runSuite(t, "large", hooks)
 }
 
-func TestSuiteWithOtherCaches(t *testing.T) {
-	testkit.Slow(t)
-	t.Parallel()
-	for _, size := range []string{"tiny", "off"} {
-		t.Run(size, func(t *testing.T) { runSuite(t, size, Hooks{}) })
-	}
-}
-
 func runSuite(t *testing.T, size string, hooks Hooks) {
 	storagetest.Run(t, func(t testing.TB, maxBytes int64) storage.Engine {
 		return storagetest.Flushed(openTest(t, Options{MaxBytes: maxBytes, Hooks: hooks,

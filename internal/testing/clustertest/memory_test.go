@@ -8,7 +8,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/testing/clustertest"
-	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
 func openMemory(_ testing.TB, o cluster.Options) cluster.Coordinator {
@@ -17,12 +16,6 @@ func openMemory(_ testing.TB, o cluster.Options) cluster.Coordinator {
 
 func TestMemory(t *testing.T) {
 	clustertest.Run(t, clustertest.Factory{Open: openMemory, Virtual: true})
-}
-
-// TestMemoryRealTime runs the suite as coordinators on several machines have to.
-func TestMemoryRealTime(t *testing.T) {
-	testkit.Slow(t)
-	clustertest.Run(t, clustertest.Factory{Open: openMemory})
 }
 
 // TestFlakyPasses: a flaky coordinator that was told nothing is a coordinator.

@@ -1,7 +1,8 @@
 // Command runtests holds the parts of .ci/run that have to read Go source or the output of go test.
 //
 //	runtests test ARG…           runs go test, and shows only what fails
-//	runtests skipped FLAG…       runs exactly the tests that the last such call has skipped
+//	runtests heavy FLAG…         runs exactly the tests that the build tag heavy adds to those of
+//	                             the last such call
 //	runtests repeat COMMIT FLAG… runs the present module's tests that differ from those of a commit,
 //	                             many times
 //

@@ -21,10 +21,10 @@ func run(args []string, out io.Writer) error {
 		return errors.New("CI_REPORTS must name a folder for the results")
 	case len(args) > 0 && args[0] == "test":
 		return r.test(args[1:])
-	case len(args) > 0 && args[0] == "skipped":
-		return r.skipped(args[1:])
+	case len(args) > 0 && args[0] == "heavy":
+		return r.heavy(args[1:])
 	case len(args) > 1 && args[0] == "repeat":
 		return r.repeat(args[1], args[2:])
 	}
-	return errors.New("usage: runtests test ARG… | skipped FLAG… | repeat COMMIT FLAG…")
+	return errors.New("usage: runtests test ARG… | heavy FLAG… | repeat COMMIT FLAG…")
 }

@@ -22,7 +22,7 @@ func (r *runner) repeat(base string, flags []string) error {
 	if err != nil {
 		return err
 	}
-	list, err := output("go", "list", "-e", "-f={{.Dir}}", "./...")
+	list, err := output("go", "list", "-e", "-tags=heavy", "-f={{.Dir}}", "./...")
 	if err != nil {
 		return err
 	}

@@ -20,48 +20,50 @@ type runner struct {
 	reports string // a folder
 }
 
-// skippedFile holds the names of the tests that the last call of test has skipped, by package.
-const skippedFile = "skipped.json"
+// ranFile holds the names of the tests that the last call of test has run, by package.
+const ranFile = "ran.json"
 
-// test runs go test, and notes what that has skipped.
+// test runs go test, and notes which tests that has run.
 func (r *runner) test(args []string) error {
 	results, err := goTest(args...)
 	if err != nil {
 		return err
 	}
-	skipped := map[string][]string{}
+	ran := map[string][]string{}
 	for _, t := range results {
-		if t.name != "" && t.action == "skip" {
-			skipped[t.pkg] = append(skipped[t.pkg], t.name)
+		if t.name != "" && t.action != "skip" {
+			ran[t.pkg] = append(ran[t.pkg], t.name)
 		}
 	}
-	list, _ := json.Marshal(skipped) // texts always encode
+	list, _ := json.Marshal(ran) // texts always encode
 	return errors.Join(r.judge(results),
-		os.WriteFile(filepath.Join(r.reports, skippedFile), list, 0o644))
+		os.WriteFile(filepath.Join(r.reports, ranFile), list, 0o644))
 }
 
-// skipped runs the tests that test has skipped, and fails if one skips itself again. Each package
-// gets its own command, because tests of several packages have the same name.
-func (r *runner) skipped(flags []string) error {
-	list, err := os.ReadFile(filepath.Join(r.reports, skippedFile))
+// heavy runs the tests that the build tag heavy adds to those that test has run, and fails if one
+// skips itself. Each package gets its own command, because tests of several packages have the same
+// name.
+func (r *runner) heavy(flags []string) error {
+	list, err := os.ReadFile(filepath.Join(r.reports, ranFile))
 	if err != nil {
 		return err
 	}
-	var skipped map[string][]string
-	if err := json.Unmarshal(list, &skipped); err != nil {
+	var ran map[string][]string
+	if err := json.Unmarshal(list, &ran); err != nil {
 		return err
 	}
-	results := make([][]*result, len(skipped))
+	packages, err := heavyPackages()
+	if err != nil {
+		return err
+	}
+	results := make([][]*result, len(packages))
 	var commands errgroup.Group
 	commands.SetLimit(runtime.GOMAXPROCS(0)) // as go test does with packages
-	// Those with the most tests start first, so that no long one is left to run alone at the end.
-	packages := slices.Sorted(maps.Keys(skipped))
-	slices.SortStableFunc(packages, func(a, b string) int {
-		return len(skipped[b]) - len(skipped[a])
-	})
 	for i, pkg := range packages {
+		skip := "-skip=^(" + strings.Join(ran[pkg], "|") + ")$"
+		args := slices.Concat(flags, []string{"-tags=heavy", "-count=1", skip, pkg})
 		commands.Go(func() (err error) {
-			results[i], err = goTest(only(flags, pkg, 1, skipped[pkg])...)
+			results[i], err = goTest(args...)
 			return err
 		})
 	}
@@ -69,10 +71,43 @@ func (r *runner) skipped(flags []string) error {
 	all := slices.Concat(results...)
 	for _, t := range all {
 		if t.action == "skip" {
-			err = errors.Join(err, fmt.Errorf("skipped again: %s %s", t.pkg, t.name))
+			err = errors.Join(err, fmt.Errorf("skipped: %s %s", t.pkg, t.name))
 		}
 	}
 	return errors.Join(r.judge(all), err)
+}
+
+// heavyPackages returns the packages to which the build tag heavy adds files of tests. Those with
+// the most come first, so that no long one is left to run alone at the end.
+func heavyPackages() ([]string, error) {
+	usual, err := countTestFiles("")
+	if err != nil {
+		return nil, err
+	}
+	all, err := countTestFiles("heavy")
+	if err != nil {
+		return nil, err
+	}
+	added := func(pkg string) int { return all[pkg] - usual[pkg] }
+	packages := slices.Sorted(maps.Keys(all))
+	packages = slices.DeleteFunc(packages, func(pkg string) bool { return added(pkg) == 0 })
+	slices.SortStableFunc(packages, func(a, b string) int { return added(b) - added(a) })
+	return packages, nil
+}
+
+// countTestFiles returns how many files of tests each package has with these build tags.
+func countTestFiles(tags string) (map[string]int, error) {
+	const format = "-f={{.ImportPath}} {{join .TestGoFiles ` `}} {{join .XTestGoFiles ` `}}"
+	list, err := output("go", "list", "-e", "-tags="+tags, format, "./...")
+	if err != nil {
+		return nil, err
+	}
+	counts := map[string]int{}
+	for line := range strings.Lines(list) {
+		pkg, files, _ := strings.Cut(line, " ")
+		counts[pkg] = len(strings.Fields(files))
+	}
+	return counts, nil
 }
 
 // only returns the arguments with which go test runs some tests of one package count times.

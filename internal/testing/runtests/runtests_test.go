@@ -1,3 +1,5 @@
+//go:build heavy
+
 package main
 
 import (
@@ -83,23 +85,25 @@ func TestChangedTests(t *testing.T) {
 	}
 }
 
-// A second package has a TestA too, which runs only if it is selected, or never.
+// The tag heavy brings a second package, which has a TestA too, and adds a TestB to the first.
 func TestEachTestRunsOnce(t *testing.T) {
 	testkit.RealTime(t)
-	for skips, passes := range map[string]bool{`f.Value.String() == ""`: true, "f != nil": false} {
+	for body, passes := range map[string]bool{"": true, "t.SkipNow()": false} {
 		t.Run("", func(t *testing.T) {
-			read := enterRepository(t, `mkdir q; echo 'package q; import ("flag"; "testing")
-				func TestA(t *testing.T) {
-					if f := flag.Lookup("test.run"); `+skips+` { t.SkipNow() }
-				}' >q/q_test.go`)
+			read := enterRepository(t, `mkdir q
+				heavy() { printf '//go:build heavy\n\npackage %s; import "testing"; %s' "$@"; }
+				heavy q 'func TestA(t *testing.T) {`+body+`}' >q/q_test.go
+				heavy p 'func TestB(t *testing.T) {}' >b_test.go`)
 			var out strings.Builder
 			if err := run([]string{"test", "./..."}, &out); err != nil {
 				t.Fatalf("%v\n%s", err, &out)
 			}
-			err := run([]string{"skipped"}, &out)
-			ran := strings.Count(read("results"), "p/q\tTestA") == 1
-			if (err == nil) != passes || ran != passes || read("runs") != "x" {
-				t.Errorf("got %v, and these results:\n%s", err, read("results"))
+			err := run([]string{"heavy"}, &out)
+			results := read("results")
+			ran := strings.Count(results, "p/q\tTestA") == 1
+			ranB := strings.Count(results, "p\tTestB") == 1
+			if (err == nil) != passes || ran != passes || !ranB || read("runs") != "x" {
+				t.Errorf("got %v, and these results:\n%s", err, results)
 			}
 		})
 	}

@@ -1,3 +1,5 @@
+//go:build heavy
+
 package sim
 
 import (
@@ -252,8 +254,8 @@ func buildPatched(t *testing.T, pkg string, patched map[string]string) (binary s
 	binary = filepath.Join(dir, "sim.test")
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-w",
-		"-gcflags=github.com/hessonite/kv/...=-dwarf=false",
+	out, err := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-tags=heavy",
+		"-ldflags=-w", "-gcflags=github.com/hessonite/kv/...=-dwarf=false",
 		"-overlay", filepath.Join(dir, "overlay.json"), "-o", binary, pkg).CombinedOutput()
 	if err != nil {
 		t.Fatalf("build: %v\n%s", err, out)

@@ -2,7 +2,7 @@
 // of every package can use it.
 //
 //   - [Must] ends a test after an error.
-//   - [BySize], [Slow] and [RealTime] fit a test to the size of the run.
+//   - [BySize] fits a test to the size of the run. [Slow] and [RealTime] keep it out of -short.
 //   - [ManyStores] prepares a process that opens thousands of stores and voters.
 //   - [SelfCommand] and [KillWhen] start and kill child processes.
 //   - [Authority] makes certificates.
@@ -12,9 +12,10 @@
 //
 // # Sizes
 //
-//	go test ./...               quick: what a developer and .ci/run wait for
-//	go test -tags=medium ./...  medium: what .ci/run long runs with the race detector
-//	go test -tags=long ./...    long: the full size, which .ci/run long runs without it
+//	go test ./...                     quick, without the heavy suites: what a developer waits for
+//	go test -tags=heavy ./...         quick, with them: what .ci/run waits for
+//	go test -tags=heavy,medium ./...  medium: what .ci/run long runs with the race detector
+//	go test -tags=heavy,long ./...    long: the full size, which .ci/run long runs without it
 //
 // The size is a build tag and not a variable of the environment. Flags take their defaults before
 // Go's test cache begins to note which variables a test reads, so it would confuse the sizes.

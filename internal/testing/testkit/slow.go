@@ -1,35 +1,23 @@
 package testkit
 
-import (
-	"os"
-	"slices"
-	"strings"
-	"testing"
-)
+import "testing"
 
-// Slow leaves a test out of the quick size. It is for a test that takes more than about 150 ms
-// of processor time, unless it is one of the central tests of its package. Call it in the test's
-// first line. .ci/run runs the test all the same.
+// Slow marks a test that takes more than about 150 ms of processor time. Call it in the test's
+// first line, in a file with the build tag heavy.
 //
-// The test does run if the command line has -run, or a flag of the package such as -seed. Otherwise
-// a command that is meant to repeat a failure could pass without running the test.
+// The flag -short skips such a test. The check passes that flag together with the race detector,
+// which makes a test ten times as slow, and runs the test without the detector too.
 func Slow(t *testing.T) {
 	t.Helper()
-	leaveOut(t, "slow")
+	if testing.Short() {
+		t.Skip("this test is slow")
+	}
 }
 
 // RealTime is like Slow, for a test on sockets or processes, which a stalled machine could fail.
 func RealTime(t *testing.T) {
 	t.Helper()
-	leaveOut(t, "in real time")
-}
-
-func leaveOut(t *testing.T, why string) {
-	t.Helper()
-	selects := func(arg string) bool {
-		return strings.HasPrefix(arg, "-test.run") || !strings.HasPrefix(arg, "-test.")
-	}
-	if size == 0 && !slices.ContainsFunc(os.Args[1:], selects) {
-		t.Skipf("%s: select it with -run, or use -tags=medium", why)
+	if testing.Short() {
+		t.Skip("this test runs in real time")
 	}
 }
