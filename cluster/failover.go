@@ -16,7 +16,7 @@ const Never = time.Duration(1<<63 - 1)
 //
 // The caller can ignore a command that is refused, as stale or otherwise: the next call decides
 // anew. Step returns each command again until the view shows its effect, at most once per call.
-// Below feature level 10 its only command raises the level to that, and Beat grants no lease.
+// Below feature level 11 its only command raises the level to that, and Beat grants no lease.
 func (c *Controller) Step(v View, now time.Duration) (propose []Command, next time.Duration) {
 	c.observe(v, now)
 	if v.Level < feature.Floor {

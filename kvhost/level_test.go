@@ -91,7 +91,7 @@ func (c *hosts) levelAfter(d time.Duration, level uint32, state string) {
 func TestLevelRisesAfterAnUnbrokenTime(t *testing.T) {
 	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
-		const s, was, counts = time.Second, feature.Floor, "hosts can run v0.8, but no release before"
+		const s, was, counts = time.Second, feature.Floor, "hosts can run v0.9, but no release before"
 		old := c.pretend("b")
 		c.upgraded("97ee58f1", 10*s)
 		c.levelAfter(12*s, was, `"b" runs an older release`)
@@ -165,13 +165,13 @@ func TestOldProgramsAreRefused(t *testing.T) {
 	})
 }
 
-// v0.8 refuses a directory whose format is above its own, and would misread one of level 11.
-func TestDirectoryLetsV08InOnlyAtTheFloor(t *testing.T) {
+// v0.9 refuses a directory whose format is above its own, and would misread one of level 12.
+func TestDirectoryLetsV09InOnlyAtTheFloor(t *testing.T) {
 	testkit.Slow(t)
 	withHosts(t, func(c *hosts) {
-		const lastOfV08 = 6
+		const lastOfV09 = 7
 		c.upgraded("28c69b64", 0)
-		for _, want := range []int{lastOfV08, lastFormat} {
+		for _, want := range []int{lastOfV09, lastOfV09 + 1} {
 			time.Sleep(6 * time.Second) // until all have told their levels
 			if o, err := readOwner(c.options("b").Dir); err != nil || o.Format != want {
 				c.Errorf("got the format %d, want %d: %v", o.Format, want, err)

@@ -179,11 +179,6 @@ func hostAndWorker(t *testing.T) *kvtest.Hosts {
 	return c
 }
 
-// atTheFloor keeps a cluster at the level at which hosts of the last release may be in it.
-func atTheFloor() kvtest.Option {
-	return kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1}))
-}
-
 func TestEveryCallSeesOneMoment(t *testing.T) {
 	testkit.Slow(t)
 	groups := func(groups, nodes int, opts ...kvtest.Option) func(*testing.T) (_, _ *kv.Node) {
@@ -207,7 +202,6 @@ func TestEveryCallSeesOneMoment(t *testing.T) {
 		{"worker", true, worker},
 		{"three groups", false, groups(3, 1)},
 		{"three groups with tenants", true, groups(3, 1)},
-		{"three groups at the floor", false, groups(3, 1, atTheFloor())},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(testseed.For(t), 0))
@@ -272,30 +266,27 @@ func TestCallThatLosesEverySnapshotEnds(t *testing.T) {
 	})
 }
 
-// The primaries count, unless they may be of the last release. A key that has changed since the
-// snapshot makes them read the keys.
+// The primaries count. A key that has changed since the snapshot makes them read the keys.
 func TestCountOfASnapshot(t *testing.T) {
 	testkit.Slow(t)
-	for _, opts := range [][]kvtest.Option{nil, {atTheFloor()}} {
-		kvtest.Bubble(t, func(t *testing.T) {
-			n, users := distantGroups(t, 2, 1, opts...).Node(0), New("users", userID)
-			must(t, put(t, n, users, manyUsers(2500)...))
-			must(t, n.Snapshot(t.Context(), nil, func(tx *kv.ReadTx) error {
-				for _, added := range []string{"", "u00100a", "u00100b", "u00100c"} {
-					if added != "" {
-						must(t, put(t, n, users, user{ID: added}))
-					}
-					for q, want := range map[Query]int{{}: 2500, {Limit: 1100}: 1100,
-						{From: K("u00050"), To: K("u02450"), Reverse: true}: 2400} {
-						if count, err := users.Count(tx, q); count != want {
-							t.Errorf("%+v counts %d, %v; want %d", q, count, err, want)
-						}
+	kvtest.Bubble(t, func(t *testing.T) {
+		n, users := distantGroups(t, 2, 1).Node(0), New("users", userID)
+		must(t, put(t, n, users, manyUsers(2500)...))
+		must(t, n.Snapshot(t.Context(), nil, func(tx *kv.ReadTx) error {
+			for _, added := range []string{"", "u00100a", "u00100b", "u00100c"} {
+				if added != "" {
+					must(t, put(t, n, users, user{ID: added}))
+				}
+				for q, want := range map[Query]int{{}: 2500, {Limit: 1100}: 1100,
+					{From: K("u00050"), To: K("u02450"), Reverse: true}: 2400} {
+					if count, err := users.Count(tx, q); count != want {
+						t.Errorf("%+v counts %d, %v; want %d", q, count, err, want)
 					}
 				}
-				return nil
-			}))
-		})
-	}
+			}
+			return nil
+		}))
+	})
 }
 
 func TestWritersKeepTheirRateBesideReadersOfTotals(t *testing.T) {

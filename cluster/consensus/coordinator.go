@@ -122,7 +122,7 @@ var (
 // Open opens a coordinator. It returns when the local state is loaded, and waits neither for other
 // voters nor for a leader. ctx limits Open only.
 //
-// A voter whose directory is empty, or below feature level 10, first asks the others for their
+// A voter whose directory is empty, or below feature level 11, first asks the others for their
 // releases, for a second at most. If they run an earlier one in a cluster below that level, the
 // error matches cluster.ErrFeatureLevel, and the directory stays fit for their release. Explain
 // gives the same error on any coordinator that finds this out later.

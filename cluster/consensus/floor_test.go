@@ -27,9 +27,9 @@ func oldStore(t *testing.T, level uint32) *group {
 
 var oldNode = announce("old")
 
-// v08 is a voter of v0.8 in a cluster at a level.
-func v08(level uint32) consensus.Earlier {
-	return consensus.Earlier{Knows: 10, Level: level, Leads: level > 0}
+// v09 is a voter of v0.9 in a cluster at a level.
+func v09(level uint32) consensus.Earlier {
+	return consensus.Earlier{Knows: 11, Level: level, Leads: level > 0}
 }
 
 func isBelowFloor(err error) bool {
@@ -38,7 +38,7 @@ func isBelowFloor(err error) bool {
 }
 
 func TestOldStoreRisesToTheFloorWithoutASilentVoter(t *testing.T) {
-	for _, level := range []uint32{0, 4, 7, 8, 9} {
+	for _, level := range []uint32{0, 4, 7, 8, 9, 10} {
 		synctest.Test(t, func(t *testing.T) {
 			g := oldStore(t, level)
 			g.network.Isolate("v3")
@@ -69,14 +69,15 @@ func TestOpenBesideEarlierReleases(t *testing.T) {
 	}{
 		"v0.6": {earlier: consensus.Earlier{}, step: "release by release"},
 		"v0.7": {earlier: consensus.Earlier{Knows: 9, Level: 9}, step: "release by release"},
+		"v0.8": {earlier: consensus.Earlier{Knows: 10, Level: 10}, step: "release by release to v0.9"},
 
-		"v0.8 at level 9":         {earlier: v08(9), step: "again, run `kvctl level max`"},
-		"v0.8 at level 10":        {earlier: v08(10)},
-		"v0.8 without a view":     {earlier: v08(0), step: "again, run `kvctl level max`"},
+		"v0.9 at level 10":        {earlier: v09(10), step: "again, run `kvctl level max`"},
+		"v0.9 at level 11":        {earlier: v09(11)},
+		"v0.9 without a view":     {earlier: v09(0), step: "again, run `kvctl level max`"},
 		"empty, v0.6":             {empty: true, step: "release by release"},
-		"empty, v0.8 at level 9":  {earlier: v08(9), empty: true, step: "again, run `kvctl"},
-		"empty, v0.8 at level 10": {earlier: v08(10), empty: true},
-		"empty, a new cluster":    {earlier: v08(0), empty: true},
+		"empty, v0.9 at level 10": {earlier: v09(10), empty: true, step: "again, run `kvctl"},
+		"empty, v0.9 at level 11": {earlier: v09(11), empty: true},
+		"empty, a new cluster":    {earlier: v09(0), empty: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -133,7 +134,7 @@ func TestOpenBesideAVoterWithoutACommonVersion(t *testing.T) {
 
 // Two new voters are a majority, and the third has appeared only after they were opened.
 func TestLevelStaysWhileAnEarlierVoterAnswers(t *testing.T) {
-	for _, earlier := range []consensus.Earlier{{}, {Knows: 10, Level: 8}} {
+	for _, earlier := range []consensus.Earlier{{}, {Knows: 11, Level: 8}} {
 		synctest.Test(t, func(t *testing.T) {
 			g := oldStore(t, 8)
 			v1, v2 := g.open("v1"), g.open("v2")
@@ -154,7 +155,7 @@ func TestLevelStaysWhileAnEarlierVoterAnswers(t *testing.T) {
 }
 
 func TestNoViewFromEarlierVotersBelowTheFloor(t *testing.T) {
-	for _, earlier := range []consensus.Earlier{{Leads: true, Level: 8}, v08(9)} {
+	for _, earlier := range []consensus.Earlier{{Leads: true, Level: 8}, v09(10)} {
 		for _, passive := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				g := newGroup(t, 1, "", func(o *consensus.Options) { o.Passive = passive })

@@ -18,9 +18,6 @@ const (
 	// Header marks answers of the handler, as opposed to those of a proxy. It also marks requests:
 	// a page of another site cannot make a browser send it.
 	Header = "Hessonite-Admin"
-	// LeftOutHeader marks a request whose sender reads Outcome.LeftOut also after a Delete. Only a
-	// host of v0.8 looks for it, and answers with an error otherwise.
-	LeftOutHeader = "Hessonite-Reads-Left-Out"
 	// MaxOrder is the size limit of an order. The longest list of slots takes a quarter of it.
 	MaxOrder = 256 << 10
 )

@@ -1,6 +1,6 @@
 // Package feature names what each feature level enables.
 //
-// Hosts of v0.8 can run beside this release, so they must understand all that it writes and sends.
+// Hosts of v0.9 can run beside this release, so they must understand all that it writes and sends.
 // New behaviour therefore waits behind a [Gate], which opens when the whole cluster has agreed to
 // the gate's level (cluster.View.Level). That level never goes down, and is at least the [Floor].
 //

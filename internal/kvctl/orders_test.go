@@ -209,9 +209,9 @@ func TestLevelIsRaised(t *testing.T) {
 		return kvtest.NewGroup(t, n, kvtest.WithCoordinator(old))
 	}
 	atDesk(t, upgraded, 2, func(d *desk, _ *kvtest.Cluster) {
-		d.kvctl("level 11", 1, "NEVER GOES DOWN")
-		d.kvctl("level max -yes", 0, "rises from 10")
-		d.kvctl("level 10 -yes", 1, "never goes down")
+		d.kvctl("level 12", 1, "NEVER GOES DOWN")
+		d.kvctl("level max -yes", 0, "rises from 11")
+		d.kvctl("level 11 -yes", 1, "never goes down")
 		d.kvctl("level max", 0, "already")
 	})
 }

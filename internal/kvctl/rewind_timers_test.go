@@ -3,7 +3,6 @@
 package kvctl
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -253,29 +252,6 @@ func TestARewindTakesOnlyTimersThatAreSurelyTheTenants(t *testing.T) {
 		a.waits("acme")
 		a.waits(42, "numbered")
 		a.waits("later", "later")
-	})
-}
-
-// A host of v0.8 refuses the actions on timers.
-func TestARewindOfTimersBesideAnEarlierHost(t *testing.T) {
-	alone(t, func(d *desk, n *kv.Node) {
-		users, _ := d.payroll(n, "users", true)
-		d.hire(n, users, "acme", 1)
-		a := d.agenda(n, "timers", kvqueue.Options{})
-		a.add("acme", "old", time.Hour)
-		d.kvctl("backup monday", 0)
-		a.steer(a.Cancel, "old")
-		d.hire(n, users, "acme", 2)
-		d.through(n, func(r *http.Request) {
-			body, _ := io.ReadAll(r.Body)
-			r.Body = io.NopCloser(
-				bytes.NewReader(bytes.ReplaceAll(body, []byte("-timer"), []byte("-x"))))
-		})
-		d.kvctl("rewind -yes -tenant acme monday", 1, "nothing was changed", "after v0.8")
-		d.sound(n, users, 2)
-		d.kvctl("rewind -yes -tenant acme monday -addr http://proxy,http://n1", 0,
-			"Jobs restored: 1")
-		d.sound(n, users, 1)
 	})
 }
 

@@ -60,7 +60,6 @@ func (cl *Client) Send(
 		return nil, unsentError{err}
 	}
 	r.Header.Set(admin.Header, "1")
-	r.Header.Set(admin.LeftOutHeader, "1")
 	if cl.token != "" {
 		r.Header.Set("Authorization", "Bearer "+cl.token)
 	}

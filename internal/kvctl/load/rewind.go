@@ -148,11 +148,6 @@ func (r *rewindJob) run(ctx context.Context, c *console.Console, args []string) 
 			return err
 		}
 	}
-	if r.plan.changesTimers() {
-		if err := r.chooseHostForTimers(ctx); err != nil {
-			return err
-		}
-	}
 	err = r.carryOut(ctx)
 	if errors.Is(err, console.ExitLacking) {
 		return err

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/admin"
-	"github.com/hessonite/kv/internal/kvctl/client"
 	"github.com/hessonite/kv/internal/kvctl/console"
 	"github.com/hessonite/kv/internal/kvctl/jobs"
 	"github.com/hessonite/kv/internal/rawqueue"
@@ -193,24 +192,6 @@ func (r *rewindJob) describeUnselectedTimers() []string {
 	}
 	return []string{"Future jobs of the tenant's lane differ from the backup. If they are the " +
 		"tenant's, add:", "  " + r.prefixFlags(prefixes)}
-}
-
-// chooseHostForTimers turns the client to a host that can restore timers. It must precede any
-// change: a host of v0.8 would write the records, and then refuse their timers.
-func (r *rewindJob) chooseHostForTimers(ctx context.Context) error {
-	addr, _, err := client.FirstAnswer(ctx, r.client.Client,
-		func(ctx context.Context, addr string) (o admin.Outcome, err error) {
-			ctx, cancel := context.WithTimeout(ctx, client.GetTimeout)
-			defer cancel()
-			err = r.client.Post(ctx, addr, "write", admin.Write{Action: admin.RestoreTimer}, &o)
-			return o, err
-		})
-	if err != nil {
-		return fmt.Errorf("nothing was changed: no host can rewind jobs, which takes a release "+
-			"after v0.8; to leave the jobs out, name the tables with -table\n%v", err)
-	}
-	r.client.Addr = addr
-	return nil
 }
 
 // cancelTimers cancels the timers that were put since the backup. It must precede the records, so

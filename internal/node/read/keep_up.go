@@ -7,7 +7,6 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/insync"
 	"github.com/hessonite/kv/internal/node/request"
@@ -52,9 +51,6 @@ func (srv *Server) keepUp(
 	}
 	seat, _ := admit.Sit(ctx)
 	defer seat.Leave()
-	if o.Hops > 0 && !srv.reportsLags() {
-		return errorOfWait(r.WaitHere(ctx, lsn))
-	}
 	brief, cancel := context.WithTimeout(ctx, MaxEarlyAge-r.Admission().Age())
 	defer cancel()
 	err := r.WaitHere(brief, lsn)
@@ -65,11 +61,6 @@ func (srv *Server) keepUp(
 	return errorOfWait(err)
 }
 
-// reportsLags reports whether all callers understand an answer that says that the read has lagged.
-func (srv *Server) reportsLags() bool {
-	return feature.LaggingReads.OpenAt(srv.state.Routes.Load().Level)
-}
-
 // reportingLags returns a handler that ends its answer with one more byte if the read has lagged.
 // It may also say so of a read beside one that has, which costs at most a further run.
 func (srv *Server) reportingLags(h forward.Handler) forward.Handler {
@@ -77,7 +68,7 @@ func (srv *Server) reportingLags(h forward.Handler) forward.Handler {
 	h.Answer = func(ctx context.Context, k forward.Kind, d *codec.Decoder, e *codec.Encoder) error {
 		before := srv.Lags()
 		err := answer(ctx, k, d, e)
-		if srv.Lags() != before && srv.reportsLags() {
+		if srv.Lags() != before {
 			e.Bool(true)
 		}
 		return err

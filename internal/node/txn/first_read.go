@@ -38,7 +38,7 @@ func (svc *Service) readQueryCut(
 	ctx context.Context, prefix []byte, slots cluster.SlotSet, f func(*Tx) error,
 ) (hasLeft bool, _ error) {
 	parts := svc.ownedParts(slots)
-	if len(parts) == 1 && !svc.isHere(firstOf(parts[0])) && svc.hasQuerySnapshots() {
+	if len(parts) == 1 && !svc.isHere(firstOf(parts[0])) {
 		tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}, mode: conflict.Cut,
 			prefix: prefix, memory: new(memory)}
 		tx.query.pins = true

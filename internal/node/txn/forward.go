@@ -9,7 +9,6 @@ import (
 	"github.com/hessonite/kv/internal/admit"
 	"github.com/hessonite/kv/internal/codec"
 	"github.com/hessonite/kv/internal/kverr"
-	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/forward"
 	"github.com/hessonite/kv/internal/node/replog"
 	"github.com/hessonite/kv/internal/node/request"
@@ -75,13 +74,6 @@ func (svc *Service) answerHere(
 func (svc *Service) forward(
 	ctx context.Context, p *forward.Retry, slot cluster.Slot, m *message, hops uint8,
 ) (a answer, err error) {
-	if (m.kind == msgCount || m.ofQuery) && !svc.hasQuerySnapshots() {
-		if m.kind == msgCount { // the slot was pinned on this node, and has left it
-			return a, conflict.ErrSnapshotGone
-		}
-		m = new(*m)
-		m.ofQuery = false // it becomes an ordinary snapshot
-	}
 	p.Away()
 	if err := p.Connect(ctx, slot, hops); err != nil {
 		return a, err

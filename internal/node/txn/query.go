@@ -28,14 +28,13 @@ type queryRun struct {
 //
 // With readsOnce, it asks the primary. That takes one round trip, as the check of a local read
 // does, and an outdated copy cannot void it. A primary that answers a whole read ends the run at
-// once, which spares a message. If f reads again, Try returns false. readsOnce is ignored while the
-// cluster has an earlier release.
+// once, which spares a message. If f reads again, Try returns false.
 func (svc *Service) Try(ctx context.Context, readsOnce bool, f func(*Tx)) (done bool, _ error) {
 	tx := &Tx{svc: svc, ctx: ctx, id: request.RunID{Age: svc.newAge()}}
 	tx.memory = memories.Get().(*memory)
 	tx.query.isTry = true
-	tx.query.readsOnce = readsOnce && svc.hasQuerySnapshots()
-	tx.local.on = svc.MayReadLocally() && !tx.query.readsOnce
+	tx.query.readsOnce = readsOnce
+	tx.local.on = svc.MayReadLocally() && !readsOnce
 	_, err := tx.run(func(tx *Tx) error {
 		f(tx)
 		if tx.spoiled() != nil || len(tx.known()) < 2 { // a lone primary has checked each read

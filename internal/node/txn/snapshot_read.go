@@ -9,7 +9,6 @@ import (
 
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/codec"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/node/conflict"
 	"github.com/hessonite/kv/internal/node/read"
@@ -72,8 +71,7 @@ func (tx *Tx) readSnapshot(slot cluster.Slot, m *message) (answer, error) {
 }
 
 // Count returns how many entries Scan would yield in a snapshot. The primaries count them. If can
-// is false, the caller has to scan: one of them may not know how to, or a key expires up to
-// o.LastsUntil.
+// is false, the caller has to scan, because a key expires up to o.LastsUntil.
 func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, _ error) {
 	if err := tx.enter(); err != nil {
 		return 0, true, err
@@ -93,9 +91,6 @@ func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, 
 		if part.IsEmpty() {
 			continue
 		}
-		if !tx.svc.isHere(firstOf(part)) && !tx.svc.hasQuerySnapshots() {
-			return 0, false, nil
-		}
 		parts, unpinned = append(parts, part), unpinned.Minus(part)
 	}
 	if !unpinned.IsEmpty() {
@@ -114,12 +109,6 @@ func (tx *Tx) Count(prefix []byte, o request.ScanOptions) (count int, can bool, 
 		return 0, true, tx.Spoil(err)
 	}
 	return min(int(total.Load()), s.q.Limit), true, nil
-}
-
-// hasQuerySnapshots reports whether all primaries know msgCount, and the fields ofQuery, pin and
-// isLast of a message.
-func (svc *Service) hasQuerySnapshots() bool {
-	return feature.QuerySnapshots.OpenAt(svc.State.Routes.Load().Level)
 }
 
 // countIn counts in slots that were pinned at one primary.

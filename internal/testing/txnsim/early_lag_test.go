@@ -10,12 +10,9 @@ import (
 	"time"
 
 	kv "github.com/hessonite/kv"
-	"github.com/hessonite/kv/cluster"
-	"github.com/hessonite/kv/internal/feature"
 	"github.com/hessonite/kv/internal/node/read"
 	"github.com/hessonite/kv/internal/testing/testcluster"
 	"github.com/hessonite/kv/internal/testing/testkit"
-	"github.com/hessonite/kv/kvtest"
 )
 
 // In these tests the primary's disk takes so long that plain reads stop waiting for it.
@@ -65,25 +62,6 @@ func TestPlainReadsDoNotHangWithTheDisk(t *testing.T) {
 			}
 		}
 	})
-}
-
-// A host of the last release would not learn that its read has lagged.
-func TestForwardedReadWaitsBelowItsLevel(t *testing.T) {
-	testkit.Slow(t)
-	floor := kvtest.WithCoordinator(cluster.WithView(cluster.View{Version: 1, Level: feature.Floor}))
-	onSlowDisk(t, 3, func(s *unflushed) {
-		key := []byte("key")
-		s.stall(key)
-		for _, c := range []struct {
-			node int
-			want string
-		}{{leader, ""}, {near, "new"}} {
-			value, err := byGet(s.Node(c.node).Reader(s.ctx), key)
-			if value != c.want || err != nil {
-				s.t.Errorf("node %d: got %q, want %q: %v", c.node, value, c.want, err)
-			}
-		}
-	}, floor)
 }
 
 // A function reads a pointer early, and misses its target. Whatever it does then, it runs again.
