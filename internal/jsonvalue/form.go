@@ -6,13 +6,14 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
+	"uuid"
 )
 
 // This file finds the form of a type, and tells which of its values come back exactly.
 
-// form says how encoding/json writes a type that is made of bools, numbers, strings, times, structs,
-// pointers, lists, and maps with string keys. Only a plain type has one, and none that contains
-// itself or has the option string.
+// form says how encoding/json writes a type that is made of bools, numbers, strings, times, UUIDs,
+// structs, pointers, lists, and maps with string keys. Only a plain type has one, and none that
+// contains itself or has the option string.
 type form struct {
 	kind    formKind
 	elem    *form       // of a pointer, a list or a map
@@ -28,6 +29,7 @@ const (
 	formFloat
 	formString
 	formTime
+	formUUID
 	formStruct
 	formPointer
 	formList
@@ -73,6 +75,8 @@ func (all forms) describe(t reflect.Type) *form {
 	switch kind, zero := t.Kind(), reflect.Zero(t); {
 	case t == reflect.TypeFor[time.Time]():
 		return &form{kind: formTime}
+	case t == reflect.TypeFor[uuid.UUID]():
+		return &form{kind: formUUID}
 	case kind == reflect.Bool, zero.CanInt(), zero.CanUint(),
 		kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
 		return &form{kind: formExact}

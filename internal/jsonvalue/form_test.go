@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 	"time"
+	"uuid"
 
 	"pgregory.net/rapid"
 
@@ -29,6 +30,7 @@ type (
 		S    string
 		Raw  []byte    `json:",omitempty"`
 		At   time.Time `json:",omitzero"`
+		ID   uuid.UUID `json:",omitzero"`
 		In   formPart  `json:",omitzero"`
 		Ptr  *int
 		List []formPart `json:",omitempty"`
@@ -48,6 +50,7 @@ var formTexts = map[string]bool{
 	`{"B":true,"I":-9223372036854775808,"Base":-32768,"U":18446744073709551615}`: true,
 	`{"F":-1.5e-7,"G":0.1,"S":"\"é\\\n","Raw":"AQ=="}`:                           true,
 	`{"At":"2020-01-01T00:00:00.5+01:00","In":{"a":"x","N":0},"Ptr":0}`:          true,
+	`{"ID":"6f1c2a9e-53b7-4d08-9c41-7be0a5d3f812"}`:                              true,
 	`{"Ptr":null,"List":[{},{"N":255}],"Pair":[1,-1],"Map":{"":[],"k":null}}`:    true,
 
 	`{"X":1}`: false, `{"U":1,"X":1}`: false, `{"In":{"N":1,"X":1}}`: false, // unknown
@@ -55,9 +58,10 @@ var formTexts = map[string]bool{
 	`{"U":1,"U":2}`: false, `{"Map":{"k":[1],"k":[2]}}`: false, // twice
 	`{"B":false}`: false, `{"I":0}`: false, `{"F":0.0}`: false, `{"Raw":""}`: false, // omitted
 	`{"List":[]}`: false, `{"List":null}`: false, `{"In":{"N":0}}`: false,
-	`{"At":"0001-01-01T00:00:00Z"}`: false,
-	`{"F":12345678901234567891}`:    false,                                      // rounded
-	`{"Base":32768}`:                false, `{"U":18446744073709551616}`: false, // no value
+	`{"At":"0001-01-01T00:00:00Z"}`:                 false,
+	`{"ID":"00000000-0000-0000-0000-000000000000"}`: false,
+	`{"F":12345678901234567891}`:                    false,                                      // rounded
+	`{"Base":32768}`:                                false, `{"U":18446744073709551616}`: false, // no value
 	`{"U":-1}`: false, `{"U":01}`: false, `{"U":1.5}`: false, `{"G":1e39}`: false,
 	`{"G":.5}`: false, `{"G":Inf}`: false, `{"S":1}`: false, `{"Raw":"A"}`: false,
 	`{"At":"noon"}`: false, "{\"S\":\"\n\"}": false, "{\"S\":\"1234567\x1f\"}": false,
@@ -156,7 +160,8 @@ func TestOnlyWhatComesBackIsExact(t *testing.T) {
 	noon := time.Date(2020, 1, 1, 12, 0, 0, 0, time.UTC)
 	for p, want := range map[any]bool{
 		&formed{S: "é", At: noon, List: []formPart{{}}, Map: map[string][]int{"k": {}}}: true,
-		&tagged{Name: "a"}: true,
+		&tagged{Name: "a"}:    true,
+		&formed{ID: someUUID}: true,
 
 		&tagged{Cache: 1}:                              false,
 		&[]map[string]tagged{{"k": {Cache: 1}}}:        false,

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+	"uuid"
 )
 
 type (
@@ -33,6 +34,8 @@ type (
 		G      float64
 		Ok     bool
 		T      time.Time `json:"früh,omitzero"`
+		ID     uuid.UUID
+		Refs   []*uuid.UUID
 		D      time.Duration
 		P      **int
 		L      []readRow
@@ -42,6 +45,8 @@ type (
 	}
 )
 
+var someUUID = uuid.MustParse("6f1c2a9e-53b7-4d08-9c41-7be0a5d3f812")
+
 func writtenForms(t testing.TB) (texts [][]byte) {
 	for _, v := range []everyForm{
 		{},
@@ -49,6 +54,7 @@ func writtenForms(t testing.TB) (texts [][]byte) {
 		{embeddedPart: embeddedPart{-128}, S: "<Łódź>\n\"😀\\", Upper: "plain", B: []byte("abcd"),
 			Octets: []octet{1}, A: [2]uint8{0, 255}, I: math.MinInt64, U: 65535, F: 0.1, G: -1e-300,
 			Ok: true, T: time.Date(2027, 1, 4, 3, 4, 5, 6, time.FixedZone("", 5400)), D: 10,
+			ID: someUUID, Refs: []*uuid.UUID{nil, new(uuid.Max())},
 			P: new(new(7)), L: []readRow{{"a", new(1)}, {}},
 			M: map[label]readRow{"": {"a", new(1)}, "é": {}}},
 	} {
@@ -63,6 +69,9 @@ func writtenForms(t testing.TB) (texts [][]byte) {
 
 func TestReaderTakesWhatMarshalWrites(t *testing.T) {
 	f := new(Types).of(reflect.TypeFor[everyForm]()).form
+	if f == nil {
+		t.Fatal("a field has cost the type its form")
+	}
 	for _, text := range writtenForms(t) {
 		var got, want everyForm
 		if err := json.Unmarshal(text, &want); err != nil {
@@ -141,6 +150,8 @@ func FuzzReader(f *testing.F) {
 		`{"M":{"a":{"A":"a"},"a":{"B":1},"b":null}}`, `{"Empty":{"a":1}}`,
 		`{"M":{"a":{},"\u0061":{}}}`, `{"A":[]}`, `{"I":-9223372036854775809}`, `{"I":-}`,
 		`{"I":9223372036854775807}`, `{"U":18446744073709551617}`, `{"s":"Łódź, plain and long"}`,
+		`{"ID":"6F1C2A9E53B74D089C417BE0A5D3F812"}`, `{"ID":""}`, `{"ID":null}`, `{"ID":[1]}`,
+		`{"ID":"\u0036f1c2a9e-53b7-4d08-9c41-7be0a5d3f812"}`,
 	} {
 		f.Add([]byte(text))
 	}
@@ -150,11 +161,12 @@ func FuzzReader(f *testing.F) {
 
 func BenchmarkReader(b *testing.B) {
 	type person struct {
-		Tenant, ID        int64
+		Tenant            int64
+		ID                uuid.UUID
 		Name, Email, Note string
 		Created           time.Time
 	}
-	text, err := json.Marshal(person{7, 123_456, "Ann Example", "ann@example.com",
+	text, err := json.Marshal(person{7, someUUID, "Ann Example", "ann@example.com",
 		strings.Repeat("note ", 20), time.Unix(1<<31, 0).UTC()})
 	if err != nil {
 		b.Fatal(err)
