@@ -45,7 +45,7 @@
 //
 // Package kvhost places the data and repairs the cluster by itself. A program that does that on its
 // own needs a transport.Transport, a cluster.Coordinator, and the methods that [Node] lists for
-// operators. Package cluster has their examples.
+// operators. Package cluster/example has their examples.
 //
 // The manual has a [guide], the [concepts] and the [promises].
 //

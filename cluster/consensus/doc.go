@@ -7,7 +7,7 @@
 //
 // # Hosts without kvhost
 //
-// The example ThreeNodesTCP of package [cluster] takes these steps:
+// The example ThreeNodesTCP of package cluster/example takes these steps:
 //
 //  1. Open the transport with [transport.ListenTCP], the coordinator with [Open], and the node with
 //     kv.Open.
