@@ -2,6 +2,7 @@ package kv
 
 import (
 	"github.com/hessonite/kv/internal/hook"
+	"github.com/hessonite/kv/internal/meter"
 	"github.com/hessonite/kv/internal/node/txn"
 )
 
@@ -42,7 +43,7 @@ func (m moments) TryTransaction(in hook.Scope, f func(Reader)) (done bool, err e
 	if !done {
 		return false, nil
 	}
-	n.meter.Load().begin(aScan).end(err)
+	n.meter.Load().Begin(meter.Scan).End(err)
 	t.end(err)
 	return true, n.failed(err)
 }
@@ -50,7 +51,7 @@ func (m moments) TryTransaction(in hook.Scope, f func(Reader)) (done bool, err e
 func (m moments) Snapshot(in hook.Scope, f func(Reader) error) error {
 	n := m.r.n
 	ctx, t := n.traced(m.r.ctx, "Snapshot", nil)
-	return n.readWith(aScan, t,
+	return n.readWith(meter.Scan, t,
 		func(tx *ReadTx) error { return f(tx) },
 		func(f func(*txn.Tx) error) error {
 			return n.n.Transactions.SnapshotForQuery(ctx, []byte(in.Prefix), []byte(in.Home), f)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hessonite/kv/internal/kverr"
+	"github.com/hessonite/kv/internal/meter"
 )
 
 // RequestStats counts the requests of one sort. The [metrics] list the calls of each sort and the
@@ -33,13 +34,27 @@ type RequestStats struct {
 // The node begins to count at the first call of Requests. Package kvprom makes that call.
 func (n *Node) Requests() []RequestStats {
 	if n.meter.Load() == nil {
-		n.meter.CompareAndSwap(nil, newMeter())
+		n.meter.CompareAndSwap(nil, meter.New(kindOf))
 	}
 	m := n.meter.Load()
-	return []RequestStats{m.sum(aRead, "read"), m.sum(aWrite, "write"), m.sum(aScan, "scan")}
+	return []RequestStats{
+		requestStats("read", m.Sum(meter.Read)),
+		requestStats("write", m.Sum(meter.Write)),
+		requestStats("scan", m.Sum(meter.Scan)),
+	}
 }
 
-// errorKinds are the keys of RequestStats.Errors. The first kind that matches counts.
+func requestStats(op string, t meter.Totals) RequestStats {
+	s := RequestStats{Op: op, Count: t.Count, Errors: map[string]uint64{},
+		Ended: t.Ended, Seconds: t.Seconds, Within: t.Within}
+	for i, kind := range errorKinds {
+		s.Errors[kind.name] = t.Errors[i]
+	}
+	return s
+}
+
+// errorKinds are the keys of RequestStats.Errors. The first kind that matches counts. There
+// may be up to meter.ErrorKinds.
 var errorKinds = [...]struct {
 	name    string
 	matches func(error) bool
