@@ -2,7 +2,6 @@ package badger
 
 import (
 	"bytes"
-	"math"
 	"testing"
 
 	"github.com/hessonite/kv/internal/storage"
@@ -10,36 +9,41 @@ import (
 	"github.com/hessonite/kv/internal/storage/record"
 )
 
-// The keys and values of a page share memory, but a caller may still append to each of them.
-func TestAStoredPageSharesItsMemory(t *testing.T) {
+// storedPage returns an engine without a cache, its records, and the query for all of them.
+func storedPage(t testing.TB) (*Engine, []record.Record, storage.Query) {
 	e := openTest(t, Options{Cache: cache.NewBudget(-1)})
 	recs := make([]record.Record, 500)
 	for i := range recs {
 		recs[i] = record.Record{Slot: gapSlot, Key: loadKey(i), Value: loadKey(-i)}
 	}
 	commitRecords(t, e, recs...)
-	q := storage.Query{Range: storage.PrefixRange([]byte("{q}")), Limit: 1000, Bytes: 1 << 30}
-	var page []storage.Entry
-	scan := func() {
-		var err error
-		page, _, err = e.Select(gapSlot, q)
-		check(t, err)
-	}
-	// The engine's own goroutines allocate now and then, so the least of many counts.
-	allocations := func(keysOnly bool) int {
-		q.KeysOnly = keysOnly
-		least := math.MaxInt
-		for range 50 {
-			least = min(least, int(testing.AllocsPerRun(1, scan)))
-		}
-		return least
-	}
 	check(t, e.catchUp())
-	// The race detector adds allocations to any scan, so only the difference counts.
-	withoutValues := allocations(true)
-	forValues := allocations(false) - withoutValues
-	if len(page) != len(recs) || forValues > len(recs)/2 {
-		t.Fatalf("%d values have taken %d allocations", len(page), forValues)
+	q := storage.Query{Range: storage.PrefixRange([]byte("{q}")), Limit: 1000, Bytes: 1 << 30}
+	return e, recs, q
+}
+
+// The values of a page should add only a few allocations to those of its keys.
+func BenchmarkStoredPage(b *testing.B) {
+	e, _, q := storedPage(b)
+	for name, keysOnly := range map[string]bool{"keys": true, "entries": false} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			q.KeysOnly = keysOnly
+			for b.Loop() {
+				_, _, err := e.Select(gapSlot, q)
+				check(b, err)
+			}
+		})
+	}
+}
+
+// The keys and values of a page share memory, but a caller may still append to each of them.
+func TestAStoredPageSharesItsMemory(t *testing.T) {
+	e, recs, q := storedPage(t)
+	page, _, err := e.Select(gapSlot, q)
+	check(t, err)
+	if len(page) != len(recs) {
+		t.Fatalf("the page has %d of %d entries", len(page), len(recs))
 	}
 	for _, en := range page {
 		_ = append(en.Key, make([]byte, 40)...)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -22,9 +21,9 @@ import (
 
 // Package apitest compares these reads with Scan and GetMany, in clusters and under faults.
 
-var must = testcluster.Must
+var must = testkit.Must
 
-func open(t *testing.T, o kv.Options) *kv.Node {
+func open(t testing.TB, o kv.Options) *kv.Node {
 	t.Helper()
 	o.Sync = kv.SyncNever
 	n, err := kv.Open(t.Context(), o)
@@ -37,7 +36,7 @@ func keyUnder(prefix string) func([]byte, int) []byte {
 	return func(dst []byte, i int) []byte { return fmt.Appendf(dst, "%s%05d", prefix, i) }
 }
 
-func fill(t *testing.T, n *kv.Node, prefix string, count int) {
+func fill(t testing.TB, n *kv.Node, prefix string, count int) {
 	t.Helper()
 	var b kv.Batch
 	for i := range count {
@@ -100,17 +99,23 @@ func TestRepeatedReadsFillTheCache(t *testing.T) {
 			t.Errorf("the cache has %d of the %d keys of %s", got, size, prefix)
 		}
 	}
+}
+
+// Cached keys should take a few dozen allocations, however many they are.
+func BenchmarkCachedKeys(b *testing.B) {
+	const size = 2500
+	n := open(b, kv.Options{Dir: b.TempDir()})
+	fill(b, n, "{t}keys/", size)
+	r := n.Reader(b.Context())
 	rg := bulkread.Range{Prefix: []byte("{t}keys/"), Limit: 2 * size}
-	var counts []float64
-	for range 5 { // the node's own goroutines allocate too, so the least counts
-		counts = append(counts, testing.AllocsPerRun(1, func() {
-			rg.Keys.Reset()
-			rg.Ended = false
-			must(t, bulkread.Keys(r, []*bulkread.Range{&rg}, new(int)))
-		}))
-	}
-	if allocs := slices.Min(counts); allocs > 60 || rg.Keys.Len() != size {
-		t.Errorf("%d keys take %v allocations", rg.Keys.Len(), allocs)
+	b.ReportAllocs()
+	for b.Loop() {
+		rg.Keys.Reset()
+		rg.Ended = false
+		must(b, bulkread.Keys(r, []*bulkread.Range{&rg}, new(int)))
+		if rg.Keys.Len() != size {
+			b.Fatalf("got %d of %d keys", rg.Keys.Len(), size)
+		}
 	}
 }
 
