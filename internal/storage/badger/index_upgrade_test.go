@@ -12,10 +12,9 @@ import (
 	"github.com/hessonite/kv/internal/storage/badger/budget"
 )
 
-// UpgradeWithKills opens the directory of an earlier release, and kills the engine after each step
-// that builds or converts its key index. The later processes have little memory. It is exported
-// for the test with package compat, which imports this one.
-func UpgradeWithKills(t *testing.T, o Options) (steps int) {
+// upgradeWithKills opens the directory of an earlier release, and kills the engine after each step
+// that builds or converts its key index. The later processes have little memory.
+func upgradeWithKills(t *testing.T, o Options) (steps int) {
 	synctest.Test(t, func(t *testing.T) {
 		var g gate
 		o.Hooks.Step = func(step string) error {
@@ -53,7 +52,7 @@ func TestKillAtEachStepOfAGoldenDirectorysIndex(t *testing.T) {
 	for _, name := range []string{"closed", "killed"} {
 		b, err := os.ReadFile(filepath.Join(goldenDir, name+".tar.gz"))
 		check(t, err)
-		if steps := UpgradeWithKills(t, goldenOptions(unpack(t, b))); steps < 2 {
+		if steps := upgradeWithKills(t, goldenOptions(unpack(t, b))); steps < 2 {
 			t.Errorf("%s: the build had %d steps", name, steps)
 		}
 	}
