@@ -111,3 +111,32 @@ func (h *Host) upgradeState() string {
 	}
 	return ""
 }
+
+// raiseLevelNow raises the feature level for work of a table that needs it, and reports whether it
+// has risen. It does so only on a lone host, and in a cluster that has skipped a release. Such a
+// service may have no operator, and its next release may require that work.
+func (h *Host) raiseLevelNow(ctx context.Context, pending string) bool {
+	if h.cfg.RaiseLevelAfter < 0 || (!h.cfg.alone && !h.cfg.wasBelowFloor) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, h.stretch(askTimeout))
+	defer cancel()
+	// The coordinator refuses until each node has told it that it knows the level.
+	for h.coord.View().Level < cluster.MaxLevel {
+		_, err := h.coord.Propose(ctx, cluster.SetLevel{Level: cluster.MaxLevel})
+		if err == nil {
+			h.cfg.Logger.Warn("the feature level has risen for pending work, and the older release "+
+				"is refused", "feature_level", cluster.MaxLevel, "work", pending)
+			break
+		}
+		if !h.cfg.alone || !sleep(ctx, readyPoll) {
+			return false
+		}
+	}
+	for h.node.View().Level < cluster.MaxLevel {
+		if !sleep(ctx, readyPoll) {
+			return false
+		}
+	}
+	return true
+}

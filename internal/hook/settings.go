@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"context"
 	"sync"
 
 	"github.com/hessonite/kv/internal/clock"
@@ -47,4 +48,6 @@ type Host struct {
 	Health    health.Options
 	Link      func(host string) health.Link // see config.Config.Link
 	Refusal   func() error                  // see config.Config.Refusal
+	// RaiseLevel raises the feature level at once for some pending work, if the host may do that.
+	RaiseLevel func(ctx context.Context, pending string) (hasRisen bool)
 }

@@ -30,6 +30,7 @@ const (
 	WaitsForProgram     = "program"     // the end of one that does not know it
 	WaitsForMigration   = "migration"   // one that is before it in the line
 	WaitsForDeclaration = "declaration" // it has begun, and the running programs only allow it
+	WaitsForLevel       = "level"       // the feature level that has markers and ranks
 )
 
 const stalledAfter = 2 * time.Minute
