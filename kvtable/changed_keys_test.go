@@ -17,8 +17,11 @@ import (
 	"github.com/hessonite/kv/internal/testing/testkit"
 )
 
-// withSmallSamples makes a node read as after large tables, so that a small one has a middle.
-func withSmallSamples(n *kv.Node) { deploy.UpkeepOf(n).Sampled.Store(deploy.SampleBudget) }
+// smallSample is the size of a full sample after withSmallSamples.
+const smallSample = 250
+
+// withSmallSamples makes a node read so few records that a small table has a middle.
+func withSmallSamples(n *kv.Node) { deploy.UpkeepOf(n).SampleSize.Store(smallSample) }
 
 // renumbered declares an index and a sum of a number, such as an enum's, which f changes.
 func renumbered(f func(int) int) (*Table[user], *Index[user], *Sum[user]) {
@@ -53,9 +56,9 @@ func TestALoneStartRepairsAnIndexAndASumAndSoDoesARollback(t *testing.T) {
 
 func TestOneContradictionIsEnough(t *testing.T) {
 	testkit.Slow(t)
-	const records = 2*deploy.SmallSample + 1
-	for at, isSampled := range map[int]bool{0: true, deploy.SmallSample - 1: true, deploy.SmallSample: false,
-		deploy.SmallSample + 1: true, records - 1: true} {
+	const records = 2*smallSample + 1
+	for at, isSampled := range map[int]bool{0: true, smallSample - 1: true, smallSample: false,
+		smallSample + 1: true, records - 1: true} {
 		inService(t, func(s service) {
 			old, all := s.deploy(1, "plain"), manyUsers(records)
 			all[at].Email = "Ann@x"
@@ -70,30 +73,6 @@ func TestOneContradictionIsEnough(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestTheSamplesOfANodeShareABudget(t *testing.T) {
-	testkit.Slow(t)
-	bubble(t, func(t *testing.T, n *kv.Node) {
-		const records = 3 * deploy.SmallSample
-		calls := 0
-		declare := func() *Table[user] {
-			calls = 0
-			return New("users", func(u user) Key {
-				calls++
-				return userID(u)
-			})
-		}
-		must(t, put(t, n, declare(), manyUsers(records)...))
-		deploy.UpkeepOf(n).Sampled.Store(deploy.SampleBudget - 2*records + 200)
-		for i, want := range []int{records, records - 200, 2 * deploy.SmallSample, 2 * deploy.KnownSample} {
-			runAs(n, fmt.Sprint(min(i, 2)))
-			must(t, declare().Prepare(t.Context(), n))
-			if calls != want {
-				t.Errorf("start %d has read %d records, want %d", i, calls, want)
-			}
-		}
-	})
 }
 
 func TestANewBuildIsRefusedBesideALiveRivalAndWaitsForADeadOne(t *testing.T) {

@@ -387,9 +387,9 @@ func TestARequestOfKvctlDoesNotWaitForASlowCheck(t *testing.T) {
 func TestARepairEndsWhenAnotherBuildStarts(t *testing.T) {
 	testkit.Slow(t)
 	inService(t, func(s service) {
-		old, all := s.deploy(1, "plain"), manyUsers(2*deploy.SmallSample+4*steps.Size)
+		old, all := s.deploy(1, "plain"), manyUsers(2*smallSample+4*steps.Size)
 		for i := range 4 * steps.Size {
-			all[deploy.SmallSample+i].Email = fmt.Sprintf("Ann%d@x", i)
+			all[smallSample+i].Email = fmt.Sprintf("Ann%d@x", i)
 		}
 		must(s, put(s, old.n, old.users, all...))
 		p := s.deploy(1, "lower")

@@ -1,13 +1,21 @@
 package jsonvalue
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/hessonite/kv/internal/program"
+)
 
 // This file says what a write owes to other programs if it raises the version of a value. The
 // writer's own type is in each case the parameter own, and paths are of fields that it lacks.
 
 // Keeps reports whether such a write must keep a field. It erases only what no type of its version
-// or a higher one has, and what its own program has removed or no other needs.
+// or a higher one has, and what its own program has removed or no other needs. A program
+// without a name cannot tell its own earlier fields from those of others, and so keeps all.
 func (h History) Keeps(own Type, path string) bool {
+	if own.program == program.Unnamed {
+		return true
+	}
 	for _, t := range h.Types {
 		if t.Version >= own.Version && t.Fields.Knows(path) {
 			return true

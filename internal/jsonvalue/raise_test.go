@@ -3,6 +3,8 @@ package jsonvalue
 import (
 	"strings"
 	"testing"
+
+	"github.com/hessonite/kv/internal/program"
 )
 
 // The last type of each history writes a value of version 0 that holds something in the field x.
@@ -29,17 +31,22 @@ func TestRaisingTheVersion(t *testing.T) {
 		"ax ay1^ ayz1^ worker:ay1^":           erases,
 		"ax ay1^ az2^ worker:az2^":            erases,
 		"ax other:ax a1 worker:a1":            keeps,
-		"ax ay1^ tool:ay1":                    keeps, // it has not converted the field
-		"ax ay1^ az2^ tool:ay2^":              fails,
-		"ax ay1^ tool:a1":                     fails,
-		"ax ay1^ tool:a1^":                    fails,
-		"ax tool:ax ay1^ tool:a1^":            fails,
-		"ax tool:a1^ ay1^ tool:a1^":           fails,
+		"files:ax files:a1":                   keeps, // it may be another program
+		"files:ax files:ay1^":                 keeps,
+		"files:ax files:ay1^ files:ayz1^ files:ay1^": keeps,
+		"a files:ax a1":             keeps,
+		"files:ax files:a1 a1":      erases, // it is now built from its package
+		"ax ay1^ tool:ay1":          keeps,  // it has not converted the field
+		"ax ay1^ az2^ tool:ay2^":    fails,
+		"ax ay1^ tool:a1":           fails,
+		"ax ay1^ tool:a1^":          fails,
+		"ax tool:ax ay1^ tool:a1^":  fails,
+		"ax tool:a1^ ay1^ tool:a1^": fails,
 	} {
 		var h History
 		var own Type
 		for text := range strings.FieldsSeq(starts) {
-			own = typeOf(text)
+			own = typeOf(strings.Replace(text, "files", program.Unnamed, 1))
 			h.Start(own, nil)
 		}
 		got := erases

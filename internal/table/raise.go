@@ -8,6 +8,7 @@ import (
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/jsonvalue"
+	"github.com/hessonite/kv/internal/program"
 	"github.com/hessonite/kv/internal/table/format"
 )
 
@@ -96,14 +97,24 @@ func (t *Table) keepPaths(
 	carried := c.carry("", ParseJSON(old.Data), ParseJSON(known))
 	if c.lost != "" {
 		return nil, fmt.Errorf("%w: record %q of table %q has version %d, and in version %d there "+
-			"is no certain place for its field %q, which another program needs; declare that field",
-			ErrSchema, old.ID, t.Name, old.Version, t.Options.Version, c.lost)
+			"is no certain place for its field %q, which another program needs; declare that field%s",
+			ErrSchema, old.ID, t.Name, old.Version, t.Options.Version, c.lost, adviceIfUnnamed())
 	}
 	if carried == nil {
 		return data, nil
 	}
 	raised := format.Record{ID: old.ID, Version: t.Options.Version, Data: carried}
 	return t.KeepUnknown(&raised, data)
+}
+
+// adviceIfUnnamed returns what a program without a main package must do before it erases a field.
+func adviceIfUnnamed() string {
+	if program.Name() != program.Unnamed {
+		return ""
+	}
+	return `; this program was built from files, and so erases no field; to let it erase those ` +
+		`that it has removed, build it from its package, as with "go build ./cmd/server", and ` +
+		`begin with the release that still has them`
 }
 
 // carrier copies the fields at some paths from an old text into the text that the program knows.

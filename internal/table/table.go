@@ -21,6 +21,7 @@ type Options struct {
 	ExpiresVersion int
 	Partitioned    bool
 	MixedKeys      bool
+	Dropped        []string
 	Requires       []string
 	Allows         []string
 }

@@ -49,8 +49,8 @@ func (t *Table) KeepUnknown(old *format.Record, data []byte) ([]byte, error) {
 
 func (t *Table) wouldEraseError(old *format.Record) error {
 	return fmt.Errorf("%w: this program would erase a part of record %q of table %q "+
-		"that it does not know; if that is meant, raise Options.Version",
-		ErrSchema, old.ID, t.Name)
+		"that it does not know; if that is meant, raise Options.Version%s",
+		ErrSchema, old.ID, t.Name, adviceIfUnnamed())
 }
 
 // decodeAlike reports whether this program reads the same value from both texts. It does not if the

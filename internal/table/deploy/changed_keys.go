@@ -15,90 +15,92 @@ import (
 )
 
 // This file has what a start does about an index in which a stored record would get other keys. It
-// repairs the index, unless it has a rival: another running build that declares the index, and so
-// would go on writing and looking for the old keys. Beside a rival, a new build is refused, and one
-// that has run before leaves the repair to the background check.
+// repairs the index, unless it has an opponent: another running build that declares the index, and
+// would go on writing and looking for other keys. Beside an opponent, a build starts only if it has
+// started before, or if an accepted build agrees with it. It then leaves the repair to the
+// background check.
+
+// maxSamples bounds how often a start takes its sample, if the record that it has asked about
+// changes before the rivals answer.
+const maxSamples = 3
+
+// contradiction is a record that would get other keys in an index.
+type contradiction struct {
+	err      error
+	question format.Question
+}
 
 // judgeKeys refuses the build, or chooses the indexes that the start repairs.
-func (s *startup) judgeKeys(ctx context.Context, found *sample) error {
-	if s.isNew && found.unfit != nil {
-		return found.unfit
-	}
-	s.toRepair = nil
-	for _, x := range s.Indexes {
-		contradiction := found.otherKeys[x.Name]
-		if contradiction == nil {
-			continue
+func (s *suspicion) judgeKeys(ctx context.Context, found *sample) error {
+	for samples := 1; ; samples++ {
+		if s.isNew && found.unfit != nil {
+			return found.unfit
 		}
-		rivals, err := s.liveRivals(ctx, x)
+		refusal, err := s.judgeContradictions(ctx, found)
+		if err != nil || refusal == nil {
+			return err
+		}
+		var stillHolds bool
+		err = steps.Persist(ctx, func() (err error) {
+			stillHolds, err = s.agreesWith(s.n.Reader(ctx, kv.Linearizable()), refusal.question)
+			return err
+		})
 		if err != nil {
 			return err
 		}
-		switch {
-		case len(rivals) == 0:
-			s.toRepair = append(s.toRepair, x)
-		case s.isNew:
-			return fmt.Errorf("%w; another build that declares it runs on %q, so give it a new "+
-				"name if its function has changed, or else call Check in that build; to go back "+
-				"to an earlier function, deploy the executable that had it",
-				contradiction, rivals[0].Nodes)
-		default:
-			s.isCheckUrgent = true
+		if stillHolds || samples == maxSamples {
+			return refusal.err
+		}
+		found, err = s.takeSample(ctx)
+		if err != nil {
+			return err
 		}
 	}
-	return nil
 }
 
-// liveRivals returns some rivals for an index, if there are any. One may be dead, and still in the
-// roster. So a new build waits until a rival renews its entry, or all have timed out.
-func (s *startup) liveRivals(ctx context.Context, x *table.Index) ([]rosterEntry, error) {
-	before, err := s.readRivals(ctx, x)
+// judgeContradictions is judgeKeys for one sample. It returns the first contradiction that refuses
+// the build, or nil.
+func (s *startup) judgeContradictions(ctx context.Context, found *sample) (*contradiction, error) {
+	s.toRepair = nil
+	s.leavesKeys = false
+	var questions []format.Question
+	for _, x := range s.Indexes {
+		if c := found.otherKeys[x.Name]; c != nil {
+			questions = append(questions, c.question)
+		}
+	}
+	if questions == nil {
+		return nil, nil
+	}
+	verdicts, err := s.awaitVerdicts(ctx, questions)
 	if err != nil {
 		return nil, err
 	}
-	if len(before) == 0 || !s.isNew {
-		return before, nil
-	}
-	hook.NodeOf(s.n).Logger().Warn("an index has other keys, and the start waits to see whether "+
-		"another build that declares it still runs", "table", s.Name, "index", x.Name,
-		"hosts", before[0].Nodes, "limit", SilenceLimit)
-	isSilent := func(p rosterEntry) bool {
-		return slices.ContainsFunc(before,
-			func(old rosterEntry) bool { return old.Is(p) && old.Seen.Equal(p.Seen) })
-	}
-	for steps.Sleep(ctx, SweepRest) {
-		rivals, err := s.readRivals(ctx, x)
-		if err != nil {
-			return nil, err
-		}
-		if len(rivals) == 0 {
-			return nil, nil
-		}
-		live := slices.DeleteFunc(rivals, isSilent)
-		if len(live) > 0 {
-			return live, nil
+	for i, v := range verdicts {
+		q := questions[i]
+		switch {
+		case v.opponents == nil:
+			s.toRepair = append(s.toRepair, s.IndexNamed(q.Index))
+		case s.isNew && !v.isEndorsed:
+			return &contradiction{opposedError(found.otherKeys[q.Index].err, v), q}, nil
+		default:
+			s.leavesKeys = true
+			s.isCheckUrgent = true
 		}
 	}
-	return nil, fmt.Errorf("%s has other keys, and another build that declares it may still run "+
-		"on %q: %w", x.Title(), before[0].Nodes, ctx.Err())
+	return nil, nil
 }
 
-// readRivals takes those that have timed out from the roster, and returns the others. A restart
-// beside hosts of its own build counts those too, because their check does the repair.
-func (s *startup) readRivals(ctx context.Context, x *table.Index) ([]rosterEntry, error) {
-	site := format.SiteOf(s.n)
-	var rivals []rosterEntry
-	err := s.edit(ctx, func(_ *kv.Tx, all *notes) {
-		rivals = nil
-		for _, p := range site.Running(all.roster) {
-			runsElsewhere := !slices.Equal(p.Nodes, []string{site.ID})
-			startsWithUs := s.isNew && p.Build().Is(s.entry.Build())
-			if runsElsewhere && !startsWithUs && p.Build().Declares(x.Name) {
-				rivals = append(rivals, p)
-			}
-		}
-	})
-	return rivals, err
+// opposedError adds the opponent and the remedies to the error of a contradiction.
+func opposedError(err error, v verdict) error {
+	err = fmt.Errorf("%w; another build that declares it runs on %q, so give it a new name, which "+
+		"is always safe, or stop that build first; to go back to an earlier function, deploy the "+
+		"executable that had it", err, v.opponents[0].Nodes)
+	if v.hasMute {
+		return fmt.Errorf("%w; that build has not said which keys it gives the record, so if the "+
+			"function has not changed, call Check in that build", err)
+	}
+	return err
 }
 
 // repairKeys gives all records this build's keys in some indexes. Only a new build fails for a
@@ -169,6 +171,9 @@ func (s *startup) announceRepair(ctx context.Context, indexes []*table.Index) er
 	for _, x := range indexes {
 		hook.NodeOf(s.n).Logger().Warn("an index has other keys than this build gives the "+
 			"records, and is repaired", "table", s.Name, "index", x.Name)
+	}
+	if err := requireFullSamples(ctx, s.n, s.Table); err != nil {
+		return err
 	}
 	return s.edit(ctx, func(_ *kv.Tx, all *notes) { all.registerBuild(s.entry.Build()) })
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/kverr"
@@ -44,6 +45,11 @@ func checkAll(ctx context.Context, r *indexing.Repairer) error {
 	}
 	if err := extendExpiries(ctx, r, a); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(a.Indexes, (*indexing.IndexAudit).IsWrong) {
+		if err := requireFullSamples(ctx, n, t); err != nil {
+			return err
+		}
 	}
 	if err := r.Run(ctx, a); err != nil {
 		return err

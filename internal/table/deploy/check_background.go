@@ -289,6 +289,9 @@ func (c *backgroundCheck) repairIndexes(
 	if wrong == nil { // it still names the records that cannot be read, and tidies the sums
 		return r.Run(ctx, a)
 	}
+	if err := requireFullSamples(ctx, c.n, c.table); err != nil {
+		return err
+	}
 	c.repairing.Store(&wrong)
 	defer c.repairing.Store(nil)
 	r.Pace = steps.FullSpeed // queries miss records until it ends

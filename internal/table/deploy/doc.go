@@ -6,8 +6,11 @@
 //	prepare.go, startup.go   its steps, and how it is accepted or taken back; begin here
 //	build.go                 whether this executable has started before
 //	suspicion.go             whether a changed type would misread records
-//	sample.go                whether a changed function gives records other keys
+//	dropped.go               the fields that Options.Dropped declares as removed
+//	sample*.go               whether a changed function gives records other keys
 //	changed_keys.go          what follows then: a repair, or a refusal
+//	rivals.go                whether the other running builds agree
+//	early_entry.go           how all tables share one wait for a dead process
 //	expiry_*.go              the same for Options.Expires
 //	trials.go                what a start that fails must take back
 //

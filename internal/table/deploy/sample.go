@@ -17,42 +17,28 @@ import (
 // This file compares the records at both ends of a table with the functions of a build that starts.
 // Where IDs grow, those are the oldest and the newest. The background check compares the others.
 
-// These count the records at each end of a table.
-const (
-	largeSample = 25_000 // for a new build, until it has used up its SampleBudget
-	SmallSample = 250    // for a new build that has used up its SampleBudget
-	KnownSample = 50     // for a build that has run before; it learns the shapes of the keys
-)
-
-// SampleBudget is how many records of all tables a node reads in large samples. It bounds how much
-// later a new build starts: in a large store, each record costs a lookup of about 30 µs.
-const SampleBudget = 60_000
-
 // sample is what some records have shown.
 type sample struct {
 	read, decoded int
 
-	// Each error is about the first such record.
+	// Each error and contradiction is about the first such record.
 	undecodable error
-	unfit       error            // it has another ID, or a function panics on it
-	otherKeys   map[string]error // by index
+	unfit       error                     // it has another ID, or a function panics on it
+	otherKeys   map[string]*contradiction // by index
 	expiries    indexing.ExpiryTally
 }
 
-// takeSample reads as many records as the build's age and the node's budget call for.
+// takeSample reads as many records as sampleSize calls for.
 func (s *suspicion) takeSample(ctx context.Context) (*sample, error) {
-	spent := &UpkeepOf(s.n).Sampled
-	size := KnownSample
-	if s.isNew {
-		left := SampleBudget - int(spent.Load())
-		size = min(max(left/2, SmallSample), largeSample)
-	}
 	var found *sample
 	err := steps.Persist(ctx, func() error {
-		found = &sample{otherKeys: map[string]error{}}
+		size, err := s.sampleSize(ctx)
+		if err != nil {
+			return err
+		}
+		found = &sample{otherKeys: map[string]*contradiction{}}
 		return s.readEnds(ctx, size, found)
 	})
-	spent.Add(int64(found.read))
 	return found, err
 }
 
@@ -138,7 +124,7 @@ func (s *suspicion) compareFunctions(found *sample, rec *format.Record) (err err
 			continue
 		}
 		if err := s.compareKeys(x, rec); err != nil {
-			found.otherKeys[x.Name] = err
+			found.otherKeys[x.Name] = &contradiction{err, newQuestion(x, rec, s.buffer)}
 		}
 	}
 	return s.CheckID(rec, s.value)

@@ -38,6 +38,10 @@ type startup struct {
 	cleared  []jsonvalue.Doubt
 	trials   []string       // the indexes whose uniqueness or sum it has found missing
 	toRepair []*table.Index // in which a record would get other keys
+	// hasFullSample says that the start has read a full sample, and not only a few records.
+	hasFullSample bool
+	// leavesKeys says that the start has found wrong keys, and leaves them to the background check.
+	leavesKeys bool
 	// isCheckUrgent says that records may have wrong keys or expiries, which the start leaves.
 	isCheckUrgent bool
 
@@ -173,7 +177,10 @@ func (s *startup) Accept(tx *kv.Tx) error {
 		return err
 	}
 	var lost error
-	err = editNotesIn(tx, s.n, s.Table, func(all *notes) { lost = s.endTrials(all) })
+	err = editNotesIn(tx, s.n, s.Table, func(all *notes) {
+		lost = s.endTrials(all)
+		s.noteSample(all)
+	})
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ import (
 //     text are swapped, or that a float, an array or a strict name would change.
 //   - Against the program's own previous type, or else each nearest one, the new one drops a path,
 //     and adds one that the table never had. The record holds something in a dropped field, and
-//     lacks an added one.
+//     lacks an added one. The paths of Options.Dropped do not count.
 //   - An Upgrade comes with a new version, or goes. The record cannot be converted, would get other
 //     keys, or has a field that the Upgrade has replaced.
 //
@@ -55,6 +55,9 @@ type suspicion struct {
 
 // examine fails with ErrSchema if a stored record contradicts the declaration.
 func (s *startup) examine(ctx context.Context) error {
+	if err := s.checkDropped(); err != nil {
+		return err
+	}
 	sus := &suspicion{startup: s, value: s.NewValue()}
 	var accepted format.Accepted
 	err := steps.Persist(ctx, func() (err error) {
@@ -76,7 +79,8 @@ func (s *startup) examine(ctx context.Context) error {
 			return indexing.OtherKindError(x)
 		}
 	}
-	sus.doubts = accepted.Doubts(s.ownType)
+	s.cleared = accepted.Doubts(s.ownType) // the start fails unless all of them are cleared
+	sus.doubts = s.withoutDropped(s.cleared)
 	sus.upgrade = accepted.ChangesUpgrade(s.ownType)
 	for _, d := range sus.doubts {
 		if p := jsonvalue.NewProbe(d); p != nil {
@@ -91,7 +95,6 @@ func (s *startup) examine(ctx context.Context) error {
 		return sus.undecodableError(found.undecodable)
 	}
 	if sus.doubts != nil || sus.upgrade {
-		s.cleared = sus.doubts
 		const work = "compare the records with a changed declaration"
 		err := steps.ScanRecords(ctx, s.n, s.Table, work, steps.FullSpeed, sus.checkRecord)
 		if err != nil {
@@ -101,7 +104,7 @@ func (s *startup) examine(ctx context.Context) error {
 	if err := s.judgeExpiries(ctx, accepted.Expiry, found); err != nil {
 		return err
 	}
-	if err := s.judgeKeys(ctx, found); err != nil {
+	if err := sus.judgeKeys(ctx, found); err != nil {
 		return err
 	}
 	s.WriteRole.Store(int32(s.role)) // a later part of this start may write already
@@ -163,7 +166,8 @@ func (s *suspicion) misreadError(rec *format.Record, e jsonvalue.Evidence) error
 	}
 	return fmt.Errorf("%w: record %q of table %q holds something in the field %q, which this "+
 		"program drops, and lacks %q, which it adds and would read as zero; if that is a "+
-		"renaming, keep the stored name in a json tag, or give a higher Options.Version an "+
-		"Upgrade; if the two changes are unrelated, deploy one of them first",
-		table.ErrSchema, rec.ID, s.Name, e.Holds, e.Lacks)
+		"renaming, keep the stored name in a json tag, which is the safe choice, or give a higher "+
+		"Options.Version an Upgrade; only if the two changes are unrelated, list %q in "+
+		"Options.Dropped, and %q then reads as zero",
+		table.ErrSchema, rec.ID, s.Name, e.Holds, e.Lacks, e.Holds, e.Lacks)
 }

@@ -171,6 +171,7 @@ func (s *startup) undoFailedStarts(ctx context.Context) error {
 		if !isOnTrial || hasWaitedEnough {
 			return table.LacksUniqueError(s.Name, name)
 		}
+		s.enterOtherRosters(ctx)
 		if !steps.Sleep(ctx, SweepRest) {
 			return table.LacksUniqueError(s.Name, name)
 		}

@@ -28,6 +28,9 @@ type Checks struct {
 	Builds []Build   `json:"builds"`          // that may be running
 	Tried  time.Time `json:"tried,omitzero"`  // when a check has last begun
 	Repair Repair    `json:"repair,omitzero"` // the last one
+	// Sampled names the builds that have passed a full sample since a build last started for the
+	// first time, or repaired an index. v0.9 drops it, which only costs another sample.
+	Sampled []string `json:"sampled,omitempty"`
 }
 
 // Build is an executable, with the indexes and sums that it declares.

@@ -9,6 +9,7 @@
 //	accepted.go    the declarations with which programs have started
 //	roster.go      the programs that are running
 //	checks.go      what their checks have found
+//	question.go    whether they agree with a starting build on the keys of a record
 //	migration*.go  how far migrations have got, and what they wait for
 //	sum.go         the counters of sums
 //	search.go      the name of a search's index

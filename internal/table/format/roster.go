@@ -15,7 +15,7 @@ func (l Layout) Roster() []byte { return []byte(l.Prefix + "p") }
 // IsNote reports whether a key is about the programs that use the table, and not about its data.
 func (l Layout) IsNote(key []byte) bool {
 	notes := [][]byte{l.Types(), l.Accepted(), l.CursorSecret(), l.Roster(), l.Checks(),
-		l.Turn(), l.KeysTurn(), l.Orphans()}
+		l.Turn(), l.KeysTurn(), l.Orphans(), l.Questions()}
 	return slices.ContainsFunc(notes, func(note []byte) bool { return bytes.Equal(note, key) })
 }
 

@@ -13,18 +13,9 @@ import (
 // reference, so it looks at every table. After an error, call it again.
 func DropReference(ctx context.Context, n *kv.Node, child, index string) error {
 	isIt := func(r format.Referrer) bool { return r.Is(child, index) }
-	for from := []byte(format.Root); ; {
-		key, err := firstKey(ctx, n, from)
+	for table, err := range Tables(ctx, n) {
 		if err != nil {
 			return err
-		}
-		if key == nil {
-			return nil
-		}
-		table, _ := format.Locate(key)
-		if table.Prefix == "" {
-			from = append(key, 0)
-			continue
 		}
 		err = n.Transact(ctx, func(tx *kv.Tx) error {
 			copies, err := tx.GetMany([][]byte{table.AnySchema()})
@@ -43,17 +34,8 @@ func DropReference(ctx context.Context, n *kv.Node, child, index string) error {
 		if err != nil {
 			return err
 		}
-		from = append([]byte(format.Root+table.Name()), '/'+1) // past all keys of the table
 	}
-}
-
-// firstKey returns the first key of any table that is not below from, or nil.
-func firstKey(ctx context.Context, n *kv.Node, from []byte) ([]byte, error) {
-	for it, err := range n.Reader(ctx, kv.Linearizable()).Scan([]byte(format.Root),
-		kv.Between(from, nil), kv.KeysOnly(), kv.Limit(1)) {
-		return it.Key, err
-	}
-	return nil, nil
+	return nil
 }
 
 // Protectors returns, for each of some records that are to be deleted together, the name of a table
