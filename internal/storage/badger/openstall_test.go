@@ -35,10 +35,7 @@ func noTables(t *testing.T, s script) (o, broken Options, mend func()) {
 	}
 	broken = o
 	broken.Hooks.Badger = func(b badger.Options) badger.Options {
-		check(t, dircopy.File(filepath.Join(b.Dir, "00001.mem"), filepath.Join(b.Dir, "00002.mem")))
-		// Two logs, and only the goroutine that writes the first one to a table can take the
-		// second.
-		return smallSizes(b).WithNumMemtables(0).WithLogger(onTables{b.Logger, func() {
+		return smallSizes(b).WithLogger(onTables{b.Logger, func() {
 			for n := range tables {
 				check(t, os.Mkdir(table(n), 0o700)) // no file can be made there
 			}
@@ -102,6 +99,11 @@ type onTables struct {
 func (l onTables) Infof(format string, args ...any) {
 	if strings.HasPrefix(format, "All %d tables opened") {
 		l.act()
+	}
+	if strings.HasPrefix(format, "Set nextTxnTs") {
+		// Badger has begun to write tables, and does not wait for that. Without this pause, Open
+		// could return before the first one has failed.
+		synctest.Wait()
 	}
 	l.Logger.Infof(format, args...)
 }
