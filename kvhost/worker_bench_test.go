@@ -19,7 +19,7 @@ import (
 // callers have no deadline, or one of 100 ms, with a tenth of the calls cancelled at random
 // moments.
 //
-//	go test ./kvhost -run NONE -bench ImpatientWorker -benchtime 4x -count 5
+//	go test -tags=heavy ./kvhost -run NONE -bench ImpatientWorker -benchtime 4x -count 5
 func BenchmarkImpatientWorker(b *testing.B) {
 	n := openWorkerOverTCP(b)
 	for _, callers := range []int{16, 64, 256} {

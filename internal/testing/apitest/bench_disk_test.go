@@ -17,8 +17,8 @@ import (
 
 // Run with
 //
-//	go test -run='^$' -bench='Disk(Get|Set)' -count=6 ./internal/testing/apitest
-//	go test -run='^$' -bench=DiskSync -benchtime=1x -count=5 ./internal/testing/apitest
+//	go test -tags=heavy -run='^$' -bench='Disk(Get|Set)' -count=6 ./internal/testing/apitest
+//	go test -tags=heavy -run='^$' -bench=DiskSync -benchtime=1x -count=5 ./internal/testing/apitest
 //
 // and compare with benchstat.
 

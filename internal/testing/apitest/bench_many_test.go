@@ -14,8 +14,8 @@ import (
 // These compare a call for many keys with the loop that it replaces. The caller is on another node
 // than the data, over TCP.
 //
-//	go test -run='^$' -bench='ManyGet|ManyCount' -count=5 ./internal/testing/apitest
-//	go test -run='^$' -bench=ManyDelete -benchtime=1x -count=5 ./internal/testing/apitest
+//	go test -tags=heavy -run='^$' -bench='ManyGet|ManyCount' -count=5 ./internal/testing/apitest
+//	go test -tags=heavy -run='^$' -bench=ManyDelete -benchtime=1x ./internal/testing/apitest
 
 const manyEntries = 100_000
 

@@ -24,8 +24,8 @@ import (
 
 // Run with
 //
-//	go test -run='^$' -bench=. -benchtime=1x -count=5 ./internal/testing/apitest   (sync)
-//	go test -run='^$' -bench='Get|Set' -count=6 ./internal/testing/apitest         (reads and writes)
+//	go test -tags=heavy -run='^$' -bench=. -benchtime=1x -count=5 .  (sync)
+//	go test -tags=heavy -run='^$' -bench='Get|Set' -count=6 .        (reads and writes)
 //
 // and compare with benchstat.
 

@@ -17,8 +17,8 @@
 //
 // # Using it
 //
-//	go test -run Seeds -seeds 3000         more seeds
-//	go test -run Seeds -seed 17 -count 20  one of them
+//	go test -tags=heavy -run Seeds -seeds 3000         more seeds
+//	go test -tags=heavy -run Seeds -seed 17 -count 20  one of them
 //
 // A seed fixes what the operator draws, and not how goroutines take turns.
 package opsim

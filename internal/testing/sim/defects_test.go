@@ -38,7 +38,7 @@ const (
 // one within as many seeds as its file says. That can take hours, so without -defects or
 // -defect it only reads the files:
 //
-//	go test ./internal/testing/sim -run 'TestDefects$' -defects -v -timeout 0
+//	go test -tags=heavy ./internal/testing/sim -run 'TestDefects$' -defects -v -timeout 0
 func TestDefects(t *testing.T) {
 	files, err := filepath.Glob("testdata/defects/*.txt")
 	must(t, err)

@@ -44,7 +44,8 @@ func TestShrink(t *testing.T) {
 		return
 	}
 	few := shrink(all, fails)
-	t.Logf("go test -run 'TestSeeds$' -count %d ./internal/testing/sim -seed %d -only %s", *simTries, seed, list(few))
+	t.Logf("go test -tags=heavy -run 'TestSeeds$' -count %d ./internal/testing/sim -seed %d -only %s",
+		*simTries, seed, list(few))
 }
 
 // list is what -only takes.

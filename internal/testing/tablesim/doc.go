@@ -27,9 +27,9 @@
 // package kvhost, with the faults of rig.Fleet. In a third of those, one wall clock jumps. In this
 // directory:
 //
-//	go test                                            a few seeds of both kinds
-//	go test -first 1 -seeds 3000 -cpu 1 -timeout 0 -v  many
-//	go test -seed 17 -count 20                         one of them
+//	go test -tags=heavy                                            a few seeds of both kinds
+//	go test -tags=heavy -first 1 -seeds 3000 -cpu 1 -timeout 0 -v  many
+//	go test -tags=heavy -seed 17 -count 20                         one of them
 //
 // A seed fixes what everybody draws, but not how goroutines take turns. So repeat a failed seed.
 package tablesim

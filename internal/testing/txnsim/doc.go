@@ -25,15 +25,15 @@
 //
 // In the end no intent, decision, run or table entry may be left. In this directory:
 //
-//	go test                                                          a few seeds of both kinds
-//	go test -run Seeds -first 1 -seeds 10000 -cpu 1 -timeout 0 -v    on bare nodes
-//	go test -run Seeds -hosts -seeds 2000 -cpu 1 -timeout 0 -v       on kvhost
-//	go test -run Seeds -seed 17 -count 20                            one of them
+//	go test -tags=heavy                                                        a few of each kind
+//	go test -tags=heavy -run Seeds -first 1 -seeds 10000 -cpu 1 -timeout 0 -v  on bare nodes
+//	go test -tags=heavy -run Seeds -hosts -seeds 2000 -cpu 1 -timeout 0 -v     on kvhost
+//	go test -tags=heavy -run Seeds -seed 17 -count 20                          one of them
 //
 // TestProgress has seeds of its own. Their callers have short deadlines, are cancelled, hang and
 // die on a sound cluster, and the test checks what that costs the others:
 //
-//	go test -run Progress -seeds 1000 -cpu 1 -timeout 0
+//	go test -tags=heavy -run Progress -seeds 1000 -cpu 1 -timeout 0
 //
 // A seed fixes what everybody draws, but not how goroutines take turns. So repeat a failed seed.
 //
