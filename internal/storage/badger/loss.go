@@ -85,7 +85,8 @@ func (e *Engine) repair(c *content) error {
 		return err
 	}
 	l.tail = max(c.progress.Found.Seq, c.seq) - c.seq
-	l.gap, l.journal = l.gap || d.Left.Mixed, d.Left.Journaled
+	l.gap = l.gap || d.Left.Mixed || c.mayBeHalfRecovered()
+	l.journal = d.Left.Journaled
 	switch {
 	case d.Left.Whole && (l.tail > 0 || l.journal || l.mixes()):
 		err = e.admit(c, &l)
@@ -102,6 +103,14 @@ func (e *Engine) repair(c *content) error {
 	}
 	return c.salvage(&l)
 }
+
+// mayBeHalfRecovered reports whether the database may stand between the undo and the end of the
+// replay of an earlier recovery. The undo has then deleted keys that only the replay writes again.
+// Such a state has consistent counts, and would pass for a prefix of the history.
+//
+// A recovery ends with a new safe position. So the database can only be in such a state if damage
+// has cut it back behind its safe position.
+func (c *content) mayBeHalfRecovered() bool { return c.seq < c.safeFile.Found.Seq }
 
 // admit deals with a loss that neither a loss of power nor a copy explains. A member of a cluster
 // goes on under a new identity, and gets the rest from its group. A standalone node has no group,
