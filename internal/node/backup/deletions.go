@@ -37,6 +37,10 @@ type remembered struct {
 	bases []cluster.Version
 	keys  *keyFilter
 	upTo  cluster.Version
+	// seen is where the store ended at the last collection. A key that was written again up to there
+	// had no tombstone to collect. If a sync drops that write, the tombstone is back, but upTo has
+	// passed it. So all this holds only while seen is a part of the store's history.
+	seen cluster.Version
 	// tombstones are encoded, by rising LSN. Their bytes never change, so copies may share them.
 	tombstones [cluster.NumShards][]byte
 	bytes      int64
@@ -54,7 +58,7 @@ type recollection struct {
 // reaches reports whether a snapshot has all tombstones that are newer than the collected ones.
 func (r *remembered) reaches(b *file) bool {
 	return r.upTo.LSN() <= b.sum.LSN && replog.IsPartOf(b.sum.History, r.upTo) &&
-		b.horizon <= r.upTo.LSN()
+		replog.IsPartOf(b.sum.History, r.seen) && b.horizon <= r.upTo.LSN()
 }
 
 // remember prepares for a file to become a base. If it returns a filter, the caller adds the keys
@@ -68,7 +72,8 @@ func (svc *Service) remember(b *file, entries int64) (keys *keyFilter, end func(
 	defer all.mu.Unlock()
 	r := all.now
 	if wanted && b.since.IsZero() && (r == nil || !r.reaches(b) || !r.keys.suits(entries)) {
-		r = &remembered{keys: newKeyFilter(entries), upTo: b.sum.Version()}
+		r = &remembered{keys: newKeyFilter(entries), upTo: b.sum.Version(),
+			seen: b.sum.Version()}
 		all.now = r
 	}
 	if !wanted || r == nil || !r.reaches(b) ||
@@ -170,11 +175,14 @@ func (svc *Service) collect(
 	case err != nil || before.LSN < from.LSN() || !replog.IsPartOf(before.History, from) ||
 		!replog.IsPartOf(after.History, version):
 		all.now = nil
+	case !replog.IsPartOf(after.History, r.seen) || !after.History.Equal(before.History):
+		all.now = nil
 	case upTo == from.LSN() || r.beforeWriters(upTo) < upTo:
 		return false
 	case r.add(records, version) != nil:
 		all.now = nil
 	default:
+		r.seen = after.History.VersionAt(after.LSN)
 		r.shrink(max(svc.cfg.TombstoneBytes, keep/collectedShare))
 		all.dropIfUseless(r)
 	}
