@@ -337,6 +337,14 @@ func (a *Attempt) stamp() wire.Stamp {
 // ends.
 func (a *Attempt) follow(ctx context.Context) error {
 	first := true
+	beginRound := func() {
+		if first {
+			a.post(replica.AnsweredStaged, nil)
+		} else {
+			a.post(replica.Refetch, nil)
+		}
+		first = false
+	}
 	for {
 		ans, err := a.negotiate(ctx)
 		if err != nil {
@@ -344,6 +352,22 @@ func (a *Attempt) follow(ctx context.Context) error {
 		}
 		if err := a.keepCommitted(ctx, ans); err != nil {
 			return err
+		}
+		if a.dropOutdated(ans) {
+			continue
+		}
+		if a.shouldRevert(ans) {
+			// The list takes a pass over each diverged shard. That counts as a round, because only
+			// the deadline of a round is postponed by progress.
+			beginRound()
+			staged, err := a.stageRevert(ctx, ans)
+			if err != nil {
+				return err
+			}
+			a.post(replica.Received, nil)
+			if staged {
+				continue
+			}
 		}
 		if a.prefersAll(ans) && a.stageAll(ans) {
 			continue
@@ -357,12 +381,7 @@ func (a *Attempt) follow(ctx context.Context) error {
 			}
 			return a.replay(ctx, ans)
 		}
-		if first {
-			a.post(replica.AnsweredStaged, nil)
-		} else {
-			a.post(replica.Refetch, nil)
-		}
-		first = false
+		beginRound()
 		if err := a.receive(ctx, ans); errors.Is(err, errTooMuchToMerge) {
 			a.stageAll(ans) // without the space, the next round resumes this one
 		} else if err != nil {
@@ -388,6 +407,7 @@ func (a *Attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 	}
 	if s := a.parked.staging; s != nil {
 		o.Staging, o.History = true, s.History()
+		o.Diverged = s.diverged
 		for i := range o.Positions {
 			o.Positions[i] = s.Position(cluster.Shard(i))
 		}
@@ -395,7 +415,18 @@ func (a *Attempt) negotiate(ctx context.Context) (*wire.Answer, error) {
 	if err := rcv.cfg.Hooks.At("offer"); err != nil {
 		return nil, err
 	}
-	if err := a.Stream.Send(ctx, transport.Frame{Head: o.Encode()}); err != nil {
+	offer := transport.Frame{Head: o.Encode(), Body: wire.EncodeDivergence(o.Diverged)}
+	ans, err := a.ask(ctx, offer)
+	if _, refused := errors.AsType[*wire.Refusal](err); ans == nil && !refused {
+		a.parked.unanswered(len(offer.Body))
+	}
+	return ans, err
+}
+
+// ask sends an offer, and waits for its answer.
+func (a *Attempt) ask(ctx context.Context, offer transport.Frame) (*wire.Answer, error) {
+	rcv := a.rcv
+	if err := a.Stream.Send(ctx, offer); err != nil {
 		return nil, fmt.Errorf("offer: %w", kverr.Both(transport.ErrBroken, err))
 	}
 	for {

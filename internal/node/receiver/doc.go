@@ -34,9 +34,18 @@
 //     replica gets all shards in full.
 //
 // A replica that has diverged holds records that the new primary never got, which a comparison of
-// the two histories shows. It cannot undo them, so the primary sends every shard that they changed
-// in full. The other shards are only behind. Such a replica always uses a staging store, and the
-// install discards the extra records. Status.DroppedTail counts them.
+// the two histories shows. Such a replica always uses a staging store, and the install discards the
+// extra records. Status.DroppedTail counts them. It reverts the shards that they have changed
+// (diverged.go), and the other shards are only behind:
+//
+//  1. The first answer shows where the histories part, say at LSN 100.
+//  2. The replica reads from its base which keys it has changed above LSN 100, and offers again
+//     with that list. It needs no log for that, so a restart makes no difference.
+//  3. The primary sends a delta above LSN 100, and in it also the listed keys, with their own LSNs.
+//  4. The install removes the listed keys, and then applies the delta.
+//
+// A diverged shard comes in full instead if either side's horizon is above LSN 100, if the list
+// would exceed 8 MiB, or if the cluster is below feature level 12.
 //
 // A sync that is under way continues. Each staged shard is only behind, from the LSN at which it
 // was copied. For a shard that has partly arrived, the offer has a resume token. If the primary
@@ -112,7 +121,8 @@
 //
 // When an attempt fails, the node's state machine gets one event with the reason, and the next
 // attempt continues with the same staging store. That store does not survive a restart. The replica
-// also drops it if it no longer fits the base, which two failovers during one sync can cause.
+// also drops it if it no longer fits the base, or if a failover has moved the end of the history
+// that the base and the primary have in common.
 //
 // A late message must not disturb a later attempt. So each message names the group, the term, the
 // attempt and the incarnations of both nodes, and is dropped unless all of them match.

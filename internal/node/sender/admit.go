@@ -46,7 +46,7 @@ func (snd *Sender) ServeReplica(stream transport.Stream) {
 		snd.log.Warn("a peer did not begin with an offer", "peer", stream.Peer().ID)
 		return
 	}
-	o, err := wire.DecodeOffer(&d)
+	o, err := decodeOffer(&d, f.Body)
 	if err != nil {
 		snd.log.Warn("a peer sent a malformed offer", "peer", stream.Peer().ID, "error", err)
 		return
@@ -60,6 +60,16 @@ func (snd *Sender) ServeReplica(stream transport.Stream) {
 		return
 	}
 	s.run(snd.tasks.Context(), o)
+}
+
+// decodeOffer reads an offer from the head of a frame, behind its kind, and from the frame's body.
+func decodeOffer(head *codec.Decoder, body []byte) (*wire.Offer, error) {
+	o, err := wire.DecodeOffer(head)
+	if err != nil {
+		return nil, err
+	}
+	o.Diverged, err = wire.DecodeDivergence(body)
+	return o, err
 }
 
 // send sends a message without a body, and lets the peer read it before the stream is closed.

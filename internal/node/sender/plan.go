@@ -19,7 +19,8 @@ type syncSource struct {
 //   - If the replica's base has nothing above f, and the log in memory reaches back to the end of
 //     the base, the replica applies the log to its base.
 //   - Otherwise a shard that the replica has changed above f is sent in full, unless an earlier
-//     attempt has staged it.
+//     attempt has staged it. But if the offer lists its diverged keys, and the store still has all
+//     tombstones above f, it takes a delta above f, which also has those keys.
 //   - The other shards take the log, if the log in memory reaches back to the lowest of their
 //     positions.
 //   - Otherwise each of them takes a delta, if the store still has all tombstones since the shard's
@@ -59,6 +60,8 @@ func planSync(src *syncSource, o *wire.Offer) (a *wire.Answer, kind storage.Stag
 			if st.kind == storage.StageDelta {
 				p.Above = min(o.Base.LSN, f)
 			}
+		case st.reverts && src.horizons[i] <= f:
+			*p = wire.Plan{Kind: storage.StageDelta, Stream: true, Above: f}
 		default:
 			*p = wire.Plan{Kind: storage.StageFull, Stream: true}
 		}
@@ -87,6 +90,7 @@ type shardProgress struct {
 	complete bool
 	lsn      cluster.LSN // if complete: the replica has everything up to here
 	resume   bool        // incomplete, but its stream can be resumed
+	reverts  bool        // diverged, but the staging store will revert the keys that the offer lists
 }
 
 // shardProgresses reads from an offer how much of each shard a sync can build on. f is the end of
@@ -109,11 +113,14 @@ func shardProgresses(
 			*st = shardProgress{kind: storage.StageLog, complete: true, lsn: min(o.Base.LSN, f)}
 		}
 		p := &o.Positions[i]
+		if _, listed := o.Diverged.Of(cluster.Shard(i), f); listed {
+			st.reverts = o.Staging && p.Kind == storage.StageDelta
+		}
 		if !o.Staging || p.LSN > staged {
 			continue
 		}
 		switch {
-		case p.Kind == storage.StageFull || (p.Kind == storage.StageDelta && st.complete):
+		case p.Kind == storage.StageFull || p.Kind == storage.StageDelta && (st.complete || st.reverts):
 			if p.Complete {
 				*st = shardProgress{kind: p.Kind, complete: true, lsn: p.LSN}
 			} else if len(p.Token) > 0 {

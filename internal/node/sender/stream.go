@@ -177,10 +177,12 @@ func (snd *Sender) streamShards(
 // starts again. If the plan asks for changes since an LSN below the horizon, the shard is sent in
 // full. Both concern this shard only.
 func (snd *Sender) capture(
-	shard cluster.Shard, p wire.Plan, pos storage.StagePosition,
+	shard cluster.Shard, p wire.Plan, o *wire.Offer,
 ) (storage.Capture, wire.Plan, error) {
 	req := storage.CaptureRequest{Above: p.Above}
+	req.Also, _ = o.Diverged.Of(shard, p.Above)
 	if p.Resume {
+		pos := o.Positions[shard]
 		req.Token, req.Position = pos.Token, pos.LSN
 		c, err := snd.engine.Capture(shard, req)
 		if err == nil {
@@ -231,7 +233,7 @@ func (snd *Sender) streamShard(
 	ctx context.Context, w *checkpoint.Writer, s *Session, r *round, shard cluster.Shard,
 	unrested *int,
 ) error {
-	c, p, err := snd.capture(shard, r.ans.Plans[shard], r.offer.Positions[shard])
+	c, p, err := snd.capture(shard, r.ans.Plans[shard], r.offer)
 	if err != nil {
 		return err
 	}

@@ -72,6 +72,9 @@ type Offer struct {
 	Staging   bool
 	History   cluster.History
 	Positions [cluster.NumShards]storage.StagePosition
+	// Diverged has the keys that the staging store will revert, or is nil. It travels in the body of
+	// the frame; see EncodeDivergence.
+	Diverged *storage.Divergence
 }
 
 // Encode returns the head of a frame with the message.

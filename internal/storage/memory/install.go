@@ -56,7 +56,7 @@ func (sh *stagedShard) fits(lsn cluster.LSN, base *shard) error {
 		return nil
 	}
 	changed := cluster.LSN(base.changed.Load())
-	if changed > sh.Base || base.generation != sh.Generation {
+	if !sh.StandsOn(changed, base.generation) {
 		return fmt.Errorf("%w: shard %d of the base has changed since (at %d; staged on %d)",
 			storage.ErrIncomplete, sh.Number, changed, sh.Base)
 	}
@@ -85,8 +85,8 @@ func (sh *stagedShard) install(base *shard) {
 		sh.table = nil
 		horizon = sh.Horizon
 	} else {
-		high = max(high, cluster.LSN(base.changed.Load()))
-		horizon = max(horizon, sh.Horizon)
+		high = max(high, sh.Kept(cluster.LSN(base.changed.Load())))
+		horizon = max(sh.Kept(horizon), sh.Horizon)
 		base.dropMarkerAbove(sh.Number, sh.Base)
 		sh.overlay(base)
 	}
@@ -100,6 +100,10 @@ func (sh *stagedShard) install(base *shard) {
 // overlay puts the chunks on top of the base's shard. They become blocks of it.
 func (sh *stagedShard) overlay(base *shard) {
 	var tombstones []tombstoneRef
+	if keys, ok := sh.Diverged(); ok {
+		base.removeKeys(keys)
+		tombstones = base.unlistTombstones()
+	}
 	for i := range sh.chunks {
 		c := &sh.chunks[i]
 		if c.log && cap(c.data)-len(c.data) > cap(c.data)/8 {

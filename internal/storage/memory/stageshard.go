@@ -101,7 +101,7 @@ func (sh *stagedShard) block(data, token []byte) error {
 		if sh.Full && !sh.Whole {
 			err = sh.work(func(t *table) error { return t.take(data, 0, &sh.tombstones) })
 		} else {
-			sh.chunks = append(sh.chunks, chunk{data: data, above: sh.End})
+			sh.chunks = append(sh.chunks, chunk{data: data, above: sh.Known()})
 			sh.hold(int64(len(data)))
 		}
 		if err != nil {

@@ -26,9 +26,11 @@ func (s *Store) Common(b storage.Base) cluster.LSN {
 
 // Ground sets where the shards start that go on top of the base's shards: at the LSN up to which
 // the base and the store's history are the same. at returns the LSN of the last change of a base's
-// shard, and the shard's generation.
+// shard, and the shard's generation. A shard that has changed above that LSN must take a delta, and
+// diverged must list its keys.
 func (s *Store) Ground(
-	b storage.Base, at func(cluster.Shard) (changed cluster.LSN, generation uint64),
+	b storage.Base, diverged *storage.Divergence,
+	at func(cluster.Shard) (changed cluster.LSN, generation uint64),
 ) error {
 	f := s.Common(b)
 	for _, sh := range s.Shards {
@@ -36,7 +38,9 @@ func (s *Store) Ground(
 			continue
 		}
 		changed, generation := at(sh.Number)
-		if changed > f {
+		if keys, ok := diverged.Of(sh.Number, f); ok && sh.Kind == storage.StageDelta {
+			sh.revert = &revert{keys: keys, upTo: changed}
+		} else if changed > f {
 			return fmt.Errorf("%w: shard %d of the base changed at %d, the histories part at %d; "+
 				"it must be sent in full", storage.ErrIncomplete, sh.Number, changed, f)
 		}
@@ -145,6 +149,9 @@ func (s *Store) Target() cluster.LSN {
 // A shard that only takes the log falls back to the base's shard, and stays complete, unless the
 // base's shard has changed since h and the base's history parted.
 //
+// A list of diverged keys is right only for the LSN at which the histories parted when it was made.
+// If that has moved, the error is ErrSpoiled.
+//
 // changed holds the LSN of the last change of each of the base's shards. content returns what a
 // shard holds.
 func (s *Store) Rehistory(
@@ -156,7 +163,11 @@ func (s *Store) Rehistory(
 	f := s.Common(b)
 	for i, sh := range s.Shards {
 		onBase := sh.onBase()
-		if sh.LSN <= end && (!onBase || changed[i] <= f && sh.Base <= f) {
+		if sh.reverts() && sh.Base != f {
+			return fmt.Errorf("%w: shard %d is reverted to %d, but the histories now part at %d",
+				storage.ErrSpoiled, i, sh.Base, f)
+		}
+		if sh.LSN <= end && (!onBase || sh.Kept(changed[i]) <= f && sh.Base <= f) {
 			continue
 		}
 		if err := sh.Drop(content(sh.Number)); err != nil {

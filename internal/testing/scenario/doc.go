@@ -66,7 +66,7 @@
 //   - 26: P is killed. R takes over; its siblings follow by log or delta; one that is out of reach
 //     delays nobody.
 //   - 27: The old primary returns with records that nobody else has. It rejoins, drops and counts
-//     them, and only the affected shards are sent.
+//     them, and only the affected keys are sent.
 //   - 28: P is cut off together with its clients. P's lease ends before R is promoted; every
 //     AckInSync write that P acknowledged is in the new history.
 //   - 29: P's process is stopped for longer than its lease, then continues. P acknowledges nothing

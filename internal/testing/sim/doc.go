@@ -29,7 +29,8 @@
 // A share of the plans has further clients (extras_test.go). They keep copies with Follow and with
 // a watch of all groups (trail_test.go), or keep the nodes full of evictable entries
 // (cache_test.go). Some runs have a second part, in which a backup takes the place of the group
-// while clients and faults go on (restore_test.go).
+// while clients and faults go on (restore_test.go). At the end of others, the primary is cut off
+// just as it sweeps receipts, and has to revert that (revert_test.go).
 //
 // In some plans slots wander to copies that are out of date (wander_test.go). In others links are
 // narrow and values large, or the rate of a sync is limited and values take longer than a link may
@@ -75,7 +76,8 @@
 // first answer, no guarded batch is applied after its lock was lost, and tokens only increase. No
 // default read shows a write that is dropped later. When the faults have ended: within a minute all
 // nodes are at rest with the help of a patient operator, replicas equal their primary byte for byte,
-// and when everything is closed no goroutine is left.
+// on bare nodes with their tombstones and hidden records, and when everything is closed no goroutine
+// is left.
 //
 // # Using it
 //

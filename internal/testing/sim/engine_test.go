@@ -21,6 +21,8 @@ type storeFaults struct {
 	broken  atomic.Bool  // the next Apply fails
 	written written
 	engine  atomic.Pointer[storage.Engine] // of the present process
+	// atCutoff is called when the store next raises the cutoff of a slot's receipts.
+	atCutoff atomic.Pointer[func()]
 }
 
 func (f *storeFaults) room() error {
@@ -71,6 +73,7 @@ func (e *faultyMemory) Apply(lsn cluster.LSN, recs []record.Record) error {
 		return err
 	}
 	e.f.written.note(lsn, recs)
+	e.f.beforeApply(recs)
 	return e.Snapshotter.Apply(lsn, recs)
 }
 
@@ -78,7 +81,7 @@ func (e *faultyMemory) Stage(p storage.StagePlan) (storage.Staging, error) {
 	if err := e.f.room(); err != nil {
 		return nil, err
 	}
-	return e.Snapshotter.Stage(p)
+	return stageCounted(e.Snapshotter, p)
 }
 
 type faultyDisk struct {
@@ -102,6 +105,7 @@ func (e *faultyDisk) ReserveUrgent(bytes int) error {
 
 func (e *faultyDisk) Apply(lsn cluster.LSN, recs []record.Record) error {
 	e.f.written.note(lsn, recs)
+	e.f.beforeApply(recs)
 	return e.Durable.Apply(lsn, recs)
 }
 
@@ -109,7 +113,7 @@ func (e *faultyDisk) Stage(p storage.StagePlan) (storage.Staging, error) {
 	if err := e.f.room(); err != nil {
 		return nil, err
 	}
-	return e.Durable.Stage(p)
+	return stageCounted(e.Durable, p)
 }
 
 func (e *faultyDisk) Snapshot(above cluster.LSN) (storage.Base, []storage.Capture, error) {

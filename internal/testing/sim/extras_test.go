@@ -13,6 +13,7 @@ type extras struct {
 	cache   bool // eviction (cache_test.go)
 	restore bool // restore_test.go
 	leases  bool // each start of a host or a voter has another Lease
+	sweep   bool // a primary that is cut off sweeps receipts (revert_test.go)
 }
 
 // extrasStream gives each of them to a few of the first twenty seeds.
@@ -31,6 +32,7 @@ func drawExtras(seed uint64, p plan) (e extras) {
 	e.restore = restore && ordinary && p.auto && !p.lossy && !e.cache
 	// Liveness runs measure against fixed times.
 	e.leases = r.IntN(3) == 0 && p.raft && seed < firstLivenessSeed
+	e.sweep = r.IntN(3) == 0 && ordinary && p.auto && !p.lossy && !e.cache && !e.restore
 	return e
 }
 
@@ -73,5 +75,8 @@ func (w *trial) finishExtras() {
 	w.finishMirrors()
 	if w.plan.restore && !w.t.Failed() {
 		w.restoreMidway()
+	}
+	if w.plan.sweep && !w.t.Failed() {
+		w.sweepAlone()
 	}
 }

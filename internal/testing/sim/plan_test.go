@@ -115,7 +115,7 @@ func (p plan) has(properties string) bool {
 			"split": p.split, "spare": p.spare, "narrow": p.rate > 0, "bulk": p.bulk > 0,
 			"auto": p.auto, "jumps": p.jumps, "hosts": p.hosted, "grows": p.fleet.Grows,
 			"archive": p.fleet.Archive, "bursts": p.bursts, "leases": p.leases,
-			"one-voter": p.fleet.OneVoter}[name]
+			"one-voter": p.fleet.OneVoter, "sweep": p.sweep}[name]
 		if !known {
 			has, known = p.live.has(name)
 		}

@@ -198,6 +198,11 @@ func (w *trial) rest() {
 			}
 		}
 	}
+	for i := range simNodes {
+		if i != p && !w.t.Failed() {
+			w.compareStores(i, p)
+		}
+	}
 }
 
 // entry is what a node holds for a key.

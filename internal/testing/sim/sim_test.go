@@ -26,7 +26,7 @@ var (
 	simLocks = flag.Bool("locks", false, "of the clients, run only those that contend for a lock")
 	simPlan  = flag.String("plan", "", "only seeds whose plan has these properties, as raft,!disk: "+
 		"raft, disk, damage, lossy, wander, split, spare, narrow, bulk, auto, jumps, follow, "+
-		"cache, restore, starve, starved, misreport, hosts, grows, archive, bursts, one-voter, "+
+		"cache, restore, sweep, starve, starved, misreport, hosts, grows, archive, bursts, one-voter, "+
 		"liveness; and of liveness runs: sick-primary, sick-leader, calm, small-log, long, "+
 		"one-fault, or a fault as hung-disk")
 )

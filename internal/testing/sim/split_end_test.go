@@ -133,6 +133,7 @@ func (w *trial) finishGrowing() {
 	w.repairGroups()
 	w.await(100*time.Millisecond, w.samplesDropped)
 	w.await(500*time.Millisecond, w.groupsEqual)
+	w.compareGroups()
 	if w.t.Failed() {
 		return
 	}

@@ -25,12 +25,27 @@ type PlanShard struct {
 	Horizon cluster.LSN
 	LogFrom int // the first segment in log that concerns the shard
 	Segs    []Segment
+	// Diverged has keys (storage.EncodeKeys) that are removed from the base's shard first.
+	Diverged []Segment
+}
+
+// revertFormat is the format of a plan with diverged keys, in which each shard ends with Diverged.
+// Earlier releases refuse it. Any other plan has layout.MetaFormat, so that they can carry it out.
+const revertFormat = 2
+
+func (p *Plan) format() byte {
+	for i := range p.Shards {
+		if len(p.Shards[i].Diverged) > 0 {
+			return revertFormat
+		}
+	}
+	return layout.MetaFormat
 }
 
 // Encode returns the bytes that are stored.
 func (p *Plan) Encode() ([]byte, error) {
-	b := []byte{layout.MetaFormat}
-	b = binary.AppendUvarint(b, uint64(p.LSN))
+	format := p.format()
+	b := binary.AppendUvarint([]byte{format}, uint64(p.LSN))
 	h, err := p.History.AppendBinary(nil)
 	if err != nil {
 		return nil, err
@@ -48,6 +63,9 @@ func (p *Plan) Encode() ([]byte, error) {
 		b = binary.AppendUvarint(b, uint64(sh.Horizon))
 		b = binary.AppendUvarint(b, uint64(sh.LogFrom))
 		b = appendSegments(b, sh.Segs)
+		if format == revertFormat {
+			b = appendSegments(b, sh.Diverged)
+		}
 	}
 	return appendSegments(b, p.Log), nil
 }
@@ -66,7 +84,10 @@ func appendSegments(b []byte, segs []Segment) []byte {
 // DecodePlan decodes a plan. Its errors match storage.ErrDamaged.
 func DecodePlan(b []byte) (*Plan, error) {
 	d := layout.Decoder{Rest: b}
-	d.Format()
+	format := d.Byte()
+	if format != layout.MetaFormat && format != revertFormat {
+		d.Fail("format %d, this release knows up to %d", format, revertFormat)
+	}
 	p := &Plan{LSN: cluster.LSN(d.Uint())}
 	h, rest, err := cluster.DecodeHistory(d.Bytes())
 	if err != nil || len(rest) > 0 {
@@ -79,8 +100,14 @@ func DecodePlan(b []byte) (*Plan, error) {
 		sh.Changed, sh.Horizon = cluster.LSN(d.Uint()), cluster.LSN(d.Uint())
 		sh.LogFrom = int(d.Uint())
 		sh.Segs = decodeSegments(&d)
+		if format == revertFormat {
+			sh.Diverged = decodeSegments(&d)
+		}
 	}
 	p.Log = decodeSegments(&d)
+	if format != p.format() {
+		d.Fail("format %d without diverged keys", format)
+	}
 	for i := range p.Shards {
 		if n := p.Shards[i].LogFrom; n < 0 || n > len(p.Log) {
 			d.Fail("shard %d takes the log from part %d of %d", i, n, len(p.Log))
