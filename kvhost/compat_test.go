@@ -29,21 +29,54 @@ func TestCompatHosts(t *testing.T) {
 			t.Run(string(release)+"/"+state, func(t *testing.T) {
 				withHosts(t, func(c *hosts) {
 					release.Unpack(c.T, state, c.dir)
-					c.upgrade(release.State(c.T, state))
+					c.upgrade(release, release.State(c.T, state))
 				})
 			})
 		}
 	}
 }
 
-func (c *hosts) upgrade(was *compat.State) {
+// All hosts of an earlier release were killed. The next version of their service has changed in
+// several ways, and gets all that done without an operator, and without that release.
+func TestCompatStoppedStoreNeedsNoStep(t *testing.T) {
+	testkit.Slow(t)
+	for _, release := range compat.Releases() {
+		was := release.State(t, "killed")
+		if len(was.Users) == 0 {
+			continue // the release had no tables, or this is its second cluster
+		}
+		t.Run(string(release), func(t *testing.T) {
+			withHosts(t, func(c *hosts) {
+				release.Unpack(c.T, "killed", c.dir)
+				service := was.NextService()
+				c.startStored(was, func(o *Options) {
+					o.Parts, o.RaiseLevelAfter = service.Parts(), 10*time.Second
+				})
+				service.Check(c.within(10*time.Minute), c.T, c.up["b"].Node())
+			})
+		})
+	}
+}
+
+// startStored starts the three hosts on the directories that have a state.
+func (c *hosts) startStored(was *compat.State, adjust func(*Options)) {
 	time.Sleep(time.Until(was.Written.Add(10 * time.Second)))
 	// The voters' logs hold the addresses. Here they are only names on the network in memory.
 	c.adjust = func(o *Options) {
 		o.Cluster, o.Peers = was.Cluster, was.Peers
 		private.Of(&o.Node).Disk.Small = false // the logs were written with large memtables
+		adjust(o)
 	}
-	c.start("a", "b", "c")
+	for _, id := range []string{"a", "b", "c"} {
+		c.open(c.options(id))
+	}
+	for _, h := range c.up {
+		must(c.T, h.Ready(c.within(2*time.Minute))) // a table waits a minute for a dead process
+	}
+}
+
+func (c *hosts) upgrade(release compat.Release, was *compat.State) {
+	c.startStored(was, func(*Options) {})
 	ctx, b := c.within(5*time.Minute), c.up["b"].Node()
 	c.hasGroups(was)
 	c.finishesTransactions()
@@ -72,8 +105,12 @@ func (c *hosts) upgrade(was *compat.State) {
 	}
 	must(c.T, l.Release(ctx))
 	c.hasCached(n, was)
-	was.CheckTables(ctx, c.T, n)
-	was.CheckServices(ctx, c.T, n)
+
+	c.start(dead) // the level waits for it
+	compat.RaiseLevel(c.within(time.Minute), c.T, n)
+	was.CheckArchive(c.within(5*time.Minute), c.T, n, release)
+	was.CheckTables(c.within(15*time.Minute), c.T, n)
+	was.CheckServices(c.within(5*time.Minute), c.T, n)
 }
 
 // finishesTransactions waits until no intent and no decision is left.

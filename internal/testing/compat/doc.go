@@ -9,9 +9,11 @@
 // to level 9. In 80734032-unraised it has stayed at level 8. 3797848a adds rosters, accepted
 // declarations, records that expire, a periodic job, migrations that are done, half done and
 // waiting, and two searches: one has moved to the new rules for words, and the other was killed
-// while it moved. In 3797848a-unraised the cluster has stayed at level 9.
+// while it moved. In 3797848a-unraised the cluster has stayed at level 9. 5c345e8c adds an archive
+// whose first cuts have expired, and what some deployments and a rollback leave: deployments.go and
+// schedules.go list that. Its lone hosts have the same. In 5c345e8c-unraised the level is 10.
 //
 // Each folder in testdata is from one release: 532478a is v0.2, and the commits above are v0.3 to
-// v0.8. The script generate there adds the next ones. The tests that open the data are here, in
+// v0.9. The script generate there adds the next ones. The tests that open the data are here, in
 // kvhost, in internal/kvctl and in internal/storage/badger.
 package compat

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// Levels 9 and 10 have changed the form of some keys. The tests that open the stores of v0.7 and
-// v0.8 prove that both forms are read only if those stores have them.
+// Levels 9 to 11 have changed the form of some keys, or added keys. The tests that open the stores
+// from v0.7 on prove that each form is read only if those stores have it.
 func TestCompatStoresHaveBothFormsOfKeys(t *testing.T) {
 	earlier := []string{
 		"scs/shop/earlier-token",
@@ -44,6 +44,14 @@ func TestCompatStoresHaveBothFormsOfKeys(t *testing.T) {
 			"kvtable/posts/g/begun",
 			"kvtable/drafts/a",
 			"kvtable/drafts/p",
+		}},
+		"5c345e8c-unraised": {10, []string{"kvtable/memos/i/words.rules-2/"}},
+		"5c345e8c": {11, []string{
+			"kvtable/visits/g/done",
+			"kvtable/logins/g/begun",
+			"kvtable/streets/g/done",
+			"kvqueue/reminders/h/removed",
+			"kvqueue/@",
 		}},
 	} {
 		for _, name := range []string{"closed", "killed"} {

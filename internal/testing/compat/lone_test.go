@@ -21,7 +21,7 @@ func TestCompatLoneHosts(t *testing.T) {
 					was, dir := release.State(t, name), t.TempDir()
 					release.Unpack(t, name, dir)
 					time.Sleep(time.Until(was.Written.Add(10 * time.Second)))
-					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 					defer cancel()
 					h, err := kvhost.Start(ctx, kvhost.Options{Dir: dir})
 					must(t, err)
@@ -29,6 +29,9 @@ func TestCompatLoneHosts(t *testing.T) {
 					was.CheckReceipts(ctx, t, h.Node())
 					was.CheckScan(ctx, t, h.Node())
 					must(t, h.Node().Set(ctx, []byte("upgraded"), nil))
+					RaiseLevel(ctx, t, h.Node())
+					was.CheckTables(ctx, t, h.Node())
+					was.CheckServices(ctx, t, h.Node())
 				})
 			})
 		}

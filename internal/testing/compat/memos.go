@@ -8,8 +8,8 @@ import (
 	"github.com/hessonite/kv/kvtable"
 )
 
-// memo is a record of the table "memos". Its search has the old index. At level 10, the release was
-// killed while it built the new one.
+// memo is a record of the table "memos". With v0.8, its search has the old index. At level 10, that
+// release was killed while it built the new one.
 type memo struct {
 	No   int
 	Text string

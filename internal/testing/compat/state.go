@@ -33,23 +33,26 @@ type State struct {
 	// Cached are keys of a kvcache with the prefix "cache/". Each is its own, outdated value.
 	Cached []string
 	Cuts   int // in the archive, whose last cut holds the state "closed"; 0 if there is no archive
+	// ExpiredCut is the time of a cut of that archive which has expired, if there is one.
+	ExpiredCut time.Time
 	// Decided and Undecided count the transactions across groups that were open at the kill. The
 	// entries include all writes of the former, and none of the latter.
 	Decided, Undecided int
 
 	// CheckTables and CheckServices say what to expect of these.
-	Users      []User
-	Orders     []Order
-	Articles   []Article
-	Tickets    []Ticket
-	Memos      int
-	Migrations bool
-	Digests    bool
-	Jobs       bool
-	Lanes      bool
-	Notices    bool
-	Bills      []Bill
-	Sessions   []string // tokens of the kvscs store "shop"; each is also the data of its session
+	Users       []User
+	Orders      []Order
+	Articles    []Article
+	Tickets     []Ticket
+	Memos       int
+	Migrations  bool
+	Digests     bool
+	Deployments bool
+	Jobs        bool
+	Lanes       bool
+	Notices     bool
+	Bills       []Bill
+	Sessions    []string // tokens of the kvscs store "shop"; each is also the data of its session
 
 	Export bool     // "export" has all.jsonl, with the state "closed"
 	AgeKey string   // decrypts the archive and the set in "sealed", which have that state too
@@ -142,7 +145,11 @@ func (s *State) Imported() {
 			s.entries[key] = ""
 		}
 	}
+	delete(s.entries, "kvtable/visits/g/done") // an import has ExpiresVersion applied again
 }
+
+// migrationList matches the keys of a table's migrations. An import writes an empty list too.
+var migrationList = regexp.MustCompile(`^kvtable/[^/]+/g/(begun|done)$`)
 
 // Archived makes the checks ignore the archive's own keys, which change after each cut.
 func (s *State) Archived() {
@@ -151,6 +158,9 @@ func (s *State) Archived() {
 }
 
 func (s *State) isUnlisted(key string) bool {
+	if _, isListed := s.entries[key]; s.imported && !isListed && migrationList.MatchString(key) {
+		return true
+	}
 	return slices.ContainsFunc(s.unlisted, func(p string) bool { return strings.HasPrefix(key, p) })
 }
 
@@ -194,7 +204,7 @@ func (s *State) CheckCopy(ctx context.Context, t testing.TB, n *kv.Node, slots c
 }
 
 // CheckTables reads and writes each table. That changes entries, so call it after the checks that
-// compare those.
+// compare those. The cluster must be at the highest feature level.
 func (s *State) CheckTables(ctx context.Context, t testing.TB, n *kv.Node) {
 	t.Helper()
 	s.checkUsers(ctx, t, n)
@@ -203,6 +213,7 @@ func (s *State) CheckTables(ctx context.Context, t testing.TB, n *kv.Node) {
 	s.checkTickets(ctx, t, n)
 	s.checkMemos(ctx, t, n)
 	s.checkMigrations(ctx, t, n)
+	s.checkDeployments(ctx, t, n)
 }
 
 // CheckServices works on each queue, and on the sessions. The clock must be past Written. It
@@ -214,6 +225,7 @@ func (s *State) CheckServices(ctx context.Context, t testing.TB, n *kv.Node) {
 	s.checkBills(ctx, t, n)
 	s.checkNotices(ctx, t, n)
 	s.checkDigests(ctx, t, n)
+	s.checkSchedules(ctx, t, n)
 	s.checkSessions(ctx, t, n)
 }
 

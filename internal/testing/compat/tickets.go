@@ -12,7 +12,7 @@ import (
 
 // Ticket is a record of the table "tickets", which has a reference, a sequence and a search. Each
 // organization has the numbers 1 to 3, and has had a 4. Below level 9, the text of number 3 has too
-// many words for a record to list. At level 10, the search has only its new index.
+// many words for a record to list. From level 10 on, the search has only its new index.
 type Ticket struct {
 	Org  string
 	No   int64

@@ -1,0 +1,59 @@
+package compat
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/hessonite/kv"
+	"github.com/hessonite/kv/internal/rawqueue"
+	"github.com/hessonite/kv/kvqueue"
+)
+
+// With State.Deployments, the service has left two schedules of Periodic. In the queue "reminders",
+// the second build has removed "removed", which is held and has no run. In the queue "invoices",
+// each build has declared "yearly", which has had one run.
+
+// checkSchedules declares both again.
+func (s *State) checkSchedules(ctx context.Context, t testing.TB, n *kv.Node) {
+	t.Helper()
+	if !s.Deployments {
+		return
+	}
+	resumesReminders(ctx, t, n)
+	s.keepsLastInvoice(ctx, t, n)
+}
+
+// resumesReminders checks that the held schedule runs only once it is declared.
+func resumesReminders(ctx context.Context, t testing.TB, n *kv.Node) {
+	t.Helper()
+	q := kvqueue.New[string]("reminders", kvqueue.Options{})
+	working, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
+	_ = q.Work(working, n, 1, func(_ context.Context, j *kvqueue.Job[string]) error {
+		t.Errorf("the held schedule has a run for %v", j.Period)
+		return nil
+	})
+	held := schedule(t, q, n.Reader(ctx))
+	if !held.Held || held.Name != "removed" || held.Value != "reminder" {
+		t.Errorf("the schedule that was removed is %+v", held)
+	}
+	must(t, kvqueue.Periodic(q, held.Name, held.Schedule, held.Value).Prepare(ctx, n))
+	runsExactly(ctx, t, n, q, []string{"reminder"})
+}
+
+// keepsLastInvoice checks that a start keeps the last run, which the jobs dashboard shows.
+func (s *State) keepsLastInvoice(ctx context.Context, t testing.TB, n *kv.Node) {
+	t.Helper()
+	q := kvqueue.New[string]("invoices", kvqueue.Options{})
+	yearly := kvqueue.Schedule{Cron: "0 9 1 7 *"}
+	must(t, kvqueue.Periodic(q, "yearly", yearly, "invoice").Prepare(ctx, n))
+	all, err := kv.Collect(rawqueue.Named("invoices").AllSeries(n.Reader(ctx)))
+	if len(all) != 1 || err != nil {
+		t.Fatalf("the invoices have the schedules %+v: %v", all, err)
+	}
+	last := all[0].Last
+	if age := s.Written.Sub(last.Ended); last.State() != rawqueue.IsDone || age < 0 || age > time.Hour {
+		t.Errorf("the last run is %+v; want one that was done shortly before %v", last, s.Written)
+	}
+}
