@@ -51,7 +51,7 @@ func TestCompatStoresHaveBothFormsOfKeys(t *testing.T) {
 			"kvtable/logins/g/begun",
 			"kvtable/streets/g/done",
 			"kvqueue/reminders/h/removed",
-			"kvqueue/@",
+			"kvqueue/invoices/h/yearly",
 		}},
 	} {
 		for _, name := range []string{"closed", "killed"} {

@@ -12,7 +12,8 @@ import (
 
 // With State.Deployments, the service has left two schedules of Periodic. In the queue "reminders",
 // the second build has removed "removed", which is held and has no run. In the queue "invoices",
-// each build has declared "yearly", which has had one run.
+// each build has declared "yearly", which has had one run. In the cluster, a later process of the
+// same program has had no parts, so "yearly" is dropped there. It still has its next run.
 
 // checkSchedules declares both again.
 func (s *State) checkSchedules(ctx context.Context, t testing.TB, n *kv.Node) {
