@@ -8,7 +8,7 @@ func init() {
 }
 
 // floorLevel is feature.Floor.
-const floorLevel = 10
+const floorLevel = 11
 
 // step is what today's code must name when it refuses a cluster below the floor.
 const step = "kvctl level max"

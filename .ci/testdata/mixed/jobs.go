@@ -25,7 +25,7 @@ func init() {
 		"work": work, "hold": hold, "put": put, "put-shared": putShared, "drain": drain,
 		"every": every, "cron": cron, "tenant": tenant, "stop-tenant": stopTenant, "ticks": ticks,
 		"worked": worked, "shown": shown, "pause": pause, "resume": resume, "run-now": runNow,
-		"schedules": schedules,
+		"schedules": schedules, "produce": produce, "has-put": hasPut,
 	} {
 		orders[name] = func(ctx context.Context, h *kvhost.Host, arg string) (any, error) {
 			return nil, do(ctx, h.Node(), arg)
@@ -146,6 +146,24 @@ func put(ctx context.Context, n *kv.Node, phase string) (err error) {
 		})
 	}
 	return err
+}
+
+// produce starts a load that puts jobs. Their values begin with the phase.
+func produce(_ context.Context, n *kv.Node, phase string) error {
+	return repeat(func(ctx context.Context) error {
+		time.Sleep(50 * time.Millisecond) // the consumers must keep up
+		value := fmt.Sprint(phase, "-", steps.Load())
+		return n.Transact(ctx, func(tx *kv.Tx) error { return putOne(tx, value) })
+	})
+}
+
+// hasPut checks how many jobs were ever put.
+func hasPut(ctx context.Context, n *kv.Node, want string) error {
+	got, err := n.Count(ctx, []byte("put/"), kv.Linearizable())
+	if err != nil || fmt.Sprint(got) != want {
+		return fmt.Errorf("got %d jobs, %v; want %s", got, err, want)
+	}
+	return nil
 }
 
 // putShared puts jobs with each kind of unique key. They are the same for each caller.

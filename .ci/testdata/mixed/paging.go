@@ -27,9 +27,9 @@ func pageThroughBothReleases(s *site) {
 		s.replace(id, today)
 		pageThroughVisitors(s)
 	}
-	ofLevel10 := s.ask("a", "visitors-after -")
+	beforeRaise := s.ask("a", "visitors-after -")
 	s.raise()
-	s.number("b", "visitors-after "+ofLevel10+" count")
+	s.number("b", "visitors-after "+beforeRaise+" count")
 	pageThroughVisitors(s)
 }
 

@@ -36,14 +36,14 @@ func removeSchedule(s *site) {
 	s.replace("a", old)
 	s.do("a", "goes-on kept", "goes-on removed")
 
-	// The last release cannot say that it declares a schedule, so none stops below today's level.
+	// A schedule goes on while a host of the last release declares it.
 	s.env = []string{"PERIODIC=kept"}
 	s.replace("b", today)
 	s.do("a", "goes-on removed")
 	s.replace("a", today)
-	s.replace("c", today)
 	s.do("a", "goes-on removed")
 
+	s.replace("c", today)
 	s.raise()
 	s.do("a", "has-ended removed", "each-once kept", "each-once removed")
 }

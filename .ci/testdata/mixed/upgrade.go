@@ -4,6 +4,7 @@
 package main
 
 import (
+	"fmt"
 	"log"
 	"time"
 )
@@ -65,15 +66,32 @@ func byHand(s *site) {
 	s.fails("a", "ready", "a later release wrote")
 }
 
+// producer is the ID of a process that puts jobs all the while.
+const producer = worker + "-of-jobs"
+
+// byItself also has each peer work on jobs. Each job that was acknowledged must be done once.
 func byItself(s *site) {
 	s.env = []string{"RAISE=1"}
 	level := s.begin(old)
+	replace := func(id, program string) {
+		s.replace(id, program)
+		s.do(id, "work")
+	}
 	for _, id := range peerIDs {
-		s.replace(id, today)
+		s.do(id, "work")
+	}
+	s.start(producer, old)
+	s.do(producer, "produce old")
+	for _, id := range peerIDs {
+		replace(id, today)
 	}
 	time.Sleep(2 * raiseAfter)
-	s.expect("a", "level", level) // for the old worker
-	s.replace("b", old)
+	s.expect("a", "level", level) // for the old workers
+	replace("b", old)
+	jobs := s.number(producer, "unload")
+	s.stop(producer)
+	s.start(producer, today)
+	s.do(producer, "produce today")
 	s.unload(worker)
 	s.stop(worker)
 	s.start(worker, today)
@@ -81,11 +99,13 @@ func byItself(s *site) {
 	time.Sleep(2 * raiseAfter)
 	s.expect("a", "level", level) // for the host that went back
 	began := time.Now()
-	s.replace("b", today)
+	replace("b", today)
 	s.do("a", "risen")
 	if took := time.Since(began); took < raiseAfter {
 		log.Panicf("the level has risen after %v", took)
 	}
 	s.settle()
 	s.unload(worker)
+	jobs += s.number(producer, "unload")
+	s.do("a", fmt.Sprint("has-put ", jobs), "drain")
 }
