@@ -163,12 +163,20 @@
 // stores:
 //
 //   - If all shards are sent in full, the staging store is a database in a directory of its own. It
-//     becomes the base when the file CURRENT names it. While records arrive in the order of their
-//     keys, as a capture of this engine sends them, they go directly into tables
-//     (stagefile.Builder). Once one does not, the database continues with transactions.
+//     becomes the base when the file CURRENT names it. The engine writes its tables, value logs and
+//     MANIFEST itself, without Badger running (stagefile.Builder). That needs each shard in the order
+//     of its keys, as a capture of this engine sends it. A cut stream or a new primary does not end
+//     this build (stage_build.go). Deltas and the log follow by transactions.
 //   - Any other staging store is a file (stagefile.Spool). When it is complete, a marker in the
 //     database decides the install. The file is then copied over the base, while readers still see
 //     the old state. If the process dies, the next Open finishes the install.
+//
+// Open removes every staging store whose install was not decided. So no release reads one that
+// another release has left unfinished.
+//
+// A sync sends records, and not the sender's files. Those hold its identity, its sequence numbers,
+// old versions and dead values, and are encrypted with its key. No other primary could resume them,
+// and Badger's file format would become the protocol between releases.
 //
 // # The disk
 //

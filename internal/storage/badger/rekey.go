@@ -94,7 +94,8 @@ func (e *Engine) copyBase(
 		_, err = b.Finish()
 	}
 	if err = cmp.Or(err, e.o.Hooks.at("rekey: copied")); err != nil {
-		return nil, errors.Join(err, b.Discard(e.checkDisk() == nil))
+		b.Discard()
+		return nil, err
 	}
 	s, err := e.openStoreWith(dir, key, 0)
 	if err != nil {

@@ -283,7 +283,8 @@ func TestRekeyVerifiesTheCopy(t *testing.T) {
 	o.Hooks.Step = func(step string) error {
 		if step == "rekey: copied" {
 			logs := files(t, o.Dir, "*.vlog")
-			edit(t, logs[len(logs)-1], func(b []byte) []byte { b[len(b)/2]++; return b })
+			values := logs[len(logs)-2] // the last log of a build is empty
+			edit(t, values, func(b []byte) []byte { b[len(b)/2]++; return b })
 		}
 		return nil
 	}

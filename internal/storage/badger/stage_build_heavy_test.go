@@ -37,17 +37,18 @@ func TestBuild(t *testing.T) {
 	e := openTest(t, Options{Hooks: realSizes})
 	// Several tables for each stream.
 	shards, all := buildShards(rand.New(rand.NewPCG(1, 1)), entries, 900)
-	checkTables(t, build(t, e, &shards, streams), e)
+	build(t, e, &shards, streams)
+	checkTables(t, e, 2*streams)
 	checkState(t, e, all, entries)
 	checkState(t, reopened(t, e), all, entries)
 }
 
-// A table begins another one in the midst of a stream when it is full: it must not become so.
+// The longest keys fill a table's index as much as its blocks.
 func TestBuildOfTheLongestKeys(t *testing.T) {
 	testkit.Slow(t)
 	e := openTest(t, Options{Hooks: realSizes})
 	var shards [cluster.NumShards][]record.Record
-	const twoTablesEach = stagefile.ChunkSize / record.MaxKey * 5 / 4 // a key counts twice
+	const twoTablesEach = stagefile.TableSize / record.MaxKey * 5 / 4 // a key counts twice
 	keys := testkit.BySize(twoTablesEach, twoTablesEach, 2000)
 	for i := range keys {
 		key := fmt.Appendf(nil, "{%04d}%s", i, strings.Repeat("k", record.MaxKey-6))
@@ -57,40 +58,27 @@ func TestBuildOfTheLongestKeys(t *testing.T) {
 	for i := range shards {
 		slices.SortFunc(shards[i], bySlot)
 	}
-	checkTables(t, build(t, e, &shards, 2), e)
+	build(t, e, &shards, 2)
+	checkTables(t, e, 2*2)
 	if got := e.Stats().Entries; got != int64(keys) {
 		t.Errorf("%d entries", got)
 	}
 }
 
-// build stages and installs shards, and returns how many tables were wanted.
-func build(
-	t *testing.T, e *Engine, shards *[cluster.NumShards][]record.Record, streams int,
-) (chunks int) {
+// checkTables checks that there are at least that many tables, all on the last level, and none too
+// large.
+func checkTables(t *testing.T, e *Engine, least int) {
 	t.Helper()
-	st, err := e.Stage(fullPlan(buildHistory(t)))
-	check(t, err)
-	check(t, bringAll(st, shards, streams))
-	b := st.(*staging).build.Load()
-	if b == nil || st.(*staging).fresh != nil {
-		t.Fatal("the building has ended before the install")
+	db := e.cur.Load().db
+	tables := db.Tables()
+	if len(tables) < least {
+		t.Errorf("%d tables, at least %d are wanted", len(tables), least)
 	}
-	check(t, st.Install(buildLSN))
-	if b.Chunks < uint32(2*streams) {
-		t.Errorf("%d tables, several are wanted for each stream", b.Chunks)
-	}
-	return int(b.Chunks)
-}
-
-func checkTables(t *testing.T, want int, e *Engine) {
-	t.Helper()
-	levels := map[int]int{}
-	tables := e.cur.Load().db.Tables()
 	for _, table := range tables {
-		levels[table.Level]++
-	}
-	if len(levels) != 1 || len(tables) != want {
-		t.Errorf("tables by level: %v; %d are to lie in one", levels, want)
+		size := int(table.UncompressedSize) + table.IndexSz
+		if table.Level != db.Opts().MaxLevels-1 || size > stagefile.TableSize+2*record.MaxKey {
+			t.Errorf("table %d has %d bytes, on level %d", table.ID, size, table.Level)
+		}
 	}
 	checkOverlap(t, tables)
 }
@@ -124,11 +112,15 @@ func TestBuildFromWhateverComes(t *testing.T) {
 				slices.Sort(order)
 			}
 			odd := rnd.IntN(len(order)) // from here on not all goes well
+			ordered := seed%2 == 0      // then the build lasts until the last shard
 			for i, s := range order {
+				if ordered {
+					checkBuilding(t, st, fmt.Sprint("before shard ", s))
+				}
 				if i < odd || len(shards[s]) < 4 {
 					check(t, bring(st, cluster.Shard(s), shards[s]))
 				} else {
-					bringOddly(t, rnd, st, cluster.Shard(s), shards[s], all)
+					bringOddly(t, rnd, st, cluster.Shard(s), shards[s], all, ordered)
 				}
 			}
 			if rnd.IntN(2) == 0 {
@@ -148,15 +140,20 @@ func TestBuildFromWhateverComes(t *testing.T) {
 	}
 }
 
-// bringOddly streams a shard not as it should be.
+// bringOddly streams a shard not as it should be. With ordered, each stream has the order of a
+// capture.
 func bringOddly(
 	t *testing.T, rnd *rand.Rand, st storage.Staging, s cluster.Shard, recs []record.Record,
-	all map[string]record.Record,
+	all map[string]record.Record, ordered bool,
 ) {
 	t.Helper()
 	half := len(recs) / 2
 	check(t, st.Begin(s, storage.StageFull, buildLSN-1, 0, false))
-	switch rnd.IntN(4) {
+	way := rnd.IntN(6)
+	if ordered {
+		way = 1 + rnd.IntN(5)
+	}
+	switch way {
 	case 0: // out of order, as a store without an order sends it
 		recs = slices.Clone(recs)
 		rnd.Shuffle(len(recs), func(i, j int) { recs[i], recs[j] = recs[j], recs[i] })
@@ -181,6 +178,22 @@ func bringOddly(
 		for _, b := range blocks(append([]record.Record{newer}, recs[half:]...), 300) {
 			check(t, st.Block(s, b, []byte("token")))
 		}
+	case 3, 4: // complete, and then brought up to date by a delta
+		check(t, st.Block(s, blocks(recs[1:], 1<<20)[0], []byte("token")))
+		check(t, st.End(s))
+		changes := slices.Clone(recs[:2])
+		changes[0].LSN = buildLSN
+		changes[1].LSN, changes[1].Value, changes[1].Tombstone = buildLSN, nil, true
+		check(t, st.Begin(s, storage.StageDelta, buildLSN, 0, false))
+		check(t, st.Block(s, blocks(changes, 1<<20)[0], []byte("token")))
+		if way == 4 { // and then begun anew, so that the delta must go too
+			check(t, st.End(s))
+			check(t, bring(st, s, recs))
+			return
+		}
+		for _, r := range changes {
+			all[string(r.Key)] = r
+		}
 	default: // cut and resumed where it was
 		check(t, st.Block(s, blocks(recs[:half], 1<<20)[0], []byte("token")))
 		check(t, st.Begin(s, storage.StageFull, buildLSN, 0, true))
@@ -193,6 +206,10 @@ func bringOddly(
 // spreads them, because each new start of a shard passes all versions of its keys.
 func stageAtLength(t *testing.T, st storage.Staging, spared cluster.Shard) {
 	t.Helper()
+	s := st.(*staging)
+	s.turn <- struct{}{}
+	check(t, s.finishBuild())
+	<-s.turn
 	const keys = 32
 	for i, done := 0, 0; done < keys; i++ {
 		key := fmt.Appendf(nil, "other%d", i)

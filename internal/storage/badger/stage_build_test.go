@@ -113,7 +113,24 @@ func bringAll(st storage.Staging, shards *[cluster.NumShards][]record.Record, st
 	return g.Wait()
 }
 
-// Shards that are empty do not part a run: each run holds the memory of a table.
+// build stages and installs shards.
+func build(t *testing.T, e *Engine, shards *[cluster.NumShards][]record.Record, streams int) {
+	t.Helper()
+	st, err := e.Stage(fullPlan(buildHistory(t)))
+	check(t, err)
+	check(t, bringAll(st, shards, streams))
+	checkBuilding(t, st, "before the install")
+	check(t, st.Install(buildLSN))
+}
+
+func checkBuilding(t *testing.T, st storage.Staging, when string) {
+	t.Helper()
+	if s := st.(*staging); s.build.Load() == nil || s.fresh != nil {
+		t.Fatalf("the build has ended %s", when)
+	}
+}
+
+// Small shards share a table, also across those that are empty.
 func TestBuildWithGaps(t *testing.T) {
 	e := openTest(t, Options{})
 	shards, all := buildShards(rand.New(rand.NewPCG(5, 1)), 300, 50)
@@ -125,15 +142,11 @@ func TestBuildWithGaps(t *testing.T) {
 			shards[s] = nil
 		}
 	}
-	st, err := e.Stage(fullPlan(buildHistory(t)))
-	check(t, err)
 	const streams = 2
-	check(t, bringAll(st, &shards, streams))
-	b := st.(*staging).build.Load()
-	if b == nil || len(b.Runs) > streams {
-		t.Fatalf("it is built in more than %d runs: %+v", streams, b)
+	build(t, e, &shards, streams)
+	if tables := e.cur.Load().db.Tables(); len(tables) > streams {
+		t.Errorf("%d streams have made %d tables", streams, len(tables))
 	}
-	check(t, st.Install(buildLSN))
 	checkState(t, e, all, 300)
 }
 

@@ -101,7 +101,8 @@ func (r *renewal) visit(en vlog.Entry) error {
 	}
 	err = r.c.ifLive(key, version, func(it *badger.Item) error {
 		entry, err := r.c.longEntry(it)
-		r.found, r.size = append(r.found, entry), r.size+int64(en.Size)
+		// A build may have left an older value with the same key and version, and of another size.
+		r.found, r.size = append(r.found, entry), r.size+int64(max(en.Size, len(entry.Value)))
 		return err
 	})
 	if err != nil || r.size < renewRun {

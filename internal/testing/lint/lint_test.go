@@ -29,7 +29,8 @@ const lintModule = "github.com/hessonite/kv"
 // lintDirect are the direct requirements of this module, and what each is for.
 var lintDirect = map[string]string{
 	"github.com/dgraph-io/badger/v4":        "the engine on disk",
-	"github.com/dgraph-io/ristretto/v2":     "the buffers of the engine's StreamWriter",
+	"github.com/dgraph-io/ristretto/v2":     "the memory of the tables that the engine builds",
+	"google.golang.org/protobuf":            "the MANIFEST of a database that the engine builds",
 	"github.com/hashicorp/go-hclog":         "the logger of the API",
 	"github.com/hashicorp/raft":             "cluster/consensus, and only its importers compile it",
 	"github.com/tidwall/btree":              "the order of keys in memory",

@@ -16,7 +16,8 @@
 //
 // Directories to which somebody else writes, such as a database, are foreign. The disk does not see
 // these writes, and looks at the files instead. If the owner flushes a file itself, the file has
-// its present content. Any other file has the content that it had when [Disk.Sync] was called for
-// it, or the present one. If somebody else makes a file in a directory that is not foreign, it has
-// its present content once its name is flushed.
+// its present content. That holds for a file that was created through the disk, with os.O_EXCL, only
+// once it and its name were flushed. Any other file has the content that it had when [Disk.Sync] was
+// called for it, or the present one. If somebody else makes a file in a directory that is not
+// foreign, it has its present content once its name is flushed.
 package powerloss

@@ -52,10 +52,12 @@ type inode struct {
 	names map[string]*name
 	// For a foreign directory. copies has a copy of each file as it was flushed, by name. unnamed
 	// has those of files whose names were not flushed since. removed is a copy of the whole
-	// directory, as it was when it was removed.
+	// directory, as it was when it was removed. created has the files that were created through
+	// this disk, and that the owner therefore does not flush.
 	foreign bool
 	copies  map[string]string
 	unnamed map[string]string
+	created map[string]bool
 	removed string
 }
 
@@ -149,12 +151,30 @@ func (d *Disk) look(in *inode, rel string) error {
 // found returns an inode for something that was not made through this disk.
 func (d *Disk) found(rel string, f fs.DirEntry) *inode {
 	if f.IsDir() {
-		if d.o.Foreign != nil && d.o.Foreign(rel) {
-			return &inode{foreign: true, copies: map[string]string{}, unnamed: map[string]string{}}
-		}
-		return &inode{names: map[string]*name{}}
+		return d.newDirectory(rel)
 	}
 	return &inode{other: true}
+}
+
+func (d *Disk) newDirectory(rel string) *inode {
+	if d.o.Foreign == nil || !d.o.Foreign(rel) {
+		return &inode{names: map[string]*name{}}
+	}
+	return &inode{
+		foreign: true,
+		copies:  map[string]string{},
+		unnamed: map[string]string{},
+		created: map[string]bool{},
+	}
+}
+
+// ownerHasFlushed reports whether a file of a foreign directory has its present content because
+// the directory's owner flushes it.
+func (d *Disk) ownerHasFlushed(dir *inode, base string) bool {
+	if dir.created[base] && dir.copies[base] == "" {
+		return false
+	}
+	return d.o.Flushed != nil && d.o.Flushed(base)
 }
 
 func (in *inode) put(base string, to *inode) {
@@ -254,8 +274,9 @@ func (d *Disk) Mkdir(path string) error {
 		if err := (disk.OS{}).Mkdir(path); err != nil {
 			return err
 		}
-		dir.put(base, &inode{names: map[string]*name{}})
-		return nil
+		rel, err := filepath.Rel(d.o.Root, path)
+		dir.put(base, d.newDirectory(rel))
+		return err
 	})
 }
 
@@ -265,6 +286,9 @@ func (d *Disk) OpenFile(path string, flag int) (f disk.File, err error) {
 		if dir.foreign {
 			file, err := disk.OS{}.OpenFile(path, flag)
 			f = &foreignFile{File: file, d: d, path: path}
+			if err == nil && flag&os.O_EXCL != 0 {
+				dir.created[base] = true
+			}
 			return err
 		}
 		n := dir.names[base]
@@ -313,6 +337,7 @@ func (d *Disk) Remove(path string) error {
 		if !dir.foreign {
 			dir.put(base, nil)
 		}
+		delete(dir.created, base)
 		return nil
 	})
 }

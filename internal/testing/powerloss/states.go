@@ -253,7 +253,7 @@ func (d *Disk) foreign(im *image, in *inode, rel string) error {
 	kinds := map[string]bool{}
 	for _, f := range list {
 		path := filepath.Join(rel, f.Name())
-		if d.o.Flushed != nil && d.o.Flushed(f.Name()) {
+		if d.ownerHasFlushed(in, f.Name()) {
 			im.add(part{path: path, from: filepath.Join(d.o.Root, path)})
 			continue
 		}

@@ -1,8 +1,6 @@
 package vlog
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"os"
 
 	"github.com/hessonite/kv/internal/storage/badger/mapped"
@@ -33,10 +31,7 @@ func (l *Ledger) Fence(keyID uint64, logSize int64) error {
 	if l.highest == 0 {
 		fence += unknownLogs
 	}
-	header := make([]byte, HeaderSize)
-	binary.BigEndian.PutUint64(header, keyID)
-	rand.Read(header[8:])
-	return os.WriteFile(Path(l.dir, fence), header, 0o600)
+	return os.WriteFile(Path(l.dir, fence), newHeader(keyID), 0o600)
 }
 
 // trim cuts the unused end off a log that Badger has not finished.
