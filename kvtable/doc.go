@@ -72,13 +72,16 @@
 //
 // # Changing the expiry
 //
-// A record gets its expiry when it is written. If a new build would give a stored record another
-// time, its start fails until you raise [Options.ExpiresVersion]. When all running builds have that
-// number, the function reaches the stored records. It leaves each of them 24 hours, in which a
-// rollback undoes it.
+// A record gets its expiry when it is written. A longer time reaches the stored records by itself,
+// also after a rollback, once no higher [Options.ExpiresVersion] has run for five minutes. A shorter
+// time reaches them only with a higher ExpiresVersion, once no lower one runs. It leaves each of
+// them 24 hours, in which a rollback undoes it.
 //
-//   - Only that shortens an expiry without a write, and never after a rollback. A check lengthens
-//     the expiries that are too early, and the status counts the records that stay too long.
+//   - A start warns of records that would get another time, and the status counts those that stay
+//     too long. Nothing refuses a faulty function, and what that writes itself gets no 24 hours.
+//   - A record loses its expiry only through another ExpiresVersion, or if the function says "never"
+//     for a record that has exactly the fields of the type. So a token that lacks a new field still
+//     expires.
 //   - A write keeps a later expiry, unless it changes what the function returns for the record.
 //   - A result before the year 1990 says nothing about a stored record. So a new field such as
 //     LastSeen deletes no older one. The same holds for a panic, and a function that reads the clock.

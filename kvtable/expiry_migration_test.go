@@ -13,20 +13,21 @@ import (
 )
 
 func TestARollbackUndoesASlipInTheFieldThatABackfillSets(t *testing.T) {
-	for version, before := range []time.Duration{0, 90 * aDay} {
+	testkit.Slow(t)
+	for _, before := range []time.Duration{0, 90 * aDay} {
 		withRetention(t, func(r retention) {
 			r.insert(r.keep(1, 0, before), 1)
-			slip := visitsWith(version, func(v visit) time.Time { return v.LastSeen })
+			slip := visitsWith(1, func(v visit) time.Time { return v.LastSeen })
 			NewMigration("last-seen", slip, func(tx *kv.Tx, v visit) error {
 				v.LastSeen = v.At.Add(-aYear)
 				return slip.Put(tx, v)
 			})
-			must(r, r.try(1, "service", "slip", slip))
+			must(r, r.try(1, "slip", slip))
 			time.Sleep(5 * time.Second)
 			r.keeps(1, aDay)
 
 			r.keep(1, 0, before)
-			time.Sleep(checkedWithin)
+			time.Sleep(savedWithin)
 			r.keeps(1, before)
 		})
 	}
@@ -56,16 +57,19 @@ func TestOnlyTheWritesOfAMigrationGetTheGrace(t *testing.T) {
 	})
 }
 
-func TestAVersionThatWasAppliedAgainAdmitsNoOtherFunction(t *testing.T) {
+func TestAVersionThatIsAppliedShortensNothingForAnotherFunction(t *testing.T) {
+	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, aYear), 1)
 		r.keep(1, 1, 90*aDay)
-		r.keep(2, 0, aYear) // a host comes back with the old release, and is the last to start
+		r.insert(r.keep(2, 0, aYear), 2) // a host comes back with the old release
 		r.group.Kill(2)
-		time.Sleep(2 * checkedWithin)
+		time.Sleep(checkedWithin)
+		r.keep(1, 1, time.Hour)
+		hasTexts(r.T, r.log.String(), "set Options.ExpiresVersion to 2")
+		time.Sleep(checkedWithin)
 		r.keeps(1, 90*aDay)
-		doesNotFit(r.T, r.try(1, "service", "slip", visitsWith(1, keepFor(time.Hour))),
-			"set Options.ExpiresVersion to 2")
+		r.keeps(2, 90*aDay)
 	})
 }
 

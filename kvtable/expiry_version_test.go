@@ -5,38 +5,59 @@ package kvtable
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hessonite/kv"
 	"github.com/hessonite/kv/internal/table/deploy"
-	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/steps"
 	"github.com/hessonite/kv/internal/table/trial"
 	"github.com/hessonite/kv/internal/testing/testkit"
+	"github.com/hessonite/kv/kvtest"
 )
 
 // checkedWithin is how long a test waits for the background check of a build that is alone.
 const checkedWithin = deploy.SilenceLimit + deploy.SettleFor + 3*deploy.LookEvery
 
+// savedWithin is how long a test waits for the check of a build that a higher rank has preceded.
+const savedWithin = deploy.SilenceLimit + deploy.OutrankedFor + 3*deploy.LookEvery
+
 // retention is a service whose visits all have the time of the test's beginning.
 type retention struct {
 	service
 	began time.Time
+	log   *migrationLog
 }
 
-func withRetention(t *testing.T, f func(retention)) {
-	inService(t, func(s service) { f(retention{s, s.group.Node(0).Now().Truncate(time.Second)}) })
+func withRetention(t *testing.T, f func(retention), opts ...kvtest.Option) {
+	var log migrationLog
+	inService(t, func(s service) {
+		f(retention{s, s.group.Node(0).Now().Truncate(time.Second), &log})
+	}, append(opts, log.option())...)
 }
 
-// try kills the process on a node, and starts an executable of a program there.
-func (r retention) try(node int, program, executable string, visits *Table[visit]) error {
+// says checks that the status has some texts.
+func (r retention) says(texts ...string) {
+	r.Helper()
+	hasTexts(r.T, migrationTexts(r.T, r.group.Node(1)), texts...)
+}
+
+// isSilentAbout checks that the status lacks a text.
+func (r retention) isSilentAbout(text string) {
+	r.Helper()
+	if status := migrationTexts(r.T, r.group.Node(1)); strings.Contains(status, text) {
+		r.Fatalf("the status has %q:\n%s", text, status)
+	}
+}
+
+// try kills the process on a node, and starts an executable there.
+func (r retention) try(node int, executable string, visits *Table[visit]) error {
 	r.group.Kill(node)
 	r.group.Restart(node)
 	n := r.group.Node(node)
 	runAs(n, executable)
-	deploy.UpkeepOf(n).ProgramName = program
 	return visits.Prepare(r.Context(), n)
 }
 
@@ -47,7 +68,7 @@ func (r retention) keep(node, version int, d time.Duration) *Table[visit] {
 	if d > 0 {
 		visits = visitsWith(version, keepFor(d))
 	}
-	must(r, r.try(node, "service", fmt.Sprint(version, d), visits))
+	must(r, r.try(node, fmt.Sprint(version, d), visits))
 	return visits
 }
 
@@ -70,33 +91,213 @@ func (r retention) keeps(id int, want time.Duration) {
 	}
 }
 
-func TestAChangedExpiresNeedsAHigherVersion(t *testing.T) {
+func TestAtOneVersionALongerTimeReachesRecordsAndAShorterOneWarns(t *testing.T) {
 	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 0, 30*aDay), 1, 2)
-		for name, c := range map[string]struct {
-			expires func(visit) time.Time
-			says    string
-		}{
-			"longer":  {keepFor(aYear), "2 of the 2 records read differ, and 0 would have only"},
-			"shorter": {keepFor(9 * aDay), `record "!a1#" of table "visits" expires 2000-01-31`},
-			"a slip":  {keepFor(time.Minute), "and 2 would have only 24 hours left"},
-			"removed": {nil, "Options.Expires never"},
-			"a field that the records lack": {func(v visit) time.Time { return v.LastSeen },
-				"set Options.ExpiresVersion to 1"},
-		} {
-			doesNotFit(r.T, r.try(1, "service", name, visitsWith(0, c.expires)), c.says)
-		}
-		r.keep(1, 0, 30*aDay)
+		r.keep(1, 0, time.Minute) // a slip
+		hasTexts(r.T, r.log.String(), "set Options.ExpiresVersion to 1", "expires 2000-01-31",
+			"2 of the 2 records read differ, and 2 would have only 24 hours left")
 		time.Sleep(checkedWithin)
 		r.keeps(1, 30*aDay)
+		r.says("table_expiries", "keeps 2 records more than a day longer", "Doing nothing is safe")
 
+		r.keep(1, 0, aYear)
+		time.Sleep(checkedWithin)
+		r.keeps(1, aYear)
+		r.isSilentAbout("table_expiries")
+
+		r.keep(1, 0, 9*aDay)
+		must(r, r.try(1, "an unrelated release", visitsWith(0, keepFor(9*aDay))))
+		time.Sleep(checkedWithin)
+		r.says("table_expiries")
+		r.keep(1, 1, 9*aDay) // as the warning and the status say
+		time.Sleep(checkedWithin)
+		r.keeps(1, 9*aDay)
+		r.keeps(2, 9*aDay)
+		r.isSilentAbout("table_expiries")
+	})
+}
+
+func TestAHigherVersionAppliesAnyChange(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		r.insert(r.keep(1, 0, 30*aDay), 1)
 		for version, d := range []time.Duration{aYear, 9 * aDay, 0, 3 * aDay} {
 			r.keep(1, version+1, d)
 			time.Sleep(time.Second)
 			r.keeps(1, d)
+			r.says(fmt.Sprintf("Expires.%d of the table visits is done", version+1))
 		}
-		doesNotFit(r.T, r.try(1, "service", "again", visitsWith(4, keepFor(aYear))), "Version to 5")
+	})
+}
+
+func TestAddingExpiresNeedsAHigherVersion(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		r.insert(r.keep(1, 0, 0), 1)
+		doesNotFit(r.T, r.try(1, "adds", visitsWith(0, keepFor(aYear))),
+			`the stored record "!a1#" would get an expiry; set Options.ExpiresVersion to 1`)
+		r.insert(r.keep(1, 0, 0), 2) // the release before is as it was
+		r.keep(1, 1, aYear)
+		time.Sleep(time.Second)
+		r.keeps(1, aYear)
+		r.keeps(2, aYear)
+	})
+}
+
+func TestARollbackLeavesWhatExpiresHasWrittenAtTheSameVersion(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		r.keep(1, 0, 0)
+		r.insert(r.keep(1, 0, aYear), 1) // the table is empty
+		r.insert(r.keep(1, 0, 0), 2)
+		hasTexts(r.T, r.log.String(), "to save those records, set Options.ExpiresVersion to 1")
+		time.Sleep(savedWithin)
+		r.keeps(1, aYear)
+		r.keep(1, 1, 0)
+		time.Sleep(time.Second)
+		r.keeps(1, 0)
+		r.keeps(2, 0)
+	})
+}
+
+func TestRemovingExpiresNeedsAHigherVersionToWrite(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		r.insert(r.keep(1, 2, aYear), 1)
+		removes := r.keep(1, 2, 0)
+		doesNotFit(r.T, put(r, r.group.Node(1), removes, visit{ID: 2}), "set Options.ExpiresVersion to 3")
+		r.insert(r.keep(1, 3, 0), 2)
+		time.Sleep(time.Second)
+		r.keeps(1, 0)
+	})
+}
+
+func TestATokenThatLacksANewFieldStillExpires(t *testing.T) {
+	testkit.Slow(t)
+	type token struct {
+		visit
+		Until time.Time
+	}
+	tokensWith := func(version int) *Table[token] {
+		tokens := New("visits", func(v token) Key { return K(v.ID) },
+			Options[token]{ExpiresVersion: version, Expires: func(v token) time.Time { return v.Until }})
+		tokens.Unique("number", func(v token) Key { return K(v.ID) })
+		return tokens
+	}
+	withRetention(t, func(r retention) {
+		r.insert(r.keep(1, 0, aYear), 1)
+		restart := func(version int) {
+			r.group.Kill(1)
+			r.group.Restart(1)
+			must(r, tokensWith(version).Prepare(r.Context(), r.group.Node(1)))
+			time.Sleep(checkedWithin)
+		}
+		restart(0)
+		r.keeps(1, aYear)
+		r.says("table_expiries", "lets 1 record expire", "deploy a higher Options.ExpiresVersion")
+		restart(1)
+		r.keeps(1, 0)
+		r.isSilentAbout("table_expiries")
+	})
+}
+
+func TestABranchWithAHigherVersionLocksNobodyOut(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		r.keep(1, 0, 90*aDay)
+		r.keep(1, 1, 30*aDay)
+		main := visitsWith(0, keepFor(90*aDay))
+		must(r, r.try(1, "main, a commit later", main))
+		r.insert(main, 1)
+		r.keeps(1, 90*aDay)
+	})
+}
+
+func TestAnOutdatedToolUndoesNothingAndRefusesNobody(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		r.insert(r.keep(1, 0, 90*aDay), 1)
+		r.keep(1, 1, 30*aDay)
+		time.Sleep(time.Second)
+		for _, id := range []int{2, 3} { // two nights
+			tool := r.keep(2, 0, 90*aDay)
+			r.insert(tool, id)
+			time.Sleep(savedWithin)
+			must(r, second(tool.Check(r.Context(), r.group.Node(2))))
+			r.keeps(1, 30*aDay)
+			r.keeps(id, 90*aDay)
+			r.says("Expires.1 of the table visits waits while a program without " +
+				"Options.ExpiresVersion 1 runs on n3")
+			r.group.Kill(2)
+			time.Sleep(checkedWithin)
+			r.keeps(id, 30*aDay)
+		}
+		must(r, r.try(1, "monday", visitsWith(1, keepFor(30*aDay))))
+	})
+}
+
+// Such a tool has the very declaration of the release before Expires.
+func TestTheStatusNamesAToolThatRunsAloneAndRemovesExpiries(t *testing.T) {
+	testkit.Slow(t)
+	withRetention(t, func(r retention) {
+		r.insert(r.keep(1, 0, 0), 1)
+		r.keep(1, 1, aYear)
+		time.Sleep(time.Second)
+		r.keep(1, 0, 0)
+		time.Sleep(deploy.OutrankedFor - time.Second)
+		r.keeps(1, aYear)
+		time.Sleep(3 * deploy.LookEvery)
+		r.keeps(1, 0)
+		r.keep(1, 1, aYear)
+		r.keep(2, 1, aYear) // the tool, as the status wants it
+		time.Sleep(time.Second)
+		r.says("table_lengthened", "on n2 has lengthened or removed the expiries of 1 record")
+		r.keeps(1, aYear)
+	})
+}
+
+func TestAWriteOfALowerVersionBehindThePassMakesItRunAgain(t *testing.T) {
+	testkit.Slow(t)
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		old, now := visitsWith(0, keepFor(aYear)), n.Now()
+		must(t, old.Prepare(t.Context(), n))
+		all := make([]visit, 2*steps.Size)
+		for i := range all {
+			all[i] = visit{ID: i + 1, At: now}
+		}
+		must(t, put(t, n, old, all...))
+		var isSlow atomic.Bool
+		visits := visitsWith(1, func(v visit) time.Time {
+			if v.ID == len(all) && isSlow.CompareAndSwap(true, false) {
+				time.Sleep(time.Second)
+			}
+			return v.At.Add(30 * aDay)
+		})
+		ctx, start := trial.Begin(t.Context(), n)
+		must(t, visits.Prepare(ctx, n))
+		isSlow.Store(true)
+		must(t, start.Accept(ctx))
+		time.Sleep(time.Second / 2)
+		expiresAt(t, n, 1, now.Add(30*aDay))
+		must(t, put(t, n, old, visit{ID: 0, At: now})) // a process that is in no roster
+		time.Sleep(2 * deploy.LookEvery)
+		expiresAt(t, n, 0, now.Add(30*aDay))
+	})
+}
+
+func TestManyTablesWithExpiresStartTogether(t *testing.T) {
+	testkit.Slow(t)
+	bubble(t, func(t *testing.T, n *kv.Node) {
+		ctx, start := trial.Begin(t.Context(), n)
+		id := func(v visit) Key { return K(v.ID) }
+		const count = 40 // the copies of their schemas do not fit into one transaction
+		for i := range count {
+			must(t, New(fmt.Sprint("t", i), id, Options[visit]{Expires: keepFor(aDay)}).Prepare(ctx, n))
+		}
+		must(t, start.Accept(ctx))
+		doesNotFit(t, put(t, n, New(fmt.Sprint("t", count-1), id), visit{ID: 1}), "only read")
 	})
 }
 
@@ -111,7 +312,7 @@ func TestARollbackUndoesASlipBesideABackfill(t *testing.T) {
 				v.Page = "/"
 				return slip.Put(tx, v)
 			})
-			must(r, r.try(1, "service", "slip", slip))
+			must(r, r.try(1, "slip", slip))
 			time.Sleep(5 * time.Second)
 			if done, err := backfill.Done(r.group.Node(0).Reader(r.Context())); !done {
 				r.Fatalf("the backfill is not done: %v", err)
@@ -122,10 +323,8 @@ func TestARollbackUndoesASlipBesideABackfill(t *testing.T) {
 			if before > 0 {
 				revert = visitsWith(0, keepFor(before))
 			}
-			doesNotFit(r.T, r.try(1, "service", "revert", revert),
-				"the old function with the version 2, before 2000-01-02T00:00:0")
-			r.keep(1, 0, before)
-			time.Sleep(checkedWithin)
+			must(r, r.try(1, "revert", revert)) // a new build does as well as the old one
+			time.Sleep(savedWithin)
 			r.keeps(1, before)
 		})
 	}
@@ -142,7 +341,7 @@ func TestACanaryShortensNothing(t *testing.T) {
 			r.keeps(1, before)
 			r.keeps(2, 2*aDay)
 			r.group.Kill(2)
-			time.Sleep(checkedWithin)
+			time.Sleep(savedWithin)
 			r.keeps(2, before) // the old release has saved what the canary wrote, without a restart
 
 			r.keep(2, 1, 2*aDay)
@@ -153,8 +352,7 @@ func TestACanaryShortensNothing(t *testing.T) {
 	}
 }
 
-// The other build holds up the migration and the repair of keys, but not this.
-func TestARollbackLengthensBesideAnotherBuild(t *testing.T) {
+func TestARollbackLengthensOnceTheHigherVersionHasEnded(t *testing.T) {
 	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		r.insert(r.keep(1, 1, aYear), 1)
@@ -163,7 +361,11 @@ func TestARollbackLengthensBesideAnotherBuild(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		r.keeps(1, aDay)
 		r.keep(1, 1, aYear)
-		time.Sleep(checkedWithin)
+		hasTexts(r.T, r.log.String(), "counts as a rollback")
+		time.Sleep(savedWithin)
+		r.keeps(1, aDay)
+		must(r, r.try(2, "a worker", visitsWith(1, keepFor(aYear))))
+		time.Sleep(savedWithin)
 		r.keeps(1, aYear)
 	})
 }
@@ -175,11 +377,11 @@ func TestARollbackSavesRecordsOfAHigherVersion(t *testing.T) {
 		slip := visitsWith(1, keepFor(time.Hour))
 		slip.core.Options.Version = 1
 		NewMigration("rewrite", slip, slip.Put)
-		must(r, r.try(1, "service", "slip", slip))
+		must(r, r.try(1, "slip", slip))
 		time.Sleep(5 * time.Second)
 		r.keeps(1, aDay)
 		r.keep(1, 0, aYear)
-		time.Sleep(checkedWithin)
+		time.Sleep(savedWithin)
 		r.keeps(1, aYear)
 	})
 }
@@ -250,7 +452,7 @@ func TestTheSecondTryOfAVersionAppliesAgain(t *testing.T) {
 		r.keep(1, 1, 30*aDay)
 		time.Sleep(5 * time.Second)
 		r.insert(r.keep(1, 0, 0), 2)
-		time.Sleep(checkedWithin)
+		time.Sleep(savedWithin)
 		r.keeps(1, 0)
 		r.keep(1, 1, 30*aDay)
 		time.Sleep(5 * time.Second)
@@ -263,11 +465,11 @@ func TestARetentionFromASettingOnlyLengthens(t *testing.T) {
 	testkit.Slow(t)
 	withRetention(t, func(r retention) {
 		visits := visitsWith(0, keepFor(30*aDay))
-		must(r, r.try(1, "service", "the same", visits))
+		must(r, r.try(1, "the same", visits))
 		r.insert(visits, 1)
 		for _, d := range []time.Duration{aYear, 2 * aDay} {
 			time.Sleep(checkedWithin)
-			must(r, r.try(1, "service", "the same", visitsWith(0, keepFor(d))))
+			must(r, r.try(1, "the same", visitsWith(0, keepFor(d))))
 			time.Sleep(checkedWithin)
 			r.keeps(1, aYear)
 		}
@@ -280,10 +482,10 @@ func TestAToolWithoutExpiresOnlyReadsAndDeletes(t *testing.T) {
 		r.insert(r.keep(1, 1, aYear), 1, 2)
 		for range 2 { // a new build, and its restart
 			tool := visitsWith(0, nil)
-			must(r, r.try(2, "tool", "tool", tool))
+			must(r, r.try(2, "tool", tool))
 			n := r.group.Node(2)
 			must(r, second(tool.Get(n.Reader(r.Context()), K(1))))
-			doesNotFit(r.T, put(r, n, tool, visit{ID: 3}), "lacks Options.Expires")
+			doesNotFit(r.T, put(r, n, tool, visit{ID: 3}), "can only read and delete")
 			is(r, editVisit(r.T, n, tool, 1, func(v *visit) { v.Page = "/" }), ErrSchema)
 			must(r, n.Transact(r.Context(), func(tx *kv.Tx) error { return tool.Delete(tx, K(2)) }))
 			must(r, second(tool.Check(r.Context(), n)))
@@ -292,16 +494,18 @@ func TestAToolWithoutExpiresOnlyReadsAndDeletes(t *testing.T) {
 		r.keep(1, 2, 30*aDay) // the tool still runs
 		time.Sleep(5 * time.Second)
 		r.keeps(1, 30*aDay)
+		r.insert(r.keep(2, 2, 30*aDay), 3) // the tool, as its error wants it
+		r.keeps(3, 30*aDay)
 	})
 }
 
 func TestAProgramFromBeforeExpiresClearsOnlyWhatItChanges(t *testing.T) {
 	testkit.Slow(t)
 	withRetention(t, func(r retention) {
-		must(r, r.try(2, "worker", "worker", visitsWith(0, nil)))
+		must(r, r.try(2, "worker", visitsWith(0, nil)))
 		r.insert(r.keep(1, 1, aYear), 1, 2)
 		worker := visitsWith(0, nil)
-		must(r, r.try(2, "worker", "worker", worker))
+		must(r, r.try(2, "worker", worker))
 		n := r.group.Node(2)
 		must(r, editVisit(r.T, n, worker, 1, func(v *visit) { v.Page = "/" }))
 		must(r, editVisit(r.T, n, worker, 2, func(*visit) {}))
@@ -311,37 +515,21 @@ func TestAProgramFromBeforeExpiresClearsOnlyWhatItChanges(t *testing.T) {
 	})
 }
 
-// v0.8 has no history of expiries, and only a hash of its function in the roster.
-func TestAToolStartsBesideAServiceOfV08(t *testing.T) {
-	testkit.Slow(t)
-	withRetention(t, func(r retention) {
-		visits, n := r.keep(1, 0, aYear), r.group.Node(0)
-		r.insert(visits, 1)
-		r.group.Kill(1)
-		must(r, n.Delete(r.Context(), visits.core.Keys.Accepted()))
-		doesNotFit(r.T, r.try(2, "tool", "tool", visitsWith(0, nil)), "Options.Expires never")
-
-		v08 := format.Roster{Programs: []format.Program{{Executable: "v0.8", Expires: "0123456789abcdef",
-			Nodes: []string{"other"}}}}
-		must(r, n.Set(r.Context(), visits.core.Keys.Roster(), v08.Encode()))
-		tool := visitsWith(0, nil)
-		must(r, r.try(2, "tool", "tool", tool))
-		is(r, put(r, n, tool, visit{ID: 2}), ErrSchema)
-		r.keep(1, 0, aYear)
-		r.keeps(1, aYear)
-	})
-}
-
 func TestAVersionGivesNoExpiryToARecordThatIsReferredTo(t *testing.T) {
 	bubble(t, func(t *testing.T, n *kv.Node) {
-		old, users := visitsWith(0, nil), New("users", userID)
+		old, users, now := visitsWith(0, nil), New("users", userID), n.Now()
 		Refer(users, "visit", old, func(u user) Key { return K(u.Age) }, Restrict)
 		must(t, old.Prepare(t.Context(), n))
 		must(t, users.Prepare(t.Context(), n))
-		must(t, put(t, n, old, visit{ID: 1, At: n.Now()}))
+		must(t, put(t, n, old, visit{ID: 1, At: now}))
 		must(t, put(t, n, users, user{ID: "ann", Age: 1}))
 		must(t, visitsWith(1, keepFor(aYear)).Prepare(t.Context(), n))
 		time.Sleep(5 * time.Second)
 		expiresAt(t, n, 1, time.Time{})
+		hasTexts(t, migrationTexts(t, n), "migration_fails", "Expires.1", "at a record")
+
+		must(t, n.Transact(t.Context(), func(tx *kv.Tx) error { return users.Delete(tx, K("ann")) }))
+		time.Sleep(time.Minute)
+		expiresAt(t, n, 1, now.Add(aYear))
 	})
 }

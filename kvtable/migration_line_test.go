@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hessonite/kv"
-	"github.com/hessonite/kv/internal/table/deploy"
 	"github.com/hessonite/kv/internal/table/trial"
 	"github.com/hessonite/kv/kvhost"
 	"github.com/hessonite/kv/kvtest"
@@ -251,7 +250,8 @@ func TestTheMigrationForExpiriesWaitsOnlyForItsOwnTable(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		hasTexts(t, migrationTexts(t, n), "Expires.1 of the table b is done",
 			"Expires.1 of the table a waits for the migration slow of the table a.")
-		awaitDone(t, n, &Migration{deploy.ExpiresMigration(a.core)}, time.Minute)
+		time.Sleep(time.Minute)
+		hasTexts(t, migrationTexts(t, n), "Expires.1 of the table a is done")
 	})
 }
 

@@ -197,7 +197,7 @@ func TestExpiry(t *testing.T) {
 			user{"d", "4", 200, nil}))
 		lacking := New("users", userID) // a program without the option changes no such record
 		lacking.Unique("email", email)
-		must(t, put(t, n, lacking, user{"c", "3", 5, nil}))
+		is(t, put(t, n, lacking, user{"c", "3", 5, nil}), ErrSchema)
 		is(t, put(t, n, lacking, user{"c", "3", 5, []string{"changed"}}), ErrSchema)
 		time.Sleep(6 * time.Second)
 		lists(t, n, byEmail, Query{Limit: 1}, "d", "e")

@@ -149,10 +149,12 @@ func TestRecordsThatComeBackGetTheExpiriesOfTheService(t *testing.T) {
 		d.kvctl("import -overwrite short.jsonl", 0)
 		lives(60 * day)
 
-		// The source's version 2 must not count as applied to these records.
+		// The records keep their version in another cluster, so only a higher one shortens them.
 		n = d.elsewhere()
 		d.kvctl("import short.jsonl", 0)
 		release(2, 10*day)
+		lives(30 * day)
+		release(3, 10*day)
 		lives(10 * day)
 	})
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/hessonite/kv/internal/table/format"
 )
 
-// This file says when a record expires. It gets its expiry when it is written. After that, only the
-// migration of a raised Options.ExpiresVersion shortens it, and a check may lengthen it.
+// This file says when a record expires. It gets its expiry when it is written, together with the
+// rank of the writer. After that, only the pass of a higher rank shortens the expiry, and a check
+// may lengthen it.
 
-// ExpiryGrace is how long a record stays at least when that migration shortens its expiry, so that
-// a rollback can undo a slip. It also covers what a time zone changes about an expiry.
+// ExpiryGrace is how long a record stays at least when that pass shortens its expiry, so that a
+// rollback can undo a slip. It also covers what a time zone changes about an expiry.
 const ExpiryGrace = 24 * time.Hour
 
 // IsLater reports whether expiry a is later than b. The zero time means never.
@@ -77,61 +78,91 @@ func (t *Table) expiryToStore(v, decoded any, isExact bool) (time.Time, error) {
 	return at, nil
 }
 
-// NextExpiry returns the expiry of a record that replaces old, which may be nil. It keeps a later
-// one if the write changes nothing that the function reads. So no backfill applies a new function.
-func (t *Table) NextExpiry(old, next *format.Record) (time.Time, error) {
-	if t.Options.Expires == nil {
-		return t.nextExpiryWithoutFunction(old, next)
-	}
-	if old == nil || !IsLater(old.Expires, next.Expires) {
-		return next.Expires, nil
+// Rank returns the rank of the declaration.
+func (t *Table) Rank() int {
+	return format.RankOf(t.Options.ExpiresVersion, t.Options.Expires != nil)
+}
+
+// KeepsExpiry reports whether a write leaves a record its expiry, which is later than the one that
+// the new value would get. It does so if the write changes nothing that Options.Expires reads. So
+// no backfill applies a new function. old may be nil.
+func (t *Table) KeepsExpiry(old *format.Record, want time.Time) bool {
+	if old == nil || !IsLater(old.Expires, want) {
+		return false
 	}
 	before, _ := t.ExpiryOfRecord(old)
-	if before.Equal(next.Expires) {
-		return old.Expires, nil
-	}
-	return next.Expires, nil
+	return before.Equal(want)
 }
 
-// nextExpiryWithoutFunction clears the expiry of a record that changes, since the old one may be
-// too early now. It refuses a program that could have known the function.
-func (t *Table) nextExpiryWithoutFunction(old, next *format.Record) (time.Time, error) {
-	role := ExpiryRole(t.WriteRole.Load())
-	if role == RoleOnlyReads {
-		return time.Time{}, t.lacksExpiresError()
+// setExpiry decides on the expiry and the rank of a record that replaces old, which may be nil.
+// next has the expiry of its value. Without Options.Expires, a record that changes loses its
+// expiry, because that may be too early now.
+func (t *Table) setExpiry(tx *kv.Tx, ranks format.Ranks, old, next *format.Record) error {
+	if ranks.OnlyReads(t.Rank()) {
+		return t.onlyReadsError(ranks)
 	}
-	if old == nil || old.Expires.IsZero() {
-		return time.Time{}, nil
+	keeps := t.KeepsExpiry(old, next.Expires)
+	if t.Options.Expires == nil && old != nil && !old.Expires.IsZero() {
+		keeps = bytes.Equal(old.Data, next.Data)
+		// The schema has no ranks before the first Prepare of this release. Only a start can tell
+		// then whether this program is a tool.
+		if !keeps && ranks.IsZero() && !t.IsWriter.Load() {
+			return t.onlyReadsError(ranks)
+		}
 	}
-	if bytes.Equal(old.Data, next.Data) {
-		return old.Expires, nil
+	if keeps {
+		next.Expires = old.Expires
+		next.Rank, next.HasRank = old.Rank, old.HasRank
+		return nil
 	}
-	if role == RoleUnprepared {
-		return time.Time{}, t.lacksExpiresError()
-	}
-	return time.Time{}, nil
+	next.Expires = withGraceInMigration(tx, old, next.Expires)
+	next.Rank = t.Rank()
+	next.HasRank = next.Rank > 0 || !ranks.IsZero()
+	return nil
 }
 
-func (t *Table) lacksExpiresError() error {
-	return fmt.Errorf("%w: the records of table %q expire, and this program lacks "+
-		"Options.Expires, so it can only read and delete them; declare the table with the Expires "+
-		"and the ExpiresVersion of the service", ErrSchema, t.Name)
+func (t *Table) onlyReadsError(ranks format.Ranks) error {
+	return fmt.Errorf("%w: table %q has had Options.Expires, and this program lacks it, so it can "+
+		"only read and delete the records; declare the table with the Expires and the "+
+		"ExpiresVersion of the service, which is safe; only if no record should expire any more, "+
+		"set Options.ExpiresVersion to %d in all programs", ErrSchema, t.Name, NextVersion(ranks))
 }
 
-// ExpiryRole is what a build has to do with the expiries of a table.
-type ExpiryRole int32
+// NextVersion returns the lowest Options.ExpiresVersion that reaches all records of a table.
+func NextVersion(ranks format.Ranks) int { return format.VersionOf(ranks.Highest()) + 1 }
 
-const (
-	// RoleUnprepared has not started on the table. Without Expires, it changes no record that
-	// expires.
-	RoleUnprepared ExpiryRole = iota
-	// RoleDecides has the table's Expires, or removes it.
-	RoleDecides
-	// RoleRolledBack is from before the table's ExpiresVersion, or before its program had Expires.
-	RoleRolledBack
-	// RolePredates belongs to a program that has never had Expires, and has run while the table had
-	// none. So it is the role in most tables.
-	RolePredates
-	// RoleOnlyReads lacks the Expires that the table had at its first start, as a tool may.
-	RoleOnlyReads
-)
+// MayRemoveExpiry reports whether a check may take the expiry from a record for whose value v the
+// declaration says "never". It may undo what a higher version has done. At its own rank, the value
+// must encode to the stored bytes: a token that only lacks a new field must still expire.
+func (t *Table) MayRemoveExpiry(ranks format.Ranks, rec *format.Record, v any) bool {
+	rank := ranks.Of(rec)
+	if rank != t.Rank() {
+		return format.VersionOf(rank) > format.VersionOf(t.Rank())
+	}
+	var data []byte
+	var err error
+	if t.Options.Codec != nil {
+		data, err = t.Options.Codec.Encode(v)
+	} else {
+		data, _, err = t.jsonTypes.Marshal(v)
+	}
+	return err == nil && bytes.Equal(data, rec.Data)
+}
+
+// LongerExpiry returns the later expiry that a check gives a record, if there is one. A record that
+// cannot be decoded, or on which a function panics, gets none.
+func (t *Table) LongerExpiry(ranks format.Ranks, rec *format.Record) (_ time.Time, ok bool) {
+	defer func() { _ = recover() }()
+	if rec.Expires.IsZero() {
+		return time.Time{}, false
+	}
+	v, err := t.Decode(rec)
+	if err != nil {
+		return time.Time{}, false
+	}
+	want, isKnown := t.ExpiryOfStored(v)
+	if !isKnown || !IsLater(want, rec.Expires) {
+		return time.Time{}, false
+	}
+	return want, !want.IsZero() || t.MayRemoveExpiry(ranks, rec, v)
+}

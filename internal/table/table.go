@@ -43,8 +43,8 @@ type Table struct {
 
 	Migrations []*Migration
 
-	Instance  int64        // tells the declarations of one process apart
-	WriteRole atomic.Int32 // the ExpiryRole of its last start
+	Instance int64       // tells the declarations of one process apart
+	IsWriter atomic.Bool // a start has found that it may write, and does not only read
 
 	Keys         format.Layout
 	Seen         SeenTypes // of the IDs

@@ -137,11 +137,9 @@ func (t *Table) Successor(
 	if err != nil {
 		return next, err
 	}
-	next.Expires, err = t.NextExpiry(old, &next)
-	if err != nil {
+	if err := t.setExpiry(tx, s.Ranks, old, &next); err != nil {
 		return next, err
 	}
-	next.Expires = withGraceInMigration(tx, old, next.Expires)
 	c := change{table: t, old: old, id: d.ID}
 	next.Indexed, err = c.listings(s, func(x *Index) []string { return d.Keys[x.Position] })
 	return next, err

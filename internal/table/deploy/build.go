@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/format"
 )
 
@@ -82,9 +81,6 @@ func (s *startup) acceptBuild(a *format.Accepted, now time.Time) {
 	own := format.Executable{Hash: s.entry.Executable, Process: s.declarationName(), At: now}
 	if known := s.findIn(*a); known != nil {
 		own = *known
-	}
-	if s.Options.Expires != nil || s.role == table.RoleOnlyReads {
-		own.AfterExpires = true
 	}
 	others := slices.DeleteFunc(a.Executables,
 		func(e format.Executable) bool { return e.Hash == own.Hash })

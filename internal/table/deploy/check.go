@@ -10,6 +10,7 @@ import (
 	"github.com/hessonite/kv/internal/kverr"
 	"github.com/hessonite/kv/internal/table"
 	"github.com/hessonite/kv/internal/table/cascade"
+	"github.com/hessonite/kv/internal/table/format"
 	"github.com/hessonite/kv/internal/table/indexing"
 	"github.com/hessonite/kv/internal/table/steps"
 )
@@ -29,12 +30,8 @@ func checkAll(ctx context.Context, r *indexing.Repairer) error {
 	if err := steps.MendSchema(ctx, n, t, true); err != nil {
 		return err
 	}
-	role, err := currentRole(ctx, n, t)
-	if err != nil {
-		return err
-	}
-	a := &indexing.Audit{Table: t, N: n, Role: role}
-	err = a.Run(ctx, steps.FullSpeed)
+	a := &indexing.Audit{Table: t, N: n}
+	err := a.Run(ctx, steps.FullSpeed)
 	if errors.Is(err, kv.ErrVersionGone) || errors.Is(err, kv.ErrBusy) {
 		// Neither this nor the repair of an index needs a snapshot.
 		err = a.ExamineAll(ctx, steps.FullSpeed)
@@ -43,7 +40,7 @@ func checkAll(ctx context.Context, r *indexing.Repairer) error {
 	if err != nil {
 		return err
 	}
-	if err := extendExpiries(ctx, r, a); err != nil {
+	if err := checkExpiries(ctx, r, a, new(format.Outcome)); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(a.Indexes, (*indexing.IndexAudit).IsWrong) {

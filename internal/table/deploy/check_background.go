@@ -188,6 +188,10 @@ func (c *backgroundCheck) log(err error) {
 		log.Warn("records stay longer than Options.Expires says; raise "+
 			"Options.ExpiresVersion to apply it", "records", c.outcome.Expiries)
 	}
+	if c.outcome.Expiring > 0 {
+		log.Warn("records expire although Options.Expires says that they never do; raise "+
+			"Options.ExpiresVersion to keep them", "records", c.outcome.Expiring)
+	}
 	if steps.IsFinal(err) {
 		log.Error("a check has found a record that it cannot index", "error", err)
 	} else if err != nil {
@@ -210,11 +214,9 @@ func (c *backgroundCheck) run(ctx context.Context) (err error) {
 	}
 	r := &indexing.Repairer{Table: c.table, N: c.n, Pace: steps.LowPriority}
 	// This comes first, because records may be about to expire.
-	if err := extendExpiries(ctx, r, a); err != nil {
+	if err := checkExpiries(ctx, r, a, &c.outcome); err != nil {
 		return err
 	}
-	c.outcome.Expiries = r.Late
-	c.outcome.ExpiriesWait = r.EarlyWait
 	err = c.repairIndexes(ctx, a, r)
 	// These count even if the repair has failed.
 	c.outcome.Duplicates = r.Taken
@@ -240,15 +242,11 @@ func (c *backgroundCheck) examine(ctx context.Context) (*indexing.Audit, error) 
 	if err != nil {
 		return nil, err
 	}
-	role, err := currentRole(ctx, n, t)
-	if err != nil {
-		return nil, err
-	}
 	isComplete := func(x *table.Index) bool {
 		stored, err := x.BuiltIn(s)
 		return err == nil && stored.Unique == stored.Claimed
 	}
-	a := &indexing.Audit{Table: t.WithIndexes(isComplete), N: n, Role: role, Unasked: true}
+	a := &indexing.Audit{Table: t.WithIndexes(isComplete), N: n, Unasked: true}
 	c.audit.Store(a)
 	if c.stage == auditing {
 		return a, a.Run(ctx, steps.LowPriority)

@@ -11,7 +11,9 @@
 //	changed_keys.go          what follows then: a repair, or a refusal
 //	rivals.go                whether the other running builds agree
 //	early_entry.go           how all tables share one wait for a dead process
-//	expiry_*.go              the same for Options.Expires
+//	expiry_start.go          the ranks of Options.Expires, and its one refusal
+//	expiry_pass.go           Expires.N, which applies a higher rank to the stored records
+//	expiry_check.go          how a check lengthens expiries
 //	trials.go                what a start that fails must take back
 //
 // After the start, these run in the background of the node:

@@ -58,7 +58,7 @@ type migrator struct {
 // startMigrations runs those of an accepted start in the background, until superseded ends.
 func (s *startup) startMigrations(ctx, superseded context.Context) {
 	s.watchPredated(superseded)
-	if len(s.entry.Migrations) == 0 {
+	if len(s.toRun) == 0 {
 		return
 	}
 	s.beginMigrations(ctx)
@@ -84,10 +84,6 @@ func (s *startup) beginMigrations(ctx context.Context) {
 	_ = editNotes(editing, s.n, s.Table, func(*kv.Tx, *notes) {})
 	for s.beginNext(ctx) {
 		// That one was done at once, so the next may begin.
-	}
-	last := s.entry.Migrations[len(s.entry.Migrations)-1]
-	if format.IsExpires(last) {
-		s.tryToBegin(ctx, last)
 	}
 }
 
@@ -120,11 +116,7 @@ func (s *startup) newMigrator(name string) *migrator {
 		size:    steps.Size,
 		working: clock.Start(),
 	}
-	if format.IsExpires(name) {
-		m.Migration = ExpiresMigration(s.Table)
-	} else {
-		m.Migration = s.toRun[slices.Index(s.entry.Migrations, name)]
-	}
+	m.Migration = s.toRun[slices.Index(s.entry.Migrations, name)]
 	return m
 }
 
@@ -133,7 +125,7 @@ func (s *startup) runMigrations(ctx context.Context) {
 	for ctx.Err() == nil {
 		// After an error this gives the first of all, whose loop tries again, and logs.
 		all, _ := s.lookUpMigrations(ctx)
-		name := all.First(s.entry.Migrations)
+		name := all.First(s.entry.Migrations[:len(s.toRun)])
 		if name == "" {
 			return
 		}
@@ -157,25 +149,14 @@ func (s *startup) awaitMigrationsDue(ctx context.Context) {
 	}
 }
 
-// areMigrationsDue reports whether a migration must run again, and false after an error. A user's
-// migration waits until kvctl has brought all records back. The one for expiries may run at any
-// time, unless the table has been deleted.
+// areMigrationsDue reports whether a migration must run again, and false after an error. It waits
+// until kvctl has brought all records back.
 func (s *startup) areMigrationsDue(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, steps.LeaseTime)
 	defer cancel()
 	r := s.n.Reader(ctx)
 	due, err := table.LookUp(r, s.Keys.MigrationsDue())
-	if err != nil {
-		return false
-	}
-	if due.Exists() {
-		return true
-	}
-	all, running, err := ReadMigrations(r, s.Table)
-	if err != nil {
-		return false
-	}
-	return len(running.Programs) > 0 && format.IsExpires(all.First(s.entry.Migrations))
+	return err == nil && due.Exists()
 }
 
 // run makes batches until the migration is done, another one of the table goes first, or ctx has

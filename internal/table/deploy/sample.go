@@ -37,6 +37,7 @@ func (s *suspicion) takeSample(ctx context.Context) (*sample, error) {
 			return err
 		}
 		found = &sample{otherKeys: map[string]*contradiction{}}
+		found.expiries.Ranks = s.expiry.history
 		return s.readEnds(ctx, size, found)
 	})
 	return found, err

@@ -37,7 +37,7 @@ func (s *startup) sampleSize(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	hasPassed := slices.Contains(format.DecodeChecks(it.Value).Sampled, s.sampleName())
-	s.hasFullSample = s.isNew || !hasPassed
+	s.hasFullSample = s.isNew || !hasPassed || s.expiry.history.AddsExpires(s.Rank())
 	if !s.hasFullSample {
 		return KnownSample, nil
 	}

@@ -32,7 +32,8 @@ type startup struct {
 	toRun []*table.Migration // that were declared when it began
 
 	isNew bool // no start of the build was accepted before
-	role  table.ExpiryRole
+
+	expiry expiryStart
 
 	ownType  jsonvalue.Type
 	cleared  []jsonvalue.Doubt
@@ -159,7 +160,9 @@ func newStartup(ctx context.Context, n *kv.Node, t *table.Table) (*startup, erro
 		s.entry.Migrations = append(s.entry.Migrations, m.Name)
 	}
 	s.entry.Allows = union(nil, slices.Concat(t.Options.Requires, t.Options.Allows)...)
-	s.takeRole(accepted, format.DecodeRoster(running.Value))
+	if err := s.takeRank(ctx, accepted, format.DecodeRoster(running.Value)); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 
@@ -193,9 +196,7 @@ func (s *startup) Accept(tx *kv.Tx) error {
 	}
 	accepted.Start(s.ownType, s.cleared)
 	s.acceptBuild(&accepted, tx.Now().UTC())
-	if err := s.acceptExpires(tx, &accepted.Expiry); err != nil {
-		return err
-	}
+	s.acceptRank(&accepted)
 	s.acceptMigrations(tx, &accepted)
 	if value := accepted.Encode(); !bytes.Equal(value, stored.Value) {
 		tx.Set(s.Keys.Accepted(), value, kv.Reserved())
@@ -222,6 +223,7 @@ func (s *startup) Accepted(ctx context.Context) {
 		})
 	}
 	s.startMigrations(ctx, superseded)
+	s.startExpiry(ctx, superseded)
 }
 
 // makeTypeCurrent makes the program's type current again, as a restart would. The program that has

@@ -101,14 +101,10 @@ func (s *startup) examine(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.judgeExpiries(ctx, accepted.Expiry, found); err != nil {
+	if err := s.judgeExpiries(ctx, found); err != nil {
 		return err
 	}
-	if err := sus.judgeKeys(ctx, found); err != nil {
-		return err
-	}
-	s.WriteRole.Store(int32(s.role)) // a later part of this start may write already
-	return nil
+	return sus.judgeKeys(ctx, found)
 }
 
 // checkRecord fails if a record confirms the suspicion.

@@ -16,6 +16,10 @@ type Accepted struct {
 
 	Executables []Executable `json:"executables,omitempty"` // by their last starts
 
+	// Ranks has no Lowest and no Raising here. A start of v0.9 drops it, and the next start then
+	// derives it again.
+	Ranks Ranks `json:"ranks,omitzero"`
+
 	// What v0.8 has stored lacks the rest.
 	Expiry Expiry `json:"expiry,omitzero"`
 	// Named has the migrations that any release of a program has named, by its main package.
@@ -28,7 +32,7 @@ type Executable struct {
 	Hash    string    `json:"hash"`
 	Process string    `json:"process"`     // names its first process, and the declaration in that
 	At      time.Time `json:"at,omitzero"` // its first start
-	// AfterExpires says that it declares Options.Expires, or that the table had one at that time.
+	// AfterExpires is kept for v0.9, which alone sets and reads it.
 	AfterExpires bool `json:"afterExpires,omitempty"`
 }
 
@@ -42,8 +46,8 @@ func (a Accepted) Find(hash string) *Executable {
 	return nil
 }
 
-// Expiry is what a table remembers of Options.Expires. Programs that have never had one, such as
-// tools, do not count as starts here.
+// Expiry is what v0.9 remembers of Options.Expires. Programs that have never had one, such as
+// tools, do not count as starts here. This release only reads it, in DeriveRanks.
 type Expiry struct {
 	Programs    []string  `json:"programs,omitempty"`    // that have had one, by main package
 	Declared    bool      `json:"declared,omitempty"`    // the last start has had one

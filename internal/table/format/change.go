@@ -85,6 +85,9 @@ func (c Change) Write(tx *kv.Tx) error {
 	}
 	c.writeMarkers(tx)
 	tx.Set(c.Record(c.Next.ID), value, c.options(0)...)
+	if err := c.admitRank(tx); err != nil {
+		return err
+	}
 	if flagged == nil {
 		return nil
 	}

@@ -28,9 +28,17 @@ type Checks struct {
 	Builds []Build   `json:"builds"`          // that may be running
 	Tried  time.Time `json:"tried,omitzero"`  // when a check has last begun
 	Repair Repair    `json:"repair,omitzero"` // the last one
+	Undone Undone    `json:"undone,omitzero"` // the last one
 	// Sampled names the builds that have passed a full sample since a build last started for the
 	// first time, or repaired an index. v0.9 drops it, which only costs another sample.
 	Sampled []string `json:"sampled,omitempty"`
+}
+
+// Undone tells of a check that has lengthened the expiries which a higher ExpiresVersion had given.
+type Undone struct {
+	Host    string    `json:"host"`
+	At      time.Time `json:"at"`
+	Records int       `json:"records"`
 }
 
 // Build is an executable, with the indexes and sums that it declares.
@@ -55,15 +63,15 @@ type Outcome struct {
 	Duplicates []string `json:"duplicates,omitempty"` // unique indexes that have one
 	Unfit      bool     `json:"unfit,omitempty"`      // there is a record that it cannot index
 	Expiries   int      `json:"expiries,omitempty"`   // records that stay longer than they should
-	// ExpiriesWait says that records expire too early, and were left to a migration that was due.
-	ExpiriesWait bool `json:"expiriesWait,omitempty"`
+	// Expiring counts the records that expire, although the build says that they never do.
+	Expiring int `json:"expiring,omitempty"`
 	// Wants has, for each of Waiting, a hash of the first wrong record and of its right keys.
 	Wants map[string]string `json:"wants,omitempty"`
 }
 
 // IsClean reports whether the check has left nothing wrong.
 func (o Outcome) IsClean() bool {
-	return o.Waiting == nil && o.Duplicates == nil && !o.Unfit && o.Expiries == 0 && !o.ExpiriesWait
+	return o.Waiting == nil && o.Duplicates == nil && !o.Unfit && o.Expiries == 0 && o.Expiring == 0
 }
 
 // Repair is what one check has repaired. It counts as kvtable.Report does.

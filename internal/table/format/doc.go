@@ -4,6 +4,8 @@
 //	layout.go      the keys of a table
 //	record.go      the value of a record; raw.go parses only parts of it
 //	markers.go     its rank and its dirty markers
+//	rank*.go       the ranks of declarations and records, and how they derive from earlier releases
+//	expiry_pass.go how far Expires.N has got, and what it waits for
 //	schema.go      the list of indexes
 //	types.go       the types of the programs, and the secret of cursors
 //	accepted.go    the declarations with which programs have started
@@ -51,7 +53,8 @@
 //
 // The key a holds [Accepted]. Its types have exact kinds, such as integer:u32, bytes,
 // string:time.Time or codec:main.Proto, and their hash in "exact". A type without that was taken
-// over from t. It keeps the 64 executables that have started last, and the history of [Expiry].
+// over from t. It keeps the 64 executables that have started last, the table's [Ranks], and
+// v0.9's history of [Expiry].
 //
 // The key p holds the [Roster].
 //

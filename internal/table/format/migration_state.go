@@ -103,8 +103,9 @@ func (s Site) States(ctx context.Context, l Layout) ([]MigrationState, error) {
 	}
 	running := s.Running(roster)
 	for _, p := range running {
-		first := all.First(p.Migrations)
-		for _, name := range p.Migrations {
+		declared := slices.DeleteFunc(slices.Clone(p.Migrations), IsExpires)
+		first := all.First(declared)
+		for _, name := range declared {
 			behind := l.Name() + "/" + first
 			if name == first {
 				behind = roster.Behind
@@ -124,7 +125,8 @@ func (s Site) States(ctx context.Context, l Layout) ([]MigrationState, error) {
 			add(m.Name, Wait{})
 		}
 	}
-	return states, nil
+	expiry, err := s.expiryStates(s.node.Reader(ctx), l, all)
+	return append(states, expiry...), err
 }
 
 // WaitBehind returns the wait for a migration, which is given as TABLE/NAME, or none for "".

@@ -15,7 +15,7 @@ func (l Layout) Roster() []byte { return []byte(l.Prefix + "p") }
 // IsNote reports whether a key is about the programs that use the table, and not about its data.
 func (l Layout) IsNote(key []byte) bool {
 	notes := [][]byte{l.Types(), l.Accepted(), l.CursorSecret(), l.Roster(), l.Checks(),
-		l.Turn(), l.KeysTurn(), l.Orphans(), l.Questions()}
+		l.Turn(), l.KeysTurn(), l.Orphans(), l.Questions(), l.ExpiryPass()}
 	return slices.ContainsFunc(notes, func(note []byte) bool { return bytes.Equal(note, key) })
 }
 
@@ -59,13 +59,6 @@ const (
 	DeclaresExpires = "declared"
 	OnlyReads       = "reads" // it lacks the table's Options.Expires, and so writes no record
 )
-
-// HasExpiresOfV08 reports whether a program of v0.8 with Options.Expires is in the roster.
-func (r Roster) HasExpiresOfV08() bool {
-	return slices.ContainsFunc(r.Programs, func(p Program) bool {
-		return p.Expires != "" && p.Expires != DeclaresExpires && p.Expires != OnlyReads
-	})
-}
 
 // Is reports whether two programs are the same, wherever they run.
 func (p Program) Is(other Program) bool {

@@ -36,10 +36,8 @@ type Schema struct {
 
 	// v0.9 drops the following fields when it writes the schema.
 
-	// Ranks has the ranks of the declarations that have started on the table, sorted.
-	Ranks []int `json:"ranks,omitempty"`
-	// LowestRank is the lowest rank that a record may have.
-	LowestRank int `json:"lowestRank,omitempty"`
+	// Ranks is zero in a table that has never had Options.Expires or an ExpiresVersion.
+	Ranks Ranks `json:"ranks,omitzero"`
 	// Tracked is a hash of what the table stores about its markers and fences. A writer reads that
 	// again only when the hash changes. It is empty if no write can need a marker.
 	Tracked string `json:"tracked,omitempty"`

@@ -42,7 +42,6 @@ type Audit struct {
 	N     *kv.Node
 	// Unasked says that nobody waits for it. It leaves alone what is untidy but not wrong.
 	Unasked bool
-	Role    table.ExpiryRole // of the build
 	Records atomic.Int64
 
 	Indexes    []*IndexAudit
@@ -147,7 +146,7 @@ func (a *Audit) reset(s format.Schema) (bases []string) {
 	a.Records.Store(0)
 	a.Indexes = nil
 	a.Unreadable = nil
-	a.Expiries = ExpiryTally{}
+	a.Expiries = ExpiryTally{Ranks: s.Ranks}
 	a.last = nil
 	a.recordBase = []byte(t.Keys.Records())
 	a.value = t.NewValue()
@@ -262,8 +261,10 @@ func (a *Audit) addRecord(it kv.Item, sign int64) error {
 func (a *Audit) examine(rec *format.Record) (err error) {
 	t := a.Table
 	defer t.RecoverForRecord(rec, &err)
+	a.Expiries.NoteRank(rec)
 	if rec.Version > t.Options.Version {
-		if a.Role == table.RoleRolledBack && t.DecodeInto(a.value, rec) == nil {
+		// After a rollback, nobody else would save a newer record that expires too early.
+		if !rec.Expires.IsZero() && t.DecodeInto(a.value, rec) == nil {
 			a.Expiries.Add(t, a.N, rec, a.value)
 		}
 		return nil

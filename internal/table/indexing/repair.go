@@ -38,9 +38,6 @@ type Repairer struct {
 	// These are the errors of the first records that cannot be repaired.
 	Duplicate, Unfit error
 	Taken            []string // the indexes that have duplicates
-
-	Late      int  // records that stay too long
-	EarlyWait bool // records expire too early, but the migration comes first
 }
 
 // Run repairs the sums, then the records, and then removes the keys that no record needs.

@@ -59,11 +59,8 @@ func (o *recordOrder) checkExpiry(old *format.Record, v any, now time.Time) erro
 	if o.table.Options.Expires == nil {
 		return nil
 	}
-	expires, err := o.table.NextExpiry(old, &format.Record{Expires: o.table.ExpiryOf(v)})
-	if err != nil {
-		return err
-	}
-	if expires.IsZero() {
+	expires := o.table.ExpiryOf(v)
+	if expires.IsZero() || o.table.KeepsExpiry(old, expires) {
 		return nil
 	}
 	when := expires.UTC().Format(time.RFC3339)

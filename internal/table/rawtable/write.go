@@ -86,6 +86,16 @@ func (p *Place) Put(r format.Record, names map[int]string) (*format.Record, erro
 	return &r, change.Write(p.tx)
 }
 
+// RankImported gives an imported record that has no rank that of the first Options.Expires. So each
+// raised ExpiresVersion reaches it, and nothing else shortens or removes its expiry. In a table
+// that has never had expiries, a record without one needs no rank.
+func (p *Place) RankImported(r *format.Record) {
+	needsRank := !r.Expires.IsZero() || !p.schema.Ranks.IsZero()
+	if needsRank && !r.HasRank {
+		r.Rank, r.HasRank = format.RankOf(0, true), true
+	}
+}
+
 // Delete deletes the record with its entries, claims and marks, and takes it out of the sums. It
 // obeys no reference: see Protectors.
 func (p *Place) Delete() {

@@ -96,7 +96,8 @@ func TestAToolWithTwoFieldsReadsATableThatExpires(t *testing.T) {
 }
 
 // TestRandomReleases deploys changed functions, slips, tools, rollbacks and reverts. No rollback is
-// refused or shortens anything, and after each start the index and the expiries are right.
+// refused or shortens anything, and after each start the index and the expiries are right. A
+// rollback lengthens only after five minutes, which package expirydiff tests in virtual time.
 func TestRandomReleases(t *testing.T) {
 	testkit.RealTime(t)
 	m := &model{machine: newLaptop(t), sessions: newSessions(),
@@ -131,12 +132,12 @@ func (m *model) step() {
 	case 3:
 		m.run(m.latest) // so that its version is applied
 		next.Days = otherDays
-		m.refuse(next, "set Options.ExpiresVersion")
+		m.slip(next)
 	case 4:
 		m.run(earlier)
 	case 5:
 		if earlier.ExpiresVersion < m.latest.ExpiresVersion {
-			m.refuse(earlier, "deploy the executable that ran before")
+			m.run(m.rebuilt(earlier))
 		} else {
 			m.deploy(earlier)
 		}
@@ -152,11 +153,22 @@ func (m *model) rebuilt(r release) release {
 	return r
 }
 
-func (m *model) refuse(r release, says string) {
+// slip starts another function at the same version. Only an added one is refused, and none shortens
+// anything.
+func (m *model) slip(r release) {
 	r = m.rebuilt(r)
-	if a := m.try(r); !strings.Contains(a.Error, says) {
-		m.Fatalf("%+v got %q, want a refusal with %q", r, a.Error, says)
+	if m.latest.Days == 0 {
+		const says = "set Options.ExpiresVersion"
+		if a := m.try(r); !strings.Contains(a.Error, says) {
+			m.Fatalf("%+v got %q, want a refusal with %q", r, a.Error, says)
+		}
+		return
 	}
+	m.start(r)
+	m.noneIsEarlier(m.do(request{Check: true}))
+	next := m.latest // a higher version takes back what the slip has lengthened
+	next.ExpiresVersion++
+	m.deploy(next)
 }
 
 func (m *model) deploy(r release) {
@@ -183,11 +195,6 @@ func (m *model) run(r release) {
 		return
 	}
 	m.noneIsEarlier(a)
-	for id, at := range a.Expiries {
-		if isEarlier(at, m.expiry(r)) {
-			m.Fatalf("after the rollback, session %d expires at %v", id, at)
-		}
-	}
 }
 
 func (m *model) noneIsEarlier(a answer) {

@@ -220,6 +220,12 @@ func (p *program[T]) describe(ctx context.Context, a *answer) error {
 	for _, m := range migrations.Done {
 		a.Done[m.Name] = migrations.IsDone(m.Name)
 	}
+	expiry, err := l.ReadExpiryState(r)
+	if err != nil {
+		return err
+	}
+	rank := format.RankOf(p.ExpiresVersion, p.Days > 0)
+	a.Done[format.ExpiresName(rank)] = !expiry.Ranks.IsDue(rank)
 	for v, err := range p.sessions.All(r, kvtable.Query{}) {
 		if err != nil {
 			return err

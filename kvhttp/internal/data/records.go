@@ -37,6 +37,7 @@ func (w *writing) loadRecord(tx *kv.Tx, e admin.Entry, s *step) error {
 		s.Same++
 	case w.Overwrite || !p.Item.Exists():
 		r.Expires = expiry(e)
+		p.RankImported(r)
 		if r, err = p.Put(*r, e.Indexes); err == nil {
 			s.Done++
 			if r.Indexed.Marked() {

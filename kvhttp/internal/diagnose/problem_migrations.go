@@ -174,8 +174,8 @@ func (c *reportBuilder) waitOf(m format.MigrationState) string {
 	const counts = "A program counts as running for a minute after its end."
 	if format.IsExpires(m.Name) {
 		return fmt.Sprintf("waits while a program without Options.ExpiresVersion %s runs on %s. "+
-			"Finish the deployment. A program that only reads can name the migration in its "+
-			"Options.Allows. %s",
+			"Finish the deployment, or give that program the Expires and the ExpiresVersion of "+
+			"the service. %s",
 			strings.TrimPrefix(m.Name, format.ExpiresMigration), where, counts)
 	}
 	return fmt.Sprintf("waits while a program that does not know it runs on %s. Finish the "+

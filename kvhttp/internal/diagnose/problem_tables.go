@@ -48,6 +48,9 @@ func readTables(ctx context.Context, n *kv.Node) (found []tableChecks) {
 		if n.Now().Sub(t.Repair.At) > repairShown {
 			t.Repair = format.Repair{}
 		}
+		if n.Now().Sub(t.Undone.At) > repairShown {
+			t.Undone = format.Undone{}
+		}
 		if items[1].Exists() {
 			t.running = new(format.Checking)
 			_ = json.Unmarshal(items[1].Value, t.running) // it is empty if kvctl has asked
@@ -97,8 +100,16 @@ func (c *reportBuilder) checkOutcome(table string, o format.Outcome) {
 		c.problem(report.VerdictWatch, "table_expiries", host).
 			says("The table %s keeps %s more than a day longer than Options.Expires of the "+
 				"program on %s says.", table, words.Count(o.Expiries, "record"), host).
-			advises("If they should go, raise the table's Options.ExpiresVersion, and finish " +
-				"that deployment. If they should stay, let the function return their stored time.")
+			advises("Doing nothing is safe: they keep their stored times. If they should go " +
+				"sooner, deploy a higher Options.ExpiresVersion than the table has ever had.")
+	}
+	if o.Expiring > 0 {
+		c.problem(report.VerdictWatch, "table_expiries", host).
+			says("The table %s lets %s expire, which the program on %s would keep for ever.",
+				table, words.Count(o.Expiring, "record"), host).
+			advises("To keep them, which loses nothing, deploy a higher Options.ExpiresVersion " +
+				"than the table has ever had. If they should expire, as tokens that lack a new " +
+				"field may, do nothing.")
 	}
 }
 
@@ -123,6 +134,14 @@ func (c *reportBuilder) noteTables() {
 				"repaired the %s of the table %s, %s ago: %s, %s and %s.", c.indexes(r.Indexes),
 				t.name, words.Age(c.At, r.At), words.Count(r.Records, "record"),
 				words.Count(r.Entries, "stray key"), words.Count(r.Totals, "total"))
+		}
+		if u := t.Undone; !u.At.IsZero() {
+			host := cluster.NodeID(u.Host)
+			c.note("table_lengthened", []cluster.NodeID{host}, "A program with a lower "+
+				"Options.ExpiresVersion on %s has lengthened or removed the expiries of %s of the "+
+				"table %s, %s ago. If that was a rollback, do nothing. If it is a tool, give it "+
+				"the Expires and the ExpiresVersion of the service.", host,
+				words.Count(u.Records, "record"), t.name, words.Age(c.At, u.At))
 		}
 	}
 }
