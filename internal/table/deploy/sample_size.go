@@ -32,11 +32,11 @@ const sampleBudget = 60_000
 
 // sampleSize returns how many records the start reads at each end of the table.
 func (s *startup) sampleSize(ctx context.Context) (int, error) {
-	it, err := table.LookUp(s.n.Reader(ctx, kv.Linearizable()), s.Keys.Checks())
+	it, err := table.LookUp(s.n.Reader(ctx, kv.Linearizable()), s.Keys.Roster())
 	if err != nil {
 		return 0, err
 	}
-	hasPassed := slices.Contains(format.DecodeChecks(it.Value).Sampled, s.sampleName())
+	hasPassed := slices.Contains(format.DecodeRoster(it.Value).Sampled, s.sampleName())
 	s.hasFullSample = s.isNew || !hasPassed || s.expiry.history.AddsExpires(s.Rank())
 	if !s.hasFullSample {
 		return KnownSample, nil
@@ -78,7 +78,7 @@ func countFilledTables(ctx context.Context, n *kv.Node) (count int, _ error) {
 	return count, nil
 }
 
-// sampleName represents the build in Checks.Sampled. One executable may declare other indexes in
+// sampleName represents the build in Roster.Sampled. One executable may declare other indexes in
 // another role.
 func (s *startup) sampleName() string {
 	return format.HashOf(s.entry.Executable, format.HashOf(s.entry.Indexes...))
@@ -86,12 +86,12 @@ func (s *startup) sampleName() string {
 
 // noteSample stores what an accepted start means for the samples of later ones.
 func (s *startup) noteSample(all *notes) {
-	c := &all.checks
+	r := &all.roster
 	if s.isNew {
-		c.Sampled = nil
+		r.Sampled = nil
 	}
 	if s.hasFullSample && !s.leavesKeys {
-		c.Sampled = union(c.Sampled, s.sampleName())
+		r.Sampled = union(r.Sampled, s.sampleName())
 	}
 }
 
@@ -99,14 +99,14 @@ func (s *startup) noteSample(all *notes) {
 // repair that changes keys, which may be interrupted.
 func requireFullSamples(ctx context.Context, n *kv.Node, t *table.Table) error {
 	return unlessFull(steps.Transact(ctx, n, func(tx *kv.Tx) error {
-		it, err := table.LookUp(tx, t.Keys.Checks())
+		it, err := table.LookUp(tx, t.Keys.Roster())
 		if err != nil {
 			return err
 		}
-		c := format.DecodeChecks(it.Value)
-		if c.Sampled != nil {
-			c.Sampled = nil
-			tx.Set(t.Keys.Checks(), c.Encode(), kv.Reserved())
+		r := format.DecodeRoster(it.Value)
+		if r.Sampled != nil {
+			r.Sampled = nil
+			tx.Set(t.Keys.Roster(), r.Encode(), kv.Reserved())
 		}
 		return nil
 	}))

@@ -29,9 +29,6 @@ type Checks struct {
 	Tried  time.Time `json:"tried,omitzero"`  // when a check has last begun
 	Repair Repair    `json:"repair,omitzero"` // the last one
 	Undone Undone    `json:"undone,omitzero"` // the last one
-	// Sampled names the builds that have passed a full sample since a build last started for the
-	// first time, or repaired an index. v0.9 drops it, which only costs another sample.
-	Sampled []string `json:"sampled,omitempty"`
 }
 
 // Undone tells of a check that has lengthened the expiries which a higher ExpiresVersion had given.

@@ -31,6 +31,10 @@ type Roster struct {
 	// function that has built each.
 	Drafts map[string]string `json:"drafts,omitempty"`
 
+	// Sampled names the builds that have passed a full sample since a build last started for the
+	// first time, or repaired an index. v0.9 drops it, which only costs another sample.
+	Sampled []string `json:"sampled,omitempty"`
+
 	// Behind names the migration that those of this table wait for, as TABLE/NAME.
 	Behind string `json:"behind,omitempty"`
 
