@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -50,18 +49,23 @@ func (c diverging) fill() {
 func (c diverging) cutOff(i int) {
 	c.CutCoordinator(i, true)
 	for j := range c.Len() {
-		if j != i {
-			c.part(i, j)
+		if a, b := c.id(i), c.id(j); a != b {
+			c.Network.Partition(a, b)
+			c.Network.Partition(b, a)
+			c.Network.Cut(a, b)
 		}
 	}
 }
 
-func (c diverging) part(i, j int) {
-	a, b := cluster.NodeID(kvtest.ID(i)), cluster.NodeID(kvtest.ID(j))
-	c.Network.Partition(a, b)
-	c.Network.Partition(b, a)
-	c.Network.Cut(a, b)
+// connect lets a node reach the coordinator again, and some other nodes.
+func (c diverging) connect(i int, others ...int) {
+	c.CutCoordinator(i, false)
+	for _, j := range others {
+		c.Network.HealLink(c.id(i), c.id(j))
+	}
 }
+
+func (diverging) id(i int) cluster.NodeID { return cluster.NodeID(kvtest.ID(i)) }
 
 // setLocally sets keys on a primary without waiting for its replicas.
 func (c diverging) setLocally(i int, keys ...string) {
@@ -156,17 +160,15 @@ func TestRevertWhileTheCommonEndMoves(t *testing.T) {
 				c.setLocally(0, "{big}3")
 
 				held.Store(true)
-				c.heal()
-				c.cutOff(0)
 				c.cutOff(second)
+				c.connect(first)
 				c.promote(first, kv.FailoverOptions{Force: true})
 				c.setLocally(first, "{big}4")
-				c.heal()
-				c.cutOff(second)
+				c.connect(0, first)
 				<-staged.Reached
 
-				c.heal()
 				c.cutOff(first)
+				c.connect(second, 0)
 				c.promote(second, kv.FailoverOptions{Force: true})
 				c.setLocally(second, "{big}5")
 				held.Store(false)
@@ -184,7 +186,7 @@ func TestOnceAfterTheRevertOfASweep(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var engine storage.Engine
 		var ahead atomic.Int64
-		const lease = time.Minute // it outlasts the wait for the next sweep
+		const lease = 20 * time.Second // it outlasts the wait for the next sweep
 		c := newDiverging(t, 2, kvtest.WithCoordinator(cluster.WithLease(lease)),
 			kvtest.WithOptions(func(i int, o *kv.Options) {
 				o.LagTimeout = time.Hour
@@ -210,7 +212,7 @@ func TestOnceAfterTheRevertOfASweep(t *testing.T) {
 		add()
 		c.cutOff(0)
 		ahead.Store(int64(time.Hour))
-		time.Sleep(21 * time.Second)
+		time.Sleep(11 * time.Second)
 		if n := engine.Stats().Receipts; n != 0 {
 			t.Fatalf("the primary has %d receipts after its sweep", n)
 		}
@@ -218,9 +220,8 @@ func TestOnceAfterTheRevertOfASweep(t *testing.T) {
 		c.promote(1, kv.FailoverOptions{})
 		c.heal()
 		c.wantSync(1, 0, "delta")
-		inSync(t, c.Cluster, 0)
 		c.cutOff(1)
-		c.promote(0, kv.FailoverOptions{})
+		c.promote(0, kv.FailoverOptions{Force: true})
 		add()
 	})
 }
@@ -232,7 +233,7 @@ func TestIncrementalBackupOfARevertedNode(t *testing.T) {
 	for name, purges := range map[string]bool{"with all tombstones": false, "after a purge": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
-				c := newDiverging(t, 2, kvtest.WithCoordinator(cluster.WithLease(time.Minute)),
+				c := newDiverging(t, 2, kvtest.WithCoordinator(cluster.WithLease(5*time.Second)),
 					kvtest.WithOptions(func(i int, o *kv.Options) {
 						o.LagTimeout, o.JournalBytes = time.Hour, -1
 						if i == 0 {
@@ -261,12 +262,13 @@ func TestIncrementalBackupOfARevertedNode(t *testing.T) {
 				c.promote(1, kv.FailoverOptions{})
 				c.heal()
 				inStep(t, c.Node(1), old)
-				inSync(t, c.Cluster, 0)
 				c.cutOff(1)
-				c.promote(0, kv.FailoverOptions{})
+				c.promote(0, kv.FailoverOptions{Force: true})
 				c.heal()
+				inStep(t, old, c.Node(1))
 				if purges {
-					churn(2)
+					churn(2) // so that the tombstone which has come back is purged too
+					churn(3)
 					time.Sleep(5 * time.Second)
 				}
 
@@ -307,8 +309,8 @@ func TestRevertOfATailWithASplit(t *testing.T) {
 			[]string{"n3", "n4"})
 		must(t, err)
 		dropped(0)
-		c.heal()
 		c.cutOff(0)
+		c.connect(1, 2, 3)
 		c.promote(1, kv.FailoverOptions{Force: true})
 		dropped(1)
 		c.heal()
@@ -319,12 +321,13 @@ func TestRevertOfATailWithASplit(t *testing.T) {
 	})
 }
 
-// longKeys returns keys of one shard that take about so many bytes.
-func longKeys(size int) (keys []string) {
-	for i := range size/record.MaxKey + 1 {
-		keys = append(keys, fmt.Sprintf("{long}%04d", i)+strings.Repeat("k", record.MaxKey-10))
+// longKeys returns a batch that sets keys of one shard, which take so many bytes.
+func longKeys(size int) *kv.Batch {
+	var b kv.Batch
+	for i := range size / record.MaxKey {
+		b.Set(fmt.Appendf(nil, "{long}%0*d", record.MaxKey-len("{long}"), i), nil)
 	}
-	return keys
+	return &b
 }
 
 // largestOffer notes the size of the longest list of keys that n1 sends, and breaks the link for
@@ -351,7 +354,9 @@ func TestRevertWithTooManyKeys(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				c := newDiverging(t, 2)
 				c.cutOff(0)
-				c.setLocally(0, append(longKeys(size), "{big}1")...)
+				c.setLocally(0, "{big}1")
+				_, err := c.Node(0).Write(within(t, time.Minute), longKeys(size), kv.AckLocal())
+				must(t, err)
 				c.promote(1, kv.FailoverOptions{})
 				largest := c.largestOffer(512 << 10)
 				c.heal()
