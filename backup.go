@@ -13,7 +13,7 @@ import (
 
 // BackupDir backs up the whole cluster into a new directory, which `kvctl verify` and
 // `kvctl restore` accept. It works on any node, and on a standalone one. All groups are of one
-// moment, as with BackupCluster. If a primary changes meanwhile, it tries again, twice at most.
+// moment, as with BackupCluster. If a primary stops meanwhile, it tries again, twice at most.
 //
 // The directory appears only when it is complete, checked and flushed. If it exists, the error
 // matches fs.ErrExist. The directory above it must exist.
@@ -71,7 +71,8 @@ func BuildOn(dir string) BackupOption { return buildOn(dir) }
 // Each primary keeps overwritten entries until its file is written. So the backup ends with
 // context.DeadlineExceeded if one call of create, Write or Close takes two minutes. It fails with
 // ErrBusy if it finds no moment at which all groups hold their writes, and with ErrVersionGone or
-// ErrRecovering if a primary or its slots change before its file is written. Try again then.
+// ErrRecovering if a primary stops, or has its data replaced, before its file is written. Try again
+// then. A hand-over does not end the backup, because the former primary still writes its file.
 func (n *Node) BackupCluster(
 	ctx context.Context, since map[cluster.GroupID]Version,
 	create func(cluster.GroupID) (io.WriteCloser, error),

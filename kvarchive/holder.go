@@ -118,12 +118,14 @@ func (h *holder) keepCutting(ctx context.Context) {
 		} else {
 			log := h.log.Warn
 			passes := kv.Retryable(err) || errors.Is(err, kv.ErrVersionGone)
-			if failures == 1 && passes { // each hand-over may cost one cut
+			if failures == 1 && passes { // each restart of a host may cost one cut
 				log = h.log.Info
 			}
 			log("a cut of the archive has failed", "error", err)
-			// So the primaries keep old entries for a bad store for half of the time at most.
-			pause = max(pause, pinned)
+			if !wasInterrupted(err) {
+				// So the primaries keep old entries for a bad store for half of the time at most.
+				pause = max(pause, pinned)
+			}
 		}
 		if err != nil || h.attempt.count == 1 || h.mended {
 			signal(h.untidy)
@@ -138,6 +140,13 @@ func (h *holder) keepCutting(ctx context.Context) {
 			h.end(err)
 		}
 	}
+}
+
+// wasInterrupted reports whether a cut has failed because a node has stopped or the groups have
+// changed. The store is not at fault then, and the next cut will probably succeed.
+func wasInterrupted(err error) bool {
+	return errors.Is(err, kv.ErrVersionGone) || errors.Is(err, kv.ErrRecovering) ||
+		errors.Is(err, errNewGroup)
 }
 
 func signal(ch chan<- struct{}) {

@@ -14,11 +14,11 @@ import (
 )
 
 // This is the primary's side of a backup of the cluster. It keeps its part of the cut until the
-// caller comes for the file.
+// caller comes for the file, even if it has become a replica by then.
 
 var errCutGone = &kverr.OpError{Op: "backup", Heals: true, Hint: "back up again",
-	Err: fmt.Errorf("%w: a primary has given up its part of the cut: it or its slots have "+
-		"changed, or it has not heard from the caller", kverr.ErrVersionGone)}
+	Err: fmt.Errorf("%w: a node has given up its part of the cut: it has stopped, its data was "+
+		"replaced, or it has not heard from the caller", kverr.ErrVersionGone)}
 
 // kept is a file that waits to be written. Whoever takes it from the shelf closes it.
 type kept struct {
@@ -112,5 +112,9 @@ func (svc *Service) sendKept(
 	})
 	k.useLog(ctx, k.since)
 	k.leaveOutSplits(svc.coord.View())
-	return k.Version(), k.write(ctx, bufio.NewWriterSize(sender{ctx, frames}, 64<<10))
+	err := k.write(ctx, bufio.NewWriterSize(sender{ctx, frames}, 64<<10))
+	if errors.Is(err, kverr.ErrClosed) { // a full sync also closes the store that it replaces
+		return cluster.Version{}, errCutGone
+	}
+	return k.Version(), err
 }

@@ -33,6 +33,8 @@ type Run struct {
 	owner any
 	heard time.Time
 	view  *view // of a snapshot
+	// captured means that the run only keeps a capture of the store alive: see Release.
+	captured bool
 
 	// These are of the snapshot of a query: see MarkQuery.
 	ofQuery  bool
@@ -168,8 +170,8 @@ func (t *Table) end(r *Run) {
 	}
 }
 
-// Sweep forgets the runs that are silent, and those of other owners. It reports whether any is
-// left.
+// Sweep forgets the runs that are silent, and those of other owners unless they keep a capture. It
+// reports whether any is left.
 func (t *Table) Sweep(owner any) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,7 +180,7 @@ func (t *Table) Sweep(owner any) bool {
 	}
 	since := time.Now().Add(-t.o.Stretch(Silence))
 	for _, r := range t.runs {
-		if r.owner != owner || r.heard.Before(since) {
+		if r.owner != owner && !r.captured || r.heard.Before(since) {
 			t.end(r)
 		}
 	}

@@ -91,13 +91,8 @@ func (svc *Service) forward(
 		claim.Early = m.kind == msgPrepare
 	}
 	// The answer is not released: the items are parts of its frame.
-	d, err := svc.Peers.CallWrite(ctx, t, kind, claim, func() *codec.Encoder {
-		e := forward.NewRequest(m.size())
-		e.U8(hops + 1)
-		e.U16(uint16(slot))
-		m.put(e)
-		return e
-	})
+	encode := func() *codec.Encoder { return m.request(slot, hops) }
+	d, err := svc.Peers.CallWrite(ctx, t, kind, claim, encode)
 	if err != nil && d.Err == nil {
 		return a, err
 	}
@@ -111,6 +106,15 @@ func (svc *Service) forward(
 		err = kverr.Both(kverr.ErrUnconfirmed, err)
 	}
 	return a, err
+}
+
+// request encodes a message for another node. hops is how often it was forwarded before.
+func (m *message) request(slot cluster.Slot, hops uint8) *codec.Encoder {
+	e := forward.NewRequest(m.size())
+	e.U8(hops + 1)
+	e.U16(uint16(slot))
+	m.put(e)
+	return e
 }
 
 // isRead reports whether a forwarded message reads data. Its kind follows the hops and the slot.
@@ -134,7 +138,7 @@ func (svc *Service) answerForwarded(
 	forward.NoteSlot(ctx, slot)
 	var a answer
 	m, err := decodeMessage(body)
-	if err == nil {
+	if err == nil && (svc.isHere(slot) || !svc.answerAsKeeper(m)) {
 		a, err = svc.deliver(ctx, slot, m, hops)
 	}
 	if forward.PutOutcome(e, err) {

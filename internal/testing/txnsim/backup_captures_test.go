@@ -146,9 +146,13 @@ func TestBackupReleasesItsCaptures(t *testing.T) {
 			s.Network.Partition(nodeID(caller), nodeID(home))
 			s.Network.Partition(nodeID(caller), nodeID(away))
 		}, conflict.Silence + time.Second, []int{home, away}, errAny},
-		"the primary changes": {caller, func(s *stage) {
-			s.must(s.Node(away).HandOver(s.ctx, kvtest.ID(awayReplica)))
-		}, time.Second, []int{away}, kv.ErrVersionGone},
+		"the primaries change":  {caller, handBothOver, 3 * conflict.Silence, nil, nil},
+		"the caller hands over": {home, handBothOver, 3 * conflict.Silence, nil, nil},
+		"the caller is cut off from former primaries": {caller, func(s *stage) {
+			handBothOver(s)
+			s.Network.Partition(nodeID(caller), nodeID(home))
+			s.Network.Partition(nodeID(caller), nodeID(away))
+		}, conflict.Silence + time.Second, []int{home, away}, errAny},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onCountingStage(t, func(s *stage, engines *[caller + 1]captureCounter) {
@@ -170,6 +174,73 @@ func TestBackupReleasesItsCaptures(t *testing.T) {
 }
 
 var errAny = errors.New("any error")
+
+func handBothOver(s *stage) {
+	s.must(s.Node(home).HandOver(s.ctx, kvtest.ID(homeReplica)))
+	s.must(s.Node(away).HandOver(s.ctx, kvtest.ID(awayReplica)))
+}
+
+// backUpAround makes a backup, and calls f between its captures and its first file.
+func backUpAround(s *stage, f func()) (archive, error) {
+	files := map[cluster.GroupID]*file{}
+	_, err := s.Node(caller).BackupCluster(s.ctx, nil,
+		func(id cluster.GroupID) (io.WriteCloser, error) {
+			if len(files) == 0 {
+				f()
+			}
+			files[id] = new(file)
+			return files[id], nil
+		})
+	a := archive{chains: map[cluster.GroupID][][]byte{}}
+	for id, f := range files {
+		a.chains[id] = [][]byte{f.Bytes()}
+	}
+	return a, err
+}
+
+// The primary takes a write that nobody else gets, and is replaced. It returns in time to write its
+// file, which has the earlier value.
+func TestBackupOutlastsAFailover(t *testing.T) {
+	onCountingStage(t, func(s *stage, _ *[caller + 1]captureCounter) {
+		s.must(s.Node(away).Set(s.ctx, s.b, []byte("kept")))
+		a, err := backUpAround(s, func() {
+			s.Network.Partition(nodeID(away), nodeID(awayReplica))
+			s.Network.Partition(nodeID(awayReplica), nodeID(away))
+			s.CutCoordinator(away, true)
+			s.must(s.Node(away).Set(s.ctx, s.b, []byte("dropped"), kv.AckLocal()))
+			time.Sleep(2 * conflict.Silence)
+			if !s.Node(awayReplica).Status().CanWrite {
+				s.t.Error("there was no failover")
+			}
+			s.CutCoordinator(away, false)
+			s.Network.Heal()
+		})
+		s.must(err)
+		if got := a.restored(s.t); got[string(s.b)] != "kept" {
+			s.t.Errorf("the backup has %q", got)
+		}
+	})
+}
+
+// The primary has such a write before it is captured, so its capture is never confirmed.
+func TestBackupHoldsNoWriteThatAFailoverDrops(t *testing.T) {
+	onCountingStage(t, func(s *stage, engines *[caller + 1]captureCounter) {
+		s.must(s.Node(away).Set(s.ctx, s.b, []byte("kept")))
+		s.Network.Partition(nodeID(away), nodeID(awayReplica))
+		s.Network.Partition(nodeID(awayReplica), nodeID(away))
+		s.CutCoordinator(away, true)
+		defer s.CutCoordinator(away, false)
+		s.must(s.Node(away).Set(s.ctx, s.b, []byte("dropped"), kv.AckLocal()))
+		var a archive
+		for a.add(s.ctx, s.Node(caller)) != nil {
+			s.must(s.ctx.Err())
+			time.Sleep(time.Second)
+		}
+		if got := a.restored(s.t); got[string(s.b)] != "kept" {
+			s.t.Errorf("the backup has %q", got)
+		}
+	})
+}
 
 // failingFile fails in one of its methods.
 type failingFile struct {
