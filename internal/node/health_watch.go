@@ -30,6 +30,8 @@ type healthWatch struct {
 	sessions map[cluster.MemberID]*sender.Session // at the last look
 	base     cluster.LSN                          // committed at the last look
 	pending  time.Time                            // since when more has waited in vain
+	steps    uint64                               // of the disk, at the last look
+	lastStep time.Time                            // the look at which that number last changed
 }
 
 // findings are what Status shows of the last look.
@@ -165,6 +167,10 @@ func (w *healthWatch) lookAtDisk(s *health.Signs) {
 		s.Self.Stall = max(s.Self.Stall, s.Now.Sub(*began))
 	}
 	w.base = base
+	if steps := n.disk.Steps(); steps != w.steps {
+		w.steps, w.lastStep = steps, s.Now
+	}
+	s.LastDiskStep = w.lastStep
 	s.Self.Pace = w.disk.Read(s.Now)
 	s.Full = n.disk.DiskFull()
 }

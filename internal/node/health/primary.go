@@ -40,7 +40,8 @@ func (l *look) storeTrouble() cluster.Ailment {
 	return cluster.Well
 }
 
-// hangs reports whether the node's disk has made no progress for too long.
+// hangs reports whether the node has waited too long for a disk that finishes no work at all. A disk
+// that is only busy is judged by its pace, in comparison with the other members.
 func (l *look) hangs() bool {
 	limit := l.LagTimeout / 2
 	if l.Hosted {
@@ -49,7 +50,8 @@ func (l *look) hangs() bool {
 	if l.leads() {
 		limit = max(2*limit, l.excused(l.self).stall)
 	}
-	return l.self.Stall >= sched.Stretch(limit, l.self.Delay)
+	idle := l.Now.Sub(l.LastDiskStep)
+	return min(l.self.Stall, idle) >= sched.Stretch(limit, l.self.Delay)
 }
 
 // diagnosePrimary returns what only a primary can find wrong with itself.

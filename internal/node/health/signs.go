@@ -39,6 +39,9 @@ type Signs struct {
 	Leased bool
 
 	Failed, Full bool // the node's own store
+	// LastDiskStep is when the node's disk last finished any work, such as a table of a compaction
+	// or a part of an install. Commits may wait behind that work, and the disk still does not hang.
+	LastDiskStep time.Time
 	// HandingOver means that the hand-over of the last verdict still runs. HandOverFailed means
 	// that the last one has failed.
 	HandingOver, HandOverFailed bool
@@ -52,7 +55,7 @@ type Member struct {
 	Delay time.Duration // the scheduling delay of its process
 	Pace                // for Signs.Self, of its own disk
 	// Stall is how long it has lacked records without receiving any of them. It is known only for
-	// members that writers wait for. For Signs.Self, it is how long its disk has made no progress.
+	// members that writers wait for. For Signs.Self, it is how long it has waited for its disk.
 	Stall time.Duration
 	Link  Link
 
