@@ -201,6 +201,32 @@ func TestStarvedPrimaryHandsOverOnce(t *testing.T) {
 	})
 }
 
+// A hand-over needs the voters' leader, so the two roles must not move at the same moment.
+func TestStarvedPrimaryHandsOverBeforeItsVoter(t *testing.T) {
+	testkit.Slow(t)
+	withLoadedHosts(t, nil, func(c *loaded) {
+		leader := func() string { return c.up["a"].Coordinator().Status().Leader }
+		slow := leader()
+		if primary, _, _ := c.roles(); primary != slow {
+			must(c.T, c.up[primary].Node().HandOver(c.within(time.Minute), slow))
+			time.Sleep(time.Second)
+		}
+		c.set(delayOf{slow: starvedDelay})
+		var longest time.Duration
+		for c.group(slow).Primary.Node.Host() == slow {
+			began := time.Now()
+			must(c.T, c.up[slow].Node().Set(c.within(time.Minute), []byte("k"), nil))
+			longest = max(longest, time.Since(began))
+			time.Sleep(10 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		if leader() != slow || longest > 100*time.Millisecond {
+			c.Errorf("%s leads the voters, and a write took %v", leader(), longest)
+		}
+		c.until("another voter leads", func() bool { return leader() != slow && leader() != "" })
+	})
+}
+
 func TestStarvedHostIsGivenNoGroupBack(t *testing.T) {
 	testkit.Slow(t)
 	withLoadedHosts(t, func(o *Options) { o.Spread = true }, func(c *loaded) {
@@ -218,9 +244,9 @@ func TestSidelinedReplicaOutlastsAHandOver(t *testing.T) {
 	testkit.Slow(t)
 	withLoadedHosts(t, nil, func(c *loaded) {
 		primary, other, slow := c.roles()
-		// A starved host that leads the voters gives that up after 3 s. A hand-over at the same
+		// A starved host that leads the voters gives that up after 6 s. A hand-over at the same
 		// moment would have to wait for a lease.
-		c.lasts(5*time.Second, delayOf{slow: starvedDelay})
+		c.lasts(8*time.Second, delayOf{slow: starvedDelay})
 		must(c.T, c.up[primary].Node().HandOver(c.within(time.Minute), other))
 		time.Sleep(time.Second)
 		c.inSync(other, primary)

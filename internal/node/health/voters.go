@@ -24,6 +24,9 @@ const (
 	// two of those. It then looks for a follower that is leaderNearer times nearer to another.
 	leaderFar    = 100 * time.Millisecond
 	leaderNearer = 4
+	// A starved leader waits longer than a starved primary. If one host has both roles, the primary
+	// needs a leader for its hand-over, so the election must not begin at the same moment.
+	leaderReliefAfter = 2 * reliefAfter
 )
 
 // LeaderSigns are what a voter sees at one moment.
@@ -234,7 +237,7 @@ func (m *LeaderMemory) diagnose(s LeaderSigns) cluster.Ailment {
 	case m.gaveUp.Runs(s.Now):
 	case len(s.Followers) > 1 && m.linksBreak(s):
 		return cluster.SlowLink
-	case lasted(m.starved, reliefAfter, s.Now):
+	case lasted(m.starved, leaderReliefAfter, s.Now):
 		return cluster.Starved
 	}
 	return cluster.Well

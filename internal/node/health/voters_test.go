@@ -27,7 +27,7 @@ func TestJudgeLeader(t *testing.T) {
 			Followers: []Follower{{ID: "a", Delay: 1e9}, {ID: "b"}}},
 			"{hung disk [b] 200ms 0s false false} at 0s 1s 2s 4s"},
 		{"starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{})},
-			"{starved [a b] 3.2s 0s false false} at 3s 4s"},
+			"{starved [a b] 3.2s 0s false false} at 6s 7s 8s"},
 		{"all are starved", LeaderSigns{Delay: 200 * ms, Followers: two(Follower{Delay: 1e8})}, ""},
 		{"its port is closed", LeaderSigns{Followers: two(Follower{Mute: true})},
 			"{unreachable [a b] 1s 0s false false} at 0s 200ms 400ms 600ms"},
@@ -61,7 +61,11 @@ func TestJudgeLeader(t *testing.T) {
 	} {
 		var memory LeaderMemory
 		got, searches := "", 0
-		for at := time.Duration(0); at < 5*time.Second && searches < 4; at += Period {
+		length := 5 * time.Second
+		if c.s.Delay > 0 { // a starved leader waits longest
+			length = 9 * time.Second
+		}
+		for at := time.Duration(0); at < length && searches < 4; at += Period {
 			c.s.Now, c.s.Leads = start.Add(at), true
 			for i, f := range c.s.Followers {
 				c.s.Followers[i].Breaks += min(f.Breaks, 1)
