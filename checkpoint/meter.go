@@ -1,6 +1,9 @@
 package checkpoint
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // meter measures a rate over the last few seconds. It keeps a sum for each quarter of a second
 // since its first byte.
@@ -44,4 +47,45 @@ func (m *meter) perSecond(now time.Time) float64 {
 	since := max(0, (m.last-int64(len(m.slots))+1)*int64(meterSlot))
 	span := now.Sub(m.first) - time.Duration(since)
 	return float64(sum) / max(span, meterSlot).Seconds()
+}
+
+// trend measures a rate over about the last minute in which attempts ran. A receiver may take no
+// data for some seconds while it writes its tables, which says little about the time that is left.
+type trend struct {
+	last           time.Time // up to when bytes and seconds count; zero before the first byte
+	bytes, seconds float64   // both fade with time
+}
+
+const trendSpan = time.Minute
+
+// advance lets the time up to now count.
+func (t *trend) advance(now time.Time) {
+	if t.last.IsZero() || !now.After(t.last) {
+		return
+	}
+	passed := now.Sub(t.last).Seconds()
+	kept := math.Exp(-passed / trendSpan.Seconds())
+	t.bytes *= kept
+	t.seconds = t.seconds*kept + passed
+	t.last = now
+}
+
+// skip leaves out the time since the last bytes.
+func (t *trend) skip(now time.Time) {
+	if !t.last.IsZero() && now.After(t.last) {
+		t.last = now
+	}
+}
+
+func (t *trend) add(bytes int64, now time.Time) {
+	if t.last.IsZero() {
+		t.last = now
+	}
+	t.advance(now)
+	t.bytes += float64(bytes)
+}
+
+func (t trend) perSecond(now time.Time) float64 {
+	t.advance(now)
+	return t.bytes / max(t.seconds, meterSlot.Seconds())
 }

@@ -13,10 +13,11 @@ import (
 // All methods are safe for concurrent use, and cheap enough to be called for each block. The caller
 // passes the time. The zero value is ready to use, and means that no sync has run yet.
 type Progress struct {
-	mu   sync.Mutex
-	s    Stats
-	top  float64 // highest percentage that was shown
-	rate meter
+	mu    sync.Mutex
+	s     Stats
+	top   float64 // highest percentage that was shown
+	rate  meter
+	trend trend
 }
 
 // Stats is a snapshot of a Progress. It describes the present sync or, if none runs, the last one.
@@ -35,7 +36,7 @@ type Stats struct {
 	// sync. It is 100 only when Done, so round it down.
 	Percent        float64
 	BytesPerSecond float64       // over the last seconds
-	ETA            time.Duration // at this rate; -1 if it is not known or nothing runs
+	ETA            time.Duration // at the last minute's rate; -1 if nothing arrives or runs
 	Started        time.Time     // when its first attempt began; zero: there was no sync
 	LastIO         time.Time     // when something last arrived
 	Running        bool          // an attempt is running
@@ -51,8 +52,9 @@ func (p *Progress) Begin(attempt uint64, fresh bool, now time.Time) {
 	if fresh || p.s.Started.IsZero() || p.s.Done {
 		last := p.s.Err
 		p.s = Stats{Started: now, TotalBytes: -1, TotalEntries: -1, Err: last}
-		p.top, p.rate = 0, meter{}
+		p.top, p.rate, p.trend = 0, meter{}, trend{}
 	}
+	p.trend.skip(now)
 	p.s.Attempt = attempt
 	p.s.Running = true
 	p.s.LastIO = now
@@ -113,6 +115,7 @@ func (p *Progress) Add(bytes, entries int64, now time.Time) {
 	p.count(bytes, entries)
 	p.touch(now)
 	p.rate.add(max(bytes, 0), now)
+	p.trend.add(max(bytes, 0), now)
 }
 
 // Touch notes that something has arrived, such as a heartbeat.
@@ -170,7 +173,7 @@ func (p *Progress) Snapshot(now time.Time) Stats {
 		p.top = max(p.top, min(almost, 100*float64(s.ReadBytes)/float64(s.TotalBytes)))
 	}
 	if s.Running && s.LeftBytes >= 0 && s.BytesPerSecond > 0 {
-		s.ETA = eta(s.LeftBytes, s.BytesPerSecond)
+		s.ETA = eta(s.LeftBytes, p.trend.perSecond(now))
 	}
 	s.Percent = p.top
 	return s

@@ -143,6 +143,29 @@ func TestProgressRate(t *testing.T) {
 	}
 }
 
+// The sync runs at 10 MB/s, and has 100 s to go when it is cut. The next attempt begins much later,
+// and its receiver stands still after the first block.
+func TestTimeLeftAfterAResumedSync(t *testing.T) {
+	var p checkpoint.Progress
+	p.Begin(1, true, at(0))
+	p.Expect(1_300_000_000, 1)
+	for i := range 300 {
+		p.Add(1_000_000, 0, at(float64(i)/10))
+	}
+	p.Fail(errors.New("cut"))
+	p.Begin(2, false, at(600))
+	p.Add(64_000, 0, at(600))
+	if s := p.Snapshot(at(603)); s.ETA < 100*time.Second || s.ETA > 120*time.Second {
+		t.Errorf("100 s are left, shown as %s", s.ETA)
+	}
+	for i := range 3000 { // from now on it runs at 1 MB/s
+		p.Add(100_000, 0, at(603+float64(i)/10))
+	}
+	if s := p.Snapshot(at(903)); s.ETA < 650*time.Second || s.ETA > 750*time.Second {
+		t.Errorf("700 s are left, shown as %s", s.ETA)
+	}
+}
+
 func TestProgressOfACrawl(t *testing.T) {
 	var p checkpoint.Progress
 	p.Begin(1, true, at(0))
