@@ -15,8 +15,10 @@ import (
 	"github.com/hessonite/kv/cluster"
 	"github.com/hessonite/kv/internal/clock"
 	"github.com/hessonite/kv/internal/groupid"
+	"github.com/hessonite/kv/internal/hook"
 	"github.com/hessonite/kv/internal/node"
 	"github.com/hessonite/kv/internal/packed"
+	"github.com/hessonite/kv/internal/survey"
 )
 
 const (
@@ -118,6 +120,10 @@ func (c *cut) capture(ctx context.Context) error {
 	defer puts.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if len(c.earlier) == 0 {
+		hide := hook.NodeOf(c.node).LongTasks.Show(c.progress)
+		defer hide()
+	}
 	var pinned clock.Stopwatch
 	space := cutBuffer
 	_, err := c.node.BackupCluster(ctx, c.since, func(id cluster.GroupID) (io.WriteCloser, error) {
@@ -143,6 +149,11 @@ func (c *cut) capture(ctx context.Context) error {
 		c.pinned = pinned.Elapsed()
 	}
 	return err
+}
+
+// progress tells the status how far a cut has got that builds on no earlier one.
+func (c *cut) progress() survey.Progress {
+	return survey.Progress{Kind: survey.FullBackup, Name: c.Name, Done: c.limit.bytes.Load(), Left: -1}
 }
 
 // isNeeded reports whether a file that is complete changes what its chain restores. An exact

@@ -18,6 +18,11 @@ func (h *Host) planSummary() (p survey.Plan) {
 	if last == nil { // the host is opening
 		return p
 	}
+	if p.PartPending != "" {
+		if err := h.unready(); err != nil { // no part can be prepared until that is over
+			p.PartPending = "its parts wait for the store: " + survey.Text(err)
+		}
+	}
 	for id := range h.coord.View().Hosts {
 		if h.gone(id) {
 			p.Gone = append(p.Gone, id)

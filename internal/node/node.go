@@ -71,6 +71,7 @@ type Node struct {
 	Watches      *watch.Service
 	Backups      *backup.Service
 	Archives     archives
+	LongTasks    longTasks
 
 	refused causes // why the cluster refuses this node; used only by proposals
 

@@ -44,6 +44,7 @@ func (n *Node) describe() survey.Node {
 		Delay: s.Delay, Starved: s.Delay >= StarvedFrom, Trouble: s.Trouble, Renewal: s.Renewal,
 		Index: s.Index.State.String(), IndexPercent: s.Index.Percent(),
 		Transactions: describeTransactions(s.Transactions), Archive: s.Archive,
+		Progress: n.LongTasks.list(),
 	}
 	d.Overload, d.OverloadPeer = string(s.Overload.Cause), s.Overload.Peer
 	d.ClockOffset, d.ClockDispute = s.Clock.Offset, s.Clock.Dispute

@@ -95,6 +95,7 @@ type Node struct {
 
 	Transactions *Transactions // nil from a release that has none
 	Archive      *Archive      `json:",omitempty"`
+	Progress     []Progress    `json:",omitempty"`
 
 	// OlderCaller is a program of an older release that has sent it requests. OlderAge is for how
 	// long no such program has been connected.

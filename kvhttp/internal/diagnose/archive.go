@@ -64,8 +64,9 @@ func (c *reportBuilder) checkArchive() {
 		if a.LastCut.IsZero() {
 			text = "The archive %s has got no backup in %s.%s"
 		}
+		attempts := lastFailure(a) + c.fullBackupText(a.Name)
 		c.problem(report.VerdictWatch, "archive_late", by).
-			says(text, a.Name, words.Duration(a.Age.Seconds()), lastFailure(a)).because(a.Failure).
+			says(text, a.Name, words.Duration(a.Age.Seconds()), attempts).because(a.Failure).
 			advises("%s%s The cluster must take writes, and a host must run the archive. If it is "+
 				"no longer wanted, call kvarchive.Retire. To watch the next attempts:",
 				advice, shared).
@@ -135,5 +136,5 @@ func (c *reportBuilder) backupText() string {
 	default:
 		text = "the last good one is " + words.Duration(max(a.Age.Seconds(), 1)) + " old."
 	}
-	return text + lastFailure(a)
+	return text + lastFailure(a) + c.fullBackupText(a.Name)
 }
